@@ -81,32 +81,22 @@ func resolveClasspaths(
 		return nil, err
 	}
 
-	// "@" replaces the local repository's path in the output.
-	err := run(ctx, dir, line, "--fail-at-end", "dependency:build-classpath", "-Dmdep.outputFile=classpath.txt",
-		"-Dmdep.localRepoProperty=@", "-Dmdep.pathSeparator=|", "-Dmdep.fileSeparator=/")
-	if err != nil {
+	if err := run(ctx, dir, line); err != nil {
 		return nil, fmt.Errorf("resolve the dependencies of %d projects: %w", len(projects), err)
 	}
 
 	out := map[string][]Coordinates{}
 	for _, p := range projects {
-		text, err := os.ReadFile(filepath.Join(dir, p.Name, "classpath.txt"))
+		classpath, _, err := readResolved(filepath.Join(dir, p.Name))
 		if err != nil {
-			return nil, fmt.Errorf("mvn succeeded, but wrote no class path of %s: %w", p.Name, err)
+			return nil, fmt.Errorf("class path of %s: %w", p.Name, err)
 		}
-
-		for _, path := range strings.Split(strings.TrimSpace(string(text)), "|") {
-			found, err := parsePath(strings.TrimPrefix(path, "@/"))
-			if err != nil {
-				return nil, fmt.Errorf("class path of %s: %w", p.Name, err)
-			}
-			out[p.Name] = append(out[p.Name], found)
-		}
+		out[p.Name] = classpath
 	}
 	return out, nil
 }
 
-func writePOM(dir string, p any) error {
+func writePOM(dir string, p project) error {
 	text, err := xml.MarshalIndent(p, "", "  ")
 	if err != nil {
 		return err
@@ -115,27 +105,4 @@ func writePOM(dir string, p any) error {
 		return err
 	}
 	return os.WriteFile(filepath.Join(dir, "pom.xml"), text, 0o644)
-}
-
-// parsePath reads a path below a Maven repository, <group>/<artifact>/<version>/<file>.
-func parsePath(path string) (Coordinates, error) {
-	parts := strings.Split(path, "/")
-	n := len(parts)
-	if n < 4 {
-		return Coordinates{}, fmt.Errorf("path %q: expected group/artifact/version/file below the local repository", path)
-	}
-
-	c := Coordinates{Group: strings.Join(parts[:n-3], "."), Artifact: parts[n-3], Version: parts[n-2]}
-	rest, ok := strings.CutPrefix(parts[n-1], c.Artifact+"-"+c.Version)
-	if !ok {
-		return Coordinates{}, fmt.Errorf("path %q: expected a file that begins with %s-%s", path, c.Artifact, c.Version)
-	}
-
-	classifier, extension, _ := strings.Cut(rest, ".")
-	c.Classifier = strings.TrimPrefix(classifier, "-")
-	c.Extension = extension
-	if c.Path() != path {
-		return Coordinates{}, fmt.Errorf("path %q: parsed as %s, whose path is %s", path, c, c.Path())
-	}
-	return c, nil
 }

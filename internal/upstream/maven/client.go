@@ -30,15 +30,9 @@ func (e *DownloadError) Error() string { return "mvn: " + e.Reason }
 // Unwrap returns the error of the process.
 func (e *DownloadError) Unwrap() error { return e.Err }
 
-// run runs mvn in batch mode on dir/pom.xml, with the user's settings, mirrors and credentials. It creates an empty
-// dir/.mvn, because mvn would otherwise load JVM options and extensions from any ancestor directory.
+// run downloads what the projects in dir/pom.xml ask for; see [readResolved].
 func run(ctx context.Context, dir string, line func(string), args ...string) error {
-	path, err := exec.LookPath("mvn")
-	if err != nil {
-		return fmt.Errorf("mvn is not on PATH (%w): install Maven 3.6 or later (on Debian: "+
-			"apt-get install maven), or use --offline with a populated cache", err)
-	}
-	if err := os.MkdirAll(filepath.Join(dir, ".mvn"), 0o755); err != nil {
+	if err := compileExtension(ctx, dir); err != nil {
 		return err
 	}
 
@@ -47,6 +41,23 @@ func run(ctx context.Context, dir string, line func(string), args ...string) err
 		return err
 	}
 	defer unlock()
+
+	// No plugin is bound to the phase validate.
+	_, err = mvn(ctx, dir, line, append(args, "-Dmaven.ext.class.path="+extensionDir, "validate")...)
+	return err
+}
+
+// mvn runs in batch mode on dir/pom.xml, with the user's settings, mirrors and credentials. It creates an empty
+// dir/.mvn, because mvn would otherwise load JVM options and extensions from any ancestor directory.
+func mvn(ctx context.Context, dir string, line func(string), args ...string) (stdout string, err error) {
+	path, err := exec.LookPath("mvn")
+	if err != nil {
+		return "", fmt.Errorf("mvn is not on PATH (%w): install Maven 3.6 or later (on Debian: "+
+			"apt-get install maven), or use --offline with a populated cache", err)
+	}
+	if err := os.MkdirAll(filepath.Join(dir, ".mvn"), 0o755); err != nil {
+		return "", err
+	}
 
 	r, err := toolchain.Run(ctx, toolchain.Command{
 		Path:    path,
@@ -58,9 +69,9 @@ func run(ctx context.Context, dir string, line func(string), args ...string) err
 	})
 
 	if failure, ok := errors.AsType[*toolchain.ExitError](err); ok {
-		return &DownloadError{Reason: reason(string(r.Stdout), failure), Err: err}
+		return "", &DownloadError{Reason: reason(string(r.Stdout), failure), Err: err}
 	}
-	return err
+	return string(r.Stdout), err
 }
 
 // environment makes mvn read the settings in $HOME, if there are any. Java takes the home directory from the passwd
@@ -88,61 +99,24 @@ func reason(stdout string, failure error) string {
 	return failure.Error()
 }
 
-type artifactItem struct {
-	Group      string `xml:"groupId"`
-	Artifact   string `xml:"artifactId"`
-	Version    string `xml:"version"`
-	Type       string `xml:"type"`
-	Classifier string `xml:"classifier,omitempty"`
-	Output     string `xml:"outputDirectory"`
-	Name       string `xml:"destFileName"`
-}
-
-type copyProject struct {
-	project
-	PluginGroup string         `xml:"build>plugins>plugin>groupId"`
-	PluginName  string         `xml:"build>plugins>plugin>artifactId"`
-	Items       []artifactItem `xml:"build>plugins>plugin>configuration>artifactItems>artifactItem"`
-}
-
-// copyFiles downloads files into dir without their dependencies, and returns the paths in the same order. fresh
-// selects an empty local repository, to bypass corrupt files in the user's.
-func copyFiles(ctx context.Context, dir string, files []Coordinates, fresh bool, line func(string)) ([]string, error) {
-	p := copyProject{
-		project:     newProject("inputs"),
-		PluginGroup: "org.apache.maven.plugins",
-		PluginName:  "maven-dependency-plugin",
-	}
-
-	paths := make([]string, len(files))
-	out := filepath.Join(dir, "files")
-	for i, f := range files {
-		name := fmt.Sprintf("%d-%s", i, f.File())
-		paths[i] = filepath.Join(out, name)
-		p.Items = append(p.Items, artifactItem{
-			Group:      f.Group,
-			Artifact:   f.Artifact,
-			Version:    f.Version,
-			Type:       f.Extension,
-			Classifier: f.Classifier,
-			Output:     out,
-			Name:       name,
-		})
-	}
-
-	if err := os.MkdirAll(out, 0o755); err != nil {
-		return nil, err
-	}
-	if err := writePOM(dir, p); err != nil {
+// fetchFiles downloads files without their dependencies, and returns the paths in the same order. fresh selects an
+// empty local repository in dir, to bypass corrupt files in the user's.
+func fetchFiles(ctx context.Context, dir string, files []Coordinates, fresh bool, line func(string)) ([]string, error) {
+	if err := errors.Join(writePOM(dir, newProject("inputs")), writeWanted(dir, files)); err != nil {
 		return nil, err
 	}
 
-	args := []string{"dependency:copy"}
+	var args []string
 	if fresh {
 		args = append(args, "-Dmaven.repo.local="+filepath.Join(dir, "repository"))
 	}
 	if err := run(ctx, dir, line, args...); err != nil {
 		return nil, err
 	}
-	return paths, nil
+
+	_, paths, err := readResolved(dir)
+	if err == nil && len(paths) != len(files) {
+		return nil, fmt.Errorf("mvn succeeded, but resolved %d files instead of %d", len(paths), len(files))
+	}
+	return paths, err
 }

@@ -20,8 +20,8 @@ func TestMvnIgnoresAncestorConfig(t *testing.T) {
 	require.NoError(t, os.Mkdir(filepath.Join(above, ".mvn"), 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(above, ".mvn", "jvm.config"), []byte("-Xlog:gc*:file="+log+"\n"), 0o644))
 	dir := filepath.Join(above, "cache", "inputs")
-	require.NoError(t, writePOM(dir, copyProject{project: newProject("inputs")}))
-	require.NoError(t, run(t.Context(), dir, nil, "--version"))
+	require.NoError(t, writePOM(dir, newProject("inputs")))
+	require.NoError(t, run(t.Context(), dir, nil))
 	assert.NoFileExists(t, log)
 }
 
@@ -36,6 +36,30 @@ func TestSettingsInHomeApply(t *testing.T) {
 	t.Setenv("MAVEN_ARGS", "")
 	t.Setenv("MAVEN_OPTS", "")
 
-	_, err := copyFiles(t.Context(), t.TempDir(), []Coordinates{jar(kafka, "kafka-clients", "4.1.0")}, false, nil)
+	_, err := fetchFiles(t.Context(), t.TempDir(), []Coordinates{jar(kafka, "kafka-clients", "4.1.0")}, false, nil)
 	require.ErrorContains(t, err, "mirror-in-home")
+}
+
+// The mirror has nothing but the wanted jar, so mvn would fail if it needed a plugin.
+func TestMvnRunsNoCodeFromTheMirror(t *testing.T) {
+	tier.Full(t)
+	home := t.TempDir()
+	wanted := jar("org.example", "library", "1")
+	settings := "<settings><mirrors><mirror><id>bare</id><mirrorOf>*</mirrorOf><url>file://" + home +
+		"/mirror</url></mirror></mirrors></settings>"
+	require.NoError(t, os.CopyFS(home, fstest.MapFS{
+		".m2/settings.xml":        {Data: []byte(settings)},
+		"mirror/" + wanted.Path(): {Data: []byte("content")},
+	}))
+	t.Setenv("HOME", home)
+	t.Setenv("MAVEN_ARGS", "")
+	t.Setenv("MAVEN_OPTS", "")
+
+	paths, err := fetchFiles(t.Context(), t.TempDir(), []Coordinates{wanted}, false, nil)
+	require.NoError(t, err)
+	assert.FileExists(t, paths[0])
+	assert.NoDirExists(t, filepath.Join(home, ".m2", "repository", "org", "apache"), "mvn has asked for a plugin")
+
+	_, err = fetchFiles(t.Context(), t.TempDir(), []Coordinates{jar("org.example", "library", "2")}, false, nil)
+	assert.True(t, IsNotPublished(err), err)
 }

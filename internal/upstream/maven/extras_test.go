@@ -14,14 +14,14 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// partialMvn serves $REMOTE/any.jar as every artifact, but fails with $REASON if the POMs match $MISSING.
+// partialMvn serves $REMOTE/any.jar as every artifact, but fails with $REASON if the request matches $MISSING.
 const partialMvn = `#!/bin/sh
-if grep -rqE "$MISSING" --include pom.xml .; then echo "[ERROR] $REASON"; exit 1; fi
+case "$*" in *--version) echo "Maven home: $REMOTE"; exit;; esac
+if grep -rqE "$MISSING" --include pom.xml --include wanted.txt .; then echo "[ERROR] $REASON"; exit 1; fi
 if [ -d extras ]; then
-  sed -nE 's,.*<artifactId>(.*-.*)<.*,@/org/apache/kafka/\1/4.1.0/\1-4.1.0.jar,p' extras/pom.xml |
-    paste -sd '|' - >extras/classpath.txt
+  sed -nE 's,.*<artifactId>(.*-.*)<.*,org.apache.kafka:\1::jar:4.1.0:unused,p' extras/pom.xml >extras/resolved.txt
 fi
-for name in $(sed -nE 's,.*<destFileName>(.*)<.*,\1,p' pom.xml); do cp "$REMOTE/any.jar" "files/$name"; done
+if [ -f wanted.txt ]; then sed "s,$,:$REMOTE/any.jar," wanted.txt >resolved.txt; fi
 `
 
 func TestLockExtrasPinsWhatResolves(t *testing.T) {
@@ -37,7 +37,7 @@ func TestLockExtrasPinsWhatResolves(t *testing.T) {
 	uses := map[string][]Coordinates{"classpath/2.13": {ModuleJar(rel, "kafka-clients")}}
 	lock.Releases["4.1.0"] = &release.LockedRelease{Uses: uses}
 
-	t.Setenv("MISSING", "connect-file|kafka-shell-4.1.0-sources")
+	t.Setenv("MISSING", "connect-file|kafka-shell:sources")
 	t.Setenv("REASON", "Connection reset")
 	require.ErrorContains(t, b.resolver.lockExtras(t.Context(), rel, lock), "Connection reset")
 

@@ -36,6 +36,20 @@ func TestResolveWithRealMvn(t *testing.T) {
 	require.NoError(t, err)
 }
 
+// The class paths in versions.lock were resolved by Maven's dependency plugin.
+func TestClasspathIsTheLockedOne(t *testing.T) {
+	tier.CI(t)
+	text, err := os.ReadFile("../../../versions.lock")
+	require.NoError(t, err)
+	lock, err := release.ReadLock(text, "versions.lock")
+	require.NoError(t, err)
+	locked := lock.Releases["4.1.0"].Uses["scalac/2.13"]
+
+	found, err := resolveClasspaths(t.Context(), t.TempDir(), []Project{{Name: "scalac", Roots: locked[:1]}}, nil)
+	require.NoError(t, err)
+	require.Equal(t, locked, found["scalac"])
+}
+
 // The lock must pin each release's jars, the compiler for its Scala library, and an SLF4J binding.
 func TestLockCoversEveryRelease(t *testing.T) {
 	text, err := os.ReadFile("../../../versions.yaml")

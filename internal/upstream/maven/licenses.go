@@ -120,7 +120,7 @@ func (r *Resolver) fetchPOM(ctx context.Context, c Coordinates) (text []byte, er
 	}
 
 	err = r.Cache.Stage(ctx, func(dir string) error {
-		paths, err := copyFiles(ctx, dir, []Coordinates{c}, false, nil)
+		paths, err := fetchFiles(ctx, dir, []Coordinates{c}, false, nil)
 		if err != nil {
 			return err
 		}

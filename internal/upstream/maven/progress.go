@@ -10,8 +10,8 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// copyWithProgress is like copyFiles, and reports to r.Progress. size is the total in bytes, or 0 if it is not known.
-func (r *Resolver) copyWithProgress(
+// fetchWithProgress is like fetchFiles, and reports to r.Progress. size is the total in bytes, or 0 if it is not known.
+func (r *Resolver) fetchWithProgress(
 	ctx context.Context, dir string, files []Coordinates, size int64, fresh bool,
 ) ([]string, error) {
 	count := textutil.Count(len(files), "file")
@@ -23,9 +23,9 @@ func (r *Resolver) copyWithProgress(
 
 	progress := textutil.Progress{Out: r.Progress}
 	fetched := 0
-	paths, err := copyFiles(ctx, dir, files, fresh, func(line string) {
-		// The dependency plugin prints "Copying a.jar to b" for each file. In a log, the count would be clutter.
-		if strings.Contains(line, "Copying ") && textutil.IsTerminal(r.Progress) {
+	paths, err := fetchFiles(ctx, dir, files, fresh, func(line string) {
+		// mvn prints "Downloaded from REPOSITORY: URL" for each file. In a log, the count would be clutter.
+		if strings.Contains(line, "Downloaded from ") && textutil.IsTerminal(r.Progress) {
 			fetched++
 			progress.Show(fmt.Sprintf("%d of %d files", fetched, len(files)))
 		}

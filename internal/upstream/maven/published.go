@@ -43,16 +43,19 @@ func versionsOf(ctx context.Context, dir string, within Coordinates) ([]string, 
 	if err := writePOM(dir, p); err != nil {
 		return nil, err
 	}
-	if err := run(ctx, dir, nil, "-U", "dependency:build-classpath", "-Dmdep.outputFile=classpath.txt"); err != nil {
+	if err := run(ctx, dir, nil, "-U"); err != nil {
 		return nil, fmt.Errorf("list the versions of %s:%s: %w", within.Group, within.Artifact, err)
 	}
 
-	text, err := os.ReadFile(filepath.Join(dir, "classpath.txt"))
+	_, paths, err := readResolved(dir)
 	if err != nil {
-		return nil, fmt.Errorf("mvn succeeded, but wrote no class path: %w", err)
+		return nil, err
+	}
+	if len(paths) == 0 {
+		return nil, fmt.Errorf("mvn succeeded, but did not resolve %s", within)
 	}
 
-	directory := filepath.Dir(filepath.Dir(strings.TrimSpace(string(text))))
+	directory := filepath.Dir(filepath.Dir(paths[0]))
 	lists, err := filepath.Glob(filepath.Join(directory, "maven-metadata-*.xml"))
 	if err != nil {
 		return nil, err

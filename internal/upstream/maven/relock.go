@@ -154,7 +154,7 @@ func (r *Resolver) classpaths(
 
 // pinArtifacts downloads files, adds their digests to lock and caches them.
 func (r *Resolver) pinArtifacts(ctx context.Context, dir string, files []Coordinates, lock *release.Lock) error {
-	paths, err := r.copyWithProgress(ctx, filepath.Join(dir, "copy"), files, 0, false)
+	paths, err := r.fetchWithProgress(ctx, filepath.Join(dir, "copy"), files, 0, false)
 	if err != nil {
 		return fmt.Errorf("fetch %s: %w", textutil.Count(len(files), "file"), err)
 	}

@@ -36,19 +36,3 @@ func TestLocalRepositories(t *testing.T) {
 		require.Equal(t, want, LocalRepositories(), settings)
 	}
 }
-
-func TestParsePath(t *testing.T) {
-	for path, want := range map[string]string{
-		"org/apache/kafka/kafka_2.13/4.1.0/kafka_2.13-4.1.0.jar":         "org.apache.kafka:kafka_2.13:4.1.0",
-		"org/apache/kafka/kafka_2.13/4.1.0/kafka_2.13-4.1.0-sources.jar": "org.apache.kafka:kafka_2.13:4.1.0:jar:sources",
-		"org/jline/jline/3.27.1/jline-3.27.1-jdk8.jar":                   "org.jline:jline:3.27.1:jar:jdk8",
-	} {
-		got, err := parsePath(path)
-		require.NoError(t, err)
-		require.Equal(t, want, got.String())
-	}
-	for _, path := range []string{"", "a.jar", "g/a/1/b-1.jar", "g/a/1/a-2.jar", "/g/a/1/a-1.jarx/y"} {
-		_, err := parsePath(path)
-		require.Error(t, err, path)
-	}
-}

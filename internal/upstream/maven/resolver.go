@@ -158,7 +158,7 @@ func (r *Resolver) download(
 		bytes += artifact.Size
 	}
 
-	copied, err := r.copyWithProgress(ctx, dir, files, bytes, fresh)
+	copied, err := r.fetchWithProgress(ctx, dir, files, bytes, fresh)
 	if err != nil {
 		return nil, nil, fmt.Errorf("fetch %s, beginning with %s: %w", textutil.Count(len(files), "file"), files[0], err)
 	}

@@ -21,13 +21,12 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// fakeMvn serves dependency:copy from the directory $REMOTE according to $MODE, and logs its arguments to
+// fakeMvn serves the wanted files from the directory $REMOTE according to $MODE, and logs its arguments to
 // $REMOTE/log.
 const fakeMvn = `#!/bin/sh
+case "$*" in *--version) echo "Maven home: $REMOTE"; exit;; esac
 echo "$@" >> "$REMOTE/log"
-while [ "$1" != -f ]; do shift; done
-pom=$2; fresh=; case "$*" in *-Dmaven.repo.local=*) fresh=yes;; esac
-out=$(sed -n 's,.*<outputDirectory>\(.*\)</outputDirectory>.*,\1,p' "$pom" | head -n 1)
+fresh=; case "$*" in *-Dmaven.repo.local=*) fresh=yes;; esac
 case $MODE in
 refused) printf '[INFO] Scanning\n\033[1;31m[ERROR]\033[m Failed to execute goal: '
   printf 'Could not find artifact g:a:jar:1 in mirror -> [Help 1]\n[ERROR] more\n'; exit 1;;
@@ -35,12 +34,12 @@ silent) exit 3;;
 forgetful) exit 0;;
 hang) echo $$ > "$REMOTE/pid.new"; mv "$REMOTE/pid.new" "$REMOTE/pid"; while :; do sleep 1; done;;
 esac
-for name in $(sed -n 's,.*<destFileName>\(.*\)</destFileName>.*,\1,p' "$pom"); do
-  src=$REMOTE/${name#*-}
+while IFS=: read -r group artifact classifier extension version; do
+  name=$artifact-$version${classifier:+-$classifier}.$extension
   if [ "$MODE" = truncated ] || { [ "$MODE" = once ] && [ -z "$fresh" ]; }
-  then head -c 3 "$src" > "$out/$name"; else cp "$src" "$out/$name"; fi
-  echo "[INFO] Copying ${name#*-} to $out/$name"
-done
+  then head -c 3 "$REMOTE/$name" > "$name"; else cp "$REMOTE/$name" .; fi
+  echo "$group:$artifact:$classifier:$extension:$version:$PWD/$name"
+done < wanted.txt > resolved.txt
 `
 
 type fixture struct {
@@ -68,6 +67,8 @@ func newFixture(t *testing.T) *fixture {
 	}
 	t.Setenv("MAVEN_ARGS", "-Dmaven.repo.local="+t.TempDir()) // do not wait for the real downloads of other tests
 	require.NoError(t, os.WriteFile(filepath.Join(bin, "mvn"), []byte(fakeMvn), 0o755))
+	require.NoError(t, os.WriteFile(filepath.Join(bin, "java"), []byte("#!/bin/sh\n"), 0o755))
+	t.Setenv("JAVA_HOME", root)
 	t.Setenv("PATH", bin+string(filepath.ListSeparator)+os.Getenv("PATH"))
 	t.Setenv("REMOTE", b.remote)
 	t.Setenv("MODE", "")
@@ -211,7 +212,7 @@ func TestResolveReportsMvnError(t *testing.T) {
 		"refused": "fetch 1 file, beginning with g:one:1: mvn: Failed to execute goal: " +
 			"Could not find artifact g:a:jar:1 in mirror",
 		"silent":    "mvn exited with status 3",
-		"forgetful": "mvn succeeded, but the file is missing",
+		"forgetful": "mvn succeeded, but its list of files is missing",
 	} {
 		t.Run(mode, func(t *testing.T) {
 			b := newFixture(t)
