@@ -2,6 +2,7 @@
 kafka: 4.3.1
 # patches:
 #   - {file: patches/fix.diff, fixes: [CVE-2026-83525]}
+# A newer library than upstream ships. With its digest, a mirror cannot replace it.
 libraries:
   at.yawk.lz4:lz4-java: 1.11.2@sha256:8a7458657938e9b692224db83aac458c13abd7a59ab75c3d3b08bd2233a646a2
 image:

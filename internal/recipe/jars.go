@@ -118,6 +118,9 @@ func (r *releaseRun) compile(ctx context.Context, build *pipeline.Build) error {
 	}
 
 	fmt.Fprintf(r.Progress, "Compiling and verifying the jars of Kafka %s with JDK %s\n", r.Recipe.Kafka, jdk)
+	if r.Recipe.Gradle {
+		fmt.Fprintf(r.Progress, "Gradle takes a few minutes, and logs to %s\n", r.gradleLog())
+	}
 	if err := build.Run(ctx, pipeline.Bundle); err != nil {
 		return err
 	}
@@ -135,7 +138,7 @@ func (r *releaseRun) startBuild() *pipeline.Build {
 	if r.Recipe.Gradle {
 		build.UseGradle(gradle.Options{
 			SigningKey: r.KeyFile,
-			LogFile:    r.Recipe.BundleDir() + "-gradle.log",
+			LogFile:    r.gradleLog(),
 			OnFallback: func(reason string) {
 				r.Pipeline.Log.Warn("the tree's own Gradle build cannot run; using the generated build", "reason", reason)
 			},
@@ -143,6 +146,8 @@ func (r *releaseRun) startBuild() *pipeline.Build {
 	}
 	return build
 }
+
+func (r *releaseRun) gradleLog() string { return r.Recipe.BundleDir() + "-gradle.log" }
 
 // warnAboutProof reports what a build has left out, or has not fully checked.
 func (r *releaseRun) warnAboutProof(build *pipeline.Build) {

@@ -42,7 +42,7 @@ accepts it. A newer release is only a note, unless it is a bug-fix release whose
 			if !done {
 				_, err = io.WriteString(env.Out, findingsText(file.File, findings, project.Advisories.Date, osvURL != ""))
 			}
-			if slices.ContainsFunc(findings, func(f recipe.Finding) bool { return f.NeedsAction }) {
+			if needAction(findings) {
 				return cmp.Or(err, cmdutil.ErrReported)
 			}
 			return err
@@ -55,6 +55,10 @@ accepts it. A newer release is only a note, unless it is a bug-fix release whose
 	return cmd
 }
 
+func needAction(findings []recipe.Finding) bool {
+	return slices.ContainsFunc(findings, func(f recipe.Finding) bool { return f.NeedsAction })
+}
+
 // findingsText returns a report that reads well both in a terminal and as Markdown.
 func findingsText(file string, findings []recipe.Finding, advisoryDate string, asksOSV bool) string {
 	var b strings.Builder
@@ -65,8 +69,8 @@ func findingsText(file string, findings []recipe.Finding, advisoryDate string, a
 		}
 		fmt.Fprintf(&b, "- %s:%d: %s: %s\n", file, finding.Line, level, strings.ReplaceAll(finding.Message, "\n", "\n  "))
 	}
-	if len(findings) == 0 {
-		fmt.Fprintf(&b, "Nothing in %s was found to be outdated.\n", file)
+	if !needAction(findings) {
+		fmt.Fprintf(&b, "\nNothing in %s needs action.\n", file)
 	}
 	if slices.ContainsFunc(findings, func(f recipe.Finding) bool { return f.CVE != "" }) {
 		fmt.Fprintf(&b, "\n%s.\n", recipe.AdvisoryHint)
