@@ -41,21 +41,22 @@ func TestWhatUpdateMayMove(t *testing.T) {
 		"obsolete":       func(l *Lock) { l.Image.Obsolete = []string{"libraries.org.a"} },
 	}
 	tests := []struct {
+		name  string
 		edits []string
 		// refused is the key that even --update does not move.
 		refused string
 	}{
-		{edits: []string{"base", "image"}},
-		{edits: []string{"jars", "image", "tarball"}},
-		{edits: []string{"newer library", "image"}},
-		{edits: []string{"release", "commit", "checksum", "tarball"}},
-		{edits: []string{"no commit"}},
-		{edits: []string{"obsolete"}},
-		{edits: []string{"image"}, refused: "image.digest"},
-		{edits: []string{"base", "image", "tarball"}, refused: "tarball.digest"},
-		{edits: []string{"backport", "commit"}, refused: "jars.commit"},
-		{edits: []string{"backport", "checksum"}, refused: "inputs.tarball.sha512"},
-		{edits: []string{"release", "forged library"}, refused: "image.artifacts." + library},
+		{name: "a tag has moved", edits: []string{"base", "image"}},
+		{name: "another machine", edits: []string{"jars", "image", "tarball"}},
+		{name: "a new version", edits: []string{"newer library", "image"}},
+		{name: "an upgrade", edits: []string{"release", "commit", "checksum", "tarball"}},
+		{name: "git is unreachable", edits: []string{"no commit"}},
+		{name: "every field counts", edits: []string{"obsolete"}},
+		{name: "a forged lock", edits: []string{"image"}, refused: "image.digest"},
+		{name: "another output's cause", edits: []string{"base", "image", "tarball"}, refused: "tarball.digest"},
+		{name: "a moved git tag", edits: []string{"backport", "commit"}, refused: "jars.commit"},
+		{name: "a changed tarball", edits: []string{"backport", "checksum"}, refused: "inputs.tarball.sha512"},
+		{name: "a changed artifact", edits: []string{"release", "forged library"}, refused: "image.artifacts." + library},
 	}
 
 	file := filepath.Join(t.TempDir(), "lock")
@@ -72,17 +73,17 @@ func TestWhatUpdateMayMove(t *testing.T) {
 		}
 
 		_, err := locked.compare(next, false)
-		require.Equal(t, errkind.Integrity, errkind.Of(err), "without --update: %v", test.edits)
+		require.Equal(t, errkind.Integrity, errkind.Of(err), "without --update: %s", test.name)
 
 		changes, err := locked.compare(next, true)
 		if test.refused == "" {
-			require.NoError(t, err, test.edits)
+			require.NoError(t, err, test.name)
 			require.Len(t, changes, len(test.edits))
 			continue
 		}
 
 		var refusal *Error
-		require.ErrorAs(t, err, &refusal, test.edits)
+		require.ErrorAs(t, err, &refusal, test.name)
 		require.Equal(t, test.refused, refusal.Key)
 	}
 }
