@@ -2,7 +2,6 @@
 package monitoring
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -223,15 +222,7 @@ func (m *monitored) awaitDocumentedQueries(check require.ValueAssertionFunc) {
 
 // checkDashboard requires that each query returns data, and only for the selected cluster.
 func (m *monitored) checkDashboard() {
-	var dashboard struct {
-		Panels []struct {
-			Type, Title string
-			Targets     []struct{ Expr string }
-		}
-	}
-	require.NoError(m, json.Unmarshal([]byte(readRepositoryFile(m.T, "monitoring/dashboard.json")), &dashboard))
-	require.NotEmpty(m, dashboard.Panels)
-	for _, panel := range dashboard.Panels {
+	for _, panel := range readPanels(m.T) {
 		assert.Equal(m, panel.Type == "row", len(panel.Targets) == 0, "queries of %s", panel.Title)
 		for _, target := range panel.Targets {
 			samples := m.query(m, strings.ReplaceAll(target.Expr, "$cluster", "prod"))
