@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	observerpatch "observer-patch"
+	"observer-patch/internal/textutil"
 )
 
 // Main calls run, usually [Run], with the arguments, streams and signals of the process, and returns the
@@ -17,6 +18,7 @@ func Main(run func(context.Context, *Env, []string) int, version string) int {
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
 	env := &Env{Out: os.Stdout, Err: os.Stderr, Data: observerpatch.Data(), Version: cmp.Or(version, "devel")}
+	env.Width = textutil.Width(os.Stdout)
 	return run(ctx, env, os.Args[1:])
 }
 

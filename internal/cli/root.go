@@ -51,19 +51,29 @@ func Execute(ctx context.Context, env *Env, commands func(*Env) *cobra.Command, 
 		addCompletions(env, root)
 	}
 
+	cmd := root
 	err := rejectEmpty(root, args)
 	if err == nil {
-		err = root.ExecuteContext(ctx)
+		cmd, err = root.ExecuteContextC(ctx)
 	}
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		fmt.Fprintf(env.Err, "%s: interrupted\n", root.Name())
 	} else if err != nil && !errors.Is(err, cmdutil.ErrReported) {
-		fmt.Fprintf(env.Err, "%s: %s\n", root.Name(), textutil.Sanitize(err.Error()))
+		fmt.Fprintln(env.Err, errorText(cmd, err, env.Width))
 		if errors.Is(err, syscall.ENOSPC) {
 			fmt.Fprintln(env.Err, "Free some space on that file system and run the command again.")
 		}
 	}
 	return exit.Code(err)
+}
+
+// errorText wraps only the errors of commands for a cluster. The others can quote source code and compilers.
+func errorText(cmd *cobra.Command, err error, width int) string {
+	text := cmd.Root().Name() + ": " + textutil.Sanitize(err.Error())
+	if cmd.Flag("bootstrap-server") == nil {
+		return text
+	}
+	return textutil.Wrap(text, width)
 }
 
 // Commands returns the command tree of observer-patch.

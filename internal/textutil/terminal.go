@@ -61,7 +61,8 @@ func (p *Progress) Show(text string) {
 	}
 	p.last = text
 	if IsTerminal(p.Out) {
-		fmt.Fprint(p.Out, eraseLine, text)
+		first, _, _ := strings.Cut(Wrap(text, Width(p.Out)), "\n") // only one line can be erased again
+		fmt.Fprint(p.Out, eraseLine, first)
 	} else {
 		fmt.Fprintln(p.Out, text)
 	}

@@ -64,6 +64,7 @@ func (c *changer) perform(env *cmdutil.Env, run func(*cmdutil.Env) error) error 
 	if c.format == "json" {
 		text.out = textutil.SanitizingWriter{Writer: env.Err, Allowed: "\n\t"}
 	}
+	text.out = textutil.WrappingWriter{Writer: text.out, Width: env.Width}
 	textEnv := *env
 	textEnv.Out = text
 
@@ -112,7 +113,7 @@ func confirm(ctx context.Context, env *cmdutil.Env, yes bool, question string) e
 		return nil
 	}
 
-	fmt.Fprintf(env.Err, "%s Type yes: ", question)
+	fmt.Fprint(env.Err, textutil.Wrap(question+" Type yes:", env.Width), " ")
 	answers := make(chan string, 1)
 	go func() {
 		answer, _ := bufio.NewReader(cmp.Or[io.Reader](env.In, os.Stdin)).ReadString('\n')

@@ -110,8 +110,8 @@ func TestElectLastObserver(t *testing.T) {
 		c.forbidChanges()
 		require.Contains(c.t, c.run(exit.Refused, "promote 4"), "lift its truncation guard")
 		c.answer = strings.NewReader("y\n")
-		require.Regexp(c.t, `(?m)^orders-0 +4 +5 +2000-01-01 00:00:00 +1 2 3 +records held only by offline replicas$`,
-			c.run(exit.Refused, "failover --elect-only --fenced"))
+		require.Regexp(c.t, `(?m)^orders-0 +4 +5 +2000-01-01 00:00:00 +1 2 3$`,
+			c.run(exit.Refused, "failover --elect-only --fenced -v"))
 
 		ctx, interrupt := context.WithCancel(c.t.Context())
 		c.answer = atPrompt(interrupt)

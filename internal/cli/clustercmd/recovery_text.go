@@ -67,7 +67,7 @@ func (s *recoveryScreen) printPlanning(event recovery.Event) {
 	case recovery.Unreadable:
 		s.printf("Saved files on this host may be left out: %s. Run this command as the broker's user.", e.Err)
 	case recovery.LogsCompared:
-		printTable(s, e.Elections, electionHeader, electionRow)
+		s.printElections(e.Elections)
 		s.printf("")
 	case recovery.PlanRefused:
 		s.printf(refusalNotice)
@@ -149,33 +149,6 @@ func (s *recoveryScreen) printNothingToElect(e recovery.NothingToElect) {
 	default:
 		s.printf("every partition has a leader")
 	}
-}
-
-var electionHeader = table.Row{
-	"partition", "leader", "log end", "last record (UTC)", "other live logs", "offline", "loss",
-}
-
-func electionRow(e operate.Election) table.Row {
-	if e.Leader == kafka.None {
-		return table.Row{e, "none", "", "", "", cmdutil.Join(e.Offline), e.Problem}
-	}
-
-	best := e.Logs[0]
-	var others []string
-	for _, l := range e.Logs[1:] {
-		others = append(others, fmt.Sprintf("%d: %d", l.Broker, l.End.Value))
-	}
-
-	var last string
-	if !best.LastTime.IsZero() {
-		last = best.LastTime.UTC().Format(time.DateTime)
-	}
-
-	loss := "records held only by offline replicas"
-	if e.Safe {
-		loss = "none with acks=all, unless a live replica lost its tail"
-	}
-	return table.Row{e, e.Leader, best.End.Value, last, strings.Join(others, ", "), cmdutil.Join(e.Offline), loss}
 }
 
 func (s *recoveryScreen) printFenced(e recovery.Fenced) {

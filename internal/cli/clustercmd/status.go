@@ -2,7 +2,6 @@ package clustercmd
 
 import (
 	"context"
-	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -92,11 +91,11 @@ func runStatus(ctx context.Context, env *cmdutil.Env, o *statusOptions) error {
 
 	options := status.Options{IgnoreTopics: o.ignoreTopics, ControllerRacks: racks}
 	if o.restart.Known {
-		return checkRestart(env.Out, o, s, options)
+		return checkRestart(env, o, s, options)
 	}
 
 	r := status.NewReport(s, options)
-	if err := printStatus(env.Out, o, r); err != nil {
+	if err := printStatus(env, o, r); err != nil {
 		return err
 	}
 	if r.Verdict != status.OK {
@@ -105,11 +104,11 @@ func runStatus(ctx context.Context, env *cmdutil.Env, o *statusOptions) error {
 	return nil
 }
 
-func printStatus(w io.Writer, o *statusOptions, r *status.Report) error {
-	if done, err := o.format.EncodeJSON(w, r); done {
+func printStatus(env *cmdutil.Env, o *statusOptions, r *status.Report) error {
+	if done, err := o.format.EncodeJSON(env.Out, r); done {
 		return err
 	}
-	return WriteStatus(w, r, o.flags(), o.verbose)
+	return WriteStatus(env.Wrapping().Out, r, o.flags(), o.verbose)
 }
 
 // parseControllerRacks parses ID=RACK pairs. If the quorum is known, each ID must be one of its voters.
@@ -130,15 +129,15 @@ func parseControllerRacks(quorum *kafka.Quorum, pairs []string) (health.Controll
 	return racks, nil
 }
 
-func checkRestart(w io.Writer, o *statusOptions, s *kafka.Snapshot, options status.Options) error {
+func checkRestart(env *cmdutil.Env, o *statusOptions, s *kafka.Snapshot, options status.Options) error {
 	check, err := status.CanRestart(s, o.restart.Value, options)
 	if err != nil {
 		return err
 	}
 
-	done, err := o.format.EncodeJSON(w, check)
+	done, err := o.format.EncodeJSON(env.Out, check)
 	if !done {
-		err = writeRestartCheck(w, check)
+		err = writeRestartCheck(env.Wrapping().Out, check)
 	}
 	if err == nil && !check.Safe {
 		return cmdutil.ErrReported

@@ -13,6 +13,7 @@ import (
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/patch/anchor"
+	"observer-patch/internal/textutil"
 	"observer-patch/internal/upstream/advisory"
 	"observer-patch/internal/upstream/release"
 )
@@ -28,6 +29,8 @@ type Env struct {
 	// Out receives results; Err receives progress and logs.
 	Out io.Writer
 	Err io.Writer
+	// Width is the number of columns at which text for people is wrapped, or 0.
+	Width int
 	// Data has versions.yaml, versions.lock, anchors/ and patches/; --data replaces it.
 	Data fs.FS
 	// DataDir is the directory named by --data, empty for the embedded data.
@@ -36,6 +39,13 @@ type Env struct {
 	Log *slog.Logger
 	// Version names this build of the tool.
 	Version string
+}
+
+// Wrapping returns a copy of e that wraps its results at e.Width. It must not be used for JSON.
+func (e *Env) Wrapping() *Env {
+	wrapping := *e
+	wrapping.Out = textutil.WrappingWriter{Writer: e.Out, Width: e.Width}
+	return &wrapping
 }
 
 // Matrix parses versions.yaml in e.Data.

@@ -46,6 +46,7 @@ func newReader(t testing.TB) *reader {
 	t.Setenv("XDG_STATE_HOME", r.path("state"))
 	t.Setenv(kafka.ConfigVariable, r.path("contexts.yaml"))
 	t.Setenv(kafka.ContextVariable, "")
+	t.Setenv("COLUMNS", "80")
 	r.removeClusterAtExit()
 	return r
 }

@@ -1,0 +1,35 @@
+package textutil
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
+
+func TestWrap(t *testing.T) {
+	tests := []struct {
+		name string
+		// lines is the result at 24 columns. Joined by spaces, they are the input.
+		lines []string
+	}{
+		{name: "between words", lines: []string{"losing nothing if their", "disks are intact"}},
+		{name: "indentation", lines: []string{"  losing nothing if its", "  disk is intact"}},
+		{name: "a bullet", lines: []string{"  - losing nothing if", "    their disks are"}},
+		{name: "columns are not bytes", lines: []string{"✓ rpo   no records at 12", "        noon"}},
+		{name: "a command", lines: []string{"  observer-patch failover --to west"}},
+		{name: "a quoted command", lines: []string{"first run", "'observer-patch salvage -v',", "then wait"}},
+		{name: "a command after a word", lines: []string{"undo:", "observer-patch demote 3 4"}},
+		{name: "an error is no command", lines: []string{"observer-patch: nothing", "was changed"}},
+		{name: "a table", lines: []string{"orders-0  3  4  held by offline replicas"}},
+	}
+	for _, test := range tests {
+		input := test.lines[0]
+		for _, line := range test.lines[1:] {
+			input += " " + strings.TrimSpace(line)
+		}
+
+		assert.Equal(t, strings.Join(test.lines, "\n")+"\n", Wrap(input+"\n", 24), test.name)
+		assert.Equal(t, input, Wrap(input, 0), test.name)
+	}
+}

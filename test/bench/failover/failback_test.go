@@ -1,0 +1,71 @@
+package failover_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"observer-patch/internal/cli/clustercmd"
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework"
+	"observer-patch/test/framework/report"
+	"observer-patch/test/framework/tier"
+)
+
+// TestFailbackTime loses a record of every partition, and measures salvage and switchover from east's return.
+func TestFailbackTime(t *testing.T) {
+	tier.Requested(t, *measure, "make bench")
+	f := framework.Start(t, localkafka.Spec{
+		Brokers:    4,
+		Racks:      map[int32]string{1: "east", 2: "east", 3: "west", 4: "west"},
+		Properties: map[string]string{"log.index.size.max.bytes": "4096", "replica.lag.time.max.ms": "30000"},
+	})
+	t.Chdir(t.TempDir())
+	f.Set("observer.racks", "west")
+	f.CreatePartitions(topic(0), slices.Repeat([][]int32{{1, 2, 3, 4}, {2, 1, 4, 3}}, partitions/2))
+	writeToEachPartition(f, 1)
+	f.Await("the observers have caught up", func(t *assert.CollectT) {
+		require.Equal(t, exit.Done, f.TryCommand("status").Code)
+	})
+
+	f.Stop(3, 4)
+	writeToEachPartition(f, 1)
+	f.Kill(1, 2)
+	f.Restart(3, 4)
+	f.Command(exit.Done, "failover", "--to", "west", "--fenced", "--yes")
+	writeToEachPartition(f, 3)
+	f.Restart(1, 2)
+
+	began := time.Now()
+	var salvage clustercmd.Outcome
+	f.CommandJSON(f, &salvage, "salvage", "--yes")
+	require.Nil(f, salvage.Error)
+	salvaged := time.Since(began)
+	f.Command(exit.Done, "switchover", "--to", "east", "--all", "--yes")
+	total := time.Since(began)
+
+	table := report.NewTable("failback of 100 partitions", "time")
+	for _, step := range salvage.Steps {
+		table.Row("salvage: "+step.Name, fmt.Sprintf("%.1fs", step.Seconds))
+	}
+	table.Row("salvage, with its plan", salvaged.Round(100*time.Millisecond))
+	table.Row("salvage and switchover", total.Round(100*time.Millisecond))
+	fmt.Printf("%sThe bound for a failback: 10 s.\n", table)
+}
+
+func writeToEachPartition(f framework.Fixture, seed int32) {
+	client := f.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.SeedBrokers(f.Cluster.Node(seed).Addr()))
+	defer client.Close()
+
+	var records []*kgo.Record
+	for partition := range int32(partitions) {
+		records = append(records, &kgo.Record{Topic: topic(0), Partition: partition})
+	}
+	require.NoError(f, client.ProduceSync(f.Context(), records...).FirstErr())
+}
