@@ -55,10 +55,11 @@ var formats = map[string]string{
 	"watch-events-broker": "watch: map[string]any",
 	"watch-state":         "watch: watch.storedState",
 
-	"note-incident": "state: state.Incident",
-	"note-layout":   "layout: layout.Layout",
-	"note-recovery": "state: state.boundState",
-	"note-settled":  "state: []string",
+	"note-incident":   "state: state.Incident",
+	"note-layout":     "layout: layout.Layout",
+	"note-recovery":   "state: state.boundState",
+	"note-switchover": "operate: operate.PendingSwitchover",
+	"note-settled":    "state: []string",
 
 	"contexts":        "kafka: kafka.Contexts",
 	"export-manifest": "export: export.Segment",

@@ -185,7 +185,7 @@ func TestElectStatesConditionOfNoLoss(t *testing.T) {
 func TestElectNeverStopsQuorum(t *testing.T) {
 	withIncident(t, fakekafka.Spec{Controllers: []int32{1, 2, 3}}, 1, oneObserver, func(c *incident) {
 		c.diverge()
-		outcome := c.advised(exit.Done, "salvage --dry-run", "which the controller quorum may not survive")
+		outcome := c.advised(exit.Done, "salvage --dry-run")
 		require.Len(c.t, outcome.Advice, 1)
 		require.Equal(c.t, advice.RecoverAtNewOffsets, outcome.Advice[0].Goal)
 	})

@@ -30,7 +30,7 @@ func TestABadNoteChangesNothingAndHasAWayOut(t *testing.T) {
 		"a lifted bound":       recovery + `"maxLag":[{"key":"observer.max.lag.ms","temporary":"5000"}]}`,
 		"a relative path":      recovery + `"exports":[{"dir":"../etc"}]}`,
 		"an escape sequence":   recovery + `"exports":[{"dir":"/a","host":"\u001b[2J"}]}`,
-		"a flag in the advice": recovery + `"running":{"selection":["--fenced"]}}`,
+		"a flag in the advice": recovery + `"phase":"electing","running":{"selection":["--fenced"]}}`,
 		"a null loss":          `incident {"topics":{"x":null}}`,
 		"a path as a topic":    `incident {"topics":{"x":{"topic":"../a","topicId":"x"}}}`,
 		"newer settled files":  `settled v2:[]`,

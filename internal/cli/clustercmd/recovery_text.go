@@ -75,8 +75,6 @@ func (s *recoveryScreen) printPlanning(event recovery.Event) {
 		s.printFenced(e)
 	case recovery.Proposal:
 		s.printProposal(e)
-	case recovery.OffsetsUnrestorable:
-		s.printUnrestorable(e)
 	}
 }
 
@@ -346,13 +344,4 @@ func (s *recoveryScreen) printClosed(e recovery.Closed) {
 		s.printf("Saved files remain on %s. To free their space, see 'observer-patch salvage delete --help'.",
 			textutil.Brokers(e.Saving))
 	}
-}
-
-func (s *recoveryScreen) printUnrestorable(e recovery.OffsetsUnrestorable) {
-	reason := "including a diverged observer. Name fewer partitions"
-	if e.LosesQuorum {
-		reason = "which the controller quorum may not survive"
-	}
-	s.printf("\nTheir original offsets cannot be restored: that takes an outage of %s, %s.",
-		textutil.Brokers(e.Outage), reason)
 }

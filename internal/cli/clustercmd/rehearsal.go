@@ -105,6 +105,10 @@ func printRehearsal(w io.Writer, r *recovery.Rehearsal) {
 		printGapPlan(w, r.Plan.GapPlan)
 	}
 
+	for _, remark := range r.Tuning {
+		fmt.Fprintln(w, remark)
+	}
+
 	if len(r.ApplicationsAtRisk) > 0 {
 		fmt.Fprintln(w, "\nIf records are lost, the owners of these applications must act:")
 	}

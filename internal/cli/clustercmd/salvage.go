@@ -80,6 +80,8 @@ Requires the ACLs of 'observer-patch failover', and WRITE on the topics that a d
 		"also read the saved files in this log `directory`, such as a copy of a broker's disk; repeatable")
 	f.BoolVar(&request.WriteOff, "write-off", false,
 		"give up the lost records that cannot be exported; without a topic, also stop waiting for offline brokers")
+	f.BoolVar(&request.EmptyObservers, "empty-observers", false,
+		"also truncate observers whose leaders have none of their records, so that only the export has them")
 	f.Int64Var(&throttle, "throttle", 0, fmt.Sprintf("let replicas catch up at this many MB/s per broker, and wait "+
 		"for them; 0 for no limit (default: %d for full copies only)", defaultThrottle))
 	addDecisionFlags(f, &request.Decisions)

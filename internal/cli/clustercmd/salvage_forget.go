@@ -24,9 +24,10 @@ var forgettingRisks = map[string]string{
 	"recovery": "Nothing will restore what a failover has changed, or wait for the records of offline brokers. " +
 		"Replicas that hold lost records may save and truncate them. " +
 		"Check min.insync.replicas, the observer settings and the assignments yourself.",
-	"incident": "The incident report, its decisions and the progress of replays are forgotten.",
-	"settled":  "Saved files that were exported or written off will be reported again.",
-	"layout":   "The shapes of all topics and the drained brokers are forgotten; run protect again.",
+	"incident":   "The incident report, its decisions and the progress of replays are forgotten.",
+	"settled":    "Saved files that were exported or written off will be reported again.",
+	"switchover": "Status will no longer advise finishing the interrupted switchover.",
+	"layout":     "The shapes of all topics and the drained brokers are forgotten; run protect again.",
 }
 
 type forgetOptions struct {
@@ -38,8 +39,10 @@ func newSalvageForget(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "forget NOTE",
 		Short: "Back up and delete state that this tool has stored in the cluster",
-		Long: `Delete one of the notes in which this tool keeps its state in the cluster: recovery, incident, settled or
-layout. The note is first saved to a new file in the current directory, and nothing that it says is carried out. If a
+		Long: `Delete one of the notes in which this tool keeps its state in the cluster: recovery, incident, settled,
+switchover or layout.
+
+The note is first saved to a new file in the current directory, and nothing that it says is carried out. If a
 newer observer-patch has written the note, use that version instead.
 
 Requires DESCRIBE_CONFIGS and ALTER_CONFIGS on the cluster.`,

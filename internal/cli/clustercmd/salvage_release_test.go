@@ -200,7 +200,7 @@ func TestStatusShowsTheWayOutOfAnUnsavedTail(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.SetDefault(kafka.SavedMaxBytesKey, "1")
 		c.diverge()
-		c.run(exit.Failed, "status", "Broker 4 could not save its records of orders-0", kafka.SavedMaxBytesKey)
+		c.run(exit.Failed, "status", "Broker 4 could not save records of orders-0", kafka.SavedMaxBytesKey)
 
 		c.SetDefault(kafka.SavedMaxBytesKey, "1000000")
 		c.Stop(4)

@@ -70,7 +70,7 @@ func TestSwitchoverRefusals(t *testing.T) {
 				c.LoseTail(5, 1, 2)
 				c.Start(1, 2)
 			},
-			want: "broker 3 is diverged",
+			want: "'observer-patch salvage'",
 		},
 		{name: "no leader", fault: func(c console) { c.Kill(1, 2) }, want: "it has no leader"},
 		{name: "no spare controller", fault: func(c console) { c.Kill(103) }, want: "only 2 of 3 controllers"},

@@ -90,6 +90,8 @@ type Targets struct {
 
 	// Fenced confirms that the offline brokers have stopped, because an earlier step stops them.
 	Fenced bool `json:"fenced,omitempty"`
+	// EmptyObservers lets [Salvage] truncate observers with which their leaders have no record in common.
+	EmptyObservers bool `json:"emptyObservers,omitempty"`
 	// DefaultOnly skips the topics that have their own observer list.
 	DefaultOnly bool `json:"defaultOnly,omitempty"`
 	// IgnoreFile lets a first observer list supersede the brokers' observer.ids file.
@@ -117,6 +119,8 @@ const (
 	RecoverAtNewOffsets Goal = "recover-at-new-offsets"
 	// RestoreOffsets elects diverged observers, and appends the records of the former leaders.
 	RestoreOffsets Goal = "restore-offsets"
+	// KeepSoleCopies is [RestoreOffsets] where the leaders have none of the observers' records.
+	KeepSoleCopies Goal = "keep-sole-copies"
 	// GiveUp ends a recovery without the records of brokers that will not return.
 	GiveUp Goal = "give-up"
 	// Undo reverts a command.

@@ -110,6 +110,7 @@ const (
 	ElectsBestLog       Effect = "elects-best-log"
 	ElectsObservers     Effect = "elects-observers"
 	RecoversRecords     Effect = "recovers-records"
+	EmptiesObservers    Effect = "empties-observers"
 	FinishesRecovery    Effect = "finishes-recovery"
 	RepairsApplications Effect = "repairs-applications"
 	ResumesRecovery     Effect = "resumes-recovery"

@@ -107,7 +107,7 @@ func (s Step) arguments() arguments {
 	case ResetInvalid:
 		return command("policy", "reset", "--invalid")
 	case Protect:
-		args := command("protect").topicsOrAll(t).flag("--observer", digits(t.Brokers)...)
+		args := command("protect").topicsOrAll(t).flag("--observer", digits(t.Brokers)...).flag("--rack", t.Racks...)
 		if t.Observers > 0 {
 			args = args.flag("--count", strconv.Itoa(t.Observers))
 		}
@@ -130,7 +130,8 @@ func (s Step) arguments() arguments {
 	case Failover:
 		return command("failover").flag("--to", t.Racks...).flagIf(t.Fenced, "--fenced").with(t.Topics...)
 	case Salvage:
-		return command("salvage").flag("--export-dir", t.Path).with(t.Partitions...)
+		args := command("salvage").flagIf(t.EmptyObservers, "--empty-observers")
+		return args.flag("--export-dir", t.Path).with(t.Partitions...)
 	case WriteOff:
 		return command("salvage", "--write-off").with(t.Partitions...)
 	case Report:
@@ -243,6 +244,7 @@ var effectTexts = map[Effect]string{
 	ElectsBestLog:       "elects the best log",
 	ElectsObservers:     "elects the observers",
 	RecoversRecords:     "exports the records that the leaders lack; their owners then decide about a replay",
+	EmptiesObservers:    "exports the observers' logs and empties them; until a replay, only the export has the records",
 	FinishesRecovery:    "finishes the recovery",
 	RepairsApplications: "repairs groups and transactions, as soon as writes work",
 	ResumesRecovery:     "resumes where it stopped, unless it is still running",
@@ -299,7 +301,7 @@ func (s Step) Explanation() string {
 	case AfterDirectoryRepair:
 		return join("; ", "once its log directory is repaired", outcome)
 	case AfterClearingOldSite:
-		return join(": ", "only after stopping all old nodes, and clearing their controller logs", outcome)
+		return join(": ", "only after clearing the old controllers that have not joined the new quorum", outcome)
 	case AfterStoppingProducers:
 		return join("; ", "stop the producers first", outcome)
 	case AfterCopyingLogs:
@@ -402,6 +404,8 @@ func (p Procedure) heading() string {
 		return "As a last resort:"
 	case RecoverAtNewOffsets:
 		return "To recover them at new offsets, without downtime:"
+	case KeepSoleCopies:
+		return "Do all of this, in order, to keep every record. Writes stop meanwhile:"
 	case RestoreOffsets:
 		stop, _ := lo.Find(p.Steps, func(s Step) bool { return s.Kind == StopBrokers })
 		return fmt.Sprintf("Or, to restore their original offsets, with an outage of all topics on %s:",

@@ -149,6 +149,9 @@ func (p Partition) Hangs() bool {
 
 // NobodyFetches reports whether the leader is the likely cause of stalled followers. That is the case if all online
 // followers have stalled without a known cause, there are at least two, and at least one is a full replica.
+//
+// A follower that has the leader's last record shows nothing either way while writes hang. By the time that the ISR
+// has shrunk, an observer tells whether it still fetches; see [kafka.Log.Detached].
 func (p Partition) NobodyFetches() bool {
 	var stalled, full int
 	for _, broker := range p.Replicas {
@@ -157,6 +160,7 @@ func (p Partition) NobodyFetches() bool {
 		}
 		switch r := p.Replica(broker); {
 		case r.Condition == Offline:
+		case p.Uncommitted && r.Condition.Healthy() && r.Lag == kafka.Known[int64](0):
 		case r.Condition != Stalled || r.Cause != "":
 			return false
 		case p.IsObserver(broker):

@@ -78,6 +78,15 @@ func (f Failovers) Add(t *Topic, p *Partition, winner Log) {
 	own.End = winner.End.Value
 }
 
+// Explains reports whether an election has cut off the records of a leader epoch that begin at an offset.
+func (f Failovers) Explains(t *Topic, partition, epoch int32, from int64) bool {
+	entries := f[failoverKey(t, partition)]
+	own := entryFor(entries, epoch)
+	// A later election can have made a replica the leader that had already saved its tail.
+	beginsAtElection := slices.ContainsFunc(entries, func(e EpochEnd) bool { return e.End == from })
+	return own != nil && (own.End <= from || beginsAtElection)
+}
+
 // entryFor returns the entry for a log that ends in lastEpoch, or nil if the log is newer than all of them.
 func entryFor(entries []EpochEnd, lastEpoch int32) *EpochEnd {
 	for i, entry := range entries {

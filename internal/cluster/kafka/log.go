@@ -100,6 +100,13 @@ func (l Log) CommonEnd(other Log) Value[int64] {
 	return Known(min(l.endBefore(first), other.endBefore(first)))
 }
 
+// Holds reports whether the log has the records [from, until) of another log, the last of which has lastEpoch. Logs
+// that agree on the epoch of an offset agree on all that precedes it (KIP-101). It is false unless Epochs was read.
+func (l Log) Holds(from, until int64, lastEpoch int32) bool {
+	i, found := l.findEpoch(lastEpoch)
+	return found && l.Start.Value <= from && until <= l.Epochs[i].End
+}
+
 func (l Log) findEpoch(epoch int32) (int, bool) {
 	return slices.BinarySearchFunc(l.Epochs, epoch, func(e EpochEnd, epoch int32) int {
 		return cmp.Compare(e.Epoch, epoch)

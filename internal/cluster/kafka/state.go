@@ -28,6 +28,10 @@ const (
 	protocolKey     = "inter.broker.protocol.version"
 	logDirsKey      = "log.dirs"
 	logDirKey       = "log.dir"
+
+	ReceiveBufferKey  = "replica.socket.receive.buffer.bytes"
+	SendBufferKey     = "socket.send.buffer.bytes"
+	SessionTimeoutKey = "broker.session.timeout.ms"
 )
 
 // entryPartition ends the name of an entry.
@@ -63,6 +67,11 @@ type BrokerState struct {
 	MinISR Value[int32]
 	// FetchWait is the value of [FetchWaitKey].
 	FetchWait time.Duration
+	// ReceiveBuffer and SendBuffer are the bytes of [ReceiveBufferKey] and [SendBufferKey]: -1 for autotuning, and 0 if
+	// they are not reported.
+	ReceiveBuffer, SendBuffer int
+	// SessionTimeout is the value of [SessionTimeoutKey].
+	SessionTimeout time.Duration
 	// MetadataIdle is the value of [MetadataIdleKey], which has an effect only if the node is also a controller.
 	MetadataIdle Value[time.Duration]
 	// MetadataAge is the time since the controller wrote the newest metadata that the broker has applied.
@@ -158,6 +167,7 @@ func (c *Client) brokerState(ctx context.Context, broker int32) BrokerState {
 		ResourceName: fmt.Sprint(broker),
 		ConfigNames: []string{
 			stateKey, FetchWaitKey, MetadataIdleKey, CordonedKey, logDirsKey, logDirKey, protocolKey, MinISRKey,
+			ReceiveBufferKey, SendBufferKey, SessionTimeoutKey,
 		},
 	}}}
 
@@ -202,6 +212,10 @@ func parseState(entries map[string]string) BrokerState {
 	if n, err := strconv.ParseInt(entries[MinISRKey], 10, 32); err == nil {
 		state.MinISR = Known(int32(n))
 	}
+
+	state.ReceiveBuffer, _ = strconv.Atoi(entries[ReceiveBufferKey])
+	state.SendBuffer, _ = strconv.Atoi(entries[SendBufferKey])
+	state.SessionTimeout = milliseconds(SessionTimeoutKey).Value
 
 	state.Generation, _ = strconv.Atoi(entries[stateKey+".generation"])
 	for name, value := range entries {

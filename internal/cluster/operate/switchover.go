@@ -91,6 +91,11 @@ func PlanSwitchover(s *kafka.Snapshot, racks []string, sel TopicSelection) (Swit
 		return Switchover{}, err
 	}
 
+	pending := &PendingSwitchover{Racks: racks, Topics: sel.Named, IgnoredTopics: sel.Ignored}
+	if err := sw.planNote(s, pending); err != nil {
+		return Switchover{}, err
+	}
+
 	between := s.Observers.With(sw.Promote.Config)
 	return sw, CheckMaxLag(s, between.With(sw.Demote.Config))
 }
@@ -145,7 +150,12 @@ func (sw *Switchover) blocker(p health.Partition) error {
 	}
 
 	for _, broker := range replicas {
-		if condition := p.Replica(broker).Condition; !condition.Healthy() {
+		condition := p.Replica(broker).Condition
+		if condition == health.Diverged {
+			return advice.Errorf("its replica on broker %d has records that the leader lacks; first run %s",
+				broker, advice.Step{Kind: advice.Salvage})
+		}
+		if !condition.Healthy() {
 			return advice.Errorf("its replica on broker %d is %s; %s shows the details",
 				broker, condition, advice.Step{Kind: advice.Lag})
 		}
@@ -317,4 +327,39 @@ func (sw *Switchover) await(
 		progress(left)
 		time.Sleep(max(pollInterval, time.Since(start)))
 	}
+}
+
+// FailbackRacks returns the racks of the switchover that undoes a failover: those of the brokers that it has left or,
+// if any was replaced, those of all observers. It returns nil while a switchover would refuse for an offline broker.
+func FailbackRacks(s *kafka.Snapshot, back state.Failback) []string {
+	assigned := map[int32]bool{}
+	observes := map[int32]bool{}
+	for p := range health.Partitions(s) {
+		movesBack := Selector(back.Topics).HasTopic(p.Topic.Name) && !slices.Contains(back.IgnoredTopics, p.Topic.Name)
+		for _, broker := range p.Replicas {
+			assigned[broker] = true
+			if movesBack && p.Lists(broker) {
+				observes[broker] = true
+			}
+		}
+	}
+
+	site := back.Brokers
+	if slices.ContainsFunc(site, func(broker int32) bool { return !assigned[broker] }) {
+		site = slices.Collect(maps.Keys(observes))
+	}
+
+	var racks []string
+	for _, id := range site {
+		b := s.Broker(id)
+		if !b.Alive {
+			return nil
+		}
+		if observes[id] && b.Rack != "" {
+			racks = append(racks, b.Rack)
+		}
+	}
+
+	slices.Sort(racks)
+	return slices.Compact(racks)
 }

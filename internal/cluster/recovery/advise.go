@@ -1,9 +1,7 @@
 package recovery
 
 import (
-	"net"
 	"slices"
-	"strconv"
 
 	"github.com/samber/lo"
 
@@ -12,6 +10,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/internal/textutil"
 )
 
 func (r *run) advise(alternatives ...advice.Procedure) {
@@ -35,33 +34,45 @@ func (r *run) salvageStep(forecast advice.Forecast) advice.Step {
 	return advice.Step{Kind: advice.Salvage, Targets: targets, Forecast: forecast}
 }
 
-func (e *election) adviseAfterElection(done Done) {
+// nextSteps returns the steps of the recovery's phase, after starting the brokers that they wait for.
+func (r *run) nextSteps(open *state.Outstanding, needed ...int32) []advice.Step {
+	if due := open.DueElection(r.snapshot); due != nil {
+		return due
+	}
+
+	steps := r.startStopped(slices.Concat(open.Awaited, needed), advice.ReplicatesNewLeaders)
+	if len(open.WrittenOff) > 0 {
+		steps = append(steps, advice.Step{Kind: advice.Status, Forecast: advice.Forecast{Effect: advice.ShowsReplacement}})
+	}
+
+	// The remaining work may need writes. If this run could not restore them, a second run cannot either.
+	if len(steps) == 0 && health.AvailabilityOf(r.snapshot).Failing > 0 {
+		steps = append(steps, advice.Step{Kind: advice.Status})
+	}
+	return append(steps, open.Steps(r.snapshot)...)
+}
+
+func (e *election) adviseAfterElection() {
 	if e.result.Recovery == nil {
 		return
 	}
-	if e.state.Running != nil { // an interrupted failover comes first
-		e.adviseToContinue(e.state.Running.Step())
-		return
-	}
 
-	steps := e.startStopped(e.state.Brokers, advice.ReplicatesNewLeaders)
-	if done.Writable < done.Partitions && len(steps) == 0 {
-		steps = append(steps, advice.Step{Kind: advice.Status})
+	// Seconds after an outage, it is too early to give brokers up. Show what follows their return instead.
+	steps, giveUp := advice.SplitWriteOff(e.nextSteps(e.result.Recovery))
+	if len(giveUp) > 0 {
+		steps = append(steps, e.result.Recovery.DivergenceStep(e.snapshot))
 	}
-
-	finish := advice.Step{Kind: advice.Salvage, Forecast: advice.Forecast{Effect: advice.RecoversRecords}}
-	e.adviseToContinue(append(steps, finish)...)
+	e.adviseToContinue(steps...)
 }
 
 func (s *salvaging) adviseAfterDryRun(open *state.Outstanding) {
 	// After a failover, electing the diverged replicas would undo that failover.
 	if len(s.sources.diverged) > 0 && len(s.state.Failback.Brokers) == 0 {
-		s.adviseOnDiverged(s.sources)
+		s.adviseOnDiverged()
 	}
 
 	if s.sources.isEmpty() && len(s.orders) == 0 {
-		start := s.startStopped(open.Awaited, advice.ReplicatesNewLeaders)
-		s.adviseToContinue(append(start, open.Steps(s.snapshot)...)...)
+		s.adviseToContinue(s.nextSteps(open)...)
 	}
 }
 
@@ -72,19 +83,7 @@ func (s *salvaging) adviseAfterSalvage() {
 	}
 
 	if open := s.result.Recovery; open != nil {
-		needed := slices.Concat(open.Awaited, operate.BlockingBrokers(s.snapshot, s.sources.copied))
-		steps := s.startStopped(needed, advice.ReplicatesNewLeaders)
-		if len(open.WrittenOff) > 0 {
-			steps = append(steps, advice.Step{Kind: advice.Status, Forecast: advice.Forecast{Effect: advice.ShowsReplacement}})
-		}
-
-		// The remaining work may need writes. If this run could not restore them, a second run cannot either, so send
-		// the operator to status.
-		if len(steps) == 0 && health.AvailabilityOf(s.snapshot).Failing > 0 {
-			steps = append(steps, advice.Step{Kind: advice.Status})
-		}
-
-		s.adviseToContinue(append(steps, open.Steps(s.snapshot)...)...)
+		s.adviseToContinue(s.nextSteps(open, operate.BlockingBrokers(s.snapshot, s.sources.copied)...)...)
 		return
 	}
 
@@ -108,24 +107,15 @@ func (s *salvaging) failbackSteps() []advice.Step {
 		return nil
 	}
 
-	var racks []string
-	for _, b := range s.snapshot.Brokers {
-		listed := s.snapshot.Observers.Union().Contains(b)
-		if slices.Contains(back.Brokers, b.ID) && b.Alive && listed && b.Rack != "" {
-			racks = append(racks, b.Rack)
-		}
+	racks := operate.FailbackRacks(s.snapshot, back)
+	if len(racks) == 0 {
+		return nil
 	}
-
-	// A switchover refuses while a broker of the site is offline.
-	if len(racks) > 0 && lo.EveryBy(back.Brokers, func(b int32) bool { return s.snapshot.Broker(b).Alive }) {
-		slices.Sort(racks)
-		return []advice.Step{{
-			Kind:     advice.Switchover,
-			Targets:  advice.Targets{Racks: slices.Compact(racks), Topics: back.Topics, IgnoredTopics: back.IgnoredTopics},
-			Forecast: advice.Forecast{Effect: advice.FailsBack},
-		}}
-	}
-	return nil
+	return []advice.Step{{
+		Kind:     advice.Switchover,
+		Targets:  advice.Targets{Racks: racks, Topics: back.Topics, IgnoredTopics: back.IgnoredTopics},
+		Forecast: advice.Forecast{Effect: advice.FailsBack},
+	}}
 }
 
 // startStopped returns a step that starts the given brokers, leaving out any that are online or written off. It returns
@@ -143,21 +133,6 @@ func (r *run) startStopped(brokers []int32, effect advice.Effect) []advice.Step 
 	}}
 }
 
-// duringOutage returns the steps that perform a step while the brokers are stopped.
-func duringOutage(brokers []int32, step advice.Step) []advice.Step {
-	return []advice.Step{
-		{Kind: advice.StopBrokers, Targets: advice.Targets{Brokers: brokers}},
-		step,
-		{Kind: advice.StartBrokers, Targets: advice.Targets{Brokers: brokers}},
-	}
-}
-
-// connectionVia returns the bootstrap server that keeps working when only the given broker is left.
-func (r *run) connectionVia(broker int32) string {
-	b := r.snapshot.Broker(broker)
-	return net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
-}
-
 // adviseOnBlocked handles elections in which the controller would prefer another broker to the broker with the best
 // log. It advises stopping the preferred brokers during the election, unless the quorum needs them.
 func (r *run) adviseOnBlocked(blocked []operate.Election) {
@@ -170,7 +145,7 @@ func (r *run) adviseOnBlocked(blocked []operate.Election) {
 
 	election := advice.Step{
 		Kind:     advice.Elect,
-		Targets:  advice.Targets{Via: r.connectionVia(first.Logs[0].Broker), Fenced: len(first.Offline) == 0},
+		Targets:  advice.Targets{Fenced: len(first.Offline) == 0},
 		Forecast: advice.Forecast{Effect: advice.ElectsBestLog},
 	}
 
@@ -181,42 +156,33 @@ func (r *run) adviseOnBlocked(blocked []operate.Election) {
 			election.Targets.Partitions = append(election.Targets.Partitions, operate.PartitionArgument(e.PartitionID))
 		}
 	}
-	r.advise(advice.Procedure{Goal: advice.Unblock, Steps: duringOutage(first.Stop, election)})
+	steps := operate.DuringOutage(first.Stop, r.snapshot.Broker(first.Logs[0].Broker), election)
+	r.advise(advice.Procedure{Goal: advice.Unblock, Steps: steps})
 }
 
 // adviseOnDiverged advises how to keep the records of both the leaders and the diverged observers: by replaying at new
 // offsets or, where possible, by electing the observers to restore the original offsets.
-func (r *run) adviseOnDiverged(src sources) {
-	diverged := src.diverged
-	steps := r.startStopped(operate.BlockingBrokers(r.snapshot, src.copied), advice.EnablesRebuild)
-	steps = append(steps, r.salvageStep(advice.Forecast{Effect: advice.RecoversRecords}))
-	atNewOffsets := advice.Procedure{Goal: advice.RecoverAtNewOffsets, Steps: steps}
-	observers := sortedSet(lo.Map(diverged, func(d operate.DivergedReplica, _ int) int32 { return d.Observer.Broker }))
-	outage := operate.CompetingBrokers(r.snapshot, diverged)
-	losesQuorum := !health.QuorumSurvives(r.snapshot, outage)
-	if losesQuorum || lo.Some(outage, observers) {
-		r.advise(atNewOffsets)
-		r.operator.Notify(OffsetsUnrestorable{Outage: outage, LosesQuorum: losesQuorum})
-		return
+func (s *salvaging) adviseOnDiverged() {
+	salvage := s.salvageStep(advice.Forecast{Effect: advice.RecoversRecords})
+	salvage.Targets.EmptyObservers = s.options.EmptyObservers
+	start := s.startStopped(operate.BlockingBrokers(s.snapshot, s.sources.copied), advice.EnablesRebuild)
+	alternatives := []advice.Procedure{{Goal: advice.RecoverAtNewOffsets, Steps: append(start, salvage)}}
+
+	scope := advice.Targets{Partitions: s.Selection, Path: s.dir}
+	if steps := operate.ElectDiverged(s.snapshot, s.sources.diverged, scope); steps != nil {
+		alternatives = append(alternatives, advice.Procedure{Goal: advice.RestoreOffsets, Steps: steps})
 	}
-	r.advise(atNewOffsets, r.restoreOffsets(outage, observers[0]))
+	s.advise(alternatives...)
 }
 
-func (r *run) restoreOffsets(outage []int32, observer int32) advice.Procedure {
-	export := advice.Step{
-		Kind:     advice.ExportBothSides,
-		Targets:  advice.Targets{Partitions: r.Selection, Path: r.dir},
-		Forecast: advice.Forecast{Condition: advice.AfterStoppingProducers},
+// checkSoleCopies refuses to empty the only replicas that have a partition's records. No confirmation overrides that.
+func (s *salvaging) checkSoleCopies() error {
+	sole := operate.SoleCopies(s.sources.diverged, s.state)
+	if len(sole) == 0 || s.options.EmptyObservers {
+		return nil
 	}
 
-	election := advice.Step{
-		Kind:     advice.Elect,
-		Targets:  advice.Targets{Partitions: r.Selection, Path: r.dir, Via: r.connectionVia(observer), Fenced: true},
-		Forecast: advice.Forecast{Effect: advice.ElectsObservers},
-	}
-
-	finish := advice.Step{Kind: advice.Salvage, Forecast: advice.Forecast{Effect: advice.FinishesRecovery}}
-	steps := []advice.Step{export}
-	steps = append(steps, duringOutage(outage, election)...)
-	return advice.Procedure{Goal: advice.RestoreOffsets, Steps: append(steps, finish)}
+	s.advise(operate.KeepSoleCopies(s.snapshot, s.sources.diverged, advice.Targets{Partitions: s.Selection, Path: s.dir}))
+	return advice.Refusef("only observers have the records of %s, and this would empty them. Follow the steps above; "+
+		"with --empty-observers, only the export keeps the records", textutil.JoinFirst(sole))
 }

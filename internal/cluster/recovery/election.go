@@ -240,7 +240,10 @@ func (e *election) proposal(undo safety.Plan) Proposal {
 		Gaps:      e.gaps,
 		Tiered:    e.tiered(),
 		Losses:    e.losses,
+		Staleness: operate.StalenessOf(e.possible, e.state),
 	}
+
+	e.result.Staleness = p.Staleness
 
 	if e.isFailover() {
 		p.Site = &e.site.Site
@@ -597,10 +600,42 @@ func (e *election) elect(ctx context.Context, plan safety.Plan) error {
 // new order of the replicas may take one epoch, but a leader that came and went takes two.
 func hadLeaderSince(p *kafka.Partition, epoch int32) bool { return p.LeaderEpoch > epoch+1 }
 
+// settleRegained forgets the saved files and the exported segments that the new leaders hold. A diverged observer has
+// saved its tail, and after its election those records are not lost.
+func (e *election) settleRegained() error {
+	logOf := func(o export.Origin) kafka.Log {
+		winner, elected := e.winners[o.PartitionID()]
+		if !elected || o.Find(e.snapshot) == nil {
+			return kafka.Log{}
+		}
+		return e.snapshot.Partition(o.Topic, o.Partition).Log(winner)
+	}
+
+	for broker, reported := range e.snapshot.States {
+		for _, f := range reported.Saved {
+			origin := export.Origin{Topic: f.Topic, TopicID: f.TopicID, Partition: f.Partition}
+			if logOf(origin).Holds(f.From, f.Until, f.Epoch) {
+				e.store.Settled.Add(broker, f)
+			}
+		}
+	}
+
+	exported, err := openExport(e.dir)
+	if err != nil {
+		return err
+	}
+	regained := exported.Where(func(s export.Segment) bool { return logOf(s.Origin).Holds(s.From, s.Until, s.LastEpoch) })
+	e.state.Exports.Forget(regained.IDs())
+	return regained.MarkSalvaged()
+}
+
 // finish reports whether writes work, and what is left.
 func (e *election) finish(ctx context.Context) error {
 	if e.supersedes(e.state.Running) {
 		e.state.Running = nil
+	}
+	if err := e.settleRegained(); err != nil {
+		return err
 	}
 
 	s, err := operate.SnapshotAfterChange(ctx, e.client)
@@ -628,7 +663,7 @@ func (e *election) finish(ctx context.Context) error {
 	if err := e.conclude(ctx); err != nil {
 		return err
 	}
-	e.adviseAfterElection(done)
+	e.adviseAfterElection()
 
 	switch {
 	case len(e.blocked) > 0:

@@ -66,6 +66,7 @@ type Proposal struct {
 	// Elections counts partitions, and Offline are the brokers whose records they give up for now.
 	Elections int
 	Offline   []int32
+	Staleness operate.Staleness
 	Gaps      GapPlan
 	// Tiered are the topics whose remote segments the elections can make unreadable.
 	Tiered []string
@@ -102,14 +103,6 @@ type SalvagePlan struct {
 	MaxLag   kafka.ConfigUpdates
 	Orders   []Order
 	WriteOff bool
-}
-
-// OffsetsUnrestorable explains why there is no [advice.RestoreOffsets] procedure.
-type OffsetsUnrestorable struct {
-	// Outage are the brokers that would have to stop.
-	Outage []int32
-	// LosesQuorum is set if the controller quorum may not survive that. Otherwise they include a diverged observer.
-	LosesQuorum bool
 }
 
 // Exported reports that endangered records are on disk, and have been read back.
@@ -194,33 +187,32 @@ type Closed struct {
 // Advised has the run's [Result.Advice].
 type Advised struct{ Alternatives []advice.Procedure }
 
-func (ExportUnreadable) event()    {}
-func (GroupsUnreachable) event()   {}
-func (TooManyToNote) event()       {}
-func (Reported) event()            {}
-func (AwaitingSessions) event()    {}
-func (NothingToElect) event()      {}
-func (NothingToSalvage) event()    {}
-func (Unreadable) event()          {}
-func (LogsCompared) event()        {}
-func (PlanRefused) event()         {}
-func (AwaitingLeases) event()      {}
-func (Fenced) event()              {}
-func (Proposal) event()            {}
-func (OffsetsUnrestorable) event() {}
-func (Exported) event()            {}
-func (AwaitingISRs) event()        {}
-func (GroupsRepaired) event()      {}
-func (TransactionsEnded) event()   {}
-func (GapsChecked) event()         {}
-func (Done) event()                {}
-func (NothingToDecide) event()     {}
-func (Replayed) event()            {}
-func (Released) event()            {}
-func (RebuildDeferred) event()     {}
-func (Rebuilding) event()          {}
-func (Copying) event()             {}
-func (SettingsRestored) event()    {}
-func (LeftOpen) event()            {}
-func (Closed) event()              {}
-func (Advised) event()             {}
+func (ExportUnreadable) event()  {}
+func (GroupsUnreachable) event() {}
+func (TooManyToNote) event()     {}
+func (Reported) event()          {}
+func (AwaitingSessions) event()  {}
+func (NothingToElect) event()    {}
+func (NothingToSalvage) event()  {}
+func (Unreadable) event()        {}
+func (LogsCompared) event()      {}
+func (PlanRefused) event()       {}
+func (AwaitingLeases) event()    {}
+func (Fenced) event()            {}
+func (Proposal) event()          {}
+func (Exported) event()          {}
+func (AwaitingISRs) event()      {}
+func (GroupsRepaired) event()    {}
+func (TransactionsEnded) event() {}
+func (GapsChecked) event()       {}
+func (Done) event()              {}
+func (NothingToDecide) event()   {}
+func (Replayed) event()          {}
+func (Released) event()          {}
+func (RebuildDeferred) event()   {}
+func (Rebuilding) event()        {}
+func (Copying) event()           {}
+func (SettingsRestored) event()  {}
+func (LeftOpen) event()          {}
+func (Closed) event()            {}
+func (Advised) event()           {}

@@ -203,7 +203,7 @@ func TestAResumedFailoverThatMovesNothingReportsFailingWrites(t *testing.T) {
 		c.Start(east...)
 		_, err := c.try(toWest(fenced))
 		assert.Error(c.t, err)
-		c.run(salvage)
+		c.run(salvageWith(recovery.SalvageOptions{Decisions: replayAll, EmptyObservers: true}))
 		c.requireRecovered()
 	})
 }

@@ -73,6 +73,8 @@ type Rehearsal struct {
 	MinISR []state.MinISR `json:"minIsr,omitempty"`
 	// ApplicationsAtRisk do not affect the verdict.
 	ApplicationsAtRisk []state.Action `json:"applicationsAtRisk,omitempty"`
+	// Tuning names settings that worsen the RPO or the RTO. It is for people, and does not affect the verdict.
+	Tuning []string `json:"tuning,omitempty"`
 	// Plan is the result of the failover's dry run.
 	Plan Result `json:"plan"`
 }
@@ -138,6 +140,7 @@ func Rehearse(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, o Re
 	topics := lo.UniqMap(electable, func(p health.Partition, _ int) string { return p.Topic.Name })
 	r.ApplicationsAtRisk = state.ApplicationsAtRisk(s, topics, listedGroups(ctx, client, s))
 
+	r.Tuning = slices.Concat(health.BufferWarnings(s), health.TimeoutWarnings(s))
 	r.Ready = len(r.Blockers()) == 0
 	return &r.Rehearsal, ctx.Err()
 }
@@ -242,6 +245,7 @@ func (r *rehearsing) leaderless() (electable, stranded []health.Partition) {
 func isStranded(p health.Partition) bool { return lo.EveryBy(p.Replicas, p.IsOffline) }
 
 func (r *rehearsing) checkFencing() Finding {
+	const byHand = "you would have to stop the old leaders yourself, and confirm that with --fenced"
 	electable, _ := r.leaderless()
 	wait, unproven := remainingLease(electable, r.after.States)
 
@@ -249,9 +253,9 @@ func (r *rehearsing) checkFencing() Finding {
 	case len(electable) == 0:
 		return passed("not needed, because no election is unclean")
 	case r.losesQuorum() || lo.HasKey(r.before.Observers.Configs, state.QuorumRecoveredKey):
-		return failed("takes --fenced: leases prove nothing after a quorum recovery")
+		return failed("%s: leases prove nothing after a quorum recovery", byHand)
 	case len(unproven) > 0:
-		return failed("takes --fenced: %s", whyUnproven(r.after, unproven, r.after.States))
+		return failed("%s: %s", byHand, whyUnproven(r.after, unproven, r.after.States))
 	}
 	return passed("leases prove after %s that the old leaders have stopped", wait)
 }

@@ -55,6 +55,8 @@ type Operator interface {
 type Result struct {
 	// Elections has an entry for each selected partition that had no leader.
 	Elections []Candidate `json:"elections,omitempty"`
+	// Staleness tells how much the elections give up.
+	Staleness operate.Staleness `json:"staleness,omitzero"`
 	// GapPlan has the offset gaps that the elections ask for, and GapOutcome what the new leaders have done.
 	GapPlan    GapPlan    `json:"gapPlan,omitzero"`
 	GapOutcome GapOutcome `json:"gapOutcome,omitzero"`
@@ -158,6 +160,7 @@ func (r *run) approve(ctx context.Context, p Proposal, steps ...operate.Step) (p
 			return nil
 		},
 		Question: p.question(),
+		Risks:    p.Staleness.Risks(),
 		Needs:    append(Permissions(ctx, r.client, r.snapshot, r.Options), p.writePermissions()...),
 		Steps:    steps,
 	})
@@ -189,14 +192,14 @@ func (p Proposal) question() string {
 	case p.Site != nil && len(p.Site.Topics) == 0:
 		return "The site is back. End the interrupted failover?"
 	case p.Site != nil:
-		return fmt.Sprintf("Fail over %s to %s?",
-			textutil.Count(len(p.Site.Topics), "topic"), textutil.JoinAnd(p.Site.Racks))
+		return fmt.Sprintf("Fail over %s to %s%s?",
+			textutil.Count(len(p.Site.Topics), "topic"), textutil.JoinAnd(p.Site.Racks), p.Staleness.Clause())
 	case p.Salvage != nil && p.Salvage.WriteOff:
 		return "Give up these records?"
 	case p.Salvage != nil:
 		return "Go ahead?"
 	}
-	return "Elect " + textutil.Count(p.Elections, "leader") + "?"
+	return "Elect " + textutil.Count(p.Elections, "leader") + p.Staleness.Clause() + "?"
 }
 
 // conclude stores the state, or closes the recovery if nothing is outstanding. The snapshot must be current.

@@ -31,6 +31,8 @@ type SalvageOptions struct {
 	// WriteOff gives up the records of the selected partitions that cannot be exported. Without a selection, it also
 	// stops waiting for offline brokers. Groups and transactions are still repaired.
 	WriteOff bool
+	// EmptyObservers permits truncating the observers of [operate.SoleCopies].
+	EmptyObservers bool
 	// Rate throttles truncated replicas as they catch up, and CopyRate throttles full copies. Both are in bytes per
 	// second per broker, and 0 is unlimited. The run waits for throttled replicas.
 	Rate, CopyRate int64
@@ -99,6 +101,9 @@ func (s *salvaging) perform(ctx context.Context) (err error) {
 	if s.sources, err = s.findSources(ctx); err != nil {
 		return err
 	}
+	if err := s.checkSoleCopies(); err != nil {
+		return err
+	}
 	if s.orders, err = s.resolveDecisions(); err != nil {
 		return err
 	}
@@ -119,6 +124,7 @@ func (s *salvaging) perform(ctx context.Context) (err error) {
 		return err
 	}
 
+	s.state.Phase = state.Salvaging
 	done, err := s.approve(ctx, proposal, s.steps()...)
 	if s.DryRun {
 		s.adviseAfterDryRun(proposal.Salvage.Outstanding)
@@ -155,7 +161,7 @@ func (s *salvaging) checkNotInterrupted() error {
 
 // plan describes the run. It changes the state only in memory.
 func (s *salvaging) plan(ctx context.Context) (Proposal, error) {
-	s.state.Phase = state.Salvaging
+	s.state.Phase = state.Waiting
 	s.state.Running = nil
 	s.rewindBeyondGaps()
 	s.unblocking = s.planUnblocking()

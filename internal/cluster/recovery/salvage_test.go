@@ -78,7 +78,7 @@ func TestEmptyDisks(t *testing.T) {
 				if test.restarts {
 					require.NoError(c.t, c.CommitOffset("billing", orders, 0, 2, -1))
 				}
-				c.run(salvage)
+				c.run(salvageWith(recovery.SalvageOptions{Decisions: replayAll, EmptyObservers: true}))
 				c.requireRecovered()
 				assert.Equal(c.t, test.want, c.CommittedOffset("billing", orders, 0))
 			})

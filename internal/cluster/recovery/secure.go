@@ -149,7 +149,8 @@ func (s *salvaging) unexplainedTails() []lostTail {
 func (s *salvaging) firstReused(tail lostTail) (offset int64, reused bool) {
 	t := s.snapshot.Topic(tail.Topic)
 	wasRewound := s.incident.Find(t.Name, t.EncodedID()).Explains(tail.Partition, tail.epoch, tail.From)
-	if export.IsInternal(t.Name) || wasRewound {
+	byElection := s.state.Failovers.Explains(t, tail.Partition, tail.epoch, tail.From)
+	if export.IsInternal(t.Name) || wasRewound || byElection {
 		return 0, false
 	}
 

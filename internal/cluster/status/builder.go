@@ -10,6 +10,7 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/layout"
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/state"
 )
 
@@ -30,6 +31,13 @@ type builder struct {
 
 	// diverged counts the partitions with a diverged replica.
 	diverged int
+	// returned is set if an election accounts for all diverged replicas, so that they are no new loss.
+	returned bool
+	// soleCopies is the result of [operate.SoleCopies], and keep is the way out of it.
+	soleCopies []string
+	keep       advice.Procedure
+	// switchover is nil unless one is unfinished.
+	switchover *operate.PendingSwitchover
 	// unresponsive counts the partitions with an unresponsive ISR member.
 	unresponsive int
 	// unfetched has the leaders from which no follower fetches; see [health.Partition.NobodyFetches].
@@ -81,7 +89,7 @@ type fault struct {
 	faultKind
 	topics     []string
 	partitions []string
-	// records is their total lag or, if they have diverged, the number of offsets that only they have.
+	// records is their total lag.
 	records int64
 }
 
@@ -277,9 +285,6 @@ func (rb *builder) addFault(p health.Partition, kind faultKind, lag int64) {
 	f.topics = insert(f.topics, p.Topic.Name)
 	f.partitions = append(f.partitions, p.Name())
 	f.records += lag
-	if l := p.Log(kind.broker); l.Diverged && l.Common.Known {
-		f.records += l.Records(max(l.Common.Value, l.Start.Value), l.End.Value)
-	}
 }
 
 // unreachable returns the brokers that are not fenced, but do not respond.

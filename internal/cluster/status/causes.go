@@ -3,10 +3,16 @@ package status
 import (
 	"cmp"
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/textutil"
 )
@@ -16,14 +22,7 @@ func (rb *builder) addCauses() {
 	rb.addOfflineNodes()
 	rb.addBrokerCauses()
 	rb.addRefusalCauses()
-	for _, f := range rb.faults {
-		if f.condition == health.Unknown {
-			rb.Unknown = append(rb.Unknown, fmt.Sprintf("the log of %s %d for %s: %s",
-				roleName[f.observer], f.broker, textutil.JoinFirst(f.partitions), f.cause))
-		} else {
-			rb.addCause("%s", f)
-		}
-	}
+	rb.addFaults()
 
 	var standIns, surplus []int32
 	replaced := 0
@@ -79,12 +78,70 @@ func (rb *builder) addCauses() {
 	}
 }
 
+// addFaults describes each kind of fault once, however many brokers have it.
+func (rb *builder) addFaults() {
+	kindOf := func(f *fault) faultKind {
+		return faultKind{observer: f.observer, condition: f.condition, cause: f.cause}
+	}
+	for _, alike := range lo.PartitionBy(rb.faults, kindOf) {
+		f, brokers := mergeFaults(alike)
+		if f.condition == health.Unknown {
+			rb.Unknown = append(rb.Unknown, fmt.Sprintf("the log of %s for %s: %s",
+				nodes(roleName[f.observer], brokers), textutil.JoinFirst(f.partitions), f.cause))
+			continue
+		}
+
+		rb.addCause("%s", f.describe(brokers))
+		if f.observer && f.condition == health.Lagging && f.cause == "" {
+			rb.Cause = append(rb.Cause, health.BufferWarnings(rb.s)...)
+		}
+	}
+}
+
+// mergeFaults returns a fault with all partitions, those of applications first, and with the largest lag of a broker.
+func mergeFaults(alike []*fault) (merged fault, brokers []int32) {
+	merged.faultKind = alike[0].faultKind
+	lags := map[int32]int64{}
+	for _, f := range alike {
+		brokers = insert(brokers, f.broker)
+		lags[f.broker] += f.records
+		merged.records = max(merged.records, lags[f.broker])
+		merged.partitions = append(merged.partitions, f.partitions...)
+	}
+
+	isInternal := func(name string, _ int) bool { return strings.HasPrefix(name, "__") }
+	internal, applications := lo.FilterReject(lo.Uniq(merged.partitions), isInternal)
+	merged.partitions = append(applications, internal...)
+	return merged, brokers
+}
+
 // addSilentBrokers names the running brokers that cannot tell whether they hold saved records.
 func (rb *builder) addSilentBrokers() {
-	for _, b := range rb.Brokers {
-		if reason := rb.s.States[b.ID].Problem; reason != "" {
-			rb.Unknown = append(rb.Unknown, fmt.Sprintf("the saved records and refusals of broker %d: %s", b.ID, reason))
-		}
+	reason := func(id int32) string { return rb.s.States[id].Problem }
+	silent := rb.s.BrokersWhere(func(b kafka.Broker) bool { return reason(b.ID) != "" })
+	for _, alike := range lo.PartitionBy(silent, reason) {
+		rb.Unknown = append(rb.Unknown,
+			fmt.Sprintf("the saved records and refusals of %s: %s", textutil.Brokers(alike), reason(alike[0])))
+	}
+}
+
+// bothSidesDir is the export that two steps of [operate.ElectDiverged] share. Its name is the same in each report.
+const bothSidesDir = "salvage-both-sides"
+
+// explainDivergence tells records that have come back after an election from a new loss, and from a whole lost log.
+func (rb *builder) explainDivergence() {
+	if rb.diverged == 0 {
+		return
+	}
+
+	open, _ := state.Load(rb.s) // addOpenRecovery reports a damaged note
+	diverged, _ := operate.DivergedReplicas(rb.s, nil)
+	isNewLoss := func(d operate.DivergedReplica) bool { return !open.LeftBehind(d.PartitionID, d.Observer, d.Leader) }
+	rb.returned = rb.Recovery != nil && !slices.ContainsFunc(diverged, isNewLoss)
+
+	rb.soleCopies = operate.SoleCopies(diverged, open)
+	if len(rb.soleCopies) > 0 && rb.Leaderless == 0 && !rb.s.NoController {
+		rb.keep = operate.KeepSoleCopies(rb.s, diverged, advice.Targets{Path: bothSidesDir})
 	}
 }
 
@@ -94,11 +151,16 @@ func (rb *builder) addOpenRecovery() {
 	if rb.Recovery, err = state.Assess(rb.s); err != nil {
 		rb.Unknown = append(rb.Unknown, "the open recovery: "+err.Error())
 	}
-	if rb.Recovery != nil {
+
+	rb.explainDivergence()
+	if rb.Recovery != nil && rb.keep.Goal != advice.KeepSoleCopies { // that procedure undoes the loss
 		rb.Cause = append(rb.Cause, rb.Recovery.Findings()...)
 		rb.Cause = append(rb.Cause, rb.Recovery.Offsets.Findings()...)
 	}
 
+	if rb.switchover, err = operate.LoadSwitchover(rb.s); err != nil {
+		rb.Unknown = append(rb.Unknown, "the unfinished switchover: "+err.Error())
+	}
 	if rb.incident, err = state.LoadIncident(rb.s); err != nil {
 		rb.Unknown = append(rb.Unknown, "the incident report: "+err.Error())
 	}
@@ -110,19 +172,23 @@ func (rb *builder) addOpenRecovery() {
 }
 
 func (rb *builder) addOfflineNodes() {
-	var offline []string
-	for _, b := range rb.Brokers {
-		if !b.Alive {
-			name := fmt.Sprintf("%s %d", roleName[b.Observer && b.listed == b.Replicas], b.ID)
-			if b.Rack != "" {
-				name += fmt.Sprintf(" (rack %s)", b.Rack)
-			}
-			offline = append(offline, name)
-		}
+	type place struct{ role, rack string }
+	placeOf := func(id int32) place {
+		b := rb.byID[id]
+		return place{role: roleName[b.Observer && b.listed == b.Replicas], rack: b.Rack}
 	}
 
-	for _, id := range rb.offlineControllers() {
-		offline = append(offline, fmt.Sprintf("controller %d", id))
+	var offline []string
+	for _, ids := range lo.PartitionBy(rb.s.BrokersWhere(func(b kafka.Broker) bool { return !b.Alive }), placeOf) {
+		shared := placeOf(ids[0])
+		name := nodes(shared.role, ids)
+		if shared.rack != "" {
+			name += fmt.Sprintf(" (rack %s)", shared.rack)
+		}
+		offline = append(offline, name)
+	}
+	if ids := rb.offlineControllers(); len(ids) > 0 {
+		offline = append(offline, nodes("controller", ids))
 	}
 
 	if len(offline) > 0 {
@@ -150,16 +216,16 @@ func (rb *builder) addBrokerCauses() {
 			subject("Broker", ids, "does", "do"))
 	}
 
-	for _, b := range rb.Brokers {
-		if names := rb.unsaved[b.ID]; len(names) > 0 {
-			rb.addCause("Broker %d could not save its records of %s, so only its log has them. %s exports them, and then "+
-				"copies each partition in full. To avoid that copy, first free disk space or raise %s, and restart the broker.",
-				b.ID, textutil.JoinFirst(names), advice.Step{Kind: advice.Salvage}, kafka.SavedMaxBytesKey)
-		}
+	if ids := slices.Sorted(maps.Keys(rb.unsaved)); len(ids) > 0 {
+		names := lo.Uniq(lo.FlatMap(ids, func(id int32, _ int) []string { return rb.unsaved[id] }))
+		rb.addCause("%s could not save records of %s, so only the logs have them. %s exports them, and then "+
+			"copies each partition in full. To avoid that copy, first free disk space or raise %s, and restart %s.",
+			nodes("Broker", ids), textutil.JoinFirst(names), advice.Step{Kind: advice.Salvage}, kafka.SavedMaxBytesKey,
+			plural(len(ids), "the broker", "the brokers"))
 	}
 
 	if len(rb.unfetched) > 0 {
-		rb.addCause("No replica fetches from %s, the %s of %s.", textutil.Brokers(rb.unfetched),
+		rb.addCause("No replica is seen to fetch from %s, the %s of %s.", textutil.Brokers(rb.unfetched),
 			plural(len(rb.unfetched), "leader", "leaders"), textutil.JoinFirst(rb.unfetchedPartitions))
 	}
 	if ids := rb.s.BrokersWhere(func(b kafka.Broker) bool { return b.Outdated }); len(ids) > 0 {
@@ -168,7 +234,12 @@ func (rb *builder) addBrokerCauses() {
 }
 
 // String describes the fault in one sentence.
-func (f *fault) String() string {
+func (f *fault) String() string { return f.describe([]int32{f.broker}) }
+
+// describe is like String, for a fault that the brokers share.
+func (f *fault) describe(brokers []int32) string {
+	verb := func(one, more string) string { return plural(len(brokers), one, more) }
+	lag := verb("", "up to ") + textutil.Count(f.records, "record")
 	role := "Broker"
 	names := textutil.JoinFirst(f.partitions)
 	records := "records"
@@ -177,32 +248,32 @@ func (f *fault) String() string {
 		role = "Observer"
 	}
 	if f.records > 0 {
-		records = textutil.Count(f.records, "record")
+		records = lag
 	}
 
 	var text string
 	switch f.condition {
 	case health.Diverged:
-		text = "has stopped replicating " + names
-		cause = fmt.Sprintf("it keeps %s that %s lost", records,
-			plural(len(f.partitions), "the leader has", "their leaders have"))
+		text = verb("has", "have") + " stopped replicating " + names
+		cause = verb("it keeps", "they keep") + " records that " +
+			plural(len(f.partitions), "the leader lacks", "the leaders lack")
 	case health.Stalled:
-		text = fmt.Sprintf("is stalled on %s, %s behind", names, textutil.Count(f.records, "record"))
-		cause = cmp.Or(cause, "it fetched nothing within "+FormatDelay(kafka.CatchUpWindow.Milliseconds()))
+		text = fmt.Sprintf("%s stalled on %s, %s behind", verb("is", "are"), names, lag)
+		cause = cmp.Or(cause, verb("it", "they")+" fetched nothing within "+FormatDelay(kafka.CatchUpWindow.Milliseconds()))
 	case health.Lagging:
-		text = fmt.Sprintf("lags by %s on %s", records, names)
+		text = fmt.Sprintf("%s by %s on %s", verb("lags", "lag"), records, names)
 	case health.Offline:
-		text = "does not replicate " + names
+		text = verb("does", "do") + " not replicate " + names
 	case health.Unknown:
-		text = "is not known to replicate " + names
+		text = verb("is", "are") + " not known to replicate " + names
 	default:
-		text = "has caught up, but has not joined the ISR of " + names
+		text = fmt.Sprintf("%[1]s caught up, but %[1]s not joined the ISR of %[2]s", verb("has", "have"), names)
 	}
 
 	if cause != "" {
 		text += ": " + cause
 	}
-	return fmt.Sprintf("%s %d %s.", role, f.broker, text)
+	return fmt.Sprintf("%s %s.", nodes(role, brokers), text)
 }
 
 func (rb *builder) addCause(format string, args ...any) {

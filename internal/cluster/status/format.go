@@ -23,8 +23,16 @@ func joinTruncated(names []string) string {
 
 // subject begins a sentence: "Observers 4 and 5 have".
 func subject(kind string, ids []int32, one, more string) string {
-	return kind + plural(len(ids), " ", "s ") + textutil.JoinIDs(ids) + " " + plural(len(ids), one, more)
+	return nodes(kind, ids) + " " + plural(len(ids), one, more)
 }
+
+// nodes formats "observers 4 and 5".
+func nodes(kind string, ids []int32) string {
+	return kind + plural(len(ids), " ", "s ") + textutil.JoinIDs(ids)
+}
+
+// anyOf formats "4 or 5".
+func anyOf(ids []int32) string { return strings.Replace(textutil.JoinIDs(ids), " and ", " or ", 1) }
 
 func plural(n int, one, more string) string {
 	if n == 1 {

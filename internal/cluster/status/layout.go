@@ -24,7 +24,7 @@ func (rb *builder) loadLayout() {
 
 // checkLayout reports drift. Only missing replicas affect the verdict.
 func (rb *builder) checkLayout() {
-	if rb.planner == nil || rb.planner.IsEmpty() {
+	if rb.planner == nil || rb.planner.IsEmpty() || rb.rolesAreChanging() {
 		return
 	}
 
@@ -92,4 +92,9 @@ func (rb *builder) suggestDrain() bool {
 
 	rb.addCause("The drain cannot finish: %s.", refusal)
 	return false
+}
+
+// rolesAreChanging reports whether an unfinished command has left roles that say nothing about the layout.
+func (rb *builder) rolesAreChanging() bool {
+	return rb.switchover != nil || rb.Recovery.DueElection(rb.s) != nil
 }

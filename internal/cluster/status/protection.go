@@ -207,6 +207,10 @@ func (rb *builder) suggestObservers(topics []string) {
 		return
 	}
 
+	if rack, found := rb.standbyRack(); found {
+		rb.suggest(advice.Protect, rb.observersIn(rack), advice.Forecast{GainObserver: rb.Protection.Unprotected})
+		return
+	}
 	if best, found := lo.Last(candidates); found {
 		rb.suggest(advice.Demote, onBrokers(best), advice.Forecast{Condition: advice.IfMeantToObserve})
 		return
@@ -230,4 +234,44 @@ func (rb *builder) observerCandidates() []int32 {
 		return cmp.Compare(rb.byID[a].Replicas, rb.byID[b].Replicas)
 	})
 	return candidates
+}
+
+// standbyRack returns the only rack without replicas or, of two racks, the one without preferred leaders.
+func (rb *builder) standbyRack() (rack string, found bool) {
+	racks := rb.s.Racks()
+	active := map[string]bool{}
+	for p := range health.Partitions(rb.s) {
+		for i, id := range p.Replicas {
+			if i == 0 || len(racks) > 2 {
+				active[rb.s.Broker(id).Rack] = true
+			}
+		}
+	}
+
+	standby := slices.DeleteFunc(racks, func(rack string) bool { return active[rack] })
+	isOffline := func(b Broker) bool { return !b.Alive }
+	if len(standby) != 1 || slices.ContainsFunc(rb.Brokers, isOffline) {
+		return "", false
+	}
+
+	// The other racks must be able to take writes without it.
+	others := len(rb.s.BrokersWhere(func(b kafka.Broker) bool { return b.Rack != standby[0] }))
+	needsMore := func(t kafka.Topic) bool { return int(t.MinISR.Value) > others }
+	return standby[0], others > 1 && !slices.ContainsFunc(rb.s.Topics, needsMore)
+}
+
+// observersIn returns the targets that protect all topics in a rack, with enough observers to take writes there.
+func (rb *builder) observersIn(rack string) advice.Targets {
+	brokers := rb.s.BrokersWhere(func(b kafka.Broker) bool { return b.Rack == rack })
+	targets := rb.topicsToProtect()
+	for _, t := range rb.s.Topics {
+		targets.Observers = max(targets.Observers, min(len(brokers), int(t.MinISR.Value)))
+	}
+
+	if rb.s.Observers.ZooKeeper { // listing a rack requires KRaft
+		targets.Brokers = brokers
+	} else {
+		targets.Racks = []string{rack}
+	}
+	return targets
 }

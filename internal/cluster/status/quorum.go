@@ -99,13 +99,13 @@ func (q Quorum) String() string {
 
 	if slices.ContainsFunc(racks, func(rack string) bool { return rack != "?" }) {
 		text += plural(len(racks), " in rack ", " in racks ") + strings.Join(racks, ", ")
-	} else {
-		text += plural(len(racks), " in an unknown rack", " in unknown racks")
 	}
 
 	switch n := q.SurvivesRacks; {
 	case !n.Known:
-		return text + ": unknown whether it survives a lost rack"
+		return text + "; to check their racks, pass --controller-rack"
+	case len(q.Controllers) == 1:
+		return text + ": if it fails, no leader can be elected"
 	case n.Value == 0:
 		return text + ": one lost rack can break it"
 	case n.Value == 1:

@@ -67,12 +67,12 @@ func TestQuorum(t *testing.T) {
 		{
 			name:    "an unplaced controller",
 			cluster: "controllers 1 2 200",
-			want:    "3 controllers in racks a, b, ?: unknown whether it survives a lost rack",
+			want:    "3 controllers in racks a, b, ?; to check their racks, pass --controller-rack",
 		},
 		{
 			name:    "a single one",
 			cluster: "controllers 200",
-			want:    "1 controller in an unknown rack: one lost rack can break it",
+			want:    "1 controller: if it fails, no leader can be elected",
 		},
 		{name: "ZooKeeper", cluster: "zookeeper", want: "ZooKeeper: not checked"},
 		{name: "unreadable", cluster: "", want: "unknown"},

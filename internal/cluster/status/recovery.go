@@ -17,9 +17,6 @@ func (rb *builder) addRecovery() {
 		rb.suggestQuorumRecovery()
 		return
 	}
-	if rb.Recovery != nil && rb.Recovery.Interrupted != nil {
-		rb.steps = append(rb.steps, rb.Recovery.Interrupted.Step())
-	}
 
 	if rb.rejecting() == 0 {
 		rb.startOfflineNodes()
@@ -41,6 +38,7 @@ func (rb *builder) addRecovery() {
 		rb.suggestUncleanElection()
 	case rb.Leaderless > 0:
 		rb.suggest(advice.Elect, advice.Targets{}, advice.Forecast{Effect: advice.ComparesRemainingLogs})
+	case len(rb.soleCopies) > 0: // a plain salvage would refuse
 	case rb.diverged > 0:
 		// A replica can be truncated only while it fetches. Without an open recovery, the export is more urgent.
 		if rb.Recovery != nil && rb.Recovery.Began.Known {
@@ -68,7 +66,7 @@ func (rb *builder) suggestUncleanElection() {
 		}
 	}
 
-	if len(others) > 0 {
+	if len(others) > 0 && rb.Recovery.StartCondition() == "" { // a step has only one condition
 		rb.suggest(advice.StartBrokers, onBrokers(others...), advice.Forecast{
 			Condition: advice.IfDisksLost,
 			LostDisks: rb.lastInSync,
@@ -76,9 +74,10 @@ func (rb *builder) suggestUncleanElection() {
 		})
 	}
 
-	if racks := rb.observerSite(); len(racks) > 0 {
+	if racks := health.ObserverSite(rb.s); len(racks) > 0 {
 		rb.suggest(advice.Failover, advice.Targets{Racks: racks},
 			advice.Forecast{Condition: advice.IfSiteLost, MayLoseRecords: rb.ofLeaderless(rb.Leaderless)})
+		return
 	}
 
 	rb.suggest(advice.Elect, advice.Targets{}, advice.Forecast{
@@ -88,34 +87,31 @@ func (rb *builder) suggestUncleanElection() {
 	})
 }
 
-// observerSite returns the racks to fail over to: the racks of the online observers of leaderless partitions. It
-// returns nil if such a partition has a full replica online, or an online replica without a rack.
-func (rb *builder) observerSite() []string {
-	var racks []string
-	for p := range health.Partitions(rb.s) {
-		for _, id := range p.Replicas {
-			switch rack := rb.s.Broker(id).Rack; {
-			case p.HasLeader() || p.IsOffline(id):
-			case !p.IsObserver(id) || rack == "":
-				return nil
-			default:
-				racks = insert(racks, rack)
-			}
-		}
-	}
-	return racks
-}
-
 // suggestFinishingRecovery lists the remaining steps of a recovery once writes work, including adding controllers to a
 // recovered quorum.
 func (rb *builder) suggestFinishingRecovery() {
 	if rb.Recovery != nil {
 		rb.steps = append(rb.steps, rb.Recovery.Steps(rb.s)...)
 	}
-	rb.steps = append(rb.steps, rb.incident.Steps()...)
+	if rb.Recovery == nil || rb.Recovery.Phase == state.Waiting { // an unfinished command may add to the report
+		rb.steps = append(rb.steps, rb.incident.Steps()...)
+	}
 	if state.LacksVoters(rb.s) {
 		rb.suggest(advice.HelpControllers, advice.Targets{}, advice.Forecast{Effect: advice.AddsControllers})
 	}
+}
+
+// suggestFinishingSwitchover advises the interrupted command, or else the repairs without which it would refuse.
+func (rb *builder) suggestFinishingSwitchover() {
+	step, refusal := rb.switchover.Step(rb.s)
+	if refusal == nil {
+		rb.steps = append(rb.steps, step)
+		return
+	}
+
+	rb.addCause("%s would be refused: %s.", step, refusal)
+	rb.addRepairs()
+	rb.suggestFinishingRecovery()
 }
 
 // ofLeaderless refers to n of the leaderless partitions.
@@ -142,7 +138,7 @@ func (rb *builder) suggestStart() {
 		return
 	}
 
-	forecast := advice.Forecast{WritesResume: impact.Resumes}
+	forecast := advice.Forecast{Condition: rb.Recovery.StartCondition(), WritesResume: impact.Resumes}
 	// Nothing shows how far an offline observer is behind, or whether it has diverged.
 	for p := range health.Partitions(rb.s) {
 		needsObserver := p.Settings().MaxLag.Value > 0 && (p.RefusedBy != "" || p.Protection() == health.Impaired)

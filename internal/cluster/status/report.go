@@ -146,12 +146,29 @@ func NewReport(s *kafka.Snapshot, o Options) *Report {
 	fixes := rb.checkConfig()
 	rb.Verdict, rb.Headline = rb.verdict()
 
+	rb.Advice = rb.advise(fixes)
+	rb.addWarnings()
+	rb.SurvivesRackLoss = rb.survivesRackLoss()
+	return rb.Report
+}
+
+// advise returns the advice for the most urgent situation. fixes repair the configuration.
+func (rb *builder) advise(fixes []advice.Step) []advice.Procedure {
+	if rb.steps = rb.Recovery.DueElection(rb.s); rb.steps != nil {
+		return rb.procedures()
+	}
+	if rb.keep.Goal == advice.KeepSoleCopies {
+		return []advice.Procedure{rb.keep}
+	}
+
 	rb.repairLeaders()
 	switch {
-	case rb.Hanging > 0 && rb.rejecting()+rb.diverged == 0 && !s.NoController:
+	case rb.Hanging > 0 && rb.rejecting()+rb.diverged == 0 && !rb.s.NoController:
 		rb.addRepairs()
-	case rb.Verdict == Failing:
+	case rb.Verdict == Failing || rb.diverged > 0:
 		rb.addRecovery()
+	case rb.switchover != nil:
+		rb.suggestFinishingSwitchover()
 	default:
 		rb.addRepairs()
 		rb.suggestFinishingRecovery()
@@ -160,10 +177,10 @@ func NewReport(s *kafka.Snapshot, o Options) *Report {
 		rb.addRisks()
 	}
 
-	rb.addWarnings()
-	rb.Advice = rb.procedures()
-	rb.SurvivesRackLoss = rb.survivesRackLoss()
-	return rb.Report
+	if len(rb.keep.Steps) > 0 {
+		return append(rb.procedures(), rb.keep)
+	}
+	return rb.procedures()
 }
 
 // suggest adds a step to the advice.

@@ -71,7 +71,7 @@ func TestCanRestart(t *testing.T) {
 			change:  "replicas=1,2,3,4,5 ends=1:9,4:9,5:1\nbroker 5 e observer",
 			blocker: "Observer 5 lags",
 		},
-		{name: "diverged", node: 4, change: "diverged=4:5", blocker: "keeps 4 records"},
+		{name: "diverged", node: 4, change: "diverged=4:5", blocker: "keeps records"},
 		{name: "leaderless", node: 4, change: "leader=none", blocker: "no leader"},
 		{name: "unreadable", node: 1, change: "\nmissing min.insync.replicas: denied", blocker: "unknown"},
 	}

@@ -45,6 +45,8 @@ func (rb *builder) verdict() (verdict Verdict, headline string) {
 			partitions(rb.unresponsive), plural(rb.unresponsive, "waits", "wait"))
 	case rb.Recovery != nil:
 		return Degraded, "RECOVERY IS OPEN   " + rb.recoveryHeadline()
+	case rb.switchover != nil:
+		return Degraded, "DEGRADED   the switchover to " + textutil.JoinAnd(rb.switchover.Racks) + " is not finished"
 	case degradation != "" && rb.Writable == rb.Partitions:
 		return Degraded, "DEGRADED   writes work, but " + degradation
 	case degradation != "":
@@ -65,6 +67,12 @@ func (rb *builder) verdict() (verdict Verdict, headline string) {
 func (rb *builder) recoveryHeadline() string {
 	left := "it is not finished"
 	switch open := rb.Recovery; {
+	case open.Phase == state.Electing:
+		left = "a failover is not finished"
+	case open.Phase == state.Salvaging:
+		left = "a salvage is not finished"
+	case rb.returned:
+		return "lost records are back, and wait for a salvage"
 	case open.Groups || open.Transactions:
 		left = "consumers may skip records, or hang"
 	case open.MissesRecords():
@@ -109,7 +117,9 @@ func (rb *builder) failure() string {
 		return fmt.Sprintf("CANNOT REACH   any controller, or %s", textutil.Brokers(rb.unreachable()))
 	case rb.s.NoController:
 		return "NO CONTROLLER   writes work until the next broker fails"
-	case rb.diverged > 0:
+	case len(rb.soleCopies) > 0:
+		return "LEADERS LOST THEIR LOGS   only observers have the records of " + partitions(len(rb.soleCopies))
+	case rb.diverged > 0 && !rb.returned:
 		return fmt.Sprintf("RECORDS WERE LOST   the %s of %s %s lost records that an observer still has",
 			plural(rb.diverged, "leader", "leaders"), partitions(rb.diverged), plural(rb.diverged, "has", "have"))
 	}

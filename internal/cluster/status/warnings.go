@@ -1,10 +1,8 @@
 package status
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
@@ -30,6 +28,10 @@ func (rb *builder) addRisks() {
 	usesObservers := rb.ObserverLag.Measured > 0
 	if risk != "" && rb.Quorum.State == QuorumAvailable && usesObservers {
 		rb.addRisk("%s", risk)
+	}
+
+	if usesObservers {
+		rb.Risks = append(rb.Risks, health.BufferWarnings(rb.s)...)
 	}
 
 	if len(rb.noSpare) > 0 {
@@ -100,18 +102,17 @@ func (rb *builder) addWarnings() {
 		return
 	}
 
-	rb.warnAgainstRestarts()
+	if rb.keep.Goal != advice.KeepSoleCopies { // that procedure stops the leaders
+		rb.warnAgainstRestarts()
+	}
 	if len(rb.lastInSync) > 0 {
 		rb.addWarning("Do not start %s with %s: %s would lose all records.",
 			textutil.Brokers(rb.lastInSync), plural(len(rb.lastInSync), "an empty disk", "empty disks"),
 			rb.ofLeaderless(rb.Leaderless))
 	}
 
-	for _, b := range rb.Brokers {
-		if b.Diverged > 0 {
-			rb.addWarning("Do not promote observer %d: it would truncate its log, and could no longer restore the records.",
-				b.ID)
-		}
+	if ids := rb.faulty(func(f *fault) bool { return f.condition == health.Diverged }); len(ids) > 0 {
+		rb.addWarning("Do not promote observer %s: it would truncate the records that the leaders lack.", anyOf(ids))
 	}
 
 	// All running voters are alike here, so the quorum's leader stands for any of them.
@@ -133,23 +134,30 @@ func (rb *builder) suggestsRestart(id int32) bool {
 
 func (rb *builder) warnAgainstRestarts() {
 	led := rb.Partitions - rb.Leaderless
-	var fragile []Broker // the brokers whose restart would leave partitions without a leader
+	var voters, fragile []int32 // the brokers whose restart would leave partitions without a leader
+	most := 0
 	for _, b := range rb.Brokers {
-		if b.Alive && b.Leaderless > 0 {
-			fragile = append(fragile, b)
+		switch {
+		case !b.Alive || b.Leaderless == 0:
+		case rb.quorumNeeds(b.ID):
+			voters = append(voters, b.ID)
+		default:
+			fragile = append(fragile, b.ID)
+			most = max(most, b.Leaderless)
 		}
 	}
 
-	slices.SortStableFunc(fragile, func(a, b Broker) int { return cmp.Compare(b.Leaderless, a.Leaderless) })
-	for _, b := range fragile {
-		switch {
-		case rb.quorumNeeds(b.ID):
-			rb.addWarning("Do not restart broker %d: the controller quorum would be lost.", b.ID)
-		case b.Leaderless == led && led > 1:
-			rb.addWarning("Do not restart broker %d: it is the only leader left.", b.ID)
-		default:
-			rb.addWarning("Do not restart broker %d: it is the only in-sync replica of %s.", b.ID, partitions(b.Leaderless))
-		}
+	if len(voters) > 0 {
+		rb.addWarning("Do not restart broker %s: the controller quorum would be lost.", anyOf(voters))
+	}
+	switch {
+	case len(fragile) > 1:
+		rb.addWarning("Do not restart broker %s: each is the only in-sync replica of up to %s.",
+			anyOf(fragile), partitions(most))
+	case most == led && led > 1:
+		rb.addWarning("Do not restart broker %d: it is the only leader left.", fragile[0])
+	case most > 0:
+		rb.addWarning("Do not restart broker %d: it is the only in-sync replica of %s.", fragile[0], partitions(most))
 	}
 
 	onlyUnderReplicated := rb.rejecting()+rb.diverged == 0 && rb.UnderReplicated > 0
@@ -164,9 +172,8 @@ func (rb *builder) warnAgainstRestarts() {
 		}
 
 		if len(stopping) > 0 {
-			anyOf := strings.Replace(textutil.JoinIDs(stopping), " and ", " or ", 1)
 			affected := plural(len(stopping), "", "up to ") + partitions(stops)
-			rb.addWarning("Do not restart broker %s: writes would stop on %s.", anyOf, affected)
+			rb.addWarning("Do not restart broker %s: writes would stop on %s.", anyOf(stopping), affected)
 		}
 	}
 }

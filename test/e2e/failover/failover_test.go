@@ -253,7 +253,8 @@ func TestFullReplicasReturnEmpty(t *testing.T) {
 		s.AwaitISR(topic, east...)
 	}
 	s.Command(exit.Failed, "status")
-	s.succeed("salvage --force-replay=* --yes")
+	s.Command(exit.Refused, "salvage", "--yes")
+	s.succeed("salvage --empty-observers --force-replay=* --yes")
 	s.awaitExit(exit.Done)
 	s.AwaitSameLogs()
 

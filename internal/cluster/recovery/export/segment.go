@@ -78,8 +78,9 @@ type Segment struct {
 	// From is the first offset, and Until the one after the last.
 	From  int64 `json:"from"`
 	Until int64 `json:"until"`
-	// Epoch is the leader epoch of the first batch.
-	Epoch int32 `json:"epoch"`
+	// Epoch is the leader epoch of the first batch, and LastEpoch that of the last.
+	Epoch     int32 `json:"epoch"`
+	LastEpoch int32 `json:"lastEpoch,omitempty"`
 	// Records includes those of aborted and open transactions, but no control records.
 	Records int64  `json:"records"`
 	Bytes   int64  `json:"bytes"`
@@ -168,6 +169,7 @@ func writeSegment(dir string, origin Origin, batches stream) (Segment, error) {
 			s.From = b.BaseOffset
 			s.Epoch = b.Header.PartitionLeaderEpoch
 		}
+		s.LastEpoch = b.Header.PartitionLeaderEpoch
 		s.Until = b.LastOffset + 1
 		s.Records += b.Count()
 		s.Bytes += int64(len(b.Raw))

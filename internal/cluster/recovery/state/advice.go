@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/dustin/go-humanize"
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/advice"
@@ -31,18 +30,47 @@ func (o *Outstanding) StartCondition() advice.Condition {
 	return ""
 }
 
-// Steps returns what advances the recovery, other than starting brokers. Writing records off comes only after all else.
+// DueElection returns the failover or election that must come before all else, if there is one. While its roles are
+// half changed, no forecast of another step holds. The receiver may be nil.
+func (o *Outstanding) DueElection(s *kafka.Snapshot) []advice.Step {
+	if o == nil || s.NoController {
+		return nil
+	}
+
+	if o.Phase == Electing {
+		racks := o.Interrupted.Racks
+		canLead := func(b kafka.Broker) bool { return b.Alive && slices.Contains(racks, b.Rack) }
+		if len(racks) == 0 || slices.ContainsFunc(s.Brokers, canLead) {
+			return []advice.Step{o.Interrupted.Step()}
+		}
+	}
+
+	// The recovered metadata has the lost brokers as leaders, until their sessions expire.
+	isSilent := func(broker int32) bool { return s.Broker(broker).Unresponsive }
+	if racks := health.ObserverSite(s); len(racks) > 0 && o.QuorumRecovered && slices.ContainsFunc(o.Awaited, isSilent) {
+		forecast := advice.Forecast{Condition: advice.IfSiteLost, Effect: advice.ComparesRemainingLogs}
+		return []advice.Step{{Kind: advice.Failover, Targets: advice.Targets{Racks: racks}, Forecast: forecast}}
+	}
+	return nil
+}
+
+// Steps returns what advances the recovery from its phase, other than starting brokers. Status and all commands take
+// their advice from it. Writing records off comes only after all else.
 func (o *Outstanding) Steps(s *kafka.Snapshot) []advice.Step {
+	if due := o.DueElection(s); due != nil {
+		return due
+	}
+
 	salvage := func(targets advice.Targets, effect advice.Effect) advice.Step {
 		return advice.Step{Kind: advice.Salvage, Targets: targets, Forecast: advice.Forecast{Effect: effect}}
 	}
 
 	var steps []advice.Step
 	switch {
-	case o.Interrupted != nil:
-		return []advice.Step{o.Interrupted.Step()}
 	case o.Diverged > 0:
 		return []advice.Step{o.DivergenceStep(s)}
+	case o.Phase == Salvaging:
+		return []advice.Step{salvage(advice.Targets{}, advice.ResumesRecovery)}
 	case len(o.Stale) > 0:
 		steps = append(steps, salvage(advice.Targets{}, advice.CopiesStale))
 	case o.NeedsRepair():
@@ -68,6 +96,8 @@ func (o *Outstanding) Steps(s *kafka.Snapshot) []advice.Step {
 	switch {
 	case len(steps) > 0:
 		return steps
+	case slices.ContainsFunc(o.Awaited, func(broker int32) bool { return s.Broker(broker).Unresponsive }):
+		return []advice.Step{{Kind: advice.Status}} // once the controller has fenced them
 	case len(o.Awaited) > 0:
 		return []advice.Step{{
 			Kind:     advice.WriteOff,
@@ -128,22 +158,18 @@ func (o *Outstanding) Findings() []string {
 		}
 	}
 
-	add(o.Interrupted != nil, "A failover or an election has not reached its end.")
-	add(o.QuorumRecovered, "The quorum was recovered, and the old controllers could replace it: stop all nodes of the "+
-		"lost site and clear its controllers before it reconnects; see %s.", advice.Step{Kind: advice.HelpControllers})
+	add(o.Phase == Electing, "A failover or an election has not reached its end.")
+	add(o.QuorumRecovered, "The old controllers could replace the recovered quorum. Before the lost site reconnects, "+
+		"clear those that have not joined it; see %s.", advice.Step{Kind: advice.HelpControllers})
 	add(o.Groups, "Consumer groups may skip records: their offsets have not been rewound yet.")
 	add(o.Transactions, "Transactions may hang, and block read_committed consumers.")
 	add(o.TemporaryOverrides, "Observer settings or assignments have temporary values.")
 	add(len(o.Stale) > 0, "Compacted topics on %s may still have keys that were deleted during the outage.",
 		textutil.Brokers(o.Stale))
-	add(len(o.Awaited) > 0, "Acknowledged records may exist only on %s.", textutil.Brokers(o.Awaited))
+	add(len(o.Holders) > 0, "Acknowledged records may exist only on %s.", textutil.Brokers(o.Holders))
 	add(len(o.WrittenOff) > 0, "Written off, and yet to be replaced: %s.", textutil.Brokers(o.WrittenOff))
-	for _, broker := range o.SavingBrokers() {
-		names := lo.Map(o.Saved[broker], func(r kafka.SavedRecords, _ int) string { return r.PartitionID.String() })
-		bytes := lo.SumBy(o.Saved[broker], func(r kafka.SavedRecords) uint64 { return uint64(max(0, r.Bytes)) })
-		add(o.Diverged == 0, "Broker %d holds %s of saved records of %s, which may have been acknowledged.",
-			broker, humanize.Bytes(bytes), textutil.JoinFirst(slices.Compact(names)))
-	}
+	add(len(o.Saved) > 0 && o.Diverged == 0, "Saved files on %s have records that may have been acknowledged.",
+		textutil.Brokers(o.SavingBrokers()))
 
 	for _, e := range o.Exports {
 		add(true, "The export %s on %s is not in the incident report yet.", e.Dir, e.Host)

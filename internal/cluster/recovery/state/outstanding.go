@@ -18,10 +18,14 @@ type Outstanding struct {
 	Began kafka.Value[time.Time] `json:"began"`
 	// Interrupted is a failover or an election that has not reached its end. It may still be running.
 	Interrupted *Command `json:"interrupted,omitempty"`
-	// QuorumRecovered is set if the controllers of the lost site must not start as they are.
+	// QuorumRecovered is set if the controllers of the lost site must not start as they are. It ends once
+	// the quorum has as many voters as before.
 	QuorumRecovered bool `json:"quorumRecovered,omitempty"`
 	// Awaited brokers may hold acknowledged records, and cannot be compared with the leaders yet.
 	Awaited []int32 `json:"awaited,omitempty"`
+	// Holders may have acknowledged records that no online broker has: the offline replicas of the partitions without
+	// a leader or, if all have one, the awaited brokers.
+	Holders []int32 `json:"holders,omitempty"`
 	// WrittenOff brokers are given up and offline, but still registered or assigned.
 	WrittenOff []int32 `json:"writtenOff,omitempty"`
 	// Diverged counts the replicas that keep records which their leaders have lost.
@@ -75,7 +79,8 @@ func (state *State) Outstanding(s *kafka.Snapshot, settled Settled) *Outstanding
 		Stale:              slices.Sorted(slices.Values(stale)),
 		Began:              kafka.Known(state.Began),
 		Interrupted:        state.Running,
-		QuorumRecovered:    state.QuorumRecovered,
+		QuorumRecovered:    state.QuorumRecovered && !hasAllVoters(s),
+		Holders:            state.holders(s),
 		WrittenOff:         s.BrokersWhere(func(b kafka.Broker) bool { return !b.Alive && state.HasWrittenOff(b.ID) }),
 		Awaited:            state.Awaited(s),
 		Diverged:           countDiverged(s),
@@ -110,6 +115,41 @@ func (state *State) Awaited(s *kafka.Snapshot) []int32 {
 		}
 	}
 	return lo.Filter(state.Brokers, func(broker int32, _ int) bool { return awaited[broker] })
+}
+
+func (state *State) holders(s *kafka.Snapshot) []int32 {
+	offline := map[int32]bool{}
+	for p := range health.Partitions(s) {
+		for _, broker := range p.Replicas {
+			if !p.HasLeader() && p.IsOffline(broker) && !state.HasWrittenOff(broker) {
+				offline[broker] = true
+			}
+		}
+	}
+
+	if len(offline) == 0 {
+		return state.Awaited(s)
+	}
+	return s.BrokersWhere(func(b kafka.Broker) bool {
+		return offline[b.ID] || !b.Alive && slices.Contains(state.Brokers, b.ID)
+	})
+}
+
+// LeftBehind reports whether a replica has diverged because an election of this recovery went ahead without it, as
+// opposed to a loss on the leader's disk. The receiver may be nil.
+func (state *State) LeftBehind(id kafka.PartitionID, replica, leader kafka.Log) bool {
+	if state == nil {
+		return false
+	}
+
+	truncatedAt, elected := state.TruncationOffsets.Get(id)
+	epoch, _ := state.Epochs.Get(id)
+	wasOffline := slices.Contains(state.Brokers, replica.Broker) || state.HasWrittenOff(replica.Broker)
+	isOlder := int64(replica.LastEpoch.Value) <= epoch || state.QuorumRecovered
+	hasElectedLog := slices.ContainsFunc(leader.Epochs, func(e kafka.EpochEnd) bool {
+		return int64(e.Epoch) <= epoch && e.End >= truncatedAt
+	})
+	return elected && wasOffline && isOlder && (hasElectedLog || truncatedAt <= replica.Common.Value)
 }
 
 // HasWrittenOff reports whether the broker is given up, and no later election waits for its records.

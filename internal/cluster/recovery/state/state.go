@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"maps"
+	"strconv"
 	"time"
 
 	"observer-patch/internal/cluster/kafka"
@@ -220,6 +221,12 @@ func load(s *kafka.Snapshot, topics digests) (*State, error) {
 func LacksVoters(s *kafka.Snapshot) bool {
 	_, wasRedundant := s.Observers.Configs[FormerVotersKey]
 	return wasRedundant && s.Quorum != nil && len(s.Quorum.Voters) < MinRedundantVoters
+}
+
+// hasAllVoters reports whether a recovered quorum, which begins with one voter, has grown to its former size.
+func hasAllVoters(s *kafka.Snapshot) bool {
+	former, _ := strconv.Atoi(s.Observers.Configs[FormerVotersKey])
+	return s.Quorum != nil && len(s.Quorum.Voters) >= max(former, 2)
 }
 
 // Settled has the saved files that were exported or written off, by [fileID]. It outlives recoveries, because only a

@@ -42,6 +42,7 @@ func (bound *boundState) Validate() error {
 	})
 
 	oneOf(v, bound.Phase, Electing, Waiting, Salvaging)
+	v.requiref((bound.Phase == Electing) == (bound.Running != nil), "the phase %q contradicts the command", bound.Phase)
 	for _, repair := range bound.Pending {
 		oneOf(v, repair, EndTransactions, ExportContested)
 	}

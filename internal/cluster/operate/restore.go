@@ -1,0 +1,71 @@
+package operate
+
+import (
+	"net"
+	"slices"
+	"strconv"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery/state"
+)
+
+// SoleCopies returns the names of the partitions whose leader has none of a diverged observer's records, as after a
+// restart with an empty disk. Truncating that observer would empty it. Records that an election has knowingly left
+// behind do not count. open may be nil.
+func SoleCopies(diverged []DivergedReplica, open *state.State) []string {
+	var names []string
+	for _, d := range diverged {
+		log := d.Observer
+		sharesNothing := log.Common.Known && log.Common.Value <= log.Start.Value && !log.Empty()
+		if sharesNothing && !open.LeftBehind(d.PartitionID, log, d.Leader) {
+			names = append(names, d.String())
+		}
+	}
+	return slices.Compact(names)
+}
+
+// KeepSoleCopies returns the way out of [SoleCopies]: electing the observers or, where that is impossible, a replay of
+// their whole logs. scope is as in [ElectDiverged].
+func KeepSoleCopies(s *kafka.Snapshot, diverged []DivergedReplica, scope advice.Targets) advice.Procedure {
+	if steps := ElectDiverged(s, diverged, scope); steps != nil {
+		return advice.Procedure{Goal: advice.KeepSoleCopies, Steps: steps}
+	}
+
+	scope.EmptyObservers = true
+	salvage := advice.Step{Kind: advice.Salvage, Targets: scope}
+	salvage.Forecast.Effect = advice.EmptiesObservers
+	return advice.Procedure{Goal: advice.RecoverAtNewOffsets, Steps: []advice.Step{salvage}}
+}
+
+// ElectDiverged returns the steps that make diverged observers the leaders, and export the present leaders' records.
+// scope has the selected partitions and the export's directory. It returns nil if the [CompetingBrokers] cannot stop,
+// because the quorum needs them or because they have diverged replicas themselves.
+func ElectDiverged(s *kafka.Snapshot, diverged []DivergedReplica, scope advice.Targets) []advice.Step {
+	outage := CompetingBrokers(s, diverged)
+	stops := func(d DivergedReplica) bool { return slices.Contains(outage, d.Observer.Broker) }
+	if !health.QuorumSurvives(s, outage) || slices.ContainsFunc(diverged, stops) {
+		return nil
+	}
+
+	export := advice.Step{Kind: advice.ExportBothSides, Targets: scope}
+	export.Forecast.Condition = advice.AfterStoppingProducers
+
+	election := advice.Step{Kind: advice.Elect, Targets: scope}
+	election.Targets.Fenced = true
+	election.Forecast.Effect = advice.ElectsObservers
+
+	steps := append([]advice.Step{export}, DuringOutage(outage, s.Broker(diverged[0].Observer.Broker), election)...)
+	return append(steps, advice.Step{Kind: advice.Salvage, Forecast: advice.Forecast{Effect: advice.FinishesRecovery}})
+}
+
+// DuringOutage returns the steps that run a command against the survivor while the brokers are stopped.
+func DuringOutage(brokers []int32, survivor kafka.Broker, command advice.Step) []advice.Step {
+	command.Targets.Via = net.JoinHostPort(survivor.Host, strconv.Itoa(int(survivor.Port)))
+	return []advice.Step{
+		{Kind: advice.StopBrokers, Targets: advice.Targets{Brokers: brokers}},
+		command,
+		{Kind: advice.StartBrokers, Targets: advice.Targets{Brokers: brokers}},
+	}
+}

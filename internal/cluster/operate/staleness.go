@@ -1,0 +1,95 @@
+package operate
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"observer-patch/internal/cluster/recovery/export"
+	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/internal/textutil"
+)
+
+// Staleness is how old the winning logs of application topics are. The records that an election gives up are on
+// offline brokers and cannot be counted, so this is the only measure of them.
+type Staleness struct {
+	// Newest and Oldest bound the timestamps of the logs' last records. They are zero if no log has one. An idle
+	// partition looks like one that was behind.
+	Newest time.Time `json:"newest,omitzero"`
+	Oldest time.Time `json:"oldest,omitzero"`
+	// Empty names the partitions whose winner has never had a record.
+	Empty []string `json:"empty,omitempty"`
+	// Reverted names the partitions whose winner was offline in an earlier election, and has no record from after it.
+	Reverted []string `json:"reverted,omitempty"`
+}
+
+// StalenessOf measures the elections that may lose records. Each must have a winner.
+func StalenessOf(elections []Election, open *state.State) Staleness {
+	var st Staleness
+	for _, e := range elections {
+		if e.Safe || export.IsInternal(e.Topic) {
+			continue
+		}
+
+		winner := e.Logs[0]
+		epoch, elected := open.Epochs.Get(e.PartitionID)
+		if elected && int64(winner.LastEpoch.Value) <= epoch && slices.Contains(open.Brokers, winner.Broker) {
+			st.Reverted = append(st.Reverted, e.String())
+		}
+		if winner.End.Value == 0 {
+			st.Empty = append(st.Empty, e.String())
+		}
+
+		last := winner.LastTime.UTC()
+		if last.After(st.Newest) {
+			st.Newest = last
+		}
+		if st.Oldest.IsZero() || !last.IsZero() && last.Before(st.Oldest) {
+			st.Oldest = last
+		}
+	}
+	return st
+}
+
+// Clause continues a question about the new leaders, as in ", whose data is 3 hours old". It may be empty.
+func (st Staleness) Clause() string {
+	if st.Newest.IsZero() {
+		return ""
+	}
+	return ", whose data is " + st.age() + " old"
+}
+
+// Risks returns the sentences for [Plan.Risks], which a dry run and --yes print too.
+func (st Staleness) Risks() []string {
+	var risks []string
+	if !st.Newest.IsZero() {
+		risks = append(risks, "The new leaders' last records are "+st.age()+" old; anything newer will be missing.")
+	}
+	if len(st.Empty) > 0 {
+		risks = append(risks, "The new leaders have no record at all of "+textutil.JoinFirst(st.Empty)+".")
+	}
+	if len(st.Reverted) > 0 {
+		risks = append(risks, "This gives up EVERYTHING that was written to "+textutil.JoinFirst(st.Reverted)+
+			" since the previous failover: the new leaders have none of it.")
+	}
+	return risks
+}
+
+func (st Staleness) age() string {
+	least := formatAge(time.Since(st.Newest))
+	most := formatAge(time.Since(st.Oldest))
+	if least == most {
+		return least
+	}
+	return least + " to " + most
+}
+
+func formatAge(age time.Duration) string {
+	switch {
+	case age < 5*time.Minute:
+		return fmt.Sprintf("%.0f s", max(0, age.Seconds()))
+	case age < 2*time.Hour:
+		return fmt.Sprintf("%.0f minutes", age.Minutes())
+	}
+	return fmt.Sprintf("%.0f hours", age.Hours())
+}
