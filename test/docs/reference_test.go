@@ -18,7 +18,7 @@ import (
 
 func TestGeneratedReference(t *testing.T) {
 	page := reference()
-	require.Contains(t, page, "### salvage replay\n", "subcommands")
+	require.Contains(t, page, "### salvage report\n", "subcommands")
 	golden.Assert(t, "docs/reference/cli.md", page)
 }
 

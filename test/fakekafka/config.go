@@ -32,6 +32,8 @@ var topicDefaults = map[string]string{
 	"max.message.bytes":      "1048588",
 	"message.timestamp.type": "CreateTime",
 	"remote.storage.enable":  "false",
+
+	"message.timestamp.before.max.ms": "9223372036854775807",
 }
 
 var brokerDefaults = map[string]string{

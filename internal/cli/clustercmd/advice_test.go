@@ -38,7 +38,6 @@ func TestSuggestedCommandLinesAreValid(t *testing.T) {
 		{Kind: advice.Failover, Targets: advice.Targets{Racks: []string{"a", "b"}, Topics: []string{"orders"}}},
 		{Kind: advice.Export, Targets: recovery},
 		{Kind: advice.ExportBothSides, Targets: recovery},
-		{Kind: advice.Replay, Targets: recovery},
 	}
 	connection := advice.Connection{Bootstrap: []string{"a:9092"}, CommandConfig: "client.properties", Context: "prod"}
 	for _, step := range steps {

@@ -2,7 +2,6 @@ package clustercmd_test
 
 import (
 	"os"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -17,19 +16,15 @@ import (
 func TestRecoveryDryRuns(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.diverge()
-		c.CreateTopic("copy", 1, 1, 2, 3)
-		c.SetTopicConfig("copy", "cleanup.policy", "compact")
 		c.SetDefault("observer.topic.orders.promotion", "none")
 		c.forbidChanges()
 		c.run(exit.Done, "salvage export --export-dir x")
 		for _, line := range []string{
 			"promote 5", "demote 3", "policy on", "policy reset --topic orders", "salvage", "salvage export",
-			"salvage replay x",
+			"salvage --replay orders --export-dir x",
 		} {
 			require.Contains(c.t, c.run(exit.Done, line+" --dry-run"), "dry run: nothing was changed")
 		}
-		c.answer = strings.NewReader("no\n")
-		require.Contains(c.t, c.run(exit.Refused, "salvage replay x --to-topic copy --force"), "overwrites any newer value")
 		entries, err := os.ReadDir(".")
 		require.NoError(c.t, err)
 		require.Len(c.t, entries, 1)
@@ -68,9 +63,9 @@ func TestHiddenTopicsAreNotTakenForHealthy(t *testing.T) {
 func TestDebugLogHasNoRecords(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.diverge()
-		c.run(exit.Done, "salvage export --export-dir x")
 
-		require.NotContains(c.t, c.run(exit.Done, "salvage replay x --log-level debug", "api=Produce"), "body=")
+		log := c.run(exit.Done, "salvage --replay orders --log-level debug", "api=Produce")
+		require.NotRegexp(c.t, `api=(Produce|Fetch) .*body=`, log)
 		c.run(exit.Done, "policy --lease off --log-level debug", "api=IncrementalAlterConfigs body=")
 	})
 }

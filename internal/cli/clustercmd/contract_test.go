@@ -83,14 +83,6 @@ func contracts() []contract {
 		{line: "salvage --replay orders", setup: (*incident).diverge, needs: kafka.OnTopics(orders, kafka.OpWrite)},
 		{line: "salvage", setup: (*incident).diverge, needs: toRecover},
 		{
-			line: "salvage replay export",
-			setup: func(c *incident) {
-				c.diverge()
-				c.run(exit.Done, "salvage export --export-dir export")
-			},
-			needs: kafka.OnTopics(orders, kafka.OpWrite),
-		},
-		{
 			line:  "salvage forget recovery",
 			setup: func(c *incident) { c.SetDefault("observer.note.recovery.0", "damaged") },
 			needs: toConfigure,

@@ -78,6 +78,7 @@ func TestGuideToALostSite(t *testing.T) {
 		g.record("salvage", exit.Done, "salvage --export-dir incident --yes")
 		g.record("switchover", exit.Done, "switchover --to east --all --yes")
 		g.record("report", exit.Done, "salvage report")
+		g.record("report-topic", exit.Done, "salvage report orders")
 		g.record("replay", exit.Done, "salvage --replay orders --export-dir incident --yes")
 	})
 }

@@ -3,6 +3,7 @@ package clustercmd
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -140,19 +141,20 @@ func printGapPlan(w io.Writer, plan recovery.GapPlan) {
 }
 
 func (s *recoveryScreen) printGapOutcome(outcome recovery.GapOutcome) {
-	names := func(ids []kafka.PartitionID) string {
-		return s.join(lo.Map(ids, func(id kafka.PartitionID, _ int) string { return id.String() }))
-	}
-
 	if outcome.Written > 0 {
 		s.printStep(true, "offsets", "skipped ahead on %s", textutil.Count(outcome.Written, "partition"))
 	}
-	if len(outcome.Reusing) > 0 {
-		s.printStep(false, "offsets", "no gap on %s: readers that store their own offsets may skip records",
-			names(outcome.Reusing))
-	}
 	if len(outcome.Unchecked) > 0 {
-		s.printStep(false, "offsets", "may be reused on %s: no leader's log could be read", names(outcome.Unchecked))
+		s.printStep(false, "offsets", "the gap of %s could not be read", textutil.Count(len(outcome.Unchecked), "partition"))
+	}
+
+	var offsets []string
+	for _, r := range slices.Concat(outcome.Reusing, outcome.Unchecked) {
+		offsets = append(offsets, fmt.Sprintf("%d in %s", r.ResumeFrom, r.PartitionID))
+	}
+	if len(offsets) > 0 {
+		s.printStep(false, "offsets", "readers that store their own offsets must resume no later than at %s; "+
+			"'salvage report -v' lists all", s.join(offsets))
 	}
 }
 

@@ -82,7 +82,7 @@ func (s *recoveryScreen) printPlanning(event recovery.Event) {
 func (s *recoveryScreen) printOutcome(event recovery.Event) {
 	switch e := event.(type) {
 	case recovery.Exported:
-		s.printStep(true, "export", "written to %s, and verified", e.Dir)
+		s.printExport(e)
 	case recovery.GroupsUnreachable:
 		s.printStep(false, "groups", "%s", e.Reason)
 	case recovery.Reported:
@@ -101,7 +101,7 @@ func (s *recoveryScreen) printOutcome(event recovery.Event) {
 	case recovery.NothingToDecide:
 		s.printf("The decision about %s has had no effect: no records of the latest loss are exported and selected.",
 			textutil.JoinFirst(e.Topics))
-		s.printf("Records that turn up later need a new decision. For an earlier loss, use 'salvage replay DIR'.")
+		s.printf("Records that turn up later need a new decision.")
 	case recovery.Replayed:
 		s.printReplays(e)
 	case recovery.Released:

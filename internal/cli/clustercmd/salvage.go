@@ -86,7 +86,7 @@ Requires the ACLs of 'observer-patch failover', and WRITE on the topics that a d
 		"for them; 0 for no limit (default: %d for full copies only)", defaultThrottle))
 	addDecisionFlags(f, &request.Decisions)
 
-	cmd.AddCommand(newSalvageList(env), newSalvageExport(env), newSalvageShow(env), newSalvageReplay(env),
+	cmd.AddCommand(newSalvageList(env), newSalvageExport(env), newSalvageShow(env),
 		newSalvageReport(env), newSalvageDelete(env), newSalvageForget(env))
 	return cmd
 }
@@ -144,7 +144,5 @@ func findSaved(ctx context.Context, logDirs []string, names operate.Selector) ([
 }
 
 func printExported(env *cmdutil.Env, e export.Export) {
-	partitions, records := e.Size()
-	fmt.Fprintf(env.Out, "exported %s of %s to %s\n",
-		textutil.Count(records, "record"), textutil.Count(partitions, "partition"), e.Dir)
+	fmt.Fprintf(env.Out, "exported the lost records of %s to %s\n", textutil.Count(e.Partitions(), "partition"), e.Dir)
 }

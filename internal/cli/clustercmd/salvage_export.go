@@ -137,7 +137,7 @@ func (o *exportOptions) run(ctx context.Context, env *cmdutil.Env, names operate
 		return cmp.Or(incomplete, operate.CheckIdle(ctx, client, ranges))
 	}
 
-	o.adviseSteps(env, advice.Continue, advice.ReplayStep(o.dir))
+	o.adviseSteps(env, advice.Continue, o.salvageStep())
 	return incomplete
 }
 
@@ -156,7 +156,7 @@ func (o *exportOptions) fromFiles(ctx context.Context, env *cmdutil.Env, names o
 	}
 
 	printExported(env, e)
-	o.adviseSteps(env, advice.Continue, advice.ReplayStep(o.dir))
+	o.adviseSteps(env, advice.Continue, o.salvageStep())
 	var damage []error
 	for _, f := range files {
 		if f.Damage != "" {
@@ -164,6 +164,15 @@ func (o *exportOptions) fromFiles(ctx context.Context, env *cmdutil.Env, names o
 		}
 	}
 	return errkind.Integrity.Wrap(errors.Join(damage...))
+}
+
+// salvageStep returns the step that enters the export in the incident report.
+func (o *exportOptions) salvageStep() advice.Step {
+	return advice.Step{
+		Kind:     advice.Salvage,
+		Targets:  advice.Targets{Path: o.dir},
+		Forecast: advice.Forecast{Effect: advice.FinishesRecovery},
+	}
 }
 
 func printRanges(env *cmdutil.Env, format cmdutil.Format, ranges []export.Range) error {

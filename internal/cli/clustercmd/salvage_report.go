@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -16,7 +17,6 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 
-	"github.com/dustin/go-humanize"
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/jedib0t/go-pretty/v6/text"
 	"github.com/samber/lo"
@@ -26,12 +26,16 @@ import (
 func newSalvageReport(env *cmdutil.Env) *cobra.Command {
 	var c connection
 	var format cmdutil.Format
+	var verbose bool
 
 	cmd := &cobra.Command{
 		Use:   "report [TOPIC]...",
 		Short: "Show what each topic has lost, and what its owner must do",
-		Long: `Print the incident report: for each application topic, the lost offsets and their time span, the exported
-records, the offset gap, the groups that had read lost records, and what the topic's owner must do.
+		Long: `Print the incident report: how many records each application topic has lost, and what its owner must do. A
+loss is "exactly" or "at least" a number, or "unknown". Each incident has its own rows, and no decision changes them.
+
+Name topics, or add -v, for the details: the offset from which readers with their own offsets must resume in each
+partition, when the lost records were written, where they are exported, and the affected groups.
 
 The cluster stores the report, so it works on any machine, from the failover on and after the recovery. A decided
 topic stays in it until a new incident begins more than a week later.
@@ -48,12 +52,13 @@ Requires DESCRIBE_CONFIGS on the cluster and on the topics.`,
 			if printed, err := format.EncodeJSON(env.Out, report); printed || err != nil {
 				return err
 			}
-			return printReport(env, report, c.flags())
+			return printReport(env, report, c.flags(), verbose || len(topics) > 0)
 		},
 	}
 
 	c.addFlags(cmd.Flags())
 	format.AddFlag(cmd)
+	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "list every topic and partition")
 	return cmd
 }
 
@@ -93,175 +98,235 @@ func readReport(ctx context.Context, env *cmdutil.Env, c *connection, topics []s
 	return report, nil
 }
 
-func printReport(env *cmdutil.Env, report *state.Report, c advice.Connection) error {
+// Without -v, the report fills at most a standard terminal, less two lines for the prompt.
+const (
+	reportLines    = 22
+	reportColumns  = 80
+	minLossRows    = 4
+	maxTopicColumn = 36
+)
+
+func printReport(env *cmdutil.Env, report *state.Report, c advice.Connection, detailed bool) error {
 	if len(report.Topics) == 0 {
 		fmt.Fprintf(env.Out, "No loss of an application topic is on record in cluster %s.\n", report.Cluster)
 		return nil
 	}
 
-	fmt.Fprintf(env.Out, "Incident report of cluster %s (phase: %s)\n\n", report.Cluster, report.Phase)
-	if err := printFirstRows(env, true, report.Topics, lossHeader, lossRow); err != nil {
+	if !detailed {
+		below := slices.Concat(summarizeActions(report.Topics), choices(report.Topics, c),
+			[]string{"Name a topic, or add -v, for offsets, groups, exports and instructions."})
+		const aroundRows = 3
+		used := aroundRows + lo.SumBy(below, func(line string) int { return 1 + len(line)/reportColumns })
+
+		err := printLosses(env, report, max(minLossRows, reportLines-used))
+		printLines(env, below)
 		return err
 	}
 
-	fmt.Fprintln(env.Out, "\nAn exported record is not missing if its producer has sent it again, or if it was replayed.")
-	fmt.Fprintln(env.Out, "'observer-patch salvage show DIRECTORY' prints the records of an export.")
-	if report.Phase != state.Deciding && report.Phase != state.Finished {
-		fmt.Fprintln(env.Out, "The loss is known only after 'observer-patch salvage' has seen the old site's brokers.")
-	}
-
+	fmt.Fprintf(env.Out, "Incident report of cluster %s\n", report.Cluster)
 	for _, row := range report.Topics {
-		if len(row.Tails)+len(row.Actions) == 0 {
-			continue
-		}
-
-		fmt.Fprintf(env.Out, "\n%s\n", row.Topic)
-		printLines(env, lossDetails(row))
-		for _, action := range row.Actions {
-			printAction(env, action)
-			if action.Kind == state.Decide {
-				printLines(env, choices(row, c))
-			}
+		if err := printLossDetails(env, row); err != nil {
+			return err
 		}
 	}
+
+	fmt.Fprintln(env.Out)
+	for _, action := range mergeActions(report.Topics) {
+		printAction(env, action)
+	}
+	printLines(env, choices(report.Topics, c))
 	return nil
 }
 
-var lossHeader = table.Row{"topic", "lost offsets", "written (UTC)", "exported", "missing", "read by", "decision"}
+var decisionTexts = map[state.Decision]string{state.AwaitsSalvage: "salvage first", state.Needless: "none needed"}
 
-func lossRow(row state.TopicReport) table.Row {
-	lost := lo.Map(row.Tails, func(t state.Tail, _ int) string {
-		return formatRange(state.Range{Partition: t.Partition, OffsetRange: t.OffsetRange})
+func describeDecision(d state.Decision) string { return cmp.Or(decisionTexts[d], string(d)) }
+
+// printLosses prints the total and up to limit rows: the undecided ones first, and then the latest and largest.
+func printLosses(env *cmdutil.Env, report *state.Report, limit int) error {
+	rank := func(row state.TopicReport) int { return lo.Ternary(row.Decision == state.Undecided, 0, 1) }
+	rows := slices.SortedStableFunc(slices.Values(report.Topics), func(a, b state.TopicReport) int {
+		return cmp.Or(rank(a)-rank(b), b.Incident-a.Incident, cmp.Compare(b.Loss.Records, a.Loss.Records))
 	})
-	lost = append(lost, lo.Map(row.Unrecovered, func(u state.Unrecovered, _ int) string {
-		return formatUnrecovered(u)
-	})...)
+	shown := rows[:min(limit, len(rows))]
 
-	missing := humanize.Comma(row.Missing)
-	if len(row.Unrecovered) > 0 {
-		missing = lo.Ternary(row.Missing == 0, "unknown", "at least "+missing)
+	fmt.Fprintf(env.Out, "Records lost in incident %d: %s\n", report.Incident, report.Loss)
+	header := table.Row{"topic", "incident", "lost records", "decision"}
+	err := cmdutil.PrintRows(env.Out, "table", shown, header, func(row state.TopicReport) table.Row {
+		return table.Row{text.Snip(row.Topic, maxTopicColumn, "…"), row.Incident, row.Loss, describeDecision(row.Decision)}
+	})
+	if len(shown) < len(rows) {
+		fmt.Fprintf(env.Out, "and %s\n", textutil.Count(len(rows)-len(shown), "more topic"))
 	}
-
-	return table.Row{
-		row.Topic,
-		firstOf(lost),
-		formatSpan(row.Oldest, row.Newest),
-		humanize.Comma(row.Exported),
-		missing,
-		cmp.Or(firstOf(row.Groups), "none seen"),
-		row.Decision,
-	}
+	return err
 }
 
-// firstOf returns the first item and the number of further items, as in "a (+2)", to keep a table narrow.
-func firstOf(items []string) string {
-	if len(items) <= 1 {
-		return strings.Join(items, "")
-	}
-	return fmt.Sprintf("%s (+%d)", items[0], len(items)-1)
+var reasonTexts = map[state.Reason]string{
+	state.NotYetSalvaged: "no salvage has counted the records of all former replicas yet",
+	state.Expired:        "records may have expired before they could be exported",
+	state.WrittenOff:     "records were written off",
+	state.NoEvidence:     "no replica is known to have kept the whole log; an empty disk that was refilled looks complete",
 }
 
-// formatRange formats the offsets inclusively, as in "p0: 100-149".
-func formatRange(r state.Range) string {
-	return fmt.Sprintf("p%d: %d-%d", r.Partition, r.From, r.Until-1)
-}
-
-func formatRanges(ranges []state.Range) string {
-	return strings.Join(lo.Map(ranges, func(r state.Range, _ int) string { return formatRange(r) }), ", ")
-}
-
-func formatUnrecovered(u state.Unrecovered) string {
-	if !u.Until.Known {
-		return fmt.Sprintf("p%d: any from %d", u.Partition, u.From)
-	}
-
-	offsets := kafka.OffsetRange{From: u.From, Until: u.Until.Value}
-	return formatRange(state.Range{Partition: u.Partition, OffsetRange: offsets})
-}
-
-func formatSpan(oldest, newest time.Time) string {
-	if oldest.IsZero() {
-		return ""
-	}
-
-	sameDay := oldest.Format(time.DateOnly) == newest.Format(time.DateOnly)
-	return oldest.Format(time.DateTime) + " to " + newest.Format(lo.Ternary(sameDay, time.TimeOnly, time.DateTime))
-}
-
-func lossDetails(row state.TopicReport) []string {
-	var lines []string
-	add := func(label, value string) {
-		if value != "" {
-			lines = append(lines, fmt.Sprintf("  %-17s %s", label+":", value))
+func printLossDetails(env *cmdutil.Env, row state.TopicReport) error {
+	fmt.Fprintf(env.Out, "\n%s, in incident %d of %s UTC\n", row.Topic, row.Incident, row.Since.Format(time.DateTime))
+	detail := func(label string, values ...string) {
+		if len(values) > 0 {
+			fmt.Fprintf(env.Out, "  %-17s %s\n", label+":", textutil.Sanitize(strings.Join(values, "; ")))
 		}
 	}
 
-	for _, t := range row.Tails {
-		add("exported", fmt.Sprintf("%s, %s of leader epoch %d",
-			formatRange(state.Range{Partition: t.Partition, OffsetRange: t.OffsetRange}),
-			textutil.Count(t.Records, "record"), t.Epoch))
+	detail("lost records", row.Loss.String())
+	detail("not exact", lo.UniqMap(row.Unrecovered, func(u state.Unrecovered, _ int) string {
+		return reasonTexts[u.Reason]
+	})...)
+	detail("decision", describeDecision(row.Decision))
+	if !row.Oldest.IsZero() {
+		detail("written (UTC)", row.Oldest.Format(time.DateTime)+" to "+row.Newest.Format(time.DateTime))
 	}
-	for _, u := range row.Unrecovered {
-		add(strings.ReplaceAll(string(u.Reason), "-", " "), formatUnrecovered(u))
+	detail("export", row.Locations...)
+	detail("read by at least", row.Groups...)
+	detail("lost commits of", slices.Sorted(slices.Values(row.LostCommits))...)
+	detail("wrongly visible", lo.Map(row.Published, func(r state.Range, _ int) string {
+		return fmt.Sprintf("offsets %d to %d of partition %d", r.From, r.Until-1, r.Partition)
+	})...)
+	if len(row.Partitions) == 0 {
+		return nil
 	}
 
-	add("export", strings.Join(row.Locations, ", "))
-	add("offset gap", formatRanges(row.Gaps))
-	add("possibly reused", formatRanges(row.Reused))
-	add("wrongly visible", formatRanges(row.Published))
-	return lines
+	header := table.Row{"", "partition", "lost records", "resume from offset"}
+	return cmdutil.PrintRows(env.Out, "table", row.Partitions, header, func(p state.PartitionReport) table.Row {
+		return table.Row{"", p.Partition, p.Loss, lo.Ternary[any](p.ResumeFrom.Known, p.ResumeFrom.Value, "no need")}
+	})
 }
 
-var actionTexts = map[state.ActionKind]string{
-	state.Decide: "Decide about this topic:",
-	state.ResetStreams: "The state of a Kafka Streams application may no longer match its input. Stop it, run " +
-		"kafka-streams-application-reset.sh, delete its local state, and start it again.",
-	state.CheckConnectors: "Connectors may have lost offsets or configuration. Compare both with what you expect, and " +
-		"with the systems that they copy.",
-	state.ReconcileReaders: "Consumer groups have processed lost records. A replay gives them these records again; " +
-		"without one, they know of records that the topic does not have.",
-	state.CheckTransactions: "Transactions can be torn, because each partition loses its tail by itself. Compare the " +
-		"output with its input. If the application has produced the lost output again, do not replay it.",
-	state.CheckPublished: "A producer's commit has made aborted records visible. Check the offsets above.",
-	state.RewindReaders: "Readers that store their own offsets may have skipped records. Rewind them to the first " +
-		"lost offset.",
-	state.Resend:      "Some lost records are in no export. Have their producers send them again.",
-	state.CheckTiered: "Remote segments can have become unreadable: " + advice.TieredRemedy + ".",
+// actionTexts has each action in a few words, and in full.
+var actionTexts = map[state.ActionKind]struct{ brief, full string }{
+	state.ResetStreams: {
+		brief: "reset Kafka Streams",
+		full: "The state of a Kafka Streams application may no longer match its input. Stop it, run " +
+			"kafka-streams-application-reset.sh, delete its local state, and start it again.",
+	},
+	state.RestartConnect: {
+		brief: "restart all Connect workers",
+		full: "Restart all Kafka Connect workers now. They remember lost offsets and configuration, and then skip " +
+			"changes or keep rejoining. Afterwards compare each connector with the system that it copies.",
+	},
+	state.CheckSchemas: {
+		brief: "restart the schema registry, check its IDs",
+		full: "A schema registry can give the ID of a lost schema to another one. Stop registrations, restart the " +
+			"registry and its clients, and register the lost schemas again under their old IDs.",
+	},
+	state.RestartCaches: {
+		brief: "restart readers that cache the topic",
+		full: "Restart whatever keeps a compacted topic in memory, as Connect and schema registries do. It remembers " +
+			"lost values.",
+	},
+	state.CheckCommits: {
+		brief: "check groups that lost commits",
+		full: "Groups have lost commits, and read records again. A group that has no commit left starts at its " +
+			"auto.offset.reset, and can skip records: set its offsets with kafka-consumer-groups.sh.",
+	},
+	state.ReconcileReaders: {
+		brief: "reconcile the readers, among them",
+		full: "Consumers have processed lost records. A replay gives them these records again; without one, they know " +
+			"of records that the topic does not have. Only groups that had committed them are known, so there may be more.",
+	},
+	state.CheckTransactions: {
+		brief: "check for torn transactions",
+		full: "Transactions can be torn, because each partition loses its tail by itself. Compare the output with its " +
+			"input. If the application has produced the lost output again, do not replay it.",
+	},
+	state.CheckPublished: {
+		brief: "check aborted records that are visible",
+		full:  "A producer's commit has made aborted records visible. Check the offsets above.",
+	},
+	state.RewindReaders: {
+		brief: "rewind readers with their own offsets",
+		full: "New records reuse lost offsets. A reader that stores its own offsets, and is beyond the offset above, " +
+			"must resume from there.",
+	},
+	state.Resend: {
+		brief: "resend any records that no export has",
+		full:  "Lost records may be in no export. Have the producers compare what they have sent, and send it again.",
+	},
+	state.CheckTiered: {
+		brief: "check tiered storage",
+		full:  "Remote segments can have become unreadable: " + advice.TieredRemedy + ".",
+	},
+}
+
+// mergeActions returns each kind of action once. Where an action names nobody, its topic is the subject.
+func mergeActions(rows []state.TopicReport) []state.Action {
+	subjects := map[state.ActionKind][]string{}
+	for _, row := range rows {
+		for _, action := range row.Actions {
+			subjects[action.Kind] = append(subjects[action.Kind], action.Subjects...)
+			if len(action.Subjects) == 0 {
+				subjects[action.Kind] = append(subjects[action.Kind], row.Topic)
+			}
+		}
+	}
+	delete(subjects, state.Decide)
+
+	var merged []state.Action
+	for _, kind := range slices.Sorted(maps.Keys(subjects)) {
+		merged = append(merged, state.Action{Kind: kind, Subjects: lo.Uniq(subjects[kind])})
+	}
+	return merged
+}
+
+func summarizeActions(rows []state.TopicReport) []string {
+	actions := mergeActions(rows)
+	if len(actions) == 0 {
+		return nil
+	}
+	return append([]string{"", "The owners must:"}, lo.Map(actions, func(a state.Action, _ int) string {
+		return briefAction(a)
+	})...)
+}
+
+func briefAction(action state.Action) string {
+	line := fmt.Sprintf("  - %s: %s", actionTexts[action.Kind].brief, textutil.Sanitize(action.Subjects[0]))
+	if more := len(action.Subjects) - 1; more > 0 {
+		line += fmt.Sprintf(" and %d more", more)
+	}
+	return line
 }
 
 func printAction(env *cmdutil.Env, action state.Action) {
-	const width = 110
-
-	sentences := actionTexts[action.Kind]
-	if len(action.Subjects) > 0 {
-		sentences += " This concerns " + textutil.JoinAnd(action.Subjects) + "."
-	}
-
-	for i, line := range strings.Split(text.WrapSoft(textutil.Sanitize(sentences), width), "\n") {
-		fmt.Fprintln(env.Out, lo.Ternary(i == 0, "  - ", "    ")+strings.TrimSpace(line))
-	}
+	subjects := textutil.Sanitize(textutil.JoinAnd(action.Subjects))
+	fmt.Fprintf(env.Out, "  - %s This concerns %s.\n", actionTexts[action.Kind].full, subjects)
 }
 
-// choices lists the commands among which the owner of a topic chooses, the least invasive first.
-func choices(row state.TopicReport, c advice.Connection) []string {
-	var lines []string
-	add := func(flag, value, effect string) {
-		command := advice.Step{Kind: advice.Salvage}.Instruction(c)
-		lines = append(lines, fmt.Sprintf("      %s %s %s", command, flag, value), "        "+effect)
+// choices lists the commands among which the owners of the undecided topics choose, the least invasive first.
+func choices(rows []state.TopicReport, c advice.Connection) []string {
+	rows = lo.Filter(rows, func(row state.TopicReport, _ int) bool { return row.Decision == state.Undecided })
+	if len(rows) == 0 {
+		return nil
 	}
 
-	add("--keep", row.Topic, "writes nothing, and confirms that the owner knows of the loss")
-	if len(row.Tails) == 0 {
-		return lines
+	topic := "TOPIC"
+	lines := []string{"", "Decide for each undecided topic; '*' stands for all of them:"}
+	if len(rows) == 1 {
+		topic = rows[0].Topic
+		lines[1] = "Decide with one of these:"
+	}
+	add := func(decision, effect string) {
+		lines = append(lines, fmt.Sprintf("  %s %-20s # %s", advice.Step{Kind: advice.Salvage}.Instruction(c), decision, effect))
 	}
 
-	add("--copy", row.Topic+"=SIDE_TOPIC", "writes the missing records to another topic, with their offsets in headers")
-	switch hazard := row.Kind.ReplayHazard(); {
-	case row.Deleted:
-	case hazard == "":
-		add("--replay", row.Topic, "appends the missing records after all newer ones; consumers may see them twice")
-	default:
-		add("--force-replay", row.Topic, "not advised: "+hazard)
+	isExported := func(row state.TopicReport) bool { return len(row.Tails) > 0 }
+	isReplayable := func(row state.TopicReport) bool {
+		return isExported(row) && !row.Deleted && row.Kind.ReplayHazard() == ""
+	}
+
+	add("--keep "+topic, "accept the loss, write nothing")
+	if slices.ContainsFunc(rows, isExported) {
+		add("--copy "+topic+"=OTHER", "write them to the topic OTHER")
+	}
+	if slices.ContainsFunc(rows, isReplayable) {
+		add("--replay "+topic, "append them; may be read twice")
 	}
 	return lines
 }

@@ -3,15 +3,19 @@ package clustercmd
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/dustin/go-humanize"
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/samber/lo"
 
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/export"
+	"observer-patch/internal/cluster/recovery/group"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/textutil"
 )
@@ -21,10 +25,12 @@ func (s *recoveryScreen) printSalvagePlan(p *recovery.SalvagePlan, dir string) {
 	if p.WriteOff || len(p.Diverged)+len(p.Files) == 0 {
 		printLines(s.env, p.Outstanding.Findings())
 	}
-	printLines(s.env, p.Outstanding.Offsets.Findings())
+	if s.verbose {
+		printLines(s.env, p.Outstanding.Offsets.Findings())
+	}
 
 	if len(p.Diverged)+len(p.Files) > 0 && dir != "" {
-		s.printf("The lost records are exported to %s, with those of Kafka's internal topics.", dir)
+		s.printf("The lost records are exported to %s.", dir)
 	}
 	if p.WriteOff {
 		s.printf("The lost records that are not exported are given up.")
@@ -34,29 +40,31 @@ func (s *recoveryScreen) printSalvagePlan(p *recovery.SalvagePlan, dir string) {
 			textutil.Count(p.InPlace, "replica"))
 	}
 	s.printFullCopies(p.Copies, p.CopyRate)
-	for _, m := range p.Unblocking {
+	for _, alike := range lo.PartitionBy(p.Unblocking, func(m state.MinISR) int32 { return m.Lowered }) {
+		topics := lo.Map(alike, func(m state.MinISR, _ int) string { return m.Topic })
 		s.printf("min.insync.replicas of %s is lowered to %d during the copies, which would otherwise block each other.",
-			m.Topic, m.Lowered)
+			s.join(topics), alike[0].Lowered)
 	}
 	s.printRestores(p)
 
 	if len(p.Groups.Changes) > 0 {
-		s.printf("\nThese groups may have skipped records at reused offsets. They rebalance, and go back at most to:")
-		s.err = cmp.Or(s.err, printFirstRows(s.env, true, p.Groups.Changes, groupHeader, groupRow))
+		groups := lo.UniqMap(p.Groups.Changes, func(c group.Change, _ int) string { return textutil.Sanitize(c.Group) })
+		s.printf("These groups may have skipped records at reused offsets. They rebalance and go back: %s.", s.join(groups))
+		if s.verbose {
+			printTable(s, p.Groups.Changes, groupHeader, groupRow)
+		}
 	}
 	s.printOrders(p.Orders)
 }
 
-// printSources shows offsets, and leaves counts to the report: sources overlap, and include markers and retried
-// records.
+// printSources leaves counts to the report: sources overlap, and include markers and retried records.
 func (s *recoveryScreen) printSources(p *recovery.SalvagePlan) {
-	if len(p.Topics) > 0 {
-		s.printf("The leaders have lost these offsets:")
-		printTable(s, p.Topics, table.Row{"topic", "lost offsets"}, func(t recovery.TopicTails) table.Row {
-			ranges := lo.Map(t.Ranges, func(r state.Range, _ int) string { return formatRange(r) })
-			return table.Row{t.Topic, lo.Ternary(s.verbose, strings.Join(ranges, ", "), textutil.JoinFirst(ranges))}
-		})
-		s.printf("")
+	internal, topics := lo.FilterReject(p.Topics, func(topic string, _ int) bool { return export.IsInternal(topic) })
+	if len(topics) > 0 {
+		s.printf("Found lost records of %s.", s.join(topics))
+	}
+	if len(internal) > 0 {
+		s.printf("Found lost records of Kafka's internal topics, which need no decision.")
 	}
 	if s.verbose && len(p.Diverged) > 0 {
 		printTable(s, p.Diverged, divergenceHeader, divergenceRow)
@@ -70,9 +78,14 @@ func (s *recoveryScreen) printSources(p *recovery.SalvagePlan) {
 		s.printf("Brokers on this host have truncated records into %s; some may never have been acknowledged.",
 			textutil.Count(len(p.Files), "saved file"))
 	}
-	for _, dir := range p.Exports {
-		s.printf("The export %s is read.", dir)
+}
+
+func (s *recoveryScreen) printExport(e recovery.Exported) {
+	if e.Failed > 0 {
+		s.printStep(false, "export", "%s could not be written to %s", textutil.Count(e.Failed, "partition"), e.Dir)
+		return
 	}
+	s.printStep(true, "export", "written to %s, and verified", e.Dir)
 }
 
 func (s *recoveryScreen) printRestores(p *recovery.SalvagePlan) {
@@ -94,29 +107,46 @@ func (s *recoveryScreen) printOrders(orders []recovery.Order) {
 		s.printf("No record is written to any topic.")
 	}
 
-	for _, o := range orders {
-		switch {
-		case o.Decision == state.Kept:
-			s.printf("%s: the undecided records stay in the export; what was replayed or copied stays too.", o.Topic)
-		case o.Decision == state.Copied:
-			s.printf("%s: the lost records are copied to %s.", o.Topic, o.SideTopic)
-		case o.Hazard != "":
-			s.printf("%s: the lost records are appended, ALTHOUGH %s.", o.Topic, o.Hazard)
-		default:
-			s.printf("%s: the lost records are appended after all newer ones; consumers may see them twice.", o.Topic)
-		}
+	for _, alike := range lo.PartitionBy(orders, describeOrder) {
+		topics := lo.Map(alike, func(o recovery.Order, _ int) string { return o.Topic })
+		s.printf("%s: %s.", s.join(topics), describeOrder(alike[0]))
 	}
 }
 
+func describeOrder(o recovery.Order) string {
+	switch {
+	case o.Decision == state.Kept:
+		return "the loss is accepted, and nothing is written; exported records stay in the export"
+	case o.Decision == state.Copied:
+		return "the lost records are copied to " + o.SideTopic
+	case o.Hazard != "":
+		return "the lost records are appended, ALTHOUGH " + o.Hazard
+	}
+	return "the lost records are appended after all newer ones; consumers may see them twice"
+}
+
+// printIncident leaves the reason for the first unfinished partition to the run's error.
 func (s *recoveryScreen) printIncident(e recovery.Reported) {
-	for _, alike := range lo.PartitionBy(e.Problems, func(p recovery.Problem) string { return p.Topic }) {
-		names := lo.Map(alike, func(p recovery.Problem, _ int) string { return p.String() })
-		s.printStep(false, "unfinished", "%s: %s", textutil.JoinFirst(names), alike[0].Message)
+	if s.verbose {
+		for _, p := range e.Problems {
+			s.printStep(false, "unfinished", "%s: %s", p.PartitionID, p.Message)
+		}
+	} else if len(e.Problems) > 0 {
+		names := lo.Map(e.Problems, func(p recovery.Problem, _ int) string { return p.String() })
+		s.printStep(false, "unfinished", "%s", s.join(names))
 	}
 
-	if len(e.Topics) > 0 {
-		s.printf("")
-		printTable(s, e.Topics, lossHeader, lossRow)
+	if len(e.Report.Topics) == 0 {
+		return
+	}
+
+	s.printf("")
+	s.err = cmp.Or(s.err, printLosses(s.env, e.Report, lo.Ternary(s.verbose, len(e.Report.Topics), minLossRows)))
+
+	// Only an undecided topic leads the operator to the report.
+	isManaged := func(row state.TopicReport) bool { return row.Managed && row.Incident == e.Report.Incident }
+	if slices.ContainsFunc(e.Report.Topics, isManaged) {
+		s.printf("Applications must be restarted or reset; see %s.", s.quote(advice.Report))
 	}
 }
 
@@ -150,13 +180,13 @@ func (s *recoveryScreen) printFullCopies(copies []recovery.FullCopy, rate int64)
 var divergenceHeader = table.Row{"partition", "observer", "only the observer has", "leader", "only the leader has"}
 
 func divergenceRow(d recovery.Divergence) table.Row {
-	records := func(n kafka.Value[int64]) string {
+	offsets := func(n kafka.Value[int64]) string {
 		if !n.Known {
-			return "some records"
+			return "unknown"
 		}
-		return textutil.Count(n.Value, "record")
+		return textutil.Count(n.Value, "offset")
 	}
-	return table.Row{d, d.Observer, records(d.OnlyObserver), d.Leader, records(d.OnlyLeader)}
+	return table.Row{d, d.Observer, offsets(d.OnlyObserver), d.Leader, offsets(d.OnlyLeader)}
 }
 
 func (s *recoveryScreen) printReplays(e recovery.Replayed) {
@@ -170,9 +200,6 @@ func (s *recoveryScreen) printReplays(e recovery.Replayed) {
 	}
 
 	add(func(r recovery.Replay) int64 { return r.Replayed }, "written")
-	add(func(r recovery.Replay) int64 { return r.Present }, "already present")
-	add(func(r recovery.Replay) int64 { return r.Aborted }, "aborted")
-	add(func(r recovery.Replay) int64 { return r.Open }, "never committed")
 	add(func(r recovery.Replay) int64 { return r.Superseded }, "superseded by newer values")
 	blocked := add(func(r recovery.Replay) int64 { return r.Blocked }, "blocked")
 	s.printStep(blocked == 0, "records", "%s", strings.Join(parts, ", "))

@@ -53,7 +53,6 @@ const (
 	WriteOff           Kind = "write-off"
 	Export             Kind = "export"
 	ExportBothSides    Kind = "export-both-sides"
-	Replay             Kind = "replay"
 )
 
 // RecoverQuorum is a command of this tool that runs on the host of a surviving controller, not against a broker.
@@ -146,11 +145,6 @@ func SplitWriteOff(steps []Step) (others []Step, giveUp []Procedure) {
 		}
 	}
 	return others, giveUp
-}
-
-// ReplayStep returns the step that replays the export in dir.
-func ReplayStep(dir string) Step {
-	return Step{Kind: Replay, Targets: Targets{Path: dir}, Forecast: Forecast{Effect: AppendsRecords}}
 }
 
 // ForgetStep returns the step that deletes a note.

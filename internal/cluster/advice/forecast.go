@@ -119,7 +119,6 @@ const (
 	ShowsDecisions      Effect = "shows-decisions"
 	FailsBack           Effect = "fails-back"
 	RestoresMinISR      Effect = "restores-min-isr"
-	AppendsRecords      Effect = "appends-records"
 )
 
 // The effects of steps that inform.

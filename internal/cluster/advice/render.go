@@ -142,8 +142,6 @@ func (s Step) arguments() arguments {
 		return command("salvage", "export").flag("--export-dir", t.Path).with(t.Partitions...)
 	case ExportBothSides:
 		return command("salvage", "export", "--both-sides").flag("--export-dir", t.Path).with(t.Partitions...)
-	case Replay:
-		return command("salvage", "replay").with(t.Path)
 	}
 	return nil
 }
@@ -253,7 +251,6 @@ var effectTexts = map[Effect]string{
 	ShowsDecisions:      "shows what each topic has lost, and the choices of its owner",
 	FailsBack:           "whenever you want the leaders back",
 	RestoresMinISR:      "in place of the lost ones; the recovery stays open until the relaxed settings can be restored",
-	AppendsRecords:      "appends the exported records that the leaders lack",
 
 	ShowsReplacement:      "leads through replacing the lost brokers with drain",
 	ShowsProgress:         "shows the progress of each replica",

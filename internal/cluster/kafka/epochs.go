@@ -30,7 +30,7 @@ func (in *inspection) compareEpochs(ctx context.Context, s *Snapshot) {
 		r.Common = r.CommonEnd(*leader.Log)
 		if r.Common.Known {
 			if expiredOnLeader := r.Common.Value <= leader.Start.Value; expiredOnLeader && !r.Empty() {
-				r.Common.Value = min(r.Common.Value, failovers.lostFrom(r, r.LastEpoch.Value))
+				r.Common.Value = min(r.Common.Value, failovers.LostFrom(r.topic, r.partition.ID, r.LastEpoch.Value))
 			}
 
 			endsBeyondCommon := r.Common.Value < r.End.Value
@@ -76,7 +76,7 @@ func (in *inspection) confirmPrefixes(ctx context.Context, followers []replica, 
 			expiredOnLeader := previous.Value.End <= r.leader().Start.Value
 			switch {
 			case !expiredOnLeader:
-			case failovers.lostFrom(r, NoEpoch) < r.End.Value:
+			case failovers.LostFrom(r.topic, r.partition.ID, NoEpoch) < r.End.Value:
 				candidates[r.Log].Epoch = NoEpoch // only the follower's own epochs can tell
 			case r.End.Value <= previous.Value.End:
 				r.Common = r.End

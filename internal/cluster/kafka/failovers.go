@@ -97,10 +97,10 @@ func entryFor(entries []EpochEnd, lastEpoch int32) *EpochEnd {
 	return nil
 }
 
-// lostFrom returns the first offset that failovers have cut off a log which ends in lastEpoch, or [math.MaxInt64].
+// LostFrom returns the first offset that failovers have cut off a log which ends in lastEpoch, or [math.MaxInt64].
 // For [NoEpoch], it returns the lowest such offset of any log.
-func (f Failovers) lostFrom(r replica, lastEpoch int32) int64 {
-	entries := f[failoverKey(r.topic, r.partition.ID)]
+func (f Failovers) LostFrom(t *Topic, partition, lastEpoch int32) int64 {
+	entries := f[failoverKey(t, partition)]
 	entry := entryFor(entries, lastEpoch)
 	switch {
 	case entry == nil:

@@ -68,7 +68,7 @@ func TestFailoversKnowWhereEachLogDiverges(t *testing.T) {
 			}
 
 			for lastEpoch, want := range test.want {
-				assert.Equal(t, want, failovers.lostFrom(r, lastEpoch), "a log that ends in epoch %d", lastEpoch)
+				assert.Equal(t, want, failovers.LostFrom(r.topic, r.partition.ID, lastEpoch), "a log that ends in epoch %d", lastEpoch)
 			}
 		})
 	}

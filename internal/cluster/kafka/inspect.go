@@ -318,7 +318,7 @@ func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot) {
 			return false
 		}
 
-		truncatedAt := failovers.lostFrom(r, NoEpoch)
+		truncatedAt := failovers.LostFrom(r.topic, r.partition.ID, NoEpoch)
 		skipsFailover := r.leader().Start.Value <= truncatedAt && truncatedAt <= r.Start.Value
 		return r.topic.retentionBytes < 0 || skipsFailover
 	})

@@ -13,14 +13,10 @@ import (
 // checkCapacity refuses a failover whose state the cluster could not store.
 func (e *election) checkCapacity() error {
 	record := func(stored *state.State, incident *state.Incident) {
+		e.noteIncident(stored, incident)
 		e.record(stored)
 		if limit := e.snapshot.Observers.MaxFailovers(); len(lo.Flatten(lo.Values(stored.Failovers))) > limit {
 			e.operator.Notify(TooManyToNote{Limit: limit})
-		}
-
-		incident.BeginLoss()
-		for _, topic := range e.tiered() {
-			incident.Add(topic, e.snapshot.Topic(topic).EncodedID(), stored.Began)
 		}
 	}
 
@@ -41,7 +37,7 @@ func (s *salvaging) checkCapacity() error {
 	record := func(stored *state.State, incident *state.Incident) {
 		for _, name := range topics {
 			if t := s.snapshot.Topic(name); t != nil {
-				incident.Add(name, t.EncodedID(), stored.Began)
+				incident.Add(s.snapshot, name, t.EncodedID())
 			}
 		}
 		if s.givesUpBrokers() {

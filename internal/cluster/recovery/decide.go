@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -116,7 +117,7 @@ func (s *salvaging) resolveDecisions() (map[string]Order, error) {
 	}
 
 	for _, r := range wildcards {
-		for _, topic := range lo.Without(s.mayBeUndecided(), lo.Keys(orders)...) {
+		for _, topic := range lo.Without(s.mayBeUndecided(), append(lo.Keys(orders), r.SideTopic)...) {
 			r.Topic = topic
 			order, err := s.check(r, losses[r.Topic])
 			switch {
@@ -132,14 +133,14 @@ func (s *salvaging) resolveDecisions() (map[string]Order, error) {
 
 // mayBeUndecided returns the selected topics that are undecided, or in which this run can find lost records.
 func (s *salvaging) mayBeUndecided() []string {
-	selected := func(topic string, _ int) bool { return s.Selection.HasTopic(topic) }
-	undecided := lo.Filter(s.incident.Undecided(), selected)
-	inDoubt := lo.Filter(lo.Keys(s.state.InDoubt), selected)
-	found := lo.Map(s.sources.tails, func(tail lostTail, _ int) string { return tail.Topic })
+	mayNeedDecision := func(topic string, _ int) bool {
+		t := s.snapshot.Topic(topic)
+		return t != nil && !export.KindOf(t).IsManaged()
+	}
+	truncated := lo.Filter(lo.Union(lo.Keys(s.state.TruncationOffsets), s.sources.topics()), mayNeedDecision)
 
-	return lo.Reject(lo.Union(undecided, inDoubt, found), func(topic string, _ int) bool {
-		return export.IsInternal(topic)
-	})
+	selected := func(topic string, _ int) bool { return s.Selection.HasTopic(topic) }
+	return lo.Filter(lo.Union(s.incident.Undecided(), truncated), selected)
 }
 
 func (s *salvaging) check(r request, losses []*state.TopicLoss) (Order, error) {
@@ -196,24 +197,26 @@ func (s *salvaging) hasOnlyEarlierLosses(t *kafka.Topic, losses []*state.TopicLo
 }
 
 // scope returns a predicate for the lost tails that an order applies to: the undecided tails of the selected
-// partitions. If the order names its topic explicitly, it also revises earlier decisions that are not final. Repeating
-// an order never widens its scope.
+// partitions. If the order names its topic explicitly, it also revises the decisions of the latest incident.
+// Repeating an order never widens its scope.
 func (s *salvaging) scope(loss *state.TopicLoss, order Order) func(state.Tail) bool {
 	hasTarget := order.Decision != state.Replayed || s.snapshot.TopicOfFile(loss.Topic, loss.TopicID) != nil
-	revises := order.named && hasTarget
+	revises := order.named && hasTarget && loss.Incident == s.incident.Number
 
 	return func(tail state.Tail) bool {
 		id := kafka.PartitionID{Topic: loss.Topic, Partition: tail.Partition}
-		isOpen := tail.IsUndecided() || revises && !tail.Final
+		isOpen := tail.IsUndecided() && !loss.Managed || revises
 		return isOpen && s.Selection.HasPartition(id)
 	}
 }
 
 // decide carries out the orders. It stores their progress as it goes, also if the run is interrupted.
 func (s *salvaging) decide(ctx context.Context) error {
-	segments := lo.GroupBy(s.reachable().Segments, func(e export.Segment) *state.TopicLoss {
-		return s.incident.Find(s.partitionOf(e.Origin).Topic, e.TopicID)
-	})
+	// A decision also accepts a loss of unknown size, so that must be on record first.
+	s.settle()
+	s.incident.Account(s.snapshot, s.state, s.store.Settled)
+
+	segments := lo.GroupBy(s.reachable().Segments, func(e export.Segment) string { return e.TopicID })
 	unused := lo.PickBy(s.orders, func(_ string, order Order) bool { return order.named })
 	var stored time.Time
 
@@ -229,7 +232,7 @@ func (s *salvaging) decide(ctx context.Context) error {
 		}
 		delete(unused, loss.Topic)
 
-		err := s.carryOut(ctx, loss, order, export.Export{Segments: segments[loss]})
+		err := s.carryOut(ctx, loss, order, export.Export{Segments: segments[loss.TopicID]})
 		if errors.Is(err, state.ErrTakenOver) {
 			return err
 		}
@@ -279,34 +282,93 @@ func (s *salvaging) carryOut(ctx context.Context, loss *state.TopicLoss, order O
 
 // replay writes the lost records of one topic to that topic, or to a side topic.
 func (s *salvaging) replay(ctx context.Context, loss *state.TopicLoss, order Order, reachable export.Export) error {
-	exported := s.segmentsOf(loss, order, reachable)
+	exported, obstacles, err := s.segmentsOf(ctx, loss, order, reachable)
+	for partition, obstacle := range obstacles {
+		s.fail(kafka.PartitionID{Topic: loss.Topic, Partition: partition}, obstacle)
+	}
 	if len(exported.Segments) == 0 {
-		return nil
+		return err
 	}
 
 	options, err := s.replayOptions(ctx, exported)
 	if err != nil {
 		return err
 	}
-	options.ToTopic = order.SideTopic
-	options.Label = order.SideTopic != ""
-	options.Known = state.KnownTails(loss)
+	options.SideTopic = order.SideTopic
+	options.Known = state.KnownTails(s.incident.Find(loss.Topic, loss.TopicID)...)
+	options.LostAt = loss.Since
 
 	inScope := s.scope(loss, order)
-	options.LostAt = loss.LostAt(inScope)
-	options.Only = func(partition, epoch int32) bool { return loss.HasTail(partition, epoch, inScope) }
+	options.Only = func(partition, epoch int32, offset int64) bool {
+		return loss.HasTail(partition, epoch, offset, inScope)
+	}
 
 	results, err := exported.Replay(ctx, s.client, s.snapshot, options)
-	s.recordTails(exported, results, order.Decision)
+	s.recordTails(exported, results, map[*state.TopicLoss]state.Decision{loss: order.Decision})
 	for _, r := range results {
 		s.noteReplay(r, order)
 	}
 	return err
 }
 
+// checkOrders returns, for a dry run, the first reason why an order would fail.
+func (s *salvaging) checkOrders(ctx context.Context) error {
+	for _, loss := range s.incident.Sorted() {
+		order, isOrdered := s.orders[loss.Topic]
+		if !isOrdered || order.Decision == state.Kept {
+			continue
+		}
+
+		ofTopic := func(e export.Segment) bool { return e.TopicID == loss.TopicID }
+		reachable := s.sources.reported.Where(ofTopic).With(s.sources.unreported.Where(ofTopic))
+		_, obstacles, err := s.segmentsOf(ctx, loss, order, reachable)
+		if err != nil {
+			return err
+		}
+		if partition, found := lo.First(sortedKeys(obstacles)); found {
+			return errkind.Refused.Errorf("%s-%d: %w", loss.Topic, partition, obstacles[partition])
+		}
+	}
+
+	for _, topic := range s.sources.topics() {
+		limits, err := s.limitsOf(ctx, s.orders[topic])
+		if err != nil {
+			return err
+		}
+		if limits.LimitsAge() {
+			return advice.Refusef("%s rejects old timestamps, and the lost records can be checked only in an export; "+
+				"first run %s without a decision", s.orders[topic].target(), advice.Step{Kind: advice.Salvage})
+		}
+	}
+	return nil
+}
+
+func (o Order) target() string { return cmp.Or(o.SideTopic, o.Topic) }
+
+// limitsOf returns the limits of the topic that an order writes to, if there is one.
+func (s *salvaging) limitsOf(ctx context.Context, order Order) (kafka.Limits, error) {
+	if order.Decision != state.Replayed && order.Decision != state.Copied {
+		return nil, nil
+	}
+
+	limits, err := s.client.ReadLimits(ctx, order.target())
+	if err != nil {
+		return nil, fmt.Errorf("read the configuration of %s: %w", order.target(), err)
+	}
+	return limits, nil
+}
+
 // segmentsOf returns the segments of the partitions that an order is about. It leaves out a whole partition if one of
-// its tails cannot be written, because the order of its records would be wrong.
-func (s *salvaging) segmentsOf(loss *state.TopicLoss, order Order, reachable export.Export) export.Export {
+// its tails cannot be written, because the order of its records would be wrong. obstacles says why, by partition.
+func (s *salvaging) segmentsOf(
+	ctx context.Context, loss *state.TopicLoss, order Order, reachable export.Export,
+) (exported export.Export, obstacles map[int32]error, err error) {
+	limits, err := s.limitsOf(ctx, order)
+	if err != nil {
+		return exported, nil, err
+	}
+
+	obstacles = map[int32]error{}
 	found := lo.Keyify(reachable.IDs())
 	inScope := s.scope(loss, order)
 	isUndecided := loss.IsUndecided()
@@ -320,19 +382,29 @@ func (s *salvaging) segmentsOf(loss *state.TopicLoss, order Order, reachable exp
 		// When exports are spread over several machines, the operator runs the command on each in turn. A tail that is
 		// already finished need not be readable on this machine.
 		isFinished := tail.Decision == order.Decision || tail.Decision != state.Copied && tail.Missing+tail.Uncertain == 0
-		err := s.checkTail(loss, tail, order, found)
+		err := cmp.Or(s.checkTail(loss, tail, order, found), checkLimits(tail, order, limits))
 		if err != nil && isFinished && isUndecided {
 			continue
 		}
 
 		if err != nil {
-			s.fail(kafka.PartitionID{Topic: loss.Topic, Partition: tail.Partition}, err)
+			obstacles[tail.Partition] = err
 		}
-		ready[tail.Partition] = err == nil && lo.ValueOr(ready, tail.Partition, true)
+		ready[tail.Partition] = obstacles[tail.Partition] == nil
 	}
 
 	wanted := lo.Keyify(loss.Segments())
-	return reachable.Where(func(e export.Segment) bool { return ready[e.Partition] && lo.HasKey(wanted, e.ID()) })
+	exported = reachable.Where(func(e export.Segment) bool { return ready[e.Partition] && lo.HasKey(wanted, e.ID()) })
+	return exported, obstacles, nil
+}
+
+func checkLimits(tail state.Tail, order Order, limits kafka.Limits) error {
+	err := limits.Check(tail.MaxBatchBytes, tail.Oldest, tail.Newest)
+	if err == nil || tail.Decision == state.Replayed {
+		return nil
+	}
+	return fmt.Errorf("%s would reject the lost records: %w. Raise that setting for now, or --copy them to a topic "+
+		"without that limit", order.target(), err)
 }
 
 // checkTail returns why a tail cannot be written. found has the IDs of the segments within reach.
@@ -342,8 +414,7 @@ func (s *salvaging) checkTail(loss *state.TopicLoss, tail state.Tail, order Orde
 	}
 
 	if absent, isAbsent := lo.Find(tail.Segments, func(id string) bool { return !lo.HasKey(found, id) }); isAbsent {
-		return fmt.Errorf("its export %s is not on this machine; run the command there, or name a copy with --export-dir",
-			s.incident.Exports.Locations()[absent])
+		return s.incident.Exports.ExplainAbsent(absent)
 	}
 
 	side := s.snapshot.Topic(order.SideTopic)

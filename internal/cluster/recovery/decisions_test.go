@@ -70,7 +70,7 @@ func TestSalvageWritesNoRecordAndWaitsForTheOwner(t *testing.T) {
 			c.write(3)
 			require.NoError(c.t, c.CommitOffset("billing", orders, 0, 7, -1))
 		}, orders)
-		assert.Equal(c.t, state.AfterSalvage, c.row(orders).Decision)
+		assert.Equal(c.t, state.AwaitsSalvage, c.row(orders).Decision)
 
 		c.Start(east...)
 		assert.Nil(c.t, c.run(secure).Recovery)
@@ -79,7 +79,7 @@ func TestSalvageWritesNoRecordAndWaitsForTheOwner(t *testing.T) {
 		assert.Equal(c.t, []string{orders}, c.status().Undecided)
 
 		row := c.row(orders)
-		assert.EqualValues(c.t, 3, row.Exported, "two replicas had the same three records")
+		assert.Equal(c.t, exactly(3), row.Loss, "two replicas had the same three records")
 		assert.Equal(c.t, kafka.OffsetRange{From: 5, Until: 8}, row.Tails[0].OffsetRange)
 		assert.Equal(c.t, kafka.OffsetRange{From: 5, Until: 5 + minGap}, row.Gaps[0].OffsetRange)
 		assert.Equal(c.t, []string{"billing"}, row.Groups)
@@ -156,7 +156,7 @@ func TestOnlyPlainTopicsAreReplayedWithoutAnOverride(t *testing.T) {
 				assert.Empty(c.t, c.Records(test.topic, 0, 3))
 
 				c.run(salvage)
-				assert.Len(c.t, c.Records(test.topic, 0, 3), lo.Ternary(test.kind == export.Internal, 0, 2))
+				assert.Len(c.t, c.Records(test.topic, 0, 3), lo.Ternary(test.kind.IsManaged(), 0, 2))
 			})
 		})
 	}
@@ -177,7 +177,7 @@ func TestAStreamsApplicationIsNamedEvenIfNewerValuesHideItsLoss(t *testing.T) {
 		c.Start(east...)
 		c.run(secure)
 		assert.Contains(c.t, c.row(changelog).Actions, reset)
-		assert.Equal(c.t, status.Degraded, c.status().Verdict)
+		assert.Empty(c.t, c.status().Undecided, "a changelog is never replayed")
 	})
 }
 
@@ -315,6 +315,13 @@ func TestAnUnreadableTopicCanBeWrittenOffAlone(t *testing.T) {
 		assert.Equal(c.t, []string{"audit"}, lo.Map(result.Problems, func(p recovery.Problem, _ int) string {
 			return p.Topic
 		}))
+		assert.Equal(c.t, unknown, result.Incident[0].Loss)
+		assert.Equal(c.t, unknown, c.row("audit").Loss)
+		for _, event := range c.events {
+			if exported, is := event.(recovery.Exported); is {
+				assert.Equal(c.t, 1, exported.Failed)
+			}
+		}
 		assert.Len(c.t, c.Records("audit", 0, 1), 2, "what is not exported stays on its replica")
 		assert.ElementsMatch(c.t, c.acknowledged, c.committed())
 

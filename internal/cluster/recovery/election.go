@@ -17,7 +17,6 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/export"
-	"observer-patch/internal/cluster/recovery/group"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/recovery/txn"
 	"observer-patch/internal/cluster/safety"
@@ -318,11 +317,8 @@ func (e *election) exportEndangered(ctx context.Context) error {
 // storePlan stores the truncation offsets and the open transactions. It must run before the elections, because new
 // writes make both impossible to determine.
 func (e *election) storePlan(ctx context.Context) (err error) {
+	e.noteIncident(e.state, e.incident)
 	e.record(e.state)
-	e.incident.BeginLoss()
-	for _, topic := range e.tiered() {
-		e.lossOf(e.snapshot.Topic(topic)).Unacknowledged = true
-	}
 
 	if e.state.Needs(state.EndTransactions) {
 		if e.transactions, err = e.findTransactions(ctx, e.search(e.futureLeader)); err != nil {
@@ -372,10 +368,6 @@ func (e *election) recordTruncation(stored *state.State, id kafka.PartitionID, w
 	stored.TruncationOffsets.Set(id, winner.End.Value)
 	stored.RequireRewind(id, winner.End.Value) // until the offset gap has been seen
 	stored.Require(state.EndTransactions)
-
-	if id.Topic == group.OffsetsTopic {
-		stored.Restored = lo.Without(stored.Restored, id.Partition)
-	}
 }
 
 // configure applies everything but the elections.

@@ -84,11 +84,10 @@ type Proposal struct {
 // SalvagePlan is what [Salvage] has found.
 type SalvagePlan struct {
 	Outstanding *state.Outstanding
-	// Topics are the lost offsets within reach: of Diverged replicas, in Files, and in the directories Exports.
-	Topics   []TopicTails
+	// Topics have lost records within reach: on Diverged replicas, in Files, or in the export of an earlier run.
+	Topics   []string
 	Diverged []Divergence
 	Files    []export.SavedFile
-	Exports  []string
 	// InPlace counts the diverged replicas that only truncate their tails. Copies are deleted and copied again instead,
 	// at CopyRate bytes per second.
 	InPlace  int
@@ -106,7 +105,11 @@ type SalvagePlan struct {
 }
 
 // Exported reports that endangered records are on disk, and have been read back.
-type Exported struct{ Dir string }
+type Exported struct {
+	Dir string
+	// Failed counts the partitions for which that is not so.
+	Failed int
+}
 
 // AwaitingISRs counts the partitions that accept writes once their replicas have caught up.
 type AwaitingISRs struct{ Partitions int }
@@ -148,7 +151,7 @@ type Replayed struct{ Partitions []Replay }
 
 // Reported has the incident report at the end of [Salvage], and what that run has left unfinished.
 type Reported struct {
-	Topics   []state.TopicReport
+	Report   *state.Report
 	Problems []Problem
 }
 

@@ -54,9 +54,15 @@ type GapOutcome struct {
 	// Written counts the partitions that have a gap.
 	Written int `json:"written"`
 	// Reusing are the partitions without one, whether or not a gap was planned.
-	Reusing []kafka.PartitionID `json:"reusing,omitempty"`
+	Reusing []Resumption `json:"reusing,omitempty"`
 	// Unchecked are the partitions whose leader's log could not be read.
-	Unchecked []kafka.PartitionID `json:"unchecked,omitempty"`
+	Unchecked []Resumption `json:"unchecked,omitempty"`
+}
+
+// Resumption has the offset to which a reader that stores its own offsets must go back, if it is beyond it.
+type Resumption struct {
+	kafka.PartitionID
+	ResumeFrom int64 `json:"resumeFrom"`
 }
 
 // chooseGaps decides which topics get a gap, and refuses if the cluster cannot write it. Sizes may still be
@@ -331,14 +337,18 @@ func (e *election) confirmGaps(ctx context.Context) error {
 		elected := lo.HasKey(e.winners, id) || electedEarlier
 		_, planned := e.plannedGapStart(id)
 
+		// A winner that has missed an earlier election differs from its predecessor below its own log end.
+		epoch, _ := e.state.Epochs.Get(id)
+		resume := Resumption{PartitionID: id, ResumeFrom: min(truncatedAt, e.state.Failovers.LostFrom(t, p.ID, int32(epoch)))}
+
 		switch log := p.Log(p.Leader); {
 		case !elected || !kafka.TakesGap(t.Name):
 		case planned && log.GapsFrom != kafka.Known(truncatedAt):
-			outcome.Unchecked = append(outcome.Unchecked, id)
+			outcome.Unchecked = append(outcome.Unchecked, resume)
 		case len(log.Gaps) > 0 && log.Gaps[0].From == truncatedAt:
 			outcome.Written++
 		default:
-			outcome.Reusing = append(outcome.Reusing, id)
+			outcome.Reusing = append(outcome.Reusing, resume)
 		}
 	}
 	e.operator.Notify(GapsChecked{Outcome: *outcome})

@@ -306,7 +306,8 @@ func TestAPlannedGapThatIsMissingIsReported(t *testing.T) {
 			return nil
 		})
 
-		assert.Equal(c.t, recovery.GapOutcome{Reusing: []kafka.PartitionID{orders0}}, c.run(toWest(estimated)).GapOutcome)
+		reusing := []recovery.Resumption{{PartitionID: orders0, ResumeFrom: 5}}
+		assert.Equal(c.t, recovery.GapOutcome{Reusing: reusing}, c.run(toWest(estimated)).GapOutcome)
 		assert.Equal(c.t, "-1", c.settings()[ordersGapKey], "somebody else's value stays")
 	})
 }

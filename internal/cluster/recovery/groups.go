@@ -5,14 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/kafka/recordbatch"
-	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/group"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/recovery/txn"
@@ -27,7 +25,7 @@ func (e *election) repairGroupsAfterElection(ctx context.Context) error {
 		return e.waitErr
 	}
 
-	err := errors.Join(e.moveCommitsOutOfGaps(ctx, s), e.rewindGroups(ctx, s, nil, e.transactions.open))
+	err := errors.Join(e.moveCommitsOutOfGaps(ctx, s), e.rewindGroups(ctx, s, e.transactions.open))
 	if err != nil && ctx.Err() == nil {
 		e.operator.Notify(GroupsUnreachable{Reason: err})
 	}
@@ -103,17 +101,14 @@ func (r *run) retained(id kafka.PartitionID, offset int64) int64 {
 	return max(offset, r.leaderLog(id).Start.Value)
 }
 
-// rewindGroups carries out the pending rewinds with the coordinators in s, and restores lost commits. open has the open
-// transactions. The rewinds stay in the state for the groups that it cannot reach.
-func (r *run) rewindGroups(
-	ctx context.Context, s *kafka.Snapshot, lost map[group.Key]group.Lost, open []txn.Open,
-) (err error) {
-	if len(r.state.Rewinds)+len(lost) == 0 {
+// rewindGroups carries out the pending rewinds with the coordinators in s. open has the open transactions. The rewinds
+// stay in the state for the groups that it cannot reach.
+func (r *run) rewindGroups(ctx context.Context, s *kafka.Snapshot, open []txn.Open) (err error) {
+	if len(r.state.Rewinds) == 0 {
 		return nil
 	}
 
 	repair := r.rewindOf(r.state)
-	repair.Lost = lost
 	if repair.Pending, err = r.pendingCommits(ctx, s, open); err != nil {
 		return err
 	}
@@ -173,46 +168,9 @@ func (r *run) readCommits(ctx context.Context, p health.Partition, o txn.Open, c
 	})
 }
 
-// repairGroupsAfterLoss carries out the pending rewinds, and gives a commit to the groups that have lost all of theirs.
-// It never moves a commit forward, because the work that a lost commit stands for may be lost too.
+// repairGroupsAfterLoss carries out the pending rewinds.
 func (s *salvaging) repairGroupsAfterLoss(ctx context.Context) error {
-	commits := map[int32]group.Commits{}
-	firstLost := map[int32]int64{}
-	exported := s.fresh.Where(func(e export.Segment) bool { return e.Find(s.snapshot) != nil })
-	err := exported.ReadTopic(ctx, group.OffsetsTopic, func(partition int32, from int64) func(recordbatch.Batch) error {
-		commits[partition] = group.Commits{}
-		firstLost[partition] = from
-		return commits[partition].Add
-	})
-	if err != nil {
-		return err
-	}
-
-	lost := map[group.Key]group.Lost{}
-	var restoring []int32
-	for _, partition := range sortedKeys(commits) {
-		s.noteReaders(commits[partition], s.isBeyondTruncation)
-
-		p, exists := health.Find(s.snapshot, kafka.PartitionID{Topic: group.OffsetsTopic, Partition: partition})
-		if !exists || p.State() != health.Writable || slices.Contains(s.state.Restored, partition) {
-			continue
-		}
-
-		ofPartition, err := s.lostCommits(ctx, p, commits[partition], firstLost[partition])
-		if err != nil {
-			return err
-		}
-		maps.Copy(lost, ofPartition)
-		restoring = append(restoring, partition)
-	}
-
-	if err := s.rewindGroups(ctx, s.snapshot, lost, s.open); err != nil {
-		return err
-	}
-	if len(s.result.FailedGroups) == 0 {
-		s.state.Restored = append(s.state.Restored, restoring...)
-	}
-	return nil
+	return s.rewindGroups(ctx, s.snapshot, s.open)
 }
 
 // repairAndStoreGroups stores the rewinds at once. The report can take long, and if it is interrupted, the next run
@@ -222,31 +180,4 @@ func (s *salvaging) repairAndStoreGroups(ctx context.Context) error {
 		return err
 	}
 	return s.store.Save(context.WithoutCancel(ctx))
-}
-
-// lostCommits takes the commits that a partition of __consumer_offsets has lost, starting at offset from. It clamps
-// each committed offset to the records that the consumed partition still has.
-func (s *salvaging) lostCommits(
-	ctx context.Context, p health.Partition, commits group.Commits, from int64,
-) (map[group.Key]group.Lost, error) {
-	log, err := s.client.OpenLog(ctx, p.Topic, p.ID, p.Leader)
-	if err != nil {
-		return nil, err
-	}
-	surviving, err := group.Surviving(ctx, log, from)
-	if err != nil {
-		return nil, err
-	}
-
-	return lo.MapValues(commits, func(commit group.Commit, key group.Key) group.Lost {
-		if truncatedAt, truncated := s.state.TruncationOffsets.Get(key.PartitionID); truncated {
-			commit.Offset = min(commit.Offset, truncatedAt)
-		}
-		if end := s.leaderLog(key.PartitionID).End; end.Known {
-			commit.Offset = min(commit.Offset, end.Value)
-		}
-		commit.Offset = s.retained(key.PartitionID, commit.Offset)
-
-		return group.Lost{Commit: commit, Sole: surviving.Known && !lo.HasKey(surviving.Value, key)}
-	}), nil
 }

@@ -30,11 +30,52 @@ func ofApplication(e export.Segment) bool { return !export.IsInternal(e.Topic) }
 func ofCoordinator(e export.Segment) bool { return e.Topic == txn.StateTopic }
 
 func (r *run) lossOf(t *kafka.Topic) *state.TopicLoss {
-	return r.incident.Add(t.Name, t.EncodedID(), r.state.Began)
+	return r.incident.Add(r.snapshot, t.Name, t.EncodedID())
 }
 
-func (s *salvaging) lossAt(o export.Origin) *state.TopicLoss {
-	return s.incident.Add(s.partitionOf(o).Topic, o.TopicID, s.state.Began)
+// lossAt returns the loss that a record belongs to.
+func (s *salvaging) lossAt(o export.Origin, epoch int32, offset int64) *state.TopicLoss {
+	o.Topic = s.partitionOf(o).Topic
+	return s.incident.Owner(s.snapshot, o, epoch, offset)
+}
+
+func (s *salvaging) historyOf(o export.Origin) state.History {
+	return s.incident.Find(s.partitionOf(o).Topic, o.TopicID)
+}
+
+// noteIncident begins an incident with the first election of a recovery, and when a partition needs a second one.
+func (e *election) noteIncident(stored *state.State, incident *state.Incident) {
+	isElectedAgain := func(id kafka.PartitionID) bool {
+		epoch, elected := stored.Epochs.Get(id)
+		return elected && hadLeaderSince(e.snapshot.Partition(id.Topic, id.Partition), int32(epoch))
+	}
+	isFirst := len(e.winners) > 0 && len(stored.TruncationOffsets) == 0
+	if isFirst || slices.ContainsFunc(lo.Keys(e.winners), isElectedAgain) {
+		incident.Begin(e.snapshot, stored, e.store.Settled)
+	}
+
+	incident.Offline = lo.Union(incident.Offline, e.offline())
+	for _, topic := range e.tiered() {
+		incident.Add(e.snapshot, topic, e.snapshot.Topic(topic).EncodedID())
+	}
+}
+
+// noteLostCommits names the groups that have lost commits. No commit is restored: the work behind it may be lost too,
+// and it does not say which topic of that name it was for.
+func (s *salvaging) noteLostCommits(ctx context.Context) error {
+	commits := group.Commits{}
+	if err := s.fresh.ReadTopic(ctx, group.OffsetsTopic, commits.Add); err != nil {
+		return err
+	}
+
+	s.noteReaders(commits, s.isBeyondTruncation)
+	for key := range commits {
+		if t := s.snapshot.Topic(key.Topic); t != nil && !export.IsInternal(t.Name) {
+			loss := s.lossOf(t)
+			loss.LostCommits = lo.Union(loss.LostCommits, []string{key.Group})
+		}
+	}
+	return nil
 }
 
 // noteReaders records the groups whose commits show that they have read lost records, and the Streams applications.
@@ -50,7 +91,8 @@ func (r *run) noteReaders(commits group.Commits, hasReadLost func(id kafka.Parti
 			loss.Groups = lo.Union(loss.Groups, []string{key.Group})
 		}
 		if commit.Transactional {
-			r.lossOf(t).AddRepeating(key.Group)
+			loss := r.lossOf(t)
+			loss.Repeating = lo.Union(loss.Repeating, []string{key.Group})
 		}
 	}
 
@@ -64,32 +106,25 @@ func (r *run) isBeyondTruncation(id kafka.PartitionID, offset int64) bool {
 	return truncated && offset > truncatedAt
 }
 
-// noteOffsets records what has become of the lost offsets: gaps, or new records.
+// noteOffsets records what has become of the lost offsets. They count as reused unless a known gap covers them.
 func (s *salvaging) noteOffsets() {
 	for _, tail := range s.sources.tails {
-		for _, gap := range s.leaderLog(tail.PartitionID).Gaps {
-			if gap.From < tail.Until && tail.From < gap.Until {
-				loss := s.lossOf(s.snapshot.Topic(tail.Topic))
-				loss.Gaps = lo.Union(loss.Gaps, []state.Range{{Partition: tail.Partition, OffsetRange: gap}})
-			}
-		}
-	}
-
-	for _, reused := range s.result.Offsets.Reused {
-		loss := s.lossOf(s.snapshot.Topic(reused.Topic))
-		loss.Reused = lo.Union(loss.Reused, []state.Range{{Partition: reused.Partition, OffsetRange: reused.OffsetRange}})
-	}
-}
-
-// noteUncheckedOffsets counts lost offsets as reused where the leader's log no longer shows whether a gap covers them.
-func (s *salvaging) noteUncheckedOffsets() {
-	for _, tail := range s.sources.tails {
-		if !slices.Contains(s.result.Offsets.Unchecked, tail.PartitionID) {
+		if export.IsInternal(tail.Topic) {
 			continue
 		}
 
-		for _, offsets := range tail.Without(s.leaderLog(tail.PartitionID).Gaps) {
-			loss := s.lossOf(s.snapshot.Topic(tail.Topic))
+		loss := s.lossAt(export.NewOrigin(s.snapshot, s.snapshot.Topic(tail.Topic), tail.Partition), tail.epoch, tail.From)
+		gaps := s.leaderLog(tail.PartitionID).Gaps
+		for _, gap := range gaps {
+			if gap.From < tail.Until && tail.From < gap.Until {
+				loss.Gaps = lo.Union(loss.Gaps, []state.Range{{Partition: tail.Partition, OffsetRange: gap}})
+			}
+		}
+
+		known := lo.FilterMap(loss.Gaps, func(gap state.Range, _ int) (kafka.OffsetRange, bool) {
+			return gap.OffsetRange, gap.Partition == tail.Partition
+		})
+		for _, offsets := range tail.Without(known) {
 			loss.Reused = lo.Union(loss.Reused, []state.Range{{Partition: tail.Partition, OffsetRange: offsets}})
 		}
 	}
@@ -145,7 +180,7 @@ func (s *salvaging) noteWrittenOff(origin export.Origin, epoch int32, offsets ka
 		return
 	}
 
-	s.lossAt(origin).AddUnrecovered(state.Unrecovered{
+	s.lossAt(origin, epoch, offsets.From).AddUnrecovered(state.Unrecovered{
 		Partition: origin.Partition,
 		Epoch:     epoch,
 		From:      offsets.From,
@@ -156,6 +191,9 @@ func (s *salvaging) noteWrittenOff(origin export.Origin, epoch int32, offsets ka
 
 // report counts the exported records that the leaders lack, and hands the exports from the recovery to the incident.
 func (s *salvaging) report(ctx context.Context) error {
+	if err := s.noteLostCommits(ctx); err != nil {
+		return err
+	}
 	if err := s.exportInDoubt(ctx); err != nil {
 		return err
 	}
@@ -182,8 +220,7 @@ func (s *salvaging) report(ctx context.Context) error {
 func (s *salvaging) survey(ctx context.Context) error {
 	isFresh := lo.KeyBy(s.fresh.Segments, export.Segment.Key)
 	exported := s.reachable().Where(func(e export.Segment) bool {
-		loss := s.incident.Find(s.partitionOf(e.Origin).Topic, e.TopicID)
-		mayChange := loss != nil && loss.IsUndecided() || s.hasNewDecisions()
+		mayChange := slices.ContainsFunc(s.historyOf(e.Origin), (*state.TopicLoss).IsUndecided) || s.hasNewDecisions()
 		return ofApplication(e) && (lo.HasKey(isFresh, e.Key()) || mayChange)
 	})
 
@@ -201,27 +238,31 @@ func (s *salvaging) survey(ctx context.Context) error {
 			s.failExport(r.Origin, r.Err)
 		}
 	}
-	s.recordTails(exported, results, "")
+	s.recordTails(exported, results, nil)
 	return err
 }
 
-func (s *salvaging) recordTails(exported export.Export, results []export.Result, decision state.Decision) {
+// recordTails hands each counted tail to the incident that has lost it. decided has what was carried out on a loss.
+func (s *salvaging) recordTails(
+	exported export.Export, results []export.Result, decided map[*state.TopicLoss]state.Decision,
+) {
 	segments := lo.GroupBy(exported.Segments, export.Segment.Key)
 	for _, r := range results {
-		isAffected := len(r.Tails) > 0 || s.incident.Find(s.partitionOf(r.Origin).Topic, r.TopicID) != nil
-		if r.Counted && isAffected {
-			ids := export.Export{Segments: segments[r.Key()]}.IDs()
-			s.lossAt(r.Origin).Update(r.Partition, ids, r.Tails, decision, s.state.Began)
+		if !r.Counted {
+			continue
+		}
+
+		ids := export.Export{Segments: segments[r.Key()]}.IDs()
+		tails := lo.GroupBy(r.Tails, func(t export.Tail) *state.TopicLoss { return s.lossAt(r.Origin, t.Epoch, t.Until-1) })
+		for _, loss := range s.historyOf(r.Origin) {
+			loss.Update(r.Partition, ids, tails[loss], decided[loss])
 		}
 	}
 }
 
 // isFinished reports whether the recovery has no more use for a fresh segment.
 func (s *salvaging) isFinished(e export.Segment) bool {
-	switch {
-	case e.Find(s.snapshot) != nil && e.Topic == group.OffsetsTopic:
-		return slices.Contains(s.state.Restored, e.Partition) || s.givesUpTransactions()
-	case ofCoordinator(e):
+	if ofCoordinator(e) {
 		return !s.state.Needs(state.EndTransactions)
 	}
 	return s.mayDrop(s.partitionOf(e.Origin))

@@ -212,7 +212,7 @@ func TestAFailedReplayAcknowledgesNothing(t *testing.T) {
 
 		store, err := state.Open(kafka.NewClient(c.Cluster), c.snapshot())
 		require.NoError(c.t, err)
-		store.Incident.Sorted()[0].AddRepeating("billing")
+		store.Incident.Sorted()[0].AddPublished(state.Range{})
 		require.NoError(c.t, store.Close(c.t.Context()))
 		require.NoError(c.t, os.Rename("first", "moved"))
 
@@ -332,11 +332,10 @@ func TestProgressDoesNotCoverATransactionThatWasLeftOut(t *testing.T) {
 		exported, err := operate.OpenExport("first", []string{orders})
 		require.NoError(c.t, err)
 
-		options := export.ReplayOptions{IncludeOpen: true, Known: state.KnownTails(new(c.row(orders).TopicLoss))}
-		options.Reconsider = true
-		_, err = exported.Replay(c.t.Context(), kafka.NewClient(c.Cluster), c.snapshot(), options)
+		options := export.ReplayOptions{Reconsider: true, Known: state.KnownTails(new(c.row(orders).TopicLoss))}
+		results, err := exported.Survey(c.t.Context(), kafka.NewClient(c.Cluster), c.snapshot(), options)
 		require.NoError(c.t, err)
-		assert.Equal(c.t, []segment.Record{{Value: "open"}}, c.committed())
+		assert.EqualValues(c.t, 1, results[0].Open, "it must not count as present")
 	})
 }
 
@@ -385,6 +384,6 @@ func TestARecentDecisionOutlivesTheFirstIncidentOfItsTopic(t *testing.T) {
 		time.Sleep(2 * 24 * time.Hour)
 
 		c.loseInEast()
-		assert.EqualValues(c.t, 2, c.row(orders).Missing)
+		assert.Equal(c.t, map[int]state.Loss{2: exactly(1), 3: unknown}, c.losses(orders))
 	})
 }

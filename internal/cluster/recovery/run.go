@@ -173,7 +173,7 @@ func (p Proposal) writePermissions() []kafka.Permission {
 	}
 
 	targets := lo.FilterMap(p.Salvage.Orders, func(o Order, _ int) (string, bool) {
-		return cmp.Or(o.SideTopic, o.Topic), o.Decision != state.Kept
+		return o.target(), o.Decision != state.Kept
 	})
 	return kafka.OnTopics(targets, kafka.OpRead, kafka.OpWrite)
 }
@@ -208,6 +208,7 @@ func (r *run) conclude(ctx context.Context) error {
 
 	outstanding := r.state.Outstanding(r.snapshot, r.store.Settled)
 	if outstanding.Finished() {
+		r.incident.Account(r.snapshot, r.state, r.store.Settled)
 		return r.store.Close(ctx)
 	}
 	if err := r.store.Save(ctx); err != nil {

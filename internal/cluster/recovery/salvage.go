@@ -124,6 +124,12 @@ func (s *salvaging) perform(ctx context.Context) (err error) {
 		return err
 	}
 
+	if s.DryRun {
+		if err := s.checkOrders(ctx); err != nil {
+			return err
+		}
+	}
+
 	s.state.Phase = state.Salvaging
 	done, err := s.approve(ctx, proposal, s.steps()...)
 	if s.DryRun {
@@ -168,10 +174,9 @@ func (s *salvaging) plan(ctx context.Context) (Proposal, error) {
 
 	plan := &SalvagePlan{
 		Outstanding: s.state.Outstanding(s.snapshot, s.store.Settled),
-		Topics:      s.sources.byTopic(),
+		Topics:      s.sources.topics(),
 		Diverged:    s.result.Diverged,
 		Files:       s.sources.files,
-		Exports:     s.sources.directories(),
 		InPlace:     len(s.sources.inPlace),
 		Copies:      s.result.Copies,
 		CopyRate:    s.options.CopyRate,
@@ -224,8 +229,13 @@ func (s *salvaging) finish(ctx context.Context) error {
 	for _, id := range slices.SortedFunc(maps.Keys(s.problems), kafka.PartitionID.Compare) {
 		s.result.Problems = append(s.result.Problems, Problem{PartitionID: id, Message: s.problems[id].Error()})
 	}
-	s.result.Incident = s.incident.Report(s.snapshot, nil).Topics
-	s.operator.Notify(Reported{Topics: s.result.Incident, Problems: s.result.Problems})
+
+	report, err := s.incident.Report(s.snapshot, s.state, s.store.Settled)
+	if err != nil {
+		return err
+	}
+	s.result.Incident = report.Topics
+	s.operator.Notify(Reported{Report: report, Problems: s.result.Problems})
 
 	return s.conclude(ctx)
 }

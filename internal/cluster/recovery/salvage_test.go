@@ -63,8 +63,8 @@ func TestEmptyDisks(t *testing.T) {
 		restarts bool
 		want     int64
 	}{
-		{name: "the group reads the replayed records again", want: 0},
-		{name: "newer records come first, so the group reads all", newer: 2, want: 0},
+		{name: "the group has no commit left", want: -1},
+		{name: "nor with newer records", newer: 2, want: -1},
 		{name: "the group has skipped the newer records already", newer: 2, restarts: true, want: 0},
 	}
 	for _, test := range tests {
@@ -80,6 +80,7 @@ func TestEmptyDisks(t *testing.T) {
 				}
 				c.run(salvageWith(recovery.SalvageOptions{Decisions: replayAll, EmptyObservers: true}))
 				c.requireRecovered()
+				assert.Equal(c.t, []string{"billing"}, c.row(orders).LostCommits)
 				assert.Equal(c.t, test.want, c.CommittedOffset("billing", orders, 0))
 			})
 		})

@@ -44,8 +44,8 @@ func (s *salvaging) export(ctx context.Context) error {
 		}
 	}
 
-	if len(s.fresh.Segments) > len(s.sources.unreported.Segments) {
-		s.operator.Notify(Exported{Dir: s.dir})
+	if len(s.unexported) > 0 || len(s.fresh.Segments) > len(s.sources.unreported.Segments) {
+		s.operator.Notify(Exported{Dir: s.dir, Failed: len(s.unexported)})
 	}
 	return nil
 }
@@ -93,7 +93,6 @@ func (s *salvaging) recordLoss(ctx context.Context) error {
 	}
 
 	s.noteOffsets()
-	s.noteUncheckedOffsets()
 	s.noteUnrecovered()
 	s.settle()
 	if s.givesUpBrokers() {
@@ -115,33 +114,30 @@ func (s *salvaging) recordTruncations(ctx context.Context) error {
 		return err
 	}
 
+	var sightings []state.Sighting
+	for _, tail := range tails {
+		sightings = append(sightings, tail.sighting())
+		if from, reused := s.firstReused(tail); reused && !retried[tail.PartitionID] {
+			s.state.RequireRewind(tail.PartitionID, from)
+		}
+	}
+	s.incident.AddUnexplained(s.snapshot, s.state, s.store.Settled, sightings, state.NoEvidence)
+
 	var firstLost state.Offsets
 	for _, tail := range tails {
 		firstLost.Lower(tail.PartitionID, tail.From)
 		truncatedAt, _ := firstLost.Get(tail.PartitionID)
 		s.state.TruncationOffsets.Set(tail.PartitionID, truncatedAt)
 		s.state.Epochs.Raise(tail.PartitionID, int64(tail.epoch))
-
-		if from, reused := s.firstReused(tail); reused && !retried[tail.PartitionID] {
-			s.state.RequireRewind(tail.PartitionID, from)
-		}
 	}
 
 	s.state.Require(state.EndTransactions)
-	s.incident.BeginLoss()
 	return nil
 }
 
-// unexplainedTails returns the lost tails that no recorded truncation accounts for. An explained tail can begin after
-// the truncation offset, because retention continues at the old site.
+// unexplainedTails returns the lost tails that no recorded truncation accounts for.
 func (s *salvaging) unexplainedTails() []lostTail {
-	return lo.Reject(s.sources.tails, func(tail lostTail, _ int) bool {
-		truncatedAt, truncated := s.state.TruncationOffsets.Get(tail.PartitionID)
-		epoch, _ := s.state.Epochs.Get(tail.PartitionID)
-		// An old site that has kept a quorum of its own goes on counting epochs.
-		isOlder := int64(tail.epoch) <= epoch || s.state.QuorumRecovered
-		return truncated && truncatedAt <= tail.From && isOlder
-	})
+	return lo.Reject(s.sources.tails, func(tail lostTail, _ int) bool { return s.state.Explains(tail.sighting()) })
 }
 
 // firstReused returns the first offset of a tail at which a group could skip a record of the leader. There is none if
@@ -173,7 +169,7 @@ func (s *salvaging) findRetried(ctx context.Context, tails []lostTail) (map[kafk
 
 	retried := map[kafka.PartitionID]bool{}
 	for _, r := range results {
-		absent := r.Aborted + r.Open + lo.SumBy(r.Tails, func(t export.Tail) int64 { return t.Missing })
+		absent := r.Aborted + r.Open + r.Blocked + lo.SumBy(r.Tails, func(t export.Tail) int64 { return t.Missing })
 		retried[s.partitionOf(r.Origin)] = r.Counted && r.Present > 0 && absent == 0 && r.Spanning == 0
 	}
 	return retried, err

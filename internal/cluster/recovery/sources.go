@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"maps"
 	"path/filepath"
 	"slices"
 
@@ -59,36 +58,13 @@ type lostTail struct {
 	saved bool
 }
 
-// TopicTails are the lost offsets of an application topic that a run has found, one range for each partition.
-type TopicTails struct {
-	Topic  string
-	Ranges []state.Range
+func (tail lostTail) sighting() state.Sighting {
+	return state.Sighting{PartitionID: tail.PartitionID, Epoch: tail.epoch, From: tail.From}
 }
 
-func (src sources) byTopic() []TopicTails {
-	var from, until state.Offsets
-	for _, tail := range src.tails {
-		if !export.IsInternal(tail.Topic) {
-			from.Lower(tail.PartitionID, tail.From)
-			until.Raise(tail.PartitionID, tail.Until)
-		}
-	}
-
-	var all []TopicTails
-	for _, topic := range slices.Sorted(maps.Keys(from)) {
-		tails := TopicTails{Topic: topic}
-		for _, partition := range sortedKeys(from[topic]) {
-			offsets := kafka.OffsetRange{From: from[topic][partition], Until: until[topic][partition]}
-			tails.Ranges = append(tails.Ranges, state.Range{Partition: partition, OffsetRange: offsets})
-		}
-		all = append(all, tails)
-	}
-	return all
-}
-
-// directories returns the exports of other runs that are read.
-func (src sources) directories() []string {
-	return lo.UniqMap(src.unreported.With(src.reported).Segments, func(e export.Segment, _ int) string { return e.Dir() })
+// topics returns the sorted topics of the tails.
+func (src sources) topics() []string {
+	return slices.Sorted(slices.Values(lo.UniqMap(src.tails, func(tail lostTail, _ int) string { return tail.Topic })))
 }
 
 func (src sources) isEmpty() bool {

@@ -8,7 +8,6 @@ import (
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/kafka/recordbatch"
 	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/recovery/txn"
@@ -215,9 +214,7 @@ func (s *salvaging) transactionSearch(ctx context.Context) txn.Search {
 	}
 
 	search.Lost = func(ledger *txn.Ledger) error {
-		return lost.ReadTopic(ctx, txn.StateTopic, func(int32, int64) func(recordbatch.Batch) error {
-			return ledger.Reader(true)
-		})
+		return lost.ReadTopic(ctx, txn.StateTopic, ledger.Reader(true))
 	}
 	return search
 }

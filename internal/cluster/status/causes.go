@@ -167,7 +167,16 @@ func (rb *builder) addOpenRecovery() {
 
 	rb.Undecided = rb.incident.Undecided()
 	if len(rb.Undecided) > 0 {
+		rb.addLoss()
 		rb.Cause = append(rb.Cause, "The owners have yet to decide about the loss in "+textutil.JoinFirst(rb.Undecided)+".")
+	}
+}
+
+// addLoss quotes the incident report. A damaged note is among the unknowns already.
+func (rb *builder) addLoss() {
+	if report, err := state.NewReport(rb.s); err == nil {
+		rb.Loss = &report.Loss
+		rb.addCause("Records lost in incident %d: %s.", report.Incident, report.Loss)
 	}
 }
 

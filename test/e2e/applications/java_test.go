@@ -60,7 +60,7 @@ func (billing) judge(s *sites) {
 
 	// The group has seen the lost orders twice: in east, and when they were replayed.
 	row := s.reported(orders)
-	assert.Equal(s, ordersPerPhase, row.Exported)
+	assert.Equal(s, ordersPerPhase, row.Loss.Records)
 	assert.Equal(s, []string{billingGroup}, row.Groups)
 	s.assertAction(orders, "rewind-readers")
 }

@@ -241,7 +241,7 @@ func (s *sites) awaitSuccess(args ...string) {
 // reportRow is what an owner's script reads about a topic in 'salvage report -o json'.
 type reportRow struct {
 	Topic       string
-	Exported    int
+	Loss        struct{ Records int }
 	Groups      []string
 	Unrecovered []json.RawMessage
 	Actions     []action

@@ -252,6 +252,6 @@ func (tiered) judge(s *sites) {
 	assert.Equal(s, newest, lo.Subset(s.readKeys(archive), -len(newest), uint(len(newest))), "the replayed records")
 
 	row := s.reported(offloaded)
-	assert.Positive(s, row.Exported, "the lost records that were still local")
+	assert.Positive(s, row.Loss.Records, "the lost records that were still local")
 	assert.NotEmpty(s, row.Unrecovered, "the lost records that were only in remote storage")
 }

@@ -68,7 +68,8 @@ func TestReaders(t *testing.T) {
 
 	loseEast(f, plain, notAsked)
 	outcome := run(f, toWest()...).GapOutcome
-	assert.Equal(f, recovery.GapOutcome{Written: 1, Reusing: []kafka.PartitionID{{Topic: notAsked}}}, outcome)
+	reusing := []recovery.Resumption{{PartitionID: kafka.PartitionID{Topic: notAsked}, ResumeFrom: cut}}
+	assert.Equal(f, recovery.GapOutcome{Written: 1, Reusing: reusing}, outcome)
 	write(f, fresh, plain, notAsked)
 
 	for name, consume := range clients {

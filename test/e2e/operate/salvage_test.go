@@ -53,7 +53,8 @@ func testSalvage(f framework.Fixture) {
 	require.NoError(f, open.BeginTransaction())
 	last, err := open.ProduceSync(f.Context(), &kgo.Record{Topic: "orders", Value: []byte("open")}).First()
 	require.NoError(f, err)
-	f.AwaitCommitted(2, "orders", last.Offset+1)
+	require.NoError(f, open.EndTransaction(f.Context(), kgo.TryAbort))
+	f.AwaitCommitted(2, "orders", last.Offset+2)
 
 	f.PowerLoss(1, framework.Ledger{Topic: "orders"})
 	f.AwaitLeader("orders", -1)
@@ -62,19 +63,19 @@ func testSalvage(f framework.Fixture) {
 	logDir := "--log-dir=" + f.Path(2, "")
 	fromBroker := filepath.Join(f.TempDir(), "broker")
 	fromFiles := filepath.Join(f.TempDir(), "files")
-	// A write-off exports the records and truncates the observer, and leaves the replay to the subcommands.
+	// A write-off exports the records and truncates the observer, and leaves the replay to a decision.
 	f.Command(exit.Done, "salvage", "--write-off", "--yes", "--export-dir", fromBroker)
 	clitest.MustRun(f, "salvage", "export", logDir, "--export-dir", fromFiles)
 
-	replay := func(args ...string) string {
-		return f.Command(exit.Done, append([]string{"salvage", "replay", "--yes"}, args...)...)
+	decide := func(decision, dir string) string {
+		return f.Command(exit.Done, "salvage", "--yes", decision, "--export-dir", dir)
 	}
-	require.Regexp(f, `orders-0 +14 +0 +1 +1 +0`, replay(fromBroker))
-	require.Contains(f, replay(fromFiles), "replayed 0 records")
-	require.Equal(f, want, readCommitted(f, "orders", "after"))
 	f.AwaitLeader("copy", 1)
-	require.Contains(f, replay(fromBroker, "--to-topic=copy"), "replayed 14 records")
-	require.Contains(f, replay(fromFiles, "--to-topic=copy"), "replayed 0 records")
+	require.Contains(f, decide("--copy=orders=copy", fromBroker), " 14 records written")
+	require.Contains(f, decide("--copy=orders=copy", fromBroker), " 0 records written")
+	require.Contains(f, decide("--replay=orders", fromBroker), " 14 records written")
+	require.Contains(f, decide("--replay=orders", fromFiles), " 0 records written")
+	require.Equal(f, want, readCommitted(f, "orders", "after"))
 	clitest.MustRun(f, "salvage", "delete", logDir, "--export-dir", fromBroker, "--yes")
 	require.Empty(f, f.Glob(2, "*.saved.log"))
 
@@ -84,8 +85,8 @@ func testSalvage(f framework.Fixture) {
 	f.AwaitLeader("orders", -1)
 	configs := f.Defaults(f, 2)
 	f.Command(exit.Done, "failover", "--elect-only", "orders", "--yes", "--fenced", "--export-dir", f.TempDir())
-	notes := []string{"observer.note.recovery.0", "observer.note.failovers.0"}
-	require.Equal(f, configs, lo.OmitByKeys(f.Defaults(f, 2), notes))
+	notes := []string{"observer.note.recovery.0", "observer.note.failovers.0", "observer.note.incident.0"}
+	require.Equal(f, lo.OmitByKeys(configs, notes), lo.OmitByKeys(f.Defaults(f, 2), notes))
 	require.Equal(f, want, readCommitted(f, "orders", "elected"), "from the truncated observer")
 }
 

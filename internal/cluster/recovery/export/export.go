@@ -35,7 +35,7 @@ func FromBrokers(
 ) (Export, error) {
 	return export(ctx, dir, ranges, func(ctx context.Context, r Range) (Origin, stream) {
 		t := s.Topic(r.Topic)
-		return newOrigin(s, t, r.Partition), func(visit visitor) error {
+		return NewOrigin(s, t, r.Partition), func(visit visitor) error {
 			log, err := openReplica(ctx, client, t, r.Partition, r.Broker)
 			if err != nil {
 				return err

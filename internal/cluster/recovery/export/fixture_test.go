@@ -104,7 +104,7 @@ func (f *fixture) export(offsets ...int) export.Export {
 
 // replay returns the values that a replay appends, and its result.
 func (f *fixture) replay(e export.Export, o export.ReplayOptions) (string, export.Result) {
-	topic := cmp.Or(o.ToTopic, f.topic)
+	topic := cmp.Or(o.SideTopic, f.topic)
 	before := len(f.Records(topic, 0, 1))
 	results, err := e.Replay(f.t.Context(), f.client, f.s, o)
 	require.NoError(f.t, err)

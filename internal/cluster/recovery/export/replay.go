@@ -1,7 +1,6 @@
 package export
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -17,15 +16,9 @@ import (
 
 // ReplayOptions control [Export.Replay].
 type ReplayOptions struct {
-	// ToTopic, if set, replaces the original topic. The export must then have only one.
-	ToTopic string
-	// Label makes ToTopic a side topic. It gets the records that the original partitions lack, with headers such as
-	// [OffsetHeader], and can have any number of partitions.
-	Label bool
-	// IgnoreIDs accepts another cluster, and a topic that has the original's name but not its ID.
-	IgnoreIDs bool
-	// IncludeOpen treats transactions without a marker as committed.
-	IncludeOpen bool
+	// SideTopic, if set, gets the records that the original partitions lack, with headers such as [OffsetHeader]. It can
+	// have any number of partitions.
+	SideTopic string
 	// Ledger, unless it is nil, decides the transactions without a marker; see [Export.OpenProducers].
 	Ledger *txn.Ledger
 	// LedgerComplete is set if the ledger has every record that the coordinators have written or lost.
@@ -34,15 +27,13 @@ type ReplayOptions struct {
 	Known map[string][]Tail
 	// Reconsider asks the ledger again about the transactions that Known does not have as committed.
 	Reconsider bool
-	// Only, unless it is nil, selects the leader epochs whose records are produced. The others are just counted.
-	Only func(partition, epoch int32) bool
+	// Only, unless it is nil, selects the batches that are produced. The others are just counted.
+	Only func(partition, epoch int32, offset int64) bool
 	// SurveyBytes, unless it is 0, limits the new records that [Export.Survey] reads of a partition into which nothing was
 	// restored yet. A record whose copy comes later counts as missing. A replay always reads them all.
 	SurveyBytes int
 	// LostAt is when the records were lost at the latest, or zero.
 	LostAt time.Time
-	// DryRun counts the records, but neither produces nor writes anything.
-	DryRun bool
 }
 
 // Result accounts for the distinct records of one partition.
@@ -61,15 +52,9 @@ type Result struct {
 	// Tails has the state of the lost records afterwards. It is valid if Counted is set, even with an error.
 	Tails   []Tail
 	Counted bool
-	// Uncompared is why the original partition could not be read, so that all records count as missing.
-	Uncompared error
 	// Spanning counts the transactions that began before the exported offsets. Their earlier records are read from the
-	// leader and included above. Unverified counts those for which the leader's log cannot tell.
-	Spanning, Unverified int
-	// Expired reports that records were replayed although retention may have deleted an earlier copy.
-	Expired bool
-	// Internal reports that the partition was skipped, because it is one of the brokers' own.
-	Internal bool
+	// leader and included above.
+	Spanning int
 	// Err is why the replay of this partition stopped early.
 	Err error
 }
@@ -99,13 +84,7 @@ func (e Export) Replay(
 	var jobs []*partitionReplay
 	for _, segments := range e.partitions() {
 		origin := segments[0].Origin
-		first := e.Segments[0]
-		if o.ToTopic != "" && origin.TopicID != first.TopicID && origin.Topic != first.Topic {
-			return nil, errkind.Invalid.Errorf("--to-topic takes one topic, but the export has %s and %s; name one of them",
-				first.Topic, origin.Topic)
-		}
-
-		target, err := o.Target(s, origin)
+		target, err := o.target(s, origin)
 		if err != nil {
 			return nil, err
 		}
@@ -116,11 +95,11 @@ func (e Export) Replay(
 			options:  o,
 			segments: segments,
 			topic:    target,
-			result:   Result{Origin: origin, Internal: IsInternal(target.Name)},
+			result:   Result{Origin: origin},
 		})
 	}
-	if o.DryRun || len(jobs) == 0 {
-		return runAll(ctx, jobs)
+	if len(jobs) == 0 {
+		return nil, nil
 	}
 
 	// The lock is on the directory itself, so that a replay writes nothing there.
@@ -144,9 +123,7 @@ func runAll(ctx context.Context, jobs []*partitionReplay) ([]Result, error) {
 	g.SetLimit(parallelism)
 	for i, job := range jobs {
 		g.Go(func() error {
-			if !job.result.Internal {
-				job.result.Err = job.run(ctx)
-			}
+			job.result.Err = job.run(ctx)
 			results[i] = job.result
 			return ctx.Err()
 		})
@@ -154,28 +131,15 @@ func runAll(ctx context.Context, jobs []*partitionReplay) ([]Result, error) {
 	return results, g.Wait()
 }
 
-// Target returns the topic that receives the records of a partition, or an [errkind.Refused] error.
-func (o ReplayOptions) Target(s *kafka.Snapshot, origin Origin) (*kafka.Topic, error) {
-	refuse := errkind.Refused.Errorf
-	name := cmp.Or(o.ToTopic, origin.Topic)
-	original := origin.Find(s)
-	if o.ToTopic == "" && original != nil {
-		name = original.Name
+// target returns the topic that receives the records of a partition, or an [errkind.Refused] error.
+func (o ReplayOptions) target(s *kafka.Snapshot, origin Origin) (*kafka.Topic, error) {
+	t := origin.Find(s)
+	if o.SideTopic != "" {
+		t = s.Topic(o.SideTopic)
 	}
 
-	switch t := s.Topic(name); {
-	case origin.ClusterID != "" && origin.ClusterID != s.ClusterID && !o.IgnoreIDs:
-		return nil, refuse("%s was exported from cluster %s, but this is cluster %s; add --ignore-ids if that is intended",
-			origin, origin.ClusterID, s.ClusterID)
-	case t == nil:
-		return nil, refuse("%w; create it, or choose another one with --to-topic", &kafka.NoTopicError{Topic: name})
-	case original == nil && o.ToTopic == "" && !o.IgnoreIDs:
-		return nil, refuse("topic %s has been re-created: its id is %s, and was %s; add --ignore-ids to replay into it",
-			name, t.EncodedID(), origin.TopicID)
-	case s.Partition(name, origin.Partition) == nil && !o.Label:
-		return nil, refuse("topic %s has no partition %d, and records keep their partition; add partitions first",
-			name, origin.Partition)
-	default:
-		return t, nil
+	if t == nil || IsInternal(t.Name) {
+		return nil, errkind.Refused.Errorf("cluster %s has no topic that may receive the records of %s", s.ClusterID, origin)
 	}
+	return t, nil
 }

@@ -34,8 +34,6 @@ type partitionReplay struct {
 	target *replica
 	// original is the leader of the partition that was exported, or nil. It can be the same as target.
 	original *replica
-	// compared is the log that is searched for existing copies of the records: target, original or nil.
-	compared *replica
 	// epochs maps the leader epochs in the compared part of the log to the offsets of their batches.
 	epochs map[int32]offsetRange
 	// cleaned is set if retention or compaction has removed records from that part.
@@ -44,9 +42,9 @@ type partitionReplay struct {
 	newer *newerValues
 	// labeledCopies has the fingerprints of the batches in a side topic.
 	labeledCopies map[digest]bool
-	// unrestored has the leader epochs in which a batch was not restored. [Tail.Restored] must not advance past that
-	// batch.
-	unrestored map[int32]bool
+	// unrestored has the indexes of the tails in which a batch was not restored. [Tail.Restored] must not advance past
+	// that batch.
+	unrestored map[int]bool
 }
 
 // offsetRange is the offsets [from, until).
@@ -67,20 +65,19 @@ func positionOf(b recordbatch.Batch) position {
 	return position{offset: b.BaseOffset, epoch: b.Header.PartitionLeaderEpoch}
 }
 
-// inPlace reports whether the records are compared with their original partition, and go nowhere else.
-func (r *partitionReplay) inPlace() bool {
-	return r.original != nil && (r.target == nil || r.target == r.original)
-}
+// copies reports whether the records go to a side topic.
+func (r *partitionReplay) copies() bool { return r.options.SideTopic != "" }
 
-// writesUnlabeled reports whether the records are produced as they are, so that the target must be compared.
-func (r *partitionReplay) writesUnlabeled() bool { return r.topic != nil && !r.options.Label }
+// inPlace reports whether the records are compared with their original partition, and go nowhere else.
+func (r *partitionReplay) inPlace() bool { return r.original != nil && !r.copies() }
 
 func (r *partitionReplay) run(ctx context.Context) error {
 	x, err := r.compare(ctx)
-	if err != nil && !r.writesUnlabeled() && ctx.Err() == nil {
+	needsOriginal := r.topic != nil && !r.copies()
+	if err != nil && !needsOriginal && ctx.Err() == nil {
 		// A count or a side topic is useful even if the leader cannot be read. All records then count as missing.
 		r.withoutOriginal = true
-		r.result = Result{Origin: r.result.Origin, Uncompared: err}
+		r.result = Result{Origin: r.result.Origin}
 		x, err = r.compare(ctx)
 	}
 	if err != nil {
@@ -89,12 +86,12 @@ func (r *partitionReplay) run(ctx context.Context) error {
 
 	// After a failure, the rest is only counted, so that the tails tell how far the replay has got.
 	var failure error
-	r.unrestored = map[int32]bool{}
+	r.unrestored = map[int]bool{}
 	err = x.drain(func(b recordbatch.Batch, e *entry) error {
 		f, producible := r.classify(b, e)
 		if producible && r.target != nil && failure == nil {
 			failure = r.produce(ctx, b, e)
-			if failure == nil && !r.options.DryRun {
+			if failure == nil {
 				f = fateRestored
 			}
 		}
@@ -128,20 +125,17 @@ func (r *partitionReplay) compare(ctx context.Context) (*index, error) {
 		return nil, err
 	}
 
-	if r.options.Label {
+	if r.copies() {
 		r.labeledCopies = map[digest]bool{}
 		if err := r.target.read(ctx, 0, r.target.End)(r.noteLabeled); err != nil {
 			return nil, fmt.Errorf("read the side topic: %w", err)
 		}
 	}
 
-	switch r.compared {
-	case nil:
+	if r.original == nil {
 		return x, nil
-	case r.original:
-		return x, r.findCopies(ctx, x, from)
 	}
-	return x, r.findCopies(ctx, x, 0) // the offsets of another topic say nothing about where a copy may be
+	return x, r.findCopies(ctx, x, from)
 }
 
 // indexSegments also returns the lowest offset at which the original partition can have a copy of a batch.
@@ -177,23 +171,18 @@ func (r *partitionReplay) openLeaders(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	r.compared = r.original
 	if r.topic == nil {
 		return nil
 	}
 
 	r.target = r.original
-	if r.topic != original {
+	if r.copies() {
 		if r.target, err = r.openLeader(ctx, r.topic, r.result.Partition%int32(len(r.topic.Partitions))); err != nil {
 			return err
 		}
 	}
 	if r.target == nil {
 		return advice.Errorf("no leader; %s shows the next steps", advice.Step{Kind: advice.Status})
-	}
-
-	if r.writesUnlabeled() {
-		r.compared = r.target
 	}
 	return nil
 }
@@ -213,13 +202,11 @@ func (r *partitionReplay) openLeader(ctx context.Context, t *kafka.Topic, partit
 func (r *partitionReplay) withBeginnings(ctx context.Context, s Segment) (batches stream, from int64, err error) {
 	producers, err := continuingProducers(s.read(ctx))
 	if err != nil || r.original == nil {
-		r.result.Unverified += len(producers)
 		return s.read(ctx), 0, err
 	}
 
 	precedes, err := r.original.precedes(ctx, s)
 	if err != nil || !precedes {
-		r.result.Unverified += len(producers)
 		return s.read(ctx), 0, err
 	}
 
@@ -244,14 +231,14 @@ func (r *partitionReplay) withBeginnings(ctx context.Context, s Segment) (batche
 	}, from, err
 }
 
-// candidate is a batch in the compared log that has the content of an exported one.
+// candidate is a batch in the original partition that has the content of an exported one.
 type candidate struct {
 	content     digest
 	at          position
 	transaction *transaction
 }
 
-// findCopies reads the compared log from an offset on, and marks the entries that it has: as originals, through a
+// findCopies reads the original partition from an offset on, and marks the entries that it has: as originals, through a
 // producer's retry, or through an earlier replay.
 func (r *partitionReplay) findCopies(ctx context.Context, x *index, from int64) error {
 	var candidates []candidate
@@ -260,7 +247,7 @@ func (r *partitionReplay) findCopies(ctx context.Context, x *index, from int64) 
 	next := firstOffset(r.segments)
 	r.epochs = map[int32]offsetRange{}
 
-	err := r.limited(r.compared.read(ctx, from, r.compared.End))(func(b recordbatch.Batch) error {
+	err := r.limited(r.original.read(ctx, from, r.original.End))(func(b recordbatch.Batch) error {
 		next = r.noteOffsets(b, next)
 		t, err := ts.track(b)
 		if err != nil || b.Count() == 0 {
@@ -279,7 +266,7 @@ func (r *partitionReplay) findCopies(ctx context.Context, x *index, from int64) 
 	if err != nil {
 		return fmt.Errorf("compare with the leader's log: %w", err)
 	}
-	r.cleaned = r.cleaned || next < r.compared.End
+	r.cleaned = r.cleaned || next < r.original.End
 
 	for _, value := range values {
 		r.newer.addTarget(value)
@@ -316,7 +303,7 @@ func (r *partitionReplay) limited(log stream) stream {
 	}
 }
 
-// noteOffsets updates r.epochs and r.cleaned with a batch of the compared log. expected is the offset at which the
+// noteOffsets updates r.epochs and r.cleaned with a batch of the leader. expected is the offset at which the
 // batch should begin, and the result is the offset at which the next batch should.
 func (r *partitionReplay) noteOffsets(b recordbatch.Batch, expected int64) int64 {
 	offsets, seen := r.epochs[b.Header.PartitionLeaderEpoch]
@@ -345,7 +332,7 @@ func (r *partitionReplay) claim(x *index, c candidate) {
 	}
 
 	if e := x.claim(c.content); e != nil {
-		e.present = c.transaction.outcome != Undecided && c.at.offset < r.compared.HighWatermark
+		e.present = c.transaction.outcome != Undecided && c.at.offset < r.original.HighWatermark
 		e.at = c.at
 		e.transaction.blocked = e.transaction.blocked || !e.present
 	}
@@ -354,7 +341,7 @@ func (r *partitionReplay) claim(x *index, c candidate) {
 // cleanedUp reports whether the original partition once had the batch or a replayed copy, which retention or compaction
 // may have removed since. Such a batch must not be replayed again. at is where the partition had it.
 func (r *partitionReplay) cleanedUp(b recordbatch.Batch, t *transaction) (at position, had bool) {
-	if r.original == nil || r.compared != r.original || t.blocked {
+	if r.original == nil || t.blocked {
 		return at, false
 	}
 
@@ -401,14 +388,19 @@ func (r *partitionReplay) classify(b recordbatch.Batch, e *entry) (f fate, produ
 	case e.present:
 		r.result.Present += b.Count()
 		return fateRestored, false
-	case t.outcome == Undecided && !t.ongoing && !r.options.IncludeOpen:
+	case t.ongoing:
+		r.result.Blocked += b.Count()
+		return fateUncommitted, false
+	case t.outcome == Undecided:
 		r.result.Open += b.Count()
 		return fateUncommitted, false
-	case t.blocked || t.ongoing:
+	case t.blocked:
 		r.result.Blocked += b.Count()
 		return fateMissing, false
 	}
-	return fateMissing, r.options.Only == nil || r.options.Only(r.result.Partition, b.Header.PartitionLeaderEpoch)
+
+	only := r.options.Only
+	return fateMissing, only == nil || only(r.result.Partition, b.Header.PartitionLeaderEpoch, b.BaseOffset)
 }
 
 func (r *partitionReplay) produce(ctx context.Context, b recordbatch.Batch, e *entry) error {
@@ -420,15 +412,13 @@ func (r *partitionReplay) produce(ctx context.Context, b recordbatch.Batch, e *e
 		return ErrTombstonesExpired
 	}
 
-	if !r.options.DryRun {
-		e.at.epoch = r.snapshot.Partition(r.topic.Name, r.target.Partition).LeaderEpoch
-		if e.at.offset, err = r.target.Append(ctx, detached); err != nil {
-			return fmt.Errorf("replay offset %d: %w", b.BaseOffset, err)
-		}
+	e.at.epoch = r.snapshot.Partition(r.topic.Name, r.target.Partition).LeaderEpoch
+	if e.at.offset, err = r.target.Append(ctx, detached); err != nil {
+		return fmt.Errorf("%s has not accepted the lost offset %d: %w; check the topic's settings, or use --copy or --keep",
+			r.topic.Name, b.BaseOffset, err)
 	}
 
 	r.result.Replayed += detached.Count()
-	r.result.Expired = r.result.Expired || r.inPlace() && b.BaseOffset < r.target.Start
 	return nil
 }
 
@@ -454,7 +444,7 @@ func (r *partitionReplay) detach(b recordbatch.Batch) (recordbatch.Batch, error)
 	switch {
 	case err != nil:
 		return detached, err
-	case r.options.Label:
+	case r.copies():
 		return r.label(b, detached.Header)
 	case r.newer == nil:
 		return detached, nil

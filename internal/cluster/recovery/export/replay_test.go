@@ -88,7 +88,6 @@ func TestReplay(t *testing.T) {
 			f := newFixture(t, "orders", c.common, c.lost, c.later)
 			from := len(strings.Fields(c.common))
 			until := from + len(strings.Fields(c.lost))
-			f.requireReplay("", f.export(from, until), export.ReplayOptions{DryRun: true})
 			got, result := f.replay(f.export(from, until), defaults)
 			require.Equal(t, c.result, result)
 			require.Equal(t, c.want, got)
@@ -104,9 +103,6 @@ func TestReplayOverlappingExports(t *testing.T) {
 	f.requireReplay("", f.export(5, 6), defaults) // the copy is below the exported offsets
 	e := f.export(0, 3, 2, 7, 1, 2)
 	f.requireReplay("1b 1c d", e, defaults)
-	f.requireReplay("2f", e, export.ReplayOptions{IncludeOpen: true})
-	f.requireReplay("a 1b 1c d e", e, export.ReplayOptions{ToTopic: "other"})
-	f.requireReplay("", e, export.ReplayOptions{ToTopic: "other"})
 }
 
 func TestProgressSpeaksOnlyForCleanedOffsets(t *testing.T) {
@@ -140,17 +136,12 @@ func TestReplayRefusals(t *testing.T) {
 		{
 			name:  "another cluster",
 			alter: func(f *fixture, _ export.Export) { f.s.ClusterID = "another" },
-			want:  "but this is cluster",
+			want:  "has no topic",
 		},
 		{
 			name:  "another topic id",
 			alter: func(f *fixture, _ export.Export) { f.s.Topic("orders").ID[3]++ },
-			want:  "re-created",
-		},
-		{
-			name:  "a missing partition",
-			alter: func(_ *fixture, e export.Export) { e.Segments[0].Partition = 7 },
-			want:  "no partition 7",
+			want:  "has no topic",
 		},
 		{
 			name: "a concurrent replay",
@@ -174,11 +165,10 @@ func TestReplayRefusals(t *testing.T) {
 	}
 }
 
-func TestReplaySkipsInternalTopics(t *testing.T) {
+func TestReplayRefusesInternalTopics(t *testing.T) {
 	f := newFixture(t, "__consumer_offsets", "", "a", "")
-	got, result := f.replay(f.export(0, 1), defaults)
-	require.Empty(t, got)
-	require.Equal(t, export.Result{Internal: true}, result)
+	_, err := f.export(0, 1).Replay(t.Context(), f.client, f.s, defaults)
+	require.Equal(t, errkind.Refused, errkind.Of(err))
 }
 
 func TestReplayVerifiesFirst(t *testing.T) {

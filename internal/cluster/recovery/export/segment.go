@@ -47,7 +47,8 @@ type Origin struct {
 	Partition int32  `json:"partition"`
 }
 
-func newOrigin(s *kafka.Snapshot, t *kafka.Topic, partition int32) Origin {
+// NewOrigin returns the origin of a partition that exists.
+func NewOrigin(s *kafka.Snapshot, t *kafka.Topic, partition int32) Origin {
 	return Origin{ClusterID: s.ClusterID, Topic: t.Name, TopicID: t.EncodedID(), Partition: partition}
 }
 
@@ -115,10 +116,10 @@ func (s Segment) read(ctx context.Context) stream {
 		sum := sha256.New()
 		err = readBatches(ctx, io.TeeReader(f, sum), visit)
 		if errors.Is(err, recordbatch.ErrCorrupt) {
-			return errkind.Integrity.Errorf("%s: %w; export it again", s.path, err)
+			return errkind.Integrity.Errorf("%s is damaged: %w", s.path, err)
 		}
 		if err == nil && hex.EncodeToString(sum.Sum(nil)) != s.SHA256 {
-			return errkind.Integrity.Errorf("%s does not have the SHA-256 in its manifest; export it again", s.path)
+			return errkind.Integrity.Errorf("%s is damaged: it does not have the SHA-256 in its manifest", s.path)
 		}
 		return err
 	}
@@ -300,10 +301,5 @@ func (e Export) With(other Export) Export {
 // partitions groups the segments by partition.
 func (e Export) partitions() [][]Segment { return lo.PartitionBy(e.Segments, Segment.Key) }
 
-// Size counts the partitions and records. A record counts once for each segment that has it.
-func (e Export) Size() (partitions int, records int64) {
-	for _, s := range e.Segments {
-		records += s.Records
-	}
-	return len(e.partitions()), records
-}
+// Partitions counts the partitions.
+func (e Export) Partitions() int { return len(e.partitions()) }

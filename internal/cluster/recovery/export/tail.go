@@ -23,6 +23,12 @@ type Tail struct {
 	Records int64 `json:"records"`
 	// Missing counts the records that consumers should have got, and that the leader lacks.
 	Missing int64 `json:"missing"`
+	// Present counts the records that the leader has again, through a producer's retry or through a replay.
+	Present int64 `json:"present,omitempty"`
+	// Uncompared is set if no leader could be read, so that all records count as missing.
+	Uncompared bool `json:"-"`
+	// MaxBatchBytes is the size of the largest batch.
+	MaxBatchBytes int `json:"maxBatchBytes"`
 	// Uncertain counts the records of transactions whose commit may be in a coordinator's log that was out of reach.
 	Uncertain int64 `json:"uncertain,omitempty"`
 	// Transactional is set if some of the records belong to committed transactions.
@@ -71,7 +77,9 @@ func (r *partitionReplay) tally(b recordbatch.Batch, e *entry, f fate) {
 		return
 	}
 
-	tail := r.tailOf(b)
+	index := r.tailOf(b)
+	tail := &r.result.Tails[index]
+	tail.Uncompared = r.original == nil
 	tail.extend(b)
 
 	t := e.transaction
@@ -84,6 +92,8 @@ func (r *partitionReplay) tally(b recordbatch.Batch, e *entry, f fate) {
 	}
 
 	switch {
+	case f == fateRestored:
+		tail.Present += b.Count()
 	case f == fateMissing:
 		tail.Missing += b.Count()
 	case f == fateUncommitted && !t.final:
@@ -95,9 +105,9 @@ func (r *partitionReplay) tally(b recordbatch.Batch, e *entry, f fate) {
 		return
 	}
 	if f != fateRestored {
-		r.unrestored[tail.Epoch] = true
+		r.unrestored[index] = true
 	}
-	if !r.unrestored[tail.Epoch] && r.inPlace() {
+	if !r.unrestored[index] && r.inPlace() {
 		tail.Restored.advance(b, e.at)
 	}
 }
@@ -118,15 +128,22 @@ func (r *partitionReplay) keepProgress() {
 	}
 }
 
-func (r *partitionReplay) tailOf(b recordbatch.Batch) *Tail {
+// tailOf returns the index of a batch's tail. A tail never grows across the beginning of a known one, because the
+// earlier records of the same epoch can have been lost in a later incident.
+func (r *partitionReplay) tailOf(b recordbatch.Batch) int {
 	epoch := b.Header.PartitionLeaderEpoch
-	i := slices.IndexFunc(r.result.Tails, func(t Tail) bool { return t.Epoch == epoch })
+	i := slices.IndexFunc(r.result.Tails, func(t Tail) bool {
+		separates := func(known Tail) bool {
+			return known.Epoch == epoch && (t.From < known.From) != (b.BaseOffset < known.From)
+		}
+		return t.Epoch == epoch && !slices.ContainsFunc(r.known(), separates)
+	})
 	if i < 0 {
 		i = len(r.result.Tails)
 		empty := kafka.OffsetRange{From: b.BaseOffset, Until: b.BaseOffset}
 		r.result.Tails = append(r.result.Tails, Tail{Partition: r.result.Partition, Epoch: epoch, OffsetRange: empty})
 	}
-	return &r.result.Tails[i]
+	return i
 }
 
 // maxTimestamp is the end of the year 9999 in Unix milliseconds. Producers can go beyond it, but RFC 3339 cannot.
@@ -136,6 +153,7 @@ func (t *Tail) extend(b recordbatch.Batch) {
 	t.From = min(t.From, b.BaseOffset)
 	t.Until = max(t.Until, b.LastOffset+1)
 	t.Records += b.Count()
+	t.MaxBatchBytes = max(t.MaxBatchBytes, len(b.Raw))
 
 	// After compaction, the first timestamp of a header can be a delete horizon in the future.
 	first := min(b.Header.FirstTimestamp, b.Header.MaxTimestamp)

@@ -91,10 +91,8 @@ func writeLines(out *json.Encoder, o Origin, b recordbatch.Batch, outcome Outcom
 }
 
 // ReadTopic visits the distinct batches of a topic's partitions, in order, without those of aborted and open
-// transactions. visitorOf is called once for each partition, with the first exported offset.
-func (e Export) ReadTopic(
-	ctx context.Context, topic string, visitorOf func(partition int32, from int64) func(recordbatch.Batch) error,
-) error {
+// transactions.
+func (e Export) ReadTopic(ctx context.Context, topic string, visit func(recordbatch.Batch) error) error {
 	for _, segments := range e.partitions() {
 		if segments[0].Topic != topic {
 			continue
@@ -105,7 +103,6 @@ func (e Export) ReadTopic(
 			return err
 		}
 
-		visit := visitorOf(segments[0].Partition, firstOffset(segments))
 		err = x.drain(func(b recordbatch.Batch, e *entry) error {
 			if outcome := e.transaction.outcome; outcome == Aborted || outcome == Undecided {
 				return nil

@@ -4,7 +4,6 @@
 package group
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -44,13 +43,6 @@ type Commit struct {
 	Transactional bool
 }
 
-// Lost is the last commit among the records that [OffsetsTopic] has lost.
-type Lost struct {
-	Commit
-	// Sole is set if no earlier commit survived. The group has then started over from its auto.offset.reset.
-	Sole bool
-}
-
 // Change is a new committed offset.
 type Change struct {
 	Key
@@ -66,8 +58,6 @@ type Repair struct {
 	// Resume maps an offset from before the loss to the one at which a consumer skips nothing. affected is false if the
 	// partition needs no repair.
 	Resume func(id kafka.PartitionID, offset int64) (resume int64, affected bool)
-	// Lost has commits to restore, whose offsets are valid now.
-	Lost map[Key]Lost
 	// Pending has the commits of open transactions.
 	Pending map[Key]Commit
 	// Skip names groups that are left alone.
@@ -106,7 +96,7 @@ func (r Repair) Plan(ctx context.Context, client *kafka.Client, s *kafka.Snapsho
 	return r.run(ctx, client, s, true)
 }
 
-// Apply repairs the groups that have a commit in an affected partition, or a lost commit. Unless OnlyIdle is set, it
+// Apply repairs the groups that have a commit in an affected partition. Unless OnlyIdle is set, it
 // first removes their members, even if the commits are right, because a member's position in memory may be wrong. It
 // cannot reach consumers that assign partitions themselves. Repeating it is harmless until the affected partitions have
 // new records.
@@ -134,7 +124,7 @@ func (r Repair) run(ctx context.Context, client *kafka.Client, s *kafka.Snapshot
 	}
 
 	keys := map[string][]Key{}
-	for _, key := range slices.Concat(lo.Keys(r.Lost), lo.Keys(r.Pending)) {
+	for key := range r.Pending {
 		if c.of(key.Group) != kafka.None && s.Partition(key.Topic, key.Partition) != nil {
 			keys[key.Group] = append(keys[key.Group], key)
 		}
@@ -177,7 +167,7 @@ type groupRepair struct {
 	Repair
 	coordinators
 	name, groupType string
-	// extra has the group's keys in Lost and Pending.
+	// extra has the group's keys in Pending.
 	extra []Key
 
 	changes []Change
@@ -278,14 +268,6 @@ func (r Repair) change(key Key, current kafka.Value[Commit]) (change Change, nee
 
 	if resume, affected := r.Resume(key.PartitionID, change.To); affected && current.Known {
 		change.To = min(change.To, resume)
-	}
-
-	lost, hasLost := r.Lost[key]
-	startedOverBeyondIt := lost.Sole && lost.Offset < change.To
-	if hasLost && (!current.Known || startedOverBeyondIt) {
-		change.To = lost.Offset
-		change.metadata = cmp.Or(lost.Metadata, change.metadata)
-		return change, true
 	}
 
 	// An open transaction may be about to commit a lost offset. Commit again now, even the same offset: the later

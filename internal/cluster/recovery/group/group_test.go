@@ -19,9 +19,6 @@ func TestChange(t *testing.T) {
 	const cut = 100
 	key := Key{Group: "billing", PartitionID: kafka.PartitionID{Topic: "orders"}}
 	at := func(offset int64) kafka.Value[Commit] { return kafka.Known(Commit{Offset: offset}) }
-	lost := func(offset int64, sole bool) map[Key]Lost {
-		return map[Key]Lost{key: {Commit: Commit{Offset: offset}, Sole: sole}}
-	}
 	tests := []struct {
 		name    string
 		repair  Repair
@@ -31,15 +28,6 @@ func TestChange(t *testing.T) {
 		{name: "beyond the cut", current: at(150), want: kafka.Known[int64](cut)},
 		{name: "at the cut", current: at(cut)},
 		{name: "no commit"},
-		{name: "the only commit is lost", repair: Repair{Lost: lost(40, true)}, want: kafka.Known[int64](40)},
-		{
-			name:    "and the group has jumped ahead",
-			repair:  Repair{Lost: lost(40, true)},
-			current: at(90),
-			want:    kafka.Known[int64](40),
-		},
-		{name: "and the group has started over", repair: Repair{Lost: lost(40, true)}, current: at(10)},
-		{name: "the group has continued from an earlier commit", repair: Repair{Lost: lost(40, false)}, current: at(90)},
 		{
 			name:    "an open transaction would commit beyond the cut",
 			repair:  Repair{Pending: Commits{key: {Offset: 150}}},

@@ -1,9 +1,7 @@
 package group
 
 import (
-	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -47,25 +45,4 @@ func (c Commits) Add(b recordbatch.Batch) error {
 		}
 	}
 	return nil
-}
-
-var errCompacted = errors.New("the log is compacted")
-
-// Surviving returns the commits before an offset of a partition of [OffsetsTopic]. The result is unknown if compaction
-// has removed any record, because it may have replaced a commit with a later one.
-func Surviving(ctx context.Context, log *kafka.ReplicaLog, until int64) (kafka.Value[Commits], error) {
-	commits := Commits{}
-	next := int64(0)
-	err := log.Read(ctx, 0, min(until, log.End), func(b recordbatch.Batch) error {
-		dense := int64(b.Header.NumRecords) == b.LastOffset-b.BaseOffset+1
-		if b.BaseOffset != next || !dense {
-			return errCompacted
-		}
-		next = b.LastOffset + 1
-		return commits.Add(b)
-	})
-	if errors.Is(err, errCompacted) {
-		return kafka.Value[Commits]{}, nil
-	}
-	return kafka.Value[Commits]{Value: commits, Known: err == nil && next >= until}, err
 }

@@ -2,7 +2,6 @@ package state
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -45,11 +44,6 @@ type OffsetCheck struct {
 type ReusedOffsets struct {
 	kafka.PartitionID
 	kafka.OffsetRange
-}
-
-// String formats the offsets inclusively, as in "1000 to 1499 of orders-0".
-func (r ReusedOffsets) String() string {
-	return fmt.Sprintf("%d to %d of %s", r.From, r.Until-1, r.PartitionID)
 }
 
 // checkOffsets covers the diverged replicas and the unsettled saved files. It relies on the logs alone, so it also
@@ -103,10 +97,9 @@ func merge(ranges []kafka.OffsetRange) []kafka.OffsetRange {
 func (c OffsetCheck) Findings() []string {
 	var lines []string
 	if len(c.Reused) > 0 {
-		names := lo.Map(c.Reused, func(r ReusedOffsets, _ int) string { return r.String() })
-		lines = append(lines,
-			"New records reuse lost offsets that no gap covers: "+textutil.JoinFirst(names)+".",
-			"Rewind the readers that store their own offsets to the first reused one, or they may skip records.")
+		names := lo.UniqMap(c.Reused, func(r ReusedOffsets, _ int) string { return r.PartitionID.String() })
+		lines = append(lines, "New records reuse lost offsets of "+textutil.JoinFirst(names)+
+			". The incident report says where readers with their own offsets must resume.")
 	}
 
 	if len(c.Unchecked) > 0 {

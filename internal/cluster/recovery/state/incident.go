@@ -21,11 +21,17 @@ const (
 // reportLifetime is how long a decided topic stays in the report at least. Only a later loss removes it.
 const reportLifetime = 7 * 24 * time.Hour
 
-// Incident is what applications have lost, and what their owners have decided. It outlives the recovery, so that an
-// owner who takes a week holds up neither protection nor the failback.
+// Incident is what applications have lost in the latest incidents, and what their owners have decided. It outlives the
+// recovery, so that an owner who takes a week holds up neither protection nor the failback.
 type Incident struct {
+	// Number and Began identify the latest incident; see [Incident.Begin].
+	Number int       `json:"number"`
+	Began  time.Time `json:"began"`
+	// Offline are the brokers that its elections have left behind.
+	Offline []int32 `json:"offline,omitempty"`
+
 	// Topics has the application topics that are known to be affected, by topic ID, or by name if there is no ID.
-	Topics map[string]*TopicLoss `json:"topics,omitempty"`
+	Topics map[string]History `json:"topics,omitempty"`
 	// Exports have the segments of the tails, and the coordinators' records that decide their transactions.
 	Exports Exports `json:"exports,omitempty"`
 	// Coordinators identifies the exported segments of __transaction_state.
@@ -34,12 +40,18 @@ type Incident struct {
 	Streams []string `json:"streams,omitempty"`
 }
 
-// TopicLoss is what one topic has lost.
+// History has one topic's loss in each incident, the oldest first.
+type History []*TopicLoss
+
+// TopicLoss is what one topic has lost in one incident.
 type TopicLoss struct {
 	Topic   string `json:"topic"`
 	TopicID string `json:"topicId"`
-	// Since is the start of the recovery that found the topic's first loss.
-	Since time.Time `json:"since"`
+	// Incident and Since are the number and the beginning of the incident. The records were lost no later than that.
+	Incident int       `json:"incident"`
+	Since    time.Time `json:"since"`
+	// Managed is [export.Kind.IsManaged]. Such a topic needs no decision.
+	Managed bool `json:"managed,omitempty"`
 
 	// Tails are sorted by partition, epoch and offset.
 	Tails       []Tail        `json:"tails,omitempty"`
@@ -50,6 +62,8 @@ type TopicLoss struct {
 
 	// Groups have committed the offset of a lost record. A consumer that has not committed leaves no trace.
 	Groups []string `json:"groups,omitempty"`
+	// LostCommits are the groups that have lost a commit for this topic.
+	LostCommits []string `json:"lostCommits,omitempty"`
 	// Repeating are the groups that have lost transactional commits, and so process records twice despite exactly-once.
 	Repeating []string `json:"repeating,omitempty"`
 	// Published has the offsets of records that should have been aborted, but that read_committed consumers can see.
@@ -72,10 +86,8 @@ type Tail struct {
 	Segments []string `json:"segments"`
 	// Decision is empty until one has been carried out.
 	Decision Decision `json:"decision,omitempty"`
-	// Since is the start of the recovery that found the tail. It is zero unless that is later than [TopicLoss.Since].
-	Since time.Time `json:"since,omitzero"`
-	// Final is set if the cluster has had another loss since the decision. Later decisions are about that loss.
-	Final bool `json:"final,omitempty"`
+	// Lost is the tail's part of the [Loss]. It is unknown until the records have been compared with a leader's.
+	Lost kafka.Value[int64] `json:"lost"`
 }
 
 // Decision is what the owner of a topic has done with its lost records.
@@ -83,12 +95,12 @@ type Decision string
 
 // The decisions. The last three occur only in a [Report].
 const (
-	Replayed     Decision = "replayed" // appended to their topic
-	Copied       Decision = "copied"   // appended to a side topic
-	Kept         Decision = "kept"     // left in the export
-	Undecided    Decision = "undecided"
-	AfterSalvage Decision = "after-salvage" // nothing is exported yet
-	Needless     Decision = "none"          // the leaders lack no exported record
+	Replayed      Decision = "replayed" // appended to their topic
+	Copied        Decision = "copied"   // appended to a side topic
+	Kept          Decision = "kept"     // left in the export
+	Undecided     Decision = "undecided"
+	AwaitsSalvage Decision = "awaits-salvage" // nothing is exported yet
+	Needless      Decision = "none"           // there is nothing to decide
 )
 
 // Unrecovered is the part of a loss that no export has.
@@ -110,6 +122,7 @@ const (
 	NotYetSalvaged Reason = "not-yet-salvaged" // occurs only in a [Report]
 	Expired        Reason = "expired"          // retention, DeleteRecords or tiered storage has removed them
 	WrittenOff     Reason = "written-off"
+	NoEvidence     Reason = "no-evidence" // no replica is known to have kept the whole log
 )
 
 // LoadIncident returns the stored incident, which may be empty. If the note is damaged, it returns an empty incident
@@ -124,7 +137,7 @@ func LoadIncident(s *kafka.Snapshot) (*Incident, error) {
 
 // note returns the value to store, or nil to delete the note.
 func (in *Incident) note() any {
-	if len(in.Topics)+len(in.Exports)+len(in.Streams) == 0 {
+	if in.Number+len(in.Topics)+len(in.Exports)+len(in.Streams) == 0 {
 		return nil
 	}
 	return in
@@ -137,27 +150,43 @@ func topicKey(name, id string) string {
 	return id
 }
 
-// Find returns the loss of a topic, or nil. id is in the form of [kafka.Topic.EncodedID].
-func (in *Incident) Find(name, id string) *TopicLoss { return in.Topics[topicKey(name, id)] }
+// Find returns the losses of a topic. id is in the form of [kafka.Topic.EncodedID].
+func (in *Incident) Find(name, id string) History { return in.Topics[topicKey(name, id)] }
 
-// Add returns the loss of a topic, and begins one at the given time if there is none.
-func (in *Incident) Add(name, id string, since time.Time) *TopicLoss {
+// Add returns the loss of a topic in the latest incident, and begins one if there is none.
+func (in *Incident) Add(s *kafka.Snapshot, name, id string) *TopicLoss {
+	history := in.Find(name, id)
+	if last, found := lo.Last(history); found && last.Incident == in.Number {
+		return last
+	}
+
+	loss := &TopicLoss{Topic: name, TopicID: id, Incident: in.Number, Since: in.Began}
+	if t := s.TopicOfFile(name, id); t != nil {
+		loss.Managed = export.KindOf(t).IsManaged()
+	}
+
 	if in.Topics == nil {
-		in.Topics = map[string]*TopicLoss{}
+		in.Topics = map[string]History{}
 	}
-
-	key := topicKey(name, id)
-	if in.Topics[key] == nil {
-		in.Topics[key] = &TopicLoss{Topic: name, TopicID: id, Since: since}
-	}
-	return in.Topics[key]
+	in.Topics[topicKey(name, id)] = append(history, loss)
+	return loss
 }
 
-// Sorted returns the losses by topic name.
+// Owner returns the loss that a record belongs to: the first one that covers it, or else that of the latest incident.
+func (in *Incident) Owner(s *kafka.Snapshot, o export.Origin, epoch int32, offset int64) *TopicLoss {
+	if loss := in.Find(o.Topic, o.TopicID).covering(o.Partition, epoch, offset); loss != nil {
+		return loss
+	}
+	return in.Add(s, o.Topic, o.TopicID)
+}
+
+// Sorted returns the losses by topic name, and those of one name from the oldest on.
 func (in *Incident) Sorted() []*TopicLoss {
-	return slices.SortedFunc(maps.Values(in.Topics), func(a, b *TopicLoss) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.TopicID, b.TopicID))
+	losses := lo.Flatten(lo.Values(in.Topics))
+	slices.SortFunc(losses, func(a, b *TopicLoss) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Incident, b.Incident), cmp.Compare(a.TopicID, b.TopicID))
 	})
+	return losses
 }
 
 // Undecided returns the sorted names of the topics that wait for their owners.
@@ -178,25 +207,11 @@ func KnownTails(losses ...*TopicLoss) map[string][]export.Tail {
 	return known
 }
 
-// BeginLoss makes the decisions so far final, and removes old decided topics to make room for a new loss.
-func (in *Incident) BeginLoss() {
-	maps.DeleteFunc(in.Topics, func(_ string, l *TopicLoss) bool {
-		hasRecentTail := slices.ContainsFunc(l.Tails, func(t Tail) bool { return time.Since(t.Since) <= reportLifetime })
-		return !l.IsUndecided() && time.Since(l.Since) > reportLifetime && !hasRecentTail
-	})
-
-	for _, loss := range in.Topics {
-		for i, tail := range loss.Tails {
-			loss.Tails[i].Final = tail.Decision != ""
-		}
-	}
-}
-
 // Trim forgets the segments that no decision can need. The recovery must be over, so that no more records turn up.
 func (in *Incident) Trim() {
 	var needed []string
 	uncertain := false
-	for _, loss := range in.Topics {
+	for _, loss := range in.Sorted() {
 		needed = append(needed, loss.Segments()...)
 		uncertain = uncertain || slices.ContainsFunc(loss.Tails, Tail.mayNeedCoordinator)
 	}
@@ -205,8 +220,9 @@ func (in *Incident) Trim() {
 		in.Coordinators = nil
 	}
 	if len(in.Topics) == 0 {
-		in.Streams = nil
+		*in = Incident{}
 	}
+	in.Offline = nil
 	in.Exports.Forget(lo.Without(in.Exports.Segments(), slices.Concat(needed, in.Coordinators)...))
 }
 
@@ -217,7 +233,7 @@ func (t Tail) IsUndecided() bool { return t.Decision == "" && t.Missing+t.Uncert
 
 // IsUndecided reports whether the topic waits for its owner.
 func (l *TopicLoss) IsUndecided() bool {
-	return l.Unacknowledged || slices.ContainsFunc(l.Tails, Tail.IsUndecided)
+	return !l.Managed && (l.Unacknowledged || slices.ContainsFunc(l.Tails, Tail.IsUndecided))
 }
 
 // Segments returns the segments of all tails.
@@ -225,30 +241,32 @@ func (l *TopicLoss) Segments() []string {
 	return lo.Uniq(lo.FlatMap(l.Tails, func(t Tail, _ int) []string { return t.Segments }))
 }
 
-// Explains reports whether records of a leader epoch, from an offset on, belong to a loss that was repaired earlier.
-// The receiver may be nil.
-func (l *TopicLoss) Explains(partition, epoch int32, from int64) bool {
-	if l == nil {
-		return false
+// covering returns the first loss that has cut a leader epoch at or before an offset, or nil. A loss that has exported
+// such records comes before one that only may have had them.
+func (h History) covering(partition, epoch int32, offset int64) *TopicLoss {
+	for _, loss := range h {
+		first, end := loss.tailsOf(partition)
+		if slices.ContainsFunc(loss.Tails[first:end], func(t Tail) bool { return t.Epoch == epoch && t.From <= offset }) {
+			return loss
+		}
 	}
 
-	exported := slices.ContainsFunc(l.Tails, func(t Tail) bool {
-		return t.Partition == partition && t.Epoch == epoch && t.From <= from
-	})
-	unrecovered := slices.ContainsFunc(l.Unrecovered, func(u Unrecovered) bool {
-		return u.Partition == partition && epoch <= u.Epoch && u.From <= from
-	})
-	return exported || unrecovered
+	covers := func(u Unrecovered) bool { return u.Partition == partition && epoch <= u.Epoch && u.From <= offset }
+	loss, _ := lo.Find(h, func(l *TopicLoss) bool { return slices.ContainsFunc(l.Unrecovered, covers) })
+	return loss
+}
+
+// Explains reports whether records of a leader epoch, from an offset on, belong to a loss that is on record.
+func (h History) Explains(partition, epoch int32, from int64) bool {
+	return h.covering(partition, epoch, from) != nil
 }
 
 // Update merges a new count of a partition's lost records into the loss. tails were counted in the given segments.
-// decision is what was carried out on them, if anything, and began is the start of the present recovery.
+// decision is what was carried out on them, if anything.
 //
 // A stored tail is replaced if all its segments were read again, or if a new tail covers it. Its decision carries over
 // if it still holds for the new count; see [Tail.settles].
-func (l *TopicLoss) Update(
-	partition int32, segments []string, tails []export.Tail, decision Decision, began time.Time,
-) {
+func (l *TopicLoss) Update(partition int32, segments []string, tails []export.Tail, decision Decision) {
 	first, end := l.tailsOf(partition)
 	replaced, kept := lo.FilterReject(l.Tails[first:end], func(old Tail, _ int) bool {
 		covered := slices.ContainsFunc(tails, func(t export.Tail) bool { return t.Covers(old.Tail) })
@@ -260,14 +278,13 @@ func (l *TopicLoss) Update(
 			continue
 		}
 
-		tail := Tail{Tail: counted, Segments: segments, Since: l.sinceOf(counted, began)}
+		tail := Tail{Tail: counted, Segments: segments, Lost: countLost(counted, replaced)}
 		if counted.Missing+counted.Uncertain == 0 {
 			tail.Decision = decision
 		}
 		for _, old := range replaced {
-			stands := tail.Decision == "" || old.Final || old.Decision == Replayed
+			stands := tail.Decision == "" || old.Decision == Replayed
 			if stands && old.settles(counted) {
-				tail.Final = old.Final
 				tail.Decision = old.Decision
 			}
 		}
@@ -291,25 +308,20 @@ func (l *TopicLoss) Update(
 	l.Tails = slices.Replace(l.Tails, first, end, kept...)
 }
 
-// sinceOf returns [Tail.Since] for a new count. Records of a known loss keep its time, however late they turn up.
-func (l *TopicLoss) sinceOf(counted export.Tail, began time.Time) time.Time {
-	first, end := l.tailsOf(counted.Partition)
-	if old, found := lo.Find(l.Tails[first:end], func(t Tail) bool { return t.Epoch == counted.Epoch }); found {
-		return old.Since
+// countLost returns [Tail.Lost] for a new count. A replay makes records present, and a later incident can make them
+// missing again. So after the first comparison, the loss grows only by records that are both new and missing.
+func countLost(counted export.Tail, replaced []Tail) kafka.Value[int64] {
+	old, wasCounted := lo.Find(replaced, func(t Tail) bool { return t.Lost.Known && counted.Covers(t.Tail) })
+	if counted.Uncompared {
+		return old.Lost
+	}
+	if !wasCounted {
+		return kafka.Known(counted.Missing)
 	}
 
-	if !began.After(l.Since) || l.Explains(counted.Partition, counted.Epoch, counted.From) {
-		return time.Time{}
-	}
-	return began
-}
-
-// LostAt returns the start of the earliest recovery that found any of the selected tails. The first loss happened no
-// later than that.
-func (l *TopicLoss) LostAt(selects func(Tail) bool) time.Time {
-	return lo.Earliest(lo.FilterMap(l.Tails, func(t Tail, _ int) (time.Time, bool) {
-		return lo.Latest(l.Since, t.Since), selects(t)
-	})...)
+	newlyMissing := counted.Missing - old.Missing
+	newlyFound := newlyMissing + counted.Present - old.Present
+	return kafka.Known(old.Lost.Value + max(0, min(newlyMissing, newlyFound)))
 }
 
 // tailsOf returns the indexes [first, end) of a partition's tails.
@@ -341,23 +353,16 @@ func (l *TopicLoss) Keep(selects func(Tail) bool) {
 	}
 }
 
-// AddUnrecovered records offsets that no export has. Unless an operator gave them up, the owner must acknowledge them.
+// AddUnrecovered records offsets that no export has. If they have expired, the owner must acknowledge that.
 func (l *TopicLoss) AddUnrecovered(u Unrecovered) {
 	same := func(old Unrecovered) bool { return old.Partition == u.Partition && old.From == u.From }
-	if slices.ContainsFunc(l.Unrecovered, same) {
+	isExplained := func(old Unrecovered) bool { return same(old) && (old.Reason != NoEvidence || u.Reason == NoEvidence) }
+	if slices.ContainsFunc(l.Unrecovered, isExplained) {
 		return
 	}
 
 	l.Unrecovered = append(l.Unrecovered, u)
-	l.Unacknowledged = l.Unacknowledged || u.Reason != WrittenOff
-}
-
-// AddRepeating records a group that has lost a transactional commit.
-func (l *TopicLoss) AddRepeating(group string) {
-	if !slices.Contains(l.Repeating, group) {
-		l.Repeating = append(l.Repeating, group)
-		l.Unacknowledged = true
-	}
+	l.Unacknowledged = l.Unacknowledged || u.Reason == Expired
 }
 
 // AddPublished records aborted records that have become visible.
@@ -368,15 +373,16 @@ func (l *TopicLoss) AddPublished(r Range) {
 	}
 }
 
-// HasRecordAt reports whether an export has the given offset of a partition. The receiver may be nil.
-func (l *TopicLoss) HasRecordAt(partition int32, offset int64) bool {
-	return l != nil && slices.ContainsFunc(l.Tails, func(t Tail) bool {
-		return t.Partition == partition && t.From <= offset && offset < t.Until
-	})
+// HasRecordAt reports whether an export has the given offset of a partition.
+func (h History) HasRecordAt(partition int32, offset int64) bool {
+	has := func(t Tail) bool { return t.Partition == partition && t.From <= offset && offset < t.Until }
+	return slices.ContainsFunc(h, func(l *TopicLoss) bool { return slices.ContainsFunc(l.Tails, has) })
 }
 
-// HasTail reports whether a selected tail has records of the given partition and leader epoch.
-func (l *TopicLoss) HasTail(partition, epoch int32, selects func(Tail) bool) bool {
+// HasTail reports whether a selected tail has the record with the given partition, leader epoch and offset.
+func (l *TopicLoss) HasTail(partition, epoch int32, offset int64, selects func(Tail) bool) bool {
 	first, end := l.tailsOf(partition)
-	return slices.ContainsFunc(l.Tails[first:end], func(t Tail) bool { return t.Epoch == epoch && selects(t) })
+	return slices.ContainsFunc(l.Tails[first:end], func(t Tail) bool {
+		return t.Epoch == epoch && t.From <= offset && offset < t.Until && selects(t)
+	})
 }

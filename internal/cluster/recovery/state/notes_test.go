@@ -66,7 +66,7 @@ func TestNoFieldAppliesToANewTopicOfTheSameName(t *testing.T) {
 
 func FuzzNotes(f *testing.F) {
 	f.Add(`v1:{"cuts":{"#0":{"0":1}},"topics":"AAAAAAAA"}`)
-	f.Add(`{"topics":{"a":{"topic":"a","topicId":"none","tails":[{}]}}}`)
+	f.Add(`{"topics":{"a":[{"topic":"a","topicId":"none","tails":[{}]}]}}`)
 	f.Fuzz(func(t *testing.T, text string) {
 		for _, name := range []string{stateNote, incidentNote, settledNote} {
 			s := &kafka.Snapshot{Observers: kafka.ParseObservers(map[string]string{kafka.NotePrefix + name + ".0": text}, false)}

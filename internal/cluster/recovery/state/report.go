@@ -17,7 +17,11 @@ import (
 type Report struct {
 	Cluster string `json:"cluster"`
 	Phase   Phase  `json:"phase"`
-	// Topics has a row for each application topic that has lost records or may have, sorted by name.
+	// Incident is the number of the latest incident, and Loss the sum of its rows.
+	Incident int  `json:"incident"`
+	Loss     Loss `json:"loss"`
+	// Topics has a row for each incident and application topic that has lost records or may have. The rows are sorted by
+	// incident, the latest first, and then by name.
 	Topics []TopicReport `json:"topics"`
 }
 
@@ -27,10 +31,9 @@ type TopicReport struct {
 	Kind    export.Kind `json:"kind"`
 	Tiered  bool        `json:"tiered"`
 	Deleted bool        `json:"deleted,omitempty"`
-	// Exported counts the distinct lost records in the exports. Missing counts the ones that are neither in the topic nor
-	// in a side topic.
-	Exported int64 `json:"exported"`
-	Missing  int64 `json:"missing"`
+	// Loss is the sum of Partitions, which has those that have lost records or may have.
+	Loss       Loss              `json:"loss"`
+	Partitions []PartitionReport `json:"partitions"`
 	// Oldest and Newest are the timestamps of the exported records.
 	Oldest time.Time `json:"oldest,omitzero"`
 	Newest time.Time `json:"newest,omitzero"`
@@ -38,6 +41,15 @@ type TopicReport struct {
 	Locations []string `json:"locations,omitempty"`
 	Decision  Decision `json:"decision"`
 	Actions   []Action `json:"actions"`
+}
+
+// PartitionReport is the loss of one partition in one incident.
+type PartitionReport struct {
+	Partition int32 `json:"partition"`
+	Loss      Loss  `json:"loss"`
+	// ResumeFrom is the offset to which a reader that stores its own offsets must go back, if it is beyond it. It is null
+	// if an offset gap makes that unnecessary.
+	ResumeFrom kafka.Value[int64] `json:"resumeFrom"`
 }
 
 // Action is something that only the owner of an application can do.
@@ -53,7 +65,10 @@ type ActionKind string
 const (
 	Decide            ActionKind = "decide"
 	ResetStreams      ActionKind = "reset-streams" // application IDs
-	CheckConnectors   ActionKind = "check-connectors"
+	RestartConnect    ActionKind = "restart-connect"
+	CheckSchemas      ActionKind = "check-schemas"
+	RestartCaches     ActionKind = "restart-caches"
+	CheckCommits      ActionKind = "check-commits"      // groups
 	ReconcileReaders  ActionKind = "reconcile-readers"  // groups
 	CheckTransactions ActionKind = "check-transactions" // groups that process records twice
 	CheckPublished    ActionKind = "check-published"
@@ -61,6 +76,13 @@ const (
 	Resend            ActionKind = "resend"
 	CheckTiered       ActionKind = "check-tiered"
 )
+
+// restarts has the action for each kind of topic whose readers keep its content in memory, lost records included.
+var restarts = map[export.Kind]ActionKind{
+	export.Connect:   RestartConnect,
+	export.Schemas:   CheckSchemas,
+	export.Compacted: RestartCaches,
+}
 
 // NewReport reads the report from the notes in a snapshot. It fails if one of them is damaged.
 func NewReport(s *kafka.Snapshot) (*Report, error) {
@@ -79,84 +101,80 @@ func NewReport(s *kafka.Snapshot) (*Report, error) {
 		return nil, err
 	}
 
-	if open == nil {
-		open = unrecorded(s, settled)
-	}
-	return incident.Report(s, open), nil
+	return incident.Report(s, open, settled)
 }
 
-// unrecorded derives a state from saved files and diverged replicas, for a loss that no command has recorded yet. It
-// returns nil if there is no such loss.
-func unrecorded(s *kafka.Snapshot, settled Settled) *State {
-	open := &State{Phase: Waiting}
-	for broker, files := range unsettled(s, settled) {
-		for _, f := range files {
-			open.Brokers = append(open.Brokers, broker)
-			open.TruncationOffsets.Lower(f.PartitionID, f.From)
-			open.Epochs.Raise(f.PartitionID, int64(f.Epoch))
-		}
-	}
-
-	for t, p := range s.Partitions() {
-		for _, log := range p.Logs {
-			if log.Diverged {
-				open.Brokers = append(open.Brokers, log.Broker)
-				open.TruncationOffsets.Lower(kafka.PartitionID{Topic: t.Name, Partition: p.ID}, log.Common.Value)
-			}
-		}
-	}
-
-	if len(open.Brokers) == 0 {
-		return nil
-	}
-	open.Brokers = lo.Uniq(open.Brokers)
-	return open
-}
-
-// Report describes the incident. open is the open recovery, or nil.
-func (in *Incident) Report(s *kafka.Snapshot, open *State) *Report {
-	report := &Report{Cluster: s.ClusterID, Phase: Finished, Topics: []TopicReport{}}
-	losses := in
+// Report describes the incidents, including what no salvage has recorded yet. open is the open recovery, or nil.
+func (in *Incident) Report(s *kafka.Snapshot, open *State, settled Settled) (*Report, error) {
+	report := &Report{Cluster: s.ClusterID, Phase: Finished, Loss: Loss{Certainty: Exactly}, Topics: []TopicReport{}}
+	found := sightings(s, settled)
 	switch {
 	case open != nil:
 		report.Phase = open.Phase
-		losses = in.withUnsalvaged(s, open)
+	case len(found) > 0:
+		report.Phase = Waiting
 	case len(in.Undecided()) > 0:
 		report.Phase = Deciding
 	}
 
+	all, err := clone(in)
+	if err != nil {
+		return nil, err
+	}
+	open = cmp.Or(open, &State{})
+	all.account(s, open, settled, NotYetSalvaged)
+	if unexplained := slices.DeleteFunc(found, open.Explains); len(unexplained) > 0 {
+		all.AddUnexplained(s, open, settled, unexplained, NotYetSalvaged)
+	}
+	report.Incident = all.Number
+
 	locations := in.Exports.Locations()
-	for _, loss := range losses.Sorted() {
-		row := newRow(s, loss)
+	for _, loss := range all.Sorted() {
+		row := newRow(s, loss, open.Gaps.Ends[loss.Topic])
 		row.Locations = lo.Compact(lo.UniqMap(loss.Segments(), func(id string, _ int) string { return locations[id] }))
 		row.Actions = row.actions(in.Streams)
 		report.Topics = append(report.Topics, row)
-	}
-	return report
-}
-
-// withUnsalvaged returns a copy that also has the partitions whose former replicas have not shown their records yet.
-func (in *Incident) withUnsalvaged(s *kafka.Snapshot, open *State) *Incident {
-	all := &Incident{Topics: lo.MapValues(in.Topics, func(l *TopicLoss, _ string) *TopicLoss { return new(*l) })}
-
-	for t, p := range s.Partitions() {
-		unknown, truncated := open.UnknownTail(kafka.PartitionID{Topic: t.Name, Partition: p.ID}, NotYetSalvaged)
-		if truncated && lo.Some(p.Replicas, open.Brokers) && !export.IsInternal(t.Name) {
-			loss := all.Add(t.Name, t.EncodedID(), open.Began)
-			loss.Unrecovered = append(slices.Clip(loss.Unrecovered), loss.BeyondTails(unknown))
+		if row.Incident == report.Incident {
+			report.Loss = report.Loss.Plus(row.Loss)
 		}
 	}
-	return all
+	slices.SortStableFunc(report.Topics, func(a, b TopicReport) int { return cmp.Compare(b.Incident, a.Incident) })
+	return report, nil
 }
 
-// BeyondTails moves the beginning of unrecovered offsets past the exported records.
-func (l *TopicLoss) BeyondTails(u Unrecovered) Unrecovered {
-	for _, tail := range l.Tails {
-		if tail.Partition == u.Partition && tail.From <= u.From && tail.Epoch <= u.Epoch {
-			u.From = max(u.From, tail.Until)
+// partitions returns the loss of each partition. gapEnds has the offset gaps that the open recovery has asked for.
+func (l *TopicLoss) partitions(gapEnds map[int32]int64) []PartitionReport {
+	losses := map[int32]Loss{}
+	add := func(partition int32, loss Loss) {
+		losses[partition] = cmp.Or(losses[partition], Loss{Certainty: Exactly}).Plus(loss)
+	}
+	resume := map[int32]kafka.Value[int64]{}
+	lower := func(partition int32, offset int64) {
+		if !resume[partition].Known || offset < resume[partition].Value {
+			resume[partition] = kafka.Known(offset)
 		}
 	}
-	return u
+
+	for _, t := range l.Tails {
+		isComplete := t.Lost.Known && t.Uncertain == 0
+		add(t.Partition, Loss{Certainty: lo.Ternary(isComplete, Exactly, AtLeast), Records: t.Lost.Value})
+	}
+	for _, r := range l.Reused {
+		add(r.Partition, Loss{Certainty: Exactly})
+		lower(r.Partition, r.From)
+	}
+	for _, u := range l.Unrecovered {
+		add(u.Partition, Loss{Certainty: Unknown})
+
+		// A salvage compares a gap with the lost offsets. For records that are gone, that never happens.
+		if u.Reason != NotYetSalvaged || gapEnds[u.Partition] <= u.From {
+			lower(u.Partition, u.From)
+		}
+	}
+
+	return lo.Map(slices.Sorted(maps.Keys(losses)), func(partition int32, _ int) PartitionReport {
+		return PartitionReport{Partition: partition, Loss: losses[partition], ResumeFrom: resume[partition]}
+	})
 }
 
 // UnknownTail returns an open-ended range of lost offsets that begins at the partition's truncation offset. truncated
@@ -167,8 +185,8 @@ func (state *State) UnknownTail(id kafka.PartitionID, reason Reason) (u Unrecove
 	return Unrecovered{Partition: id.Partition, Epoch: int32(epoch), From: truncatedAt, Reason: reason}, truncated
 }
 
-func newRow(s *kafka.Snapshot, loss *TopicLoss) TopicReport {
-	row := TopicReport{TopicLoss: *loss, Decision: Needless}
+func newRow(s *kafka.Snapshot, loss *TopicLoss, gapEnds map[int32]int64) TopicReport {
+	row := TopicReport{TopicLoss: *loss, Decision: Needless, Loss: Loss{Certainty: Exactly}}
 	row.Groups = slices.Sorted(slices.Values(loss.Groups))
 
 	topic := s.TopicOfFile(loss.Topic, loss.TopicID)
@@ -177,12 +195,12 @@ func newRow(s *kafka.Snapshot, loss *TopicLoss) TopicReport {
 	row.Kind = export.KindOf(topic)
 	row.Tiered = topic.Tiered
 
-	for _, tail := range loss.Tails {
-		row.Exported += tail.Records
-		if tail.Decision != Copied {
-			row.Missing += tail.Missing
-		}
+	row.Partitions = loss.partitions(gapEnds)
+	for _, p := range row.Partitions {
+		row.Loss = row.Loss.Plus(p.Loss)
+	}
 
+	for _, tail := range loss.Tails {
 		row.Oldest = lo.Earliest(lo.Compact([]time.Time{row.Oldest, tail.Oldest})...)
 		row.Newest = lo.Latest(row.Newest, tail.Newest)
 		row.Decision = cmp.Or(tail.Decision, row.Decision)
@@ -191,8 +209,8 @@ func newRow(s *kafka.Snapshot, loss *TopicLoss) TopicReport {
 	isUnsalvaged := slices.ContainsFunc(loss.Unrecovered, func(u Unrecovered) bool { return u.Reason == NotYetSalvaged })
 	if loss.IsUndecided() {
 		row.Decision = Undecided
-	} else if isUnsalvaged && row.Decision == Needless {
-		row.Decision = AfterSalvage
+	} else if isUnsalvaged && row.Decision == Needless && !loss.Managed {
+		row.Decision = AwaitsSalvage
 	}
 	return row
 }
@@ -216,15 +234,18 @@ func (row TopicReport) actions(streams []string) []Action {
 	torn := slices.ContainsFunc(row.Tails, func(t Tail) bool { return t.Transactional || t.Uncertain > 0 })
 	gone := slices.ContainsFunc(row.Unrecovered, func(u Unrecovered) bool { return u.Reason != NotYetSalvaged })
 	derived := row.Kind == export.Streams
+	lostCommits := lo.Without(row.LostCommits, streams...)
+	reusesOffsets := slices.ContainsFunc(row.Partitions, func(p PartitionReport) bool { return p.ResumeFrom.Known })
 
 	add(row.Decision == Undecided, Decide)
 	add(derived || len(applications) > 0, ResetStreams, applications...)
-	add(row.Kind == export.Connect, CheckConnectors)
+	add(restarts[row.Kind] != "" && len(row.Partitions) > 0, restarts[row.Kind])
+	add(len(lostCommits) > 0, CheckCommits, lostCommits...)
 	add(len(readers) > 0, ReconcileReaders, readers...)
 	add(torn && !derived || len(repeating) > 0, CheckTransactions, repeating...)
 	add(len(row.Published) > 0, CheckPublished)
-	add(len(row.Reused) > 0 || gone, RewindReaders) // records that are gone were never compared with a gap
-	add(gone && !derived, Resend)
+	add(reusesOffsets && !row.Managed, RewindReaders)
+	add(gone && !row.Managed, Resend)
 	add(row.Tiered, CheckTiered)
 	return actions
 }
@@ -266,8 +287,8 @@ func ApplicationsAtRisk(s *kafka.Snapshot, topics, groups []string) []Action {
 		if export.KindOf(t) == export.Streams {
 			subjects[ResetStreams] = append(subjects[ResetStreams], cmp.Or(streamsOwner(name, groups), name))
 		}
-		if export.KindOf(t) == export.Connect {
-			subjects[CheckConnectors] = append(subjects[CheckConnectors], name)
+		if kind, found := restarts[export.KindOf(t)]; found {
+			subjects[kind] = append(subjects[kind], name)
 		}
 		if t.Tiered {
 			subjects[CheckTiered] = append(subjects[CheckTiered], name)

@@ -63,8 +63,6 @@ type State struct {
 	Rewinds Offsets `json:"rewinds,omitempty"`
 	// Rewound names the groups that have been rewound already, so that a later run does not rewind them twice.
 	Rewound []string `json:"rewound,omitempty"`
-	// Restored lists the partitions of __consumer_offsets whose lost commits have been restored.
-	Restored []int32 `json:"restored,omitempty"`
 	// Pending are the repairs that transactions still need.
 	Pending []Repair `json:"pending,omitempty"`
 	// InDoubt has, per partition, the first offset of the open transactions that could be aborted although the lost

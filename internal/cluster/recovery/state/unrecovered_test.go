@@ -23,7 +23,7 @@ func TestExportedOffsetsAreNoLongerUnrecovered(t *testing.T) {
 		tail.Until = 47
 
 		loss := state.TopicLoss{Unrecovered: expiredUntil(30)}
-		loss.Update(0, nil, []export.Tail{tail}, "", loss.Since)
+		loss.Update(0, nil, []export.Tail{tail}, "")
 		require.Equal(t, want, loss.Unrecovered, "the export begins at %d", from)
 	}
 }

@@ -75,11 +75,13 @@ func (bound *boundState) Validate() error {
 func (in *Incident) Validate() error {
 	v := &validator{}
 	v.exports(in.Exports)
-	for key, loss := range in.Topics {
-		if loss == nil || key != topicKey(loss.Topic, loss.TopicID) {
-			return fmt.Errorf("the entry %q does not describe that topic", key)
+	for key, history := range in.Topics {
+		for _, loss := range history {
+			if loss == nil || key != topicKey(loss.Topic, loss.TopicID) {
+				return fmt.Errorf("the entry %q does not describe that topic", key)
+			}
+			v.loss(loss)
 		}
-		v.loss(loss)
 	}
 	return v.err
 }
@@ -93,12 +95,13 @@ func (v *validator) loss(loss *TopicLoss) {
 	}
 	for _, u := range loss.Unrecovered {
 		v.offsets(u.Partition, u.From, u.Until.Value)
-		oneOf(v, u.Reason, Expired, WrittenOff)
+		oneOf(v, u.Reason, Expired, WrittenOff, NoEvidence)
 	}
 
 	for _, t := range loss.Tails {
 		v.requiref(!export.IsInternal(loss.Topic), "the internal topic %q is never replayed", loss.Topic)
 		v.offsets(t.Partition, t.From, t.Until, t.Until-t.From, t.Records, t.Missing, t.Uncertain, t.Restored.Until)
+		v.offsets(t.Partition, t.Lost.Value, t.Present)
 		oneOf(v, t.Decision, "", Replayed, Copied, Kept)
 		for _, outcome := range t.Verdicts {
 			oneOf(v, outcome, export.Committed, export.Aborted, export.Undecided)
@@ -132,7 +135,7 @@ func (v *validator) exports(all Exports) {
 }
 
 func (v *validator) positions(state *State) {
-	v.ids(slices.Concat(state.Brokers, state.WrittenOff, state.Failback.Brokers, state.Restored)...)
+	v.ids(slices.Concat(state.Brokers, state.WrittenOff, state.Failback.Brokers)...)
 	for _, r := range slices.Concat(state.Copied, state.Copying) {
 		v.ids(r.Partition, r.Broker)
 	}

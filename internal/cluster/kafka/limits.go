@@ -1,0 +1,78 @@
+package kafka
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// The topic configurations by which a leader rejects a batch. Kafka 4.0 has removed timestampDifferenceKey (KIP-937).
+const (
+	maxMessageBytesKey     = "max.message.bytes"
+	timestampTypeKey       = "message.timestamp.type"
+	timestampBeforeKey     = "message.timestamp.before.max.ms"
+	timestampAfterKey      = "message.timestamp.after.max.ms"
+	timestampDifferenceKey = "message.timestamp.difference.max.ms"
+)
+
+// Limits has the limits that a topic puts on produced batches, by configuration key.
+type Limits map[string]int64
+
+// ReadLimits returns the limits of a topic. It needs DESCRIBE_CONFIGS on the topic.
+func (c *Client) ReadLimits(ctx context.Context, topic string) (Limits, error) {
+	req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeTopic,
+		ResourceName: topic,
+		ConfigNames: []string{
+			maxMessageBytesKey, timestampTypeKey, timestampBeforeKey, timestampAfterKey, timestampDifferenceKey,
+		},
+	}}}
+	resp, err := hedgedRequest(ctx, req, c.anyBroker, noCode[*kmsg.DescribeConfigsResponse])
+	if err != nil {
+		return nil, err
+	}
+	if len(resp.Resources) != 1 {
+		return nil, errOmitted
+	}
+
+	values := map[string]string{}
+	for _, config := range resp.Resources[0].Configs {
+		if config.Value != nil {
+			values[config.Name] = *config.Value
+		}
+	}
+
+	limits := Limits{}
+	for key, value := range values {
+		applies := key == maxMessageBytesKey || values[timestampTypeKey] != "LogAppendTime"
+		if n, err := strconv.ParseInt(value, 10, 64); err == nil && applies && n < math.MaxInt64 {
+			limits[key] = n
+		}
+	}
+	return limits, kerr.ErrorForCode(resp.Resources[0].ErrorCode)
+}
+
+// LimitsAge reports whether the topic rejects old timestamps.
+func (l Limits) LimitsAge() bool { return l.Check(0, time.Unix(0, 0), time.Unix(0, 0)) != nil }
+
+// Check names the setting that would reject a batch of the given size and timestamps now. The timestamps may be zero.
+func (l Limits) Check(bytes int, oldest, newest time.Time) error {
+	needs := map[string]int64{maxMessageBytesKey: int64(bytes)}
+	if !oldest.IsZero() {
+		needs[timestampBeforeKey] = time.Since(oldest).Milliseconds()
+		needs[timestampAfterKey] = time.Until(newest).Milliseconds()
+		needs[timestampDifferenceKey] = max(needs[timestampBeforeKey], needs[timestampAfterKey])
+	}
+
+	for _, key := range []string{maxMessageBytesKey, timestampBeforeKey, timestampAfterKey, timestampDifferenceKey} {
+		if limit, isSet := l[key]; isSet && needs[key] > limit {
+			return fmt.Errorf("its %s is %d, and they need at least %d", key, limit, needs[key])
+		}
+	}
+	return nil
+}
