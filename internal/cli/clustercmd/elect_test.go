@@ -11,6 +11,8 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/golden"
 	"observer-patch/test/framework/segment"
@@ -93,11 +95,21 @@ func TestElectScreens(t *testing.T) {
 	}
 }
 
-// The leader's side then holds copies of the observer's records.
+// The leader's side then holds copies of the observer's records, as after a producer's retry.
 func TestRestoreOffsetsAfterReplay(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.diverge()
-		c.follow(c.advised(exit.Done, "salvage export"), advice.Continue)
+		c.run(exit.Done, "salvage export --export-dir x")
+		exported, err := export.Open("x")
+		require.NoError(c.t, err)
+
+		client := kafka.NewClient(c.Cluster)
+		s, err := client.Snapshot(c.t.Context())
+		require.NoError(c.t, err)
+		results, err := exported.Replay(c.t.Context(), client, s, export.ReplayOptions{})
+		require.NoError(c.t, err)
+		require.Positive(c.t, results[0].Replayed)
+
 		c.follow(c.advised(exit.Done, "salvage --dry-run"), advice.RestoreOffsets)
 		c.run(exit.Done, "salvage --force-replay orders")
 		c.requireRecovered()

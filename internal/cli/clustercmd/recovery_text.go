@@ -197,7 +197,7 @@ func (s *recoveryScreen) printAtRisk(actions []state.Action) {
 
 	s.printf("\nIf records were lost, these applications need their owners; %s tracks them:", s.quote(advice.Report))
 	for _, action := range actions {
-		printAction(s.env, action)
+		s.printf("%s", briefAction(action))
 	}
 }
 
@@ -330,8 +330,7 @@ func (s *recoveryScreen) printLeftOpen(e recovery.LeftOpen) {
 
 func (s *recoveryScreen) printClosed(e recovery.Closed) {
 	if len(e.Undecided) > 0 {
-		s.printf("\nThe cluster is whole again. The owners of %s have yet to decide; keep the export until then.",
-			textutil.JoinFirst(e.Undecided))
+		s.printf("\nThe replicas are repaired. Keep the export until the owners have decided.")
 	} else {
 		s.printf("\nThe recovery is finished.")
 	}
@@ -341,7 +340,7 @@ func (s *recoveryScreen) printClosed(e recovery.Closed) {
 			advice.Step{Kind: advice.HelpControllers})
 	}
 	if len(e.Saving) > 0 {
-		s.printf("Saved files remain on %s. To free their space, see 'observer-patch salvage delete --help'.",
+		s.printf("Saved files remain on %s. 'salvage delete' frees their space.",
 			textutil.Brokers(e.Saving))
 	}
 }

@@ -102,7 +102,7 @@ func readReport(ctx context.Context, env *cmdutil.Env, c *connection, topics []s
 const (
 	reportLines    = 22
 	reportColumns  = 80
-	minLossRows    = 4
+	minLossRows    = 3
 	maxTopicColumn = 36
 )
 
@@ -312,8 +312,10 @@ func choices(rows []state.TopicReport, c advice.Connection) []string {
 		topic = rows[0].Topic
 		lines[1] = "Decide with one of these:"
 	}
+
+	command := advice.Step{Kind: advice.Salvage}.Instruction(c)
 	add := func(decision, effect string) {
-		lines = append(lines, fmt.Sprintf("  %s %-20s # %s", advice.Step{Kind: advice.Salvage}.Instruction(c), decision, effect))
+		lines = append(lines, fmt.Sprintf("  %s %-20s # %s", command, decision, effect))
 	}
 
 	isExported := func(row state.TopicReport) bool { return len(row.Tails) > 0 }

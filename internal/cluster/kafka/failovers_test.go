@@ -68,7 +68,8 @@ func TestFailoversKnowWhereEachLogDiverges(t *testing.T) {
 			}
 
 			for lastEpoch, want := range test.want {
-				assert.Equal(t, want, failovers.LostFrom(r.topic, r.partition.ID, lastEpoch), "a log that ends in epoch %d", lastEpoch)
+				got := failovers.LostFrom(r.topic, r.partition.ID, lastEpoch)
+				assert.Equal(t, want, got, "a log that ends in epoch %d", lastEpoch)
 			}
 		})
 	}

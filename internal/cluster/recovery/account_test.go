@@ -172,7 +172,8 @@ func TestADryRunFindsWhatStopsAReplay(t *testing.T) {
 				time.Sleep(time.Minute)
 
 				for _, dryRun := range []bool{true, false} {
-					_, err := c.try(salvageWith(recovery.SalvageOptions{Options: recovery.Options{DryRun: dryRun}, Decisions: replayAll}))
+					options := recovery.SalvageOptions{Options: recovery.Options{DryRun: dryRun}, Decisions: replayAll}
+					_, err := c.try(salvageWith(options))
 					assert.ErrorContains(c.t, err, test.want)
 				}
 				assert.Equal(c.t, state.Undecided, c.row(orders).Decision)

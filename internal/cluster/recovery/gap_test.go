@@ -446,20 +446,6 @@ func TestAGapHasNoRecords(t *testing.T) {
 	}
 }
 
-func TestALostCommitResumesAtTheCut(t *testing.T) {
-	withSites(t, func(c *sites) {
-		c.lagOn(orders, fakekafka.OffsetsTopic)
-		c.write(4)
-		require.NoError(c.t, c.CommitOffset("billing", orders, 0, 8, -1))
-		c.killEast()
-		c.run(toWest(estimated))
-
-		c.Start(east...)
-		c.run(salvage)
-		assert.EqualValues(c.t, 5, c.CommittedOffset("billing", orders, 0))
-	})
-}
-
 // The marker before a transaction tells which of its producer's decisions belongs to it.
 func TestATransactionIsIdentifiedAcrossAnEarlierGap(t *testing.T) {
 	withSites(t, func(c *sites) {

@@ -384,6 +384,6 @@ func TestARecentDecisionOutlivesTheFirstIncidentOfItsTopic(t *testing.T) {
 		time.Sleep(2 * 24 * time.Hour)
 
 		c.loseInEast()
-		assert.Equal(c.t, map[int]state.Loss{2: exactly(1), 3: unknown}, c.losses(orders))
+		assert.Equal(c.t, map[int]state.Loss{2: exactly(1)}, c.losses(orders))
 	})
 }

@@ -90,7 +90,7 @@ func (o operator) replaceLastInSyncDisk() {
 	o.Command(exit.Refused, "promote", "4", "--yes")
 	o.Command(exit.Refused, "salvage", "--yes")
 	out := o.Command(exit.Done, "salvage", "--empty-observers", "--dry-run", "-v")
-	require.Contains(o, out, "4  200 records")
+	require.Contains(o, out, "4  200 offsets")
 	require.Contains(o, out, "stop brokers 1 and 2")
 }
 

@@ -76,6 +76,7 @@ func (in *Incident) Validate() error {
 	v := &validator{}
 	v.exports(in.Exports)
 	for key, history := range in.Topics {
+		v.requiref(len(history) > 0, "the entry %q has no loss", key)
 		for _, loss := range history {
 			if loss == nil || key != topicKey(loss.Topic, loss.TopicID) {
 				return fmt.Errorf("the entry %q does not describe that topic", key)
