@@ -42,7 +42,7 @@ func (s *salvaging) checkCapacity() error {
 		}
 		if s.givesUpBrokers() {
 			preview := &salvaging{run: &run{snapshot: s.snapshot, state: stored, incident: incident}}
-			preview.giveUpBrokers()
+			preview.giveUpBrokers(&secured{})
 		}
 	}
 

@@ -211,12 +211,12 @@ func (s *salvaging) scope(loss *state.TopicLoss, order Order) func(state.Tail) b
 }
 
 // decide carries out the orders. It stores their progress as it goes, also if the run is interrupted.
-func (s *salvaging) decide(ctx context.Context) error {
+func (s *salvaging) decide(ctx context.Context, sec *secured) error {
 	// A decision also accepts a loss of unknown size, so that must be on record first.
-	s.settle()
+	s.settle(sec)
 	s.incident.Account(s.snapshot, s.state, s.store.Settled)
 
-	segments := lo.GroupBy(s.reachable().Segments, func(e export.Segment) string { return e.TopicID })
+	segments := lo.GroupBy(s.reachable(sec).Segments, func(e export.Segment) string { return e.TopicID })
 	unused := lo.PickBy(s.orders, func(_ string, order Order) bool { return order.named })
 	var stored time.Time
 
@@ -232,7 +232,7 @@ func (s *salvaging) decide(ctx context.Context) error {
 		}
 		delete(unused, loss.Topic)
 
-		err := s.carryOut(ctx, loss, order, export.Export{Segments: segments[loss.TopicID]})
+		err := s.carryOut(ctx, sec, loss, order, export.Export{Segments: segments[loss.TopicID]})
 		if errors.Is(err, state.ErrTakenOver) {
 			return err
 		}
@@ -264,8 +264,10 @@ func (s *salvaging) acknowledges(loss *state.TopicLoss) bool {
 }
 
 // carryOut applies an order to one topic's loss. reachable has the exported segments that this machine can read.
-func (s *salvaging) carryOut(ctx context.Context, loss *state.TopicLoss, order Order, reachable export.Export) error {
-	replay := func(ctx context.Context) error { return s.replay(ctx, loss, order, reachable) }
+func (s *salvaging) carryOut(
+	ctx context.Context, sec *secured, loss *state.TopicLoss, order Order, reachable export.Export,
+) error {
+	replay := func(ctx context.Context) error { return s.replay(ctx, sec, loss, order, reachable) }
 	problems := len(s.problems)
 
 	if order.Decision == state.Kept {
@@ -281,7 +283,9 @@ func (s *salvaging) carryOut(ctx context.Context, loss *state.TopicLoss, order O
 }
 
 // replay writes the lost records of one topic to that topic, or to a side topic.
-func (s *salvaging) replay(ctx context.Context, loss *state.TopicLoss, order Order, reachable export.Export) error {
+func (s *salvaging) replay(
+	ctx context.Context, sec *secured, loss *state.TopicLoss, order Order, reachable export.Export,
+) error {
 	exported, obstacles, err := s.segmentsOf(ctx, loss, order, reachable)
 	for partition, obstacle := range obstacles {
 		s.fail(kafka.PartitionID{Topic: loss.Topic, Partition: partition}, obstacle)
@@ -290,7 +294,7 @@ func (s *salvaging) replay(ctx context.Context, loss *state.TopicLoss, order Ord
 		return err
 	}
 
-	options, err := s.replayOptions(ctx, exported)
+	options, err := s.replayOptions(ctx, sec, exported)
 	if err != nil {
 		return err
 	}

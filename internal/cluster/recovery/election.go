@@ -71,14 +71,8 @@ type election struct {
 	overrides   state.TemporaryOverrides
 	gapSettings kafka.ConfigUpdates
 
-	transactions transactionRepair
-	// leaders is a snapshot with the offset gaps of the new leaders.
-	leaders *kafka.Snapshot
-	// waitErr is why some of the new leaders have too few replicas in sync.
-	waitErr error
 	// elected counts the elections that have been submitted.
 	elected int
-	began   time.Time
 }
 
 // Elect elects the best log of each selected partition that has no leader, and leaves observer lists, assignments and
@@ -258,7 +252,6 @@ func (e *election) proposal(undo safety.Plan) Proposal {
 // undoInterruptedElection rolls back an interrupted run. Restoring the order of the replicas can raise leader epochs,
 // so it then copies the new epochs into the snapshot that the plan is based on.
 func (e *election) undoInterruptedElection(ctx context.Context) error {
-	e.began = time.Now()
 	reorders := len(e.state.TemporaryOverrides.Assignments) > 0
 	if err := e.undoInterrupted(ctx); err != nil || !reorders {
 		return err
@@ -316,16 +309,16 @@ func (e *election) exportEndangered(ctx context.Context) error {
 
 // storePlan stores the truncation offsets and the open transactions. It must run before the elections, because new
 // writes make both impossible to determine.
-func (e *election) storePlan(ctx context.Context) (err error) {
+func (e *election) storePlan(ctx context.Context) (repair transactionRepair, err error) {
 	e.noteIncident(e.state, e.incident)
 	e.record(e.state)
 
 	if e.state.Needs(state.EndTransactions) {
-		if e.transactions, err = e.findTransactions(ctx, e.search(e.futureLeader)); err != nil {
-			return err
+		if repair, err = e.findTransactions(ctx, e.search(e.futureLeader)); err != nil {
+			return repair, err
 		}
 	}
-	return e.store.Save(ctx)
+	return repair, e.store.Save(ctx)
 }
 
 // record adds the plan to a state.
@@ -337,7 +330,7 @@ func (e *election) record(stored *state.State) {
 
 	offline := e.offline()
 	stored.Brokers = sortedSet(slices.Concat(stored.Brokers, offline))
-	stored.Copied = lo.Reject(stored.Copied, func(r state.Replica, _ int) bool {
+	stored.Copies.Done = lo.Reject(stored.Copies.Done, func(r state.Replica, _ int) bool {
 		return slices.Contains(offline, r.Broker)
 	})
 
@@ -383,8 +376,8 @@ func (e *election) configure(ctx context.Context) error {
 }
 
 // electApplications elects all leaders but the transaction coordinators, and writes their lost markers at once.
-func (e *election) electApplications(ctx context.Context) error {
-	open := e.transactions.open
+func (e *election) electApplications(ctx context.Context, repair *transactionRepair) error {
+	open := repair.open
 
 	// Some coordinators already accept commits: they survived, or a failover of other topics brought them back. Fence
 	// their producers first, or a commit could publish records that must be aborted.
@@ -406,22 +399,24 @@ func (e *election) electApplications(ctx context.Context) error {
 		}
 	}
 	if len(first) > 0 {
-		if err := e.electAndEnd(ctx, func(id kafka.PartitionID) bool { return first[id] }); err != nil {
+		if err := e.electAndEnd(ctx, repair, func(id kafka.PartitionID) bool { return first[id] }); err != nil {
 			return err
 		}
 	}
-	return e.electAndEnd(ctx, func(id kafka.PartitionID) bool { return !first[id] && id.Topic != txn.StateTopic })
+	return e.electAndEnd(ctx, repair, func(id kafka.PartitionID) bool { return !first[id] && id.Topic != txn.StateTopic })
 }
 
 // electAndEnd elects the leaders of some partitions, and ends their hanging transactions.
-func (e *election) electAndEnd(ctx context.Context, selected func(kafka.PartitionID) bool) error {
+func (e *election) electAndEnd(
+	ctx context.Context, repair *transactionRepair, selected func(kafka.PartitionID) bool,
+) error {
 	if err := e.electWhere(ctx, selected); err != nil {
 		return err
 	}
 
-	open := lo.Filter(e.transactions.open, func(o txn.Open, _ int) bool { return selected(o.PartitionID) })
+	open := lo.Filter(repair.open, func(o txn.Open, _ int) bool { return selected(o.PartitionID) })
 	unended, err := e.endWhenWritable(ctx, open)
-	e.transactions.left += unended
+	repair.left += unended
 	return err
 }
 
@@ -447,13 +442,13 @@ func (e *election) endWhenWritable(ctx context.Context, open []txn.Open) (unende
 
 // electCoordinators elects the transaction coordinators, and immediately fences the producers whose latest state the
 // coordinators have lost. A producer that is already retrying can still reach its coordinator first.
-func (e *election) electCoordinators(ctx context.Context) error {
+func (e *election) electCoordinators(ctx context.Context, repair *transactionRepair) error {
 	if !e.state.Needs(state.EndTransactions) {
 		return nil // the run elects nothing
 	}
 
 	search := e.search(e.futureLeader)
-	outdated, err := search.FindOutdated(ctx, e.transactions.open)
+	outdated, err := search.FindOutdated(ctx, repair.open)
 	if err != nil {
 		return err
 	}
@@ -466,11 +461,12 @@ func (e *election) electCoordinators(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	e.transactions.left += unfenced
+	repair.left += unfenced
 
-	e.state.Unsearched.DeleteFunc(func(id kafka.PartitionID, _ int64) bool { return lo.HasKey(e.winners, id) })
-	e.transactions.left += len(e.state.Unsearched)
-	return e.concludeTransactions(ctx, search, e.transactions)
+	isElected := func(id kafka.PartitionID, _ int64) bool { return lo.HasKey(e.winners, id) }
+	e.state.Transactions.Unsearched.DeleteFunc(isElected)
+	repair.left += len(e.state.Transactions.Unsearched)
+	return e.concludeTransactions(ctx, search, *repair)
 }
 
 func (e *election) fenceWhenWritable(ctx context.Context, outdated []txn.Outdated) (left int, err error) {
@@ -621,8 +617,8 @@ func (e *election) settleRegained() error {
 	return regained.MarkSalvaged()
 }
 
-// finish reports whether writes work, and what is left.
-func (e *election) finish(ctx context.Context) error {
+// finish reports whether writes work, and what is left. waitErr is why some leaders have too few replicas in sync.
+func (e *election) finish(ctx context.Context, began time.Time, waitErr error) error {
 	if e.supersedes(e.state.Running) {
 		e.state.Running = nil
 	}
@@ -635,7 +631,7 @@ func (e *election) finish(ctx context.Context) error {
 		return err
 	}
 
-	done := Done{Leaders: len(e.possible), Racks: e.site.Racks, Took: time.Since(e.began)}
+	done := Done{Leaders: len(e.possible), Racks: e.site.Racks, Took: time.Since(began)}
 	for p := range health.Partitions(s) {
 		// If the lost site returned while the failover was interrupted, no topic has moved. Count the operator's
 		// selection instead, because "0 of 0 partitions" would look like success.
@@ -662,7 +658,7 @@ func (e *election) finish(ctx context.Context) error {
 		return fmt.Errorf("no leader was elected for %s; run the command again for details",
 			textutil.Count(len(e.blocked), "partition"))
 	case e.isFailover() && done.Writable < done.Partitions:
-		return advice.Errorf("%w; %s shows the next steps", cmp.Or(e.waitErr, errors.New("writes still fail on "+
+		return advice.Errorf("%w; %s shows the next steps", cmp.Or(waitErr, errors.New("writes still fail on "+
 			textutil.Count(done.Partitions-done.Writable, "partition"))), advice.Step{Kind: advice.Status})
 	}
 	return nil

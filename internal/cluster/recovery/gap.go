@@ -320,13 +320,13 @@ func originalGapSettings(s *kafka.Snapshot, settings []state.ConfigOverride) kaf
 	return originals
 }
 
-// confirmGaps reports which of the new leaders have written a gap, and releases the settings.
-func (e *election) confirmGaps(ctx context.Context) error {
+// confirmGaps reports which of the new leaders have written a gap, and releases the settings. It returns a snapshot
+// with the gaps.
+func (e *election) confirmGaps(ctx context.Context) (*kafka.Snapshot, error) {
 	s, err := e.readGaps(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	e.leaders = s
 	e.releaseGapSettings(s, false)
 
 	outcome := &e.result.GapOutcome
@@ -353,12 +353,12 @@ func (e *election) confirmGaps(ctx context.Context) error {
 	}
 	e.operator.Notify(GapsChecked{Outcome: *outcome})
 
-	e.state.Rewinds.DeleteFunc(func(id kafka.PartitionID, truncatedAt int64) bool {
+	e.state.Rewinds.Offsets.DeleteFunc(func(id kafka.PartitionID, truncatedAt int64) bool {
 		p := s.Partition(id.Topic, id.Partition)
 		beginsAtTruncation := func(gap kafka.OffsetRange) bool { return gap.From == truncatedAt }
 		return p == nil || !kafka.TakesGap(id.Topic) || slices.ContainsFunc(p.Log(p.Leader).Gaps, beginsAtTruncation)
 	})
-	return nil
+	return s, nil
 }
 
 // restoreGapSettings restores the settings that an election has had to leave in place. The run must have saved its

@@ -18,14 +18,8 @@ import (
 
 // repairGroupsAfterElection rewinds the groups of the partitions that have got no offset gap. A failure leaves the
 // rewinds to [Salvage], and does not fail the failover.
-func (e *election) repairGroupsAfterElection(ctx context.Context) error {
-	var s *kafka.Snapshot
-	s, e.waitErr = e.awaitWritable(ctx, e.selects)
-	if s == nil {
-		return e.waitErr
-	}
-
-	err := errors.Join(e.moveCommitsOutOfGaps(ctx, s), e.rewindGroups(ctx, s, e.transactions.open))
+func (e *election) repairGroupsAfterElection(ctx context.Context, s, gaps *kafka.Snapshot, open []txn.Open) error {
+	err := errors.Join(e.moveCommitsOutOfGaps(ctx, s, gaps), e.rewindGroups(ctx, s, open))
 	if err != nil && ctx.Err() == nil {
 		e.operator.Notify(GroupsUnreachable{Reason: err})
 	}
@@ -35,14 +29,14 @@ func (e *election) repairGroupsAfterElection(ctx context.Context) error {
 // moveCommitsOutOfGaps finds idle groups whose committed offset lies inside a gap, and moves the offset to the start of
 // the gap. The groups read the same records either way. But the old commit has the old leader's epoch, so a consumer
 // with auto.offset.reset=none would fail at each start with LogTruncationException.
-func (e *election) moveCommitsOutOfGaps(ctx context.Context, s *kafka.Snapshot) error {
+func (e *election) moveCommitsOutOfGaps(ctx context.Context, s, gaps *kafka.Snapshot) error {
 	if len(e.state.Gaps.Ends) == 0 {
 		return nil
 	}
 
 	repair := group.Repair{Skip: e.SkipGroups, OnlyIdle: true}
 	repair.Resume = func(id kafka.PartitionID, offset int64) (int64, bool) {
-		p := e.leaders.Partition(id.Topic, id.Partition)
+		p := gaps.Partition(id.Topic, id.Partition)
 		if p == nil {
 			return offset, false
 		}
@@ -68,17 +62,20 @@ func (e *election) moveCommitsOutOfGaps(ctx context.Context, s *kafka.Snapshot) 
 
 // planRewinds returns how far the groups go back at most.
 func (s *salvaging) planRewinds(ctx context.Context) (group.Result, error) {
-	planned := state.State{
-		Rewinds: lo.MapValues(s.state.Rewinds, func(m map[int32]int64, _ string) map[int32]int64 { return maps.Clone(m) }),
-		Rewound: s.state.Rewound,
+	var planned state.State
+	planned.Rewinds.Done = s.state.Rewinds.Done
+	planned.Rewinds.Offsets = state.Offsets{}
+	for topic, offsets := range s.state.Rewinds.Offsets {
+		planned.Rewinds.Offsets[topic] = maps.Clone(offsets)
 	}
+
 	for _, tail := range s.unexplainedTails() {
 		if from, reused := s.firstReused(tail); reused {
 			planned.RequireRewind(tail.PartitionID, from)
 		}
 	}
 
-	if len(planned.Rewinds) == 0 {
+	if len(planned.Rewinds.Offsets) == 0 {
 		return group.Result{}, nil
 	}
 	return s.rewindOf(&planned).Plan(ctx, s.client, s.snapshot)
@@ -88,9 +85,9 @@ func (s *salvaging) planRewinds(ctx context.Context) (group.Result, error) {
 func (r *run) rewindOf(pending *state.State) group.Repair {
 	return group.Repair{
 		Skip:    r.SkipGroups,
-		Rewound: pending.Rewound,
+		Rewound: pending.Rewinds.Done,
 		Resume: func(id kafka.PartitionID, offset int64) (int64, bool) {
-			truncatedAt, isPending := pending.Rewinds.Get(id)
+			truncatedAt, isPending := pending.Rewinds.Offsets.Get(id)
 			return r.retained(id, min(offset, truncatedAt)), isPending
 		},
 	}
@@ -104,7 +101,7 @@ func (r *run) retained(id kafka.PartitionID, offset int64) int64 {
 // rewindGroups carries out the pending rewinds with the coordinators in s. open has the open transactions. The rewinds
 // stay in the state for the groups that it cannot reach.
 func (r *run) rewindGroups(ctx context.Context, s *kafka.Snapshot, open []txn.Open) (err error) {
-	if len(r.state.Rewinds) == 0 {
+	if len(r.state.Rewinds.Offsets) == 0 {
 		return nil
 	}
 
@@ -121,14 +118,13 @@ func (r *run) rewindGroups(ctx context.Context, s *kafka.Snapshot, open []txn.Op
 	r.result.FailedGroups = result.Failed
 
 	r.noteReaders(result.Found, func(id kafka.PartitionID, offset int64) bool {
-		truncatedAt, isPending := r.state.Rewinds.Get(id)
+		truncatedAt, isPending := r.state.Rewinds.Offsets.Get(id)
 		return isPending && offset > truncatedAt
 	})
 
-	r.state.Rewound = result.Repaired
+	r.state.Rewinds.Done = result.Repaired
 	if result.Unavailable+len(result.Failed) == 0 {
-		r.state.Rewinds = nil
-		r.state.Rewound = nil
+		r.state.Rewinds = state.Rewinds{}
 	}
 	r.operator.Notify(GroupsRepaired{Result: result})
 	return nil
@@ -168,15 +164,11 @@ func (r *run) readCommits(ctx context.Context, p health.Partition, o txn.Open, c
 	})
 }
 
-// repairGroupsAfterLoss carries out the pending rewinds.
-func (s *salvaging) repairGroupsAfterLoss(ctx context.Context) error {
-	return s.rewindGroups(ctx, s.snapshot, s.open)
-}
-
 // repairAndStoreGroups stores the rewinds at once. The report can take long, and if it is interrupted, the next run
 // must not rewind the groups again.
-func (s *salvaging) repairAndStoreGroups(ctx context.Context) error {
-	if err := s.store.Exclusively(ctx, s.repairGroupsAfterLoss); err != nil {
+func (s *salvaging) repairAndStoreGroups(ctx context.Context, open []txn.Open) error {
+	rewind := func(ctx context.Context) error { return s.rewindGroups(ctx, s.snapshot, open) }
+	if err := s.store.Exclusively(ctx, rewind); err != nil {
 		return err
 	}
 	return s.store.Save(context.WithoutCancel(ctx))

@@ -62,9 +62,9 @@ func (e *election) noteIncident(stored *state.State, incident *state.Incident) {
 
 // noteLostCommits names the groups that have lost commits. No commit is restored: the work behind it may be lost too,
 // and it does not say which topic of that name it was for.
-func (s *salvaging) noteLostCommits(ctx context.Context) error {
+func (s *salvaging) noteLostCommits(ctx context.Context, sec *secured) error {
 	commits := group.Commits{}
-	if err := s.fresh.ReadTopic(ctx, group.OffsetsTopic, commits.Add); err != nil {
+	if err := sec.fresh.ReadTopic(ctx, group.OffsetsTopic, commits.Add); err != nil {
 		return err
 	}
 
@@ -131,7 +131,7 @@ func (s *salvaging) noteOffsets() {
 }
 
 // noteUnrecovered records the lost offsets that are in no export, because they have expired or are written off.
-func (s *salvaging) noteUnrecovered() {
+func (s *salvaging) noteUnrecovered(sec *secured) {
 	tails := lo.GroupBy(s.sources.tails, func(tail lostTail) kafka.PartitionID { return tail.PartitionID })
 	open := s.state.Outstanding(s.snapshot, s.store.Settled)
 	returned := lo.Without(s.state.Brokers, open.Awaited...)
@@ -143,7 +143,7 @@ func (s *salvaging) noteUnrecovered() {
 		}
 
 		for _, tail := range tails[id] {
-			if s.unexported[id] && s.options.WriteOff {
+			if sec.unexported[id] && s.options.WriteOff {
 				origin := export.Origin{Topic: id.Topic, TopicID: p.Topic.EncodedID(), Partition: id.Partition}
 				s.noteWrittenOff(origin, tail.epoch, tail.OffsetRange)
 			}
@@ -190,23 +190,23 @@ func (s *salvaging) noteWrittenOff(origin export.Origin, epoch int32, offsets ka
 }
 
 // report counts the exported records that the leaders lack, and hands the exports from the recovery to the incident.
-func (s *salvaging) report(ctx context.Context) error {
-	if err := s.noteLostCommits(ctx); err != nil {
+func (s *salvaging) report(ctx context.Context, sec *secured) error {
+	if err := s.noteLostCommits(ctx, sec); err != nil {
 		return err
 	}
-	if err := s.exportInDoubt(ctx); err != nil {
+	if err := s.exportInDoubt(ctx, sec); err != nil {
 		return err
 	}
-	if err := s.incident.Exports.Remember(s.fresh); err != nil {
+	if err := s.incident.Exports.Remember(sec.fresh); err != nil {
 		return err
 	}
-	s.incident.Coordinators = lo.Union(s.incident.Coordinators, s.fresh.Where(ofCoordinator).IDs())
+	s.incident.Coordinators = lo.Union(s.incident.Coordinators, sec.fresh.Where(ofCoordinator).IDs())
 
-	if err := s.survey(ctx); err != nil {
+	if err := s.survey(ctx, sec); err != nil {
 		return err
 	}
 
-	finished := s.fresh.Where(s.isFinished)
+	finished := sec.fresh.Where(func(e export.Segment) bool { return s.isFinished(sec, e) })
 	s.state.Exports.Forget(finished.IDs())
 	if err := s.store.Save(ctx); err != nil {
 		return err
@@ -217,25 +217,25 @@ func (s *salvaging) report(ctx context.Context) error {
 }
 
 // survey counts the partitions that have new segments, and those whose counts may have changed since an earlier run.
-func (s *salvaging) survey(ctx context.Context) error {
-	isFresh := lo.KeyBy(s.fresh.Segments, export.Segment.Key)
-	exported := s.reachable().Where(func(e export.Segment) bool {
-		mayChange := slices.ContainsFunc(s.historyOf(e.Origin), (*state.TopicLoss).IsUndecided) || s.hasNewDecisions()
+func (s *salvaging) survey(ctx context.Context, sec *secured) error {
+	isFresh := lo.KeyBy(sec.fresh.Segments, export.Segment.Key)
+	exported := s.reachable(sec).Where(func(e export.Segment) bool {
+		mayChange := slices.ContainsFunc(s.historyOf(e.Origin), (*state.TopicLoss).IsUndecided) || s.hasNewDecisions(sec)
 		return ofApplication(e) && (lo.HasKey(isFresh, e.Key()) || mayChange)
 	})
 
-	options, err := s.replayOptions(ctx, exported)
+	options, err := s.replayOptions(ctx, sec, exported)
 	if err != nil {
 		return err
 	}
 	options.Known = state.KnownTails(s.incident.Sorted()...)
 	options.SurveyBytes = surveyBytes
-	options.Reconsider = s.hasNewDecisions()
+	options.Reconsider = s.hasNewDecisions(sec)
 
 	results, err := exported.Survey(ctx, s.client, s.snapshot, options)
 	for _, r := range results {
 		if r.Err != nil {
-			s.failExport(r.Origin, r.Err)
+			s.failExport(sec, r.Origin, r.Err)
 		}
 	}
 	s.recordTails(exported, results, nil)
@@ -261,30 +261,30 @@ func (s *salvaging) recordTails(
 }
 
 // isFinished reports whether the recovery has no more use for a fresh segment.
-func (s *salvaging) isFinished(e export.Segment) bool {
+func (s *salvaging) isFinished(sec *secured, e export.Segment) bool {
 	if ofCoordinator(e) {
 		return !s.state.Needs(state.EndTransactions)
 	}
-	return s.mayDrop(s.partitionOf(e.Origin))
+	return s.mayDrop(sec, s.partitionOf(e.Origin))
 }
 
 // reachable returns all segments that the run can read.
-func (s *salvaging) reachable() export.Export { return s.fresh.With(s.sources.reported) }
+func (s *salvaging) reachable(sec *secured) export.Export { return sec.fresh.With(s.sources.reported) }
 
 // hasNewDecisions reports whether the run has found records that the transaction coordinators have lost.
-func (s *salvaging) hasNewDecisions() bool {
-	return slices.ContainsFunc(s.fresh.Segments, ofCoordinator)
+func (s *salvaging) hasNewDecisions(sec *secured) bool {
+	return slices.ContainsFunc(sec.fresh.Segments, ofCoordinator)
 }
 
 // exportInDoubt exports the leaders' records from the first in-doubt transaction up to the truncation offset. The
 // export omits the markers that were written later, so a survey decides these transactions again. The survey finds all
 // other exported records already present.
-func (s *salvaging) exportInDoubt(ctx context.Context) error {
-	isNeeded := len(s.fresh.Segments) > 0 || s.state.Needs(state.ExportContested)
+func (s *salvaging) exportInDoubt(ctx context.Context, sec *secured) error {
+	isNeeded := len(sec.fresh.Segments) > 0 || s.state.Needs(state.ExportContested)
 
 	var ranges []export.Range
 	for p := range health.Partitions(s.snapshot) {
-		from, inDoubt := s.state.InDoubt.Get(p.PartitionID())
+		from, inDoubt := s.state.Transactions.InDoubt.Get(p.PartitionID())
 		until, _ := s.state.TruncationOffsets.Get(p.PartitionID())
 		if end := p.Log(p.Leader).End; end.Known {
 			until = min(until, end.Value) // the leader may have lost more since the truncation
@@ -296,12 +296,13 @@ func (s *salvaging) exportInDoubt(ctx context.Context) error {
 
 	if isNeeded && len(ranges) > 0 && !s.SkipExport {
 		dir := filepath.Join(s.dir, inDoubtDir)
-		if err := s.addExport(export.FromBrokers(ctx, s.client, s.snapshot, ranges, dir)); err != nil {
+		exported, err := export.FromBrokers(ctx, s.client, s.snapshot, ranges, dir)
+		if err := s.addExport(sec, exported, err); err != nil {
 			return err
 		}
 	}
 
-	if !lo.EveryBy(ranges, func(r export.Range) bool { return s.mayDrop(r.PartitionID) }) {
+	if !lo.EveryBy(ranges, func(r export.Range) bool { return s.mayDrop(sec, r.PartitionID) }) {
 		s.state.Require(state.ExportContested)
 	} else if !s.state.Needs(state.EndTransactions) {
 		s.state.Complete(state.ExportContested)
@@ -310,29 +311,31 @@ func (s *salvaging) exportInDoubt(ctx context.Context) error {
 }
 
 // replayOptions loads the coordinators' decisions about the exported transactions that have no marker.
-func (s *salvaging) replayOptions(ctx context.Context, exported export.Export) (export.ReplayOptions, error) {
+func (s *salvaging) replayOptions(
+	ctx context.Context, sec *secured, exported export.Export,
+) (export.ReplayOptions, error) {
 	var options export.ReplayOptions
 	producers := exported.OpenProducers(ctx)
 	if len(producers) == 0 {
 		return options, nil
 	}
 
-	ledger, complete, err := s.transactionSearch(ctx).Ledger(ctx, producers)
+	ledger, complete, err := s.transactionSearch(ctx, sec).Ledger(ctx, producers)
 	options.Ledger = ledger
-	options.LedgerComplete = complete && !s.lacksDecisions()
+	options.LedgerComplete = complete && !s.lacksDecisions(sec)
 	return options, err
 }
 
 // lacksDecisions reports whether records that the transaction coordinators have lost may be out of this run's reach: on
 // a broker that has not returned, in a saved file on another host, or in an export on another machine.
-func (s *salvaging) lacksDecisions() bool {
+func (s *salvaging) lacksDecisions(sec *secured) bool {
 	t := s.snapshot.Topic(txn.StateTopic)
 	if t == nil {
 		return false
 	}
 
 	wanted := slices.Concat(s.incident.Coordinators, s.state.Exports.Segments())
-	if !lo.Every(s.reachable().IDs(), wanted) {
+	if !lo.Every(s.reachable(sec).IDs(), wanted) {
 		return true
 	}
 

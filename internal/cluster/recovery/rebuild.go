@@ -55,28 +55,28 @@ func replicaOf(d operate.DivergedReplica) state.Replica {
 	return state.Replica{PartitionID: d.PartitionID, Broker: d.Observer.Broker}
 }
 
-func (s *salvaging) droppable(replicas []operate.DivergedReplica) []operate.DivergedReplica {
-	return lo.Filter(replicas, func(d operate.DivergedReplica, _ int) bool { return s.mayDrop(d.PartitionID) })
+func (s *salvaging) droppable(sec *secured, replicas []operate.DivergedReplica) []operate.DivergedReplica {
+	return lo.Filter(replicas, func(d operate.DivergedReplica, _ int) bool { return s.mayDrop(sec, d.PartitionID) })
 }
 
 // truncate makes diverged replicas drop their exported tails, and follow their leaders again. It waits for them to
-// catch up only if writes depend on that, and leaves a current snapshot.
-func (s *salvaging) truncate(ctx context.Context) (err error) {
-	replicas := s.droppable(s.sources.inPlace)
+// catch up only if writes depend on that, and otherwise returns them. It leaves a current snapshot.
+func (s *salvaging) truncate(ctx context.Context, sec *secured) (following []operate.DivergedReplica, err error) {
+	replicas := s.droppable(sec, s.sources.inPlace)
 	if err := s.throttle(ctx, replicas, s.options.Rate); err != nil {
-		return err
+		return nil, err
 	}
-	if s.following, err = s.release(ctx, replicas); err != nil {
-		return err
+	if following, err = s.release(ctx, replicas); err != nil {
+		return nil, err
 	}
 
-	if slices.ContainsFunc(s.following, s.blocksWrites) {
-		if err := s.awaitCatchUp(ctx, s.following, s.options.Rate); err != nil {
-			return err
+	if slices.ContainsFunc(following, s.blocksWrites) {
+		if err := s.awaitCatchUp(ctx, following, s.options.Rate); err != nil {
+			return nil, err
 		}
-		s.following = nil
+		following = nil
 	}
-	return s.inspect(ctx)
+	return following, s.inspect(ctx)
 }
 
 func (s *salvaging) blocksWrites(d operate.DivergedReplica) bool {
@@ -125,12 +125,12 @@ func (s *salvaging) awaitCatchUp(ctx context.Context, replicas []operate.Diverge
 
 // copyReplicas deletes the replicas that cannot be truncated in place, and copies them from their leaders. Each round
 // takes one replica of a partition, and the next round begins when that replica is complete again.
-func (s *salvaging) copyReplicas(ctx context.Context) error {
+func (s *salvaging) copyReplicas(ctx context.Context, sec *secured) error {
 	if err := s.awaitInterruptedCopies(ctx); err != nil {
 		return err
 	}
 
-	queue := s.droppable(s.sources.copied)
+	queue := s.droppable(sec, s.sources.copied)
 	if err := s.unblockCopies(ctx, queue); err != nil {
 		return err
 	}
@@ -153,7 +153,7 @@ func (s *salvaging) copyReplicas(ctx context.Context) error {
 		}
 	}
 
-	s.state.Copying = nil
+	s.state.Copies.Running = nil
 	return nil
 }
 
@@ -201,7 +201,7 @@ func (s *salvaging) unblockCopies(ctx context.Context, queue []operate.DivergedR
 // awaitInterruptedCopies waits for the copies that an earlier run has begun, and removes their throttle.
 func (s *salvaging) awaitInterruptedCopies(ctx context.Context) error {
 	var copying []operate.DivergedReplica
-	for _, r := range s.state.Copying {
+	for _, r := range s.state.Copies.Running {
 		p, exists := health.Find(s.snapshot, r.PartitionID)
 		isAssigned := exists && slices.Contains(p.Replicas, r.Broker)
 		if isAssigned && p.HasLeader() && p.Replica(r.Broker).Condition != health.Offline {
@@ -279,7 +279,7 @@ func (s *salvaging) deleteAndAdd(ctx context.Context, replicas []operate.Diverge
 	}
 
 	s.state.TemporaryOverrides = newOverrides(s.snapshot, plan)
-	s.state.Copying = lo.Map(replicas, func(d operate.DivergedReplica, _ int) state.Replica { return replicaOf(d) })
+	s.state.Copies.Running = lo.Map(replicas, func(d operate.DivergedReplica, _ int) state.Replica { return replicaOf(d) })
 	if err := s.store.Save(ctx); err != nil {
 		return err
 	}
@@ -304,19 +304,19 @@ func (s *salvaging) delete(
 		return err
 	}
 
-	s.state.Copied = lo.Union(s.state.Copied, s.state.Copying)
+	s.state.Copies.Done = lo.Union(s.state.Copies.Done, s.state.Copies.Running)
 	return nil
 }
 
 // restoreSettings restores the settings that a failover relaxed, except where that would stop writes. It also refreshes
 // the run's snapshot.
-func (s *salvaging) restoreSettings(ctx context.Context) error {
+func (s *salvaging) restoreSettings(ctx context.Context, following []operate.DivergedReplica) error {
 	if err := s.restoreGapSettings(ctx, s.givesUpBrokers()); err != nil {
 		return err
 	}
 
 	if s.options.Rate > 0 || len(s.state.MinISR)+len(s.state.MaxLag) > 0 {
-		if err := s.awaitCatchUp(ctx, s.following, s.options.Rate); err != nil {
+		if err := s.awaitCatchUp(ctx, following, s.options.Rate); err != nil {
 			return err
 		}
 	}

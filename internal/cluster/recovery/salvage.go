@@ -13,9 +13,7 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/state"
-	"observer-patch/internal/cluster/recovery/txn"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
@@ -56,15 +54,7 @@ type salvaging struct {
 	// unblocking has the values of min.insync.replicas that the full copies need.
 	unblocking []state.MinISR
 
-	// fresh has the exported segments that still need processing: from this run, or from an earlier run that did not
-	// finish with them.
-	fresh export.Export
-	// unexported has the partitions whose replicas and saved files are still the only copies.
-	unexported map[kafka.PartitionID]bool
-	// following are the replicas that the run has truncated.
-	following []operate.DivergedReplica
-	// open are the transactions that were found open.
-	open     []txn.Open
+	// problems are the partitions that any step has left unfinished.
 	problems map[kafka.PartitionID]error
 }
 
@@ -85,10 +75,9 @@ func Salvage(
 	}
 
 	s := &salvaging{
-		run:        r,
-		options:    o,
-		unexported: map[kafka.PartitionID]bool{},
-		problems:   map[kafka.PartitionID]error{},
+		run:      r,
+		options:  o,
+		problems: map[kafka.PartitionID]error{},
 	}
 	err = s.perform(ctx)
 	return r.result, err
@@ -210,8 +199,8 @@ func (s *salvaging) fail(id kafka.PartitionID, err error) {
 }
 
 // finish stops waiting for the brokers that have shown all their records, and closes the recovery if nothing is left.
-func (s *salvaging) finish(ctx context.Context) error {
-	s.settle()
+func (s *salvaging) finish(ctx context.Context, sec *secured) error {
+	s.settle(sec)
 	s.store.Settled.Prune(s.snapshot)
 
 	open := s.state.Outstanding(s.snapshot, s.store.Settled)

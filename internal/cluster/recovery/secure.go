@@ -17,55 +17,65 @@ import (
 
 // This file secures lost records: it exports them, and stores where they are before any replica drops them.
 
+// secured is the result of a run's exports.
+type secured struct {
+	// fresh has the segments that still need processing: from this run, or from an earlier run that did not finish.
+	fresh export.Export
+	// unexported has the partitions whose replicas and saved files are still the only copies.
+	unexported map[kafka.PartitionID]bool
+}
+
 // export copies the diverged replicas' tails and the saved files. A partition that fails holds up no other.
-func (s *salvaging) export(ctx context.Context) error {
-	s.fresh = s.sources.unreported
+func (s *salvaging) export(ctx context.Context) (*secured, error) {
+	sec := &secured{fresh: s.sources.unreported, unexported: map[kafka.PartitionID]bool{}}
 	if s.SkipExport {
 		for _, tail := range s.sources.tails {
-			s.unexported[tail.PartitionID] = true
+			sec.unexported[tail.PartitionID] = true
 		}
-		return nil
+		return sec, nil
 	}
 
 	if len(s.sources.ranges) > 0 {
-		if err := s.addExport(export.FromBrokers(ctx, s.client, s.snapshot, s.sources.ranges, s.dir)); err != nil {
-			return err
+		exported, err := export.FromBrokers(ctx, s.client, s.snapshot, s.sources.ranges, s.dir)
+		if err := s.addExport(sec, exported, err); err != nil {
+			return nil, err
 		}
 	}
 	if len(s.sources.files) > 0 {
-		if err := s.addExport(export.FromFiles(ctx, s.sources.files, s.dir)); err != nil {
-			return err
+		exported, err := export.FromFiles(ctx, s.sources.files, s.dir)
+		if err := s.addExport(sec, exported, err); err != nil {
+			return nil, err
 		}
 	}
 
 	for _, f := range s.sources.files {
 		if f.Damage != "" {
-			s.failExport(f.Origin, errkind.Integrity.Errorf("%s was exported only in part: %s", f.Path, f.Damage))
+			s.failExport(sec, f.Origin, errkind.Integrity.Errorf("%s was exported only in part: %s", f.Path, f.Damage))
 		}
 	}
 
-	if len(s.unexported) > 0 || len(s.fresh.Segments) > len(s.sources.unreported.Segments) {
-		s.operator.Notify(Exported{Dir: s.dir, Failed: len(s.unexported)})
+	if len(sec.unexported) > 0 || len(sec.fresh.Segments) > len(s.sources.unreported.Segments) {
+		s.operator.Notify(Exported{Dir: s.dir, Failed: len(sec.unexported)})
 	}
-	return nil
+	return sec, nil
 }
 
-func (s *salvaging) addExport(exported export.Export, err error) error {
+func (s *salvaging) addExport(sec *secured, exported export.Export, err error) error {
 	var failures export.PartitionsError
 	if err != nil && !errors.As(err, &failures) {
 		return err
 	}
 
-	s.fresh = s.fresh.With(exported)
+	sec.fresh = sec.fresh.With(exported)
 	for origin, err := range failures {
-		s.failExport(origin, err)
+		s.failExport(sec, origin, err)
 	}
 	return nil
 }
 
-func (s *salvaging) failExport(origin export.Origin, err error) {
+func (s *salvaging) failExport(sec *secured, origin export.Origin, err error) {
 	id := s.partitionOf(origin)
-	s.unexported[id] = true
+	sec.unexported[id] = true
 	if s.options.WriteOff {
 		return
 	}
@@ -79,37 +89,37 @@ func (s *salvaging) failExport(origin export.Origin, err error) {
 }
 
 // mayDrop reports whether the replicas of a partition may drop their lost records.
-func (s *salvaging) mayDrop(id kafka.PartitionID) bool {
-	return !s.unexported[id] || s.options.WriteOff
+func (s *salvaging) mayDrop(sec *secured, id kafka.PartitionID) bool {
+	return !sec.unexported[id] || s.options.WriteOff
 }
 
 // recordLoss stores everything that can no longer be found out once the replicas have dropped their tails.
-func (s *salvaging) recordLoss(ctx context.Context) error {
-	if err := s.recordTruncations(ctx); err != nil {
+func (s *salvaging) recordLoss(ctx context.Context, sec *secured) error {
+	if err := s.recordTruncations(ctx, sec); err != nil {
 		return err
 	}
-	if err := s.state.Exports.Remember(s.fresh); err != nil {
+	if err := s.state.Exports.Remember(sec.fresh); err != nil {
 		return err
 	}
 
 	s.noteOffsets()
-	s.noteUnrecovered()
-	s.settle()
+	s.noteUnrecovered(sec)
+	s.settle(sec)
 	if s.givesUpBrokers() {
-		s.giveUpBrokers()
+		s.giveUpBrokers(sec)
 	}
 	return s.store.Save(ctx)
 }
 
 // recordTruncations stores the truncation offsets of losses that no failover caused, such as when a leader has lost its
 // disk.
-func (s *salvaging) recordTruncations(ctx context.Context) error {
+func (s *salvaging) recordTruncations(ctx context.Context, sec *secured) error {
 	tails := s.unexplainedTails()
 	if len(tails) == 0 {
 		return nil
 	}
 
-	retried, err := s.findRetried(ctx, tails)
+	retried, err := s.findRetried(ctx, sec, tails)
 	if err != nil {
 		return err
 	}
@@ -158,13 +168,15 @@ func (s *salvaging) firstReused(tail lostTail) (offset int64, reused bool) {
 
 // findRetried returns the partitions whose saved files contain only records that the producers have sent again. Such
 // records were never acknowledged, so no consumer has read them, and no group needs a rewind.
-func (s *salvaging) findRetried(ctx context.Context, tails []lostTail) (map[kafka.PartitionID]bool, error) {
+func (s *salvaging) findRetried(
+	ctx context.Context, sec *secured, tails []lostTail,
+) (map[kafka.PartitionID]bool, error) {
 	onlySaved := map[kafka.PartitionID]bool{}
 	for _, tail := range tails {
 		onlySaved[tail.PartitionID] = tail.saved && lo.ValueOr(onlySaved, tail.PartitionID, true)
 	}
 
-	saved := s.fresh.Where(func(e export.Segment) bool { return onlySaved[s.partitionOf(e.Origin)] && ofApplication(e) })
+	saved := sec.fresh.Where(func(e export.Segment) bool { return onlySaved[s.partitionOf(e.Origin)] && ofApplication(e) })
 	results, err := saved.Survey(ctx, s.client, s.snapshot, export.ReplayOptions{})
 
 	retried := map[kafka.PartitionID]bool{}
@@ -176,9 +188,9 @@ func (s *salvaging) findRetried(ctx context.Context, tails []lostTail) (map[kafk
 }
 
 // settle marks the saved files that are exported or written off, so that they keep no recovery open.
-func (s *salvaging) settle() {
+func (s *salvaging) settle(sec *secured) {
 	for _, f := range s.sources.files {
-		if !s.mayDrop(s.partitionOf(f.Origin)) {
+		if !s.mayDrop(sec, s.partitionOf(f.Origin)) {
 			continue
 		}
 		// Replicas of one log have the same records under the same name.
@@ -194,7 +206,7 @@ func (s *salvaging) settle() {
 			id := s.partitionOf(origin)
 
 			// A diverged replica has saved the same records that were read from its log.
-			isExported := origin.Find(s.snapshot) != nil && !s.unexported[id] &&
+			isExported := origin.Find(s.snapshot) != nil && !sec.unexported[id] &&
 				slices.ContainsFunc(diverged[id], func(d operate.DivergedReplica) bool { return hasAll(d, f) })
 
 			switch {
@@ -217,9 +229,9 @@ func hasAll(d operate.DivergedReplica, f kafka.SavedRecords) bool {
 }
 
 // giveUpBrokers stops waiting for the brokers that have not returned, and for the exports on other machines.
-func (s *salvaging) giveUpBrokers() {
+func (s *salvaging) giveUpBrokers(sec *secured) {
 	awaited := s.state.Awaited(s.snapshot)
-	outOfReach := lo.Without(s.state.Exports.Segments(), s.fresh.IDs()...)
+	outOfReach := lo.Without(s.state.Exports.Segments(), sec.fresh.IDs()...)
 
 	for t, p := range s.snapshot.Partitions() {
 		unknown, truncated := s.state.UnknownTail(kafka.PartitionID{Topic: t.Name, Partition: p.ID}, state.WrittenOff)

@@ -111,13 +111,13 @@ func (r *run) findTransactions(ctx context.Context, search txn.Search) (repair t
 	for _, o := range repair.open {
 		truncatedAt, truncated := r.state.TruncationOffsets.Get(o.PartitionID)
 		mayLackAbort := o.MustAbort() || truncated && o.FirstOffset < truncatedAt && o.Outcome == txn.Ongoing
-		if mayLackAbort && !slices.ContainsFunc(r.state.Unmarked, o.Is) {
-			r.state.Unmarked = append(r.state.Unmarked, o.Transaction)
+		if mayLackAbort && !slices.ContainsFunc(r.state.Transactions.Unmarked, o.Is) {
+			r.state.Transactions.Unmarked = append(r.state.Transactions.Unmarked, o.Transaction)
 		}
 
 		mayLackCommit := !o.IsEmpty() && o.Outcome != txn.Committed && (o.Hanging || coordinatorsLostRecords)
 		if mayLackCommit || lacksCommitMarker(o) {
-			r.state.InDoubt.Lower(o.PartitionID, o.FirstOffset)
+			r.state.Transactions.InDoubt.Lower(o.PartitionID, o.FirstOffset)
 		}
 		if lacksCommitMarker(o) {
 			r.state.Require(state.ExportContested)
@@ -132,7 +132,7 @@ func (r *run) findTransactions(ctx context.Context, search txn.Search) (repair t
 func (r *run) searchReturned(ctx context.Context, search txn.Search) error {
 	var unsearched state.Offsets
 	for _, id := range r.mayHang() {
-		epoch, wasLeftOut := r.state.Unsearched.Get(id)
+		epoch, wasLeftOut := r.state.Transactions.Unsearched.Get(id)
 		switch {
 		case search.Source(id) == kafka.None && wasLeftOut:
 			unsearched.Set(id, epoch)
@@ -145,11 +145,11 @@ func (r *run) searchReturned(ctx context.Context, search txn.Search) error {
 			if err != nil {
 				return err
 			}
-			r.state.Unmarked = lo.Union(r.state.Unmarked, open)
+			r.state.Transactions.Unmarked = lo.Union(r.state.Transactions.Unmarked, open)
 		}
 	}
 
-	r.state.Unsearched = unsearched
+	r.state.Transactions.Unsearched = unsearched
 	return nil
 }
 
@@ -183,7 +183,7 @@ func (r *run) concludeTransactions(ctx context.Context, search txn.Search, repai
 // findPublished checks how the unmarked transactions have ended. If a producer's commit has published one by accident,
 // it is added to the incident. That can even happen between this run's search and its abort marker.
 func (r *run) findPublished(ctx context.Context, search txn.Search) error {
-	watched := lo.Reject(r.state.Unmarked, func(t txn.Transaction, _ int) bool {
+	watched := lo.Reject(r.state.Transactions.Unmarked, func(t txn.Transaction, _ int) bool {
 		committedByRun := func(ended txn.Open) bool { return ended.Is(t) && ended.Outcome == txn.Committed }
 		return r.snapshot.Topic(t.Topic) == nil || slices.ContainsFunc(r.result.Transactions, committedByRun)
 	})
@@ -192,7 +192,7 @@ func (r *run) findPublished(ctx context.Context, search txn.Search) error {
 	if err != nil {
 		return err
 	}
-	r.state.Unmarked = unmarked
+	r.state.Transactions.Unmarked = unmarked
 	r.result.Published = published
 
 	for _, p := range published {
@@ -206,9 +206,9 @@ func (r *run) findPublished(ctx context.Context, search txn.Search) error {
 }
 
 // transactionSearch reads the leaders' logs, and the records that the coordinators have lost.
-func (s *salvaging) transactionSearch(ctx context.Context) txn.Search {
+func (s *salvaging) transactionSearch(ctx context.Context, sec *secured) txn.Search {
 	search := s.search(s.leaderOf)
-	lost := s.reachable().Where(func(e export.Segment) bool { return ofCoordinator(e) && e.Find(s.snapshot) != nil })
+	lost := s.reachable(sec).Where(func(e export.Segment) bool { return ofCoordinator(e) && e.Find(s.snapshot) != nil })
 	if len(lost.Segments) == 0 {
 		return search
 	}
@@ -219,45 +219,45 @@ func (s *salvaging) transactionSearch(ctx context.Context) txn.Search {
 	return search
 }
 
-// repairTransactions writes the markers that a failover could not, as the coordinators had decided.
-func (s *salvaging) repairTransactions(ctx context.Context) error {
-	if s.hasNewDecisions() || len(s.state.Unmarked)+len(s.state.Unsearched) > 0 {
+// repairTransactions writes the markers that a failover could not, as the coordinators had decided. It returns the
+// transactions that it has found open.
+func (s *salvaging) repairTransactions(ctx context.Context, sec *secured) ([]txn.Open, error) {
+	if s.hasNewDecisions(sec) || len(s.state.Transactions.Unmarked)+len(s.state.Transactions.Unsearched) > 0 {
 		s.state.Require(state.EndTransactions)
 	}
 	if !s.state.Needs(state.EndTransactions) {
-		return nil
+		return nil, nil
 	}
 
-	search := s.transactionSearch(ctx)
+	search := s.transactionSearch(ctx, sec)
 	repair, err := s.findTransactions(ctx, search)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	s.open = repair.open
 
 	// Once they have markers, nothing tells which transactions were in doubt.
 	if err := s.store.Save(ctx); err != nil {
-		return err
+		return nil, err
 	}
 
 	if repair.left, err = s.endTransactions(ctx, s.snapshot, repair.open); err != nil {
-		return err
+		return nil, err
 	}
 
 	outdated, err := search.FindOutdated(ctx, repair.open)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	unfenced, err := s.fenceProducers(ctx, s.snapshot, outdated)
 	if err != nil {
-		return err
+		return nil, err
 	}
 
 	if !s.givesUpTransactions() {
 		leaderless := lo.CountBy(s.mayHang(), func(id kafka.PartitionID) bool { return s.leaderOf(id) == kafka.None })
 		repair.left += unfenced + leaderless
 	}
-	return s.concludeTransactions(ctx, search, repair)
+	return repair.open, s.concludeTransactions(ctx, search, repair)
 }
 
 // givesUpTransactions reports whether a write-off also gives up the transactions that the run could not repair. It is

@@ -92,12 +92,12 @@ func (in *Incident) account(s *kafka.Snapshot, open *State, settled Settled, ifP
 
 		// The commit of a transaction without a marker can have been on any of the brokers.
 		witnesses := lo.Intersect(p.Replicas, in.Offline)
-		_, inDoubt := open.InDoubt.Get(id)
+		_, inDoubt := open.Transactions.InDoubt.Get(id)
 		if inDoubt || history.hasVerdicts(p.ID) {
 			witnesses = in.Offline
 		}
 
-		isUncounted := len(open.Exports) > 0 || inDoubt && len(open.Pending) > 0
+		isUncounted := len(open.Exports) > 0 || inDoubt && len(open.Transactions.Pending) > 0
 		if isUncounted || lo.HasKey(unexported, id) || lo.Some(witnesses, awaited) {
 			unknown.Reason = ifPending
 		} else if disks.haveAll(id, witnesses) {

@@ -94,7 +94,8 @@ func (bound *boundState) lookUp(reference string) (d digest, valid bool) {
 // partitionOffsets returns the fields that have a number for some partitions.
 func (state *State) partitionOffsets() []*Offsets {
 	return []*Offsets{
-		&state.TruncationOffsets, &state.Epochs, &state.Gaps.Ends, &state.Rewinds, &state.InDoubt, &state.Unsearched,
+		&state.TruncationOffsets, &state.Epochs, &state.Gaps.Ends, &state.Rewinds.Offsets,
+		&state.Transactions.InDoubt, &state.Transactions.Unsearched,
 	}
 }
 
@@ -116,9 +117,9 @@ func (state *State) renamed(rename func(topic string) string) State {
 	ofReplica := func(r *Replica) *string { return &r.Topic }
 	renameEach(&out.Failback.Topics, rename, itself)
 	renameEach(&out.Failback.IgnoredTopics, rename, itself)
-	renameEach(&out.Copied, rename, ofReplica)
-	renameEach(&out.Copying, rename, ofReplica)
-	renameEach(&out.Unmarked, rename, func(t *txn.Transaction) *string { return &t.Topic })
+	renameEach(&out.Copies.Done, rename, ofReplica)
+	renameEach(&out.Copies.Running, rename, ofReplica)
+	renameEach(&out.Transactions.Unmarked, rename, func(t *txn.Transaction) *string { return &t.Topic })
 	renameEach(&out.MinISR, rename, func(m *MinISR) *string { return &m.Topic })
 	renameEach(&out.TemporaryOverrides.Assignments, rename, func(d *AssignmentOverride) *string {
 		return &d.Key.Topic

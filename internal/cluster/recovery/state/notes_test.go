@@ -49,7 +49,7 @@ func TestNoFieldAppliesToANewTopicOfTheSameName(t *testing.T) {
 	fill(reflect.ValueOf(&state).Elem(), "orders")
 	// The texts in these fields are not topics. A new field belongs here, or in State.renamed.
 	for _, field := range []any{
-		&state.Phase, &state.Owner, &state.Exports, &state.Rewound, &state.Pending,
+		&state.Phase, &state.Owner, &state.Exports, &state.Rewinds.Done, &state.Transactions.Pending,
 		&state.Gaps.Settings, &state.TemporaryOverrides.Config, &state.MaxLag,
 	} {
 		reflect.ValueOf(field).Elem().SetZero()
@@ -65,7 +65,7 @@ func TestNoFieldAppliesToANewTopicOfTheSameName(t *testing.T) {
 }
 
 func FuzzNotes(f *testing.F) {
-	f.Add(`v1:{"cuts":{"#0":{"0":1}},"topics":"AAAAAAAA"}`)
+	f.Add(`v1:{"truncationOffsets":{"#0":{"0":1}},"topics":"AAAAAAAA"}`)
 	f.Add(`{"topics":{"a":[{"topic":"a","topicId":"none","tails":[{}]}]}}`)
 	f.Fuzz(func(t *testing.T, text string) {
 		for _, name := range []string{stateNote, incidentNote, settledNote} {

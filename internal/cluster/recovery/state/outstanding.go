@@ -42,7 +42,7 @@ type Outstanding struct {
 	Groups       bool `json:"groups,omitempty"`
 	Transactions bool `json:"transactions,omitempty"`
 	// TemporaryOverrides is set while observer settings or assignments have temporary values.
-	TemporaryOverrides bool `json:"detours,omitempty"`
+	TemporaryOverrides bool `json:"temporaryOverrides,omitempty"`
 	// MinISR has the topics whose min.insync.replicas is lowered.
 	MinISR []MinISR `json:"minIsr,omitempty"`
 	// MaxLag is set while observer.max.lag.ms is lifted.
@@ -87,8 +87,8 @@ func (state *State) Outstanding(s *kafka.Snapshot, settled Settled) *Outstanding
 		Saved:              unsettled(s, settled),
 		Offsets:            checkOffsets(s, settled),
 		Exports:            state.Exports,
-		Groups:             len(state.Rewinds) > 0,
-		Transactions:       len(state.Pending) > 0,
+		Groups:             len(state.Rewinds.Offsets) > 0,
+		Transactions:       len(state.Transactions.Pending) > 0,
 		TemporaryOverrides: !state.TemporaryOverrides.IsZero() || len(state.Gaps.Settings) > 0,
 		MinISR:             state.MinISR,
 		MaxLag:             len(state.MaxLag) > 0,

@@ -36,10 +36,14 @@ const (
 )
 
 // Require makes a repair pending.
-func (state *State) Require(r Repair) { state.Pending = lo.Union(state.Pending, []Repair{r}) }
+func (state *State) Require(r Repair) {
+	state.Transactions.Pending = lo.Union(state.Transactions.Pending, []Repair{r})
+}
 
 // Complete ends a repair.
-func (state *State) Complete(r Repair) { state.Pending = lo.Without(state.Pending, r) }
+func (state *State) Complete(r Repair) {
+	state.Transactions.Pending = lo.Without(state.Transactions.Pending, r)
+}
 
 // Needs reports whether a repair is pending.
-func (state *State) Needs(r Repair) bool { return slices.Contains(state.Pending, r) }
+func (state *State) Needs(r Repair) bool { return slices.Contains(state.Transactions.Pending, r) }

@@ -27,7 +27,7 @@ func (state *State) StaleReplicas(s *kafka.Snapshot) []Replica {
 	}
 
 	var stale []Replica
-	copied := lo.Keyify(state.Copied)
+	copied := lo.Keyify(state.Copies.Done)
 	for t, p := range s.Partitions() {
 		if !t.Compacted || time.Since(state.Began) < t.DeleteRetention || p.Leader == kafka.None {
 			continue

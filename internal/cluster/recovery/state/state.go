@@ -30,21 +30,18 @@ const MinRedundantVoters = 3
 
 // State is an open recovery. Each part is stored before the change that needs it, and removed after its repair.
 type State struct {
+	// Phase decides the next step; see [Outstanding.Steps].
 	Phase Phase     `json:"phase"`
 	Began time.Time `json:"began"`
 	// Owner identifies the run that works on the recovery. A later run takes over, and the earlier one stops.
 	Owner string `json:"owner,omitempty"`
-	// Running is the failover or the election that has not reached its end.
+	// Running is the unfinished failover or election. It is set in the phase [Electing], and only there.
 	Running *Command `json:"running,omitempty"`
 	// Failback is the way back from a failover.
 	Failback Failback `json:"failback,omitzero"`
 
 	// Brokers were offline during an election, and may hold acknowledged records.
 	Brokers []int32 `json:"brokers,omitempty"`
-	// Copied has the replicas that have been copied in full since their broker returned; see [State.StaleReplicas].
-	Copied []Replica `json:"copied,omitempty"`
-	// Copying are the replicas that a salvage is copying in full. No other replica is deleted until they are complete.
-	Copying []Replica `json:"copying,omitempty"`
 	// WrittenOff are brokers that an operator has given up. The recovery stays open until they are replaced.
 	WrittenOff []int32 `json:"writtenOff,omitempty"`
 	// Exports have records that are not in the incident report yet.
@@ -52,17 +49,38 @@ type State struct {
 
 	// TruncationOffsets has the first lost offset of each partition that may have lost records. After an election, that is
 	// the new leader's log end offset at the time.
-	TruncationOffsets Offsets `json:"cuts,omitempty"`
+	TruncationOffsets Offsets `json:"truncationOffsets,omitempty"`
 	// Epochs are the last leader epochs that the lost records can have. With the topic ID, they identify a loss.
 	Epochs Offsets `json:"epochs,omitempty"`
 	// Failovers has the truncation offsets of all elections, for the brokers. Only a [Store] loads it.
 	Failovers kafka.Failovers `json:"-"`
 	// Gaps keep new records from taking the lost offsets.
 	Gaps Gaps `json:"gaps,omitzero"`
-	// Rewinds has the offsets to which consumer groups must still be rewound.
-	Rewinds Offsets `json:"rewinds,omitempty"`
-	// Rewound names the groups that have been rewound already, so that a later run does not rewind them twice.
-	Rewound []string `json:"rewound,omitempty"`
+
+	Rewinds      Rewinds      `json:"rewinds,omitzero"`
+	Transactions Transactions `json:"transactions,omitzero"`
+	Copies       Copies       `json:"copies,omitzero"`
+
+	// TemporaryOverrides are rolled back at the end of an election or a rebuild.
+	TemporaryOverrides TemporaryOverrides `json:"temporaryOverrides,omitzero"`
+	// MinISR and MaxLag are relaxed until enough replicas are back.
+	MinISR []MinISR         `json:"minIsr,omitempty"`
+	MaxLag []ConfigOverride `json:"maxLag,omitempty"`
+
+	// QuorumRecovered is set if the lost site may have kept a quorum of its own.
+	QuorumRecovered bool `json:"-"`
+}
+
+// Rewinds is the remaining work on consumer groups.
+type Rewinds struct {
+	// Offsets are those to which the groups must go back.
+	Offsets Offsets `json:"offsets,omitempty"`
+	// Done names the groups that have been rewound already, so that a later run does not rewind them twice.
+	Done []string `json:"done,omitempty"`
+}
+
+// Transactions is the remaining work on transactions.
+type Transactions struct {
 	// Pending are the repairs that transactions still need.
 	Pending []Repair `json:"pending,omitempty"`
 	// InDoubt has, per partition, the first offset of the open transactions that could be aborted although the lost
@@ -72,15 +90,14 @@ type State struct {
 	Unsearched Offsets `json:"unsearched,omitempty"`
 	// Unmarked are the transactions that may have lost an abort marker, until a run has seen how they ended.
 	Unmarked []txn.Transaction `json:"unmarked,omitempty"`
+}
 
-	// TemporaryOverrides are rolled back at the end of an election or a rebuild.
-	TemporaryOverrides TemporaryOverrides `json:"detours,omitzero"`
-	// MinISR and MaxLag are relaxed until enough replicas are back.
-	MinISR []MinISR         `json:"minIsr,omitempty"`
-	MaxLag []ConfigOverride `json:"maxLag,omitempty"`
-
-	// QuorumRecovered is set if the lost site may have kept a quorum of its own.
-	QuorumRecovered bool `json:"-"`
+// Copies are the replicas that salvages copy in full.
+type Copies struct {
+	// Running copies must be complete before another replica is deleted.
+	Running []Replica `json:"running,omitempty"`
+	// Done has those since their broker returned; see [State.StaleReplicas].
+	Done []Replica `json:"done,omitempty"`
 }
 
 // Command has the arguments that resume a failover, or an election if there are no racks.
@@ -99,8 +116,8 @@ type Failback struct {
 
 // RequireRewind makes all groups go back to an offset of a partition, if they are beyond it.
 func (state *State) RequireRewind(id kafka.PartitionID, offset int64) {
-	state.Rewinds.Lower(id, offset)
-	state.Rewound = nil
+	state.Rewinds.Offsets.Lower(id, offset)
+	state.Rewinds.Done = nil
 }
 
 // TemporaryOverrides are the changes to observer settings and assignments that a run must roll back. The state keeps

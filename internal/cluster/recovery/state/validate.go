@@ -43,7 +43,7 @@ func (bound *boundState) Validate() error {
 
 	oneOf(v, bound.Phase, Electing, Waiting, Salvaging)
 	v.requiref((bound.Phase == Electing) == (bound.Running != nil), "the phase %q contradicts the command", bound.Phase)
-	for _, repair := range bound.Pending {
+	for _, repair := range bound.Transactions.Pending {
 		oneOf(v, repair, EndTransactions, ExportContested)
 	}
 	v.command(lo.FromPtr(bound.Running))
@@ -137,15 +137,15 @@ func (v *validator) exports(all Exports) {
 
 func (v *validator) positions(state *State) {
 	v.ids(slices.Concat(state.Brokers, state.WrittenOff, state.Failback.Brokers)...)
-	for _, r := range slices.Concat(state.Copied, state.Copying) {
+	for _, r := range slices.Concat(state.Copies.Done, state.Copies.Running) {
 		v.ids(r.Partition, r.Broker)
 	}
-	for _, t := range state.Unmarked {
+	for _, t := range state.Transactions.Unmarked {
 		v.offsets(t.Partition, t.FirstOffset)
 	}
 
 	for _, field := range state.partitionOffsets() {
-		holdsEpochs := field == &state.Epochs || field == &state.Unsearched
+		holdsEpochs := field == &state.Epochs || field == &state.Transactions.Unsearched
 		for _, partitions := range *field {
 			for partition, n := range partitions {
 				if holdsEpochs {
