@@ -132,11 +132,7 @@ func (p Partition) isBoundedCopy(broker int32) bool {
 
 // Stopped returns the broker's report that the truncation guard has stopped its replica in the current leader epoch.
 func (p Partition) Stopped(broker int32) (kafka.StoppedReplica, bool) {
-	stopped, found := p.Snapshot.States[broker].Stopped[p.PartitionID()]
-	if !found || stopped.LeaderEpoch != p.LeaderEpoch {
-		return kafka.StoppedReplica{}, false
-	}
-	return stopped, true
+	return p.Snapshot.States[broker].StoppedIn(p.PartitionID(), p.LeaderEpoch)
 }
 
 // HasStalledISRMember reports whether a write with acks=all would wait in vain for a running member of the ISR.

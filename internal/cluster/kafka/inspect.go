@@ -17,6 +17,7 @@ const CatchUpWindow = 2500 * time.Millisecond
 
 const (
 	firstPause      = 10 * time.Millisecond // between samples of a follower; it doubles
+	suspectPause    = 8 * firstPause        // by now, most followers that fetch have caught up
 	inspectAttempts = 3
 )
 
@@ -202,7 +203,7 @@ func (in *inspection) fail(r replica, err error, acl string) {
 
 // watchFollowers samples the followers whose end offset differs from their leader's sample, until they reach it or
 // CatchUpWindow ends. That includes longer logs, which truncate an unacknowledged tail after a leader change. Trusted
-// followers are sampled only once more.
+// followers are sampled only once more, and nothing waits for a replica that the truncation guard has stopped.
 func (in *inspection) watchFollowers(ctx context.Context, s *Snapshot) {
 	differs := func(r replica) bool { return r.comparable() && r.End != r.leader().End }
 	pending := s.replicas(differs)
@@ -226,10 +227,28 @@ func (in *inspection) watchFollowers(ctx context.Context, s *Snapshot) {
 		})
 
 		pending = slices.DeleteFunc(pending, func(r replica) bool { return r.trusted || !differs(r) })
+		if wait == suspectPause {
+			pending = in.withoutStopped(ctx, pending)
+		}
 		if len(pending) == 0 || last || !pause(ctx, min(wait, CatchUpWindow-time.Since(began))) {
 			return
 		}
 	}
+}
+
+// withoutStopped removes the followers that the truncation guard has stopped. It asks only brokers with a stalled one.
+func (in *inspection) withoutStopped(ctx context.Context, followers []replica) []replica {
+	states := map[int32]BrokerState{}
+	for _, r := range followers {
+		if _, asked := states[r.Broker]; r.Stalled && !asked {
+			states[r.Broker] = in.brokerState(ctx, r.Broker)
+		}
+	}
+
+	return slices.DeleteFunc(followers, func(r replica) bool {
+		_, isStopped := states[r.Broker].StoppedIn(r.partitionID(), r.partition.LeaderEpoch)
+		return isStopped
+	})
 }
 
 // findUncommitted sets [Partition.Uncommitted]. Until replica.lag.time.max.ms has passed, nothing else shows that a

@@ -280,3 +280,12 @@ func matchPartition(entry *regexp.Regexp, name string) (PartitionID, bool) {
 	number, _ := strconv.ParseInt(parts[len(parts)-1], 10, 32)
 	return PartitionID{Topic: parts[len(parts)-2], Partition: int32(number)}, true
 }
+
+// StoppedIn returns the broker's report that the truncation guard has stopped its replica in that leader epoch.
+func (s BrokerState) StoppedIn(id PartitionID, leaderEpoch int32) (StoppedReplica, bool) {
+	stopped, found := s.Stopped[id]
+	if !found || stopped.LeaderEpoch != leaderEpoch {
+		return StoppedReplica{}, false
+	}
+	return stopped, true
+}

@@ -40,6 +40,7 @@ func TestFailbackTime(t *testing.T) {
 	f.Restart(3, 4)
 	f.Command(exit.Done, "failover", "--to", "west", "--fenced", "--yes")
 	writeToEachPartition(f, 3)
+	writeToEachPartition(f, 3) // west is now ahead of east, as after any real outage
 	f.Restart(1, 2)
 
 	began := time.Now()
@@ -47,8 +48,9 @@ func TestFailbackTime(t *testing.T) {
 	f.CommandJSON(f, &salvage, "salvage", "--yes")
 	require.Nil(f, salvage.Error)
 	salvaged := time.Since(began)
-	f.Command(exit.Done, "switchover", "--to", "east", "--all", "--yes")
+	switchover := f.TryCommand("switchover", "--to", "east", "--all", "--yes")
 	total := time.Since(began)
+	require.Equal(f, exit.Done, switchover.Code, switchover.Output())
 
 	table := report.NewTable("failback of 100 partitions", "time")
 	for _, step := range salvage.Steps {
