@@ -52,7 +52,7 @@ Requires DESCRIBE_CONFIGS on the cluster and on the topics.`,
 			if printed, err := format.EncodeJSON(env.Out, report); printed || err != nil {
 				return err
 			}
-			return printReport(env, report, c.flags(), verbose || len(topics) > 0)
+			return printReport(env.Wrapping(), report, c.flags(), verbose || len(topics) > 0)
 		},
 	}
 
