@@ -71,6 +71,34 @@ func TestACountNeedsEvidence(t *testing.T) {
 	}
 }
 
+func TestADiskThatWasEmptiedBeforeTheElectionIsNoEvidence(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.lagOn(orders)
+		c.write(3)
+		c.killEast()
+		c.ReplaceDisk(east...)
+		c.Start(east...)
+
+		c.CreateTopic("later", 1, 1, 2, 3, 4)
+		c.failOverLosing(func() { require.Len(c.t, c.Write("later", 1), 1) }, "later")
+		c.Start(east...)
+		c.run(secure)
+		assert.Equal(c.t, unknown, c.row(orders).Loss)
+	})
+}
+
+func TestOneLogDirectoryIsNoEvidenceForAnother(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.SetBrokerConfig(1, "log.dirs", "/a,/b")
+		c.CreateTopic("idle", 1, 1, 2, 3, 4)
+		c.loseInEast("a=1")
+		c.run(secure)
+
+		assert.Equal(c.t, exactly(1), c.row(orders).Loss)
+		assert.Equal(c.t, unknown, c.row("idle").Loss)
+	})
+}
+
 func TestANewIncidentAddsNothingToAnOldOne(t *testing.T) {
 	for name, between := range map[string]command{"undecided": secure, "kept": keepOrders, "replayed": replayOrders} {
 		t.Run(name, func(t *testing.T) {

@@ -44,13 +44,16 @@ func (s *salvaging) checkCapacity() error {
 			preview := &salvaging{run: &run{snapshot: s.snapshot, state: stored, incident: incident}}
 			preview.giveUpBrokers(&secured{})
 		}
+		if len(topics) == 0 { // otherwise, securing the records comes first
+			incident.Account(s.snapshot, stored, s.store.Settled)
+		}
 	}
 
 	err := s.store.Check(s.snapshot, state.Growth{Record: record, Bytes: bytes})
 	if _, full := errors.AsType[*kafka.CapacityError](err); !full {
 		return err
 	}
-	if s.givesUpBrokers() {
+	if s.givesUpBrokers() || len(topics) == 0 {
 		return advice.Refusef("the cluster cannot store the incident report: %w. Save the output of %s and of status, "+
 			"and end the recovery with %s", err, advice.Step{Kind: advice.Report}, advice.ForgetStep("recovery"))
 	}

@@ -48,6 +48,7 @@ func (in *Incident) Begin(s *kafka.Snapshot, open *State, settled Settled) {
 	in.Number++
 	in.Began = time.Now().UTC().Truncate(time.Second)
 	in.Offline = nil
+	in.AfterLoss = len(sightings(s, settled)) > 0
 }
 
 // AddUnexplained records losses that no election of open has caused. The replica that has the records may have lagged,
@@ -100,7 +101,7 @@ func (in *Incident) account(s *kafka.Snapshot, open *State, settled Settled, ifP
 		isUncounted := len(open.Exports) > 0 || inDoubt && len(open.Transactions.Pending) > 0
 		if isUncounted || lo.HasKey(unexported, id) || lo.Some(witnesses, awaited) {
 			unknown.Reason = ifPending
-		} else if disks.haveAll(id, witnesses) {
+		} else if !in.AfterLoss && disks.haveAll(id, witnesses) {
 			continue
 		}
 

@@ -29,6 +29,8 @@ type Incident struct {
 	Began  time.Time `json:"began"`
 	// Offline are the brokers that its elections have left behind.
 	Offline []int32 `json:"offline,omitempty"`
+	// AfterLoss is set if replicas had lost records before the elections, so that even their own disks prove nothing.
+	AfterLoss bool `json:"afterLoss,omitempty"`
 
 	// Topics has the application topics that are known to be affected, by topic ID, or by name if there is no ID.
 	Topics map[string]History `json:"topics,omitempty"`
