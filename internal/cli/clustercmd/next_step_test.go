@@ -96,11 +96,13 @@ func TestNextStepKeepsTheOnlyCompleteReplicas(t *testing.T) {
 	}
 }
 
-func TestNextStepReportsNoLossIfTheObserversHadEverything(t *testing.T) {
+func TestNextStepRewindsNoGroupIfTheObserversHadEverything(t *testing.T) {
 	withStandby(t, func(c console) {
 		c.restartEmpty(1, 2)
 		c.follow(c.advised(exit.Failed, "status"), advice.KeepSoleCopies)
-		c.run(exit.Done, "status")
+		report := c.status(exit.Failed) // nothing shows what else the lost disks had
+		require.Nil(c.t, report.Recovery)
+		require.Zero(c.t, report.Loss.Records)
 		require.EqualValues(c.t, 7, c.CommittedOffset("billing", "orders", 0))
 	})
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // Event is a progress report that a run sends to [Operator.Notify]. This file has all event types.
-type Event interface{ event() }
+type Event any
 
 // AwaitingSessions reports leaders that do not respond, and that the controller has not fenced yet.
 type AwaitingSessions struct{ Brokers []int32 }
@@ -189,33 +189,3 @@ type Closed struct {
 
 // Advised has the run's [Result.Advice].
 type Advised struct{ Alternatives []advice.Procedure }
-
-func (ExportUnreadable) event()  {}
-func (GroupsUnreachable) event() {}
-func (TooManyToNote) event()     {}
-func (Reported) event()          {}
-func (AwaitingSessions) event()  {}
-func (NothingToElect) event()    {}
-func (NothingToSalvage) event()  {}
-func (Unreadable) event()        {}
-func (LogsCompared) event()      {}
-func (PlanRefused) event()       {}
-func (AwaitingLeases) event()    {}
-func (Fenced) event()            {}
-func (Proposal) event()          {}
-func (Exported) event()          {}
-func (AwaitingISRs) event()      {}
-func (GroupsRepaired) event()    {}
-func (TransactionsEnded) event() {}
-func (GapsChecked) event()       {}
-func (Done) event()              {}
-func (NothingToDecide) event()   {}
-func (Replayed) event()          {}
-func (Released) event()          {}
-func (RebuildDeferred) event()   {}
-func (Rebuilding) event()        {}
-func (Copying) event()           {}
-func (SettingsRestored) event()  {}
-func (LeftOpen) event()          {}
-func (Closed) event()            {}
-func (Advised) event()           {}

@@ -142,14 +142,14 @@ func (state *State) LeftBehind(id kafka.PartitionID, replica, leader kafka.Log) 
 		return false
 	}
 
+	seen := Sighting{PartitionID: id, Epoch: replica.LastEpoch.Value, From: replica.Common.Value}
 	truncatedAt, elected := state.TruncationOffsets.Get(id)
 	epoch, _ := state.Epochs.Get(id)
 	wasOffline := slices.Contains(state.Brokers, replica.Broker) || state.HasWrittenOff(replica.Broker)
-	isOlder := int64(replica.LastEpoch.Value) <= epoch || state.QuorumRecovered
 	hasElectedLog := slices.ContainsFunc(leader.Epochs, func(e kafka.EpochEnd) bool {
 		return int64(e.Epoch) <= epoch && e.End >= truncatedAt
 	})
-	return elected && wasOffline && isOlder && (hasElectedLog || truncatedAt <= replica.Common.Value)
+	return elected && wasOffline && (state.Explains(seen) || hasElectedLog && !state.truncatedBefore(seen))
 }
 
 // HasWrittenOff reports whether the broker is given up, and no later election waits for its records.
