@@ -24,8 +24,11 @@ func (c *Cluster) properties(n *Node) map[string]string {
 			"admin.enableServer": "false",
 		}
 	}
-	p := Settings()
-	maps.Copy(p, footprintProperties(c.Spec.Brokers))
+	p := map[string]string{}
+	if !c.Spec.KafkaDefaults {
+		maps.Copy(p, Settings())
+		maps.Copy(p, footprintProperties(c.Spec.Brokers))
+	}
 	p["log.dirs"] = strings.Join(n.LogDirs(), ",")
 	if n.logDirs > 0 {
 		p["metadata.log.dir"] = n.DataDir()

@@ -40,6 +40,8 @@ type Spec struct {
 	NodeJVMFlags map[int32][]string
 	// NodeEnv has further environment variables by node ID, as NAME=VALUE.
 	NodeEnv map[int32][]string
+	// KafkaDefaults leaves out [Settings] and the properties that reduce a node's footprint.
+	KafkaDefaults bool
 	// Properties overrides server properties on all brokers and controllers.
 	Properties map[string]string
 	// NodeProperties are further overrides by node ID.

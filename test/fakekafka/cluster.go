@@ -270,6 +270,17 @@ func (c *Cluster) ProduceNear(broker int32, topic string, partition int32, recor
 	return asError(c.write(broker, TopicPartition{Topic: topic, Partition: partition}, records...))
 }
 
+// AcceptsWrites reports whether a producer near a broker finds a leader that lets a write with acks=all begin.
+func (c *Cluster) AcceptsWrites(broker int32, topic string, partition int32) bool {
+	defer c.lock()()
+	if _, err := c.leaderNear(broker, TopicPartition{Topic: topic, Partition: partition}); err != nil {
+		return false
+	}
+
+	p := c.partition(topic, partition)
+	return p.Leader != none && !c.underMinISR(p) && c.refusal(p) == ""
+}
+
 // Write produces n single-record batches with unique keys and values to each partition of a topic, and returns the
 // records that were acknowledged.
 func (c *Cluster) Write(topic string, n int) (acknowledged []segment.Record) {

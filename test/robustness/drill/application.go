@@ -14,7 +14,7 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
-// CoordinatorPartitions is the number of partitions of each internal topic.
+// CoordinatorPartitions is the number of partitions of each internal topic in a random layout.
 const CoordinatorPartitions = 2
 
 // A transaction times out within a step or two, or outlasts the recovery. The latter needs a simulated clock.
@@ -35,9 +35,11 @@ type applications struct {
 
 	// uncommitted are the values that were sent in a transaction whose commit was never requested.
 	uncommitted map[string]bool
-	// mayPublish is set if the old site has returned during an interrupted failover, so that a commit can precede an abort
+	// mayPublish is set if producers have gone on during an interrupted failover, so that a commit can precede an abort
 	// marker. A command must then name the records.
 	mayPublish bool
+	// lostAllCommits is set once observers were emptied, so that a group may have no offset left to rewind.
+	lostAllCommits bool
 	// decisions has, for each value of a committed transaction, the coordinator's record of that.
 	decisions map[string]segment.Record
 }
@@ -61,7 +63,7 @@ type producer struct {
 func (d *drill) startApplications() {
 	d.note("cluster", "groups and transactions")
 	for _, topic := range []string{fakekafka.OffsetsTopic, fakekafka.TransactionsTopic} {
-		d.internal = append(d.internal, d.createAssigned(topic, CoordinatorPartitions, d.full, d.observers)...)
+		d.internal = append(d.internal, d.createAssigned(topic, d.layout.CoordinatorPartitions, d.full, d.observers)...)
 		d.cluster.SetTopicConfig(topic, "cleanup.policy", "compact")
 	}
 	d.ledger = d.createTopic("ledger", 2, d.full, d.observers)
@@ -224,6 +226,9 @@ func (d *drill) restartProducer() {
 // heedWarnings takes another transactional ID if a command has asked for that, and accepts the records that it names as
 // wrongly published.
 func (d *drill) heedWarnings(o outcome) {
+	for _, row := range o.Incident {
+		d.checkCommits(row.LostCommits)
+	}
 	for _, t := range o.Published {
 		offsets := kafka.OffsetRange{From: t.FirstOffset, Until: t.MarkerOffset}
 		d.acceptPublished(t.Topic, state.Range{Partition: t.Partition, OffsetRange: offsets})
@@ -231,6 +236,19 @@ func (d *drill) heedWarnings(o outcome) {
 	if d.payments != nil && slices.Contains(o.Stuck, d.payments.id) {
 		d.note("operator", "replaces a transactional ID")
 		d.payments = d.newProducer(d.payments.id+"-2", fakekafka.Anywhere)
+	}
+}
+
+// checkCommits acts as the owners of the groups that the report names. The tool restores no commit, so they let a group
+// that has none left begin at the earliest offset.
+func (d *drill) checkCommits(named []string) {
+	for _, g := range d.groups {
+		if d.lostAllCommits && !g.spec.Earliest && slices.Contains(named, g.spec.Group) {
+			d.note("operator", "resets a group without offsets")
+			g.Close()
+			g.spec.Earliest = true
+			g.Consumer = d.cluster.Consumer(g.spec)
+		}
 	}
 }
 

@@ -248,6 +248,11 @@ func (r *realCluster) ReplaceDisk(ids ...int32) {
 	}
 }
 
+func (r *realCluster) Unregister(broker int32) {
+	resp := r.request(r.anyBroker(), &kmsg.UnregisterBrokerRequest{BrokerID: broker})
+	require.NoError(r.t, kerr.ErrorForCode(resp.(*kmsg.UnregisterBrokerResponse).ErrorCode))
+}
+
 // FailLogDir replaces the directory with a file, which fails the broker's next checkpoint in it.
 func (r *realCluster) FailLogDir(broker int32, index int) {
 	dir := r.cluster.Node(broker).LogDirs()[index]

@@ -31,15 +31,23 @@ const (
 	CheckIntactDisks     Check = "forecast: intact disks lose nothing"
 	CheckElection        Check = "forecast: an election loses nothing"
 	CheckRackLoss        Check = "forecast: writes survive a lost rack"
+	CheckExact           Check = "counts: a loss of exactly N records"
+	CheckLowerBound      Check = "counts: a loss of at least N records"
+	CheckCopied          Check = "decisions: copied records are in the side topic only"
+	CheckKept            Check = "decisions: kept records are in the export only"
+	CheckRecreated       Check = "applications: a new topic gets no commit of its predecessor"
+	CheckFailedExport    Check = "a failed export fails its command"
+	CheckUnfinished      Check = "an unfinished failover comes first"
 )
 
 var allChecks = []Check{
 	CheckSurvivors, CheckExportedOnly, CheckHealthy, CheckForeignThrottle, CheckWritable, CheckWritesResume,
 	CheckLeadersReturn, CheckLossless, CheckIntactDisks, CheckElection, CheckRackLoss, CheckSavedOnly, CheckReturned,
-	CheckLeadershipStays, CheckOneLeader, CheckLease, CheckGroups, CheckTransactions, CheckFailover,
+	CheckLeadershipStays, CheckOneLeader, CheckLease, CheckGroups, CheckTransactions, CheckFailover, CheckExact,
+	CheckLowerBound, CheckCopied, CheckKept, CheckRecreated, CheckFailedExport, CheckUnfinished,
 }
 
-// FullRun is the number of drills from which on a run must fire every check. The rarest fires in about 3 % of them.
+// FullRun is the number of drills from which on a run must fire every check.
 const FullRun = 300
 
 // divergenceSeed is a seed with a foreign throttle, in which all full replicas return with empty disks and their

@@ -98,20 +98,6 @@ func (d *drill) checkProducer() error {
 	return fmt.Errorf("%w: %s cannot commit after %d restarts", ErrFalselyGreen, d.payments.id, maxRestarts)
 }
 
-// checkReadable requires that a consumer gets every survivor. Exports and saved files do not count.
-func (d *drill) checkReadable() error {
-	for _, p := range d.partitions {
-		values, err := d.readAll(p)
-		if err != nil {
-			return err
-		}
-		if absent := lo.Without(d.survivors[p], values...); len(absent) > 0 {
-			return fmt.Errorf("%w: %d of %s, such as %.20q", ErrUnreadable, len(absent), p, absent[0])
-		}
-	}
-	return nil
-}
-
 // checkFailover verifies a completed failover of all topics, long before the old site is back.
 func (d *drill) checkFailover() error {
 	d.fire(CheckFailover)
@@ -123,6 +109,8 @@ func (d *drill) checkFailover() error {
 	if failed := lo.Without(protected, d.write(protected, 1)...); len(failed) > 0 {
 		return fmt.Errorf("%w: after the failover, %s rejects writes", ErrWrongForecast, failed[0])
 	}
+	d.recreateTopic()
+
 	// The check ends all transactions, and those that stay open are a case of their own. A site that has returned during
 	// the failover may lead with empty disks, which only salvage repairs.
 	if d.random.IntN(2) == 0 || len(d.stranded) == 0 {
@@ -148,7 +136,7 @@ func (d *drill) checkRestored() error {
 	defaults := d.cluster.Defaults()
 	for _, p := range slices.Concat(d.consumed, d.internal) {
 		leader := d.cluster.Partition(p.Topic, p.Index).Leader
-		if d.layout.rackOf(leader) != west || d.listed(defaults, p.Topic, leader) {
+		if d.layout.rackOf(leader) != d.layout.rackOf(d.observers[0]) || d.listed(defaults, p.Topic, leader) {
 			return fmt.Errorf("%w: the leadership of %s returns to the old site without a switchover", ErrBadAdvice, p)
 		}
 	}

@@ -22,7 +22,7 @@ func (d *drill) expect(s advice.Step) (verify func(outcome) error) {
 	}
 	var checks []func() error
 	if promised := forecast.WritesResume; promised > 0 {
-		checks = append(checks, d.expectGain(CheckWritesResume, promised-len(d.internal), d.countWritable))
+		checks = append(checks, d.expectWrites(promised))
 	}
 	if promised := forecast.LeadersReturn.Count; promised > 0 {
 		checks = append(checks, d.expectGain(CheckLeadersReturn, promised, d.countLed))
@@ -47,6 +47,20 @@ func (d *drill) expect(s advice.Step) (verify func(outcome) error) {
 		}
 		return nil
 	}
+}
+
+// expectWrites returns a check that writes resume. Clients cannot write to internal partitions, so only the model can
+// judge those.
+func (d *drill) expectWrites(promised int) func() error {
+	model, simulated := d.cluster.(Model)
+	if !simulated {
+		return d.expectGain(CheckWritesResume, promised-len(d.internal), d.countWritable)
+	}
+
+	accepts := func(p Partition) bool { return model.AcceptsWrites(applicationHost, p.Topic, p.Index) }
+	return d.expectGain(CheckWritesResume, promised, func() int {
+		return d.countWritable() + lo.CountBy(d.internal, accepts)
+	})
 }
 
 // expectGain returns a check that count grows by at least the promised number.

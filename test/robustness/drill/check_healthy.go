@@ -6,13 +6,11 @@ import (
 	"strings"
 
 	"github.com/samber/lo"
-
-	"observer-patch/internal/cluster/status"
 )
 
 // checkHealthy verifies an exit code of 0: every partition accepts a write and has observers, which then hold the same
 // acknowledged records as the leader; the applications have missed nothing; every survivor is readable.
-func (d *drill) checkHealthy(r *status.Report) error {
+func (d *drill) checkHealthy() error {
 	d.fire(CheckHealthy)
 	if failed := lo.Without(d.partitions, d.write(d.partitions, 1)...); len(failed) > 0 {
 		return fmt.Errorf("%w: %s rejects writes", ErrFalselyGreen, failed[0])
@@ -38,14 +36,12 @@ func (d *drill) checkHealthy(r *status.Report) error {
 	}
 	checks := []func() error{
 		d.checkRecords, d.checkApplications, d.checkReadable, d.checkProducer, d.checkRestored, d.checkThrottles,
+		d.checkRecreated,
 	}
 	for _, check := range checks {
 		if err := check(); err != nil {
 			return err
 		}
-	}
-	if r.SurvivesRackLoss && d.random.IntN(4) == 0 {
-		return d.checkRackLoss()
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/samber/lo"
 
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/test/framework/segment"
 )
 
@@ -79,8 +80,32 @@ func (d *drill) checkRecords() error {
 	return nil
 }
 
+// expectLogsKept returns a check that a step does not leave all replicas of a partition empty. An export is no
+// substitute for a log that could have been elected. After a failover, the operator has chosen the empty log.
+func (d *drill) expectLogsKept(s step) (verify func() error) {
+	// An election needs the full replicas stopped, which the quorum of combined nodes does not survive.
+	if s.Forecast.Effect == advice.EmptiesObservers && d.layout.hasCombinedNodes() {
+		return func() error { return nil }
+	}
+
+	isEmpty := func(p Partition) bool {
+		return lo.EveryBy(brokers, func(id int32) bool { return len(d.cluster.Records(p.Topic, p.Index, id)) == 0 })
+	}
+	filled := slices.DeleteFunc(slices.Clone(d.partitions), isEmpty)
+
+	return func() error {
+		for _, p := range filled {
+			if len(d.survivors[p]) > 0 && !d.elected[p] && isEmpty(p) {
+				return fmt.Errorf("%w: %s", ErrEmptied, p)
+			}
+		}
+		return nil
+	}
+}
+
 // noticeLoss notes whether a leader lacks survivors, so that [CheckReturned] counts only real recoveries.
 func (d *drill) noticeLoss() {
+	d.updateAccount()
 	d.lostByLeaders = d.lostByLeaders || slices.ContainsFunc(d.partitions, func(p Partition) bool {
 		leader := d.cluster.Partition(p.Topic, p.Index).Leader
 		return leader >= 0 && len(d.missingFrom(p, d.survivors[p], leader)) > 0

@@ -17,6 +17,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/segment"
@@ -144,6 +145,89 @@ func TestWrongReportsAreRejected(t *testing.T) {
 	assert.ErrorIs(t, d.checkAvailability(&status.Report{Partitions: 1, Writable: 1}), ErrWrongForecast)
 }
 
+func TestWrongCountsAreRejected(t *testing.T) {
+	tests := []struct {
+		name  string
+		claim state.Loss
+		want  error
+	}{
+		{name: "unknown", claim: state.Loss{Certainty: state.Unknown}},
+		{name: "a lower bound", claim: state.Loss{Certainty: state.AtLeast, Records: 1}},
+		{name: "the exact count", claim: state.Loss{Certainty: state.Exactly, Records: 2}},
+		{name: "too high a bound", claim: state.Loss{Certainty: state.AtLeast, Records: 3}, want: ErrWrongCount},
+		{name: "too few", claim: state.Loss{Certainty: state.Exactly, Records: 1}, want: ErrWrongCount},
+		{name: "too many", claim: state.Loss{Certainty: state.Exactly, Records: 3}, want: ErrWrongCount},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			d, c := newHistory(t, dedicated)
+			diverge(c)
+			d.updateAccount()
+
+			topic := state.TopicLoss{Topic: orders, Since: time.Now()}
+			for place, report := range map[string]state.Report{
+				"total": {Loss: test.claim, Topics: []state.TopicReport{{TopicLoss: topic}}},
+				"topic": {Topics: []state.TopicReport{{TopicLoss: topic, Loss: test.claim}}},
+				"partition": {
+					Topics: []state.TopicReport{{TopicLoss: topic, Partitions: []state.PartitionReport{{Loss: test.claim}}}},
+				},
+			} {
+				d.run = prints(report, exit.Done)
+				assert.ErrorIs(t, d.checkReport(t.Context()), test.want, place)
+			}
+		})
+	}
+}
+
+func TestOverlookedLossIsRejected(t *testing.T) {
+	d, c := newHistory(t, dedicated)
+	diverge(c)
+	d.updateAccount()
+	assert.ErrorIs(t, d.checkStatusLoss(t.Context(), &report{Report: status.Report{Loss: &noLoss}}), ErrWrongCount)
+
+	d.elected[d.active[0]] = true
+	assert.ErrorIs(t, d.checkReport(t.Context()), ErrWrongCount)
+}
+
+func TestEmptiedReplicasAreRejected(t *testing.T) {
+	d, c := newHistory(t, dedicated)
+	verify := d.expectLogsKept(step{})
+	c.Kill(brokers...)
+	c.ReplaceDisk(1, 2, 3)
+	require.NoError(t, verify())
+
+	c.ReplaceDisk(4)
+	assert.ErrorIs(t, verify(), ErrEmptied)
+}
+
+func TestDecisionsMustBeCarriedOut(t *testing.T) {
+	for _, decision := range []state.Decision{state.Kept, state.Copied} {
+		d, c := newHistory(t, dedicated)
+		last := c.Records(orders, 0, 1)[3]
+		c.Kill(brokers...)
+		c.LoseTail(1, brokers...)
+		c.Start(brokers...)
+
+		d.decided[orders] = decision
+		d.decideAbout(state.TopicReport{TopicLoss: state.TopicLoss{Topic: orders}})
+		assert.ErrorIs(t, d.checkReadable(), ErrUnreadable, decision)
+
+		require.NoError(t, c.Produce(orders, 0, last))
+		assert.ErrorIs(t, d.checkReadable(), ErrUnwanted, decision)
+	}
+}
+
+func TestMisleadingRecoveryIsRejected(t *testing.T) {
+	d, _ := newHistory(t, dedicated)
+	d.elected[d.active[0]] = true
+	d.kill(1, 2, 3, 4)
+
+	r := &report{Advice: []procedure{{Steps: []step{{Step: advice.Step{Kind: advice.StartBrokers}}}}}}
+	r.Recovery = &state.Outstanding{Phase: state.Electing, Holders: []int32{5}}
+	assert.ErrorIs(t, d.checkUnfinished(r), ErrBadAdvice)
+	assert.ErrorIs(t, d.checkHolders(r), ErrBadAdvice)
+}
+
 func TestBadAdviceIsRejected(t *testing.T) {
 	tests := []struct {
 		name string
@@ -188,7 +272,7 @@ func newSites(t *testing.T) *drill {
 	d.startApplications()
 	d.write(d.active, 2)
 	d.work()
-	require.NoError(t, d.checkHealthy(&status.Report{}))
+	require.NoError(t, d.checkHealthy())
 	return d
 }
 

@@ -53,7 +53,7 @@ func (r *realCluster) withClient(use func(context.Context, *kgo.Client) error) e
 
 // coordinatorsReachable avoids calls that could only time out.
 func (r *realCluster) coordinatorsReachable(topic string) bool {
-	return lo.SomeBy(lo.Range(drill.CoordinatorPartitions), func(i int) bool {
+	return lo.SomeBy(lo.Range(r.layout.CoordinatorPartitions), func(i int) bool {
 		_, found := r.leader(drill.Partition{Topic: topic, Index: int32(i)})
 		return found
 	})

@@ -44,6 +44,7 @@ type Cluster interface {
 	Kill(nodes ...int32)
 	Truncate(topic string, partition, broker int32, offset int64)
 	ReplaceDisk(brokers ...int32)
+	Unregister(broker int32)
 	FailLogDir(broker int32, dir int)
 	RecoverQuorum(controller int32)
 

@@ -17,6 +17,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/recovery/txn"
 	"observer-patch/internal/cluster/status"
 )
@@ -45,7 +46,7 @@ func (s step) runs(commands ...string) bool {
 
 // recovers reports whether the operator reads the step's output, and follows its advice next.
 func (s step) recovers() bool {
-	return s.runs("failover") || s.Kind == advice.Salvage || s.Kind == advice.WriteOff
+	return s.runs("failover") || s.Kind == advice.Salvage || s.Kind == advice.WriteOff || s.Kind == advice.Export
 }
 
 type procedure struct {
@@ -63,6 +64,8 @@ type report struct {
 type outcome struct {
 	Elections []recovery.Candidate `json:"elections"`
 	Replays   []recovery.Replay    `json:"replays"`
+	Incident  []state.TopicReport  `json:"incident"`
+	Problems  []recovery.Problem   `json:"problems"`
 	Stuck     []string             `json:"stuckTransactionalIds"`
 	Published []txn.Published      `json:"publishedTransactions"`
 	Advice    []procedure          `json:"advice"`
@@ -81,6 +84,13 @@ func (o *outcome) listed(p Partition) bool {
 func (o *outcome) nothingElectable() bool {
 	blocked := func(c recovery.Candidate) bool { return c.Leader == kafka.None }
 	return len(o.Elections) > 0 && lo.EveryBy(o.Elections, blocked)
+}
+
+// protectsSoleCopies reports whether salvage advises on replicas that it must not empty unasked.
+func (o *outcome) protectsSoleCopies() bool {
+	return slices.ContainsFunc(o.Advice, func(p procedure) bool {
+		return p.Goal == advice.KeepSoleCopies || p.Steps[0].Targets.EmptyObservers
+	})
 }
 
 // status returns the report and the exit code of status. The report is nil if the command could not make one.

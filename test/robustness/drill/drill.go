@@ -16,6 +16,7 @@ import (
 
 	"github.com/samber/lo"
 
+	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/test/framework/segment"
 )
 
@@ -23,9 +24,29 @@ import (
 // empty. Commands run in it or below it, and write their exports there.
 func Run(ctx context.Context, seed uint64, cluster Cluster, run Runner) Result {
 	d := newDrill(seed, cluster, run)
-	defer func() { lo.Must0(os.Chdir(d.root)) }()
 	d.setUp()
-	err := d.causeIncident()
+	d.chooseHabits()
+	return d.conduct(ctx, d.causeIncident)
+}
+
+// RunSiteLoss is like [Run], for one fixed scenario that needs no shortened interval: the east goes down while the west
+// lags, and returns after the failover. The cluster must have the [DefaultsLayout].
+func RunSiteLoss(ctx context.Context, cluster Cluster, run Runner) Result {
+	d := newDrill(0, cluster, run)
+	d.layout = DefaultsLayout()
+	d.setUpTwoSites()
+	d.habits = habits{failsBack: true, takesFirst: true, undisturbed: true}
+
+	return d.conduct(ctx, func() error {
+		d.loseLeadingSite(d.active[0].Topic, d.ledger[0].Topic)
+		return nil
+	})
+}
+
+func (d *drill) conduct(ctx context.Context, causeIncident func() error) Result {
+	defer func() { lo.Must0(os.Chdir(d.root)) }()
+
+	err := causeIncident()
 	if err == nil {
 		d.findSurvivors()
 		err = d.operate(ctx)
@@ -44,6 +65,12 @@ type drill struct {
 	run     Runner
 	root    string
 	applications
+	habits
+	owners
+	account
+	previous account
+	// reported is the total of the last incident report.
+	reported state.Loss
 
 	full      []int32
 	observers []int32
@@ -69,9 +96,14 @@ type drill struct {
 	listing *outcome
 	// followed is the previous advice of status, unless the operator followed only a part of it.
 	followed []procedure
-	// An impatient operator writes records off as soon as that is offered. One who failsBack takes up the switchover.
-	impatient bool
-	failsBack bool
+	// observerUnseen is set if an observer was offline at the last status.
+	observerUnseen bool
+	// narrowed is set once the operator has left partitions out of an election.
+	narrowed bool
+	// second says when another incident is due.
+	second timing
+	// recreation is nil unless a topic is deleted and created again during the recovery.
+	recreation *recreation
 	// failedOver is set from a completed failover until a switchover.
 	failedOver bool
 	// repaired is set once a failover has been completed.
@@ -101,6 +133,8 @@ func newDrill(seed uint64, cluster Cluster, run Runner) *drill {
 		run:              run,
 		root:             lo.Must(os.Getwd()),
 		applications:     applications{uncommitted: map[string]bool{}, decisions: map[string]segment.Record{}},
+		owners:           newOwners(),
+		account:          newAccount(),
 		full:             fullBrokers,
 		minISR:           map[string]string{},
 		foreignThrottles: map[string]string{},
@@ -179,6 +213,7 @@ func (d *drill) start(ids ...int32) {
 func (d *drill) wipe(ids ...int32) {
 	ids = lo.Intersect(brokers, ids) // controllers keep theirs
 	d.logf("# replace the disks of %v", ids)
+	d.noticeStored()
 	d.cluster.ReplaceDisk(ids...)
 	d.damaged = true
 }

@@ -32,14 +32,18 @@ func TestExternalBinary(t *testing.T) {
 		_, err := model.Listen(ctx)
 		require.NoError(t, err)
 		return drill.Run(ctx, seed, model, func(ctx context.Context, args []string) drill.Output {
-			var stdout, stderr strings.Builder
-			cmd := exec.CommandContext(ctx, binary, withBootstrap(args, model.Bootstrap())...)
-			cmd.Stdin = strings.NewReader(answers)
-			cmd.Stdout = &stdout
-			cmd.Stderr = &stderr
-			err := cmd.Run()
-			require.NotNil(t, cmd.ProcessState, err)
-			return drill.Output{Code: cmd.ProcessState.ExitCode(), Stdout: stdout.String(), Stderr: stderr.String()}
+			return runProcess(t, exec.CommandContext(ctx, binary, withBootstrap(args, model.Bootstrap())...))
 		})
 	})
+}
+
+func runProcess(t *testing.T, cmd *exec.Cmd) drill.Output {
+	var stdout, stderr strings.Builder
+	cmd.Stdin = strings.NewReader(answers)
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
+
+	err := cmd.Run()
+	require.NotNil(t, cmd.ProcessState, err)
+	return drill.Output{Code: cmd.ProcessState.ExitCode(), Stdout: stdout.String(), Stderr: stderr.String()}
 }

@@ -36,15 +36,25 @@ func (d *drill) loseSite() {
 		d.commit(d.payments)
 	}
 	d.consume()
-	if d.vary(3, "incident", "the site is down") {
+	restartsEmpty := d.vary(8, "incident", "the site restarts with empty disks")
+	switch {
+	case restartsEmpty:
+		d.kill(d.shuffled(d.layout.Linked)...)
+		d.wipe(d.layout.Linked...)
+	case d.vary(3, "incident", "the site is down"):
+		releases = append(releases, d.loseCommit()...)
 		d.kill(d.shuffled(d.layout.Linked)...)
 		d.strand(d.layout.Linked...)
-	} else {
+	default:
 		d.cutLink(partitionKinds[pick(d, 0, 0, 0, 1, 1, 2, 3)])
 	}
 	for _, release := range releases {
 		release()
 	}
+	if restartsEmpty {
+		d.start(d.shuffled(d.layout.Linked)...)
+	}
+
 	d.unsettled = true
 	if d.payments.open != nil && d.vary(2, "incident", "an abandoned transaction") {
 		d.payments = d.newProducer("successor", applicationHost)

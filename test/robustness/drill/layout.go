@@ -14,6 +14,8 @@ type Layout struct {
 	Linked []int32
 	// Applications is set if the drill has consumer groups and transactions.
 	Applications bool
+	// CoordinatorPartitions is the number of partitions of each internal topic.
+	CoordinatorPartitions int
 }
 
 // layoutSeeds is the number of consecutive seeds that share a layout, so that they can share a real cluster.
@@ -36,7 +38,8 @@ func NewLayout(seed uint64) Layout {
 			LogDirs:     2 - int(block%2),
 			Release:     []string{"3.9", "4.0", "4.1", "4.1"}[random.IntN(4)],
 		},
-		Applications: true,
+		Applications:          true,
+		CoordinatorPartitions: CoordinatorPartitions,
 	}
 	l.ELR = l.Release == "4.1"
 	switch block % 8 {
@@ -52,6 +55,20 @@ func NewLayout(seed uint64) Layout {
 		l.spanSites([]int32{101, 102, 103}, 101, 102)
 	}
 	return l
+}
+
+// DefaultsLayout returns two sites without a link to cut, and internal topics of Kafka's default size.
+func DefaultsLayout() Layout {
+	return Layout{
+		Spec: fakekafka.Spec{
+			Racks:       []string{east, east, east, west, west},
+			Controllers: []int32{101},
+			Release:     "4.1",
+			ELR:         true,
+		},
+		Applications:          true,
+		CoordinatorPartitions: 50,
+	}
 }
 
 func (l *Layout) spanSites(controllers []int32, inTheEast ...int32) {

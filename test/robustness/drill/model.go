@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -139,4 +141,27 @@ func (m Model) Interrupt(point int, cancel func()) (disarm func()) {
 		return nil
 	})
 	return func() { m.Intercept(nil) }
+}
+
+// breakExports makes the export of each topic's first partition fail once its file is open. repair reports whether that
+// has happened.
+func (m Model) breakExports() (repair func() bool) {
+	var hasFailed atomic.Bool
+	m.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+		fetch, isFetch := req.(*kmsg.FetchRequest)
+		if !isFetch || len(fetch.Topics) == 0 || fetch.Topics[0].Partitions[0].Partition != 0 {
+			return nil
+		}
+		if len(lo.Must(filepath.Glob("*/.segment-*.tmp"))) == 0 {
+			return nil
+		}
+
+		hasFailed.Store(true)
+		return syscall.EIO
+	})
+
+	return func() bool {
+		m.Intercept(nil)
+		return hasFailed.Load()
+	}
 }

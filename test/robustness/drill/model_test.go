@@ -44,7 +44,7 @@ func eachSeed(t *testing.T, count uint64, run func(seed uint64) drill.Result) {
 		summary.Add(result)
 		if result.Err != nil {
 			failed++
-			fmt.Printf("seed %d: %v\n", seed, result.Err)
+			fmt.Printf("seed %d: %v (%s)\n", seed, result.Err, result.Scenario())
 		}
 		if *transcript || result.Err != nil && failed == 1 {
 			reported[seed] = result // later, because synctest.Test stops a test that has failed

@@ -25,35 +25,69 @@ const (
 // stepTimeout is far more than any step needs for the few records of a drill.
 const stepTimeout = 5 * time.Minute
 
-// operate follows the advice of status until it exits with 0.
+// habits are how the people of one drill behave.
+type habits struct {
+	keepsWriting bool
+	// An impatient operator writes records off as soon as that is offered. One who failsBack takes up the switchover.
+	impatient bool
+	failsBack bool
+	// An operator who improvises sometimes tries a part of a step first. All others run each command as it is given.
+	improvises bool
+	// An operator who takesFirst chooses the first alternative that is possible, and the others any.
+	takesFirst bool
+	// undisturbed commands are not killed, and their exports do not fail.
+	undisturbed bool
+}
+
+func (d *drill) chooseHabits() {
+	d.habits = habits{
+		keepsWriting: d.vary(2, "operator", "producers keep writing"),
+		impatient:    d.random.IntN(4) == 0,
+		failsBack:    d.seed%3 == 0,
+		improvises:   d.vary(4, "operator", "improvises"),
+	}
+	if d.isSimulated() && len(d.active) < largePartitions {
+		d.second = pick(d, never, never, never, beforeSalvage, afterRecovery)
+	}
+}
+
+// operate follows the advice of status until it exits with 0, and no further incident is due.
 func (d *drill) operate(ctx context.Context) error {
-	traffic := d.vary(2, "operator", "producers keep writing")
-	d.impatient = d.random.IntN(4) == 0
-	d.failsBack = d.seed%3 == 0
 	if d.cut&CutControllers != 0 && d.random.IntN(4) == 0 && d.isSimulated() {
 		if err := d.askOldSite(ctx); err != nil {
 			return err
 		}
 	}
 	for range maxRounds {
-		d.traffic = traffic
+		d.traffic = d.keepsWriting
 		d.listing = nil
+		d.observerUnseen = lo.Some(d.down, d.observers)
 		report, code, err := d.status(ctx)
 		if err != nil {
 			return err
-		}
-		if code == exit.Done {
-			return d.checkHealthy(&report.Report)
 		}
 		if report == nil { // no broker is reachable
 			d.reconsider(nil)
 			d.start(d.inReach(d.down)...)
 			continue
 		}
+		if err := d.checkStatusLoss(ctx, report); err != nil {
+			return err
+		}
+		if code == exit.Done {
+			return d.conclude(ctx, report)
+		}
+
 		if err := d.checkAvailability(&report.Report); err != nil {
 			return err
 		}
-		expectWrittenOffBack(report.Advice)
+		if err := cmp.Or(d.checkUnfinished(report), d.checkHolders(report)); err != nil {
+			return err
+		}
+		if d.strikeBeforeSalvage() {
+			return d.operate(ctx)
+		}
+
 		cut := d.cut
 		d.reconsider(report.Advice)
 		if cut != d.cut {
@@ -66,17 +100,30 @@ func (d *drill) operate(ctx context.Context) error {
 	return fmt.Errorf("%w: the cluster is not healthy after %d rounds", ErrBadAdvice, maxRounds)
 }
 
-// expectWrittenOffBack starts written-off brokers in place of replacing them. A drill has a fixed set of brokers, and
-// records that turn up after a write-off are the harder case.
-func expectWrittenOffBack(alternatives []procedure) {
-	replacing := []advice.Effect{advice.EnablesDrain, advice.ReplacesLostBrokers, advice.RetiresBroker}
-	for _, p := range alternatives {
-		for i, s := range p.Steps {
-			if slices.Contains(replacing, s.Forecast.Effect) {
-				p.Steps[i] = step{Step: advice.Step{Kind: advice.StartBrokers, Targets: s.Targets}}
-			}
+// conclude judges a cluster that status calls healthy.
+func (d *drill) conclude(ctx context.Context, r *report) error {
+	if postponed := d.postponed; postponed != nil {
+		d.postponed = nil
+		if err := d.follow(ctx, postponed, 0); err != nil {
+			return err
 		}
+		return d.operate(ctx)
 	}
+
+	if err := d.checkHealthy(); err != nil {
+		return err
+	}
+	if err := d.checkReport(ctx); err != nil {
+		return err
+	}
+
+	if d.strikeAfterRecovery() {
+		return d.operate(ctx)
+	}
+	if r.SurvivesRackLoss && d.random.IntN(4) == 0 {
+		return d.checkRackLoss()
+	}
+	return nil
 }
 
 // askOldSite begins on the wrong side of the link, where the brokers believe that all is well.
@@ -108,7 +155,10 @@ func (d *drill) follow(ctx context.Context, alternatives []procedure, depth int)
 	if depth > maxDepth {
 		return fmt.Errorf("%w: the commands refer to each other endlessly", ErrBadAdvice)
 	}
-	chosen := pick(d, alternatives...)
+	chosen := alternatives[0]
+	if !d.takesFirst {
+		chosen = pick(d, alternatives...)
+	}
 	var last *outcome
 	for _, s := range chosen.Steps {
 		// The steps of a recovery build on each other; those of a repair do not.
@@ -158,6 +208,9 @@ func (d *drill) possible(s step) bool {
 	return true
 }
 
+// improvise selects, and notes, a departure from the advice.
+func (d *drill) improvise(name string) bool { return d.improvises && d.vary(2, "operator", name) }
+
 func (d *drill) inReach(ids []int32) []int32 { return lo.Without(ids, d.stranded...) }
 
 func startsNodes(s advice.Step) bool {
@@ -188,12 +241,13 @@ func (d *drill) performAndCheck(ctx context.Context, s step) (outcome, error) {
 		d.work()
 	}
 	failsOverAll := s.Kind == advice.Failover && len(s.Targets.Topics) == 0
-	if failsOverAll && slices.Contains(d.leaderless(), d.active[0]) && d.vary(8, "operator", "one topic first") {
+	if failsOverAll && slices.Contains(d.leaderless(), d.active[0]) && d.improvise("one topic first") {
 		s.Targets.Topics = []string{d.active[0].Topic}
 		s.Args = slices.Concat(s.Args, s.Targets.Topics)
 		d.followed = nil
 	}
 	verify := d.expect(s.Step)
+	verifyLogs := d.expectLogsKept(s)
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	o, err := d.perform(ctx, s)
@@ -223,10 +277,13 @@ func (d *drill) performAndCheck(ctx context.Context, s step) (outcome, error) {
 		return outcome{}, fmt.Errorf("%w: it does not finish within %s", ErrBadAdvice, stepTimeout)
 	case o.code == exit.Usage:
 		return outcome{}, fmt.Errorf("%w: the command line is invalid", ErrBadAdvice)
+	case o.code == exit.Refused && o.protectsSoleCopies() && (d.narrowed || d.observerUnseen): // unforeseeable
 	case o.code == exit.Refused && !o.nothingElectable(): // status recommends elect without knowing that
 		return outcome{}, fmt.Errorf("%w: the command refuses", ErrBadAdvice)
 	}
-	if err := d.checkRecords(); err != nil {
+
+	d.noticeElections(o)
+	if err := cmp.Or(d.checkRecords(), verifyLogs(), d.checkOutcome(o), d.checkReport(ctx)); err != nil {
 		return outcome{}, err
 	}
 	return o, verify(o)

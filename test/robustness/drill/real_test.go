@@ -81,7 +81,7 @@ func TestRealBrokers(t *testing.T) {
 				tier.Requires(t, localkafka.CanLink())
 			}
 			if shared == nil {
-				shared = startCluster(t, launcher, layout)
+				shared = startCluster(t, launcher, layout, properties)
 			}
 			shared.t = t
 			t.Chdir(t.TempDir())
@@ -105,15 +105,19 @@ func TestRealBrokers(t *testing.T) {
 	require.NoError(t, summary.Verify(drill.RequiredChecks(*firstSeed, *realCount)))
 }
 
-// startCluster uses the launcher directly, because the cluster outlives the subtest that starts it.
-func startCluster(t *testing.T, launcher framework.Launcher, layout drill.Layout) *realCluster {
+// startCluster uses the launcher directly, because the cluster outlives the subtest that starts it. Without
+// properties, it has Kafka's default settings.
+func startCluster(
+	t *testing.T, launcher framework.Launcher, layout drill.Layout, properties map[string]string,
+) *realCluster {
 	spec := localkafka.Spec{
-		Mode:       release.KRaft,
-		Brokers:    len(layout.Racks),
-		LogDirs:    layout.LogDirs,
-		Properties: properties,
-		Linked:     layout.Linked,
-		Racks:      map[int32]string{},
+		Mode:          release.KRaft,
+		Brokers:       len(layout.Racks),
+		LogDirs:       layout.LogDirs,
+		Properties:    properties,
+		KafkaDefaults: properties == nil,
+		Linked:        layout.Linked,
+		Racks:         map[int32]string{},
 	}
 	for i, rack := range layout.Racks {
 		spec.Racks[int32(i+1)] = rack

@@ -12,6 +12,9 @@ import (
 // The ways in which a drill fails. [Result.Err] wraps one of them, unless the incident could not be set up.
 var (
 	ErrRecordsLost    = errors.New("acknowledged records were lost")
+	ErrEmptied        = errors.New("the advice has emptied all replicas of a partition")
+	ErrWrongCount     = errors.New("a reported loss is not the real one")
+	ErrUnwanted       = errors.New("records were written to a topic against its owner's decision")
 	ErrWrongForecast  = errors.New("a forecast did not come true")
 	ErrFalselyGreen   = errors.New("status exits with 0, but the cluster is not healthy")
 	ErrUnreadable     = errors.New("status exits with 0, but acknowledged records that have survived are not readable")

@@ -3,6 +3,7 @@ package drill
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/samber/lo"
 )
@@ -60,6 +61,19 @@ func (d *drill) setUp() {
 	if d.vary(5, "cluster", "foreign throttle") {
 		d.throttle(d.active[0].Topic, pick(d, "*", "0:1,0:2,0:3,0:4"), ampleRate, brokers...)
 	}
+}
+
+// setUpTwoSites creates a healthy cluster whose only setting is the list of observers.
+func (d *drill) setUpTwoSites() {
+	d.observers = []int32{4, 5}
+	d.cluster.SetDefault("observer.racks", west)
+	d.active = d.createTopic("orders", 3, d.full, d.observers)
+	d.startApplications()
+	d.timeout = time.Minute // the default of transaction.timeout.ms
+	d.restartProducer()
+
+	d.write(d.active, 2)
+	d.work()
 }
 
 func (d *drill) configureObservers() {

@@ -3,7 +3,6 @@ package drill
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -35,6 +34,10 @@ func (d *drill) perform(ctx context.Context, s step) (outcome, error) {
 		if s.Kind == advice.RestartBrokers {
 			d.start(s.Targets.Brokers...)
 		}
+	case advice.ReplaceBrokers:
+		d.replace(s.Targets.Brokers)
+	case advice.Unregister:
+		d.cluster.Unregister(s.Targets.Brokers[0])
 	case advice.LiftThrottle:
 		d.liftThrottles(s.Targets.Topics)
 	case advice.ChooseObserver:
@@ -57,25 +60,17 @@ func (d *drill) perform(ctx context.Context, s step) (outcome, error) {
 	return outcome{}, nil
 }
 
-// decide reads the incident report, and then acts as owners who want all their records back.
-func (d *drill) decide(ctx context.Context, s step) (outcome, error) {
-	d.note("step", string(s.Kind))
-	output := d.command(ctx, slices.Concat(s.Args, []string{"-o", "json"})...)
-
-	var incident state.Report
-	if err := json.Unmarshal([]byte(output.Stdout), &incident); err != nil {
-		return outcome{}, fmt.Errorf("%w: it prints no incident report: %w", ErrBadAdvice, err)
-	}
-	for _, row := range incident.Topics {
-		for _, r := range row.Published {
-			d.acceptPublished(row.Topic, r)
-		}
+// replace starts brokers with the same IDs and empty disks.
+func (d *drill) replace(ids []int32) {
+	d.fence()
+	d.kill(ids...)
+	d.wipe(ids...)
+	if d.cut != CutNothing {
+		d.bringBack()
 	}
 
-	replay := step{Step: advice.Step{Kind: advice.Salvage}, Args: []string{"salvage", "--force-replay", "*"}}
-	o, err := d.runInterrupted(ctx, replay)
-	o.Advice = nil // status tells whether anything is left
-	return o, err
+	d.stranded = lo.Without(d.stranded, ids...)
+	d.start(ids...)
 }
 
 // liftThrottles undoes the foreign throttles of the topics, and raises the brokers' rates.
@@ -104,8 +99,9 @@ func (d *drill) copyFullReplicas() error {
 // performCommand does what a command presumes, and sometimes narrows an election to one partition.
 func (d *drill) performCommand(ctx context.Context, s step) (outcome, error) {
 	d.note("step", string(s.Kind))
-	if s.Kind == advice.Elect && d.vary(5, "operator", "one partition first") {
+	if s.Kind == advice.Elect && d.improvise("one partition first") {
 		s.Args = append(lo.Without(s.Args, s.Targets.Partitions...), d.narrow(s.Targets.Partitions)...)
+		d.narrowed = true
 		d.followed = nil
 	}
 	if slices.Contains(s.Args, fencedFlag) {
@@ -115,25 +111,73 @@ func (d *drill) performCommand(ctx context.Context, s step) (outcome, error) {
 	case advice.Switchover:
 		d.failedOver = false
 	case advice.WriteOff:
+		d.fence()
 		d.writeOff()
+		if d.vary(2, "incident", "written-off brokers return") {
+			defer d.returnUnasked()
+		}
 	case advice.Salvage:
+		d.lostAllCommits = d.lostAllCommits || s.Targets.EmptyObservers
+		if d.postponed == nil && len(d.decided) == 0 && d.improvise("exports by hand") {
+			if err := d.exportByHand(ctx); err != nil {
+				return outcome{}, err
+			}
+		}
 		if hosts := d.inReach(s.Targets.Brokers); len(hosts) > 0 {
 			host := pick(d, hosts...)
 			d.logf("# on the host of broker %d", host)
 			defer d.cluster.Visit(host)()
-		} else if d.listing == nil && d.vary(3, "operator", "a dry run of salvage") {
+		} else if d.listing == nil && d.improvise("a dry run of salvage") {
 			s.Args = append(slices.Clone(s.Args), "--dry-run") // it can offer to restore the offsets
 			d.followed = nil
 		}
 	}
-	return d.runInterrupted(ctx, s)
+	return d.runDisturbed(ctx, s)
 }
 
-// runInterrupted sometimes kills the first attempt, and then repeats it from the same or from another directory.
-func (d *drill) runInterrupted(ctx context.Context, s step) (outcome, error) {
-	if d.random.IntN(4) > 0 {
-		return d.runStep(ctx, s)
+// returnUnasked brings all nodes back, whatever the operator is doing.
+func (d *drill) returnUnasked() {
+	d.bringBack()
+	d.start(d.down...)
+}
+
+// runDisturbed sometimes kills a command, or lets its export fail.
+func (d *drill) runDisturbed(ctx context.Context, s step) (outcome, error) {
+	switch n := d.random.IntN(8); {
+	case d.undisturbed:
+	case n < 2:
+		return d.runInterrupted(ctx, s)
+	case n == 2 && s.Kind == advice.Salvage && d.isSimulated():
+		return d.runWithFailingExport(ctx, s)
 	}
+	return d.runStep(ctx, s)
+}
+
+func (d *drill) runWithFailingExport(ctx context.Context, s step) (outcome, error) {
+	repair := d.cluster.(Model).breakExports()
+	o, err := d.runStep(ctx, s)
+	if hasFailed := repair(); !hasFailed || err != nil {
+		return o, err
+	}
+
+	d.note("incident", "a failing export")
+	d.fire(CheckFailedExport)
+	d.followed = nil
+	if o.code == exit.Done {
+		return o, fmt.Errorf("%w: it exits with 0, although its export has failed", ErrBadAdvice)
+	}
+
+	for _, problem := range o.Problems {
+		latest, found := lo.Find(o.Incident, func(row state.TopicReport) bool { return row.Topic == problem.Topic })
+		if found && latest.Decision == state.Needless {
+			return o, fmt.Errorf("%w: %s is not exported, but needs no decision", ErrBadAdvice, problem.Topic)
+		}
+	}
+	return o, nil
+}
+
+// runInterrupted kills the first attempt. The operator then asks status, or repeats it here or in another directory.
+func (d *drill) runInterrupted(ctx context.Context, s step) (outcome, error) {
 	d.settle()
 	attempt, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -151,8 +195,17 @@ func (d *drill) runInterrupted(ctx context.Context, s step) (outcome, error) {
 	}
 	if s.Kind == advice.Failover && d.vary(3, "operator", "the old site returns during a failover") {
 		d.mayPublish = true
-		d.bringBack()
-		d.start(d.down...)
+		d.returnUnasked()
+		return outcome{code: exit.Failed}, nil
+	}
+	if (s.recovers() || s.Kind == advice.Switchover) && d.vary(2, "operator", "interrupted, and asks status") {
+		d.followed = nil
+		if s.runs("failover") {
+			d.mayPublish = true
+			if d.vary(3, "incident", "the old site is within reach again") {
+				d.bringBack()
+			}
+		}
 		return outcome{code: exit.Failed}, nil
 	}
 	d.note("operator", "interrupted and repeated")

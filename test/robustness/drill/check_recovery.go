@@ -1,0 +1,46 @@
+package drill
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/recovery/state"
+)
+
+// checkUnfinished requires that status offers no alternative to finishing a failover, whose roles are half changed.
+func (d *drill) checkUnfinished(r *report) error {
+	if r.Recovery == nil || r.Recovery.Phase != state.Electing || !d.hasQuorum() {
+		return nil
+	}
+
+	d.fire(CheckUnfinished)
+	for _, p := range r.Advice {
+		if !slices.ContainsFunc(p.Steps, func(s step) bool { return s.runs("failover") }) {
+			return fmt.Errorf("%w: a failover is unfinished, but status offers %v", ErrBadAdvice, p.Steps)
+		}
+	}
+	return nil
+}
+
+// checkHolders requires that status names the offline brokers that alone have records.
+func (d *drill) checkHolders(r *report) error {
+	if r.Recovery == nil {
+		return nil
+	}
+
+	known := slices.Concat(d.running(d.inReach(brokers)), r.Recovery.Holders, r.Recovery.WrittenOff)
+	for _, p := range d.partitions {
+		if !d.elected[p] {
+			continue
+		}
+
+		inLogs := lo.Without(d.survivors[p], d.missingFrom(p, d.survivors[p], brokers...)...)
+		if unnamed := missing(p, inLogs, known, d.onDisk); len(unnamed) > 0 {
+			return fmt.Errorf("%w: status names brokers %v, but %d records of %s are only on others",
+				ErrBadAdvice, r.Recovery.Holders, len(unnamed), p)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,168 @@
+package drill
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/samber/lo"
+
+	"observer-patch/test/fakekafka"
+)
+
+// timing says when a second incident happens.
+type timing int
+
+const (
+	never timing = iota
+	// beforeSalvage is when the old site has returned after a failover, and still has the records that it alone had.
+	beforeSalvage
+	afterRecovery
+)
+
+func (d *drill) isComplete() bool { return len(d.down) == 0 && d.cut == CutNothing }
+
+// strikeBeforeSalvage takes the site away that has just taken over, if that is due.
+func (d *drill) strikeBeforeSalvage() (struck bool) {
+	if d.second != beforeSalvage || !d.failedOver || !d.isComplete() || len(d.decided) > 0 || !d.findRoles() {
+		return false
+	}
+
+	d.beginSecond("the other site is lost before the salvage")
+	d.loseLeadingSite()
+	return true
+}
+
+// strikeAfterRecovery causes another loss in a healthy cluster, if that is due.
+func (d *drill) strikeAfterRecovery() (struck bool) {
+	if d.second != afterRecovery || !d.isComplete() || !d.findRoles() {
+		return false
+	}
+
+	d.beginSecond("a second incident")
+	d.beginAccount()
+	if d.layout.hasSites() {
+		d.loseLeadingSite(d.someApplicationTopics()...)
+	} else {
+		d.losePower()
+	}
+	d.findSurvivors()
+	return true
+}
+
+func (d *drill) beginSecond(name string) {
+	d.note("incident", name)
+	d.logf("# %s", name)
+	d.second = never
+	d.stranded = nil
+	d.followed = nil
+	d.failedOver = false
+	d.repaired = false
+}
+
+// findRoles adopts the roles that the recovery has left. It reports false if they differ between topics, or fit no
+// incident.
+func (d *drill) findRoles() bool {
+	defaults := d.cluster.Defaults()
+	rolesOf := func(p Partition) (observers, full []int32) {
+		replicas := slices.Sorted(slices.Values(d.cluster.Partition(p.Topic, p.Index).Replicas))
+		return lo.FilterReject(replicas, func(id int32, _ int) bool { return d.listed(defaults, p.Topic, id) })
+	}
+
+	observers, full := rolesOf(d.active[0])
+	for _, p := range slices.Concat(d.partitions, d.internal) {
+		if _, theirs := rolesOf(p); !slices.Equal(theirs, full) {
+			return false
+		}
+	}
+
+	isAsBefore := slices.Equal(full, d.full)
+	isSwapped := d.layout.hasSites() && slices.Equal(full, d.observers)
+	if len(observers) == 0 || !isAsBefore && !isSwapped {
+		return false
+	}
+
+	d.observers = observers
+	d.full = full
+	return true
+}
+
+// loseLeadingSite crashes the site of the full replicas while the observers lag on some topics. Its disks stay intact.
+func (d *drill) loseLeadingSite(lagging ...string) {
+	d.cluster.Settle()
+	for _, id := range d.observers {
+		release := d.cluster.HoldBack(id, lagging...)
+		defer release()
+	}
+	d.write(d.active, 5)
+	d.work()
+
+	rack := d.layout.rackOf(d.full[0])
+	d.stranded = lo.Filter(brokers, func(id int32, _ int) bool { return d.layout.rackOf(id) == rack })
+	d.kill(d.stranded...)
+}
+
+// recreation is a topic that is deleted and created again, while only the lost site has a group's commit for it.
+type recreation struct {
+	Partition
+	reader Consumer
+	isDone bool
+}
+
+// loseCommit sometimes prepares a [recreation]. The releases are those of [Cluster.HoldBack].
+func (d *drill) loseCommit() (releases []func()) {
+	if !d.isSimulated() || len(d.observers) < 2 || d.random.IntN(2) == 0 {
+		return nil
+	}
+
+	topic := d.createTopic("sessions", 1, d.full, d.observers)
+	d.write(topic, 2)
+	for _, id := range d.observers {
+		releases = append(releases, d.cluster.HoldBack(id, fakekafka.OffsetsTopic))
+	}
+
+	spec := fakekafka.ConsumerSpec{Group: "nightly", Topics: []string{topic[0].Topic}, Earliest: true, NoEpochs: true}
+	reader := d.cluster.Consumer(spec)
+	defer reader.Close()
+	if len(reader.Poll()) > 0 && reader.Commit() == nil {
+		d.recreation = &recreation{Partition: topic[0], reader: reader}
+	}
+	return releases
+}
+
+func (d *drill) recreateTopic() {
+	r := d.recreation
+	if r == nil || r.isDone || !d.failedOver || d.layout.rackOf(d.full[0]) != east {
+		return
+	}
+
+	d.note("incident", "a topic is created again")
+	d.logf("# delete %s, and create it again", r.Topic)
+	d.cluster.(Model).DeleteTopic(r.Topic)
+	d.createAssigned(r.Topic, 1, d.observers, d.full)
+	r.isDone = true
+
+	// The model keeps the commits of a deleted topic, so an election of the old site would bring this one back.
+	if d.second == beforeSalvage {
+		d.second = afterRecovery
+	}
+	for _, records := range []recordSets{d.acknowledged, d.survivors, d.stored, d.lost, d.countable} {
+		delete(records, r.Partition)
+	}
+	d.write([]Partition{r.Partition}, 3)
+}
+
+// checkRecreated requires that the group reads the new topic from its start.
+func (d *drill) checkRecreated() error {
+	r := d.recreation
+	d.recreation = nil
+	if r == nil || !r.isDone {
+		return nil
+	}
+
+	d.fire(CheckRecreated)
+	defer r.reader.Close()
+	if got, want := len(r.reader.Poll()), len(d.readable(r.Partition)); got < want {
+		return fmt.Errorf("%w: it gets %d of the %d records of the new topic %s", ErrSkipped, got, want, r.Topic)
+	}
+	return nil
+}
