@@ -9,7 +9,7 @@ type Kind string
 const (
 	StartBrokers Kind = "start-brokers"
 	StopBrokers  Kind = "stop-brokers"
-	// StartControllers names no controllers if the quorum is lost, because nothing then tells which are offline.
+	// StartControllers without targets means all offline ones. Without a quorum, nothing tells which they are.
 	StartControllers Kind = "start-controllers"
 	RestartBrokers   Kind = "restart-brokers"
 	CheckServerLog   Kind = "check-server-log"

@@ -52,7 +52,7 @@ func PlanSwitchover(s *kafka.Snapshot, racks []string, sel TopicSelection) (Swit
 	}
 
 	request := Request{Racks: racks, Topics: sel.Named}
-	if err := cmp.Or(checkRequest(s, request, kafka.ObserverList{}), checkQuorumMargin(s)); err != nil {
+	if err := cmp.Or(checkRequest(s, request, kafka.ObserverList{}), CheckQuorumMargin(s)); err != nil {
 		return Switchover{}, err
 	}
 	if unknown := s.BrokersWhere(kafka.Broker.RackUnknown); len(unknown) > 0 {
@@ -117,8 +117,8 @@ func (sw *Switchover) checkNotStale(s *kafka.Snapshot) error {
 	return nil
 }
 
-// checkQuorumMargin refuses a planned operation while controllers are offline and one more failure loses the quorum.
-func checkQuorumMargin(s *kafka.Snapshot) error {
+// CheckQuorumMargin refuses a planned operation while controllers are offline and one more failure loses the quorum.
+func CheckQuorumMargin(s *kafka.Snapshot) error {
 	if q := s.Quorum; q != nil && len(q.Alive()) < len(q.Voters) && !health.QuorumSurvives(s, []int32{q.Leader}) {
 		return advice.Refusef("only %d of %d controllers are online, so one more failure would lose the quorum; "+
 			"start the others first, or fail over with %s and %s",
@@ -134,6 +134,11 @@ func (sw *Switchover) replicasInSite(p health.Partition) []int32 {
 	return lo.Filter(p.Replicas, func(broker int32, _ int) bool { return sw.inSite(broker) })
 }
 
+// canTakeOver reports whether some of a partition's replicas are enough for min.insync.replicas.
+func canTakeOver(p health.Partition, replicas []int32) bool {
+	return len(replicas) >= min(max(1, int(p.Topic.MinISR.Value)), len(p.Replicas))
+}
+
 // blocker returns the reason why the partition cannot switch over, or nil.
 func (sw *Switchover) blocker(p health.Partition) error {
 	replicas := sw.replicasInSite(p)
@@ -143,7 +148,7 @@ func (sw *Switchover) blocker(p health.Partition) error {
 		return advice.Errorf("it has no leader; %s shows the next steps", advice.Step{Kind: advice.Status})
 	case p.IsReassigning():
 		return errors.New("it is being reassigned; wait until that is complete")
-	case len(replicas) < min(needed, len(p.Replicas)):
+	case !canTakeOver(p, replicas):
 		targets := advice.Targets{Topics: []string{p.Topic.Name}, Observers: needed}
 		return advice.Errorf("the target racks have %s, and min.insync.replicas is %d; add more with %s",
 			textutil.Count(len(replicas), "replica"), needed, advice.Step{Kind: advice.Protect, Targets: targets})
@@ -330,7 +335,8 @@ func (sw *Switchover) await(
 }
 
 // FailbackRacks returns the racks of the switchover that undoes a failover: those of the brokers that it has left or,
-// if any was replaced, those of all observers. It returns nil while a switchover would refuse for an offline broker.
+// if any was replaced, those of all observers. It returns nil while a switchover would refuse for an offline broker,
+// or for too few replicas.
 func FailbackRacks(s *kafka.Snapshot, back state.Failback) []string {
 	assigned := map[int32]bool{}
 	observes := map[int32]bool{}
@@ -341,6 +347,11 @@ func FailbackRacks(s *kafka.Snapshot, back state.Failback) []string {
 			if movesBack && p.Lists(broker) {
 				observes[broker] = true
 			}
+		}
+
+		observers := lo.Filter(p.Replicas, func(broker int32, _ int) bool { return p.Lists(broker) })
+		if movesBack && len(observers) > 0 && !canTakeOver(p, observers) {
+			return nil
 		}
 	}
 

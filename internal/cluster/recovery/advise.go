@@ -111,11 +111,16 @@ func (s *salvaging) failbackSteps() []advice.Step {
 	if len(racks) == 0 {
 		return nil
 	}
-	return []advice.Step{{
+
+	var steps []advice.Step
+	if operate.CheckQuorumMargin(s.snapshot) != nil {
+		steps = append(steps, advice.Step{Kind: advice.StartControllers})
+	}
+	return append(steps, advice.Step{
 		Kind:     advice.Switchover,
 		Targets:  advice.Targets{Racks: racks, Topics: back.Topics, IgnoredTopics: back.IgnoredTopics},
 		Forecast: advice.Forecast{Effect: advice.FailsBack},
-	}}
+	})
 }
 
 // startStopped returns a step that starts the given brokers, leaving out any that are online or written off. It returns

@@ -115,7 +115,8 @@ func (r *run) findTransactions(ctx context.Context, search txn.Search) (repair t
 			r.state.Transactions.Unmarked = append(r.state.Transactions.Unmarked, o.Transaction)
 		}
 
-		mayLackCommit := !o.IsEmpty() && o.Outcome != txn.Committed && (o.Hanging || coordinatorsLostRecords)
+		// A coordinator that has lost its decision aborts even a transaction that an export shows as committed.
+		mayLackCommit := !o.IsEmpty() && (o.Hanging || coordinatorsLostRecords)
 		if mayLackCommit || lacksCommitMarker(o) {
 			r.state.Transactions.InDoubt.Lower(o.PartitionID, o.FirstOffset)
 		}

@@ -108,6 +108,7 @@ func NewReport(s *kafka.Snapshot) (*Report, error) {
 func (in *Incident) Report(s *kafka.Snapshot, open *State, settled Settled) (*Report, error) {
 	report := &Report{Cluster: s.ClusterID, Phase: Finished, Loss: Loss{Certainty: Exactly}, Topics: []TopicReport{}}
 	found := sightings(s, settled)
+	unexported := lo.KeyBy(found, func(seen Sighting) string { return seen.Topic })
 	switch {
 	case open != nil:
 		report.Phase = open.Phase
@@ -130,7 +131,8 @@ func (in *Incident) Report(s *kafka.Snapshot, open *State, settled Settled) (*Re
 
 	locations := in.Exports.Locations()
 	for _, loss := range all.Sorted() {
-		row := newRow(s, loss, open.Gaps.Ends[loss.Topic])
+		hasUnexported := lo.HasKey(unexported, loss.Topic) && loss.Incident == all.Number
+		row := newRow(s, loss, open.Gaps.Ends[loss.Topic], hasUnexported)
 		row.Locations = lo.Compact(lo.UniqMap(loss.Segments(), func(id string, _ int) string { return locations[id] }))
 		row.Actions = row.actions(in.Streams)
 		report.Topics = append(report.Topics, row)
@@ -185,7 +187,7 @@ func (state *State) UnknownTail(id kafka.PartitionID, reason Reason) (u Unrecove
 	return Unrecovered{Partition: id.Partition, Epoch: int32(epoch), From: truncatedAt, Reason: reason}, truncated
 }
 
-func newRow(s *kafka.Snapshot, loss *TopicLoss, gapEnds map[int32]int64) TopicReport {
+func newRow(s *kafka.Snapshot, loss *TopicLoss, gapEnds map[int32]int64, hasUnexported bool) TopicReport {
 	row := TopicReport{TopicLoss: *loss, Decision: Needless, Loss: Loss{Certainty: Exactly}}
 	row.Groups = slices.Sorted(slices.Values(loss.Groups))
 
@@ -209,7 +211,7 @@ func newRow(s *kafka.Snapshot, loss *TopicLoss, gapEnds map[int32]int64) TopicRe
 	isUnsalvaged := slices.ContainsFunc(loss.Unrecovered, func(u Unrecovered) bool { return u.Reason == NotYetSalvaged })
 	if loss.IsUndecided() {
 		row.Decision = Undecided
-	} else if isUnsalvaged && row.Decision == Needless && !loss.Managed {
+	} else if (isUnsalvaged || hasUnexported) && row.Decision == Needless && !loss.Managed {
 		row.Decision = AwaitsSalvage
 	}
 	return row
