@@ -2,10 +2,12 @@ package textutil
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
+	"github.com/samber/lo"
 )
 
 // JoinIDs formats ids as "1, 2 and 3".
@@ -30,12 +32,16 @@ func JoinAnd(words []string) string {
 	return english.WordSeries(words, "and")
 }
 
-// JoinFirst is like [JoinAnd], but abbreviates more than four names: "a, b, c and 7 more".
+// JoinFirst is like [JoinAnd], but abbreviates more than four names: "a, b, c and 7 more". It leaves out Kafka's
+// internal topics first, whose names begin with two underscores and would otherwise sort before all applications.
 func JoinFirst(names []string) string {
 	const most = 3
 	if len(names) <= most+1 {
 		return JoinAnd(names)
 	}
+
+	internal, others := lo.FilterReject(names, func(name string, _ int) bool { return strings.HasPrefix(name, "__") })
+	names = slices.Concat(others, internal)
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
 }
 

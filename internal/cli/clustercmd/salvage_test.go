@@ -1,12 +1,10 @@
 package clustercmd_test
 
 import (
-	"fmt"
 	"os"
 	"strings"
 	"testing"
 	"time"
-	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,7 +13,6 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/segment"
-	"observer-patch/test/framework/tier"
 )
 
 func TestSalvageExportDetectsProducers(t *testing.T) {
@@ -58,37 +55,4 @@ func TestTheAdviceOfAnExportWritesNoKeptRecord(t *testing.T) {
 		c.follow(exported, advice.Continue)
 		require.Equal(c.t, kept, c.Records("orders", 0, 1))
 	})
-}
-
-func TestADecisionFitsOneScreen(t *testing.T) {
-	for _, topics := range []int{12, 1000} {
-		t.Run(fmt.Sprint(topics, " topics"), func(t *testing.T) {
-			if topics > 100 {
-				tier.Full(t)
-			}
-
-			withGuide(t, "east east west west", func(g guide) {
-				g.SetDefault("observer.racks", "west")
-				g.Pause(3, 4)
-				for i := range topics {
-					name := fmt.Sprint("payments.eu-", i)
-					g.CreateTopic(name, 1, 1, 2, 3, 4)
-					g.Write(name, 2)
-				}
-				g.Kill(1, 2)
-				g.Resume(3, 4)
-				g.run(exit.Done, "failover --to west --fenced")
-				g.Start(1, 2)
-
-				for _, line := range []string{"salvage report", "salvage", "salvage report", "salvage --keep * --dry-run"} {
-					screen := g.expect(exit.Done, strings.Fields(line)).Stdout
-					height := 0
-					for printed := range strings.Lines(screen) {
-						height += 1 + utf8.RuneCountInString(printed)/82
-					}
-					require.LessOrEqual(g.t, height, 24, screen)
-				}
-			})
-		})
-	}
 }

@@ -98,7 +98,9 @@ func recoverOnScreen(t *testing.T, topics int) {
 		writeToAll()
 		c.Start(1, 2)
 		c.requireOneScreen(exit.Failed, "status")
+		c.requireOneScreen(exit.Done, "salvage report")
 		c.requireOneScreen(exit.Done, "salvage --export-dir incident")
 		c.requireOneScreen(exit.Done, "salvage report")
+		c.requireOneScreen(exit.Done, "salvage --keep *")
 	})
 }

@@ -362,16 +362,20 @@ func (p Partitions) String() string {
 // Render returns the lines that present alternative procedures. An empty line precedes each heading.
 func Render(alternatives []Procedure, c Connection) []string {
 	var lines []string
-	repairs := lo.CountBy(alternatives, func(p Procedure) bool { return p.Goal == Repair })
-	for i, p := range alternatives {
+	repairs := 0
+	for _, p := range alternatives {
+		if p.Goal == Repair {
+			repairs++
+		}
+
 		switch {
 		case p.Goal == Undo || p.Goal == UndoAfterOutage:
 			lines = append(lines, p.renderUndo(c)...)
 			continue
 		case p.Goal != Repair || repairs == 1:
 			lines = append(lines, "", p.heading())
-		case i == 0: // alternative repairs have one step each, and share a heading
-			lines = append(lines, "", "Do one of these:")
+		case repairs == 2: // the first repair is the recommended one; the others have one step each
+			lines = append(lines, "", "Or instead:")
 		}
 		for _, s := range p.Steps {
 			lines = append(lines, s.render(c)...)
