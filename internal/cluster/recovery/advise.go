@@ -57,6 +57,12 @@ func (e *election) adviseAfterElection() {
 		return
 	}
 
+	// The site has returned by itself, perhaps with empty disks. Only a comparison of the logs tells what is next.
+	if e.isFailover() && len(e.site.Topics) == 0 {
+		e.adviseToContinue(advice.Step{Kind: advice.Status})
+		return
+	}
+
 	// Seconds after an outage, it is too early to give brokers up. Show what follows their return instead.
 	steps, giveUp := advice.SplitWriteOff(e.nextSteps(e.result.Recovery))
 	if len(giveUp) > 0 {

@@ -46,8 +46,13 @@ func (d *drill) chooseHabits() {
 		failsBack:    d.seed%3 == 0,
 		improvises:   d.vary(4, "operator", "improvises"),
 	}
-	if d.isSimulated() && len(d.active) < largePartitions {
-		d.second = pick(d, never, never, never, beforeSalvage, afterRecovery)
+	if len(d.active) >= largePartitions {
+		return
+	}
+
+	// Real drills draw it too, so that a seed has the same first incident as on the model.
+	if second := pick(d, never, never, never, beforeSalvage, afterRecovery); d.isSimulated() {
+		d.second = second
 	}
 }
 

@@ -54,6 +54,8 @@ type TopicLoss struct {
 	Since    time.Time `json:"since"`
 	// Managed is [export.Kind.IsManaged]. Such a topic needs no decision.
 	Managed bool `json:"managed,omitempty"`
+	// AfterLoss is that of the incident. Even a partition without a trace of a loss may then have had one.
+	AfterLoss bool `json:"afterLoss,omitempty"`
 
 	// Tails are sorted by partition, epoch and offset.
 	Tails       []Tail        `json:"tails,omitempty"`
@@ -162,7 +164,7 @@ func (in *Incident) Add(s *kafka.Snapshot, name, id string) *TopicLoss {
 		return last
 	}
 
-	loss := &TopicLoss{Topic: name, TopicID: id, Incident: in.Number, Since: in.Began}
+	loss := &TopicLoss{Topic: name, TopicID: id, Incident: in.Number, Since: in.Began, AfterLoss: in.AfterLoss}
 	if t := s.TopicOfFile(name, id); t != nil {
 		loss.Managed = export.KindOf(t).IsManaged()
 	}

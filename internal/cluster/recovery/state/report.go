@@ -131,7 +131,8 @@ func (in *Incident) Report(s *kafka.Snapshot, open *State, settled Settled) (*Re
 
 	locations := in.Exports.Locations()
 	for _, loss := range all.Sorted() {
-		hasUnexported := lo.HasKey(unexported, loss.Topic) && loss.Incident == all.Number
+		isLatest := loss == lo.LastOrEmpty(all.Find(loss.Topic, loss.TopicID))
+		hasUnexported := isLatest && lo.HasKey(unexported, loss.Topic)
 		row := newRow(s, loss, open.Gaps.Ends[loss.Topic], hasUnexported)
 		row.Locations = lo.Compact(lo.UniqMap(loss.Segments(), func(id string, _ int) string { return locations[id] }))
 		row.Actions = row.actions(in.Streams)
@@ -197,6 +198,9 @@ func newRow(s *kafka.Snapshot, loss *TopicLoss, gapEnds map[int32]int64, hasUnex
 	row.Kind = export.KindOf(topic)
 	row.Tiered = topic.Tiered
 
+	if loss.AfterLoss {
+		row.Loss.Certainty = Unknown
+	}
 	row.Partitions = loss.partitions(gapEnds)
 	for _, p := range row.Partitions {
 		row.Loss = row.Loss.Plus(p.Loss)
