@@ -50,8 +50,8 @@ var allChecks = []Check{
 // FullRun is the number of drills from which on a run must fire every check.
 const FullRun = 300
 
-// divergenceSeed is a seed with a foreign throttle, in which all full replicas return with empty disks and their
-// offsets are reused. The observer's records must return, whatever the timing.
+// divergenceSeed is a seed with a foreign throttle, in which all full replicas return with empty disks.
+// The observer's records must return, whatever the timing.
 const divergenceSeed = 1
 
 // RequiredChecks returns the checks that must fire in a run of count consecutive seeds. Below [FullRun], these are only

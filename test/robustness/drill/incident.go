@@ -21,6 +21,9 @@ func (d *drill) causeIncident() error {
 	// Every second drill with many partitions must have them diverge.
 	largePowerLoss := d.seed%(2*largeEvery) == firstLarge
 	switch n := d.random.IntN(20); {
+	case d.seed == divergenceSeed:
+		d.replaceDisks()
+		return nil
 	case d.layout.hasSites():
 		d.loseSite()
 		return nil
@@ -140,7 +143,11 @@ func (d *drill) refill(lost int) {
 func (d *drill) replaceDisks() {
 	d.note("incident", "replaced disks")
 	d.kill(d.shuffled(fullBrokers)...)
-	d.wipe(d.shuffled(fullBrokers)[d.random.IntN(3):]...)
+	replaced := fullBrokers
+	if d.seed != divergenceSeed {
+		replaced = d.shuffled(fullBrokers)[d.random.IntN(3):]
+	}
+	d.wipe(replaced...)
 	d.start(d.shuffled(fullBrokers)...)
 	d.refill(int(d.ends[d.active[0]]))
 }
