@@ -282,8 +282,8 @@ func matchPartition(entry *regexp.Regexp, name string) (PartitionID, bool) {
 }
 
 // StoppedIn returns the broker's report that the truncation guard has stopped its replica in that leader epoch.
-func (s BrokerState) StoppedIn(id PartitionID, leaderEpoch int32) (StoppedReplica, bool) {
-	stopped, found := s.Stopped[id]
+func (b BrokerState) StoppedIn(id PartitionID, leaderEpoch int32) (StoppedReplica, bool) {
+	stopped, found := b.Stopped[id]
 	if !found || stopped.LeaderEpoch != leaderEpoch {
 		return StoppedReplica{}, false
 	}
