@@ -72,6 +72,9 @@ func (l *stubLog) lookUp(timestamp int64) int64 {
 
 func (l *stubLog) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	l.requests.Add(1)
+	if _, ok := req.(*kmsg.DescribeConfigsRequest); ok {
+		return nil, kerr.ClusterAuthorizationFailed // the logs must tell the truth without the broker's state
+	}
 	if req, ok := req.(*kmsg.ListOffsetsRequest); ok {
 		if req.ReplicaID == consumerReplica && l.watermark != nil {
 			return l.watermark.Request(ctx, req)

@@ -161,7 +161,8 @@ func (d *drill) checkRecreated() error {
 
 	d.fire(CheckRecreated)
 	defer r.reader.Close()
-	if got, want := len(r.reader.Poll()), len(d.readable(r.Partition)); got < want {
+	got := len(r.reader.Poll())
+	if want := len(d.readable(r.Partition)); got < want {
 		return fmt.Errorf("%w: it gets %d of the %d records of the new topic %s", ErrSkipped, got, want, r.Topic)
 	}
 	return nil

@@ -51,7 +51,8 @@ func (d *drill) chooseHabits() {
 	}
 
 	// Real drills draw it too, so that a seed has the same first incident as on the model.
-	if second := pick(d, never, never, never, beforeSalvage, afterRecovery); d.isSimulated() {
+	second := pick(d, never, never, never, beforeSalvage, afterRecovery)
+	if d.isSimulated() {
 		d.second = second
 	}
 }
