@@ -49,7 +49,8 @@ func (e *election) steps() []operate.Step {
 	}))
 	plan.Add("remove temporary settings", e.undoneOnFailure(e.rollBack))
 	plan.Add("repair consumer groups", func(ctx context.Context) error {
-		if writable, waitErr = e.awaitWritable(ctx, e.selects); writable == nil {
+		writable, waitErr = e.awaitWritable(ctx, e.selects)
+		if writable == nil {
 			return waitErr
 		}
 		return e.repairGroupsAfterElection(ctx, writable, gaps, transactions.open)

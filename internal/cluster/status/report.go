@@ -156,7 +156,8 @@ func NewReport(s *kafka.Snapshot, o Options) *Report {
 
 // advise returns the advice for the most urgent situation. fixes repair the configuration.
 func (rb *builder) advise(fixes []advice.Step) []advice.Procedure {
-	if rb.steps = rb.Recovery.DueElection(rb.s); rb.steps != nil {
+	rb.steps = rb.Recovery.DueElection(rb.s)
+	if rb.steps != nil {
 		return rb.procedures()
 	}
 	if rb.keep.Goal == advice.KeepSoleCopies {

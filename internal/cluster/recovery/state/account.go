@@ -40,7 +40,8 @@ func (in *Incident) Begin(s *kafka.Snapshot, open *State, settled Settled) {
 
 	isOld := func(l *TopicLoss) bool { return !l.IsUndecided() && time.Since(l.Since) > reportLifetime }
 	for key, history := range in.Topics {
-		if in.Topics[key] = slices.DeleteFunc(history, isOld); len(in.Topics[key]) == 0 {
+		in.Topics[key] = slices.DeleteFunc(history, isOld)
+		if len(in.Topics[key]) == 0 {
 			delete(in.Topics, key)
 		}
 	}
