@@ -67,6 +67,7 @@ func (c *Cluster) describeConfigs(to route, req *kmsg.DescribeConfigsRequest) km
 			slices.Sort(keys)
 			keys = slices.Compact(keys)
 		}
+		out.Configs = slices.Grow(out.Configs, len(keys))
 		for _, key := range keys {
 			if _, ok := topicDefaults[key]; !ok && r.ResourceType == kmsg.ConfigResourceTypeTopic {
 				continue
@@ -80,8 +81,10 @@ func (c *Cluster) describeConfigs(to route, req *kmsg.DescribeConfigsRequest) km
 			}
 		}
 		for i, entry := range out.Configs {
-			isDefined := definedKey.MatchString(entry.Name) && !slices.Contains(c.spec.Minimal, to.broker)
-			if !isDefined && strings.HasPrefix(entry.Name, "observer.") {
+			if !strings.HasPrefix(entry.Name, "observer.") {
+				continue
+			}
+			if !isDefinedKey(entry.Name) || slices.Contains(c.spec.Minimal, to.broker) {
 				out.Configs[i].Value = nil
 			}
 		}
@@ -199,9 +202,19 @@ var (
 	throttledReplicas = regexp.MustCompile(`^(\*|( *(\d+:\d+)? *(,|$))*)$`)
 )
 
-// definedKey is ObserverConfig.isObserverKey. Brokers hide the value of any other key.
-var definedKey = regexp.MustCompile(`^observer\.((note|release)\..+|saved\.max\.bytes|` +
-	`(topic\.[\w.-]+\.)?(broker\.ids|racks|count|promotion|offset\.gap|max\.lag\.ms|lease\.ms))$`)
+var settingNames = []string{"broker.ids", "racks", "count", "promotion", "offset.gap", "max.lag.ms", "lease.ms"}
+
+// isDefinedKey is ObserverConfig.isObserverKey. Brokers hide the value of any other key.
+func isDefinedKey(key string) bool {
+	name := strings.TrimPrefix(key, "observer.")
+	switch scope, rest, _ := strings.Cut(name, "."); scope {
+	case "note", "release":
+		return rest != ""
+	case "topic":
+		return slices.ContainsFunc(settingNames, func(setting string) bool { return strings.HasSuffix(rest, "."+setting) })
+	}
+	return name == "saved.max.bytes" || slices.Contains(settingNames, name)
+}
 
 // maxConfigValue is the length of the longest string in a metadata record.
 const maxConfigValue = 1<<15 - 1

@@ -3,6 +3,7 @@ package fakekafka
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -54,8 +55,18 @@ func (c *Cluster) hasSilentFollower(p *partition) bool {
 }
 
 // leaseTerms identifies what a broker must have applied for its lease to count (ObserverLeaseTerms).
-func (p *partition) leaseTerms() string {
-	return fmt.Sprint(p.topic.leaseChanges, slices.Sorted(slices.Values(p.Replicas)))
+type leaseTerms struct {
+	changes int
+	// replicas has one bit for each broker ID.
+	replicas uint64
+}
+
+func (p *partition) leaseTerms() leaseTerms {
+	terms := leaseTerms{changes: p.topic.leaseChanges}
+	for _, id := range p.Replicas {
+		terms.replicas |= 1 << id
+	}
+	return terms
 }
 
 // gossip lets the leader and the replicas that fetch from it confirm the terms to each other (ObserverGossip).
@@ -68,9 +79,14 @@ func (c *Cluster) gossip(p *partition) {
 		return (id == p.Leader || c.fetching(p, id)) && c.viewOf(id) == c
 	})
 	terms := p.leaseTerms()
-	confirmed := lo.SliceToMap(members, func(id int32) (int32, string) { return id, terms })
 	for _, id := range members {
-		p.logs[id].confirmed = lo.Assign(p.logs[id].confirmed, confirmed)
+		l := p.logs[id]
+		if l.confirmed == nil {
+			l.confirmed = map[int32]leaseTerms{}
+		}
+		for _, member := range members {
+			l.confirmed[member] = terms
+		}
 	}
 }
 
@@ -92,7 +108,7 @@ func (c *Cluster) describeFencing(p *partition, broker int32) string {
 	}
 
 	unconfirmed := lo.FilterMap(p.Replicas, func(id int32, _ int) (string, bool) {
-		return fmt.Sprint(id), id != broker && (c.fenced[broker] || l.confirmed[id] != p.leaseTerms())
+		return strconv.Itoa(int(id)), id != broker && (c.fenced[broker] || l.confirmed[id] != p.leaseTerms())
 	})
 	remainingMs := int64(-1)
 	if p.Leader == none {

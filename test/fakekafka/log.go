@@ -61,7 +61,7 @@ type log struct {
 	// missedElection is set unless the replica has seen every leader since its last fetch take over cleanly.
 	missedElection bool
 	// confirmed has the terms of the lease that each other replica is known to have applied.
-	confirmed map[int32]string
+	confirmed map[int32]leaseTerms
 	// leaderlessSince is zero while the replica knows of a leader.
 	leaderlessSince time.Time
 	// unansweredSince is when the leader of epoch unansweredIn last answered a fetch, or zero while it does.

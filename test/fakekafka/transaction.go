@@ -49,13 +49,19 @@ func (t *transaction) add(name TopicPartition) {
 // transactions is TransactionStateManager.loadTransactionMetadata, by transactional id.
 func (l leader) transactions() map[string]transaction {
 	loaded := map[string]transaction{}
-	for _, b := range l.log().batches {
-		for _, r := range b.records {
+	seen := map[string]bool{}
+	for _, b := range slices.Backward(l.log().batches) {
+		for _, r := range slices.Backward(b.records) {
+			if seen[r.Key] {
+				continue
+			}
+
 			var key kmsg.TxnMetadataKey
 			t := transaction{record: b}
 			if decodeRecord(r, 0, &key, &t.TxnMetadataValue) {
 				t.id = key.TransactionalID
 				loaded[t.id] = t
+				seen[r.Key] = true
 			}
 		}
 	}

@@ -40,9 +40,6 @@ func Mutates(req kmsg.Request) bool {
 	if init, ok := req.(*kmsg.InitProducerIDRequest); ok {
 		return init.TransactionalID != nil
 	}
-	if alter, ok := req.(*kmsg.IncrementalAlterConfigsRequest); ok {
-		return !alter.ValidateOnly
-	}
 	return slices.Contains([]kmsg.Key{
 		kmsg.AlterPartitionAssignments, kmsg.ElectLeaders, kmsg.Produce,
 		kmsg.LeaveGroup, kmsg.OffsetCommit, kmsg.WriteTxnMarkers, kmsg.AddPartitionsToTxn,

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -118,11 +117,14 @@ func (c *Client) Metadata(ctx context.Context, broker int32, topics ...string) (
 	return s, c.metadata(ctx, topics, s, func(int) kmsg.Requestor { return c.transport.Broker(broker) })
 }
 
-// topicName matches legal topic names (Topic.validate). They end up in commands that operators paste into a shell.
-var topicName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
+const maxTopicName = 249
 
-// IsTopicName reports whether Kafka allows a topic with this name.
-func IsTopicName(name string) bool { return topicName.MatchString(name) }
+// IsTopicName reports whether Kafka allows a topic with this name (Topic.validate). Names end up in commands that
+// operators paste into a shell.
+func IsTopicName(name string) bool {
+	const legal = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+	return name != "" && len(name) <= maxTopicName && strings.TrimLeft(name, legal) == ""
+}
 
 // readBrokers copies the cluster ID and the brokers into s.
 func (c *Client) readBrokers(resp *kmsg.MetadataResponse, s *Snapshot) error {
@@ -167,7 +169,7 @@ func (c *Client) metadata(ctx context.Context, topics []string, s *Snapshot, pic
 		if t.Topic == nil {
 			continue
 		}
-		if !topicName.MatchString(*t.Topic) && !slices.Contains(topics, *t.Topic) {
+		if !IsTopicName(*t.Topic) && !slices.Contains(topics, *t.Topic) {
 			return fmt.Errorf("a broker reports a topic with the name %q, which Kafka does not allow", *t.Topic)
 		}
 

@@ -19,12 +19,11 @@ type Lease struct {
 
 var leaseValue = regexp.MustCompile(`^(\d{1,9}):(-1|\d{1,10}):([\d,]*)$`)
 
-// parseLease reports false for other entries, and for a malformed one, which proves nothing.
-func parseLease(name, value string) (PartitionID, Lease, bool) {
-	id, isLease := matchPartition(leaseEntry, name)
+// parseLease reports false for a malformed value, which proves nothing.
+func parseLease(value string) (Lease, bool) {
 	fields := leaseValue.FindStringSubmatch(value)
-	if !isLease || fields == nil {
-		return PartitionID{}, Lease{}, false
+	if fields == nil {
+		return Lease{}, false
 	}
 
 	epoch, _ := strconv.ParseInt(fields[1], 10, 32)
@@ -37,9 +36,9 @@ func parseLease(name, value string) (PartitionID, Lease, bool) {
 	for _, text := range splitTrimmed(fields[3]) {
 		broker, err := strconv.ParseInt(text, 10, 32)
 		if err != nil {
-			return PartitionID{}, Lease{}, false
+			return Lease{}, false
 		}
 		lease.Unconfirmed = append(lease.Unconfirmed, int32(broker))
 	}
-	return id, lease, true
+	return lease, true
 }

@@ -47,9 +47,28 @@ func (s Setting) Key(topic string) string {
 	return observerPrefix + "topic." + topic + "." + string(s)
 }
 
-// SettingOf is the inverse of [Setting.Key]. It returns "" for any other key.
+// SettingOf returns the setting of a [Setting.Key], and "" for any other key.
 func SettingOf(key string) Setting {
-	return Setting(lo.LastOrEmpty(observerKey.FindStringSubmatch(key)))
+	_, setting := splitKey(key)
+	return setting
+}
+
+// splitKey is the inverse of [Setting.Key]. The setting is empty for any other key.
+func splitKey(key string) (topic string, _ Setting) {
+	for setting := range observerValues {
+		scope, matches := strings.CutSuffix(key, "."+string(setting))
+		if !matches {
+			continue
+		}
+
+		if scope+"." == observerPrefix {
+			return ClusterDefault, setting
+		}
+		if topic, isOverride := strings.CutPrefix(scope, observerPrefix+"topic."); isOverride && IsTopicName(topic) {
+			return topic, setting
+		}
+	}
+	return "", ""
 }
 
 // Policy is a value of observer.promotion.
@@ -64,8 +83,6 @@ const (
 )
 
 var (
-	observerKey = regexp.MustCompile(`^observer\.(?:topic\.([\w.-]{1,249})\.)?` +
-		`(broker\.ids|racks|count|promotion|max\.lag\.ms|lease\.ms|offset\.gap)$`)
 	limitPattern   = regexp.MustCompile(`^(-1|[1-9]\d{3,8})$`)
 	observerValues = map[Setting]struct {
 		pattern  *regexp.Regexp
@@ -238,14 +255,12 @@ func ParseObservers(configs map[string]string, zooKeeper bool) Observers {
 			continue
 		}
 
-		parts := observerKey.FindStringSubmatch(key)
-		if parts == nil {
+		topic, setting := splitKey(key)
+		if setting == "" {
 			o.Invalid[key] = "unknown key"
 			continue
 		}
 
-		topic := parts[1]
-		setting := Setting(parts[2])
 		needsKRaft := topic != ClusterDefault || setting == SettingRacks || setting == SettingCount || setting == SettingLease
 		switch {
 		case zooKeeper && needsKRaft:

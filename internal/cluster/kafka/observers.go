@@ -142,7 +142,7 @@ func (c *Client) observerConfig(ctx context.Context, broker int32) (config map[s
 
 // isDefinedKey reports whether the full patch shows the value of a key. It hides that of a typo, or of a plugin's key.
 func isDefinedKey(key string) bool {
-	return observerKey.MatchString(key) || isToolState(key) || key == SavedMaxBytesKey
+	return SettingOf(key) != "" || isToolState(key) || key == SavedMaxBytesKey
 }
 
 // UpdateObservers applies the updates to the cluster defaults atomically, without waiting for brokers to see them. It

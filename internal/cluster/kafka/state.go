@@ -34,17 +34,7 @@ const (
 	SessionTimeoutKey = "broker.session.timeout.ms"
 )
 
-// entryPartition ends the name of an entry.
-const entryPartition = `([\w.-]+)-(\d{1,9})$`
-
-var (
-	savedEntry = regexp.MustCompile(
-		`^observer\.state\.saved\.(\d{1,18})\.(\d{1,18})\.(-?\d{1,9})\.([\w-]+)\.` + entryPartition)
-	stoppedEntry = regexp.MustCompile(`^observer\.state\.diverged\.` + entryPartition)
-	refusedEntry = regexp.MustCompile(`^observer\.state\.refused\.` + entryPartition)
-	oldProtocol  = regexp.MustCompile(`^([0-2]\.\d+|3\.[01])\b`)
-	leaseEntry   = regexp.MustCompile(`^observer\.state\.fencing\.` + entryPartition)
-)
+var oldProtocol = regexp.MustCompile(`^([0-2]\.\d+|3\.[01])\b`)
 
 // BrokerState is what only a broker itself knows.
 type BrokerState struct {
@@ -222,30 +212,9 @@ func parseState(entries map[string]string) BrokerState {
 
 	state.Generation, _ = strconv.Atoi(entries[stateKey+".generation"])
 	for name, value := range entries {
-		if id, isStopped := matchPartition(stoppedEntry, name); isStopped {
-			stopped, valid := parseStopped(value)
-			if !valid {
-				return malformedState(name, value)
-			}
-			state.Stopped[id] = stopped
-		}
-
-		saved, isSaved := parseSaved(name, value)
-		switch {
-		case isSaved:
-			state.Saved = append(state.Saved, saved)
-		case strings.HasPrefix(name, stateKey+".saved."): // skipping it would hide records
-			return malformedState(name, value)
-		}
-
-		if id, lease, isLease := parseLease(name, value); isLease {
-			state.Leases[id] = lease
-		}
-		if id, isRefused := matchPartition(refusedEntry, name); isRefused {
-			state.refused[id] = SettingMaxLag
-			if value == SettingLease.Key(ClusterDefault) {
-				state.refused[id] = SettingLease
-			}
+		entry, isState := strings.CutPrefix(name, stateKey+".")
+		if isState && !state.add(entry, value) {
+			return BrokerState{Problem: fmt.Sprintf("its entry %q is malformed", name+"="+value)}
 		}
 	}
 
@@ -255,30 +224,73 @@ func parseState(entries map[string]string) BrokerState {
 	return state
 }
 
-func malformedState(name, value string) BrokerState {
-	return BrokerState{Problem: fmt.Sprintf("its entry %q is malformed", name+"="+value)}
+// add parses an entry KIND.SUBJECT. It returns false for a malformed entry whose omission would hide records.
+func (b *BrokerState) add(entry, value string) bool {
+	kind, subject, _ := strings.Cut(entry, ".")
+	if kind == "saved" {
+		saved, valid := parseSaved(subject, value)
+		b.Saved = append(b.Saved, saved)
+		return valid
+	}
+
+	id, isPartition := parsePartition(subject)
+	if !isPartition {
+		return true
+	}
+
+	switch kind {
+	case "diverged":
+		stopped, valid := parseStopped(value)
+		b.Stopped[id] = stopped
+		return valid
+	case "fencing":
+		if lease, valid := parseLease(value); valid {
+			b.Leases[id] = lease
+		}
+	case "refused":
+		b.refused[id] = SettingMaxLag
+		if value == SettingLease.Key(ClusterDefault) {
+			b.refused[id] = SettingLease
+		}
+	}
+	return true
 }
 
-func parseSaved(name, value string) (SavedRecords, bool) {
-	id, isSaved := matchPartition(savedEntry, name)
-	if !isSaved {
+// parseSaved parses the name FROM.UNTIL.EPOCH.TOPICID.TOPIC-PARTITION of a saved file, and its size in bytes.
+func parseSaved(name, size string) (SavedRecords, bool) {
+	fields := strings.SplitN(name, ".", 5)
+	if len(fields) < 5 {
 		return SavedRecords{}, false
 	}
 
-	saved := SavedRecords{PartitionID: id}
-	fields := append(savedEntry.FindStringSubmatch(name)[1:5:5], value)
-	_, err := fmt.Sscanf(strings.Join(fields, " "), "%d %d %d %s %d",
-		&saved.From, &saved.Until, &saved.Epoch, &saved.TopicID, &saved.Bytes)
-	return saved, err == nil
+	from, fromErr := strconv.ParseUint(fields[0], 10, 63)
+	until, untilErr := strconv.ParseUint(fields[1], 10, 63)
+	epoch, epochErr := strconv.ParseInt(fields[2], 10, 32)
+	bytes, bytesErr := strconv.ParseInt(size, 10, 64)
+	id, isPartition := parsePartition(fields[4])
+
+	saved := SavedRecords{
+		PartitionID: id,
+		TopicID:     fields[3],
+		From:        int64(from),
+		Until:       int64(until),
+		Epoch:       int32(epoch),
+		Bytes:       bytes,
+	}
+	// The topic and its ID become part of a path, so both must keep to the characters of a topic name.
+	hasSafeNames := isPartition && IsTopicName(saved.TopicID)
+	return saved, hasSafeNames && cmp.Or(fromErr, untilErr, epochErr, bytesErr) == nil
 }
 
-func matchPartition(entry *regexp.Regexp, name string) (PartitionID, bool) {
-	parts := entry.FindStringSubmatch(name)
-	if parts == nil {
+// parsePartition parses TOPIC-PARTITION.
+func parsePartition(name string) (PartitionID, bool) {
+	dash := strings.LastIndexByte(name, '-')
+	if dash < 0 || !IsTopicName(name[:dash]) {
 		return PartitionID{}, false
 	}
-	number, _ := strconv.ParseInt(parts[len(parts)-1], 10, 32)
-	return PartitionID{Topic: parts[len(parts)-2], Partition: int32(number)}, true
+
+	number, err := strconv.ParseUint(name[dash+1:], 10, 31)
+	return PartitionID{Topic: name[:dash], Partition: int32(number)}, err == nil
 }
 
 // StoppedIn returns the broker's report that the truncation guard has stopped its replica in that leader epoch.

@@ -12,10 +12,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli"
+	"observer-patch/internal/cli/clustercmd"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/test/framework/tier"
 	"observer-patch/test/robustness/drill"
@@ -80,10 +82,25 @@ func inProcess(transport kafka.Transport, bootstrap string) drill.Runner {
 		// Each prompt buffers its input, and must not take the answers to later ones.
 		stdin := iotest.OneByteReader(strings.NewReader(answers))
 		env := &cli.Env{Transport: transport, In: stdin, Out: &stdout, Err: &stderr}
-		code := cli.Run(ctx, env, withBootstrap(args, bootstrap))
+		code := cli.Execute(ctx, env, commandsFor(args[0]), withBootstrap(args, bootstrap))
 		echoed := strings.ReplaceAll(stderr.String(), "Type yes: ", "Type yes: yes\n")
 		return drill.Output{Code: code, Stdout: stdout.String(), Stderr: echoed}
 	}
+}
+
+// frequentCommands get a command tree of their own, because building the whole tree took an eighth of a drill's time.
+var frequentCommands = map[string]func(*cli.Env) *cobra.Command{
+	"status":   clustercmd.NewStatus,
+	"failover": clustercmd.NewFailover,
+	"salvage":  clustercmd.NewSalvage,
+}
+
+func commandsFor(name string) func(*cli.Env) *cobra.Command {
+	newCommand, isFrequent := frequentCommands[name]
+	if !isFrequent {
+		return cli.Commands
+	}
+	return func(env *cli.Env) *cobra.Command { return cli.NewProgram(env, "observer-patch", "", newCommand(env)) }
 }
 
 func withBootstrap(args []string, bootstrap string) []string {
