@@ -190,7 +190,7 @@ func TestElectStatesConditionOfNoLoss(t *testing.T) {
 		c.Kill(1, 2, 3)
 		c.Start(1, 2)
 		outcome := c.advised(exit.Done, "failover --elect-only --fenced --dry-run", "unless a live replica lost its tail")
-		require.True(c.t, outcome.Elections[0].LosslessIfDisksIntact)
+		require.True(c.t, outcome.Elections[0].Safe)
 	})
 }
 

@@ -289,7 +289,7 @@ func (s *recoveryScreen) printGroups(r group.Result) {
 }
 
 func (s *recoveryScreen) printTransactions(e recovery.TransactionsEnded) {
-	outcomes := lo.CountValuesBy(e.Ended, func(o txn.Open) txn.Outcome { return o.Outcome })
+	outcomes := lo.CountValuesBy(e.Transactions, func(o txn.Open) txn.Outcome { return o.Outcome })
 	var parts []string
 	add := func(applies bool, format string, args ...any) {
 		if applies {

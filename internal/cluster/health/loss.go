@@ -11,7 +11,7 @@ import (
 // AfterLoss predicts the snapshot after the brokers have failed at once, and a controller has fenced them. The result
 // lacks the epoch histories of the partitions that lose their leader; see [kafka.Client.ReadLeaderless].
 func AfterLoss(s *kafka.Snapshot, lost []int32) *kafka.Snapshot {
-	after := *s
+	after := s.Clone()
 	after.Brokers = slices.Clone(s.Brokers)
 	for i, b := range s.Brokers {
 		if slices.Contains(lost, b.ID) {
@@ -25,14 +25,10 @@ func AfterLoss(s *kafka.Snapshot, lost []int32) *kafka.Snapshot {
 		after.States[id] = state
 	}
 
-	after.Topics = slices.Clone(s.Topics)
-	for i, t := range s.Topics {
-		after.Topics[i].Partitions = slices.Clone(t.Partitions)
-	}
-	for p := range Partitions(&after) {
+	for p := range Partitions(after) {
 		p.lose(lost)
 	}
-	return &after
+	return after
 }
 
 // lose applies the loss of the brokers to the partition. It replaces slices instead of modifying them, because the

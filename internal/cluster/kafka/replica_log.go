@@ -47,6 +47,9 @@ func (l *ReplicaLog) Append(ctx context.Context, b recordbatch.Batch) (int64, er
 	return offset, l.explain(err, "WRITE")
 }
 
+// ErrStopReading is what a visitor returns to end [ReplicaLog.Read] without an error.
+var ErrStopReading = errors.New("stop reading")
+
 // Read visits the batches that overlap the offsets [from, until), and stops at the first error. A batch is valid only
 // during its visit. Offsets below the log's start are skipped; it is an error if the log ends before until.
 //
@@ -77,7 +80,11 @@ func (l *ReplicaLog) Read(ctx context.Context, from, until int64, visit func(rec
 			}
 
 			next = b.LastOffset + 1
-			if err := visit(b); err != nil {
+			err = visit(b)
+			if errors.Is(err, ErrStopReading) {
+				return nil
+			}
+			if err != nil {
 				return err
 			}
 		}

@@ -260,3 +260,16 @@ func (s *Snapshot) topicIndex(name string) (int, bool) {
 func (t *Topic) partitionIndex(id int32) (int, bool) {
 	return sort.Find(len(t.Partitions), func(i int) int { return cmp.Compare(id, t.Partitions[i].ID) })
 }
+
+// Clone returns a copy in which the fields of topics and partitions can be set. All other slices and maps are shared.
+func (s *Snapshot) Clone() *Snapshot {
+	clone := *s
+	clone.Topics = slices.Clone(s.Topics)
+	for i, t := range s.Topics {
+		clone.Topics[i].Partitions = slices.Clone(t.Partitions)
+	}
+	return &clone
+}
+
+// HasConfig reports whether the topic's configuration could be read. Every topic has a min.insync.replicas.
+func (t *Topic) HasConfig() bool { return t.MinISR.Known }

@@ -20,18 +20,18 @@ import (
 type Election struct {
 	// Leader is the live replica with the best log, or [kafka.None] with the reason in Problem.
 	safety.Election
-	Problem string
+	Problem string `json:"problem,omitempty"`
 	// Stop lists the brokers that Kafka would elect instead of the best log, whatever this tool requests.
-	Stop []int32
+	Stop []int32 `json:"-"`
 	// Logs has the logs of the live replicas, the best first.
-	Logs []kafka.Log
+	Logs []kafka.Log `json:"-"`
 	// Offline lists the offline replicas. Records held only by them are lost.
-	Offline []int32
+	Offline []int32 `json:"offline,omitempty"`
 	// Safe reports that fewer than min.insync.replicas replicas are offline or empty. Some live log then has each record
 	// acknowledged with acks=all, provided that none has lost its tail in a power loss, which clients cannot detect.
-	Safe bool
+	Safe bool `json:"losslessIfDisksIntact"`
 	// Replicas is the assignment that makes the controller choose Leader: it takes the first live replica.
-	Replicas []int32
+	Replicas []int32 `json:"-"`
 }
 
 // PlanElections picks, for each leaderless partition, the live replica with the highest (leader epoch, log end offset).

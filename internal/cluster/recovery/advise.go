@@ -14,7 +14,6 @@ import (
 )
 
 func (r *run) advise(alternatives ...advice.Procedure) {
-	r.result.Advice = alternatives
 	r.operator.Notify(Advised{Alternatives: alternatives})
 }
 
@@ -40,7 +39,7 @@ func (r *run) nextSteps(open *state.Outstanding, needed ...int32) []advice.Step 
 		return due
 	}
 
-	steps := r.startStopped(slices.Concat(open.Awaited, needed), advice.ReplicatesNewLeaders)
+	steps := r.startStopped(open, slices.Concat(open.Awaited, needed), advice.ReplicatesNewLeaders)
 	if len(open.WrittenOff) > 0 {
 		steps = append(steps, advice.Step{Kind: advice.Status, Forecast: advice.Forecast{Effect: advice.ShowsReplacement}})
 	}
@@ -52,8 +51,8 @@ func (r *run) nextSteps(open *state.Outstanding, needed ...int32) []advice.Step 
 	return append(steps, open.Steps(r.snapshot)...)
 }
 
-func (e *election) adviseAfterElection() {
-	if e.result.Recovery == nil {
+func (e *election) adviseAfterElection(open *state.Outstanding) {
+	if open == nil {
 		return
 	}
 
@@ -64,9 +63,9 @@ func (e *election) adviseAfterElection() {
 	}
 
 	// Seconds after an outage, it is too early to give brokers up. Show what follows their return instead.
-	steps, giveUp := advice.SplitWriteOff(e.nextSteps(e.result.Recovery))
+	steps, giveUp := advice.SplitWriteOff(e.nextSteps(open))
 	if len(giveUp) > 0 {
-		steps = append(steps, e.result.Recovery.DivergenceStep(e.snapshot))
+		steps = append(steps, open.DivergenceStep(e.snapshot))
 	}
 	e.adviseToContinue(steps...)
 }
@@ -74,7 +73,7 @@ func (e *election) adviseAfterElection() {
 func (s *salvaging) adviseAfterDryRun(open *state.Outstanding) {
 	// After a failover, electing the diverged replicas would undo that failover.
 	if len(s.sources.diverged) > 0 && len(s.state.Failback.Brokers) == 0 {
-		s.adviseOnDiverged()
+		s.adviseOnDiverged(open)
 	}
 
 	if s.sources.isEmpty() && len(s.orders) == 0 {
@@ -82,13 +81,13 @@ func (s *salvaging) adviseAfterDryRun(open *state.Outstanding) {
 	}
 }
 
-func (s *salvaging) adviseAfterSalvage() {
+func (s *salvaging) adviseAfterSalvage(open *state.Outstanding, problems []Problem) {
 	// Repeating the command would not solve these problems. The run's error already says what to do.
-	if len(s.problems) > 0 && s.result.Recovery != nil {
+	if len(problems) > 0 && open != nil {
 		return
 	}
 
-	if open := s.result.Recovery; open != nil {
+	if open != nil {
 		s.adviseToContinue(s.nextSteps(open, operate.BlockingBrokers(s.snapshot, s.sources.copied)...)...)
 		return
 	}
@@ -131,7 +130,7 @@ func (s *salvaging) failbackSteps() []advice.Step {
 
 // startStopped returns a step that starts the given brokers, leaving out any that are online or written off. It returns
 // nil if no broker is left.
-func (r *run) startStopped(brokers []int32, effect advice.Effect) []advice.Step {
+func (r *run) startStopped(open *state.Outstanding, brokers []int32, effect advice.Effect) []advice.Step {
 	brokers = slices.DeleteFunc(slices.Clone(brokers), r.state.HasWrittenOff)
 	stopped := r.snapshot.BrokersWhere(func(b kafka.Broker) bool { return !b.Alive && slices.Contains(brokers, b.ID) })
 	if len(stopped) == 0 {
@@ -140,7 +139,7 @@ func (r *run) startStopped(brokers []int32, effect advice.Effect) []advice.Step 
 	return []advice.Step{{
 		Kind:     advice.StartBrokers,
 		Targets:  advice.Targets{Brokers: stopped},
-		Forecast: advice.Forecast{Condition: r.result.Recovery.StartCondition(), Effect: effect},
+		Forecast: advice.Forecast{Condition: open.StartCondition(), Effect: effect},
 	}}
 }
 
@@ -173,10 +172,10 @@ func (r *run) adviseOnBlocked(blocked []operate.Election) {
 
 // adviseOnDiverged advises how to keep the records of both the leaders and the diverged observers: by replaying at new
 // offsets or, where possible, by electing the observers to restore the original offsets.
-func (s *salvaging) adviseOnDiverged() {
+func (s *salvaging) adviseOnDiverged(open *state.Outstanding) {
 	salvage := s.salvageStep(advice.Forecast{Effect: advice.RecoversRecords})
 	salvage.Targets.EmptyObservers = s.options.EmptyObservers
-	start := s.startStopped(operate.BlockingBrokers(s.snapshot, s.sources.copied), advice.EnablesRebuild)
+	start := s.startStopped(open, operate.BlockingBrokers(s.snapshot, s.sources.copied), advice.EnablesRebuild)
 	alternatives := []advice.Procedure{{Goal: advice.RecoverAtNewOffsets, Steps: append(start, salvage)}}
 
 	scope := advice.Targets{Partitions: s.Selection, Path: s.dir}

@@ -20,7 +20,7 @@ func (e *election) checkCapacity() error {
 		}
 	}
 
-	err := e.store.Check(e.snapshot, state.Growth{Record: record, Config: e.changes.Config})
+	err := e.store.Check(e.snapshot, record, e.changes.Config, 0)
 	if _, full := errors.AsType[*kafka.CapacityError](err); !full {
 		return err
 	}
@@ -49,7 +49,7 @@ func (s *salvaging) checkCapacity() error {
 		}
 	}
 
-	err := s.store.Check(s.snapshot, state.Growth{Record: record, Bytes: bytes})
+	err := s.store.Check(s.snapshot, record, nil, bytes)
 	if _, full := errors.AsType[*kafka.CapacityError](err); !full {
 		return err
 	}

@@ -54,40 +54,31 @@ type Order struct {
 	Hazard string
 	// named is false if the order comes from [AllUndecided].
 	named bool
+	// forced permits a replay despite a hazard.
+	forced bool
 }
 
 // Replay accounts for the distinct records of one partition; see [export.Result].
 type Replay struct {
 	kafka.PartitionID
 	// SideTopic has received the records, if the partition has not.
-	SideTopic  string `json:"sideTopic,omitempty"`
-	Replayed   int64  `json:"replayed"`
-	Present    int64  `json:"present"`
-	Aborted    int64  `json:"aborted,omitempty"`
-	Open       int64  `json:"open,omitempty"`
-	Blocked    int64  `json:"blocked,omitempty"`
-	Superseded int64  `json:"superseded,omitempty"`
-}
-
-// request is one decision as the operator has given it.
-type request struct {
-	Order
-	forced bool
+	SideTopic string `json:"sideTopic,omitempty"`
+	export.Counts
 }
 
 // requests returns the decisions in the order in which [AllUndecided] applies them.
-func (d Decisions) requests() []request {
-	var all []request
+func (d Decisions) requests() []Order {
+	var all []Order
 	add := func(topics []string, decision state.Decision, forced bool) {
 		for _, topic := range lo.Uniq(topics) {
-			all = append(all, request{Order: Order{Topic: topic, Decision: decision}, forced: forced})
+			all = append(all, Order{Topic: topic, Decision: decision, forced: forced})
 		}
 	}
 
 	add(d.Replay, state.Replayed, false)
 	add(d.ForceReplay, state.Replayed, true)
 	for _, topic := range slices.Sorted(maps.Keys(d.Copy)) {
-		all = append(all, request{Order: Order{Topic: topic, Decision: state.Copied, SideTopic: d.Copy[topic]}})
+		all = append(all, Order{Topic: topic, Decision: state.Copied, SideTopic: d.Copy[topic]})
 	}
 	add(d.Keep, state.Kept, false)
 	return all
@@ -95,7 +86,7 @@ func (d Decisions) requests() []request {
 
 // resolveDecisions checks the decisions, and returns an order for each topic that they apply to.
 func (s *salvaging) resolveDecisions() (map[string]Order, error) {
-	wildcards, named := lo.FilterReject(s.options.Decisions.requests(), func(r request, _ int) bool {
+	wildcards, named := lo.FilterReject(s.options.Decisions.requests(), func(r Order, _ int) bool {
 		return r.Topic == AllUndecided
 	})
 
@@ -143,7 +134,7 @@ func (s *salvaging) mayBeUndecided() []string {
 	return lo.Filter(lo.Union(s.incident.Undecided(), truncated), selected)
 }
 
-func (s *salvaging) check(r request, losses []*state.TopicLoss) (Order, error) {
+func (s *salvaging) check(r Order, losses []*state.TopicLoss) (Order, error) {
 	t := s.snapshot.Topic(r.Topic)
 	switch {
 	case export.IsInternal(r.Topic):
@@ -152,14 +143,14 @@ func (s *salvaging) check(r request, losses []*state.TopicLoss) (Order, error) {
 		return Order{}, errkind.Invalid.Wrap(advice.Errorf("%w; %s lists the topics that have lost records",
 			&kafka.NoTopicError{Topic: r.Topic}, advice.Step{Kind: advice.Report}))
 	case r.Decision == state.Copied:
-		return r.Order, s.checkSideTopic(r.Order)
+		return r, s.checkSideTopic(r)
 	case r.Decision == state.Kept:
-		return r.Order, nil
+		return r, nil
 	case t == nil:
 		return Order{}, errkind.Refused.Errorf("%s has been deleted; use --copy or --keep", r.Topic)
 	case s.hasOnlyEarlierLosses(t, losses):
 		return Order{}, errkind.Refused.Errorf("%s is not replayed: %w", r.Topic, errEarlierTopic)
-	case !t.MinISR.Known:
+	case !t.HasConfig():
 		return Order{}, errkind.Refused.Errorf("%s is not replayed: %w: %s",
 			r.Topic, errUnknownKind, textutil.JoinFirst(s.snapshot.Missing))
 	}
@@ -169,7 +160,7 @@ func (s *salvaging) check(r request, losses []*state.TopicLoss) (Order, error) {
 		return Order{}, errkind.Refused.Errorf("%s is not replayed: %s. Use --keep or --copy; if its owner is sure, "+
 			"use --force-replay", r.Topic, r.Hazard)
 	}
-	return r.Order, nil
+	return r, nil
 }
 
 func (s *salvaging) checkSideTopic(o Order) error {
@@ -180,7 +171,7 @@ func (s *salvaging) checkSideTopic(o Order) error {
 			"the copies keep their timestamps", o.SideTopic)
 	case o.SideTopic == o.Topic:
 		return errkind.Invalid.Errorf("%s cannot be its own side topic; use --replay", o.Topic)
-	case !side.MinISR.Known:
+	case !side.HasConfig():
 		return errkind.Refused.Errorf("%s cannot be a side topic: %w: %s",
 			o.SideTopic, errUnknownKind, textutil.JoinFirst(s.snapshot.Missing))
 	case export.KindOf(side) != export.Plain:
@@ -210,8 +201,16 @@ func (s *salvaging) scope(loss *state.TopicLoss, order Order) func(state.Tail) b
 	}
 }
 
+// decided is the result of carrying out orders.
+type decided struct {
+	replays []Replay
+	// unused has the topics of [Result.NothingToDecide].
+	unused   []string
+	problems []Problem
+}
+
 // decide carries out the orders. It stores their progress as it goes, also if the run is interrupted.
-func (s *salvaging) decide(ctx context.Context, sec *secured) error {
+func (s *salvaging) decide(ctx context.Context, sec *secured) (done decided, err error) {
 	// A decision also accepts a loss of unknown size, so that must be on record first.
 	s.settle(sec)
 	s.incident.Account(s.snapshot, s.state, s.store.Settled)
@@ -232,30 +231,32 @@ func (s *salvaging) decide(ctx context.Context, sec *secured) error {
 		}
 		delete(unused, loss.Topic)
 
-		err := s.carryOut(ctx, sec, loss, order, export.Export{Segments: segments[loss.TopicID]})
+		replays, problems, err := s.carryOut(ctx, sec, loss, order, export.Export{Segments: segments[loss.TopicID]})
+		done.replays = append(done.replays, replays...)
+		done.problems = append(done.problems, problems...)
 		if errors.Is(err, state.ErrTakenOver) {
-			return err
+			return done, err
 		}
 		if err == nil && time.Since(stored) < progressInterval {
 			continue
 		}
 
 		if err := errors.Join(err, s.store.Save(context.WithoutCancel(ctx))); err != nil {
-			return err
+			return done, err
 		}
 		stored = time.Now()
 	}
 
 	if len(unused) > 0 {
-		s.result.NothingToDecide = slices.Sorted(maps.Keys(unused))
-		s.operator.Notify(NothingToDecide{Topics: s.result.NothingToDecide})
+		done.unused = slices.Sorted(maps.Keys(unused))
+		s.operator.Notify(NothingToDecide{Topics: done.unused})
 	}
-	if len(s.result.Replays) == 0 {
-		return nil
+	if len(done.replays) == 0 {
+		return done, nil
 	}
 
-	s.operator.Notify(Replayed{Partitions: s.result.Replays})
-	return s.store.Save(context.WithoutCancel(ctx))
+	s.operator.Notify(Replayed{Partitions: done.replays})
+	return done, s.store.Save(context.WithoutCancel(ctx))
 }
 
 // acknowledges reports whether an order confirms findings that concern the topic as a whole.
@@ -266,43 +267,39 @@ func (s *salvaging) acknowledges(loss *state.TopicLoss) bool {
 // carryOut applies an order to one topic's loss. reachable has the exported segments that this machine can read.
 func (s *salvaging) carryOut(
 	ctx context.Context, sec *secured, loss *state.TopicLoss, order Order, reachable export.Export,
-) error {
-	replay := func(ctx context.Context) error { return s.replay(ctx, sec, loss, order, reachable) }
-	problems := len(s.problems)
-
-	if order.Decision == state.Kept {
+) (replays []Replay, problems []Problem, err error) {
+	if order.writes() {
+		err = s.store.Exclusively(ctx, func(ctx context.Context) (err error) {
+			replays, problems, err = s.replay(ctx, sec, loss, order, reachable)
+			return err
+		})
+	} else {
 		loss.Keep(s.scope(loss, order))
-	} else if err := s.store.Exclusively(ctx, replay); err != nil {
-		return err
 	}
 
-	if s.acknowledges(loss) && len(s.problems) == problems {
+	succeeded := err == nil && len(problems) == 0
+	if succeeded && s.acknowledges(loss) {
 		loss.Unacknowledged = false
 	}
-	return nil
+	return replays, problems, err
 }
 
 // replay writes the lost records of one topic to that topic, or to a side topic.
 func (s *salvaging) replay(
 	ctx context.Context, sec *secured, loss *state.TopicLoss, order Order, reachable export.Export,
-) error {
-	exported, obstacles, err := s.segmentsOf(ctx, loss, order, reachable)
-	for partition, obstacle := range obstacles {
-		s.fail(kafka.PartitionID{Topic: loss.Topic, Partition: partition}, obstacle)
-	}
+) (replays []Replay, problems []Problem, err error) {
+	exported, problems, err := s.segmentsOf(ctx, loss, order, reachable)
 	if len(exported.Segments) == 0 {
-		return err
+		return nil, problems, err
 	}
 
-	options, err := s.replayOptions(ctx, sec, exported)
+	evidence, err := s.evidence(ctx, sec, exported, s.incident.Find(loss.Topic, loss.TopicID))
 	if err != nil {
-		return err
+		return nil, problems, err
 	}
-	options.SideTopic = order.SideTopic
-	options.Known = state.KnownTails(s.incident.Find(loss.Topic, loss.TopicID)...)
-	options.LostAt = loss.Since
 
 	inScope := s.scope(loss, order)
+	options := export.ReplayOptions{Evidence: evidence, SideTopic: order.SideTopic, LostAt: loss.Since}
 	options.Only = func(partition, epoch int32, offset int64) bool {
 		return loss.HasTail(partition, epoch, offset, inScope)
 	}
@@ -310,16 +307,20 @@ func (s *salvaging) replay(
 	results, err := exported.Replay(ctx, s.client, s.snapshot, options)
 	s.recordTails(exported, results, map[*state.TopicLoss]state.Decision{loss: order.Decision})
 	for _, r := range results {
-		s.noteReplay(r, order)
+		id := s.partitionOf(r.Origin)
+		replays = append(replays, Replay{PartitionID: id, SideTopic: order.SideTopic, Counts: r.Counts})
+		if reason := whyUnfinished(r); reason != nil {
+			problems = append(problems, newProblem(id, reason))
+		}
 	}
-	return err
+	return replays, problems, err
 }
 
 // checkOrders returns, for a dry run, the first reason why an order would fail.
 func (s *salvaging) checkOrders(ctx context.Context) error {
 	for _, loss := range s.incident.Sorted() {
-		order, isOrdered := s.orders[loss.Topic]
-		if !isOrdered || order.Decision == state.Kept {
+		order := s.orders[loss.Topic]
+		if !order.writes() {
 			continue
 		}
 
@@ -329,8 +330,8 @@ func (s *salvaging) checkOrders(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if partition, found := lo.First(sortedKeys(obstacles)); found {
-			return errkind.Refused.Errorf("%s-%d: %w", loss.Topic, partition, obstacles[partition])
+		if first, found := lo.First(obstacles); found {
+			return errkind.Refused.Errorf("%s: %w", first.PartitionID, first.err)
 		}
 	}
 
@@ -349,9 +350,11 @@ func (s *salvaging) checkOrders(ctx context.Context) error {
 
 func (o Order) target() string { return cmp.Or(o.SideTopic, o.Topic) }
 
+func (o Order) writes() bool { return o.Decision == state.Replayed || o.Decision == state.Copied }
+
 // limitsOf returns the limits of the topic that an order writes to, if there is one.
 func (s *salvaging) limitsOf(ctx context.Context, order Order) (kafka.Limits, error) {
-	if order.Decision != state.Replayed && order.Decision != state.Copied {
+	if !order.writes() {
 		return nil, nil
 	}
 
@@ -363,16 +366,15 @@ func (s *salvaging) limitsOf(ctx context.Context, order Order) (kafka.Limits, er
 }
 
 // segmentsOf returns the segments of the partitions that an order is about. It leaves out a whole partition if one of
-// its tails cannot be written, because the order of its records would be wrong. obstacles says why, by partition.
+// its tails cannot be written, because the order of its records would be wrong. obstacles says why.
 func (s *salvaging) segmentsOf(
 	ctx context.Context, loss *state.TopicLoss, order Order, reachable export.Export,
-) (exported export.Export, obstacles map[int32]error, err error) {
+) (exported export.Export, obstacles []Problem, err error) {
 	limits, err := s.limitsOf(ctx, order)
 	if err != nil {
 		return exported, nil, err
 	}
 
-	obstacles = map[int32]error{}
 	found := lo.Keyify(reachable.IDs())
 	inScope := s.scope(loss, order)
 	isUndecided := loss.IsUndecided()
@@ -385,16 +387,19 @@ func (s *salvaging) segmentsOf(
 
 		// When exports are spread over several machines, the operator runs the command on each in turn. A tail that is
 		// already finished need not be readable on this machine.
-		isFinished := tail.Decision == order.Decision || tail.Decision != state.Copied && tail.Missing+tail.Uncertain == 0
+		needsNoWrite := tail.Decision != state.Copied && tail.Missing+tail.Uncertain == 0
+		isFinished := tail.Decision == order.Decision || needsNoWrite
+		mayBeLeftOut := isFinished && isUndecided
+
 		err := cmp.Or(s.checkTail(loss, tail, order, found), checkLimits(tail, order, limits))
-		if err != nil && isFinished && isUndecided {
+		if err != nil && mayBeLeftOut {
 			continue
 		}
 
 		if err != nil {
-			obstacles[tail.Partition] = err
+			obstacles = append(obstacles, newProblem(kafka.PartitionID{Topic: loss.Topic, Partition: tail.Partition}, err))
 		}
-		ready[tail.Partition] = obstacles[tail.Partition] == nil
+		ready[tail.Partition] = err == nil && lo.ValueOr(ready, tail.Partition, true)
 	}
 
 	wanted := lo.Keyify(loss.Segments())
@@ -429,28 +434,17 @@ func (s *salvaging) checkTail(loss *state.TopicLoss, tail state.Tail, order Orde
 	return nil
 }
 
-func (s *salvaging) noteReplay(r export.Result, order Order) {
-	id := s.partitionOf(r.Origin)
+func whyUnfinished(r export.Result) error {
 	switch {
 	case r.Err != nil:
-		s.fail(id, r.Err)
+		return r.Err
 	case r.Blocked > 0:
-		s.fail(id, errors.New("a transaction is still open, until at most its transaction.timeout.ms; running this "+
-			"command again duplicates nothing"))
+		return errors.New("a transaction is still open, until at most its transaction.timeout.ms; running this " +
+			"command again duplicates nothing")
 	case slices.ContainsFunc(r.Tails, func(t export.Tail) bool { return t.Uncertain > 0 }):
-		s.fail(id, advice.Errorf("the commit of a transaction may be on a broker that is not salvaged yet, or in an export "+
+		return advice.Errorf("the commit of a transaction may be on a broker that is not salvaged yet, or in an export "+
 			"on another machine. Do what %s shows, copy all exports into one --export-dir, and run this command again; or "+
-			"leave these records out with --keep", advice.Step{Kind: advice.Status}))
+			"leave these records out with --keep", advice.Step{Kind: advice.Status})
 	}
-
-	s.result.Replays = append(s.result.Replays, Replay{
-		PartitionID: id,
-		SideTopic:   order.SideTopic,
-		Replayed:    r.Replayed,
-		Present:     r.Present,
-		Aborted:     r.Aborted,
-		Open:        r.Open,
-		Blocked:     r.Blocked,
-		Superseded:  r.Superseded,
-	})
+	return nil
 }

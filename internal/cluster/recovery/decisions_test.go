@@ -43,7 +43,7 @@ func (c *sites) row(topic string) state.TopicReport {
 }
 
 // failOverLosing fails over to west, which has missed what write does to the topics.
-func (c *sites) failOverLosing(write func(), topics ...string) recovery.Result {
+func (c *sites) failOverLosing(write func(), topics ...string) outcome {
 	c.lagOn(topics...)
 	write()
 	c.killEast()

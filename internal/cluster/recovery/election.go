@@ -37,25 +37,12 @@ type ElectionOptions struct {
 	Gaps state.GapRequest
 }
 
-// Candidate is the outcome of comparing the logs of a leaderless partition.
-type Candidate struct {
-	kafka.PartitionID
-	// Leader is the broker with the best log, or -1 if none can be elected, for the reason in Problem.
-	Leader  int32  `json:"leader"`
-	Problem string `json:"problem,omitempty"`
-	// Offline are the replicas that could not be compared.
-	Offline []int32 `json:"offline,omitempty"`
-	// LosslessIfDisksIntact promises that the leader has every record acknowledged with acks=all, unless a live replica
-	// has lost some from its disk.
-	LosslessIfDisksIntact bool `json:"losslessIfDisksIntact"`
-}
-
-// election is a run of [Elect], and of [Failover], which adds a site.
+// election is the plan of [Elect], and of [Failover], which adds a site. No step changes it.
 type election struct {
 	*run
 	options ElectionOptions
 	// site has the lasting changes of a failover. It is zero for an election alone.
-	site site
+	site Site
 	// possible and blocked are the leaderless partitions with and without a candidate.
 	possible, blocked []operate.Election
 	// winners maps each partition in possible to its planned leader.
@@ -70,9 +57,6 @@ type election struct {
 	// overrides and gapSettings are the parts of changes that are rolled back after the elections.
 	overrides   state.TemporaryOverrides
 	gapSettings kafka.ConfigUpdates
-
-	// elected counts the elections that have been submitted.
-	elected int
 }
 
 // Elect elects the best log of each selected partition that has no leader, and leaves observer lists, assignments and
@@ -83,13 +67,7 @@ type election struct {
 func Elect(
 	ctx context.Context, client *kafka.Client, s *kafka.Snapshot, o ElectionOptions, operator Operator,
 ) (Result, error) {
-	r, err := newRun(client, s, o.Options, operator)
-	if err != nil {
-		return Result{}, err
-	}
-
-	err = (&election{run: r, options: o}).perform(ctx, nil)
-	return r.result, err
+	return runElection(ctx, client, s, nil, o, operator)
 }
 
 func (e *election) isFailover() bool { return len(e.site.Racks) > 0 }
@@ -101,25 +79,28 @@ func (e *election) selects(p health.Partition) bool {
 	return e.Selection.Selects(p)
 }
 
-// perform plans the run and carries it out. racks is empty for an election alone.
-func (e *election) perform(ctx context.Context, racks []string) error {
-	e.client.ReadLeaderlessGaps(ctx, e.snapshot)
-	undo := e.plannedUndo()
-	e.snapshot = e.afterUndo()
-
-	needed, err := e.plan(racks)
+// runElection plans a run and carries it out. racks is empty for an election alone.
+func runElection(
+	ctx context.Context, client *kafka.Client, s *kafka.Snapshot, racks []string, o ElectionOptions, operator Operator,
+) (result Result, err error) {
+	r, err := newRun(client, s, o.Options, operator)
 	if err != nil {
-		return err
+		return result, err
 	}
+
+	client.ReadLeaderlessGaps(ctx, s)
+	e := &election{run: r.at(r.afterUndo()), options: o}
+	needed, err := e.plan(racks)
+	result.Elections = slices.Concat(e.blocked, e.possible)
 	if !needed {
-		return e.reportNothingToDo()
+		return result, err
 	}
 
 	if err := e.chooseGaps(); err != nil {
-		return err
+		return result, err
 	}
 	if err := e.establishFencing(ctx); err != nil {
-		return err
+		return result, err
 	}
 
 	e.sizeGaps(ctx)
@@ -127,11 +108,21 @@ func (e *election) perform(ctx context.Context, racks []string) error {
 	maps.Copy(e.changes.Config, e.gapSettings)
 
 	if err := e.checkCapacity(); err != nil {
-		return err
+		return result, err
 	}
 
-	_, err = e.approve(ctx, e.proposal(undo), e.steps()...)
-	return err
+	p := e.proposal(r.plannedUndo())
+	result.GapPlan = p.Gaps
+	result.Staleness = p.Staleness
+	err = e.approve(ctx, p, operate.Plan{Question: p.question(), Risks: p.Staleness.Risks(), Steps: e.steps(&result)})
+	return result, err
+}
+
+// at returns the same plan with another snapshot.
+func (e *election) at(s *kafka.Snapshot) *election {
+	later := *e
+	later.run = e.run.at(s)
+	return &later
 }
 
 // plan derives the elections and the new roles from the snapshot alone, and reports whether there is anything to do.
@@ -155,7 +146,7 @@ func (e *election) plan(racks []string) (needed bool, err error) {
 		return false, errkind.Refused.Errorf("no replica is electable: see the last column")
 	}
 	if electsNothing && !e.site.changesAnything() {
-		return false, nil
+		return false, e.reportNothingToDo()
 	}
 
 	if e.changes, err = operate.PlanUnclean(&moved, e.possible, e.options.WholeRack); err != nil {
@@ -172,7 +163,6 @@ func (e *election) plan(racks []string) (needed bool, err error) {
 }
 
 func (e *election) compareLogs(s *kafka.Snapshot) {
-	e.winners = map[kafka.PartitionID]int32{}
 	for _, planned := range operate.PlanElections(s) {
 		switch p, _ := health.Find(s, planned.PartitionID); {
 		case !e.selects(p):
@@ -180,24 +170,17 @@ func (e *election) compareLogs(s *kafka.Snapshot) {
 			e.blocked = append(e.blocked, planned)
 		default:
 			e.possible = append(e.possible, planned)
-			e.winners[planned.PartitionID] = planned.Leader
 		}
 	}
 
-	all := slices.Concat(e.blocked, e.possible)
-	for _, planned := range all {
-		e.result.Elections = append(e.result.Elections, Candidate{
-			PartitionID:           planned.PartitionID,
-			Leader:                planned.Leader,
-			Problem:               planned.Problem,
-			Offline:               planned.Offline,
-			LosslessIfDisksIntact: planned.Safe,
-		})
-	}
-
-	if len(all) > 0 {
+	e.winners = leadersOf(e.possible)
+	if all := slices.Concat(e.blocked, e.possible); len(all) > 0 {
 		e.operator.Notify(LogsCompared{Elections: all})
 	}
+}
+
+func leadersOf(elections []operate.Election) map[kafka.PartitionID]int32 {
+	return lo.Associate(elections, func(e operate.Election) (kafka.PartitionID, int32) { return e.PartitionID, e.Leader })
 }
 
 func (e *election) reportNothingToDo() error {
@@ -236,42 +219,50 @@ func (e *election) proposal(undo safety.Plan) Proposal {
 		Staleness: operate.StalenessOf(e.possible, e.state),
 	}
 
-	e.result.Staleness = p.Staleness
-
 	if e.isFailover() {
-		p.Site = &e.site.Site
+		p.Site = &e.site
 	} else {
 		p.MayLowerMinISR = e.snapshot.Topic(txn.StateTopic) != nil
-	}
-	if !e.SkipExport {
-		p.ExportDir = e.dir
 	}
 	return p
 }
 
+// question asks for a failover or an election.
+func (p Proposal) question() string {
+	switch {
+	case p.Site == nil:
+		return "Elect " + textutil.Count(p.Elections, "leader") + p.Staleness.Clause() + "?"
+	case len(p.Site.Topics) == 0:
+		return "The site is back. End the interrupted failover?"
+	}
+	return fmt.Sprintf("Fail over %s to %s%s?",
+		textutil.Count(len(p.Site.Topics), "topic"), textutil.JoinAnd(p.Site.Racks), p.Staleness.Clause())
+}
+
 // undoInterruptedElection rolls back an interrupted run. Restoring the order of the replicas can raise leader epochs,
-// so it then copies the new epochs into the snapshot that the plan is based on.
-func (e *election) undoInterruptedElection(ctx context.Context) error {
+// so it returns the plan with the new epochs in its snapshot.
+func (e *election) undoInterruptedElection(ctx context.Context) (*election, error) {
 	reorders := len(e.state.TemporaryOverrides.Assignments) > 0
 	if err := e.undoInterrupted(ctx); err != nil || !reorders {
-		return err
+		return e, err
 	}
 
 	now, err := e.client.Snapshot(ctx)
 	if err != nil {
-		return err
+		return e, err
 	}
 
+	rebased := e.snapshot.Clone()
 	for id := range e.winners {
-		planned := e.snapshot.Partition(id.Topic, id.Partition)
+		planned := rebased.Partition(id.Topic, id.Partition)
 		p := now.Partition(id.Topic, id.Partition)
 		if p == nil || !slices.Equal(p.Replicas, planned.Replicas) || hadLeaderSince(p, planned.LeaderEpoch) {
-			return fmt.Errorf("the interrupted run is undone, and %s has changed since the plan was made; "+
+			return e, fmt.Errorf("the interrupted run is undone, and %s has changed since the plan was made; "+
 				"run the command again", id)
 		}
 		planned.LeaderEpoch = p.LeaderEpoch
 	}
-	return nil
+	return e.at(rebased), nil
 }
 
 // exportEndangered saves the records that live replicas could lose in the elections.
@@ -309,16 +300,16 @@ func (e *election) exportEndangered(ctx context.Context) error {
 
 // storePlan stores the truncation offsets and the open transactions. It must run before the elections, because new
 // writes make both impossible to determine.
-func (e *election) storePlan(ctx context.Context) (repair transactionRepair, err error) {
+func (e *election) storePlan(ctx context.Context) (found openTransactions, err error) {
 	e.noteIncident(e.state, e.incident)
 	e.record(e.state)
 
-	if e.state.Needs(state.EndTransactions) {
-		if repair, err = e.findTransactions(ctx, e.search(e.futureLeader)); err != nil {
-			return repair, err
+	if e.state.Transactions.MayHang {
+		if found, err = e.findTransactions(ctx, e.search(e.futureLeader)); err != nil {
+			return found, err
 		}
 	}
-	return repair, e.store.Save(ctx)
+	return found, e.store.Save(ctx)
 }
 
 // record adds the plan to a state.
@@ -335,7 +326,9 @@ func (e *election) record(stored *state.State) {
 	})
 
 	stored.TemporaryOverrides = e.overrides
-	e.site.record(stored)
+	recordMinISR(stored, e.site.MinISR)
+	stored.MaxLag = lo.UniqBy(slices.Concat(stored.MaxLag, e.site.MaxLag), // the first has the original value
+		func(d state.ConfigOverride) string { return d.Key })
 	if e.isFailover() {
 		stored.Failback = e.extendFailback(stored.Failback)
 	}
@@ -360,7 +353,7 @@ func (e *election) recordTruncation(stored *state.State, id kafka.PartitionID, w
 	stored.Epochs.Set(id, int64(p.LeaderEpoch))
 	stored.TruncationOffsets.Set(id, winner.End.Value)
 	stored.RequireRewind(id, winner.End.Value) // until the offset gap has been seen
-	stored.Require(state.EndTransactions)
+	stored.Transactions.MayHang = true
 }
 
 // configure applies everything but the elections.
@@ -369,25 +362,27 @@ func (e *election) configure(ctx context.Context) error {
 	changes.Deferred = changes.Unclean
 	changes.Unclean = nil
 
-	if err := e.elect(ctx, changes); err != nil {
+	if err := e.apply(ctx, changes); err != nil {
 		return err
 	}
-	return e.site.lowerMinISR(ctx, e.client)
+	if _, err := safety.AwaitConfig(ctx, e.client, changes.Config); err != nil {
+		return err
+	}
+	return e.setMinISR(ctx, e.site.MinISR)
 }
 
 // electApplications elects all leaders but the transaction coordinators, and writes their lost markers at once.
-func (e *election) electApplications(ctx context.Context, repair *transactionRepair) error {
-	open := repair.open
-
+func (e *election) electApplications(ctx context.Context, open []txn.Open) (done TransactionsEnded, err error) {
 	// Some coordinators already accept commits: they survived, or a failover of other topics brought them back. Fence
 	// their producers first, or a commit could publish records that must be aborted.
 	publishers, err := e.search(e.leaderOf).FindPublishers(ctx, open)
 	if err != nil {
-		return err
+		return done, err
 	}
-	if _, err := e.fenceWhenWritable(ctx, publishers); err != nil {
-		return err
+	if err := e.fenceWhenWritable(ctx, publishers, &done); err != nil {
+		return done, err
 	}
+	done.Left = false // once its transaction has a marker, a producer that was not fenced is harmless
 
 	// A coordinator that was already ending a transaction could not add our partitions to it. That coordinator blocks
 	// its producer only until the transaction's own partitions have leaders. So first elect, and abort on, the
@@ -398,152 +393,127 @@ func (e *election) electApplications(ctx context.Context, repair *transactionRep
 			first[o.PartitionID] = true
 		}
 	}
-	if len(first) > 0 {
-		if err := e.electAndEnd(ctx, repair, func(id kafka.PartitionID) bool { return first[id] }); err != nil {
-			return err
+
+	for _, isFirst := range []bool{true, false} {
+		inWave := func(id kafka.PartitionID) bool { return first[id] == isFirst && id.Topic != txn.StateTopic }
+		if err := e.elect(ctx, inWave); err != nil {
+			return done, err
+		}
+
+		hanging := lo.Filter(open, func(o txn.Open, _ int) bool { return o.Hanging && inWave(o.PartitionID) })
+		end := func(s *kafka.Snapshot) error { return e.endTransactions(ctx, s, hanging, &done) }
+		if err := e.whileWritable(ctx, txn.PartitionsOf(hanging), end); err != nil {
+			return done, err
 		}
 	}
-	return e.electAndEnd(ctx, repair, func(id kafka.PartitionID) bool { return !first[id] && id.Topic != txn.StateTopic })
+	return done, nil
 }
 
-// electAndEnd elects the leaders of some partitions, and ends their hanging transactions.
-func (e *election) electAndEnd(
-	ctx context.Context, repair *transactionRepair, selected func(kafka.PartitionID) bool,
-) error {
-	if err := e.electWhere(ctx, selected); err != nil {
-		return err
-	}
-
-	open := lo.Filter(repair.open, func(o txn.Open, _ int) bool { return selected(o.PartitionID) })
-	unended, err := e.endWhenWritable(ctx, open)
-	repair.left += unended
-	return err
-}
-
-func (e *election) electWhere(ctx context.Context, selected func(kafka.PartitionID) bool) error {
-	wave := lo.Filter(e.changes.Unclean, func(p safety.Election, _ int) bool { return selected(p.PartitionID) })
-	if len(wave) == 0 {
+// elect elects the planned leaders of some partitions, and waits for them.
+func (e *election) elect(ctx context.Context, selected func(kafka.PartitionID) bool) error {
+	var wave safety.Plan
+	wave.Unclean = lo.Filter(e.changes.Unclean, func(p safety.Election, _ int) bool { return selected(p.PartitionID) })
+	if len(wave.Unclean) == 0 {
 		return nil
 	}
-	return e.elect(ctx, safety.Plan{Unclean: wave})
-}
 
-func (e *election) endWhenWritable(ctx context.Context, open []txn.Open) (unended int, err error) {
-	hangs := func(p health.Partition) bool {
-		return slices.ContainsFunc(open, func(o txn.Open) bool { return o.Hanging && o.PartitionID == p.PartitionID() })
+	err := e.apply(ctx, wave)
+	if errkind.Of(err) == errkind.Refused {
+		return errors.New(err.Error()) // a refusal would promise that nothing has changed
 	}
-	// A replica that is far behind must not keep the transaction coordinators offline.
-	s, err := e.awaitWritable(ctx, hangs)
-	if s == nil || ctx.Err() != nil {
-		return 0, cmp.Or(err, ctx.Err())
+	if err != nil {
+		return err
 	}
-	return e.endHanging(ctx, s, open)
+	return operate.AwaitLeaders(ctx, e.client, wave)
 }
 
 // electCoordinators elects the transaction coordinators, and immediately fences the producers whose latest state the
 // coordinators have lost. A producer that is already retrying can still reach its coordinator first.
-func (e *election) electCoordinators(ctx context.Context, repair *transactionRepair) error {
-	if !e.state.Needs(state.EndTransactions) {
-		return nil // the run elects nothing
+func (e *election) electCoordinators(
+	ctx context.Context, found openTransactions, done TransactionsEnded,
+) (TransactionsEnded, error) {
+	if !e.state.Transactions.MayHang {
+		return done, nil // the run elects nothing
 	}
 
 	search := e.search(e.futureLeader)
-	outdated, err := search.FindOutdated(ctx, repair.open)
+	outdated, err := search.FindOutdated(ctx, found.open)
 	if err != nil {
-		return err
+		return done, err
 	}
 
-	if err := e.electWhere(ctx, func(id kafka.PartitionID) bool { return id.Topic == txn.StateTopic }); err != nil {
-		return err
+	if err := e.elect(ctx, func(id kafka.PartitionID) bool { return id.Topic == txn.StateTopic }); err != nil {
+		return done, err
 	}
-
-	unfenced, err := e.fenceWhenWritable(ctx, outdated)
-	if err != nil {
-		return err
+	if err := e.fenceWhenWritable(ctx, outdated, &done); err != nil {
+		return done, err
 	}
-	repair.left += unfenced
 
 	isElected := func(id kafka.PartitionID, _ int64) bool { return lo.HasKey(e.winners, id) }
 	e.state.Transactions.Unsearched.DeleteFunc(isElected)
-	repair.left += len(e.state.Transactions.Unsearched)
-	return e.concludeTransactions(ctx, search, *repair)
+	done.Left = done.Left || len(e.state.Transactions.Unsearched) > 0
+	return e.concludeTransactions(ctx, search, found, done)
 }
 
-func (e *election) fenceWhenWritable(ctx context.Context, outdated []txn.Outdated) (left int, err error) {
-	if len(outdated) == 0 {
-		return 0, nil
-	}
-
+func (e *election) fenceWhenWritable(ctx context.Context, outdated []txn.Outdated, done *TransactionsEnded) error {
 	ids := lo.Map(outdated, func(t txn.Outdated, _ int) kafka.PartitionID { return t.PartitionID })
-	s, err := e.awaitWritable(ctx, func(p health.Partition) bool { return slices.Contains(ids, p.PartitionID()) })
-	if s == nil || ctx.Err() != nil {
-		return 0, err
-	}
-
-	return e.whileWritable(ctx, s, ids, func(s *kafka.Snapshot) (int, error) {
-		return e.fenceProducers(ctx, s, outdated)
-	})
+	return e.whileWritable(ctx, ids, func(s *kafka.Snapshot) error { return e.fenceProducers(ctx, s, outdated, done) })
 }
 
-func (e *election) endHanging(ctx context.Context, s *kafka.Snapshot, open []txn.Open) (unended int, err error) {
-	ids := lo.FilterMap(open, func(o txn.Open, _ int) (kafka.PartitionID, bool) { return o.PartitionID, o.Hanging })
-	return e.whileWritable(ctx, s, ids, func(s *kafka.Snapshot) (int, error) { return e.endTransactions(ctx, s, open) })
-}
-
-// whileWritable calls end, which ends transactions in the given partitions. Where min.insync.replicas would reject the
-// markers, it is lowered for the duration of the call. A failover has lowered it already.
+// whileWritable waits for the ISRs of some partitions, and calls end, which ends transactions in them. Where
+// min.insync.replicas would reject the markers, it is lowered for the duration of the call. A failover has lowered it
+// already.
 //
 // The transactions cannot be left to [Salvage]: as soon as writes work, a producer's next commit would publish its
 // hanging transaction, even if that transaction was aborted.
 func (e *election) whileWritable(
-	ctx context.Context, s *kafka.Snapshot, ids []kafka.PartitionID, end func(*kafka.Snapshot) (int, error),
-) (unended int, err error) {
-	inSync := map[string]int32{}
-	for _, id := range ids {
-		if p, exists := health.Find(s, id); exists && p.State() == health.BelowMinISR {
-			inSync[id.Topic] = min(int32(len(p.ISR)), lo.ValueOr(inSync, id.Topic, p.Topic.MinISR.Value))
-		}
+	ctx context.Context, ids []kafka.PartitionID, end func(*kafka.Snapshot) error,
+) (err error) {
+	if len(ids) == 0 {
+		return nil
 	}
 
-	if len(inSync) == 0 || e.isFailover() {
+	// A replica that is far behind must not keep the transaction coordinators offline.
+	s, err := e.awaitWritable(ctx, func(p health.Partition) bool { return slices.Contains(ids, p.PartitionID()) })
+	if s == nil || ctx.Err() != nil {
+		return cmp.Or(err, ctx.Err())
+	}
+
+	lowered := lowering{}
+	originals := map[string]kafka.Value[int32]{}
+	for _, id := range ids {
+		if p, exists := health.Find(s, id); exists && p.State() == health.BelowMinISR {
+			lowered.add(p.Topic, len(p.ISR))
+			originals[id.Topic] = kafka.Value[int32]{Value: p.Topic.MinISR.Value, Known: p.Topic.OwnMinISR}
+		}
+	}
+	if len(lowered) == 0 || e.isFailover() {
 		return end(s)
 	}
 
-	var lowered site
-	originals := map[string]kafka.Value[int32]{}
-	for topic, count := range inSync {
-		t := s.Topic(topic)
-		lowered.MinISR = append(lowered.MinISR,
-			state.MinISR{Topic: topic, Original: t.MinISR.Value, Inherited: !t.OwnMinISR, Lowered: count})
-		originals[topic] = kafka.Value[int32]{Value: t.MinISR.Value, Known: t.OwnMinISR}
-	}
-
 	before := e.state.MinISR
-	lowered.record(e.state)
+	recordMinISR(e.state, sortedValues(lowered))
 	if err := e.store.Save(ctx); err != nil {
-		return 0, err
+		return err
 	}
-
-	lowerAndEnd := func() (int, error) {
-		if err := lowered.lowerMinISR(ctx, e.client); err != nil {
-			return 0, err
-		}
-
-		current, err := e.client.Snapshot(ctx)
-		if err != nil {
-			return 0, err
-		}
-		return end(current)
-	}
-	unended, err = lowerAndEnd()
 
 	// Restore the setting even after a failure or an interruption.
-	if restoreErr := operate.SetMinISR(context.WithoutCancel(ctx), e.client, originals); restoreErr != nil {
-		return 0, errors.Join(err, restoreErr)
-	}
+	defer func() {
+		restoreErr := operate.SetMinISR(context.WithoutCancel(ctx), e.client, originals)
+		if restoreErr == nil {
+			e.state.MinISR = before
+		}
+		err = errors.Join(err, restoreErr)
+	}()
 
-	e.state.MinISR = before
-	return unended, err
+	if err := e.setMinISR(ctx, sortedValues(lowered)); err != nil {
+		return err
+	}
+	s, err = e.client.Snapshot(ctx)
+	if err != nil {
+		return err
+	}
+	return end(s)
 }
 
 func (e *election) futureLeader(id kafka.PartitionID) int32 {
@@ -553,7 +523,7 @@ func (e *election) futureLeader(id kafka.PartitionID) int32 {
 	return e.leaderOf(id)
 }
 
-func (e *election) elect(ctx context.Context, plan safety.Plan) error {
+func (e *election) apply(ctx context.Context, plan safety.Plan) error {
 	// The fencing holds only for the leaders that were known when it was established.
 	sameEpochs := func(now *kafka.Snapshot) error {
 		for _, planned := range slices.Concat(plan.Unclean, plan.Deferred) {
@@ -569,19 +539,7 @@ func (e *election) elect(ctx context.Context, plan safety.Plan) error {
 		sameEpochs = nil
 	}
 
-	if err := safety.ApplyIf(ctx, e.client, plan, e.losses, sameEpochs); err != nil {
-		if errkind.Of(err) == errkind.Refused && e.elected > 0 {
-			return errors.New(err.Error()) // a refusal would promise that nothing has changed
-		}
-		return err
-	}
-
-	e.elected += len(plan.Unclean)
-	if len(plan.Unclean) == 0 {
-		_, err := safety.AwaitConfig(ctx, e.client, plan.Config)
-		return err
-	}
-	return operate.AwaitLeaders(ctx, e.client, plan)
+	return safety.ApplyIf(ctx, e.client, plan, e.losses, sameEpochs)
 }
 
 // hadLeaderSince reports whether a leaderless partition has had a leader since it was leaderless in an earlier epoch. A
@@ -617,22 +575,10 @@ func (e *election) settleRegained() error {
 	return regained.MarkSalvaged()
 }
 
-// finish reports whether writes work, and what is left. waitErr is why some leaders have too few replicas in sync.
-func (e *election) finish(ctx context.Context, began time.Time, waitErr error) error {
-	if e.supersedes(e.state.Running) {
-		e.state.Running = nil
-	}
-	if err := e.settleRegained(); err != nil {
-		return err
-	}
-
-	s, err := operate.SnapshotAfterChange(ctx, e.client)
-	if err != nil {
-		return err
-	}
-
-	done := Done{Leaders: len(e.possible), Racks: e.site.Racks, Took: time.Since(began)}
-	for p := range health.Partitions(s) {
+// checkWrites reports on how many of the selected partitions writes work. The snapshot must be current.
+func (e *election) checkWrites(began time.Time) Done {
+	done := Done{Leaders: len(e.possible), Took: time.Since(began)}
+	for p := range health.Partitions(e.snapshot) {
 		// If the lost site returned while the failover was interrupted, no topic has moved. Count the operator's
 		// selection instead, because "0 of 0 partitions" would look like success.
 		if e.selects(p) || len(e.site.Topics) == 0 && e.Selection.Selects(p) {
@@ -643,25 +589,35 @@ func (e *election) finish(ctx context.Context, began time.Time, waitErr error) e
 		}
 	}
 
-	e.result.ApplicationsAtRisk = state.ApplicationsAtRisk(s, lo.Keys(e.state.TruncationOffsets), e.incident.Streams)
-	done.AtRisk = e.result.ApplicationsAtRisk
+	done.AtRisk = state.ApplicationsAtRisk(e.snapshot, lo.Keys(e.state.TruncationOffsets), e.incident.Streams)
 	e.operator.Notify(done)
+	return done
+}
 
-	e.snapshot = s
-	if err := e.conclude(ctx); err != nil {
-		return err
+// finish stores and returns what is left. waitErr is why some leaders have too few replicas in sync.
+func (e *election) finish(ctx context.Context, done Done, waitErr error) (*state.Outstanding, error) {
+	if e.supersedes(e.state.Running) {
+		e.state.Running = nil
 	}
-	e.adviseAfterElection()
+
+	open, err := e.conclude(ctx)
+	if err != nil {
+		return nil, err
+	}
+	e.adviseAfterElection(open)
 
 	switch {
 	case len(e.blocked) > 0:
-		return fmt.Errorf("no leader was elected for %s; run the command again for details",
+		return open, fmt.Errorf("no leader was elected for %s; run the command again for details",
 			textutil.Count(len(e.blocked), "partition"))
 	case e.isFailover() && done.Writable < done.Partitions:
-		return advice.Errorf("%w; %s shows the next steps", cmp.Or(waitErr, errors.New("writes still fail on "+
+		return open, advice.Errorf("%w; %s shows the next steps", cmp.Or(waitErr, errors.New("writes still fail on "+
 			textutil.Count(done.Partitions-done.Writable, "partition"))), advice.Step{Kind: advice.Status})
 	}
-	return nil
+	return open, nil
 }
 
-func sortedKeys[V any](m map[int32]V) []int32 { return slices.Sorted(maps.Keys(m)) }
+// sortedValues returns the values in the order of their keys.
+func sortedValues[V any](m map[string]V) []V {
+	return lo.Map(slices.Sorted(maps.Keys(m)), func(key string, _ int) V { return m[key] })
+}

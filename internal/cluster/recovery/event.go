@@ -120,14 +120,21 @@ type GroupsRepaired struct{ Result group.Result }
 // GroupsUnreachable reports that a failover has left the groups to [Salvage].
 type GroupsUnreachable struct{ Reason error }
 
-// TransactionsEnded has the hanging transactions that got their markers. Left is set if others may still hang.
+// TransactionsEnded is what a run has done about transactions and their producers.
 type TransactionsEnded struct {
-	Ended []txn.Open
-	Left  bool
-	// Published, Fenced and Stuck are as in [Result]. Denied has the transactional IDs that the run lacks the
-	// permission to fence.
-	Published             []txn.Published
-	Fenced, Stuck, Denied []string
+	// Transactions are the hanging transactions that the run has ended.
+	Transactions []txn.Open `json:"transactions,omitempty"`
+	// Published are the transactions that should have been aborted, but that their producer's next commit made visible
+	// first, for example while the run was interrupted.
+	Published []txn.Published `json:"publishedTransactions,omitempty"`
+	// Fenced are the transactional IDs whose producers must restart; see [txn.Outdated].
+	Fenced []string `json:"fencedTransactionalIds,omitempty"`
+	// Stuck are the transactional IDs that producers cannot use any more; see [txn.Open.Stuck].
+	Stuck []string `json:"stuckTransactionalIds,omitempty"`
+	// Denied has the transactional IDs that the run lacks the permission to fence.
+	Denied []string `json:"-"`
+	// Left is set if transactions may still hang, or producers are not fenced yet.
+	Left bool `json:"-"`
 }
 
 // GapsChecked reports which of the new leaders have written an offset gap.
@@ -136,7 +143,6 @@ type GapsChecked struct{ Outcome GapOutcome }
 // Done reports that the leaders are elected, and how many of the selected partitions accept writes.
 type Done struct {
 	Leaders              int
-	Racks                []string
 	Partitions, Writable int
 	// Took counts from the confirmation.
 	Took   time.Duration
@@ -187,5 +193,5 @@ type Closed struct {
 	LacksVoters bool
 }
 
-// Advised has the run's [Result.Advice].
+// Advised has alternative procedures for what to do next.
 type Advised struct{ Alternatives []advice.Procedure }

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
@@ -118,18 +119,31 @@ var (
 	salvage = salvageWith(recovery.SalvageOptions{Decisions: replayAll})
 )
 
-func (c *sites) try(run command) (recovery.Result, error) {
+// outcome is the result of a run, with its last advice.
+type outcome struct {
+	recovery.Result
+	Advice []advice.Procedure
+}
+
+func (c *sites) try(run command) (o outcome, err error) {
 	c.events = nil
 	time.Sleep(time.Second) // on the fake clock, for a new export directory
 	client := kafka.NewClient(c.Cluster)
 	s, err := client.Inspect(c.t.Context())
 	if err != nil {
-		return recovery.Result{}, err
+		return o, err
 	}
-	return run(c.t.Context(), client, s, c)
+
+	o.Result, err = run(c.t.Context(), client, s, c)
+	for _, event := range c.events {
+		if advised, ok := event.(recovery.Advised); ok {
+			o.Advice = advised.Alternatives
+		}
+	}
+	return o, err
 }
 
-func (c *sites) run(run command) recovery.Result {
+func (c *sites) run(run command) outcome {
 	c.t.Helper()
 	result, err := c.try(run)
 	require.NoError(c.t, err)

@@ -167,7 +167,7 @@ func chooseGap(topic string, request state.GapRequest, stored kafka.Observers) T
 
 // checkGapSupport refuses if the cluster cannot write offset gaps.
 func (e *election) checkGapSupport() error {
-	for _, broker := range sortedKeys(e.snapshot.States) {
+	for _, broker := range slices.Sorted(maps.Keys(e.snapshot.States)) {
 		if protocol := e.snapshot.States[broker].OldProtocol; protocol != "" && e.snapshot.Observers.ZooKeeper {
 			return errkind.Refused.Errorf("broker %d has inter.broker.protocol.version %s, but an offset gap needs 3.2. "+
 				"To go on without a gap, pass --offset-gap off", broker, protocol)
@@ -209,7 +209,6 @@ func (e *election) sizeGaps(ctx context.Context) {
 			e.gaps.Topics[i].Size = largest
 		}
 	}
-	e.result.GapPlan = e.gaps
 }
 
 // updates returns the changes that put the plan into effect. Only with ZooKeeper does it use the cluster default, which
@@ -322,14 +321,13 @@ func originalGapSettings(s *kafka.Snapshot, settings []state.ConfigOverride) kaf
 
 // confirmGaps reports which of the new leaders have written a gap, and releases the settings. It returns a snapshot
 // with the gaps.
-func (e *election) confirmGaps(ctx context.Context) (*kafka.Snapshot, error) {
-	s, err := e.readGaps(ctx)
+func (e *election) confirmGaps(ctx context.Context) (outcome GapOutcome, s *kafka.Snapshot, err error) {
+	s, err = e.readGaps(ctx)
 	if err != nil {
-		return nil, err
+		return outcome, nil, err
 	}
 	e.releaseGapSettings(s, false)
 
-	outcome := &e.result.GapOutcome
 	for t, p := range s.Partitions() {
 		id := kafka.PartitionID{Topic: t.Name, Partition: p.ID}
 		truncatedAt, truncated := e.state.TruncationOffsets.Get(id)
@@ -351,14 +349,14 @@ func (e *election) confirmGaps(ctx context.Context) (*kafka.Snapshot, error) {
 			outcome.Reusing = append(outcome.Reusing, resume)
 		}
 	}
-	e.operator.Notify(GapsChecked{Outcome: *outcome})
+	e.operator.Notify(GapsChecked{Outcome: outcome})
 
 	e.state.Rewinds.Offsets.DeleteFunc(func(id kafka.PartitionID, truncatedAt int64) bool {
 		p := s.Partition(id.Topic, id.Partition)
 		beginsAtTruncation := func(gap kafka.OffsetRange) bool { return gap.From == truncatedAt }
 		return p == nil || !kafka.TakesGap(id.Topic) || slices.ContainsFunc(p.Log(p.Leader).Gaps, beginsAtTruncation)
 	})
-	return s, nil
+	return outcome, s, nil
 }
 
 // restoreGapSettings restores the settings that an election has had to leave in place. The run must have saved its

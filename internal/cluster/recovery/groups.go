@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/kafka/recordbatch"
 	"observer-patch/internal/cluster/recovery/group"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/recovery/txn"
@@ -18,37 +18,34 @@ import (
 
 // repairGroupsAfterElection rewinds the groups of the partitions that have got no offset gap. A failure leaves the
 // rewinds to [Salvage], and does not fail the failover.
-func (e *election) repairGroupsAfterElection(ctx context.Context, s, gaps *kafka.Snapshot, open []txn.Open) error {
-	err := errors.Join(e.moveCommitsOutOfGaps(ctx, s, gaps), e.rewindGroups(ctx, s, open))
-	if err != nil && ctx.Err() == nil {
+func (e *election) repairGroupsAfterElection(
+	ctx context.Context, s, gaps *kafka.Snapshot, open []txn.Open,
+) (changes []group.Change, failed map[string]string) {
+	moved, moveErr := e.moveCommitsOutOfGaps(ctx, s, gaps)
+	rewound, rewindErr := e.rewindGroups(ctx, s, open)
+	if err := errors.Join(moveErr, rewindErr); err != nil && ctx.Err() == nil {
 		e.operator.Notify(GroupsUnreachable{Reason: err})
 	}
-	return ctx.Err()
+	return append(moved, rewound.Changes...), rewound.Failed
 }
 
 // moveCommitsOutOfGaps finds idle groups whose committed offset lies inside a gap, and moves the offset to the start of
 // the gap. The groups read the same records either way. But the old commit has the old leader's epoch, so a consumer
 // with auto.offset.reset=none would fail at each start with LogTruncationException.
-func (e *election) moveCommitsOutOfGaps(ctx context.Context, s, gaps *kafka.Snapshot) error {
+func (e *election) moveCommitsOutOfGaps(ctx context.Context, s, gaps *kafka.Snapshot) ([]group.Change, error) {
 	if len(e.state.Gaps.Ends) == 0 {
-		return nil
+		return nil, nil
 	}
 
 	repair := group.Repair{Skip: e.SkipGroups, OnlyIdle: true}
 	repair.Resume = func(id kafka.PartitionID, offset int64) (int64, bool) {
-		p := gaps.Partition(id.Topic, id.Partition)
-		if p == nil {
-			return offset, false
-		}
-
-		gap, within := lo.Find(p.Log(p.Leader).Gaps, func(gap kafka.OffsetRange) bool {
+		gap, within := lo.Find(leaderLog(gaps, id).Gaps, func(gap kafka.OffsetRange) bool {
 			return gap.From < offset && offset < gap.Until
 		})
 		return gap.From, within
 	}
 
 	result, err := repair.Apply(ctx, e.client, s)
-	e.result.Groups = append(e.result.Groups, result.Changes...)
 	if len(result.Changes)+len(result.Failed) > 0 {
 		e.operator.Notify(GroupsRepaired{Result: result})
 	}
@@ -57,7 +54,7 @@ func (e *election) moveCommitsOutOfGaps(ctx context.Context, s, gaps *kafka.Snap
 		_, withinGap := repair.Resume(id, offset)
 		return withinGap
 	})
-	return err
+	return result.Changes, err
 }
 
 // planRewinds returns how far the groups go back at most.
@@ -84,8 +81,7 @@ func (s *salvaging) planRewinds(ctx context.Context) (group.Result, error) {
 // rewindOf returns the repair that carries out the pending rewinds of a state.
 func (r *run) rewindOf(pending *state.State) group.Repair {
 	return group.Repair{
-		Skip:    r.SkipGroups,
-		Rewound: pending.Rewinds.Done,
+		Skip: slices.Concat(r.SkipGroups, pending.Rewinds.Done),
 		Resume: func(id kafka.PartitionID, offset int64) (int64, bool) {
 			truncatedAt, isPending := pending.Rewinds.Offsets.Get(id)
 			return r.retained(id, min(offset, truncatedAt)), isPending
@@ -95,39 +91,33 @@ func (r *run) rewindOf(pending *state.State) group.Repair {
 
 // retained raises an offset to the start of the leader's log. Below it, auto.offset.reset could skip to the end.
 func (r *run) retained(id kafka.PartitionID, offset int64) int64 {
-	return max(offset, r.leaderLog(id).Start.Value)
+	return max(offset, leaderLog(r.snapshot, id).Start.Value)
 }
 
 // rewindGroups carries out the pending rewinds with the coordinators in s. open has the open transactions. The rewinds
 // stay in the state for the groups that it cannot reach.
-func (r *run) rewindGroups(ctx context.Context, s *kafka.Snapshot, open []txn.Open) (err error) {
+func (r *run) rewindGroups(ctx context.Context, s *kafka.Snapshot, open []txn.Open) (result group.Result, err error) {
 	if len(r.state.Rewinds.Offsets) == 0 {
-		return nil
+		return result, nil
 	}
 
 	repair := r.rewindOf(r.state)
 	if repair.Pending, err = r.pendingCommits(ctx, s, open); err != nil {
-		return err
+		return result, err
 	}
 
-	result, err := repair.Apply(ctx, r.client, s)
-	r.result.Groups = append(r.result.Groups, result.Changes...)
+	result, err = repair.Apply(ctx, r.client, s)
 	if err != nil {
-		return fmt.Errorf("repair the consumer groups: %w", err)
+		return result, fmt.Errorf("repair the consumer groups: %w", err)
 	}
-	r.result.FailedGroups = result.Failed
+	r.noteReaders(result.Found, r.state.Rewinds.Offsets.IsBefore)
 
-	r.noteReaders(result.Found, func(id kafka.PartitionID, offset int64) bool {
-		truncatedAt, isPending := r.state.Rewinds.Offsets.Get(id)
-		return isPending && offset > truncatedAt
-	})
-
-	r.state.Rewinds.Done = result.Repaired
+	r.state.Rewinds.Done = append(r.state.Rewinds.Done, result.Repaired...)
 	if result.Unavailable+len(result.Failed) == 0 {
 		r.state.Rewinds = state.Rewinds{}
 	}
 	r.operator.Notify(GroupsRepaired{Result: result})
-	return nil
+	return result, nil
 }
 
 // pendingCommits reads the commits of the transactions that their coordinators are going to end.
@@ -140,36 +130,26 @@ func (r *run) pendingCommits(ctx context.Context, s *kafka.Snapshot, open []txn.
 			continue
 		}
 
-		if err := r.readCommits(ctx, p, o, pending); err != nil {
+		log, err := r.client.OpenLog(ctx, p.Topic, p.ID, p.Leader)
+		if err != nil {
+			return nil, err
+		}
+		if err := o.Read(ctx, log, pending.Add); err != nil {
 			return nil, fmt.Errorf("read the pending commits in %s: %w", o.PartitionID, err)
 		}
 	}
 	return pending, nil
 }
 
-// readCommits adds the batches of one transaction to commits, up to and including its marker.
-func (r *run) readCommits(ctx context.Context, p health.Partition, o txn.Open, commits group.Commits) error {
-	log, err := r.client.OpenLog(ctx, p.Topic, p.ID, p.Leader)
-	if err != nil {
-		return err
-	}
-
-	ended := false
-	return log.Read(ctx, o.FirstOffset, log.End, func(b recordbatch.Batch) error {
-		if b.Header.ProducerID != o.ProducerID || ended {
-			return nil
-		}
-		ended = b.Is(recordbatch.Control)
-		return commits.Add(b)
-	})
-}
-
 // repairAndStoreGroups stores the rewinds at once. The report can take long, and if it is interrupted, the next run
 // must not rewind the groups again.
-func (s *salvaging) repairAndStoreGroups(ctx context.Context, open []txn.Open) error {
-	rewind := func(ctx context.Context) error { return s.rewindGroups(ctx, s.snapshot, open) }
-	if err := s.store.Exclusively(ctx, rewind); err != nil {
+func (s *salvaging) repairAndStoreGroups(ctx context.Context, open []txn.Open) (rewound group.Result, err error) {
+	err = s.store.Exclusively(ctx, func(ctx context.Context) (err error) {
+		rewound, err = s.rewindGroups(ctx, s.snapshot, open)
 		return err
+	})
+	if err != nil {
+		return rewound, err
 	}
-	return s.store.Save(context.WithoutCancel(ctx))
+	return rewound, s.store.Save(context.WithoutCancel(ctx))
 }

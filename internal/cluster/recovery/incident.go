@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"context"
+	"maps"
 	"path/filepath"
 	"slices"
 
@@ -68,7 +69,7 @@ func (s *salvaging) noteLostCommits(ctx context.Context, sec *secured) error {
 		return err
 	}
 
-	s.noteReaders(commits, s.isBeyondTruncation)
+	s.noteReaders(commits, s.state.TruncationOffsets.IsBefore)
 	for key := range commits {
 		if t := s.snapshot.Topic(key.Topic); t != nil && !export.IsInternal(t.Name) {
 			loss := s.lossOf(t)
@@ -100,12 +101,6 @@ func (r *run) noteReaders(commits group.Commits, hasReadLost func(id kafka.Parti
 	r.incident.Streams = state.StreamsApplications(r.snapshot, lo.Union(r.incident.Streams, groups))
 }
 
-// isBeyondTruncation reports whether an offset is past the last record that a partition has kept.
-func (r *run) isBeyondTruncation(id kafka.PartitionID, offset int64) bool {
-	truncatedAt, truncated := r.state.TruncationOffsets.Get(id)
-	return truncated && offset > truncatedAt
-}
-
 // noteOffsets records what has become of the lost offsets. They count as reused unless a known gap covers them.
 func (s *salvaging) noteOffsets() {
 	for _, tail := range s.sources.tails {
@@ -114,7 +109,7 @@ func (s *salvaging) noteOffsets() {
 		}
 
 		loss := s.lossAt(export.NewOrigin(s.snapshot, s.snapshot.Topic(tail.Topic), tail.Partition), tail.epoch, tail.From)
-		gaps := s.leaderLog(tail.PartitionID).Gaps
+		gaps := leaderLog(s.snapshot, tail.PartitionID).Gaps
 		for _, gap := range gaps {
 			if gap.From < tail.Until && tail.From < gap.Until {
 				loss.Gaps = lo.Union(loss.Gaps, []state.Range{{Partition: tail.Partition, OffsetRange: gap}})
@@ -190,30 +185,32 @@ func (s *salvaging) noteWrittenOff(origin export.Origin, epoch int32, offsets ka
 }
 
 // report counts the exported records that the leaders lack, and hands the exports from the recovery to the incident.
-func (s *salvaging) report(ctx context.Context, sec *secured) error {
+// It returns the exports with those of the in-doubt transactions.
+func (s *salvaging) report(ctx context.Context, before *secured) (*secured, error) {
+	sec := &secured{fresh: before.fresh, unexported: maps.Clone(before.unexported), problems: before.problems}
 	if err := s.noteLostCommits(ctx, sec); err != nil {
-		return err
+		return nil, err
 	}
 	if err := s.exportInDoubt(ctx, sec); err != nil {
-		return err
+		return nil, err
 	}
 	if err := s.incident.Exports.Remember(sec.fresh); err != nil {
-		return err
+		return nil, err
 	}
 	s.incident.Coordinators = lo.Union(s.incident.Coordinators, sec.fresh.Where(ofCoordinator).IDs())
 
 	if err := s.survey(ctx, sec); err != nil {
-		return err
+		return nil, err
 	}
 
 	finished := sec.fresh.Where(func(e export.Segment) bool { return s.isFinished(sec, e) })
 	s.state.Exports.Forget(finished.IDs())
 	if err := s.store.Save(ctx); err != nil {
-		return err
+		return nil, err
 	}
 
 	// The other directories come from the notes, which are untrusted, so they are only read.
-	return finished.Where(func(e export.Segment) bool { return e.Dir() == filepath.Clean(s.dir) }).MarkSalvaged()
+	return sec, finished.Where(func(e export.Segment) bool { return e.Dir() == filepath.Clean(s.dir) }).MarkSalvaged()
 }
 
 // survey counts the partitions that have new segments, and those whose counts may have changed since an earlier run.
@@ -224,15 +221,13 @@ func (s *salvaging) survey(ctx context.Context, sec *secured) error {
 		return ofApplication(e) && (lo.HasKey(isFresh, e.Key()) || mayChange)
 	})
 
-	options, err := s.replayOptions(ctx, sec, exported)
+	evidence, err := s.evidence(ctx, sec, exported, s.incident.Sorted())
 	if err != nil {
 		return err
 	}
-	options.Known = state.KnownTails(s.incident.Sorted()...)
-	options.SurveyBytes = surveyBytes
-	options.Reconsider = s.hasNewDecisions(sec)
+	evidence.Reconsider = s.hasNewDecisions(sec)
 
-	results, err := exported.Survey(ctx, s.client, s.snapshot, options)
+	results, err := exported.Survey(ctx, s.client, s.snapshot, evidence, surveyBytes)
 	for _, r := range results {
 		if r.Err != nil {
 			s.failExport(sec, r.Origin, r.Err)
@@ -263,7 +258,7 @@ func (s *salvaging) recordTails(
 // isFinished reports whether the recovery has no more use for a fresh segment.
 func (s *salvaging) isFinished(sec *secured, e export.Segment) bool {
 	if ofCoordinator(e) {
-		return !s.state.Needs(state.EndTransactions)
+		return !s.state.Transactions.MayHang
 	}
 	return s.mayDrop(sec, s.partitionOf(e.Origin))
 }
@@ -280,7 +275,7 @@ func (s *salvaging) hasNewDecisions(sec *secured) bool {
 // export omits the markers that were written later, so a survey decides these transactions again. The survey finds all
 // other exported records already present.
 func (s *salvaging) exportInDoubt(ctx context.Context, sec *secured) error {
-	isNeeded := len(sec.fresh.Segments) > 0 || s.state.Needs(state.ExportContested)
+	isNeeded := len(sec.fresh.Segments) > 0 || s.state.Transactions.Contested
 
 	var ranges []export.Range
 	for p := range health.Partitions(s.snapshot) {
@@ -303,27 +298,28 @@ func (s *salvaging) exportInDoubt(ctx context.Context, sec *secured) error {
 	}
 
 	if !lo.EveryBy(ranges, func(r export.Range) bool { return s.mayDrop(sec, r.PartitionID) }) {
-		s.state.Require(state.ExportContested)
-	} else if !s.state.Needs(state.EndTransactions) {
-		s.state.Complete(state.ExportContested)
+		s.state.Transactions.Contested = true
+	} else if !s.state.Transactions.MayHang {
+		s.state.Transactions.Contested = false
 	}
 	return nil
 }
 
-// replayOptions loads the coordinators' decisions about the exported transactions that have no marker.
-func (s *salvaging) replayOptions(
-	ctx context.Context, sec *secured, exported export.Export,
-) (export.ReplayOptions, error) {
-	var options export.ReplayOptions
+// evidence returns what earlier runs know about the losses, and the coordinators' decisions about the exported
+// transactions that have no marker.
+func (s *salvaging) evidence(
+	ctx context.Context, sec *secured, exported export.Export, losses []*state.TopicLoss,
+) (export.Evidence, error) {
+	evidence := export.Evidence{Known: state.KnownTails(losses...)}
 	producers := exported.OpenProducers(ctx)
 	if len(producers) == 0 {
-		return options, nil
+		return evidence, nil
 	}
 
 	ledger, complete, err := s.transactionSearch(ctx, sec).Ledger(ctx, producers)
-	options.Ledger = ledger
-	options.LedgerComplete = complete && !s.lacksDecisions(sec)
-	return options, err
+	evidence.Ledger = ledger
+	evidence.LedgerComplete = complete && !s.lacksDecisions(sec)
+	return evidence, err
 }
 
 // lacksDecisions reports whether records that the transaction coordinators have lost may be out of this run's reach: on

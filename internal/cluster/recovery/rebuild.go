@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/samber/lo"
@@ -24,8 +23,8 @@ type FullCopy struct {
 	Reason operate.CopyReason `json:"reason"`
 }
 
-// planRebuild decides how each diverged or incomplete replica will follow its leader again, and adds the full copies to
-// the run's result. It leaves out the replicas whose records cannot be exported.
+// planRebuild decides how each diverged or incomplete replica will follow its leader again. It leaves out the replicas
+// whose records cannot be exported.
 func (s *salvaging) planRebuild(diverged []operate.DivergedReplica) (inPlace, copied []operate.DivergedReplica) {
 	exportable := lo.Filter(diverged, func(d operate.DivergedReplica, _ int) bool { return d.Observer.Common.Known })
 
@@ -37,18 +36,12 @@ func (s *salvaging) planRebuild(diverged []operate.DivergedReplica) (inPlace, co
 		}
 	}
 
-	for _, d := range lo.UniqBy(replicas, replicaOf) {
-		reason := d.CopyReason(s.snapshot, s.state.Began)
-		if reason == "" {
-			inPlace = append(inPlace, d)
-			continue
-		}
+	needsNoCopy := func(d operate.DivergedReplica, _ int) bool { return d.CopyReason(s.snapshot, s.state.Began) == "" }
+	return lo.FilterReject(lo.UniqBy(replicas, replicaOf), needsNoCopy)
+}
 
-		copied = append(copied, d)
-		fullCopy := FullCopy{PartitionID: d.PartitionID, Broker: d.Observer.Broker, Reason: reason}
-		s.result.Copies = append(s.result.Copies, fullCopy)
-	}
-	return inPlace, copied
+func (s *salvaging) fullCopy(d operate.DivergedReplica, _ int) FullCopy {
+	return FullCopy{PartitionID: d.PartitionID, Broker: d.Observer.Broker, Reason: d.CopyReason(s.snapshot, s.state.Began)}
 }
 
 func replicaOf(d operate.DivergedReplica) state.Replica {
@@ -60,23 +53,18 @@ func (s *salvaging) droppable(sec *secured, replicas []operate.DivergedReplica) 
 }
 
 // truncate makes diverged replicas drop their exported tails, and follow their leaders again. It waits for them to
-// catch up only if writes depend on that, and otherwise returns them. It leaves a current snapshot.
-func (s *salvaging) truncate(ctx context.Context, sec *secured) (following []operate.DivergedReplica, err error) {
+// catch up only if writes depend on that, and otherwise returns them.
+func (s *salvaging) truncate(ctx context.Context, sec *secured) ([]operate.DivergedReplica, []Problem, error) {
 	replicas := s.droppable(sec, s.sources.inPlace)
 	if err := s.throttle(ctx, replicas, s.options.Rate); err != nil {
-		return nil, err
-	}
-	if following, err = s.release(ctx, replicas); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 
-	if slices.ContainsFunc(following, s.blocksWrites) {
-		if err := s.awaitCatchUp(ctx, following, s.options.Rate); err != nil {
-			return nil, err
-		}
-		following = nil
+	following, problems, err := s.release(ctx, replicas)
+	if err != nil || !slices.ContainsFunc(following, s.blocksWrites) {
+		return following, problems, err
 	}
-	return following, s.inspect(ctx)
+	return nil, problems, s.awaitCatchUp(ctx, following, s.options.Rate)
 }
 
 func (s *salvaging) blocksWrites(d operate.DivergedReplica) bool {
@@ -136,19 +124,20 @@ func (s *salvaging) copyReplicas(ctx context.Context, sec *secured) error {
 	}
 
 	for len(queue) > 0 {
-		if err := s.inspect(ctx); err != nil {
+		now, err := s.refreshed(ctx)
+		if err != nil {
 			return err
 		}
 
 		var round []operate.DivergedReplica
-		round, queue = s.nextRound(queue)
-		if err := s.throttle(ctx, round, s.options.CopyRate); err != nil {
+		round, queue = now.nextRound(queue)
+		if err := now.throttle(ctx, round, s.options.CopyRate); err != nil {
 			return err
 		}
-		if err := s.deleteAndAdd(ctx, round); err != nil {
+		if err := now.deleteAndAdd(ctx, round); err != nil {
 			return err
 		}
-		if err := s.awaitCatchUp(ctx, round, s.options.CopyRate); err != nil {
+		if err := now.awaitCatchUp(ctx, round, s.options.CopyRate); err != nil {
 			return err
 		}
 	}
@@ -162,7 +151,7 @@ func (s *salvaging) copyReplicas(ctx context.Context, sec *secured) error {
 // diverged replica never is. With a lower min.insync.replicas, Kafka does not wait for observers.
 func (s *salvaging) planUnblocking() []state.MinISR {
 	diverged := map[kafka.PartitionID]int{}
-	lowered := map[string]int32{}
+	lowered := lowering{}
 	for _, d := range s.sources.copied {
 		if d.Observer.Diverged {
 			diverged[d.PartitionID]++
@@ -170,32 +159,26 @@ func (s *salvaging) planUnblocking() []state.MinISR {
 
 		p, _ := health.Find(s.snapshot, d.PartitionID)
 		if diverged[d.PartitionID] > 1 && p.HasTooFewFullReplicas() {
-			full := int32(max(1, p.FullInSync()))
-			lowered[d.Topic] = min(full, lo.ValueOr(lowered, d.Topic, full))
+			lowered.add(p.Topic, max(1, p.FullInSync()))
 		}
 	}
-
-	return lo.Map(slices.Sorted(maps.Keys(lowered)), func(name string, _ int) state.MinISR {
-		t := s.snapshot.Topic(name)
-		return state.MinISR{Topic: name, Original: t.MinISR.Value, Inherited: !t.OwnMinISR, Lowered: lowered[name]}
-	})
+	return sortedValues(lowered)
 }
 
 // unblockCopies lowers min.insync.replicas as planned, until [salvaging.restoreSettings] takes that back.
 func (s *salvaging) unblockCopies(ctx context.Context, queue []operate.DivergedReplica) error {
 	queued := lo.KeyBy(queue, func(d operate.DivergedReplica) string { return d.Topic })
 
-	var relaxed site
-	relaxed.MinISR = lo.Filter(s.unblocking, func(m state.MinISR, _ int) bool { return lo.HasKey(queued, m.Topic) })
-	if len(relaxed.MinISR) == 0 {
+	lowered := lo.Filter(s.unblocking, func(m state.MinISR, _ int) bool { return lo.HasKey(queued, m.Topic) })
+	if len(lowered) == 0 {
 		return nil
 	}
 
-	relaxed.record(s.state)
+	recordMinISR(s.state, lowered)
 	if err := s.store.Save(ctx); err != nil {
 		return err
 	}
-	return relaxed.lowerMinISR(ctx, s.client)
+	return s.setMinISR(ctx, lowered)
 }
 
 // awaitInterruptedCopies waits for the copies that an earlier run has begun, and removes their throttle.
@@ -308,27 +291,28 @@ func (s *salvaging) delete(
 	return nil
 }
 
-// restoreSettings restores the settings that a failover relaxed, except where that would stop writes. It also refreshes
-// the run's snapshot.
-func (s *salvaging) restoreSettings(ctx context.Context, following []operate.DivergedReplica) error {
+// restoreSettings restores the settings that a failover relaxed, except where that would stop writes. It returns the
+// plan with a snapshot in which the replicas have caught up.
+func (s *salvaging) restoreSettings(ctx context.Context, following []operate.DivergedReplica) (*salvaging, error) {
 	if err := s.restoreGapSettings(ctx, s.givesUpBrokers()); err != nil {
-		return err
+		return nil, err
 	}
 
 	if s.options.Rate > 0 || len(s.state.MinISR)+len(s.state.MaxLag) > 0 {
 		if err := s.awaitCatchUp(ctx, following, s.options.Rate); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	return s.restoreDurability(ctx)
+
+	now, err := s.refreshed(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return now, now.restoreDurability(ctx)
 }
 
 // restoreDurability restores min.insync.replicas and observer.max.lag.ms.
 func (s *salvaging) restoreDurability(ctx context.Context) error {
-	if err := s.inspect(ctx); err != nil {
-		return err
-	}
-
 	// Without this check, a setting that cannot be read would be treated as already restored.
 	if err := operate.CheckTopics(s.snapshot, nil); err != nil {
 		return err

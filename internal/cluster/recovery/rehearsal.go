@@ -99,15 +99,12 @@ type rehearsing struct {
 	options       RehearsalOptions
 	before, after *kafka.Snapshot
 	runner        operate.Runner
-	// proposed is set if the dry run has come as far as its plan.
-	proposed bool
 }
 
 func (r *rehearsing) Runner() *operate.Runner { return &r.runner }
 
 func (r *rehearsing) Notify(event Event) {
 	if proposal, ok := event.(Proposal); ok {
-		r.proposed = true
 		r.MinISR = proposal.Site.MinISR
 	}
 }
@@ -163,11 +160,10 @@ func (r *rehearsing) checkPlan(ctx context.Context, client *kafka.Client) Findin
 	options := r.options.ElectionOptions
 	options.Fenced = true
 	options.DryRun = true
-	r.runner.DryRun = true
 
 	var err error
 	r.Plan, err = Failover(ctx, client, r.after, r.options.Racks, options, r)
-	onlyLacksPermissions := r.proposed && len(r.runner.MissingPermissions) > 0
+	onlyLacksPermissions := len(r.runner.MissingPermissions) > 0 // they are checked last
 	if err != nil && !onlyLacksPermissions {
 		return failed("the failover would refuse: %v", err)
 	}
@@ -282,11 +278,11 @@ func (r *rehearsing) checkStranded() Finding {
 }
 
 func (r *rehearsing) checkRPO() Finding {
-	winners := lo.KeyBy(r.Plan.Elections, func(c Candidate) kafka.PartitionID { return c.PartitionID })
+	winners := leadersOf(r.Plan.Elections)
 	electable, _ := r.leaderless()
 	for _, lost := range electable {
 		p, _ := health.Find(r.before, lost.PartitionID())
-		winner := p.Replica(lo.ValueOr(winners, p.PartitionID(), Candidate{Leader: kafka.None}).Leader)
+		winner := p.Replica(lo.ValueOr(winners, p.PartitionID(), kafka.None))
 
 		r.RPO.Records += winner.Lag.Value
 		r.RPO.MaxMs = max(r.RPO.MaxMs, winner.Delay.Milliseconds())

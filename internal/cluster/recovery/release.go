@@ -39,14 +39,14 @@ type releaseRound struct {
 // the leader of that epoch lacks nothing but the exported records.
 func (s *salvaging) release(
 	ctx context.Context, replicas []operate.DivergedReplica,
-) ([]operate.DivergedReplica, error) {
+) (following []operate.DivergedReplica, problems []Problem, err error) {
 	if len(replicas) == 0 {
-		return nil, nil
+		return nil, nil, nil
 	}
 
 	topics := lo.UniqMap(replicas, func(d operate.DivergedReplica, _ int) string { return d.Topic })
 	var round releaseRound
-	err := safety.Await(ctx, func() (string, error) {
+	err = safety.Await(ctx, func() (string, error) {
 		current, err := s.client.Inspect(ctx, topics...)
 		if err != nil {
 			return "", err
@@ -62,14 +62,15 @@ func (s *salvaging) release(
 	// A replica whose fetcher has died never learns that it has diverged. It must not hold up the other partitions.
 	if errors.Is(err, safety.ErrTimeout) && len(round.silent) > 0 {
 		for _, r := range round.silent {
-			s.fail(r.PartitionID, advice.Errorf("broker %d does not fetch it: %w; %s shows the next steps",
-				r.Broker, err, advice.Step{Kind: advice.Status}))
+			reason := advice.Errorf("broker %d does not fetch it: %w; %s shows the next steps",
+				r.Broker, err, advice.Step{Kind: advice.Status})
+			problems = append(problems, newProblem(r.PartitionID, reason))
 		}
 		err = nil
 	}
 
 	if err := errors.Join(err, s.storeReleases(context.WithoutCancel(ctx), nil)); err != nil {
-		return nil, fmt.Errorf("truncate the diverged replicas: %w; run the same command again to finish", err)
+		return nil, nil, fmt.Errorf("truncate the diverged replicas: %w; run the same command again to finish", err)
 	}
 
 	if len(round.following) > 0 {
@@ -78,7 +79,7 @@ func (s *salvaging) release(
 	if round.refusal != nil {
 		s.operator.Notify(RebuildDeferred{Reason: round.refusal})
 	}
-	return round.following, nil
+	return round.following, problems, nil
 }
 
 // examine adds one replica to a round.

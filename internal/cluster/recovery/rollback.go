@@ -58,22 +58,15 @@ func (r *run) plannedUndo() safety.Plan {
 // is left out, because it has no log yet.
 func (r *run) afterUndo() *kafka.Snapshot {
 	undo := remaining(r.snapshot, r.state.TemporaryOverrides, false)
-	s := *r.snapshot
+	s := r.snapshot.Clone()
 	s.Observers = s.Observers.With(undo.Config)
-	if len(undo.Assignments) == 0 {
-		return &s
-	}
 
-	s.Topics = slices.Clone(s.Topics)
-	for i := range s.Topics {
-		s.Topics[i].Partitions = slices.Clone(s.Topics[i].Partitions)
-	}
 	for _, a := range undo.Assignments {
 		if p := s.Partition(a.Topic, a.Partition); lo.ElementsMatch(p.Replicas, a.Replicas) {
 			p.Replicas = a.Replicas
 		}
 	}
-	return &s
+	return s
 }
 
 // undoInterrupted rolls back the temporary changes of an interrupted run, if there are any.
@@ -89,16 +82,14 @@ func (r *run) undoInterrupted(ctx context.Context) error {
 	return r.rollBack(ctx)
 }
 
-// undoneOnFailure wraps a step so that a failure or an interruption rolls back the temporary overrides. Otherwise an
-// observer could stay off the observer list. The gap settings are left for the next run, because a broker may not have
-// processed its election yet.
-func (r *run) undoneOnFailure(step func(context.Context) error) func(context.Context) error {
-	return func(ctx context.Context) error {
-		if err := step(ctx); err != nil {
-			return errors.Join(err, r.rollBack(context.WithoutCancel(ctx)))
-		}
+// undoOnFailure rolls back the temporary overrides if a step has failed or was interrupted. Otherwise an observer could
+// stay off the observer list. The gap settings are left for the next run, because a broker may not have processed its
+// election yet.
+func (r *run) undoOnFailure(ctx context.Context, stepErr error) error {
+	if stepErr == nil {
 		return nil
 	}
+	return errors.Join(stepErr, r.rollBack(context.WithoutCancel(ctx)))
 }
 
 // rollBack undoes the temporary overrides, even if only some were applied. It waits until the cluster reports the

@@ -8,21 +8,15 @@ package recovery
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 
-	"github.com/samber/lo"
-
-	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/group"
 	"observer-patch/internal/cluster/recovery/state"
-	"observer-patch/internal/cluster/recovery/txn"
 	"observer-patch/internal/cluster/safety"
-	"observer-patch/internal/textutil"
 )
 
 // PrecautionDir is the subdirectory of an export for the records of replicas that only lose their truncation guard
@@ -51,10 +45,10 @@ type Operator interface {
 	Runner() *operate.Runner
 }
 
-// Result is what a run has found and done, and what to do next.
+// Result is what a run has found and done.
 type Result struct {
 	// Elections has an entry for each selected partition that had no leader.
-	Elections []Candidate `json:"elections,omitempty"`
+	Elections []operate.Election `json:"elections,omitempty"`
 	// Staleness tells how much the elections give up.
 	Staleness operate.Staleness `json:"staleness,omitzero"`
 	// GapPlan has the offset gaps that the elections ask for, and GapOutcome what the new leaders have done.
@@ -79,22 +73,12 @@ type Result struct {
 	FailedGroups map[string]string `json:"failedGroups,omitempty"`
 	// Groups are the new offsets; after a dry run of [Salvage], the planned ones.
 	Groups []group.Change `json:"groups,omitempty"`
-	// Transactions are the hanging transactions that the run has ended.
-	Transactions []txn.Open `json:"transactions,omitempty"`
-	// Published are the transactions that should have been aborted, but that their producer's next commit made visible
-	// first, for example while the run was interrupted.
-	Published []txn.Published `json:"publishedTransactions,omitempty"`
-	// Fenced are the transactional IDs whose producers must restart; see [txn.Outdated].
-	Fenced []string `json:"fencedTransactionalIds,omitempty"`
-	// Stuck are the transactional IDs that producers cannot use any more; see [txn.Open.Stuck].
-	Stuck []string `json:"stuckTransactionalIds,omitempty"`
+	TransactionsEnded
 	// Recovery is what the run has left open. It is nil after an error or a dry run, and if nothing is left.
 	Recovery *state.Outstanding `json:"recovery,omitempty"`
-	// Advice has alternative procedures.
-	Advice []advice.Procedure `json:"-"`
 }
 
-// run is the state of one command.
+// run is one command with one snapshot of the cluster. Its steps change only what the store holds.
 type run struct {
 	Options
 	client   *kafka.Client
@@ -105,10 +89,7 @@ type run struct {
 	incident *state.Incident
 	state    *state.State
 	// dir receives exports.
-	dir    string
-	result Result
-	// denied has the transactional IDs that the run lacks the permission to fence.
-	denied []string
+	dir string
 }
 
 func newRun(client *kafka.Client, s *kafka.Snapshot, o Options, operator Operator) (*run, error) {
@@ -138,86 +119,57 @@ func newRun(client *kafka.Client, s *kafka.Snapshot, o Options, operator Operato
 	}, nil
 }
 
-func (r *run) inspect(ctx context.Context) error {
-	s, err := r.client.Inspect(ctx)
-	if err != nil {
-		return err
-	}
-
-	r.snapshot = s
+// at returns the same run with another snapshot.
+func (r *run) at(s *kafka.Snapshot) *run {
+	later := *r
+	later.snapshot = s
 	r.store.AddTopics(s)
-	return nil
+	return &later
 }
 
-// approve shows a plan, asks, and runs the steps. proceed is false after a refusal or a dry run.
-func (r *run) approve(ctx context.Context, p Proposal, steps ...operate.Step) (proceed bool, err error) {
-	runner := r.operator.Runner()
-	runner.DryRun = r.DryRun
-
-	return runner.Run(ctx, r.client, r.snapshot, &operate.Plan{
-		Show: func() error {
-			r.operator.Notify(p)
-			return nil
-		},
-		Question: p.question(),
-		Risks:    p.Staleness.Risks(),
-		Needs:    append(Permissions(ctx, r.client, r.snapshot, r.Options), p.writePermissions()...),
-		Steps:    steps,
-	})
-}
-
-// writePermissions returns what the decisions need.
-func (p Proposal) writePermissions() []kafka.Permission {
-	if p.Salvage == nil {
+// approve shows a proposal, asks the plan's question, and runs its steps. It adds the permissions that every run needs.
+func (r *run) approve(ctx context.Context, p Proposal, plan operate.Plan) error {
+	if !r.SkipExport {
+		p.ExportDir = r.dir
+	}
+	plan.Needs = append(Permissions(ctx, r.client, r.snapshot, r.Options), plan.Needs...)
+	plan.Show = func() error {
+		r.operator.Notify(p)
 		return nil
 	}
 
-	targets := lo.FilterMap(p.Salvage.Orders, func(o Order, _ int) (string, bool) {
-		return o.target(), o.Decision != state.Kept
-	})
-	return kafka.OnTopics(targets, kafka.OpRead, kafka.OpWrite)
+	runner := r.operator.Runner()
+	runner.DryRun = r.DryRun
+	_, err := runner.Run(ctx, r.client, r.snapshot, &plan)
+	return err
 }
 
 // leaderLog returns the log of a partition's leader. Its values are unknown if there is none.
-func (r *run) leaderLog(id kafka.PartitionID) kafka.Log {
-	p := r.snapshot.Partition(id.Topic, id.Partition)
+func leaderLog(s *kafka.Snapshot, id kafka.PartitionID) kafka.Log {
+	p := s.Partition(id.Topic, id.Partition)
 	if p == nil {
 		return kafka.Log{}
 	}
 	return p.Log(p.Leader)
 }
 
-func (p Proposal) question() string {
-	switch {
-	case p.Site != nil && len(p.Site.Topics) == 0:
-		return "The site is back. End the interrupted failover?"
-	case p.Site != nil:
-		return fmt.Sprintf("Fail over %s to %s%s?",
-			textutil.Count(len(p.Site.Topics), "topic"), textutil.JoinAnd(p.Site.Racks), p.Staleness.Clause())
-	case p.Salvage != nil && p.Salvage.WriteOff:
-		return "Give up these records?"
-	case p.Salvage != nil:
-		return "Go ahead?"
+// conclude stores and returns what is outstanding, or closes the recovery if nothing is. The snapshot must be current.
+func (r *run) conclude(ctx context.Context) (*state.Outstanding, error) {
+	if r.state.Running == nil {
+		r.state.Phase = state.Waiting
 	}
-	return "Elect " + textutil.Count(p.Elections, "leader") + p.Staleness.Clause() + "?"
-}
-
-// conclude stores the state, or closes the recovery if nothing is outstanding. The snapshot must be current.
-func (r *run) conclude(ctx context.Context) error {
-	r.state.Phase = lo.Ternary(r.state.Running == nil, state.Waiting, state.Electing)
 
 	outstanding := r.state.Outstanding(r.snapshot, r.store.Settled)
 	if outstanding.Finished() {
 		r.incident.Account(r.snapshot, r.state, r.store.Settled)
-		return r.store.Close(ctx)
+		return nil, r.store.Close(ctx)
 	}
 	if err := r.store.Save(ctx); err != nil {
-		return err
+		return nil, err
 	}
 
-	r.result.Recovery = outstanding
 	r.operator.Notify(LeftOpen{Outstanding: outstanding})
-	return nil
+	return outstanding, nil
 }
 
 // awaitWritable waits until the selected partitions have min.insync.replicas in sync, and returns a snapshot of all

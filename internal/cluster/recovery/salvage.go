@@ -40,9 +40,14 @@ type SalvageOptions struct {
 type Problem struct {
 	kafka.PartitionID
 	Message string `json:"message"`
+	err     error
 }
 
-// salvaging is a run of [Salvage].
+func newProblem(id kafka.PartitionID, err error) Problem {
+	return Problem{PartitionID: id, Message: err.Error(), err: err}
+}
+
+// salvaging is the plan of [Salvage]. No step changes it.
 type salvaging struct {
 	*run
 	options SalvageOptions
@@ -53,9 +58,6 @@ type salvaging struct {
 	orders map[string]Order
 	// unblocking has the values of min.insync.replicas that the full copies need.
 	unblocking []state.MinISR
-
-	// problems are the partitions that any step has left unfinished.
-	problems map[kafka.PartitionID]error
 }
 
 // Salvage secures the records that leaders have lost, makes the cluster whole again, and carries out the decisions of
@@ -64,37 +66,31 @@ type salvaging struct {
 // The result is valid even with an error. That the recovery stays open is no error; see [Result.Recovery].
 func Salvage(
 	ctx context.Context, client *kafka.Client, snapshot *kafka.Snapshot, o SalvageOptions, operator Operator,
-) (Result, error) {
+) (result Result, err error) {
 	if o.SkipExport && !o.WriteOff {
-		return Result{}, errkind.Invalid.Errorf("--skip-export gives up the lost records, so it needs --write-off")
+		return result, errkind.Invalid.Errorf("--skip-export gives up the lost records, so it needs --write-off")
 	}
 
 	r, err := newRun(client, snapshot, o.Options, operator)
 	if err != nil {
-		return Result{}, err
+		return result, err
 	}
 
-	s := &salvaging{
-		run:      r,
-		options:  o,
-		problems: map[kafka.PartitionID]error{},
-	}
-	err = s.perform(ctx)
-	return r.result, err
-}
-
-func (s *salvaging) perform(ctx context.Context) (err error) {
+	s := &salvaging{run: r, options: o}
 	if err := s.checkNotInterrupted(); err != nil {
-		return err
+		return result, err
 	}
 	if s.sources, err = s.findSources(ctx); err != nil {
-		return err
+		return result, err
 	}
+	result.Diverged = lo.Map(s.sources.diverged, compare)
+	result.Copies = lo.Map(s.sources.copied, s.fullCopy)
+
 	if err := s.checkSoleCopies(); err != nil {
-		return err
+		return result, err
 	}
 	if s.orders, err = s.resolveDecisions(); err != nil {
-		return err
+		return result, err
 	}
 
 	open, _ := state.Assess(s.snapshot) // newRun has read the same notes
@@ -102,34 +98,35 @@ func (s *salvaging) perform(ctx context.Context) (err error) {
 	if s.isWhole && len(s.orders) == 0 {
 		s.operator.Notify(NothingToSalvage{})
 		s.adviseToContinue(s.incident.Steps()...)
-		return s.sources.uncompared
+		return result, s.sources.uncompared
 	}
 
-	proposal, err := s.plan(ctx)
+	plan, err := s.plan(ctx)
 	if err != nil {
-		return err
+		return result, err
 	}
-	if err := s.checkCapacity(); err != nil {
-		return err
-	}
-
-	if s.DryRun {
-		if err := s.checkOrders(ctx); err != nil {
-			return err
-		}
-	}
+	result.Offsets = plan.Outstanding.Offsets
 
 	s.state.Phase = state.Salvaging
-	done, err := s.approve(ctx, proposal, s.steps()...)
+	err = s.approve(ctx, Proposal{Salvage: plan, Undo: s.plannedUndo()},
+		operate.Plan{Question: plan.question(), Needs: plan.writePermissions(), Steps: s.steps(&result)})
 	if s.DryRun {
-		s.adviseAfterDryRun(proposal.Salvage.Outstanding)
+		result.Groups = plan.Groups.Changes
+		s.adviseAfterDryRun(plan.Outstanding)
 	}
-	if !done {
-		return cmp.Or(err, s.sources.uncompared)
+	return result, cmp.Or(err, result.unfinishedError(), s.sources.uncompared)
+}
+
+// refreshed returns the same plan with a current snapshot.
+func (s *salvaging) refreshed(ctx context.Context) (*salvaging, error) {
+	snapshot, err := s.client.Inspect(ctx)
+	if err != nil {
+		return nil, err
 	}
 
-	s.adviseAfterSalvage()
-	return cmp.Or(s.unfinishedError(), s.sources.uncompared)
+	later := *s
+	later.run = s.at(snapshot)
+	return &later, nil
 }
 
 // checkNotInterrupted refuses while an interrupted failover still has leaders to elect. Once all are elected, the
@@ -154,53 +151,62 @@ func (s *salvaging) checkNotInterrupted() error {
 	return nil
 }
 
-// plan describes the run. It changes the state only in memory.
-func (s *salvaging) plan(ctx context.Context) (Proposal, error) {
+// plan describes and checks the run. It changes the state only in memory.
+func (s *salvaging) plan(ctx context.Context) (plan *SalvagePlan, err error) {
 	s.state.Phase = state.Waiting
 	s.state.Running = nil
 	s.rewindBeyondGaps()
 	s.unblocking = s.planUnblocking()
 
-	plan := &SalvagePlan{
+	plan = &SalvagePlan{
 		Outstanding: s.state.Outstanding(s.snapshot, s.store.Settled),
 		Topics:      s.sources.topics(),
-		Diverged:    s.result.Diverged,
+		Diverged:    lo.Map(s.sources.diverged, compare),
 		Files:       s.sources.files,
 		InPlace:     len(s.sources.inPlace),
-		Copies:      s.result.Copies,
+		Copies:      lo.Map(s.sources.copied, s.fullCopy),
 		CopyRate:    s.options.CopyRate,
 		Unblocking:  s.unblocking,
 		MinISR:      s.state.MinISR,
 		MaxLag:      remaining(s.snapshot, state.TemporaryOverrides{Config: s.state.MaxLag}, false).Config,
 		WriteOff:    s.options.WriteOff,
+		Orders:      sortedValues(s.orders),
 	}
-	for _, topic := range slices.Sorted(maps.Keys(s.orders)) {
-		plan.Orders = append(plan.Orders, s.orders[topic])
-	}
-	s.result.Offsets = plan.Outstanding.Offsets
-
-	var err error
 	if plan.Groups, err = s.planRewinds(ctx); err != nil {
-		return Proposal{}, err
-	}
-	if s.DryRun {
-		s.result.Groups = plan.Groups.Changes
+		return nil, err
 	}
 
-	return Proposal{Salvage: plan, Undo: s.plannedUndo(), ExportDir: lo.Ternary(s.SkipExport, "", s.dir)}, nil
+	if err := s.checkCapacity(); err != nil || !s.DryRun {
+		return plan, err
+	}
+	return plan, s.checkOrders(ctx)
+}
+
+func (p *SalvagePlan) question() string {
+	if p.WriteOff {
+		return "Give up these records?"
+	}
+	return "Go ahead?"
+}
+
+// writePermissions returns what the decisions need.
+func (p *SalvagePlan) writePermissions() []kafka.Permission {
+	targets := lo.FilterMap(p.Orders, func(o Order, _ int) (string, bool) { return o.target(), o.writes() })
+	return kafka.OnTopics(targets, kafka.OpRead, kafka.OpWrite)
 }
 
 // givesUpBrokers reports whether the run stops waiting for the brokers that are offline.
 func (s *salvaging) givesUpBrokers() bool { return s.options.WriteOff && len(s.Selection) == 0 }
 
-// fail leaves a partition unfinished. The first reason is the one that is reported.
-func (s *salvaging) fail(id kafka.PartitionID, err error) {
-	s.problems[id] = cmp.Or(s.problems[id], err)
+// firstProblems returns the first problem of each partition, sorted by partition.
+func firstProblems(ofSteps ...[]Problem) []Problem {
+	first := lo.UniqBy(slices.Concat(ofSteps...), func(p Problem) kafka.PartitionID { return p.PartitionID })
+	slices.SortFunc(first, func(a, b Problem) int { return a.Compare(b.PartitionID) })
+	return first
 }
 
 // finish stops waiting for the brokers that have shown all their records, and closes the recovery if nothing is left.
-func (s *salvaging) finish(ctx context.Context, sec *secured) error {
-	s.settle(sec)
+func (s *salvaging) finish(ctx context.Context, problems []Problem) ([]state.TopicReport, *state.Outstanding, error) {
 	s.store.Settled.Prune(s.snapshot)
 
 	open := s.state.Outstanding(s.snapshot, s.store.Settled)
@@ -215,31 +221,29 @@ func (s *salvaging) finish(ctx context.Context, sec *secured) error {
 	}
 	s.state.Brokers = sortedSet(lo.Intersect(s.state.Brokers, needed))
 
-	for _, id := range slices.SortedFunc(maps.Keys(s.problems), kafka.PartitionID.Compare) {
-		s.result.Problems = append(s.result.Problems, Problem{PartitionID: id, Message: s.problems[id].Error()})
-	}
-
 	report, err := s.incident.Report(s.snapshot, s.state, s.store.Settled)
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
-	s.result.Incident = report.Topics
-	s.operator.Notify(Reported{Report: report, Problems: s.result.Problems})
+	s.operator.Notify(Reported{Report: report, Problems: problems})
 
-	return s.conclude(ctx)
+	open, err = s.conclude(ctx)
+	if err == nil {
+		s.adviseAfterSalvage(open, problems)
+	}
+	return report.Topics, open, err
 }
 
 // unfinishedError describes the first partition or group that the run has failed on. It returns nil if there is none.
-func (s *salvaging) unfinishedError() error {
-	if problems := s.result.Problems; len(problems) > 0 {
-		first := problems[0].PartitionID
+func (r Result) unfinishedError() error {
+	if first, found := lo.First(r.Problems); found {
 		return fmt.Errorf("%s left unfinished, such as %s: %w",
-			textutil.Count(len(problems), "partition"), first, s.problems[first])
+			textutil.Count(len(r.Problems), "partition"), first.PartitionID, first.err)
 	}
 
-	if failed := slices.Sorted(maps.Keys(s.result.FailedGroups)); len(failed) > 0 {
+	if failed := slices.Sorted(maps.Keys(r.FailedGroups)); len(failed) > 0 {
 		return fmt.Errorf("group %q is not rewound: %s. Stop its consumers and run this command again, or add --skip-group",
-			failed[0], s.result.FailedGroups[failed[0]])
+			failed[0], r.FailedGroups[failed[0]])
 	}
 	return nil
 }

@@ -23,6 +23,8 @@ type secured struct {
 	fresh export.Export
 	// unexported has the partitions whose replicas and saved files are still the only copies.
 	unexported map[kafka.PartitionID]bool
+	// problems has the reasons, unless these partitions are written off.
+	problems []Problem
 }
 
 // export copies the diverged replicas' tails and the saved files. A partition that fails holds up no other.
@@ -84,8 +86,8 @@ func (s *salvaging) failExport(sec *secured, origin export.Origin, err error) {
 	if origin.Find(s.snapshot) != nil {
 		writeOff.Targets.Partitions = []string{id.Topic}
 	}
-	s.fail(id, advice.Errorf("%w. If that cannot be repaired, %s gives up the records that are not exported",
-		err, writeOff))
+	err = advice.Errorf("%w. If that cannot be repaired, %s gives up the records that are not exported", err, writeOff)
+	sec.problems = append(sec.problems, newProblem(id, err))
 }
 
 // mayDrop reports whether the replicas of a partition may drop their lost records.
@@ -141,7 +143,7 @@ func (s *salvaging) recordTruncations(ctx context.Context, sec *secured) error {
 		s.state.Epochs.Raise(tail.PartitionID, int64(tail.epoch))
 	}
 
-	s.state.Require(state.EndTransactions)
+	s.state.Transactions.MayHang = true
 	return nil
 }
 
@@ -160,7 +162,7 @@ func (s *salvaging) firstReused(tail lostTail) (offset int64, reused bool) {
 		return 0, false
 	}
 
-	leader := s.leaderLog(tail.PartitionID)
+	leader := leaderLog(s.snapshot, tail.PartitionID)
 	expired := kafka.OffsetRange{Until: leader.Start.Value}
 	first, reused := lo.First(tail.Without(append([]kafka.OffsetRange{expired}, leader.Gaps...)))
 	return first.From, reused
@@ -177,7 +179,7 @@ func (s *salvaging) findRetried(
 	}
 
 	saved := sec.fresh.Where(func(e export.Segment) bool { return onlySaved[s.partitionOf(e.Origin)] && ofApplication(e) })
-	results, err := saved.Survey(ctx, s.client, s.snapshot, export.ReplayOptions{})
+	results, err := saved.Survey(ctx, s.client, s.snapshot, export.Evidence{}, 0)
 
 	retried := map[kafka.PartitionID]bool{}
 	for _, r := range results {

@@ -1,8 +1,8 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"time"
 
@@ -15,15 +15,13 @@ import (
 	"observer-patch/internal/cluster/recovery/group"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/recovery/txn"
+	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
 
 // The controller fences a silent broker after broker.session.timeout.ms, 9 s by default, or 18 s with ZooKeeper.
-const (
-	sessionTimeout = 30 * time.Second
-	sessionPoll    = 250 * time.Millisecond
-)
+const sessionTimeout = 30 * time.Second
 
 // Site is what a failover changes besides the leaders.
 type Site struct {
@@ -37,10 +35,7 @@ type Site struct {
 	MinISR []state.MinISR
 	// MaxLag has the values of observer.max.lag.ms that would stop writes, now that the observers are offline.
 	MaxLag []state.ConfigOverride
-}
 
-type site struct {
-	Site
 	// brokers has the IDs of the brokers in Racks.
 	brokers []int32
 	// Config has the new observer lists, and turns off observer.max.lag.ms where necessary.
@@ -55,62 +50,55 @@ type site struct {
 func Failover(
 	ctx context.Context, client *kafka.Client, s *kafka.Snapshot, racks []string, o ElectionOptions, operator Operator,
 ) (Result, error) {
-	r, err := newRun(client, s, o.Options, operator)
+	if err := cmp.Or(o.Selection.Validate(s), operate.CheckSite(s, racks, o.Selection)); err != nil {
+		return Result{}, err
+	}
+
+	s, err := awaitSessions(ctx, client, s, racks, o.Selection, operator)
 	if err != nil {
 		return Result{}, err
 	}
-	if err := operate.CheckSite(s, racks, o.Selection); err != nil {
-		return Result{}, err
-	}
-
-	e := &election{run: r, options: o}
-	if err := e.awaitSessions(ctx, racks); err != nil {
-		return Result{}, err
-	}
-
-	err = e.perform(ctx, racks)
-	return r.result, err
+	return runElection(ctx, client, s, racks, o, operator)
 }
 
 // awaitSessions waits until the controller has noticed the loss of the brokers that do not respond. It cannot elect a
-// leader for a partition that has one.
-func (e *election) awaitSessions(ctx context.Context, racks []string) error {
+// leader for a partition that has one. It returns the snapshot to plan with.
+func awaitSessions(
+	ctx context.Context, client *kafka.Client, first *kafka.Snapshot, racks []string, selection operate.Selector,
+	operator Operator,
+) (*kafka.Snapshot, error) {
 	deadline := time.Now().Add(sessionTimeout)
-	for s := e.snapshot; ; {
+	s := first
+	err := safety.Await(ctx, func() (_ string, err error) {
 		var silent []int32
 		for p := range health.Partitions(s) {
-			if e.Selection.Selects(p) && s.Broker(p.Leader).Unresponsive {
+			if selection.Selects(p) && s.Broker(p.Leader).Unresponsive {
 				silent = append(silent, p.Leader)
 			}
 		}
 
 		silent = sortedSet(silent)
 		switch {
-		case len(silent) == 0 && s == e.snapshot:
-			return nil
 		case len(silent) == 0:
-			return e.inspect(ctx)
+			return "", nil
 		case time.Now().After(deadline):
-			return advice.Refusef("the controller still hears from %s, so these leaders stay, although they do not respond "+
-				"here. If their clients cannot reach them either, stop them and run this command again; otherwise repair "+
-				"the network, and use %s", textutil.Brokers(silent), e.switchoverStep(racks))
+			return "", advice.Refusef("the controller still hears from %s, so these leaders stay, although they do not "+
+				"respond here. If their clients cannot reach them either, stop them and run this command again; "+
+				"otherwise repair the network, and use %s", textutil.Brokers(silent), switchoverStep(racks, selection))
 		}
 
-		e.operator.Notify(AwaitingSessions{Brokers: silent})
-		select {
-		case <-ctx.Done():
-		case <-time.After(sessionPoll):
-		}
-
-		var err error
-		if s, err = e.client.Snapshot(ctx); err != nil {
-			return err
-		}
+		operator.Notify(AwaitingSessions{Brokers: silent})
+		s, err = client.Snapshot(ctx)
+		return "the controller to fence the brokers that do not respond", err
+	})
+	if err != nil || s == first {
+		return s, err
 	}
+	return client.Inspect(ctx)
 }
 
-func (e *election) switchoverStep(racks []string) advice.Step {
-	return advice.Step{Kind: advice.Switchover, Targets: advice.Targets{Racks: racks, Topics: e.Selection}}
+func switchoverStep(racks, topics []string) advice.Step {
+	return advice.Step{Kind: advice.Switchover, Targets: advice.Targets{Racks: racks, Topics: topics}}
 }
 
 // supersedes reports whether this run replaces an interrupted command, so that the command need not be resumed. Any run
@@ -145,7 +133,8 @@ func (e *election) planSite(racks []string) error {
 			textutil.JoinAnd(racks), textutil.JoinFirst(e.site.Stranded), advice.Step{Kind: advice.Status})
 	default:
 		return advice.Refusef("%w: writes work, and brokers outside %s are online. "+
-			"%s moves the leaders without losing a record", ErrNoSiteLost, textutil.JoinAnd(racks), e.switchoverStep(racks))
+			"%s moves the leaders without losing a record", ErrNoSiteLost, textutil.JoinAnd(racks),
+			switchoverStep(racks, e.Selection))
 	}
 	if len(e.site.Topics) == 0 { // the site has returned before an interrupted run got far
 		return nil
@@ -248,25 +237,22 @@ func (e *election) extendFailback(earlier state.Failback) state.Failback {
 // relax plans to lower min.insync.replicas and to turn off observer.max.lag.ms, where they would stop a topic's writes
 // with the surviving replicas. s must already have the observer lists that the failover will store.
 func (e *election) relax(s *kafka.Snapshot, t *kafka.Topic) error {
-	if !t.MinISR.Known {
+	if !t.HasConfig() {
 		return errkind.Refused.Errorf("the min.insync.replicas of %s cannot be read: %s",
 			t.Name, textutil.JoinFirst(s.Missing))
 	}
 
-	lowered := t.MinISR.Value
+	lowered := lowering{}
 	unobserved := false
 	for _, p := range health.PartitionsOf(s, t) {
 		if left := e.joining(p); left > 0 && left < p.MinISR() {
-			lowered = min(lowered, int32(left))
+			lowered.add(t, left)
 		}
 		follows := func(broker int32) bool { return e.follows(p, broker) }
 		unobserved = unobserved || p.LacksBoundedCopyAfter(health.Event{}, follows)
 	}
 
-	if lowered < t.MinISR.Value {
-		e.site.MinISR = append(e.site.MinISR,
-			state.MinISR{Topic: t.Name, Original: t.MinISR.Value, Inherited: !t.OwnMinISR, Lowered: lowered})
-	}
+	e.site.MinISR = append(e.site.MinISR, sortedValues(lowered)...)
 	if !unobserved || s.Observers.Of(t.Name).MaxLag.Value == 0 {
 		return nil
 	}
@@ -284,18 +270,28 @@ func (e *election) relax(s *kafka.Snapshot, t *kafka.Topic) error {
 	return nil
 }
 
-func (st site) moves(topic string) bool {
+func (st Site) moves(topic string) bool {
 	_, found := slices.BinarySearch(st.Topics, topic)
 	return found
 }
 
-func (st site) changesAnything() bool { return len(st.Config)+len(st.MinISR) > 0 }
+func (st Site) changesAnything() bool { return len(st.Config)+len(st.MinISR) > 0 }
 
-// record adds the relaxed settings to the state. If a setting was relaxed before, the state keeps the original value
+// lowering has the lower values of min.insync.replicas that a run needs, by topic.
+type lowering map[string]state.MinISR
+
+// add makes a topic accept writes with a number of replicas in sync.
+func (l lowering) add(t *kafka.Topic, inSync int) {
+	if m, found := l[t.Name]; !found || int32(inSync) < m.Lowered {
+		l[t.Name] = state.MinISR{Topic: t.Name, Original: t.MinISR.Value, Inherited: !t.OwnMinISR, Lowered: int32(inSync)}
+	}
+}
+
+// recordMinISR adds lowered values to the state. If a topic's value was lowered before, the state keeps the original
 // from the first time.
-func (st site) record(stored *state.State) {
+func recordMinISR(stored *state.State, lowered []state.MinISR) {
 	byTopic := lo.KeyBy(stored.MinISR, func(m state.MinISR) string { return m.Topic })
-	for _, m := range st.MinISR {
+	for _, m := range lowered {
 		if earlier, found := byTopic[m.Topic]; found {
 			earlier.Lowered = m.Lowered
 			earlier.Original = max(earlier.Original, m.Lowered) // somebody may have raised it in between
@@ -304,21 +300,15 @@ func (st site) record(stored *state.State) {
 		byTopic[m.Topic] = m
 	}
 
-	stored.MinISR = nil
-	for _, topic := range slices.Sorted(maps.Keys(byTopic)) {
-		stored.MinISR = append(stored.MinISR, byTopic[topic])
-	}
-
-	stored.MaxLag = lo.UniqBy(slices.Concat(stored.MaxLag, st.MaxLag),
-		func(d state.ConfigOverride) string { return d.Key })
+	stored.MinISR = sortedValues(byTopic)
 }
 
-// lowerMinISR changes the topics, never the cluster default: on stock Kafka 4.0.1 to 4.1.2, that can keep nodes from
+// setMinISR changes the topics, never the cluster default: on stock Kafka 4.0.1 to 4.1.2, that can keep nodes from
 // starting.
-func (st site) lowerMinISR(ctx context.Context, client *kafka.Client) error {
+func (r *run) setMinISR(ctx context.Context, lowered []state.MinISR) error {
 	values := map[string]kafka.Value[int32]{}
-	for _, m := range st.MinISR {
+	for _, m := range lowered {
 		values[m.Topic] = kafka.Known(m.Lowered)
 	}
-	return operate.SetMinISR(ctx, client, values)
+	return operate.SetMinISR(ctx, r.client, values)
 }

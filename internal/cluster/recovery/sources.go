@@ -75,9 +75,6 @@ func (s *salvaging) findSources(ctx context.Context) (src sources, err error) {
 	src.diverged, _ = operate.DivergedReplicas(s.snapshot, s.Selection)
 	src.ranges, src.uncompared = operate.DivergedRanges(s.snapshot, s.Selection, false)
 	src.inPlace, src.copied = s.planRebuild(src.diverged)
-	for _, d := range src.diverged {
-		s.result.Diverged = append(s.result.Diverged, compare(d))
-	}
 
 	if src.files, err = s.findFiles(ctx); err != nil {
 		return src, err
@@ -123,7 +120,7 @@ func (s *salvaging) tailsOf(src sources) []lostTail {
 	return tails
 }
 
-func compare(d operate.DivergedReplica) Divergence {
+func compare(d operate.DivergedReplica, _ int) Divergence {
 	divergence := Divergence{PartitionID: d.PartitionID, Observer: d.Observer.Broker, Leader: d.Leader.Broker}
 	unshared := func(log kafka.Log) kafka.Value[int64] {
 		offsets := d.Unshared(log)

@@ -9,68 +9,102 @@ import (
 	"observer-patch/internal/cluster/recovery/txn"
 )
 
-// All steps read the run's plan and snapshot, and update the stored state and the result. Whatever else one step
-// leaves for another is a variable in this file.
+// A step reads the plan, and may update the stored state. It returns all else, and this file hands that on to later
+// steps and to the run's result.
 
 // steps returns the steps of a failover or an election. They restore writes, and leave the lost records to [Salvage].
-func (e *election) steps() []operate.Step {
+func (e *election) steps(result *Result) []operate.Step {
 	var (
 		plan           operate.Plan
 		began          time.Time
-		transactions   transactionRepair
+		now            *election // e, after an interrupted run is undone
+		found          openTransactions
 		gaps, writable *kafka.Snapshot
 		waitErr        error
 	)
 
-	plan.Add("check for an interrupted run", func(ctx context.Context) error {
+	plan.Add("check for an interrupted run", func(ctx context.Context) (err error) {
 		began = time.Now()
-		return e.undoInterruptedElection(ctx)
+		now, err = e.undoInterruptedElection(ctx)
+		return err
 	})
 	plan.Add("export endangered records", e.exportEndangered)
 	plan.Add("store the plan", func(ctx context.Context) (err error) {
-		transactions, err = e.storePlan(ctx)
+		found, err = now.storePlan(ctx)
 		return err
 	})
 
-	plan.Add("change roles and settings", e.undoneOnFailure(e.configure))
-	plan.Add("elect leaders", e.undoneOnFailure(func(ctx context.Context) error {
-		return e.electApplications(ctx, &transactions)
-	}))
+	plan.Add("change roles and settings", func(ctx context.Context) error {
+		return e.undoOnFailure(ctx, now.configure(ctx))
+	})
+	plan.Add("elect leaders", func(ctx context.Context) (err error) {
+		result.TransactionsEnded, err = now.electApplications(ctx, found.open)
+		return e.undoOnFailure(ctx, err)
+	})
 	// Coordinators come last. While markers are missing, a coordinator that times out a producer's later transaction
 	// would also end the earlier transaction, possibly with the wrong outcome.
-	plan.Add("elect transaction coordinators", e.undoneOnFailure(func(ctx context.Context) error {
-		return e.electCoordinators(ctx, &transactions)
-	}))
+	plan.Add("elect transaction coordinators", func(ctx context.Context) (err error) {
+		result.TransactionsEnded, err = now.electCoordinators(ctx, found, result.TransactionsEnded)
+		return e.undoOnFailure(ctx, err)
+	})
 
 	// Writes work from here on, so a slow repair of consumer groups does not prolong the outage.
-	plan.Add("check the offset gaps", e.undoneOnFailure(func(ctx context.Context) (err error) {
-		gaps, err = e.confirmGaps(ctx)
-		return err
-	}))
-	plan.Add("remove temporary settings", e.undoneOnFailure(e.rollBack))
+	plan.Add("check the offset gaps", func(ctx context.Context) (err error) {
+		result.GapOutcome, gaps, err = now.confirmGaps(ctx)
+		return e.undoOnFailure(ctx, err)
+	})
+	plan.Add("remove temporary settings", func(ctx context.Context) error { return e.undoOnFailure(ctx, e.rollBack(ctx)) })
 	plan.Add("repair consumer groups", func(ctx context.Context) error {
-		writable, waitErr = e.awaitWritable(ctx, e.selects)
+		writable, waitErr = now.awaitWritable(ctx, e.selects)
 		if writable == nil {
 			return waitErr
 		}
-		return e.repairGroupsAfterElection(ctx, writable, gaps, transactions.open)
+		result.Groups, result.FailedGroups = now.repairGroupsAfterElection(ctx, writable, gaps, found.open)
+		return ctx.Err()
 	})
-	plan.Add("check writes", func(ctx context.Context) error { return e.finish(ctx, began, waitErr) })
+	plan.Add("check writes", func(ctx context.Context) error {
+		if err := now.settleRegained(); err != nil {
+			return err
+		}
+		elected, err := operate.SnapshotAfterChange(ctx, e.client)
+		if err != nil {
+			return err
+		}
+
+		done := e.at(elected).checkWrites(began)
+		result.ApplicationsAtRisk = done.AtRisk
+		result.Recovery, err = e.at(elected).finish(ctx, done, waitErr)
+		return err
+	})
 	return plan.Steps
 }
 
 // steps returns the steps of a salvage. They export the lost records and repair the cluster. Lost records are written
 // to a topic only in the step that carries out decisions.
-func (s *salvaging) steps() []operate.Step {
+func (s *salvaging) steps(result *Result) []operate.Step {
 	var (
-		plan      operate.Plan
-		sec       = &secured{unexported: map[kafka.PartitionID]bool{}}
-		following []operate.DivergedReplica
-		open      []txn.Open
+		plan        operate.Plan
+		now         = s // s, with the latest snapshot
+		sec         = &secured{unexported: map[kafka.PartitionID]bool{}}
+		following   []operate.DivergedReplica
+		untruncated []Problem
+		open        []txn.Open
 	)
-	report := func(ctx context.Context) error { return s.report(ctx, sec) }
-	decide := func(ctx context.Context) error { return s.decide(ctx, sec) }
-	finish := func(ctx context.Context) error { return s.finish(ctx, sec) }
+	report := func(ctx context.Context) (err error) {
+		sec, err = now.report(ctx, sec)
+		return err
+	}
+	decide := func(ctx context.Context) error {
+		done, err := now.decide(ctx, sec)
+		result.Replays = done.replays
+		result.NothingToDecide = done.unused
+		result.Problems = firstProblems(sec.problems, untruncated, done.problems)
+		return err
+	}
+	finish := func(ctx context.Context) (err error) {
+		result.Incident, result.Recovery, err = now.finish(ctx, result.Problems)
+		return err
+	}
 
 	if s.isWhole {
 		plan.Add("update the incident report", report)
@@ -88,18 +122,30 @@ func (s *salvaging) steps() []operate.Step {
 
 	// Writes may depend on these replicas, through min.insync.replicas or a bound on the RPO.
 	plan.Add("truncate diverged replicas", func(ctx context.Context) (err error) {
-		following, err = s.truncate(ctx, sec)
+		following, untruncated, err = s.truncate(ctx, sec)
+		if err != nil {
+			return err
+		}
+		now, err = s.refreshed(ctx)
 		return err
 	})
 	plan.Add("end hanging transactions", func(ctx context.Context) (err error) {
-		open, err = s.repairTransactions(ctx, sec)
+		open, result.TransactionsEnded, err = now.repairTransactions(ctx, sec)
 		return err
 	})
-	plan.Add("repair consumer groups", func(ctx context.Context) error { return s.repairAndStoreGroups(ctx, open) })
+	plan.Add("repair consumer groups", func(ctx context.Context) error {
+		rewound, err := now.repairAndStoreGroups(ctx, open)
+		result.Groups = rewound.Changes
+		result.FailedGroups = rewound.Failed
+		return err
+	})
 	plan.Add("write the incident report", report)
 
-	plan.Add("copy replicas, one at a time", func(ctx context.Context) error { return s.copyReplicas(ctx, sec) })
-	plan.Add("restore settings", func(ctx context.Context) error { return s.restoreSettings(ctx, following) })
+	plan.Add("copy replicas, one at a time", func(ctx context.Context) error { return now.copyReplicas(ctx, sec) })
+	plan.Add("restore settings", func(ctx context.Context) (err error) {
+		now, err = now.restoreSettings(ctx, following)
+		return err
+	})
 	plan.Add("carry out decisions", decide)
 	plan.Add("close the recovery", finish)
 	return plan.Steps

@@ -44,71 +44,63 @@ func (r *run) mayHang() []kafka.PartitionID {
 	return ids
 }
 
-// endTransactions ends the hanging transactions of the partitions that accept writes in s, and counts the others.
-func (r *run) endTransactions(ctx context.Context, s *kafka.Snapshot, open []txn.Open) (unended int, err error) {
-	for _, o := range open {
-		if o.Stuck != "" && !slices.Contains(r.result.Stuck, o.Stuck) {
-			r.result.Stuck = append(r.result.Stuck, o.Stuck)
-		}
-	}
-
-	hanging := lo.Filter(open, func(o txn.Open, _ int) bool { return o.Hanging })
-	writable := lo.Filter(hanging, func(o txn.Open, _ int) bool {
-		p, exists := health.Find(s, o.PartitionID)
-		return exists && p.State() == health.Writable
-	})
-
-	ended, grown, err := txn.End(ctx, r.client, writable)
-	transactions := lo.Reject(ended, func(o txn.Open, _ int) bool { return o.IsEmpty() })
-	r.result.Transactions = append(r.result.Transactions, transactions...)
-	return len(hanging) - len(writable) + grown, err
+func isWritable(s *kafka.Snapshot, id kafka.PartitionID) bool {
+	p, exists := health.Find(s, id)
+	return exists && p.State() == health.Writable
 }
 
-// fenceProducers fences the producers whose coordinators accept writes in s. left counts the producers that a later run
-// must fence.
-func (r *run) fenceProducers(ctx context.Context, s *kafka.Snapshot, all []txn.Outdated) (left int, err error) {
-	writable := lo.Filter(all, func(t txn.Outdated, _ int) bool {
-		p, exists := health.Find(s, t.PartitionID)
-		return exists && p.State() == health.Writable
-	})
+// endTransactions ends the hanging transactions of the partitions that accept writes in s, and adds them to done.
+func (r *run) endTransactions(ctx context.Context, s *kafka.Snapshot, open []txn.Open, done *TransactionsEnded) error {
+	hanging := lo.Filter(open, func(o txn.Open, _ int) bool { return o.Hanging })
+	writable := lo.Filter(hanging, func(o txn.Open, _ int) bool { return isWritable(s, o.PartitionID) })
 
-	denied, left, err := txn.Fence(ctx, r.client, writable)
+	ended, grown, err := txn.End(ctx, r.client, writable)
+	done.Transactions = append(done.Transactions, slices.DeleteFunc(ended, txn.Open.IsEmpty)...)
+	done.Left = done.Left || grown > 0 || len(writable) < len(hanging)
+	return err
+}
+
+// fenceProducers fences the producers whose coordinators accept writes in s, and adds them to done.
+func (r *run) fenceProducers(
+	ctx context.Context, s *kafka.Snapshot, all []txn.Outdated, done *TransactionsEnded,
+) error {
+	writable := lo.Filter(all, func(t txn.Outdated, _ int) bool { return isWritable(s, t.PartitionID) })
+	denied, behind, err := txn.Fence(ctx, r.client, writable)
 	if err != nil {
-		return 0, err
+		return err
 	}
 
 	ids := lo.Map(writable, func(t txn.Outdated, _ int) string { return t.TransactionalID })
-	r.denied = lo.Union(r.denied, denied)
-	r.result.Fenced = lo.Union(r.result.Fenced, lo.Without(ids, denied...))
-	return left + len(all) - len(writable), nil
+	done.Denied = lo.Union(done.Denied, denied)
+	done.Fenced = lo.Union(done.Fenced, lo.Without(ids, denied...))
+	done.Left = done.Left || behind > 0 || len(writable) < len(all)
+	return nil
 }
 
-// transactionRepair is the progress of one run on the transactions.
-type transactionRepair struct {
+// openTransactions is the result of a run's search.
+type openTransactions struct {
 	open []txn.Open
 	// complete is false if a coordinator or a partition could not be read.
 	complete bool
-	// left counts the transactions that still hang, and the producers that are not fenced yet.
-	left int
-	// wasContested is set if an earlier run has required [state.ExportContested].
+	// wasContested is [state.Transactions.Contested] before the search.
 	wasContested bool
 }
 
 // findTransactions classifies the open transactions, and records two kinds in the state. Unmarked transactions may have
 // lost an abort marker, so a later commit could publish them. InDoubt transactions may have been committed, and could
 // now be aborted.
-func (r *run) findTransactions(ctx context.Context, search txn.Search) (repair transactionRepair, err error) {
-	repair.wasContested = r.state.Needs(state.ExportContested)
-	if repair.open, repair.complete, err = search.Find(ctx, r.mayHang()); err != nil {
-		return repair, err
+func (r *run) findTransactions(ctx context.Context, search txn.Search) (found openTransactions, err error) {
+	found.wasContested = r.state.Transactions.Contested
+	if found.open, found.complete, err = search.Find(ctx, r.mayHang()); err != nil {
+		return found, err
 	}
 
 	if err := r.searchReturned(ctx, search); err != nil {
-		return repair, err
+		return found, err
 	}
 
 	coordinatorsLostRecords := len(r.state.TruncationOffsets[txn.StateTopic]) > 0
-	for _, o := range repair.open {
+	for _, o := range found.open {
 		truncatedAt, truncated := r.state.TruncationOffsets.Get(o.PartitionID)
 		mayLackAbort := o.MustAbort() || truncated && o.FirstOffset < truncatedAt && o.Outcome == txn.Ongoing
 		if mayLackAbort && !slices.ContainsFunc(r.state.Transactions.Unmarked, o.Is) {
@@ -121,10 +113,10 @@ func (r *run) findTransactions(ctx context.Context, search txn.Search) (repair t
 			r.state.Transactions.InDoubt.Lower(o.PartitionID, o.FirstOffset)
 		}
 		if lacksCommitMarker(o) {
-			r.state.Require(state.ExportContested)
+			r.state.Transactions.Contested = true
 		}
 	}
-	return repair, nil
+	return found, nil
 }
 
 // searchReturned records the partitions that cannot be searched for transactions, because they have no leader. If such
@@ -157,44 +149,40 @@ func (r *run) searchReturned(ctx context.Context, search txn.Search) error {
 func lacksCommitMarker(o txn.Open) bool { return o.Hanging && o.Outcome == txn.Committed }
 
 // concludeTransactions completes the repairs that the run has finished, and reports them.
-func (r *run) concludeTransactions(ctx context.Context, search txn.Search, repair transactionRepair) error {
-	if err := r.findPublished(ctx, search); err != nil {
-		return err
+func (r *run) concludeTransactions(
+	ctx context.Context, search txn.Search, found openTransactions, done TransactionsEnded,
+) (_ TransactionsEnded, err error) {
+	for _, o := range found.open {
+		if o.Stuck != "" {
+			done.Stuck = lo.Union(done.Stuck, []string{o.Stuck})
+		}
+	}
+	done.Left = done.Left || !found.complete
+	done.Published, err = r.findPublished(ctx, search, done.Transactions)
+	if err != nil {
+		return done, err
 	}
 
-	if repair.complete && repair.left == 0 {
-		r.state.Complete(state.EndTransactions)
-	}
-	committedAll := lo.CountBy(repair.open, lacksCommitMarker) == lo.CountBy(r.result.Transactions, lacksCommitMarker)
-	if committedAll && !repair.wasContested {
-		r.state.Complete(state.ExportContested)
-	}
-
-	r.operator.Notify(TransactionsEnded{
-		Published: r.result.Published,
-		Ended:     r.result.Transactions,
-		Left:      r.state.Needs(state.EndTransactions),
-		Fenced:    r.result.Fenced,
-		Stuck:     r.result.Stuck,
-		Denied:    r.denied,
-	})
-	return nil
+	committedAll := lo.CountBy(found.open, lacksCommitMarker) == lo.CountBy(done.Transactions, lacksCommitMarker)
+	r.state.Transactions.Contested = found.wasContested || !committedAll
+	r.state.Transactions.MayHang = done.Left
+	r.operator.Notify(done)
+	return done, nil
 }
 
 // findPublished checks how the unmarked transactions have ended. If a producer's commit has published one by accident,
 // it is added to the incident. That can even happen between this run's search and its abort marker.
-func (r *run) findPublished(ctx context.Context, search txn.Search) error {
+func (r *run) findPublished(ctx context.Context, search txn.Search, ended []txn.Open) ([]txn.Published, error) {
 	watched := lo.Reject(r.state.Transactions.Unmarked, func(t txn.Transaction, _ int) bool {
-		committedByRun := func(ended txn.Open) bool { return ended.Is(t) && ended.Outcome == txn.Committed }
-		return r.snapshot.Topic(t.Topic) == nil || slices.ContainsFunc(r.result.Transactions, committedByRun)
+		committedByRun := func(o txn.Open) bool { return o.Is(t) && o.Outcome == txn.Committed }
+		return r.snapshot.Topic(t.Topic) == nil || slices.ContainsFunc(ended, committedByRun)
 	})
 
 	published, unmarked, err := search.FindPublished(ctx, watched)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	r.state.Transactions.Unmarked = unmarked
-	r.result.Published = published
 
 	for _, p := range published {
 		if export.IsInternal(p.Topic) {
@@ -203,7 +191,7 @@ func (r *run) findPublished(ctx context.Context, search txn.Search) error {
 		offsets := kafka.OffsetRange{From: p.FirstOffset, Until: p.MarkerOffset}
 		r.lossOf(r.snapshot.Topic(p.Topic)).AddPublished(state.Range{Partition: p.Partition, OffsetRange: offsets})
 	}
-	return nil
+	return published, nil
 }
 
 // transactionSearch reads the leaders' logs, and the records that the coordinators have lost.
@@ -222,43 +210,46 @@ func (s *salvaging) transactionSearch(ctx context.Context, sec *secured) txn.Sea
 
 // repairTransactions writes the markers that a failover could not, as the coordinators had decided. It returns the
 // transactions that it has found open.
-func (s *salvaging) repairTransactions(ctx context.Context, sec *secured) ([]txn.Open, error) {
+func (s *salvaging) repairTransactions(
+	ctx context.Context, sec *secured,
+) (open []txn.Open, done TransactionsEnded, err error) {
 	if s.hasNewDecisions(sec) || len(s.state.Transactions.Unmarked)+len(s.state.Transactions.Unsearched) > 0 {
-		s.state.Require(state.EndTransactions)
+		s.state.Transactions.MayHang = true
 	}
-	if !s.state.Needs(state.EndTransactions) {
-		return nil, nil
+	if !s.state.Transactions.MayHang {
+		return nil, done, nil
 	}
 
 	search := s.transactionSearch(ctx, sec)
-	repair, err := s.findTransactions(ctx, search)
+	found, err := s.findTransactions(ctx, search)
 	if err != nil {
-		return nil, err
+		return nil, done, err
 	}
 
 	// Once they have markers, nothing tells which transactions were in doubt.
 	if err := s.store.Save(ctx); err != nil {
-		return nil, err
+		return nil, done, err
 	}
 
-	if repair.left, err = s.endTransactions(ctx, s.snapshot, repair.open); err != nil {
-		return nil, err
+	if err := s.endTransactions(ctx, s.snapshot, found.open, &done); err != nil {
+		return nil, done, err
 	}
+	stillHang := done.Left
 
-	outdated, err := search.FindOutdated(ctx, repair.open)
+	outdated, err := search.FindOutdated(ctx, found.open)
 	if err != nil {
-		return nil, err
+		return nil, done, err
 	}
-	unfenced, err := s.fenceProducers(ctx, s.snapshot, outdated)
-	if err != nil {
-		return nil, err
+	if err := s.fenceProducers(ctx, s.snapshot, outdated, &done); err != nil {
+		return nil, done, err
 	}
 
-	if !s.givesUpTransactions() {
-		leaderless := lo.CountBy(s.mayHang(), func(id kafka.PartitionID) bool { return s.leaderOf(id) == kafka.None })
-		repair.left += unfenced + leaderless
+	done.Left = done.Left || len(s.state.Transactions.Unsearched) > 0
+	if s.givesUpTransactions() {
+		done.Left = stillHang
 	}
-	return repair.open, s.concludeTransactions(ctx, search, repair)
+	done, err = s.concludeTransactions(ctx, search, found, done)
+	return found.open, done, err
 }
 
 // givesUpTransactions reports whether a write-off also gives up the transactions that the run could not repair. It is

@@ -28,7 +28,7 @@ type Plan struct {
 // controller choose it.
 type Election struct {
 	kafka.PartitionID
-	Leader int32
+	Leader int32 `json:"leader"`
 }
 
 // Apply checks p against a new snapshot, and submits it without waiting for the result. It returns an

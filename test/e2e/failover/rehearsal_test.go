@@ -10,6 +10,7 @@ import (
 	"observer-patch/internal/cli/clustercmd"
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
 )
 
@@ -38,7 +39,7 @@ func (s sites) rehearse(v variant) *recovery.Rehearsal {
 
 // requireAsRehearsed does not compare the winners, because either observer may get the last record.
 func (s sites) requireAsRehearsed(v variant, r *recovery.Rehearsal, outcome clustercmd.Outcome) {
-	partition := func(c recovery.Candidate, _ int) kafka.PartitionID { return c.PartitionID }
+	partition := func(c operate.Election, _ int) kafka.PartitionID { return c.PartitionID }
 	forecast := lo.Map(r.Plan.Elections, partition)
 	elected := lo.Map(outcome.Elections, partition)
 

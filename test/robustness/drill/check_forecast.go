@@ -9,7 +9,7 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/status"
 )
 
@@ -110,9 +110,9 @@ func (d *drill) expectCleanElections() func() error {
 }
 
 // checkElections verifies the completed elections that promise to lose no acknowledged record.
-func (d *drill) checkElections(elections []recovery.Candidate) error {
+func (d *drill) checkElections(elections []operate.Election) error {
 	for _, e := range elections {
-		if !e.LosslessIfDisksIntact || d.damaged {
+		if !e.Safe || d.damaged {
 			continue
 		}
 		d.fire(CheckElection)

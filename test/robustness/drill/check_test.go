@@ -15,8 +15,7 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
-	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/test/fakekafka"
@@ -137,8 +136,9 @@ func TestWrongReportsAreRejected(t *testing.T) {
 	assert.NoError(t, d.checkAvailability(&status.Report{Partitions: 1}), "the partition is reported as uncertain")
 
 	diverge(c)
-	election := recovery.Candidate{PartitionID: kafka.PartitionID{Topic: orders}, LosslessIfDisksIntact: true}
-	assert.ErrorIs(t, d.checkElections([]recovery.Candidate{election}), ErrWrongForecast)
+	election := operate.Election{Safe: true}
+	election.Topic = orders
+	assert.ErrorIs(t, d.checkElections([]operate.Election{election}), ErrWrongForecast)
 
 	c.SetTopicConfig(orders, "min.insync.replicas", "3")
 	assert.ErrorIs(t, d.checkRackLoss(), ErrWrongForecast)

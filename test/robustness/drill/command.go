@@ -16,6 +16,7 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/recovery/txn"
@@ -62,13 +63,13 @@ type report struct {
 
 // outcome is the exit code and the data of a step. It is empty for a manual one.
 type outcome struct {
-	Elections []recovery.Candidate `json:"elections"`
-	Replays   []recovery.Replay    `json:"replays"`
-	Incident  []state.TopicReport  `json:"incident"`
-	Problems  []recovery.Problem   `json:"problems"`
-	Stuck     []string             `json:"stuckTransactionalIds"`
-	Published []txn.Published      `json:"publishedTransactions"`
-	Advice    []procedure          `json:"advice"`
+	Elections []operate.Election  `json:"elections"`
+	Replays   []recovery.Replay   `json:"replays"`
+	Incident  []state.TopicReport `json:"incident"`
+	Problems  []recovery.Problem  `json:"problems"`
+	Stuck     []string            `json:"stuckTransactionalIds"`
+	Published []txn.Published     `json:"publishedTransactions"`
+	Advice    []procedure         `json:"advice"`
 	code      int
 }
 
@@ -77,12 +78,12 @@ const fencedFlag = "--fenced"
 // listed reports whether elect has compared the logs of the partition.
 func (o *outcome) listed(p Partition) bool {
 	id := kafka.PartitionID{Topic: p.Topic, Partition: p.Index}
-	return slices.ContainsFunc(o.Elections, func(c recovery.Candidate) bool { return c.PartitionID == id })
+	return slices.ContainsFunc(o.Elections, func(c operate.Election) bool { return c.PartitionID == id })
 }
 
 // nothingElectable reports whether elect has found leaderless partitions, but no candidate for any.
 func (o *outcome) nothingElectable() bool {
-	blocked := func(c recovery.Candidate) bool { return c.Leader == kafka.None }
+	blocked := func(c operate.Election) bool { return c.Leader == kafka.None }
 	return len(o.Elections) > 0 && lo.EveryBy(o.Elections, blocked)
 }
 

@@ -36,11 +36,11 @@ func FromBrokers(
 	return export(ctx, dir, ranges, func(ctx context.Context, r Range) (Origin, stream) {
 		t := s.Topic(r.Topic)
 		return NewOrigin(s, t, r.Partition), func(visit visitor) error {
-			log, err := openReplica(ctx, client, t, r.Partition, r.Broker)
+			log, err := client.OpenLog(ctx, t, r.Partition, r.Broker)
 			if err != nil {
 				return err
 			}
-			return log.read(ctx, r.From, r.Until)(visit)
+			return log.Read(ctx, r.From, r.Until, visit)
 		}
 	})
 }

@@ -1,6 +1,7 @@
 package export
 
 import (
+	"context"
 	"slices"
 	"strconv"
 
@@ -40,12 +41,15 @@ func (r *partitionReplay) labeled(b recordbatch.Batch) ([]recordbatch.Record, er
 	return records, err
 }
 
-// noteLabeled remembers a batch that the side topic already has. The headers make each copy unique, so its content
-// identifies it.
-func (r *partitionReplay) noteLabeled(b recordbatch.Batch) error {
-	records, err := b.Records()
-	r.labeledCopies[fingerprint(records)] = true
-	return err
+// readSideTopic remembers the batches that the side topic already has. The headers make each copy unique, so its
+// content identifies it.
+func (r *partitionReplay) readSideTopic(ctx context.Context) error {
+	r.labeledCopies = map[digest]bool{}
+	return r.target.Read(ctx, 0, r.target.End, func(b recordbatch.Batch) error {
+		records, err := b.Records()
+		r.labeledCopies[fingerprint(records)] = true
+		return err
+	})
 }
 
 // label returns the batch to produce to the side topic, or an empty one if that topic has it already.

@@ -14,11 +14,8 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-// ReplayOptions control [Export.Replay].
-type ReplayOptions struct {
-	// SideTopic, if set, gets the records that the original partitions lack, with headers such as [OffsetHeader]. It can
-	// have any number of partitions.
-	SideTopic string
+// Evidence is what is known about exported records, besides what the export and the leaders' logs show.
+type Evidence struct {
 	// Ledger, unless it is nil, decides the transactions without a marker; see [Export.OpenProducers].
 	Ledger *txn.Ledger
 	// LedgerComplete is set if the ledger has every record that the coordinators have written or lost.
@@ -27,28 +24,40 @@ type ReplayOptions struct {
 	Known map[string][]Tail
 	// Reconsider asks the ledger again about the transactions that Known does not have as committed.
 	Reconsider bool
+}
+
+// ReplayOptions control [Export.Replay].
+type ReplayOptions struct {
+	Evidence
+	// SideTopic, if set, gets the records that the original partitions lack, with headers such as [OffsetHeader]. It can
+	// have any number of partitions.
+	SideTopic string
 	// Only, unless it is nil, selects the batches that are produced. The others are just counted.
 	Only func(partition, epoch int32, offset int64) bool
-	// SurveyBytes, unless it is 0, limits the new records that [Export.Survey] reads of a partition into which nothing was
-	// restored yet. A record whose copy comes later counts as missing. A replay always reads them all.
-	SurveyBytes int
 	// LostAt is when the records were lost at the latest, or zero.
 	LostAt time.Time
+}
+
+// Counts say what a replay has done with the distinct records of one partition.
+type Counts struct {
+	// Replayed records were produced, and Present ones were in the target already.
+	Replayed int64 `json:"replayed"`
+	Present  int64 `json:"present"`
+	// Aborted and Open count the records that were left out because their transaction was aborted, or has no known
+	// outcome.
+	Aborted int64 `json:"aborted,omitempty"`
+	Open    int64 `json:"open,omitempty"`
+	// Blocked records were left out because the target has them, or part of their transaction, uncommitted; or because
+	// that transaction is ongoing.
+	Blocked int64 `json:"blocked,omitempty"`
+	// Superseded records were left out because the partition is compacted, and their keys have newer values.
+	Superseded int64 `json:"superseded,omitempty"`
 }
 
 // Result accounts for the distinct records of one partition.
 type Result struct {
 	Origin
-	// Replayed records were produced, and Present ones were in the target already.
-	Replayed, Present int64
-	// Aborted and Open count the records that were left out because their transaction was aborted, or has no known
-	// outcome.
-	Aborted, Open int64
-	// Blocked records were left out because the target has them, or part of their transaction, uncommitted; or because
-	// that transaction is ongoing.
-	Blocked int64
-	// Superseded records were left out because the partition is compacted, and their keys have newer values.
-	Superseded int64
+	Counts
 	// Tails has the state of the lost records afterwards. It is valid if Counted is set, even with an error.
 	Tails   []Tail
 	Counted bool
@@ -61,15 +70,14 @@ type Result struct {
 
 // Survey verifies each segment against its manifest, and counts the records that the leaders lack. It changes nothing.
 // [Result.Err] is set only for a segment that cannot be read.
+//
+// maxBytes, unless it is 0, limits the new records that it reads of a partition into which nothing was restored yet. A
+// record whose copy comes later counts as missing.
 func (e Export) Survey(
-	ctx context.Context, client *kafka.Client, s *kafka.Snapshot, o ReplayOptions,
+	ctx context.Context, client *kafka.Client, s *kafka.Snapshot, evidence Evidence, maxBytes int,
 ) ([]Result, error) {
-	var jobs []*partitionReplay
-	for _, segments := range e.partitions() {
-		result := Result{Origin: segments[0].Origin}
-		jobs = append(jobs, &partitionReplay{client: client, snapshot: s, options: o, segments: segments, result: result})
-	}
-	return runAll(ctx, jobs)
+	options := ReplayOptions{Evidence: evidence}
+	return e.runAll(ctx, partitionReplay{mode: counting, client: client, snapshot: s, options: options, limit: maxBytes})
 }
 
 // Replay produces the exported records that the target partitions lack, in their original order and with acks=all. It
@@ -81,24 +89,13 @@ func (e Export) Survey(
 func (e Export) Replay(
 	ctx context.Context, client *kafka.Client, s *kafka.Snapshot, o ReplayOptions,
 ) ([]Result, error) {
-	var jobs []*partitionReplay
-	for _, segments := range e.partitions() {
-		origin := segments[0].Origin
-		target, err := o.target(s, origin)
-		if err != nil {
-			return nil, err
+	for _, segment := range e.Segments {
+		if t := o.target(s, segment.Origin); t == nil || IsInternal(t.Name) {
+			return nil, errkind.Refused.Errorf("cluster %s has no topic that may receive the records of %s",
+				s.ClusterID, segment.Origin)
 		}
-
-		jobs = append(jobs, &partitionReplay{
-			client:   client,
-			snapshot: s,
-			options:  o,
-			segments: segments,
-			topic:    target,
-			result:   Result{Origin: origin},
-		})
 	}
-	if len(jobs) == 0 {
+	if len(e.Segments) == 0 {
 		return nil, nil
 	}
 
@@ -114,32 +111,36 @@ func (e Export) Replay(
 	}
 	defer lock.Close()
 
-	return runAll(ctx, jobs)
+	job := partitionReplay{mode: replaying, client: client, snapshot: s, options: o}
+	if o.SideTopic != "" {
+		job.mode = copying
+	}
+	return e.runAll(ctx, job)
 }
 
-func runAll(ctx context.Context, jobs []*partitionReplay) ([]Result, error) {
-	results := make([]Result, len(jobs))
+// runAll runs a copy of the job for each partition.
+func (e Export) runAll(ctx context.Context, job partitionReplay) ([]Result, error) {
+	partitions := e.partitions()
+	results := make([]Result, len(partitions))
+
 	var g errgroup.Group
 	g.SetLimit(parallelism)
-	for i, job := range jobs {
+	for i, segments := range partitions {
 		g.Go(func() error {
-			job.result.Err = job.run(ctx)
-			results[i] = job.result
+			r := job
+			r.segments = segments
+			r.result.Err = r.run(ctx)
+			results[i] = r.result
 			return ctx.Err()
 		})
 	}
 	return results, g.Wait()
 }
 
-// target returns the topic that receives the records of a partition, or an [errkind.Refused] error.
-func (o ReplayOptions) target(s *kafka.Snapshot, origin Origin) (*kafka.Topic, error) {
-	t := origin.Find(s)
+// target returns the topic that receives the records of a partition, or nil if it does not exist.
+func (o ReplayOptions) target(s *kafka.Snapshot, origin Origin) *kafka.Topic {
 	if o.SideTopic != "" {
-		t = s.Topic(o.SideTopic)
+		return s.Topic(o.SideTopic)
 	}
-
-	if t == nil || IsInternal(t.Name) {
-		return nil, errkind.Refused.Errorf("cluster %s has no topic that may receive the records of %s", s.ClusterID, origin)
-	}
-	return t, nil
+	return origin.Find(s)
 }

@@ -18,37 +18,40 @@ import (
 var ErrTombstonesExpired = errors.New("the loss is older than delete.retention.ms and the log has been cleaned " +
 	"since, so a replay could bring back deleted keys; copy the records to a side topic instead")
 
+// mode says what becomes of the records that the original partition lacks.
+type mode int
+
+const (
+	counting  mode = iota // they are only counted
+	replaying             // they go back into that partition
+	copying               // they go to a side topic
+)
+
 // partitionReplay compares the segments of one partition with a leader's log, and produces what that log lacks.
 type partitionReplay struct {
 	client   *kafka.Client
 	snapshot *kafka.Snapshot
 	options  ReplayOptions
 	segments []Segment
-	// topic receives the records. It is nil in a survey, which only counts them.
-	topic *kafka.Topic
-	// withoutOriginal leaves out the comparison with the original partition.
-	withoutOriginal bool
-	result          Result
+	mode     mode
+	// limit is the maxBytes of [Export.Survey].
+	limit  int
+	result Result
 
-	// target is the leader of the partition that is written. It is nil in a survey.
-	target *replica
-	// original is the leader of the partition that was exported, or nil. It can be the same as target.
-	original *replica
+	// topic receives the records, and target is the leader of its partition. Counting needs neither.
+	topic  *kafka.Topic
+	target *kafka.ReplicaLog
+	// original is the leader of the partition that was exported. Counting and copying go on if it is nil.
+	original *kafka.ReplicaLog
 	// epochs maps the leader epochs in the compared part of the log to the offsets of their batches.
-	epochs map[int32]offsetRange
+	epochs map[int32]kafka.OffsetRange
 	// cleaned is set if retention or compaction has removed records from that part.
 	cleaned bool
 	// newer is set if the records go back into a compacted partition.
 	newer *newerValues
 	// labeledCopies has the fingerprints of the batches in a side topic.
 	labeledCopies map[digest]bool
-	// unrestored has the indexes of the tails in which a batch was not restored. [Tail.Restored] must not advance past
-	// that batch.
-	unrestored map[int]bool
 }
-
-// offsetRange is the offsets [from, until).
-type offsetRange struct{ from, until int64 }
 
 // position is the offset and the leader epoch of a batch or a record.
 type position struct {
@@ -65,20 +68,20 @@ func positionOf(b recordbatch.Batch) position {
 	return position{offset: b.BaseOffset, epoch: b.Header.PartitionLeaderEpoch}
 }
 
-// copies reports whether the records go to a side topic.
-func (r *partitionReplay) copies() bool { return r.options.SideTopic != "" }
-
 // inPlace reports whether the records are compared with their original partition, and go nowhere else.
-func (r *partitionReplay) inPlace() bool { return r.original != nil && !r.copies() }
+func (r *partitionReplay) inPlace() bool { return r.original != nil && r.mode != copying }
 
 func (r *partitionReplay) run(ctx context.Context) error {
-	x, err := r.compare(ctx)
-	needsOriginal := r.topic != nil && !r.copies()
-	if err != nil && !needsOriginal && ctx.Err() == nil {
+	r.result.Origin = r.segments[0].Origin
+	if err := r.openTarget(ctx); err != nil {
+		return err
+	}
+
+	x, err := r.compare(ctx, r.result.Find(r.snapshot))
+	if err != nil && r.mode != replaying && ctx.Err() == nil {
 		// A count or a side topic is useful even if the leader cannot be read. All records then count as missing.
-		r.withoutOriginal = true
-		r.result = Result{Origin: r.result.Origin}
-		x, err = r.compare(ctx)
+		r.result.Spanning = 0
+		x, err = r.compare(ctx, nil)
 	}
 	if err != nil {
 		return err
@@ -86,10 +89,9 @@ func (r *partitionReplay) run(ctx context.Context) error {
 
 	// After a failure, the rest is only counted, so that the tails tell how far the replay has got.
 	var failure error
-	r.unrestored = map[int]bool{}
 	err = x.drain(func(b recordbatch.Batch, e *entry) error {
 		f, producible := r.classify(b, e)
-		if producible && r.target != nil && failure == nil {
+		if producible && r.mode != counting && failure == nil {
 			failure = r.produce(ctx, b, e)
 			if failure == nil {
 				f = fateRestored
@@ -108,32 +110,20 @@ func (r *partitionReplay) run(ctx context.Context) error {
 	return failure
 }
 
-// compare verifies the segments, decides their transactions, and marks the batches that need no replay.
-func (r *partitionReplay) compare(ctx context.Context) (*index, error) {
-	if err := r.openLeaders(ctx); err != nil {
+// compare verifies the segments, decides their transactions, and marks the batches that need no replay, because the
+// original topic has them. That topic may be nil.
+func (r *partitionReplay) compare(ctx context.Context, original *kafka.Topic) (x *index, err error) {
+	r.original, err = r.openLeader(ctx, original, r.result.Partition)
+	if err != nil {
 		return nil, err
-	}
-	if r.target != nil && r.inPlace() && r.topic.Compacted {
-		r.newer = newNewerValues()
 	}
 
 	x, from, err := r.indexSegments(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if err := r.decide(ctx, x); err != nil {
-		return nil, err
-	}
-
-	if r.copies() {
-		r.labeledCopies = map[digest]bool{}
-		if err := r.target.read(ctx, 0, r.target.End)(r.noteLabeled); err != nil {
-			return nil, fmt.Errorf("read the side topic: %w", err)
-		}
-	}
-
-	if r.original == nil {
-		return x, nil
+	if err := r.decide(ctx, x); err != nil || r.original == nil {
+		return x, err
 	}
 	return x, r.findCopies(ctx, x, from)
 }
@@ -163,37 +153,39 @@ func (r *partitionReplay) indexSegments(ctx context.Context) (x *index, from int
 	return x, from, nil
 }
 
-func (r *partitionReplay) openLeaders(ctx context.Context) (err error) {
-	original := r.result.Find(r.snapshot)
-	r.original = nil
-	if original != nil && !r.withoutOriginal {
-		if r.original, err = r.openLeader(ctx, original, r.result.Partition); err != nil {
-			return err
-		}
-	}
-	if r.topic == nil {
+// openTarget prepares what the mode needs for writing.
+func (r *partitionReplay) openTarget(ctx context.Context) (err error) {
+	if r.mode == counting {
 		return nil
 	}
 
-	r.target = r.original
-	if r.copies() {
-		if r.target, err = r.openLeader(ctx, r.topic, r.result.Partition%int32(len(r.topic.Partitions))); err != nil {
-			return err
-		}
+	r.topic = r.options.target(r.snapshot, r.result.Origin)
+	partition := r.result.Partition
+	if r.mode == copying {
+		partition %= int32(len(r.topic.Partitions))
 	}
-	if r.target == nil {
+
+	r.target, err = r.openLeader(ctx, r.topic, partition)
+	switch {
+	case err != nil:
+		return err
+	case r.target == nil:
 		return advice.Errorf("no leader; %s shows the next steps", advice.Step{Kind: advice.Status})
+	case r.mode == copying:
+		return r.readSideTopic(ctx)
+	case r.topic.Compacted:
+		r.newer = newNewerValues()
 	}
 	return nil
 }
 
-// openLeader returns nil if the partition has no leader.
-func (r *partitionReplay) openLeader(ctx context.Context, t *kafka.Topic, partition int32) (*replica, error) {
-	p := r.snapshot.Partition(t.Name, partition)
+// openLeader returns nil if the topic is nil, or the partition has no leader.
+func (r *partitionReplay) openLeader(ctx context.Context, t *kafka.Topic, partition int32) (*kafka.ReplicaLog, error) {
+	p := r.snapshot.Partition(lo.FromPtr(t).Name, partition)
 	if p == nil || p.Leader == kafka.None {
 		return nil, nil
 	}
-	return openReplica(ctx, r.client, t, p.ID, p.Leader)
+	return r.client.OpenLog(ctx, t, p.ID, p.Leader)
 }
 
 // withBeginnings prepends to a segment the batches of the transactions that it continues. The leader has lost their
@@ -205,12 +197,12 @@ func (r *partitionReplay) withBeginnings(ctx context.Context, s Segment) (batche
 		return s.read(ctx), 0, err
 	}
 
-	precedes, err := r.original.precedes(ctx, s)
-	if err != nil || !precedes {
+	continues, err := precedes(ctx, r.original, s)
+	if err != nil || !continues {
 		return s.read(ctx), 0, err
 	}
 
-	beginnings, err := r.original.openAt(ctx, s.From, producers)
+	beginnings, err := openAt(ctx, r.original, s.From, producers)
 	r.result.Spanning += len(beginnings)
 	from = s.From
 	for _, offset := range beginnings {
@@ -218,7 +210,7 @@ func (r *partitionReplay) withBeginnings(ctx context.Context, s Segment) (batche
 	}
 
 	return func(visit visitor) error {
-		err := r.original.read(ctx, from, s.From)(func(b recordbatch.Batch) error {
+		err := r.original.Read(ctx, from, s.From, func(b recordbatch.Batch) error {
 			if first, ok := beginnings[b.Header.ProducerID]; ok && b.BaseOffset >= first {
 				return visit(b)
 			}
@@ -245,9 +237,9 @@ func (r *partitionReplay) findCopies(ctx context.Context, x *index, from int64) 
 	var values []targetRecord
 	ts := newTransactions()
 	next := firstOffset(r.segments)
-	r.epochs = map[int32]offsetRange{}
+	r.epochs = map[int32]kafka.OffsetRange{}
 
-	err := r.limited(r.original.read(ctx, from, r.original.End))(func(b recordbatch.Batch) error {
+	err := r.readOriginal(ctx, from, func(b recordbatch.Batch) error {
 		next = r.noteOffsets(b, next)
 		t, err := ts.track(b)
 		if err != nil || b.Count() == 0 {
@@ -277,39 +269,31 @@ func (r *partitionReplay) findCopies(ctx context.Context, x *index, from int64) 
 	return nil
 }
 
-// limited applies [ReplayOptions.SurveyBytes] to the leader's log.
-func (r *partitionReplay) limited(log stream) stream {
+// readOriginal reads the original partition from an offset on, within the limit of a survey.
+func (r *partitionReplay) readOriginal(ctx context.Context, from int64, visit visitor) error {
 	hasCopies := slices.ContainsFunc(r.known(), func(t Tail) bool { return t.Restored.Until > 0 })
-	if r.topic != nil || r.options.SurveyBytes == 0 || hasCopies {
-		return log
-	}
-
+	isLimited := r.limit > 0 && !hasCopies
 	exportEnd := lo.MaxBy(r.segments, func(a, b Segment) bool { return a.Until > b.Until }).Until
-	return func(visit visitor) error {
-		left := r.options.SurveyBytes
-		err := log(func(b recordbatch.Batch) error {
-			if left <= 0 {
-				return errStop
-			}
-			if b.BaseOffset >= exportEnd {
-				left -= len(b.Raw)
-			}
-			return visit(b)
-		})
-		if errors.Is(err, errStop) {
-			return nil
+
+	left := r.limit
+	return r.original.Read(ctx, from, r.original.End, func(b recordbatch.Batch) error {
+		if isLimited && left <= 0 {
+			return kafka.ErrStopReading
 		}
-		return err
-	}
+		if b.BaseOffset >= exportEnd {
+			left -= len(b.Raw)
+		}
+		return visit(b)
+	})
 }
 
 // noteOffsets updates r.epochs and r.cleaned with a batch of the leader. expected is the offset at which the
 // batch should begin, and the result is the offset at which the next batch should.
 func (r *partitionReplay) noteOffsets(b recordbatch.Batch, expected int64) int64 {
 	offsets, seen := r.epochs[b.Header.PartitionLeaderEpoch]
-	offsets.until = b.LastOffset + 1
+	offsets.Until = b.LastOffset + 1
 	if !seen {
-		offsets.from = b.BaseOffset
+		offsets.From = b.BaseOffset
 	}
 	r.epochs[b.Header.PartitionLeaderEpoch] = offsets
 
@@ -346,7 +330,7 @@ func (r *partitionReplay) cleanedUp(b recordbatch.Batch, t *transaction) (at pos
 	}
 
 	at = positionOf(b)
-	had = !t.revoked && b.LastOffset < r.epochs[at.epoch].until
+	had = !t.revoked && b.LastOffset < r.epochs[at.epoch].Until
 	for _, tail := range r.known() {
 		if tail.has(positionOf(b)) && b.LastOffset < tail.Restored.Until && !t.leftOut {
 			at = position{offset: tail.Restored.CopyOffset, epoch: tail.Restored.CopyEpoch}
@@ -355,7 +339,7 @@ func (r *partitionReplay) cleanedUp(b recordbatch.Batch, t *transaction) (at pos
 	}
 
 	for epoch, offsets := range r.epochs {
-		if epoch > at.epoch && offsets.from <= at.offset { // the copy was lost too
+		if epoch > at.epoch && offsets.From <= at.offset { // the copy was lost too
 			return at, false
 		}
 	}
@@ -444,7 +428,7 @@ func (r *partitionReplay) detach(b recordbatch.Batch) (recordbatch.Batch, error)
 	switch {
 	case err != nil:
 		return detached, err
-	case r.copies():
+	case r.mode == copying:
 		return r.label(b, detached.Header)
 	case r.newer == nil:
 		return detached, nil

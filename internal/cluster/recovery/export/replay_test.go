@@ -17,6 +17,7 @@ var defaults export.ReplayOptions
 
 func TestReplay(t *testing.T) {
 	type result = export.Result
+	type counts = export.Counts
 	tests := []struct {
 		name   string
 		common string
@@ -25,30 +26,36 @@ func TestReplay(t *testing.T) {
 		want   string
 		result result
 	}{
-		{name: "plain", common: "a", lost: "b c", later: "d", want: "b c", result: result{Replayed: 2}},
-		{name: "equal records", common: "a", lost: "a a", want: "a a", result: result{Replayed: 2}},
+		{name: "plain", common: "a", lost: "b c", later: "d", want: "b c", result: result{Counts: counts{Replayed: 2}}},
+		{name: "equal records", common: "a", lost: "a a", want: "a a", result: result{Counts: counts{Replayed: 2}}},
 		{
 			name:   "the producer retried",
 			common: "a",
 			lost:   "b c",
 			later:  "c",
 			want:   "b",
-			result: result{Replayed: 1, Present: 1},
+			result: result{Counts: counts{Replayed: 1, Present: 1}},
 		},
 		{
 			name:   "interleaved",
 			lost:   "1a 2b 3c 2- 1+ 2d 2+",
 			want:   "1a 2d",
-			result: result{Replayed: 2, Aborted: 1, Open: 1},
+			result: result{Counts: counts{Replayed: 2, Aborted: 1, Open: 1}},
 		},
-		{name: "after a transaction", common: "1a 1-", lost: "1b 1+", want: "1b", result: result{Replayed: 1}},
+		{
+			name:   "after a transaction",
+			common: "1a 1-",
+			lost:   "1b 1+",
+			want:   "1b",
+			result: result{Counts: counts{Replayed: 1}},
+		},
 		{
 			name:   "beginning aborted",
 			common: "1z 1- 1a x",
 			lost:   "1b 1+",
 			later:  "1-",
 			want:   "1a 1b",
-			result: result{Replayed: 2, Spanning: 1},
+			result: result{Counts: counts{Replayed: 2}, Spanning: 1},
 		},
 		{
 			name:   "beginning committed",
@@ -56,14 +63,14 @@ func TestReplay(t *testing.T) {
 			lost:   "1b 1+",
 			later:  "1+",
 			want:   "1b",
-			result: result{Replayed: 1, Present: 1, Spanning: 1},
+			result: result{Counts: counts{Replayed: 1, Present: 1}, Spanning: 1},
 		},
 		{
 			name:   "beginning hangs",
 			common: "1a",
 			lost:   "1b 1+ c",
 			want:   "c",
-			result: result{Replayed: 1, Blocked: 2, Spanning: 1},
+			result: result{Counts: counts{Replayed: 1, Blocked: 2}, Spanning: 1},
 		},
 		{
 			name:   "only the marker lost",
@@ -71,16 +78,16 @@ func TestReplay(t *testing.T) {
 			lost:   "1+",
 			later:  "1-",
 			want:   "1a",
-			result: result{Replayed: 1, Spanning: 1},
+			result: result{Counts: counts{Replayed: 1}, Spanning: 1},
 		},
-		{name: "open on both sides", common: "1a", lost: "1b", result: result{Open: 2, Spanning: 1}},
+		{name: "open on both sides", common: "1a", lost: "1b", result: result{Counts: counts{Open: 2}, Spanning: 1}},
 		{
 			name:   "beginning far back",
 			common: "1a" + strings.Repeat(" x", 1100),
 			lost:   "1+",
 			later:  "1-",
 			want:   "1a",
-			result: result{Replayed: 1, Spanning: 1},
+			result: result{Counts: counts{Replayed: 1}, Spanning: 1},
 		},
 	}
 	for _, c := range tests {
@@ -106,7 +113,7 @@ func TestReplayOverlappingExports(t *testing.T) {
 }
 
 func TestProgressSpeaksOnlyForCleanedOffsets(t *testing.T) {
-	defaults := export.ReplayOptions{Known: map[string][]export.Tail{}}
+	defaults := export.ReplayOptions{Evidence: export.Evidence{Known: map[string][]export.Tail{}}}
 	f := newFixture(t, "orders", "a", "b c", "")
 	e := f.export(1, 3)
 	f.requireReplay("b c", e, defaults)
@@ -190,10 +197,9 @@ func TestALimitedSurveyErrsTowardsMissing(t *testing.T) {
 	f.requireReplay("b", e, defaults)
 
 	for limit, missing := range map[int]int64{0: 0, 1: 1} {
-		options := export.ReplayOptions{SurveyBytes: limit}
-		results, err := e.Survey(t.Context(), f.client, f.s, options)
+		results, err := e.Survey(t.Context(), f.client, f.s, export.Evidence{}, limit)
 		require.NoError(t, err)
 		require.Equal(t, missing, results[0].Tails[0].Missing)
-		f.requireReplay("", e, options)
+		f.requireReplay("", e, defaults)
 	}
 }

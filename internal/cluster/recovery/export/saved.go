@@ -164,7 +164,7 @@ func (f SavedFile) read(ctx context.Context, visit visitor) (damage string, err 
 	err = readBatches(ctx, in, func(b recordbatch.Batch) error {
 		switch {
 		case b.BaseOffset >= f.Until:
-			return errStop
+			return kafka.ErrStopReading
 		case b.LastOffset < f.From && next == f.From:
 			return nil
 		case b.LastOffset < next: // the CRC does not cover the base offset

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/kafka/recordbatch"
 	"observer-patch/internal/safefs"
 )
@@ -23,9 +24,7 @@ type (
 	stream func(visitor) error
 )
 
-// errStop ends [readBatches] without an error.
-var errStop = errors.New("stop")
-
+// readBatches is like [kafka.ReplicaLog.Read], for a file.
 func readBatches(ctx context.Context, in io.Reader, visit visitor) error {
 	reader := recordbatch.NewReader(bufio.NewReader(in))
 	for ctx.Err() == nil {
@@ -38,7 +37,7 @@ func readBatches(ctx context.Context, in io.Reader, visit visitor) error {
 		}
 
 		err = visit(b)
-		if errors.Is(err, errStop) {
+		if errors.Is(err, kafka.ErrStopReading) {
 			return nil
 		}
 		if err != nil {

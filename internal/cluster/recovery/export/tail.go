@@ -77,8 +77,7 @@ func (r *partitionReplay) tally(b recordbatch.Batch, e *entry, f fate) {
 		return
 	}
 
-	index := r.tailOf(b)
-	tail := &r.result.Tails[index]
+	tail := r.tailOf(b)
 	tail.Uncompared = r.original == nil
 	tail.extend(b)
 
@@ -100,14 +99,9 @@ func (r *partitionReplay) tally(b recordbatch.Batch, e *entry, f fate) {
 		tail.Uncertain += b.Count()
 	}
 
-	// The verdict records that this batch is left out, so the progress can go on behind it.
-	if f == fateUncommitted && t.final {
-		return
-	}
-	if f != fateRestored {
-		r.unrestored[index] = true
-	}
-	if !r.unrestored[index] && r.inPlace() {
+	// The progress stops at the first batch that may still be needed. It goes on behind one that a verdict leaves out.
+	isContiguous := tail.Missing+tail.Uncertain == 0
+	if f == fateRestored && isContiguous && r.inPlace() {
 		tail.Restored.advance(b, e.at)
 	}
 }
@@ -128,9 +122,9 @@ func (r *partitionReplay) keepProgress() {
 	}
 }
 
-// tailOf returns the index of a batch's tail. A tail never grows across the beginning of a known one, because the
+// tailOf returns a batch's tail. A tail never grows across the beginning of a known one, because the
 // earlier records of the same epoch can have been lost in a later incident.
-func (r *partitionReplay) tailOf(b recordbatch.Batch) int {
+func (r *partitionReplay) tailOf(b recordbatch.Batch) *Tail {
 	epoch := b.Header.PartitionLeaderEpoch
 	i := slices.IndexFunc(r.result.Tails, func(t Tail) bool {
 		separates := func(known Tail) bool {
@@ -143,7 +137,7 @@ func (r *partitionReplay) tailOf(b recordbatch.Batch) int {
 		empty := kafka.OffsetRange{From: b.BaseOffset, Until: b.BaseOffset}
 		r.result.Tails = append(r.result.Tails, Tail{Partition: r.result.Partition, Epoch: epoch, OffsetRange: empty})
 	}
-	return i
+	return &r.result.Tails[i]
 }
 
 // maxTimestamp is the end of the year 9999 in Unix milliseconds. Producers can go beyond it, but RFC 3339 cannot.

@@ -167,7 +167,7 @@ func (r *partitionReplay) askLedger(ctx context.Context, t *transaction) (err er
 	id.PartitionID = r.original.PartitionID
 	if !id.FirstOfEpoch && !id.Previous.Known {
 		before := min(id.FirstOffset, firstOffset(r.segments))
-		if id.Previous, err = txn.PreviousMarker(ctx, r.original.ReplicaLog, id.ProducerID, before); err != nil {
+		if id.Previous, err = txn.PreviousMarker(ctx, r.original, id.ProducerID, before); err != nil {
 			return err
 		}
 	}
@@ -203,11 +203,11 @@ func continuingProducers(segment stream) (map[int64]bool, error) {
 
 // openAt returns the first offset of each producer's transaction that is open at an offset. It searches backwards in
 // growing windows, until it has seen a marker or the first sequence number of each producer.
-func (r *replica) openAt(ctx context.Context, offset int64, producers map[int64]bool) (map[int64]int64, error) {
+func openAt(ctx context.Context, r *kafka.ReplicaLog, offset int64, producers map[int64]bool) (map[int64]int64, error) {
 	for window := int64(1024); len(producers) > 0; window *= 8 {
 		first := map[int64]int64{}
 		startFound := map[int64]bool{}
-		err := r.read(ctx, offset-window, offset)(func(b recordbatch.Batch) error {
+		err := r.Read(ctx, offset-window, offset, func(b recordbatch.Batch) error {
 			producer := b.Header.ProducerID
 			_, open := first[producer]
 			switch {
@@ -232,12 +232,12 @@ func (r *replica) openAt(ctx context.Context, offset int64, producers map[int64]
 
 // precedes reports whether the segment continues this log: the log has the offset just before the segment, and not from
 // a newer leader epoch. If so, no copy of the segment's records can be below its first offset.
-func (r *replica) precedes(ctx context.Context, s Segment) (bool, error) {
+func precedes(ctx context.Context, r *kafka.ReplicaLog, s Segment) (bool, error) {
 	if s.From > r.End {
 		return false, nil
 	}
 	precedes := s.From == 0
-	err := r.read(ctx, s.From-1, s.From)(func(b recordbatch.Batch) error {
+	err := r.Read(ctx, s.From-1, s.From, func(b recordbatch.Batch) error {
 		precedes = b.LastOffset == s.From-1 && b.Header.PartitionLeaderEpoch <= s.Epoch
 		return nil
 	})

@@ -62,8 +62,6 @@ type Repair struct {
 	Pending map[Key]Commit
 	// Skip names groups that are left alone.
 	Skip []string
-	// Rewound names the groups to which an earlier repair has applied Resume.
-	Rewound []string
 	// OnlyIdle leaves groups with members alone, instead of removing the members.
 	OnlyIdle bool
 }
@@ -137,10 +135,6 @@ func (r Repair) run(ctx context.Context, client *kafka.Client, s *kafka.Snapshot
 	g.SetLimit(parallelism)
 	for i, name := range names {
 		repairs[i] = groupRepair{Repair: r, coordinators: c, name: name, groupType: types[name], extra: keys[name]}
-		if slices.Contains(r.Rewound, name) {
-			repairs[i].Resume = func(_ kafka.PartitionID, offset int64) (int64, bool) { return offset, false }
-		}
-
 		g.Go(func() error {
 			repairs[i].err = repairs[i].run(ctx, dryRun)
 			return ctx.Err()

@@ -99,7 +99,7 @@ func (in *Incident) account(s *kafka.Snapshot, open *State, settled Settled, ifP
 			witnesses = in.Offline
 		}
 
-		isUncounted := len(open.Exports) > 0 || inDoubt && len(open.Transactions.Pending) > 0
+		isUncounted := len(open.Exports) > 0 || inDoubt && open.Transactions.arePending()
 		if isUncounted || lo.HasKey(unexported, id) || lo.Some(witnesses, awaited) {
 			unknown.Reason = ifPending
 		} else if !in.AfterLoss && disks.haveAll(id, witnesses) {

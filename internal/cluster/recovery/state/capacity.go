@@ -24,18 +24,10 @@ func (st *Store) MaxReleases() int {
 	return 20_000
 }
 
-// Growth is what a run is about to store.
-type Growth struct {
-	// Record changes copies of the notes as the run will.
-	Record func(*State, *Incident)
-	// Config has the run's other changes to the cluster defaults.
-	Config kafka.ConfigUpdates
-	// Bytes is an estimate of what Record cannot foresee.
-	Bytes int
-}
-
-// Check returns a [kafka.CapacityError] if the cluster cannot hold the growth. It sends no request.
-func (st *Store) Check(s *kafka.Snapshot, growth Growth) error {
+// Check returns a [kafka.CapacityError] if the cluster cannot hold what a run is about to store. It sends no request.
+// record changes copies of the notes as the run will, config has the run's other changes to the cluster defaults, and
+// bytes is an estimate of what record cannot foresee.
+func (st *Store) Check(s *kafka.Snapshot, record func(*State, *Incident), config kafka.ConfigUpdates, bytes int) error {
 	state, err := clone(st.State)
 	if err != nil {
 		return err
@@ -45,14 +37,14 @@ func (st *Store) Check(s *kafka.Snapshot, growth Growth) error {
 		return err
 	}
 	state.Failovers = s.Observers.Failovers()
-	growth.Record(state, incident)
+	record(state, incident)
 
 	updates, err := st.updates(s.Observers, state, incident)
 	if err != nil {
 		return err
 	}
-	maps.Copy(updates, growth.Config)
-	updates[kafka.NotePrefix+"estimate"] = new(strings.Repeat("x", growth.Bytes))
+	maps.Copy(updates, config)
+	updates[kafka.NotePrefix+"estimate"] = new(strings.Repeat("x", bytes))
 	return s.Observers.CheckCapacity(updates)
 }
 

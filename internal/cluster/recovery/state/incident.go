@@ -199,7 +199,7 @@ func (in *Incident) Undecided() []string {
 	return slices.Compact(names)
 }
 
-// KnownTails returns the tails of losses as [export.ReplayOptions] take them.
+// KnownTails returns the tails of losses as [export.Evidence] takes them.
 func KnownTails(losses ...*TopicLoss) map[string][]export.Tail {
 	known := map[string][]export.Tail{}
 	for _, loss := range losses {

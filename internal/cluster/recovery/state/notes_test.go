@@ -49,7 +49,7 @@ func TestNoFieldAppliesToANewTopicOfTheSameName(t *testing.T) {
 	fill(reflect.ValueOf(&state).Elem(), "orders")
 	// The texts in these fields are not topics. A new field belongs here, or in State.renamed.
 	for _, field := range []any{
-		&state.Phase, &state.Owner, &state.Exports, &state.Rewinds.Done, &state.Transactions.Pending,
+		&state.Phase, &state.Owner, &state.Exports, &state.Rewinds.Done,
 		&state.Gaps.Settings, &state.TemporaryOverrides.Config, &state.MaxLag,
 	} {
 		reflect.ValueOf(field).Elem().SetZero()

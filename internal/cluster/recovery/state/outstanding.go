@@ -88,7 +88,7 @@ func (state *State) Outstanding(s *kafka.Snapshot, settled Settled) *Outstanding
 		Offsets:            checkOffsets(s, settled),
 		Exports:            state.Exports,
 		Groups:             len(state.Rewinds.Offsets) > 0,
-		Transactions:       len(state.Transactions.Pending) > 0,
+		Transactions:       state.Transactions.arePending(),
 		TemporaryOverrides: !state.TemporaryOverrides.IsZero() || len(state.Gaps.Settings) > 0,
 		MinISR:             state.MinISR,
 		MaxLag:             len(state.MaxLag) > 0,

@@ -159,8 +159,10 @@ func (l *TopicLoss) partitions(gapEnds map[int32]int64) []PartitionReport {
 	}
 
 	for _, t := range l.Tails {
-		isComplete := t.Lost.Known && t.Uncertain == 0
-		add(t.Partition, Loss{Certainty: lo.Ternary(isComplete, Exactly, AtLeast), Records: t.Lost.Value})
+		add(t.Partition, Loss{Certainty: Exactly, Records: t.Lost.Value})
+		if !t.Lost.Known || t.Uncertain > 0 {
+			add(t.Partition, Loss{Certainty: Unknown})
+		}
 	}
 	for _, r := range l.Reused {
 		add(r.Partition, Loss{Certainty: Exactly})

@@ -81,8 +81,11 @@ type Rewinds struct {
 
 // Transactions is the remaining work on transactions.
 type Transactions struct {
-	// Pending are the repairs that transactions still need.
-	Pending []Repair `json:"pending,omitempty"`
+	// MayHang is set while transactions may hang, or producers are ahead of their coordinators.
+	MayHang bool `json:"mayHang,omitempty"`
+	// Contested is set until the committed transactions that have lost their markers are exported. A coordinator that has
+	// survived can abort them before the markers are written again, and then only an export has their records.
+	Contested bool `json:"contested,omitempty"`
 	// InDoubt has, per partition, the first offset of the open transactions that could be aborted although the lost
 	// site's coordinator may have committed them.
 	InDoubt Offsets `json:"inDoubt,omitempty"`
@@ -91,6 +94,8 @@ type Transactions struct {
 	// Unmarked are the transactions that may have lost an abort marker, until a run has seen how they ended.
 	Unmarked []txn.Transaction `json:"unmarked,omitempty"`
 }
+
+func (t Transactions) arePending() bool { return t.MayHang || t.Contested }
 
 // Copies are the replicas that salvages copy in full.
 type Copies struct {
@@ -159,6 +164,12 @@ type Offsets map[string]map[int32]int64
 func (o Offsets) Get(id kafka.PartitionID) (int64, bool) {
 	offset, found := o[id.Topic][id.Partition]
 	return offset, found
+}
+
+// IsBefore reports whether a partition has an offset, and that is lower than the given one.
+func (o Offsets) IsBefore(id kafka.PartitionID, offset int64) bool {
+	stored, found := o.Get(id)
+	return found && stored < offset
 }
 
 // Set stores the offset of a partition.

@@ -43,9 +43,6 @@ func (bound *boundState) Validate() error {
 
 	oneOf(v, bound.Phase, Electing, Waiting, Salvaging)
 	v.requiref((bound.Phase == Electing) == (bound.Running != nil), "the phase %q contradicts the command", bound.Phase)
-	for _, repair := range bound.Transactions.Pending {
-		oneOf(v, repair, EndTransactions, ExportContested)
-	}
 	v.command(lo.FromPtr(bound.Running))
 	v.exports(bound.Exports)
 	v.positions(&bound.State)

@@ -61,6 +61,11 @@ func (o Open) markerEpoch() int16 {
 	return o.ProducerEpoch
 }
 
+// PartitionsOf returns the distinct partitions of the transactions.
+func PartitionsOf(open []Open) []kafka.PartitionID {
+	return lo.UniqMap(open, func(o Open, _ int) kafka.PartitionID { return o.PartitionID })
+}
+
 // Search finds open transactions.
 type Search struct {
 	Client   *kafka.Client

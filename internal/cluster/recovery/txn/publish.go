@@ -3,7 +3,6 @@ package txn
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -142,21 +141,28 @@ func (s Search) findMarker(ctx context.Context, t *Transaction) (offset kafka.Va
 		return offset, false, err
 	}
 
-	errFound := errors.New("found the marker")
-	err = log.Read(ctx, t.FirstOffset, log.End, func(b recordbatch.Batch) error {
-		if !b.Is(recordbatch.Control) || b.Header.ProducerID != t.ProducerID {
-			return nil
+	err = t.Read(ctx, log, func(b recordbatch.Batch) (err error) {
+		if b.Is(recordbatch.Control) {
+			offset = kafka.Known(b.BaseOffset)
+			commits, _, err = b.Commits()
 		}
-		marker, err := MarkerOf(b)
-		offset = kafka.Known(b.BaseOffset)
-		commits = marker.Value.Committed
-		return cmp.Or(err, errFound)
+		return err
 	})
-	if err != nil && !errors.Is(err, errFound) {
-		return offset, commits, err
-	}
-	if !commits {
-		return offset, false, nil
+	if err != nil || !commits {
+		return offset, false, err
 	}
 	return offset, true, t.readBeginning(ctx, log)
+}
+
+// Read visits the batches of the transaction, up to and including its marker.
+func (t Transaction) Read(ctx context.Context, log *kafka.ReplicaLog, visit func(recordbatch.Batch) error) error {
+	return log.Read(ctx, t.FirstOffset, log.End, func(b recordbatch.Batch) error {
+		if b.Header.ProducerID != t.ProducerID {
+			return nil
+		}
+		if err := visit(b); err != nil || !b.Is(recordbatch.Control) {
+			return err
+		}
+		return kafka.ErrStopReading
+	})
 }
