@@ -143,3 +143,7 @@ func (o *Observers) FailoverUpdates(failovers Failovers) ConfigUpdates {
 	}
 	return updates
 }
+
+// HadLeaderSince reports whether a leaderless partition has had a leader since it was leaderless in an earlier epoch. A
+// new order of the replicas may take one epoch, but a leader that came and went takes two.
+func (p *Partition) HadLeaderSince(epoch int32) bool { return p.LeaderEpoch > epoch+1 }

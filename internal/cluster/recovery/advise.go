@@ -39,6 +39,13 @@ func (r *run) nextSteps(open *state.Outstanding, needed ...int32) []advice.Step 
 		return due
 	}
 
+	// The old brokers would lead such a partition again, perhaps with empty disks. Status weighs that against an election.
+	for p := range health.Partitions(r.snapshot) {
+		if !p.HasLeader() && !lo.EveryBy(p.Replicas, p.IsOffline) {
+			return []advice.Step{{Kind: advice.Status}}
+		}
+	}
+
 	steps := r.startStopped(open, slices.Concat(open.Awaited, needed), advice.ReplicatesNewLeaders)
 	if len(open.WrittenOff) > 0 {
 		steps = append(steps, advice.Step{Kind: advice.Status, Forecast: advice.Forecast{Effect: advice.ShowsReplacement}})

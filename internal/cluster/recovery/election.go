@@ -105,6 +105,9 @@ func runElection(
 
 	e.sizeGaps(ctx)
 	e.gapSettings = e.gaps.updates(e.snapshot.Observers)
+	if e.mustHoldLogs() {
+		e.gapSettings[kafka.SavedMaxBytesKey] = new("0")
+	}
 	maps.Copy(e.changes.Config, e.gapSettings)
 
 	if err := e.checkCapacity(); err != nil {
@@ -123,6 +126,14 @@ func (e *election) at(s *kafka.Snapshot) *election {
 	later := *e
 	later.run = e.run.at(s)
 	return &later
+}
+
+// mustHoldLogs reports whether no replica may truncate until the leaders are elected. Only a full replica is electable,
+// and it would follow an old leader that returns empty in the meantime. But a replica that has no room to save its
+// records keeps its log. That is no option if a live replica has to truncate before writes can resume.
+func (e *election) mustHoldLogs() bool {
+	truncates := func(l safety.Loss) bool { return l.Reason == safety.Diverged }
+	return e.isFailover() && len(e.possible) > 0 && !slices.ContainsFunc(e.losses, truncates)
 }
 
 // plan derives the elections and the new roles from the snapshot alone, and reports whether there is anything to do.
@@ -256,7 +267,7 @@ func (e *election) undoInterruptedElection(ctx context.Context) (*election, erro
 	for id := range e.winners {
 		planned := rebased.Partition(id.Topic, id.Partition)
 		p := now.Partition(id.Topic, id.Partition)
-		if p == nil || !slices.Equal(p.Replicas, planned.Replicas) || hadLeaderSince(p, planned.LeaderEpoch) {
+		if p == nil || !slices.Equal(p.Replicas, planned.Replicas) || p.HadLeaderSince(planned.LeaderEpoch) {
 			return e, fmt.Errorf("the interrupted run is undone, and %s has changed since the plan was made; "+
 				"run the command again", id)
 		}
@@ -315,7 +326,7 @@ func (e *election) storePlan(ctx context.Context) (found openTransactions, err e
 // record adds the plan to a state.
 func (e *election) record(stored *state.State) {
 	stored.Phase = state.Electing
-	if stored.Running == nil || e.isFailover() && e.supersedes(stored.Running) {
+	if stored.Running == nil || e.supersedes(stored.Running) {
 		stored.Running = &state.Command{Racks: e.site.Racks, Selection: e.Selection, Gaps: e.options.Gaps}
 	}
 
@@ -529,7 +540,7 @@ func (e *election) apply(ctx context.Context, plan safety.Plan) error {
 		for _, planned := range slices.Concat(plan.Unclean, plan.Deferred) {
 			before := e.snapshot.Partition(planned.Topic, planned.Partition)
 			p := now.Partition(planned.Topic, planned.Partition)
-			if p != nil && hadLeaderSince(p, before.LeaderEpoch) {
+			if p != nil && p.HadLeaderSince(before.LeaderEpoch) {
 				return errkind.Refused.Errorf("%s has had another leader since the plan was made; run the command again", planned)
 			}
 		}
@@ -541,10 +552,6 @@ func (e *election) apply(ctx context.Context, plan safety.Plan) error {
 
 	return safety.ApplyIf(ctx, e.client, plan, e.losses, sameEpochs)
 }
-
-// hadLeaderSince reports whether a leaderless partition has had a leader since it was leaderless in an earlier epoch. A
-// new order of the replicas may take one epoch, but a leader that came and went takes two.
-func hadLeaderSince(p *kafka.Partition, epoch int32) bool { return p.LeaderEpoch > epoch+1 }
 
 // settleRegained forgets the saved files and the exported segments that the new leaders hold. A diverged observer has
 // saved its tail, and after its election those records are not lost.
@@ -606,10 +613,15 @@ func (e *election) finish(ctx context.Context, done Done, waitErr error) (*state
 	}
 	e.adviseAfterElection(open)
 
+	// Without a live replica, there is nothing to elect. That is a failure only if the operator has named the partition.
+	failed := lo.CountBy(e.blocked, func(planned operate.Election) bool {
+		return len(planned.Offline) < len(planned.Replicas) || len(e.Selection) > 0
+	})
+
 	switch {
-	case len(e.blocked) > 0:
+	case failed > 0:
 		return open, fmt.Errorf("no leader was elected for %s; run the command again for details",
-			textutil.Count(len(e.blocked), "partition"))
+			textutil.Count(failed, "partition"))
 	case e.isFailover() && done.Writable < done.Partitions:
 		return open, advice.Errorf("%w; %s shows the next steps", cmp.Or(waitErr, errors.New("writes still fail on "+
 			textutil.Count(done.Partitions-done.Writable, "partition"))), advice.Step{Kind: advice.Status})

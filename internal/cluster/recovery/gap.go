@@ -53,7 +53,7 @@ type GapPlan struct {
 type GapOutcome struct {
 	// Written counts the partitions that have a gap.
 	Written int `json:"written"`
-	// Reusing are the partitions without one, whether or not a gap was planned.
+	// Reusing are the partitions without one, whether or not a gap was planned, and those that also differ below it.
 	Reusing []Resumption `json:"reusing,omitempty"`
 	// Unchecked are the partitions whose leader's log could not be read.
 	Unchecked []Resumption `json:"unchecked,omitempty"`
@@ -290,7 +290,7 @@ func (r *run) releaseGapSettings(s *kafka.Snapshot, givesUpOffline bool) {
 		}
 
 		epoch, _ := r.state.Epochs.Get(id)
-		if p.Leader == kafka.None && hadLeaderSince(p, int32(epoch)) {
+		if p.Leader == kafka.None && p.HadLeaderSince(int32(epoch)) {
 			winnerFailed = true
 		}
 	}
@@ -343,7 +343,7 @@ func (e *election) confirmGaps(ctx context.Context) (outcome GapOutcome, s *kafk
 		case !elected || !kafka.TakesGap(t.Name):
 		case planned && log.GapsFrom != kafka.Known(truncatedAt):
 			outcome.Unchecked = append(outcome.Unchecked, resume)
-		case len(log.Gaps) > 0 && log.Gaps[0].From == truncatedAt:
+		case len(log.Gaps) > 0 && log.Gaps[0].From == resume.ResumeFrom:
 			outcome.Written++
 		default:
 			outcome.Reusing = append(outcome.Reusing, resume)

@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"observer-patch/internal/cluster/kafka"
@@ -86,10 +87,18 @@ func (e *election) neededGap(planned operate.Election, room int64) int64 {
 		used = max(used, log.End.Value)
 	}
 
+	// The winner has diverged from a leader that Kafka may have elected by itself, with a gap of the stored size.
+	hasDiverged := slices.ContainsFunc(e.snapshot.States[planned.Leader].Saved, func(f kafka.SavedRecords) bool {
+		return f.PartitionID == planned.PartitionID && f.Epoch == planned.Logs[0].LastEpoch.Value
+	})
+	if hasDiverged {
+		used += max(0, e.snapshot.Observers.Of(planned.Topic).OffsetGap.Value)
+	}
+
 	// An interrupted run may have planned a gap without electing anybody. No record can follow such a gap.
 	earlierEnd, _ := e.state.Gaps.Ends.Get(planned.PartitionID)
 	earlierEpoch, _ := e.state.Epochs.Get(planned.PartitionID)
-	if hadLeaderSince(e.snapshot.Partition(planned.Topic, planned.Partition), int32(earlierEpoch)) {
+	if e.snapshot.Partition(planned.Topic, planned.Partition).HadLeaderSince(int32(earlierEpoch)) {
 		used = max(used, earlierEnd)
 	}
 

@@ -44,15 +44,14 @@ func (s *salvaging) historyOf(o export.Origin) state.History {
 	return s.incident.Find(s.partitionOf(o).Topic, o.TopicID)
 }
 
-// noteIncident begins an incident with the first election of a recovery, and when a partition needs a second one.
+// noteIncident adds the planned elections to the incident.
 func (e *election) noteIncident(stored *state.State, incident *state.Incident) {
-	isElectedAgain := func(id kafka.PartitionID) bool {
-		epoch, elected := stored.Epochs.Get(id)
-		return elected && hadLeaderSince(e.snapshot.Partition(id.Topic, id.Partition), int32(epoch))
+	if len(e.possible) > 0 {
+		incident.NoteOutage(e.snapshot, stored, e.store.Settled)
 	}
-	isFirst := len(e.winners) > 0 && len(stored.TruncationOffsets) == 0
-	if isFirst || slices.ContainsFunc(lo.Keys(e.winners), isElectedAgain) {
-		incident.Begin(e.snapshot, stored, e.store.Settled)
+	for _, planned := range e.possible {
+		t := e.snapshot.Topic(planned.Topic)
+		incident.Find(t.Name, t.EncodedID()).Recount(planned.Partition, planned.Logs[0])
 	}
 
 	incident.Offline = lo.Union(incident.Offline, e.offline())

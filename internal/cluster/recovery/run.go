@@ -10,6 +10,7 @@ import (
 	"context"
 	"slices"
 
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
@@ -17,6 +18,7 @@ import (
 	"observer-patch/internal/cluster/recovery/group"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/safety"
+	"observer-patch/internal/textutil"
 )
 
 // PrecautionDir is the subdirectory of an export for the records of replicas that only lose their truncation guard
@@ -105,6 +107,11 @@ func newRun(client *kafka.Client, s *kafka.Snapshot, o Options, operator Operato
 	store, err := state.Open(client, s)
 	if err != nil {
 		return nil, err
+	}
+
+	if returned := store.State.Overtaking(s); len(returned) > 0 {
+		return nil, advice.Refusef("%s returned during the failover, without records that the new site has; "+
+			"%s shows how to keep them", textutil.Brokers(returned), advice.Step{Kind: advice.Status})
 	}
 
 	return &run{

@@ -101,14 +101,11 @@ func switchoverStep(racks, topics []string) advice.Step {
 	return advice.Step{Kind: advice.Switchover, Targets: advice.Targets{Racks: racks, Topics: topics}}
 }
 
-// supersedes reports whether this run replaces an interrupted command, so that the command need not be resumed. Any run
-// replaces an election. A failover is only replaced by a failover that covers all of its topics.
+// supersedes reports whether this run replaces an interrupted command, so that the command need not be resumed.
+// It must cover the command's selection, and an election never replaces a failover.
 func (e *election) supersedes(running *state.Command) bool {
-	if len(running.Racks) == 0 {
-		return true
-	}
 	covers := len(e.Selection) == 0 || len(running.Selection) > 0 && lo.Every(e.Selection, running.Selection)
-	return e.isFailover() && covers
+	return covers && (e.isFailover() || len(running.Racks) == 0)
 }
 
 // planSite selects the topics that have lost their site, and plans their settings.

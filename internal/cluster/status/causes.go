@@ -71,6 +71,7 @@ func (rb *builder) addCauses() {
 	}
 
 	rb.addOpenRecovery()
+	rb.addUnsaved()
 	rb.addSilentBrokers()
 	if len(rb.fromFile) > 0 {
 		rb.Unknown = append(rb.Unknown, "the observers: the cluster stores no list, but "+
@@ -213,6 +214,21 @@ func (rb *builder) addOfflineNodes() {
 	}
 }
 
+func (rb *builder) addUnsaved() {
+	if rb.isOvertaken() {
+		rb.addCause("%s returned before the failover had elected its leaders.", nodes("Broker", rb.Recovery.Overtaking))
+		return
+	}
+
+	if ids := slices.Sorted(maps.Keys(rb.unsaved)); len(ids) > 0 {
+		names := lo.Uniq(lo.FlatMap(ids, func(id int32, _ int) []string { return rb.unsaved[id] }))
+		rb.addCause("%s could not save records of %s, so only the logs have them. %s exports them, and then "+
+			"copies each partition in full. To avoid that copy, first free disk space or raise %s, and restart %s.",
+			nodes("Broker", ids), textutil.JoinFirst(names), advice.Step{Kind: advice.Salvage}, kafka.SavedMaxBytesKey,
+			plural(len(ids), "the broker", "the brokers"))
+	}
+}
+
 func (rb *builder) addBrokerCauses() {
 	if len(rb.notElected) > 0 {
 		rb.addCause("%s running, but Kafka elects no leader there: records may have been lost in a crash.",
@@ -223,14 +239,6 @@ func (rb *builder) addBrokerCauses() {
 		rb.addCause("%s not respond. Kafka detects broker failures within seconds: run this command again. "+
 			"If this persists, it is a network partition that the controllers do not see.",
 			subject("Broker", ids, "does", "do"))
-	}
-
-	if ids := slices.Sorted(maps.Keys(rb.unsaved)); len(ids) > 0 {
-		names := lo.Uniq(lo.FlatMap(ids, func(id int32, _ int) []string { return rb.unsaved[id] }))
-		rb.addCause("%s could not save records of %s, so only the logs have them. %s exports them, and then "+
-			"copies each partition in full. To avoid that copy, first free disk space or raise %s, and restart %s.",
-			nodes("Broker", ids), textutil.JoinFirst(names), advice.Step{Kind: advice.Salvage}, kafka.SavedMaxBytesKey,
-			plural(len(ids), "the broker", "the brokers"))
 	}
 
 	if len(rb.unfetched) > 0 {

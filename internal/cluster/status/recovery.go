@@ -8,6 +8,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/state"
 )
 
@@ -86,6 +87,39 @@ func (rb *builder) suggestUncleanElection() {
 		MayLoseRecords: rb.ofLeaderless(rb.Leaderless),
 	})
 }
+
+// suggestElectingSoleCopies continues [operate.KeepSoleCopies] once the emptied leaders are stopped. There is no leader
+// to compare with then, but an observer has saved its log from the first record on, and still has that log.
+func (rb *builder) suggestElectingSoleCopies() {
+	if rb.Recovery == nil || rb.Leaderless == 0 || rb.s.NoController {
+		return
+	}
+
+	open, _ := state.Load(rb.s) // addOpenRecovery reports a damaged note
+	var diverged []operate.DivergedReplica
+	for broker, files := range rb.Recovery.Saved {
+		for _, f := range files {
+			p, exists := health.Find(rb.s, f.PartitionID)
+			if !exists || p.HasLeader() || p.Topic.EncodedID() != f.TopicID {
+				continue
+			}
+
+			if log := p.Log(broker); log.LastEpoch == kafka.Known(f.Epoch) {
+				log.Common = kafka.Known(f.From)
+				diverged = append(diverged, operate.DivergedReplica{PartitionID: f.PartitionID, Observer: log})
+			}
+		}
+	}
+
+	if sole := operate.SoleCopies(diverged, open); len(sole) > 0 {
+		rb.addCause("The offline leaders had lost their logs: only observers have the records of %s.",
+			partitions(len(lo.Uniq(sole))))
+		rb.suggest(advice.Elect, advice.Targets{Path: bothSidesDir}, advice.Forecast{Effect: advice.ElectsObservers})
+	}
+}
+
+// isOvertaken reports whether the advice is to stop the old site again; see [state.State.Overtaking].
+func (rb *builder) isOvertaken() bool { return rb.Recovery != nil && len(rb.Recovery.Overtaking) > 0 }
 
 // suggestFinishingRecovery lists the remaining steps of a recovery once writes work, including adding controllers to a
 // recovered quorum.

@@ -157,8 +157,11 @@ func NewReport(s *kafka.Snapshot, o Options) *Report {
 // advise returns the advice for the most urgent situation. fixes repair the configuration.
 func (rb *builder) advise(fixes []advice.Step) []advice.Procedure {
 	rb.steps = rb.Recovery.DueElection(rb.s)
+	if rb.steps == nil {
+		rb.suggestElectingSoleCopies()
+	}
 	if rb.steps != nil {
-		return rb.procedures()
+		return []advice.Procedure{{Goal: advice.Repair, Steps: rb.steps}}
 	}
 	if rb.keep.Goal == advice.KeepSoleCopies {
 		return []advice.Procedure{rb.keep}

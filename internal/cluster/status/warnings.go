@@ -102,7 +102,7 @@ func (rb *builder) addWarnings() {
 		return
 	}
 
-	if rb.keep.Goal != advice.KeepSoleCopies { // that procedure stops the leaders
+	if rb.keep.Goal != advice.KeepSoleCopies && !rb.isOvertaken() { // these procedures stop the leaders
 		rb.warnAgainstRestarts()
 	}
 	if len(rb.lastInSync) > 0 {

@@ -52,6 +52,40 @@ func (in *Incident) Begin(s *kafka.Snapshot, open *State, settled Settled) {
 	in.AfterLoss = len(sightings(s, settled)) > 0
 }
 
+// NoteOutage begins an incident with the first election of a recovery, and when a partition needs another one. All
+// partitions that have no leader then belong to that incident, however many runs elect them.
+func (in *Incident) NoteOutage(s *kafka.Snapshot, open *State, settled Settled) {
+	var leaderless Offsets
+	isNew := len(open.TruncationOffsets) == 0
+	for t, p := range s.Partitions() {
+		id := kafka.PartitionID{Topic: t.Name, Partition: p.ID}
+		if epoch, elected := open.Epochs.Get(id); elected && p.Leader == kafka.None {
+			noted, _ := in.Leaderless.Get(id)
+			isNew = isNew || p.HadLeaderSince(int32(max(epoch, noted)))
+			leaderless.Set(id, int64(p.LeaderEpoch))
+		}
+	}
+
+	if isNew {
+		in.Begin(s, open, settled)
+		in.Leaderless = leaderless
+	}
+}
+
+// Recount forgets the counts of the records that the winner of an election brings back, until a salvage compares them
+// again. Some decided counts stand: a log does not show whether its transactions were aborted, or its records replayed.
+func (h History) Recount(partition int32, winner kafka.Log) {
+	for _, loss := range h {
+		first, end := loss.tailsOf(partition)
+		for i, t := range loss.Tails[first:end] {
+			stands := t.Decision == Replayed || t.Transactional && t.Decision != ""
+			if !stands && winner.Holds(t.From, t.From+1, t.Epoch) {
+				loss.Tails[first+i].Lost = kafka.Value[int64]{}
+			}
+		}
+	}
+}
+
 // AddUnexplained records losses that no election of open has caused. The replica that has the records may have lagged,
 // so their count is never exact. They begin an incident if none is open, or if a partition has lost records again.
 func (in *Incident) AddUnexplained(s *kafka.Snapshot, open *State, settled Settled, all []Sighting, reason Reason) {

@@ -37,6 +37,13 @@ func (o *Outstanding) DueElection(s *kafka.Snapshot) []advice.Step {
 		return nil
 	}
 
+	if len(o.Overtaking) > 0 {
+		stop := advice.Step{Kind: advice.StopBrokers, Targets: advice.Targets{Brokers: o.Overtaking}}
+		resume := o.Interrupted.Step()
+		resume.Targets.Fenced = true
+		return []advice.Step{stop, resume}
+	}
+
 	if o.Phase == Electing {
 		racks := o.Interrupted.Racks
 		canLead := func(b kafka.Broker) bool { return b.Alive && slices.Contains(racks, b.Rack) }
@@ -65,24 +72,20 @@ func (o *Outstanding) Steps(s *kafka.Snapshot) []advice.Step {
 		return advice.Step{Kind: advice.Salvage, Targets: targets, Forecast: advice.Forecast{Effect: effect}}
 	}
 
-	var steps []advice.Step
+	// A salvage does all that it can on its machine, and then advises the next one.
 	switch {
 	case o.Diverged > 0:
 		return []advice.Step{o.DivergenceStep(s)}
 	case o.Phase == Salvaging:
 		return []advice.Step{salvage(advice.Targets{}, advice.ResumesRecovery)}
+	case len(o.Saved) > 0:
+		return []advice.Step{salvage(advice.Targets{Brokers: o.SavingBrokers()}, advice.RecoversRecords)}
+	case len(o.Exports) > 0:
+		return []advice.Step{salvage(advice.Targets{Host: o.Exports[0].Host}, advice.RecoversRecords)}
 	case len(o.Stale) > 0:
-		steps = append(steps, salvage(advice.Targets{}, advice.CopiesStale))
+		return []advice.Step{salvage(advice.Targets{}, advice.CopiesStale)}
 	case o.NeedsRepair():
-		steps = append(steps, salvage(advice.Targets{}, advice.RepairsApplications))
-	}
-
-	if len(o.Saved) > 0 {
-		steps = append(steps, salvage(advice.Targets{Brokers: o.SavingBrokers()}, advice.RecoversRecords))
-	}
-
-	for _, host := range lo.Uniq(lo.Map(o.Exports, func(e Export, _ int) string { return e.Host })) {
-		steps = append(steps, salvage(advice.Targets{Host: host}, advice.RecoversRecords))
+		return []advice.Step{salvage(advice.Targets{}, advice.RepairsApplications)}
 	}
 
 	restorable, short := lo.FilterReject(o.MinISR, func(m MinISR, _ int) bool { return m.Restorable(s) })
@@ -94,8 +97,6 @@ func (o *Outstanding) Steps(s *kafka.Snapshot) []advice.Step {
 
 	canRestore := len(restorable) > 0 || o.MaxLag && len(unobserved) == 0
 	switch {
-	case len(steps) > 0:
-		return steps
 	case slices.ContainsFunc(o.Awaited, func(broker int32) bool { return s.Broker(broker).Unresponsive }):
 		return []advice.Step{{Kind: advice.Status}} // once the controller has fenced them
 	case len(o.Awaited) > 0:

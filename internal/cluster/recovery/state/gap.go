@@ -24,8 +24,8 @@ type Gaps struct {
 	// if the winner has never seen that gap. After a gap has turned out too small, the entry is the end
 	// of the lost records.
 	Ends Offsets `json:"ends,omitempty"`
-	// Settings are the temporary values of observer.offset.gap. A broker reads the setting when it learns of its
-	// election. Only after that are they moved to [TemporaryOverrides], to be rolled back.
+	// Settings are the temporary values of observer.offset.gap and observer.saved.max.bytes. They must outlast a failed
+	// run. Only once the brokers have handled their elections are they moved to [TemporaryOverrides], to be rolled back.
 	Settings []ConfigOverride `json:"settings,omitempty"`
 }
 

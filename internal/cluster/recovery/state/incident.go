@@ -29,6 +29,8 @@ type Incident struct {
 	Began  time.Time `json:"began"`
 	// Offline are the brokers that its elections have left behind.
 	Offline []int32 `json:"offline,omitempty"`
+	// Leaderless has the leader epochs of the partitions that needed a second election when it began.
+	Leaderless Offsets `json:"leaderless,omitempty"`
 	// AfterLoss is set if replicas had lost records before the elections, so that even their own disks prove nothing.
 	AfterLoss bool `json:"afterLoss,omitempty"`
 
@@ -227,6 +229,7 @@ func (in *Incident) Trim() {
 		*in = Incident{}
 	}
 	in.Offline = nil
+	in.Leaderless = nil
 	in.Exports.Forget(lo.Without(in.Exports.Segments(), slices.Concat(needed, in.Coordinators)...))
 }
 

@@ -18,6 +18,8 @@ type Outstanding struct {
 	Began kafka.Value[time.Time] `json:"began"`
 	// Interrupted is a failover or an election that has not reached its end. It may still be running.
 	Interrupted *Command `json:"interrupted,omitempty"`
+	// Overtaking brokers must stop before Interrupted can resume; see [State.Overtaking].
+	Overtaking []int32 `json:"-"`
 	// QuorumRecovered is set if the controllers of the lost site must not start as they are. It ends once
 	// the quorum has as many voters as before.
 	QuorumRecovered bool `json:"quorumRecovered,omitempty"`
@@ -79,6 +81,7 @@ func (state *State) Outstanding(s *kafka.Snapshot, settled Settled) *Outstanding
 		Stale:              slices.Sorted(slices.Values(stale)),
 		Began:              kafka.Known(state.Began),
 		Interrupted:        state.Running,
+		Overtaking:         state.Overtaking(s),
 		QuorumRecovered:    state.QuorumRecovered && !hasAllVoters(s),
 		Holders:            state.holders(s),
 		WrittenOff:         s.BrokersWhere(func(b kafka.Broker) bool { return !b.Alive && state.HasWrittenOff(b.ID) }),
@@ -115,6 +118,25 @@ func (state *State) Awaited(s *kafka.Snapshot) []int32 {
 		}
 	}
 	return lo.Filter(state.Brokers, func(broker int32, _ int) bool { return awaited[broker] })
+}
+
+// Overtaking returns the brokers that are back during a failover, if one of them has become a leader without records
+// that a promoted observer has. That replica keeps its log only until the failover ends.
+func (state *State) Overtaking(s *kafka.Snapshot) []int32 {
+	if state.Running == nil || len(state.Running.Racks) == 0 {
+		return nil
+	}
+
+	returned := s.BrokersWhere(func(b kafka.Broker) bool {
+		return b.Alive && slices.Contains(state.Brokers, b.ID) && !slices.Contains(state.Running.Racks, b.Rack)
+	})
+	for p := range health.Partitions(s) {
+		isExposed := func(l kafka.Log) bool { return l.Diverged && !p.Lists(l.Broker) }
+		if slices.Contains(returned, p.Leader) && p.Lists(p.Leader) && slices.ContainsFunc(p.Logs, isExposed) {
+			return returned
+		}
+	}
+	return nil
 }
 
 func (state *State) holders(s *kafka.Snapshot) []int32 {

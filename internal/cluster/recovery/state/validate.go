@@ -158,7 +158,8 @@ func (v *validator) positions(state *State) {
 // settings leaves the syntax of the values to the controller.
 func (v *validator) settings(overrides []ConfigOverride, allowed ...kafka.Setting) {
 	for _, d := range overrides {
-		v.requiref(slices.Contains(allowed, kafka.SettingOf(d.Key)), "no recovery changes the setting %q", d.Key)
+		holdsLogs := d.Key == kafka.SavedMaxBytesKey && lo.FromPtr(d.Temporary) == "0"
+		v.requiref(holdsLogs || slices.Contains(allowed, kafka.SettingOf(d.Key)), "no recovery changes the setting %q", d.Key)
 		v.texts(strings.Fields(lo.FromPtr(d.Original))...)
 	}
 }

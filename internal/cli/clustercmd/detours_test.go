@@ -1,0 +1,161 @@
+package clustercmd_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/test/fakekafka"
+)
+
+// These are recoveries that leave the straight path. Drills have found each of them.
+
+func (c console) incidentReport() *state.Report {
+	s, err := kafka.NewClient(c.Cluster).Inspect(c.t.Context())
+	require.NoError(c.t, err)
+	report, err := state.NewReport(s)
+	require.NoError(c.t, err)
+	return report
+}
+
+func TestDetourOldSiteReturnsDamagedDuringAFailover(t *testing.T) {
+	const failover = "failover --to west --fenced"
+	for name, damage := range map[string]func(console){
+		"empty disks": func(c console) { c.ReplaceDisk(1, 2) },
+		"a lost tail": func(c console) { c.LoseTail(2, 1, 2) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			overtaken := 0
+			for n, crashed := int32(1), true; crashed; n++ {
+				withStandby(t, func(c console) {
+					c.SetDefault(kafka.SavedMaxBytesKey, "1000000")
+					complete := c.Records("orders", 0, 3)
+					c.Kill(1, 2)
+					damage(c)
+					crashed = c.crash(failover, n)
+					c.Start(1, 2)
+					require.Equal(c.t, complete, c.Records("orders", 0, 3), "killed before change %d", n)
+
+					outcome := c.advised(exit.Failed, "status")
+					if outcome.Advice[0].Steps[0].Kind != advice.StopBrokers {
+						return
+					}
+					overtaken++
+					c.runReadOnly(exit.Refused, failover)
+					c.runReadOnly(exit.Refused, "salvage")
+
+					c.follow(outcome, outcome.Advice[0].Goal)
+					c.Start(1, 2)
+					require.Equal(c.t, complete, c.Records("orders", 0, 1))
+					require.Equal(c.t, "1000000", c.Defaults()[kafka.SavedMaxBytesKey])
+				})
+			}
+			require.Positive(t, overtaken)
+		})
+	}
+}
+
+func TestDetourOldSiteIsNotStartedAfterAPartOfTheElections(t *testing.T) {
+	for _, line := range []string{"failover --to west --fenced orders", "failover --elect-only --fenced orders:0"} {
+		withStandby(t, func(c console) {
+			c.Kill(1, 2)
+			require.Equal(c.t, []advice.Step{{Kind: advice.Status}}, c.steps(c.advised(exit.Done, line), advice.Continue))
+		})
+	}
+}
+
+func TestDetourNarrowElectionLeavesAKilledOneOpen(t *testing.T) {
+	withStandby(t, func(c console) {
+		c.Kill(1, 2)
+		require.True(c.t, c.crash("failover --elect-only --fenced", 2))
+		c.run(exit.Done, "failover --elect-only --fenced orders")
+		c.requireOnlyAdvice("failover --elect-only")
+	})
+}
+
+func TestDetourStatusAfterStoppingTheEmptiedLeaders(t *testing.T) {
+	withStandby(t, func(c console) {
+		c.restartEmpty(1, 2)
+		c.Stop(1, 2)
+		c.requireOnlyAdvice("failover --elect-only --export-dir salvage-both-sides")
+	})
+}
+
+func TestDetourEmptiedLeadersHaveAnUnprotectedTopic(t *testing.T) {
+	withStandby(t, func(c console) {
+		c.CreateTopic("scratch", 1, 1, 2)
+		c.restartEmpty(1, 2)
+		c.follow(c.advised(exit.Failed, "status"), advice.KeepSoleCopies)
+	})
+}
+
+func TestDetourOneSalvageIsAdvisedAtATime(t *testing.T) {
+	withStandby(t, func(c console) {
+		s, err := kafka.NewClient(c.Cluster).Inspect(c.t.Context())
+		require.NoError(c.t, err)
+
+		open := state.Outstanding{Groups: true, Exports: []state.Export{{Host: "one"}, {Host: "another"}}}
+		require.Len(c.t, open.Steps(s), 1)
+	})
+}
+
+func TestDetourSecondFailoverTopicByTopicIsOneIncident(t *testing.T) {
+	withStandby(t, func(c console) {
+		c.failOverWithLoss()
+		c.Start(1, 2)
+		c.Kill(3, 4)
+		c.run(exit.Done, "failover --to east --fenced orders")
+		c.run(exit.Done, "failover --to east --fenced")
+		require.Equal(c.t, 2, c.incidentReport().Incident)
+
+		c.Start(3, 4)
+		c.Kill(1, 2)
+		c.run(exit.Done, "failover --to west --fenced payments")
+		require.Equal(c.t, 3, c.incidentReport().Incident)
+	})
+}
+
+func TestDetourElectionBringsCountedRecordsBack(t *testing.T) {
+	withStandby(t, func(c console) {
+		c.failOverWithLoss()
+		c.Start(1)
+		c.run(exit.Done, "salvage")
+		require.EqualValues(c.t, 3, c.incidentReport().Loss.Records)
+
+		c.Kill(1, 3, 4)
+		c.Start(2)
+		c.run(exit.Done, "failover --to east --fenced")
+		for _, row := range c.incidentReport().Topics {
+			require.Zero(c.t, row.Loss.Records)
+		}
+	})
+}
+
+func TestDetourGapDoesNotHideRecordsThatAFailoverBringsBack(t *testing.T) {
+	withStandby(t, func(c console) {
+		c.SetDefault("observer.topic.orders.offset.gap", "100000")
+		want := recovery.Resumption{PartitionID: kafka.PartitionID{Topic: "orders"}, ResumeFrom: c.LogEnd("orders", 0, 3)}
+		c.failOverWithLoss()
+		c.Start(1, 2)
+		c.Kill(3, 4)
+		require.Contains(c.t, c.advised(exit.Done, "failover --to east --fenced").GapOutcome.Reusing, want)
+	})
+}
+
+func TestDetourGapGoesBeyondThatOfAnEmptiedLeader(t *testing.T) {
+	withIncident(t, fakekafka.Spec{Release: "4.1", ELR: true}, 1, oneObserver, func(c *incident) {
+		c.SetDefault("observer.topic.orders.offset.gap", "100000")
+		c.restartEmpty(1, 2, 3)
+		c.write(20)
+		used := c.LogEnd("orders", 0, 1)
+		require.Greater(c.t, used, int64(100_000))
+
+		c.follow(c.advised(exit.Failed, "status"), advice.KeepSoleCopies)
+		require.Greater(c.t, c.LogEnd("orders", 0, 1), used)
+	})
+}
