@@ -24,6 +24,7 @@ type account struct {
 	countable recordSets
 	// elected are the partitions whose leaders the tool has chosen. It has no excuse for overlooking their losses.
 	elected map[Partition]bool
+	readers map[Partition]*externalReader
 }
 
 func newAccount() account {
@@ -34,6 +35,7 @@ func newAccount() account {
 		lost:      recordSets{},
 		countable: recordSets{},
 		elected:   map[Partition]bool{},
+		readers:   map[Partition]*externalReader{},
 	}
 }
 

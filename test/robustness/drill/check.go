@@ -38,13 +38,16 @@ const (
 	CheckRecreated       Check = "applications: a new topic gets no commit of its predecessor"
 	CheckFailedExport    Check = "a failed export fails its command"
 	CheckUnfinished      Check = "an unfinished failover comes first"
+	CheckSwitchover      Check = "exit 0: a killed switchover is not half done"
+	CheckResumption      Check = "applications: an external reader goes back far enough"
 )
 
 var allChecks = []Check{
 	CheckSurvivors, CheckExportedOnly, CheckHealthy, CheckForeignThrottle, CheckWritable, CheckWritesResume,
 	CheckLeadersReturn, CheckLossless, CheckIntactDisks, CheckElection, CheckRackLoss, CheckSavedOnly, CheckReturned,
 	CheckLeadershipStays, CheckOneLeader, CheckLease, CheckGroups, CheckTransactions, CheckFailover, CheckExact,
-	CheckLowerBound, CheckCopied, CheckKept, CheckRecreated, CheckFailedExport, CheckUnfinished,
+	CheckLowerBound, CheckCopied, CheckKept, CheckRecreated, CheckFailedExport, CheckUnfinished, CheckSwitchover,
+	CheckResumption,
 }
 
 // FullRun is the number of drills from which on a run must fire every check.

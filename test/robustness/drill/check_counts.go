@@ -28,7 +28,12 @@ func (d *drill) checkReport(ctx context.Context) error {
 	d.reported = incident.Loss
 
 	earlier, present := lo.FilterReject(incident.Topics, d.isOfPreviousAccount)
-	err := cmp.Or(d.checkRows(d.previous, earlier), d.checkRows(d.account, present), d.checkTotal(incident, present))
+	err := cmp.Or(
+		d.checkRows(d.previous, earlier),
+		d.checkRows(d.account, present),
+		d.checkTotal(incident, present),
+		d.checkReportedOffsets(present),
+	)
 	if err != nil {
 		d.logf("# the report: %s", lo.Must(json.Marshal(incident)))
 	}

@@ -36,7 +36,7 @@ func (d *drill) checkHealthy() error {
 	}
 	checks := []func() error{
 		d.checkRecords, d.checkApplications, d.checkReadable, d.checkProducer, d.checkRestored, d.checkThrottles,
-		d.checkRecreated,
+		d.checkRecreated, d.checkSwitchover,
 	}
 	for _, check := range checks {
 		if err := check(); err != nil {

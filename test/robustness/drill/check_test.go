@@ -15,7 +15,9 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/test/fakekafka"
@@ -53,6 +55,17 @@ func advises(code int, kind advice.Kind, brokers ...int32) Runner {
 	step := advice.Step{Kind: kind, Targets: advice.Targets{Brokers: brokers}}
 	procedure := advice.Procedure{Goal: advice.Repair, Steps: []advice.Step{step}}
 	return prints(status.Report{Partitions: 1, Writable: 1, Advice: []advice.Procedure{procedure}}, code)
+}
+
+// succeeds lets all commands but status exit with 0.
+func succeeds(run Runner) Runner {
+	return func(ctx context.Context, args []string) Output {
+		output := run(ctx, args)
+		if args[0] != "status" {
+			output.Code = exit.Done
+		}
+		return output
+	}
 }
 
 func diverge(c *fakekafka.Cluster) {
@@ -236,7 +249,8 @@ func TestBadAdviceIsRejected(t *testing.T) {
 	}{
 		{name: "an unknown kind", run: advises(exit.Failed, "investigate"), want: "does not understand"},
 		{name: "a step without effect", run: advises(exit.Failed, advice.Lag), want: "not healthy after"},
-		{name: "elect advises itself", run: advises(exit.Failed, advice.Elect), want: "endlessly"},
+		{name: "elect advises itself", run: succeeds(advises(exit.Failed, advice.Elect)), want: "endlessly"},
+		{name: "a step fails", run: advises(exit.Failed, advice.Elect), want: "nothing has disturbed it"},
 		{name: "the quorum is stopped", run: advises(exit.Failed, advice.StopBrokers, 1, 2), want: "majority"},
 		{name: "a usage error", run: advises(exit.Usage, advice.Promote), want: "command line is invalid"},
 		{name: "a refusal", run: advises(exit.Refused, advice.Promote, 4), want: "refuses"},
@@ -461,4 +475,53 @@ func TestUnfiredChecksFailARun(t *testing.T) {
 	delete(summary, CheckReturned.event())
 	assert.ErrorContains(t, summary.Verify(RequiredChecks(0, 3)), string(CheckReturned))
 	assert.NoError(t, summary.Verify(RequiredChecks(2, 3)))
+}
+
+func TestWrongOffsetsAreRejected(t *testing.T) {
+	tests := []struct {
+		name   string
+		resume kafka.Value[int64]
+		refill int
+		want   error
+	}{
+		{name: "the first lost offset", resume: kafka.Known[int64](2), refill: 3},
+		{name: "beyond a new record", resume: kafka.Known[int64](3), refill: 3, want: ErrWrongOffset},
+		{name: "beyond the log end", resume: kafka.Known[int64](3), want: ErrWrongOffset},
+		{name: "none", refill: 3, want: ErrWrongOffset},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			d, c := newHistory(t, dedicated)
+			d.readExternally()
+			diverge(c)
+			d.write(d.active, test.refill)
+
+			row := state.TopicReport{TopicLoss: state.TopicLoss{Topic: orders, Since: time.Now()}}
+			row.Partitions = []state.PartitionReport{{ResumeFrom: test.resume}}
+			d.run = prints(state.Report{Topics: []state.TopicReport{row}}, exit.Done)
+			assert.ErrorIs(t, d.checkReport(t.Context()), test.want)
+
+			id := kafka.PartitionID{Topic: orders}
+			o := outcome{Elections: make([]operate.Election, 1)}
+			o.Elections[0].PartitionID = id
+			if test.resume.Known {
+				o.GapOutcome.Reusing = []recovery.Resumption{{PartitionID: id, ResumeFrom: test.resume.Value}}
+			}
+			assert.ErrorIs(t, d.checkElectedOffsets(o), test.want)
+		})
+	}
+}
+
+func TestRepeatedStepsAreRejected(t *testing.T) {
+	d, _ := newHistory(t, dedicated)
+	here := step{Step: advice.Step{Kind: advice.Salvage}}
+	there := step{Step: advice.Step{Kind: advice.Salvage, Targets: advice.Targets{Host: "other"}}}
+	assert.ErrorContains(t, d.follow(t.Context(), []procedure{{Steps: []step{here, there}}}, 0), "twice")
+}
+
+func TestHalfASwitchoverIsRejected(t *testing.T) {
+	d := newSites(t)
+	d.killedSwitchover = &advice.Targets{Racks: []string{west}}
+	d.cluster.SetDefault("observer.topic."+d.active[0].Topic+".racks", east)
+	assert.ErrorContains(t, d.checkHealthy(), "old roles")
 }

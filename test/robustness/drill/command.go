@@ -63,14 +63,19 @@ type report struct {
 
 // outcome is the exit code and the data of a step. It is empty for a manual one.
 type outcome struct {
-	Elections []operate.Election  `json:"elections"`
-	Replays   []recovery.Replay   `json:"replays"`
-	Incident  []state.TopicReport `json:"incident"`
-	Problems  []recovery.Problem  `json:"problems"`
-	Stuck     []string            `json:"stuckTransactionalIds"`
-	Published []txn.Published     `json:"publishedTransactions"`
-	Advice    []procedure         `json:"advice"`
-	code      int
+	Elections  []operate.Election  `json:"elections"`
+	Replays    []recovery.Replay   `json:"replays"`
+	Incident   []state.TopicReport `json:"incident"`
+	Problems   []recovery.Problem  `json:"problems"`
+	Stuck      []string            `json:"stuckTransactionalIds"`
+	Published  []txn.Published     `json:"publishedTransactions"`
+	Advice     []procedure         `json:"advice"`
+	GapOutcome recovery.GapOutcome `json:"gapOutcome"`
+	Error      clustercmd.Failure  `json:"error"`
+
+	code int
+	// isDisturbed is set if the drill has killed the command, or has made its export fail.
+	isDisturbed bool
 }
 
 const fencedFlag = "--fenced"

@@ -16,6 +16,7 @@ import (
 
 	"github.com/samber/lo"
 
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/test/framework/segment"
 )
@@ -106,6 +107,8 @@ type drill struct {
 	recreation *recreation
 	// failedOver is set from a completed failover until a switchover.
 	failedOver bool
+	// killedSwitchover is set from the interruption of a switchover until the cluster is healthy.
+	killedSwitchover *advice.Targets
 	// repaired is set once a failover has been completed.
 	repaired bool
 	// inCommand is set while a command runs.
@@ -193,6 +196,7 @@ func (d *drill) kill(ids ...int32) { d.takeDown("kill -9", d.cluster.Kill, ids) 
 
 func (d *drill) takeDown(how string, apply func(...int32), ids []int32) {
 	d.settle()
+	d.readExternally()
 	ids = d.running(ids)
 	d.logf("# %s %v", how, ids)
 	apply(ids...)

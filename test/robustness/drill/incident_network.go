@@ -97,6 +97,7 @@ func (d *drill) isolateBroker() {
 func (d *drill) cutLink(kind partitionKind) {
 	d.note("incident", kind.name)
 	d.settle()
+	d.readExternally()
 	d.logf("# %v: %s", d.layout.Linked, kind.name)
 	d.cut = kind.cut
 	d.cluster.SetCut(d.cut)

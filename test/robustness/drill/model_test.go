@@ -110,16 +110,13 @@ func withBootstrap(args []string, bootstrap string) []string {
 	return append(slices.Clone(args), "--bootstrap-server", bootstrap)
 }
 
-// formerFailures are seeds that have found a defect. Those above 100,000 did so with an earlier generator, and now
-// give other incidents.
+// formerFailures are seeds that have found a defect. They guard it only until the generator changes, so a new
+// defect gets a directed test instead.
 var formerFailures = map[uint64]string{
-	1029:    "the failback is advised while a controller is offline",
-	2045:    "a topic without a trace of its loss has lost exactly 0",
-	3099:    "the old site returns empty during a failover, and salvage is advised",
-	3185:    "a topic whose export has failed needs no decision",
-	704589:  "a partition returns by itself, after the coordinators have failed over without it",
-	2027751: "a leader has lost more than its cut",
-	2081893: "the fetcher of a diverged replica has died",
+	1029: "the failback is advised while a controller is offline",
+	2045: "a topic without a trace of its loss has lost exactly 0",
+	3099: "the old site returns empty during a failover, and salvage is advised",
+	3185: "a topic whose export has failed needs no decision",
 }
 
 func TestFormerFailures(t *testing.T) {

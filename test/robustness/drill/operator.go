@@ -35,6 +35,8 @@ type habits struct {
 	improvises bool
 	// An operator who takesFirst chooses the first alternative that is possible, and the others any.
 	takesFirst bool
+	// An operator who losesTrack asks status again after stopping the emptied leaders.
+	losesTrack bool
 	// undisturbed commands are not killed, and their exports do not fail.
 	undisturbed bool
 }
@@ -44,6 +46,7 @@ func (d *drill) chooseHabits() {
 		keepsWriting: d.vary(2, "operator", "producers keep writing"),
 		impatient:    d.random.IntN(4) == 0,
 		failsBack:    d.seed%3 == 0,
+		losesTrack:   d.seed%4 == 2,
 		improvises:   d.vary(4, "operator", "improvises"),
 	}
 	if len(d.active) >= largePartitions {
@@ -154,6 +157,10 @@ func (d *drill) reconsider(alternatives []procedure) {
 
 // follow performs one of the alternatives, and then the advice of a recovery if that was its last step.
 func (d *drill) follow(ctx context.Context, alternatives []procedure, depth int) error {
+	if err := checkDistinct(alternatives); err != nil {
+		return err
+	}
+
 	alternatives = lo.Filter(alternatives, func(p procedure, _ int) bool { return d.applicable(p) })
 	if len(alternatives) == 0 {
 		return nil
@@ -179,6 +186,11 @@ func (d *drill) follow(ctx context.Context, alternatives []procedure, depth int)
 		if err != nil {
 			return fmt.Errorf("after %.80s: %w", s, err)
 		}
+		if chosen.Goal == advice.KeepSoleCopies && s.Kind == advice.StopBrokers && d.losesTrack {
+			d.note("operator", "asks status in the middle of a procedure")
+			return nil
+		}
+
 		last = &o
 		if o.code != exit.Done {
 			d.note("step", fmt.Sprintf("%s exits with %d", s.Kind, o.code))
@@ -292,5 +304,5 @@ func (d *drill) performAndCheck(ctx context.Context, s step) (outcome, error) {
 	if err := cmp.Or(d.checkRecords(), verifyLogs(), d.checkOutcome(o), d.checkReport(ctx)); err != nil {
 		return outcome{}, err
 	}
-	return o, verify(o)
+	return o, cmp.Or(d.checkElectedOffsets(o), d.checkFailure(s, o), verify(o))
 }

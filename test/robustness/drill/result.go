@@ -14,6 +14,7 @@ var (
 	ErrRecordsLost    = errors.New("acknowledged records were lost")
 	ErrEmptied        = errors.New("the advice has emptied all replicas of a partition")
 	ErrWrongCount     = errors.New("a reported loss is not the real one")
+	ErrWrongOffset    = errors.New("a reader with its own offsets skips records")
 	ErrUnwanted       = errors.New("records were written to a topic against its owner's decision")
 	ErrWrongForecast  = errors.New("a forecast did not come true")
 	ErrFalselyGreen   = errors.New("status exits with 0, but the cluster is not healthy")

@@ -162,6 +162,7 @@ func (d *drill) runWithFailingExport(ctx context.Context, s step) (outcome, erro
 
 	d.note("incident", "a failing export")
 	d.fire(CheckFailedExport)
+	o.isDisturbed = true
 	d.followed = nil
 	if o.code == exit.Done {
 		return o, fmt.Errorf("%w: it exits with 0, although its export has failed", ErrBadAdvice)
@@ -189,14 +190,19 @@ func (d *drill) runInterrupted(ctx context.Context, s step) (outcome, error) {
 	if attempt.Err() == nil {
 		return o, err
 	}
+
+	killed := outcome{code: exit.Failed, isDisturbed: true}
 	d.heedWarnings(o)
+	if s.Kind == advice.Switchover {
+		d.killedSwitchover = &s.Targets
+	}
 	if s.Kind == advice.Failover && len(d.stranded) == 0 && len(d.leaderless()) == 0 {
-		return outcome{code: exit.Failed}, nil // it may have ended, and would then rightly refuse; status tells
+		return killed, nil // it may have ended, and would then rightly refuse; status tells
 	}
 	if s.Kind == advice.Failover && d.vary(3, "operator", "the old site returns during a failover") {
 		d.mayPublish = true
 		d.returnUnasked()
-		return outcome{code: exit.Failed}, nil
+		return killed, nil
 	}
 	if (s.recovers() || s.Kind == advice.Switchover) && d.vary(2, "operator", "interrupted, and asks status") {
 		d.followed = nil
@@ -206,7 +212,7 @@ func (d *drill) runInterrupted(ctx context.Context, s step) (outcome, error) {
 				d.bringBack()
 			}
 		}
-		return outcome{code: exit.Failed}, nil
+		return killed, nil
 	}
 	d.note("operator", "interrupted and repeated")
 	if s.recovers() && s.Targets.Path == "" && d.vary(2, "operator", "resumed from another directory") {

@@ -1,0 +1,112 @@
+package drill
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/recovery/state"
+)
+
+// externalReader stores its own offset in one partition, so the tool cannot rewind it. It reads up to each fault.
+type externalReader struct {
+	position int64
+	seen     map[string]bool
+}
+
+// readExternally lets the readers catch up. It needs the model, where a leader that is out of reach costs no timeout.
+func (d *drill) readExternally() {
+	if !d.isSimulated() {
+		return
+	}
+
+	for _, p := range slices.Concat(d.active, d.ledger) {
+		records, _, err := d.cluster.ReadCommitted(p.Topic, p.Index)
+		if err != nil {
+			continue
+		}
+		if d.readers[p] == nil {
+			d.readers[p] = &externalReader{seen: map[string]bool{}}
+		}
+
+		reader := d.readers[p]
+		reader.position = 0
+		for _, r := range records {
+			reader.seen[r.Value] = true
+			reader.position = r.Offset + 1
+		}
+	}
+}
+
+// checkElectedOffsets verifies the offsets that a completed failover or election gives to external readers.
+func (d *drill) checkElectedOffsets(o outcome) error {
+	offsets := map[Partition]int64{}
+	for _, e := range o.Elections {
+		if o.code == exit.Done && e.Leader >= 0 {
+			offsets[Partition{Topic: e.Topic, Index: e.Partition}] = math.MaxInt64
+		}
+	}
+	for _, r := range slices.Concat(o.GapOutcome.Reusing, o.GapOutcome.Unchecked) {
+		offsets[Partition{Topic: r.Topic, Index: r.Partition}] = r.ResumeFrom
+	}
+	return d.checkResumption("the election", offsets)
+}
+
+// checkReportedOffsets does the same for the report. Leaving an elected partition out claims that it reuses no offset.
+func (d *drill) checkReportedOffsets(rows []state.TopicReport) error {
+	offsets := map[Partition]int64{}
+	for p := range d.elected {
+		offsets[p] = math.MaxInt64
+	}
+
+	for _, row := range rows {
+		for _, part := range row.Partitions {
+			p := Partition{Topic: row.Topic, Index: part.Partition}
+			if _, found := offsets[p]; !found {
+				offsets[p] = math.MaxInt64
+			}
+			if part.ResumeFrom.Known {
+				offsets[p] = min(offsets[p], part.ResumeFrom.Value)
+			}
+		}
+	}
+	return d.checkResumption("the report", offsets)
+}
+
+// checkResumption requires that readers who go back to the offsets skip neither a present record nor a future one.
+func (d *drill) checkResumption(source string, offsets map[Partition]int64) error {
+	for _, p := range d.partitions {
+		offset, isClaimed := offsets[p]
+		reader := d.readers[p]
+		if !isClaimed || reader == nil {
+			continue
+		}
+		if offset < reader.position {
+			d.fire(CheckResumption)
+		}
+
+		offset = min(offset, reader.position)
+		if unread := d.firstUnread(p, reader); unread < offset {
+			return fmt.Errorf("%w: %s lets a reader of %s resume at %d, but offset %d is new to it",
+				ErrWrongOffset, source, p, offset, unread)
+		}
+	}
+	return nil
+}
+
+// firstUnread returns the first offset of the leader's log that is new to the reader.
+func (d *drill) firstUnread(p Partition, reader *externalReader) int64 {
+	leader := d.cluster.Partition(p.Topic, p.Index).Leader
+	records, _, err := d.cluster.ReadCommitted(p.Topic, p.Index)
+	if leader < 0 || err != nil {
+		return math.MaxInt64
+	}
+
+	for _, r := range records {
+		if !reader.seen[r.Value] {
+			return r.Offset
+		}
+	}
+	return d.cluster.LogEnd(p.Topic, p.Index, leader)
+}
