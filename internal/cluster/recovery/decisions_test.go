@@ -156,7 +156,11 @@ func TestOnlyPlainTopicsAreReplayedWithoutAnOverride(t *testing.T) {
 				assert.Empty(c.t, c.Records(test.topic, 0, 3))
 
 				c.run(salvage)
-				assert.Len(c.t, c.Records(test.topic, 0, 3), lo.Ternary(test.kind.IsManaged(), 0, 2))
+				want := 2
+				if test.kind.IsManaged() {
+					want = 0
+				}
+				assert.Len(c.t, c.Records(test.topic, 0, 3), want)
 			})
 		})
 	}
@@ -191,7 +195,11 @@ func TestAStaggeredReturnReplaysNothingTwice(t *testing.T) {
 				c.run(salvage)
 				require.Equal(c.t, "2", c.valueOf("a"))
 
-				lo.Ternary(policy == "compact", c.Compact, c.Expire)(orders)
+				if policy == "compact" {
+					c.Compact(orders)
+				} else {
+					c.Expire(orders)
+				}
 				cleaned := c.committed()
 				require.Less(c.t, len(cleaned), 9)
 

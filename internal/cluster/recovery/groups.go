@@ -9,7 +9,6 @@ import (
 
 	"github.com/samber/lo"
 
-	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery/group"
 	"observer-patch/internal/cluster/recovery/state"
@@ -102,7 +101,7 @@ func (r *run) rewindGroups(ctx context.Context, s *kafka.Snapshot, open []txn.Op
 	}
 
 	repair := r.rewindOf(r.state)
-	if repair.Pending, err = r.pendingCommits(ctx, s, open); err != nil {
+	if repair.Pending, err = r.at(s).pendingCommits(ctx, open); err != nil {
 		return result, err
 	}
 
@@ -121,20 +120,16 @@ func (r *run) rewindGroups(ctx context.Context, s *kafka.Snapshot, open []txn.Op
 }
 
 // pendingCommits reads the commits of the transactions that their coordinators are going to end.
-func (r *run) pendingCommits(ctx context.Context, s *kafka.Snapshot, open []txn.Open) (group.Commits, error) {
+func (r *run) pendingCommits(ctx context.Context, open []txn.Open) (group.Commits, error) {
+	search := r.search(func(id kafka.PartitionID) int32 { return r.snapshot.Partition(id.Topic, id.Partition).Leader })
 	pending := group.Commits{}
 	for _, o := range open {
-		p, exists := health.Find(s, o.PartitionID)
 		endsNormally := o.Topic == group.OffsetsTopic && !o.Hanging && !o.IsEmpty()
-		if !endsNormally || !exists || !p.HasLeader() {
+		if !endsNormally || !isWritable(r.snapshot, o.PartitionID) { // its groups are left to a later run
 			continue
 		}
 
-		log, err := r.client.OpenLog(ctx, p.Topic, p.ID, p.Leader)
-		if err != nil {
-			return nil, err
-		}
-		if err := o.Read(ctx, log, pending.Add); err != nil {
+		if err := search.ReadTransaction(ctx, o.Transaction, pending.Add); err != nil {
 			return nil, fmt.Errorf("read the pending commits in %s: %w", o.PartitionID, err)
 		}
 	}

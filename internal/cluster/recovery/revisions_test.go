@@ -244,7 +244,11 @@ func TestAnInterruptedDecisionIsFinishedByRepeatingIt(t *testing.T) {
 				c.Start(east...)
 				c.run(secure)
 
-				kills = lo.Ternary(c.killAfter(kills, decide(d)), kills+1, 0)
+				if c.killAfter(kills, decide(d)) {
+					kills++
+				} else {
+					kills = 0
+				}
 				c.run(decide(d))
 				assert.Len(c.t, c.Records(target, 0, 3), 2)
 				c.requireRecovered()
@@ -263,7 +267,10 @@ func TestAnInterruptedReportRewindsNoGroupAgain(t *testing.T) {
 		c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
 			rewound.CompareAndSwap(false, req.Key() == kmsg.OffsetCommit.Int16())
 			killed.CompareAndSwap(false, rewound.Load() && req.Key() == kmsg.Fetch.Int16())
-			return lo.Ternary[error](killed.Load(), syscall.ECONNRESET, nil)
+			if killed.Load() {
+				return syscall.ECONNRESET
+			}
+			return nil
 		})
 		_, err := c.try(secure)
 		c.Intercept(nil)

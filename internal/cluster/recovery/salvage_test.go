@@ -130,7 +130,11 @@ func TestReplayKeepsNewerValuesOfCompactedTopics(t *testing.T) {
 			c.run(toWest(fenced))
 			require.NoError(c.t, c.Produce(orders, 0, segment.Record{Key: "a", Value: "new"}))
 			c.Heal()
-			kills = lo.Ternary(c.killAfter(kills, salvage), kills+1, 0)
+			if c.killAfter(kills, salvage) {
+				kills++
+			} else {
+				kills = 0
+			}
 			c.run(salvage)
 			values := lo.Map(c.committed()[5:], func(r segment.Record, _ int) string { return r.Value })
 			require.Equal(c.t, []string{"new", "older", "lost"}, values)

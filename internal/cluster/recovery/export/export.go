@@ -15,6 +15,7 @@ import (
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/errkind"
+	"observer-patch/internal/safefs/outdir"
 )
 
 // Range is the offsets [From, Until) of one replica's log.
@@ -111,7 +112,7 @@ func export[T any](
 	for i, source := range sources {
 		g.Go(func() error {
 			origin, batches := open(ctx, source)
-			segment, err := writeVerified(ctx, dir, origin, batches)
+			segment, err := writeSegment(ctx, dir, origin, batches)
 
 			mu.Lock()
 			defer mu.Unlock()
@@ -123,7 +124,7 @@ func export[T any](
 			return ctx.Err()
 		})
 	}
-	if err := cmp.Or(g.Wait(), syncDir(dir)); err != nil {
+	if err := cmp.Or(g.Wait(), outdir.Sync(dir)); err != nil {
 		return Export{}, err
 	}
 
@@ -132,15 +133,6 @@ func export[T any](
 		return e, failures
 	}
 	return e, nil
-}
-
-// writeVerified writes a segment and, unless it is empty, reads it back.
-func writeVerified(ctx context.Context, dir string, origin Origin, batches stream) (Segment, error) {
-	segment, err := writeSegment(dir, origin, batches)
-	if err != nil || segment.Bytes == 0 {
-		return segment, err
-	}
-	return segment, segment.Verify(ctx)
 }
 
 // MakeDir durably creates a private directory and its parents, unless it exists. It returns an [errkind.Refused] error
@@ -162,16 +154,7 @@ func MakeDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("%w; choose another --export-dir", err)
 	}
-	return syncDir(parent)
-}
-
-func syncDir(dir string) error {
-	f, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	return f.Sync()
+	return outdir.Sync(parent)
 }
 
 // NewDirName returns a name for an export that starts now, such as "salvage-20261217-101634" (UTC).

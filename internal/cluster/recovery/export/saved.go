@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/kafka/auth/javaconf"
 	"observer-patch/internal/cluster/kafka/recordbatch"
@@ -45,7 +47,7 @@ type SavedFile struct {
 // Reported returns the file as its broker reports it, without the size.
 func (f SavedFile) Reported() kafka.SavedRecords {
 	return kafka.SavedRecords{
-		PartitionID: kafka.PartitionID{Topic: f.Topic, Partition: f.Partition},
+		PartitionID: f.PartitionID(),
 		TopicID:     f.TopicID,
 		From:        f.From,
 		Until:       f.Until,
@@ -126,23 +128,18 @@ func findSaved(ctx context.Context, dir string, selected func(Origin) bool) ([]S
 
 // OwnerOf returns the cluster and the broker of a log directory, or "" and -1 for any other directory.
 func OwnerOf(dir string) (cluster string, broker int32, err error) {
-	f, err := openFile(filepath.Join(dir, metaProperties))
+	path := filepath.Join(dir, metaProperties)
+	data, err := readSmallFile(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return "", kafka.None, nil
 	}
 	if err != nil {
 		return "", kafka.None, err
 	}
-	defer f.Close()
-
-	data, err := io.ReadAll(io.LimitReader(f, 1<<20))
-	if err != nil {
-		return "", kafka.None, err
-	}
 
 	meta, err := javaconf.ReadProperties(data)
 	if err != nil {
-		return "", kafka.None, fmt.Errorf("%s: %w", f.Name(), err)
+		return "", kafka.None, fmt.Errorf("%s: %w", path, err)
 	}
 
 	broker = kafka.None
@@ -186,10 +183,7 @@ func (f SavedFile) read(ctx context.Context, visit visitor) (damage string, err 
 // Lacks returns the files that are damaged, or have a batch that is not in the export byte for byte. It verifies the
 // segments that it relies on.
 func (e Export) Lacks(ctx context.Context, files []SavedFile) ([]SavedFile, error) {
-	segments := map[string][]Segment{}
-	for _, group := range e.partitions() {
-		segments[group[0].Key()] = group
-	}
+	segments := lo.GroupBy(e.Segments, Segment.Key)
 
 	var lacking []SavedFile
 	exported := map[digest]bool{}

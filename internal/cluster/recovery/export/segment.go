@@ -153,8 +153,8 @@ func (e Export) MarkSalvaged() error {
 	return nil
 }
 
-// writeSegment stores batches in dir, which the caller must sync. If there are none, it writes nothing.
-func writeSegment(dir string, origin Origin, batches stream) (Segment, error) {
+// writeSegment stores batches in dir, which the caller must sync, and reads them back. It writes no empty file.
+func writeSegment(ctx context.Context, dir string, origin Origin, batches stream) (Segment, error) {
 	s := Segment{Origin: origin}
 	f, err := os.CreateTemp(dir, ".segment-*.tmp")
 	if err != nil {
@@ -198,7 +198,8 @@ func writeSegment(dir string, origin Origin, batches stream) (Segment, error) {
 	if err := os.Rename(f.Name(), s.path); err != nil {
 		return s, err
 	}
-	return s, renameio.WriteFile(name+".json", append(manifest, '\n'), 0o600, renameio.WithTempDir(dir))
+	err = renameio.WriteFile(name+".json", append(manifest, '\n'), 0o600, renameio.WithTempDir(dir))
+	return s, cmp.Or(err, s.Verify(ctx))
 }
 
 // Export is a set of segments in one directory, sorted by partition, leader epoch and offset.
@@ -245,25 +246,12 @@ func Open(dir string) (Export, error) {
 	return e, nil
 }
 
-// maxManifestBytes is far more than a manifest needs.
-const maxManifestBytes = 1 << 16
-
 func (s *Segment) loadManifest(path string) error {
-	manifest, err := readManifest(path)
+	manifest, err := readSmallFile(path)
 	if err != nil {
 		return err
 	}
 	return json.Unmarshal(manifest, s)
-}
-
-func readManifest(path string) ([]byte, error) {
-	f, err := openFile(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-
-	return io.ReadAll(io.LimitReader(f, maxManifestBytes))
 }
 
 // IDs returns the distinct [Segment.ID] values.

@@ -57,6 +57,16 @@ func openFile(path string) (*os.File, error) {
 	return safefs.Open(root, filepath.Base(path))
 }
 
+// readSmallFile reads a manifest or a meta.properties.
+func readSmallFile(path string) ([]byte, error) {
+	f, err := openFile(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.LimitReader(f, 1<<20))
+}
+
 // digest is the first half of a SHA-256.
 type digest [16]byte
 

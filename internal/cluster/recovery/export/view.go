@@ -47,19 +47,9 @@ type line struct {
 // milliseconds. Control records and aborted transactions are left out.
 func (e Export) WriteJSON(ctx context.Context, w io.Writer) error {
 	out := json.NewEncoder(w)
-	for _, segments := range e.partitions() {
-		x, err := indexOf(ctx, segments)
-		if err != nil {
-			return err
-		}
-		err = x.drain(func(b recordbatch.Batch, e *entry) error {
-			return writeLines(out, segments[0].Origin, b, e.transaction.outcome)
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return e.readDistinct(ctx, func(o Origin, b recordbatch.Batch, outcome Outcome) error {
+		return writeLines(out, o, b, outcome)
+	})
 }
 
 func writeLines(out *json.Encoder, o Origin, b recordbatch.Batch, outcome Outcome) error {
@@ -93,37 +83,32 @@ func writeLines(out *json.Encoder, o Origin, b recordbatch.Batch, outcome Outcom
 // ReadTopic visits the distinct batches of a topic's partitions, in order, without those of aborted and open
 // transactions.
 func (e Export) ReadTopic(ctx context.Context, topic string, visit func(recordbatch.Batch) error) error {
+	ofTopic := e.Where(func(s Segment) bool { return s.Topic == topic })
+	return ofTopic.readDistinct(ctx, func(_ Origin, b recordbatch.Batch, outcome Outcome) error {
+		if outcome == Aborted || outcome == Undecided {
+			return nil
+		}
+		return visit(b)
+	})
+}
+
+// readDistinct verifies each partition, and then visits its distinct data batches with their transactions' outcomes.
+func (e Export) readDistinct(ctx context.Context, visit func(Origin, recordbatch.Batch, Outcome) error) error {
 	for _, segments := range e.partitions() {
-		if segments[0].Topic != topic {
-			continue
-		}
-
-		x, err := indexOf(ctx, segments)
-		if err != nil {
-			return err
-		}
-
-		err = x.drain(func(b recordbatch.Batch, e *entry) error {
-			if outcome := e.transaction.outcome; outcome == Aborted || outcome == Undecided {
-				return nil
+		x := newIndex()
+		for _, s := range segments {
+			if err := x.add(s.read(ctx)); err != nil {
+				return err
 			}
-			return visit(b)
-		})
+		}
+
+		origin := segments[0].Origin
+		err := x.drain(func(b recordbatch.Batch, e *entry) error { return visit(origin, b, e.transaction.outcome) })
 		if err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-func indexOf(ctx context.Context, segments []Segment) (*index, error) {
-	x := newIndex()
-	for _, s := range segments {
-		if err := x.add(s.read(ctx)); err != nil {
-			return nil, err
-		}
-	}
-	return x, nil
 }
 
 func firstOffset(segments []Segment) int64 {

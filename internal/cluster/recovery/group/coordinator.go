@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"unicode/utf16"
 
 	"github.com/samber/lo"
@@ -138,17 +137,16 @@ func (c coordinators) topicName(name string, id [16]byte) string {
 	if name != "" {
 		return name
 	}
-	if i := slices.IndexFunc(c.s.Topics, func(t kafka.Topic) bool { return t.ID == id }); i >= 0 {
-		return c.s.Topics[i].Name
-	}
-	return ""
+	t, _ := lo.Find(c.s.Topics, func(t kafka.Topic) bool { return t.ID == id })
+	return t.Name
 }
 
 // members returns the members of a group, as a request to remove them needs them.
 func (c coordinators) members(ctx context.Context, group, groupType string) ([]kmsg.LeaveGroupRequestMember, error) {
 	var members []kmsg.LeaveGroupRequestMember
+	reason := "observer-patch rewinds the group after a loss of records"
 	add := func(id string, instance *string) {
-		members = append(members, kmsg.LeaveGroupRequestMember{MemberID: id, InstanceID: instance})
+		members = append(members, kmsg.LeaveGroupRequestMember{MemberID: id, InstanceID: instance, Reason: &reason})
 	}
 
 	var code int16
@@ -194,10 +192,6 @@ func (c coordinators) evict(ctx context.Context, group, groupType string) (int, 
 	members, err := c.members(ctx, group, groupType)
 	if err != nil || len(members) == 0 {
 		return 0, err
-	}
-
-	for i := range members {
-		members[i].Reason = kmsg.StringPtr("observer-patch rewinds the group after a loss of records")
 	}
 
 	resp, err := c.client.Ask(ctx, c.of(group), &kmsg.LeaveGroupRequest{Group: group, Members: members})

@@ -123,7 +123,7 @@ func (r Repair) run(ctx context.Context, client *kafka.Client, s *kafka.Snapshot
 
 	keys := map[string][]Key{}
 	for key := range r.Pending {
-		if c.of(key.Group) != kafka.None && s.Partition(key.Topic, key.Partition) != nil {
+		if c.of(key.Group) != kafka.None {
 			keys[key.Group] = append(keys[key.Group], key)
 		}
 	}
@@ -192,10 +192,8 @@ func (g *groupRepair) run(ctx context.Context, dryRun bool) error {
 
 func (g *groupRepair) attempt(ctx context.Context, dryRun bool) error {
 	changes, affected, err := g.plan(ctx)
-	if dryRun {
-		g.changes = changes
-	}
 	if err != nil || dryRun || !affected {
+		g.changes = changes
 		return err
 	}
 

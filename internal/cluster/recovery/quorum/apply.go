@@ -17,6 +17,7 @@ import (
 
 	"observer-patch/internal/cluster/kafka/auth/javaconf"
 	"observer-patch/internal/safefs"
+	"observer-patch/internal/safefs/outdir"
 )
 
 // Result is what a recovery has written.
@@ -144,7 +145,7 @@ func removeOthers(logDir, keptPrefix string) error {
 			return err
 		}
 	}
-	return syncDir(logDir)
+	return outdir.Sync(logDir)
 }
 
 // writeBackup archives the files that a recovery changes. Those of the log have their paths below metadata.log.dir.

@@ -7,9 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kbin"
-
-	"observer-patch/internal/cluster/kafka/recordbatch"
 	"observer-patch/internal/safefs"
 )
 
@@ -19,18 +16,6 @@ import (
 // epochCheckpointName is the file with the first offset of each epoch (KIP-101). Kafka adds an entry before it appends
 // the first batch of that epoch.
 const epochCheckpointName = "leader-epoch-checkpoint"
-
-// beginsEpoch reports whether the batch starts with a LeaderChange record, which every Raft leader writes first.
-func beginsEpoch(batch recordbatch.Batch) bool {
-	records, err := batch.Records()
-	if err != nil || len(records) == 0 || !batch.Is(recordbatch.Control) {
-		return false
-	}
-
-	key := kbin.Reader{Src: records[0].Key}
-	key.Int16() // the version of the key
-	return key.Int16() == leaderChangeControl
-}
 
 // checkLastEpoch compares the log's last epoch with quorum-state and the leader epoch checkpoint. The log alone cannot
 // reveal a corrupted epoch in a final LeaderChange record, because such a record may have any higher epoch.

@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"observer-patch/internal/errkind"
+	"observer-patch/internal/safefs/outdir"
 )
 
 // beforeChange is called before each change to the file system. Tests crash there.
@@ -110,7 +111,7 @@ func makeDir(path string) error {
 		return err
 	}
 	defer dir.Close()
-	return errors.Join(ownLikeParent(dir), syncDir(filepath.Dir(path)))
+	return errors.Join(ownLikeParent(dir), outdir.Sync(filepath.Dir(path)))
 }
 
 func writeBytes(path string, content []byte) error {
@@ -151,7 +152,7 @@ func replaceFile(path string, mode fs.FileMode, owner fs.FileInfo, write func(io
 	if err := os.Rename(partial, path); err != nil {
 		return errors.Join(err, os.Remove(partial))
 	}
-	return syncDir(filepath.Dir(path))
+	return outdir.Sync(filepath.Dir(path))
 }
 
 // fillFile gives a new file its content, owner and mode, and syncs it.
@@ -161,13 +162,4 @@ func fillFile(f *os.File, mode fs.FileMode, owner fs.FileInfo, write func(io.Wri
 		return err
 	}
 	return errors.Join(buffered.Flush(), ownLike(f, owner), f.Chmod(mode), f.Sync())
-}
-
-func syncDir(path string) error {
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	return dir.Sync()
 }

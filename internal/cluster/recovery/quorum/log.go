@@ -14,8 +14,9 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"time"
+
+	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/kafka/recordbatch"
@@ -47,8 +48,8 @@ func (p Position) fileName() string { return fmt.Sprintf("%020d-%010d", p.Offset
 const snapshotSuffix = ".checkpoint"
 
 var (
-	snapshotName = regexp.MustCompile(`^(\d{20})-(\d{10})\.checkpoint$`)
-	segmentName  = regexp.MustCompile(`^(\d{20})\.log$`)
+	snapshotName = regexp.MustCompile(`^\d{20}-\d{10}\.checkpoint$`)
+	segmentName  = regexp.MustCompile(`^\d{20}\.log$`)
 )
 
 // metadataLog is a replayed metadata log.
@@ -106,21 +107,16 @@ func listLog(dir string) (snapshot Position, segments []int64, err error) {
 	}
 
 	for _, entry := range entries { // sorted by name, and so by offset
-		var offsetErr, epochErr error
-		if parts := snapshotName.FindStringSubmatch(entry.Name()); parts != nil {
-			var epoch int64
-			snapshot.Offset, offsetErr = strconv.ParseInt(parts[1], 10, 64)
-			epoch, epochErr = strconv.ParseInt(parts[2], 10, 32)
-			snapshot.Epoch = int32(epoch)
-		}
-
-		if parts := segmentName.FindStringSubmatch(entry.Name()); parts != nil {
+		var err error
+		switch name := entry.Name(); {
+		case snapshotName.MatchString(name):
+			_, err = fmt.Sscanf(name, "%d-%d", &snapshot.Offset, &snapshot.Epoch)
+		case segmentName.MatchString(name):
 			var base int64
-			base, offsetErr = strconv.ParseInt(parts[1], 10, 64)
+			_, err = fmt.Sscanf(name, "%d", &base)
 			segments = append(segments, base)
 		}
-
-		if err := cmp.Or(offsetErr, epochErr); err != nil {
+		if err != nil {
 			return Position{}, nil, explainUnreadable(filepath.Join(dir, entry.Name()), err)
 		}
 	}
@@ -147,7 +143,7 @@ func (l *metadataLog) readSnapshot(path string) error {
 
 	reader := recordbatch.NewReader(bufio.NewReader(f))
 	var next int64
-	var lastControl int16
+	var controls []int16
 	for {
 		batch, err := reader.Next()
 		if errors.Is(err, io.EOF) {
@@ -165,12 +161,12 @@ func (l *metadataLog) readSnapshot(path string) error {
 		}
 
 		next = batch.LastOffset + 1
-		if lastControl, err = l.replayBatch(batch, 0); err != nil {
+		if controls, err = l.replayBatch(batch, 0); err != nil {
 			return err
 		}
 	}
 
-	if lastControl != snapshotFooterControl {
+	if lo.LastOrEmpty(controls) != snapshotFooterControl {
 		return errors.New("the snapshot has no footer")
 	}
 	return nil
@@ -211,14 +207,17 @@ func (l *metadataLog) readSegment(path string, snapshot Position, isLast bool) e
 		if !follows || epoch < l.end.Epoch {
 			return fmt.Errorf("a batch at offset %d in epoch %d follows %s", batch.BaseOffset, epoch, l.end)
 		}
-		if epoch > l.end.Epoch && l.end.Offset > 0 && !beginsEpoch(batch) {
+
+		controls, err := l.replayBatch(batch, l.end.Offset)
+		if err != nil {
+			return err
+		}
+		beginsEpoch := lo.FirstOrEmpty(controls) == leaderChangeControl // every Raft leader writes that record first
+		if epoch > l.end.Epoch && l.end.Offset > 0 && !beginsEpoch {
 			return fmt.Errorf("a batch in epoch %d follows %s without a change of the leader", epoch, l.end)
 		}
 
 		l.lastBatch = kafka.Known(batch.BaseOffset)
-		if _, err := l.replayBatch(batch, l.end.Offset); err != nil {
-			return err
-		}
 		l.end = Position{Epoch: epoch, Offset: batch.LastOffset + 1}
 	}
 }
@@ -256,32 +255,34 @@ func hasBatch(data []byte) bool {
 	return false
 }
 
-// replayBatch replays the records from an offset on. For a control batch, it returns the type of the last one.
-func (l *metadataLog) replayBatch(batch recordbatch.Batch, from int64) (lastControl int16, err error) {
+// replayBatch replays the records from an offset on. For a control batch, it returns their types.
+func (l *metadataLog) replayBatch(batch recordbatch.Batch, from int64) (controls []int16, err error) {
 	if batch.LastOffset == math.MaxInt64 {
-		return 0, errors.New("a batch has the highest possible offset")
+		return nil, errors.New("a batch has the highest possible offset")
 	}
 
 	records, err := batch.Records()
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 
 	for _, r := range records {
 		switch {
 		case r.Offset < from:
 		case batch.Is(recordbatch.Control):
-			lastControl, err = l.replayControl(r.Key, r.Value)
+			var kind int16
+			kind, err = l.replayControl(r.Key, r.Value)
+			controls = append(controls, kind)
 		default:
 			err = l.replay(r.Value)
 		}
 		if err != nil {
-			return 0, fmt.Errorf("offset %d: %w", r.Offset, err)
+			return nil, fmt.Errorf("offset %d: %w", r.Offset, err)
 		}
 	}
 
 	if written := time.UnixMilli(batch.Header.MaxTimestamp); written.After(l.written) {
 		l.written = written
 	}
-	return lastControl, nil
+	return controls, nil
 }

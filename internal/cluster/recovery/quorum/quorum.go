@@ -251,7 +251,10 @@ func (r *Recovery) requireStoppedVoters(ctx context.Context) error {
 
 // nodes formats IDs as "node 1" or "nodes 1 and 2".
 func nodes(ids []int32) string {
-	return lo.Ternary(len(ids) == 1, "node ", "nodes ") + textutil.JoinIDs(ids)
+	if len(ids) == 1 {
+		return "node " + textutil.JoinIDs(ids)
+	}
+	return "nodes " + textutil.JoinIDs(ids)
 }
 
 func (r *Recovery) startListener() (err error) {

@@ -296,9 +296,5 @@ func (s Settled) Prune(snapshot *kafka.Snapshot) {
 		}
 	}
 
-	for id := range s {
-		if !exists[id] {
-			delete(s, id)
-		}
-	}
+	maps.DeleteFunc(s, func(id string, _ bool) bool { return !exists[id] })
 }

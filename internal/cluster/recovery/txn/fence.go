@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
@@ -57,12 +56,7 @@ func (s Search) FindOutdated(ctx context.Context, open []Open) ([]Outdated, erro
 		}
 	}
 
-	isTruncated := func(id kafka.PartitionID) bool {
-		_, truncated := s.TruncationOffset(id)
-		return truncated
-	}
-
-	return s.findIDs(ctx, isTruncated, func(t *Outdated, state lastState) bool {
+	return s.findIDs(ctx, s.isTruncated, func(t *Outdated, state lastState) bool {
 		if !stuck[t.TransactionalID] && epochs[state.ProducerID] > state.ProducerEpoch {
 			t.epoch = epochs[state.ProducerID]
 		}
@@ -76,8 +70,7 @@ func (s Search) findIDs(
 	ctx context.Context, reads func(kafka.PartitionID) bool, match func(*Outdated, lastState) bool,
 ) ([]Outdated, error) {
 	var found []Outdated
-	for _, p := range lo.FromPtr(s.Snapshot.Topic(StateTopic)).Partitions {
-		id := kafka.PartitionID{Topic: StateTopic, Partition: p.ID}
+	for _, id := range s.coordinators() {
 		if !reads(id) || s.Source(id) == kafka.None {
 			continue
 		}
@@ -111,13 +104,8 @@ type lastState struct {
 // lastStates returns what a coordinator has or will load, by transactional ID.
 func (s Search) lastStates(ctx context.Context, id kafka.PartitionID) (map[string]lastState, error) {
 	truncatedAt, _ := s.TruncationOffset(id)
-	log, err := s.Client.OpenLog(ctx, s.Snapshot.Topic(id.Topic), id.Partition, s.Source(id))
-	if err != nil {
-		return nil, err
-	}
-
 	states := map[string]lastState{}
-	return states, log.Read(ctx, log.Start, log.End, func(b recordbatch.Batch) error {
+	return states, s.read(ctx, id, 0, func(b recordbatch.Batch) error {
 		return eachState(b, func(r recordbatch.Record, name string, state *kmsg.TxnMetadataValue) {
 			if state == nil {
 				delete(states, name)

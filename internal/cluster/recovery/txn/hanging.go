@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/samber/lo"
@@ -66,6 +65,10 @@ func PartitionsOf(open []Open) []kafka.PartitionID {
 	return lo.UniqMap(open, func(o Open, _ int) kafka.PartitionID { return o.PartitionID })
 }
 
+func byTopic(ids []kafka.PartitionID) map[string][]int32 {
+	return lo.GroupByMap(ids, func(id kafka.PartitionID) (string, int32) { return id.Topic, id.Partition })
+}
+
 // Search finds open transactions.
 type Search struct {
 	Client   *kafka.Client
@@ -99,7 +102,7 @@ func (s Search) Find(ctx context.Context, partitions []kafka.PartitionID) (open 
 		open = append(open, found...)
 	}
 
-	if !s.coordinatorsLostRecords() {
+	if !slices.ContainsFunc(s.coordinators(), s.isTruncated) {
 		open = slices.DeleteFunc(open, Open.IsEmpty)
 	}
 	if len(open) == 0 {
@@ -126,11 +129,16 @@ func (s Search) Find(ctx context.Context, partitions []kafka.PartitionID) (open 
 	return slices.DeleteFunc(open, func(o Open) bool { return o.IsEmpty() && !o.forgottenEpoch }), complete, err
 }
 
-func (s Search) coordinatorsLostRecords() bool {
-	return slices.ContainsFunc(lo.FromPtr(s.Snapshot.Topic(StateTopic)).Partitions, func(p kafka.Partition) bool {
-		_, truncated := s.TruncationOffset(kafka.PartitionID{Topic: StateTopic, Partition: p.ID})
-		return truncated
+// coordinators returns the partitions of [StateTopic].
+func (s Search) coordinators() []kafka.PartitionID {
+	return lo.Map(lo.FromPtr(s.Snapshot.Topic(StateTopic)).Partitions, func(p kafka.Partition, _ int) kafka.PartitionID {
+		return kafka.PartitionID{Topic: StateTopic, Partition: p.ID}
 	})
+}
+
+func (s Search) isTruncated(id kafka.PartitionID) bool {
+	_, truncated := s.TruncationOffset(id)
+	return truncated
 }
 
 // judge compares an open transaction with its coordinator's records, and fills in its outcome and whether it hangs.
@@ -155,7 +163,7 @@ func (s Search) judge(ctx context.Context, ledger *Ledger, complete bool, o *Ope
 		return nil
 	}
 
-	if err := s.loadBeginning(ctx, o); err != nil {
+	if err := s.readBeginning(ctx, &o.Transaction); err != nil {
 		return fmt.Errorf("read the open transaction at offset %d of %s: %w", o.FirstOffset, o.PartitionID, err)
 	}
 
@@ -166,18 +174,28 @@ func (s Search) judge(ctx context.Context, ledger *Ledger, complete bool, o *Ope
 	return nil
 }
 
-// loadBeginning opens the transaction's log for [Transaction.readBeginning].
-func (s Search) loadBeginning(ctx context.Context, o *Open) error {
-	log, err := s.Client.OpenLog(ctx, s.Snapshot.Topic(o.Topic), o.Partition, o.broker)
+// openLog opens the log of a partition on its source.
+func (s Search) openLog(ctx context.Context, id kafka.PartitionID) (*kafka.ReplicaLog, error) {
+	return s.Client.OpenLog(ctx, s.Snapshot.Topic(id.Topic), id.Partition, s.Source(id))
+}
+
+// read visits the batches of a partition from an offset to the end of its log.
+func (s Search) read(ctx context.Context, id kafka.PartitionID, from int64, visit func(recordbatch.Batch) error) error {
+	log, err := s.openLog(ctx, id)
 	if err != nil {
 		return err
 	}
-	return o.readBeginning(ctx, log)
+	return log.Read(ctx, from, log.End, visit)
 }
 
 // readBeginning sets the fields by which a [Ledger] tells the transaction from others of its producer.
-func (t *Transaction) readBeginning(ctx context.Context, log *kafka.ReplicaLog) error {
-	err := log.Read(ctx, t.FirstOffset, t.FirstOffset+1, func(b recordbatch.Batch) error {
+func (s Search) readBeginning(ctx context.Context, t *Transaction) error {
+	log, err := s.openLog(ctx, t.PartitionID)
+	if err != nil {
+		return err
+	}
+
+	err = log.Read(ctx, t.FirstOffset, t.FirstOffset+1, func(b recordbatch.Batch) error {
 		t.FirstOfEpoch = b.Header.FirstSequence == 0
 		return nil
 	})
@@ -196,21 +214,12 @@ func (s Search) Ledger(ctx context.Context, producers []int64) (ledger *Ledger, 
 	complete = true
 	g, reading := errgroup.WithContext(ctx)
 	g.SetLimit(parallelism)
-	t := cmp.Or(s.Snapshot.Topic(StateTopic), &kafka.Topic{})
-	for _, p := range t.Partitions {
-		broker := s.Source(kafka.PartitionID{Topic: StateTopic, Partition: p.ID})
-		if broker == kafka.None {
+	for _, id := range s.coordinators() {
+		if s.Source(id) == kafka.None {
 			complete = false
 			continue
 		}
-
-		g.Go(func() error {
-			log, err := s.Client.OpenLog(reading, t, p.ID, broker)
-			if err != nil {
-				return err
-			}
-			return log.Read(reading, log.Start, log.End, ledger.Reader(false))
-		})
+		g.Go(func() error { return s.read(reading, id, 0, ledger.Reader(false)) })
 	}
 
 	if err := g.Wait(); err != nil {
@@ -258,9 +267,8 @@ func MarkerOf(b recordbatch.Batch) (kafka.Value[Marker], error) {
 // transactional producer that the replica knows.
 func describe(ctx context.Context, client *kafka.Client, broker int32, ids []kafka.PartitionID) ([]Open, error) {
 	req := kmsg.NewPtrDescribeProducersRequest()
-	byTopic := lo.GroupByMap(ids, func(id kafka.PartitionID) (string, int32) { return id.Topic, id.Partition })
-	for _, topic := range slices.Sorted(maps.Keys(byTopic)) {
-		req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: topic, Partitions: byTopic[topic]})
+	for topic, partitions := range byTopic(ids) {
+		req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: topic, Partitions: partitions})
 	}
 
 	resp, err := client.Ask(ctx, broker, req)
@@ -300,15 +308,14 @@ func describe(ctx context.Context, client *kafka.Client, broker int32, ids []kaf
 	return open, nil
 }
 
-// End writes the markers of the hanging transactions, and returns the transactions that it has ended. The partitions'
+// End writes the markers of hanging transactions, and returns the transactions that it has ended. The partitions'
 // leaders must be elected already. End waits up to a minute for them to accept writes.
 //
 // It skips a transaction that has ended or grown since it was found, because the marker would apply to records that
 // were not examined. grown counts the transactions that have grown, and may still hang.
 //
 // It needs ALTER on the cluster, or CLUSTER_ACTION before Kafka 3.8.
-func End(ctx context.Context, client *kafka.Client, open []Open) (ended []Open, grown int, err error) {
-	pending := lo.Filter(open, func(o Open, _ int) bool { return o.Hanging })
+func End(ctx context.Context, client *kafka.Client, pending []Open) (ended []Open, grown int, err error) {
 	err = safety.Await(ctx, func() (string, error) {
 		var again []Open
 		for broker, group := range lo.GroupBy(pending, func(o Open) int32 { return o.broker }) {
@@ -339,21 +346,11 @@ func End(ctx context.Context, client *kafka.Client, open []Open) (ended []Open, 
 func recheck(
 	ctx context.Context, client *kafka.Client, broker int32, open []Open,
 ) (unchanged []Open, stillOpen int, err error) {
-	ids := lo.Uniq(lo.Map(open, func(o Open, _ int) kafka.PartitionID { return o.PartitionID }))
-	now, err := describe(ctx, client, broker, ids)
+	now, err := describe(ctx, client, broker, PartitionsOf(open))
+	byKey := lo.KeyBy(now, Open.key)
 
-	type start struct {
-		kafka.PartitionID
-		producer, offset int64
-	}
-
-	startOf := func(o Open) start {
-		return start{PartitionID: o.PartitionID, producer: o.ProducerID, offset: o.FirstOffset}
-	}
-
-	byStart := lo.KeyBy(now, startOf)
 	for _, o := range open {
-		current, isOpen := byStart[startOf(o)]
+		current, isOpen := byKey[o.key()]
 		if !isOpen {
 			continue
 		}
@@ -427,11 +424,9 @@ func writeMarker(
 	results := map[kafka.PartitionID]error{}
 	for _, o := range same {
 		results[o.PartitionID] = kerr.UnknownServerError // unless the response has it
-		if last := len(marker.Topics) - 1; last < 0 || marker.Topics[last].Topic != o.Topic {
-			marker.Topics = append(marker.Topics, kmsg.WriteTxnMarkersRequestMarkerTopic{Topic: o.Topic})
-		}
-		t := &marker.Topics[len(marker.Topics)-1]
-		t.Partitions = append(t.Partitions, o.Partition)
+	}
+	for topic, partitions := range byTopic(PartitionsOf(same)) {
+		marker.Topics = append(marker.Topics, kmsg.WriteTxnMarkersRequestMarkerTopic{Topic: topic, Partitions: partitions})
 	}
 
 	req := kmsg.NewPtrWriteTxnMarkersRequest()

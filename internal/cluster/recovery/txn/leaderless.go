@@ -26,7 +26,7 @@ func (s Search) OpenAtEndOf(ctx context.Context, id kafka.PartitionID, epoch int
 	if err != nil {
 		return nil, fmt.Errorf("find the end of leader epoch %d in %s: %w", epoch, id, err)
 	}
-	log, err := s.Client.OpenLog(ctx, s.Snapshot.Topic(id.Topic), id.Partition, s.Source(id))
+	log, err := s.openLog(ctx, id)
 	if err != nil {
 		return nil, err
 	}

@@ -59,8 +59,11 @@ type Transaction struct {
 }
 
 // Is reports whether both describe the same transaction, although maybe at different times.
-func (t Transaction) Is(other Transaction) bool {
-	return t.PartitionID == other.PartitionID && t.ProducerID == other.ProducerID && t.FirstOffset == other.FirstOffset
+func (t Transaction) Is(other Transaction) bool { return t.key() == other.key() }
+
+// key has the fields that never change.
+func (t Transaction) key() Transaction {
+	return Transaction{PartitionID: t.PartitionID, ProducerID: t.ProducerID, FirstOffset: t.FirstOffset}
 }
 
 // attempt is a transaction as its coordinator knows it. Times are Unix milliseconds, by the coordinator's clock.

@@ -68,11 +68,8 @@ func (t Outdated) addPartitions(ctx context.Context, client *kafka.Client, produ
 	req.TransactionalID = t.TransactionalID
 	req.ProducerID = producer.id
 	req.ProducerEpoch = producer.epoch
-	for _, ids := range lo.PartitionBy(t.aborts, func(id kafka.PartitionID) string { return id.Topic }) {
-		req.Topics = append(req.Topics, kmsg.AddPartitionsToTxnRequestTopic{
-			Topic:      ids[0].Topic,
-			Partitions: lo.Map(ids, func(id kafka.PartitionID, _ int) int32 { return id.Partition }),
-		})
+	for topic, partitions := range byTopic(t.aborts) {
+		req.Topics = append(req.Topics, kmsg.AddPartitionsToTxnRequestTopic{Topic: topic, Partitions: partitions})
 	}
 
 	resp, err := client.Ask(ctx, t.broker, req)
@@ -136,12 +133,7 @@ func (s Search) FindPublished(
 // findMarker returns the offset of the marker that ended a transaction. If the marker is a commit, it also fills in the
 // fields of t that a [Ledger] needs.
 func (s Search) findMarker(ctx context.Context, t *Transaction) (offset kafka.Value[int64], commits bool, err error) {
-	log, err := s.Client.OpenLog(ctx, s.Snapshot.Topic(t.Topic), t.Partition, s.Source(t.PartitionID))
-	if err != nil {
-		return offset, false, err
-	}
-
-	err = t.Read(ctx, log, func(b recordbatch.Batch) (err error) {
+	err = s.ReadTransaction(ctx, *t, func(b recordbatch.Batch) (err error) {
 		if b.Is(recordbatch.Control) {
 			offset = kafka.Known(b.BaseOffset)
 			commits, _, err = b.Commits()
@@ -151,12 +143,12 @@ func (s Search) findMarker(ctx context.Context, t *Transaction) (offset kafka.Va
 	if err != nil || !commits {
 		return offset, false, err
 	}
-	return offset, true, t.readBeginning(ctx, log)
+	return offset, true, s.readBeginning(ctx, t)
 }
 
-// Read visits the batches of the transaction, up to and including its marker.
-func (t Transaction) Read(ctx context.Context, log *kafka.ReplicaLog, visit func(recordbatch.Batch) error) error {
-	return log.Read(ctx, t.FirstOffset, log.End, func(b recordbatch.Batch) error {
+// ReadTransaction visits the batches of a transaction, up to and including its marker.
+func (s Search) ReadTransaction(ctx context.Context, t Transaction, visit func(recordbatch.Batch) error) error {
+	return s.read(ctx, t.PartitionID, t.FirstOffset, func(b recordbatch.Batch) error {
 		if b.Header.ProducerID != t.ProducerID {
 			return nil
 		}
