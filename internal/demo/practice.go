@@ -85,6 +85,9 @@ type practice struct {
 	producer *producer
 }
 
+// offsetsPartitions is Kafka's default, so that the screens look as they do in production.
+const offsetsPartitions = 50
+
 // startPractice returns once the first record is acknowledged. No topic has an observer yet, because adding one is
 // the user's first exercise. The sample traffic outlives ctx, and ends with the process.
 func startPractice(ctx context.Context, config Config, dir string) (*practice, error) {
@@ -101,6 +104,7 @@ func startPractice(ctx context.Context, config Config, dir string) (*practice, e
 			"broker.session.timeout.ms":    "15000",
 			"broker.heartbeat.interval.ms": "500",
 			"replica.lag.time.max.ms":      "15000",
+			"offsets.topic.num.partitions": strconv.Itoa(offsetsPartitions),
 		},
 	}
 	cluster, err := localkafka.Start(ctx, spec, dir, slog.New(slog.DiscardHandler))
@@ -124,7 +128,7 @@ func (p *practice) startTraffic(ctx context.Context, replicas []int32) (err erro
 	}
 
 	// Kafka would spread the offsets topic over all racks, including the racks that are meant for observers.
-	assignment := slices.Repeat([][]int32{replicas}, localkafka.OffsetsPartitions)
+	assignment := slices.Repeat([][]int32{replicas}, offsetsPartitions)
 	err = p.cluster.CreateTopic(ctx, "__consumer_offsets", assignment, smallSegments, "cleanup.policy=compact")
 	if err != nil {
 		return err

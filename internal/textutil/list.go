@@ -2,6 +2,7 @@ package textutil
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -32,17 +33,54 @@ func JoinAnd(words []string) string {
 	return english.WordSeries(words, "and")
 }
 
-// JoinFirst is like [JoinAnd], but abbreviates more than four names: "a, b, c and 7 more". It leaves out Kafka's
-// internal topics first, whose names begin with two underscores and would otherwise sort before all applications.
+// IsInternal reports whether a topic or partition is named like Kafka's own, which sort before all applications.
+func IsInternal(name string) bool { return strings.HasPrefix(name, "__") }
+
+// ApplicationsFirst compares the names of topics or partitions for a stable sort. It puts those of infrastructure, such
+// as _schemas, after those of applications, and Kafka's own last.
+func ApplicationsFirst(a, b string) int {
+	underscores := func(name string) int { return len(name) - len(strings.TrimLeft(name, "_")) }
+	return underscores(a) - underscores(b)
+}
+
+var internalPartition = regexp.MustCompile(`^__\w+-\d+$`)
+
+// JoinFirst is like [JoinAnd], but abbreviates more than four names to about half a line: "a, b, c and 7 more". Kafka's
+// internal topics come last, and their partitions are only counted: "orders-0 and 50 internal partitions".
 func JoinFirst(names []string) string {
-	const most = 3
-	if len(names) <= most+1 {
-		return JoinAnd(names)
+	const (
+		most     = 3
+		halfLine = 40
+	)
+
+	internal, applications := lo.FilterReject(names, func(name string, _ int) bool { return IsInternal(name) })
+	if len(internal) > 1 && lo.EveryBy(internal, internalPartition.MatchString) {
+		internal = []string{Count(len(internal), "internal partition")}
 	}
 
-	internal, others := lo.FilterReject(names, func(name string, _ int) bool { return strings.HasPrefix(name, "__") })
-	names = slices.Concat(others, internal)
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+	slices.SortStableFunc(applications, ApplicationsFirst)
+	ordered := slices.Concat(applications, internal)
+	if len(ordered) <= most+1 {
+		return JoinAnd(ordered)
+	}
+
+	shown := ordered[:most]
+	for len(shown) > 1 && len(strings.Join(shown, ", ")) > halfLine {
+		shown = shown[:len(shown)-1]
+	}
+	return fmt.Sprintf("%s and %s more", strings.Join(shown, ", "), humanize.Comma(int64(len(names)-len(shown))))
+}
+
+// Shorten replaces the middle of a name by "…", so that it has at most width columns. Topics often differ only at one
+// end. The width must be positive.
+func Shorten(name string, width int) string {
+	letters := []rune(name)
+	if len(letters) <= width {
+		return name
+	}
+
+	tail := width / 2
+	return string(letters[:width-tail-1]) + "…" + string(letters[len(letters)-tail:])
 }
 
 // Count formats a quantity as "1 partition" or "3,750 records".

@@ -36,6 +36,10 @@ func (s *recoveryScreen) printElections(elections []operate.Election) {
 		}
 	}
 
+	slices.SortStableFunc(applications, func(a, b operate.Election) int {
+		return textutil.ApplicationsFirst(a.Topic, b.Topic)
+	})
+
 	switch {
 	case len(impossible) == len(elections):
 	case s.verbose:
@@ -70,7 +74,7 @@ func groupElections(applications, internal []operate.Election) []electionGroup {
 	}
 
 	if len(internal) > 0 {
-		groups = append(groups, electionGroup{name: "Kafka's internal topics", elections: internal})
+		groups = append(groups, electionGroup{name: internalTopics, elections: internal})
 	}
 	return groups
 }

@@ -142,7 +142,7 @@ and the ACLs of 'observer-patch status'.`,
 				}
 
 				options := recovery.RehearsalOptions{ElectionOptions: request, Racks: racks}
-				return recovery.Result{}, rehearsal.rehearse(cmd.Context(), &o.changer, c, s, options)
+				return recovery.Result{}, rehearsal.rehearse(cmd.Context(), &o, c, s, options)
 			})
 		},
 	}

@@ -3,14 +3,18 @@ package clustercmd
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/samber/lo"
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/status"
+	"observer-patch/internal/textutil"
 )
 
 // NewLag returns the lag command.
@@ -53,27 +57,70 @@ func runLag(
 	}
 
 	rows := status.Lag(s, names)
-	if len(rows) == 0 && format == "table" {
+	if done, err := format.EncodeJSON(env.Out, rows); done {
+		return err
+	}
+	if len(rows) == 0 {
 		_, err := fmt.Fprintln(env.Out, "every replica is in sync or caught up")
 		return err
 	}
+	return printLag(env.Wrapping(), rows, len(names) > 0)
+}
 
-	header := table.Row{"partition", "broker", "role", "log end", "behind", "time", "condition"}
-	return cmdutil.PrintRows(env.Out, format, rows, header, func(r status.ReplicaLag) table.Row {
-		end := "?"
-		behind := "?"
-		delay := "?"
-		condition := string(r.Condition)
-		if r.LogEnd.Known {
-			end = fmt.Sprint(r.LogEnd.Value)
-		}
-		if r.Behind.Known {
-			behind = fmt.Sprint(r.Behind.Value)
-			delay = status.FormatDelay(r.BehindMs.Value)
-		}
-		if r.Problem != "" {
-			condition += ": " + r.Problem
-		}
-		return table.Row{r.Partition, r.Broker, r.Role, end, behind, delay, condition}
+// printLag names each problem once, below the table. Internal topics take one line, unless they were named.
+func printLag(env *cmdutil.Env, rows []status.ReplicaLag, named bool) error {
+	internal, listed := lo.FilterReject(rows, func(r status.ReplicaLag, _ int) bool {
+		return !named && textutil.IsInternal(r.Partition)
 	})
+	slices.SortStableFunc(listed, func(a, b status.ReplicaLag) int {
+		return textutil.ApplicationsFirst(a.Partition, b.Partition)
+	})
+
+	if len(listed) > 0 {
+		header := table.Row{"partition", "broker", "role", "log end", "behind", "time", "condition"}
+		if err := printFitted(env, listed, header, lagRow); err != nil {
+			return err
+		}
+	}
+
+	var counts []string
+	for _, alike := range lo.PartitionBy(internal, func(r status.ReplicaLag) health.Condition { return r.Condition }) {
+		counts = append(counts, fmt.Sprintf("%s %s", textutil.Count(len(alike), "replica"), alike[0].Condition))
+	}
+	if len(counts) > 0 {
+		fmt.Fprintf(env.Out, "%s: %s; name a topic to list them\n", internalTopics, textutil.JoinAnd(counts))
+	}
+
+	printLagProblems(env, rows)
+	return nil
+}
+
+func lagRow(r status.ReplicaLag) table.Row {
+	end := "?"
+	behind := "?"
+	delay := "?"
+	if r.LogEnd.Known {
+		end = fmt.Sprint(r.LogEnd.Value)
+	}
+	if r.Behind.Known {
+		behind = fmt.Sprint(r.Behind.Value)
+		delay = status.FormatDelay(r.BehindMs.Value)
+	}
+	return table.Row{r.Partition, r.Broker, r.Role, end, behind, delay, r.Condition}
+}
+
+func printLagProblems(env *cmdutil.Env, rows []status.ReplicaLag) {
+	problemOf := func(r status.ReplicaLag) status.ReplicaLag {
+		return status.ReplicaLag{Broker: r.Broker, Problem: r.Problem}
+	}
+
+	for _, alike := range lo.PartitionBy(rows, problemOf) {
+		first := alike[0]
+		if first.Problem == "" || first.Problem == health.CauseBrokerOffline { // the condition says it all
+			continue
+		}
+
+		partitions := lo.Map(alike, func(r status.ReplicaLag, _ int) string { return r.Partition })
+		fmt.Fprintf(env.Out, "broker %d, on %s: %s\n", first.Broker, textutil.JoinFirst(partitions), first.Problem)
+	}
 }

@@ -52,7 +52,8 @@ func TestLagReportsProblems(t *testing.T) {
 	})
 	result := clitest.RunProcess(t, "lag", "--bootstrap-server", c.ListenAddrs()[0])
 	require.Equal(t, exit.Done, result.Code, result.Output())
-	assert.Regexp(t, `(?m)^orders-0 .* 100 .* has records that the leader lost$`, result.Stdout)
+	assert.Regexp(t, `(?m)^orders-0 .* 100 `, result.Stdout)
+	assert.Contains(t, result.Stdout, "has records that the leader lost")
 
 	client, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...))
 	require.NoError(t, err)

@@ -186,6 +186,44 @@ func (o *moveOptions) printLimits(env *cmdutil.Env, unchecked []int32, foreignRa
 	}
 }
 
+// moveGroup is one row of a plan: a partition, all further partitions, or Kafka's internal topics.
+type moveGroup struct {
+	name  string
+	moves []operate.Move
+}
+
+// groupMoves leaves room for the question on one screen, unless -v asks for each partition.
+func (o *moveOptions) groupMoves(moves []operate.Move) []moveGroup {
+	const mostRows = 8
+
+	single := func(m operate.Move, _ int) moveGroup { return moveGroup{name: m.String(), moves: []operate.Move{m}} }
+	isInternal := func(m operate.Move, _ int) bool { return textutil.IsInternal(m.Topic) }
+	internal, applications := lo.FilterReject(moves, isInternal)
+	if o.verbose {
+		return lo.Map(slices.Concat(applications, internal), single)
+	}
+
+	groups := lo.Map(applications, single)
+	if len(groups) > mostRows {
+		rest := applications[mostRows-1:]
+		name := textutil.Count(len(rest), "more partition") + " (see -v)"
+		groups = append(groups[:mostRows-1], moveGroup{name: name, moves: rest})
+	}
+	if len(internal) > 0 {
+		groups = append(groups, moveGroup{name: internalTopics, moves: internal})
+	}
+	return groups
+}
+
+// shared formats a list of brokers, if it is the same in all moves.
+func (g moveGroup) shared(brokers func(operate.Move) []int32) string {
+	first := brokers(g.moves[0])
+	if slices.ContainsFunc(g.moves, func(m operate.Move) bool { return !slices.Equal(brokers(m), first) }) {
+		return "various"
+	}
+	return cmdutil.Join(first)
+}
+
 // printMoves prints the moves and the amount of data to replicate.
 func (o *moveOptions) printMoves(env *cmdutil.Env, s *kafka.Snapshot, moves []operate.Move, disks kafka.Disks) {
 	if len(moves) == 0 {
@@ -194,8 +232,14 @@ func (o *moveOptions) printMoves(env *cmdutil.Env, s *kafka.Snapshot, moves []op
 
 	size := func(m operate.Move) int64 { return disks[s.Partition(m.Topic, m.Partition).Leader].Logs[m.PartitionID] }
 	header := table.Row{"partition", "current", "target", "copy to", "size"}
-	_ = printFirstRows(env, o.verbose, moves, header, func(m operate.Move) table.Row {
-		return table.Row{m, cmdutil.Join(m.From), cmdutil.Join(m.To), cmdutil.Join(m.Copies), formatSize(size(m))}
+	_ = printRows(env, o.verbose, o.groupMoves(moves), header, func(g moveGroup) table.Row {
+		return table.Row{
+			g.name,
+			g.shared(func(m operate.Move) []int32 { return m.From }),
+			g.shared(func(m operate.Move) []int32 { return m.To }),
+			g.shared(func(m operate.Move) []int32 { return m.Copies }),
+			formatSize(lo.SumBy(g.moves, size)),
+		}
 	})
 
 	if total := lo.SumBy(moves, func(m operate.Move) int64 { return size(m) * int64(len(m.Copies)) }); total > 0 {
@@ -237,11 +281,12 @@ func writeBackup(path string, moves []operate.Move) error {
 	return outdir.WriteFile(path, append(text, '\n'))
 }
 
-// formatProgress returns the progress line of a reassignment.
+// formatProgress returns the progress line of a reassignment. It names no size, because the logs have grown since the
+// plan.
 func formatProgress(p operate.Progress) string {
 	text := textutil.Count(p.Left, "partition") + " left"
 	if p.Total > 0 {
-		text = fmt.Sprintf("%d%% of %s copied, %s", 100*p.Copied/p.Total, formatSize(p.Total), text)
+		text = fmt.Sprintf("%d%% copied, %s", 100*p.Copied/p.Total, text)
 	}
 	if p.Waiting != "" {
 		text += "; waiting: " + p.Waiting

@@ -244,3 +244,27 @@ func TestSlowDefaultsAreNamed(t *testing.T) {
 		require.Empty(c.t, c.advised(exit.Done, rehearse).Rehearsal.Tuning)
 	})
 }
+
+func TestNextStepAcceptsALossOfWhichNothingWasFound(t *testing.T) {
+	const why = "None was found"
+	withStandby(t, func(c console) {
+		c.Kill(1, 2)
+		c.run(exit.Done, "failover --to west --fenced")
+		c.Start(1, 2)
+		require.NotContains(c.t, c.run(exit.Done, "salvage", why, "--keep '*'"), "Keep the export")
+		require.NotContains(c.t, c.run(exit.Done, "salvage report", why, "--keep '*'"), "--replay")
+
+		c.requireOnlyAdvice("salvage --keep *")
+		c.follow(c.advised(exit.Failed, "status", why), advice.Repair)
+		c.run(exit.Done, "status")
+	})
+}
+
+func TestNextStepLeavesFoundRecordsToTheirOwner(t *testing.T) {
+	withStandby(t, func(c console) {
+		c.failOverWithLoss()
+		c.Start(1, 2)
+		c.run(exit.Done, "salvage", "Keep the export")
+		c.requireOnlyAdvice("salvage report")
+	})
+}

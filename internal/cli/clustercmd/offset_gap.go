@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/dustin/go-humanize"
 	"github.com/samber/lo"
 	"github.com/spf13/cobra"
 
@@ -83,14 +84,14 @@ func keepingGapMarkers(s *kafka.Snapshot, selected operate.Selector) (topics []s
 	return topics
 }
 
-func warnOfGapMarkers(w io.Writer, topics []string) {
-	if len(topics) == 0 {
+func warnOfGapMarkers(w io.Writer, topics string) {
+	if topics == "" {
 		return
 	}
 
-	fmt.Fprintf(w, "Warning: an offset gap stays in compacted or never-expiring topics: %s.\n", textutil.JoinAnd(topics))
-	fmt.Fprintln(w, "Debezium, a schema registry or another reader of a whole topic may not start until each partition")
-	fmt.Fprintln(w, "has a new record. See 'observer-patch help offset-gap'.")
+	fmt.Fprintf(w, "Warning: an offset gap stays in compacted or never-expiring topics: %s. Debezium, a schema registry "+
+		"or another reader of a whole topic may not start until each partition has a new record. "+
+		"See 'observer-patch help offset-gap'.\n", topics)
 }
 
 var gapSources = map[recovery.GapSource]string{
@@ -99,9 +100,9 @@ var gapSources = map[recovery.GapSource]string{
 	recovery.GapEstimated: "--offset-gap auto",
 }
 
-// printGapPlan names every topic that gets a gap.
-func printGapPlan(w io.Writer, plan recovery.GapPlan) {
-	const reuse = "new records reuse the offsets of lost ones (see --offset-gap)."
+// printGapPlan has a line for each source of gaps. If verbose is set, it names every topic with its size.
+func printGapPlan(w io.Writer, plan recovery.GapPlan, verbose bool) {
+	const reuse = "new records reuse lost offsets (see --offset-gap)."
 
 	var withGap []recovery.TopicGap
 	var keepingMarkers []string
@@ -119,13 +120,17 @@ func printGapPlan(w io.Writer, plan recovery.GapPlan) {
 	}
 
 	alike := lo.PartitionBy(withGap, func(gap recovery.TopicGap) recovery.TopicGap {
-		return recovery.TopicGap{Size: gap.Size, Source: gap.Source, Capped: gap.Capped}
+		kind := recovery.TopicGap{Source: gap.Source, Capped: gap.Capped}
+		if verbose {
+			kind.Size = gap.Size
+		}
+		return kind
 	})
 	for _, gaps := range alike {
 		gap := gaps[0]
 		topics := lo.Map(gaps, func(gap recovery.TopicGap, _ int) string { return gap.Topic })
 		fmt.Fprintf(w, "Offset gap: the new leaders of %s skip %s (%s).\n",
-			textutil.JoinAnd(topics), textutil.Count(gap.Size, "offset"), gapSources[gap.Source])
+			joinNames(topics, verbose), formatGapSizes(gaps), gapSources[gap.Source])
 		if gap.Capped {
 			fmt.Fprintln(w, "Brokers cannot skip more, so some lost offsets may still be reused.")
 		}
@@ -137,7 +142,16 @@ func printGapPlan(w io.Writer, plan recovery.GapPlan) {
 	if len(withGap) < len(plan.Topics) {
 		fmt.Fprintln(w, "No other topic gets a gap:", reuse)
 	}
-	warnOfGapMarkers(w, keepingMarkers)
+	warnOfGapMarkers(w, joinNames(keepingMarkers, verbose))
+}
+
+func formatGapSizes(gaps []recovery.TopicGap) string {
+	sizes := lo.UniqMap(gaps, func(gap recovery.TopicGap, _ int) int64 { return gap.Size })
+	largest := textutil.Count(slices.Max(sizes), "offset")
+	if len(sizes) == 1 {
+		return largest
+	}
+	return humanize.Comma(slices.Min(sizes)) + " to " + largest
 }
 
 func (s *recoveryScreen) printGapOutcome(outcome recovery.GapOutcome) {
@@ -150,18 +164,17 @@ func (s *recoveryScreen) printGapOutcome(outcome recovery.GapOutcome) {
 
 	var offsets []string
 	for _, r := range slices.Concat(outcome.Reusing, outcome.Unchecked) {
-		offsets = append(offsets, fmt.Sprintf("%d in %s", r.ResumeFrom, r.PartitionID))
+		offsets = append(offsets, fmt.Sprintf("%s to offset %d", r.PartitionID, r.ResumeFrom))
 	}
-	if len(offsets) > 0 {
-		s.printStep(false, "offsets", "readers that store their own offsets must resume no later than at %s; "+
-			"'salvage report -v' lists all", s.join(offsets))
+	if len(offsets) == 0 {
+		return
 	}
+
+	shown := s.join(offsets)
+	if len(offsets) > 1 && !s.verbose {
+		shown += "; 'observer-patch salvage report -v' lists all"
+	}
+	s.printStep(false, "offsets", "readers that store their own offsets and have read further must rewind %s", shown)
 }
 
-// join abbreviates a long list of names, unless --verbose is set.
-func (s *recoveryScreen) join(names []string) string {
-	if s.verbose {
-		return textutil.JoinAnd(names)
-	}
-	return textutil.JoinFirst(names)
-}
+func (s *recoveryScreen) join(names []string) string { return joinNames(names, s.verbose) }

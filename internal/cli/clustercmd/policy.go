@@ -173,15 +173,15 @@ func runPolicy(ctx context.Context, env *cmdutil.Env, o *policyOptions) error {
 	}
 
 	o.outcome.Policies = policiesOf(&s.Observers, topics)
-	lines, on := describeSettings(&s.Observers, topics)
-	turnsOn := o.request.Promotion != "" && o.request.Promotion != kafka.Manual
-	on = on || turnsOn
-
-	risk := status.NewQuorum(s, nil).FailoverRisk()
-	if on && risk != "" {
+	lines, promotes := describeSettings(&s.Observers, topics, o.request)
+	if risk := status.NewQuorum(s, nil).FailoverRisk(); promotes && risk != "" {
 		lines = append(lines, risk)
 	}
-	printLines(env, slices.Concat(lines, operate.Uncovered(s, topics), health.ClocksOf(s).Warnings()))
+	if !changes || o.request.Promotion != "" {
+		lines = append(lines, operate.Uncovered(s, topics)...)
+	}
+
+	printLines(env, slices.Concat(lines, health.ClocksOf(s).Warnings()))
 	if !changes { // A plan has shown the costs already.
 		printLines(env, operate.SettingCosts(s, topics))
 		o.warnOfGaps(env, s, topics)
@@ -191,7 +191,7 @@ func runPolicy(ctx context.Context, env *cmdutil.Env, o *policyOptions) error {
 
 func (o *policyOptions) warnOfGaps(env *cmdutil.Env, s *kafka.Snapshot, topics []string) {
 	o.outcome.KeepGapMarkers = keepingGapMarkers(s, topics)
-	warnOfGapMarkers(env.Out, o.outcome.KeepGapMarkers)
+	warnOfGapMarkers(env.Out, textutil.JoinAnd(o.outcome.KeepGapMarkers))
 }
 
 // Policy has the effective settings of a topic. A number of 0 is off.
@@ -223,9 +223,21 @@ func policiesOf(o *kafka.Observers, topics []string) []Policy {
 }
 
 // describeSettings has a line for each setting of the topics or, if there are none, for the defaults and all overrides.
-// promotes reports whether any of their policies is on.
-func describeSettings(o *kafka.Observers, topics []string) (lines []string, promotes bool) {
+// After a change, it has only the changed settings. promotes reports whether a described policy is on.
+func describeSettings(o *kafka.Observers, topics []string, r operate.SettingsRequest) (lines []string, promotes bool) {
+	showsAll := r == operate.SettingsRequest{}
+	changed := map[kafka.Setting]bool{
+		kafka.SettingPromotion: r.Promotion != "",
+		kafka.SettingMaxLag:    r.MaxLag.Known,
+		kafka.SettingLease:     r.Lease.Known,
+		kafka.SettingOffsetGap: r.OffsetGap.Known,
+	}
+
 	add := func(setting kafka.Setting, name string, describe func(kafka.ObserverSettings) string) {
+		if !showsAll && !changed[setting] {
+			return
+		}
+
 		shown := topics
 		if len(topics) == 0 {
 			overriding := lo.Filter(o.Overrides(), func(topic string, _ int) bool { return o.Sets(topic, setting) })
@@ -279,7 +291,9 @@ func (o *policyOptions) apply(
 	plan := &operate.Plan{
 		Show: func() error {
 			printUpdates(env, s, p.Config)
-			printLines(env, operate.SettingCosts(&after, topics))
+			if o.request.MaxLag.Known || o.request.Lease.Known {
+				printLines(env, operate.SettingCosts(&after, topics))
+			}
 			o.warnOfGaps(env, &after, topics)
 			return nil
 		},

@@ -29,6 +29,8 @@ type recoveryScreen struct {
 	*recoveryOptions
 	env      *cmdutil.Env
 	progress textutil.Progress
+	// needsExport is set if the incident report has exported records.
+	needsExport bool
 	// err is the first failure to print a table.
 	err error
 }
@@ -67,6 +69,7 @@ func (s *recoveryScreen) printPlanning(event recovery.Event) {
 	case recovery.Unreadable:
 		s.printf("Saved files on this host may be left out: %s. Run this command as the broker's user.", e.Err)
 	case recovery.LogsCompared:
+		s.runner.Introduce()
 		s.printElections(e.Elections)
 		s.printf("")
 	case recovery.PlanRefused:
@@ -132,7 +135,7 @@ func (s *recoveryScreen) printStep(complete bool, name, format string, args ...a
 }
 
 func printTable[T any](s *recoveryScreen, rows []T, header table.Row, row func(T) table.Row) {
-	s.err = cmp.Or(s.err, printFirstRows(s.env, s.verbose, rows, header, row))
+	s.err = cmp.Or(s.err, printRows(s.env, s.verbose, rows, header, row))
 }
 
 func seconds(d time.Duration) string { return fmt.Sprintf("%.1f s", d.Seconds()) }
@@ -195,7 +198,7 @@ func (s *recoveryScreen) printAtRisk(actions []state.Action) {
 		return
 	}
 
-	s.printf("\nIf records were lost, these applications need their owners; %s tracks them:", s.quote(advice.Report))
+	s.printf("\nIf records were lost, the owners of applications must act:")
 	for _, action := range actions {
 		s.printf("%s", briefAction(action))
 	}
@@ -203,9 +206,8 @@ func (s *recoveryScreen) printAtRisk(actions []state.Action) {
 
 func (s *recoveryScreen) printElectionPlan(p recovery.Proposal) {
 	if len(p.Offline) > 0 {
-		s.printf("Records held only by %s will be missing; 'observer-patch salvage' can export them later.",
-			textutil.Brokers(p.Offline))
-		s.printf("If these brokers can return in time with their disks, start them instead.")
+		s.printf("Records held only by %s will be missing; a salvage can export them later. "+
+			"If these brokers can return in time, start them instead.", textutil.Brokers(p.Offline))
 	}
 
 	// The offline replicas of an election are covered above.
@@ -222,13 +224,13 @@ func (s *recoveryScreen) printElectionPlan(p recovery.Proposal) {
 	}
 
 	if p.Elections > 0 {
-		printGapPlan(s.env.Out, p.Gaps)
-		s.printf("Without a gap, consumer groups are rewound. They may read records twice.")
-		s.printf("Transactional producers, and idempotent ones of librdkafka, may fail and must then restart.")
+		printGapPlan(s.env.Out, p.Gaps, s.verbose)
+		s.printf("Without a gap, groups beyond the new log end are rewound, and may read twice.")
+		s.printf("Transactional producers, and idempotent ones of librdkafka, may need a restart.")
 	}
 
 	if len(p.Tiered) > 0 {
-		s.printf("%s", advice.TieredRisk(p.Tiered))
+		s.printf("%s", advice.TieredRisk(s.join(p.Tiered)))
 	}
 	if p.MayLowerMinISR {
 		s.printf("To end a hanging transaction, min.insync.replicas of its topic may be lowered for a moment.")
@@ -236,15 +238,20 @@ func (s *recoveryScreen) printElectionPlan(p recovery.Proposal) {
 	if p.Site != nil && len(p.Site.Topics) > 0 {
 		s.printSite(p.Site)
 	}
+
+	asks := !s.yes && !s.dryRun // the question has the age
+	if !asks && !p.Staleness.Newest.IsZero() {
+		s.printf("The new leaders' last records are %s old; anything newer will be missing.", p.Staleness.Age())
+	}
 }
 
 func (s *recoveryScreen) printSite(site *recovery.Site) {
 	racks := textutil.JoinAnd(site.Racks)
-	s.printf("All brokers outside %s become observers of %s, until a switchover.", racks, textutil.JoinFirst(site.Topics))
+	s.printf("All brokers outside %s become observers of %s, until a switchover.", racks, s.join(site.Topics))
 	for _, same := range lo.PartitionBy(site.MinISR, func(m state.MinISR) int32 { return m.Lowered }) {
 		topics := lo.Map(same, func(m state.MinISR, _ int) string { return m.Topic })
 		s.printf("min.insync.replicas is lowered to %d on %s, until more replicas are back.",
-			same[0].Lowered, textutil.JoinFirst(topics))
+			same[0].Lowered, s.join(topics))
 	}
 
 	if slices.ContainsFunc(site.MinISR, func(m state.MinISR) bool { return m.Inherited }) {
@@ -254,7 +261,7 @@ func (s *recoveryScreen) printSite(site *recovery.Site) {
 		s.printf("observer.max.lag.ms is lifted, until an observer is back.")
 	}
 	if len(site.Stranded) > 0 {
-		s.printf("Not restored, because %s has no replica: %s.", racks, textutil.JoinFirst(site.Stranded))
+		s.printf("Not restored, because %s has no replica: %s.", racks, s.join(site.Stranded))
 	}
 }
 
@@ -265,7 +272,7 @@ func groupRow(c group.Change) table.Row {
 }
 
 func (s *recoveryScreen) printGroups(r group.Result) {
-	text := "none had an offset beyond the remaining logs"
+	text := "none needed a rewind"
 	if len(r.Changes) > 0 {
 		text = fmt.Sprintf("%s of %s set", textutil.Count(len(r.Changes), "offset"), textutil.Count(r.Groups(), "group"))
 	}
@@ -329,10 +336,13 @@ func (s *recoveryScreen) printLeftOpen(e recovery.LeftOpen) {
 }
 
 func (s *recoveryScreen) printClosed(e recovery.Closed) {
-	if len(e.Undecided) > 0 {
-		s.printf("\nThe replicas are repaired. Keep the export until the owners have decided.")
-	} else {
+	switch {
+	case len(e.Undecided) == 0:
 		s.printf("\nThe recovery is finished.")
+	case s.needsExport:
+		s.printf("\nThe replicas are repaired. Keep the export until the owners have decided.")
+	default:
+		s.printf("\nThe replicas are repaired.")
 	}
 
 	if e.LacksVoters {
@@ -340,7 +350,6 @@ func (s *recoveryScreen) printClosed(e recovery.Closed) {
 			advice.Step{Kind: advice.HelpControllers})
 	}
 	if len(e.Saving) > 0 {
-		s.printf("Saved files remain on %s. 'salvage delete' frees their space.",
-			textutil.Brokers(e.Saving))
+		s.printf("Lost records remain saved on %s; 'salvage delete' frees the space.", textutil.Brokers(e.Saving))
 	}
 }

@@ -58,7 +58,7 @@ func parseChecks(names []string) ([]recovery.Check, error) {
 
 // rehearse prints a rehearsal, and returns [cmdutil.ErrReported] unless the cluster is ready.
 func (r *rehearsalFlags) rehearse(
-	ctx context.Context, c *changer, client *kafka.Client, s *kafka.Snapshot, o recovery.RehearsalOptions,
+	ctx context.Context, c *recoveryOptions, client *kafka.Client, s *kafka.Snapshot, o recovery.RehearsalOptions,
 ) (err error) {
 	o.IgnoreTopics = r.ignoreTopics
 	if o.Accept, err = parseChecks(r.accept); err != nil {
@@ -75,7 +75,7 @@ func (r *rehearsalFlags) rehearse(
 	c.outcome.Rehearsal = rehearsal
 
 	show := func() error {
-		printRehearsal(c.runner.Out, rehearsal)
+		printRehearsal(c.runner.Out, rehearsal, c.verbose)
 		return nil
 	}
 	if _, err := c.runner.Run(ctx, client, s, &operate.Plan{Show: show}); err != nil {
@@ -87,8 +87,8 @@ func (r *rehearsalFlags) rehearse(
 	return nil
 }
 
-func printRehearsal(w io.Writer, r *recovery.Rehearsal) {
-	fmt.Fprintf(w, "Rehearsal: a failover after the loss of %s.\n\n", textutil.Brokers(r.Lost))
+func printRehearsal(w io.Writer, r *recovery.Rehearsal, verbose bool) {
+	fmt.Fprintf(w, "Rehearsal: a failover after the loss of %s.\n", textutil.Brokers(r.Lost))
 	for _, f := range r.Findings {
 		switch {
 		case f.Passed:
@@ -101,8 +101,7 @@ func printRehearsal(w io.Writer, r *recovery.Rehearsal) {
 	}
 
 	if len(r.Plan.GapPlan.Topics) > 0 {
-		fmt.Fprintln(w)
-		printGapPlan(w, r.Plan.GapPlan)
+		printGapPlan(w, r.Plan.GapPlan, verbose)
 	}
 
 	for _, remark := range r.Tuning {
@@ -110,15 +109,19 @@ func printRehearsal(w io.Writer, r *recovery.Rehearsal) {
 	}
 
 	if len(r.ApplicationsAtRisk) > 0 {
-		fmt.Fprintln(w, "\nIf records are lost, the owners of these applications must act:")
+		fmt.Fprintln(w, "If records are lost, the owners of applications must act:")
 	}
 	for _, action := range r.ApplicationsAtRisk {
-		printAction(&cmdutil.Env{Out: w}, action)
+		if verbose {
+			fmt.Fprintln(w, fullAction(action))
+		} else {
+			fmt.Fprintln(w, briefAction(action))
+		}
 	}
 
 	if r.Ready {
 		fmt.Fprintln(w, "\nREADY")
 		return
 	}
-	fmt.Fprintln(w, "\nNOT READY   fix the failed checks, or name those that your runbook covers with --accept")
+	fmt.Fprintln(w, "\nNOT READY   fix the failed checks, or --accept those that your runbook covers")
 }

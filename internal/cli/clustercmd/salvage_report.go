@@ -14,11 +14,11 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 
 	"github.com/jedib0t/go-pretty/v6/table"
-	"github.com/jedib0t/go-pretty/v6/text"
 	"github.com/samber/lo"
 	"github.com/spf13/cobra"
 )
@@ -100,10 +100,9 @@ func readReport(ctx context.Context, env *cmdutil.Env, c *connection, topics []s
 
 // Without -v, the report fills at most a standard terminal, less two lines for the prompt.
 const (
-	reportLines    = 22
-	reportColumns  = 80
-	minLossRows    = 3
-	maxTopicColumn = 36
+	reportLines   = 22
+	reportColumns = 80
+	minLossRows   = 3
 )
 
 func printReport(env *cmdutil.Env, report *state.Report, c advice.Connection, detailed bool) error {
@@ -113,10 +112,11 @@ func printReport(env *cmdutil.Env, report *state.Report, c advice.Connection, de
 	}
 
 	if !detailed {
-		below := slices.Concat(summarizeActions(report.Topics), choices(report.Topics, c),
+		below := slices.Concat(summarizeActions(report), choices(report.Topics, c, report.Phase == state.Deciding),
 			[]string{"Name a topic, or add -v, for offsets, groups, exports and instructions."})
-		const aroundRows = 3
-		used := aroundRows + lo.SumBy(below, func(line string) int { return 1 + len(line)/reportColumns })
+		const aroundRows = 2
+		prose := strings.Join(slices.Concat(status.DescribeLoss(report), below), "\n") + "\n"
+		used := aroundRows + strings.Count(textutil.Wrap(prose, reportColumns), "\n")
 
 		err := printLosses(env, report, max(minLossRows, reportLines-used))
 		printLines(env, below)
@@ -132,9 +132,9 @@ func printReport(env *cmdutil.Env, report *state.Report, c advice.Connection, de
 
 	fmt.Fprintln(env.Out)
 	for _, action := range mergeActions(report.Topics) {
-		printAction(env, action)
+		fmt.Fprintln(env.Out, fullAction(action))
 	}
-	printLines(env, choices(report.Topics, c))
+	printLines(env, choices(report.Topics, c, false))
 	return nil
 }
 
@@ -146,14 +146,19 @@ func describeDecision(d state.Decision) string { return cmp.Or(decisionTexts[d],
 func printLosses(env *cmdutil.Env, report *state.Report, limit int) error {
 	rank := func(row state.TopicReport) int { return lo.Ternary(row.Decision == state.Undecided, 0, 1) }
 	rows := slices.SortedStableFunc(slices.Values(report.Topics), func(a, b state.TopicReport) int {
-		return cmp.Or(rank(a)-rank(b), b.Incident-a.Incident, cmp.Compare(b.Loss.Records, a.Loss.Records))
+		return cmp.Or(rank(a)-rank(b), b.Incident-a.Incident, cmp.Compare(b.Loss.Records, a.Loss.Records),
+			textutil.ApplicationsFirst(a.Topic, b.Topic))
 	})
 	shown := rows[:min(limit, len(rows))]
 
-	fmt.Fprintf(env.Out, "Records lost in incident %d: %s\n", report.Incident, report.Loss)
-	header := table.Row{"topic", "incident", "lost records", "decision"}
-	err := cmdutil.PrintRows(env.Out, "table", shown, header, func(row state.TopicReport) table.Row {
-		return table.Row{text.Snip(row.Topic, maxTopicColumn, "…"), row.Incident, row.Loss, describeDecision(row.Decision)}
+	printLines(env, status.DescribeLoss(report))
+	header := table.Row{"topic", "lost records", "decision"}
+	if slices.ContainsFunc(shown, func(row state.TopicReport) bool { return row.Incident != report.Incident }) {
+		header = append(header, "incident")
+	}
+
+	err := printFitted(env, shown, header, func(row state.TopicReport) table.Row {
+		return table.Row{row.Topic, row.Loss, describeDecision(row.Decision), row.Incident}[:len(header)]
 	})
 	if len(shown) < len(rows) {
 		fmt.Fprintf(env.Out, "and %s\n", textutil.Count(len(rows)-len(shown), "more topic"))
@@ -200,58 +205,58 @@ func printLossDetails(env *cmdutil.Env, row state.TopicReport) error {
 	})
 }
 
-// actionTexts has each action in a few words, and in full.
+// actionTexts has each action in a few words that lead up to its subjects, and in full.
 var actionTexts = map[state.ActionKind]struct{ brief, full string }{
 	state.ResetStreams: {
-		brief: "reset Kafka Streams",
+		brief: "reset Kafka Streams:",
 		full: "The state of a Kafka Streams application may no longer match its input. Stop it, run " +
 			"kafka-streams-application-reset.sh, delete its local state, and start it again.",
 	},
 	state.RestartConnect: {
-		brief: "restart all Connect workers",
+		brief: "restart all Connect workers that use",
 		full: "Restart all Kafka Connect workers now. They remember lost offsets and configuration, and then skip " +
 			"changes or keep rejoining. Afterwards compare each connector with the system that it copies.",
 	},
 	state.CheckSchemas: {
-		brief: "restart the schema registry, check its IDs",
+		brief: "restart the schema registry, check its IDs in",
 		full: "A schema registry can give the ID of a lost schema to another one. Stop registrations, restart the " +
 			"registry and its clients, and register the lost schemas again under their old IDs.",
 	},
 	state.RestartCaches: {
-		brief: "restart readers that cache the topic",
+		brief: "restart readers that cache",
 		full: "Restart whatever keeps a compacted topic in memory, as Connect and schema registries do. It remembers " +
 			"lost values.",
 	},
 	state.CheckCommits: {
-		brief: "check groups that lost commits",
+		brief: "check groups that lost commits:",
 		full: "Groups have lost commits, and read records again. A group that has no commit left starts at its " +
 			"auto.offset.reset, and can skip records: set its offsets with kafka-consumer-groups.sh.",
 	},
 	state.ReconcileReaders: {
-		brief: "reconcile the readers, among them",
+		brief: "check readers of the lost records, including",
 		full: "Consumers have processed lost records. A replay gives them these records again; without one, they know " +
 			"of records that the topic does not have. Only groups that had committed them are known, so there may be more.",
 	},
 	state.CheckTransactions: {
-		brief: "check for torn transactions",
+		brief: "check for torn transactions in",
 		full: "Transactions can be torn, because each partition loses its tail by itself. Compare the output with its " +
 			"input. If the application has produced the lost output again, do not replay it.",
 	},
 	state.CheckPublished: {
-		brief: "check aborted records that are visible",
+		brief: "check aborted records that are visible in",
 		full:  "A producer's commit has made aborted records visible. Check the offsets above.",
 	},
 	state.RewindReaders: {
-		brief: "rewind readers with their own offsets",
+		brief: "rewind readers with their own offsets in",
 		full: "New records reuse lost offsets. A reader that stores its own offsets, and is beyond the offset above, " +
 			"must resume from there.",
 	},
 	state.Resend: {
-		brief: "resend any records that no export has",
+		brief: "resend what is missing from",
 		full:  "Lost records may be in no export. Have the producers compare what they have sent, and send it again.",
 	},
 	state.CheckTiered: {
-		brief: "check tiered storage",
+		brief: "check tiered storage of",
 		full:  "Remote segments can have become unreadable: " + advice.TieredRemedy + ".",
 	},
 }
@@ -276,57 +281,76 @@ func mergeActions(rows []state.TopicReport) []state.Action {
 	return merged
 }
 
-func summarizeActions(rows []state.TopicReport) []string {
-	actions := mergeActions(rows)
+func summarizeActions(report *state.Report) []string {
+	actions := mergeActions(report.Topics)
 	if len(actions) == 0 {
 		return nil
 	}
-	return append([]string{"", "The owners must:"}, lo.Map(actions, func(a state.Action, _ int) string {
-		return briefAction(a)
-	})...)
-}
 
-func briefAction(action state.Action) string {
-	line := fmt.Sprintf("  - %s: %s", actionTexts[action.Kind].brief, textutil.Sanitize(action.Subjects[0]))
-	if more := len(action.Subjects) - 1; more > 0 {
-		line += fmt.Sprintf(" and %d more", more)
+	lines := []string{"", "The owners must:"}
+	if lo.EveryBy(report.Topics, func(row state.TopicReport) bool { return row.IsUnproven() }) {
+		lines[1] = "If records were lost, the owners must:"
 	}
-	return line
+	for _, action := range actions {
+		lines = append(lines, briefAction(action))
+	}
+	return lines
 }
 
-func printAction(env *cmdutil.Env, action state.Action) {
-	subjects := textutil.Sanitize(textutil.JoinAnd(action.Subjects))
-	fmt.Fprintf(env.Out, "  - %s This concerns %s.\n", actionTexts[action.Kind].full, subjects)
+// briefAction takes one line of a standard terminal.
+func briefAction(action state.Action) string {
+	head := "  - " + actionTexts[action.Kind].brief + " "
+	tail := ""
+	if more := len(action.Subjects) - 1; more > 0 {
+		tail = fmt.Sprintf(" and %d more", more)
+	}
+	return head + textutil.Shorten(textutil.Sanitize(action.Subjects[0]), reportColumns-len(head+tail)) + tail
 }
+
+func fullAction(action state.Action) string {
+	subjects := textutil.Sanitize(textutil.JoinAnd(action.Subjects))
+	return fmt.Sprintf("  - %s This concerns %s.", actionTexts[action.Kind].full, subjects)
+}
+
+func isExported(row state.TopicReport) bool { return len(row.Tails) > 0 }
 
 // choices lists the commands among which the owners of the undecided topics choose, the least invasive first.
-func choices(rows []state.TopicReport, c advice.Connection) []string {
+// isComplete means that '*' would stand for these rows alone.
+func choices(rows []state.TopicReport, c advice.Connection, isComplete bool) []string {
 	rows = lo.Filter(rows, func(row state.TopicReport, _ int) bool { return row.Decision == state.Undecided })
 	if len(rows) == 0 {
 		return nil
 	}
 
 	topic := "TOPIC"
-	lines := []string{"", "Decide for each undecided topic; '*' stands for all of them:"}
+	heading := "Decide for each undecided topic; '*' stands for all of them:"
 	if len(rows) == 1 {
 		topic = rows[0].Topic
-		lines[1] = "Decide with one of these:"
+		heading = "Decide with one of these:"
 	}
 
-	command := advice.Step{Kind: advice.Salvage}.Instruction(c)
+	command := "  " + advice.Step{Kind: advice.Salvage}.Instruction(c)
+	if !slices.ContainsFunc(rows, isExported) {
+		if len(rows) > 1 && isComplete {
+			topic = "'*'"
+		}
+		return []string{"", "There is nothing to replay. To accept the loss:", command + " --keep " + topic}
+	}
+
+	lines := []string{"", heading}
 	add := func(decision, effect string) {
-		lines = append(lines, fmt.Sprintf("  %s %-20s # %s", command, decision, effect))
+		line := fmt.Sprintf("%s %-20s # %s", command, decision, effect)
+		if len(line) > reportColumns {
+			line = fmt.Sprintf("  # %s\n%s %s", effect, command, decision)
+		}
+		lines = append(lines, line)
 	}
-
-	isExported := func(row state.TopicReport) bool { return len(row.Tails) > 0 }
 	isReplayable := func(row state.TopicReport) bool {
 		return isExported(row) && !row.Deleted && row.Kind.ReplayHazard() == ""
 	}
 
 	add("--keep "+topic, "accept the loss, write nothing")
-	if slices.ContainsFunc(rows, isExported) {
-		add("--copy "+topic+"=OTHER", "write them to the topic OTHER")
-	}
+	add("--copy "+topic+"=OTHER", "write them to the topic OTHER")
 	if slices.ContainsFunc(rows, isReplayable) {
 		add("--replay "+topic, "append them; may be read twice")
 	}

@@ -30,7 +30,7 @@ func (s *recoveryScreen) printSalvagePlan(p *recovery.SalvagePlan, dir string) {
 	}
 
 	if len(p.Diverged)+len(p.Files) > 0 && dir != "" {
-		s.printf("The lost records are exported to %s.", dir)
+		s.printf("The lost records will be exported to %s.", dir)
 	}
 	if p.WriteOff {
 		s.printf("The lost records that are not exported are given up.")
@@ -60,6 +60,9 @@ func (s *recoveryScreen) printSalvagePlan(p *recovery.SalvagePlan, dir string) {
 // printSources leaves counts to the report: sources overlap, and include markers and retried records.
 func (s *recoveryScreen) printSources(p *recovery.SalvagePlan) {
 	internal, topics := lo.FilterReject(p.Topics, func(topic string, _ int) bool { return export.IsInternal(topic) })
+	if len(p.Topics)+len(p.Orders) == 0 {
+		s.printf("Found no lost records to export.")
+	}
 	if len(topics) > 0 {
 		s.printf("Found lost records of %s.", s.join(topics))
 	}
@@ -74,8 +77,10 @@ func (s *recoveryScreen) printSources(p *recovery.SalvagePlan) {
 	if d, found := lo.Find(p.Diverged, func(d recovery.Divergence) bool { return !d.OnlyObserver.Known }); found {
 		s.printf("The lost offsets of %s are not known: %s", d, d.Problem)
 	}
-	if len(p.Files) > 0 {
-		s.printf("Brokers on this host have truncated records into %s; some may never have been acknowledged.",
+
+	// A diverged replica saves its records in advance, so its file is no news.
+	if len(p.Files) > 0 && (s.verbose || len(p.Diverged) == 0) {
+		s.printf("This host has records in %s; some may never have been acknowledged.",
 			textutil.Count(len(p.Files), "saved file"))
 	}
 }
@@ -116,7 +121,7 @@ func (s *recoveryScreen) printOrders(orders []recovery.Order) {
 func describeOrder(o recovery.Order) string {
 	switch {
 	case o.Decision == state.Kept:
-		return "the loss is accepted, and nothing is written; exported records stay in the export"
+		return "the loss is accepted, and nothing is written; any exported records stay in the export"
 	case o.Decision == state.Copied:
 		return "the lost records are copied to " + o.SideTopic
 	case o.Hazard != "":
@@ -142,11 +147,16 @@ func (s *recoveryScreen) printIncident(e recovery.Reported) {
 
 	s.printf("")
 	s.err = cmp.Or(s.err, printLosses(s.env, e.Report, lo.Ternary(s.verbose, len(e.Report.Topics), minLossRows)))
+	s.needsExport = slices.ContainsFunc(e.Report.Topics, isExported)
 
 	// Only an undecided topic leads the operator to the report.
 	isManaged := func(row state.TopicReport) bool { return row.Managed && row.Incident == e.Report.Incident }
 	if slices.ContainsFunc(e.Report.Topics, isManaged) {
-		s.printf("Applications must be restarted or reset; see %s.", s.quote(advice.Report))
+		need := "need"
+		if e.Report.Loss.Certainty == state.Unknown {
+			need = "may need"
+		}
+		s.printf("Applications %s a restart or a reset; see %s.", need, s.quote(advice.Report))
 	}
 }
 

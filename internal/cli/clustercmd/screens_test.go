@@ -53,6 +53,8 @@ func (c console) requireOneScreen(code int, line string) {
 	c.t.Logf("$ observer-patch %s\n%s", line, text)
 	require.Equal(c.t, code, got)
 
+	assert.NotContains(c.t, text, "__consumer_offsets-", "internal partitions are only counted")
+
 	rows := strings.Split(text, "\n")
 	assert.LessOrEqual(c.t, len(rows), screenLines)
 	for _, row := range rows {
@@ -72,19 +74,23 @@ func TestEachDecisionFitsOneScreen(t *testing.T) {
 func recoverOnScreen(t *testing.T, topics int) {
 	t.Chdir(t.TempDir())
 	withConsole(t, "east east west west", func(c console) {
-		name := func(i int) string { return fmt.Sprintf("payments.settled.%d", i) }
+		name := func(i int) string { return fmt.Sprintf("prod.payments.card-authorizations.settled.v%d", i) }
 		writeToAll := func() {
 			for i := range topics {
 				require.NotEmpty(c.t, c.Write(name(i), 2))
 			}
 		}
 
-		c.SetDefault("observer.racks", "west")
-		c.CreateTopic("__consumer_offsets", 50, 1, 2, 3, 4)
+		c.CreateTopic("__consumer_offsets", 50, 1, 2)
 		for i := range topics {
-			c.CreateTopic(name(i), 1, 1, 2, 3, 4)
+			c.CreateTopic(name(i), 1, 1, 2)
+			if i%2 == 1 {
+				c.SetTopicConfig(name(i), "cleanup.policy", "compact")
+			}
 		}
 		writeToAll()
+		c.requireOneScreen(exit.Failed, "status")
+		c.requireOneScreen(exit.Done, "protect --all --rack west --count 2")
 		c.requireOneScreen(exit.Failed, "failover --to west --rehearse")
 
 		c.Pause(3, 4)
@@ -92,11 +98,13 @@ func recoverOnScreen(t *testing.T, topics int) {
 		c.Kill(1, 2)
 		c.Resume(3, 4)
 		c.requireOneScreen(exit.Failed, "status")
+		c.requireOneScreen(exit.Done, "failover --to west --fenced --offset-gap auto --dry-run")
 		c.requireOneScreen(exit.Done, "failover --to west --fenced")
 		c.requireOneScreen(exit.Failed, "status")
 
 		writeToAll()
 		c.Start(1, 2)
+		c.requireOneScreen(exit.Done, "lag "+name(0))
 		c.requireOneScreen(exit.Failed, "status")
 		c.requireOneScreen(exit.Done, "salvage report")
 		c.requireOneScreen(exit.Done, "salvage --export-dir incident")

@@ -40,7 +40,7 @@ func WriteStatus(w io.Writer, r *status.Report, c advice.Connection, verbose boo
 	case verbose:
 		warnings = slices.Concat(r.DoNot, r.Risks)
 	case r.Verdict == status.OK && len(r.Risks) > 0: // otherwise, there is something more urgent
-		warnings = append(slices.Clone(r.DoNot), "-v shows "+textutil.Count(len(r.Risks), "risk")+" of this setup.")
+		warnings = append(slices.Clone(r.DoNot), "-v shows the risks of this setup.")
 	}
 
 	writeParagraph(&b, warnings)
@@ -90,11 +90,15 @@ func writeDetails(w io.Writer, r *status.Report) error {
 		fmt.Fprintf(w, "topic %s   %s\n", o.Topic, formatSettings(o))
 	}
 
+	trouble := slices.SortedStableFunc(slices.Values(r.Trouble), func(a, b status.Partition) int {
+		return textutil.ApplicationsFirst(a.Name, b.Name)
+	})
+
 	brokerHeader := table.Row{"broker", "rack", "state", "replicas", "in sync", "leads", "if it restarts now"}
 	return cmp.Or(
 		writeTable(w, r.Brokers, brokerHeader, brokerRow),
 		writeTable(w, r.Racks, table.Row{"rack", "brokers", "if it is lost"}, rackRow),
-		writeTable(w, r.Trouble, table.Row{"partition", "problem", "leader", "replicas", "isr"}, troubleRow),
+		writeTable(w, trouble, table.Row{"partition", "problem", "leader", "replicas", "isr"}, troubleRow),
 	)
 }
 

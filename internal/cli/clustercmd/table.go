@@ -2,20 +2,51 @@ package clustercmd
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/jedib0t/go-pretty/v6/text"
 
 	"observer-patch/internal/cli/cmdutil"
 	"observer-patch/internal/textutil"
 )
 
-// printFirstRows prints a table that fits a screen, unless all is set.
-func printFirstRows[T any](env *cmdutil.Env, all bool, rows []T, header table.Row, row func(T) table.Row) error {
-	const screenful = 20
-	if all || len(rows) <= screenful {
+// internalTopics names the one row that stands for all of Kafka's own topics.
+const internalTopics = "Kafka's internal topics"
+
+// printFitted prints a table, and shortens the names in its first column as far as the terminal's width requires.
+func printFitted[T any](env *cmdutil.Env, rows []T, header table.Row, row func(T) table.Row) error {
+	if env.Width == 0 {
 		return cmdutil.PrintRows(env.Out, "table", rows, header, row)
 	}
-	err := cmdutil.PrintRows(env.Out, "table", rows[:screenful], header, row)
-	fmt.Fprintf(env.Out, "and %s, which -v lists\n", textutil.Count(len(rows)-screenful, "more row"))
-	return err
+
+	var others strings.Builder
+	withoutName := func(r T) table.Row { return row(r)[1:] }
+	if err := cmdutil.PrintRows(&others, "table", rows, header[1:], withoutName); err != nil {
+		return err
+	}
+
+	const padding = 2
+	room := max(len(internalTopics), env.Width-padding-text.LongestLineLen(others.String()))
+	return cmdutil.PrintRows(env.Out, "table", rows, header, func(r T) table.Row {
+		cells := row(r)
+		cells[0] = textutil.Shorten(fmt.Sprint(cells[0]), room)
+		return cells
+	})
+}
+
+// printRows is like printFitted, but keeps the names whole if verbose is set.
+func printRows[T any](env *cmdutil.Env, verbose bool, rows []T, header table.Row, row func(T) table.Row) error {
+	if verbose {
+		return cmdutil.PrintRows(env.Out, "table", rows, header, row)
+	}
+	return printFitted(env, rows, header, row)
+}
+
+// joinNames abbreviates a long list of names, unless verbose is set.
+func joinNames(names []string, verbose bool) string {
+	if verbose {
+		return textutil.JoinAnd(names)
+	}
+	return textutil.JoinFirst(names)
 }

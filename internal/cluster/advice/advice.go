@@ -49,6 +49,7 @@ const (
 	Elect              Kind = "elect"
 	Salvage            Kind = "salvage"
 	Report             Kind = "report"
+	AcceptLoss         Kind = "accept-loss"
 	Forget             Kind = "forget"
 	WriteOff           Kind = "write-off"
 	Export             Kind = "export"

@@ -136,6 +136,8 @@ func (s Step) arguments() arguments {
 		return command("salvage", "--write-off").with(t.Partitions...)
 	case Report:
 		return command("salvage", "report")
+	case AcceptLoss:
+		return command("salvage", "--keep", "*")
 	case Forget:
 		return command("salvage", "forget", t.Note)
 	case Export:
@@ -249,6 +251,7 @@ var effectTexts = map[Effect]string{
 	GivesUpRecords:      "gives up the missing records",
 	CopiesStale:         "copies the replicas that may keep deleted keys, one at a time",
 	ShowsDecisions:      "shows what each topic has lost, and the choices of its owner",
+	AcceptsUnknownLoss:  "accepts the unknown loss; if a disk was lost, first see 'salvage report'",
 	FailsBack:           "whenever you want the leaders back",
 	RestoresMinISR:      "in place of the lost ones; the recovery stays open until the relaxed settings can be restored",
 
@@ -386,9 +389,9 @@ func Render(alternatives []Procedure, c Connection) []string {
 
 // render keeps the explanations in one column. A longer instruction gets a line of its own, which is also easy to copy.
 func (s Step) render(c Connection) []string {
-	const width = 32
+	const width = 33
 	row := func(left, right string) string {
-		return strings.TrimRight(fmt.Sprintf("  %-*s   %s", width, left, right), " ")
+		return strings.TrimRight(fmt.Sprintf("  %-*s  %s", width, left, right), " ")
 	}
 	instruction := s.Instruction(c)
 	if len(instruction) <= width {

@@ -48,9 +48,10 @@ type Replica struct {
 
 // Causes that have a remedy of their own.
 const (
-	CauseLogDirectory = "its log directory has failed"
-	CauseIncomplete   = "it has skipped the leader's first records"
-	CauseThrottle     = "replication is throttled"
+	CauseBrokerOffline = "the broker is offline"
+	CauseLogDirectory  = "its log directory has failed"
+	CauseIncomplete    = "it has skipped the leader's first records"
+	CauseThrottle      = "replication is throttled"
 )
 
 // Replica classifies the partition's replica on a broker. The snapshot must come from [kafka.Client.Inspect].
@@ -62,7 +63,7 @@ func (p Partition) Replica(broker int32) Replica {
 
 	switch {
 	case !host.Alive:
-		return Replica{Condition: Offline, Cause: "the broker is offline"}
+		return Replica{Condition: Offline, Cause: CauseBrokerOffline}
 	case p.ReplicaOffline(broker):
 		return Replica{Condition: Offline, Cause: CauseLogDirectory}
 	case host.Unresponsive:

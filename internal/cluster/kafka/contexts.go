@@ -167,7 +167,7 @@ func Resolve(flags Settings) (Settings, error) {
 	create := fmt.Sprintf("create it with 'observer-patch context add %s --bootstrap-server HOST:PORT'",
 		cmp.Or(name, "NAME"))
 	if flags.Context == "" && named != "" {
-		create = "unset " + ContextVariable + ", or " + create
+		create = "unset " + ContextVariable + ", and then " + create
 	}
 	switch {
 	case name == "" && flags.CommandConfig != "":

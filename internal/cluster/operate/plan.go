@@ -245,7 +245,7 @@ func (c *Change) store(s *kafka.Snapshot, topic string, list kafka.ObserverList)
 
 	maps.Copy(c.Updates, s.Observers.ListUpdates(topic, list))
 	if !before.Known {
-		c.note("No observer list was set. The new one supersedes any observer.ids file on the brokers.")
+		c.note("If you list observers in a file on the brokers (observer.ids), this replaces it.")
 	}
 	if inherits(s, topic) {
 		c.note("A topic with its own list no longer follows the cluster default.")

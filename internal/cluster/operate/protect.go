@@ -131,11 +131,11 @@ func PlanProtection(s *kafka.Snapshot, r ProtectRequest) (Protection, error) {
 	}
 
 	if len(fragile) > 0 {
-		out.Change.note("No full replica beyond min.insync.replicas: a restart interrupts writes to %s.",
+		out.Change.note("min.insync.replicas needs every full replica, so a restart interrupts writes to %s.",
 			textutil.JoinFirst(fragile))
 	}
 	if len(tiered) > 0 {
-		out.Change.note("%s", advice.TieredRisk(tiered))
+		out.Change.note("%s", advice.TieredRisk(textutil.JoinAnd(tiered)))
 	}
 	if out.Moves, err = Moves(&after, assignments); err != nil {
 		return out, err

@@ -62,6 +62,9 @@ type Runner struct {
 	Log *slog.Logger
 	// Record is filled in by the runner, except for DryRun, which the caller sets.
 	Record
+
+	// introduced is set if the next plan has its heading already.
+	introduced bool
 }
 
 // Prompt is what the operator is asked.
@@ -154,7 +157,8 @@ func (r *Runner) RunLocal(ctx context.Context, cluster Cluster, p *Plan, check f
 		r.Steps = append(r.Steps, StepOutcome{Name: step.Name, State: StepPlanned})
 	}
 
-	r.println("cluster: " + cluster.describe())
+	r.Introduce()
+	r.introduced = false
 	if p.Show != nil {
 		if err := p.Show(); err != nil {
 			return false, err
@@ -186,6 +190,14 @@ func (r *Runner) RunLocal(ctx context.Context, cluster Cluster, p *Plan, check f
 		}
 	}
 	return true, nil
+}
+
+// Introduce prints the cluster's name, once for each plan. A command calls it if it prints while it is still planning.
+func (r *Runner) Introduce() {
+	if !r.introduced {
+		r.println("cluster: " + r.describe())
+	}
+	r.introduced = true
 }
 
 func (r *Runner) review(s *kafka.Snapshot, p *Plan) error {

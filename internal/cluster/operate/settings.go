@@ -204,8 +204,8 @@ func SettingCosts(s *kafka.Snapshot, topics Selector) []string {
 			"It therefore does not limit what the loss of a site costs: "+textutil.JoinFirst(slices.Compact(local)))
 	}
 	if leased {
-		lines = append(lines, "With a lease, losing the quorum and one broker stops reads and writes. "+
-			"With "+kafka.MetadataIdleKey+"=0 on the controllers, losing one broker is enough.")
+		lines = append(lines, "The cost of a lease: a leader also stops if it loses the controllers and one other "+
+			"broker. If the controllers have "+kafka.MetadataIdleKey+"=0, losing the broker is enough.")
 	}
 	if len(unobserved) > 0 {
 		lines = append(lines, "No bound applies to partitions without an observer, as in: "+

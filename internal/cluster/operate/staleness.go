@@ -56,15 +56,12 @@ func (st Staleness) Clause() string {
 	if st.Newest.IsZero() {
 		return ""
 	}
-	return ", whose data is " + st.age() + " old"
+	return ", whose data is " + st.Age() + " old"
 }
 
 // Risks returns the sentences for [Plan.Risks], which a dry run and --yes print too.
 func (st Staleness) Risks() []string {
 	var risks []string
-	if !st.Newest.IsZero() {
-		risks = append(risks, "The new leaders' last records are "+st.age()+" old; anything newer will be missing.")
-	}
 	if len(st.Empty) > 0 {
 		risks = append(risks, "The new leaders have no record at all of "+textutil.JoinFirst(st.Empty)+".")
 	}
@@ -75,7 +72,8 @@ func (st Staleness) Risks() []string {
 	return risks
 }
 
-func (st Staleness) age() string {
+// Age formats the age of the last records, as in "3 s to 2 hours". Newest must not be zero.
+func (st Staleness) Age() string {
 	least := formatAge(time.Since(st.Newest))
 	most := formatAge(time.Since(st.Oldest))
 	if least == most {

@@ -105,7 +105,7 @@ func (s *salvaging) adviseAfterSalvage(open *state.Outstanding, problems []Probl
 		Undecided:   s.incident.Undecided(),
 		LacksVoters: state.LacksVoters(s.snapshot),
 	})
-	s.adviseToContinue(append(s.incident.Steps(), s.failbackSteps()...)...)
+	s.adviseToContinue(append(s.incident.Steps(nil), s.failbackSteps()...)...)
 }
 
 // failbackSteps returns the switchover that undoes a failover, if there was one and its site is back.

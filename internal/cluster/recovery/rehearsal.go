@@ -219,7 +219,7 @@ func (r *rehearsing) checkQuorum() Finding {
 	case r.losesQuorum():
 		return failed("the majority is lost, so %s would have to run first", advice.Step{Kind: advice.RecoverQuorum})
 	case !health.QuorumSurvives(r.before, slices.Concat(outside, unplaced)):
-		return failed("unknown; name the rack of each controller, as in --controller-rack %d=RACK", unplaced[0])
+		return failed("unknown; name each controller's rack: --controller-rack %d=RACK", unplaced[0])
 	}
 	return passed("a majority of the controllers survives")
 }
@@ -274,7 +274,7 @@ func (r *rehearsing) checkStranded() Finding {
 	case len(r.Stranded) > 0:
 		return passed("only intentionally unprotected topics: %s", textutil.JoinFirst(r.Stranded))
 	}
-	return passed("no topic")
+	return passed("no topic would stay offline")
 }
 
 func (r *rehearsing) checkRPO() Finding {
@@ -291,9 +291,9 @@ func (r *rehearsing) checkRPO() Finding {
 		}
 	}
 
-	loss := fmt.Sprintf("%s, %s", textutil.Count(r.RPO.Records, "record"), time.Duration(r.RPO.MaxMs)*time.Millisecond)
+	loss := fmt.Sprintf("%s (%s)", textutil.Count(r.RPO.Records, "record"), time.Duration(r.RPO.MaxMs)*time.Millisecond)
 	if len(r.RPO.Behind) > 0 {
 		return failed("at least %s: no new leader of %s is known to keep up", loss, textutil.JoinFirst(r.RPO.Behind))
 	}
-	return passed("%s at this moment", loss)
+	return passed("%s would be lost at this moment", loss)
 }

@@ -97,7 +97,7 @@ func Salvage(
 	s.isWhole = open == nil && s.sources.isEmpty()
 	if s.isWhole && len(s.orders) == 0 {
 		s.operator.Notify(NothingToSalvage{})
-		s.adviseToContinue(s.incident.Steps()...)
+		s.adviseToContinue(s.incident.Steps(nil)...)
 		return result, s.sources.uncompared
 	}
 

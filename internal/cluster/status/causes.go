@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/samber/lo"
 
@@ -99,7 +98,7 @@ func (rb *builder) addFaults() {
 	}
 }
 
-// mergeFaults returns a fault with all partitions, those of applications first, and with the largest lag of a broker.
+// mergeFaults returns a fault with all partitions, and with the largest lag of a broker.
 func mergeFaults(alike []*fault) (merged fault, brokers []int32) {
 	merged.faultKind = alike[0].faultKind
 	lags := map[int32]int64{}
@@ -110,9 +109,7 @@ func mergeFaults(alike []*fault) (merged fault, brokers []int32) {
 		merged.partitions = append(merged.partitions, f.partitions...)
 	}
 
-	isInternal := func(name string, _ int) bool { return strings.HasPrefix(name, "__") }
-	internal, applications := lo.FilterReject(lo.Uniq(merged.partitions), isInternal)
-	merged.partitions = append(applications, internal...)
+	merged.partitions = lo.Uniq(merged.partitions)
 	return merged, brokers
 }
 
@@ -169,7 +166,7 @@ func (rb *builder) addOpenRecovery() {
 	rb.Undecided = rb.incident.Undecided()
 	if len(rb.Undecided) > 0 {
 		rb.addLoss()
-		rb.Cause = append(rb.Cause, "The owners have yet to decide about the loss in "+textutil.JoinFirst(rb.Undecided)+".")
+		rb.Cause = append(rb.Cause, "The owners have yet to decide about "+textutil.JoinFirst(rb.Undecided)+".")
 	}
 }
 
@@ -177,8 +174,18 @@ func (rb *builder) addOpenRecovery() {
 func (rb *builder) addLoss() {
 	if report, err := state.NewReport(rb.s); err == nil {
 		rb.Loss = &report.Loss
-		rb.addCause("Records lost in incident %d: %s.", report.Incident, report.Loss)
+		rb.Cause = append(rb.Cause, DescribeLoss(report)...)
 	}
+}
+
+// DescribeLoss states the loss of the latest incident, and why it is unknown although a salvage has found nothing.
+func DescribeLoss(report *state.Report) []string {
+	lines := []string{fmt.Sprintf("Records lost in incident %d: %s.", report.Incident, report.Loss)}
+	hasFindings := func(row state.TopicReport) bool { return row.Incident == report.Incident && !row.IsUnproven() }
+	if report.Loss.Certainty == state.Unknown && !slices.ContainsFunc(report.Topics, hasFindings) {
+		lines = append(lines, "None was found, but a broker that has lost its disk would look the same.")
+	}
+	return lines
 }
 
 func (rb *builder) addOfflineNodes() {

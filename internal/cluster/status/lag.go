@@ -16,7 +16,7 @@ type ReplicaLag struct {
 	Broker    int32  `json:"broker"`
 	// Role is "leader", "in sync", "follower" (outside the ISR) or "observer".
 	Role string `json:"role"`
-	// LogEnd is the log end offset.
+	// LogEnd is the log end offset at the time when Behind was measured.
 	LogEnd kafka.Value[int64] `json:"logEnd"`
 	// Behind is the lag in records. It is never negative.
 	Behind kafka.Value[int64] `json:"behind"`
@@ -47,6 +47,11 @@ func Lag(s *kafka.Snapshot, selector operate.Selector) []ReplicaLag {
 			replica := p.Replica(log.Broker)
 			if len(selector) == 0 && replica.Condition.Healthy() && problem == "" {
 				continue
+			}
+
+			// A healthy follower is read until it has caught up, but its lag is that of the first reading.
+			if replica.Condition.Healthy() && log.Trail > 0 {
+				log.End.Value = leaderEnd.Value - log.Trail
 			}
 
 			lags = append(lags, ReplicaLag{

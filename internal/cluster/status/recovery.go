@@ -128,7 +128,7 @@ func (rb *builder) suggestFinishingRecovery() {
 		rb.steps = append(rb.steps, rb.Recovery.Steps(rb.s)...)
 	}
 	if rb.Recovery == nil || rb.Recovery.Phase == state.Waiting { // an unfinished command may add to the report
-		rb.steps = append(rb.steps, rb.incident.Steps()...)
+		rb.steps = append(rb.steps, rb.incident.Steps(rb.Recovery)...)
 	}
 	if state.LacksVoters(rb.s) {
 		rb.suggest(advice.HelpControllers, advice.Targets{}, advice.Forecast{Effect: advice.AddsControllers})

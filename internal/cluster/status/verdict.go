@@ -52,8 +52,8 @@ func (rb *builder) verdict() (verdict Verdict, headline string) {
 	case degradation != "":
 		return Degraded, "DEGRADED   " + degradation
 	case len(rb.Undecided) > 0:
-		return Degraded, "DECISIONS ARE OPEN   the cluster is whole, but a loss has affected " +
-			textutil.Count(len(rb.Undecided), "topic")
+		return Degraded, "DECISIONS ARE OPEN   the cluster is whole, but " +
+			textutil.Count(len(rb.Undecided), "topic") + plural(len(rb.Undecided), " needs", " need") + " a decision"
 	case len(rb.Unknown) > 0 || rb.Protection.Impaired > 0:
 		return Unknown, "NO FAILURE FOUND   but not everything could be read"
 	case rb.Partitions == 0:
@@ -65,7 +65,7 @@ func (rb *builder) verdict() (verdict Verdict, headline string) {
 }
 
 func (rb *builder) recoveryHeadline() string {
-	left := "it is not finished"
+	left := "the recovery is not finished"
 	switch open := rb.Recovery; {
 	case open.Phase == state.Electing:
 		left = "a failover is not finished"

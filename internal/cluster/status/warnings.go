@@ -83,7 +83,7 @@ func (rb *builder) addTopicRisks() {
 			"observers follow a leader that lost records.", textutil.JoinFirst(unguarded))
 	}
 	if len(tiered) > 0 {
-		rb.addRisk("%s", advice.TieredRisk(tiered))
+		rb.addRisk("%s", advice.TieredRisk(textutil.JoinAnd(tiered)))
 	}
 	if len(throttled) > 0 {
 		rb.addRisk("A leftover throttle on %s can slow replicas outside the ISR; no reassignment needs it.",

@@ -47,10 +47,49 @@ func TestDashboardThroughTheLossOfASite(t *testing.T) {
 	framework.Exec(t, "promtool", "test", "rules", clitest.TempFile(t, "test.yaml", test))
 }
 
+// Grafana's palette begins with green, whatever the first series means.
+func TestDashboardStacksStatesAndOnlyTheHealthyOneIsGreen(t *testing.T) {
+	healthy := map[string][]string{
+		"Partitions by availability":     {"/^(writable)$/"},
+		"Partitions by protection":       {"/^(protected)$/"},
+		"Observer replicas by condition": {"/^(caught_up)$/"},
+	}
+
+	green := map[string][]string{}
+	for _, p := range readPanels(t) {
+		defaults := p.FieldConfig.Defaults
+		if defaults.Custom.Stacking.Mode != "normal" {
+			continue
+		}
+
+		require.Equal(t, color{Mode: "fixed", FixedColor: "orange"}, defaults.Color, p.Title)
+		for _, override := range p.FieldConfig.Overrides {
+			if override.Properties[0].Value.FixedColor == "green" {
+				green[p.Title] = append(green[p.Title], override.Matcher.Options)
+			}
+		}
+	}
+	require.Equal(t, healthy, green)
+}
+
+type color struct{ Mode, FixedColor string }
+
+type fieldConfig struct {
+	Defaults struct {
+		Color  color
+		Custom struct{ Stacking struct{ Mode string } }
+	}
+	Overrides []struct {
+		Matcher    struct{ Options string }
+		Properties []struct{ Value color }
+	}
+}
+
 type panel struct {
-	Type    string
-	Title   string
-	Targets []struct{ Expr string }
+	Type        string
+	Title       string
+	Targets     []struct{ Expr string }
+	FieldConfig fieldConfig
 }
 
 func readPanels(t *testing.T) []panel {

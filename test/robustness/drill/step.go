@@ -47,6 +47,10 @@ func (d *drill) perform(ctx context.Context, s step) (outcome, error) {
 		return d.performCommand(ctx, s)
 	case advice.Report:
 		return d.decide(ctx, s)
+	case advice.AcceptLoss:
+		d.note("step", string(s.Kind))
+		s.Kind = advice.Salvage
+		return d.runDisturbed(ctx, s)
 	case advice.RecoverQuorum:
 		d.recoverQuorum()
 	case advice.CheckServerLog:

@@ -182,10 +182,16 @@ func (o *Outstanding) Findings() []string {
 	return lines
 }
 
-// Steps returns the step that leads to the owners' decisions, if any is open. It never advises a decision itself.
-func (in *Incident) Steps() []advice.Step {
+// Steps returns the step that leads to the owners' decisions, if any is open. It advises a decision itself only if
+// there is no choice: nothing was found, and no open recovery can still find anything.
+func (in *Incident) Steps(open *Outstanding) []advice.Step {
 	if len(in.Undecided()) == 0 {
 		return nil
+	}
+
+	hasFindings := func(l *TopicLoss) bool { return l.IsUndecided() && !l.IsUnproven() }
+	if open == nil && !slices.ContainsFunc(in.Sorted(), hasFindings) {
+		return []advice.Step{{Kind: advice.AcceptLoss, Forecast: advice.Forecast{Effect: advice.AcceptsUnknownLoss}}}
 	}
 	return []advice.Step{{Kind: advice.Report, Forecast: advice.Forecast{Effect: advice.ShowsDecisions}}}
 }

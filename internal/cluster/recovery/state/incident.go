@@ -243,6 +243,12 @@ func (l *TopicLoss) IsUndecided() bool {
 	return !l.Managed && (l.Unacknowledged || slices.ContainsFunc(l.Tails, Tail.IsUndecided))
 }
 
+// IsUnproven reports whether no lost record was found, and only the evidence that there is none is missing.
+func (l *TopicLoss) IsUnproven() bool {
+	lacksEvidence := func(u Unrecovered) bool { return u.Reason == NoEvidence }
+	return len(l.Tails)+len(l.Published) == 0 && len(l.Unrecovered) > 0 && lo.EveryBy(l.Unrecovered, lacksEvidence)
+}
+
 // Segments returns the segments of all tails.
 func (l *TopicLoss) Segments() []string {
 	return lo.Uniq(lo.FlatMap(l.Tails, func(t Tail, _ int) []string { return t.Segments }))

@@ -1,0 +1,38 @@
+package status_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/status"
+	"observer-patch/test/framework/kafkatest"
+)
+
+const behindBy40 = brokers + "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:100,4:60"
+
+func TestLagColumnsAgreeUnderTraffic(t *testing.T) {
+	s := kafkatest.Snapshot(t, behindBy40)
+	s.Partition("orders", 0).Logs[3].End.Value = 100 // it has caught up during the inspection
+
+	observer := status.Lag(s, []string{"orders"})[3]
+	require.True(t, observer.Condition.Healthy())
+	require.EqualValues(t, 40, observer.Behind.Value)
+	require.EqualValues(t, 60, observer.LogEnd.Value)
+}
+
+func TestLaggingObserverGetsItsBuffersNamed(t *testing.T) {
+	causes := func(observer kafka.BrokerState) []string {
+		s := kafkatest.Snapshot(t, behindBy40)
+		s.States = map[int32]kafka.BrokerState{4: observer}
+		return status.NewReport(s, status.Options{}).Cause
+	}
+
+	require.Len(t, causes(kafka.BrokerState{ReceiveBuffer: -1, SendBuffer: -1}), 1)
+
+	withDefaults := causes(kafka.BrokerState{ReceiveBuffer: 65536, SendBuffer: 102400})
+	require.Len(t, withDefaults, 2)
+	require.Contains(t, withDefaults[1], kafka.ReceiveBufferKey)
+	require.Contains(t, withDefaults[1], kafka.SendBufferKey)
+}
