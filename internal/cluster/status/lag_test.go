@@ -10,7 +10,7 @@ import (
 	"observer-patch/test/framework/kafkatest"
 )
 
-const behindBy40 = brokers + "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:100,4:60"
+const behindBy40 = brokers + "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:100,2:100,3:100,4:60"
 
 func TestLagColumnsAgreeUnderTraffic(t *testing.T) {
 	s := kafkatest.Snapshot(t, behindBy40)
