@@ -30,13 +30,13 @@ func (o operator) reassign() {
 	require.Contains(o, o.Command(exit.Done, "reassign", placement, "orders", "--dry-run"), "20 MB to copy")
 	o.awaitAssignments([]int32{1, 2, 3}, []int32{2, 1, 3})
 	require.Contains(o,
-		o.interrupt("% of", "reassign", placement, "orders", "--throttle", "1", "--backup", before, "--yes"),
+		o.interrupt("% copied", "reassign", placement, "orders", "--throttle", "1", "--backup", before, "--yes"),
 		"Run the same command again")
 	o.stallMove(4)
 	require.Contains(o, o.Command(exit.Done, "reassign", placement, "orders", "--throttle", "0", "--yes"),
 		"2 partitions moved")
 	o.awaitAssignments([]int32{1, 2, 4}, []int32{2, 1, 4})
-	o.interrupt("% of", "reassign", before, "--throttle", "1", "--yes")
+	o.interrupt("% copied", "reassign", before, "--throttle", "1", "--yes")
 	o.stallMove(3)
 	require.Contains(o, o.Command(exit.Done, "reassign", "--cancel", "--yes"), "orders-0 on broker 3")
 	require.Regexp(o, `orders-0 +1 2 3 4 +1 2 4`, o.Command(exit.Done, "reassign", placement, "orders", "--yes"),
