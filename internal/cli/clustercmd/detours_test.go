@@ -2,6 +2,7 @@ package clustercmd_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -11,6 +12,7 @@ import (
 	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/test/fakekafka"
+	"observer-patch/test/framework/segment"
 )
 
 // These are recoveries that leave the straight path. Drills have found each of them.
@@ -144,6 +146,7 @@ func TestDetourGapDoesNotHideRecordsThatAFailoverBringsBack(t *testing.T) {
 		c.Start(1, 2)
 		c.Kill(3, 4)
 		require.Contains(c.t, c.advised(exit.Done, "failover --to east --fenced").GapOutcome.Reusing, want)
+		require.Equal(c.t, kafka.Known(want.ResumeFrom), c.incidentReport().Topics[0].Partitions[0].ResumeFrom)
 	})
 }
 
@@ -157,5 +160,70 @@ func TestDetourGapGoesBeyondThatOfAnEmptiedLeader(t *testing.T) {
 
 		c.follow(c.advised(exit.Failed, "status"), advice.KeepSoleCopies)
 		require.Greater(c.t, c.LogEnd("orders", 0, 1), used)
+	})
+}
+
+func TestDetourAdviceToEmptyObserversSaysSo(t *testing.T) {
+	withStandby(t, func(c console) {
+		c.restartEmpty(1, 2)
+		steps := c.steps(c.advised(exit.Done, "salvage --empty-observers --dry-run"), advice.RecoverAtNewOffsets)
+		require.Equal(c.t, advice.EmptiesObservers, steps[0].Forecast.Effect)
+
+		steps = c.steps(c.advised(exit.Done, "salvage --empty-observers orders"), advice.Continue)
+		require.Equal(c.t, []advice.Step{{Kind: advice.Status}}, steps, "a plain salvage would refuse the other topics")
+	})
+}
+
+func TestDetourGapDoesNotProtectAGroupWithoutCommits(t *testing.T) {
+	withIncident(t, fakekafka.Spec{Release: "4.1", ELR: true}, 1, oneObserver, func(c *incident) {
+		c.SetDefault("observer.topic.orders.offset.gap", "100000")
+		c.CreateTopic(fakekafka.OffsetsTopic, 1, oneObserver...)
+		require.NoError(c.t, c.CommitOffset("billing", "orders", 0, 5, -1))
+		c.restartEmpty(1, 2, 3)
+		c.write(2)
+		require.NoError(c.t, c.CommitOffset("billing", "orders", 0, 100_002, -1))
+
+		c.run(exit.Done, "salvage --empty-observers")
+		require.Zero(c.t, c.CommittedOffset("billing", "orders", 0))
+	})
+}
+
+// beginTransaction leaves a transaction open on orders.
+func (c console) beginTransaction(value string) *fakekafka.Producer {
+	c.CreateTopic(fakekafka.TransactionsTopic, 1, 1, 2, 3, 4)
+	producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "payer", Timeout: time.Hour})
+	require.NoError(c.t, producer.Send("orders", 0, segment.Record{Value: value}))
+	return producer
+}
+
+func TestDetourElectionEndsATransactionUnderABound(t *testing.T) {
+	withStandby(t, func(c console) {
+		c.SetDefault("observer.racks", "")
+		c.SetDefault("observer.broker.ids", "3,4")
+		c.SetDefault("observer.max.lag.ms", "5000")
+		before := c.settings()
+		c.beginTransaction("open")
+		c.Kill(1, 2)
+
+		c.run(exit.Done, "failover --elect-only --fenced")
+		require.Equal(c.t, before, c.settings())
+	})
+}
+
+func TestDetourExportHasTheBeginningThatALeaderHasAborted(t *testing.T) {
+	withStandby(t, func(c console) {
+		producer := c.beginTransaction("committed")
+		marker := c.LogEnd("orders", 0, 1)
+		require.NoError(c.t, producer.Commit())
+		c.Kill(1, 2)
+		c.Truncate("orders", 0, 1, marker)
+		c.Truncate("orders", 0, 2, marker)
+		c.Start(1, 2)
+		require.NoError(c.t, producer.Send("orders", 0, segment.Record{Value: "aborted"}))
+		require.NoError(c.t, producer.Abort())
+
+		c.run(exit.Done, "salvage --keep orders --export-dir kept")
+		require.EqualValues(c.t, 1, c.incidentReport().Loss.Records)
+		require.DirExists(c.t, "kept/in-doubt")
 	})
 }

@@ -172,6 +172,19 @@ func PlanUnclean(s *kafka.Snapshot, elections []Election, wholeRack bool) (safet
 	return p, nil
 }
 
+// SuspendBounds turns observer.max.lag.ms off where an observer wins. While it is off the list, the bound could reject
+// the writes that repair transactions. That gives up nothing: an observer that leads satisfies the bound itself.
+func SuspendBounds(s *kafka.Snapshot, elections []Election) kafka.ConfigUpdates {
+	updates := kafka.ConfigUpdates{}
+	for _, e := range elections {
+		// With ZooKeeper, any other observer satisfies the bound, and there are no overrides.
+		if s.Listed(e.Topic, e.Leader) && s.Observers.Of(e.Topic).MaxLag.Value > 0 && !s.Observers.ZooKeeper {
+			updates[kafka.SettingMaxLag.Key(e.Topic)] = new("-1")
+		}
+	}
+	return updates
+}
+
 // unlistByDefault returns an alternative to the per-topic lists in p.Config that changes the default list instead. A
 // topic still gets its own list if the new default would affect it without need, or would endanger more of its
 // replicas. It returns nil if the default cannot be changed.

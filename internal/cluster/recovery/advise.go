@@ -47,6 +47,11 @@ func (r *run) nextSteps(open *state.Outstanding, needed ...int32) []advice.Step 
 	}
 
 	steps := r.startStopped(open, slices.Concat(open.Awaited, needed), advice.ReplicatesNewLeaders)
+	diverged, _ := operate.DivergedReplicas(r.snapshot, nil)
+	if len(operate.SoleCopies(diverged, r.state)) > 0 { // a plain salvage would refuse
+		return append(steps, advice.Step{Kind: advice.Status})
+	}
+
 	if len(open.WrittenOff) > 0 {
 		steps = append(steps, advice.Step{Kind: advice.Status, Forecast: advice.Forecast{Effect: advice.ShowsReplacement}})
 	}
@@ -181,7 +186,10 @@ func (r *run) adviseOnBlocked(blocked []operate.Election) {
 // offsets or, where possible, by electing the observers to restore the original offsets.
 func (s *salvaging) adviseOnDiverged(open *state.Outstanding) {
 	salvage := s.salvageStep(advice.Forecast{Effect: advice.RecoversRecords})
-	salvage.Targets.EmptyObservers = s.options.EmptyObservers
+	if s.options.EmptyObservers {
+		salvage.Targets.EmptyObservers = true
+		salvage.Forecast.Effect = advice.EmptiesObservers
+	}
 	start := s.startStopped(open, operate.BlockingBrokers(s.snapshot, s.sources.copied), advice.EnablesRebuild)
 	alternatives := []advice.Procedure{{Goal: advice.RecoverAtNewOffsets, Steps: append(start, salvage)}}
 

@@ -163,6 +163,7 @@ func (e *election) plan(racks []string) (needed bool, err error) {
 	if e.changes, err = operate.PlanUnclean(&moved, e.possible, e.options.WholeRack); err != nil {
 		return false, err
 	}
+	e.changes.Config = lo.Assign(e.changes.Config, operate.SuspendBounds(&moved, e.possible))
 	e.overrides = newOverrides(&moved, e.changes)
 	e.changes.Config = lo.Assign(e.site.Config, e.changes.Config)
 

@@ -198,8 +198,12 @@ func (s *salvaging) report(ctx context.Context, before *secured) (*secured, erro
 	}
 	s.incident.Coordinators = lo.Union(s.incident.Coordinators, sec.fresh.Where(ofCoordinator).IDs())
 
-	if err := s.survey(ctx, sec); err != nil {
+	results, err := s.survey(ctx, sec)
+	if err != nil {
 		return nil, err
+	}
+	if s.doubtBeginnings(results) {
+		return s.report(ctx, sec)
 	}
 
 	finished := sec.fresh.Where(func(e export.Segment) bool { return s.isFinished(sec, e) })
@@ -213,7 +217,7 @@ func (s *salvaging) report(ctx context.Context, before *secured) (*secured, erro
 }
 
 // survey counts the partitions that have new segments, and those whose counts may have changed since an earlier run.
-func (s *salvaging) survey(ctx context.Context, sec *secured) error {
+func (s *salvaging) survey(ctx context.Context, sec *secured) ([]export.Result, error) {
 	isFresh := lo.KeyBy(sec.fresh.Segments, export.Segment.Key)
 	exported := s.reachable(sec).Where(func(e export.Segment) bool {
 		mayChange := slices.ContainsFunc(s.historyOf(e.Origin), (*state.TopicLoss).IsUndecided) || s.hasNewDecisions(sec)
@@ -222,7 +226,7 @@ func (s *salvaging) survey(ctx context.Context, sec *secured) error {
 
 	evidence, err := s.evidence(ctx, sec, exported, s.incident.Sorted())
 	if err != nil {
-		return err
+		return nil, err
 	}
 	evidence.Reconsider = s.hasNewDecisions(sec)
 
@@ -233,7 +237,27 @@ func (s *salvaging) survey(ctx context.Context, sec *secured) error {
 		}
 	}
 	s.recordTails(exported, results, nil)
-	return err
+	return results, err
+}
+
+// doubtBeginnings marks the transactions as in doubt of which a leader has lost the commit, and has aborted the
+// beginning before any run saw it. It reports whether there are new ones, whose beginnings are in no export yet.
+func (s *salvaging) doubtBeginnings(results []export.Result) (found bool) {
+	for _, r := range results {
+		id := s.partitionOf(r.Origin)
+		exportedFrom, inDoubt := s.state.Transactions.InDoubt.Get(id)
+		if !inDoubt {
+			exportedFrom, _ = s.state.TruncationOffsets.Get(id)
+		}
+
+		for _, tail := range r.Tails {
+			if r.Spanning > 0 && tail.From < exportedFrom && tail.Until >= exportedFrom {
+				s.state.Transactions.InDoubt.Lower(id, tail.From)
+				found = true
+			}
+		}
+	}
+	return found
 }
 
 // recordTails hands each counted tail to the incident that has lost it. decided has what was carried out on a loss.

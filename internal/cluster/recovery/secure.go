@@ -163,8 +163,14 @@ func (s *salvaging) firstReused(tail lostTail) (offset int64, reused bool) {
 	}
 
 	leader := leaderLog(s.snapshot, tail.PartitionID)
-	expired := kafka.OffsetRange{Until: leader.Start.Value}
-	first, reused := lo.First(tail.Without(append([]kafka.OffsetRange{expired}, leader.Gaps...)))
+	covered := []kafka.OffsetRange{{Until: leader.Start.Value}}
+
+	// Emptied leaders have lost the commits too. No gap protects a group that has then restarted at the end of the log.
+	if !s.options.EmptyObservers {
+		covered = append(covered, leader.Gaps...)
+	}
+
+	first, reused := lo.First(tail.Without(covered))
 	return first.From, reused
 }
 

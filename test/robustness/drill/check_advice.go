@@ -8,6 +8,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/state"
 )
 
 // checkDistinct requires that no procedure has the same instruction twice.
@@ -32,12 +33,17 @@ func (d *drill) checkFailure(s step, o outcome) error {
 		return nil
 	}
 
-	awaitsTransaction := slices.ContainsFunc(o.Replays, func(r recovery.Replay) bool { return r.Blocked+r.Open > 0 })
+	awaitsTransaction := slices.ContainsFunc(o.Replays, func(r recovery.Replay) bool { return r.Blocked > 0 })
+	lacksOutcome := len(o.Replays) > 0 && slices.ContainsFunc(o.Incident, func(row state.TopicReport) bool {
+		return slices.ContainsFunc(row.Tails, func(t state.Tail) bool { return t.Uncertain > 0 })
+	})
+	promotesStalled := s.Kind == advice.Promote && d.stalled != 0
+	siteReturnedDamaged := s.Kind == advice.Failover && d.damaged && len(o.Elections) == 0 && len(d.down) == 0
 	isBlocked := slices.ContainsFunc(o.Elections, func(c operate.Election) bool {
 		hasLiveReplica := len(c.Offline) < len(d.cluster.Partition(c.Topic, c.Partition).Replicas)
 		return c.Leader < 0 && (hasLiveReplica || d.narrowed)
 	})
-	if awaitsTransaction || isBlocked {
+	if awaitsTransaction || lacksOutcome || promotesStalled || siteReturnedDamaged || isBlocked {
 		return nil
 	}
 	return fmt.Errorf("%w: it exits with 1, although nothing has disturbed it: %s", ErrBadAdvice, o.Error.Message)

@@ -133,7 +133,7 @@ func (in *Incident) Report(s *kafka.Snapshot, open *State, settled Settled) (*Re
 	for _, loss := range all.Sorted() {
 		isLatest := loss == lo.LastOrEmpty(all.Find(loss.Topic, loss.TopicID))
 		hasUnexported := isLatest && lo.HasKey(unexported, loss.Topic)
-		row := newRow(s, loss, open.Gaps.Ends[loss.Topic], hasUnexported)
+		row := newRow(s, loss, open, hasUnexported)
 		row.Locations = lo.Compact(lo.UniqMap(loss.Segments(), func(id string, _ int) string { return locations[id] }))
 		row.Actions = row.actions(in.Streams)
 		report.Topics = append(report.Topics, row)
@@ -145,8 +145,8 @@ func (in *Incident) Report(s *kafka.Snapshot, open *State, settled Settled) (*Re
 	return report, nil
 }
 
-// partitions returns the loss of each partition. gapEnds has the offset gaps that the open recovery has asked for.
-func (l *TopicLoss) partitions(gapEnds map[int32]int64) []PartitionReport {
+// partitions returns the loss of each partition.
+func (l *TopicLoss) partitions(open *State) []PartitionReport {
 	losses := map[int32]Loss{}
 	add := func(partition int32, loss Loss) {
 		losses[partition] = cmp.Or(losses[partition], Loss{Certainty: Exactly}).Plus(loss)
@@ -172,7 +172,8 @@ func (l *TopicLoss) partitions(gapEnds map[int32]int64) []PartitionReport {
 		add(u.Partition, Loss{Certainty: Unknown})
 
 		// A salvage compares a gap with the lost offsets. For records that are gone, that never happens.
-		if u.Reason != NotYetSalvaged || gapEnds[u.Partition] <= u.From {
+		inGap := open.TruncationOffsets[l.Topic][u.Partition] <= u.From && u.From < open.Gaps.Ends[l.Topic][u.Partition]
+		if u.Reason != NotYetSalvaged || !inGap {
 			lower(u.Partition, u.From)
 		}
 	}
@@ -190,7 +191,7 @@ func (state *State) UnknownTail(id kafka.PartitionID, reason Reason) (u Unrecove
 	return Unrecovered{Partition: id.Partition, Epoch: int32(epoch), From: truncatedAt, Reason: reason}, truncated
 }
 
-func newRow(s *kafka.Snapshot, loss *TopicLoss, gapEnds map[int32]int64, hasUnexported bool) TopicReport {
+func newRow(s *kafka.Snapshot, loss *TopicLoss, open *State, hasUnexported bool) TopicReport {
 	row := TopicReport{TopicLoss: *loss, Decision: Needless, Loss: Loss{Certainty: Exactly}}
 	row.Groups = slices.Sorted(slices.Values(loss.Groups))
 
@@ -203,7 +204,7 @@ func newRow(s *kafka.Snapshot, loss *TopicLoss, gapEnds map[int32]int64, hasUnex
 	if loss.AfterLoss {
 		row.Loss.Certainty = Unknown
 	}
-	row.Partitions = loss.partitions(gapEnds)
+	row.Partitions = loss.partitions(open)
 	for _, p := range row.Partitions {
 		row.Loss = row.Loss.Plus(p.Loss)
 	}

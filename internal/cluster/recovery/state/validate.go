@@ -47,12 +47,14 @@ func (bound *boundState) Validate() error {
 	v.exports(bound.Exports)
 	v.positions(&bound.State)
 
-	v.settings(bound.TemporaryOverrides.Config, kafka.SettingIDs, kafka.SettingRacks, kafka.SettingOffsetGap)
+	v.settings(bound.TemporaryOverrides.Config,
+		kafka.SettingIDs, kafka.SettingRacks, kafka.SettingOffsetGap, kafka.SettingMaxLag)
 	v.settings(bound.Gaps.Settings, kafka.SettingOffsetGap)
 	v.settings(bound.MaxLag, kafka.SettingMaxLag)
 	// A recovery only ever suspends observer.max.lag.ms, by setting it to -1.
-	for _, d := range bound.MaxLag {
-		v.requiref(lo.FromPtr(d.Temporary) == "-1", "restoring %q would replace a bound that is in force", d.Key)
+	for _, d := range slices.Concat(bound.MaxLag, bound.TemporaryOverrides.Config) {
+		isBound := kafka.SettingOf(d.Key) == kafka.SettingMaxLag
+		v.requiref(!isBound || lo.FromPtr(d.Temporary) == "-1", "restoring %q would replace a bound that is in force", d.Key)
 	}
 
 	for _, d := range bound.TemporaryOverrides.Assignments {
