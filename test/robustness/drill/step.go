@@ -103,7 +103,7 @@ func (d *drill) copyFullReplicas() error {
 // performCommand does what a command presumes, and sometimes narrows an election to one partition.
 func (d *drill) performCommand(ctx context.Context, s step) (outcome, error) {
 	d.note("step", string(s.Kind))
-	if s.Kind == advice.Elect && d.improvise("one partition first") {
+	if s.Kind == advice.Elect && d.improvise("one partition first") && !d.repeatsNarrowing(s) {
 		s.Args = append(lo.Without(s.Args, s.Targets.Partitions...), d.narrow(s.Targets.Partitions)...)
 		d.narrowed = true
 		d.followed = nil
@@ -247,4 +247,10 @@ func (d *drill) narrow(selected []string) []string {
 		return []string{pick(d, listed...)}
 	}
 	return selected
+}
+
+// repeatsNarrowing reports whether a narrowed election has just asked to finish the whole one. Narrowing that again and
+// again would be the operator's endless loop, and not the tool's.
+func (d *drill) repeatsNarrowing(s step) bool {
+	return d.narrowed && d.listing != nil && s.Forecast.Effect == advice.ResumesRecovery
 }

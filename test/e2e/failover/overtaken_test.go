@@ -1,0 +1,82 @@
+package failover
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/localkafka"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework"
+	"observer-patch/test/framework/kafkatest"
+	"observer-patch/test/framework/tier"
+)
+
+// interrupter is an operator who ends a failover between the change of roles and the elections.
+type interrupter struct{ cancel func() }
+
+func (interrupter) Notify(recovery.Event) {}
+
+func (i interrupter) Runner() *operate.Runner {
+	return &operate.Runner{
+		Confirm: func(context.Context, operate.Prompt) error { return nil },
+		Progress: func(step string, _, _ int) {
+			if step == "elect leaders" {
+				i.cancel()
+			}
+		},
+	}
+}
+
+func TestOldLeaderReturnsEmptyDuringAFailover(t *testing.T) {
+	tier.Long(t)
+	spec := localkafka.Spec{Mode: release.KRaft, Brokers: 2, Racks: map[int32]string{1: "east", 2: "west"}}
+	f := framework.StartRelease(t, framework.ReleaseFor(release.KRaft), spec)
+	t.Chdir(t.TempDir())
+	f.Set("observer.racks", "west")
+	f.Create("orders", []int32{1, 2}, "min.insync.replicas=1")
+	f.Write("orders", 5)
+	f.AwaitReplicated(2, "orders", 0)
+	complete := f.Replica(f, 2, "orders")
+
+	f.Kill(1)
+	f.AwaitLeader("orders", kafka.None)
+	interruptFailover(f)
+	require.NoError(t, f.Cluster.ReplaceDisk(1))
+	f.Restart(1)
+	f.Await("the promoted observer has stopped", func(t *assert.CollectT) {
+		require.Contains(t, f.ObserverState(2)["diverged.orders-0"], string(kafka.TailUnsaved))
+	})
+
+	resume := []string{"failover", "--to", "west", "--fenced", "--yes"}
+	f.Command(exit.Failed, "status")
+	f.Command(exit.Refused, resume...)
+	f.Kill(1)
+	f.AwaitLeader("orders", kafka.None)
+	f.Command(exit.Done, resume...)
+
+	require.Equal(t, complete, f.Replica(f, 2, "orders"))
+	require.NotContains(t, f.Defaults(f, 2), kafka.SavedMaxBytesKey)
+	f.Write("orders", 1)
+}
+
+func interruptFailover(f framework.Fixture) {
+	client, err := kafka.Connect(kafka.Settings{Bootstrap: f.Cluster.Addrs(), Timeouts: kafkatest.Patient}, nil)
+	require.NoError(f, err)
+	defer client.Close()
+
+	ctx, cancel := context.WithCancel(f.Context())
+	defer cancel()
+	s, err := client.Inspect(ctx)
+	require.NoError(f, err)
+
+	options := recovery.ElectionOptions{Fenced: true}
+	_, err = recovery.Failover(ctx, client, s, []string{"west"}, options, interrupter{cancel: cancel})
+	require.ErrorIs(f, err, context.Canceled)
+}
