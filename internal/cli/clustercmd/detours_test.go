@@ -227,3 +227,72 @@ func TestDetourExportHasTheBeginningThatALeaderHasAborted(t *testing.T) {
 		require.DirExists(c.t, "kept/in-doubt")
 	})
 }
+
+func TestDetourEarlierIncidentDoesNotCommitAnOpenTransaction(t *testing.T) {
+	withStandby(t, func(c console) {
+		producer := c.beginTransaction("first")
+		require.NoError(c.t, producer.Commit())
+		c.failOverWithLoss()
+		c.Start(1, 2)
+		c.run(exit.Done, "salvage --keep *")
+
+		require.NoError(c.t, producer.Send("orders", 0, segment.Record{Value: "second"}))
+		require.NoError(c.t, producer.Commit())
+		time.Sleep(time.Minute) // on the fake clock
+		c.Pause(1, 2)
+		require.NoError(c.t, producer.Send("orders", 0, segment.Record{Value: "never committed"}))
+		c.Kill(3, 4)
+		c.Resume(1, 2)
+
+		c.run(exit.Done, "failover --to east --fenced")
+		c.Start(3, 4)
+		c.run(exit.Done, "salvage")
+		require.Zero(c.t, c.incidentReport().Loss.Records)
+	})
+}
+
+func TestDetourNoFailbackToASiteThatIsTooSmall(t *testing.T) {
+	t.Chdir(t.TempDir())
+	withConsole(t, "east east west", func(c console) {
+		c.SetDefault("observer.racks", "west")
+		c.CreateTopic("orders", 1, 1, 2, 3)
+		c.Kill(1, 2)
+		c.run(exit.Done, "failover --to west --fenced")
+		c.Start(1, 2)
+		c.Kill(3)
+		c.run(exit.Done, "failover --to east --fenced")
+		c.Start(3)
+
+		for _, step := range c.steps(c.advised(exit.Done, "salvage"), advice.Continue) {
+			require.NotEqual(c.t, advice.Switchover, step.Kind)
+		}
+	})
+}
+
+func TestDetourRefilledDiskIsNoEvidence(t *testing.T) {
+	withStandby(t, func(c console) {
+		c.Pause(3, 4)
+		c.Write("orders", 3)
+		c.Kill(1, 2)
+		c.Resume(3, 4)
+		c.run(exit.Done, "failover --to west --fenced orders")
+		c.ReplaceDisk(1, 2)
+		c.Start(1, 2)
+		require.NotEmpty(c.t, c.Write("payments", 1))
+		c.follow(c.advised(exit.Failed, "status"), advice.KeepSoleCopies)
+
+		row := c.incidentReport().Topics[0]
+		require.Equal(c.t, "orders", row.Topic)
+		require.Equal(c.t, state.Unknown, row.Loss.Certainty)
+	})
+}
+
+func TestDetourStalledSoleCopyIsRestarted(t *testing.T) {
+	withIncident(t, fakekafka.Spec{Controllers: []int32{1, 2, 3}}, 1, oneObserver, func(c *incident) {
+		c.Pause(4)
+		c.restartEmpty(1, 2, 3)
+		c.run(exit.Failed, "salvage --empty-observers")
+		c.follow(c.advised(exit.Failed, "status"), advice.Repair)
+		c.run(exit.Done, "salvage --empty-observers")
+	})
+}

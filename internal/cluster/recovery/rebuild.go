@@ -308,7 +308,12 @@ func (s *salvaging) restoreSettings(ctx context.Context, following []operate.Div
 	if err != nil {
 		return nil, err
 	}
-	return now, now.restoreDurability(ctx)
+
+	lowered := len(s.state.MinISR)
+	if err := now.restoreDurability(ctx); err != nil || len(s.state.MinISR) == lowered {
+		return now, err
+	}
+	return s.refreshed(ctx) // whether a failback is possible depends on the restored values
 }
 
 // restoreDurability restores min.insync.replicas and observer.max.lag.ms.

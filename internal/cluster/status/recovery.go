@@ -40,18 +40,37 @@ func (rb *builder) addRecovery() {
 	case rb.Leaderless > 0:
 		rb.suggest(advice.Elect, advice.Targets{}, advice.Forecast{Effect: advice.ComparesRemainingLogs})
 	case len(rb.soleCopies) > 0: // a plain salvage would refuse
+		rb.restartStalled()
 	case rb.diverged > 0:
-		// A replica can be truncated only while it fetches. Without an open recovery, the export is more urgent.
-		if rb.Recovery != nil && rb.Recovery.Began.Known {
-			for _, id := range rb.stalledBrokers() {
-				rb.suggestRestart(id, advice.IfStillStalled)
-			}
-		}
+		rb.restartStalled()
 		rb.steps = append(rb.steps, rb.Recovery.DivergenceStep(rb.s))
 	case len(rb.steps) == 0:
 		rb.startOfflineNodes()
 	}
 	rb.suggestLiftingRefusals()
+}
+
+// restartStalled helps a salvage, which can truncate a replica only while that fetches. Without an open recovery, the
+// export is more urgent.
+func (rb *builder) restartStalled() {
+	if rb.Recovery == nil || !rb.Recovery.Began.Known {
+		return
+	}
+
+	// A replica whose tail is exported, and that has not even noticed its divergence, does not fetch either.
+	stalled := rb.stalledBrokers()
+	diverged, _ := operate.DivergedReplicas(rb.s, nil)
+	for _, d := range diverged {
+		p, _ := health.Find(rb.s, d.PartitionID)
+		_, hasNoticed := p.Stopped(d.Observer.Broker)
+		if !hasNoticed && rb.incident.Find(d.Topic, p.Topic.EncodedID()).HasRecordAt(p.ID, d.Observer.End.Value-1) {
+			stalled = insert(stalled, d.Observer.Broker)
+		}
+	}
+
+	for _, id := range stalled {
+		rb.suggestRestart(id, advice.IfStillStalled)
+	}
 }
 
 // suggestUncleanElection advises on the loss of the last in-sync replicas. The other offline replicas should start

@@ -37,13 +37,15 @@ func (d *drill) checkFailure(s step, o outcome) error {
 	lacksOutcome := len(o.Replays) > 0 && slices.ContainsFunc(o.Incident, func(row state.TopicReport) bool {
 		return slices.ContainsFunc(row.Tails, func(t state.Tail) bool { return t.Uncertain > 0 })
 	})
-	promotesStalled := s.Kind == advice.Promote && d.stalled != 0
+	awaitsStalled := d.stalled != 0 && (s.Kind == advice.Promote || len(o.Problems) > 0)
+	promised := s.Forecast.WritesResume
+	promisesAPart := promised > 0 && promised < d.rejecting
 	siteReturnedDamaged := s.Kind == advice.Failover && d.damaged && len(o.Elections) == 0 && len(d.down) == 0
 	isBlocked := slices.ContainsFunc(o.Elections, func(c operate.Election) bool {
 		hasLiveReplica := len(c.Offline) < len(d.cluster.Partition(c.Topic, c.Partition).Replicas)
 		return c.Leader < 0 && (hasLiveReplica || d.narrowed)
 	})
-	if awaitsTransaction || lacksOutcome || promotesStalled || siteReturnedDamaged || isBlocked {
+	if awaitsTransaction || lacksOutcome || awaitsStalled || promisesAPart || siteReturnedDamaged || isBlocked {
 		return nil
 	}
 	return fmt.Errorf("%w: it exits with 1, although nothing has disturbed it: %s", ErrBadAdvice, o.Error.Message)

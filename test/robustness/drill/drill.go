@@ -99,6 +99,8 @@ type drill struct {
 	followed []procedure
 	// observerUnseen is set if an observer was offline at the last status.
 	observerUnseen bool
+	// rejecting counts the partitions that were not writable at the last status.
+	rejecting int
 	// narrowed is set once the operator has left partitions out of an election.
 	narrowed bool
 	// second says when another incident is due.

@@ -87,6 +87,7 @@ func (d *drill) operate(ctx context.Context) error {
 			return d.conclude(ctx, report)
 		}
 
+		d.rejecting = report.Partitions - report.Writable
 		if err := d.checkAvailability(&report.Report); err != nil {
 			return err
 		}

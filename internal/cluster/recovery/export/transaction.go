@@ -166,7 +166,11 @@ func (r *partitionReplay) askLedger(ctx context.Context, t *transaction) (err er
 	id := t.identity
 	id.PartitionID = r.original.PartitionID
 	if !id.FirstOfEpoch && !id.Previous.Known {
-		before := min(id.FirstOffset, firstOffset(r.segments))
+		before, err := r.sharedUntil(ctx, t.last)
+		if err != nil {
+			return err
+		}
+		before = min(before, id.FirstOffset)
 		if id.Previous, err = txn.PreviousMarker(ctx, r.original, id.ProducerID, before); err != nil {
 			return err
 		}
@@ -183,6 +187,21 @@ func (r *partitionReplay) askLedger(ctx context.Context, t *transaction) (err er
 	}
 	t.final = t.outcome == Committed || r.options.LedgerComplete && !t.ongoing
 	return nil
+}
+
+// sharedUntil returns an offset below which the leader has the same log as the replica that had a batch. The segments
+// of an earlier incident begin lower, where a search would find the marker of a much older transaction.
+func (r *partitionReplay) sharedUntil(ctx context.Context, at position) (int64, error) {
+	for _, s := range r.segments {
+		hasBatch := s.From <= at.offset && at.offset < s.Until && s.Epoch <= at.epoch && at.epoch <= s.LastEpoch
+		if !hasBatch {
+			continue
+		}
+		if continues, err := precedes(ctx, r.original, s); continues || err != nil {
+			return s.From, err
+		}
+	}
+	return firstOffset(r.segments), nil
 }
 
 // continuingProducers returns the producers whose first transaction in a segment may have begun before it.

@@ -99,6 +99,9 @@ func (in *Incident) AddUnexplained(s *kafka.Snapshot, open *State, settled Settl
 	}
 
 	for _, seen := range all {
+		// A disk that was emptied during the incident can have saved files again, which would pass for evidence.
+		in.AfterLoss = in.AfterLoss || seen.From == 0
+
 		loss := in.Owner(s, export.NewOrigin(s, s.Topic(seen.Topic), seen.Partition), seen.Epoch, seen.From)
 		loss.AddUnrecovered(Unrecovered{Partition: seen.Partition, Epoch: seen.Epoch, From: seen.From, Reason: reason})
 	}
