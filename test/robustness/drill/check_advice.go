@@ -34,6 +34,9 @@ func (d *drill) checkFailure(s step, o outcome) error {
 	}
 
 	awaitsTransaction := slices.ContainsFunc(o.Replays, func(r recovery.Replay) bool { return r.Blocked > 0 })
+	sideTopicRejects := slices.ContainsFunc(o.Replays, func(r recovery.Replay) bool {
+		return r.SideTopic != "" && len(d.cluster.Partition(r.SideTopic, r.Partition).ISR) < 2
+	})
 	lacksOutcome := len(o.Replays) > 0 && slices.ContainsFunc(o.Incident, func(row state.TopicReport) bool {
 		return slices.ContainsFunc(row.Tails, func(t state.Tail) bool { return t.Uncertain > 0 })
 	})
@@ -45,7 +48,10 @@ func (d *drill) checkFailure(s step, o outcome) error {
 		hasLiveReplica := len(c.Offline) < len(d.cluster.Partition(c.Topic, c.Partition).Replicas)
 		return c.Leader < 0 && (hasLiveReplica || d.narrowed)
 	})
-	if awaitsTransaction || lacksOutcome || awaitsStalled || promisesAPart || siteReturnedDamaged || isBlocked {
+	if awaitsTransaction || sideTopicRejects || lacksOutcome {
+		return nil
+	}
+	if awaitsStalled || promisesAPart || siteReturnedDamaged || isBlocked {
 		return nil
 	}
 	return fmt.Errorf("%w: it exits with 1, although nothing has disturbed it: %s", ErrBadAdvice, o.Error.Message)
