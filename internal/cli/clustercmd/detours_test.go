@@ -296,3 +296,56 @@ func TestDetourStalledSoleCopyIsRestarted(t *testing.T) {
 		c.run(exit.Done, "salvage --empty-observers")
 	})
 }
+
+// killBeforeElections leaves a failover with its roles changed, and no leader elected.
+func (c console) killBeforeElections(line string) {
+	require.True(c.t, c.crash(line, 3))
+	require.Equal(c.t, "0", c.Defaults()[kafka.SavedMaxBytesKey])
+	require.EqualValues(c.t, kafka.None, c.Partition("payments", 0).Leader)
+}
+
+func TestDetourOtherCommandsKeepTheLogsOfAKilledFailover(t *testing.T) {
+	for line, code := range map[string]int{
+		"failover --to west --fenced orders":    exit.Done,
+		"failover --elect-only --fenced orders": exit.Done,
+		"salvage --write-off":                   exit.Refused,
+	} {
+		t.Run(line, func(t *testing.T) {
+			withStandby(t, func(c console) {
+				complete := c.Records("payments", 0, 3)
+				c.Kill(1, 2)
+				c.killBeforeElections("failover --to west --fenced")
+				c.run(code, line)
+				c.ReplaceDisk(1, 2)
+				c.Start(1, 2)
+				require.Equal(c.t, complete, c.Records("payments", 0, 3))
+
+				c.follow(c.advised(exit.Failed, "status"), advice.Repair)
+				c.Start(1, 2)
+				require.Equal(c.t, complete, c.Records("payments", 0, 1))
+				require.NotContains(c.t, c.Defaults(), kafka.SavedMaxBytesKey)
+			})
+		})
+	}
+}
+
+func TestDetourIntactSiteIsNotStoppedForAnEarlierLoss(t *testing.T) {
+	withStandby(t, func(c console) {
+		c.failOverWithLoss()
+		require.Len(c.t, c.Write("orders", 50), 50)
+		c.Kill(3, 4)
+		c.Start(1, 2)
+		c.killBeforeElections("failover --to east --fenced")
+		c.Start(3, 4)
+		c.requireOnlyAdvice("failover --to east")
+
+		complete := c.Records("orders", 0, 3)
+		c.Mount(1, c.t.TempDir())
+		c.run(exit.Done, "failover --to east")
+		c.follow(c.advised(exit.Failed, "status"), advice.Repair)
+		require.Equal(c.t, complete, c.Records("orders", 0, 1))
+		c.run(exit.Done, "salvage --replay *")
+		require.Len(c.t, c.Records("orders", 0, 1), len(complete)+3)
+		c.run(exit.Done, "status")
+	})
+}

@@ -23,7 +23,8 @@ import (
 var forgettingRisks = map[string]string{
 	"recovery": "Nothing will restore what a failover has changed, or wait for the records of offline brokers. " +
 		"Replicas that hold lost records may save and truncate them. " +
-		"Check min.insync.replicas, the observer settings and the assignments yourself.",
+		"Check min.insync.replicas, the observer settings and the assignments yourself. " +
+		"An unfinished failover leaves " + kafka.SavedMaxBytesKey + " at 0.",
 	"incident":   "The incident report, its decisions and the progress of replays are forgotten.",
 	"settled":    "Saved files that were exported or written off will be reported again.",
 	"switchover": "Status will no longer advise finishing the interrupted switchover.",

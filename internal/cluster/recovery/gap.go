@@ -326,7 +326,9 @@ func (e *election) confirmGaps(ctx context.Context) (outcome GapOutcome, s *kafk
 	if err != nil {
 		return outcome, nil, err
 	}
-	e.releaseGapSettings(s, false)
+	if e.supersedes(e.state.Running) || !e.failoverHasCandidates(s) {
+		e.releaseGapSettings(s, false)
+	}
 
 	for t, p := range s.Partitions() {
 		id := kafka.PartitionID{Topic: t.Name, Partition: p.ID}

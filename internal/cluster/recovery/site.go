@@ -108,6 +108,20 @@ func (e *election) supersedes(running *state.Command) bool {
 	return covers && (e.isFailover() || len(running.Racks) == 0)
 }
 
+// failoverHasCandidates reports whether an unfinished failover can still elect a leader that it has planned. Until
+// then, only its temporary settings keep that replica's log; see [election.mustHoldLogs].
+func (r *run) failoverHasCandidates(s *kafka.Snapshot) bool {
+	racks := lo.FromPtr(r.state.Running).Racks
+	for p := range health.Partitions(s) {
+		_, planned := r.state.TruncationOffsets.Get(p.PartitionID())
+		canLead := func(b int32) bool { return !p.IsOffline(b) && slices.Contains(racks, s.Broker(b).Rack) }
+		if planned && !p.HasLeader() && slices.ContainsFunc(p.Replicas, canLead) {
+			return true
+		}
+	}
+	return false
+}
+
 // planSite selects the topics that have lost their site, and plans their settings.
 func (e *election) planSite(racks []string) error {
 	s := e.snapshot

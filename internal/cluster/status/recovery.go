@@ -62,8 +62,14 @@ func (rb *builder) restartStalled() {
 	diverged, _ := operate.DivergedReplicas(rb.s, nil)
 	for _, d := range diverged {
 		p, _ := health.Find(rb.s, d.PartitionID)
-		_, hasNoticed := p.Stopped(d.Observer.Broker)
+		stopped, hasNoticed := p.Stopped(d.Observer.Broker)
 		if !hasNoticed && rb.incident.Find(d.Topic, p.Topic.EncodedID()).HasRecordAt(p.ID, d.Observer.End.Value-1) {
+			stalled = insert(stalled, d.Observer.Broker)
+		}
+
+		// Stopped full replicas block each other's copies. After a restart, they try to save their tails again.
+		isUnsaved := stopped.Tail == kafka.TailUnsaved && !p.IsObserver(d.Observer.Broker)
+		if isUnsaved && len(operate.BlockingBrokers(rb.s, []operate.DivergedReplica{d})) > 0 {
 			stalled = insert(stalled, d.Observer.Broker)
 		}
 	}

@@ -130,8 +130,12 @@ func (state *State) Overtaking(s *kafka.Snapshot) []int32 {
 	returned := s.BrokersWhere(func(b kafka.Broker) bool {
 		return b.Alive && slices.Contains(state.Brokers, b.ID) && !slices.Contains(state.Running.Racks, b.Rack)
 	})
+	failovers := s.Observers.Failovers()
 	for p := range health.Partitions(s) {
-		isExposed := func(l kafka.Log) bool { return l.Diverged && !p.Lists(l.Broker) }
+		// Even an intact leader lacks the records that an earlier failover has left behind.
+		epoch, _ := state.Epochs.Get(p.PartitionID())
+		shared := failovers.LostFrom(p.Topic, p.ID, int32(epoch))
+		isExposed := func(l kafka.Log) bool { return l.Diverged && l.Common.Value < shared && !p.Lists(l.Broker) }
 		if slices.Contains(returned, p.Leader) && p.Lists(p.Leader) && slices.ContainsFunc(p.Logs, isExposed) {
 			return returned
 		}
