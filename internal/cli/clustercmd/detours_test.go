@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli/exit"
@@ -84,7 +85,7 @@ func TestDetourStatusAfterStoppingTheEmptiedLeaders(t *testing.T) {
 	withStandby(t, func(c console) {
 		c.restartEmpty(1, 2)
 		c.Stop(1, 2)
-		c.requireOnlyAdvice("failover --elect-only --export-dir salvage-both-sides")
+		c.requireOnlyAdvice("failover --elect-only --export-dir both-sides")
 	})
 }
 
@@ -347,5 +348,37 @@ func TestDetourIntactSiteIsNotStoppedForAnEarlierLoss(t *testing.T) {
 		c.run(exit.Done, "salvage --replay *")
 		require.Len(c.t, c.Records("orders", 0, 1), len(complete)+3)
 		c.run(exit.Done, "status")
+	})
+}
+
+func TestDetourReadersResumeWhereTheElectedObserverHadDiverged(t *testing.T) {
+	const elect = "failover --elect-only --fenced"
+	withStandby(t, func(c console) {
+		c.restartEmpty(1, 2)
+		c.Write("orders", 2)
+		c.Stop(1, 2)
+		assert.NotContains(c.t, c.run(exit.Done, elect+" --dry-run"), "start them instead")
+
+		fromStart := recovery.Resumption{PartitionID: kafka.PartitionID{Topic: "orders"}, ResumeFrom: 0}
+		assert.Contains(c.t, c.advised(exit.Done, elect).GapOutcome.Reusing, fromStart)
+		assert.Equal(c.t, kafka.Known[int64](0), c.incidentReport().Topics[0].Partitions[0].ResumeFrom)
+	})
+}
+
+func TestDetourUnknownLossFollowsADecidedOne(t *testing.T) {
+	withStandby(t, func(c console) {
+		c.failOverWithLoss()
+		c.Start(1, 2)
+		c.run(exit.Done, "salvage --replay *")
+
+		c.Kill(3, 4)
+		c.run(exit.Done, "failover --to east --fenced")
+		c.ReplaceDisk(3, 4)
+		c.Start(3, 4)
+		assert.NotContains(c.t, c.run(exit.Done, "salvage"), "Keep the export")
+		assert.Contains(c.t, c.run(exit.Done, "salvage report"), "If records were lost")
+
+		c.run(exit.Done, "salvage --keep *")
+		assert.Equal(c.t, state.Accepted, c.incidentReport().Topics[0].Decision)
 	})
 }

@@ -29,7 +29,7 @@ type recoveryScreen struct {
 	*recoveryOptions
 	env      *cmdutil.Env
 	progress textutil.Progress
-	// needsExport is set if the incident report has exported records.
+	// needsExport is set if an undecided topic has exported records.
 	needsExport bool
 	// err is the first failure to print a table.
 	err error
@@ -205,9 +205,13 @@ func (s *recoveryScreen) printAtRisk(actions []state.Action) {
 }
 
 func (s *recoveryScreen) printElectionPlan(p recovery.Proposal) {
+	remark := "If these brokers can return in time, start them instead."
+	if p.Regains {
+		remark = "The new leaders bring back records that these brokers have lost."
+	}
 	if len(p.Offline) > 0 {
-		s.printf("Records held only by %s will be missing; a salvage can export them later. "+
-			"If these brokers can return in time, start them instead.", textutil.Brokers(p.Offline))
+		s.printf("Records held only by %s will be missing; a salvage can export them later. %s",
+			textutil.Brokers(p.Offline), remark)
 	}
 
 	// The offline replicas of an election are covered above.
@@ -350,6 +354,6 @@ func (s *recoveryScreen) printClosed(e recovery.Closed) {
 			advice.Step{Kind: advice.HelpControllers})
 	}
 	if len(e.Saving) > 0 {
-		s.printf("Lost records remain saved on %s; 'salvage delete' frees the space.", textutil.Brokers(e.Saving))
+		s.printf("Saved files still take space on %s; see 'salvage delete --help'.", textutil.Brokers(e.Saving))
 	}
 }

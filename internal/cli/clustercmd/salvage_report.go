@@ -124,15 +124,20 @@ func printReport(env *cmdutil.Env, report *state.Report, c advice.Connection, de
 	}
 
 	fmt.Fprintf(env.Out, "Incident report of cluster %s\n", report.Cluster)
-	for _, row := range report.Topics {
-		if err := printLossDetails(env, row); err != nil {
-			return err
-		}
-	}
 
-	fmt.Fprintln(env.Out)
-	for _, action := range mergeActions(report.Topics) {
-		fmt.Fprintln(env.Out, fullAction(action))
+	// The latest incident comes last, so that it stays on the screen.
+	incidents := lo.PartitionBy(report.Topics, func(row state.TopicReport) int { return row.Incident })
+	for _, rows := range slices.Backward(incidents) {
+		for _, row := range rows {
+			if err := printLossDetails(env, row); err != nil {
+				return err
+			}
+		}
+
+		fmt.Fprintln(env.Out)
+		for _, action := range mergeActions(rows) {
+			fmt.Fprintln(env.Out, fullAction(action))
+		}
 	}
 	printLines(env, choices(report.Topics, c, false))
 	return nil
@@ -281,14 +286,19 @@ func mergeActions(rows []state.TopicReport) []state.Action {
 	return merged
 }
 
+// summarizeActions leaves out the earlier incidents that are decided.
 func summarizeActions(report *state.Report) []string {
-	actions := mergeActions(report.Topics)
+	current := lo.Filter(report.Topics, func(row state.TopicReport, _ int) bool {
+		return row.Incident == report.Incident || row.Decision == state.Undecided || row.Decision == state.AwaitsSalvage
+	})
+
+	actions := mergeActions(current)
 	if len(actions) == 0 {
 		return nil
 	}
 
 	lines := []string{"", "The owners must:"}
-	if lo.EveryBy(report.Topics, func(row state.TopicReport) bool { return row.IsUnproven() }) {
+	if lo.EveryBy(current, func(row state.TopicReport) bool { return row.IsUnproven() }) {
 		lines[1] = "If records were lost, the owners must:"
 	}
 	for _, action := range actions {

@@ -147,7 +147,9 @@ func (s *recoveryScreen) printIncident(e recovery.Reported) {
 
 	s.printf("")
 	s.err = cmp.Or(s.err, printLosses(s.env, e.Report, lo.Ternary(s.verbose, len(e.Report.Topics), minLossRows)))
-	s.needsExport = slices.ContainsFunc(e.Report.Topics, isExported)
+	s.needsExport = slices.ContainsFunc(e.Report.Topics, func(row state.TopicReport) bool {
+		return row.Decision == state.Undecided && isExported(row)
+	})
 
 	// Only an undecided topic leads the operator to the report.
 	isManaged := func(row state.TopicReport) bool { return row.Managed && row.Incident == e.Report.Incident }

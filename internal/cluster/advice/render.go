@@ -245,7 +245,7 @@ var effectTexts = map[Effect]string{
 	ElectsObservers:     "elects the observers",
 	RecoversRecords:     "exports the records that the leaders lack; their owners then decide about a replay",
 	EmptiesObservers:    "exports the observers' logs and empties them; until a replay, only the export has the records",
-	FinishesRecovery:    "finishes the recovery",
+	FinishesRecovery:    "counts the loss, and closes the recovery",
 	RepairsApplications: "repairs groups and transactions, as soon as writes work",
 	ResumesRecovery:     "resumes where it stopped, unless it is still running",
 	GivesUpRecords:      "gives up the missing records",
@@ -274,7 +274,7 @@ func (s Step) Explanation() string {
 	outcome := join("; ", s.recordsText(), effectTexts[f.Effect], f.WritesText())
 	switch t := s.Targets; {
 	case t.Host != "":
-		outcome = join(": ", "on "+t.Host, outcome)
+		outcome = join(": ", "on the host "+t.Host, outcome)
 	case s.Kind == Salvage && len(t.Brokers) > 0:
 		outcome = join(": ", english.PluralWord(len(t.Brokers), "on the host of ", "on the hosts of ")+
 			textutil.Brokers(t.Brokers), outcome)
@@ -303,7 +303,7 @@ func (s Step) Explanation() string {
 	case AfterClearingOldSite:
 		return join(": ", "only after clearing the old controllers that have not joined the new quorum", outcome)
 	case AfterStoppingProducers:
-		return join("; ", "stop the producers first", outcome)
+		return join("; ", "once the producers have stopped", outcome)
 	case AfterCopyingLogs:
 		return join("; ", outcome, "if a broker lost data, first copy the log directories of the other full replicas")
 	}
@@ -349,7 +349,7 @@ func (f Forecast) WritesText() string {
 		parts = append(parts, "meanwhile, writes stop on "+partitions(f.WritesPause))
 	}
 	if f.GainObserver > 0 {
-		parts = append(parts, "adds an observer to "+partitions(f.GainObserver))
+		parts = append(parts, "adds observers to "+partitions(f.GainObserver))
 	}
 	return join("; ", parts...)
 }
@@ -409,7 +409,7 @@ func (p Procedure) heading() string {
 	case RecoverAtNewOffsets:
 		return "To recover them at new offsets, without downtime:"
 	case KeepSoleCopies:
-		return "Do all of this, in order, to keep every record. Writes stop meanwhile:"
+		return "Stop the producers. Then do all of this, in order, to keep every record:"
 	case RestoreOffsets:
 		stop, _ := lo.Find(p.Steps, func(s Step) bool { return s.Kind == StopBrokers })
 		return fmt.Sprintf("Or, to restore their original offsets, with an outage of all topics on %s:",

@@ -301,3 +301,15 @@ func (b BrokerState) StoppedIn(id PartitionID, leaderEpoch int32) (StoppedReplic
 	}
 	return stopped, true
 }
+
+// DivergedAt returns the offset at which a replica's log has diverged from its last leader's, which may be offline by
+// now. The evidence is the file in which the replica has saved the tail that it still has.
+func (s *Snapshot) DivergedAt(id PartitionID, log Log) (offset int64, hasDiverged bool) {
+	for _, f := range s.States[log.Broker].Saved {
+		isTail := f.Partition == id.Partition && Known(f.Epoch) == log.LastEpoch && Known(f.Until) == log.End
+		if isTail && s.TopicOfFile(f.Topic, f.TopicID) == s.Topic(id.Topic) {
+			return f.From, true
+		}
+	}
+	return 0, false
+}

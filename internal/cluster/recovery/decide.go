@@ -280,6 +280,7 @@ func (s *salvaging) carryOut(
 	succeeded := err == nil && len(problems) == 0
 	if succeeded && s.acknowledges(loss) {
 		loss.Unacknowledged = false
+		loss.Acknowledged = true
 	}
 	return replays, problems, err
 }

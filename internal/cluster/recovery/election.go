@@ -230,6 +230,10 @@ func (e *election) proposal(undo safety.Plan) Proposal {
 		Losses:    e.losses,
 		Staleness: operate.StalenessOf(e.possible, e.state),
 	}
+	p.Regains = len(p.Staleness.Reverted) == 0 && slices.ContainsFunc(e.possible, func(planned operate.Election) bool {
+		_, hasDiverged := e.snapshot.DivergedAt(planned.PartitionID, planned.Logs[0])
+		return hasDiverged
+	})
 
 	if e.isFailover() {
 		p.Site = &e.site

@@ -66,6 +66,8 @@ type Proposal struct {
 	// Elections counts partitions, and Offline are the brokers whose records they give up for now.
 	Elections int
 	Offline   []int32
+	// Regains is set if a winner has records that the offline brokers have lost, so that their return is no remedy.
+	Regains   bool
 	Staleness operate.Staleness
 	Gaps      GapPlan
 	// Tiered are the topics whose remote segments the elections can make unreadable.

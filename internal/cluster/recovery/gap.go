@@ -340,6 +340,7 @@ func (e *election) confirmGaps(ctx context.Context) (outcome GapOutcome, s *kafk
 		// A winner that has missed an earlier election differs from its predecessor below its own log end.
 		epoch, _ := e.state.Epochs.Get(id)
 		resume := Resumption{PartitionID: id, ResumeFrom: min(truncatedAt, e.state.Failovers.LostFrom(t, p.ID, int32(epoch)))}
+		resume.ResumeFrom = min(resume.ResumeFrom, e.incident.FirstReused(t, p.ID))
 
 		switch log := p.Log(p.Leader); {
 		case !elected || !kafka.TakesGap(t.Name):

@@ -52,6 +52,13 @@ func (e *election) noteIncident(stored *state.State, incident *state.Incident) {
 	for _, planned := range e.possible {
 		t := e.snapshot.Topic(planned.Topic)
 		incident.Find(t.Name, t.EncodedID()).Recount(planned.Partition, planned.Logs[0])
+
+		from, hasDiverged := e.snapshot.DivergedAt(planned.PartitionID, planned.Logs[0])
+		if hasDiverged && !export.IsInternal(t.Name) {
+			loss := incident.Add(e.snapshot, t.Name, t.EncodedID())
+			tail := kafka.OffsetRange{From: from, Until: planned.Logs[0].End.Value}
+			loss.Reused = lo.Union(loss.Reused, []state.Range{{Partition: planned.Partition, OffsetRange: tail}})
+		}
 	}
 
 	incident.Offline = lo.Union(incident.Offline, e.offline())

@@ -39,7 +39,7 @@ func (rb *builder) addCauses() {
 		rb.addCause("%s %s.", subject("Observer", standIns, "replaces", "replace"),
 			textutil.Count(replaced, "missing in-sync replica"))
 	}
-	if len(surplus) > 0 {
+	if len(surplus) > 0 && rb.diverged == 0 { // harmless, and a loss needs the screen
 		rb.addCause("%s in ISRs that are complete again, for up to replica.lag.time.max.ms.",
 			subject("Observer", surplus, "stays", "stay"))
 	}
@@ -124,7 +124,7 @@ func (rb *builder) addSilentBrokers() {
 }
 
 // bothSidesDir is the export that two steps of [operate.ElectDiverged] share. Its name is the same in each report.
-const bothSidesDir = "salvage-both-sides"
+const bothSidesDir = "both-sides"
 
 // explainDivergence tells records that have come back after an election from a new loss, and from a whole lost log.
 func (rb *builder) explainDivergence() {

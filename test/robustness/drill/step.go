@@ -174,7 +174,7 @@ func (d *drill) runWithFailingExport(ctx context.Context, s step) (outcome, erro
 
 	for _, problem := range o.Problems {
 		latest, found := lo.Find(o.Incident, func(row state.TopicReport) bool { return row.Topic == problem.Topic })
-		if found && latest.Decision == state.Needless {
+		if found && (latest.Decision == state.Needless || latest.Decision == state.Accepted) {
 			return o, fmt.Errorf("%w: %s is not exported, but needs no decision", ErrBadAdvice, problem.Topic)
 		}
 	}

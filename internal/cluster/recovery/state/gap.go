@@ -105,7 +105,7 @@ func (c OffsetCheck) Findings() []string {
 	if len(c.Unchecked) > 0 {
 		names := lo.Map(c.Unchecked, func(id kafka.PartitionID, _ int) string { return id.String() })
 		lines = append(lines,
-			"The lost offsets of "+textutil.JoinFirst(names)+" may be reused: no leader's log can be read there.")
+			"Whether new records reuse lost offsets of "+textutil.JoinFirst(names)+" is unknown.")
 	}
 
 	if c.Covered > 0 {

@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 	"sort"
 	"time"
@@ -75,8 +76,9 @@ type TopicLoss struct {
 	// Published has the offsets of records that should have been aborted, but that read_committed consumers can see.
 	Published []Range `json:"published,omitempty"`
 	// Unacknowledged is set when there is a finding that no replay can repair. The owner's next decision about the
-	// topic clears it.
+	// topic clears it, and sets Acknowledged.
 	Unacknowledged bool `json:"unacknowledged,omitempty"`
+	Acknowledged   bool `json:"acknowledged,omitempty"`
 }
 
 // Range is some offsets of a partition.
@@ -99,11 +101,12 @@ type Tail struct {
 // Decision is what the owner of a topic has done with its lost records.
 type Decision string
 
-// The decisions. The last three occur only in a [Report].
+// The decisions. The last four occur only in a [Report].
 const (
 	Replayed      Decision = "replayed" // appended to their topic
 	Copied        Decision = "copied"   // appended to a side topic
 	Kept          Decision = "kept"     // left in the export
+	Accepted      Decision = "accepted" // no export has the records, and the owner or the operator has given them up
 	Undecided     Decision = "undecided"
 	AwaitsSalvage Decision = "awaits-salvage" // nothing is exported yet
 	Needless      Decision = "none"           // there is nothing to decide
@@ -184,6 +187,19 @@ func (in *Incident) Owner(s *kafka.Snapshot, o export.Origin, epoch int32, offse
 		return loss
 	}
 	return in.Add(s, o.Topic, o.TopicID)
+}
+
+// FirstReused returns the lowest offset of a partition that the latest incident reuses, or [math.MaxInt64].
+func (in *Incident) FirstReused(t *kafka.Topic, partition int32) int64 {
+	first := int64(math.MaxInt64)
+	for _, loss := range in.Find(t.Name, t.EncodedID()) {
+		for _, r := range loss.Reused {
+			if loss.Incident == in.Number && r.Partition == partition {
+				first = min(first, r.From)
+			}
+		}
+	}
+	return first
 }
 
 // Sorted returns the losses by topic name, and those of one name from the oldest on.

@@ -215,11 +215,17 @@ func newRow(s *kafka.Snapshot, loss *TopicLoss, open *State, hasUnexported bool)
 		row.Decision = cmp.Or(tail.Decision, row.Decision)
 	}
 
-	isUnsalvaged := slices.ContainsFunc(loss.Unrecovered, func(u Unrecovered) bool { return u.Reason == NotYetSalvaged })
-	if loss.IsUndecided() {
+	has := func(reason Reason) bool {
+		return slices.ContainsFunc(loss.Unrecovered, func(u Unrecovered) bool { return u.Reason == reason })
+	}
+	switch {
+	case loss.IsUndecided():
 		row.Decision = Undecided
-	} else if (isUnsalvaged || hasUnexported) && row.Decision == Needless && !loss.Managed {
+	case row.Decision != Needless || loss.Managed:
+	case has(NotYetSalvaged) || hasUnexported:
 		row.Decision = AwaitsSalvage
+	case has(WrittenOff) || loss.Acknowledged:
+		row.Decision = Accepted
 	}
 	return row
 }
