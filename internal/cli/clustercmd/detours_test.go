@@ -382,3 +382,49 @@ func TestDetourUnknownLossFollowsADecidedOne(t *testing.T) {
 		assert.Equal(c.t, state.Accepted, c.incidentReport().Topics[0].Decision)
 	})
 }
+
+func TestDetourGapGoesBeyondOneThatTheLiveReplicasHaveLost(t *testing.T) {
+	withIncident(t, fakekafka.Spec{Release: "4.1", ELR: true}, 1, oneObserver, func(c *incident) {
+		c.SetDefault("observer.topic.orders.offset.gap", "100000")
+		c.Kill(1, 2, 3)
+		c.LoseTail(2, 1, 2, 3)
+		c.Start(1, 2, 3)
+		c.write(20)
+		used := c.LogEnd("orders", 0, 1)
+		require.Greater(c.t, used, int64(100_000))
+
+		c.Kill(1, 2, 3)
+		c.LoseTail(21, 1) // the records and the second marker of the gap
+		c.Start(1)
+		c.run(exit.Done, "failover --elect-only --fenced")
+		require.EqualValues(c.t, 1, c.Partition("orders", 0).Leader)
+		require.Greater(c.t, c.LogEnd("orders", 0, 1), used)
+	})
+}
+
+func TestDetourNoDecisionIsAdvisedWhileWritesFail(t *testing.T) {
+	t.Chdir(t.TempDir())
+	withTwoRacks(t, func(c console) {
+		c.Kill(1, 2)
+		c.Truncate("orders", 0, 1, 8)
+		c.Truncate("orders", 0, 2, 8)
+		c.Start(1, 2)
+		c.Stop(1)
+		require.Equal(c.t, []advice.Step{{Kind: advice.Status}}, c.steps(c.advised(exit.Done, "salvage"), advice.Continue))
+	})
+}
+
+func TestDetourGroupGoesBackToWhereTheWinnerHadDiverged(t *testing.T) {
+	withStandby(t, func(c console) {
+		c.Kill(1, 2)
+		c.Truncate("orders", 0, 1, 8)
+		c.Truncate("orders", 0, 2, 8)
+		c.Start(1, 2)
+		c.Write("orders", 2)
+		require.NoError(c.t, c.CommitOffset("billing", "orders", 0, 10, -1))
+
+		c.Kill(1, 2)
+		c.run(exit.Done, "failover --to west --fenced")
+		require.EqualValues(c.t, 8, c.CommittedOffset("billing", "orders", 0))
+	})
+}

@@ -111,6 +111,12 @@ func (s *salvaging) adviseAfterSalvage(open *state.Outstanding, problems []Probl
 		Undecided:   s.incident.Undecided(),
 		LacksVoters: state.LacksVoters(s.snapshot),
 	})
+
+	// A replay and a switchover both need writes.
+	if health.AvailabilityOf(s.snapshot).Failing > 0 {
+		s.adviseToContinue(advice.Step{Kind: advice.Status})
+		return
+	}
 	s.adviseToContinue(append(s.incident.Steps(nil), s.failbackSteps()...)...)
 }
 

@@ -364,6 +364,12 @@ func (e *election) recordTruncation(stored *state.State, id kafka.PartitionID, w
 		stored.RequireRewind(id, earlier)
 	}
 
+	// The same goes for a winner that has diverged without an election. Leaders that were emptied have lost the commits
+	// too, so the commits that return match the winner's log.
+	if from, hasDiverged := e.snapshot.DivergedAt(id, winner); hasDiverged && from > 0 {
+		stored.RequireRewind(id, from)
+	}
+
 	p := e.snapshot.Partition(id.Topic, id.Partition)
 	stored.Failovers.Add(e.snapshot.Topic(id.Topic), p, winner)
 	stored.Epochs.Set(id, int64(p.LeaderEpoch))

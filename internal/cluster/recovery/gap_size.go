@@ -2,7 +2,6 @@ package recovery
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"observer-patch/internal/cluster/kafka"
@@ -87,12 +86,14 @@ func (e *election) neededGap(planned operate.Election, room int64) int64 {
 		used = max(used, log.End.Value)
 	}
 
-	// The winner has diverged from a leader that Kafka may have elected by itself, with a gap of the stored size.
-	hasDiverged := slices.ContainsFunc(e.snapshot.States[planned.Leader].Saved, func(f kafka.SavedRecords) bool {
-		return f.PartitionID == planned.PartitionID && f.Epoch == planned.Logs[0].LastEpoch.Value
-	})
-	if hasDiverged {
-		used += max(0, e.snapshot.Observers.Of(planned.Topic).OffsetGap.Value)
+	// Where saved records begin, Kafka may have elected a leader by itself, with a gap of the stored size.
+	stored := e.snapshot.Observers.Of(planned.Topic).OffsetGap.Value
+	for _, log := range planned.Logs {
+		for _, f := range e.snapshot.States[log.Broker].Saved {
+			if f.PartitionID == planned.PartitionID {
+				used = max(used, f.From+stored)
+			}
+		}
 	}
 
 	// An interrupted run may have planned a gap without electing anybody. No record can follow such a gap.
