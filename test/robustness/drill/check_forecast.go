@@ -101,7 +101,7 @@ func (d *drill) expectCleanElections() func() error {
 	return func() error {
 		d.fire(CheckIntactDisks)
 		for _, p := range lo.Without(before, d.leaderless()...) {
-			if err := d.requireOnLeader(p, d.acknowledged[p]); err != nil {
+			if err := d.requireOnLeader(p, lo.Without(d.acknowledged[p], d.lostEarlier[p]...)); err != nil {
 				return err
 			}
 		}
@@ -117,7 +117,7 @@ func (d *drill) checkElections(elections []operate.Election) error {
 		}
 		d.fire(CheckElection)
 		p := Partition{Topic: e.Topic, Index: e.Partition}
-		if err := d.requireOnLeader(p, d.acknowledged[p]); err != nil {
+		if err := d.requireOnLeader(p, lo.Without(d.acknowledged[p], d.lostEarlier[p]...)); err != nil {
 			return err
 		}
 	}

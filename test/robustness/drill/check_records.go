@@ -93,6 +93,13 @@ func (d *drill) expectLogsKept(s step) (verify func() error) {
 	}
 	filled := slices.DeleteFunc(slices.Clone(d.partitions), isEmpty)
 
+	// Without a quorum or an observer, nothing can stop an empty leader. The step says to copy the logs first.
+	if s.Forecast.Condition == advice.AfterCopyingLogs {
+		filled = slices.DeleteFunc(filled, func(p Partition) bool {
+			return lo.Every(d.full, d.cluster.Partition(p.Topic, p.Index).Replicas)
+		})
+	}
+
 	return func() error {
 		for _, p := range filled {
 			if len(d.survivors[p]) > 0 && !d.elected[p] && isEmpty(p) {

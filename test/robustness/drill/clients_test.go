@@ -30,9 +30,11 @@ const (
 )
 
 func (r *realCluster) newClient(opts ...kgo.Opt) *kgo.Client {
-	seeds := lo.Map(lo.Without(r.cluster.BrokerIDs(), r.layout.Linked...), func(id int32, _ int) string {
-		return r.cluster.Node(id).Addr()
-	})
+	return r.newClientOf(lo.Without(r.cluster.BrokerIDs(), r.layout.Linked...), opts...)
+}
+
+func (r *realCluster) newClientOf(brokers []int32, opts ...kgo.Opt) *kgo.Client {
+	seeds := lo.Map(brokers, func(id int32, _ int) string { return r.cluster.Node(id).Addr() })
 	client, err := kgo.NewClient(append(opts,
 		kgo.SeedBrokers(seeds...),
 		kgo.DialTimeout(time.Second),
@@ -46,7 +48,15 @@ func (r *realCluster) newClient(opts ...kgo.Opt) *kgo.Client {
 func (r *realCluster) withClient(use func(context.Context, *kgo.Client) error) error {
 	ctx, cancel := context.WithTimeout(r.t.Context(), clientTimeout)
 	defer cancel()
-	client := r.newClient(kgo.MaxVersions(kversion.V3_0_0()))
+
+	// A client that bootstraps from stopped brokers can give up before it has tried a running one.
+	isRunning := func(id int32, _ int) bool { return r.cluster.Node(id).Running() }
+	running := lo.Filter(lo.Without(r.cluster.BrokerIDs(), r.layout.Linked...), isRunning)
+	if len(running) == 0 {
+		return kerr.BrokerNotAvailable
+	}
+
+	client := r.newClientOf(running, kgo.MaxVersions(kversion.V3_0_0()))
 	defer client.Close()
 	return use(ctx, client)
 }

@@ -85,6 +85,8 @@ type drill struct {
 	cut              Cut
 	// stalled is the observer that does not replicate, or 0.
 	stalled int32
+	// throttled is set once an observer has been throttled so much that it cannot catch up.
+	throttled bool
 	// stranded nodes are down or cut off, and cannot be started.
 	stranded []int32
 	// damaged is set once a replica has lost records from its disk.
@@ -122,6 +124,8 @@ type drill struct {
 	// survivors are the acknowledged records that the recovery must keep.
 	survivors     recordSets
 	lostByLeaders bool
+	// lostEarlier are the acknowledged records that the leaders lacked when the second incident began.
+	lostEarlier recordSets
 	// violation is the first failure that an application has seen.
 	violation error
 

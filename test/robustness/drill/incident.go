@@ -234,6 +234,7 @@ func (d *drill) unstallIfLeading() {
 // throttleObserver also builds up a backlog, without which a follower is exempt from its throttle.
 func (d *drill) throttleObserver(id int32) error {
 	d.note("incident", "throttled observer")
+	d.throttled = true
 	p := d.active[0]
 	d.settle()
 	d.throttle(p.Topic, "*", "1", id)

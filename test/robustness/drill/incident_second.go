@@ -57,6 +57,11 @@ func (d *drill) beginSecond(name string) {
 	d.followed = nil
 	d.failedOver = false
 	d.repaired = false
+
+	d.lostEarlier = recordSets{}
+	for _, p := range d.partitions {
+		d.lostEarlier[p] = d.missingFrom(p, d.acknowledged[p], d.full...)
+	}
 }
 
 // findRoles adopts the roles that the recovery has left. It reports false if they differ between topics, or fit no
