@@ -386,6 +386,7 @@ func TestDetourUnknownLossFollowsADecidedOne(t *testing.T) {
 func TestDetourGapGoesBeyondOneThatTheLiveReplicasHaveLost(t *testing.T) {
 	withIncident(t, fakekafka.Spec{Release: "4.1", ELR: true}, 1, oneObserver, func(c *incident) {
 		c.SetDefault("observer.topic.orders.offset.gap", "100000")
+		gapStart := c.LogEnd("orders", 0, 1) - 2
 		c.Kill(1, 2, 3)
 		c.LoseTail(2, 1, 2, 3)
 		c.Start(1, 2, 3)
@@ -394,7 +395,7 @@ func TestDetourGapGoesBeyondOneThatTheLiveReplicasHaveLost(t *testing.T) {
 		require.Greater(c.t, used, int64(100_000))
 
 		c.Kill(1, 2, 3)
-		c.LoseTail(21, 1) // the records and the second marker of the gap
+		c.Truncate("orders", 0, 1, gapStart+1) // only the first marker is left
 		c.Start(1)
 		c.run(exit.Done, "failover --elect-only --fenced")
 		require.EqualValues(c.t, 1, c.Partition("orders", 0).Leader)

@@ -96,7 +96,7 @@ func (o operator) replaceLastInSyncDisk() {
 
 func (o operator) failOverAndBack() {
 	o.lose(1, 2)
-	require.Equal(o, 2, o.awaitOutage(advice.Failover, 1, 2).Leaderless)
+	require.Equal(o, 2, o.awaitOutage(advice.Elect, 1, 2).Leaderless)
 	o.Command(exit.Refused, "failover", "--elect-only", "orders:0", "--yes")
 	o.Command(exit.Done, "failover", "--elect-only", "orders:0", "--yes", "--fenced")
 	leader := o.lagOf(isLeader)

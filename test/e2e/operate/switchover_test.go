@@ -32,7 +32,8 @@ func TestSwitchover(t *testing.T) {
 		"protect orders --count 2")
 
 	protect := []string{"protect", "--all", "--rack", "west", "--count", "2", "--yes"}
-	require.Contains(t, f.Command(exit.Done, protect...), "__transaction_state-0")
+	f.Command(exit.Done, protect...)
+	require.Len(t, f.Describe(t, 1, transactionsTopic).Partitions[0].Replicas, 4)
 	require.NotContains(t, f.Command(exit.Done, protect...), "moved")
 	brokersIn := map[string][]int32{"east": {1, 2}, "west": {3, 4}}
 	for _, topics := range []string{"orders", "--all"} {
