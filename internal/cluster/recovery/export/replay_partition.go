@@ -398,8 +398,8 @@ func (r *partitionReplay) produce(ctx context.Context, b recordbatch.Batch, e *e
 
 	e.at.epoch = r.snapshot.Partition(r.topic.Name, r.target.Partition).LeaderEpoch
 	if e.at.offset, err = r.target.Append(ctx, detached); err != nil {
-		return fmt.Errorf("%s has not accepted the lost offset %d: %w; check status and its settings, or use --copy or --keep",
-			r.topic.Name, b.BaseOffset, err)
+		return fmt.Errorf("%s has not accepted the lost offset %d: %w; "+
+			"check status and its settings, or use --copy or --keep", r.topic.Name, b.BaseOffset, err)
 	}
 
 	r.result.Replayed += detached.Count()
