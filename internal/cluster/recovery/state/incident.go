@@ -345,7 +345,9 @@ func countLost(counted export.Tail, replaced []Tail) kafka.Value[int64] {
 		return old.Lost
 	}
 	if !wasCounted {
-		return kafka.Known(counted.Missing)
+		// A tail shrinks when an open transaction turns out not to be lost. Its replayed records were lost all the same.
+		wider, _ := lo.Find(replaced, func(t Tail) bool { return t.Covers(counted) })
+		return kafka.Known(max(counted.Missing, min(wider.Lost.Value, counted.Missing+counted.Present)))
 	}
 
 	newlyMissing := counted.Missing - old.Missing
