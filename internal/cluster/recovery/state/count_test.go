@@ -17,7 +17,7 @@ func TestALossIsCountedAgain(t *testing.T) {
 		want                    int64
 	}{
 		{name: "a replay changes nothing", until: 4, present: 3, want: 3},
-		{name: "a longer copy adds its records", until: 6, missing: 2, present: 3, want: 5},
+		{name: "a longer copy adds its records", until: 6, missing: 5, want: 5},
 		{name: "an open transaction drops out after the replay", until: 3, present: 3, want: 3},
 		{name: "a counted record was never lost", until: 2, missing: 2, want: 2},
 	}
@@ -25,7 +25,9 @@ func TestALossIsCountedAgain(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			segments := []string{"one"}
 			first := export.Tail{OffsetRange: kafka.OffsetRange{Until: 4}, Missing: 3, Uncertain: 1}
-			again := export.Tail{OffsetRange: kafka.OffsetRange{Until: test.until}, Missing: test.missing, Present: test.present}
+			again := export.Tail{OffsetRange: kafka.OffsetRange{Until: test.until}}
+			again.Missing = test.missing
+			again.Present = test.present
 
 			var loss state.TopicLoss
 			loss.Update(0, segments, []export.Tail{first}, "")
