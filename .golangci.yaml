@@ -12,10 +12,25 @@ issues:
 
 linters:
   default: standard
-  enable: [depguard, errname, errorlint, lll, misspell, nolintlint, revive, unconvert]
+  enable: [depguard, errname, errorlint, forbidigo, lll, misspell, nolintlint, revive, unconvert]
   exclusions:
     presets: [std-error-handling]
+    # The helpers of samber/lo that a reader has to know. forbidigo refuses all others.
+    rules:
+      - linters: [forbidigo] # slices
+        text: '`lo\.(Map|FlatMap|FilterMap|Filter|Reject|FilterReject|Find|EveryBy|CountBy|SumBy|GroupBy|PartitionBy)`'
+      - linters: [forbidigo] # slices as sets
+        text: '`lo\.(Uniq|UniqBy|Union|Intersect|Without|Every|Some)`'
+      - linters: [forbidigo] # maps, and optional values
+        text: '`lo\.(KeyBy|Keyify|Keys|Values|HasKey|Assign|PickBy|MapValues|FromPtr)`'
+      - linters: [forbidigo] # only in tests
+        path: ^test/|_test\.go$
+        text: '`lo\.(Must|Must0|Times|RangeFrom|Sum)`'
   settings:
+    forbidigo:
+      forbid:
+        - pattern: ^lo\.
+          msg: use slices, maps, cmp, an if or a loop
     misspell:
       locale: US
       mode: restricted

@@ -1,9 +1,11 @@
 package demo
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"os"
 	"slices"
 	"strconv"
@@ -149,7 +151,7 @@ func (p *practice) state() State {
 		state.Nodes = append(state.Nodes, NodeState{
 			ID:      node.ID,
 			Broker:  node.IsBroker(),
-			Rack:    lo.ValueOr(p.cluster.Spec.Racks, node.ID, controllerRack),
+			Rack:    cmp.Or(p.cluster.Spec.Racks[node.ID], controllerRack),
 			Address: node.Addr(),
 			PID:     node.PID(),
 		})
@@ -165,8 +167,7 @@ func selectBrokers(racks map[int32]string, targets []string) ([]int32, error) {
 			return target == rack || target == strconv.Itoa(int(id))
 		})
 		if len(matches) == 0 {
-			names := lo.UniqValues(racks)
-			slices.Sort(names)
+			names := slices.Compact(slices.Sorted(maps.Values(racks)))
 			return nil, errkind.Invalid.Errorf("%q is not a broker or a rack with brokers: expected 1 to %d, or one of %s",
 				target, len(racks), strings.Join(names, ", "))
 		}

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/samber/lo"
-
 	"observer-patch/internal/patch/anchor"
 )
 
@@ -83,8 +81,20 @@ func splitImports(path string, src, text []byte) *editedFile {
 		f.numbers = append(f.numbers, i+1)
 	}
 
-	f.numbers = append(f.numbers, lo.LastOrEmpty(f.numbers)+1) // for a line that is missing at the end
+	last := 0
+	if len(f.numbers) > 0 {
+		last = f.numbers[len(f.numbers)-1]
+	}
+	f.numbers = append(f.numbers, last+1) // for a line that is missing at the end
 	return f
+}
+
+// lineAt returns "" beyond the end of the file.
+func lineAt(lines []string, index int) string {
+	if index >= len(lines) {
+		return ""
+	}
+	return lines[index]
 }
 
 func isMark(line string) bool { return strings.HasPrefix(strings.TrimSpace(line), anchor.Mark) }
@@ -106,7 +116,7 @@ func (f *editedFile) findBlocks(matches []anchor.Match) error {
 
 	return fmt.Errorf("%s:%d: expected %q; a change to upstream's code needs a line '%sHOOK: REASON' directly above it, "+
 		"and replaces at most one line", f.path, f.numbers[a.stuck],
-		anchor.Excerpt(lo.NthOrEmpty(f.upstream, a.furthest)), anchor.Mark)
+		anchor.Excerpt(lineAt(f.upstream, a.furthest)), anchor.Mark)
 }
 
 // aligner finds the end of each block by backtracking. A block has no end marker, and its last line, such as "}", may

@@ -364,9 +364,13 @@ func (im *importer) storedBody(b *block, hook anchor.Hook, fragment string) stri
 
 // neighbor returns the first of blocks that is inserted between the same two lines as b and keeps its anchor, or nil.
 func (b *block) neighbor(blocks []*block) *block {
-	return lo.FindOrElse(blocks, nil, func(other *block) bool {
-		return !b.replaces && !other.replaces && other.at == b.at && other.keepsAnchor()
-	})
+	for _, other := range blocks {
+		bothInsert := !b.replaces && !other.replaces
+		if bothInsert && other.at == b.at && other.keepsAnchor() {
+			return other
+		}
+	}
+	return nil
 }
 
 // derivePlace returns the shortest anchor that puts a hunk where the block is.
@@ -485,7 +489,7 @@ func (im *importer) requireReproduced(changes Tree) error {
 
 // requireSame reports the first difference from the applied file, except for hunk names and the order of imports.
 func (f *editedFile) requireSame(applied *editedFile) error {
-	if missing, _ := lo.Difference(applied.imports, f.imports); len(missing) > 0 {
+	if missing := lo.Without(applied.imports, f.imports...); len(missing) > 0 {
 		return fmt.Errorf("%s lacks %q; put it back, or remove it in anchors/", f.path, missing[0])
 	}
 
@@ -496,7 +500,7 @@ func (f *editedFile) requireSame(applied *editedFile) error {
 	}
 
 	for i := range max(len(lines), len(applied.lines)) {
-		if want := lo.NthOrEmpty(applied.lines, i); want != lo.NthOrEmpty(lines, i) {
+		if want := lineAt(applied.lines, i); want != lineAt(lines, i) {
 			return fmt.Errorf("%s:%d: expected %q; a hunk is indented at least like its comment, is the same in all its "+
 				"places, and has no text that its older rules replace", f.path, f.numbers[i], anchor.Excerpt(want))
 		}

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -104,8 +103,10 @@ func (l Lock) write(file string) (bool, error) {
 // inputs returns the value of [Lock.Inputs]. A new key of the recipe is locked unless it is excluded here.
 func (p *Project) inputs() map[string]string {
 	r := p.Recipe
-	inputs := lo.OmitByKeys(r.file.values, []string{"advisories", "image.push", "image.insecure", "tarball.out"})
-	maps.DeleteFunc(inputs, func(key, _ string) bool { return strings.HasPrefix(key, "accept[") })
+	unlocked := []string{"advisories", "image.push", "image.insecure", "tarball.out"}
+	inputs := lo.PickBy(r.file.values, func(key, _ string) bool {
+		return !slices.Contains(unlocked, key) && !strings.HasPrefix(key, "accept[")
+	})
 	for key, digest := range r.digests {
 		inputs[key] += " " + digest
 	}
@@ -125,7 +126,8 @@ func (p *Project) inputs() map[string]string {
 
 // changedKeys returns the sorted keys whose values differ, including the keys that only one map has.
 func changedKeys(before, after map[string]string) []string {
-	keys := lo.Filter(lo.UniqKeys(before, after), func(key string, _ int) bool { return before[key] != after[key] })
+	all := lo.Union(lo.Keys(before), lo.Keys(after))
+	keys := lo.Filter(all, func(key string, _ int) bool { return before[key] != after[key] })
 	slices.Sort(keys)
 	return keys
 }

@@ -89,7 +89,10 @@ func TestFormats(t *testing.T) {
 	product := loadSource(t)
 
 	t.Run("no document escapes", func(t *testing.T) {
-		unknown, gone := lo.Difference(lo.Keys(product.documents), append(lo.Values(formats), lo.Keys(unpromised)...))
+		found := lo.Keys(product.documents)
+		listed := append(lo.Values(formats), lo.Keys(unpromised)...)
+		unknown := lo.Without(found, listed...)
+		gone := lo.Without(listed, found...)
 		assert.Empty(t, unknown, "add each new document to formats and run 'make update', or give a reason in unpromised")
 		assert.Empty(t, gone, "nothing serializes these types; if one was renamed or moved, change its row")
 	})
@@ -108,7 +111,10 @@ func TestFormats(t *testing.T) {
 			parts := product.documents[formats[name]]
 			require.NotEmpty(t, parts, "nothing serializes %q; name the present type in formats", formats[name])
 
-			present := &shape{source: product, tag: lo.Ternary(slices.Contains(inYAML, name), "yaml", "json")}
+			present := &shape{source: product, tag: "json"}
+			if slices.Contains(inYAML, name) {
+				present.tag = "yaml"
+			}
 			for _, part := range parts {
 				present.add("", part, "")
 			}
@@ -123,7 +129,7 @@ func checkList(t *testing.T, path string, present []string) {
 	if !os.IsNotExist(err) {
 		require.NoError(t, err)
 	}
-	promised := lo.Compact(strings.Split(string(text), "\n"))
+	promised := lo.Without(strings.Split(string(text), "\n"), "")
 
 	// Whoever copes with a missing value also copes if it is always there.
 	broken := lo.Reject(promised, func(line string, _ int) bool {

@@ -128,7 +128,7 @@ func encodedTypes(info *types.Info, decl ast.Decl) (encoded []types.Type) {
 func (s *source) addEventFields(pkg *packages.Package, decl ast.Decl) {
 	const watch = internal + "cluster/watch"
 	info := pkg.TypesInfo
-	createsLogger := lo.SomeBy(lo.Values(calls(info, decl)), func(callee *types.Func) bool {
+	createsLogger := slices.ContainsFunc(lo.Values(calls(info, decl)), func(callee *types.Func) bool {
 		return callee.FullName() == watch+".NewLogger"
 	})
 	if pkg.PkgPath != watch && !createsLogger {

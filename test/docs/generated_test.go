@@ -160,7 +160,7 @@ func TestPageNamesAreUnique(t *testing.T) {
 	files, err := filepath.Glob("docs/*/*.md")
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
-	assert.Empty(t, lo.FindDuplicatesBy(files, filepath.Base))
+	assert.Equal(t, files, lo.UniqBy(files, filepath.Base))
 }
 
 func TestHelpHidesTheMarkers(t *testing.T) {

@@ -84,7 +84,11 @@ func hookTable(t *testing.T) string {
 	addedLines := func(version string) map[string]int {
 		commits, err := planOf(t, version, release.Full).Commits(maventest.Sources(t, version), catalog)
 		require.NoError(t, err)
-		return lo.Associate(commits, func(c patch.Commit) (string, int) { return c.Name, c.Tree.Summary().Inserted })
+		lines := map[string]int{}
+		for _, c := range commits {
+			lines[c.Name] = c.Tree.Summary().Inserted
+		}
+		return lines
 	}
 	kraft := addedLines(kraftRelease)
 	zooKeeper := addedLines(zooKeeperRelease)

@@ -228,12 +228,14 @@ func strimziCRDs(t *testing.T) [][]byte {
 	out, err := generate.CombinedOutput()
 	require.NoError(t, err, "%s", out)
 
-	return lo.MapToSlice(releasedCRDs, func(class, digest string) []byte {
+	var crds [][]byte
+	for class, digest := range releasedCRDs {
 		crd, err := os.ReadFile(filepath.Join(dir, class))
 		require.NoError(t, err)
 		require.Equal(t, digest, fmt.Sprintf("%x", sha256.Sum256(crd)), "the CRD of %s is not the released one", class)
-		return crd
-	})
+		crds = append(crds, crd)
+	}
+	return crds
 }
 
 // copyForJava17 lets a jar of Strimzi, which is compiled for Java 21, run on the only JDK of Debian 12. All that it

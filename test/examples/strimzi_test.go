@@ -125,12 +125,15 @@ func TestStrimziWatchKnowsTheZonesOfTheControllers(t *testing.T) {
 	require.NoError(t, watch.ParseFlags(flags))
 	told, err := watch.Flags().GetStringSlice("controller-rack")
 	require.NoError(t, err)
-	want := lo.MapToSlice(zones(t, "controller"), func(id, zone string) string { return id + "=" + zone })
+	var want []string
+	for id, zone := range zones(t, "controller") {
+		want = append(want, id+"="+zone)
+	}
 	assert.ElementsMatch(t, want, told)
 }
 
 func TestStrimziNodesHaveZonesOfTheirOwn(t *testing.T) {
-	count := func(role string) int { return len(lo.Invert(zones(t, role))) }
+	count := func(role string) int { return len(lo.Uniq(lo.Values(zones(t, role)))) }
 	assert.Equal(t, 4, count("broker"))
 	assert.Equal(t, 5, count("controller"))
 }

@@ -69,7 +69,10 @@ func (c *Cluster) listGroups(to route, req *kmsg.ListGroupsRequest) kmsg.Respons
 			g := groups[name]
 			out := kmsg.ListGroupsResponseGroup{Group: name, ProtocolType: g.ProtocolType, GroupState: g.state()}
 			if c.spec.Release >= "3.8" {
-				out.GroupType = lo.Ternary(g.isClassic(), "classic", "consumer")
+				out.GroupType = "consumer"
+				if g.isClassic() {
+					out.GroupType = "classic"
+				}
 			}
 			if passes(req.StatesFilter, out.GroupState) && passes(req.TypesFilter, out.GroupType) {
 				resp.Groups = append(resp.Groups, out)

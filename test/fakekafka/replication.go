@@ -231,7 +231,12 @@ func (c *Cluster) remoteCopies(p *partition, observers []int32) []int32 {
 	full := lo.Without(p.Replicas, p.topic.listed...)
 	outside := awayFrom([]int32{p.Leader}, p.Replicas)
 	besideObservers := lo.Without(outside, awayFrom(observers, outside)...)
-	return lo.CoalesceSliceOrEmpty(awayFrom(full, observers), besideObservers, outside, observers)
+	for _, candidates := range [][]int32{awayFrom(full, observers), besideObservers, outside} {
+		if len(candidates) > 0 {
+			return candidates
+		}
+	}
+	return observers
 }
 
 // refusal returns the setting for which the leader refuses acks=all (ObserverWriteGate), or "".

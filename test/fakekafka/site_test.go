@@ -3,6 +3,7 @@ package fakekafka_test
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -124,7 +125,7 @@ func TestOldSiteReturns(t *testing.T) {
 		require.NoError(t, c.ProduceNear(1, "orders", 0, record))
 		electWest(t, c, observers)
 		c.Heal()
-		assert.Equal(t, wantKept, lo.Contains(c.Records("orders", 0, 1), record), "only an observer stops")
+		assert.Equal(t, wantKept, slices.Contains(c.Records("orders", 0, 1), record), "only an observer stops")
 
 		dirs := c.Mount(1, t.TempDir())
 		file := filepath.Join(dirs[0], "10.11.0.AAAAAAAAAAEAAAAAAAAAAA.orders-0.saved.log")

@@ -3,7 +3,6 @@ package framework
 import (
 	"context"
 
-	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -13,7 +12,10 @@ import (
 // LogEnd returns the log end offset of a broker's replica of the topic's first partition. It fails if there is none.
 func LogEnd(ctx context.Context, c *localkafka.Cluster, broker int32, topic string) (int64, error) {
 	ends, err := LogEnds(ctx, c, broker, topic, 1)
-	return lo.FirstOrEmpty(ends), err
+	if err != nil {
+		return 0, err
+	}
+	return ends[0], nil
 }
 
 // LogEnds is like [LogEnd] for the first n partitions, in order.

@@ -228,9 +228,11 @@ func everyMutant(known []evidence.MutantResult) []evidence.MutantResult {
 	var results []evidence.MutantResult
 	for version, list := range mutants {
 		for _, m := range list {
-			notRun := evidence.MutantResult{Mutant: m.on(version), Outcome: evidence.NotRun}
-			same := func(r evidence.MutantResult) bool { return r.Mutant == notRun.Mutant }
-			results = append(results, lo.FindOrElse(known, notRun, same))
+			result, found := lo.Find(known, func(r evidence.MutantResult) bool { return r.Mutant == m.on(version) })
+			if !found {
+				result = evidence.MutantResult{Mutant: m.on(version), Outcome: evidence.NotRun}
+			}
+			results = append(results, result)
 		}
 	}
 	slices.SortStableFunc(results, func(a, b evidence.MutantResult) int {

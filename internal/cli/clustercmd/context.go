@@ -147,7 +147,11 @@ func newContextList(env *cmdutil.Env) *cobra.Command {
 
 			header := table.Row{"current", "name", "cluster", "brokers"}
 			return cmdutil.PrintRows(env.Out, format, rows, header, func(r contextRow) table.Row {
-				return table.Row{lo.Ternary(r.Current, "*", ""), r.Name, r.ClusterID, r.Bootstrap}
+				mark := ""
+				if r.Current {
+					mark = "*"
+				}
+				return table.Row{mark, r.Name, r.ClusterID, r.Bootstrap}
 			})
 		},
 	}

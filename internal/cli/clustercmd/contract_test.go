@@ -216,7 +216,7 @@ func (k contract) try(c *incident, code int, flags, answer string) (tr trial) {
 }
 
 func (tr trial) stepStates() []operate.StepState {
-	return lo.UniqMap(tr.outcome.Steps, func(s operate.StepOutcome, _ int) operate.StepState { return s.State })
+	return lo.Uniq(lo.Map(tr.outcome.Steps, func(s operate.StepOutcome, _ int) operate.StepState { return s.State }))
 }
 
 func (k contract) checkConsent(c *incident) {
@@ -254,7 +254,7 @@ func (k contract) checkPermissions(c *incident) {
 	require.NotEmpty(c.t, k.needs)
 
 	// Each permission is denied alone, and then all together.
-	for _, denied := range append(lo.Chunk(k.needs, 1), k.needs) {
+	for _, denied := range append(slices.Collect(slices.Chunk(k.needs, 1)), k.needs) {
 		c.Deny(lo.Map(denied, func(p kafka.Permission, _ int) fakekafka.Denial { return fakekafka.Denial(p) })...)
 
 		for _, flags := range []string{"", "--dry-run", "--yes"} {

@@ -68,12 +68,17 @@ func (o *drainOptions) parse(args []string) error {
 	}
 
 	o.request.Unthrottled = o.throttle == 0
-	repeated := slices.Concat(lo.FindDuplicates(o.request.Brokers), lo.FindDuplicates(o.request.To))
+	for _, ids := range [][]int32{o.request.Brokers, o.request.To} {
+		for i, id := range ids {
+			if slices.Contains(ids[:i], id) {
+				return fmt.Errorf("broker %d is named twice; leave one out", id)
+			}
+		}
+	}
+
 	switch {
 	case len(args) == 0:
 		return errors.New("which brokers? Name their ids")
-	case len(repeated) > 0:
-		return fmt.Errorf("broker %d is named twice; leave one out", repeated[0])
 	case o.cancel && len(o.request.To) > 0:
 		return errors.New("--cancel moves nothing; leave --to out")
 	}
@@ -146,7 +151,10 @@ func (o *drainOptions) finish(ctx context.Context, env *cmdutil.Env, client *kaf
 		if plan, moving, err = o.planRound(ctx, env, client, s); err != nil {
 			return err
 		}
-		runner.Out = lo.Ternary(moving, env.Out, io.Discard)
+		runner.Out = io.Discard
+		if moving {
+			runner.Out = env.Out
+		}
 		if _, err := runner.Run(ctx, client, s, plan); err != nil {
 			return err
 		}
@@ -174,7 +182,10 @@ func undrain(ctx context.Context, env *cmdutil.Env, o *drainOptions, client *kaf
 
 func printDrained(env *cmdutil.Env, s *kafka.Snapshot, brokers []int32) {
 	fmt.Fprintf(env.Out, "drained: no replica is left on %s\n", textutil.Brokers(brokers))
-	retire := lo.Ternary(s.Observers.ZooKeeper, "stop it", "stop it and run 'kafka-cluster.sh unregister'")
+	retire := "stop it and run 'kafka-cluster.sh unregister'"
+	if s.Observers.ZooKeeper {
+		retire = "stop it"
+	}
 	fmt.Fprintf(env.Out, "Kafka places new partitions on a broker until you %s.\n", retire)
 	if listed := lo.Intersect(brokers, s.Observers.Union().IDs); len(listed) > 0 {
 		fmt.Fprintf(env.Out, "After that, %s takes it off the observer lists.\n",

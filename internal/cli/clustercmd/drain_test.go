@@ -1,6 +1,7 @@
 package clustercmd_test
 
 import (
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -68,7 +69,7 @@ func TestDrainKeepsEachShape(t *testing.T) {
 					c.AfterChange(func() {
 						for p := range int32(2) {
 							hasAll := func(b int32) bool { return (b == 4 || b == 8) && len(c.Records("orders", p, b)) == 5 }
-							assert.True(t, lo.SomeBy(c.Partition("orders", p).Replicas, hasAll), "an observer has all records")
+							assert.True(t, slices.ContainsFunc(c.Partition("orders", p).Replicas, hasAll), "an observer has all records")
 						}
 					})
 					crashed = c.crash(test.line, n)
@@ -163,7 +164,7 @@ func TestDrainDoesNotCountOnSeparateDisks(t *testing.T) {
 				size := lo.Sum(lo.Values(client.Disks(t.Context(), s)[4].Logs))
 				c.SetFreeSpace(5, size*test.free/100)
 				c.run(test.code, "drain 4", test.want)
-				assert.Equal(t, test.code == exit.Done, lo.Contains(c.Partition("orders", 0).Replicas, 5))
+				assert.Equal(t, test.code == exit.Done, slices.Contains(c.Partition("orders", 0).Replicas, 5))
 			})
 		})
 	}
@@ -196,7 +197,7 @@ func TestDrainCorrectsAClientThatMissedItsMark(t *testing.T) {
 				c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
 					// A drain that moves nothing reads the rates only once all brokers have its mark.
 					r, ok := req.(*kmsg.DescribeConfigsRequest)
-					if ok && len(r.Resources) > 0 && lo.Contains(r.Resources[0].ConfigNames, kafka.FollowerRateKey) {
+					if ok && len(r.Resources) > 0 && slices.Contains(r.Resources[0].ConfigNames, kafka.FollowerRateKey) {
 						once.Do(func() { test.late(c) })
 					}
 					return nil

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -217,7 +218,9 @@ func (c *incident) diverge() {
 
 // settings returns the cluster defaults without the notes.
 func (c console) settings() map[string]string {
-	return lo.OmitBy(c.Defaults(), func(key, _ string) bool { return strings.HasPrefix(key, "observer.note.") })
+	settings := maps.Clone(c.Defaults())
+	maps.DeleteFunc(settings, func(key, _ string) bool { return strings.HasPrefix(key, "observer.note.") })
+	return settings
 }
 
 // requireRecovered requires the original configuration, and each acknowledged record exactly once on each replica.

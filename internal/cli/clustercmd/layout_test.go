@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"testing"
 
-	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -120,9 +119,10 @@ func TestProtectBalancesTheLeadersThatItMoves(t *testing.T) {
 		}
 		c.CreateAssigned("orders", assignments...)
 		c.run(exit.Done, "protect --all --observer 4")
-		leaders := lo.CountValuesBy(lo.RangeFrom[int32](0, 24), func(p int32) int32 {
-			return c.Partition("orders", p).Replicas[0]
-		})
+		leaders := map[int32]int{}
+		for p := range int32(24) {
+			leaders[c.Partition("orders", p).Replicas[0]]++
+		}
 		assert.Equal(t, map[int32]int{1: 8, 2: 8, 3: 8}, leaders)
 	})
 }

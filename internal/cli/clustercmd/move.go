@@ -141,7 +141,10 @@ func (o *moveOptions) addMoveSteps(env *cmdutil.Env, plan *operate.Plan, mover *
 		return mover.Configure(ctx, r.Config)
 	})
 
-	name := lo.Ternary(len(r.Moves) > 0, "move the replicas", "remove leftover throttles")
+	name := "remove leftover throttles"
+	if len(r.Moves) > 0 {
+		name = "move the replicas"
+	}
 	plan.Add(name, func(ctx context.Context) error {
 		moved, err := mover.Run(ctx, r.Moves)
 		if err != nil {

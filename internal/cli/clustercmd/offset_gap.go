@@ -146,7 +146,7 @@ func printGapPlan(w io.Writer, plan recovery.GapPlan, verbose bool) {
 }
 
 func formatGapSizes(gaps []recovery.TopicGap) string {
-	sizes := lo.UniqMap(gaps, func(gap recovery.TopicGap, _ int) int64 { return gap.Size })
+	sizes := lo.Uniq(lo.Map(gaps, func(gap recovery.TopicGap, _ int) int64 { return gap.Size }))
 	largest := textutil.Count(slices.Max(sizes), "offset")
 	if len(sizes) == 1 {
 		return largest

@@ -336,6 +336,10 @@ func printUpdates(env *cmdutil.Env, s *kafka.Snapshot, updates kafka.ConfigUpdat
 	const unset = "not set"
 	for _, key := range slices.Sorted(maps.Keys(updates)) {
 		before := cmp.Or(s.Observers.Configs[key], unset)
-		fmt.Fprintf(env.Out, "%s: %s -> %s\n", key, before, lo.FromPtrOr(updates[key], unset))
+		after := unset
+		if updates[key] != nil {
+			after = *updates[key]
+		}
+		fmt.Fprintf(env.Out, "%s: %s -> %s\n", key, before, after)
 	}
 }

@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"time"
@@ -15,10 +16,14 @@ import (
 
 func printQuorumPlan(env *cmdutil.Env, p quorum.Plan, config string) error {
 	voters := lo.Map(p.FormerVoters, func(voter quorum.Member, _ int) int32 { return voter.ID })
-	fmt.Fprintf(env.Out, "a %s quorum of %s\n\n", lo.Ternary(p.Dynamic, "dynamic", "static"), textutil.JoinIDs(voters))
+	kind := "static"
+	if p.Dynamic {
+		kind = "dynamic"
+	}
+	fmt.Fprintf(env.Out, "a %s quorum of %s\n\n", kind, textutil.JoinIDs(voters))
 	header := table.Row{"NODE", "EPOCH", "END OFFSET", "METADATA LOG"}
 	err := cmdutil.PrintRows(env.Out, "table", p.Logs, header, func(log quorum.Log) table.Row {
-		where := lo.Ternary(log.Dir == "", "reported by the running node", log.Dir)
+		where := cmp.Or(log.Dir, "reported by the running node")
 		if log == p.Source {
 			where += " (newest)"
 		}
@@ -69,6 +74,10 @@ func (o *quorumOptions) printResult(env *cmdutil.Env) {
 		fmt.Fprintln(env.Out, " ", step.Instruction(o.flags()))
 	}
 
+	formatFlags := ""
+	if p.Dynamic {
+		formatFlags = " --no-initial-controllers"
+	}
 	fmt.Fprintf(env.Out, `
 Before the old site is reconnected:
   stop all of its nodes: a broker that is still running deletes the topics created there meanwhile
@@ -77,7 +86,7 @@ Before the old site is reconnected:
 
 To restore redundancy, add those controllers, or new ones:
   only for a new one: kafka-storage.sh format --cluster-id %s --config FILE%s
-`, quorum.LogName, textutil.ShellQuote(p.ClusterID), lo.Ternary(p.Dynamic, " --no-initial-controllers", ""))
+`, quorum.LogName, textutil.ShellQuote(p.ClusterID), formatFlags)
 	if p.Dynamic {
 		address := textutil.ShellQuote(p.Voter.Endpoints[0].Address())
 		fmt.Fprintf(env.Out, `  start each with %s among its controller.quorum.bootstrap.servers, and add it:

@@ -131,7 +131,11 @@ func (s *recoveryScreen) printf(format string, args ...any) {
 
 // printStep prints one line of the checklist.
 func (s *recoveryScreen) printStep(complete bool, name, format string, args ...any) {
-	s.printf("%s %-13s %s", lo.Ternary(complete, "✓", "!"), name, fmt.Sprintf(format, args...))
+	mark := "!"
+	if complete {
+		mark = "✓"
+	}
+	s.printf("%s %-13s %s", mark, name, fmt.Sprintf(format, args...))
 }
 
 func printTable[T any](s *recoveryScreen, rows []T, header table.Row, row func(T) table.Row) {
@@ -189,7 +193,11 @@ func (s *recoveryScreen) printUndo(undo safety.Plan) {
 
 func (s *recoveryScreen) printUpdates(updates kafka.ConfigUpdates) {
 	for _, key := range slices.Sorted(maps.Keys(updates)) {
-		s.printf("  %s: %s", key, cmp.Or(lo.FromPtrOr(updates[key], "deleted"), "empty"))
+		value := "deleted"
+		if updates[key] != nil {
+			value = cmp.Or(*updates[key], "empty")
+		}
+		s.printf("  %s: %s", key, value)
 	}
 }
 
@@ -272,7 +280,11 @@ func (s *recoveryScreen) printSite(site *recovery.Site) {
 var groupHeader = table.Row{"group", "partition", "committed", "new offset"}
 
 func groupRow(c group.Change) table.Row {
-	return table.Row{textutil.Sanitize(c.Group), c.PartitionID, lo.Ternary[any](c.From.Known, c.From.Value, "none"), c.To}
+	var from any = "none"
+	if c.From.Known {
+		from = c.From.Value
+	}
+	return table.Row{textutil.Sanitize(c.Group), c.PartitionID, from, c.To}
 }
 
 func (s *recoveryScreen) printGroups(r group.Result) {
@@ -300,7 +312,11 @@ func (s *recoveryScreen) printGroups(r group.Result) {
 }
 
 func (s *recoveryScreen) printTransactions(e recovery.TransactionsEnded) {
-	outcomes := lo.CountValuesBy(e.Transactions, func(o txn.Open) txn.Outcome { return o.Outcome })
+	outcomes := map[txn.Outcome]int{}
+	for _, open := range e.Transactions {
+		outcomes[open.Outcome]++
+	}
+
 	var parts []string
 	add := func(applies bool, format string, args ...any) {
 		if applies {

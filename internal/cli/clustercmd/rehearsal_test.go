@@ -71,7 +71,10 @@ func TestARehearsalGatesOnEachCheck(t *testing.T) {
 				c.Write("orders", 3)
 
 				c.forbidChanges()
-				code := lo.Ternary(test.blockers == nil, exit.Done, exit.Failed)
+				code := exit.Failed
+				if test.blockers == nil {
+					code = exit.Done
+				}
 				outcome := c.advised(code, "failover --to west --dry-run"+test.flags)
 				assert.ElementsMatch(c.t, test.blockers, outcome.Rehearsal.Blockers())
 			})
@@ -97,7 +100,7 @@ func newRandomSites(t *testing.T, random *rand.Rand) randomSites {
 	c := randomSites{console: console{Cluster: fakekafka.New(spec), t: t}, east: east}
 
 	if stretched := random.IntN(4) == 0; stretched {
-		c.SetDefault("observer.broker.ids", fmt.Sprint(lo.Max(west)))
+		c.SetDefault("observer.broker.ids", fmt.Sprint(slices.Max(west)))
 	} else {
 		c.SetDefault("observer.racks", "west")
 	}
@@ -166,7 +169,11 @@ func TestARehearsalForecastsTheFailover(t *testing.T) {
 
 				c.failOverAsRehearsed(r)
 				for _, f := range r.Findings {
-					failures[f.Check] += lo.Ternary(f.Passed, 0, 1)
+					count := failures[f.Check]
+					if !f.Passed {
+						count++
+					}
+					failures[f.Check] = count // a check that never fails gets an entry too
 				}
 			})
 		})

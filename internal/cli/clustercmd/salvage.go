@@ -7,7 +7,6 @@ import (
 	"fmt"
 
 	"github.com/dustin/go-humanize"
-	"github.com/samber/lo"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -68,7 +67,10 @@ Requires the ACLs of 'observer-patch failover', and WRITE on the topics that a d
 			) {
 				request.Options = o.request
 				request.Rate = throttle * humanize.MByte
-				request.CopyRate = lo.Ternary(cmd.Flags().Changed("throttle"), request.Rate, defaultThrottle*humanize.MByte)
+				request.CopyRate = defaultThrottle * humanize.MByte
+				if cmd.Flags().Changed("throttle") {
+					request.CopyRate = request.Rate
+				}
 				return recovery.Salvage(cmd.Context(), c, s, request, screen)
 			})
 		},

@@ -66,7 +66,7 @@ func (o *deleteOptions) run(ctx context.Context, env *cmdutil.Env, names operate
 	plan := &operate.Plan{Show: show, Question: "Delete " + count + " permanently?"}
 	plan.Add("delete the files", func(context.Context) error { return export.Delete(files) })
 
-	clusters := lo.UniqMap(files, func(f export.SavedFile, _ int) string { return cmp.Or(f.ClusterID, "unknown") })
+	clusters := lo.Uniq(lo.Map(files, func(f export.SavedFile, _ int) string { return cmp.Or(f.ClusterID, "unknown") }))
 	check := func() error { return o.checkExported(ctx, env, files) }
 	if done, err := o.runner.RunLocal(ctx, operate.Cluster{ID: strings.Join(clusters, ",")}, plan, check); !done {
 		return err

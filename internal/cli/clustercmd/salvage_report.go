@@ -149,7 +149,12 @@ func describeDecision(d state.Decision) string { return cmp.Or(decisionTexts[d],
 
 // printLosses prints the total and up to limit rows: the undecided ones first, and then the latest and largest.
 func printLosses(env *cmdutil.Env, report *state.Report, limit int) error {
-	rank := func(row state.TopicReport) int { return lo.Ternary(row.Decision == state.Undecided, 0, 1) }
+	rank := func(row state.TopicReport) int {
+		if row.Decision == state.Undecided {
+			return 0
+		}
+		return 1
+	}
 	rows := slices.SortedStableFunc(slices.Values(report.Topics), func(a, b state.TopicReport) int {
 		return cmp.Or(rank(a)-rank(b), b.Incident-a.Incident, cmp.Compare(b.Loss.Records, a.Loss.Records),
 			textutil.ApplicationsFirst(a.Topic, b.Topic))
@@ -187,9 +192,9 @@ func printLossDetails(env *cmdutil.Env, row state.TopicReport) error {
 	}
 
 	detail("lost records", row.Loss.String())
-	detail("not exact", lo.UniqMap(row.Unrecovered, func(u state.Unrecovered, _ int) string {
+	detail("not exact", lo.Uniq(lo.Map(row.Unrecovered, func(u state.Unrecovered, _ int) string {
 		return reasonTexts[u.Reason]
-	})...)
+	}))...)
 	detail("decision", describeDecision(row.Decision))
 	if !row.Oldest.IsZero() {
 		detail("written (UTC)", row.Oldest.Format(time.DateTime)+" to "+row.Newest.Format(time.DateTime))
@@ -206,7 +211,11 @@ func printLossDetails(env *cmdutil.Env, row state.TopicReport) error {
 
 	header := table.Row{"", "partition", "lost records", "resume from offset"}
 	return cmdutil.PrintRows(env.Out, "table", row.Partitions, header, func(p state.PartitionReport) table.Row {
-		return table.Row{"", p.Partition, p.Loss, lo.Ternary[any](p.ResumeFrom.Known, p.ResumeFrom.Value, "no need")}
+		var resumeFrom any = "no need"
+		if p.ResumeFrom.Known {
+			resumeFrom = p.ResumeFrom.Value
+		}
+		return table.Row{"", p.Partition, p.Loss, resumeFrom}
 	})
 }
 

@@ -48,7 +48,7 @@ func (s *recoveryScreen) printSalvagePlan(p *recovery.SalvagePlan, dir string) {
 	s.printRestores(p)
 
 	if len(p.Groups.Changes) > 0 {
-		groups := lo.UniqMap(p.Groups.Changes, func(c group.Change, _ int) string { return textutil.Sanitize(c.Group) })
+		groups := lo.Uniq(lo.Map(p.Groups.Changes, func(c group.Change, _ int) string { return textutil.Sanitize(c.Group) }))
 		s.printf("These groups may have skipped records at reused offsets. They rebalance and go back: %s.", s.join(groups))
 		if s.verbose {
 			printTable(s, p.Groups.Changes, groupHeader, groupRow)
@@ -99,7 +99,12 @@ func (s *recoveryScreen) printRestores(p *recovery.SalvagePlan) {
 	}
 
 	s.printf("Where enough replicas are back, these settings are restored:")
-	original := func(m state.MinISR) string { return lo.Ternary(m.Inherited, "the default", fmt.Sprint(m.Original)) }
+	original := func(m state.MinISR) string {
+		if m.Inherited {
+			return "the default"
+		}
+		return fmt.Sprint(m.Original)
+	}
 	for _, alike := range lo.PartitionBy(p.MinISR, original) {
 		topics := lo.Map(alike, func(m state.MinISR, _ int) string { return m.Topic })
 		s.printf("  min.insync.replicas of %s: %s", textutil.JoinFirst(topics), original(alike[0]))
@@ -146,7 +151,11 @@ func (s *recoveryScreen) printIncident(e recovery.Reported) {
 	}
 
 	s.printf("")
-	s.err = cmp.Or(s.err, printLosses(s.env, e.Report, lo.Ternary(s.verbose, len(e.Report.Topics), minLossRows)))
+	rows := minLossRows
+	if s.verbose {
+		rows = len(e.Report.Topics)
+	}
+	s.err = cmp.Or(s.err, printLosses(s.env, e.Report, rows))
 	s.needsExport = slices.ContainsFunc(e.Report.Topics, func(row state.TopicReport) bool {
 		return row.Decision == state.Undecided && isExported(row)
 	})
@@ -185,7 +194,10 @@ func (s *recoveryScreen) printFullCopies(copies []recovery.FullCopy, rate int64)
 		s.printf("  %s: %s.", textutil.JoinFirst(names), copyReasons[alike[0].Reason])
 	}
 
-	speed := lo.Ternary(rate == 0, "without a throttle", "at "+humanize.Bytes(uint64(rate))+"/s per broker")
+	speed := "at " + humanize.Bytes(uint64(rate)) + "/s per broker"
+	if rate == 0 {
+		speed = "without a throttle"
+	}
 	s.printf("Each partition lacks one replica at a time. The copies run %s, and the command waits for them.", speed)
 }
 

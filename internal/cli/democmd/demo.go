@@ -13,7 +13,6 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/samber/lo"
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli/buildcmd"
@@ -66,7 +65,7 @@ The jars are taken from dist/, and built first if they are missing.`,
 				return errkind.Invalid.Errorf("--scenario %q: expected %s or %s", s, demo.Racks, demo.Site)
 			}
 
-			return run(cmd.Context(), env, lo.FirstOr(args, defaultVersion), o)
+			return run(cmd.Context(), env, versionOf(args), o)
 		},
 	}
 	cmd.Flags().StringVar(&o.scenario, "scenario", string(demo.Racks), "what is lost: racks or site")
@@ -75,9 +74,16 @@ The jars are taken from dist/, and built first if they are missing.`,
 	return cmd
 }
 
+func versionOf(args []string) string {
+	if len(args) == 0 {
+		return defaultVersion
+	}
+	return args[0]
+}
+
 // noMisspelledSubcommand keeps a typo from being taken for a version.
-func noMisspelledSubcommand(cmd *cobra.Command, args []string) error {
-	word := lo.FirstOrEmpty(args)
+func noMisspelledSubcommand(cmd *cobra.Command, _ []string) error {
+	word := cmd.Flags().Arg(0)
 	if word == "" || unicode.IsDigit(rune(word[0])) {
 		return nil
 	}

@@ -9,7 +9,6 @@ import (
 	"os/exec"
 
 	"github.com/jedib0t/go-pretty/v6/table"
-	"github.com/samber/lo"
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli/cmdutil"
@@ -60,7 +59,7 @@ The jars are taken from dist/, and built first if they are missing.`,
 		Example: "  observer-patch demo up\n  observer-patch demo up --topology 3+1",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: withHome(func(ctx context.Context, home demo.Home, args []string) error {
-			return runUp(ctx, env, home, lo.FirstOr(args, defaultVersion), demo.Topology(topology))
+			return runUp(ctx, env, home, versionOf(args), demo.Topology(topology))
 		}),
 	}
 	cmd.Flags().StringVar(&topology, "topology", string(demo.TwoSites), "two-sites or 3+1")
@@ -218,8 +217,14 @@ func printNodes(w io.Writer, state demo.State) error {
 	var asTable cmdutil.Format
 	header := table.Row{"node", "rack", "address", "state"}
 	return cmdutil.PrintRows(w, asTable, state.Nodes, header, func(node demo.NodeState) table.Row {
-		role := lo.Ternary(node.Broker, "broker", "controller")
-		running := lo.Ternary(node.PID != 0, "running", "stopped")
+		role := "controller"
+		if node.Broker {
+			role = "broker"
+		}
+		running := "stopped"
+		if node.PID != 0 {
+			running = "running"
+		}
 		return table.Row{fmt.Sprint(role, " ", node.ID), node.Rack, node.Address, running}
 	})
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/Masterminds/semver/v3"
 	"github.com/jedib0t/go-pretty/v6/table"
-	"github.com/samber/lo"
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli/cmdutil"
@@ -35,8 +34,8 @@ running broker.`,
 		Example: `  observer-patch doctor
   observer-patch doctor /opt/kafka --as-user kafka`,
 		Args: cobra.MaximumNArgs(1),
-		RunE: func(_ *cobra.Command, args []string) error {
-			home, err := host.Open(cmp.Or(lo.FirstOrEmpty(args), dir, os.Getenv("KAFKA_HOME"), "/opt/kafka"))
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			home, err := host.Open(cmp.Or(cmd.Flags().Arg(0), dir, os.Getenv("KAFKA_HOME"), "/opt/kafka"))
 			if err != nil {
 				return err
 			}
@@ -130,7 +129,10 @@ func printReport(w io.Writer, format cmdutil.Format, report diagnosis) error {
 
 	if report.Advisories != nil {
 		hasBackports := report.Patch != nil && report.Patch.Extra != ""
-		caveat := lo.Ternary(hasBackports, "; your own patches may fix some", "")
+		caveat := ""
+		if hasBackports {
+			caveat = "; your own patches may fix some"
+		}
 		facts = append(facts, table.Row{"CVEs", report.Advisories.String() + caveat})
 	}
 

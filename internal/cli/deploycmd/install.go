@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/jedib0t/go-pretty/v6/table"
-	"github.com/samber/lo"
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli/cmdutil"
@@ -133,7 +132,7 @@ code 5).`,
 				_, err := fmt.Fprintf(env.Out, "nothing is installed in %s\n", home.Dir)
 				return err
 			}
-			return flags.print(env, lo.CoalesceSliceOrEmpty(jars), "") // in JSON, [] rather than null
+			return flags.print(env, append([]host.Jar{}, jars...), "") // in JSON, [] rather than null
 		},
 	}
 

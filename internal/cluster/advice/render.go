@@ -26,7 +26,7 @@ type arguments []string
 
 func command(words ...string) arguments { return words }
 
-func (a arguments) with(words ...string) arguments { return append(a, lo.Compact(words)...) }
+func (a arguments) with(words ...string) arguments { return append(a, lo.Without(words, "")...) }
 
 func (a arguments) flag(name string, values ...string) arguments {
 	if value := strings.Join(values, ","); value != "" {
@@ -397,7 +397,7 @@ func (s Step) render(c Connection) []string {
 	if len(instruction) <= width {
 		return []string{row(instruction, s.Explanation())}
 	}
-	return lo.Compact([]string{row(instruction, ""), row("", s.Explanation())})
+	return lo.Without([]string{row(instruction, ""), row("", s.Explanation())}, "")
 }
 
 func (p Procedure) heading() string {
@@ -433,7 +433,7 @@ func (p Procedure) renderUndo(c Connection) []string {
 
 // join joins the parts that are not empty.
 func join(separator string, parts ...string) string {
-	return strings.Join(lo.Compact(parts), separator)
+	return strings.Join(lo.Without(parts, ""), separator)
 }
 
 // nodes formats "controller 101" or "controllers 101 and 102".

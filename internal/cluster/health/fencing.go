@@ -1,6 +1,7 @@
 package health
 
 import (
+	"slices"
 	"time"
 
 	"github.com/samber/lo"
@@ -47,5 +48,5 @@ func (p Partition) Fencing(states map[int32]kafka.BrokerState) Fencing {
 	if len(proofs) == 0 {
 		return Fencing{Unconfirmed: fewest}
 	}
-	return Fencing{Remaining: kafka.Known(lo.Min(proofs))}
+	return Fencing{Remaining: kafka.Known(slices.Min(proofs))}
 }

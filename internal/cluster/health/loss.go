@@ -19,7 +19,10 @@ func AfterLoss(s *kafka.Snapshot, lost []int32) *kafka.Snapshot {
 		}
 	}
 
-	after.States = lo.OmitByKeys(s.States, lost)
+	after.States = lo.Assign(s.States)
+	for _, id := range lost {
+		delete(after.States, id)
+	}
 	for id, state := range after.States {
 		state.Leases = lo.Assign(state.Leases)
 		after.States[id] = state

@@ -58,7 +58,11 @@ func (r ControllerRacks) LosesQuorum(s *kafka.Snapshot, rack string) kafka.Value
 // Tolerance returns how many racks, whichever they are, the quorum can lose. The bounds differ if that depends on
 // controllers whose rack is unknown. The snapshot must have a quorum.
 func (r ControllerRacks) Tolerance(s *kafka.Snapshot) (least, most int) {
-	voters := lo.CountValuesBy(s.Quorum.Alive(), func(id int32) string { return r.Of(s, id) })
+	voters := map[string]int{}
+	for _, id := range s.Quorum.Alive() {
+		voters[r.Of(s, id)]++
+	}
+
 	unplaced := voters[""]
 	delete(voters, "")
 	sizes := slices.Sorted(maps.Values(voters))

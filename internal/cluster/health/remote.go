@@ -61,7 +61,13 @@ func (p Partition) remoteCopies(observers []int32, leader int32) []int32 {
 	besideObservers := lo.Filter(outside, func(broker int32, _ int) bool {
 		return slices.ContainsFunc(observers, func(observer int32) bool { return p.sameRack(broker, observer) })
 	})
-	return lo.CoalesceSliceOrEmpty(besideObservers, outside, observers)
+	switch {
+	case len(besideObservers) > 0:
+		return besideObservers
+	case len(outside) > 0:
+		return outside
+	}
+	return observers
 }
 
 func (p Partition) isAddingObserver(broker int32) bool { return p.IsAdding(broker) && p.Lists(broker) }
@@ -91,5 +97,8 @@ func (p Partition) leaderAfter(e Event) int32 {
 	lastInSync := p.LastInSync()
 	clean := lo.Filter(online, func(broker int32, _ int) bool { return slices.Contains(lastInSync, broker) })
 	full := slices.DeleteFunc(slices.Clone(clean), p.Lists)
-	return lo.FirstOr(slices.Concat(full, clean, online), kafka.None)
+	if candidates := slices.Concat(full, clean, online); len(candidates) > 0 {
+		return candidates[0]
+	}
+	return kafka.None
 }

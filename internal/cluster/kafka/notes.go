@@ -33,8 +33,8 @@ func isToolState(key string) bool { return noteKey.MatchString(key) || releaseKe
 
 // SameSettings reports whether two versions of [Observers.Configs] differ at most in their notes and releases.
 func SameSettings(a, b map[string]string) bool {
-	isState := func(key, _ string) bool { return isToolState(key) }
-	return maps.Equal(lo.OmitBy(a, isState), lo.OmitBy(b, isState))
+	isSetting := func(key, _ string) bool { return !isToolState(key) }
+	return maps.Equal(lo.PickBy(a, isSetting), lo.PickBy(b, isSetting))
 }
 
 // NoteConfigs returns the cluster defaults that store a note, whether or not it can be read.

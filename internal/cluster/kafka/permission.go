@@ -80,7 +80,7 @@ func (c *Client) MissingPermissions(ctx context.Context, needed []Permission) ([
 
 	var missing []Permission
 	for _, alike := range lo.PartitionBy(lo.Uniq(needed), func(p Permission) kmsg.ACLResourceType { return p.Resource }) {
-		names := lo.UniqMap(alike, func(p Permission, _ int) string { return p.Name })
+		names := lo.Uniq(lo.Map(alike, func(p Permission, _ int) string { return p.Name }))
 		granted, err := readers[alike[0].Resource](ctx, names)
 		if err != nil {
 			return nil, fmt.Errorf("check the permissions: %w", err)

@@ -95,7 +95,9 @@ func (pl *Planner) CountsOf(p health.Partition) Counts {
 	}
 
 	// Roles have changed since, as in a promotion or a switchover, so only the sum still holds.
-	return pool.Count(lo.Slice(lo.Union(staying, target), 0, max(len(staying), before.Total())))
+	replicas := lo.Union(staying, target)
+	total := max(len(staying), before.Total())
+	return pool.Count(replicas[:min(total, len(replicas))])
 }
 
 // BeginDrain marks the brokers as drained, and remembers their partitions' counts. It must precede [Planner.Pool].

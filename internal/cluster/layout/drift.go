@@ -107,7 +107,11 @@ func (pl *Planner) PromotedFrom() []kafka.ObserverList {
 			}
 		}
 	}
-	return lo.Values(lo.OmitByKeys(suspects, lo.Keys(cleared)))
+
+	for key := range cleared {
+		delete(suspects, key)
+	}
+	return lo.Values(suspects)
 }
 
 func isSettled(s *kafka.Snapshot, p health.Partition) bool {

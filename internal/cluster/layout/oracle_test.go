@@ -11,9 +11,10 @@ import (
 
 // cost orders assignments: first by how unevenly each role fills the racks, then by the replicas to copy.
 func cost(pool Pool, from, to []int32) []int {
-	perRack := lo.CountValuesBy(to, func(id int32) Broker {
-		return Broker{Rack: pool.Find(id).Rack, Observer: pool.Find(id).Observer}
-	})
+	perRack := map[Broker]int{}
+	for _, id := range to {
+		perRack[Broker{Rack: pool.Find(id).Rack, Observer: pool.Find(id).Observer}]++
+	}
 	return []int{lo.SumBy(lo.Values(perRack), func(n int) int { return n * n }), len(lo.Without(to, from...))}
 }
 

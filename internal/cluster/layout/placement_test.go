@@ -6,7 +6,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
@@ -156,7 +155,11 @@ func TestAssignBalancesReplicas(t *testing.T) {
 	}
 	for _, b := range all {
 		assert.Equal(t, 6, b.Load.Replicas, b.ID)
-		assert.Equal(t, lo.Ternary(b.Observer, 0, 3), b.Load.Leaders, b.ID)
+		wantLeaders := 3
+		if b.Observer {
+			wantLeaders = 0
+		}
+		assert.Equal(t, wantLeaders, b.Load.Leaders, b.ID)
 	}
 }
 

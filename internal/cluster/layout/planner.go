@@ -78,7 +78,9 @@ func countLoads(s *kafka.Snapshot) map[int32]*Usage {
 		for i, id := range p.Target() {
 			if load := loads[id]; load != nil {
 				load.Replicas++
-				load.Leaders += lo.Ternary(i == 0, 1, 0)
+				if i == 0 {
+					load.Leaders++
+				}
 			}
 		}
 	}
@@ -189,7 +191,7 @@ func (pl *Planner) ExtendHome(t *kafka.Topic, replicas []int32) {
 		racks := fullRacks(holders)
 		if switchedOver(home, pool) || swapped && isLostAfterFailover(home, pool) {
 			all := lo.Map(holders, func(b Broker, _ int) string { return b.Rack })
-			racks = lo.Without(lo.Compact(all), fullRacks(pool)...)
+			racks = lo.Without(all, append(fullRacks(pool), "")...)
 		}
 		return slices.Sorted(slices.Values(lo.Union(home, racks)))
 	}
@@ -217,7 +219,7 @@ func switchedOver(home []string, pool Pool) bool {
 
 // isLostAfterFailover is [switchedOver] for a home whose brokers are being drained, and have no known rack any more.
 func isLostAfterFailover(home []string, pool Pool) bool {
-	return lo.NoneBy(pool, func(b Broker) bool {
+	return !slices.ContainsFunc(pool, func(b Broker) bool {
 		isLostObserver := b.Observer && b.Rack == ""
 		return slices.Contains(home, b.Rack) || b.Leaving && !isLostObserver
 	})

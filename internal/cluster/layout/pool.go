@@ -102,7 +102,10 @@ func (p Pool) Extend(current []int32, want Counts) ([]int32, error) {
 	c.chosen = lo.Reject(c.current, func(b *Broker, _ int) bool { return b.Leaving })
 	missing := func(observer bool) int {
 		have := lo.CountBy(c.chosen, func(b *Broker) bool { return b.Observer == observer })
-		return lo.Ternary(observer, want.Observers, want.Full) - have
+		if observer {
+			return want.Observers - have
+		}
+		return want.Full - have
 	}
 
 	for _, b := range c.current {
@@ -197,22 +200,32 @@ func (c *choice) rank(b *Broker) rank {
 	for _, other := range c.chosen {
 		if other.Rack == b.Rack {
 			anyRole++
-			sameRole += lo.Ternary(other.Observer == b.Observer, 1, 0)
+			if other.Observer == b.Observer {
+				sameRole++
+			}
 		}
 	}
 
 	position := c.position(b)
 	isNew := position == len(c.current)
 	isLeader := position == 0 && !isNew
-	unhealthy := lo.Ternary(b.Closed == Offline || slices.Contains(c.unhealthy, b.ID), 1, 0)
+	isUnhealthy := b.Closed == Offline || slices.Contains(c.unhealthy, b.ID)
 	return rank{
-		sameRole,                   // spread each role over racks
-		lo.Ternary(isNew, 1, 0),    // keep the current replicas
-		unhealthy,                  // prefer healthy replicas
-		lo.Ternary(isLeader, 0, 1), // keep the preferred leader
-		anyRole,                    // spread all replicas over racks
-		b.Load.Replicas,            // prefer the least loaded broker
+		sameRole,             // spread each role over racks
+		penalty(isNew),       // keep the current replicas
+		penalty(isUnhealthy), // prefer healthy replicas
+		penalty(!isLeader),   // keep the preferred leader
+		anyRole,              // spread all replicas over racks
+		b.Load.Replicas,      // prefer the least loaded broker
 	}
+}
+
+// penalty sorts a broker with a drawback after one without.
+func penalty(drawback bool) int {
+	if drawback {
+		return 1
+	}
+	return 0
 }
 
 // position returns the index of a broker among the current replicas, or their number if it is not one of them.
@@ -226,7 +239,7 @@ func (c *choice) position(b *Broker) int {
 // commit orders the chosen brokers, and updates the loads.
 func (c *choice) commit() []int32 {
 	slices.SortStableFunc(c.chosen, func(a, b *Broker) int {
-		return cmp.Or(lo.Ternary(a.Observer, 1, 0)-lo.Ternary(b.Observer, 1, 0), c.position(a)-c.position(b))
+		return cmp.Or(penalty(a.Observer)-penalty(b.Observer), c.position(a)-c.position(b))
 	})
 
 	losesPreferredLeader := len(c.chosen) > 0 && c.position(c.chosen[0]) > 0

@@ -208,9 +208,11 @@ func (r DrainRequest) inheritRoles(s *kafka.Snapshot, plan *Reassignment) error 
 
 		extended := kafka.NewObserverList(slices.Concat(list.IDs, successors), list.Racks)
 		maps.Copy(plan.Config, s.Observers.ListUpdates(scope, extended))
-		plan.Notes = append(plan.Notes,
-			fmt.Sprintf("observers%s: %s -> %s", lo.Ternary(scope == kafka.ClusterDefault, "", " of "+scope), list, extended))
-
+		subject := "observers"
+		if scope != kafka.ClusterDefault {
+			subject = "observers of " + scope
+		}
+		plan.Notes = append(plan.Notes, fmt.Sprintf("%s: %s -> %s", subject, list, extended))
 	}
 	return nil
 }

@@ -210,7 +210,11 @@ func unlistByDefault(s *kafka.Snapshot, p safety.Plan, requests map[string]Reque
 
 	byTopic := s.Observers.With(p.Config)
 	lossesByTopic := func(p safety.Plan) map[string]int {
-		return lo.CountValuesBy(safety.Losses(s, p), func(l safety.Loss) string { return l.Topic })
+		counts := map[string]int{}
+		for _, loss := range safety.Losses(s, p) {
+			counts[loss.Topic]++
+		}
+		return counts
 	}
 
 	needed := lossesByTopic(p)

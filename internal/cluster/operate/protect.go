@@ -204,7 +204,8 @@ func (r ProtectRequest) assign(
 		}
 
 		// The order of the followers does not matter, and a new preferred leader can wait for offline brokers.
-		if lo.ElementsMatch(to, from) && (to[0] == from[0] || slices.ContainsFunc(from, p.IsOffline)) {
+		onlyReordered := len(to) == len(from) && lo.Every(to, from)
+		if onlyReordered && (to[0] == from[0] || slices.ContainsFunc(from, p.IsOffline)) {
 			to = from
 		}
 

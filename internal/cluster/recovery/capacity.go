@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/samber/lo"
 
@@ -15,7 +16,7 @@ func (e *election) checkCapacity() error {
 	record := func(stored *state.State, incident *state.Incident) {
 		e.noteIncident(stored, incident)
 		e.record(stored)
-		if limit := e.snapshot.Observers.MaxFailovers(); len(lo.Flatten(lo.Values(stored.Failovers))) > limit {
+		if limit := e.snapshot.Observers.MaxFailovers(); len(slices.Concat(lo.Values(stored.Failovers)...)) > limit {
 			e.operator.Notify(TooManyToNote{Limit: limit})
 		}
 	}
@@ -30,8 +31,10 @@ func (e *election) checkCapacity() error {
 
 // checkCapacity refuses a salvage whose incident report is not expected to fit.
 func (s *salvaging) checkCapacity() error {
-	partitions := lo.UniqMap(s.sources.tails, func(tail lostTail, _ int) kafka.PartitionID { return tail.PartitionID })
-	topics := lo.UniqMap(partitions, func(id kafka.PartitionID, _ int) string { return id.Topic })
+	partitions := lo.Uniq(lo.Map(s.sources.tails, func(tail lostTail, _ int) kafka.PartitionID {
+		return tail.PartitionID
+	}))
+	topics := lo.Uniq(lo.Map(partitions, func(id kafka.PartitionID, _ int) string { return id.Topic }))
 	bytes := len(partitions)*state.TailBytes + min(len(s.sources.inPlace), s.store.MaxReleases())*state.ReleaseBytes
 
 	record := func(stored *state.State, incident *state.Incident) {

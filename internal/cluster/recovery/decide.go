@@ -331,8 +331,8 @@ func (s *salvaging) checkOrders(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if first, found := lo.First(obstacles); found {
-			return errkind.Refused.Errorf("%s: %w", first.PartitionID, first.err)
+		if len(obstacles) > 0 {
+			return errkind.Refused.Errorf("%s: %w", obstacles[0].PartitionID, obstacles[0].err)
 		}
 	}
 
@@ -400,7 +400,10 @@ func (s *salvaging) segmentsOf(
 		if err != nil {
 			obstacles = append(obstacles, newProblem(kafka.PartitionID{Topic: loss.Topic, Partition: tail.Partition}, err))
 		}
-		ready[tail.Partition] = err == nil && lo.ValueOr(ready, tail.Partition, true)
+		wasReady, seen := ready[tail.Partition]
+		if wasReady || !seen {
+			ready[tail.Partition] = err == nil
+		}
 	}
 
 	wanted := lo.Keyify(loss.Segments())

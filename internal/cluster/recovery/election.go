@@ -192,7 +192,11 @@ func (e *election) compareLogs(s *kafka.Snapshot) {
 }
 
 func leadersOf(elections []operate.Election) map[kafka.PartitionID]int32 {
-	return lo.Associate(elections, func(e operate.Election) (kafka.PartitionID, int32) { return e.PartitionID, e.Leader })
+	leaders := map[kafka.PartitionID]int32{}
+	for _, e := range elections {
+		leaders[e.PartitionID] = e.Leader
+	}
+	return leaders
 }
 
 func (e *election) reportNothingToDo() error {

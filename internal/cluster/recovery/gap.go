@@ -311,7 +311,10 @@ func (r *run) releaseGapSettings(s *kafka.Snapshot, givesUpOffline bool) {
 func originalGapSettings(s *kafka.Snapshot, settings []state.ConfigOverride) kafka.ConfigUpdates {
 	originals := kafka.ConfigUpdates{}
 	for _, d := range slices.Backward(settings) {
-		current := lo.ValueOr(originals, d.Key, storedValue(s, d.Key))
+		current, restored := originals[d.Key]
+		if !restored {
+			current = storedValue(s, d.Key)
+		}
 		if lo.FromPtr(current) == lo.FromPtr(d.Temporary) {
 			originals[d.Key] = d.Original
 		}

@@ -188,7 +188,7 @@ func TestGapPrecedence(t *testing.T) {
 				outcome := c.run(elect(withGaps(test.request))).GapOutcome
 				assert.Equal(c.t, test.want, [2]int64{c.leaderEnd(orders) - 5, c.leaderEnd("audit")})
 				assert.Equal(c.t, before, c.settings())
-				assert.Len(c.t, outcome.Reusing, lo.Count(test.want[:], 0))
+				assert.Len(c.t, outcome.Reusing, len(test.want)-len(lo.Without(test.want[:], 0)))
 				assert.Equal(c.t, 2-len(outcome.Reusing), outcome.Written)
 			})
 		})

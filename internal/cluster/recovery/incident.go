@@ -103,7 +103,7 @@ func (r *run) noteReaders(commits group.Commits, hasReadLost func(id kafka.Parti
 		}
 	}
 
-	groups := lo.UniqMap(lo.Keys(commits), func(key group.Key, _ int) string { return key.Group })
+	groups := lo.Uniq(lo.Map(lo.Keys(commits), func(key group.Key, _ int) string { return key.Group }))
 	r.incident.Streams = state.StreamsApplications(r.snapshot, lo.Union(r.incident.Streams, groups))
 }
 
@@ -168,7 +168,7 @@ func (s *salvaging) noteExpired(p health.Partition, tails []lostTail) {
 
 	firstLeft := p.Log(p.Leader).Start.Value
 	if len(tails) > 0 {
-		firstLeft = lo.Min(lo.Map(tails, func(tail lostTail, _ int) int64 { return tail.retainedFrom }))
+		firstLeft = slices.Min(lo.Map(tails, func(tail lostTail, _ int) int64 { return tail.retainedFrom }))
 		expired.Until = kafka.Known(firstLeft)
 	}
 	if firstLeft > expired.From {
@@ -371,7 +371,7 @@ func (s *salvaging) lacksDecisions(sec *secured) bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(lo.Flatten(lo.Values(open.Saved)), func(f kafka.SavedRecords) bool {
+	return slices.ContainsFunc(slices.Concat(lo.Values(open.Saved)...), func(f kafka.SavedRecords) bool {
 		return f.Topic == txn.StateTopic
 	})
 }

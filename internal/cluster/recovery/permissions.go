@@ -52,7 +52,7 @@ func listedGroups(ctx context.Context, client *kafka.Client, s *kafka.Snapshot) 
 	defer cancel()
 
 	brokers := s.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && !b.Unresponsive })
-	return lo.Flatten(parallel.Map(brokers, func(broker int32, _ int) []string {
+	return slices.Concat(parallel.Map(brokers, func(broker int32, _ int) []string {
 		resp, err := client.Ask(ctx, broker, kmsg.NewPtrListGroupsRequest())
 		if err != nil {
 			return nil
@@ -60,5 +60,5 @@ func listedGroups(ctx context.Context, client *kafka.Client, s *kafka.Snapshot) 
 
 		groups := resp.(*kmsg.ListGroupsResponse).Groups
 		return lo.Map(groups, func(g kmsg.ListGroupsResponseGroup, _ int) string { return g.Group })
-	}))
+	})...)
 }

@@ -134,7 +134,7 @@ func Rehearse(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, o Re
 	r.add(CheckRPO, r.checkRPO())
 
 	electable, _ := r.leaderless()
-	topics := lo.UniqMap(electable, func(p health.Partition, _ int) string { return p.Topic.Name })
+	topics := lo.Uniq(lo.Map(electable, func(p health.Partition, _ int) string { return p.Topic.Name }))
 	r.ApplicationsAtRisk = state.ApplicationsAtRisk(s, topics, listedGroups(ctx, client, s))
 
 	r.Tuning = slices.Concat(health.BufferWarnings(s), health.TimeoutWarnings(s))
@@ -265,7 +265,7 @@ func (r *rehearsing) checkPermissions() Finding {
 
 func (r *rehearsing) checkStranded() Finding {
 	_, stranded := r.leaderless()
-	r.Stranded = lo.UniqMap(stranded, func(p health.Partition, _ int) string { return p.Topic.Name })
+	r.Stranded = lo.Uniq(lo.Map(stranded, func(p health.Partition, _ int) string { return p.Topic.Name }))
 	unintended := slices.DeleteFunc(lo.Without(r.Stranded, r.options.IgnoreTopics...), r.before.Observers.Exempt)
 
 	switch {
@@ -282,7 +282,11 @@ func (r *rehearsing) checkRPO() Finding {
 	electable, _ := r.leaderless()
 	for _, lost := range electable {
 		p, _ := health.Find(r.before, lost.PartitionID())
-		winner := p.Replica(lo.ValueOr(winners, p.PartitionID(), kafka.None))
+		leader, isElected := winners[p.PartitionID()]
+		if !isElected {
+			leader = kafka.None
+		}
+		winner := p.Replica(leader)
 
 		r.RPO.Records += winner.Lag.Value
 		r.RPO.MaxMs = max(r.RPO.MaxMs, winner.Delay.Milliseconds())

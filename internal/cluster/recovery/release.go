@@ -44,7 +44,7 @@ func (s *salvaging) release(
 		return nil, nil, nil
 	}
 
-	topics := lo.UniqMap(replicas, func(d operate.DivergedReplica, _ int) string { return d.Topic })
+	topics := lo.Uniq(lo.Map(replicas, func(d operate.DivergedReplica, _ int) string { return d.Topic }))
 	var round releaseRound
 	err = safety.Await(ctx, func() (string, error) {
 		current, err := s.client.Inspect(ctx, topics...)
@@ -56,7 +56,8 @@ func (s *salvaging) release(
 		for _, exported := range replicas {
 			s.examine(&round, current, exported)
 		}
-		return round.awaited, s.storeReleases(ctx, lo.Slice(round.releases, 0, s.store.MaxReleases()))
+		batch := round.releases[:min(len(round.releases), s.store.MaxReleases())]
+		return round.awaited, s.storeReleases(ctx, batch)
 	})
 
 	// A replica whose fetcher has died never learns that it has diverged. It must not hold up the other partitions.

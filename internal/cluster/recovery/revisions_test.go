@@ -289,7 +289,11 @@ func TestTheReportIsNotRewrittenForEachTopic(t *testing.T) {
 		for _, topic := range topics {
 			c.CreateTopic(topic, 1, 1, 2, 3, 4)
 		}
-		c.failOverLosing(func() { lo.ForEach(topics, func(topic string, _ int) { c.Write(topic, 1) }) }, topics...)
+		c.failOverLosing(func() {
+			for _, topic := range topics {
+				c.Write(topic, 1)
+			}
+		}, topics...)
 		c.Start(east...)
 		c.run(secure)
 

@@ -62,7 +62,8 @@ func (r *run) afterUndo() *kafka.Snapshot {
 	s.Observers = s.Observers.With(undo.Config)
 
 	for _, a := range undo.Assignments {
-		if p := s.Partition(a.Topic, a.Partition); lo.ElementsMatch(p.Replicas, a.Replicas) {
+		p := s.Partition(a.Topic, a.Partition)
+		if onlyReordered := len(p.Replicas) == len(a.Replicas) && lo.Every(a.Replicas, p.Replicas); onlyReordered {
 			p.Replicas = a.Replicas
 		}
 	}

@@ -236,7 +236,8 @@ func (s *salvaging) finish(ctx context.Context, problems []Problem) ([]state.Top
 
 // unfinishedError describes the first partition or group that the run has failed on. It returns nil if there is none.
 func (r Result) unfinishedError() error {
-	if first, found := lo.First(r.Problems); found {
+	if len(r.Problems) > 0 {
+		first := r.Problems[0]
 		return fmt.Errorf("%s left unfinished, such as %s: %w",
 			textutil.Count(len(r.Problems), "partition"), first.PartitionID, first.err)
 	}

@@ -170,8 +170,10 @@ func (s *salvaging) firstReused(tail lostTail) (offset int64, reused bool) {
 		covered = append(covered, leader.Gaps...)
 	}
 
-	first, reused := lo.First(tail.Without(covered))
-	return first.From, reused
+	if uncovered := tail.Without(covered); len(uncovered) > 0 {
+		return uncovered[0].From, true
+	}
+	return 0, false
 }
 
 // findRetried returns the partitions whose saved files contain only records that the producers have sent again. Such
@@ -181,7 +183,9 @@ func (s *salvaging) findRetried(
 ) (map[kafka.PartitionID]bool, error) {
 	onlySaved := map[kafka.PartitionID]bool{}
 	for _, tail := range tails {
-		onlySaved[tail.PartitionID] = tail.saved && lo.ValueOr(onlySaved, tail.PartitionID, true)
+		if soFar, seen := onlySaved[tail.PartitionID]; soFar || !seen {
+			onlySaved[tail.PartitionID] = tail.saved
+		}
 	}
 
 	saved := sec.fresh.Where(func(e export.Segment) bool { return onlySaved[s.partitionOf(e.Origin)] && ofApplication(e) })

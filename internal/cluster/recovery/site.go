@@ -275,7 +275,7 @@ func (e *election) relax(s *kafka.Snapshot, t *kafka.Topic) error {
 
 	key := kafka.SettingMaxLag.Key(scope)
 	if !lo.HasKey(e.site.Config, key) {
-		e.site.Config[key] = lo.ToPtr("-1")
+		e.site.Config[key] = new("-1")
 		e.site.MaxLag = append(e.site.MaxLag, newConfigOverride(s, key, e.site.Config[key]))
 	}
 	return nil

@@ -64,7 +64,9 @@ func (tail lostTail) sighting() state.Sighting {
 
 // topics returns the sorted topics of the tails.
 func (src sources) topics() []string {
-	return slices.Sorted(slices.Values(lo.UniqMap(src.tails, func(tail lostTail, _ int) string { return tail.Topic })))
+	topics := lo.Map(src.tails, func(tail lostTail, _ int) string { return tail.Topic })
+	slices.Sort(topics)
+	return slices.Compact(topics)
 }
 
 func (src sources) isEmpty() bool {

@@ -211,7 +211,8 @@ func (rb *builder) suggestObservers(topics []string) {
 		rb.suggest(advice.Protect, rb.observersIn(rack), advice.Forecast{GainObserver: rb.Protection.Unprotected})
 		return
 	}
-	if best, found := lo.Last(candidates); found {
+	if len(candidates) > 0 {
+		best := candidates[len(candidates)-1]
 		rb.suggest(advice.Demote, onBrokers(best), advice.Forecast{Condition: advice.IfMeantToObserve})
 		return
 	}

@@ -179,8 +179,11 @@ func (p *protector) findNewTopics(s *kafka.Snapshot, l *layout.Layout) []string 
 		}
 	}
 
-	p.newTopics.logged = lo.PickByKeys(p.newTopics.logged, names)
-	p.newTopics.failed = lo.PickByKeys(p.newTopics.failed, names)
+	waiting := lo.Keyify(names)
+	topics := &p.newTopics
+	topics.logged = lo.PickBy(topics.logged, func(name, _ string) bool { return lo.HasKey(waiting, name) })
+	topics.failed = lo.PickBy(topics.failed, func(name string, _ time.Time) bool { return lo.HasKey(waiting, name) })
+
 	after, before := lo.FilterReject(names, func(name string, _ int) bool { return name > p.newTopics.cursor })
 	return slices.Concat(after, before)
 }

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/samber/lo"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -229,7 +228,10 @@ var protectRules = map[string]func(f *fixture){
 		f.Intercept(func(_ int, _ int32, req kmsg.Request) error {
 			denied := func(t kmsg.AlterPartitionAssignmentsRequestTopic) bool { return t.Topic == "denied" }
 			r, ok := req.(*kmsg.AlterPartitionAssignmentsRequest)
-			return lo.Ternary[error](ok && slices.ContainsFunc(r.Topics, denied), kerr.PolicyViolation, nil)
+			if ok && slices.ContainsFunc(r.Topics, denied) {
+				return kerr.PolicyViolation
+			}
+			return nil
 		})
 		f.scans(20)
 		f.requireReplicas("new", 4)

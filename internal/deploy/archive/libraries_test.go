@@ -98,7 +98,8 @@ func TestBuildReplacesLibraries(t *testing.T) {
 
 func TestBuildRefusesLibraries(t *testing.T) {
 	yaml := hosttest.Contents{"yaml/B.class": hosttest.Class("yaml/B")}
-	stub := lo.OmitByKeys(hosttest.Library("old:app:2", "app/App"), []string{"app/App.class"})
+	stub := hosttest.Library("old:app:2", "app/App")
+	delete(stub, "app/App.class")
 	codec := hosttest.Library("new:codec:2", "codec/Codec", "used")
 	tests := []struct {
 		name         string

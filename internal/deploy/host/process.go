@@ -86,7 +86,9 @@ func parseJavaCommand(args []string, cwd, libs string) (main string, has bool) {
 	}
 
 	classPath := args[option+1]
-	main = lo.FindOrElse(args[option+2:], main, func(arg string) bool { return arg != "" && arg[0] != '-' })
+	if class, found := lo.Find(args[option+2:], func(arg string) bool { return arg != "" && arg[0] != '-' }); found {
+		main = class
+	}
 	for _, entry := range filepath.SplitList(classPath) {
 		if !filepath.IsAbs(entry) {
 			entry = filepath.Join(cwd, entry)

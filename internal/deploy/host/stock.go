@@ -6,8 +6,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/samber/lo"
-
 	"observer-patch/internal/jvm/jar"
 )
 
@@ -74,7 +72,10 @@ func (r *Report) checkStock(h *Home, stock Stock) {
 	unknownRelease := len(stock) == 0 || version != "" && stock["kafka-metadata-"+version+".jar"] == StockJar{}
 	if unknownRelease {
 		vendor := h.explainVendor()
-		remedy := lo.Ternary(vendor == "", "update observer-patch", "nothing, unless you want to patch this home")
+		remedy := "nothing, unless you want to patch this home"
+		if vendor == "" {
+			remedy = "update observer-patch"
+		}
 		r.addFinding(Note, "unknown-release", remedy,
 			"the jars were not compared with Kafka %s, whose digests this binary does not have%s", r.Release, vendor)
 		return

@@ -361,12 +361,12 @@ func asOCI(img v1.Image, configType types.MediaType) v1.Image {
 
 // inheritedLabels returns labels without those that describe the base image itself.
 func inheritedLabels(labels map[string]string) map[string]string {
-	return lo.OmitBy(labels, func(key, _ string) bool {
+	return lo.PickBy(labels, func(key, _ string) bool {
 		switch key {
 		case "maintainer", "description", "name", "summary", "vendor":
-			return true
+			return false
 		}
-		return strings.HasPrefix(key, "org.opencontainers.image.") || strings.HasPrefix(key, "org.label-schema.")
+		return !strings.HasPrefix(key, "org.opencontainers.image.") && !strings.HasPrefix(key, "org.label-schema.")
 	})
 }
 

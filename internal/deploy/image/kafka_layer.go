@@ -64,7 +64,10 @@ func NewKafkaLayer(ctx context.Context, tarball, sha512, temp string) (*KafkaLay
 			return nil, err
 		}
 
-		mode := lo.Ternary[int64](stock.Tree[source].Mode&0o100 != 0, 0o755, 0o644)
+		mode := int64(0o644)
+		if isExecutable := stock.Tree[source].Mode&0o100 != 0; isExecutable {
+			mode = 0o755
+		}
 		builder.add(path.Join(kafkaHome, name), tar.Header{Typeflag: tar.TypeReg, Mode: mode, ModTime: released}, content)
 	}
 	builder.add(startScript, tar.Header{Typeflag: tar.TypeReg, Mode: 0o755, ModTime: released}, startScriptText)

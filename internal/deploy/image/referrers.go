@@ -14,7 +14,6 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/partial"
 	"github.com/google/go-containerregistry/pkg/v1/static"
 	"github.com/google/go-containerregistry/pkg/v1/types"
-	"github.com/samber/lo"
 
 	"observer-patch/internal/pipeline/bundle"
 )
@@ -74,7 +73,8 @@ func (s Spec) attach(r *Result) error {
 
 // describe sets the documents of the image with the given digest, including their own SHA256SUMS.
 func (s Spec) describe(report *PlatformImage, digest v1.Hash) (err error) {
-	files := lo.PickByKeys(s.Bundle.Files, inheritedDocuments)
+	files := maps.Clone(s.Bundle.Files)
+	maps.DeleteFunc(files, func(name string, _ []byte) bool { return !slices.Contains(inheritedDocuments, name) })
 	files[bundle.NoticeFile] = slices.Concat(files[bundle.NoticeFile], bundle.ReplacementNotice(report.Replacements))
 	if files[imageProvenance], err = s.provenance(digest, *report); err != nil {
 		return err

@@ -41,7 +41,10 @@ func (f Family) members(all []bundle.Coordinates) []bundle.Coordinates {
 			return members
 		}
 	}
-	return lo.MaxBy(byMajor, func(a, b []bundle.Coordinates) bool { return len(a) > len(b) })
+	if len(byMajor) == 0 {
+		return nil
+	}
+	return slices.MaxFunc(byMajor, func(a, b []bundle.Coordinates) int { return len(a) - len(b) })
 }
 
 // expandFamilies downloads a replacement for each family member that is too old. If several rules cover an artifact, a

@@ -70,7 +70,10 @@ func (p *Plan) read(name, file string) (contents, error) {
 	}
 	c := contents{Library: l, name: name, file: file}
 	err = jar.Inspect(file, func(j jar.Reader) error {
-		c.classes = lo.SliceToMap(linkage.Classes(j), func(class string) (string, bool) { return class, true })
+		c.classes = map[string]bool{}
+		for _, class := range linkage.Classes(j) {
+			c.classes[class] = true
+		}
 		return nil
 	})
 	return c, err
@@ -93,9 +96,10 @@ func (c contents) shared(other contents) int {
 // hasOtherCode reports whether c has a class outside the namespaces of library, such as org/yaml.
 func (c contents) hasOtherCode(library contents) bool {
 	namespaces := func(of contents) []string {
-		return lo.UniqMap(lo.Keys(of.classes), func(class string, _ int) string {
-			return path.Join(lo.Slice(strings.Split(path.Dir(class), "/"), 0, 2)...)
-		})
+		return lo.Uniq(lo.Map(lo.Keys(of.classes), func(class string, _ int) string {
+			parts := strings.Split(path.Dir(class), "/")
+			return path.Join(parts[:min(len(parts), 2)]...)
+		}))
 	}
 	return !lo.Every(namespaces(library), namespaces(c))
 }
@@ -430,7 +434,7 @@ func (p *Plan) checkLinkage(ctx context.Context, exchange linkage.Exchange) erro
 	if len(report.Problems) > 0 {
 		const limit = 8
 		causes := lo.UniqBy(report.Problems, func(p linkage.Problem) linkage.Cause { return p.Cause })
-		lines := lo.Map(lo.Slice(causes, 0, limit), func(p linkage.Problem, _ int) string { return p.String() })
+		lines := lo.Map(causes[:min(len(causes), limit)], func(p linkage.Problem, _ int) string { return p.String() })
 		if len(causes) > limit {
 			lines = append(lines, fmt.Sprintf("and %d more", len(causes)-limit))
 		}
@@ -458,7 +462,11 @@ func (p *Plan) checkLinkage(ctx context.Context, exchange linkage.Exchange) erro
 // checkLinks refuses replacements that would overwrite another file, or leave a link dangling.
 func (p *Plan) checkLinks() error {
 	tree := p.base.Tree
-	removed := lo.SliceToMap(p.swaps, func(s swap) (string, bool) { return s.old.name, true })
+	removed := map[string]bool{}
+	for _, s := range p.swaps {
+		removed[s.old.name] = true
+	}
+
 	for _, c := range p.Libraries {
 		if tree[c.Path] != nil && !removed[c.Path] {
 			return errkind.Refused.Errorf("%s exists, and is not the jar to be replaced; rename the library",
@@ -467,7 +475,10 @@ func (p *Plan) checkLinks() error {
 	}
 
 	// In this tree a chain of links ends at the first jar that is replaced, which may be a link itself.
-	rest := lo.OmitByKeys(tree, lo.Keys(removed))
+	rest := maps.Clone(tree)
+	for name := range removed {
+		delete(rest, name)
+	}
 	for _, name := range slices.Sorted(maps.Keys(rest)) {
 		isLink := rest[name].Typeflag == tar.TypeLink || rest[name].Typeflag == tar.TypeSymlink
 		if isLink && removed[rest.Resolve(name)] {

@@ -146,5 +146,8 @@ func numbersOf(text string) []int {
 		n, _ := strconv.Atoi(digits) // too large a number becomes the largest
 		return n
 	})
-	return lo.DropRightWhile(numbers, func(n int) bool { return n == 0 })
+	for len(numbers) > 0 && numbers[len(numbers)-1] == 0 {
+		numbers = numbers[:len(numbers)-1]
+	}
+	return numbers
 }

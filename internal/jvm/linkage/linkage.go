@@ -171,10 +171,13 @@ func check(ctx context.Context, kept, removed, added, libraries []*archive) (*Re
 // javaOf returns the Java release that the jars need. It takes the median over the classes of each jar rather than the
 // maximum, because JLine, which every Kafka ships, has a few optional classes for the newest Java.
 func (c *checker) javaOf(jars []*archive) int {
-	return lo.Max(lo.Map(jars, func(a *archive, _ int) int {
-		releases := slices.Sorted(slices.Values(c.releases[a]))
-		return lo.NthOrEmpty(releases, len(releases)/2)
-	}))
+	needed := 0
+	for _, a := range jars {
+		if releases := slices.Sorted(slices.Values(c.releases[a])); len(releases) > 0 {
+			needed = max(needed, releases[len(releases)/2])
+		}
+	}
+	return needed
 }
 
 // scan parses all classes of the jars in parallel, and calls visit for each, never concurrently. If a class cannot be
@@ -219,8 +222,10 @@ func (c *checker) scan(
 func (c *checker) note(class *classfile.Linkage) {
 	for i, ref := range class.Uses {
 		if element, isArray := strings.CutPrefix(ref.Class, "["); isArray {
-			name, ofObjects := strings.CutPrefix(strings.TrimLeft(element, "["), "L")
-			class.Uses[i] = classfile.Use{Class: lo.Ternary(ofObjects, strings.TrimSuffix(name, ";"), class.Name)}
+			class.Uses[i] = classfile.Use{Class: class.Name}
+			if name, ofObjects := strings.CutPrefix(strings.TrimLeft(element, "["), "L"); ofObjects {
+				class.Uses[i].Class = strings.TrimSuffix(name, ";")
+			}
 		} else if strings.HasPrefix(ref.Class, "java/") && !c.jdkUses[ref] {
 			c.jdkUses[ref] = true
 		}

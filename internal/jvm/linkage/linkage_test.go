@@ -153,15 +153,19 @@ func TestCheckAgreesWithTheJVM(t *testing.T) {
 	require.Len(t, verdicts, len(tests), "%s", out)
 	for i, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			require.Equal(t, lo.Ternary(test.want == "", "links", "fails"), verdicts[i], "the JVM")
+			verdict := "fails"
+			if test.want == "" {
+				verdict = "links"
+			}
+			require.Equal(t, verdict, verdicts[i], "the JVM")
 			report, err := linkage.Check(t.Context(), linkage.Exchange{
 				Kept:    pack(t, dirs[i], "user"),
 				Removed: pack(t, dirs[i], "old"),
 				Added:   pack(t, dirs[i], "new"),
 			})
 			require.NoError(t, err)
-			kinds := lo.UniqMap(report.Problems, func(p linkage.Problem, _ int) linkage.Kind { return p.Kind })
-			assert.Equal(t, lo.Compact([]linkage.Kind{test.want}), kinds, report.Problems)
+			kinds := lo.Uniq(lo.Map(report.Problems, func(p linkage.Problem, _ int) linkage.Kind { return p.Kind }))
+			assert.Equal(t, lo.Without([]linkage.Kind{test.want}, ""), kinds, report.Problems)
 		})
 	}
 }

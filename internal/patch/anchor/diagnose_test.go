@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 
 	"observer-patch/internal/patch/anchor"
@@ -14,7 +13,10 @@ import (
 func mismatchIn(t *testing.T, src, place, body string) anchor.Mismatch {
 	t.Helper()
 	_, mismatches := anchor.Locate("a/Farm.scala", []byte(src), hooks(t, place, body), farmTarget)
-	return lo.FirstOrEmpty(mismatches)
+	if len(mismatches) == 0 {
+		return anchor.Mismatch{}
+	}
+	return mismatches[0]
 }
 
 // A hunk that upstream has adopted must not be applied a second time, and a lookalike must not block it.
@@ -167,7 +169,11 @@ func TestNearestSimilarity(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			candidates := test.anchor.Nearest(test.lines, 0, len(test.lines), func(int) bool { return true })
-			assert.InDelta(t, test.want, lo.FirstOrEmpty(candidates).Similarity, 1e-9)
+			best := 0.0
+			if len(candidates) > 0 {
+				best = candidates[0].Similarity
+			}
+			assert.InDelta(t, test.want, best, 1e-9)
 		})
 	}
 }

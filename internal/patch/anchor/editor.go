@@ -68,7 +68,7 @@ func (e *Editor) open(file string) (*draft, error) {
 func (e *Editor) create(file string) (*draft, error) {
 	isTaken := func(name string) bool {
 		_, err := fs.Stat(e.data, name)
-		return !errors.Is(err, fs.ErrNotExist) || lo.SomeBy(lo.Values(e.drafts), func(d *draft) bool {
+		return !errors.Is(err, fs.ErrNotExist) || slices.ContainsFunc(lo.Values(e.drafts), func(d *draft) bool {
 			return d.name == name || PatchFile(d.doc.File) == name
 		})
 	}

@@ -86,7 +86,8 @@ func TestReviewOfAGroupDoesNotOverruleAnotherJar(t *testing.T) {
 			require.NoError(t, err)
 			var bom cdx.BOM
 			require.NoError(t, json.Unmarshal(text, &bom))
-			assert.Equal(t, test.want, lo.LastOrEmpty(*bom.Components).Licenses)
+			components := *bom.Components
+			assert.Equal(t, test.want, components[len(components)-1].Licenses)
 		})
 	}
 }

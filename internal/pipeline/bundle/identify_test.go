@@ -66,7 +66,11 @@ func TestIdentify(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			l := Library{Path: "libs/" + test.file, SHA256: test.digest}
 			require.NoError(t, catalog.Identify(&l, test.entries))
-			assert.Equal(t, test.want, lo.Ternary(l.Evidence == "", "", l.Coordinates.String()))
+			identified := ""
+			if l.Evidence != "" {
+				identified = l.Coordinates.String()
+			}
+			assert.Equal(t, test.want, identified)
 			assert.Len(t, l.Embedded, test.embedded)
 		})
 	}

@@ -36,7 +36,10 @@ func shadedIn(c Coordinates) []Coordinates {
 		return nil
 	}
 
-	within := func(releases string) bool { return lo.Must(semver.NewConstraint(releases)).Check(kafka) }
+	within := func(releases string) bool {
+		constraint, err := semver.NewConstraint(releases)
+		return err == nil && constraint.Check(kafka)
+	}
 	if !within(firstShadedRelease) {
 		return nil
 	}

@@ -78,7 +78,7 @@ func (i impact) addDeclarations(class string, old, now classfile.Outline) {
 	if old.Access != now.Access || !slices.Equal(old.Supers, now.Supers) {
 		i.api[class] = true
 	}
-	for _, member := range lo.UniqKeys(old.Members, now.Members) {
+	for _, member := range lo.Union(lo.Keys(old.Members), lo.Keys(now.Members)) {
 		was, had := old.Members[member]
 		is, has := now.Members[member]
 		if had == has && was == is && old.Constants[member] == now.Constants[member] {

@@ -149,10 +149,16 @@ func (c *Change) addedLines(wanted anchor.Lines, header bool) []anchor.Candidate
 	}
 
 	lines := trimLines(c.new)
-	had := lo.CountValues(trimLines(c.old))
-	has := lo.CountValues(lines)
+	added := map[string]int{}
+	for _, line := range lines {
+		added[line]++
+	}
+	for _, line := range trimLines(c.old) {
+		added[line]--
+	}
+
 	return wanted.Nearest(lines, where.first-1, min(where.last, len(lines)), func(at int) bool {
-		isNew := func(l string) bool { return has[l] > had[l] }
+		isNew := func(l string) bool { return added[l] > 0 }
 		return slices.ContainsFunc(lines[at:at+len(wanted)], isNew) &&
 			strings.HasPrefix(lines[at], "//") == strings.HasPrefix(wanted[0], "//")
 	})

@@ -40,7 +40,7 @@ func attribute(m compile.Module) (ownership, error) {
 		o.problems = append(o.problems, strayLines(f)...)
 	}
 
-	entries := lo.UniqKeys(m.Unpatched.Classes, m.Patched.Classes)
+	entries := lo.Union(lo.Keys(m.Unpatched.Classes), lo.Keys(m.Patched.Classes))
 	slices.Sort(entries)
 	for _, entry := range entries {
 		if bytes.Equal(m.Unpatched.Classes[entry], m.Patched.Classes[entry]) {

@@ -58,8 +58,12 @@ func Read(text []byte) (*List, error) {
 			return nil, fmt.Errorf("%s: %q: %w", FileName, a.ID, err)
 		}
 	}
-	if twice := lo.FindDuplicates(idsOf(list.Advisories)); len(twice) > 0 {
-		return nil, fmt.Errorf("%s: %s is listed twice", FileName, twice[0])
+
+	ids := idsOf(list.Advisories)
+	for i, id := range ids {
+		if slices.Contains(ids[:i], id) {
+			return nil, fmt.Errorf("%s: %s is listed twice", FileName, id)
+		}
 	}
 	return &list, nil
 }

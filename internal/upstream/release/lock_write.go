@@ -40,7 +40,8 @@ func (l *Lock) Add(c Coordinates, d Digest) error {
 func (l *Lock) Put(version, use string, list []Coordinates) error {
 	r := l.Releases[version]
 	if known, ok := r.Uses[use]; ok && !slices.Equal(known, list) {
-		removed, added := lo.Difference(known, list)
+		removed := lo.Without(known, list...)
+		added := lo.Without(list, known...)
 		return errkind.Integrity.Errorf(
 			"release %s, use %s: the lock has %d files, Maven now resolves %d: removed %v, added %v",
 			version, use, len(known), len(list), removed, added)

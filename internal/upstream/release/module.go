@@ -64,7 +64,10 @@ func ModuleFor(artifact string) Module {
 	return findModule(func(m Module) bool { return m.Artifact == artifact })
 }
 
-func findModule(matches func(Module) bool) Module { return lo.FindOrElse(Modules, Module{}, matches) }
+func findModule(matches func(Module) bool) Module {
+	module, _ := lo.Find(Modules, matches)
+	return module
+}
 
 // UpstreamJDK returns the major version of the JDK that compiled the published jars. It was established for 3.7.1
 // and 4.1.0 by reproducing their classes, and is assumed for the other releases of the same major version.

@@ -61,7 +61,9 @@ func TestPlanningTime(t *testing.T) {
 			assignments = append(assignments, replicas)
 			// The layout is one replica in each rack, so each rack without one needs a copy.
 			toConverge += racks - len(lo.UniqBy(replicas, rackOf))
-			toDrain += lo.Count(replicas, 1)
+			if slices.Contains(replicas, 1) {
+				toDrain++
+			}
 		}
 		name := fmt.Sprintf("topic-%04d", topic)
 		c.CreateAssigned(name, assignments...)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/samber/lo"
 	"github.com/stretchr/testify/require"
+	"gonum.org/v1/gonum/stat"
 
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/bench/paired"
@@ -91,7 +92,9 @@ func TestLatencyOverhead(t *testing.T) {
 			with := lo.Map(blocks["with"], value)
 			ratio, err := paired.Compare(with, without)
 			require.NoError(f, err)
-			table.Row(pause, name, int(lo.Mean(without)), int(lo.Mean(with)), int(lo.Mean(with)-lo.Mean(without)), ratio)
+			before := stat.Mean(without, nil)
+			after := stat.Mean(with, nil)
+			table.Row(pause, name, int(before), int(after), int(after-before), ratio)
 		}
 		row("latency", func(b block, _ int) float64 { return b.latency })
 		row("CPU of the leader", func(b block, _ int) float64 { return b.leaderCPU })

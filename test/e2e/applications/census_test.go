@@ -36,7 +36,7 @@ type record struct {
 type copies map[record]int
 
 func (c copies) without(other copies) copies {
-	return lo.OmitByKeys(c, lo.Keys(other))
+	return lo.PickBy(c, func(r record, _ int) bool { return !lo.HasKey(other, r) })
 }
 
 // census follows the copies of each record on the brokers' disks, whether or not the brokers run.
@@ -90,7 +90,10 @@ func (s *sites) assertCopies(step string) {
 		}
 
 		// A compacted log may need a full copy, which takes away one replica at a time.
-		allowed := lo.Ternary(t.cleanup == byCompaction, 1, 0)
+		allowed := 0
+		if t.cleanup == byCompaction {
+			allowed = 1
+		}
 		assert.LessOrEqual(s, c.deleted, allowed, "%s: copies of a record of %s that were gone at once", step, t.name)
 		assert.Zero(s, len(c.vanished), "%s: lost records of %s that were truncated without an export", step, t.name)
 		c.deleted = 0
@@ -102,7 +105,8 @@ func (s *sites) awaitAllCopies() {
 	s.Await("every broker has every record", func(collect *assert.CollectT) {
 		for _, t := range s.topics {
 			if t.cleanup != byRetention {
-				assert.Empty(collect, lo.OmitByValues(s.stableCount(t), []int{len(initialReplicas)}), t.name)
+				incomplete := lo.PickBy(s.stableCount(t), func(_ record, n int) bool { return n != len(initialReplicas) })
+				assert.Empty(collect, incomplete, t.name)
 			}
 		}
 	})

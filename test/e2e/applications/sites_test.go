@@ -69,7 +69,10 @@ const (
 func startSites(t *testing.T, sc scenario) *sites {
 	racks := map[int32]string{}
 	for _, broker := range initialReplicas {
-		racks[broker] = lo.Ternary(slices.Contains(sc.east, broker), "east", "west")
+		racks[broker] = "west"
+		if slices.Contains(sc.east, broker) {
+			racks[broker] = "east"
+		}
 	}
 
 	dir := framework.ClusterDir(t)
@@ -215,7 +218,8 @@ func (s *sites) command(code int, args ...string) {
 	s.Helper()
 	s.Converge()
 
-	exited := lo.Async(func() clitest.Result { return s.tryCommand(args...) })
+	exited := make(chan clitest.Result, 1)
+	go func() { exited <- s.tryCommand(args...) }()
 	for {
 		select {
 		case <-time.After(censusInterval):

@@ -77,7 +77,7 @@ func awaitCleaner(s *sites, topics ...string) {
 }
 
 func (s *sites) localKeys(broker int32, name string) []string {
-	return lo.MapToSlice(s.onDisk(broker, name), func(r record, _ int) string { return r.key })
+	return lo.Map(lo.Keys(s.onDisk(broker, name)), func(r record, _ int) string { return r.key })
 }
 
 // replayProfiles does not wait for the other brokers. When they return with the same lost changes, the log no longer
@@ -168,7 +168,7 @@ func (expiring) judge(s *sites) {
 	written := slices.Concat(numbered(many, inWest), numbered(few, backInEast))
 	retained := s.readKeys(metrics)
 	assert.Greater(s, len(retained), few)
-	assert.Equal(s, lo.Subset(written, -len(retained), uint(len(retained))), retained, metrics)
+	assert.Equal(s, written[max(0, len(written)-len(retained)):], retained, metrics)
 	assert.Equal(s, numbered(few, lost), s.readKeys(lostMetrics))
 }
 
@@ -249,7 +249,8 @@ func (tiered) judge(s *sites) {
 	s.assertAction(offloaded, "rewind-readers")
 
 	newest := numbered(few, lost, backInEast)
-	assert.Equal(s, newest, lo.Subset(s.readKeys(archive), -len(newest), uint(len(newest))), "the replayed records")
+	archived := s.readKeys(archive)
+	assert.Equal(s, newest, archived[max(0, len(archived)-len(newest)):], "the replayed records")
 
 	row := s.reported(offloaded)
 	assert.Positive(s, row.Loss.Records, "the lost records that were still local")

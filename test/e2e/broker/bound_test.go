@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -59,7 +58,9 @@ func TestBoundWithoutRemoteSite(t *testing.T) {
 	for _, probe := range busy {
 		f.AwaitAnswer(probe, time.Now().Add(2*time.Second), nil)
 	}
-	require.Empty(f, lo.OmitByKeys(f.ObserverState(1), []string{"generation"}), "refusals while west is there")
+	refusals := f.ObserverState(1)
+	delete(refusals, "generation")
+	require.Empty(f, refusals, "refusals while west is there")
 
 	f.Kill(3)
 	lost := time.Now()
@@ -100,7 +101,8 @@ func TestBoundWithoutRemoteSite(t *testing.T) {
 	f.Subtest("InheritedBoundExpiresOnTime", func(f framework.Fixture) {
 		require.NotEmpty(f, acknowledged(expiring), "writes to the new leader")
 		require.ErrorIs(f, firstAnswer(f, expiring, lost.Add(expiry+inFlight)), kerr.NotEnoughReplicas)
-		f.Logf("the last write was accepted %v after the loss", lo.LastOrEmpty(acknowledged(expiring)).Sent.Sub(lost))
+		accepted := acknowledged(expiring)
+		f.Logf("the last write was accepted %v after the loss", accepted[len(accepted)-1].Sent.Sub(lost))
 	})
 }
 

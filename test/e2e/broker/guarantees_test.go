@@ -123,7 +123,9 @@ func TestGuarantees(t *testing.T) {
 		f.AwaitAnswer(commits, time.Now(), kerr.NotCoordinator)
 		for name, probe := range map[string]*framework.Probe{"write": leased, "offset commit": commits} {
 			probe.Stop()
-			last := lo.LastOrEmpty(acknowledged(probe)).Sent.Sub(cut)
+			accepted := acknowledged(probe)
+			require.NotEmpty(f, accepted, name)
+			last := accepted[len(accepted)-1].Sent.Sub(cut)
 			f.Logf("the last acknowledged %s was sent %v after the cut", name, last)
 			assert.Positive(f, last, name)
 			assert.LessOrEqual(f, last, limit+rounding, name)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -111,7 +112,7 @@ func (a *applications) awaitConsumed(group string, values ...string) {
 	a.f.Helper()
 	last := values[len(values)-1]
 	a.f.Await(group+" consumes "+last, func(t *assert.CollectT) {
-		require.True(t, lo.Contains(a.values(t, consumed, group), last) || len(a.events(t, failed, group)) > 0)
+		require.True(t, slices.Contains(a.values(t, consumed, group), last) || len(a.events(t, failed, group)) > 0)
 	})
 	a.requireNoFailure()
 	require.Empty(a.f, lo.Without(values, a.values(a.f, consumed, group)...), "%s has skipped records", group)

@@ -130,7 +130,8 @@ func (s sites) requireNoReusedOffsets(topic string) {
 	s.Helper()
 	s.Await("west has skipped the lost offsets", func(t *assert.CollectT) { // a broker may be in the middle of a write
 		inEast := s.Replica(t, 1, topic)
-		lastInEast := lo.Max(lo.Keys(inEast))
+		require.NotEmpty(t, inEast)
+		lastInEast := slices.Max(lo.Keys(inEast))
 		different := lo.PickBy(s.Replica(t, 3, topic), func(offset int64, checksum uint32) bool {
 			return offset <= lastInEast && checksum != inEast[offset]
 		})

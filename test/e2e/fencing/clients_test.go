@@ -92,7 +92,10 @@ func (s sites) startClients() clients {
 	for i := range 3 {
 		name := fmt.Sprint("java-consumer-", i)
 		c.consumers[name] = s.File(name, "")
-		protocol := lo.Ternary(i == 0 && version >= "4", "consumer", "classic")
+		protocol := "classic"
+		if i == 0 && version >= "4" {
+			protocol = "consumer"
+		}
 		java = append(java, "consume "+c.consumers[name]+" group.id="+name+" group.protocol="+protocol)
 
 		name = fmt.Sprint("librdkafka-consumer-", i)

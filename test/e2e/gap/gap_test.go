@@ -151,7 +151,9 @@ func transactionsEndAfterTheGap(f framework.Fixture) {
 func remoteSegmentsHaveTheGap(f framework.Fixture) {
 	f.ConfigureTopics("local.retention.bytes", "1", tiered)
 	f.Await("the gap is only in remote storage", func(t *assert.CollectT) {
-		require.Greater(t, lo.Min(lo.Keys(f.Replica(t, west, tiered))), int64(gapEnd))
+		offsets := lo.Keys(f.Replica(t, west, tiered))
+		require.NotEmpty(t, offsets)
+		require.Greater(t, slices.Min(offsets), int64(gapEnd))
 	})
 
 	franzGo(f, tiered, eastEnd).requireExactly(f, fresh)

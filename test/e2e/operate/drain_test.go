@@ -71,7 +71,7 @@ func replaceEveryBroker(t *testing.T, mode release.Mode) {
 	o.Logf("the longest write took %s", time.Duration(traffic.LongestWait.Load()))
 
 	o.AwaitPartitions("small", "2+1", func(p localkafka.Partition) bool {
-		return lo.ElementsMatch(p.Replicas, []int32{6, 7, 8})
+		return slices.Equal(slices.Sorted(slices.Values(p.Replicas)), []int32{6, 7, 8})
 	})
 	var leaders []int32
 	for _, p := range o.Describe(o, 5, "wide").Partitions {
@@ -125,5 +125,8 @@ func (o operator) watchProtection(topic string, observers ...int32) (stop func()
 // logEnd returns the log end offset of a replica of the topic's first partition, or -1 if the broker has none.
 func (o operator) logEnd(broker int32, topic string) int64 {
 	end, err := framework.LogEnd(o.Context(), o.Cluster, broker, topic)
-	return lo.Ternary(err == nil, end, -1)
+	if err != nil {
+		return -1
+	}
+	return end
 }

@@ -3,7 +3,6 @@ package operate
 import (
 	"slices"
 
-	"github.com/samber/lo"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -15,7 +14,8 @@ import (
 // lackPermissions compares the permission check with a real authorizer. No group has a coordinator yet, as after the
 // loss of a site.
 func (o operator) lackPermissions() {
-	settings := kafka.Settings{Bootstrap: []string{o.Cluster.Node(4).Addr()}, CommandConfig: lo.LastOrEmpty(o.Connection)}
+	properties := o.Connection[len(o.Connection)-1]
+	settings := kafka.Settings{Bootstrap: []string{o.Cluster.Node(4).Addr()}, CommandConfig: properties}
 	client, err := kafka.Connect(settings, func(string) {})
 	require.NoError(o, err)
 	defer client.Close()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -86,7 +87,8 @@ func testSalvage(f framework.Fixture) {
 	configs := f.Defaults(f, 2)
 	f.Command(exit.Done, "failover", "--elect-only", "orders", "--yes", "--fenced", "--export-dir", f.TempDir())
 	notes := []string{"observer.note.recovery.0", "observer.note.failovers.0", "observer.note.incident.0"}
-	require.Equal(f, lo.OmitByKeys(configs, notes), lo.OmitByKeys(f.Defaults(f, 2), notes))
+	isSetting := func(key string, _ *string) bool { return !slices.Contains(notes, key) }
+	require.Equal(f, lo.PickBy(configs, isSetting), lo.PickBy(f.Defaults(f, 2), isSetting))
 	require.Equal(f, want, readCommitted(f, "orders", "elected"), "from the truncated observer")
 }
 

@@ -113,7 +113,10 @@ func (s *sites) dump(dir string) (records []dumped) {
 
 func (s *sites) dumpFile(path string, from int64) (records []dumped) {
 	release := cmp.Or(s.version, framework.Release)
-	class := lo.Ternary(release >= "4.3", "org.apache.kafka.tools.DumpLogSegments", "kafka.tools.DumpLogSegments")
+	class := "kafka.tools.DumpLogSegments"
+	if release >= "4.3" {
+		class = "org.apache.kafka.tools.DumpLogSegments"
+	}
 	out, err := s.Cluster.Node(s.recovered).RunTool(s.Context(), class, "--cluster-metadata-decoder", "--files", path)
 	require.NoError(s, err)
 	for _, line := range dumpedLine.FindAllStringSubmatch(out, -1) {

@@ -94,7 +94,10 @@ func start(t *testing.T, l layout) *sites {
 	s.diverged = s.replicas[len(s.replicas)-2]
 	s.east = lo.Union(s.voters[:l.controllers-l.survivors], lo.Without(s.replicas, s.west))
 	for _, id := range lo.RangeFrom[int32](1, spec.Brokers) {
-		spec.Racks[id] = lo.Ternary(slices.Contains(s.east, id), "east", "west")
+		spec.Racks[id] = "west"
+		if slices.Contains(s.east, id) {
+			spec.Racks[id] = "east"
+		}
 	}
 	if l.keepsRunning {
 		tier.Requires(t, localkafka.CanLink())
@@ -265,7 +268,10 @@ func (s *sites) returnEast() {
 		if s.survivors > 0 {
 			require.NoError(s, os.Rename(s.Path(id, quorum.LogName), filepath.Join(s.Cluster.Node(id).Dir, "old-log")))
 		} else {
-			flags := lo.Ternary(s.dynamic, []string{"--no-initial-controllers"}, nil)
+			var flags []string
+			if s.dynamic {
+				flags = []string{"--no-initial-controllers"}
+			}
 			require.NoError(s, s.Cluster.Format(s.Context(), id, flags...))
 		}
 	}

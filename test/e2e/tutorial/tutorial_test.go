@@ -4,6 +4,7 @@ package tutorial
 import (
 	"context"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -156,7 +157,7 @@ func (r *reader) missingRecords() []int {
 	defer cancel()
 
 	var values []int
-	for lo.Max(values) < acknowledged {
+	for len(values) == 0 || slices.Max(values) < acknowledged {
 		fetches := client.PollFetches(ctx)
 		require.NoError(r, fetches.Err())
 		for _, record := range fetches.Records() {
@@ -165,5 +166,5 @@ func (r *reader) missingRecords() []int {
 			values = append(values, value)
 		}
 	}
-	return lo.Without(lo.Range(acknowledged), values...)
+	return lo.Without(lo.RangeFrom(0, acknowledged), values...)
 }

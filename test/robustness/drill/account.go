@@ -93,7 +93,12 @@ func (d *drill) splitLog(p Partition, leader int32) (kept, pending []string) {
 	}
 
 	kept = d.readable(p)
-	return kept, log[lo.LastIndexOf(log, lo.LastOrEmpty(kept))+1:]
+	for i, value := range slices.Backward(log) {
+		if len(kept) > 0 && value == kept[len(kept)-1] {
+			return kept, log[i+1:]
+		}
+	}
+	return kept, log
 }
 
 func (d *drill) noticeElections(o outcome) {

@@ -111,7 +111,11 @@ func (d *drill) checkCount(truth account, subject string, claim state.Loss, part
 
 	isExact := claim.Certainty == state.Exactly
 	if claim.Records > 0 {
-		d.fire(lo.Ternary(isExact, CheckExact, CheckLowerBound))
+		check := CheckLowerBound
+		if isExact {
+			check = CheckExact
+		}
+		d.fire(check)
 	}
 	if claim.Records > countable || isExact && claim.Records < lost {
 		return fmt.Errorf("%w: %s has lost %d acknowledged records and at most %d others, not %s",

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/samber/lo"
@@ -63,7 +64,7 @@ func (r *realCluster) withClient(use func(context.Context, *kgo.Client) error) e
 
 // coordinatorsReachable avoids calls that could only time out.
 func (r *realCluster) coordinatorsReachable(topic string) bool {
-	return lo.SomeBy(lo.Range(r.layout.CoordinatorPartitions), func(i int) bool {
+	return slices.ContainsFunc(lo.RangeFrom(0, r.layout.CoordinatorPartitions), func(i int) bool {
 		_, found := r.leader(drill.Partition{Topic: topic, Index: int32(i)})
 		return found
 	})
@@ -95,7 +96,9 @@ const (
 
 func (l leaderLog) listOffset(ctx context.Context, timestamp int64) (position, error) {
 	req := kmsg.NewPtrListOffsetsRequest()
-	req.IsolationLevel = lo.Ternary[int8](l.readCommitted, 1, 0)
+	if l.readCommitted {
+		req.IsolationLevel = 1
+	}
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: l.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{
 		{Partition: l.Index, CurrentLeaderEpoch: -1, Timestamp: timestamp},
 	}}}
@@ -227,7 +230,11 @@ func (c *realConsumer) fetch(ctx context.Context, l leaderLog, at position) (rec
 		records, _, err = l.read(ctx, &at)
 	}
 	if errors.Is(err, kerr.OffsetOutOfRange) {
-		if at, err = l.listOffset(ctx, lo.Ternary[int64](c.spec.Earliest, earliest, latest)); err != nil {
+		reset := int64(latest)
+		if c.spec.Earliest {
+			reset = earliest
+		}
+		if at, err = l.listOffset(ctx, reset); err != nil {
 			return nil
 		}
 		records, _, _ = l.read(ctx, &at) // the next poll continues
@@ -279,7 +286,7 @@ func (c *realConsumer) join(ctx context.Context, client *kgo.Client) error {
 	var assignment kmsg.ConsumerMemberAssignment
 	fetch := kmsg.OffsetFetchRequest{Group: c.spec.Group}
 	for p := range c.partitions {
-		if lo.Contains(c.spec.Topics, p.Topic) {
+		if slices.Contains(c.spec.Topics, p.Topic) {
 			indexes := []int32{p.Index}
 			assignment.Topics = append(assignment.Topics,
 				kmsg.ConsumerMemberAssignmentTopic{Topic: p.Topic, Partitions: indexes})

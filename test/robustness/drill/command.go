@@ -39,7 +39,7 @@ type step struct {
 	Args []string `json:"args"`
 }
 
-func (s step) String() string { return lo.CoalesceOrEmpty(strings.Join(s.Args, " "), string(s.Kind)) }
+func (s step) String() string { return cmp.Or(strings.Join(s.Args, " "), string(s.Kind)) }
 
 func (s step) runs(commands ...string) bool {
 	return len(s.Args) > 0 && slices.Contains(commands, s.Args[0])

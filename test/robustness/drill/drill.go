@@ -251,7 +251,11 @@ func (d *drill) newRecord(key, padding string) segment.Record {
 }
 
 func (d *drill) newRecords(partitions []Partition, key, padding string) map[Partition]segment.Record {
-	return lo.SliceToMap(partitions, func(p Partition) (Partition, segment.Record) { return p, d.newRecord(key, padding) })
+	records := map[Partition]segment.Record{}
+	for _, p := range partitions {
+		records[p] = d.newRecord(key, padding)
+	}
+	return records
 }
 
 // acknowledge notes the records of some partitions, which it returns.

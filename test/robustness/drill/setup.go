@@ -101,7 +101,11 @@ func (d *drill) configureObservers() {
 		d.cluster.SetDefault(promotionKey, policy)
 	}
 	if len(d.layout.Linked) > 0 && d.vary(2, "cluster", "lease") {
-		d.cluster.SetDefault("observer.lease.ms", pick(d, "3000", lo.Ternary(d.hasSimulatedClock(), "60000", "3000")))
+		longLease := "3000"
+		if d.hasSimulatedClock() {
+			longLease = "60000"
+		}
+		d.cluster.SetDefault("observer.lease.ms", pick(d, "3000", longLease))
 	}
 	// On real brokers these take effect after a time that Settle does not wait for.
 	if !d.isSimulated() {

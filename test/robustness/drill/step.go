@@ -186,7 +186,10 @@ func (d *drill) runInterrupted(ctx context.Context, s step) (outcome, error) {
 	d.settle()
 	attempt, cancel := context.WithCancel(ctx)
 	defer cancel()
-	points := lo.Ternary(s.recovers(), 60, 10)
+	points := 10
+	if s.recovers() {
+		points = 60
+	}
 	point := d.random.IntN(1 + d.random.IntN(points)) // early points are more likely, because most commands are short
 	disarm := d.cluster.Interrupt(point, cancel)
 	o, err := d.runStep(attempt, s)

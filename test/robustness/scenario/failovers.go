@@ -134,8 +134,9 @@ func (e *Evaluation) checkOffsetGap() {
 	e.checkSiteLoss(0)
 
 	all := acked(e.History)
-	reused := lo.FindDuplicatesBy(all, func(op history.Op) [2]int64 { return [2]int64{int64(op.Partition), op.Offset} })
-	e.assert("no offset is acknowledged twice", len(reused) == 0, "%d of %d offsets reused", len(reused), len(all))
+	distinct := lo.UniqBy(all, func(op history.Op) [2]int64 { return [2]int64{int64(op.Partition), op.Offset} })
+	reused := len(all) - len(distinct)
+	e.assert("no offset is acknowledged twice", reused == 0, "%d of %d offsets reused", reused, len(all))
 
 	written := len(ackedOf(e.History, inWest))
 	received := total(e.History, resumedMark)
@@ -251,7 +252,10 @@ func (e *Evaluation) checkRoamingProducer() {
 
 	// A record that east has appended but not acknowledged is both retried in west and replayed.
 	_, displaced := check.Recovered(e.History)
-	lastInEast := lo.Max(lo.Map(displaced, func(op history.Op, _ int) float64 { return op.End }))
+	var lastInEast float64
+	for _, op := range displaced {
+		lastInEast = max(lastInEast, op.End)
+	}
 	wasInFlight := func(op history.Op) bool { return op.Start < lastInEast+rpoSlack && op.End > lastInEast }
 	duplicated := check.Duplicated(e.History)
 	e.assert("only records that were in flight when east stopped are duplicated", lo.EveryBy(duplicated, wasInFlight),

@@ -156,7 +156,10 @@ func (e *Evaluation) measureFailover(bound float64) {
 
 		next, _ := slices.BinarySearch(acks[s.ID], s.From)
 		hasResumed := next < len(acks[s.ID])
-		recovered := lo.NthOr(acks[s.ID], next, end)
+		recovered := end
+		if hasResumed {
+			recovered = acks[s.ID][next]
+		}
 		unfiltered = append(unfiltered, recovered-last.At)
 		if live < e.Plan.MinISR || leaderFails {
 			continue

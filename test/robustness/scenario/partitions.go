@@ -99,7 +99,10 @@ func partitionScenarios() []Scenario {
 }
 
 func needsThreeControllers(p Plan) string {
-	return lo.Ternary(p.Mode == release.ZK, "the lab has only one ZooKeeper server", "")
+	if p.Mode == release.ZK {
+		return "the lab has only one ZooKeeper server"
+	}
+	return ""
 }
 
 // twoLinkedSites puts east behind the link, with some of the three controllers.
@@ -260,7 +263,10 @@ func (e *Evaluation) checkSiteLoss(bound time.Duration) {
 	firstInWest := slices.MinFunc(bySite[inWest], byEnd).End
 	e.assert("only one site acknowledges at a time", lastInEast < firstInWest,
 		"east until %.0f ms, west from %.0f ms", lastInEast, firstInWest)
-	limit := lo.Ternary(bound > 0, float64(bound.Milliseconds()+rpoSlack), 0)
+	limit := 0.0
+	if bound > 0 {
+		limit = float64(bound.Milliseconds() + rpoSlack)
+	}
 	e.measure(RPO, lastInEast-slices.MinFunc(displaced, byEnd).End, limit)
 	e.measure(RTO, firstInWest-cuts[0].Fault.Began, 0)
 }

@@ -91,7 +91,7 @@ func (f PartitionsError) Error() string { return f.Unwrap().Error() }
 
 // Unwrap returns the error of the first partition.
 func (f PartitionsError) Unwrap() error {
-	first := lo.MinBy(lo.Keys(f), func(a, b Origin) bool { return a.Key() < b.Key() })
+	first := slices.MinFunc(lo.Keys(f), func(a, b Origin) int { return cmp.Compare(a.Key(), b.Key()) })
 	return fmt.Errorf("export %s: %w", first, f[first])
 }
 

@@ -273,7 +273,10 @@ func (r *partitionReplay) findCopies(ctx context.Context, x *index, from int64) 
 func (r *partitionReplay) readOriginal(ctx context.Context, from int64, visit visitor) error {
 	hasCopies := slices.ContainsFunc(r.known(), func(t Tail) bool { return t.Restored.Until > 0 })
 	isLimited := r.limit > 0 && !hasCopies
-	exportEnd := lo.MaxBy(r.segments, func(a, b Segment) bool { return a.Until > b.Until }).Until
+	var exportEnd int64
+	for _, segment := range r.segments {
+		exportEnd = max(exportEnd, segment.Until)
+	}
 
 	left := r.limit
 	return r.original.Read(ctx, from, r.original.End, func(b recordbatch.Batch) error {

@@ -256,7 +256,7 @@ func (s *Segment) loadManifest(path string) error {
 
 // IDs returns the distinct [Segment.ID] values.
 func (e Export) IDs() []string {
-	return lo.UniqMap(e.Segments, func(s Segment, _ int) string { return s.ID() })
+	return lo.Uniq(lo.Map(e.Segments, func(s Segment, _ int) string { return s.ID() }))
 }
 
 // normalize sorts the segments, and drops empty and repeated ones.

@@ -16,8 +16,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/samber/lo"
-
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/kafka/recordbatch"
 	"observer-patch/internal/errkind"
@@ -166,7 +164,7 @@ func (l *metadataLog) readSnapshot(path string) error {
 		}
 	}
 
-	if lo.LastOrEmpty(controls) != snapshotFooterControl {
+	if len(controls) == 0 || controls[len(controls)-1] != snapshotFooterControl {
 		return errors.New("the snapshot has no footer")
 	}
 	return nil
@@ -212,7 +210,7 @@ func (l *metadataLog) readSegment(path string, snapshot Position, isLast bool) e
 		if err != nil {
 			return err
 		}
-		beginsEpoch := lo.FirstOrEmpty(controls) == leaderChangeControl // every Raft leader writes that record first
+		beginsEpoch := len(controls) > 0 && controls[0] == leaderChangeControl // every Raft leader writes that record first
 		if epoch > l.end.Epoch && l.end.Offset > 0 && !beginsEpoch {
 			return fmt.Errorf("a batch in epoch %d follows %s without a change of the leader", epoch, l.end)
 		}

@@ -175,7 +175,9 @@ func (r *Recovery) readSources(copies []string) (err error) {
 		}
 	}
 
-	r.newest = lo.MaxBy(r.sources, func(a, b *source) bool { return a.origin.End.Compare(b.origin.End) > 0 })
+	if len(r.sources) > 0 {
+		r.newest = slices.MaxFunc(r.sources, func(a, b *source) int { return a.origin.End.Compare(b.origin.End) })
+	}
 	if r.newest == nil || len(r.newest.log.records) == 0 {
 		return errkind.Refused.Errorf("%s has no metadata; %s", n.dir, howToCopy("a surviving broker"))
 	}

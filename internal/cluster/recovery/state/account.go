@@ -204,7 +204,7 @@ func sightingOf(s *kafka.Snapshot, f kafka.SavedRecords) (seen Sighting, topicEx
 // sightings returns the lost records that unsettled saved files and diverged replicas have.
 func sightings(s *kafka.Snapshot, settled Settled) []Sighting {
 	var all []Sighting
-	for _, f := range lo.Flatten(lo.Values(unsettled(s, settled))) {
+	for _, f := range slices.Concat(lo.Values(unsettled(s, settled))...) {
 		if seen, exists := sightingOf(s, f); exists {
 			all = append(all, seen)
 		}

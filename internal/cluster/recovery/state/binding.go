@@ -70,7 +70,11 @@ func (all digests) bind(state *State) *boundState {
 
 // resolve is the inverse of bind, for a valid note. It adds the placeholders of unseen topics.
 func (all digests) resolve(bound *boundState) *State {
-	names := lo.Invert(all)
+	names := map[digest]string{}
+	for name, d := range all {
+		names[d] = name
+	}
+
 	return new(bound.renamed(func(reference string) string {
 		d, _ := bound.lookUp(reference)
 		if name, seen := names[d]; seen {

@@ -97,7 +97,7 @@ func merge(ranges []kafka.OffsetRange) []kafka.OffsetRange {
 func (c OffsetCheck) Findings() []string {
 	var lines []string
 	if len(c.Reused) > 0 {
-		names := lo.UniqMap(c.Reused, func(r ReusedOffsets, _ int) string { return r.PartitionID.String() })
+		names := lo.Uniq(lo.Map(c.Reused, func(r ReusedOffsets, _ int) string { return r.PartitionID.String() }))
 		lines = append(lines, "New records reuse lost offsets of "+textutil.JoinFirst(names)+
 			". The incident report says where readers with their own offsets must resume.")
 	}

@@ -165,8 +165,8 @@ func (in *Incident) Find(name, id string) History { return in.Topics[topicKey(na
 // Add returns the loss of a topic in the latest incident, and begins one if there is none.
 func (in *Incident) Add(s *kafka.Snapshot, name, id string) *TopicLoss {
 	history := in.Find(name, id)
-	if last, found := lo.Last(history); found && last.Incident == in.Number {
-		return last
+	if n := len(history); n > 0 && history[n-1].Incident == in.Number {
+		return history[n-1]
 	}
 
 	loss := &TopicLoss{Topic: name, TopicID: id, Incident: in.Number, Since: in.Began, AfterLoss: in.AfterLoss}
@@ -204,7 +204,7 @@ func (in *Incident) FirstReused(t *kafka.Topic, partition int32) int64 {
 
 // Sorted returns the losses by topic name, and those of one name from the oldest on.
 func (in *Incident) Sorted() []*TopicLoss {
-	losses := lo.Flatten(lo.Values(in.Topics))
+	losses := slices.Concat(lo.Values(in.Topics)...)
 	slices.SortFunc(losses, func(a, b *TopicLoss) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Incident, b.Incident), cmp.Compare(a.TopicID, b.TopicID))
 	})

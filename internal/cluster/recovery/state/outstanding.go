@@ -75,7 +75,7 @@ func Assess(s *kafka.Snapshot) (*Outstanding, error) {
 
 // Outstanding compares the state with a snapshot from [kafka.Client.Inspect].
 func (state *State) Outstanding(s *kafka.Snapshot, settled Settled) *Outstanding {
-	stale := lo.UniqMap(state.StaleReplicas(s), func(r Replica, _ int) int32 { return r.Broker })
+	stale := lo.Uniq(lo.Map(state.StaleReplicas(s), func(r Replica, _ int) int32 { return r.Broker }))
 	return &Outstanding{
 		Phase:              state.Phase,
 		Stale:              slices.Sorted(slices.Values(stale)),

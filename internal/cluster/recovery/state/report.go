@@ -131,10 +131,12 @@ func (in *Incident) Report(s *kafka.Snapshot, open *State, settled Settled) (*Re
 
 	locations := in.Exports.Locations()
 	for _, loss := range all.Sorted() {
-		isLatest := loss == lo.LastOrEmpty(all.Find(loss.Topic, loss.TopicID))
+		history := all.Find(loss.Topic, loss.TopicID)
+		isLatest := len(history) > 0 && loss == history[len(history)-1]
 		hasUnexported := isLatest && lo.HasKey(unexported, loss.Topic)
 		row := newRow(s, loss, open, hasUnexported)
-		row.Locations = lo.Compact(lo.UniqMap(loss.Segments(), func(id string, _ int) string { return locations[id] }))
+		places := lo.Map(loss.Segments(), func(id string, _ int) string { return locations[id] })
+		row.Locations = lo.Without(lo.Uniq(places), "")
 		row.Actions = row.actions(in.Streams)
 		report.Topics = append(report.Topics, row)
 		if row.Incident == report.Incident {
@@ -210,8 +212,13 @@ func newRow(s *kafka.Snapshot, loss *TopicLoss, open *State, hasUnexported bool)
 	}
 
 	for _, tail := range loss.Tails {
-		row.Oldest = lo.Earliest(lo.Compact([]time.Time{row.Oldest, tail.Oldest})...)
-		row.Newest = lo.Latest(row.Newest, tail.Newest)
+		isOlder := row.Oldest.IsZero() || tail.Oldest.Before(row.Oldest)
+		if isOlder && !tail.Oldest.IsZero() {
+			row.Oldest = tail.Oldest
+		}
+		if tail.Newest.After(row.Newest) {
+			row.Newest = tail.Newest
+		}
 		row.Decision = cmp.Or(tail.Decision, row.Decision)
 	}
 

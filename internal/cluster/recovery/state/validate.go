@@ -61,7 +61,7 @@ func (bound *boundState) Validate() error {
 		v.ids(d.Original...)
 		keepsReplicas := len(d.Temporary) > 0 && lo.Every(d.Original, d.Temporary)
 		v.requiref(keepsReplicas, "a rollback from %v to %v would remove replicas", d.Temporary, d.Original)
-		v.requiref(len(lo.FindDuplicates(d.Original)) == 0, "the assignment %v repeats a broker", d.Original)
+		v.requiref(len(lo.Uniq(d.Original)) == len(d.Original), "the assignment %v repeats a broker", d.Original)
 	}
 	for _, m := range bound.MinISR {
 		v.requiref(1 <= m.Lowered && m.Lowered <= m.Original,
@@ -167,7 +167,9 @@ func (v *validator) settings(overrides []ConfigOverride, allowed ...kafka.Settin
 }
 
 func (v *validator) ids(ids ...int32) {
-	v.requiref(lo.Min(ids) >= 0, "%d is not the number of a broker or a partition", lo.Min(ids))
+	for _, id := range ids {
+		v.requiref(id >= 0, "%d is not the number of a broker or a partition", id)
+	}
 }
 
 func (v *validator) offsets(partition int32, offsets ...int64) {

@@ -62,11 +62,15 @@ func (o Open) markerEpoch() int16 {
 
 // PartitionsOf returns the distinct partitions of the transactions.
 func PartitionsOf(open []Open) []kafka.PartitionID {
-	return lo.UniqMap(open, func(o Open, _ int) kafka.PartitionID { return o.PartitionID })
+	return lo.Uniq(lo.Map(open, func(o Open, _ int) kafka.PartitionID { return o.PartitionID }))
 }
 
 func byTopic(ids []kafka.PartitionID) map[string][]int32 {
-	return lo.GroupByMap(ids, func(id kafka.PartitionID) (string, int32) { return id.Topic, id.Partition })
+	partitions := map[string][]int32{}
+	for _, id := range ids {
+		partitions[id.Topic] = append(partitions[id.Topic], id.Partition)
+	}
+	return partitions
 }
 
 // Search finds open transactions.
