@@ -15,25 +15,13 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
+// TestUntrustedNotes in package state has what makes a note bad.
 func TestABadNoteChangesNothingAndHasAWayOut(t *testing.T) {
-	const recovery = `recovery {"topics":"AAAAAAAA",`
 	for name, note := range map[string]string{
-		"a newer version":       `recovery v2:{}`,
-		"a newer field":         recovery + `"future":1}`,
-		"a newer phase":         recovery + `"phase":"future"}`,
-		"a topic without an ID": recovery + `"truncationOffsets":{"orders":{"0":1}}}`,
-		"a negative offset":     recovery + `"rewinds":{"offsets":{"#0":{"0":-2}}}}`,
-		"a removal of replicas": recovery +
-			`"temporaryOverrides":{"assignments":[{"key":{"topic":"#0"},"original":[1],"temporary":[1,2,3,4]}]}}`,
-		"a lower min ISR":      recovery + `"minIsr":[{"topic":"#0","original":1,"lowered":2}]}`,
-		"a foreign setting":    recovery + `"temporaryOverrides":{"config":[{"key":"log.retention.ms","original":"1"}]}}`,
-		"a lifted bound":       recovery + `"maxLag":[{"key":"observer.max.lag.ms","temporary":"5000"}]}`,
-		"a relative path":      recovery + `"exports":[{"dir":"../etc"}]}`,
-		"an escape sequence":   recovery + `"exports":[{"dir":"/a","host":"\u001b[2J"}]}`,
-		"a flag in the advice": recovery + `"phase":"electing","running":{"selection":["--fenced"]}}`,
-		"a null loss":          `incident {"topics":{"x":null}}`,
-		"a path as a topic":    `incident {"topics":{"x":{"topic":"../a","topicId":"x"}}}`,
-		"newer settled files":  `settled v2:[]`,
+		"a newer version":     `recovery v2:{}`,
+		"a relative path":     `recovery {"exports":[{"dir":"../etc"}]}`,
+		"a null loss":         `incident {"topics":{"x":null}}`,
+		"newer settled files": `settled v2:[]`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {

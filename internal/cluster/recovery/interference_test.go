@@ -11,7 +11,6 @@ import (
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery"
-	"observer-patch/internal/cluster/recovery/group"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/errkind"
 	"observer-patch/test/fakekafka"
@@ -58,19 +57,6 @@ func TestAWriteOffDoesNotGiveUpTheTransactions(t *testing.T) {
 		c.Start(east...)
 		assert.Nil(c.t, c.run(salvage).Recovery)
 		assert.Equal(c.t, c.acknowledged, c.committed())
-	})
-}
-
-// Kafka keeps the commits of a topic that is deleted while their coordinator is offline.
-func TestCommitsOfADeletedTopicAreLeftAlone(t *testing.T) {
-	withSites(t, func(c *sites) {
-		before := c.inspect()
-		c.CreateTopic("deleted", 1, 1, 2, 3, 4)
-		require.NoError(c.t, c.CommitOffset("billing", "deleted", 0, 8, -1))
-		repair := group.Repair{Resume: func(kafka.PartitionID, int64) (int64, bool) { return 0, true }}
-		result, err := repair.Apply(c.t.Context(), kafka.NewClient(c.Cluster), before)
-		require.NoError(c.t, err)
-		assert.Empty(c.t, result.Changes)
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery"
 	"observer-patch/test/fakekafka"
 )
 
@@ -40,5 +41,19 @@ func TestFullCopiesDoNotBlockEachOther(t *testing.T) {
 
 		c.requireRecovered()
 		require.Empty(t, c.TopicConfigs(orders))
+	})
+}
+
+// Under a bound on the RPO, no write succeeds until an observer has caught up. That includes a replay.
+func TestASalvageWaitsForTheReplicasThatWritesNeed(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.loseTail(3)
+		c.write(40)
+		c.SetDefault("observer.max.lag.ms", "1000")
+		require.False(c.t, c.AcceptsWrites(1, orders, 0))
+
+		c.run(salvageWith(recovery.SalvageOptions{Decisions: replayAll, Rate: 100}))
+
+		c.requireRecovered()
 	})
 }

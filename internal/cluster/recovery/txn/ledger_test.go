@@ -75,6 +75,9 @@ func TestOutcome(t *testing.T) {
 	bumped := ended(100, Committed)[1:2]
 	bumped[0].epoch = 1
 	bumped[0].version = 2
+	initialized := []record{{state: kmsg.TransactionStateEmpty, start: -1}}
+	slow := ended(100, Committed)
+	slow[2].at = 5000
 	tests := []struct {
 		name string
 		log  [][]record
@@ -109,6 +112,19 @@ func TestOutcome(t *testing.T) {
 			compacted: true,
 			open:      after(160, Committed),
 			want:      Committed,
+		},
+		{
+			name:      "compaction has kept the beginning of the epoch",
+			log:       [][]record{initialized, ended(100, Committed)},
+			compacted: true,
+			open:      first,
+			want:      Committed,
+		},
+		{
+			name: "the previous marker was written seconds after its decision",
+			log:  [][]record{slow, ended(5100, Aborted), ended(5200, Committed)},
+			open: after(4990, Committed),
+			want: Aborted,
 		},
 		{name: "the decision has bumped the epoch", log: [][]record{bumped}, open: first, want: Committed},
 		{name: "another epoch", log: mixed, open: Transaction{FirstOfEpoch: true, ProducerEpoch: 1}, want: Unknown},

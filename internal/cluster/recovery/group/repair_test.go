@@ -1,0 +1,296 @@
+package group_test
+
+import (
+	"sync"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery/group"
+	"observer-patch/internal/cluster/safety"
+	"observer-patch/test/fakekafka"
+	"observer-patch/test/framework/kafkatest"
+)
+
+// survivors is the number of records that orders has kept. The topic audit has lost none.
+const survivors = 5
+
+var billing = group.Key{Group: "billing", PartitionID: kafka.PartitionID{Topic: "orders"}}
+
+// cluster has eight records in each topic. Brokers 2 and 3 store the offsets.
+type cluster struct {
+	*fakekafka.Cluster
+	t      *testing.T
+	client *kafka.Client
+}
+
+func run(t *testing.T, name string, test func(*cluster)) {
+	t.Run(name, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			c := fakekafka.New(fakekafka.Spec{Racks: []string{"a", "b", "c"}})
+			c.CreateTopic(group.OffsetsTopic, 1, 2, 3)
+			for _, topic := range []string{"orders", "audit"} {
+				c.CreateTopic(topic, 1, 1)
+				require.Len(t, c.Write(topic, 8), 8)
+			}
+			test(&cluster{Cluster: c, t: t, client: kafka.NewClient(c)})
+		})
+	})
+}
+
+func resume(id kafka.PartitionID, offset int64) (int64, bool) {
+	return min(offset, survivors), id.Topic == "orders"
+}
+
+func (c *cluster) snapshot() *kafka.Snapshot {
+	s, err := c.client.Snapshot(c.t.Context())
+	require.NoError(c.t, err)
+	return s
+}
+
+func (c *cluster) apply(repair group.Repair) group.Result {
+	repair.Resume = resume
+	result, err := repair.Apply(c.t.Context(), c.client, c.snapshot())
+	require.NoError(c.t, err)
+	return result
+}
+
+func (c *cluster) edit(edit func(kmsg.Response)) {
+	c.client = kafka.NewClient(kafkatest.EditResponses(c.Cluster, edit))
+}
+
+func (c *cluster) commit(topic string, offset int64) {
+	require.NoError(c.t, c.CommitOffset("billing", topic, 0, offset, -1))
+}
+
+// join gives billing a member, which reads all of a topic and commits nothing.
+func (c *cluster) join(topic, protocol string) *fakekafka.Consumer {
+	member := c.NewConsumer(fakekafka.ConsumerSpec{
+		Group:            "billing",
+		Topics:           []string{topic},
+		ConsumerProtocol: protocol == "consumer",
+	})
+	member.Poll()
+	return member
+}
+
+func before[R kmsg.Request](c *cluster, act func()) {
+	c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+		if _, matches := req.(R); matches {
+			act()
+		}
+		return nil
+	})
+}
+
+// The rules are in "Groups and transactions" of docs/reference/recovery-rules.md.
+func TestApply(t *testing.T) {
+	tests := []struct {
+		name   string
+		repair group.Repair
+		topic  string
+		// member is the group.protocol of the group's member, if it has one.
+		member          string
+		committed, want int64
+		evicted         int
+	}{
+		{name: "a commit beyond the surviving log goes back", topic: "orders", committed: 8, want: survivors},
+		{name: "an earlier commit stays", topic: "orders", committed: 3, want: 3},
+		{name: "a classic member is removed", topic: "orders", member: "classic", committed: 8, want: survivors, evicted: 1},
+		{name: "so is one of KIP-848", topic: "orders", member: "consumer", committed: 8, want: survivors, evicted: 1},
+		{
+			name:      "a member may have read beyond its commit",
+			topic:     "orders",
+			member:    "classic",
+			committed: 3,
+			want:      3,
+			evicted:   1,
+		},
+		{name: "a reader of another topic is undisturbed", topic: "audit", member: "classic", committed: 8, want: 8},
+		{name: "an exempt group", repair: group.Repair{Skip: []string{"billing"}}, topic: "orders", committed: 8, want: 8},
+		{
+			name:      "a busy group, if only idle ones are to change",
+			repair:    group.Repair{OnlyIdle: true},
+			topic:     "orders",
+			member:    "classic",
+			committed: 8,
+			want:      8,
+		},
+	}
+	for _, test := range tests {
+		run(t, test.name, func(c *cluster) {
+			c.commit(test.topic, test.committed)
+			if test.member != "" {
+				c.join(test.topic, test.member)
+			}
+
+			result := c.apply(test.repair)
+
+			assert.Equal(c.t, test.want, c.CommittedOffset("billing", test.topic, 0))
+			assert.Equal(c.t, test.want != test.committed, result.Groups() == 1)
+			assert.Equal(c.t, test.evicted, result.Evicted)
+			assert.Empty(c.t, result.Failed)
+		})
+	}
+}
+
+func TestApplyWhileTheGroupWorks(t *testing.T) {
+	run(t, "a member commits just before its removal", func(c *cluster) {
+		c.commit("orders", 3)
+		member := c.join("orders", "classic")
+		before[*kmsg.LeaveGroupRequest](c, func() { assert.NoError(c.t, member.Commit()) })
+
+		result := c.apply(group.Repair{})
+
+		assert.Equal(c.t, []group.Change{{Key: billing, From: kafka.Known[int64](8), To: survivors}}, result.Changes)
+		assert.Equal(c.t, group.Commits{billing: {Offset: 3}}, result.Found)
+	})
+
+	run(t, "a member rejoins once", func(c *cluster) {
+		c.commit("orders", 8)
+		before[*kmsg.OffsetCommitRequest](c, sync.OnceFunc(func() { c.join("orders", "classic") }))
+
+		assert.Equal(c.t, 1, c.apply(group.Repair{}).Evicted)
+		assert.EqualValues(c.t, survivors, c.CommittedOffset("billing", "orders", 0))
+	})
+
+	run(t, "a member keeps rejoining", func(c *cluster) {
+		c.commit("orders", 8)
+		require.NoError(c.t, c.CommitOffset("shipping", "orders", 0, 8, -1))
+		member := c.join("orders", "classic")
+		before[*kmsg.OffsetCommitRequest](c, func() { member.Poll() })
+
+		result := c.apply(group.Repair{})
+
+		assert.Contains(c.t, result.Failed, "billing")
+		assert.Equal(c.t, []string{"shipping"}, result.Repaired)
+	})
+
+	run(t, "an open transaction has the group's first commit", func(c *cluster) {
+		c.apply(group.Repair{Pending: group.Commits{billing: {Offset: 8}}})
+
+		assert.EqualValues(c.t, survivors, c.CommittedOffset("billing", "orders", 0))
+	})
+}
+
+func TestNothingIsCommitted(t *testing.T) {
+	run(t, "by a plan", func(c *cluster) {
+		c.commit("orders", 8)
+
+		result, err := group.Repair{Resume: resume}.Plan(c.t.Context(), c.client, c.snapshot())
+
+		require.NoError(c.t, err)
+		assert.Len(c.t, result.Changes, 1)
+		assert.EqualValues(c.t, 8, c.CommittedOffset("billing", "orders", 0))
+	})
+
+	run(t, "in a cluster that never had a group", func(c *cluster) {
+		c.DeleteTopic(group.OffsetsTopic)
+
+		assert.Empty(c.t, c.apply(group.Repair{}).Changes)
+	})
+
+	run(t, "to a coordinator below min.insync.replicas", func(c *cluster) {
+		c.commit("orders", 8)
+		c.Kill(3)
+
+		result := c.apply(group.Repair{Pending: group.Commits{billing: {Offset: 8}}})
+
+		assert.Equal(c.t, 1, result.Unavailable)
+		assert.Empty(c.t, result.Repaired)
+		assert.Empty(c.t, result.Failed)
+	})
+
+	run(t, "for a share group", func(c *cluster) {
+		c.commit("orders", 8)
+		c.edit(kafkatest.On(func(r *kmsg.ListGroupsResponse) { r.Groups[0].GroupType = "share" }))
+
+		assert.Empty(c.t, c.apply(group.Repair{}).Changes)
+	})
+
+	// Kafka keeps the commits of a topic that is deleted while their coordinator is offline.
+	run(t, "for a deleted topic", func(c *cluster) {
+		c.commit("orders", 8)
+		withoutOrders, err := c.client.Snapshot(c.t.Context(), group.OffsetsTopic)
+		require.NoError(c.t, err)
+
+		result, err := group.Repair{Resume: resume}.Apply(c.t.Context(), c.client, withoutOrders)
+
+		require.NoError(c.t, err)
+		assert.Empty(c.t, result.Changes)
+	})
+}
+
+func TestAnswersOfTheCoordinator(t *testing.T) {
+	denied := kerr.GroupAuthorizationFailed.Code
+	onOffsets := func(edit func(*kmsg.OffsetFetchResponseGroupTopic)) func(kmsg.Response) {
+		return kafkatest.On(func(r *kmsg.OffsetFetchResponse) {
+			for i := range r.Groups[0].Topics {
+				edit(&r.Groups[0].Topics[i])
+			}
+		})
+	}
+	tests := []struct {
+		name string
+		edit func(kmsg.Response)
+		// err ends the whole repair, and failure only that of the group.
+		err     error
+		failure string
+	}{
+		{name: "topic IDs in place of names", edit: onOffsets(func(t *kmsg.OffsetFetchResponseGroupTopic) { t.Topic = "" })},
+		{
+			name: "topic names without IDs",
+			edit: onOffsets(func(t *kmsg.OffsetFetchResponseGroupTopic) { clear(t.TopicID[:]) }),
+		},
+		{
+			name: "the member has left by itself",
+			edit: kafkatest.On(func(r *kmsg.LeaveGroupResponse) { r.Members[0].ErrorCode = kerr.UnknownMemberID.Code }),
+		},
+		{
+			name: "the groups are never loaded",
+			edit: kafkatest.On(func(r *kmsg.OffsetFetchResponse) {
+				r.Groups[0].ErrorCode = kerr.CoordinatorLoadInProgress.Code
+			}),
+			err: safety.ErrTimeout,
+		},
+		{
+			name: "the groups cannot be listed",
+			edit: kafkatest.On(func(r *kmsg.ListGroupsResponse) { r.ErrorCode = denied }),
+			err:  kerr.GroupAuthorizationFailed,
+		},
+		{
+			name:    "an offset cannot be read",
+			edit:    onOffsets(func(t *kmsg.OffsetFetchResponseGroupTopic) { t.Partitions[0].ErrorCode = denied }),
+			failure: "GROUP_AUTHORIZATION_FAILED",
+		},
+		{
+			name:    "the member cannot be removed",
+			edit:    kafkatest.On(func(r *kmsg.LeaveGroupResponse) { r.ErrorCode = denied }),
+			failure: "GROUP_AUTHORIZATION_FAILED",
+		},
+		{
+			name:    "a rebalance never ends",
+			edit:    kafkatest.On(func(r *kmsg.DescribeGroupsResponse) { r.Groups[0].State = "PreparingRebalance" }),
+			failure: "rejoin",
+		},
+	}
+	for _, test := range tests {
+		run(t, test.name, func(c *cluster) {
+			c.commit("orders", 8)
+			c.join("orders", "classic")
+			c.edit(test.edit)
+
+			result, err := group.Repair{Resume: resume}.Apply(c.t.Context(), c.client, c.snapshot())
+
+			require.ErrorIs(c.t, err, test.err)
+			assert.Contains(c.t, result.Failed["billing"], test.failure)
+			rewound := c.CommittedOffset("billing", "orders", 0) == survivors
+			assert.Equal(c.t, test.err == nil && test.failure == "", rewound)
+		})
+	}
+}

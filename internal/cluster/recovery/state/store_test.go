@@ -1,0 +1,104 @@
+package state_test
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/test/fakekafka"
+	"observer-patch/test/framework/kafkatest"
+)
+
+func openStore(t *testing.T, c *fakekafka.Cluster) *state.Store {
+	client := kafka.NewClient(c)
+	s, err := client.Inspect(t.Context())
+	require.NoError(t, err)
+
+	store, err := state.Open(client, s)
+	require.NoError(t, err)
+	return store
+}
+
+func TestStore(t *testing.T) {
+	run := func(name string, test func(*testing.T, *fakekafka.Cluster)) {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := fakekafka.New(fakekafka.Spec{Racks: []string{"a", "b"}})
+				c.CreateTopic("orders", 1, 1, 2)
+				test(t, c)
+			})
+		})
+	}
+
+	run("another machine resumes what was saved", func(t *testing.T, c *fakekafka.Cluster) {
+		first := openStore(t, c)
+		first.State.RequireRewind(orders, 100)
+		first.Incident = incidentWith(state.TopicLoss{Tails: exported("")})
+		first.Settled.Add(1, savedTail)
+		c.Kill(2)
+		require.NoError(t, first.Save(t.Context()))
+
+		second := openStore(t, c)
+
+		assert.Equal(t, first.State, second.State)
+		assert.Equal(t, first.Incident, second.Incident)
+		assert.Equal(t, first.Settled, second.Settled)
+	})
+
+	run("a recovery without a loss leaves nothing behind", func(t *testing.T, c *fakekafka.Cluster) {
+		c.SetDefault(state.QuorumRecoveredKey, "2000-01-01T00:00:00Z")
+		store := openStore(t, c)
+		store.Incident.Number = 1
+		require.NoError(t, store.Save(t.Context()))
+
+		require.NoError(t, store.Close(t.Context()))
+
+		assert.Empty(t, c.Defaults())
+	})
+
+	run("a later run takes over", func(t *testing.T, c *fakekafka.Cluster) {
+		first := openStore(t, c)
+		require.NoError(t, first.Save(t.Context()))
+		second := openStore(t, c)
+
+		err := first.Exclusively(t.Context(), func(ctx context.Context) error {
+			assert.NoError(t, second.Save(t.Context()))
+			select {
+			case <-ctx.Done():
+			case <-time.After(time.Second):
+				t.Error("the first run works on when the second may begin")
+			}
+			return nil
+		})
+
+		assert.ErrorIs(t, err, state.ErrTakenOver)
+		assert.ErrorIs(t, first.Save(t.Context()), state.ErrTakenOver)
+	})
+
+	run("a run at its prompt overwrites no decision", func(t *testing.T, c *fakekafka.Cluster) {
+		waiting := openStore(t, c)
+		deciding := openStore(t, c)
+		deciding.Incident = incidentWith(state.TopicLoss{Tails: exported(state.Kept)})
+		require.NoError(t, deciding.Close(t.Context()))
+
+		assert.ErrorIs(t, waiting.Save(t.Context()), state.ErrTakenOver)
+	})
+}
+
+// ZooKeeper keeps all cluster defaults in one node of at most 1 MB (jute.maxbuffer).
+func TestCheckForeseesTheLimitOfZooKeeper(t *testing.T) {
+	s := kafkatest.Snapshot(t, eastAway+"\n zookeeper")
+	store, err := state.Open(nil, s)
+	require.NoError(t, err)
+	record := func(open *state.State, _ *state.Incident) { open.RequireRewind(orders, 100) }
+
+	assert.NoError(t, store.Check(s, record, nil, 1000))
+	assert.ErrorAs(t, store.Check(s, record, nil, 1<<20), new(*kafka.CapacityError))
+	assert.Empty(t, store.State.Rewinds, "a check changes nothing")
+}

@@ -1,0 +1,84 @@
+package state_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery/state"
+)
+
+// Anybody with ALTER_CONFIGS on the cluster can write a note, and an administrator's run then acts on it.
+func TestUntrustedNotes(t *testing.T) {
+	recovery := func(fields string) map[string]string {
+		return map[string]string{"observer.note.recovery.0": `{"topics":"AAAAAAAA",` + fields + `}`}
+	}
+	running := func(fields string) map[string]string {
+		return recovery(`"phase":"electing","running":{` + fields + `}`)
+	}
+	rollback := func(fields string) map[string]string {
+		return recovery(`"temporaryOverrides":{"assignments":[{"key":{"topic":"#0"},` + fields + `}]}`)
+	}
+	history := func(losses string) map[string]string {
+		return map[string]string{"observer.note.incident.0": `{"topics":{"x":` + losses + `}}`}
+	}
+	loss := func(fields string) map[string]string { return history(`[{"topic":"a","topicId":"x",` + fields + `}]`) }
+
+	tests := []struct {
+		name string
+		note map[string]string
+		want string
+	}{
+		{name: "a newer field", note: recovery(`"future":1`), want: "newer observer-patch"},
+		{name: "a newer phase", note: recovery(`"phase":"future"`), want: "newer observer-patch"},
+		{name: "an election without its command", note: recovery(`"phase":"electing"`), want: "contradicts"},
+		{name: "a topic without an ID", note: recovery(`"truncationOffsets":{"orders":{"0":1}}`), want: "no ID"},
+		{name: "a reference beyond the topics", note: recovery(`"truncationOffsets":{"#1":{"0":1}}`), want: "no ID"},
+		{name: "a negative offset", note: recovery(`"rewinds":{"offsets":{"#0":{"0":-2}}}`), want: "-2 is not an offset"},
+		{name: "an epoch beyond 32 bits", note: recovery(`"epochs":{"#0":{"0":2147483648}}`), want: "not a leader epoch"},
+		{name: "a negative broker", note: recovery(`"brokers":[-1]`), want: "-1 is not the number"},
+		{name: "a removal of replicas", note: rollback(`"original":[1],"temporary":[1,2]`), want: "would remove replicas"},
+		{name: "a repeated replica", note: rollback(`"original":[1,1],"temporary":[1]`), want: "repeats a broker"},
+		{name: "a lower min ISR", note: recovery(`"minIsr":[{"topic":"#0","original":1,"lowered":2}]`), want: "from 1 to 2"},
+		{
+			name: "a foreign setting",
+			note: recovery(`"temporaryOverrides":{"config":[{"key":"log.retention.ms","original":"1"}]}`),
+			want: "no recovery changes",
+		},
+		{
+			name: "a lifted bound",
+			note: recovery(`"maxLag":[{"key":"observer.max.lag.ms","temporary":"5000"}]`),
+			want: "in force",
+		},
+		{name: "a relative path", note: recovery(`"exports":[{"dir":"../etc"}]`), want: "absolute path"},
+		{
+			name: "an escape sequence",
+			note: recovery(`"exports":[{"dir":"/a","host":"\u001b[2J"}]`),
+			want: "control character",
+		},
+		{name: "a flag in the advice", note: running(`"selection":["--fenced"]`), want: "taken for a flag"},
+		{name: "a gap that no broker accepts", note: running(`"gaps":{"a":2000000001}`), want: "size of an offset gap"},
+		{name: "a null history", note: history(`null`), want: "has no loss"},
+		{name: "a null loss", note: history(`[null]`), want: "does not describe"},
+		{name: "the loss of another topic", note: history(`[{"topic":"a","topicId":"y"}]`), want: "does not describe"},
+		{name: "a path as a topic", note: history(`[{"topic":"../a","topicId":"x"}]`), want: "not a topic name"},
+		{
+			name: "records for an internal topic",
+			note: history(`[{"topic":"__consumer_offsets","topicId":"x","tails":[{}]}]`),
+			want: "never replayed",
+		},
+		{name: "a tail that ends before it begins", note: loss(`"tails":[{"from":5,"until":4}]`), want: "not an offset"},
+		{name: "a newer decision", note: loss(`"tails":[{"decision":"future"}]`), want: "newer observer-patch"},
+		{name: "a newer verdict", note: loss(`"tails":[{"verdicts":{"1":"future"}}]`), want: "newer observer-patch"},
+		{name: "a newer reason", note: loss(`"unrecovered":[{"reason":"future"}]`), want: "newer observer-patch"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			_, err := state.NewReport(&kafka.Snapshot{Observers: kafka.ParseObservers(test.note, false)})
+
+			require.ErrorAs(t, err, new(*kafka.NoteError))
+			require.ErrorContains(t, err, test.want)
+		})
+	}
+}

@@ -1,0 +1,122 @@
+package txn_test
+
+import (
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery/txn"
+	"observer-patch/test/fakekafka"
+	"observer-patch/test/framework/kafkatest"
+	"observer-patch/test/framework/segment"
+)
+
+var orders = kafka.PartitionID{Topic: "orders"}
+
+// cluster has orders on broker 1, the coordinator on broker 2, and a producer with the transactional ID payments.
+//
+// The coordinator's log gets one record when a producer starts, and three for each transaction: Ongoing, Prepare and
+// Complete. orders gets two for each transaction: the record and its marker.
+type cluster struct {
+	*fakekafka.Cluster
+	t           *testing.T
+	client      *kafka.Client
+	producer    *fakekafka.Producer
+	truncatedAt map[string]int64
+}
+
+func run(t *testing.T, name string, test func(*cluster)) {
+	t.Run(name, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			fake := fakekafka.New(fakekafka.Spec{Racks: []string{"a", "b"}})
+			c := &cluster{Cluster: fake, t: t, client: kafka.NewClient(fake), truncatedAt: map[string]int64{}}
+			c.CreateTopic("orders", 1, 1)
+			c.CreateTopic(txn.StateTopic, 1, 2)
+			c.restartProducer()
+			test(c)
+		})
+	})
+}
+
+func (c *cluster) restartProducer() {
+	c.producer = c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "payments"})
+}
+
+func (c *cluster) send(value string) {
+	require.NoError(c.t, c.producer.Send("orders", 0, segment.Record{Value: value}))
+}
+
+func (c *cluster) commit(value string) {
+	c.send(value)
+	require.NoError(c.t, c.producer.Commit())
+}
+
+func (c *cluster) abort(value string) {
+	c.send(value)
+	require.NoError(c.t, c.producer.Abort())
+}
+
+// lose removes the last records of a topic.
+func (c *cluster) lose(topic string, records int64) {
+	broker := c.Partition(topic, 0).Leader
+	c.truncatedAt[topic] = c.LogEnd(topic, 0, broker) - records
+
+	c.Kill(broker)
+	c.LoseTail(records, broker)
+	require.Equal(c.t, c.truncatedAt[topic], c.LogEnd(topic, 0, broker))
+	c.Start(broker)
+}
+
+func (c *cluster) edit(edit func(kmsg.Response)) {
+	c.client = kafka.NewClient(kafkatest.EditResponses(c.Cluster, edit))
+}
+
+func (c *cluster) search() txn.Search {
+	s, err := c.client.Snapshot(c.t.Context())
+	require.NoError(c.t, err)
+
+	return txn.Search{
+		Client:   c.client,
+		Snapshot: s,
+		Source:   func(id kafka.PartitionID) int32 { return s.Partition(id.Topic, id.Partition).Leader },
+		TruncationOffset: func(id kafka.PartitionID) (int64, bool) {
+			offset, truncated := c.truncatedAt[id.Topic]
+			return offset, truncated
+		},
+	}
+}
+
+func (c *cluster) find() []txn.Open {
+	open, complete, err := c.search().Find(c.t.Context(), []kafka.PartitionID{orders})
+	require.NoError(c.t, err)
+	require.True(c.t, complete)
+	return open
+}
+
+func (c *cluster) outdated() []txn.Outdated {
+	outdated, err := c.search().FindOutdated(c.t.Context(), c.find())
+	require.NoError(c.t, err)
+	return outdated
+}
+
+func (c *cluster) fence(ids []txn.Outdated) {
+	denied, behind, err := txn.Fence(c.t.Context(), c.client, ids)
+	require.NoError(c.t, err)
+	require.Empty(c.t, denied)
+	require.Zero(c.t, behind)
+}
+
+// visible returns what a read_committed consumer receives, and requires that nothing blocks it.
+func (c *cluster) visible() (values []string) {
+	records, blocked, err := c.ReadCommitted("orders", 0)
+	require.NoError(c.t, err)
+	require.False(c.t, blocked)
+
+	for _, r := range records {
+		values = append(values, r.Value)
+	}
+	return values
+}

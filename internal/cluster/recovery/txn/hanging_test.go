@@ -1,0 +1,292 @@
+package txn_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery/txn"
+	"observer-patch/internal/cluster/safety"
+	"observer-patch/test/framework/kafkatest"
+)
+
+func loseCommitMarker(c *cluster) {
+	c.commit("a")
+	c.lose("orders", 1)
+}
+
+func loseAbortMarker(c *cluster) {
+	c.abort("a")
+	c.lose("orders", 1)
+}
+
+func loseDecision(c *cluster) {
+	loseCommitMarker(c)
+	c.lose(txn.StateTopic, 2)
+}
+
+// loseEpochs leaves the coordinator at the producer's first epoch, and orders at its third.
+func loseEpochs(c *cluster) {
+	for _, value := range []string{"a", "b", "c"} {
+		c.restartProducer()
+		c.commit(value)
+	}
+	c.lose(txn.StateTopic, 8)
+}
+
+// The rules are in "Groups and transactions" of docs/reference/recovery-rules.md.
+func TestRepair(t *testing.T) {
+	tests := []struct {
+		name            string
+		incident        func(*cluster)
+		outcome         txn.Outcome
+		hanging, fenced bool
+		visible         []string
+	}{
+		{
+			name:     "a lost commit marker",
+			incident: loseCommitMarker,
+			outcome:  txn.Committed,
+			hanging:  true,
+			visible:  []string{"a"},
+		},
+		{name: "a lost abort marker", incident: loseAbortMarker, outcome: txn.Aborted, hanging: true},
+		{
+			name: "an earlier transaction of the epoch has ended otherwise",
+			incident: func(c *cluster) {
+				c.abort("earlier")
+				loseCommitMarker(c)
+			},
+			outcome: txn.Committed,
+			hanging: true,
+			visible: []string{"a"},
+		},
+		{
+			name: "the coordinator is in the next transaction",
+			incident: func(c *cluster) {
+				c.abort("a")
+				c.send("b")
+				c.lose("orders", 2)
+			},
+			outcome: txn.Aborted,
+			hanging: true,
+		},
+		{
+			name: "the coordinator has lost the whole transaction",
+			incident: func(c *cluster) {
+				loseCommitMarker(c)
+				c.lose(txn.StateTopic, 3)
+			},
+			outcome: txn.Unknown,
+			hanging: true,
+		},
+		{name: "the coordinator considers it ongoing", incident: loseDecision, outcome: txn.Ongoing, fenced: true},
+		{
+			name:     "the coordinator has lost epochs",
+			incident: loseEpochs,
+			hanging:  true,
+			fenced:   true,
+			visible:  []string{"a", "b", "c"},
+		},
+	}
+	for _, test := range tests {
+		run(t, test.name, func(c *cluster) {
+			test.incident(c)
+
+			open := c.find()
+			outdated := c.outdated()
+			require.Len(c.t, open, 1)
+			require.Equal(c.t, test.outcome, open[0].Outcome)
+			require.Equal(c.t, test.hanging, open[0].Hanging)
+			require.Equal(c.t, test.fenced, len(outdated) > 0)
+
+			if test.hanging {
+				ended, _, err := txn.End(c.t.Context(), c.client, open)
+				require.NoError(c.t, err)
+				require.Equal(c.t, open, ended)
+			}
+			c.fence(outdated)
+			require.Equal(c.t, test.visible, c.visible())
+
+			c.restartProducer()
+			c.commit("next")
+			require.Equal(c.t, append(test.visible, "next"), c.visible())
+		})
+	}
+}
+
+func TestNothingToRepair(t *testing.T) {
+	tests := []struct {
+		name     string
+		incident func(*cluster)
+	}{
+		{name: "no producer was transactional", incident: func(c *cluster) { c.DeleteTopic(txn.StateTopic) }},
+		{name: "the transaction has its marker", incident: func(c *cluster) { c.commit("a") }},
+		{name: "the transaction is in progress", incident: func(c *cluster) { c.send("a") }},
+		{
+			name: "the transaction began after the loss",
+			incident: func(c *cluster) {
+				c.commit("a")
+				c.lose(txn.StateTopic, 3)
+				c.send("b")
+			},
+		},
+		{
+			name: "the partition has no leader yet",
+			incident: func(c *cluster) {
+				loseAbortMarker(c)
+				c.Kill(1)
+			},
+		},
+	}
+	for _, test := range tests {
+		run(t, test.name, func(c *cluster) {
+			test.incident(c)
+
+			assert.False(c.t, slices.ContainsFunc(c.find(), func(o txn.Open) bool { return o.Hanging }))
+			assert.Empty(c.t, c.outdated())
+		})
+	}
+}
+
+func TestWhatCannotBeRepaired(t *testing.T) {
+	run(t, "an offline coordinator may have committed", func(c *cluster) {
+		loseDecision(c)
+		c.Kill(2)
+
+		open, complete, err := c.search().Find(c.t.Context(), []kafka.PartitionID{orders})
+		require.NoError(c.t, err)
+		require.Len(c.t, open, 1)
+		assert.False(c.t, complete)
+		assert.False(c.t, open[0].Hanging)
+
+		outdated, err := c.search().FindOutdated(c.t.Context(), open)
+		require.NoError(c.t, err)
+		assert.Empty(c.t, outdated)
+	})
+
+	run(t, "the leader rejects the markers of an older transaction", func(c *cluster) {
+		loseEpochs(c)
+		c.lose(txn.StateTopic, 2)
+
+		open := c.find()
+		require.Len(c.t, open, 1)
+		assert.Equal(c.t, "payments", open[0].Stuck)
+	})
+}
+
+func TestEndWritesNoMarkerAfterAChange(t *testing.T) {
+	tests := []struct {
+		name                string
+		incident, meanwhile func(*cluster)
+		grown               int
+	}{
+		{
+			name:      "the transaction has grown",
+			incident:  loseCommitMarker,
+			meanwhile: func(c *cluster) { c.send("b") },
+			grown:     1,
+		},
+		{name: "the transaction has ended", incident: loseCommitMarker, meanwhile: func(c *cluster) { c.commit("b") }},
+		{
+			name:     "the producer has passed the forgotten epoch",
+			incident: loseEpochs,
+			meanwhile: func(c *cluster) {
+				c.fence(c.outdated())
+				c.restartProducer()
+				c.commit("d")
+			},
+		},
+	}
+	for _, test := range tests {
+		run(t, test.name, func(c *cluster) {
+			test.incident(c)
+			open := c.find()
+			test.meanwhile(c)
+			logEnd := c.LogEnd("orders", 0, 1)
+
+			_, grown, err := txn.End(c.t.Context(), c.client, open)
+
+			require.NoError(c.t, err)
+			assert.Equal(c.t, test.grown, grown)
+			assert.Equal(c.t, logEnd, c.LogEnd("orders", 0, 1))
+		})
+	}
+}
+
+func TestEndFails(t *testing.T) {
+	tests := []struct {
+		name string
+		edit func(kmsg.Response)
+		want string
+	}{
+		{
+			name: "the response omits the partition",
+			edit: kafkatest.On(func(r *kmsg.WriteTxnMarkersResponse) { r.Markers = nil }),
+			want: "UNKNOWN_SERVER_ERROR",
+		},
+		{
+			name: "the producers are hidden",
+			edit: kafkatest.On(func(r *kmsg.DescribeProducersResponse) {
+				r.Topics[0].Partitions[0].ErrorCode = kerr.TopicAuthorizationFailed.Code
+			}),
+			want: "READ on the topics",
+		},
+	}
+	for _, test := range tests {
+		run(t, test.name, func(c *cluster) {
+			loseCommitMarker(c)
+			open := c.find()
+			c.edit(test.edit)
+
+			_, _, err := txn.End(c.t.Context(), c.client, open)
+
+			assert.ErrorContains(c.t, err, test.want)
+		})
+	}
+
+	run(t, "the broker never begins to lead", func(c *cluster) {
+		loseCommitMarker(c)
+		require.NoError(c.t, c.Reassign("orders", 0, 1, 2))
+		onFollower := c.search()
+		onFollower.Source = func(kafka.PartitionID) int32 { return 2 }
+		open, _, err := onFollower.Find(c.t.Context(), []kafka.PartitionID{orders})
+		require.NoError(c.t, err)
+
+		_, _, err = txn.End(c.t.Context(), c.client, open)
+
+		assert.ErrorIs(c.t, err, safety.ErrTimeout)
+	})
+}
+
+func TestFenceIsRefused(t *testing.T) {
+	tests := []struct {
+		name   string
+		answer *kerr.Error
+		denied []string
+		behind int
+		err    error
+	}{
+		{name: "without WRITE on the ID", answer: kerr.TransactionalIDAuthorizationFailed, denied: []string{"payments"}},
+		{name: "during an abort that cannot end", answer: kerr.ConcurrentTransactions, behind: 1},
+		{name: "by a coordinator that never loads", answer: kerr.CoordinatorLoadInProgress, err: safety.ErrTimeout},
+		{name: "for another reason", answer: kerr.InvalidTransactionTimeout, err: kerr.InvalidTransactionTimeout},
+	}
+	for _, test := range tests {
+		run(t, test.name, func(c *cluster) {
+			loseEpochs(c)
+			c.edit(kafkatest.On(func(r *kmsg.InitProducerIDResponse) { r.ErrorCode = test.answer.Code }))
+
+			denied, behind, err := txn.Fence(c.t.Context(), c.client, c.outdated())
+
+			assert.ErrorIs(c.t, err, test.err)
+			assert.Equal(c.t, test.denied, denied)
+			assert.Equal(c.t, test.behind, behind)
+		})
+	}
+}
