@@ -4,11 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net"
 	"os"
-	"path/filepath"
-	"strconv"
-	"strings"
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/samber/lo"
@@ -79,18 +75,7 @@ func (c *connection) discover(ctx context.Context, env *cmdutil.Env) (kafka.Cont
 		return kafka.Context{}, err
 	}
 
-	var brokers []string
-	for _, b := range s.Brokers {
-		if b.Alive {
-			brokers = append(brokers, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
-		}
-	}
-
-	saved := kafka.Context{Bootstrap: strings.Join(brokers, ","), ClusterID: s.ClusterID}
-	if c.settings.CommandConfig != "" {
-		saved.CommandConfig, err = filepath.Abs(c.settings.CommandConfig)
-	}
-	return saved, err
+	return kafka.NewContext(s, c.settings.CommandConfig)
 }
 
 func newContextUse(env *cmdutil.Env) *cobra.Command {

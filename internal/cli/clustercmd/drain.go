@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
-	"strconv"
 
 	"github.com/samber/lo"
 	"github.com/spf13/cobra"
@@ -58,13 +56,10 @@ Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, an
 	return cmd
 }
 
-func (o *drainOptions) parse(args []string) error {
-	for _, arg := range args {
-		id, err := strconv.ParseUint(arg, 10, 31)
-		if err != nil {
-			return fmt.Errorf("%q: expected a broker id", arg)
-		}
-		o.request.Brokers = append(o.request.Brokers, int32(id))
+func (o *drainOptions) parse(args []string) (err error) {
+	o.request.Brokers, err = parseBrokerIDs(args)
+	if err != nil {
+		return err
 	}
 
 	o.request.Unthrottled = o.throttle == 0
@@ -100,65 +95,23 @@ func runDrain(ctx context.Context, env *cmdutil.Env, o *drainOptions) error {
 		return undrain(ctx, env, o, client, s)
 	}
 
-	plan, moving, err := o.planRound(ctx, env, client, s)
+	// The confirmation covers the later rounds, but only --yes covers their risks.
+	later := operate.Runner{Out: env.Out, Confirm: operate.DeclineRisks, Log: env.Log}
+	if o.yes {
+		later.Confirm = o.runner.Confirm
+	}
+
+	planner := o.newPlanner(env, client, func(r operate.Reassignment) { printLines(env, r.Notes) })
+	drained := func(s *kafka.Snapshot) { printDrained(env, s, o.request.Brokers) }
+	plan, err := planner.Drain(ctx, s, o.request, later, drained)
 	if err != nil {
 		return err
 	}
-	plan.Add("move new partitions, and finish", func(ctx context.Context) error {
-		return o.finish(ctx, env, client, moving)
-	})
+
+	plan.Question = fmt.Sprintf("Drain %s?", textutil.Brokers(o.request.Brokers))
 
 	_, err = o.runner.Run(ctx, client, s, plan)
 	return err
-}
-
-// planRound plans for the replicas that the brokers have now. A round without moves marks the brokers as drained.
-func (o *drainOptions) planRound(
-	ctx context.Context, env *cmdutil.Env, client *kafka.Client, s *kafka.Snapshot,
-) (plan *operate.Plan, moving bool, err error) {
-	r, err := operate.PlanDrain(s, o.request)
-	if err != nil {
-		return nil, false, err
-	}
-
-	plan, err = o.planMove(ctx, env, client, s, moveRequest{
-		Reassignment: r,
-		question:     fmt.Sprintf("Drain %s?", textutil.Brokers(o.request.Brokers)),
-		introduce:    func() { printLines(env, r.Notes) },
-	})
-	return plan, len(r.Moves) > 0, err
-}
-
-// finish repeats the drain until the brokers are empty, because Kafka keeps placing new partitions on them. The
-// operator's confirmation covers these further moves. Without --yes, a round that has a risk is refused.
-func (o *drainOptions) finish(ctx context.Context, env *cmdutil.Env, client *kafka.Client, moving bool) error {
-	runner := operate.Runner{Confirm: operate.DeclineRisks, Log: env.Log}
-	if o.yes {
-		runner.Confirm = o.runner.Confirm
-	}
-
-	for {
-		s, err := client.Inspect(ctx)
-		if err != nil {
-			return err
-		}
-		if !moving && o.request.IsDone(s) {
-			printDrained(env, s, o.request.Brokers)
-			return nil
-		}
-
-		var plan *operate.Plan
-		if plan, moving, err = o.planRound(ctx, env, client, s); err != nil {
-			return err
-		}
-		runner.Out = io.Discard
-		if moving {
-			runner.Out = env.Out
-		}
-		if _, err := runner.Run(ctx, client, s, plan); err != nil {
-			return err
-		}
-	}
 }
 
 func undrain(ctx context.Context, env *cmdutil.Env, o *drainOptions, client *kafka.Client, s *kafka.Snapshot) error {
@@ -167,12 +120,16 @@ func undrain(ctx context.Context, env *cmdutil.Env, o *drainOptions, client *kaf
 		return err
 	}
 
-	request := moveRequest{
-		Reassignment: r,
-		question:     fmt.Sprintf("Let %s have replicas again?", textutil.Brokers(o.request.Brokers)),
-		introduce:    func() { fmt.Fprintln(env.Out, "The drain is canceled in the stored layout. No replica moves.") },
+	planner := o.newPlanner(env, client, func(operate.Reassignment) {
+		fmt.Fprintln(env.Out, "The drain is canceled in the stored layout. No replica moves.")
+	})
+	plan, err := planner.Plan(ctx, s, r, nil)
+	if err != nil {
+		return err
 	}
-	if done, err := o.move(ctx, env, client, s, request); !done {
+
+	plan.Question = fmt.Sprintf("Let %s have replicas again?", textutil.Brokers(o.request.Brokers))
+	if done, err := o.runner.Run(ctx, client, s, plan); !done {
 		return err
 	}
 	fmt.Fprintf(env.Out, "%s may have replicas again. Moves that are under way continue; %s tidies up after them.\n",

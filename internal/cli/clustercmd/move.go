@@ -1,10 +1,7 @@
 package clustercmd
 
 import (
-	"context"
-	"encoding/json"
 	"fmt"
-	"os"
 	"slices"
 
 	"github.com/dustin/go-humanize"
@@ -17,7 +14,6 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/errkind"
-	"observer-patch/internal/safefs/outdir"
 	"observer-patch/internal/textutil"
 )
 
@@ -27,8 +23,6 @@ type moveOptions struct {
 	throttle int64
 	backup   string
 	verbose  bool
-	// warnsOfRemovals is set if the operator has not named the replicas that the command removes.
-	warnsOfRemovals bool
 }
 
 func (o *moveOptions) addFlags(cmd *cobra.Command) {
@@ -50,133 +44,39 @@ func checkThrottle(megabytes int64) error {
 	return nil
 }
 
-// moveRequest is a reassignment, with the parts of its plan that differ between commands.
-type moveRequest struct {
-	operate.Reassignment
-	// named are the topics that the operator has named; none stands for all.
-	named    []string
-	question string
+// moveScreen implements [operate.MoveReporter].
+type moveScreen struct {
+	*moveOptions
+	env *cmdutil.Env
 	// introduce prints what precedes the moves.
-	introduce func()
+	introduce func(operate.Reassignment)
 }
 
-// planMove returns the plan of a reassignment. It refuses moves that do not fit on the disks.
-func (o *moveOptions) planMove(
-	ctx context.Context, env *cmdutil.Env, client *kafka.Client, s *kafka.Snapshot, r moveRequest,
-) (*operate.Plan, error) {
-	o.outcome.Moves = append(o.outcome.Moves, r.Moves...)
-
-	var disks kafka.Disks
-	if len(r.Moves) > 0 {
-		disks = client.Disks(ctx, s)
-	}
-	space, err := operate.CheckSpace(s, r.Moves, disks)
-	if err != nil {
-		return nil, err
-	}
-	foreignRates, err := operate.ForeignRates(ctx, client, s, r.Moves)
-	if err != nil {
-		return nil, err
-	}
-
-	plan := &operate.Plan{
-		Show: func() error {
-			r.introduce()
-			o.printMoves(env, s, r.Moves, disks)
-			o.printWarnings(env, r.Warnings)
-			o.printLimits(env, space.Unchecked, foreignRates)
-			return nil
-		},
-		Question: r.question,
-		Risks:    o.risks(s, r.Reassignment, space.NeedSeparateDisks),
-		Needs:    r.Needs(s, r.named, o.rate()),
-		Safety:   new(r.Plan()),
-	}
-	o.addMoveSteps(env, plan, o.newMover(client, s, r.Topics), r.Reassignment)
-	return plan, nil
-}
-
-// move plans and runs a reassignment. done is false after an error or a dry run.
-func (o *moveOptions) move(
-	ctx context.Context, env *cmdutil.Env, client *kafka.Client, s *kafka.Snapshot, r moveRequest,
-) (done bool, err error) {
-	plan, err := o.planMove(ctx, env, client, s, r)
-	if err != nil {
-		return false, err
-	}
-	return o.runner.Run(ctx, client, s, plan)
-}
-
-// rate returns --throttle in bytes per second.
-func (o *moveOptions) rate() int64 { return o.throttle * humanize.MByte }
-
-func (o *moveOptions) newMover(client *kafka.Client, s *kafka.Snapshot, topics []string) *operate.Mover {
-	return &operate.Mover{
+func (o *moveOptions) newPlanner(
+	env *cmdutil.Env, client *kafka.Client, introduce func(operate.Reassignment),
+) *operate.MovePlanner {
+	return &operate.MovePlanner{
 		Client:   client,
-		Before:   s,
-		Topics:   topics,
-		Rate:     o.rate(),
-		Progress: func(p operate.Progress) { o.progress.Show(formatProgress(p)) },
+		Rate:     o.throttle * humanize.MByte,
+		Backup:   o.backup,
+		Reporter: moveScreen{moveOptions: o, env: env, introduce: introduce},
 	}
 }
 
-func (o *moveOptions) addMoveSteps(env *cmdutil.Env, plan *operate.Plan, mover *operate.Mover, r operate.Reassignment) {
-	again := "Run the same command again"
-	if o.backup != "" && len(r.Moves) > 0 {
-		again += ", without --backup,"
-		plan.Add("write the backup", func(context.Context) error {
-			if err := writeBackup(o.backup, r.Moves); err != nil {
-				return err
-			}
-
-			restore := advice.Step{Kind: advice.Reassign, Targets: advice.Targets{Path: o.backup}}
-			o.adviseSteps(env, advice.Undo, append(slices.Clone(r.Undo), restore)...)
-			o.backup = "" // The later rounds of a drain keep this file.
-			return nil
-		})
-	}
-
-	plan.Add("store the layout", func(ctx context.Context) error {
-		mover.Accepted = plan.Accepted
-		return mover.Configure(ctx, r.Config)
-	})
-
-	name := "remove leftover throttles"
-	if len(r.Moves) > 0 {
-		name = "move the replicas"
-	}
-	plan.Add(name, func(ctx context.Context) error {
-		moved, err := mover.Run(ctx, r.Moves)
-		if err != nil {
-			return advice.Errorf(
-				"%w. Submitted copies continue in Kafka. %s to finish the move and remove the throttle, or run %s",
-				operate.Interruption(err), again, advice.Step{Kind: advice.CancelReassignment})
-		}
-
-		if len(r.Moves) > 0 {
-			fmt.Fprintf(env.Out, "%s moved\n", textutil.Count(moved, "partition"))
-		}
-		return nil
-	})
+func (s moveScreen) Planned(p operate.MovePreview) {
+	s.outcome.Moves = append(s.outcome.Moves, p.Moves...)
+	s.introduce(p.Reassignment)
+	s.printMoves(s.env, p.Snapshot, p.Moves, p.Disks)
+	s.printWarnings(s.env, p.Warnings)
+	s.printLimits(s.env, p.Unchecked, p.ForeignRates)
 }
 
-func (o *moveOptions) risks(s *kafka.Snapshot, r operate.Reassignment, needSeparateDisks []int32) []string {
-	var risks []string
-	if len(needSeparateDisks) > 0 {
-		risks = append(risks, fmt.Sprintf("The copies fit on %s only if the log directories are on separate disks, "+
-			"which Kafka does not report. Check that with df.", textutil.Brokers(needSeparateDisks)))
-	}
+func (s moveScreen) BackedUp(undo []advice.Step) { s.adviseSteps(s.env, advice.Undo, undo...) }
 
-	if paused := operate.PausedWrites(s, r.Moves); len(paused) > 0 {
-		risks = append(risks, fmt.Sprintf("Writes to %s fail until new replicas have caught up: min.insync.replicas "+
-			"exceeds the current replication factor. To avoid that, lower it for the move.", textutil.JoinFirst(paused)))
-	}
+func (s moveScreen) Progressed(p operate.Progress) { s.progress.Show(formatProgress(p)) }
 
-	if n := r.Removals(); n > 0 && o.warnsOfRemovals {
-		risks = append(risks,
-			fmt.Sprintf("This removes %s, each once the remaining ones have caught up.", textutil.Count(n, "replica")))
-	}
-	return risks
+func (s moveScreen) Moved(partitions int) {
+	fmt.Fprintf(s.env.Out, "%s moved\n", textutil.Count(partitions, "partition"))
 }
 
 func (o *moveOptions) printLimits(env *cmdutil.Env, unchecked []int32, foreignRates string) {
@@ -268,20 +168,6 @@ func (o *moveOptions) printWarnings(env *cmdutil.Env, w operate.Warnings) {
 		fmt.Fprintf(env.Out, "Warning: the layout differs for %s. %s would restore it.\n",
 			names(w.Drift), advice.Step{Kind: advice.Protect})
 	}
-}
-
-// writeBackup never overwrites a file, which may hold the original assignments of a resumed move.
-func writeBackup(path string, moves []operate.Move) error {
-	if _, err := os.Lstat(path); err == nil {
-		return errkind.Refused.Errorf("--backup: %s exists, and may be what undoes an unfinished move; "+
-			"leave --backup out to finish that, or name another file", path)
-	}
-
-	text, err := json.MarshalIndent(operate.RollbackPlan(moves), "", " ")
-	if err != nil {
-		return err
-	}
-	return outdir.WriteFile(path, append(text, '\n'))
 }
 
 // formatProgress returns the progress line of a reassignment. It names no size, because the logs have grown since the

@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/textutil"
@@ -71,17 +70,6 @@ func describeGap(settings kafka.ObserverSettings) string {
 		return "off"
 	}
 	return "on: an uncleanly elected leader skips at least " + textutil.Count(size, "offset")
-}
-
-// keepingGapMarkers returns the selected topics that have a stored gap, and would keep its markers.
-func keepingGapMarkers(s *kafka.Snapshot, selected operate.Selector) (topics []string) {
-	for _, t := range s.Topics {
-		getsGap := kafka.TakesGap(t.Name) && s.Observers.Of(t.Name).OffsetGap.Value > 0
-		if getsGap && selected.HasTopic(t.Name) && t.KeepsGapMarkers() {
-			topics = append(topics, t.Name)
-		}
-	}
-	return topics
 }
 
 func warnOfGapMarkers(w io.Writer, topics string) {

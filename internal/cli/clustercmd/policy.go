@@ -18,7 +18,6 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/textutil"
 )
@@ -190,7 +189,7 @@ func runPolicy(ctx context.Context, env *cmdutil.Env, o *policyOptions) error {
 }
 
 func (o *policyOptions) warnOfGaps(env *cmdutil.Env, s *kafka.Snapshot, topics []string) {
-	o.outcome.KeepGapMarkers = keepingGapMarkers(s, topics)
+	o.outcome.KeepGapMarkers = operate.KeepingGapMarkers(s, topics)
 	warnOfGapMarkers(env.Out, textutil.JoinAnd(o.outcome.KeepGapMarkers))
 }
 
@@ -281,55 +280,27 @@ func describeLimit(limit time.Duration, effect string) string {
 func (o *policyOptions) apply(
 	ctx context.Context, env *cmdutil.Env, client *kafka.Client, s *kafka.Snapshot, topics []string,
 ) (*kafka.Snapshot, error) {
-	p, err := operate.PlanSettings(s, topics, o.request)
+	plan, err := operate.NewSettingsPlan(client, s, topics, o.request)
 	if err != nil {
 		return nil, err
 	}
-	after := *s
-	after.Observers = s.Observers.With(p.Config)
 
-	plan := &operate.Plan{
-		Show: func() error {
-			printUpdates(env, s, p.Config)
-			if o.request.MaxLag.Known || o.request.Lease.Known {
-				printLines(env, operate.SettingCosts(&after, topics))
-			}
-			o.warnOfGaps(env, &after, topics)
-			return nil
-		},
-		Question: "Change these settings?",
-		Needs:    operate.NeedsToConfigure(topics),
-		Safety:   &p,
-	}
-
-	plan.Add("store the settings", func(ctx context.Context) error { return safety.Apply(ctx, client, p, plan.Accepted) })
-	plan.Add("wait for the brokers", func(ctx context.Context) error {
-		applied, err := safety.AwaitConfig(ctx, client, p.Config)
-		if err != nil {
-			return err
+	plan.Question = "Change these settings?"
+	plan.Show = func() error {
+		printUpdates(env, s, plan.Safety.Config)
+		if o.request.MaxLag.Known || o.request.Lease.Known {
+			printLines(env, operate.SettingCosts(&plan.After, topics))
 		}
-
-		// Merge the two snapshots. Only the earlier snapshot has the logs.
-		after.Observers = applied.Observers
-		after.Missing = applied.Missing
+		o.warnOfGaps(env, &plan.After, topics)
 		return nil
-	})
-	if o.request.Lease.Value > 0 {
-		plan.Add("wait for the lease to be confirmed", func(ctx context.Context) error {
-			unconfirmed, err := operate.AwaitLeaseConfirmed(ctx, client, &after, topics)
-			if len(unconfirmed) > 0 {
-				fmt.Fprintf(env.Out, "The lease is not confirmed by %s. Until all replicas are running and replicate, "+
-					"a failover can still require --fenced.\n", textutil.Brokers(unconfirmed))
-			}
-
-			// Brokers report on the clocks only while a lease is set.
-			client.ReadStates(ctx, &after)
-			return err
-		})
 	}
 
-	_, err = o.runner.Run(ctx, client, s, plan)
-	return &after, err
+	_, err = o.runner.Run(ctx, client, s, plan.Plan)
+	if len(plan.Unconfirmed) > 0 {
+		fmt.Fprintf(env.Out, "The lease is not confirmed by %s. Until all replicas are running and replicate, "+
+			"a failover can still require --fenced.\n", textutil.Brokers(plan.Unconfirmed))
+	}
+	return &plan.After, err
 }
 
 func printUpdates(env *cmdutil.Env, s *kafka.Snapshot, updates kafka.ConfigUpdates) {

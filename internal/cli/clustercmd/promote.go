@@ -16,7 +16,6 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
@@ -126,43 +125,29 @@ func runChange(ctx context.Context, env *cmdutil.Env, o *changeOptions, planChan
 		return err
 	}
 
-	plan := &operate.Plan{
-		Show: func() error {
-			printChange(env, s, c)
-			return nil
-		},
-		Question: o.question,
-		Needs:    operate.NeedsToConfigure(o.request.Topics),
-		Safety:   &safety.Plan{Config: c.Updates},
+	plan := c.Plan(client, o.request.Topics, operate.ISRWait{Timeout: o.timeout, Progress: o.progress.Show})
+	plan.Question = o.question
+	plan.Show = func() error {
+		printCost(env, operate.CostOf(s, c))
+		printEdits(env, s, c)
+		return nil
 	}
 
-	var start time.Time
-	var undo []advice.Step
-	plan.Add("store the settings", func(ctx context.Context) error {
-		start = time.Now()
-		return safety.Apply(ctx, client, *plan.Safety, plan.Accepted)
-	})
-	plan.Add("wait for the ISRs", func(ctx context.Context) error {
-		undo = c.Undo // The change stays in effect even if the wait fails.
-		return o.awaitISRs(ctx, client, c)
-	})
-
 	done, err := o.runner.Run(ctx, client, s, plan)
-	defer o.adviseSteps(env, o.undoGoal(s), undo...)
+	if isStored := o.runner.Steps[0].State == operate.StepDone; isStored {
+		defer o.adviseSteps(env, o.undoGoal(s), c.Undo...)
+	}
+	if errors.Is(err, operate.ErrISRTimeout) {
+		return fmt.Errorf("%w; Kafka continues without this command, and %s shows the progress", err, o.quote(advice.Lag))
+	}
 	if !done {
 		return err
 	}
 
 	if len(c.Brokers) > 0 && operate.AffectsReplicas(s, c) {
-		fmt.Fprintf(env.Out, "%s: %s after %.1f s\n", textutil.Brokers(c.Brokers), o.result, time.Since(start).Seconds())
+		fmt.Fprintf(env.Out, "%s: %s after %.1f s\n", textutil.Brokers(c.Brokers), o.result, o.runner.Seconds())
 	}
 	return checkAvailability(ctx, env, &o.connection, client)
-}
-
-// printChange shows the old and the new list of observers, and what a demotion costs.
-func printChange(env *cmdutil.Env, s *kafka.Snapshot, c operate.Change) {
-	printCost(env, operate.CostOf(s, c))
-	printEdits(env, s, c)
 }
 
 func printEdits(env *cmdutil.Env, s *kafka.Snapshot, c operate.Change) {
@@ -191,22 +176,6 @@ func (o *changeOptions) undoGoal(s *kafka.Snapshot) advice.Goal {
 		return advice.UndoAfterOutage
 	}
 	return advice.Undo
-}
-
-// awaitISRs waits for the ISR changes and shows their progress.
-func (o *changeOptions) awaitISRs(ctx context.Context, client *kafka.Client, c operate.Change) error {
-	ctx, cancel := context.WithTimeout(ctx, o.timeout)
-	defer cancel()
-
-	err := operate.Wait(ctx, client, c, func(left int) {
-		o.progress.Show("waiting for the ISRs of " + textutil.Count(left, "partition"))
-	})
-	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf(
-			"timed out waiting for ISR changes after %s; Kafka continues without this command, and %s shows the progress",
-			o.timeout, o.quote(advice.Lag))
-	}
-	return err
 }
 
 // checkAvailability prints whether all partitions are writable, and fails if not.

@@ -24,7 +24,7 @@ type protectOptions struct {
 
 // NewProtect returns the protect command.
 func NewProtect(env *cmdutil.Env) *cobra.Command {
-	o := protectOptions{moveOptions: moveOptions{warnsOfRemovals: true}}
+	var o protectOptions
 	cmd := &cobra.Command{
 		Use:   "protect --all | TOPIC...",
 		Short: "Add observers to topics",
@@ -105,16 +105,18 @@ func runProtect(ctx context.Context, env *cmdutil.Env, o *protectOptions) error 
 		return err
 	}
 
-	request := moveRequest{
-		Reassignment: protection.Reassignment,
-		named:        o.request.Topics.Named,
-		question:     fmt.Sprintf("Store this layout, and move %s?", textutil.Count(len(protection.Moves), "partition")),
-		introduce: func() {
-			printEdits(env, s, protection.Change)
-			printShapes(env, protection.Shapes)
-		},
+	planner := o.newPlanner(env, client, func(operate.Reassignment) {
+		printEdits(env, s, protection.Change)
+		printShapes(env, protection.Shapes)
+	})
+	planner.ChoosesRemovals = true
+	plan, err := planner.Plan(ctx, s, protection.Reassignment, o.request.Topics.Named)
+	if err != nil {
+		return err
 	}
-	if done, err := o.move(ctx, env, client, s, request); !done {
+
+	plan.Question = fmt.Sprintf("Store this layout, and move %s?", textutil.Count(len(protection.Moves), "partition"))
+	if done, err := o.runner.Run(ctx, client, s, plan); !done {
 		return err
 	}
 

@@ -82,17 +82,19 @@ func runReassign(ctx context.Context, env *cmdutil.Env, o *reassignOptions, args
 		return err
 	}
 
-	_, err = o.move(ctx, env, client, s, moveRequest{
-		Reassignment: r,
-		named:        topics,
-		question:     fmt.Sprintf("Move %s?", textutil.Count(len(r.Moves), "partition")),
-		introduce: func() {
-			printLines(env, r.Notes)
-			if len(r.Moves) == 0 {
-				fmt.Fprintln(env.Out, "every partition is where it should be")
-			}
-		},
+	planner := o.newPlanner(env, client, func(r operate.Reassignment) {
+		printLines(env, r.Notes)
+		if len(r.Moves) == 0 {
+			fmt.Fprintln(env.Out, "every partition is where it should be")
+		}
 	})
+	plan, err := planner.Plan(ctx, s, r, topics)
+	if err != nil {
+		return err
+	}
+
+	plan.Question = fmt.Sprintf("Move %s?", textutil.Count(len(r.Moves), "partition"))
+	_, err = o.runner.Run(ctx, client, s, plan)
 	return err
 }
 
@@ -107,23 +109,10 @@ func runCancel(ctx context.Context, env *cmdutil.Env, o *reassignOptions, topics
 	if err != nil {
 		return err
 	}
-	o.outcome.Moves = r.Moves
 
-	plan := &operate.Plan{
-		Show: func() error {
-			o.printMoves(env, s, r.Moves, client.Disks(ctx, s))
-			printLines(env, r.Notes)
-			return nil
-		},
-		Question: fmt.Sprintf("Cancel %s, and remove this tool's throttle?", textutil.Count(len(r.Moves), "move")),
-		Needs:    r.Needs(s, topics, o.rate()),
-		Safety:   new(r.Plan()),
-	}
-	plan.Add("cancel the moves", func(ctx context.Context) error {
-		mover := o.newMover(client, s, r.Topics)
-		mover.Accepted = plan.Accepted
-		return mover.Cancel(ctx, r)
-	})
+	planner := o.newPlanner(env, client, func(r operate.Reassignment) { printLines(env, r.Notes) })
+	plan := planner.Cancel(ctx, s, r, topics)
+	plan.Question = fmt.Sprintf("Cancel %s, and remove this tool's throttle?", textutil.Count(len(r.Moves), "move"))
 	if done, err := o.runner.Run(ctx, client, s, plan); !done {
 		return err
 	}

@@ -2,7 +2,6 @@ package clustercmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -10,7 +9,6 @@ import (
 
 	"observer-patch/internal/cli/cmdutil"
 	"observer-patch/internal/cluster/advice"
-	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
@@ -71,44 +69,25 @@ func runSwitchover(ctx context.Context, env *cmdutil.Env, o *switchoverOptions) 
 	}
 	target := textutil.JoinAnd(o.racks)
 
-	plan := &operate.Plan{
-		Show: func() error {
-			printEdits(env, s, sw.Change)
-			fmt.Fprintf(env.Out, "leadership moves on %d of %s; all their replicas in %s are caught up\n",
-				sw.Moving, textutil.Count(sw.Partitions, "partition"), target)
-			if !sw.SiteHasQuorum {
-				fmt.Fprintf(env.Out, "The quorum does not move, and is not known to survive in %s alone. "+
-					"Check that before you shut down the other racks.\n", target)
-			}
-			return nil
-		},
-		Question: fmt.Sprintf("Switch %s over to %s?", textutil.Count(sw.Partitions, "partition"), target),
-		Needs:    append(operate.NeedsToConfigure(o.topics.Named), kafka.OnCluster(kafka.OpAlter)...),
-		Safety:   &sw.Promote,
-	}
-
-	var start time.Time
-	plan.Add("move the ISRs and the leaders", func(ctx context.Context) error {
-		start = time.Now()
-		ctx, cancel := context.WithTimeout(ctx, o.timeout)
-		defer cancel()
-
-		err := sw.Run(ctx, client, plan.Accepted, o.progress.Show)
-		if errors.Is(err, context.DeadlineExceeded) {
-			err = fmt.Errorf("timed out waiting for ISR changes after %s", o.timeout)
-		}
-		if err != nil {
-			return fmt.Errorf("%w. Both the old and the new racks may be in the ISRs; "+
-				"run the same command again to finish the switchover", operate.Interruption(err))
+	plan := sw.Plan(client, o.topics.Named, operate.ISRWait{Timeout: o.timeout, Progress: o.progress.Show})
+	plan.Question = fmt.Sprintf("Switch %s over to %s?", textutil.Count(sw.Partitions, "partition"), target)
+	plan.Show = func() error {
+		printEdits(env, s, sw.Change)
+		fmt.Fprintf(env.Out, "leadership moves on %d of %s; all their replicas in %s are caught up\n",
+			sw.Moving, textutil.Count(sw.Partitions, "partition"), target)
+		if !sw.SiteHasQuorum {
+			fmt.Fprintf(env.Out, "The quorum does not move, and is not known to survive in %s alone. "+
+				"Check that before you shut down the other racks.\n", target)
 		}
 		return nil
-	})
+	}
+
 	if done, err := o.runner.Run(ctx, client, s, plan); !done {
 		return err
 	}
 
 	fmt.Fprintf(env.Out, "%s led from %s after %.1f s\n",
-		textutil.Count(sw.Partitions, "partition"), target, time.Since(start).Seconds())
+		textutil.Count(sw.Partitions, "partition"), target, o.runner.Seconds())
 	o.adviseSteps(env, advice.Undo, sw.Undo...)
 	return checkAvailability(ctx, env, &o.connection, client)
 }

@@ -5,12 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"time"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
 
 	"observer-patch/internal/cli/cmdutil"
 	"observer-patch/internal/cluster/kafka"
@@ -138,15 +136,5 @@ func runWatch(ctx context.Context, env *cmdutil.Env, o *watchOptions) (err error
 	watcher := watch.New(connect, journal, log, o.Options)
 	defer watcher.Close()
 
-	routes := http.NewServeMux()
-	routes.Handle("GET /metrics", watcher.Metrics)
-	server := &http.Server{Handler: routes, ReadTimeout: time.Minute, WriteTimeout: time.Minute}
-
-	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return server.Serve(listener) })
-	watcher.Run(ctx)
-	if err := errors.Join(server.Close(), group.Wait()); !errors.Is(err, http.ErrServerClosed) {
-		return err
-	}
-	return nil
+	return watcher.Serve(ctx, listener)
 }

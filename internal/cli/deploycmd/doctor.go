@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strconv"
 
 	"github.com/Masterminds/semver/v3"
 	"github.com/jedib0t/go-pretty/v6/table"
@@ -49,7 +48,7 @@ running broker.`,
 				return err
 			}
 
-			ids, err := dropPrivileges(home, asUser)
+			ids, err := home.ActAsBroker(procDir, asUser)
 			if err != nil {
 				return err
 			}
@@ -72,23 +71,6 @@ running broker.`,
 	f.StringVar(&asUser, "as-user", "", "run with the privileges of this user (name or UID), for example the broker's")
 	format.AddFlag(cmd)
 	return cmd
-}
-
-// dropPrivileges switches from root to asUser, or else to the home's owner, or else to the running broker's user. It
-// returns the path of the broker's observer ids file.
-func dropPrivileges(home *host.Home, asUser string) (idsFile string, err error) {
-	broker, brokersFile := home.Broker(procDir, host.IDsFileVariable)
-	idsFile = cmp.Or(os.Getenv(host.IDsFileVariable), brokersFile, host.DefaultIDsFile)
-	if asUser != "" {
-		return idsFile, host.DropPrivileges(asUser)
-	}
-	if err := home.ActAsOwner(); err != nil {
-		return "", err
-	}
-	if os.Geteuid() == 0 && broker != nil { // root owns the home
-		return idsFile, host.DropPrivileges(strconv.Itoa(broker.UID))
-	}
-	return idsFile, nil
 }
 
 // diagnosis is what doctor prints.

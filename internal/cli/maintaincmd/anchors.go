@@ -2,17 +2,13 @@ package maintaincmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/google/renameio/v2"
-	"github.com/samber/lo"
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli/cmdutil"
@@ -22,8 +18,6 @@ import (
 	"observer-patch/internal/pipeline"
 	"observer-patch/internal/sentinel"
 	"observer-patch/internal/upstream"
-	"observer-patch/internal/upstream/release"
-	"observer-patch/internal/upstream/source"
 )
 
 // NewAnchors returns the anchors command.
@@ -42,22 +36,19 @@ type explainOptions struct {
 	sel    cmdutil.TargetFlags
 	src    cmdutil.SourceFlags
 	format cmdutil.Format
-	ref    string
-	hooks  []string
 }
 
 func newExplainCommand(env *cmdutil.Env) *cobra.Command {
 	var o explainOptions
 	cmd := &cobra.Command{
-		Use:   "explain --version V | --ref REF",
+		Use:   "explain --version V",
 		Short: "Show, for each broken anchor, what upstream changed around it",
 		Long: `For each anchor that does not match exactly once, show what happened to it since the last release in which it
 matched, how upstream changed the enclosing method, and the likely new anchor, in any broker module.
 Nothing is written.
 
-The release does not have to be in versions.yaml. With --ref, use a branch or tag of upstream's git.`,
+The release does not have to be in versions.yaml. For a branch, name its checkout with --dir.`,
 		Example: `  observer-patch anchors explain --version 4.4.0
-  observer-patch anchors explain --ref trunk --hook reassignment
   observer-patch anchors explain --version 4.3.1 --dir TREE`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context(), env) },
@@ -67,64 +58,30 @@ The release does not have to be in versions.yaml. With --ref, use a branch or ta
 	o.sel.AddFlags(f)
 	o.src.AddFlags(f)
 	o.format.AddFlag(cmd)
-	f.StringVar(&o.ref, "ref", "", "a branch (trunk, 4.3) or tag of upstream's git, instead of --version")
-	f.StringArrayVar(&o.hooks, "hook", nil, "only this hook (repeatable)")
 	return cmd
 }
 
 func (o *explainOptions) run(ctx context.Context, env *cmdutil.Env) error {
-	byVersion := len(o.sel.Versions) == 1 && o.ref == ""
-	byRef := len(o.sel.Versions) == 0 && o.ref != "" && o.src.Dir == ""
-	if !byVersion && !byRef {
-		return errkind.Invalid.Errorf("expected --version with one release, or --ref without --dir")
+	if len(o.sel.Versions) != 1 {
+		return errkind.Invalid.Errorf("expected --version with one release")
 	}
 
-	p, err := o.src.NewPipeline(env)
+	p, targets, err := o.src.Open(env, &o.sel)
+	if err != nil {
+		return err
+	}
+	repairs, err := sentinel.ProposeRepairs(ctx, p, targets)
 	if err != nil {
 		return err
 	}
 
-	known := func(ctx context.Context, r release.Release) (*source.Tree, error) {
-		return p.Upstream.Fetch(ctx, r, upstream.ScopeOf(r, p.Catalog.Modules(r)...))
-	}
-
-	p.Repair = true
-	tree, targets, err := o.open(ctx, p)
-	if err != nil {
-		return err
-	}
-
-	seen := map[string]bool{}
 	drifts := []explained{}
 	var text strings.Builder
-	for _, t := range targets {
-		plan, err := patch.NewPlan(tree.FS, p.Catalog, t)
-		if err != nil {
-			return err
-		}
-
-		for _, m := range plan.Mismatches {
-			selected := len(o.hooks) == 0 || slices.Contains(o.hooks, m.Hook)
-			if seen[m.Pos] || !selected {
-				continue
-			}
-
-			seen[m.Pos] = true
-			e, err := sentinel.Explain(ctx, p.Upstream.Matrix, p.Catalog, known, tree.FS, t, m)
-			if err != nil {
-				return err
-			}
-
-			proposal, err := propose(tree.FS, p.Catalog, t, e)
-			if err != nil {
-				return err
-			}
-
-			drifts = append(drifts, explained{Drift: e.Drift(), Proposal: proposal})
-			writeExplanation(&text, e)
-			if proposal != nil {
-				fmt.Fprintf(&text, "proposed anchor, for line %d of %s:\n%s\n", proposal.Line, proposal.Path, proposal.Entry)
-			}
+	for _, r := range repairs {
+		drifts = append(drifts, explained{Drift: r.Drift(), Proposal: r.Proposal})
+		writeExplanation(&text, r.Explanation)
+		if proposal := r.Proposal; proposal != nil {
+			fmt.Fprintf(&text, "proposed anchor, for line %d of %s:\n%s\n", proposal.Line, proposal.Path, proposal.Entry)
 		}
 	}
 
@@ -146,60 +103,6 @@ func (o *explainOptions) run(ctx context.Context, env *cmdutil.Env) error {
 type explained struct {
 	sentinel.Drift
 	Proposal *anchor.Proposal `json:"proposal,omitempty"`
-}
-
-// propose returns the likely new anchor of the hook that has a mismatch, or nil.
-func propose(tree fs.FS, catalog *anchor.Catalog, t release.Target, e sentinel.Explanation) (*anchor.Proposal, error) {
-	m := e.Miss
-	hooks := lo.FlatMap(catalog.For(t), func(f anchor.FileHooks, _ int) []anchor.Hook { return f.Hooks })
-	hook, found := lo.Find(hooks, func(h anchor.Hook) bool { return h.Pos == m.Pos })
-	if !found || m.Cause == anchor.Present || m.Cause == anchor.Patched {
-		return nil, nil
-	}
-
-	src, err := fs.ReadFile(tree, m.Path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
-
-	// If the comparison with the earlier release shows that the code was deleted, similar lines in this file are
-	// unrelated.
-	deleted := e.LastGood != "" && m.Cause == anchor.Deleted
-	if proposal := anchor.Propose(m.Path, src, hook, t); proposal != nil && !deleted {
-		return proposal, nil
-	}
-	return anchor.ProposeElsewhere(tree, m.Path, hook, t)
-}
-
-// open returns the selected source tree and its targets.
-func (o *explainOptions) open(ctx context.Context, p *pipeline.Pipeline) (*source.Tree, []release.Target, error) {
-	if o.ref == "" {
-		targets, err := o.sel.Targets(p.Upstream.Matrix)
-		if err != nil {
-			return nil, nil, err
-		}
-		tree, err := p.Sources(ctx, targets[0].Release)
-		return tree, targets, err
-	}
-
-	candidates, err := sentinel.FindCandidates(ctx, p.Upstream, []string{o.ref})
-	if err != nil {
-		return nil, nil, err
-	}
-
-	tree, err := candidates[0].Sources(ctx, p)
-	if err != nil {
-		return nil, nil, err
-	}
-
-	candidateRelease, err := candidates[0].Release(p.Upstream.Matrix)
-	if err != nil {
-		return nil, nil, err
-	}
-
-	one := release.Matrix{Releases: []release.Release{candidateRelease}}
-	targets, err := one.Targets([]string{release.All}, o.sel.Variant)
-	return tree, targets, err
 }
 
 // writeExplanation renders a mismatch with the upstream change that caused it.

@@ -274,3 +274,19 @@ func (s Settings) fromProperties(props auth.Properties, warn func(string)) ([]kg
 	}
 	return append(opts, security...), nil
 }
+
+// NewContext returns a context with the addresses of all live brokers. commandConfig is a path, or empty.
+func NewContext(s *Snapshot, commandConfig string) (saved Context, err error) {
+	var brokers []string
+	for _, b := range s.Brokers {
+		if b.Alive {
+			brokers = append(brokers, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
+		}
+	}
+
+	saved = Context{Bootstrap: strings.Join(brokers, ","), ClusterID: s.ClusterID}
+	if commandConfig != "" {
+		saved.CommandConfig, err = filepath.Abs(commandConfig)
+	}
+	return saved, err
+}

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/errkind"
@@ -118,6 +120,11 @@ type Record struct {
 	MissingPermissions []kafka.Permission `json:"missingPermissions,omitempty"`
 	Risks              []string           `json:"risks,omitempty"`
 	Steps              []StepOutcome      `json:"steps,omitempty"`
+}
+
+// Seconds returns how long the steps have run.
+func (r Record) Seconds() float64 {
+	return lo.SumBy(r.Steps, func(step StepOutcome) float64 { return step.Seconds })
 }
 
 // StepOutcome is how far a step has come.

@@ -5,11 +5,16 @@ package watch
 
 import (
 	"context"
+	"errors"
 	"log/slog"
+	"net"
+	"net/http"
 	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery"
@@ -65,6 +70,21 @@ func New(connect func() (*kafka.Client, error), journal *Journal, log *slog.Logg
 		changeLog: newChangeLog(log),
 		protector: &protector{options: o, metrics: metrics, journal: journal, changeLog: newChangeLog(log)},
 	}
+}
+
+// Serve is like [Watcher.Run], and meanwhile serves /metrics. It fails if the listener does.
+func (w *Watcher) Serve(ctx context.Context, listener net.Listener) error {
+	routes := http.NewServeMux()
+	routes.Handle("GET /metrics", w.Metrics)
+	server := &http.Server{Handler: routes, ReadTimeout: time.Minute, WriteTimeout: time.Minute}
+
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error { return server.Serve(listener) })
+	w.Run(ctx)
+	if err := errors.Join(server.Close(), group.Wait()); !errors.Is(err, http.ErrServerClosed) {
+		return err
+	}
+	return nil
 }
 
 // Wait waits for the work on new topics that a scan has started.

@@ -24,9 +24,9 @@ func (h *Home) ActAsOwner() error {
 	return setCredentials(uid, gid, nil)
 }
 
-// DropPrivileges permanently switches the process to a user, given by name or UID. The error is [errkind.Invalid] if
+// dropPrivileges permanently switches the process to a user, given by name or UID. The error is [errkind.Invalid] if
 // the user is unknown or the switch requires root.
-func DropPrivileges(name string) error {
+func dropPrivileges(name string) error {
 	u, err := lookUpUser(name)
 	if err != nil {
 		return err
@@ -146,4 +146,21 @@ func owner(info fs.FileInfo) (uid, gid int) {
 		return int(s.Uid), int(s.Gid)
 	}
 	return -1, -1
+}
+
+// ActAsBroker switches from root to asUser, or else to the home's owner, or else to the running broker's user. It
+// returns the path of the broker's observer ids file.
+func (h *Home) ActAsBroker(procDir, asUser string) (idsFile string, err error) {
+	broker, brokersFile := h.Broker(procDir, IDsFileVariable)
+	idsFile = cmp.Or(os.Getenv(IDsFileVariable), brokersFile, DefaultIDsFile)
+	if asUser != "" {
+		return idsFile, dropPrivileges(asUser)
+	}
+	if err := h.ActAsOwner(); err != nil {
+		return "", err
+	}
+	if os.Geteuid() == 0 && broker != nil { // root owns the home
+		return idsFile, dropPrivileges(strconv.Itoa(broker.UID))
+	}
+	return idsFile, nil
 }

@@ -1,0 +1,88 @@
+package operate
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/safety"
+	"observer-patch/internal/errkind"
+)
+
+// forgettingRisks says what is lost with each note.
+var forgettingRisks = map[string]string{
+	"recovery": "Nothing will restore what a failover has changed, or wait for the records of offline brokers. " +
+		"Replicas that hold lost records may save and truncate them. " +
+		"Check min.insync.replicas, the observer settings and the assignments yourself. " +
+		"An unfinished failover leaves " + kafka.SavedMaxBytesKey + " at 0.",
+	"incident":   "The incident report, its decisions and the progress of replays are forgotten.",
+	"settled":    "Saved files that were exported or written off will be reported again.",
+	"switchover": "Status will no longer advise finishing the interrupted switchover.",
+	"layout":     "The shapes of all topics and the drained brokers are forgotten; run protect again.",
+}
+
+// Notes returns the names of the notes in which this tool keeps its state in a cluster.
+func Notes() []string { return slices.Sorted(maps.Keys(forgettingRisks)) }
+
+// PlanToForget returns a plan that saves one of the [Notes] to a new file in the current directory, calls saved, and
+// deletes the note. The plan has no steps if the cluster has no such note.
+func PlanToForget(client *kafka.Client, s *kafka.Snapshot, name string, saved func(file string)) (*Plan, error) {
+	if err := CheckTopics(s, nil); err != nil {
+		return nil, err
+	}
+
+	plan := &Plan{
+		Risks: []string{forgettingRisks[name]},
+		Needs: kafka.OnCluster(kafka.OpDescribeConfigs, kafka.OpAlterConfigs),
+	}
+	if configs := configsToForget(s, name); len(configs) > 0 {
+		plan.Add("save the note", func(context.Context) error { return saveNote(name, configs, saved) })
+		plan.Add("delete the note", func(ctx context.Context) error { return deleteNote(ctx, client, name, configs) })
+	}
+	return plan, nil
+}
+
+// configsToForget returns the cluster defaults of a note. A recovery includes what it has told the brokers.
+func configsToForget(s *kafka.Snapshot, name string) map[string]string {
+	configs := s.Observers.NoteConfigs(name)
+	if name == "recovery" {
+		maps.Copy(configs, s.Observers.NoteConfigs(kafka.FailoversNote))
+	}
+	return configs
+}
+
+func saveNote(name string, configs map[string]string, saved func(file string)) error {
+	f, err := os.CreateTemp(".", "note-"+name+"-*.json")
+	if err != nil {
+		return fmt.Errorf("nothing was changed: %w; run the command in a writable directory", err)
+	}
+	if err := errors.Join(json.NewEncoder(f).Encode(configs), f.Sync(), f.Close()); err != nil {
+		return errors.Join(err, os.Remove(f.Name()))
+	}
+
+	saved(f.Name())
+	return nil
+}
+
+func deleteNote(ctx context.Context, client *kafka.Client, name string, saved map[string]string) error {
+	unchanged := func(now *kafka.Snapshot) error {
+		if !maps.Equal(configsToForget(now, name), saved) {
+			return errkind.Refused.Errorf("another client has changed the note %q; run the command again", name)
+		}
+		return nil
+	}
+
+	deletions := lo.MapValues(saved, func(_, _ string) *string { return nil })
+	if err := safety.ApplyIf(ctx, client, safety.Plan{Config: deletions}, nil, unchanged); err != nil {
+		return err
+	}
+	_, err := safety.AwaitConfig(ctx, client, deletions)
+	return err
+}

@@ -1,0 +1,225 @@
+package operate
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"slices"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/safefs/outdir"
+	"observer-patch/internal/textutil"
+)
+
+// MovePlanner turns the reassignments of one command into plans for a [Runner]. The caller adds the question.
+type MovePlanner struct {
+	Client *kafka.Client
+	// Rate is in bytes per second per receiving broker; 0 is unlimited.
+	Rate int64
+	// Backup is a new file for the assignments before the first move, or empty.
+	Backup string
+	// ChoosesRemovals is set if the operator has not named the replicas that are removed, which makes that a risk.
+	ChoosesRemovals bool
+	Reporter        MoveReporter
+}
+
+// MoveReporter shows the operator the stages of a reassignment.
+type MoveReporter interface {
+	Planned(MovePreview)
+	BackedUp(undo []advice.Step)
+	Progressed(Progress)
+	Moved(partitions int)
+}
+
+// MovePreview is what the operator sees before confirming a reassignment.
+type MovePreview struct {
+	Reassignment
+	Snapshot *kafka.Snapshot
+	Disks    kafka.Disks
+	// Unchecked are the receiving brokers whose free space is unknown.
+	Unchecked []int32
+	// ForeignRates describes the limits of others that apply instead of ours, if there are any.
+	ForeignRates string
+}
+
+// Plan returns the plan of a reassignment, and refuses moves that do not fit on the disks. named are the topics that
+// the operator has named; none stands for all.
+func (mp *MovePlanner) Plan(ctx context.Context, s *kafka.Snapshot, r Reassignment, named []string) (*Plan, error) {
+	preview := MovePreview{Reassignment: r, Snapshot: s}
+	if len(r.Moves) > 0 {
+		preview.Disks = mp.Client.Disks(ctx, s)
+	}
+
+	space, err := CheckSpace(s, r.Moves, preview.Disks)
+	if err != nil {
+		return nil, err
+	}
+	preview.Unchecked = space.Unchecked
+
+	preview.ForeignRates, err = ForeignRates(ctx, mp.Client, s, r.Moves)
+	if err != nil {
+		return nil, err
+	}
+
+	plan, mover := mp.newPlan(preview, named)
+	plan.Risks = mp.risks(s, r, space.NeedSeparateDisks)
+	mp.addSteps(plan, mover, r)
+	return plan, nil
+}
+
+// Cancel is like [MovePlanner.Plan], for the result of [PlanCancel].
+func (mp *MovePlanner) Cancel(ctx context.Context, s *kafka.Snapshot, r Reassignment, named []string) *Plan {
+	plan, mover := mp.newPlan(MovePreview{Reassignment: r, Snapshot: s, Disks: mp.Client.Disks(ctx, s)}, named)
+	plan.Add("cancel the moves", func(ctx context.Context) error {
+		mover.Accepted = plan.Accepted
+		return mover.Cancel(ctx, r)
+	})
+	return plan
+}
+
+func (mp *MovePlanner) newPlan(p MovePreview, named []string) (*Plan, *Mover) {
+	plan := &Plan{
+		Show: func() error {
+			mp.Reporter.Planned(p)
+			return nil
+		},
+		Needs:  p.Needs(p.Snapshot, named, mp.Rate),
+		Safety: new(p.Plan()),
+	}
+	mover := &Mover{
+		Client:   mp.Client,
+		Before:   p.Snapshot,
+		Topics:   p.Topics,
+		Rate:     mp.Rate,
+		Progress: mp.Reporter.Progressed,
+	}
+	return plan, mover
+}
+
+func (mp *MovePlanner) addSteps(plan *Plan, mover *Mover, r Reassignment) {
+	again := "Run the same command again"
+	if mp.Backup != "" && len(r.Moves) > 0 {
+		again += ", without --backup,"
+		plan.Add("write the backup", func(context.Context) error {
+			if err := writeBackup(mp.Backup, r.Moves); err != nil {
+				return err
+			}
+
+			restore := advice.Step{Kind: advice.Reassign, Targets: advice.Targets{Path: mp.Backup}}
+			mp.Reporter.BackedUp(append(slices.Clone(r.Undo), restore))
+			mp.Backup = "" // The later rounds of a drain keep this file.
+			return nil
+		})
+	}
+
+	plan.Add("store the layout", func(ctx context.Context) error {
+		mover.Accepted = plan.Accepted
+		return mover.Configure(ctx, r.Config)
+	})
+
+	name := "remove leftover throttles"
+	if len(r.Moves) > 0 {
+		name = "move the replicas"
+	}
+	plan.Add(name, func(ctx context.Context) error {
+		moved, err := mover.Run(ctx, r.Moves)
+		if err != nil {
+			return advice.Errorf(
+				"%w. Submitted copies continue in Kafka. %s to finish the move and remove the throttle, or run %s",
+				Interruption(err), again, advice.Step{Kind: advice.CancelReassignment})
+		}
+
+		if len(r.Moves) > 0 {
+			mp.Reporter.Moved(moved)
+		}
+		return nil
+	})
+}
+
+func (mp *MovePlanner) risks(s *kafka.Snapshot, r Reassignment, needSeparateDisks []int32) []string {
+	var risks []string
+	if len(needSeparateDisks) > 0 {
+		risks = append(risks, fmt.Sprintf("The copies fit on %s only if the log directories are on separate disks, "+
+			"which Kafka does not report. Check that with df.", textutil.Brokers(needSeparateDisks)))
+	}
+
+	if paused := PausedWrites(s, r.Moves); len(paused) > 0 {
+		risks = append(risks, fmt.Sprintf("Writes to %s fail until new replicas have caught up: min.insync.replicas "+
+			"exceeds the current replication factor. To avoid that, lower it for the move.", textutil.JoinFirst(paused)))
+	}
+
+	if n := r.Removals(); n > 0 && mp.ChoosesRemovals {
+		risks = append(risks,
+			fmt.Sprintf("This removes %s, each once the remaining ones have caught up.", textutil.Count(n, "replica")))
+	}
+	return risks
+}
+
+// writeBackup never overwrites a file, which may hold the original assignments of a resumed move.
+func writeBackup(path string, moves []Move) error {
+	if _, err := os.Lstat(path); err == nil {
+		return errkind.Refused.Errorf("--backup: %s exists, and may be what undoes an unfinished move; "+
+			"leave --backup out to finish that, or name another file", path)
+	}
+
+	text, err := json.MarshalIndent(RollbackPlan(moves), "", " ")
+	if err != nil {
+		return err
+	}
+	return outdir.WriteFile(path, append(text, '\n'))
+}
+
+// Drain returns a plan that moves replicas until the brokers are empty, and then calls drained. Kafka keeps placing new
+// partitions on them, so there can be further rounds, which the runner later checks and confirms.
+func (mp *MovePlanner) Drain(
+	ctx context.Context, s *kafka.Snapshot, request DrainRequest, later Runner, drained func(*kafka.Snapshot),
+) (*Plan, error) {
+	plan, moving, err := mp.drainRound(ctx, s, request)
+	if err != nil {
+		return nil, err
+	}
+
+	plan.Add("move new partitions, and finish", func(ctx context.Context) error {
+		for {
+			now, err := mp.Client.Inspect(ctx)
+			if err != nil {
+				return err
+			}
+			if !moving && request.IsDone(now) {
+				drained(now)
+				return nil
+			}
+
+			var round *Plan
+			round, moving, err = mp.drainRound(ctx, now, request)
+			if err != nil {
+				return err
+			}
+
+			runner := later
+			if !moving {
+				runner.Out = nil
+			}
+			if _, err := runner.Run(ctx, mp.Client, now, round); err != nil {
+				return err
+			}
+		}
+	})
+	return plan, nil
+}
+
+// drainRound plans for the replicas that the brokers have now. A round without moves marks the brokers as drained.
+func (mp *MovePlanner) drainRound(
+	ctx context.Context, s *kafka.Snapshot, request DrainRequest,
+) (plan *Plan, moving bool, err error) {
+	r, err := PlanDrain(s, request)
+	if err != nil {
+		return nil, false, err
+	}
+
+	plan, err = mp.Plan(ctx, s, r, nil)
+	return plan, len(r.Moves) > 0, err
+}

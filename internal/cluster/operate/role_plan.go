@@ -1,0 +1,59 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/safety"
+	"observer-patch/internal/textutil"
+)
+
+// ErrISRTimeout means that [ISRWait.Timeout] has passed. What was stored until then stays in effect.
+var ErrISRTimeout = errors.New("timed out waiting for ISR changes")
+
+// ISRWait says how a plan waits for the leaders to change their ISRs.
+type ISRWait struct {
+	Timeout time.Duration
+	// Progress receives a line that says what is still awaited.
+	Progress func(string)
+}
+
+func (w ISRWait) limit(ctx context.Context, wait func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, w.Timeout)
+	defer cancel()
+
+	err := wait(ctx)
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("%w after %s", ErrISRTimeout, w.Timeout)
+	}
+	return err
+}
+
+// Plan returns a plan whose first step stores the change, and whose second waits for the ISRs. named are the topics
+// that the operator has named; none stands for all.
+func (c Change) Plan(client *kafka.Client, named []string, wait ISRWait) *Plan {
+	progress := func(left int) { wait.Progress("waiting for the ISRs of " + textutil.Count(left, "partition")) }
+
+	plan := planToStore(client, safety.Plan{Config: c.Updates}, named)
+	plan.Add("wait for the ISRs", func(ctx context.Context) error {
+		return wait.limit(ctx, func(ctx context.Context) error { return Wait(ctx, client, c, progress) })
+	})
+	return plan
+}
+
+// Plan is like [Change.Plan], but has a single step.
+func (sw *Switchover) Plan(client *kafka.Client, named []string, wait ISRWait) *Plan {
+	plan := &Plan{Needs: append(NeedsToConfigure(named), kafka.OnCluster(kafka.OpAlter)...), Safety: &sw.Promote}
+	plan.Add("move the ISRs and the leaders", func(ctx context.Context) error {
+		err := wait.limit(ctx, func(ctx context.Context) error { return sw.Run(ctx, client, plan.Accepted, wait.Progress) })
+		if err != nil {
+			return fmt.Errorf("%w. Both the old and the new racks may be in the ISRs; "+
+				"run the same command again to finish the switchover", Interruption(err))
+		}
+		return nil
+	})
+	return plan
+}

@@ -1,0 +1,69 @@
+package operate
+
+import (
+	"context"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/safety"
+)
+
+// SettingsPlan stores the settings of a [SettingsRequest], and waits until they are in force.
+type SettingsPlan struct {
+	*Plan
+	// After is the cluster with the new settings: as planned at first, and as the brokers report them after the run.
+	After kafka.Snapshot
+	// Unconfirmed has, after the run, the brokers that have not confirmed a new lease.
+	Unconfirmed []int32
+}
+
+// NewSettingsPlan has the arguments and the refusals of [PlanSettings].
+func NewSettingsPlan(
+	client *kafka.Client, s *kafka.Snapshot, topics []string, r SettingsRequest,
+) (*SettingsPlan, error) {
+	change, err := PlanSettings(s, topics, r)
+	if err != nil {
+		return nil, err
+	}
+
+	plan := &SettingsPlan{Plan: planToStore(client, change, topics), After: *s}
+	plan.After.Observers = s.Observers.With(change.Config)
+	plan.Add("wait for the brokers", func(ctx context.Context) error {
+		applied, err := safety.AwaitConfig(ctx, client, change.Config)
+		if err != nil {
+			return err
+		}
+
+		// Merge the two snapshots. Only the earlier snapshot has the logs.
+		plan.After.Observers = applied.Observers
+		plan.After.Missing = applied.Missing
+		return nil
+	})
+
+	if r.Lease.Value > 0 {
+		plan.Add("wait for the lease to be confirmed", func(ctx context.Context) (err error) {
+			plan.Unconfirmed, err = AwaitLeaseConfirmed(ctx, client, &plan.After, topics)
+			client.ReadStates(ctx, &plan.After) // brokers report on the clocks only while a lease is set
+			return err
+		})
+	}
+	return plan, nil
+}
+
+func planToStore(client *kafka.Client, change safety.Plan, topics []string) *Plan {
+	plan := &Plan{Needs: NeedsToConfigure(topics), Safety: &change}
+	plan.Add("store the settings", func(ctx context.Context) error {
+		return safety.Apply(ctx, client, change, plan.Accepted)
+	})
+	return plan
+}
+
+// KeepingGapMarkers returns the selected topics that have a stored gap, and would keep its markers.
+func KeepingGapMarkers(s *kafka.Snapshot, selected Selector) (topics []string) {
+	for _, t := range s.Topics {
+		getsGap := kafka.TakesGap(t.Name) && s.Observers.Of(t.Name).OffsetGap.Value > 0
+		if getsGap && selected.HasTopic(t.Name) && t.KeepsGapMarkers() {
+			topics = append(topics, t.Name)
+		}
+	}
+	return topics
+}
