@@ -98,7 +98,11 @@ jobs:
         run: |
           (umask 077 && echo "$SIGNING_KEY" > "$RUNNER_TEMP/key")
           echo "$GH_TOKEN" | docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin
-          ./observer-patch-linux-amd64 apply --no-gradle "$KAFKA" --sign "$RUNNER_TEMP/key"
-          ./observer-patch-linux-amd64 image dist/"$KAFKA"-* --base "docker.io/apache/kafka:$KAFKA" \
-            --sign "$RUNNER_TEMP/key" \
-            --push "ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/kafka-observer:$KAFKA-${GITHUB_REF_NAME#v}"
+          cat > observer-patch.yaml <<EOF
+          kafka: $KAFKA
+          gradle: false
+          image:
+            base: docker.io/apache/kafka:$KAFKA
+            push: ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/kafka-observer:$KAFKA-${GITHUB_REF_NAME#v}
+          EOF
+          ./observer-patch-linux-amd64 release --sign "$RUNNER_TEMP/key"

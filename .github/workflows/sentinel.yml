@@ -39,7 +39,7 @@ jobs:
           PART: ${{ matrix.part }}
         run: |
           make build GO_COMMAND=go
-          bin/observer-patch sentinel --whole --shard "$PART/10" --out report
+          bin/observer-patch sentinel --until whole --shard "$PART/10" --out report
       - name: Summary
         if: always()
         run: if [ -f report/report.md ]; then cat report/report.md >> "$GITHUB_STEP_SUMMARY"; fi
@@ -169,7 +169,7 @@ jobs:
       - name: New releases, built and proven
         run: |
           make build GO_COMMAND=go
-          bin/observer-patch sentinel discover --data . --add --steps build,proof --out report/releases
+          bin/observer-patch sentinel discover --data . --add --until proof --out report/releases
       - name: Update the tables of native libraries and of supported releases
         if: ${{ !cancelled() }}
         run: |

@@ -52,10 +52,10 @@ func (b *Build) requireModuleJars() error {
 
 func unpinnedError(r release.Release, m release.Module) error {
 	reason := "its jar, its sources or a dependency was unavailable from Maven when the release was locked"
-	command := "sentinel --data . --add --steps check --version " + r.String()
+	command := "sentinel --data . --add --until check --version " + r.String()
 	if r.Status == release.Untested {
 		reason = "the release is untested"
-		command = "sentinel discover --data . --add --steps build,proof"
+		command = "sentinel discover --data . --add --until proof"
 	}
 	return errkind.Refused.Errorf("the patch changes %s, but versions.lock does not pin %s for Kafka %s: %s\n"+
 		"To pin it, run 'observer-patch %s' in a clone of observer-patch, then 'make build'.\n"+

@@ -78,8 +78,6 @@ type Pipeline struct {
 	JDK toolchain.JDKRequirement
 	// Outputs has the expected digests of the jars. The zero value expects none.
 	Outputs bundle.Outputs
-	// SkipProof omits the comparison with the release. The bundle records that.
-	SkipProof bool
 	// CacheUnpatched reuses what the unpatched sources compiled to in an earlier build.
 	CacheUnpatched bool
 	Log            *slog.Logger
@@ -118,7 +116,6 @@ func (p *Pipeline) Start(target release.Target) *Build {
 	b.Log = p.Log
 	b.ExtraPatches = p.ExtraPatches
 	b.CustomPatch = p.CustomPatch != nil
-	b.SkipUnpatched = p.SkipProof
 	b.ExtraNames = p.ExtraPatches.Names()
 	return b
 }

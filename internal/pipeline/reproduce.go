@@ -36,7 +36,6 @@ func (p *Pipeline) Reproduce(ctx context.Context, claimed *bundle.Bundle) (*Buil
 	}
 
 	config := *p
-	config.SkipProof = false
 	config.CacheUnpatched = false
 	config.Tool = claimed.Statement.Tool()
 	config.JDK.Recorded = definition.Internal.JDK.Version

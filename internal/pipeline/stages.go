@@ -319,16 +319,14 @@ func (b *Build) verify(ctx context.Context) (err error) {
 func (b *Build) prove(ctx context.Context) (err error) {
 	modules := b.direct.Modules
 	jars := b.JarPaths()
-	if !b.config.SkipProof {
-		if err := proof.CheckLinkage(ctx, modules, slices.Concat(b.Classpath, b.ExtraClasspath)); err != nil {
-			return err
-		}
-		if b.Verdict, err = proof.Prove(modules, jars, bundle.PropertiesEntry); err != nil {
-			return err
-		}
-		if err := b.checkLevel(); err != nil {
-			return err
-		}
+	if err := proof.CheckLinkage(ctx, modules, slices.Concat(b.Classpath, b.ExtraClasspath)); err != nil {
+		return err
+	}
+	if b.Verdict, err = proof.Prove(modules, jars, bundle.PropertiesEntry); err != nil {
+		return err
+	}
+	if err := b.checkLevel(); err != nil {
+		return err
 	}
 
 	if b.whole != nil {
@@ -374,5 +372,5 @@ func (b *Build) bundle(context.Context) (err error) {
 	if b.Files, err = b.Render(); err != nil {
 		return err
 	}
-	return b.recordProof()
+	return b.yield(b.Files).Store()
 }

@@ -13,8 +13,6 @@ import (
 	"observer-patch/internal/upstream/advisory"
 )
 
-const kafkaGroup = "org.apache.kafka"
-
 func (r *Recipe) fixes() []string {
 	return lo.FlatMap(r.Patches, func(b Backport, _ int) []string { return b.Fixes })
 }

@@ -18,8 +18,8 @@ import (
 
 func TestVEXCoversNoStockJar(t *testing.T) {
 	const url = "pkg:maven/org.apache.kafka/kafka-clients@4.1.0"
-	clients := bundle.Coordinates{Group: kafkaGroup, Artifact: "kafka-clients", Version: "4.1.0"}
-	raft := bundle.Coordinates{Group: kafkaGroup, Artifact: "kafka-raft", Version: "4.1.0"}
+	clients := bundle.Coordinates{Group: bundle.KafkaGroup, Artifact: "kafka-clients", Version: "4.1.0"}
+	raft := bundle.Coordinates{Group: bundle.KafkaGroup, Artifact: "kafka-raft", Version: "4.1.0"}
 	patched := bundle.Library{Coordinates: clients, SHA256: "patched", Evidence: "digest"}
 	clients.Extension = "jar" // as in versions.lock
 	with := func(other bundle.Library) []advisory.Product {

@@ -5,7 +5,6 @@ package recipe
 import (
 	"cmp"
 	"context"
-	"crypto/ecdsa"
 	"fmt"
 	"os"
 
@@ -13,7 +12,6 @@ import (
 	"observer-patch/internal/deploy/image"
 	"observer-patch/internal/deploy/libs"
 	"observer-patch/internal/errkind"
-	"observer-patch/internal/pipeline"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/upstream"
 	"observer-patch/internal/upstream/release"
@@ -80,8 +78,6 @@ type Packager struct {
 	Upstream *upstream.Client
 	// Tool is the version of observer-patch.
 	Tool string
-	// Key signs pushed images. Without it, they are unsigned.
-	Key *ecdsa.PrivateKey
 	// DryRun builds an image, but neither writes nor pushes it.
 	DryRun bool
 
@@ -99,13 +95,8 @@ type ImageResult struct {
 	Images  []image.PlatformImage `json:"images"`
 }
 
-// Image builds an image, and then writes, pushes and signs it. The errors are those of [image.Build].
+// Image builds an image, and then writes and pushes it, unsigned. The errors are those of [image.Build].
 func (p *Packager) Image(ctx context.Context, b *bundle.Bundle, want Image, l Libraries) (*ImageResult, error) {
-	if p.Key != nil {
-		if err := checkSignable(b, want); err != nil {
-			return nil, err
-		}
-	}
 	if want.Out != "" {
 		if err := cmp.Or(checkOutsideBundle(b.Dir, want.Out), image.CheckOutput(want.Out)); err != nil {
 			return nil, err
@@ -123,14 +114,6 @@ func (p *Packager) Image(ctx context.Context, b *bundle.Bundle, want Image, l Li
 		return nil, err
 	}
 	return p.publishImage(ctx, built, want)
-}
-
-// checkSignable refuses the inputs of an image that nothing on this machine vouches for.
-func checkSignable(b *bundle.Bundle, want Image) error {
-	if want.Tarball != "" && want.SHA512 == "" {
-		return errkind.Invalid.Errorf("--sign needs --sha512, because nothing else checks the scripts in %s", want.Tarball)
-	}
-	return pipeline.CheckProvenHere(b)
 }
 
 // buildImage builds an image in temp, which must outlive the result.
@@ -189,7 +172,7 @@ func (p *Packager) publishImage(ctx context.Context, built *image.Result, want I
 	}
 
 	var err error
-	result.Pushed, err = built.Push(ctx, want.Push, want.Registry(), p.Key)
+	result.Pushed, err = built.Push(ctx, want.Push, want.Registry(), nil)
 	return result, err
 }
 

@@ -28,14 +28,14 @@ func (r *releaseRun) checkKey(ctx context.Context) (err error) {
 		return nil
 	}
 
-	if r.packager.Key, err = image.ReadKey(r.KeyFile); err != nil {
+	if r.key, err = image.ReadKey(r.KeyFile); err != nil {
 		return err
 	}
 	if err := bundle.CheckKey(ctx, r.KeyFile); err != nil {
 		return err
 	}
 
-	public, err := ssh.NewPublicKey(&r.packager.Key.PublicKey)
+	public, err := ssh.NewPublicKey(&r.key.PublicKey)
 	if err != nil {
 		return err
 	}
@@ -188,7 +188,7 @@ func copyFile(from, to string) error {
 
 func (r *releaseRun) isPublished(ctx context.Context, digest string) (bool, error) {
 	want := r.Recipe.Image
-	published, err := want.Registry().IsPublished(ctx, want.Push, digest, r.packager.Key)
+	published, err := want.Registry().IsPublished(ctx, want.Push, digest, r.key)
 	return published, r.Recipe.file.at("image.push", err)
 }
 
@@ -212,6 +212,6 @@ func (r *releaseRun) push(ctx context.Context) error {
 	}
 
 	// A published image can still lack an attachment. Nothing that the registry has is uploaded again.
-	_, err = r.image.Push(ctx, want.Push, want.Registry(), r.packager.Key)
+	_, err = r.image.Push(ctx, want.Push, want.Registry(), r.key)
 	return r.Recipe.file.at("image.push", err)
 }

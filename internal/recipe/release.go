@@ -3,6 +3,7 @@ package recipe
 import (
 	"cmp"
 	"context"
+	"crypto/ecdsa"
 	"fmt"
 	"io"
 	"os"
@@ -90,6 +91,8 @@ type releaseRun struct {
 	locked Lock
 	next   Lock
 
+	// key is nil unless this run signs.
+	key  *ecdsa.PrivateKey
 	jars *bundle.Bundle
 	// image is the image that this run has built, or nil if the locked one is in place.
 	image *image.Result

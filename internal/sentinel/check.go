@@ -112,9 +112,7 @@ func (s *skipError) Error() string { return s.reason }
 
 // checkTarget runs the pipeline on one target, as far as the steps ask, and records each step in r.
 func (c *Checker) checkTarget(ctx context.Context, t release.Target, tree *source.Tree, r *Result) {
-	p := *c.Pipeline
-	p.SkipProof = !c.wants(Proof)
-	b := p.Start(t)
+	b := c.Pipeline.Start(t)
 	defer b.Close()
 
 	b.Source = tree
@@ -149,10 +147,7 @@ func (c *Checker) advance(ctx context.Context, b *pipeline.Build, step Step) (st
 	case Generate:
 		return "", b.Run(ctx, pipeline.Apply)
 	case Build:
-		if c.wants(Proof) {
-			return "", b.Run(ctx, pipeline.Compile)
-		}
-		return "", b.Run(ctx, pipeline.Bundle)
+		return "", b.Run(ctx, pipeline.Compile)
 	case Proof:
 		if err := b.Run(ctx, pipeline.Bundle); err != nil {
 			return "", err

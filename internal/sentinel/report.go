@@ -36,26 +36,14 @@ const (
 	Whole Step = "whole"
 )
 
-// allSteps are the steps in their order.
-func allSteps() []Step { return []Step{Source, Check, Generate, Build, Proof, Outputs, Whole} }
-
-// ParseSteps returns the named steps and their prerequisites, in execution order. Proof, Outputs and Whole are
-// never implied. An unknown name is an [errkind.Invalid] error.
-func ParseSteps(names []string) ([]Step, error) {
-	selected := map[Step]bool{Source: true, Check: true}
-	for _, name := range names {
-		s := Step(name)
-		if !slices.Contains(allSteps(), s) {
-			return nil, errkind.Invalid.Errorf("step %q: expected some of %v", name, allSteps())
-		}
-		selected[s] = true
-		switch s {
-		case Build, Proof, Outputs, Whole:
-			selected[Generate] = true
-			selected[Build] = true
-		}
+// StepsUntil returns the steps up to and including last. An unknown step is an [errkind.Invalid] error.
+func StepsUntil(last Step) ([]Step, error) {
+	all := []Step{Source, Check, Generate, Build, Proof, Outputs, Whole}
+	position := slices.Index(all, last)
+	if position < 1 { // fetching the sources alone shows nothing about the patch
+		return nil, errkind.Invalid.Errorf("step %q: expected one of %s", last, stepNames(all[1:]))
 	}
-	return slices.DeleteFunc(allSteps(), func(s Step) bool { return !selected[s] }), nil
+	return all[:position+1], nil
 }
 
 // Status is the result of a step.

@@ -170,15 +170,13 @@ func TestReportErrKind(t *testing.T) {
 	}
 }
 
-func TestParseStepsAddsPrerequisites(t *testing.T) {
-	got, err := sentinel.ParseSteps([]string{"check"})
+func TestStepsUntil(t *testing.T) {
+	got, err := sentinel.StepsUntil(sentinel.Generate)
 	require.NoError(t, err)
-	assert.Equal(t, []sentinel.Step{sentinel.Source, sentinel.Check}, got)
-	got, err = sentinel.ParseSteps([]string{"outputs"})
-	require.NoError(t, err)
-	assert.Equal(t, []sentinel.Step{
-		sentinel.Source, sentinel.Check, sentinel.Generate, sentinel.Build, sentinel.Outputs,
-	}, got)
-	_, err = sentinel.ParseSteps([]string{"compile"})
-	assert.Equal(t, errkind.Invalid, errkind.Of(err))
+	assert.Equal(t, []sentinel.Step{sentinel.Source, sentinel.Check, sentinel.Generate}, got)
+
+	for _, last := range []sentinel.Step{"compile", sentinel.Source} {
+		_, err = sentinel.StepsUntil(last)
+		assert.Equal(t, errkind.Invalid, errkind.Of(err), last)
+	}
 }

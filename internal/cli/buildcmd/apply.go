@@ -67,7 +67,6 @@ differ from outputs.lock.`,
 		"apply the unified diff in this `file` instead of the observer patch")
 	f.StringVar(&o.sign, "sign", "", "sign SHA256SUMS with this SSH key")
 	f.BoolVar(&o.dryRun, "dry-run", false, "check the sources, anchors and JDK, but compile and write nothing")
-	f.BoolVar(&o.noProof, "no-proof", false, "skip the proof; the bundle and its provenance record this")
 	f.StringVar(&o.lockTo, "update-outputs-lock", "", "for maintainers: write the digests of the jars to this `file`")
 
 	f.BoolVar(&o.noGradle, "no-gradle", false, "compile only the patched files, with javac and scalac")
@@ -83,16 +82,13 @@ differ from outputs.lock.`,
 
 // checkFlags refuses a flag that would be ignored.
 func (o *buildOptions) checkFlags(f *pflag.FlagSet) error {
-	for _, flag := range []string{"sign", "gradle", "no-gradle", "jdk", "any-jdk", "no-proof", "update-outputs-lock"} {
+	for _, flag := range []string{"sign", "gradle", "no-gradle", "jdk", "any-jdk", "update-outputs-lock"} {
 		if o.noBuild && f.Changed(flag) {
 			return errkind.Invalid.Errorf("--%s has no effect with --no-build; remove one of them", flag)
 		}
 	}
 	if o.noGradle && o.gradle != "" {
 		return errkind.Invalid.Errorf("--gradle has no effect with --no-gradle; remove one of them")
-	}
-	if o.noProof && !o.noGradle {
-		return errkind.Invalid.Errorf("--no-proof needs --no-gradle, because Gradle runs only for the proof")
 	}
 
 	hasUserPatch := len(o.src.ExtraPatches) > 0 || o.src.CustomPatch != ""

@@ -30,7 +30,6 @@ type buildOptions struct {
 	installGradle string
 	noBuild       bool
 	partial       bool
-	noProof       bool
 	lockTo        string
 }
 
@@ -46,7 +45,6 @@ func (o *buildOptions) run(ctx context.Context, env *cmdutil.Env) error {
 		return err
 	}
 	p.JDK = o.compiler.JDKRequirement
-	p.SkipProof = o.noProof
 	p.Repair = o.partial
 	p.CacheUnpatched = true
 	if o.lockTo == "" {

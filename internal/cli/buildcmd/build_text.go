@@ -57,7 +57,8 @@ type buildResult struct {
 	Source string       `json:"source"`
 	Commit string       `json:"commit,omitempty"`
 	Jars   []bundle.Jar `json:"jars"`
-	// Proof is the lowest similarity between an unpatched class and the release's, "same-compiler" or "skipped".
+	// Proof is the lowest similarity between an unpatched class and the release's, or "same-compiler". It is "skipped"
+	// if nothing was compiled.
 	Proof string `json:"proof"`
 	// Locked reports whether the jars were compared with outputs.lock.
 	Locked bool               `json:"locked"`
@@ -178,18 +179,15 @@ func (s *buildScreen) printCompiled(b *pipeline.Build) {
 
 func (s *buildScreen) printVerified(b *pipeline.Build) {
 	extraPatch := textutil.JoinAnd(s.flags.src.ExtraPatches)
-	switch {
-	case b.Verdict == nil:
-		s.warnf("proof", "not verified: skipped with --no-proof")
-	case b.Gradle != nil:
+	if b.Gradle != nil {
 		s.passf("verified", "%s; Gradle agrees on %d classes", proofSummary(b.ExtraPatches), b.GradleClasses)
-	default:
+	} else {
 		s.passf("verified", "%s", proofSummary(b.ExtraPatches))
 	}
 
-	if b.Verdict != nil && len(b.Verdict.Unreproduced()) > 0 {
+	if len(b.Verdict.Unreproduced()) > 0 {
 		s.warnf("level", "%s", b.Verdict.DescribeLevel())
-	} else if b.Verdict != nil && extraPatch != "" {
+	} else if extraPatch != "" {
 		s.passf("level", "%s", b.Verdict.DescribeLevel())
 	}
 

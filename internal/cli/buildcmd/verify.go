@@ -197,7 +197,7 @@ func (v *verifyOptions) verify(
 	done("patch", v.patches(b.Target.Profile))
 	done("built again", "every file is the same")
 	done("proof", proofSummary(p.ExtraPatches))
-	if len(p.ExtraPatches) > 0 && b.Verdict != nil {
+	if len(p.ExtraPatches) > 0 {
 		done("proof level", b.Verdict.DescribeLevel())
 	}
 

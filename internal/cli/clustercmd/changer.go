@@ -42,11 +42,6 @@ func (c *changer) addRunnerFlags(cmd *cobra.Command) {
 	c.format.AddFlag(cmd)
 }
 
-const (
-	dryRunNotice  = operate.DryRunNotice
-	refusalNotice = operate.RefusalNotice
-)
-
 // report sets up the runner, and runs a command. With -o json, the command's text goes to standard error, because a
 // confirmation still needs the plan, and standard output gets only the [Outcome].
 func (c *changer) report(env *cmdutil.Env, run func(*cmdutil.Env) error) error {

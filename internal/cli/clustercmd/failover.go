@@ -72,7 +72,7 @@ func NewFailover(env *cmdutil.Env) *cobra.Command {
 	var request recovery.ElectionOptions
 	var racks []string
 	var rehearsal rehearsalFlags
-	var all, electOnly bool
+	var electOnly bool
 	cmd := &cobra.Command{
 		Use:   "failover (--to RACK | --elect-only) [TOPIC]...",
 		Short: "Restore writes in other racks after the loss of a site",
@@ -111,15 +111,9 @@ and the ACLs of 'observer-patch status'.`,
 			if electOnly && len(racks) > 0 {
 				return errkind.Invalid.Errorf("--elect-only changes no site; leave --to out")
 			}
-			if request.WholeRack && !electOnly {
-				return errkind.Invalid.Errorf("--whole-rack requires --elect-only")
-			}
 			if len(racks) == 0 && !electOnly {
 				return errkind.Invalid.Wrap(
 					advice.Errorf("which racks? Name them with --to; %s lists them", advice.Step{Kind: advice.StatusDetails}))
-			}
-			if all && len(args) > 0 {
-				return errkind.Invalid.Errorf("--all and the topic %s exclude each other", args[0])
 			}
 
 			o.dryRun = o.dryRun || rehearsal.always
@@ -152,9 +146,6 @@ and the ACLs of 'observer-patch status'.`,
 	addOffsetGapFlag(cmd, &request)
 	rehearsal.addFlags(cmd)
 	cmd.Flags().StringSliceVar(&racks, "to", nil, "the broker.rack values of the brokers that take over")
-	cmd.Flags().BoolVar(&all, "all", false, "fail over all affected topics; the default if you name none")
 	cmd.Flags().BoolVar(&electOnly, "elect-only", false, "only elect leaders for the partitions that have none")
-	cmd.Flags().BoolVar(&request.WholeRack, "whole-rack", false,
-		"with --elect-only: if a new leader is an observer by rack, promote its whole rack during the election")
 	return cmd
 }

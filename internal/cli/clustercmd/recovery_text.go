@@ -73,7 +73,7 @@ func (s *recoveryScreen) printPlanning(event recovery.Event) {
 		s.printElections(e.Elections)
 		s.printf("")
 	case recovery.PlanRefused:
-		s.printf(refusalNotice)
+		s.printf(operate.RefusalNotice)
 	case recovery.Fenced:
 		s.printFenced(e)
 	case recovery.Proposal:

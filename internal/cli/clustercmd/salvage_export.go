@@ -73,13 +73,7 @@ Requires the ACLs of 'observer-patch status', or read permission on the log dire
 			}
 
 			o.dir = cmp.Or(o.dir, export.NewDirName())
-			return o.report(env, func(env *cmdutil.Env) error {
-				if o.dryRun {
-					o.dir = ""
-					defer fmt.Fprintln(env.Out, dryRunNotice)
-				}
-				return o.run(cmd.Context(), env, args)
-			})
+			return o.report(env, func(env *cmdutil.Env) error { return o.run(cmd.Context(), env, args) })
 		},
 	}
 
@@ -88,7 +82,6 @@ Requires the ACLs of 'observer-patch status', or read permission on the log dire
 	f.StringSliceVar(&o.logDirs, "log-dir", nil, logDirUsage)
 	f.StringVar(&o.dir, "export-dir", "", exportDirUsage)
 	f.BoolVar(&o.bothSides, "both-sides", false, "also export records held only by leaders; fails if writes continue")
-	f.BoolVar(&o.dryRun, "dry-run", false, "list what would be exported, and write nothing")
 	return cmd
 }
 

@@ -96,6 +96,12 @@ func (s *SourceFlags) OriginFlags() string {
 
 // AddFlags registers --source, --dir, --git-url and --offline.
 func (s *SourceFlags) AddFlags(f *pflag.FlagSet) {
+	s.AddDownloadFlags(f)
+	f.StringVar(&s.Dir, "dir", "", "take upstream's sources from this directory")
+}
+
+// AddDownloadFlags is like AddFlags without --dir, which can hold only one release.
+func (s *SourceFlags) AddDownloadFlags(f *pflag.FlagSet) {
 	f.Func("source", "take upstream's sources only from this `origin`: git or maven", func(value string) error {
 		policy, ok := map[string]upstream.Policy{"git": upstream.OnlyGit, "maven": upstream.OnlyMaven}[value]
 		if !ok {
@@ -105,7 +111,6 @@ func (s *SourceFlags) AddFlags(f *pflag.FlagSet) {
 		return nil
 	})
 
-	f.StringVar(&s.Dir, "dir", "", "take upstream's sources from this directory")
 	f.StringVar(&s.GitURL, "git-url", "", "clone the release's tag from this repository: a URL or a path")
 	f.BoolVar(&s.Offline, "offline", false, "use only what is in the cache and the local Maven repository")
 }

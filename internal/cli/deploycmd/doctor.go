@@ -19,7 +19,7 @@ import (
 
 // NewDoctor returns the doctor command.
 func NewDoctor(env *cmdutil.Env) *cobra.Command {
-	var dir, asUser string
+	var asUser string
 	var format cmdutil.Format
 	cmd := &cobra.Command{
 		Use:   "doctor [KAFKA_HOME]",
@@ -34,7 +34,7 @@ running broker.`,
   observer-patch doctor /opt/kafka --as-user kafka`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			home, err := host.Open(cmp.Or(cmd.Flags().Arg(0), dir, os.Getenv("KAFKA_HOME"), "/opt/kafka"))
+			home, err := host.Open(cmp.Or(cmd.Flags().Arg(0), os.Getenv("KAFKA_HOME"), "/opt/kafka"))
 			if err != nil {
 				return err
 			}
@@ -67,7 +67,6 @@ running broker.`,
 	}
 
 	f := cmd.Flags()
-	f.StringVar(&dir, "kafka-home", "", "the same as the argument")
 	f.StringVar(&asUser, "as-user", "", "run with the privileges of this user (name or UID), for example the broker's")
 	format.AddFlag(cmd)
 	return cmd

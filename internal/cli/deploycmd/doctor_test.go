@@ -31,7 +31,7 @@ func TestDoctorDoesNotLeakRootFiles(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, broker.Start())
 
-	output := clitest.RunProcess(t, "doctor", "--kafka-home", h.home).Output()
+	output := clitest.RunProcess(t, "doctor", h.home).Output()
 	assert.NotContains(t, output, password)
 	assert.Contains(t, output, h.secret, "doctor asked the broker")
 	require.NoError(t, input.Close())

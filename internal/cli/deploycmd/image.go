@@ -22,7 +22,6 @@ import (
 // imageOptions are the flags of image.
 type imageOptions struct {
 	recipe.Image
-	sign      string
 	dryRun    bool
 	libraries libraryFlags
 	signature cmdutil.SignatureFlags
@@ -44,7 +43,7 @@ was not built for its jars, nothing is written (exit code 5).
 With --tarball, IMAGE needs only a JRE and a shell. Kafka goes into /opt/kafka, and runs as user 1000.
 
 The observer-patch binary is added to the image, and its SBOM, NOTICE and provenance are attached. --out FILE
-also writes them to the directory FILE.documents.
+also writes them to the directory FILE.documents. For a signed image, use 'observer-patch release'.
 
 ` + replaceLibraryHelp,
 		Example: `  observer-patch image dist/4.1.0-kraft --base docker.io/apache/kafka:4.1.0 ` +
@@ -52,9 +51,6 @@ also writes them to the directory FILE.documents.
   observer-patch image dist/4.1.0-kraft --base docker.io/apache/kafka:4.1.0 --platform linux/arm64 --out kafka.tar`,
 		Args: cmdutil.ExactlyOneArg("a bundle"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if cmd.Flags().Changed("sha512") && o.SHA512 == "" { // an empty shell variable must not disable the check
-				return errkind.Invalid.Errorf("--sha512 is empty; expected a digest, or upstream's .sha512 file")
-			}
 			if err := o.validate(); err != nil {
 				return err
 			}
@@ -68,7 +64,6 @@ also writes them to the directory FILE.documents.
 	f.StringVar(&o.SHA512, "sha512", "", "the expected SHA-512 of --tarball: the digest, or upstream's .sha512 file")
 	f.StringVar(&o.Push, "push", "", "push the image to a registry under this name")
 	f.StringVar(&o.Out, "out", "", "write the image to this file, for 'podman load' or 'docker load'")
-	f.StringVar(&o.sign, "sign", "", "sign the pushed image with this ECDSA key, in the format of cosign")
 	f.StringSliceVar(&o.Platforms, "platform", nil,
 		"make the image for these platforms only, e.g. linux/arm64 (default: all of the base)")
 	f.StringArrayVar(&o.Libs, "libs", nil,
@@ -92,8 +87,6 @@ func (o *imageOptions) validate() error {
 	case o.Out == "" && o.Push == "" && !o.dryRun:
 		return errkind.Invalid.Errorf(
 			"where should the image go? --push NAME sends it to a registry, --out FILE writes a file")
-	case o.sign != "" && o.Push == "":
-		return errkind.Invalid.Errorf("--sign needs --push: a registry keeps the signature, a file cannot")
 	case statErr == nil && out.IsDir():
 		return errkind.Invalid.Errorf("--out %s is a directory; expected a file, for example %s",
 			o.Out, filepath.Join(o.Out, "kafka.tar"))
@@ -113,11 +106,6 @@ func (o *imageOptions) run(ctx context.Context, env *cmdutil.Env, dir string) er
 		return err
 	}
 	packager.DryRun = o.dryRun
-	if o.sign != "" {
-		if packager.Key, err = image.ReadKey(o.sign); err != nil {
-			return err
-		}
-	}
 
 	bundle, err := o.signature.Open(ctx, dir)
 	if err != nil {
@@ -189,10 +177,6 @@ func (r imageResult) print(env *cmdutil.Env, o *imageOptions) error {
 		b.WriteString("\nNothing was written: this was a dry run.\n")
 	case r.Pushed != "":
 		fmt.Fprintf(&b, "\nPushed %s\n", r.Pushed)
-		if o.sign != "" {
-			fmt.Fprintf(&b, "Signed. To check it: ssh-keygen -e -m PKCS8 -f %s > image.pem\n"+
-				"                     cosign verify --key image.pem --insecure-ignore-tlog %s\n", o.sign, r.Pushed)
-		}
 	}
 
 	if r.File != "" && !o.dryRun {

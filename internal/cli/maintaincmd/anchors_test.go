@@ -215,7 +215,7 @@ func TestExplainShowsUpstreamsChange(t *testing.T) {
 	require.Len(t, drifts, 1)
 	assert.Regexp(t, `^4\.2\.\d+$`, drifts[0].LastGood)
 
-	result := clitest.Run(t, "sentinel", "--data", data, "--version", "4.3.1", "--steps", "check", "--out", t.TempDir())
+	result := clitest.Run(t, "sentinel", "--data", data, "--version", "4.3.1", "--until", "check", "--out", t.TempDir())
 	assert.Equal(t, exit.Drift, result.Code)
 	assert.Contains(t, result.Stderr, "the patch does not apply to 1")
 

@@ -21,17 +21,17 @@ import (
 type sentinelOptions struct {
 	src      cmdutil.SourceFlags
 	compiler cmdutil.CompilerFlags
-	steps    []string
+	until    sentinel.Step
 	out      string
 	format   cmdutil.Format
 
 	requireLocked bool // not a flag of discover
 }
 
-func (s *sentinelOptions) addFlags(cmd *cobra.Command, steps []string) {
+func (s *sentinelOptions) addFlags(cmd *cobra.Command, until sentinel.Step) {
 	f := cmd.Flags()
-	f.StringSliceVar(&s.steps, "steps", steps,
-		"steps to run for each target, in addition to those that they need: check, generate, build, proof, outputs, whole")
+	f.StringVar((*string)(&s.until), "until", string(until),
+		"the last `step` for each target: check, generate, build, proof, outputs or whole (takes minutes)")
 	f.StringVar(&s.out, "out", filepath.Join("dist", "sentinel"), "directory for report.md, report.json and junit.xml")
 	s.format.AddFlag(cmd)
 	s.compiler.AddFlags(f)
@@ -42,7 +42,7 @@ func NewSentinel(env *cmdutil.Env) *cobra.Command {
 	var s sentinelOptions
 	sel := cmdutil.TargetFlags{}
 	var shard string
-	var whole, add bool
+	var add bool
 	var jobs int
 	cmd := &cobra.Command{
 		Use:   "sentinel",
@@ -53,18 +53,12 @@ report.json and junit.xml.
 
 The exit code is 4 if a proof or digest is wrong, otherwise 3 if an anchor does not match, otherwise 1 if something
 else failed.`,
-		Example: `  observer-patch sentinel --steps check,generate      # takes seconds
-  observer-patch sentinel --jobs 2 --whole
+		Example: `  observer-patch sentinel --until generate            # takes seconds
+  observer-patch sentinel --jobs 2 --until whole
   observer-patch sentinel --shard 2/6
   observer-patch sentinel discover --ref trunk        # the next release`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if whole {
-				s.steps = append(s.steps, string(sentinel.Whole))
-			}
-			if s.requireLocked {
-				s.steps = append(s.steps, string(sentinel.Outputs))
-			}
 			if add {
 				if err := s.addInputs(cmd.Context(), env, sel.Versions); err != nil {
 					return err
@@ -81,12 +75,10 @@ else failed.`,
 	f.StringVar(&sel.Profile, "profile", release.All, "minimal, full or all")
 	f.StringVar(&shard, "shard", "", "run only shard i of n (\"2/6\"), for parallel CI jobs")
 	f.IntVar(&jobs, "jobs", 0, "releases to check concurrently; default: the number of CPUs, halved when building")
-	f.BoolVar(&whole, "whole", false,
-		"also compile whole modules and compare class by class (takes minutes for each target)")
 	f.BoolVar(&s.requireLocked, "require-locked", false, "fail if outputs.lock lacks a target for this patch and JDK")
 	f.BoolVar(&add, "add", false, "first write the missing digests into versions.lock in the directory of --data")
-	s.src.AddFlags(f)
-	s.addFlags(cmd, []string{"check", "generate", "build", "proof", "outputs"})
+	s.src.AddDownloadFlags(f)
+	s.addFlags(cmd, sentinel.Outputs)
 	cmd.AddCommand(newRecipeCommand(env), newDiscoverCommand(env), newAdvisoriesCommand(env), newTagsCommand(env))
 	return cmd
 }
@@ -112,9 +104,12 @@ func (s *sentinelOptions) addInputs(ctx context.Context, env *cmdutil.Env, versi
 func (s *sentinelOptions) runMatrix(
 	ctx context.Context, env *cmdutil.Env, sel cmdutil.TargetFlags, shard string, jobs int,
 ) error {
-	steps, err := s.validate()
+	steps, err := sentinel.StepsUntil(s.until)
 	if err != nil {
 		return err
+	}
+	if s.requireLocked && !slices.Contains(steps, sentinel.Outputs) {
+		return errkind.Invalid.Errorf("--require-locked has no effect with --until %s; remove one of them", s.until)
 	}
 
 	p, targets, err := s.src.Open(env, &sel)
@@ -156,14 +151,6 @@ func (s *sentinelOptions) runMatrix(
 		return err
 	}
 	return r.Err()
-}
-
-// validate checks the flags and returns the steps to run.
-func (s *sentinelOptions) validate() ([]sentinel.Step, error) {
-	if s.src.Dir != "" {
-		return nil, errkind.Invalid.Errorf("--dir is the tree of one release, but the sentinel checks several")
-	}
-	return sentinel.ParseSteps(s.steps)
 }
 
 // report writes the report's files and prints it.

@@ -29,7 +29,7 @@ whether the patch applies, which anchors drifted, and the entries for versions.y
 Branches are checked but not built, because there are no published jars to compile against. The exit codes
 are those of 'sentinel', and 1 if a release cannot be tried.`,
 		Example: `  observer-patch sentinel discover
-  observer-patch sentinel discover --steps build,proof
+  observer-patch sentinel discover --until proof
   observer-patch sentinel discover --ref trunk --ref 4.3`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return d.run(cmd.Context(), env) },
@@ -41,18 +41,18 @@ are those of 'sentinel', and 1 if a release cannot be tried.`,
 	f.StringVar(&d.src.GitURL, "git-url", "", "upstream's repository: a URL or a path")
 	f.BoolVar(&d.add, "add", false, "write the releases that were built and proven into versions.yaml, "+
 		"versions.lock and outputs.lock in the directory of --data")
-	d.addFlags(cmd, []string{"check", "generate"})
+	d.addFlags(cmd, sentinel.Generate)
 	return cmd
 }
 
 func (d *discoverOptions) run(ctx context.Context, env *cmdutil.Env) error {
-	steps, err := d.validate()
+	steps, err := sentinel.StepsUntil(d.until)
 	if err != nil {
 		return err
 	}
 	if d.add && (env.DataDir == "" || !slices.Contains(steps, sentinel.Proof)) {
 		return errkind.Invalid.Errorf(
-			"--add writes releases that were proven into the directory of --data: it needs --data . and --steps proof")
+			"--add writes releases that were proven into the directory of --data: it needs --data . and --until proof")
 	}
 
 	p, err := d.src.NewPipeline(env)

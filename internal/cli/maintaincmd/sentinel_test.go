@@ -32,7 +32,7 @@ func TestSentinelFullMatrix(t *testing.T) {
 	tier.CI(t)
 	t.Parallel()
 	out := t.TempDir()
-	clitest.MustRun(t, "sentinel", "--steps", "check,generate", "--out", out)
+	clitest.MustRun(t, "sentinel", "--until", "generate", "--out", out)
 	whole := readReport(t, out)
 	assert.Equal(t, sentinel.Passed, whole.Worst)
 	assert.Len(t, whole.Targets, len(release.Profiles)*len(maventest.Targets(t, "all")))
@@ -42,7 +42,7 @@ func TestSentinelFullMatrix(t *testing.T) {
 
 	// The second of five shards has the targets 1, 6, 11 and so on, with the same digests.
 	out = t.TempDir()
-	clitest.MustRun(t, "sentinel", "--steps", "generate", "--shard", "2/5", "--out", out)
+	clitest.MustRun(t, "sentinel", "--until", "generate", "--shard", "2/5", "--out", out)
 	shard := readReport(t, out)
 	assert.Len(t, shard.Targets, (len(whole.Targets)+3)/5)
 	for i, target := range shard.Targets {

@@ -124,14 +124,14 @@ func rankLogs(p health.Partition, logs []kafka.Log) {
 // cluster default if that takes fewer keys. With ZooKeeper, it always changes the default. If no list is stored, it
 // stores an empty list, because the brokers' observer.ids file may name the winner.
 //
-// It unlists a winner's whole rack with wholeRack, and when an offline broker's unknown rack prevents splitting it.
-func PlanUnclean(s *kafka.Snapshot, elections []Election, wholeRack bool) (safety.Plan, error) {
+// It unlists a winner's whole rack if an offline broker's unknown rack prevents splitting it.
+func PlanUnclean(s *kafka.Snapshot, elections []Election) (safety.Plan, error) {
 	var p safety.Plan
 	if err := CheckTopics(s, nil); err != nil {
 		return p, err
 	}
 
-	wholeRack = wholeRack || slices.ContainsFunc(s.Brokers, kafka.Broker.RackUnknown)
+	wholeRack := slices.ContainsFunc(s.Brokers, kafka.Broker.RackUnknown)
 	requests := map[string]Request{}
 	for _, e := range elections {
 		p.Unclean = append(p.Unclean, e.Election)

@@ -43,7 +43,6 @@ func planCommand(t *testing.T, s *kafka.Snapshot, args []string) (operate.Change
 	f.BoolVar(&r.IgnoreFile, "ignore-file", false, "")
 	f.String("only", "", "")
 	invalid := f.Bool("invalid", false, "")
-	wholeRack := f.Bool("whole-rack", false, "")
 	require.NoError(t, f.Parse(args))
 	for _, word := range lo.Without(f.Args()[1:], "reset") {
 		id, err := strconv.Atoi(word)
@@ -56,7 +55,7 @@ func planCommand(t *testing.T, s *kafka.Snapshot, args []string) (operate.Change
 	case "demote":
 		return operate.PlanDemotion(s, r)
 	case "elect":
-		p, err := operate.PlanUnclean(s, operate.PlanElections(s), *wholeRack)
+		p, err := operate.PlanUnclean(s, operate.PlanElections(s))
 		return operate.Change{Updates: p.Config}, err
 	}
 	return operate.PlanReset(s, r.Topics, []kafka.Setting{kafka.SettingIDs, kafka.SettingRacks}, *invalid)
@@ -235,12 +234,6 @@ func TestPlannedUpdates(t *testing.T) {
 			name:    "an unknown rack is unlisted only for the elected topic",
 			config:  "racks=c" + unknownRack + leaderlessY,
 			command: "elect",
-			updates: "topic.y.broker.ids=",
-		},
-		{
-			name:    "the whole rack on request",
-			config:  "racks=c" + unknownRack + leaderlessY,
-			command: "elect --whole-rack",
 			updates: "topic.y.broker.ids=",
 		},
 		{

@@ -30,9 +30,6 @@ type ElectionOptions struct {
 	// Fenced is the operator's assurance that the offline leaders have stopped. The run then does not wait for their
 	// leases to expire.
 	Fenced bool
-	// WholeRack applies when a winning observer is listed by rack. The election then removes the whole rack from the
-	// observer list.
-	WholeRack bool
 	// Gaps asks for offset gaps, or overrides stored ones. A run that resumes another inherits its entries.
 	Gaps state.GapRequest
 }
@@ -160,7 +157,7 @@ func (e *election) plan(racks []string) (needed bool, err error) {
 		return false, e.reportNothingToDo()
 	}
 
-	if e.changes, err = operate.PlanUnclean(&moved, e.possible, e.options.WholeRack); err != nil {
+	if e.changes, err = operate.PlanUnclean(&moved, e.possible); err != nil {
 		return false, err
 	}
 	e.changes.Config = lo.Assign(e.changes.Config, operate.SuspendBounds(&moved, e.possible))

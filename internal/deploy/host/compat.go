@@ -176,7 +176,7 @@ func (h *Home) compareContent(j *bundleJar, log *slog.Logger) error {
 	name := h.path(j.name)
 	if j.entries == nil {
 		return refusef("%s is not the published jar byte for byte, and this bundle has no proof that says what else may "+
-			"be there; build one without --no-proof", name)
+			"be there; build it again", name)
 	}
 
 	var present map[string]string

@@ -35,8 +35,6 @@ type Outline struct {
 	Supers []string
 	// Access are the access flags of the class.
 	Access int
-	// Source is the SourceFile attribute, or empty.
-	Source string
 	// Parts holds the digests of the header (key "class") and of the fields (key "field <name> <descriptor>").
 	Parts   map[string]string
 	Methods []Method // in the order of the file
@@ -67,7 +65,6 @@ func ParseOutline(data []byte) (Outline, error) {
 		Name:   c.this,
 		Supers: append(c.interfaces, c.super),
 		Access: c.access,
-		Source: c.source,
 		Parts: map[string]string{
 			"class": digest(c.header()),
 		},

@@ -73,8 +73,7 @@ type Contents struct {
 	// Unconfined names the privileges that the sandbox of javac and scalac could not drop on this system.
 	Unconfined []string
 	// Gradle is nil if Gradle did not run.
-	Gradle *compile.GradleRun
-	// Verdict is nil if the proof was skipped.
+	Gradle  *compile.GradleRun
 	Verdict *proof.Verdict
 	// Natives lists the native libraries inside jars, for the arm64 check.
 	Natives Natives

@@ -18,6 +18,7 @@ import (
 	"observer-patch/internal/jvm/toolchain"
 	"observer-patch/internal/patch"
 	"observer-patch/internal/pipeline/compile"
+	"observer-patch/internal/pipeline/proof"
 	"observer-patch/internal/upstream/cache"
 	"observer-patch/internal/upstream/maven"
 	"observer-patch/internal/upstream/release"
@@ -105,7 +106,7 @@ func TestUnknownLicenseFails(t *testing.T) {
 	c.Inputs.Classpath = append(c.Inputs.Classpath, maven.Artifact{
 		Coordinates: maven.Coordinates{Group: "org.unheard", Artifact: "of", Version: "1"},
 	})
-	_, err := c.documents(nil)
+	_, err := c.documents(&proof.Verdict{})
 	assert.ErrorContains(t, err, "org.unheard:of: unknown license")
 }
 
@@ -211,13 +212,11 @@ func TestProvenanceRoundTrip(t *testing.T) {
 	}, s.Predicate.BuildDefinition.External)
 	assert.Len(t, s.Subject, 2)
 	assert.Len(t, s.Predicate.BuildDefinition.ResolvedDependencies, 2)
-	c.SkipUnpatched = true
 	c.CustomPatch = true
 	text, err = c.provenance()
 	require.NoError(t, err)
 	s, err = readProvenance(text)
 	require.NoError(t, err)
-	assert.Equal(t, "skipped", s.Predicate.BuildDefinition.External.Proof)
 	assert.Equal(t, digest(c.Diff), s.Predicate.BuildDefinition.External.Patch)
 	var raw map[string]any
 	require.NoError(t, json.Unmarshal(text, &raw))
@@ -247,7 +246,7 @@ func TestProvenanceRejectsInjectedText(t *testing.T) {
 
 func TestDocumentsAvoidTrademark(t *testing.T) {
 	c := contents()
-	files, err := c.documents(nil)
+	files, err := c.documents(&proof.Verdict{})
 	require.NoError(t, err)
 	files[PropertiesEntry] = c.properties()
 	for name, text := range files {

@@ -24,6 +24,7 @@ import (
 	"observer-patch/internal/jvm/toolchain"
 	"observer-patch/internal/patch"
 	"observer-patch/internal/pipeline/compile"
+	"observer-patch/internal/pipeline/proof"
 	"observer-patch/internal/upstream/maven"
 	"observer-patch/internal/upstream/release"
 	"observer-patch/test/framework/mounttest"
@@ -184,6 +185,7 @@ func (fx fixture) spec(text string) Contents {
 		Diff:        diff,
 		PatchDigest: digest(diff),
 		Tool:        text,
+		Verdict:     &proof.Verdict{},
 	}
 }
 

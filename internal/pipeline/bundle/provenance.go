@@ -69,7 +69,7 @@ type External struct {
 	With []Resource `json:"with,omitempty"`
 	// Replacements is set for images and tarballs only (--replace-library).
 	Replacements []Replacement `json:"replacedLibraries,omitempty"`
-	// Proof is "proven" or "skipped".
+	// Proof is always "proven".
 	Proof string `json:"proof"`
 }
 
@@ -128,9 +128,6 @@ func (c Contents) provenance() ([]byte, error) {
 		Unconfined:   c.Unconfined,
 	}
 
-	if c.SkipUnpatched {
-		definition.External.Proof = "skipped"
-	}
 	if c.CustomPatch {
 		definition.External.Patch = digest(c.Diff)
 	}

@@ -92,6 +92,7 @@ func (c Contents) documents(verdict *proof.Verdict) (map[string][]byte, error) {
 		ChangesFile: c.changes(),
 		LicenseFile: c.License,
 		NoticeFile:  c.notice(),
+		ProofPage:   verdict.Page(c.Target.String()),
 	}
 
 	var err error
@@ -101,16 +102,8 @@ func (c Contents) documents(verdict *proof.Verdict) (map[string][]byte, error) {
 	if files[ProvenanceFile], err = c.provenance(); err != nil {
 		return nil, err
 	}
-	if files[ProofPage], err = verdict.Page(c.Target.String()); err != nil {
-		return nil, err
-	}
-
-	if verdict != nil {
-		if files[ProofFile], err = marshalJSON(verdict); err != nil {
-			return nil, err
-		}
-	}
-	return files, nil
+	files[ProofFile], err = marshalJSON(verdict)
+	return files, err
 }
 
 // components returns the broker's class path, followed by the upstream jars of the other patched modules.

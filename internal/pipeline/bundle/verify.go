@@ -12,19 +12,14 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-// AdoptMachine copies from a provenance the facts that cannot be reproduced: the exact JDK, the Gradle run, the
-// compilers' privileges, and whether the proof ran. None of them affects the jars.
+// AdoptMachine copies from a provenance the facts that cannot be reproduced: the exact JDK, the Gradle run, and the
+// compilers' privileges. None of them affects the jars.
 func (c *Contents) AdoptMachine(claimed Statement) {
 	d := claimed.Predicate.BuildDefinition
 	c.JDK.Version = d.Internal.JDK.Version
 	c.JDK.Vendor = d.Internal.JDK.Vendor
 	c.Gradle = d.Internal.Gradle
 	c.Unconfined = d.Internal.Unconfined
-	c.SkipUnpatched = d.External.Proof == "skipped"
-	if c.SkipUnpatched {
-		c.Verdict = nil
-		return
-	}
 
 	for i := range c.Verdict.Toolchain {
 		c.Verdict.Toolchain[i].Javac = "javac " + c.JDK.Version

@@ -76,13 +76,9 @@ func TestAdoptMachine(t *testing.T) {
 	c.Verdict = &proof.Verdict{Toolchain: []compile.Toolchain{{Javac: "javac 17.0.99"}}}
 	var claimed Statement
 	d := &claimed.Predicate.BuildDefinition
-	d.External.Proof = "proven"
 	d.Internal.JDK.Version = "17.0.1"
 	c.AdoptMachine(claimed)
 	assert.Equal(t, "javac 17.0.1", c.Verdict.Toolchain[0].Javac)
-	d.External.Proof = "skipped"
-	c.AdoptMachine(claimed)
-	assert.Nil(t, c.Verdict)
 }
 
 func reproduce(t *testing.T, c Contents, b *Bundle) error {

@@ -11,14 +11,10 @@ import (
 	"observer-patch/internal/jvm/classfile"
 )
 
-// Page renders the verdict as PROOF.md. For a nil Verdict, it states that the proof was skipped.
-func (v *Verdict) Page(target string) ([]byte, error) {
+// Page renders the verdict as PROOF.md.
+func (v *Verdict) Page(target string) []byte {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Proof of %s\n\n", target)
-	if v == nil {
-		b.WriteString("NOT PROVEN: the build was told to skip the proof (--no-proof).\n")
-		return []byte(b.String()), nil
-	}
 
 	fmt.Fprintf(&b, "Level: %s.\n\n", v.DescribeLevel())
 	if names := v.Unreproduced(); len(names) > 0 {
@@ -44,7 +40,7 @@ func (v *Verdict) Page(target string) ([]byte, error) {
 	for _, m := range v.Modules {
 		m.page(&b)
 	}
-	return []byte(b.String()), nil
+	return []byte(b.String())
 }
 
 // describeLevel describes how a class that was compiled without the patch differs from the release's.

@@ -3,8 +3,6 @@ package proof
 import (
 	"testing"
 
-	"github.com/stretchr/testify/require"
-
 	"observer-patch/internal/jvm/classfile"
 	"observer-patch/internal/pipeline/compile"
 	"observer-patch/test/framework/golden"
@@ -69,7 +67,6 @@ func sampleVerdict() *Verdict {
 }
 
 func TestPageGolden(t *testing.T) {
-	page, err := sampleVerdict().Page("1.0-made-up")
-	require.NoError(t, err)
+	page := sampleVerdict().Page("1.0-made-up")
 	golden.Assert(t, "testdata/page.golden", string(page))
 }

@@ -399,12 +399,8 @@ func TestProveDetectsTampering(t *testing.T) {
 	}
 }
 
-func TestSkippedProof(t *testing.T) {
-	var v *Verdict
-	page, err := v.Page("4.1.0-kraft")
-	require.NoError(t, err)
-	assert.Contains(t, string(page), "NOT PROVEN")
-	_, err = Prove([]compile.Module{{Name: "core"}}, nil, properties)
+func TestProofNeedsTheUnpatchedClasses(t *testing.T) {
+	_, err := Prove([]compile.Module{{Name: "core"}}, nil, properties)
 	assert.ErrorContains(t, err, "nothing can be proven")
 }
 

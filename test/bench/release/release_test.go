@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"log/slog"
 	"net/http/httptest"
 	"path/filepath"
 	"slices"
@@ -17,6 +18,9 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/stretchr/testify/require"
 
+	observerpatch "observer-patch"
+	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/pipeline"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/registrytest"
@@ -34,7 +38,7 @@ func BenchmarkRelease(b *testing.B) {
 	tool := framework.Tool(b)
 	seconds := func(args ...string) float64 {
 		start := time.Now()
-		framework.Exec(b, tool, append(args, "--sign", "key")...)
+		framework.Exec(b, tool, args...)
 		return time.Since(start).Seconds()
 	}
 
@@ -50,7 +54,7 @@ func BenchmarkRelease(b *testing.B) {
 	b.Chdir(filepath.Dir(clitest.TempFile(b, "observer-patch.yaml", text)))
 	framework.Exec(b, "ssh-keygen", "-t", "ecdsa", "-N", "", "-f", "key")
 	pushBase("first")
-	seconds("release")
+	seconds("release", "--sign", "key")
 
 	var unchanged, updated, ratios []float64
 	for i := range pairs {
@@ -59,15 +63,29 @@ func BenchmarkRelease(b *testing.B) {
 
 		// Without a JDK, a release that compiles fails.
 		pushBase(fmt.Sprint("release-", i))
-		updated = append(updated, seconds("release", "--update", "--jdk", b.TempDir()))
+		updated = append(updated, seconds("release", "--sign", "key", "--update", "--jdk", b.TempDir()))
 		ratios = append(ratios, updated[i]/alone)
-		unchanged = append(unchanged, seconds("release"))
+		unchanged = append(unchanged, seconds("release", "--sign", "key"))
 	}
 
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(median(unchanged), "unchanged-s")
 	b.ReportMetric(median(updated), "new-base-s")
 	b.ReportMetric(median(ratios), "new-base/image")
+}
+
+// BenchmarkCompilersOnce is the least that a build can take: it compiles the patched files, and proves nothing.
+func BenchmarkCompilersOnce(b *testing.B) {
+	env := &cmdutil.Env{Data: observerpatch.Data(), Err: io.Discard, Log: slog.New(slog.DiscardHandler)}
+	for b.Loop() {
+		p, targets, err := new(cmdutil.SourceFlags).Open(env, &cmdutil.TargetFlags{Versions: []string{"4.1.0"}})
+		require.NoError(b, err)
+
+		build := p.Start(targets[0])
+		build.SkipUnpatched = true
+		require.NoError(b, build.Run(b.Context(), pipeline.Compile))
+		require.NoError(b, build.Close())
+	}
 }
 
 func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }

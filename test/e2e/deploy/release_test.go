@@ -175,7 +175,6 @@ func TestReleaseUnderAttack(t *testing.T) {
 
 		noJDK := t.TempDir()
 		p.requireRefusal(t, noJDK, "release", "--jdk", noJDK) // it has to compile
-		p.requireRefusal(t, jarsDir, "image", jarsDir, "--base", p.base, "--push", p.image, "--no-binary")
 	})
 
 	t.Run("a base with another jar of Kafka", func(t *testing.T) {

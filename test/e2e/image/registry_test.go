@@ -47,10 +47,15 @@ func TestRegistryInterop(t *testing.T) {
 		require.NoError(t, os.WriteFile(key+".pem", []byte(public), 0o600))
 	}
 
-	push := []string{"image", b.Dir, "--base", "base", "--push", repo + ":1", "--sign", "key", "--no-binary"}
+	const recipe = "kafka: %s\ngradle: false\nimage: {base: ./base, push: %q, no-binary: true}\n"
+	require.NoError(t, os.WriteFile("observer-patch.yaml", fmt.Appendf(nil, recipe, version, repo+":1"), 0o644))
+	require.NoError(t, os.CopyFS("dist/observer-patch", os.DirFS(b.Dir))) // spares the compile
+
+	push := []string{"release", "--sign", "key"}
 	requireFailure(t, "docker login", framework.Tool(t), push...)
 	framework.Exec(t, "crane", "auth", "login", registry, "-u", "ci", "-p", "secret")
 	require.Regexp(t, "lz4-java.* need glibc", framework.Exec(t, framework.Tool(t), push...))
+	require.NoError(t, os.Remove("observer-patch.lock")) // so that the image is pushed again, to its immutable tags
 	framework.Exec(t, framework.Tool(t), push...)
 	require.Contains(t, framework.Exec(t, "crane", "validate", "--remote", repo+":1"), "PASS")
 

@@ -179,7 +179,8 @@ func (inv *Inventory) CheckPages() error {
 			return err
 		}
 		if string(text) != pages[name] {
-			return fmt.Errorf("%s does not match the stored results; run: observer-lab report %s", name, inv.Root)
+			return fmt.Errorf("%s does not match the stored results; run: observer-lab recheck --rewrite %s",
+				name, inv.Root)
 		}
 	}
 	return nil

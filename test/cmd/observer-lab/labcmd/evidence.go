@@ -137,17 +137,6 @@ func allTargets(data fs.FS) ([]release.Target, error) {
 	return matrix.Targets([]string{release.All}, release.AllVariants)
 }
 
-// newReport returns the report command.
-func newReport(env *cmdutil.Env) *cobra.Command {
-	return &cobra.Command{
-		Use:     "report DIR",
-		Short:   "Write the pages of the results in DIR",
-		Example: "  observer-lab report evidence",
-		Args:    cmdutil.ExactlyOneArg("the directory with runs"),
-		RunE:    func(_ *cobra.Command, args []string) error { return writePages(env, args[0]) },
-	}
-}
-
 // newEvents returns the events command.
 func newEvents(env *cmdutil.Env) *cobra.Command {
 	return &cobra.Command{

@@ -36,7 +36,7 @@ func storeStaleRun(t *testing.T, dir string) evidence.Run {
 	require.NoError(t, rec.Close())
 	run, err := evidence.Store(dir, rec.History())
 	require.NoError(t, err)
-	code, _, stderr := runLab(t, "report", dir)
+	code, _, stderr := runLab(t, "recheck", "--rewrite", dir)
 	require.Zero(t, code, stderr)
 	return run
 }

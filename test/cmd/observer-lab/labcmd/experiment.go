@@ -17,7 +17,6 @@ type experimentOptions struct {
 	version string
 	dist    string
 	out     string
-	redraw  bool
 }
 
 // newExperiment returns the experiment command.
@@ -40,7 +39,6 @@ violated; a missed speed target is only reported. Experiments with network delay
 	f.StringVar(&o.version, "version", "4.1.0", "Kafka release")
 	f.StringVar(&o.dist, "dist", "dist", "directory with bundles")
 	f.StringVar(&o.out, "out", filepath.Join("dist", "experiments"), "directory for the results")
-	f.BoolVar(&o.redraw, "redraw", false, "only regenerate the page and the plot from the stored data")
 	return cmd
 }
 
@@ -66,9 +64,6 @@ func (o *experimentOptions) run(ctx context.Context, env *cmdutil.Env, name stri
 func (o *experimentOptions) measure(
 	ctx context.Context, env *cmdutil.Env, e experiment.Experiment,
 ) (experiment.Data, error) {
-	if o.redraw {
-		return e.Load(o.out)
-	}
 	p, targets, err := new(cmdutil.SourceFlags).Open(env, &cmdutil.TargetFlags{Versions: []string{o.version}})
 	if err != nil {
 		return experiment.Data{}, err

@@ -30,7 +30,6 @@ func Commands(env *cli.Env) *cobra.Command {
 		newRun(env),
 		newList(env),
 		newRecheck(env),
-		newReport(env),
 		newEvents(env),
 		newExperiment(env),
 	)
