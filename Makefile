@@ -26,6 +26,8 @@ CI_PREREQUISITES  = gradle lint tests containers kerberos promtool sbom
 ALL_PREREQUISITES = $(CI_PREREQUISITES) prometheus clients interop arm64 spin faketime
 # Runs a command with this Go first on PATH, and without looking for it again.
 WITH_GO = PATH="$(dir $(GO)):$$PATH" GO_COMMAND=$(GO)
+# The linters and the plots have a module of their own, so that go.mod lists only what the product and its tests import.
+GO_TOOL = $(GO) tool -modfile ci/tools/go.mod
 # list-targets MAKEFILE
 list-targets = sed -n 's/^\#\# //p' $(1) | awk -F ': ' '{ printf "%-15s %s\n", $$1, substr($$0, length($$1) + 3) }'
 
@@ -65,8 +67,9 @@ test-all:
 lint:
 	ci/prerequisites lint >/dev/null
 	$(WITH_GO) GOGC=200 GOMEMLIMIT=3GiB GOLANGCI_LINT_CACHE="$(CURDIR)/bin/lint-cache" bin/tools/golangci-lint run
-	$(GO) tool actionlint .github/workflows/*.yml examples/graviton/.github/workflows/*.yml
+	$(GO_TOOL) actionlint .github/workflows/*.yml examples/graviton/.github/workflows/*.yml
 	$(GO) mod tidy -diff
+	$(GO) -C ci/tools mod tidy -diff
 
 ## update: after any change, relock the targets that CI builds, and rewrite golden files, pages and figures
 update: build
@@ -75,7 +78,8 @@ update: build
 	$(MAKE) build GO_COMMAND=$(GO) # again, because the binary embeds outputs.lock and the pages
 
 ## bench: how long builds, status, watch, switchover, protect and the broker's observer check take
-bench: build gradle
+bench: build
+	ci/prerequisites gradle >/dev/null
 	ci/bench $(TOOL) $(GO)
 	$(GO) test -timeout 1h -run '^$$' -bench Release -benchtime 1x ./test/bench/release
 	@echo 'The bounds are 3 s for an unchanged recipe, and 1.2 times image alone for a new base.'
@@ -125,8 +129,10 @@ release: build-lab
 clean:
 	rm -rf bin dist
 
-## help: list these targets; 'make help-all' adds the rarely used ones
+## help: list the targets
 help:
 	@$(call list-targets,Makefile)
+	@printf '\nRarely needed:\n'
+	@$(call list-targets,ci/rare.mk)
 
 include ci/rare.mk

@@ -2,7 +2,7 @@
 version: 2
 updates:
   - package-ecosystem: gomod
-    directory: /
+    directories: [/, /ci/tools]
     schedule:
       interval: weekly
     groups:

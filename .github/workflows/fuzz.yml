@@ -14,7 +14,7 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
-      - run: make fuzz FUZZTIME=5m
+      - run: ci/fuzz 5m
       - uses: actions/upload-artifact@v4
         if: failure()
         with:

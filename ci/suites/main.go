@@ -88,7 +88,7 @@ func plan(target string, packages []string, deferred deferral) []stage {
 		}}
 	}
 
-	fuzzing := command("fuzzing", "make", "--no-print-directory", "fuzz", "FUZZTIME=5s").yielding()
+	fuzzing := command("fuzzing", "ci/fuzz", "5s").yielding()
 	return []stage{
 		{lane{goTest("clusters", slices.Concat(further, basic), "-p=2")}, lane{lint, others, race, fuzzing}},
 		{lane{goTest("scenarios", quiet)}},

@@ -25,7 +25,7 @@ import (
 // Options configure a run of Gradle.
 type Options struct {
 	// Path names a Gradle launcher or installation directory. If it is empty, the tree's wrapper is used. For a
-	// tree without one it is the Gradle on PATH or, failing that, the one that 'make gradle' installed.
+	// tree without one it is the Gradle on PATH or, failing that, the one that ci/prerequisites installed.
 	Path string
 	// Install, if not nil, installs Gradle on PATH or in the cache. It is called only when a build is about to need
 	// one, and none is usable.

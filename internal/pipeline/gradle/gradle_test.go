@@ -57,7 +57,7 @@ func isolateSettings(t *testing.T) {
 	}
 }
 
-// installGradle puts a distribution where 'make gradle' does. Its launcher succeeds without doing anything.
+// installGradle puts a distribution where ci/prerequisites does. Its launcher succeeds without doing anything.
 func installGradle(c *Compiler, version string) error {
 	return os.CopyFS(filepath.Join(c.CacheDir, "tools", "gradle"), fstest.MapFS{
 		"bin/gradle": {Mode: 0o755, Data: []byte("#!/bin/sh\n")},

@@ -84,7 +84,7 @@ func steps(r *reader) []step {
 	}
 }
 
-// TestTutorial types the commands of the page into a shell. In 'make tutorial', it writes their output into the page.
+// TestTutorial types the commands of the page into a shell. With -update, it writes their output into the page.
 // Otherwise the output is not compared, because its numbers and some of its lines depend on timing.
 func TestTutorial(t *testing.T) {
 	path := framework.RepositoryPath(t, "docs/tutorial/first-failover.md")
