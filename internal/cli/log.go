@@ -17,7 +17,8 @@ func newLogger(w io.Writer, level slog.Level) *slog.Logger {
 	}
 	out := &logOutput{w: w}
 	onlyAttributes := func(groups []string, a slog.Attr) slog.Attr {
-		if len(groups) == 0 && (a.Key == slog.TimeKey || a.Key == slog.LevelKey || a.Key == slog.MessageKey) {
+		isBuiltIn := a.Key == slog.TimeKey || a.Key == slog.LevelKey || a.Key == slog.MessageKey
+		if len(groups) == 0 && isBuiltIn {
 			return slog.Attr{}
 		}
 		return a

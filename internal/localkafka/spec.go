@@ -131,7 +131,8 @@ func (s Spec) nodes() []*Node {
 	}
 	for i := range s.Brokers {
 		r := roleBroker
-		if s.Mode == release.KRaft && s.Controllers == 0 && (s.Voters == 0 || i < s.Voters) {
+		votes := s.Controllers == 0 && (s.Voters == 0 || i < s.Voters)
+		if s.Mode == release.KRaft && votes {
 			r = roleCombined
 		}
 		out = append(out, &Node{ID: 1 + int32(i), role: r, logDirs: s.LogDirs})

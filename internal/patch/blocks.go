@@ -151,7 +151,8 @@ func (a *aligner) upstreamFrom(line, at, n int) bool {
 		at++
 	}
 
-	if at > a.furthest && (n == 0 || !a.blocks[n-1].guessed || line-first >= tooManyForChance) {
+	isCertain := n == 0 || !a.blocks[n-1].guessed || line-first >= tooManyForChance
+	if at > a.furthest && isCertain {
 		a.furthest = at
 		a.stuck = line
 	}

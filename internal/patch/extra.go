@@ -141,8 +141,9 @@ func compose(first, second File) (File, error) {
 	grownByExtra := 0
 	grownByHooks := 0
 	for len(extra) > 0 || len(hooks) > 0 {
+		hookIsNext := len(extra) == 0 || len(hooks) > 0 && hooks[0].OldLines.end() <= extra[0].NewLines.start()
 		switch {
-		case len(extra) == 0 || len(hooks) > 0 && hooks[0].OldLines.end() <= extra[0].NewLines.start():
+		case hookIsNext:
 			e := hooks[0]
 			e.OldLines.First -= grownByExtra
 			grownByHooks += e.growth()

@@ -125,7 +125,8 @@ func (f *File) editAt(owner string, old, updated int, sign byte) *Edit {
 	if n := len(f.Edits); n > 0 {
 		last := &f.Edits[n-1]
 		adjoins := last.Owner == owner && last.OldLines.end() == old && last.NewLines.end() == updated
-		if adjoins && (sign == '+' || last.NewLines.Count == 0) {
+		keepsOrder := sign == '+' || last.NewLines.Count == 0
+		if adjoins && keepsOrder {
 			return last
 		}
 	}
@@ -142,7 +143,8 @@ func matchAt(text, lines []string, at int) bool {
 func newlinesValid(lines []string, h *diff.Hunk, at int) bool {
 	_, after := sides(h)
 	for i, l := range after {
-		if !strings.HasSuffix(l, "\n") && (i < len(after)-1 || at+int(h.OrigLines) < len(lines)) {
+		hasSuccessor := i < len(after)-1 || at+int(h.OrigLines) < len(lines)
+		if !strings.HasSuffix(l, "\n") && hasSuccessor {
 			return false
 		}
 	}

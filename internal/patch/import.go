@@ -121,7 +121,8 @@ func (im *importer) readTree(edited fs.FS) error {
 		}
 
 		text, err := fs.ReadFile(edited, name)
-		if err != nil || !isNew && bytes.Equal(src, text) {
+		isUnchanged := !isNew && bytes.Equal(src, text)
+		if err != nil || isUnchanged {
 			return err
 		}
 		if crlf := []byte("\r\n"); bytes.Contains(text, crlf) && !bytes.Contains(src, crlf) {
@@ -209,7 +210,9 @@ func (im *importer) identifyBlocks() error {
 		for _, h := range im.hooks {
 			for _, b := range blocks {
 				name, _ := b.named()
-				if !h.found && b.hook == nil && (b.label == h.Why || name == h.Hunk) && isNear(b, h) {
+				bothUnpaired := !h.found && b.hook == nil
+				namesHook := b.label == h.Why || name == h.Hunk
+				if bothUnpaired && namesHook && isNear(b, h) {
 					b.hook = h
 					h.found = true
 				}
@@ -410,7 +413,8 @@ func (im *importer) derivePlace(b *block, hook anchor.Hook, above, below []*bloc
 			place.Body, fits = b.replacementOf(place.Fragment)
 		}
 		matches, _ := anchor.Locate(b.file.path, b.file.src, []anchor.Hook{{Place: place}}, im.plan.Target)
-		if fits && len(matches) == 1 && b.isAt(&matches[0]) && matches[0].Indent == b.indent {
+		matchesOnlyHere := fits && len(matches) == 1 && b.isAt(&matches[0])
+		if matchesOnlyHere && matches[0].Indent == b.indent {
 			return place, nil
 		}
 	}
@@ -437,7 +441,9 @@ func (im *importer) importClasses(files map[string][]byte) error {
 		}
 
 		old, err := fs.ReadFile(im.data, file)
-		if owner, _ := anchor.NewClassPath(file, old); err == nil && owner != name || files[file] != nil {
+		owner, _ := anchor.NewClassPath(file, old)
+		hasOtherClass := err == nil && owner != name
+		if hasOtherClass || files[file] != nil {
 			return fmt.Errorf("%s: %s already belongs to another class; rename the new one", name, file)
 		}
 		if stored := older[name].Undo(string(old), string(text)); stored != string(old) {

@@ -167,7 +167,8 @@ func runPolicy(ctx context.Context, env *cmdutil.Env, o *policyOptions) error {
 			return err
 		}
 	}
-	if s.Observers.Unknown || !changes && len(s.Missing) > 0 {
+	wouldShowPart := !changes && len(s.Missing) > 0
+	if s.Observers.Unknown || wouldShowPart {
 		return errors.New(strings.Join(s.Missing, "; "))
 	}
 

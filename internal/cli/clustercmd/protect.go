@@ -84,7 +84,8 @@ func selectTopics(cmd *cobra.Command, sel *operate.TopicSelection) {
 
 func runProtect(ctx context.Context, env *cmdutil.Env, o *protectOptions) error {
 	unprotect := o.request.Count == kafka.Known(0)
-	if o.request.Count.Value < 0 || unprotect && len(o.request.Topics.Named) == 0 {
+	unprotectsAll := unprotect && len(o.request.Topics.Named) == 0
+	if o.request.Count.Value < 0 || unprotectsAll {
 		return errkind.Invalid.Errorf("--count %d: expected 1 or more, or 0 for named topics", o.request.Count.Value)
 	}
 	if o.request.Replicas < 0 {

@@ -146,7 +146,8 @@ func (h *homeFlags) print(env *cmdutil.Env, jars []host.Jar, undo string) error 
 		return table.Row{j.Name, j.Action}
 	})
 	changed := slices.ContainsFunc(jars, func(j host.Jar) bool { return j.Before != j.After })
-	if err != nil || !changed || h.DryRun || h.format != "table" {
+	advisesRestart := changed && !h.DryRun && h.format == "table"
+	if err != nil || !advisesRestart {
 		return err
 	}
 	_, err = fmt.Fprintf(env.Out, "\nNext: restart the broker.%s\n", undo)

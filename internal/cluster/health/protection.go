@@ -51,7 +51,8 @@ func (p Partition) RackHoldsISR() bool {
 			continue
 		}
 		rack := p.Snapshot.Broker(broker).Rack
-		if rack == "" || home != "" && rack != home {
+		isOtherRack := home != "" && rack != home
+		if rack == "" || isOtherRack {
 			return false
 		}
 		home = rack

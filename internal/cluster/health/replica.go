@@ -81,11 +81,24 @@ func (p Partition) Replica(broker int32) Replica {
 		return Replica{Condition: Unknown, Cause: log.Problem}
 	case !leader.End.Known || leader.Problem != "":
 		return Replica{Condition: Unknown, Cause: "the leader's log is unknown: " + leader.Problem}
-	case p.stoppedAtLogEnd(broker):
-		log.Stalled = true
-	case log.End == leader.End && p.exceedsMaxLag(broker):
-		log.Stalled = false // it has just caught up with writes that need no acks=all
-	case log.End == leader.End && !log.Stalled && !log.Incomplete:
+	}
+	return p.outsideISR(broker, trail)
+}
+
+// outsideISR classifies a follower whose log, like the leader's, is known. trail is its lag if it has caught up.
+func (p Partition) outsideISR(broker int32, trail int64) Replica {
+	log := p.Log(broker)
+	leader := p.Log(p.Leader)
+	atLogEnd := log.End == leader.End
+
+	// The replica has just caught up with writes that need no acks=all, and the leader does not count it yet.
+	awaitsLeader := atLogEnd && p.exceedsMaxLag(broker)
+	standsStill := log.Stalled && !awaitsLeader
+	stalled := standsStill || p.stoppedAtLogEnd(broker)
+
+	hasAllRecords := atLogEnd && !log.Incomplete
+	keepsUp := !stalled && !awaitsLeader
+	if hasAllRecords && keepsUp {
 		return Replica{Condition: CaughtUp, Lag: kafka.Known(trail), Delay: log.Delay}
 	}
 
@@ -96,7 +109,7 @@ func (p Partition) Replica(broker int32) Replica {
 	}
 
 	r := Replica{Condition: Lagging, Lag: kafka.Known(behind), Delay: log.Delay}
-	if log.Stalled {
+	if stalled {
 		r.Condition = Stalled
 	}
 	if p.throttles(broker) {
@@ -200,7 +213,8 @@ func throttleNames(list string, partition, broker int32) bool {
 
 	for entry := range strings.SplitSeq(list, ",") {
 		p, b, ok := strings.Cut(strings.TrimSpace(entry), ":")
-		if p == "*" || ok && equals(p, partition) && equals(b, broker) {
+		namesReplica := ok && equals(p, partition) && equals(b, broker)
+		if p == "*" || namesReplica {
 			return true
 		}
 	}

@@ -108,7 +108,8 @@ func (q *Quorum) Alive() []int32 {
 
 	var out []int32
 	for _, v := range q.Voters {
-		if v.ID == q.Leader || v.Fetched.Known && newest.Sub(v.Fetched.Value) <= voterTimeout {
+		fetches := v.Fetched.Known && newest.Sub(v.Fetched.Value) <= voterTimeout
+		if v.ID == q.Leader || fetches {
 			out = append(out, v.ID)
 		}
 	}

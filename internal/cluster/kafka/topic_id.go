@@ -21,7 +21,8 @@ func (t *Topic) EncodedID() string {
 func (s *Snapshot) TopicOfFile(name, encodedID string) *Topic {
 	for i, _ := s.topicIndex(name); i < len(s.Topics) && strings.HasPrefix(s.Topics[i].Name, name); i++ {
 		t := &s.Topics[i]
-		if t.EncodedID() == encodedID && (t.Name == name || encodedID != noTopicID) {
+		isUnambiguous := t.Name == name || encodedID != noTopicID
+		if t.EncodedID() == encodedID && isUnambiguous {
 			return t
 		}
 	}

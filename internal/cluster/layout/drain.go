@@ -120,7 +120,9 @@ func (pl *Planner) BeginDrain(brokers, to []int32) {
 		for _, p := range partitions {
 			// A partition that does not move needs an entry only if it has fewer replicas than usual. Without the
 			// entry, [Drain.Owes] would take it for a partition that has lost a replica.
-			if own := pl.CountsOf(p); own != counts.Usual && (moves(p) || own.Total() < counts.Usual.Total()) {
+			own := pl.CountsOf(p)
+			movesUnusually := own != counts.Usual && moves(p)
+			if movesUnusually || own.Total() < counts.Usual.Total() {
 				counts.Others[p.ID] = own
 			}
 		}

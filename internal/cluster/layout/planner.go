@@ -189,7 +189,8 @@ func (pl *Planner) ExtendHome(t *kafka.Topic, replicas []int32) {
 
 		holders := lo.Filter(pool, func(b Broker, _ int) bool { return slices.Contains(replicas, b.ID) })
 		racks := fullRacks(holders)
-		if switchedOver(home, pool) || swapped && isLostAfterFailover(home, pool) {
+		hasLeftHome := switchedOver(home, pool) || swapped && isLostAfterFailover(home, pool)
+		if hasLeftHome {
 			all := lo.Map(holders, func(b Broker, _ int) string { return b.Rack })
 			racks = lo.Without(all, append(fullRacks(pool), "")...)
 		}

@@ -281,7 +281,8 @@ func (p Pool) shortage(rack string, missing int, observers bool) error {
 
 	closed := map[Closure][]int32{}
 	for _, b := range p {
-		if b.Closed != "" && b.Observer == observers && (rack == "" || b.Rack == rack) {
+		wouldFit := b.Observer == observers && (rack == "" || b.Rack == rack)
+		if b.Closed != "" && wouldFit {
 			closed[b.Closed] = append(closed[b.Closed], b.ID)
 		}
 	}

@@ -225,7 +225,8 @@ func unlistByDefault(s *kafka.Snapshot, p safety.Plan, requests map[string]Reque
 	for _, t := range s.Topics {
 		_, elected := requests[t.Name]
 		bystander := !elected && slices.ContainsFunc(t.Partitions, hostsUnlisted)
-		if inherits(s, t.Name) && (bystander || caused[t.Name] > needed[t.Name]) {
+		needsOwnList := bystander || caused[t.Name] > needed[t.Name]
+		if inherits(s, t.Name) && needsOwnList {
 			maps.Copy(c.Updates, s.Observers.ListUpdates(t.Name, byTopic.Of(t.Name).List.Value))
 		}
 	}

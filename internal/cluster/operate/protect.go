@@ -30,7 +30,8 @@ func (sel TopicSelection) resolve(s *kafka.Snapshot) ([]*kafka.Topic, error) {
 	var topics []*kafka.Topic
 	for i, t := range s.Topics {
 		excepted := slices.Contains(sel.Ignored, t.Name) || s.Observers.Exempt(t.Name)
-		if slices.Contains(sel.Named, t.Name) || len(sel.Named) == 0 && !excepted {
+		isAmongAll := len(sel.Named) == 0 && !excepted
+		if slices.Contains(sel.Named, t.Name) || isAmongAll {
 			topics = append(topics, &s.Topics[i])
 		}
 	}

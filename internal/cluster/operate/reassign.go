@@ -385,7 +385,8 @@ func nextAssignment(p health.Partition, to []int32) []int32 {
 		useful := p.IsObserver(broker) || retainFull && caughtUp(p, broker)
 		// An offline replica would block the reassignment, unless it is an observer that is known to be registered.
 		host := p.Snapshot.Broker(broker)
-		if useful && (host.Alive || retainFull && !host.RackUnknown()) {
+		blocksNothing := host.Alive || retainFull && !host.RackUnknown()
+		if useful && blocksNothing {
 			next = append(next, broker)
 		}
 	}

@@ -100,6 +100,7 @@ func (r SettingsRequest) check(s *kafka.Snapshot) error {
 		state, asked := s.States[id]
 		isVoter := s.Quorum != nil && slices.ContainsFunc(s.Quorum.Voters, func(v kafka.Voter) bool { return v.ID == id })
 		idle := state.MetadataIdle
+		idlesTooLong := idle.Known && (idle.Value == 0 || idle.Value >= lease)
 		switch {
 		case !asked || state.Problem != "":
 			return advice.Refusef("broker %d cannot be asked whether it supports this setting: %s; %s shows the next steps",
@@ -110,7 +111,7 @@ func (r SettingsRequest) check(s *kafka.Snapshot) error {
 		case lease > 0 && lease <= 4*state.FetchWait: // a renewal takes up to four idle fetches
 			return advice.Refusef("healthy followers cannot renew a lease of %s: %s is %s on broker %d. "+
 				"Choose more than four times that plus four round trips", lease, kafka.FetchWaitKey, state.FetchWait, id)
-		case lease > 0 && isVoter && idle.Known && (idle.Value == 0 || idle.Value >= lease):
+		case lease > 0 && isVoter && idlesTooLong:
 			return advice.Refusef("an idle quorum cannot renew a lease of %s: %s is %d on controller %d. "+
 				"Set that above 0 and well below the lease", lease, kafka.MetadataIdleKey, idle.Value.Milliseconds(), id)
 		}

@@ -44,7 +44,8 @@ func StalenessOf(elections []Election, open *state.State) Staleness {
 		if last.After(st.Newest) {
 			st.Newest = last
 		}
-		if st.Oldest.IsZero() || !last.IsZero() && last.Before(st.Oldest) {
+		isOlder := !last.IsZero() && last.Before(st.Oldest)
+		if st.Oldest.IsZero() || isOlder {
 			st.Oldest = last
 		}
 	}

@@ -104,15 +104,19 @@ func (c change) loss(broker int32) (Loss, bool) {
 	loss := Loss{PartitionID: c.PartitionID(), Broker: broker, Effect: effect}
 	replica := c.Replica(broker)
 	log := c.Log(broker)
-	var from kafka.Value[int64]
+	leaderHasAll := replica.Condition.Redundant() || c.inSync(broker)
 	switch {
-	case c.keepsLeaderLog() && (replica.Condition.Redundant() || c.inSync(broker)):
+	case c.keepsLeaderLog() && leaderHasAll:
 		return Loss{}, false
 	case replica.Condition == health.Offline:
 		loss.Reason = Offline
 		return loss, true
 	case log.Empty():
 		return Loss{}, false
+	}
+
+	var from kafka.Value[int64]
+	switch {
 	case c.elects():
 		loss.Reason = Diverged
 		from = log.CommonEnd(c.Log(c.elected.Value))

@@ -223,7 +223,8 @@ func (p *protector) chooseBatch(pl topicPlanner, topics []string) (plans []opera
 	for _, topic := range topics {
 		failedAt, retry := p.newTopics.failed[topic]
 		ownCopy := slices.Contains(moving, topic) && slices.Contains(p.journal.copying, topic)
-		if ownCopy || retry && time.Since(failedAt) < retryDelay {
+		backsOff := retry && time.Since(failedAt) < retryDelay
+		if ownCopy || backsOff {
 			continue
 		}
 
@@ -245,7 +246,8 @@ func (p *protector) chooseBatch(pl topicPlanner, topics []string) (plans []opera
 			plans = append(plans, r)
 			moves += len(r.Moves)
 		}
-		if retry && err == nil || time.Now().After(deadline) {
+		goesAlone := retry && err == nil
+		if goesAlone || time.Now().After(deadline) {
 			break
 		}
 	}

@@ -362,7 +362,8 @@ func (r *Report) checkConfigs(h *Home) {
 
 			kraft := controllerRole.Match(text)
 			zooKeeper := zooKeeperAddress.Match(text) && e.Name() == "server.properties"
-			if kraft && r.Patch.Mode == "zk" || zooKeeper && r.Patch.Mode == "kraft" {
+			needsOtherMode := kraft && r.Patch.Mode == "zk" || zooKeeper && r.Patch.Mode == "kraft"
+			if needsOtherMode {
 				r.addFinding(Note, "other-mode", "install a bundle of mode both if this file is used",
 					"the jars are patched for mode %s, but %s is for the other kind of controller", r.Patch.Mode, name)
 			}

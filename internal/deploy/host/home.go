@@ -51,9 +51,11 @@ func (f libFile) isCoreOrMetadata() bool { return f.classes[coreClass] || f.clas
 // package managers, dir may also be its target. The error is [errkind.Invalid] if dir is neither.
 func Open(dir string) (*Home, error) {
 	home, err := filepath.Abs(dir)
-	if err == nil {
-		home, err = filepath.EvalSymlinks(home)
+	if err != nil {
+		return nil, err
 	}
+
+	home, err = filepath.EvalSymlinks(home)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, errkind.Invalid.Errorf("there is no directory %s; expected a Kafka home: the directory with "+
 			"bin, config and libs", dir)
@@ -182,7 +184,8 @@ func (h *Home) scan() error {
 
 		dangling := errors.Is(f.readErr, fs.ErrNotExist)
 		isZip := f.readErr == nil || malformed && !errors.Is(f.readErr, jar.ErrNotZip)
-		if dangling || !isZip && !strings.HasSuffix(f.name, ".jar") {
+		isOtherFile := !isZip && !strings.HasSuffix(f.name, ".jar")
+		if dangling || isOtherFile {
 			continue // the JVM ignores dangling symlinks and non-zip files
 		}
 		h.files = append(h.files, f)

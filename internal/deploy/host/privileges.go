@@ -73,15 +73,7 @@ func setCredentials(uid, gid int, groups []int) error {
 		return nil
 	}
 
-	// The UID comes last, because the other two need root.
-	err := syscall.Setgroups(groups)
-	if err == nil {
-		err = syscall.Setgid(gid)
-	}
-	if err == nil {
-		err = syscall.Setuid(uid)
-	}
-	if err != nil {
+	if err := setIDs(uid, gid, groups); err != nil {
 		return fmt.Errorf("continue as user %d, who owns the files: %w; run this as that user", uid, err)
 	}
 
@@ -146,6 +138,17 @@ func owner(info fs.FileInfo) (uid, gid int) {
 		return int(s.Uid), int(s.Gid)
 	}
 	return -1, -1
+}
+
+// setIDs sets the UID last, because the other two need root.
+func setIDs(uid, gid int, groups []int) error {
+	if err := syscall.Setgroups(groups); err != nil {
+		return err
+	}
+	if err := syscall.Setgid(gid); err != nil {
+		return err
+	}
+	return syscall.Setuid(uid)
 }
 
 // ActAsBroker switches from root to asUser, or else to the home's owner, or else to the running broker's user. It

@@ -89,7 +89,8 @@ func (r *Report) checkStock(h *Home, stock Stock) {
 		}
 
 		isKafka := known || f.isCoreOrMetadata()
-		if !isKafka || f.patch != nil || f.readErr != nil || f.directory {
+		looksStock := f.patch == nil && f.readErr == nil && !f.directory
+		if !isKafka || !looksStock {
 			continue
 		}
 

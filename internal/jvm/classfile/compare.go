@@ -283,7 +283,8 @@ func countTypeDiffs(x, y string) (int, bool) {
 			continue
 		}
 		// A type is written "7 class name", with a bracket or semicolon after it.
-		if i < 2 || a[i-1] != "class" || a[i-2] != "7" || tail(a[i]) != tail(b[i]) {
+		isClassName := i >= 2 && a[i-2] == "7" && a[i-1] == "class"
+		if !isClassName || tail(a[i]) != tail(b[i]) {
 			return 0, false
 		}
 		count++

@@ -5,21 +5,25 @@ import "strings"
 // forwardsTo returns the trait that m delegates to if m is a scalac mixin forwarder, and "" otherwise. A forwarder
 // only passes its parameters to the trait method of the same name and descriptor.
 func (m *member) forwardsTo() string {
-	if m.code == nil || m.access&Static != 0 || len(m.code.handlers) > 0 || len(m.code.instructions) < 3 {
+	isPlainInstanceMethod := m.code != nil && m.access&Static == 0 && len(m.code.handlers) == 0
+	if !isPlainInstanceMethod || len(m.code.instructions) < 3 {
 		return ""
 	}
 
 	last := len(m.code.instructions) - 1
 	call := m.code.instructions[last-1]
 	end := m.code.instructions[last]
-	if call.op != opInvokestatic || call.ref == nil || end.op < opIreturn || end.op > opReturn {
+	callsStatic := call.op == opInvokestatic && call.ref != nil
+	returns := opIreturn <= end.op && end.op <= opReturn
+	if !callsStatic || !returns {
 		return ""
 	}
 
 	variable := int32(0)
 	for _, in := range m.code.instructions[:last-1] {
 		op, v, ok := in.local()
-		if !ok || v != variable || op < opIload || op > opAload {
+		isLoad := ok && opIload <= op && op <= opAload
+		if !isLoad || v != variable {
 			return ""
 		}
 		variable++

@@ -254,7 +254,8 @@ func (c *checker) checkKept(ctx context.Context, kept, removed []*archive) error
 
 		for _, ref := range class.Uses {
 			// A reference to an inherited member names the subclass, which may be in any jar.
-			if exchanged[ref.Class] != nil || changed[ref.Member] && c.after.providers[ref.Class] != nil {
+			mayInheritChange := changed[ref.Member] && c.after.providers[ref.Class] != nil
+			if exchanged[ref.Class] != nil || mayInheritChange {
 				suspects = append(suspects, site{jar: a, class: class.Name, Use: ref})
 			}
 		}
@@ -294,7 +295,9 @@ func (c *checker) changedMembers(classes map[string]*archive) map[classfile.Memb
 	for name := range classes {
 		now := members(c.after, name)
 		for member, was := range members(c.before, name) {
-			if access, still := now[member]; (!still || access != was) && member.Name != "<init>" {
+			access, still := now[member]
+			differs := !still || access != was
+			if differs && member.Name != "<init>" {
 				changed[member] = true
 			}
 		}
@@ -403,7 +406,8 @@ func (p *ClassPath) needs(a *archive, class *classfile.Linkage) []Cause {
 		}
 
 		// A class of the jar itself may inherit the member from another jar.
-		if !isForeign(ref.Class) && (ref.Name == "" || !p.inheritsAcrossJars(ref.Class)) {
+		leavesJar := isForeign(ref.Class) || ref.Name != "" && p.inheritsAcrossJars(ref.Class)
+		if !leavesJar {
 			continue
 		}
 

@@ -118,7 +118,8 @@ var packageClause = regexp.MustCompile(`(?m)^package (\w+(?:\.\w+)*)`)
 func NewClassPath(file string, text []byte) (string, error) {
 	module, found := strings.CutPrefix(path.Dir(file), "patches/")
 	known := release.ModuleAt(module)
-	if !found || strings.Contains(module, "/") && known.Dir == "" {
+	isUnknownSubdirectory := strings.Contains(module, "/") && known.Dir == ""
+	if !found || isUnknownSubdirectory {
 		return "", fmt.Errorf("%s: expected patches/MODULE/FILE", file)
 	}
 

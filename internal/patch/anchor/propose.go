@@ -130,7 +130,8 @@ func (f sourceFile) headerSimilarity(header Lines, at int) float64 {
 
 func best(found []lookalike, hook Hook, t release.Target) *Proposal {
 	slices.SortStableFunc(found, func(a, b lookalike) int { return cmp.Compare(b.score(), a.score()) })
-	if len(found) == 0 || len(found) > 1 && found[0].score() == found[1].score() {
+	isTie := len(found) > 1 && found[0].score() == found[1].score()
+	if len(found) == 0 || isTie {
 		return nil
 	}
 

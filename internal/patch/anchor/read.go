@@ -82,24 +82,28 @@ func oneOrMore[T any](n ast.Node, list *[]T) error {
 // parseDocument reads one YAML file. Errors begin with "name:line".
 func parseDocument(name string, text []byte) (d document, err error) {
 	file, err := parser.ParseBytes(text, 0)
-	if err == nil && (len(file.Docs) != 1 || file.Docs[0].Body == nil) {
+	if err != nil {
+		return d, locateError(name, err)
+	}
+	if len(file.Docs) != 1 || file.Docs[0].Body == nil {
 		return d, fmt.Errorf("%s: expected one YAML document with file and anchors, as docs/internals/hooks.md describes",
 			name)
 	}
-	if err == nil {
-		err = textutil.DecodeYAMLNode(file.Docs[0].Body, &d)
-	}
 
+	if err := textutil.DecodeYAMLNode(file.Docs[0].Body, &d); err != nil {
+		return d, locateError(name, err)
+	}
+	return d, nil
+}
+
+func locateError(name string, err error) error {
 	if yamlErr, ok := errors.AsType[yaml.Error](err); ok {
 		if token := yamlErr.GetToken(); token != nil && token.Position != nil {
-			return d, fmt.Errorf("%s:%d: %s; docs/internals/hooks.md describes the format",
+			return fmt.Errorf("%s:%d: %s; docs/internals/hooks.md describes the format",
 				name, token.Position.Line, yamlErr.GetMessage())
 		}
 	}
-	if err != nil {
-		return d, fmt.Errorf("%s: %w", name, err)
-	}
-	return d, nil
+	return fmt.Errorf("%s: %w", name, err)
 }
 
 // ReadCatalog reads anchors/*.yaml and patches/. The error joins all problems, each with its file and line.

@@ -32,7 +32,8 @@ var shadedLibraries = []shadedLibrary{
 // shadedIn returns the libraries that one of Kafka's jars has without declaring them. A version may be empty.
 func shadedIn(c Coordinates) []Coordinates {
 	kafka, err := semver.NewVersion(c.Version)
-	if err != nil || c.Group != KafkaGroup || c.Artifact != "kafka-clients" || c.Classifier != "" {
+	isClientsJar := c.Group == KafkaGroup && c.Artifact == "kafka-clients" && c.Classifier == ""
+	if err != nil || !isClientsJar {
 		return nil
 	}
 

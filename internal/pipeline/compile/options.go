@@ -29,7 +29,8 @@ var (
 // pinned compiler, used by the modules that have Scala.
 func optionsFor(module string, r release.Release, scala string, scalac []maven.Artifact, version string) Options {
 	java := r.ClassRelease
-	if (module == "clients" || module == "streams") && java > 11 {
+	isLibrary := module == "clients" || module == "streams"
+	if isLibrary && java > 11 {
 		java = 11 // these support older Java versions than the broker
 	}
 

@@ -95,7 +95,8 @@ func sourcesOf(tree *source.Tree, modules []string) (*source.Tree, error) {
 	for _, module := range modules {
 		err := fs.WalkDir(tree.FS, module+"/src/main", func(name string, d fs.DirEntry, err error) error {
 			language := strings.TrimPrefix(path.Ext(name), ".")
-			if err != nil || d.IsDir() || language != "java" && language != "scala" {
+			isCompiled := language == "java" || language == "scala"
+			if err != nil || d.IsDir() || !isCompiled {
 				return err
 			}
 			text, err := fs.ReadFile(tree.FS, name)

@@ -205,12 +205,13 @@ func (o *ownership) attributeFields(entry string, before, after *classBuild, own
 		}
 
 		field, isField := strings.CutPrefix(part, "field ")
+		concernsWholeClass := !isField || before == nil || after == nil
 		var partOwners []string
 		_, existed := old[part]
 		_, exists := now[part]
 		for _, scope := range scopes {
 			mentioned := hasWord(scope.text, fieldName(field)) && (scope.replaces || !existed || !exists)
-			if !isField || mentioned || before == nil || after == nil {
+			if concernsWholeClass || mentioned {
 				partOwners = append(partOwners, scope.owner)
 			}
 		}

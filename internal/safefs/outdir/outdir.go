@@ -87,7 +87,8 @@ func Write(ctx context.Context, dir string, mayReplace func() error, fill func(t
 // error.
 func Check(dir string, mayReplace func() error) error {
 	entries, err := contents(dir)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0 {
+	isEmpty := err == nil && len(entries) == 0
+	if errors.Is(err, fs.ErrNotExist) || isEmpty {
 		return nil
 	}
 	if err != nil {

@@ -26,7 +26,8 @@ func NewLock() *Lock {
 // Add pins an artifact. A conflict with an existing digest is an [errkind.Integrity] error.
 func (l *Lock) Add(c Coordinates, d Digest) error {
 	known, ok := l.Digests[c]
-	if ok && (known.SHA256 != d.SHA256 || known.Size != d.Size) {
+	differs := known.SHA256 != d.SHA256 || known.Size != d.Size
+	if ok && differs {
 		return errkind.Integrity.Errorf("%s: versions.lock has SHA-256 %s (%d bytes), found %s (%d bytes); "+
 			"published files do not change: find out which is right before touching the lock",
 			c, known.SHA256, known.Size, d.SHA256, d.Size)

@@ -77,7 +77,8 @@ func addSources(files fstest.MapFS, module, path string) error {
 // upstreamPath maps a jar entry to its repository path. It returns false for generated and non-source files.
 func upstreamPath(module, entry string) (string, bool) {
 	ext := path.Ext(entry)
-	if ext != ".java" && ext != ".scala" || !fs.ValidPath(entry) {
+	isSource := ext == ".java" || ext == ".scala"
+	if !isSource || !fs.ValidPath(entry) {
 		return "", false
 	}
 	if g, ok := generatedPackages[module]; ok && strings.HasPrefix(entry, g) {

@@ -89,7 +89,7 @@ func changeScenarios() []Scenario {
 			Run: func(l *Lab) {
 				text := "# observers\n4\n"
 				nodes := l.Plan.nodes()
-				l.Heal(fault.CorruptFile("", text, nodes...)) // writes the file
+				l.restoreFile(text, nodes...)
 				l.StartLoad()
 				l.AwaitISRWithout(Observer)
 				l.Rec.Record(history.Event{Config: &history.Config{Observers: []int32{Observer}}})
@@ -256,3 +256,6 @@ func demotionScenario(id, title string, minISR int, replicas []int32) Scenario {
 }
 
 func sorted(ids []int32) []int32 { return slices.Sorted(slices.Values(ids)) }
+
+// restoreFile writes a valid observer.ids file, and records that as the end of a corruption.
+func (l *Lab) restoreFile(text string, nodes ...int32) { l.Heal(fault.CorruptFile("", text, nodes...)) }

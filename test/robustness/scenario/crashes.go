@@ -108,7 +108,7 @@ func crashScenarios() []Scenario {
 				l.Rec.Mark("without-majority", 0, "")
 				l.Hold(15 * time.Second)
 				l.Rec.Mark("majority-returns", 0, "")
-				l.Heal(fault.Kill(majority...))
+				l.Start(majority...)
 				l.AwaitISRWithout(1, 2)
 				l.AwaitWrites()
 				l.Heal(zones)

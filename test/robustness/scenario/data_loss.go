@@ -40,7 +40,8 @@ func dataLossScenarios() []Scenario {
 		lost("S18-disk", "the disk of the last in-sync broker is replaced", func(l *Lab) {
 			others := l.Inject(fault.Kill(2, 3))
 			l.AwaitISRWithout(2, 3, Observer)
-			l.Heal(l.Inject(fault.ReplaceDisk(1)))
+			emptied := l.Inject(fault.ReplaceDisk(1))
+			l.Heal(emptied)
 			l.Heal(others) // with ELR (KIP-966), the election waits for them
 		}),
 	}

@@ -96,6 +96,9 @@ func (l *Lab) Inject(f fault.Fault) fault.Fault {
 // Heal reverts f.
 func (l *Lab) Heal(f fault.Fault) { l.phase(history.Heal, f, f.Heal) }
 
+// Start starts nodes that were killed, and waits until they are ready. The history records the end of that fault.
+func (l *Lab) Start(nodes ...int32) { l.Heal(fault.Kill(nodes...)) }
+
 func (l *Lab) phase(phase string, f fault.Fault, do func(context.Context, *localkafka.Cluster) error) {
 	l.Log.Info(phase, "fault", f.Name, "nodes", f.Nodes)
 	began := l.Rec.Now()

@@ -182,9 +182,9 @@ func recoverQuorumAndReturn(l *Lab) {
 	l.Inject(fault.Kill(tiebreaker))
 	l.must(os.Remove(filepath.Join(l.Cluster.Node(tiebreaker).DataDir(), quorum.LogName, quorum.StateName)))
 	l.must(l.Cluster.SetControllers(tiebreaker, first, second, tiebreaker))
-	l.Heal(fault.Kill(first, tiebreaker))
+	l.Start(first, tiebreaker)
 	l.Heal(brokers) // they register only once the two controllers commit
-	l.Heal(fault.Kill(second))
+	l.Start(second)
 	l.salvageUntilHealthy()
 }
 

@@ -61,7 +61,8 @@ var cycles = map[string]func(l *Lab, r *rand.Rand){
 	},
 	"lose the controller": func(l *Lab, r *rand.Rand) {
 		if l.Plan.Mode == release.ZK {
-			l.Heal(l.Inject(fault.Kill(localkafka.ZooKeeperID)))
+			l.Inject(fault.Kill(localkafka.ZooKeeperID))
+			l.Start(localkafka.ZooKeeperID)
 			return
 		}
 		active := l.AwaitController(-1)

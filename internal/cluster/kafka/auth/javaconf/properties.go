@@ -33,7 +33,8 @@ func ParseProperties(text string) (map[string]string, error) {
 	// The empty line at the end completes an entry whose last line has a continuation.
 	for i, line := range append(lineBreak.Split(text, -1), "") {
 		line = strings.TrimLeft(line, " \t\f")
-		if logical == "" && (line == "" || line[0] == '#' || line[0] == '!') {
+		isBlankOrComment := line == "" || line[0] == '#' || line[0] == '!'
+		if logical == "" && isBlankOrComment {
 			continue
 		}
 		if backslashes := len(line) - len(strings.TrimRight(line, `\`)); backslashes%2 == 1 {

@@ -36,7 +36,8 @@ type keyEntry struct {
 // Parse reads a JKS, JCEKS or PKCS12 store, whose type it detects by content. As in Java, a nil password skips the
 // integrity check and any encrypted certificates.
 func Parse(data []byte, password *string) (*Store, error) {
-	if len(data) > len(jksMagic)+sha1.Size && (bytes.HasPrefix(data, jksMagic) || bytes.HasPrefix(data, jceksMagic)) {
+	hasMagic := bytes.HasPrefix(data, jksMagic) || bytes.HasPrefix(data, jceksMagic)
+	if len(data) > len(jksMagic)+sha1.Size && hasMagic {
 		return parseJKS(data, password)
 	}
 	return parsePKCS12(data, password)
