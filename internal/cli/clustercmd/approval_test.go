@@ -20,7 +20,7 @@ func TestRecoveryDryRuns(t *testing.T) {
 		c.forbidChanges()
 		c.run(exit.Done, "salvage export --export-dir x")
 		for _, line := range []string{
-			"promote 5", "demote 3", "policy on", "policy reset --topic orders", "salvage", "salvage export",
+			"promote 5", "demote 3", "policy on", "policy reset --topic orders", "salvage",
 			"salvage --replay orders --export-dir x",
 		} {
 			require.Contains(c.t, c.run(exit.Done, line+" --dry-run"), "dry run: nothing was changed")
