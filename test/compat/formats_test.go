@@ -66,23 +66,23 @@ var formats = map[string]string{
 	"quorum-origin":   "quorum: quorum.origin",
 	"recipe":          "recipe: recipe.Recipe",
 	"recipe-lock":     "recipe: recipe.Lock",
-	"rollback-plan":   "clustercmd: layout.File",
+	"rollback-plan":   "operate: layout.File",
 }
 
 var inYAML = []string{"contexts", "recipe", "recipe-lock"}
 
 // unpromised says why each other document has no list.
 var unpromised = map[string]string{
-	"clustercmd: map[string]string": "'salvage forget' saves cluster defaults as they are",
-	"cmdutil: []T":                  "PrintRows passes on its argument",
-	"cmdutil: any":                  "EncodeJSON passes on its argument",
-	"democmd: []demo.NodeState":     "everything about demo can change",
-	"democmd: demo.State":           "everything about demo can change",
-	"deploycmd: []table.Row":        "doctor prints these rows only as a table",
-	"kafka: any":                    "a note is listed where it is read",
-	"kafka: kmsg.Request":           "the debug log is for people",
-	"state: T":                      "a copy in memory",
-	"state: map[string]any":         "a note is listed where it is read",
+	"operate: map[string]string": "'salvage forget' saves cluster defaults as they are",
+	"cmdutil: []T":               "PrintRows passes on its argument",
+	"cmdutil: any":               "EncodeJSON passes on its argument",
+	"democmd: []demo.NodeState":  "everything about demo can change",
+	"democmd: demo.State":        "everything about demo can change",
+	"deploycmd: []table.Row":     "doctor prints these rows only as a table",
+	"kafka: any":                 "a note is listed where it is read",
+	"kafka: kmsg.Request":        "the debug log is for people",
+	"state: T":                   "a copy in memory",
+	"state: map[string]any":      "a note is listed where it is read",
 }
 
 func TestFormats(t *testing.T) {
