@@ -61,7 +61,7 @@ func newSmallRelease(t *testing.T) smallRelease {
 		files["k/libs/"+name] = jarWith(t, contents, "META-INF/", "")
 	}
 
-	client, err := upstream.New(observerpatch.Data(), upstream.Options{})
+	client, err := upstream.New(observerpatch.Data(), upstream.Options{Offline: true})
 	require.NoError(t, err)
 	stock, err := hosttest.Stock(t.TempDir())
 	require.NoError(t, err)
@@ -322,7 +322,6 @@ func TestVerifyDoesNotPinTheReleaseThatJarsClaim(t *testing.T) {
 func TestVerifyDoesNotPinTheReleaseThatABundleClaims(t *testing.T) {
 	t.Setenv("OBSERVER_PATCH_CACHE", t.TempDir())
 	r := newSmallRelease(t)
-	r.packager.Upstream.Offline = true
 	r.bundle.Statement.Predicate.BuildDefinition.External.Release = "4.1.99"
 
 	p := pipeline.Pipeline{Upstream: r.packager.Upstream}

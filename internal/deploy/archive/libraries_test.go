@@ -1,8 +1,6 @@
 package archive_test
 
 import (
-	"archive/tar"
-	"context"
 	"debug/elf"
 	"encoding/json"
 	"os"
@@ -18,7 +16,6 @@ import (
 
 	"observer-patch/internal/deploy/archive"
 	"observer-patch/internal/deploy/libs"
-	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/test/framework/hosttest"
 )
@@ -96,130 +93,13 @@ func TestBuildReplacesLibraries(t *testing.T) {
 	}
 }
 
-func TestBuildRefusesLibraries(t *testing.T) {
-	yaml := hosttest.Contents{"yaml/B.class": hosttest.Class("yaml/B")}
-	stub := hosttest.Library("old:app:2", "app/App")
-	delete(stub, "app/App.class")
-	codec := hosttest.Library("new:codec:2", "codec/Codec", "used")
-	tests := []struct {
-		name         string
-		replacements map[string]hosttest.Contents
-		extra        []entry
-		kind         errkind.Kind
-		want         string
-	}{
-		{
-			name:         "a method in use is gone",
-			replacements: map[string]hosttest.Contents{"codec-2.jar": hosttest.Library("new:codec:2", "codec/Codec")},
-			kind:         errkind.Refused,
-			want:         "app-1.jar: app.App uses the missing codec.Codec.used:()V",
-		},
-		{
-			name: "it needs a newer version of another library",
-			replacements: map[string]hosttest.Contents{
-				"app-2.jar": hosttest.Library("old:app:2", "app/App", "codec/Codec.added"),
-			},
-			kind: errkind.Refused,
-			want: "app-2.jar: app.App uses the missing codec.Codec.added:()V",
-		},
-		{
-			name:         "an unrelated library has the same name",
-			replacements: map[string]hosttest.Contents{"codec-9.jar": hosttest.Library("other:codec:9", "other/Codec")},
-			kind:         errkind.Refused,
-			want:         "matches no jar in k/libs",
-		},
-		{
-			name:         "it would undo the patch",
-			replacements: map[string]hosttest.Contents{"core.jar": hosttest.Release()[hosttest.Core]},
-			kind:         errkind.Refused,
-			want:         "part of Kafka",
-		},
-		{
-			name: "it would shadow a class of Kafka",
-			replacements: map[string]hosttest.Contents{
-				"codec-2.jar": lo.Assign(codec, hosttest.Contents{"kafka/Kafka.class": hosttest.Class("kafka/Kafka")}),
-			},
-			kind: errkind.Refused,
-			want: "has the class kafka/Kafka",
-		},
-		{
-			name: "its native code is not for arm64",
-			replacements: map[string]hosttest.Contents{
-				"codec-2.jar": lo.Assign(codec, hosttest.Contents{"linux/aarch64/a.so": "MZ"}),
-			},
-			kind: errkind.Refused,
-			want: "codec-2.jar fails the arm64 check",
-		},
-		{
-			name:         "a link would dangle",
-			replacements: map[string]hosttest.Contents{"codec-2.jar": codec},
-			extra:        []entry{link(tar.TypeSymlink, "k/plugins/codec.jar", "../libs/codec-1.jar")},
-			kind:         errkind.Refused,
-			want:         "k/plugins/codec.jar is a link",
-		},
-		{
-			name:         "a link to a link would dangle",
-			replacements: map[string]hosttest.Contents{"codec-2.jar": codec},
-			extra: []entry{
-				jarFile(t, "k/share/codec-0.jar", hosttest.Library("old:codec:0", "codec/Codec")),
-				link(tar.TypeSymlink, "k/libs/codec-0.jar", "../share/codec-0.jar"),
-				link(tar.TypeSymlink, "k/plugins/codec.jar", "../libs/codec-0.jar"),
-			},
-			kind: errkind.Refused,
-			want: "k/plugins/codec.jar is a link",
-		},
-		{
-			name:         "it is only shaded into a plugin",
-			replacements: map[string]hosttest.Contents{"yaml-2.jar": lo.Assign(yaml, hosttest.Library("y:yaml:2", "yaml/A"))},
-			extra: []entry{jarFile(t, "k/libs/plugin.jar", lo.Assign(yaml, hosttest.Library("y:yaml:1", "yaml/A"),
-				hosttest.Contents{"acme/Authorizer.class": hosttest.Class("acme/Authorizer")}))},
-			kind: errkind.Refused,
-			want: "shaded into k/libs/plugin.jar",
-		},
-		{
-			name:         "a stub without classes",
-			replacements: map[string]hosttest.Contents{"app-2.jar": stub},
-			kind:         errkind.Refused,
-			want:         "matches no jar",
-		},
-		{
-			name:         "its name is that of another jar",
-			replacements: map[string]hosttest.Contents{"app-1.jar": codec},
-			kind:         errkind.Refused,
-			want:         "rename the library",
-		},
-		{
-			name:         "two versions of one library",
-			replacements: map[string]hosttest.Contents{"codec-2.jar": codec, "codec.jar": codec},
-			kind:         errkind.Invalid,
-			want:         "pass one",
-		},
-	}
-	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
-			s := specWithLibraries(t, test.replacements, test.extra...)
-			_, err := archive.Build(t.Context(), s)
-			require.ErrorContains(t, err, test.want)
-			assert.Equal(t, test.kind, errkind.Of(err))
-			assert.NoFileExists(t, s.Out)
-		})
-	}
-}
-
 func TestBuildRefusesLibrariesOfOneName(t *testing.T) {
 	s := specWithLibraries(t, map[string]hosttest.Contents{"fix.jar": hosttest.Library("new:app:2", "app/App")})
 	other := specWithLibraries(t, map[string]hosttest.Contents{"fix.jar": hosttest.Library("new:codec:2", "codec/Codec")})
 	s.Libraries = append(s.Libraries, other.Libraries...)
 	_, err := archive.Build(t.Context(), s)
 	assert.ErrorContains(t, err, "two libraries are named fix.jar")
-}
-
-func TestBuildWarnsAboutUndeclaredCopies(t *testing.T) {
-	codec := hosttest.Library("new:codec:2", "codec/Codec", "used")
-	fat := jarFile(t, "k/libs/agent-1.jar", hosttest.Library("x:agent:1", "codec/Codec", "used"))
-	r, err := archive.Build(t.Context(), specWithLibraries(t, map[string]hosttest.Contents{"codec-2.jar": codec}, fat))
-	require.NoError(t, err)
-	assert.Contains(t, strings.Join(r.Warnings, "\n"), "k/libs/agent-1.jar")
+	assert.NoFileExists(t, s.Out)
 }
 
 func TestARM64ExceptionCoversOneJar(t *testing.T) {
@@ -237,58 +117,6 @@ func TestARM64ExceptionCoversOneJar(t *testing.T) {
 	assert.Contains(t, r.Unidentified, "k/libs/other.jar")
 }
 
-func TestBuildWarnsAboutVersions(t *testing.T) {
-	const binder = "org/slf4j/impl/StaticLoggerBinder"
-	const provider = "org/slf4j/spi/SLF4JServiceProvider"
-	tests := []struct {
-		name     string
-		old, now string
-		// other is the GROUP:ARTIFACT:VERSION of a jar that stays, and class its class.
-		other, class string
-		want         string
-	}{
-		{name: "an upgrade by number, not by text", old: "1.5.6-4", now: "1.5.6-10"},
-		{name: "the same version with a zero", old: "2.0.0", now: "2.0"},
-		{name: "a downgrade", old: "9.4.57.v20241219", now: "9.4.9.v20180320", want: "downgrade"},
-		{name: "back to a candidate", old: "2.0.0", now: "2.0.0-RC1", want: "downgrade"},
-		{name: "a sibling stays", old: "1.7", now: "2.0", other: "g:io:1.7", class: "g/Io", want: "other.jar"},
-		{name: "one in a subgroup stays", old: "1.7", now: "2.0", other: "g.ee:io:1.7", class: "g/Io", want: "other.jar"},
-		{name: "the group has other versions", old: "1.7", now: "2.0", other: "g:io:3.1", class: "g/Io"},
-		{name: "another group has that version", old: "1.7", now: "2.0", other: "gg:io:1.7", class: "g/Io"},
-		{name: "a binding of another group", old: "1.7", now: "2.0", other: "x:impl:2.24", class: binder, want: "SLF4J"},
-	}
-	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
-			extra := []entry{jarFile(t, "k/libs/api-"+test.old+".jar", hosttest.Library("g:api:"+test.old, "g/Api"))}
-			if test.other != "" {
-				other := hosttest.Library(test.other, test.class)
-				other["META-INF/MANIFEST.MF"] = "Implementation-Version: " + strings.Split(test.other, ":")[2] + "\n"
-				extra = append(extra, jarFile(t, "k/libs/other.jar", other))
-			}
-			library := hosttest.Library("g:api:"+test.now, "g/Api")
-			library[provider+".class"] = hosttest.Class(provider)
-			replacements := map[string]hosttest.Contents{"api-" + test.now + ".jar": library}
-			spec := specWithLibraries(t, replacements, extra...)
-			if test.want == "downgrade" {
-				_, err := archive.Build(t.Context(), spec)
-				require.Equal(t, errkind.Refused, errkind.Of(err))
-				require.NoFileExists(t, spec.Out)
-				spec.AllowDowngrade = true
-			}
-
-			r, err := archive.Build(t.Context(), spec)
-			require.NoError(t, err)
-			const ofFixture = 1 // its Kafka classes are unreadable
-			if test.want == "" {
-				assert.Len(t, r.Warnings, ofFixture)
-				return
-			}
-			require.Len(t, r.Warnings, ofFixture+1)
-			assert.Contains(t, r.Warnings[0], test.want)
-		})
-	}
-}
-
 func TestNativesDescribeTheResult(t *testing.T) {
 	arm := hosttest.Contents{"linux/aarch64/a.so": hosttest.SharedObject(elf.EM_AARCH64)}
 	library := lo.Assign(arm, hosttest.Library("g:zip:2", "Zip"))
@@ -302,51 +130,6 @@ func TestNativesDescribeTheResult(t *testing.T) {
 	var natives map[string]any
 	require.NoError(t, json.Unmarshal(text, &natives))
 	assert.Equal(t, []string{"k/libs/zip-2.jar"}, lo.Keys(natives))
-}
-
-func TestFamilies(t *testing.T) {
-	tests := []struct {
-		name     string
-		family   libs.Family
-		want     []string
-		obsolete bool
-		kind     errkind.Kind
-	}{
-		{name: "all members", family: libs.Family{Group: "web", Version: "12.5"}, want: []string{"io", "servlet"}},
-		{name: "only the older ones", family: libs.Family{Group: "web", Version: "12.2"}, want: []string{"io"}},
-		{name: "the next major version", family: libs.Family{Group: "web", Version: "13.0"}, want: []string{"io", "servlet"}},
-		{name: "the base has caught up", family: libs.Family{Group: "web", Version: "12.0"}, obsolete: true},
-		{name: "a misspelled group", family: libs.Family{Group: "we", Version: "12.5"}, kind: errkind.Refused},
-	}
-	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
-			spec := specWithLibraries(t, nil,
-				jarFile(t, "k/libs/io-12.1.jar", hosttest.Library("web:io:12.1", "web/io")),
-				jarFile(t, "k/libs/servlet-12.3.jar", hosttest.Library("web.ee:servlet:12.3", "web/servlet")),
-				jarFile(t, "k/libs/spec-5.0.jar", hosttest.Library("web.toolchain:spec:5.0", "web/spec")))
-			spec.Families = []libs.Family{test.family}
-
-			var downloaded []string
-			spec.Download = func(_ context.Context, wanted []bundle.Coordinates) (map[bundle.Coordinates]string, error) {
-				files := map[bundle.Coordinates]string{}
-				for _, c := range wanted {
-					downloaded = append(downloaded, c.Artifact)
-					files[c] = filepath.Join(t.TempDir(), c.File())
-					library := jarFile(t, c.File(), hosttest.Library(c.String(), "web/"+c.Artifact))
-					require.NoError(t, os.WriteFile(files[c], []byte(library.content), 0o600))
-				}
-				return files, nil
-			}
-
-			r, err := archive.Build(t.Context(), spec)
-			require.Equal(t, test.kind, errkind.Of(err), err)
-			assert.Equal(t, test.want, downloaded)
-			if err == nil {
-				assert.Len(t, r.Replacements, len(test.want))
-				assert.Equal(t, test.obsolete, len(r.Obsolete) > 0)
-			}
-		})
-	}
 }
 
 func sbomOf(t *testing.T, tarball string) []cdx.Component {

@@ -1,4 +1,4 @@
-package kafka_test
+package auth
 
 import (
 	"os"
@@ -54,6 +54,16 @@ func TestKerberosConfigErrors(t *testing.T) {
 			want:       "run kinit first",
 		},
 		{
+			name:       "a file that is no keytab",
+			properties: service + module("useKeyTab=true principal=ann keyTab='"+conf+"'"),
+			want:       "is malformed",
+		},
+		{
+			name:       "a ticket cache that kinit is writing",
+			properties: service + module("useTicketCache=true ticketCache='"+tempFile(t, "\x05\x04")+"'"),
+			want:       "run kinit first",
+		},
+		{
 			name:       "two service names",
 			properties: service + module("useTicketCache=true serviceName=other"),
 			want:       "conflicts with the JAAS option",
@@ -66,13 +76,13 @@ func TestKerberosConfigErrors(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			_, err := tryConnect(t, "127.0.0.1:1", "security.protocol=SASL_PLAINTEXT\n"+test.properties)
+			_, err := configure(t, "security.protocol=SASL_PLAINTEXT\n"+test.properties)
 			assert.ErrorContains(t, err, test.want)
 		})
 	}
 
 	require.NoError(t, os.WriteFile(conf, []byte("// KafkaClient { a required; };\nB { a required; };"), 0o600))
 	t.Setenv("KAFKA_OPTS", "-Xmx1g -Djava.security.auth.login.config="+conf)
-	_, err := tryConnect(t, "127.0.0.1:1", "security.protocol=SASL_PLAINTEXT\n")
+	_, err := configure(t, "security.protocol=SASL_PLAINTEXT\n")
 	assert.ErrorContains(t, err, "no section KafkaClient")
 }

@@ -1,0 +1,79 @@
+package javaconf_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cluster/kafka/auth/javaconf"
+)
+
+// The cases follow the documentation of java.util.Properties.load.
+func TestReadProperties(t *testing.T) {
+	tests := []struct {
+		name       string
+		text, want string
+	}{
+		{name: "a colon", text: " k : v ", want: "v "},
+		{name: "only white space", text: "k\tv=w", want: "v=w"},
+		{name: "a comment is not continued", text: "# a\\\nk=v\n! b", want: "v"},
+		{name: "a continuation", text: "k=a\\\r\n   #b", want: "a#b"},
+		{name: "an escaped backslash is none", text: "k=a\\\\\n", want: `a\`},
+		{name: "escapes", text: `k=\t\b\ud83d\ude00`, want: "\tb😀"},
+		{name: "ISO 8859-1", text: "k=\xe9", want: "é"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			values, err := javaconf.ReadProperties([]byte(test.text))
+
+			require.NoError(t, err)
+			assert.Equal(t, map[string]string{"k": test.want}, values)
+		})
+	}
+}
+
+func TestParseJAAS(t *testing.T) {
+	tests := []struct {
+		name string
+		text string
+		// want is the value of the option k. It is empty for a syntax error.
+		want string
+	}{
+		{name: "comments", text: "a.B /* c */ REQUIRED k=v; // d", want: "v"},
+		{name: "escapes", text: `a.B optional k="\101\t\";";`, want: "A\t\";"},
+		{name: "an unknown flag", text: "a.B needed k=v;"},
+		{name: "a number needs quotes", text: "a.B required k=1;"},
+		{name: "two modules", text: "a.B required k=v; a.C required;"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			module, err := javaconf.ParseJAAS(test.text)
+
+			assert.Equal(t, test.want == "", err != nil, err)
+			assert.Equal(t, test.want, module.Options["k"])
+		})
+	}
+}
+
+func TestParseJAASFile(t *testing.T) {
+	tests := []struct {
+		name string
+		text string
+		// modules is 0 for a syntax error.
+		modules int
+	}{
+		{name: "several modules and sections", text: "A { a required; b optional; }; B { c required; };", modules: 2},
+		{name: "a repeated section", text: "A { a required; }; A { b required; };"},
+		{name: "no final semicolon", text: "A { a required; }"},
+		{name: "a module without a flag", text: "A { a; };"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			sections, err := javaconf.ParseJAASFile(test.text)
+
+			assert.Equal(t, test.modules == 0, err != nil, err)
+			assert.Len(t, sections["A"], test.modules)
+		})
+	}
+}

@@ -1,0 +1,98 @@
+package layout
+
+import (
+	"strconv"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/test/framework/kafkatest"
+)
+
+func TestDamagedNotes(t *testing.T) {
+	tests := []struct {
+		name string
+		note string
+	}{
+		{name: "half a document", note: `{`},
+		{name: "one number", note: `{"default":"3"}`},
+		{name: "a negative number", note: `{"default":"-1+1"}`},
+		{name: "no full replica", note: `{"shapes":[{"topics":"x"}]}`},
+		{name: "a field that would be lost", note: `{"shapes":[{"replicas":[{"count":1}],"future":1}]}`},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			_, err := Load(kafkatest.Snapshot(t, "config note.layout.0="+test.note))
+
+			assert.ErrorAs(t, err, new(*kafka.NoteError))
+		})
+	}
+}
+
+// A client cannot tell a deleted topic from one that an ACL hides.
+func TestUnseenTopicsKeepTheirShapesUntilThereAreMany(t *testing.T) {
+	tests := []struct {
+		name         string
+		unseen, kept int
+	}{
+		{name: "a few", unseen: 3, kept: 3},
+		{name: "thousands", unseen: 2000},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			pl := protect(t, protected)
+			for n := range test.unseen {
+				pl.Set(&kafka.Topic{Name: strconv.Itoa(n)}, Shape{Replicas: AnyRack(1)})
+			}
+
+			pl.Prune(pl.snapshot)
+
+			assert.Len(t, pl.Shapes, 1+test.kept)
+			assert.True(t, pl.Has(orders(pl)))
+			assert.False(t, pl.Has(&kafka.Topic{Name: "orders", ID: [16]byte{1}}), "a new topic of that name")
+		})
+	}
+}
+
+func TestRebase(t *testing.T) {
+	const topics = protected + "audit-0 replicas=1,2,3,4"
+	shape := func(topic string, full int) func(*Planner) {
+		return func(pl *Planner) { pl.Set(pl.snapshot.Topic(topic), Shape{Replicas: AnyRack(full)}) }
+	}
+	drain := func(pl *Planner) { pl.BeginDrain([]int32{4}, nil) }
+	tests := []struct {
+		name         string
+		ours, theirs func(*Planner)
+		conflict     bool
+	}{
+		{name: "different topics", ours: shape("orders", 4), theirs: shape("audit", 2)},
+		{name: "they forget a topic", ours: shape("audit", 2), theirs: func(pl *Planner) { pl.Forget(orders(pl)) }},
+		{name: "the same topic", ours: shape("orders", 4), theirs: shape("orders", 2), conflict: true},
+		{name: "they begin a drain", ours: shape("orders", 4), theirs: drain, conflict: true},
+		{name: "they change a topic that we drain", ours: drain, theirs: shape("audit", 2), conflict: true},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			ours := planFor(t, protect(t, topics), topics)
+			test.ours(ours)
+			plan, err := ours.Updates(ours.snapshot)
+			require.NoError(t, err)
+			theirs := protect(t, topics)
+			test.theirs(theirs)
+			latest := planFor(t, theirs, topics)
+
+			merged := Rebase(ours.snapshot, latest.snapshot, plan)
+
+			if test.conflict {
+				assert.Nil(t, merged)
+				return
+			}
+			test.ours(latest)
+			inSequence, err := latest.Updates(latest.snapshot)
+			require.NoError(t, err)
+			assert.Equal(t, inSequence, merged)
+		})
+	}
+}

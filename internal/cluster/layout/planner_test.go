@@ -1,0 +1,151 @@
+package layout
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/test/framework/kafkatest"
+)
+
+// The rules of these tests are in docs/how-to/layout.md.
+
+// sites has full replicas in the racks a, b and c, and observers in rack r.
+const sites = `
+	broker 1 a
+	broker 2 b
+	broker 3 c
+	broker 4 r
+	broker 5 a
+	broker 6 r
+	config racks=r
+`
+
+const protected = "orders-0 replicas=1,2,3,4\n"
+
+// planFor returns a planner for sites and further lines of a snapshot. The cluster has stored the layout of earlier,
+// unless that is nil.
+func planFor(t *testing.T, earlier *Planner, lines string) *Planner {
+	s := kafkatest.Snapshot(t, sites+lines)
+	if earlier != nil {
+		updates, err := earlier.Updates(s)
+		require.NoError(t, err)
+		s.Observers = s.Observers.With(updates)
+	}
+
+	pl, err := NewPlanner(s)
+	require.NoError(t, err)
+	return pl
+}
+
+// protect stores the shape of orders, as the command does.
+func protect(t *testing.T, lines string) *Planner {
+	pl := planFor(t, nil, lines)
+	pl.Set(orders(pl), pl.ShapeOf(orders(pl)))
+	return pl
+}
+
+func orders(pl *Planner) *kafka.Topic { return pl.snapshot.Topic("orders") }
+
+func TestTheShapeOfANewTopic(t *testing.T) {
+	tests := []struct {
+		name     string
+		cluster  string
+		defaults Counts
+		want     string
+	}{
+		{name: "at least one observer", cluster: "orders-0 replicas=1,2,3", want: "3+1"},
+		{name: "it keeps what it has", cluster: "orders-0 replicas=1,2,3,5,4,6", want: "4+2"},
+		{name: "but only if all partitions have it", cluster: protected + "orders-1 replicas=1,2,3,5,4,6", want: "3+1"},
+		{
+			name:    "three full replicas if any partition has three",
+			cluster: "orders-0 min=1 replicas=1,2,3\n orders-1 replicas=2,3,4",
+			want:    "3+1",
+		},
+		{name: "one more than min.insync.replicas", cluster: "orders-0 min=3 replicas=1,2,3", want: "4+1"},
+		{
+			name:    "if there are enough brokers",
+			cluster: "broker 7 a dead\n broker 8 b cordoned\n orders-0 min=4 replicas=1,2,3",
+			want:    "4+1",
+		},
+		{name: "the cluster's observer.count", cluster: protected + "config count=2", want: "3+2"},
+		{name: "chosen numbers get no spare", cluster: protected, defaults: Counts{Full: 2, Observers: 2}, want: "2+2"},
+		{
+			name:     "the topic's own observer.count wins",
+			cluster:  protected + "config topic.orders.count=1",
+			defaults: Counts{Observers: 2},
+			want:     "3+1",
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			pl := planFor(t, nil, test.cluster)
+			pl.SetDefault(test.defaults)
+
+			assert.Equal(t, test.want, pl.ShapeOf(orders(pl)).Counts().String())
+		})
+	}
+}
+
+func TestASwitchoverSwapsTheNumbers(t *testing.T) {
+	const topic = "orders-0 min=1 replicas=1,2,3,4,6\n"
+	byDefault := planFor(t, nil, topic)
+	byDefault.SetDefault(Counts{Full: 3, Observers: 2})
+
+	tests := []struct {
+		name      string
+		stored    *Planner
+		observers string
+		want      string
+	}{
+		{name: "of a topic", stored: protect(t, topic), observers: "a,b,c", want: "2+3"},
+		{name: "of the default", stored: byDefault, observers: "a,b,c", want: "2+3"},
+		{name: "a demotion does not", stored: protect(t, topic), observers: "c,r", want: "3+2"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			pl := planFor(t, test.stored, topic+"config racks="+test.observers)
+
+			assert.Equal(t, test.want, pl.ShapeOf(orders(pl)).Counts().String())
+		})
+	}
+}
+
+func TestDrift(t *testing.T) {
+	tests := []struct {
+		name string
+		// cluster is what has become of a topic with the shape 3+1.
+		cluster          string
+		ignored          []string
+		short, misplaced int
+		unmet, promoted  bool
+	}{
+		{name: "other brokers of the same racks", cluster: "orders-0 replicas=5,2,3,6"},
+		{name: "2+2", cluster: "orders-0 replicas=1,2,4,6", short: 1},
+		{name: "4+0, after a promotion", cluster: protected + "config racks=", short: 1, unmet: true, promoted: true},
+		{name: "a surplus replica", cluster: "orders-0 replicas=1,2,3,5,4", misplaced: 1},
+		{name: "two in one rack", cluster: "orders-0 replicas=1,5,2,4", misplaced: 1},
+		{name: "a new partition", cluster: protected + "orders-1 replicas=1,2,3,5", short: 1},
+		{name: "a reassignment is under way", cluster: "orders-0 replicas=1,2,3 adding=3"},
+		{name: "a broker is offline", cluster: "broker 7 c dead\n orders-0 replicas=1,2,7"},
+		{name: "an ignored topic", cluster: "orders-0 replicas=1,2,3", ignored: []string{"orders"}},
+		{name: "an exempt topic", cluster: "orders-0 replicas=1,2,3,5\n config topic.orders.count=0"},
+		{name: "a topic without a shape", cluster: "audit-0 replicas=1"},
+		{name: "a spare replica has become possible", cluster: "orders-0 min=3 replicas=1,2,3,4"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			pl := planFor(t, protect(t, protected), test.cluster)
+
+			found := pl.Drift(test.ignored)
+
+			assert.Equal(t, test.short, found.Short)
+			assert.Equal(t, test.misplaced, found.Misplaced)
+			assert.Len(t, found.Topics, test.short+test.misplaced)
+			assert.Equal(t, test.unmet, found.Unmet != "")
+			assert.Equal(t, test.promoted, len(pl.PromotedFrom()) > 0)
+		})
+	}
+}

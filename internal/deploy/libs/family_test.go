@@ -1,0 +1,83 @@
+package libs_test
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/deploy/libs"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/test/framework/hosttest"
+)
+
+func TestFamilies(t *testing.T) {
+	tests := []struct {
+		name     string
+		family   libs.Family
+		want     []string
+		obsolete bool
+		kind     errkind.Kind
+	}{
+		{name: "all members", family: libs.Family{Group: "web", Version: "12.5"}, want: []string{"io", "servlet"}},
+		{name: "only the older ones", family: libs.Family{Group: "web", Version: "12.2"}, want: []string{"io"}},
+		{name: "the next major version", family: libs.Family{Group: "web", Version: "13.0"}, want: []string{"io", "servlet"}},
+		{name: "the base has caught up", family: libs.Family{Group: "web", Version: "12.0"}, obsolete: true},
+		{name: "a misspelled group", family: libs.Family{Group: "we", Version: "12.5"}, kind: errkind.Refused},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			spec := specWithLibraries(t, nil,
+				jarFile(t, "k/libs/io-12.1.jar", hosttest.Library("web:io:12.1", "web/io")),
+				jarFile(t, "k/libs/servlet-12.3.jar", hosttest.Library("web.ee:servlet:12.3", "web/servlet")),
+				jarFile(t, "k/libs/spec-5.0.jar", hosttest.Library("web.toolchain:spec:5.0", "web/spec")))
+			spec.Families = []libs.Family{test.family}
+
+			var downloaded []string
+			spec.Download = func(_ context.Context, wanted []bundle.Coordinates) (map[bundle.Coordinates]string, error) {
+				files := map[bundle.Coordinates]string{}
+				for _, c := range wanted {
+					downloaded = append(downloaded, c.Artifact)
+					files[c] = jarFile(t, c.File(), hosttest.Library(c.String(), "web/"+c.Artifact)).file
+				}
+				return files, nil
+			}
+
+			r, err := plan(t, spec)
+			require.Equal(t, test.kind, errkind.Of(err), err)
+			assert.Equal(t, test.want, downloaded)
+			if err == nil {
+				assert.Len(t, r.Replacements, len(test.want))
+				assert.Equal(t, test.obsolete, len(r.Obsolete) > 0)
+			}
+		})
+	}
+}
+
+func TestFulfills(t *testing.T) {
+	present := []bundle.Coordinates{
+		{Group: "web", Artifact: "io", Version: "12.1"},
+		{Group: "web", Artifact: "servlet", Version: "12.10"},
+	}
+	tests := []struct {
+		name              string
+		artifact, version string
+		want              bool
+	}{
+		{name: "a newer version", artifact: "servlet", version: "12.9", want: true},
+		{name: "an older version", artifact: "io", version: "12.9"},
+		{name: "a version without an order", artifact: "io", version: "nightly"},
+		{name: "an absent artifact", artifact: "client", version: "1"},
+		{name: "a whole family", version: "12.1", want: true},
+		{name: "one member is behind", version: "12.9"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			rule := bundle.Coordinates{Group: "web", Artifact: test.artifact, Version: test.version}
+
+			assert.Equal(t, test.want, libs.Fulfills(present, rule))
+		})
+	}
+}

@@ -1,0 +1,82 @@
+package recipe
+
+import (
+	"cmp"
+	"crypto/ecdsa"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/upstream/cache"
+)
+
+func TestLibraryRules(t *testing.T) {
+	digest := strings.Repeat("a", 64)
+	tests := []struct {
+		name string
+		rule string
+		// want is a file, or GROUP:ARTIFACT:VERSION. It is empty for a mistake.
+		want, replaces, digest string
+	}{
+		{name: "a family", rule: "org.a=2.20", want: "org.a::2.20"},
+		{name: "a version", rule: "org.a:b=2", want: "org.a:b:2", replaces: "b"},
+		{name: "a fork", rule: "org.a:b=org.c:d:2", want: "org.c:d:2", replaces: "b"},
+		{name: "a file", rule: "org.a:b=2.jar", want: "2.jar", replaces: "b"},
+		{name: "a pin", rule: "org.a:b:2@sha256:" + strings.ToUpper(digest), want: "org.a:b:2", digest: digest},
+		{name: "an empty pin must not skip the check", rule: "b.jar@sha256:"},
+		{name: "no group", rule: "b:2"},
+		{name: "no jar", rule: "org.a:b:2:pom"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			l, err := parseLibrary(test.rule)
+
+			if test.want == "" {
+				assert.Error(t, err)
+				return
+			}
+			require.NoError(t, err)
+			c := l.Coordinates
+			assert.Equal(t, test.want, cmp.Or(l.File, c.Group+":"+c.Artifact+":"+c.Version))
+			assert.Equal(t, test.replaces, l.Replaces)
+			assert.Equal(t, test.digest, l.SHA256)
+		})
+	}
+}
+
+func TestWhatStopsAnImageBeforeItsBaseIsRead(t *testing.T) {
+	t.Setenv(cache.Variable, t.TempDir())
+	r := newSmallRelease(t)
+	tests := []struct {
+		name      string
+		image     Image
+		libraries Libraries
+		key       *ecdsa.PrivateKey
+		want      string
+	}{
+		{
+			name:      "an exception with a directory",
+			libraries: Libraries{ARM64Exceptions: []string{"libs/a.jar"}},
+			want:      "without its directory",
+		},
+		{
+			name:      "a file that was meant as an artifact",
+			libraries: Libraries{Add: []string{"slf4j-api-2.jar"}},
+			want:      "org.slf4j:slf4j-api:2",
+		},
+		{name: "an output inside the bundle", image: Image{Out: r.bundle.Dir + "/a.tar"}, want: "inside the bundle"},
+		{name: "signing an unchecked tarball", image: Image{Tarball: "a.tgz"}, key: &ecdsa.PrivateKey{}, want: "--sha512"},
+		{name: "signing the jars of another machine", key: &ecdsa.PrivateKey{}, want: "neither built nor verified"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			packager := Packager{Upstream: r.packager.Upstream, Key: test.key}
+
+			_, err := packager.Image(t.Context(), r.bundle, test.image, test.libraries)
+
+			assert.ErrorContains(t, err, test.want)
+		})
+	}
+}
