@@ -242,3 +242,34 @@ func TestASecondRelease(t *testing.T) {
 		})
 	}
 }
+
+func TestARecipeGetsOnlyTheOutputsThatItNames(t *testing.T) {
+	stock := newSmallRelease(t)
+	catalog, err := anchor.ReadCatalog(observerpatch.Data())
+	require.NoError(t, err)
+
+	tests := []struct {
+		name     string
+		old, new string
+		want     string
+	}{
+		{name: "no tarball", old: "tarball:", new: "#", want: "archive image jars lock vex"},
+		{name: "no image", old: "image:", new: "#", want: "jars lock tarball"},
+		{name: "no archive", old: "out: image.tar, ", want: "image jars lock tarball vex"},
+		{name: "no fixed CVE", old: ", fixes: [CVE-2000-0001]", want: "archive image jars lock tarball"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			w := newWorkspace(t, stock, catalog)
+			w.replace(DefaultFile, test.old, test.new)
+
+			first, err := w.release()
+			require.NoError(t, err)
+			second, err := w.release()
+			require.NoError(t, err)
+
+			assert.Equal(t, test.want, touched(first))
+			assert.Empty(t, second.BuiltImages)
+		})
+	}
+}

@@ -1,6 +1,7 @@
 package safefs_test
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -47,4 +48,22 @@ func TestReadsOnlyRegularFilesBelowRoot(t *testing.T) {
 	}
 	_, err = safefs.Read(root, "file", 3)
 	assert.ErrorContains(t, err, "larger than 3 bytes")
+}
+
+func TestFSListsDirectoriesAndOpensNoPipe(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, syscall.Mkfifo(filepath.Join(dir, "pipe"), 0o600))
+	root, err := os.OpenRoot(dir)
+	require.NoError(t, err)
+	defer root.Close()
+	files := safefs.FS(root)
+
+	entries, err := fs.ReadDir(files, ".")
+	require.NoError(t, err)
+	assert.Len(t, entries, 1)
+
+	_, err = files.Open("pipe")
+	assert.ErrorContains(t, err, "named pipe")
+	_, err = files.Open("./pipe")
+	assert.ErrorIs(t, err, fs.ErrInvalid)
 }

@@ -56,3 +56,21 @@ func TestTheAdviceOfAnExportWritesNoKeptRecord(t *testing.T) {
 		require.Equal(c.t, kept, c.Records("orders", 0, 1))
 	})
 }
+
+func TestDeletingNoSavedFileAsksNothing(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		logDirs := c.Mount(4, c.t.TempDir())
+		c.answer = strings.NewReader("")
+
+		c.expect(exit.Done, []string{"salvage", "delete", "--log-dir", logDirs[0]}, "no saved files")
+	})
+}
+
+func TestAVerboseSalvageCountsTheSavedFilesOfItsHost(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.diverge()
+		c.Mount(4, c.t.TempDir())
+
+		c.run(exit.Done, "salvage --dry-run --verbose", "1 saved file")
+	})
+}

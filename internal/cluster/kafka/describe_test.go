@@ -31,7 +31,7 @@ func TestSnapshotPrefersControllerAssignment(t *testing.T) {
 	require.Equal(t, []int32{0}, s.Partition("t", 0).Replicas)
 	p := s.Partition("t", 1)
 	require.Equal(t, [][]int32{{0, 4, 3}, {4}, {3}}, [][]int32{p.Replicas, p.Adding, p.Removing})
-	require.False(t, s.Broker(4).Alive)
+	require.Equal(t, []int32{3, 4}, s.BrokersWhere(func(b Broker) bool { return !b.Alive }))
 }
 
 // 'elect' prints a command with the names of topics, which people copy into a shell.

@@ -2,6 +2,7 @@ package operate_test
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/test/fakekafka"
+	"observer-patch/test/framework/kafkatest"
 )
 
 // staleCluster has a broker 1 that reports no leaders until it has caught up. Snapshots are read from that broker.
@@ -53,5 +55,23 @@ func TestSnapshotAfterChangeOutlastsStaleMetadata(t *testing.T) {
 		require.NoError(t, err)
 		require.EqualValues(t, 2, s.Partition("orders", 0).Leader)
 		require.WithinDuration(t, caughtUp, time.Now(), time.Second, "the wait ends when the brokers agree")
+	})
+}
+
+func TestSnapshotAfterChangeAwaitsNoBrokerIfWritesWork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := fakekafka.New(fakekafka.Spec{Racks: []string{"a", "b", "c"}})
+		c.CreateTopic("orders", 1, 1, 2, 3)
+		var requests atomic.Int32
+		client := kafka.NewClient(kafkatest.EditResponses(c, kafkatest.On(func(*kmsg.MetadataResponse) { requests.Add(1) })))
+		_, err := client.Snapshot(t.Context())
+		require.NoError(t, err)
+		synctest.Wait()
+		ofOneSnapshot := requests.Swap(0)
+
+		_, err = operate.SnapshotAfterChange(t.Context(), client)
+
+		require.NoError(t, err)
+		require.LessOrEqual(t, requests.Load(), ofOneSnapshot)
 	})
 }

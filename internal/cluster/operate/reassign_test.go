@@ -496,3 +496,34 @@ func deleteTopic(t *testing.T, client *kafka.Client, name string) {
 		assert.NoError(t, err)
 	}
 }
+
+func TestThePolicyOfAPlacementFile(t *testing.T) {
+	tests := []struct {
+		name            string
+		cluster, policy string
+		want            *string
+		notes           int
+		kind            errkind.Kind
+	}{
+		{name: "it becomes the topic's", policy: "under-replicated", want: new("under-replicated"), notes: 1},
+		{name: "the name for no promotion", policy: "leader-is-observer", want: new("none"), notes: 1},
+		{name: "the default needs no override", policy: "under-min-isr"},
+		{name: "ZooKeeper has no overrides", cluster: "zookeeper", policy: "under-replicated", notes: 1},
+		{name: "an unknown policy", policy: "sometimes", kind: errkind.Invalid},
+		{name: "an incomplete snapshot", cluster: "missing reassignments: denied", kind: errkind.Other},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			s := kafkatest.Snapshot(t, sixBrokers+"auto-promotion\n orders-0 replicas=1,2,3 ends=1:9,2:9,3:9\n"+test.cluster)
+
+			r, err := operate.PlanReassignment(s, &layout.File{
+				Replicas:                layout.AnyRack(3),
+				ObserverPromotionPolicy: test.policy,
+			})
+
+			require.Equal(t, test.kind, errkind.Of(err), err)
+			assert.Equal(t, test.want, r.Config["observer.topic.orders.promotion"])
+			assert.Len(t, r.Notes, test.notes)
+		})
+	}
+}

@@ -345,9 +345,14 @@ func TestTheGapIsCheckedWhenEastReturns(t *testing.T) {
 		{name: "exactly large enough", size: 4, want: state.OffsetCheck{Covered: 1}},
 		{name: "one offset short", size: 3, want: reused(8, 9)},
 		{name: "no gap", size: kafka.NoGap, want: reused(5, 9)},
-		{name: "the gap has expired", size: 2, expired: true, want: state.OffsetCheck{
-			Unchecked: []kafka.PartitionID{orders0},
-		}},
+		{
+			name:    "the gap has expired",
+			size:    2,
+			expired: true,
+			want: state.OffsetCheck{
+				Unchecked: []kafka.PartitionID{orders0},
+			},
+		},
 	}
 	// After a failover, east returns with diverged logs. After an election, it has only saved files.
 	commands := map[string]func(recovery.ElectionOptions) command{"failover": toWest, "elect": elect}
@@ -386,15 +391,25 @@ func TestReadersAreRewoundUnlessAGapIsKnownToCoverTheLoss(t *testing.T) {
 		{name: "a gap", options: estimated, finish: eastReturns},
 		{name: "no gap", options: fenced, finish: eastReturns, want: true},
 		{name: "east is written off", options: fenced, finish: func(c *sites) { c.run(writeOff) }, want: true},
-		{name: "the leader's log expires before east returns", options: fenced, want: true, finish: func(c *sites) {
-			c.Expire(orders)
-			eastReturns(c)
-		}},
-		{name: "the leader's log expires afterwards", options: fenced, want: true, finish: func(c *sites) {
-			c.Start(east...)
-			c.Expire(orders)
-			require.Equal(c.t, []kafka.PartitionID{orders0}, c.run(salvage).Offsets.Unchecked)
-		}},
+		{
+			name:    "the leader's log expires before east returns",
+			options: fenced,
+			want:    true,
+			finish: func(c *sites) {
+				c.Expire(orders)
+				eastReturns(c)
+			},
+		},
+		{
+			name:    "the leader's log expires afterwards",
+			options: fenced,
+			want:    true,
+			finish: func(c *sites) {
+				c.Start(east...)
+				c.Expire(orders)
+				require.Equal(c.t, []kafka.PartitionID{orders0}, c.run(salvage).Offsets.Unchecked)
+			},
+		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -488,5 +503,23 @@ func TestSalvageRewindsGroupsAfterAGapThatWasTooSmall(t *testing.T) {
 		c.Start(east...)
 		c.run(salvage)
 		assert.Subset(c.t, recordsOf(member.Poll()), written)
+	})
+}
+
+func TestACommitThatIsMovedOutOfAGapIsReported(t *testing.T) {
+	withSites(t, func(c *sites) {
+		require.NoError(c.t, c.CommitOffset("billing", orders, 0, 8, 0))
+		c.loseEastWith(4)
+
+		c.run(toWest(estimated))
+
+		reported := 0
+		for _, event := range c.events {
+			if repaired, isRepair := event.(recovery.GroupsRepaired); isRepair {
+				reported += len(repaired.Result.Changes)
+			}
+		}
+		assert.EqualValues(c.t, 5, c.CommittedOffset("billing", orders, 0))
+		assert.Equal(c.t, 1, reported)
 	})
 }

@@ -197,4 +197,7 @@ func TestReadSHA512(t *testing.T) {
 		_, err := archive.ReadSHA512(text)
 		require.Equal(t, errkind.Invalid, errkind.Of(err), text)
 	}
+
+	_, err := archive.ReadSHA512("missing.sha512")
+	require.ErrorIs(t, err, os.ErrNotExist, "a wrong path is not reported as a wrong file")
 }

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
-	"observer-patch/internal/errkind"
-
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/errkind"
 )
 
 // writeWithSums writes files with the provenance of c and matching checksums.
@@ -99,4 +99,17 @@ func TestOpenRejectsMalformedSumsAndSymlinks(t *testing.T) {
 	_, err = ReadVerified(dir)
 	assert.ErrorContains(t, err, "is not a digest and a file name")
 	assert.Equal(t, errkind.Integrity, errkind.Of(err))
+}
+
+func TestAMissingFileDoesNotPassForAnEmptyOne(t *testing.T) {
+	statement := Statement{Subject: []Resource{{Name: "a.jar", Digest: sha256Set(digest(nil))}}}
+	statement.Predicate.BuildDefinition.External.Patch = digest(nil)
+
+	for _, missing := range []string{"a.jar", DiffFile} {
+		files := map[string][]byte{"a.jar": {}, DiffFile: {}}
+		require.NoError(t, statement.verifySubjects(files))
+
+		delete(files, missing)
+		assert.ErrorContains(t, statement.verifySubjects(files), missing)
+	}
 }
