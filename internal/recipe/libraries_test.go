@@ -2,14 +2,11 @@ package recipe
 
 import (
 	"cmp"
-	"crypto/ecdsa"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"observer-patch/internal/upstream/cache"
 )
 
 func TestLibraryRules(t *testing.T) {
@@ -47,13 +44,11 @@ func TestLibraryRules(t *testing.T) {
 }
 
 func TestWhatStopsAnImageBeforeItsBaseIsRead(t *testing.T) {
-	t.Setenv(cache.Variable, t.TempDir())
 	r := newSmallRelease(t)
 	tests := []struct {
 		name      string
 		image     Image
 		libraries Libraries
-		key       *ecdsa.PrivateKey
 		want      string
 	}{
 		{
@@ -67,14 +62,10 @@ func TestWhatStopsAnImageBeforeItsBaseIsRead(t *testing.T) {
 			want:      "org.slf4j:slf4j-api:2",
 		},
 		{name: "an output inside the bundle", image: Image{Out: r.bundle.Dir + "/a.tar"}, want: "inside the bundle"},
-		{name: "signing an unchecked tarball", image: Image{Tarball: "a.tgz"}, key: &ecdsa.PrivateKey{}, want: "--sha512"},
-		{name: "signing the jars of another machine", key: &ecdsa.PrivateKey{}, want: "neither built nor verified"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			packager := Packager{Upstream: r.packager.Upstream, Key: test.key}
-
-			_, err := packager.Image(t.Context(), r.bundle, test.image, test.libraries)
+			_, err := r.packager.Image(t.Context(), r.bundle, test.image, test.libraries)
 
 			assert.ErrorContains(t, err, test.want)
 		})

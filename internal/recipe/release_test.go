@@ -73,7 +73,7 @@ func (w *workspace) cacheJars() {
 	require.NoError(w.t, err)
 	require.NoError(w.t, os.CopyFS(dir, os.DirFS(w.bundle.Dir)))
 
-	require.NoError(w.t, cache.Record{build.Request(), cache.Record{"proven", bundle.Sums(w.bundle.Files)}}.Store())
+	require.NoError(w.t, cache.Record{build.Request(), bundle.Sums(w.bundle.Files)}.Store())
 	require.True(w.t, build.HasYielded(w.bundle.Files))
 }
 

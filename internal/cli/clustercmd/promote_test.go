@@ -139,3 +139,20 @@ func TestPromoteAdvisesItsUndo(t *testing.T) {
 		c.requireRecovered()
 	})
 }
+
+func TestPromoteRejectsItsArguments(t *testing.T) {
+	tests := []struct {
+		name       string
+		line, want string
+	}{
+		{name: "no broker", line: "promote", want: "which broker"},
+		{name: "two scopes", line: "promote 4 --topic orders --default-only", want: "exclude each other"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+				c.runReadOnly(exit.Usage, test.line, test.want)
+			})
+		})
+	}
+}

@@ -44,16 +44,24 @@ func TestFullCopiesDoNotBlockEachOther(t *testing.T) {
 	})
 }
 
-// Under a bound on the RPO, no write succeeds until an observer has caught up. That includes a replay.
+// Under a bound on the RPO, no write succeeds until an observer has caught up. That includes the rewind of a group.
 func TestASalvageWaitsForTheReplicasThatWritesNeed(t *testing.T) {
 	withSites(t, func(c *sites) {
-		c.loseTail(3)
-		c.write(40)
+		commit := func(times int) {
+			for range times {
+				require.NoError(c.t, c.CommitOffset("billing", orders, 0, 5, -1))
+			}
+		}
+		commit(4)
+		c.Kill(east...)
+		c.LoseTail(3, east...)
+		c.Start(east...)
+		commit(40) // a backlog for the throttled observers
 		c.SetDefault("observer.max.lag.ms", "1000")
-		require.False(c.t, c.AcceptsWrites(1, orders, 0))
+		require.False(c.t, c.AcceptsWrites(1, fakekafka.OffsetsTopic, 0))
 
-		c.run(salvageWith(recovery.SalvageOptions{Decisions: replayAll, Rate: 100}))
+		c.run(salvageWith(recovery.SalvageOptions{Rate: 100}))
 
-		c.requireRecovered()
+		require.EqualValues(c.t, 2, c.CommittedOffset("billing", orders, 0))
 	})
 }
