@@ -140,6 +140,14 @@ func (s *salvaging) failbackSteps() []advice.Step {
 	if operate.CheckQuorumMargin(s.snapshot) != nil {
 		steps = append(steps, advice.Step{Kind: advice.StartControllers})
 	}
+
+	// The other site takes over as the observers.
+	var assigned []int32
+	for _, p := range s.snapshot.Partitions() {
+		assigned = append(assigned, p.Replicas...)
+	}
+	steps = append(steps, s.startStopped(nil, sortedSet(assigned), advice.ReplicatesNewLeaders)...)
+
 	return append(steps, advice.Step{
 		Kind:     advice.Switchover,
 		Targets:  advice.Targets{Racks: racks, Topics: back.Topics, IgnoredTopics: back.IgnoredTopics},

@@ -214,6 +214,49 @@ func TestSalvageReplaysACommitThatALiveCoordinatorHasAborted(t *testing.T) {
 	})
 }
 
+func TestASecondElectionHidesNoCommitOfTheFirstSite(t *testing.T) {
+	withSites(t, func(c *sites) {
+		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "payments"})
+		record := segment.Record{Value: "committed"}
+		require.NoError(c.t, producer.Send(orders, 0, record))
+		c.failOverLosing(func() { require.NoError(c.t, producer.Commit()) }, orders, fakekafka.TransactionsTopic)
+		require.NotContains(c.t, c.committed(), record, "west has aborted it")
+
+		c.Kill(4)
+		c.Kill(3)
+		c.Start(4)
+		require.NotEmpty(c.t, c.run(elect(fenced)).Elections)
+
+		c.Start(1, 2, 3)
+		c.run(salvage)
+		assert.Contains(c.t, c.committed(), record)
+	})
+}
+
+func TestAReusedProducerEpochCommitsNoLostRecord(t *testing.T) {
+	withSites(t, func(c *sites) {
+		spec := fakekafka.ProducerSpec{TransactionalID: "payments", V2: true}
+		producer := c.NewProducer(spec)
+		c.publish(producer, "first")
+		coordinatorEnd := c.LogEnd(fakekafka.TransactionsTopic, 0, 1)
+
+		c.lagOn(orders, fakekafka.TransactionsTopic)
+		c.publish(producer, "lost")
+		require.NoError(c.t, producer.Send(orders, 0, segment.Record{Value: "never committed"}))
+		c.killEast()
+		for _, broker := range east {
+			c.Truncate(fakekafka.TransactionsTopic, 0, broker, coordinatorEnd)
+		}
+
+		c.run(toWest(recovery.ElectionOptions{Fenced: true, Options: recovery.Options{DryRun: true}})) // takes a second
+		c.run(toWest(fenced))
+		c.publish(c.NewProducer(spec), "in the same epoch")
+		c.Start(east...)
+		c.run(salvage)
+		c.requireRecovered()
+	})
+}
+
 func TestAStuckTransactionalIDIsNamed(t *testing.T) {
 	for lostEnds, want := range map[int][]string{1: nil, 2: {"payments"}} {
 		withSites(t, func(c *sites) {

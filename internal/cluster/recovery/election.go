@@ -69,6 +69,8 @@ func Elect(
 
 func (e *election) isFailover() bool { return len(e.site.Racks) > 0 }
 
+func (e *election) failsOverAll() bool { return e.isFailover() && len(e.Selection) == 0 }
+
 func (e *election) selects(p health.Partition) bool {
 	if e.isFailover() {
 		return e.site.moves(p.Topic.Name)
@@ -238,9 +240,8 @@ func (e *election) proposal(undo safety.Plan) Proposal {
 
 	if e.isFailover() {
 		p.Site = &e.site
-	} else {
-		p.MayLowerMinISR = e.snapshot.Topic(txn.StateTopic) != nil
 	}
+	p.MayLowerMinISR = !e.failsOverAll() && e.snapshot.Topic(txn.StateTopic) != nil
 	return p
 }
 
@@ -485,7 +486,7 @@ func (e *election) fenceWhenWritable(ctx context.Context, outdated []txn.Outdate
 
 // whileWritable waits for the ISRs of some partitions, and calls end, which ends transactions in them. Where
 // min.insync.replicas would reject the markers, it is lowered for the duration of the call. A failover has lowered it
-// already.
+// already on the topics that it moves.
 //
 // The transactions cannot be left to [Salvage]: as soon as writes work, a producer's next commit would publish its
 // hanging transaction, even if that transaction was aborted.
@@ -505,12 +506,12 @@ func (e *election) whileWritable(
 	lowered := lowering{}
 	originals := map[string]kafka.Value[int32]{}
 	for _, id := range ids {
-		if p, exists := health.Find(s, id); exists && p.State() == health.BelowMinISR {
+		if p, exists := health.Find(s, id); exists && p.State() == health.BelowMinISR && !e.site.moves(id.Topic) {
 			lowered.add(p.Topic, len(p.ISR))
 			originals[id.Topic] = kafka.Value[int32]{Value: p.Topic.MinISR.Value, Known: p.Topic.OwnMinISR}
 		}
 	}
-	if len(lowered) == 0 || e.isFailover() {
+	if len(lowered) == 0 || e.failsOverAll() {
 		return end(s)
 	}
 

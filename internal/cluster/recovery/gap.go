@@ -333,6 +333,7 @@ func (e *election) confirmGaps(ctx context.Context) (outcome GapOutcome, s *kafk
 		e.releaseGapSettings(s, false)
 	}
 
+	tails := e.snapshot.LostTails(e.store.Settled.Lacks)
 	for t, p := range s.Partitions() {
 		id := kafka.PartitionID{Topic: t.Name, Partition: p.ID}
 		truncatedAt, truncated := e.state.TruncationOffsets.Get(id)
@@ -340,11 +341,7 @@ func (e *election) confirmGaps(ctx context.Context) (outcome GapOutcome, s *kafk
 		elected := lo.HasKey(e.winners, id) || electedEarlier
 		_, planned := e.plannedGapStart(id)
 
-		// A winner that has missed an earlier election differs from its predecessor below its own log end.
-		epoch, _ := e.state.Epochs.Get(id)
-		resume := Resumption{PartitionID: id, ResumeFrom: min(truncatedAt, e.state.Failovers.LostFrom(t, p.ID, int32(epoch)))}
-		resume.ResumeFrom = min(resume.ResumeFrom, e.incident.FirstReused(t, p.ID))
-
+		resume := Resumption{PartitionID: id, ResumeFrom: e.resumeFrom(t, id, tails[id])}
 		switch log := p.Log(p.Leader); {
 		case !elected || !kafka.TakesGap(t.Name):
 		case planned && log.GapsFrom != kafka.Known(truncatedAt):
@@ -363,6 +360,25 @@ func (e *election) confirmGaps(ctx context.Context) (outcome GapOutcome, s *kafk
 		return p == nil || !kafka.TakesGap(id.Topic) || slices.ContainsFunc(p.Log(p.Leader).Gaps, beginsAtTruncation)
 	})
 	return outcome, s, nil
+}
+
+// resumeFrom returns the first offset at which the new leader of a partition may differ from what readers have seen.
+func (e *election) resumeFrom(t *kafka.Topic, id kafka.PartitionID, tails []kafka.LostTail) int64 {
+	offset, _ := e.state.TruncationOffsets.Get(id)
+	epoch, _ := e.state.Epochs.Get(id)
+
+	// A winner that has missed an earlier election differs from its predecessor below its own log end.
+	offset = min(offset, e.state.Failovers.LostFrom(t, id.Partition, int32(epoch)))
+	offset = min(offset, e.incident.FirstReused(t, id.Partition))
+	if _, electedNow := e.winners[id]; electedNow {
+		return offset
+	}
+
+	// While the run was interrupted, Kafka may have elected a shorter log than the planned one.
+	for _, tail := range tails {
+		offset = min(offset, tail.From)
+	}
+	return offset
 }
 
 // restoreGapSettings restores the settings that an election has had to leave in place. The run must have saved its

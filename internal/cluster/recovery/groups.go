@@ -10,6 +10,7 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/group"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/recovery/txn"
@@ -21,7 +22,7 @@ func (e *election) repairGroupsAfterElection(
 	ctx context.Context, s, gaps *kafka.Snapshot, open []txn.Open,
 ) (changes []group.Change, failed map[string]string) {
 	moved, moveErr := e.moveCommitsOutOfGaps(ctx, s, gaps)
-	rewound, rewindErr := e.rewindGroups(ctx, s, open)
+	rewound, rewindErr := e.rewindGroups(ctx, s, open, export.Export{})
 	if err := errors.Join(moveErr, rewindErr); err != nil && ctx.Err() == nil {
 		e.operator.Notify(GroupsUnreachable{Reason: err})
 	}
@@ -93,15 +94,18 @@ func (r *run) retained(id kafka.PartitionID, offset int64) int64 {
 	return max(offset, leaderLog(r.snapshot, id).Start.Value)
 }
 
-// rewindGroups carries out the pending rewinds with the coordinators in s. open has the open transactions. The rewinds
-// stay in the state for the groups that it cannot reach.
-func (r *run) rewindGroups(ctx context.Context, s *kafka.Snapshot, open []txn.Open) (result group.Result, err error) {
+// rewindGroups carries out the pending rewinds with the coordinators in s. open has the open transactions, and lost
+// the exported records. The rewinds stay in the state for the groups that it cannot reach.
+func (r *run) rewindGroups(
+	ctx context.Context, s *kafka.Snapshot, open []txn.Open, lost export.Export,
+) (result group.Result, err error) {
 	if len(r.state.Rewinds.Offsets) == 0 {
 		return result, nil
 	}
 
 	repair := r.rewindOf(r.state)
-	if repair.Pending, err = r.at(s).pendingCommits(ctx, open); err != nil {
+	repair.Pending, err = r.at(s).pendingCommits(ctx, open, lost)
+	if err != nil {
 		return result, err
 	}
 
@@ -119,10 +123,20 @@ func (r *run) rewindGroups(ctx context.Context, s *kafka.Snapshot, open []txn.Op
 	return result, nil
 }
 
-// pendingCommits reads the commits of the transactions that their coordinators are going to end.
-func (r *run) pendingCommits(ctx context.Context, open []txn.Open) (group.Commits, error) {
-	search := r.search(func(id kafka.PartitionID) int32 { return r.snapshot.Partition(id.Topic, id.Partition).Leader })
+// pendingCommits reads the commits that the coordinators do not show; see [group.Repair].
+func (r *run) pendingCommits(ctx context.Context, open []txn.Open, lost export.Export) (group.Commits, error) {
 	pending := group.Commits{}
+	if err := lost.ReadTopic(ctx, group.OffsetsTopic, pending.Add); err != nil {
+		return nil, err
+	}
+
+	// A lost commit may be for an earlier topic of that name, so it may lead only to the start of a log.
+	maps.DeleteFunc(pending, func(key group.Key, _ group.Commit) bool {
+		offset, _ := r.state.Rewinds.Offsets.Get(key.PartitionID)
+		return offset > leaderLog(r.snapshot, key.PartitionID).Start.Value
+	})
+
+	search := r.search(func(id kafka.PartitionID) int32 { return r.snapshot.Partition(id.Topic, id.Partition).Leader })
 	for _, o := range open {
 		endsNormally := o.Topic == group.OffsetsTopic && !o.Hanging && !o.IsEmpty()
 		if !endsNormally || !isWritable(r.snapshot, o.PartitionID) { // its groups are left to a later run
@@ -138,9 +152,11 @@ func (r *run) pendingCommits(ctx context.Context, open []txn.Open) (group.Commit
 
 // repairAndStoreGroups stores the rewinds at once. The report can take long, and if it is interrupted, the next run
 // must not rewind the groups again.
-func (s *salvaging) repairAndStoreGroups(ctx context.Context, open []txn.Open) (rewound group.Result, err error) {
+func (s *salvaging) repairAndStoreGroups(
+	ctx context.Context, sec *secured, open []txn.Open,
+) (rewound group.Result, err error) {
 	err = s.store.Exclusively(ctx, func(ctx context.Context) (err error) {
-		rewound, err = s.rewindGroups(ctx, s.snapshot, open)
+		rewound, err = s.rewindGroups(ctx, s.snapshot, open, s.reachable(sec))
 		return err
 	})
 	if err != nil {

@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -235,7 +236,9 @@ func (s *salvaging) survey(ctx context.Context, sec *secured) ([]export.Result, 
 	if err != nil {
 		return nil, err
 	}
-	evidence.Reconsider = s.hasNewDecisions(sec)
+	if s.hasNewDecisions(sec) {
+		evidence.Reconsider = state.KnownTails(slices.DeleteFunc(s.incident.Sorted(), s.isPast)...)
+	}
 
 	results, err := exported.Survey(ctx, s.client, s.snapshot, evidence, surveyBytes)
 	for _, r := range results {
@@ -245,6 +248,12 @@ func (s *salvaging) survey(ctx context.Context, sec *secured) ([]export.Result, 
 	}
 	s.recordTails(exported, results, nil)
 	return results, err
+}
+
+// isPast reports whether a loss is from before both this recovery and the latest incident. Its offsets and producer
+// epochs have been used again since, so new findings about transactions do not apply to it.
+func (s *salvaging) isPast(loss *state.TopicLoss) bool {
+	return loss.Incident < s.incident.Number && loss.Since.Before(s.state.Began)
 }
 
 // doubtBeginnings marks the transactions as in doubt of which a leader has lost the commit, and has aborted the
@@ -258,7 +267,8 @@ func (s *salvaging) doubtBeginnings(results []export.Result) (found bool) {
 		}
 
 		for _, tail := range r.Tails {
-			if r.Spanning > 0 && tail.From < exportedFrom && tail.Until >= exportedFrom {
+			beginsEarlier := r.Spanning > 0 && tail.From < exportedFrom && tail.Until >= exportedFrom
+			if beginsEarlier && !s.isPast(s.lossAt(r.Origin, tail.Epoch, tail.Until-1)) {
 				s.state.Transactions.InDoubt.Lower(id, tail.From)
 				found = true
 			}
@@ -301,22 +311,36 @@ func (s *salvaging) hasNewDecisions(sec *secured) bool {
 	return slices.ContainsFunc(sec.fresh.Segments, ofCoordinator)
 }
 
-// exportInDoubt exports the leaders' records from the first in-doubt transaction up to the truncation offset. The
-// export omits the markers that were written later, so a survey decides these transactions again. The survey finds all
-// other exported records already present.
+// inDoubtRanges returns the leaders' offsets from the first in-doubt transaction to the last record from before the
+// loss. That record is beyond the truncation offset if the leader had diverged from its predecessor.
+func (s *salvaging) inDoubtRanges(ctx context.Context) (ranges []export.Range, err error) {
+	for p := range health.Partitions(s.snapshot) {
+		id := p.PartitionID()
+		from, inDoubt := s.state.Transactions.InDoubt.Get(id)
+		epoch, truncated := s.state.Epochs.Get(id)
+		if !inDoubt || !truncated || !p.HasLeader() || export.IsInternal(id.Topic) {
+			continue
+		}
+
+		until, err := s.client.LeaderEpochEnd(ctx, p.Leader, id, int32(epoch))
+		if err != nil {
+			return nil, fmt.Errorf("find the end of leader epoch %d in %s: %w", epoch, id, err)
+		}
+		if from < until {
+			ranges = append(ranges, export.Range{PartitionID: id, Broker: p.Leader, From: from, Until: until})
+		}
+	}
+	return ranges, nil
+}
+
+// exportInDoubt exports the in-doubt transactions without the markers that were written after the loss, so that a
+// survey decides them again. The survey finds all other exported records already present.
 func (s *salvaging) exportInDoubt(ctx context.Context, sec *secured) error {
 	isNeeded := len(sec.fresh.Segments) > 0 || s.state.Transactions.Contested
 
-	var ranges []export.Range
-	for p := range health.Partitions(s.snapshot) {
-		from, inDoubt := s.state.Transactions.InDoubt.Get(p.PartitionID())
-		until, _ := s.state.TruncationOffsets.Get(p.PartitionID())
-		if end := p.Log(p.Leader).End; end.Known {
-			until = min(until, end.Value) // the leader may have lost more since the truncation
-		}
-		if inDoubt && from < until && p.HasLeader() && !export.IsInternal(p.Topic.Name) {
-			ranges = append(ranges, export.Range{PartitionID: p.PartitionID(), Broker: p.Leader, From: from, Until: until})
-		}
+	ranges, err := s.inDoubtRanges(ctx)
+	if err != nil {
+		return err
 	}
 
 	if isNeeded && len(ranges) > 0 && !s.SkipExport {

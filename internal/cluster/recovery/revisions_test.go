@@ -343,7 +343,8 @@ func TestProgressDoesNotCoverATransactionThatWasLeftOut(t *testing.T) {
 		exported, err := operate.OpenExport("first", []string{orders})
 		require.NoError(c.t, err)
 
-		evidence := export.Evidence{Reconsider: true, Known: state.KnownTails(new(c.row(orders).TopicLoss))}
+		known := state.KnownTails(new(c.row(orders).TopicLoss))
+		evidence := export.Evidence{Reconsider: known, Known: known}
 		results, err := exported.Survey(c.t.Context(), kafka.NewClient(c.Cluster), c.snapshot(), evidence, 0)
 		require.NoError(c.t, err)
 		assert.EqualValues(c.t, 1, results[0].Open, "it must not count as present")

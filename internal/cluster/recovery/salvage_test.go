@@ -61,11 +61,10 @@ func TestEmptyDisks(t *testing.T) {
 		newer int
 		// restarts makes the group start over at the end of the log before the salvage.
 		restarts bool
-		want     int64
 	}{
-		{name: "the group has no commit left", want: -1},
-		{name: "nor with newer records", newer: 2, want: -1},
-		{name: "the group has skipped the newer records already", newer: 2, restarts: true, want: 0},
+		{name: "the group has no commit left"},
+		{name: "nor with newer records", newer: 2},
+		{name: "the group has skipped the newer records already", newer: 2, restarts: true},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -81,7 +80,7 @@ func TestEmptyDisks(t *testing.T) {
 				c.run(salvageWith(recovery.SalvageOptions{Decisions: replayAll, EmptyObservers: true}))
 				c.requireRecovered()
 				assert.Equal(c.t, []string{"billing"}, c.row(orders).LostCommits)
-				assert.Equal(c.t, test.want, c.CommittedOffset("billing", orders, 0))
+				assert.Zero(c.t, c.CommittedOffset("billing", orders, 0))
 			})
 		})
 	}

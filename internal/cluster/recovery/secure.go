@@ -153,7 +153,10 @@ func (s *salvaging) unexplainedTails() []lostTail {
 }
 
 // firstReused returns the first offset of a tail at which a group could skip a record of the leader. There is none if
-// an offset gap or retention covers the tail, or if the groups were rewound for this loss in an earlier recovery.
+// retention has passed the tail, or if the groups were rewound for this loss before.
+//
+// An offset gap proves nothing here. The tail ends where its replica stopped fetching, and the leaders may have lost
+// much more, even an earlier gap and the records behind it.
 func (s *salvaging) firstReused(tail lostTail) (offset int64, reused bool) {
 	t := s.snapshot.Topic(tail.Topic)
 	wasRewound := s.incident.Find(t.Name, t.EncodedID()).Explains(tail.Partition, tail.epoch, tail.From)
@@ -162,18 +165,8 @@ func (s *salvaging) firstReused(tail lostTail) (offset int64, reused bool) {
 		return 0, false
 	}
 
-	leader := leaderLog(s.snapshot, tail.PartitionID)
-	covered := []kafka.OffsetRange{{Until: leader.Start.Value}}
-
-	// Emptied leaders have lost the commits too. No gap protects a group that has then restarted at the end of the log.
-	if !s.options.EmptyObservers {
-		covered = append(covered, leader.Gaps...)
-	}
-
-	if uncovered := tail.Without(covered); len(uncovered) > 0 {
-		return uncovered[0].From, true
-	}
-	return 0, false
+	offset = s.retained(tail.PartitionID, tail.From)
+	return offset, offset < tail.Until
 }
 
 // findRetried returns the partitions whose saved files contain only records that the producers have sent again. Such

@@ -134,7 +134,7 @@ func (s *salvaging) steps(result *Result) []operate.Step {
 		return err
 	})
 	plan.Add("repair consumer groups", func(ctx context.Context) error {
-		rewound, err := now.repairAndStoreGroups(ctx, open)
+		rewound, err := now.repairAndStoreGroups(ctx, sec, open)
 		result.Groups = rewound.Changes
 		result.FailedGroups = rewound.Failed
 		return err

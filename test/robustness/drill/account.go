@@ -41,7 +41,7 @@ func newAccount() account {
 
 // beginAccount forgets the records that the first incident has cost, so that the second one is judged by itself.
 func (d *drill) beginAccount() {
-	d.noticeStored()
+	d.updateAccount() // the last checks may have committed a transaction that has lost records
 	d.previous = d.account
 	d.account = newAccount()
 	clear(d.decided)

@@ -38,8 +38,8 @@ type applications struct {
 	// mayPublish is set if producers have gone on during an interrupted failover, so that a commit can precede an abort
 	// marker. A command must then name the records.
 	mayPublish bool
-	// lostAllCommits is set once observers were emptied, so that a group may have no offset left to rewind.
-	lostAllCommits bool
+	// published are the aborted values that a command has named. A reader that has passed them misses nothing.
+	published []string
 	// decisions has, for each value of a committed transaction, the coordinator's record of that.
 	decisions map[string]segment.Record
 }
@@ -226,9 +226,6 @@ func (d *drill) restartProducer() {
 // heedWarnings takes another transactional ID if a command has asked for that, and accepts the records that it names as
 // wrongly published.
 func (d *drill) heedWarnings(o outcome) {
-	for _, row := range o.Incident {
-		d.checkCommits(row.LostCommits)
-	}
 	for _, t := range o.Published {
 		offsets := kafka.OffsetRange{From: t.FirstOffset, Until: t.MarkerOffset}
 		d.acceptPublished(t.Topic, state.Range{Partition: t.Partition, OffsetRange: offsets})
@@ -236,19 +233,6 @@ func (d *drill) heedWarnings(o outcome) {
 	if d.payments != nil && slices.Contains(o.Stuck, d.payments.id) {
 		d.note("operator", "replaces a transactional ID")
 		d.payments = d.newProducer(d.payments.id+"-2", fakekafka.Anywhere)
-	}
-}
-
-// checkCommits acts as the owners of the groups that the report names. The tool restores no commit, so they let a group
-// that has none left begin at the earliest offset.
-func (d *drill) checkCommits(named []string) {
-	for _, g := range d.groups {
-		if d.lostAllCommits && !g.spec.Earliest && slices.Contains(named, g.spec.Group) {
-			d.note("operator", "resets a group without offsets")
-			g.Close()
-			g.spec.Earliest = true
-			g.Consumer = d.cluster.Consumer(g.spec)
-		}
 	}
 }
 
@@ -262,8 +246,9 @@ func (d *drill) acceptPublished(topic string, published state.Range) {
 	d.note("operator", "is told of published records")
 	records, _, _ := d.cluster.ReadCommitted(topic, published.Partition) // without them, a later check fails
 	for _, r := range records {
-		if published.From <= r.Offset && r.Offset < published.Until {
+		if d.uncommitted[r.Value] && published.From <= r.Offset && r.Offset < published.Until {
 			delete(d.uncommitted, r.Value)
+			d.published = append(d.published, r.Value)
 		}
 	}
 }

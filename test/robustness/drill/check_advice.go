@@ -41,7 +41,7 @@ func (d *drill) checkFailure(s step, o outcome) error {
 		return slices.ContainsFunc(row.Tails, func(t state.Tail) bool { return t.Uncertain > 0 })
 	})
 	awaitsStalled := d.stalled != 0 && (s.Kind == advice.Promote || len(o.Problems) > 0)
-	awaitsThrottled := d.throttled && s.Kind == advice.Failover && len(o.Elections) > 0
+	failsOverToStalled := d.hasStalled && s.Kind == advice.Failover && len(o.Elections) > 0
 	promised := s.Forecast.WritesResume
 	promisesAPart := promised > 0 && promised < d.rejecting
 	siteReturnedDamaged := s.Kind == advice.Failover && d.damaged && len(o.Elections) == 0 && len(d.down) == 0
@@ -52,7 +52,7 @@ func (d *drill) checkFailure(s step, o outcome) error {
 	if awaitsTransaction || sideTopicRejects || lacksOutcome {
 		return nil
 	}
-	if awaitsStalled || awaitsThrottled || promisesAPart || siteReturnedDamaged || isBlocked {
+	if awaitsStalled || failsOverToStalled || promisesAPart || siteReturnedDamaged || isBlocked {
 		return nil
 	}
 	return fmt.Errorf("%w: it exits with 1, although nothing has disturbed it: %s", ErrBadAdvice, o.Error.Message)

@@ -104,7 +104,7 @@ func (d *drill) firstUnread(p Partition, reader *externalReader) int64 {
 	}
 
 	for _, r := range records {
-		if !reader.seen[r.Value] {
+		if !reader.seen[r.Value] && !slices.Contains(d.published, r.Value) {
 			return r.Offset
 		}
 	}

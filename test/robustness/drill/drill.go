@@ -85,8 +85,8 @@ type drill struct {
 	cut              Cut
 	// stalled is the observer that does not replicate, or 0.
 	stalled int32
-	// throttled is set once an observer has been throttled so much that it cannot catch up.
-	throttled bool
+	// hasStalled stays set when that observer is elected.
+	hasStalled bool
 	// stranded nodes are down or cut off, and cannot be started.
 	stranded []int32
 	// damaged is set once a replica has lost records from its disk.

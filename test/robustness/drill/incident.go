@@ -197,6 +197,7 @@ func (d *drill) loseInSyncReplicas() {
 func (d *drill) stallObserver() error {
 	id := pick(d, d.observers...)
 	d.stalled = id
+	d.hasStalled = true
 	fetchers, canPause := d.cluster.(pauser)
 	switch n := d.random.IntN(3); {
 	case n == 0 && canPause:
@@ -234,7 +235,6 @@ func (d *drill) unstallIfLeading() {
 // throttleObserver also builds up a backlog, without which a follower is exempt from its throttle.
 func (d *drill) throttleObserver(id int32) error {
 	d.note("incident", "throttled observer")
-	d.throttled = true
 	p := d.active[0]
 	d.settle()
 	d.throttle(p.Topic, "*", "1", id)

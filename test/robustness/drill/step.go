@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -121,7 +122,6 @@ func (d *drill) performCommand(ctx context.Context, s step) (outcome, error) {
 			defer d.returnUnasked()
 		}
 	case advice.Salvage:
-		d.lostAllCommits = d.lostAllCommits || s.Targets.EmptyObservers
 		if d.postponed == nil && len(d.decided) == 0 && d.improvise("exports by hand") {
 			if err := d.exportByHand(ctx); err != nil {
 				return outcome{}, err
@@ -191,6 +191,7 @@ func (d *drill) runInterrupted(ctx context.Context, s step) (outcome, error) {
 		points = 60
 	}
 	point := d.random.IntN(1 + d.random.IntN(points)) // early points are more likely, because most commands are short
+	tookEffect := d.watchRoles(s)
 	disarm := d.cluster.Interrupt(point, cancel)
 	o, err := d.runStep(attempt, s)
 	disarm()
@@ -200,8 +201,11 @@ func (d *drill) runInterrupted(ctx context.Context, s step) (outcome, error) {
 
 	killed := outcome{code: exit.Failed, isDisturbed: true}
 	d.heedWarnings(o)
-	if s.Kind == advice.Switchover {
+	if s.Kind == advice.Switchover && tookEffect() { // the roles may have been mixed before
 		d.killedSwitchover = &s.Targets
+	}
+	if s.Kind == advice.Promote && lo.Some(d.down, s.Targets.Brokers) && tookEffect() {
+		return killed, nil // the list was the last trace of that broker, whose ID now looks like a typing error
 	}
 	if s.Kind == advice.Failover && len(d.stranded) == 0 && len(d.leaderless()) == 0 {
 		return killed, nil // it may have ended, and would then rightly refuse; status tells
@@ -230,6 +234,19 @@ func (d *drill) runInterrupted(ctx context.Context, s step) (outcome, error) {
 		d.logf("# cd %s", dir)
 	}
 	return d.runStep(ctx, s)
+}
+
+// watchRoles returns a function that reports whether a switchover or a promotion has changed any cluster default.
+func (d *drill) watchRoles(s step) (tookEffect func() bool) {
+	if s.Kind != advice.Switchover && s.Kind != advice.Promote {
+		return func() bool { return false }
+	}
+
+	before := d.cluster.Defaults()
+	return func() bool {
+		d.settle()
+		return !maps.Equal(before, d.cluster.Defaults())
+	}
 }
 
 // narrow picks one of the partitions that a step names or, failing that, that elect last listed.

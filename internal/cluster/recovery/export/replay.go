@@ -22,8 +22,8 @@ type Evidence struct {
 	LedgerComplete bool
 	// Known has the tails that earlier runs have returned, by [Origin.Key].
 	Known map[string][]Tail
-	// Reconsider asks the ledger again about the transactions that Known does not have as committed.
-	Reconsider bool
+	// Reconsider is the part of Known about whose uncommitted transactions the ledger is asked again.
+	Reconsider map[string][]Tail
 }
 
 // ReplayOptions control [Export.Replay].

@@ -381,6 +381,9 @@ func (r *partitionReplay) classify(b recordbatch.Batch, e *entry) (f fate, produ
 	case t.outcome == Undecided:
 		r.result.Open += b.Count()
 		return fateUncommitted, false
+	case t.blocked && e.at == positionOf(b):
+		r.result.Blocked += b.Count()
+		return fatePending, false
 	case t.blocked:
 		r.result.Blocked += b.Count()
 		return fateMissing, false

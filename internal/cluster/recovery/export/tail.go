@@ -19,8 +19,6 @@ type Tail struct {
 	Oldest time.Time `json:"oldest,omitzero"`
 	Newest time.Time `json:"newest,omitzero"`
 
-	// Records counts the distinct records, except those with an abort marker.
-	Records int64 `json:"records"`
 	// Missing counts the records that consumers should have got, and that the leader lacks.
 	Missing int64 `json:"missing"`
 	// Present counts the records that the leader has again, through a producer's retry or through a replay.
@@ -29,7 +27,8 @@ type Tail struct {
 	Uncompared bool `json:"-"`
 	// MaxBatchBytes is the size of the largest batch.
 	MaxBatchBytes int `json:"maxBatchBytes"`
-	// Uncertain counts the records of transactions whose commit may be in a coordinator's log that was out of reach.
+	// Uncertain counts the records of transactions whose commit may be in a coordinator's log that was out of reach,
+	// and the records that the leader has in an open transaction.
 	Uncertain int64 `json:"uncertain,omitempty"`
 	// Transactional is set if some of the records belong to committed transactions.
 	Transactional bool `json:"transactional,omitempty"`
@@ -67,6 +66,7 @@ const (
 	fateOriginal    fate = iota // the partition has never lost the batch
 	fateAborted                 // a marker has aborted its transaction
 	fateUncommitted             // its transaction has no marker, and no coordinator is known to have committed it
+	fatePending                 // the partition still has the batch, and has yet to commit or abort it
 	fateMissing                 // the target still lacks the batch
 	fateRestored                // the target has a copy, or has had one
 )
@@ -95,7 +95,7 @@ func (r *partitionReplay) tally(b recordbatch.Batch, e *entry, f fate) {
 		tail.Present += b.Count()
 	case f == fateMissing:
 		tail.Missing += b.Count()
-	case f == fateUncommitted && !t.final:
+	case f == fatePending, f == fateUncommitted && !t.final:
 		tail.Uncertain += b.Count()
 	}
 
@@ -146,7 +146,6 @@ const maxTimestamp = 253_402_300_799_999
 func (t *Tail) extend(b recordbatch.Batch) {
 	t.From = min(t.From, b.BaseOffset)
 	t.Until = max(t.Until, b.LastOffset+1)
-	t.Records += b.Count()
 	t.MaxBatchBytes = max(t.MaxBatchBytes, len(b.Raw))
 
 	// After compaction, the first timestamp of a header can be a delete horizon in the future.

@@ -73,6 +73,7 @@ func (ts transactions) track(b recordbatch.Batch) (*transaction, error) {
 			FirstOffset:   b.BaseOffset,
 			FirstOfEpoch:  b.Header.FirstSequence == 0,
 			Previous:      ts.markers[producer],
+			Time:          b.Header.MaxTimestamp,
 		}}
 	}
 
@@ -150,7 +151,8 @@ func (r *partitionReplay) wasLeftOut(at position) bool {
 func (r *partitionReplay) recall(t *transaction) bool {
 	for _, tail := range r.known() {
 		verdict, found := tail.Verdicts[t.last.offset]
-		if found && tail.has(t.last) && (verdict == Committed || !r.options.Reconsider) {
+		stands := verdict == Committed || !slices.ContainsFunc(r.options.Reconsider[r.result.Key()], tail.Covers)
+		if found && tail.has(t.last) && stands {
 			t.outcome = verdict
 			t.final = true
 		}

@@ -58,7 +58,8 @@ type Repair struct {
 	// Resume maps an offset from before the loss to the one at which a consumer skips nothing. affected is false if the
 	// partition needs no repair.
 	Resume func(id kafka.PartitionID, offset int64) (resume int64, affected bool)
-	// Pending has the commits of open transactions.
+	// Pending has commits that the coordinators do not show: those of open transactions, and lost ones. Their groups are
+	// rewound even if they have no other commit, because auto.offset.reset could skip to the end.
 	Pending map[Key]Commit
 	// Skip names groups that are left alone.
 	Skip []string

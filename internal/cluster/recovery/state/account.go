@@ -6,6 +6,7 @@ import (
 
 	"github.com/samber/lo"
 
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery/export"
 )
@@ -49,7 +50,19 @@ func (in *Incident) Begin(s *kafka.Snapshot, open *State, settled Settled) {
 	in.Number++
 	in.Began = time.Now().UTC().Truncate(time.Second)
 	in.Offline = nil
-	in.AfterLoss = len(sightings(s, settled)) > 0
+	in.AfterLoss = len(sightings(s, settled)) > 0 || showsCrash(s)
+}
+
+// showsCrash reports whether Kafka elects no leader although a full replica is online. That is how a power loss on all
+// full replicas looks, which can have taken the same records from each of them.
+func showsCrash(s *kafka.Snapshot) bool {
+	for p := range health.Partitions(s) {
+		isLiveAndFull := func(broker int32) bool { return !p.IsOffline(broker) && !p.TreatsAsObserver(broker) }
+		if !p.HasLeader() && slices.ContainsFunc(p.Replicas, isLiveAndFull) {
+			return true
+		}
+	}
+	return false
 }
 
 // NoteOutage begins an incident with the first election of a recovery, and when a partition needs another one. All

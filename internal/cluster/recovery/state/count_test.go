@@ -15,9 +15,11 @@ func TestALossIsCountedAgain(t *testing.T) {
 		name                    string
 		until, missing, present int64
 		want                    int64
+		mayBeMore               bool
 	}{
 		{name: "a replay changes nothing", until: 4, present: 3, want: 3},
 		{name: "a longer copy adds its records", until: 6, missing: 5, want: 5},
+		{name: "a longer copy follows a killed replay", until: 6, missing: 2, present: 3, want: 3, mayBeMore: true},
 		{name: "an open transaction drops out after the replay", until: 3, present: 3, want: 3},
 		{name: "a counted record was never lost", until: 2, missing: 2, want: 2},
 	}
@@ -35,6 +37,7 @@ func TestALossIsCountedAgain(t *testing.T) {
 
 			require.Len(t, loss.Tails, 1)
 			require.Equal(t, kafka.Known(test.want), loss.Tails[0].Lost)
+			require.Equal(t, test.mayBeMore, len(loss.Unrecovered) > 0)
 		})
 	}
 }

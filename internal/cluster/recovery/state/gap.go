@@ -49,7 +49,7 @@ type ReusedOffsets struct {
 // checkOffsets covers the diverged replicas and the unsettled saved files. It relies on the logs alone, so it also
 // covers elections that Kafka has made by itself.
 func checkOffsets(s *kafka.Snapshot, settled Settled) OffsetCheck {
-	tails := s.LostTails(func(broker int32, f kafka.SavedRecords) bool { return !settled.Has(broker, f) })
+	tails := s.LostTails(settled.Lacks)
 
 	var check OffsetCheck
 	for _, id := range slices.SortedFunc(maps.Keys(tails), kafka.PartitionID.Compare) {

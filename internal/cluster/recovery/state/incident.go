@@ -32,7 +32,7 @@ type Incident struct {
 	Offline []int32 `json:"offline,omitempty"`
 	// Leaderless has the leader epochs of the partitions that needed a second election when it began.
 	Leaderless Offsets `json:"leaderless,omitempty"`
-	// AfterLoss is set if replicas had lost records before the elections, so that even their own disks prove nothing.
+	// AfterLoss is set if replicas may have lost records before the elections, so that even their disks prove nothing.
 	AfterLoss bool `json:"afterLoss,omitempty"`
 
 	// Topics has the application topics that are known to be affected, by topic ID, or by name if there is no ID.
@@ -307,7 +307,12 @@ func (l *TopicLoss) Update(partition int32, segments []string, tails []export.Ta
 			continue
 		}
 
-		tail := Tail{Tail: counted, Segments: segments, Lost: countLost(counted, replaced)}
+		lost, mayBeMore := countLost(counted, replaced)
+		if mayBeMore {
+			l.AddUnrecovered(Unrecovered{Partition: partition, Epoch: counted.Epoch, From: counted.From, Reason: NoEvidence})
+		}
+
+		tail := Tail{Tail: counted, Segments: segments, Lost: lost}
 		if counted.Missing+counted.Uncertain == 0 {
 			tail.Decision = decision
 		}
@@ -339,20 +344,23 @@ func (l *TopicLoss) Update(partition int32, segments []string, tails []export.Ta
 
 // countLost returns [Tail.Lost] for a new count. A replay makes records present, and a later incident can make them
 // missing again. So after the first comparison, the loss grows only by records that are both new and missing.
-func countLost(counted export.Tail, replaced []Tail) kafka.Value[int64] {
+//
+// mayBeMore is set if the counts do not tell a producer's retry of new records from a killed replay of the old ones.
+func countLost(counted export.Tail, replaced []Tail) (lost kafka.Value[int64], mayBeMore bool) {
 	old, wasCounted := lo.Find(replaced, func(t Tail) bool { return t.Lost.Known && counted.Covers(t.Tail) })
 	if counted.Uncompared {
-		return old.Lost
+		return old.Lost, false
 	}
 	if !wasCounted {
 		// A tail shrinks when an open transaction turns out not to be lost. Its replayed records were lost all the same.
 		wider, _ := lo.Find(replaced, func(t Tail) bool { return t.Covers(counted) })
-		return kafka.Known(max(counted.Missing, min(wider.Lost.Value, counted.Missing+counted.Present)))
+		return kafka.Known(max(counted.Missing, min(wider.Lost.Value, counted.Missing+counted.Present))), false
 	}
 
 	newlyMissing := counted.Missing - old.Missing
 	newlyFound := newlyMissing + counted.Present - old.Present
-	return kafka.Known(old.Lost.Value + max(0, min(newlyMissing, newlyFound)))
+	mayBeMore = newlyFound > 0 && counted.Present > old.Present && old.Missing+old.Uncertain > 0
+	return kafka.Known(old.Lost.Value + max(0, min(newlyMissing, newlyFound))), mayBeMore
 }
 
 // tailsOf returns the indexes [first, end) of a partition's tails.

@@ -280,6 +280,9 @@ func LoadSettled(s *kafka.Snapshot) (Settled, error) {
 // Has reports whether a broker's saved file is settled.
 func (s Settled) Has(broker int32, f kafka.SavedRecords) bool { return s[fileID(broker, f)] }
 
+// Lacks is the opposite of [Settled.Has].
+func (s Settled) Lacks(broker int32, f kafka.SavedRecords) bool { return !s.Has(broker, f) }
+
 // Add settles a broker's saved file.
 func (s Settled) Add(broker int32, f kafka.SavedRecords) { s[fileID(broker, f)] = true }
 

@@ -100,7 +100,7 @@ func (v *validator) loss(loss *TopicLoss) {
 
 	for _, t := range loss.Tails {
 		v.requiref(!export.IsInternal(loss.Topic), "the internal topic %q is never replayed", loss.Topic)
-		v.offsets(t.Partition, t.From, t.Until, t.Until-t.From, t.Records, t.Missing, t.Uncertain, t.Restored.Until)
+		v.offsets(t.Partition, t.From, t.Until, t.Until-t.From, t.Missing, t.Uncertain, t.Restored.Until)
 		v.offsets(t.Partition, t.Lost.Value, t.Present)
 		oneOf(v, t.Decision, "", Replayed, Copied, Kept)
 		for _, outcome := range t.Verdicts {

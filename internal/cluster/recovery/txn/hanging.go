@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/samber/lo"
@@ -223,7 +224,12 @@ func (s Search) Ledger(ctx context.Context, producers []int64) (ledger *Ledger, 
 			complete = false
 			continue
 		}
-		g.Go(func() error { return s.read(reading, id, 0, ledger.Reader(false)) })
+
+		truncatedAt, truncated := s.TruncationOffset(id)
+		if !truncated {
+			truncatedAt = math.MaxInt64
+		}
+		g.Go(func() error { return s.read(reading, id, 0, ledger.reader(false, truncatedAt)) })
 	}
 
 	if err := g.Wait(); err != nil {

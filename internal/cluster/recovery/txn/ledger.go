@@ -56,6 +56,8 @@ type Transaction struct {
 	// Previous is the marker of the producer's previous transaction in the partition. It distinguishes transactions
 	// that share a producer epoch.
 	Previous kafka.Value[Marker] `json:"-"`
+	// Time is the timestamp of its first exported batch, in Unix milliseconds. It is 0 for a transaction in a live log.
+	Time int64 `json:"-"`
 }
 
 // Is reports whether both describe the same transaction, although maybe at different times.
@@ -74,6 +76,15 @@ type attempt struct {
 	outcome    Outcome
 	// Its markers were written between these two times, which are 0 until they are known.
 	decided, completed int64
+	// afterLoss is set if it began after its coordinator had lost records.
+	afterLoss bool
+}
+
+// mayBe reports whether the attempt can be the coordinator's record of a transaction. A coordinator that has lost
+// records hands out the same producer epochs again, so its new attempts say nothing about older records.
+func (a *attempt) mayBe(t Transaction) bool {
+	reusesEpoch := a.afterLoss && t.Time != 0 && a.start > t.Time+maxSkewMs
+	return a.epoch == t.ProducerEpoch && a.partitions[t.PartitionID] && !reusesEpoch
 }
 
 // history is what is known about one producer ID.
@@ -111,6 +122,11 @@ func NewLedger(producers []int64) *Ledger {
 // Reader returns a function that adds the batches of one partition of [StateTopic], in order. With lost, they are
 // records that the present coordinator does not have. Its errors wrap [recordbatch.ErrCorrupt].
 func (l *Ledger) Reader(lost bool) func(recordbatch.Batch) error {
+	return l.reader(lost, math.MaxInt64)
+}
+
+// reader is like [Ledger.Reader], for a log whose records from truncatedAt on have replaced lost ones.
+func (l *Ledger) reader(lost bool, truncatedAt int64) func(recordbatch.Batch) error {
 	next := int64(0)
 	compacted := false
 	return func(b recordbatch.Batch) error {
@@ -124,7 +140,7 @@ func (l *Ledger) Reader(lost bool) func(recordbatch.Batch) error {
 			}
 			if h := l.producers[state.ProducerID]; h != nil {
 				h.id = id
-				h.add(*state, r.Timestamp, lost, compacted)
+				h.add(*state, origin{time: r.Timestamp, lost: lost, compacted: compacted, afterLoss: r.Offset >= truncatedAt})
 			}
 		})
 	}
@@ -153,11 +169,17 @@ func eachState(b recordbatch.Batch, visit func(r recordbatch.Record, id string, 
 	return nil
 }
 
-func (h *history) add(state kmsg.TxnMetadataValue, timestamp int64, lost, compacted bool) {
-	if !compacted {
+// origin describes the record that a state was read from.
+type origin struct {
+	time                       int64
+	lost, compacted, afterLoss bool
+}
+
+func (h *history) add(state kmsg.TxnMetadataValue, record origin) {
+	if !record.compacted {
 		h.completeFrom = 0
 	}
-	if !lost {
+	if !record.lost {
 		h.active = nil
 		h.epoch = kafka.Known(state.ProducerEpoch)
 		h.markerEpoch = int(state.ProducerEpoch)
@@ -180,6 +202,7 @@ func (h *history) add(state kmsg.TxnMetadataValue, timestamp int64, lost, compac
 	a := h.attempts[state.StartTimestamp]
 	if a == nil {
 		a = &attempt{start: state.StartTimestamp, epoch: epoch, partitions: map[kafka.PartitionID]bool{}, outcome: Unknown}
+		a.afterLoss = record.afterLoss && state.State == kmsg.TransactionStateOngoing
 		h.attempts[a.start] = a
 	}
 	a.epoch = min(a.epoch, epoch)
@@ -189,8 +212,8 @@ func (h *history) add(state kmsg.TxnMetadataValue, timestamp int64, lost, compac
 		}
 	}
 
-	complete := a.decide(state.State, timestamp)
-	if !lost && !complete {
+	complete := a.decide(state.State, record.time)
+	if !record.lost && !complete {
 		h.active = a
 	}
 }
@@ -246,9 +269,7 @@ func (h *history) identify(t Transaction) *attempt {
 	}
 
 	all := slices.SortedFunc(maps.Values(h.attempts), func(a, b *attempt) int { return cmp.Compare(a.start, b.start) })
-	candidates := slices.DeleteFunc(slices.Clone(all), func(a *attempt) bool {
-		return a.epoch != t.ProducerEpoch || !a.partitions[t.PartitionID]
-	})
+	candidates := slices.DeleteFunc(slices.Clone(all), func(a *attempt) bool { return !a.mayBe(t) })
 
 	complete := h.completeFrom <= int(t.ProducerEpoch)
 	next := -1
