@@ -35,12 +35,7 @@ var formats = map[string]string{
 	"output-image":               "deploycmd: deploycmd.imageResult",
 	"output-install":             "deploycmd: []host.Jar",
 	"output-lag":                 "clustercmd: []status.ReplicaLag",
-	"output-quorum":              "clustercmd: clustercmd.QuorumOutcome",
 	"output-release":             "deploycmd: recipe.Result",
-	"output-salvage-ranges":      "clustercmd: []export.Range",
-	"output-salvage-report":      "clustercmd: state.Report",
-	"output-salvage-saved":       "clustercmd: []export.SavedFile",
-	"output-salvage-show":        "export: export.line",
 	"output-sentinel":            "maintaincmd: sentinel.Report",
 	"output-sentinel-advisories": "maintaincmd: advisory.Proposal",
 	"output-sentinel-recipe":     "maintaincmd: []recipe.Finding",
@@ -71,8 +66,19 @@ var formats = map[string]string{
 
 var inYAML = []string{"contexts", "recipe", "recipe-lock"}
 
+const notYetStable = "the JSON of the recovery commands is not yet stable"
+
+// unstableParts are the types by which that JSON enters promised documents. The lists leave their fields out.
+var unstableParts = []string{"recovery.Result", "recovery.Rehearsal", "state.Outstanding"}
+
 // unpromised says why each other document has no list.
 var unpromised = map[string]string{
+	"clustercmd: []export.Range":           notYetStable,
+	"clustercmd: []export.SavedFile":       notYetStable,
+	"clustercmd: clustercmd.QuorumOutcome": notYetStable,
+	"clustercmd: state.Report":             notYetStable,
+	"export: export.line":                  notYetStable,
+
 	"operate: map[string]string": "'salvage forget' saves cluster defaults as they are",
 	"cmdutil: []T":               "PrintRows passes on its argument",
 	"cmdutil: any":               "EncodeJSON passes on its argument",

@@ -115,6 +115,7 @@ func (s *shape) addFields(path string, t *types.Struct, suffix string) {
 		inner, isStruct := fieldType.Underlying().(*types.Struct)
 		flattened := options == "inline" || s.tag == "json" && field.Embedded() && name == ""
 		switch {
+		case slices.Contains(unstableParts, types.TypeString(fieldType, (*types.Package).Name)):
 		case isStruct && flattened:
 			s.addFields(path, inner, fieldSuffix)
 		case field.Exported() && name != "-":

@@ -40,6 +40,9 @@ func (x *index) add(batches stream) error {
 	ts := newTransactions()
 	return batches(func(b recordbatch.Batch) error {
 		t, err := ts.track(b)
+		if t.mayFollowLoss(b) {
+			t.outcome = Undecided
+		}
 		if err != nil || b.Count() == 0 {
 			return err
 		}

@@ -98,14 +98,23 @@ func (ts transactions) track(b recordbatch.Batch) (*transaction, error) {
 	return t, err
 }
 
-// OpenProducers returns the producers with a transaction whose marker a segment lacks. It skips a damaged segment,
+// mayFollowLoss reports whether a batch is the transaction's abort marker, from a later leader than its records. That
+// leader may have lost the commit, so another export or the coordinators' records must decide.
+func (t *transaction) mayFollowLoss(b recordbatch.Batch) bool {
+	return t.outcome == Aborted && b.Header.PartitionLeaderEpoch > t.last.epoch
+}
+
+// OpenProducers returns the producers with a transaction that a segment does not decide. It skips a damaged segment,
 // which a replay then reports for its partition alone.
 func (e Export) OpenProducers(ctx context.Context) []int64 {
 	var producers []int64
 	for _, s := range e.Segments {
 		ts := newTransactions()
 		err := s.read(ctx)(func(b recordbatch.Batch) error {
-			_, err := ts.track(b)
+			t, err := ts.track(b)
+			if t.mayFollowLoss(b) && !b.IsGapMarker() {
+				producers = append(producers, b.Header.ProducerID)
+			}
 			return err
 		})
 		if err != nil {

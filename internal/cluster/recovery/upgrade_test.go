@@ -1,0 +1,59 @@
+package recovery_test
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cluster/recovery/state"
+)
+
+// frozenRecoveries has the cluster defaults that release 0.1.0 has left in the scenario below. Nothing rewrites them.
+const frozenRecoveries = "../../../test/compat/testdata/0.1.0/open"
+
+func TestARecoveryOfAnEarlierReleaseIsFinished(t *testing.T) {
+	tests := []struct {
+		name state.Phase
+		// before does what the earlier release has done to the partitions, and after is left of its failover.
+		before, after []command
+	}{
+		{name: state.Electing, after: []command{toWest(fenced)}},
+		{name: state.Waiting, before: []command{toWest(estimated)}},
+	}
+	for _, test := range tests {
+		t.Run(string(test.name), func(t *testing.T) {
+			text, err := os.ReadFile(filepath.Join(frozenRecoveries, string(test.name)+".json"))
+			require.NoError(t, err)
+			var defaults map[string]string
+			require.NoError(t, json.Unmarshal(text, &defaults))
+
+			withSites(t, func(c *sites) {
+				c.loseEastWith(3)
+				c.SetDefault("observer.max.lag.ms", "5000")
+				for _, run := range test.before {
+					c.run(run)
+				}
+
+				for key, value := range defaults {
+					c.SetDefault(key, value)
+				}
+				require.Equal(c.t, test.name, c.status().Recovery.Phase)
+
+				for _, run := range test.after {
+					c.run(run)
+				}
+				c.Start(east...)
+				c.run(salvage)
+
+				c.requireRecovered()
+				assert.Equal(c.t, []state.PartitionReport{{Loss: exactly(3)}}, c.row(orders).Partitions, "behind a gap")
+				assert.Equal(c.t, "5000", c.settings()["observer.max.lag.ms"])
+				assert.NotContains(c.t, c.settings(), "observer.saved.max.bytes")
+			})
+		})
+	}
+}
