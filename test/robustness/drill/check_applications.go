@@ -70,7 +70,8 @@ func (d *drill) checkApplications() error {
 	d.consume()
 	for _, g := range d.groups {
 		for _, p := range d.consumed {
-			skipped := slices.DeleteFunc(lo.Without(readable[p], d.published...), func(value string) bool { return g.seen[value] })
+			committed := lo.Without(readable[p], d.published...)
+			skipped := slices.DeleteFunc(committed, func(value string) bool { return g.seen[value] })
 			if len(skipped) > 0 {
 				return fmt.Errorf("%w: %s has missed %d of %s, such as %.20q",
 					ErrSkipped, g.spec.Group, len(skipped), p, skipped[0])

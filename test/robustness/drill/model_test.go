@@ -120,6 +120,7 @@ var formerFailures = []struct {
 	{name: "a topic without a trace of its loss has lost exactly 0", seeds: []uint64{2045}},
 	{name: "the old site returns empty during a failover, and salvage is advised", seeds: []uint64{3099}},
 	{name: "a topic whose export has failed needs no decision", seeds: []uint64{3185}},
+	{name: "a replay turns a count into exactly 0", seeds: []uint64{6044319}},
 	{name: "a diverged winner's committed transaction is not exported", seeds: []uint64{6015271, 6096826}},
 	{name: "a group without commits skips to the end of an emptied log", seeds: []uint64{6048018, 6078493, 6085008}},
 	{name: "a second power loss takes the first offset gap", seeds: []uint64{6067219, 6079450, 6084412}},
