@@ -18,14 +18,14 @@ linters:
     # The helpers of samber/lo that a reader has to know. forbidigo refuses all others.
     rules:
       - linters: [forbidigo] # slices
-        text: '`lo\.(Map|FlatMap|FilterMap|Filter|Reject|FilterReject|Find|EveryBy|CountBy|SumBy|GroupBy|PartitionBy)`'
+        text: '`lo\.(Map|FlatMap|FilterMap|Filter|Reject|FilterReject|Find|EveryBy|CountBy|SumBy|GroupBy|PartitionBy)\b'
       - linters: [forbidigo] # slices as sets
-        text: '`lo\.(Uniq|UniqBy|Union|Intersect|Without|Every|Some)`'
+        text: '`lo\.(Uniq|UniqBy|Union|Intersect|Without|Every|Some)\b'
       - linters: [forbidigo] # maps, and optional values
-        text: '`lo\.(KeyBy|Keyify|Keys|Values|HasKey|Assign|PickBy|MapValues|FromPtr)`'
+        text: '`lo\.(KeyBy|Keyify|Keys|Values|HasKey|Assign|PickBy|MapValues|FromPtr)\b'
       - linters: [forbidigo] # only in tests
         path: ^test/|_test\.go$
-        text: '`lo\.(Must|Must0|Times|RangeFrom|Sum)`'
+        text: '`lo\.(Must|Must0|Times|RangeFrom|Sum)\b'
   settings:
     forbidigo:
       forbid:
