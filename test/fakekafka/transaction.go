@@ -225,6 +225,8 @@ type ProducerSpec struct {
 	V2 bool
 	// Near is the broker whose metadata and links the producer has, by default [Anywhere].
 	Near int32
+	// ClockAhead is added to the timestamps of its records.
+	ClockAhead time.Duration
 }
 
 // Producer is a transactional producer. It does not retry, and its errors are [kerr.Error]s. After any of them, its
@@ -358,7 +360,7 @@ func (p *Producer) send(name TopicPartition, records ...segment.Record) *kerr.Er
 	if err := p.verify(l); err != nil {
 		return err
 	}
-	header := transactionalBatch(p.producer, p.sequences[name], p.cluster.now())
+	header := transactionalBatch(p.producer, p.sequences[name], p.cluster.now()+p.spec.ClockAhead.Milliseconds())
 	p.sequences[name] += int32(len(records))
 	return l.append(header, records...)
 }

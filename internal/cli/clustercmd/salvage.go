@@ -39,7 +39,7 @@ then:
   1. exports the lost records to a directory, and verifies the export;
   2. lets the diverged replicas truncate, and follow their leaders again;
   3. ends hanging transactions;
-  4. rewinds the consumer groups of the topics that got no offset gap;
+  4. rewinds the consumer groups that could skip records at reused offsets;
   5. restores the settings that the failover has relaxed.
 
 A replica that cannot be truncated in place is deleted and copied again, one replica of a partition at a time.

@@ -54,6 +54,10 @@ func (s *recoveryScreen) printSalvagePlan(p *recovery.SalvagePlan, dir string) {
 			printTable(s, p.Groups.Changes, groupHeader, groupRow)
 		}
 	}
+	if len(p.ReadFromStart) > 0 {
+		s.printf("Groups that have lost their commits go to the start of the emptied logs of %s; --skip-group exempts one.",
+			s.join(p.ReadFromStart))
+	}
 	s.printOrders(p.Orders)
 }
 

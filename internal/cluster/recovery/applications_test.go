@@ -233,9 +233,50 @@ func TestASecondElectionHidesNoCommitOfTheFirstSite(t *testing.T) {
 	})
 }
 
+// withEachClock runs a test for producers whose records have old, current and future timestamps.
+func withEachClock(t *testing.T, test func(c *sites, spec fakekafka.ProducerSpec)) {
+	for name, ahead := range map[string]time.Duration{"old": -time.Hour, "current": 0, "future": 30 * time.Minute} {
+		t.Run(name, func(t *testing.T) {
+			spec := fakekafka.ProducerSpec{TransactionalID: "payments", V2: true, ClockAhead: ahead}
+			withSites(t, func(c *sites) { test(c, spec) })
+		})
+	}
+}
+
+func TestACommitAfterTheCoordinatorsLossIsNotDroppedSilently(t *testing.T) {
+	withEachClock(t, func(c *sites, spec fakekafka.ProducerSpec) {
+		c.killEast()
+		c.run(toWest(fenced))
+		c.Start(east...)
+
+		end := c.LogEnd(orders, 0, 3)
+		producer := c.NewProducer(spec)
+		record := segment.Record{Value: "committed"}
+		require.NoError(c.t, producer.Send(orders, 0, record))
+		c.Pause(east...)
+		require.NoError(c.t, producer.Commit())
+
+		c.Kill(3, 4)
+		c.Truncate(orders, 0, 3, end)
+		c.Truncate(orders, 0, 4, end)
+		c.Start(3, 4)
+		c.Resume(east...)
+		require.NotContains(c.t, c.committed(), record)
+
+		c.run(secure)
+		row := c.row(orders)
+		require.Len(c.t, row.Tails, 1)
+		assert.True(c.t, row.IsUndecided(), "the owner must learn of it")
+		assert.Equal(c.t, unknown, row.Loss)
+
+		c.run(salvage)
+		c.requireRecovered()
+		assert.NotEmpty(c.t, c.row(orders).Locations, "the export keeps the record")
+	})
+}
+
 func TestAReusedProducerEpochCommitsNoLostRecord(t *testing.T) {
-	withSites(t, func(c *sites) {
-		spec := fakekafka.ProducerSpec{TransactionalID: "payments", V2: true}
+	withEachClock(t, func(c *sites, spec fakekafka.ProducerSpec) {
 		producer := c.NewProducer(spec)
 		c.publish(producer, "first")
 		coordinatorEnd := c.LogEnd(fakekafka.TransactionsTopic, 0, 1)
@@ -248,12 +289,12 @@ func TestAReusedProducerEpochCommitsNoLostRecord(t *testing.T) {
 			c.Truncate(fakekafka.TransactionsTopic, 0, broker, coordinatorEnd)
 		}
 
-		c.run(toWest(recovery.ElectionOptions{Fenced: true, Options: recovery.Options{DryRun: true}})) // takes a second
 		c.run(toWest(fenced))
 		c.publish(c.NewProducer(spec), "in the same epoch")
 		c.Start(east...)
 		c.run(salvage)
 		c.requireRecovered()
+		assert.Equal(c.t, atLeast(1), c.row(orders).Loss)
 	})
 }
 

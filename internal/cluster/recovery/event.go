@@ -99,6 +99,9 @@ type SalvagePlan struct {
 	Unblocking []state.MinISR
 	// Groups has the furthest that each group is rewound.
 	Groups group.Result
+	// ReadFromStart has the topics in whose emptied logs the groups with lost commits go to the start. Only the export
+	// shows which groups these are.
+	ReadFromStart []string
 	// MinISR and MaxLag are restored where enough replicas are back.
 	MinISR   []state.MinISR
 	MaxLag   kafka.ConfigUpdates

@@ -57,8 +57,8 @@ func (e *election) moveCommitsOutOfGaps(ctx context.Context, s, gaps *kafka.Snap
 	return result.Changes, err
 }
 
-// planRewinds returns how far the groups go back at most.
-func (s *salvaging) planRewinds(ctx context.Context) (group.Result, error) {
+// planRewinds returns how far the groups go back at most, and [SalvagePlan.ReadFromStart].
+func (s *salvaging) planRewinds(ctx context.Context) (groups group.Result, readFromStart []string, err error) {
 	var planned state.State
 	planned.Rewinds.Done = s.state.Rewinds.Done
 	planned.Rewinds.Offsets = state.Offsets{}
@@ -73,9 +73,33 @@ func (s *salvaging) planRewinds(ctx context.Context) (group.Result, error) {
 	}
 
 	if len(planned.Rewinds.Offsets) == 0 {
-		return group.Result{}, nil
+		return groups, nil, nil
 	}
-	return s.rewindOf(&planned).Plan(ctx, s.client, s.snapshot)
+
+	groups, err = s.rewindOf(&planned).Plan(ctx, s.client, s.snapshot)
+	return groups, s.readFromStart(planned.Rewinds.Offsets), err
+}
+
+// readFromStart returns the sorted topics in which a lost commit would send its group to the start of a log.
+func (s *salvaging) readFromStart(rewinds state.Offsets) (topics []string) {
+	hasCommits := func(e export.Segment) bool { return e.Topic == group.OffsetsTopic }
+	exportedEarlier := slices.ContainsFunc(s.sources.reported.Segments, hasCommits)
+	if !exportedEarlier && !slices.Contains(s.sources.topics(), group.OffsetsTopic) {
+		return nil
+	}
+
+	for t, p := range s.snapshot.Partitions() {
+		if !export.IsInternal(t.Name) && s.rewindsToStart(rewinds, kafka.PartitionID{Topic: t.Name, Partition: p.ID}) {
+			topics = append(topics, t.Name)
+		}
+	}
+	slices.Sort(topics)
+	return slices.Compact(topics)
+}
+
+func (r *run) rewindsToStart(rewinds state.Offsets, id kafka.PartitionID) bool {
+	offset, isPending := rewinds.Get(id)
+	return isPending && offset <= leaderLog(r.snapshot, id).Start.Value
 }
 
 // rewindOf returns the repair that carries out the pending rewinds of a state.
@@ -132,8 +156,7 @@ func (r *run) pendingCommits(ctx context.Context, open []txn.Open, lost export.E
 
 	// A lost commit may be for an earlier topic of that name, so it may lead only to the start of a log.
 	maps.DeleteFunc(pending, func(key group.Key, _ group.Commit) bool {
-		offset, _ := r.state.Rewinds.Offsets.Get(key.PartitionID)
-		return offset > leaderLog(r.snapshot, key.PartitionID).Start.Value
+		return !r.rewindsToStart(r.state.Rewinds.Offsets, key.PartitionID)
 	})
 
 	search := r.search(func(id kafka.PartitionID) int32 { return r.snapshot.Partition(id.Topic, id.Partition).Leader })

@@ -172,7 +172,7 @@ func (s *salvaging) plan(ctx context.Context) (plan *SalvagePlan, err error) {
 		WriteOff:    s.options.WriteOff,
 		Orders:      sortedValues(s.orders),
 	}
-	if plan.Groups, err = s.planRewinds(ctx); err != nil {
+	if plan.Groups, plan.ReadFromStart, err = s.planRewinds(ctx); err != nil {
 		return nil, err
 	}
 

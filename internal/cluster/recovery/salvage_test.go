@@ -81,6 +81,14 @@ func TestEmptyDisks(t *testing.T) {
 				c.requireRecovered()
 				assert.Equal(c.t, []string{"billing"}, c.row(orders).LostCommits)
 				assert.Zero(c.t, c.CommittedOffset("billing", orders, 0))
+
+				var announced []string
+				for _, event := range c.events {
+					if proposal, ok := event.(recovery.Proposal); ok {
+						announced = proposal.Salvage.ReadFromStart
+					}
+				}
+				assert.Equal(c.t, []string{orders}, announced)
 			})
 		})
 	}

@@ -30,6 +30,8 @@ type Tail struct {
 	// Uncertain counts the records of transactions whose commit may be in a coordinator's log that was out of reach,
 	// and the records that the leader has in an open transaction.
 	Uncertain int64 `json:"uncertain,omitempty"`
+	// Ambiguous is set if this count has left out a transaction for good, although it may have been committed.
+	Ambiguous bool `json:"-"`
 	// Transactional is set if some of the records belong to committed transactions.
 	Transactional bool `json:"transactional,omitempty"`
 
@@ -97,6 +99,8 @@ func (r *partitionReplay) tally(b recordbatch.Batch, e *entry, f fate) {
 		tail.Missing += b.Count()
 	case f == fatePending, f == fateUncommitted && !t.final:
 		tail.Uncertain += b.Count()
+	case f == fateUncommitted && t.ambiguous:
+		tail.Ambiguous = true
 	}
 
 	// The progress stops at the first batch that may still be needed. It goes on behind one that a verdict leaves out.

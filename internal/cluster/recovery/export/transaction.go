@@ -38,6 +38,8 @@ type transaction struct {
 	ongoing bool
 	// final is set for an unmarked transaction whose outcome no further replica of __transaction_state could change.
 	final bool
+	// ambiguous is set if the coordinator has a commit that may be this transaction's or a later one's.
+	ambiguous bool
 
 	// leftOut is set if an earlier run skipped the transaction as uncommitted. Its offsets may then lie within
 	// [Tail.Restored], although they were never replayed.
@@ -73,7 +75,6 @@ func (ts transactions) track(b recordbatch.Batch) (*transaction, error) {
 			FirstOffset:   b.BaseOffset,
 			FirstOfEpoch:  b.Header.FirstSequence == 0,
 			Previous:      ts.markers[producer],
-			Time:          b.Header.MaxTimestamp,
 		}}
 	}
 
@@ -189,7 +190,10 @@ func (r *partitionReplay) askLedger(ctx context.Context, t *transaction) (err er
 
 	switch r.options.Ledger.Outcome(id) {
 	case txn.Committed:
-		t.outcome = Committed
+		t.ambiguous = r.options.Ledger.MayBeAnother(id)
+		if !t.ambiguous {
+			t.outcome = Committed
+		}
 	case txn.Aborted:
 		t.outcome = Aborted
 	case txn.Ongoing:

@@ -308,9 +308,10 @@ func (l *TopicLoss) Update(partition int32, segments []string, tails []export.Ta
 		}
 
 		lost, mayBeMore := countLost(counted, replaced)
-		if mayBeMore {
+		if mayBeMore || counted.Ambiguous {
 			l.AddUnrecovered(Unrecovered{Partition: partition, Epoch: counted.Epoch, From: counted.From, Reason: NoEvidence})
 		}
+		l.Unacknowledged = l.Unacknowledged || counted.Ambiguous
 
 		tail := Tail{Tail: counted, Segments: segments, Lost: lost}
 		if counted.Missing+counted.Uncertain == 0 {

@@ -56,8 +56,6 @@ type Transaction struct {
 	// Previous is the marker of the producer's previous transaction in the partition. It distinguishes transactions
 	// that share a producer epoch.
 	Previous kafka.Value[Marker] `json:"-"`
-	// Time is the timestamp of its first exported batch, in Unix milliseconds. It is 0 for a transaction in a live log.
-	Time int64 `json:"-"`
 }
 
 // Is reports whether both describe the same transaction, although maybe at different times.
@@ -78,13 +76,6 @@ type attempt struct {
 	decided, completed int64
 	// afterLoss is set if it began after its coordinator had lost records.
 	afterLoss bool
-}
-
-// mayBe reports whether the attempt can be the coordinator's record of a transaction. A coordinator that has lost
-// records hands out the same producer epochs again, so its new attempts say nothing about older records.
-func (a *attempt) mayBe(t Transaction) bool {
-	reusesEpoch := a.afterLoss && t.Time != 0 && a.start > t.Time+maxSkewMs
-	return a.epoch == t.ProducerEpoch && a.partitions[t.PartitionID] && !reusesEpoch
 }
 
 // history is what is known about one producer ID.
@@ -255,6 +246,14 @@ func (l *Ledger) Outcome(t Transaction) Outcome {
 	return Unknown
 }
 
+// MayBeAnother reports whether [Ledger.Outcome] may describe a later transaction than a lost one. A coordinator that
+// has lost records hands out the same producer epochs again. The timestamps of the records cannot tell the two apart,
+// because the application sets them.
+func (l *Ledger) MayBeAnother(lost Transaction) bool {
+	a := l.producers[lost.ProducerID].identify(lost)
+	return a != nil && a.afterLoss
+}
+
 // willEnd reports whether the coordinator is going to write a marker that ends t. The marker may be meant for a later
 // transaction of the same producer.
 func (h *history) willEnd(t Transaction) bool {
@@ -269,7 +268,9 @@ func (h *history) identify(t Transaction) *attempt {
 	}
 
 	all := slices.SortedFunc(maps.Values(h.attempts), func(a, b *attempt) int { return cmp.Compare(a.start, b.start) })
-	candidates := slices.DeleteFunc(slices.Clone(all), func(a *attempt) bool { return !a.mayBe(t) })
+	candidates := slices.DeleteFunc(slices.Clone(all), func(a *attempt) bool {
+		return a.epoch != t.ProducerEpoch || !a.partitions[t.PartitionID]
+	})
 
 	complete := h.completeFrom <= int(t.ProducerEpoch)
 	next := -1
