@@ -21,7 +21,7 @@ import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
 /**
- * The clients of the comparison. The only argument is a properties file. When it changes, the clients are replaced,
+ * A producer and a consumer. The only argument is a properties file. When it changes, the clients are replaced,
  * as service discovery would do to move an application to another cluster.
  *
  * <p>The key "rate" starts a producer, "consumer.group.id" a member of that group, and "offsets" a consumer that starts

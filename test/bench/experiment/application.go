@@ -3,10 +3,10 @@ package experiment
 import (
 	_ "embed" // for Application.java
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
@@ -24,6 +24,10 @@ type application struct {
 	// path is that of its files, without their extensions.
 	path string
 	stop func()
+
+	// printed has the events in the first parsedBytes of the log. Parsing it anew for each poll would occupy a core.
+	printed     map[eventKind][]event
+	parsedBytes int64
 }
 
 // eventKind is the first word of a line that an application prints.
@@ -43,15 +47,16 @@ type event struct {
 }
 
 // startApplication starts an application on the same side of the link as a broker of the first cluster.
-func (c *twoCopies) startApplication(name string, beside int32, settings map[string]string) *application {
+func (c *linkedSites) startApplication(name string, beside int32, settings map[string]string) *application {
 	a := &application{
-		path: filepath.Join(c.source.Dir, name),
+		path:    filepath.Join(c.source.Dir, name),
+		printed: map[eventKind][]event{},
 		settings: map[string]string{
 			"partitions":   fmt.Sprint(partitions),
 			"record.bytes": fmt.Sprint(recordBytes),
 		},
 	}
-	a.configure(lo.Assign(prefixed("producer.", producerTuning), settings))
+	a.configure(settings)
 
 	source := c.writeFile(name+".java", applicationSource)
 	a.stop = c.startJava(beside, a.path+".log", source, a.path+".properties")
@@ -69,20 +74,32 @@ func (a *application) configure(changes map[string]string) {
 }
 
 // events returns what the application has printed so far, in order.
-func (a *application) events(kind eventKind) (events []event) {
-	for line := range strings.Lines(string(must(os.ReadFile(a.path + ".log")))) {
-		fields, found := strings.CutPrefix(line, string(kind)+" ")
-		isComplete := strings.HasSuffix(line, "\n")
-		if !found || !isComplete {
-			continue
-		}
+func (a *application) events(kind eventKind) []event {
+	log := must(os.Open(a.path + ".log"))
+	defer log.Close()
+	must(log.Seek(a.parsedBytes, io.SeekStart))
 
-		values := lo.Map(strings.Fields(fields), func(field string, _ int) int64 {
-			return must(strconv.ParseInt(field, 10, 64))
-		})
-		events = append(events, event{partition: int(values[0]), number: values[1], sentAt: values[2], at: values[3]})
+	for line := range strings.Lines(string(must(io.ReadAll(log)))) {
+		if !strings.HasSuffix(line, "\n") {
+			break // the application is still writing it
+		}
+		a.parsedBytes += int64(len(line))
+		a.parse(line)
 	}
-	return events
+	return a.printed[kind]
+}
+
+// parse keeps the event in a line. The log also has the messages of Kafka's clients.
+func (a *application) parse(line string) {
+	word, fields, _ := strings.Cut(line, " ")
+	kind := eventKind(word)
+	if kind != acknowledged && kind != received {
+		return
+	}
+
+	var e event
+	must(fmt.Sscan(fields, &e.partition, &e.number, &e.sentAt, &e.at))
+	a.printed[kind] = append(a.printed[kind], e)
 }
 
 func (a *application) numbers(kind eventKind) []int64 {
@@ -105,7 +122,7 @@ func timeUntilAllPartitions(events []event, n int, start time.Time) (time.Durati
 }
 
 // awaitAllPartitions waits for the result of [timeUntilAllPartitions].
-func (c *twoCopies) awaitAllPartitions(a *application, kind eventKind, start time.Time) (took time.Duration) {
+func (c *linkedSites) awaitAllPartitions(a *application, kind eventKind, start time.Time) (took time.Duration) {
 	what := fmt.Sprintf("%s prints %q for every partition", filepath.Base(a.path), kind)
 	c.await(c.source, what, func() (done bool) {
 		took, done = timeUntilAllPartitions(a.events(kind), partitions, start)

@@ -134,21 +134,18 @@ func runComparison(s *session) {
 
 // twoCopies is a site with both kinds of remote copy.
 type twoCopies struct {
-	*session
+	linkedSites
 	profile  profile
 	jvmFlags []string
-	// source has east and the observer, and target is MirrorMaker's cluster in west.
-	source, target *localkafka.Cluster
+	// target is MirrorMaker's cluster in west.
+	target *localkafka.Cluster
 	// targetAddr is a listener of target that both sides of the link can reach.
 	targetAddr string
-
-	// stopClients has a function for each JVM that is not a node.
-	stopClients []func()
 }
 
 // withTwoCopies calls measure on new clusters with empty topics.
 func (s *session) withTwoCopies(p profile, jvmFlags []string, measure func(*twoCopies)) {
-	c := &twoCopies{session: s, profile: p, jvmFlags: jvmFlags}
+	c := &twoCopies{linkedSites: linkedSites{session: s}, profile: p, jvmFlags: jvmFlags}
 	defer c.killClients()
 	port, releasePort, err := localkafka.ReservePort()
 	check(err)
@@ -165,14 +162,10 @@ func (s *session) withTwoCopies(p profile, jvmFlags []string, measure func(*twoC
 }
 
 func (c *twoCopies) startSource() {
-	c.source = c.start(localkafka.Spec{
-		Brokers:     3,
-		Controllers: 1,
-		Linked:      east,
-		Racks:       map[int32]string{1: "east", 2: "east", remoteObserver: "west"},
-		Properties:  distantProperties(c.profile),
-		JVMFlags:    c.jvmFlags,
-	}, "observer.racks=west", fmt.Sprint("observer.lease.ms=", c.profile.lease.Milliseconds()))
+	spec := linkedSpec()
+	spec.Properties = distantProperties(c.profile)
+	spec.JVMFlags = c.jvmFlags
+	c.source = c.start(spec, observingFromWest(c.profile)...)
 
 	coordinators := ledByEast(remoteObserver)[:localkafka.OffsetsPartitions]
 	check(c.source.CreateTopic(c.ctx, offsetsTopic, coordinators, "cleanup.policy=compact"))
@@ -219,18 +212,6 @@ func (c *twoCopies) startMirror(from, to string, beside int32, overrides string)
 
 	args := []string{"org.apache.kafka.connect.mirror.MirrorMaker", path + ".properties", "--clusters", to}
 	return c.startJava(beside, path+".log", slices.Concat(c.jvmFlags, args)...)
-}
-
-func (c *twoCopies) startJava(beside int32, log string, args ...string) (stop func()) {
-	stop = must(c.source.StartClientBeside(beside, log, c.env.ToolClasspath, append([]string{"-Xmx512m"}, args...)...))
-	c.stopClients = append(c.stopClients, stop)
-	return stop
-}
-
-func (c *twoCopies) killClients() {
-	for _, stop := range c.stopClients {
-		stop()
-	}
 }
 
 // remote returns where a replicator's copy is.

@@ -32,12 +32,12 @@ of two measurements, and so can be negative.`, copyingRate, burst, copyingDurati
 func (c *twoCopies) measureCopying() {
 	c.startMirror("east", "west", remoteObserver, "")
 	c.createInEast(topicOf[unreplicated])
-	producer := c.startApplication("load", east[0], map[string]string{
+	producer := c.startApplication("load", east[0], lo.Assign(prefixed("producer.", producerTuning), map[string]string{
 		"bootstrap.servers": c.source.Node(east[0]).Addr(),
 		"rate":              fmt.Sprint(copyingRate),
 		"burst":             fmt.Sprint(burst),
 		"topic":             topicOf[unreplicated],
-	})
+	}))
 	writeTo := func(replicator string, unmeasured time.Duration) {
 		producer.configure(map[string]string{"topic": topicOf[replicator]})
 		c.keepLoad(unmeasured)

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -13,9 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/localkafka"
-	"observer-patch/test/framework/clitest"
 )
 
 const (
@@ -59,10 +56,7 @@ func (c *twoCopies) measureSiteLoss() {
 	applications := c.startApplications()
 	c.keepLoad(commitInterval + rand.N(commitInterval)) // the duplicates depend on the time since the last commit
 
-	check(c.source.SetCut(localkafka.CutAll))
-	cutAt := time.Now()
-	check(c.source.AwaitConvergence(c.ctx)) // the controller has fenced east
-
+	cutAt := c.cutEastOff()
 	applications[viaMirror].configure(map[string]string{"bootstrap.servers": c.targetAddr})
 	// The topic has a reader that stores its own offsets, so its owner asks for a gap.
 	check(c.command("failover", "--to", "west", "--offset-gap", "auto",
@@ -96,7 +90,8 @@ func (c *twoCopies) startApplications() map[string]*application {
 	}
 	for _, replicator := range replicators {
 		topic := topicOf[replicator]
-		applications[replicator] = c.startApplication(topic, remoteObserver, lo.Assign(c.profile.clients(), map[string]string{
+		tuning := lo.Assign(prefixed("producer.", producerTuning), c.profile.clients())
+		applications[replicator] = c.startApplication(topic, remoteObserver, lo.Assign(tuning, map[string]string{
 			"bootstrap.servers":             strings.Join(c.source.Addrs(), ","),
 			"topic":                         topic,
 			"rate":                          fmt.Sprint(lossRate),
@@ -188,19 +183,4 @@ func readCopy(cluster *localkafka.Cluster, broker int32, topic string) (numbers 
 		numbers = append(numbers, lo.Keys(readNumbers(must(os.ReadFile(path))))...)
 	}
 	return numbers
-}
-
-func (c *twoCopies) exportDir() string { return filepath.Join(c.source.Dir, "export") }
-
-// command runs observer-patch in west. If that fails, the error has its output.
-func (c *twoCopies) command(args ...string) error {
-	args = append(args, "--yes", "--bootstrap-server", c.source.Node(remoteObserver).Addr())
-	began := time.Now()
-	result := clitest.RunContext(c.ctx, args...)
-	c.env.Log.Info("command", "name", args[0], "exit", result.Code, "took", time.Since(began))
-	c.env.Log.Debug("output", "stdout", result.Stdout, "stderr", result.Stderr)
-	if result.Code != exit.Done {
-		return fmt.Errorf("%s exited with %d:\n%s", args[0], result.Code, result.Output())
-	}
-	return nil
 }

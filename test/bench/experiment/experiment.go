@@ -38,7 +38,17 @@ type Experiment struct {
 }
 
 // All lists the experiments.
-var All = []Experiment{comparison, latency, fetches, failover, zoneOutage, mirrorMaker, exactlyOnce, replication}
+var All = []Experiment{
+	comparison,
+	clients,
+	latency,
+	fetches,
+	failover,
+	zoneOutage,
+	mirrorMaker,
+	exactlyOnce,
+	replication,
+}
 
 // Find returns the named experiment, or an [errkind.Invalid] error that lists the names.
 func Find(name string) (Experiment, error) {

@@ -1,0 +1,70 @@
+package experiment
+
+import (
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework/clitest"
+)
+
+// linkedSites is a cluster whose site east is behind a link, and the programs that use it.
+type linkedSites struct {
+	*session
+	// source has the brokers of east, and one broker and the controller in west.
+	source *localkafka.Cluster
+	// stopClients has a function for each JVM that is not a node.
+	stopClients []func()
+}
+
+// linkedSpec returns the nodes of [linkedSites].
+func linkedSpec() localkafka.Spec {
+	return localkafka.Spec{
+		Brokers:     3,
+		Controllers: 1,
+		Linked:      east,
+		Racks:       map[int32]string{1: "east", 2: "east", remoteObserver: "west"},
+	}
+}
+
+// observingFromWest returns the cluster defaults that make the broker in west an observer, under the profile's lease.
+func observingFromWest(p profile) []string {
+	return []string{"observer.racks=west", fmt.Sprint("observer.lease.ms=", p.lease.Milliseconds())}
+}
+
+// cutEastOff drops all packets, waits until the controller has fenced east, and returns the time of the cut.
+func (c *linkedSites) cutEastOff() time.Time {
+	check(c.source.SetCut(localkafka.CutAll))
+	cutAt := time.Now()
+	check(c.source.AwaitConvergence(c.ctx))
+	return cutAt
+}
+
+func (c *linkedSites) startJava(beside int32, log string, args ...string) (stop func()) {
+	stop = must(c.source.StartClientBeside(beside, log, c.env.ToolClasspath, append([]string{"-Xmx512m"}, args...)...))
+	c.stopClients = append(c.stopClients, stop)
+	return stop
+}
+
+func (c *linkedSites) killClients() {
+	for _, stop := range c.stopClients {
+		stop()
+	}
+}
+
+func (c *linkedSites) exportDir() string { return filepath.Join(c.source.Dir, "export") }
+
+// command runs observer-patch in west. If that fails, the error has its output.
+func (c *linkedSites) command(args ...string) error {
+	args = append(args, "--yes", "--bootstrap-server", c.source.Node(remoteObserver).Addr())
+	began := time.Now()
+	result := clitest.RunContext(c.ctx, args...)
+	c.env.Log.Info("command", "name", args[0], "exit", result.Code, "took", time.Since(began))
+	c.env.Log.Debug("output", "stdout", result.Stdout, "stderr", result.Stderr)
+	if result.Code != exit.Done {
+		return fmt.Errorf("%s exited with %d:\n%s", args[0], result.Code, result.Output())
+	}
+	return nil
+}
