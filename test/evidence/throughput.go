@@ -78,4 +78,6 @@ func (t Throughput) describe(page *report.Page) {
 		table.Row(r.Name, r.Ratio, r.Profile)
 	}
 	page.Table(table)
+	page.Textf("Runs differ from each other, so also see the %s.",
+		report.Link("earlier ones", "README.md#missed-targets-and-failed-runs"))
 }

@@ -59,10 +59,10 @@ func (inv *Inventory) renderIndex() (string, error) {
 	page.Heading(2, "Missed targets and failed runs") // the README links here
 	problems := inv.problems()
 	if len(problems) == 0 {
-		page.Text("None.")
+		page.Text("The stored results have none.")
 	}
 	page.List(problems...)
-	page.Text("The repository's `test/README.md` explains the failed runs that have been replaced.")
+	inv.describeReplaced(&page)
 
 	if len(inv.Experiments) > 0 {
 		page.Heading(2, "Experiments")

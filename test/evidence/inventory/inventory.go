@@ -32,6 +32,7 @@ type Inventory struct {
 	Runs        Runs
 	Experiments []experiment.Result
 	Suites      []Suite
+	Replaced    []ReplacedRun
 }
 
 // Suite is the stored result of a long test.
@@ -49,7 +50,7 @@ func newSuites() []evidence.Suite {
 // It fails if a run lacks its history or its outcome, or is in the wrong place.
 func Load(root string, current evidence.Current) (*Inventory, error) {
 	inv := &Inventory{Root: root, Current: current}
-	for _, load := range []func() error{inv.loadRuns, inv.loadExperiments, inv.loadSuites} {
+	for _, load := range []func() error{inv.loadRuns, inv.loadExperiments, inv.loadSuites, inv.loadReplaced} {
 		if err := load(); err != nil {
 			return nil, err
 		}

@@ -233,3 +233,15 @@ func TestEveryStalePageSaysSo(t *testing.T) {
 		assert.True(t, strings.Contains(page, string(evidence.PatchChanged)), "%s has no label", name)
 	}
 }
+
+func TestTheIndexListsReplacedRuns(t *testing.T) {
+	root := t.TempDir()
+	entry := "- {run: S1, cause: a full disk, action: repeated}"
+	require.NoError(t, os.WriteFile(filepath.Join(root, replacedFile), []byte(entry), 0o644))
+
+	inv, err := Load(root, evidence.Current{})
+	require.NoError(t, err)
+	pages, err := inv.Pages()
+	require.NoError(t, err)
+	assert.Contains(t, pages[indexFile], "| S1 | a full disk | repeated |")
+}

@@ -26,8 +26,10 @@ func completeInventory() *Inventory {
 	}
 	for _, target := range strings.Fields(matrixTargets) {
 		version, mode, _ := strings.Cut(target, "-")
+		mode, profile, _ := strings.Cut(mode, "-")
 		for _, s := range scenario.All() {
 			run := evidence.Run{Plan: s.NewPlan(version, release.Mode(mode))}
+			run.Plan.Profile = release.Profile(profile)
 			run.Outcome.Verdict = scenario.Pass
 			if s.ID == scenario.Soak {
 				run.Outcome.Measurements = []scenario.Measurement{{Name: scenario.SoakDuration, MS: minSoakMinutes * 60_000}}

@@ -1,0 +1,25 @@
+# The runs that failed or were faulty, and that later ones have replaced. README.md lists them.
+
+- run: Soak, seed 7, on an earlier patch
+  cause: >-
+    An observer seemed to join without need. The leader's log shows that the ISR had shrunk between two samples, when
+    the leader resumed from a pause.
+  action: The checker allows for that, and the same history passed.
+
+- run: Soak, seed 8, on an earlier patch
+  cause: >-
+    Two faults overlapped, and both observers joined. Writes continued, but the scenario waited for an ISR of exactly
+    two.
+  action: The scenario was corrected, and the seed repeated.
+
+- run: Upstream's tests on 3.7.1, on an earlier patch
+  cause: >-
+    `testRemoteFetchExpiresPerSecMetric` failed while stubbing a mock, on a busy machine. Upstream knows it as flaky
+    (KAFKA-16323).
+  action: All were repeated once, on an idle machine.
+
+- run: Throughput, on an earlier patch
+  cause: >-
+    The profile charged the patch for upstream's calls on a changed line. The ratios to stock were valid: **0.979**
+    (0.960 to 0.998) without observers, and 0.990 with one.
+  action: The profile was corrected. The next run, on the same jars, measured 0.993 without observers.

@@ -1,0 +1,52 @@
+package inventory
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/goccy/go-yaml"
+
+	"observer-patch/test/framework/report"
+)
+
+// replacedFile is the only file of the evidence that is written by hand, because no program knows why a run failed.
+const replacedFile = "replaced.yaml"
+
+// ReplacedRun is a run that failed or was faulty, and whose place a later run has taken. Its fields are Markdown.
+type ReplacedRun struct {
+	Run    string `yaml:"run"`
+	Cause  string `yaml:"cause"`
+	Action string `yaml:"action"`
+}
+
+func (inv *Inventory) loadReplaced() error {
+	path := filepath.Join(inv.Root, replacedFile)
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	if err := yaml.UnmarshalWithOptions(text, &inv.Replaced, yaml.Strict()); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	return nil
+}
+
+func (inv *Inventory) describeReplaced(page *report.Page) {
+	if len(inv.Replaced) == 0 {
+		return
+	}
+
+	table := report.NewTable("run", "what happened", "what was done")
+	for _, r := range inv.Replaced {
+		table.Row(r.Run, r.Cause, r.Action)
+	}
+	page.Text("These runs failed or were faulty, and later ones have replaced them:")
+	page.Table(table)
+}
