@@ -33,6 +33,7 @@ func figureGenerators(inv *inventory.Inventory) map[string]generator {
 	all["failover-lease"] = func(*testing.T) string {
 		return report.Code("", fmt.Sprint("observer-patch policy --lease ", experiment.FailoverLease()))
 	}
+	all["client-settings"] = propertiesBlock(experiment.ClientProperties())
 	all["replication-settings"] = propertiesBlock(experiment.ReplicationProperties())
 	return all
 }
@@ -40,6 +41,7 @@ func figureGenerators(inv *inventory.Inventory) map[string]generator {
 func (f figures) measurements() map[string]generator {
 	return map[string]generator{
 		"headlines":           f.headlines,
+		"client-results":      f.results("clients"),
 		"comparison-results":  f.results("comparison"),
 		"partition-results":   f.partitionResults,
 		"failover-results":    f.results("failover"),
@@ -73,31 +75,48 @@ func (f figures) results(name string) generator {
 	}
 }
 
-// headlines has the figures of the README.
+// headline is a part of the README's table, and the page that has its details.
+type headline struct {
+	experiment.Headline
+	title     string
+	page      string
+	staleness evidence.Staleness
+}
+
+// headlines has the table of the README, and the conditions as numbered notes.
 func (f figures) headlines(t *testing.T) string {
-	ofExperiment := func(title, name string) string {
+	ofExperiment := func(title, name string) headline {
 		r := f.experiment(t, name)
-		link := report.Link(title, "evidence/experiments/"+name+"/README.md")
-		return fmt.Sprintf("**%s%s.** %s", link, r.Staleness.Label(), r.Report.Headline)
+		page := "evidence/experiments/" + name + "/README.md"
+		return headline{Headline: r.Report.Headline, title: title, page: page, staleness: r.Staleness}
 	}
-	items := []string{
+	parts := []headline{
 		ofExperiment("Latency", "latency"),
 		ofExperiment("Overhead", "fetches"),
 		ofExperiment("Against MirrorMaker 2", "comparison"),
+		ofExperiment("Default clients", "clients"),
 		f.cutLinkHeadline(t),
 		ofExperiment("Zone outage", "topologies"),
 	}
 
-	var page report.Page
-	page.List(items...)
-	if strings.Contains(page.String(), evidence.PatchChanged.Label()) {
-		page.Text("Stale: the patch, or the settings under test, have changed since the measurement.")
+	table := report.NewTable("measurement", "with observers", "for comparison")
+	var notes []string
+	for i, part := range parts {
+		for _, figure := range part.Figures {
+			table.Row(fmt.Sprintf("%s <sup>%d</sup>", figure.Name, i+1), figure.Observer, figure.Alternative)
+		}
+		note := fmt.Sprintf("%d. %s. %s %s", i+1, report.Link(part.title, part.page), part.Conditions, part.staleness.Notice())
+		notes = append(notes, strings.TrimSpace(note))
 	}
+
+	var page report.Page
+	page.Table(table)
+	page.Text(strings.Join(notes, "\n"))
 	return page.String()
 }
 
 // cutLinkHeadline has the range of RTOs of the scenarios that fail over after the link to a running site is cut.
-func (f figures) cutLinkHeadline(t *testing.T) string {
+func (f figures) cutLinkHeadline(t *testing.T) headline {
 	var all inventory.Runs
 	var seconds []float64
 	for _, id := range []string{"S28", "S29", "S30"} {
@@ -107,11 +126,19 @@ func (f figures) cutLinkHeadline(t *testing.T) string {
 		seconds = append(seconds, runs[0].Duration(scenario.RTO).Seconds())
 	}
 
-	link := report.Link("A site is cut off", "docs/explanation/topologies.md#measured-network-partitions")
-	return fmt.Sprintf("**%s%s.** With a longer lease, with fencing by hand, or with the quorum lost as well, "+
-		"writes resume in the other site %.0f to %.0f s after the cut, including the wait until the old site has stopped "+
-		"(tuned timeouts, a scripted failover, no delay; %d of %d runs passed).",
-		link, all.Staleness().Label(), slices.Min(seconds), slices.Max(seconds), all.Passed(), len(all))
+	return headline{
+		Headline: experiment.Headline{
+			Figures: []experiment.Figure{{
+				Name:     "harder cuts, until writes resume",
+				Observer: fmt.Sprintf("%.0f to %.0f s tuned", slices.Min(seconds), slices.Max(seconds)),
+			}},
+			Conditions: fmt.Sprintf("A longer lease, fencing by hand, or a lost quorum. A scripted failover, no delay; "+
+				"%d of %d runs passed.", all.Passed(), len(all)),
+		},
+		title:     "Network partitions",
+		page:      "docs/explanation/topologies.md#measured-network-partitions",
+		staleness: all.Staleness(),
+	}
 }
 
 // partitionResults has the RPO and RTO of the scenarios that cut two sites apart.
@@ -167,7 +194,7 @@ func TestEveryStaleFigureIsLabeled(t *testing.T) {
 	for name, generate := range (figures{stale}).measurements() {
 		text := generate(t)
 		if name == "headlines" {
-			assert.Equal(t, strings.Count(text, "- **["), strings.Count(text, evidence.PatchChanged.Label()), text)
+			assert.Equal(t, len(linkTargets(text)), strings.Count(text, evidence.PatchChanged.Notice()), text)
 		} else {
 			assert.Contains(t, text, evidence.PatchChanged.Notice(), name)
 		}

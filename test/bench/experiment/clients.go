@@ -92,7 +92,7 @@ A trial ends after %.0f s at the latest. A figure is the median of %d trials, wi
 		lossRoundTrip, partitions, defaultProfile.lease, clientRate, clientLimit.Seconds(), clientTrials),
 }
 
-// runClients records times in seconds by cluster, client settings and kind of event, and by cluster for the leaders.
+// runClients records times in seconds by cluster, client settings and kind of event, and by cluster for the failover.
 func runClients(s *session) {
 	for range clientTrials {
 		for _, cluster := range clientClusters {
@@ -113,7 +113,7 @@ func (cluster clientCluster) measure(s *session) {
 		check(c.command("failover", "--to", "west", "--export-dir", c.exportDir()))
 	}
 	check(c.source.AwaitISR(c.ctx, ledger, remoteObserver))
-	c.add(time.Since(cutAt).Seconds(), cluster.name, "leaders")
+	c.add(time.Since(cutAt).Seconds(), cluster.name, "failover")
 
 	for name, a := range applications {
 		for _, kind := range []eventKind{acknowledged, received} {
@@ -202,6 +202,8 @@ func evaluateClients(d Data) Report {
 	}
 	for _, cluster := range clientClusters {
 		r.chart.groups = append(r.chart.groups, cluster.name)
+		r.notes = append(r.notes, fmt.Sprintf("Time from the cut until the failover had ended (%s): %s s.",
+			cluster.name, spread(1, d.samples(cluster.name, "failover"))))
 		for _, variant := range clientVariants {
 			r.Table.Row(cluster.name, variant.name,
 				spread(1, times(cluster.name, variant.name, acknowledged)),
@@ -213,5 +215,19 @@ func evaluateClients(d Data) Report {
 	r.target(tuned < clientTarget,
 		"with an observer and both settings, applications work within %d s of the cut; slowest trial: %.1f s",
 		clientTarget, tuned)
+
+	outage := func(cluster clientCluster) string {
+		return fmt.Sprintf("%.0f s, and %.0f s by default",
+			slowest(cluster.name, twoSettings.name), slowest(cluster.name, defaults))
+	}
+	r.Headline = Headline{
+		Figures: []Figure{{
+			Name:        "the same, with only two client settings",
+			Observer:    outage(observerInWest),
+			Alternative: "stock, stretched ISR: " + outage(stockLedByEast),
+		}},
+		Conditions: fmt.Sprintf("Default brokers, Java clients, all leaders in the lost site, worst of %d trials.",
+			len(times(observerInWest.name, defaults, received))),
+	}
 	return r
 }

@@ -223,19 +223,26 @@ func (d comparisonData) mirrorMakerWins() string {
 	return "By the medians, MirrorMaker is better in " + strings.Join(wins, "; ") + "."
 }
 
-func (d comparisonData) headline() string {
+func (d comparisonData) headline() Headline {
+	figure := func(name string, value func(via string) string) Figure {
+		return Figure{Name: name, Observer: value(viaObserver), Alternative: viaMirror + ": " + value(viaMirror)}
+	}
 	link := lossRoundTrip.String()
-	copying := fmt.Sprintf("With %d partitions and a round trip of %d ms, the p99 lag is %.0f ms for an observer and "+
-		"%.0f ms for MirrorMaker. At %d MB/s, they add %s and %s ms of CPU time per MB in both sites together.",
-		partitions, lossRoundTrip.Milliseconds(), d.lag(0.99, link, viaObserver), d.lag(0.99, link, viaMirror),
-		copyingRate*recordBytes/1_000_000, spread(0, d.totalCPU(link, viaObserver)), spread(0, d.totalCPU(link, viaMirror)))
+	lag := func(via string) string { return fmt.Sprintf("%.0f ms", d.lag(0.99, link, via)) }
+	cpu := func(via string) string { return spread(0, d.totalCPU(link, via)) + " ms" }
+	outage := func(via string) string {
+		return fmt.Sprintf("%.0f s tuned, %.0f s by default",
+			quantile(1, d.untilWorking(recommended, via)), quantile(1, d.untilWorking(defaults, via)))
+	}
 
-	slowest := func(profile, via string) float64 { return quantile(1, d.untilWorking(profile, via)) }
-	failover := fmt.Sprintf("When the site is cut off, running Java clients work again after %.1f s with tuned timeouts "+
-		"and a lease of %s, and after %.0f s with Kafka's defaults. With MirrorMaker and no fencing, they work after "+
-		"%.1f and %.0f s, which is mostly the same failure detection "+
-		"(worst of %d trials; the controller survives, and a script fails over at once).",
-		slowest(recommended, viaObserver), d.Texts[key(recommended, "lease")], slowest(defaults, viaObserver),
-		slowest(recommended, viaMirror), slowest(defaults, viaMirror), comparisonTrials)
-	return copying + " " + failover
+	return Headline{
+		Figures: []Figure{
+			figure("p99 lag", lag),
+			figure("CPU time per MB, in both sites", cpu),
+			figure("a site is cut off, until clients work", outage),
+		},
+		Conditions: fmt.Sprintf("%d partitions, %d ms away, copied at %d MB/s. The outage is the worst of %d trials; "+
+			"the controller survives, and a script fails over at once. Only the observer fences the old site.",
+			partitions, lossRoundTrip.Milliseconds(), copyingRate*recordBytes/1_000_000, comparisonTrials),
+	}
 }

@@ -233,9 +233,13 @@ func evaluateFetches(d Data) Report {
 	r.Conclusion = strings.Join(conclusions, "\n\n")
 
 	overheads := lo.Map(paces, func(p pace, _ int) float64 { return percentAbove(p.ratio(d, defaultFetches).Mean) })
-	r.Headline = fmt.Sprintf("A nearby observer fetches more often, which costs the leader CPU time. "+
-		"At a round trip of %d ms, it adds up to %.0f %% to the mean latency.",
-		nearbyRoundTrip.Milliseconds(), slices.Max(overheads))
+	r.Headline = Headline{
+		Figures: []Figure{{
+			Name:     fmt.Sprintf("mean latency added by a copy %d ms away", nearbyRoundTrip.Milliseconds()),
+			Observer: fmt.Sprintf("up to %.0f %%", slices.Max(overheads)),
+		}},
+		Conditions: "A nearby observer fetches more often, which costs the leader CPU time.",
+	}
 	return r
 }
 

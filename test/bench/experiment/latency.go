@@ -171,10 +171,15 @@ func evaluateLatency(d Data) Report {
 	r.Conclusion = latencyConclusion(ratios)
 
 	rtt := roundTrips[1]
-	r.Headline = fmt.Sprintf("With two nearby replicas, p50 of `acks=all` is %.2f ms. A third at a round trip of %d ms "+
-		"makes it %.2f ms as an observer, and %.2f ms in the ISR (one 1 kB write in flight).",
-		median(rtt.String(), twoNear), rtt.Milliseconds(), median(rtt.String(), twoNearObserver),
-		median(rtt.String(), stretched))
+	link := rtt.String()
+	r.Headline = Headline{
+		Figures: []Figure{{
+			Name:        fmt.Sprintf("p50 of `acks=all`, with a copy %d ms away", rtt.Milliseconds()),
+			Observer:    fmt.Sprintf("%.2f ms", median(link, twoNearObserver)),
+			Alternative: fmt.Sprintf("no copy: %.2f ms; in the ISR: %.0f ms", median(link, twoNear), median(link, stretched)),
+		}},
+		Conditions: "Two nearby replicas, and one 1 kB write in flight.",
+	}
 	return r
 }
 

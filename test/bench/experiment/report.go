@@ -25,7 +25,7 @@ type Report struct {
 	// Targets are goals for speed, which depend on the machine.
 	Targets []Claim
 	// Headline has the main figures and their conditions, for the README. Only some experiments have one.
-	Headline string
+	Headline Headline
 	// Conclusion sums up the table, for the guides. Only some experiments have one.
 	Conclusion string
 
@@ -33,6 +33,21 @@ type Report struct {
 	chart chart
 	// curves, if set, is drawn instead of chart.
 	curves *curves
+}
+
+// Headline is an experiment's part of the README's table. All text is Markdown.
+type Headline struct {
+	Figures []Figure
+	// Conditions has whole sentences, and goes beneath the table.
+	Conditions string
+}
+
+// Figure is a row of the README's table. Its values include their units.
+type Figure struct {
+	Name     string
+	Observer string
+	// Alternative is the same figure without observers, and says with what instead. It may be empty.
+	Alternative string
 }
 
 // Claim is a statement, and whether the data supports it.

@@ -125,12 +125,18 @@ func evaluateZoneOutage(d Data) Report {
 }
 
 // zoneOutageHeadline quotes the recommended topology, which the README pictures.
-func zoneOutageHeadline(d Data) string {
+func zoneOutageHeadline(d Data) Headline {
 	t := topologies[0]
 	tuned := d.samples(recommended, t.name)
 	untuned := d.samples(defaults, t.name)
 	lost := d.value(recommended, t.name, "missing") + d.value(defaults, t.name, "missing")
-	return fmt.Sprintf("When %d zones of the pictured layout freeze, writes resume after %s s with tuned timeouts "+
-		"and %s s with Kafka's defaults; %.0f acknowledged records were lost (worst of %d trials, one partition, no delay).",
-		t.tolerated(), formatRTO(quantile(1, tuned)), formatRTO(quantile(1, untuned)), lost, len(tuned))
+
+	return Headline{
+		Figures: []Figure{{
+			Name:     fmt.Sprintf("%d zones freeze, until writes resume", t.tolerated()),
+			Observer: fmt.Sprintf("%s s tuned, %s s by default", formatRTO(quantile(1, tuned)), formatRTO(quantile(1, untuned))),
+		}},
+		Conditions: fmt.Sprintf("The pictured layout, one partition, no delay, worst of %d trials. "+
+			"%.0f acknowledged records were lost.", len(tuned), lost),
+	}
 }
