@@ -76,10 +76,10 @@ Compile and linkage errors do not count. The tests run in process, without a clu
 is tested, not that every branch is.`
 
 func (m Mutation) describe(page *report.Page) {
-	outcomes := lo.CountValuesBy(m.Results, func(r MutantResult) MutantOutcome { return r.Outcome })
+	outcomes := lo.GroupBy(m.Results, func(r MutantResult) MutantOutcome { return r.Outcome })
 	hooks := lo.UniqBy(m.Results, func(r MutantResult) string { return r.Hook })
 	page.Textf("**%d of %d mutants killed**, %d not run. Each of the patch's %d hooks has a mutant; a test enforces that.",
-		outcomes[Killed], len(m.Results), outcomes[NotRun], len(hooks))
+		len(outcomes[Killed]), len(m.Results), len(outcomes[NotRun]), len(hooks))
 	page.Text(mutationMethod)
 
 	table := report.NewTable("hook", "release", "mutation", "test", "result", "date (UTC)")

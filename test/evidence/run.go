@@ -104,11 +104,10 @@ func Store(root string, h history.History) (Run, error) {
 
 // WriteFile atomically writes a file, and creates its directory.
 func WriteFile(path string, data []byte) error {
-	err := os.MkdirAll(filepath.Dir(path), 0o755)
-	if err == nil {
-		err = renameio.WriteFile(path, data, 0o644)
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return fmt.Errorf("directory for evidence: %w", err)
 	}
-	if err != nil {
+	if err := renameio.WriteFile(path, data, 0o644); err != nil {
 		return fmt.Errorf("write evidence: %w", err)
 	}
 	return nil
@@ -159,13 +158,15 @@ func readResults(dir string) (map[string]Run, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return runs, nil
 	}
-	if err == nil {
-		data, err = zstd.DecodeTo(nil, data)
-	}
-	if err == nil {
-		err = json.Unmarshal(data, &runs)
-	}
 	if err != nil {
+		return nil, err
+	}
+
+	text, err := zstd.DecodeTo(nil, data)
+	if err != nil {
+		return nil, fmt.Errorf("decompress %s: %w", path, err)
+	}
+	if err := json.Unmarshal(text, &runs); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return runs, nil

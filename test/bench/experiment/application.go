@@ -64,7 +64,11 @@ func (c *linkedSites) startApplication(name string, beside int32, settings map[s
 }
 
 func prefixed(prefix string, settings map[string]string) map[string]string {
-	return lo.MapKeys(settings, func(_, name string) string { return prefix + name })
+	renamed := map[string]string{}
+	for name, value := range settings {
+		renamed[prefix+name] = value
+	}
+	return renamed
 }
 
 // configure changes some settings, upon which the application replaces its clients.

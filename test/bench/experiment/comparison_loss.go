@@ -119,7 +119,7 @@ func (c *twoCopies) startApplications() map[string]*application {
 func (c *twoCopies) writeHistory(topic string) {
 	client := newClient(c.source, kgo.Dialer(c.source.DialLocally), kgo.ProducerBatchMaxBytes(batchBytes))
 	defer client.Close()
-	c.writeEvenly(client, topic, lo.RangeWithSteps[int64](-1, -1-historyRecords, -1))
+	c.writeEvenly(client, topic, lo.RangeFrom[int64](-historyRecords, historyRecords))
 
 	admin := kadm.NewClient(client)
 	check(admin.CommitAllOffsets(c.ctx, topic, must(admin.ListEndOffsets(c.ctx, topic)).Offsets()))

@@ -2,7 +2,6 @@ package experiment
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 	"time"
@@ -44,7 +43,10 @@ func (d comparisonData) totalCPU(link, replicator string) []float64 {
 
 // untilWorking returns, for each trial, the seconds until an application both writes and reads.
 func (d comparisonData) untilWorking(profile, replicator string) []float64 {
-	return lo.ZipBy2(d.samples(profile, replicator, "producer"), d.samples(profile, replicator, "group"), math.Max)
+	reading := d.samples(profile, replicator, "group")
+	return lo.Map(d.samples(profile, replicator, "producer"), func(writing float64, trial int) float64 {
+		return max(writing, reading[trial])
+	})
 }
 
 // inAllProfiles returns the samples of a site's loss, whatever the profile.
@@ -119,7 +121,10 @@ func (d comparisonData) evaluateSiteLoss(r *Report) {
 		for _, via := range replicators {
 			figure := func(name string) string { return spread(1, d.samples(p.name, via, name)) }
 			count := func(name string) string { return spread(0, d.samples(p.name, via, name)) }
-			fenced := lo.Ternary(via == viaObserver, ", lease of "+d.Texts[key(p.name, "lease")], ", no fencing")
+			fenced := ", no fencing"
+			if via == viaObserver {
+				fenced = ", lease of " + d.Texts[key(p.name, "lease")]
+			}
 
 			loss.Row(p.name, via+fenced, figure("producer"), figure("group"),
 				count("lost"), count("duplicated"), count("skipped by the group"), count("skipped by the reader"))
@@ -211,7 +216,10 @@ func (d comparisonData) mirrorMakerWins() string {
 
 	toSecondTopic := func(name string) func(condition, via string) []float64 {
 		return func(condition, via string) []float64 {
-			return d.samples(condition, lo.Ternary(via == viaMirror, viaSecondTopic, via), name)
+			if via == viaMirror {
+				via = viaSecondTopic
+			}
+			return d.samples(condition, via, name)
 		}
 	}
 	compare("the bytes of a failback to a second topic", timeouts, 0.5, toSecondTopic("failback MB"))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"gonum.org/v1/gonum/stat"
 
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/bench/paired"
@@ -35,7 +36,12 @@ type fetchSetting struct {
 	wait time.Duration
 }
 
-func (f fetchSetting) name() string { return lo.Ternary(f.wait == 0, "default", f.wait.String()) }
+func (f fetchSetting) name() string {
+	if f.wait == 0 {
+		return "default"
+	}
+	return f.wait.String()
+}
 
 // pace is a load with one write in flight.
 type pace struct {
@@ -170,7 +176,11 @@ func (l *fetchLab) writeFor(d time.Duration, topic string, pause time.Duration) 
 func (l *fetchLab) runOnly(topic string) {
 	for _, f := range fetchSettings {
 		node := l.cluster.Node(f.broker)
-		check(lo.Ternary(f.name() == topic, node.Resume, node.Pause)())
+		if f.name() == topic {
+			check(node.Resume())
+		} else {
+			check(node.Pause())
+		}
 	}
 
 	longestWait := fetchSettings[len(fetchSettings)-1].wait
@@ -181,7 +191,7 @@ func (l *fetchLab) measureRound(topic string) {
 	l.runOnly(topic)
 	for _, p := range paces {
 		latencies := lo.Times(p.writes, func(int) float64 { return l.write(topic, p.pause) })
-		l.add(lo.Mean(latencies), p.name, topic, "latency")
+		l.add(stat.Mean(latencies, nil), p.name, topic, "latency")
 	}
 }
 
@@ -250,7 +260,7 @@ func (p pace) ratio(d Data, f fetchSetting) paired.Ratio {
 
 // evaluatePace adds the rows, the curve and the claims of one load, and returns its conclusion.
 func evaluatePace(r *Report, d Data, p pace) string {
-	mean := func(topic, name string) string { return decimals(2, lo.Mean(d.samples(p.name, topic, name))) }
+	mean := func(topic, name string) string { return decimals(2, stat.Mean(d.samples(p.name, topic, name), nil)) }
 	lag := func(q float64, f fetchSetting) float64 { return quantile(q, d.samples(p.name, f.name(), "lag")) }
 
 	r.Table.Row(p.name, "no observer", mean(noObserver, "latency"), "", "", "", "")

@@ -195,11 +195,11 @@ func compare(samples, baseline []float64) paired.Ratio {
 func latencyConclusion(ratios []paired.Ratio) string {
 	met := lo.CountBy(ratios, func(r paired.Ratio) bool { return r.High <= latencyMargin })
 	missed := lo.CountBy(ratios, func(r paired.Ratio) bool { return r.Low > latencyMargin })
-	worst := lo.MaxBy(ratios, func(a, b paired.Ratio) bool { return a.Mean > b.Mean })
+	worst := quantile(1, lo.Map(ratios, func(r paired.Ratio, _ int) float64 { return r.Mean }))
 	return fmt.Sprintf("**The target of at most %.0f %% overhead is met in %d of %d comparisons**, by the whole "+
 		"confidence interval. It is clearly missed in %d, and %d are inconclusive. "+
 		"The largest overhead in this table is %.0f %%.",
-		100*(latencyMargin-1), met, len(ratios), missed, len(ratios)-met-missed, 100*(worst.Mean-1))
+		100*(latencyMargin-1), met, len(ratios), missed, len(ratios)-met-missed, 100*(worst-1))
 }
 
 func blockMeans(samples []float64) (means []float64) {

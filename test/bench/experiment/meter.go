@@ -2,6 +2,7 @@ package experiment
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
@@ -14,7 +15,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"observer-patch/internal/cluster/kafka/recordbatch"
@@ -55,7 +55,7 @@ func (m *lagMeter) lags() (lags []float64) {
 		copied := m.copies[i].arrivals()
 		for number, appended := range leader.arrivals() {
 			if m.ended.Sub(appended) >= lagGrace {
-				lag := lo.ValueOr(copied, number, m.ended).Sub(appended)
+				lag := cmp.Or(copied[number], m.ended).Sub(appended)
 				lags = append(lags, math.Round(lag.Seconds()*1e4)/10)
 			}
 		}
