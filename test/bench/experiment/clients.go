@@ -184,50 +184,76 @@ func (c *linkedSites) awaitWithinLimit(a *application, kind eventKind, cutAt tim
 	return took
 }
 
-func evaluateClients(d Data) Report {
-	times := func(cluster, variant string, kind eventKind) []float64 {
-		return d.samples(cluster, variant, string(kind))
-	}
-	slowest := func(cluster, variant string) float64 {
-		return quantile(1, slices.Concat(times(cluster, variant, acknowledged), times(cluster, variant, received)))
-	}
+// clientData reads the samples of the experiment, in seconds.
+type clientData struct{ Data }
 
-	r := Report{
-		Table: report.NewTable("cluster", "clients", "cut until writes work (s)", "until reads work (s)"),
-		chart: chart{unit: "slowest trial (s)", value: slowest},
-		notes: []string{"Both settings: `" + d.Texts[twoSettings.name] + "`"},
+// slowest returns the longest time that an application needed to write or to read.
+func (d clientData) slowest(cluster, variant string) float64 {
+	writing := d.samples(cluster, variant, string(acknowledged))
+	reading := d.samples(cluster, variant, string(received))
+	return quantile(1, slices.Concat(writing, reading))
+}
+
+// formatClientTime marks the time of a trial that reached clientLimit as a lower bound.
+func formatClientTime(seconds float64) string {
+	if seconds >= clientLimit.Seconds() {
+		return fmt.Sprint("over ", clientLimit.Seconds())
 	}
-	for _, variant := range clientVariants {
-		r.chart.series = append(r.chart.series, variant.name)
+	return decimals(0, seconds)
+}
+
+func evaluateClients(data Data) Report {
+	d := clientData{data}
+	r := Report{
+		Table:    report.NewTable("cluster", "clients", "cut until writes work (s)", "until reads work (s)"),
+		Headline: d.headline(),
+		chart:    d.chart(),
+		notes:    []string{"Both settings: `" + d.Texts[twoSettings.name] + "`"},
 	}
 	for _, cluster := range clientClusters {
-		r.chart.groups = append(r.chart.groups, cluster.name)
 		r.notes = append(r.notes, fmt.Sprintf("Time from the cut until the failover had ended (%s): %s s.",
-			cluster.name, spread(1, d.samples(cluster.name, "failover"))))
+			cluster.name, spread(0, d.samples(cluster.name, "failover"))))
+
 		for _, variant := range clientVariants {
-			r.Table.Row(cluster.name, variant.name,
-				spread(1, times(cluster.name, variant.name, acknowledged)),
-				spread(1, times(cluster.name, variant.name, received)))
+			cell := func(kind eventKind) string {
+				return spreadAs(formatClientTime, d.samples(cluster.name, variant.name, string(kind)))
+			}
+			r.Table.Row(cluster.name, variant.name, cell(acknowledged), cell(received))
 		}
 	}
 
-	tuned := slowest(observerInWest.name, twoSettings.name)
-	r.target(tuned < clientTarget,
+	slowest := d.slowest(observerInWest.name, twoSettings.name)
+	r.target(slowest < clientTarget,
 		"with an observer and both settings, applications work within %d s of the cut; slowest trial: %.1f s",
-		clientTarget, tuned)
+		clientTarget, slowest)
+	return r
+}
 
-	outage := func(cluster clientCluster) string {
-		return fmt.Sprintf("%.0f s, and %.0f s by default",
-			slowest(cluster.name, twoSettings.name), slowest(cluster.name, defaults))
+func (d clientData) chart() chart {
+	c := chart{unit: "slowest trial (s)", value: d.slowest, label: formatClientTime}
+	for _, cluster := range clientClusters {
+		c.groups = append(c.groups, cluster.name)
 	}
-	r.Headline = Headline{
+	for _, variant := range clientVariants {
+		c.series = append(c.series, variant.name)
+	}
+	return c
+}
+
+func (d clientData) headline() Headline {
+	outage := func(cluster clientCluster) string {
+		return fmt.Sprintf("%s s with them, %s s without",
+			formatClientTime(d.slowest(cluster.name, twoSettings.name)),
+			formatClientTime(d.slowest(cluster.name, defaults)))
+	}
+
+	return Headline{
 		Figures: []Figure{{
 			Name:        "the same, with only two client settings",
 			Observer:    outage(observerInWest),
 			Alternative: "stock, stretched ISR: " + outage(stockLedByEast),
 		}},
 		Conditions: fmt.Sprintf("Default brokers, Java clients, all leaders in the lost site, worst of %d trials.",
-			len(times(observerInWest.name, defaults, received))),
+			len(d.samples(observerInWest.name, "failover"))),
 	}
-	return r
 }

@@ -56,16 +56,6 @@ func (d comparisonData) inAllProfiles(replicator, name string) []float64 {
 
 func halfOf(rtt time.Duration) float64 { return rtt.Seconds() * 500 }
 
-// spread formats the median of some trials, and their range unless they agree.
-func spread(digits int, trials []float64) string {
-	lowest := decimals(digits, quantile(0, trials))
-	highest := decimals(digits, quantile(1, trials))
-	if lowest == highest {
-		return lowest
-	}
-	return fmt.Sprintf("%s (%s to %s)", decimals(digits, quantile(0.5, trials)), lowest, highest)
-}
-
 func evaluateComparison(data Data) Report {
 	d := comparisonData{data}
 	r := Report{chart: d.lagChart(), Headline: d.headline(), Conclusion: d.mirrorMakerWins()}

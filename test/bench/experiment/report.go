@@ -188,6 +188,21 @@ func quantile(p float64, samples []float64) float64 {
 
 func decimals(n int, value float64) string { return strconv.FormatFloat(value, 'f', n, 64) }
 
+// spread is [spreadAs] with a number of decimals.
+func spread(digits int, trials []float64) string {
+	return spreadAs(func(value float64) string { return decimals(digits, value) }, trials)
+}
+
+// spreadAs formats the median of some trials, and their range unless they agree.
+func spreadAs(format func(float64) string, trials []float64) string {
+	lowest := format(quantile(0, trials))
+	highest := format(quantile(1, trials))
+	if lowest == highest {
+		return lowest
+	}
+	return fmt.Sprintf("%s (%s to %s)", format(quantile(0.5, trials)), lowest, highest)
+}
+
 // properties returns sorted key=value pairs.
 func properties(settings map[string]string) (pairs []string) {
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
