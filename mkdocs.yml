@@ -19,7 +19,7 @@ markdown_extensions:
   - tables
   - sane_lists # without it, the steps of a procedure restart at 1 after each code block
   - pymdownx.superfences
-  - pymdownx.highlight
+  - pymdownx.highlight: {pygments_lang_class: true} # site.css tells commands from their output
   - pymdownx.quotes: {callouts: true} # renders GitHub's "> [!WARNING]" as a box
 validation:
   links: {not_found: warn, anchors: warn, absolute_links: warn, unrecognized_links: warn}

@@ -106,7 +106,7 @@ const statusScreens = "internal/cli/clustercmd/testdata/status"
 func statusScreen(t *testing.T, situation string) string {
 	_, screen, found := strings.Cut(readText(t, filepath.Join(statusScreens, situation+".txt")), "---\n")
 	require.True(t, found)
-	return simulatedLabel + report.Code("", "$ observer-patch status\n"+screen)
+	return simulatedLabel + report.Code("console", "$ observer-patch status\n"+screen)
 }
 
 // These labels tell the reader what a transcript was recorded on.
@@ -117,12 +117,12 @@ const (
 
 // clusterTranscript quotes a command that the TestGuide tests of package clustercmd have run.
 func clusterTranscript(t *testing.T, name string) string {
-	return simulatedLabel + report.Code("", readText(t, "internal/cli/clustercmd/testdata/guide/"+name+".txt"))
+	return simulatedLabel + report.Code("console", readText(t, "internal/cli/clustercmd/testdata/guide/"+name+".txt"))
 }
 
 // deployTranscript quotes a command that the TestGuide test of package deploycmd has run.
 func deployTranscript(t *testing.T, name string) string {
-	return fixtureLabel + report.Code("", readText(t, "internal/cli/deploycmd/testdata/guide/"+name+".txt"))
+	return fixtureLabel + report.Code("console", readText(t, "internal/cli/deploycmd/testdata/guide/"+name+".txt"))
 }
 
 // commandOutput runs a command that writes no file, and needs nothing but Maven.
@@ -131,14 +131,14 @@ func commandOutput(line string) generator {
 		tier.Full(t)
 		result := clitest.RunContext(t.Context(), strings.Fields(line)...)
 		require.Zero(t, result.Code, result.Stderr)
-		return report.Code("", "$ observer-patch "+line+"\n"+result.Stdout)
+		return report.Code("console", "$ observer-patch "+line+"\n"+result.Stdout)
 	}
 }
 
 // recording quotes a run by hand whose output differs from run to run. The file's first line says what it ran on.
 func recording(t *testing.T, name string) string {
 	conditions, screen, _ := strings.Cut(readText(t, "test/docs/testdata/"+name+".txt"), "\n")
-	return "*" + conditions + "*\n\n" + report.Code("", screen)
+	return "*" + conditions + "*\n\n" + report.Code("console", screen)
 }
 
 // recipeMistake is what 'release' prints for the example of docs/how-to/recipe.md with a misspelled key.
@@ -152,7 +152,7 @@ func recipeMistake(t *testing.T) string {
 	env := quietEnv()
 	env.Err = &screen
 	require.NotZero(t, cli.Execute(t.Context(), env, cli.Commands, []string{"release", "--file", file, "--no-push"}))
-	return report.Code("", strings.ReplaceAll(screen.String(), dir+"/", ""))
+	return report.Code("console", strings.ReplaceAll(screen.String(), dir+"/", ""))
 }
 
 // The help command finds a page by its file name, so two pages with the same name would hide each other.

@@ -130,7 +130,7 @@ func applyOutput(t *testing.T) string {
 
 	stages, _, _ := strings.Cut(screen.String(), "\n\n") // what follows says that nothing was written
 	recording := readText(t, "test/docs/testdata/apply-gradle.txt")
-	return report.Code("", "$ observer-patch apply --version "+kraftRelease+"\n"+stages+"\n"+recording)
+	return report.Code("console", "$ observer-patch apply --version "+kraftRelease+"\n"+stages+"\n"+recording)
 }
 
 func TestPatchesReadmeLinksEveryFile(t *testing.T) {

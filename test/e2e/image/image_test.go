@@ -160,7 +160,7 @@ func runDocExample(t *testing.T, registry, page, section string) string {
 	require.NoError(t, err)
 	_, rest, ok := strings.Cut(string(text), "# "+section+"\n")
 	require.True(t, ok, section)
-	_, rest, ok = strings.Cut(rest, "```\n")
+	_, rest, ok = strings.Cut(rest, "```sh\n")
 	require.True(t, ok, section)
 	example, _, ok := strings.Cut(rest, "```\n")
 	require.True(t, ok, section)
