@@ -81,7 +81,7 @@ func TestGuideMavenMirror(t *testing.T) {
 
 	out, err = runIn(t, home, append(env, "MIRROR_PASSWORD=expired"), "sh", "-ec", commands)
 	require.Error(t, err, out)
-	assert.Regexp(t, `\b401\b|No plugin found for prefix 'dependency'`, out)
+	assert.Regexp(t, `\b401\b`, out)
 	assert.NotContains(t, out, "expired")
 
 	out, err = runIn(t, home, append(env, "MIRROR_PASSWORD=s3cret"), "sh", "-ec", commands)
