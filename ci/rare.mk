@@ -59,7 +59,7 @@ lab: build build-lab
 soak: build build-lab
 	ci/soak $(TOOL) "$(EVIDENCE)" $(VERSION) $(or $(MINUTES),120) $(or $(SEED),1)
 
-## experiment: NAME=comparison, latency, fetches, failover, topologies, mirrormaker, exactly-once or replication; writes evidence/
+## experiment: NAME=comparison, clients, latency, fetches, failover, topologies, mirrormaker, exactly-once or replication; writes evidence/
 experiment: experiment-$(or $(NAME),name-is-missing)
 
 experiment-%: build build-lab

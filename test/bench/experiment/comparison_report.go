@@ -20,6 +20,10 @@ const (
 	applicationsLimit = 15
 )
 
+const gapNote = "**The observer's figure for a reader with its own offsets needs the offset gap**, which is off by " +
+	"default. These trials had one. Without it, such a reader skips records, and the group is rewound, which can add " +
+	"duplicates."
+
 // comparisonData reads the samples of the comparison.
 type comparisonData struct{ Data }
 
@@ -58,7 +62,7 @@ func halfOf(rtt time.Duration) float64 { return rtt.Seconds() * 500 }
 
 func evaluateComparison(data Data) Report {
 	d := comparisonData{data}
-	r := Report{chart: d.lagChart(), Headline: d.headline(), Conclusion: d.mirrorMakerWins()}
+	r := Report{chart: d.lagChart(), Headline: d.headline(), Conclusion: d.mirrorMakerWins() + " " + gapNote}
 	d.evaluateCopying(&r)
 	d.evaluateSiteLoss(&r)
 
