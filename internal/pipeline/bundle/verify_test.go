@@ -37,7 +37,7 @@ func TestBundleIsReproducible(t *testing.T) {
 func TestCompareDetectsForgedFiles(t *testing.T) {
 	tier.Full(t)
 	s, b := buildBundle(t)
-	require.Len(t, b.Files, 10)
+	require.Len(t, b.Files, 11)
 	genuine := b.Files
 	forged := func(name string, content []byte) error {
 		b.Files = map[string][]byte{name: content}
