@@ -103,9 +103,11 @@ func (f figures) headlines(t *testing.T) string {
 	var notes []string
 	for i, part := range parts {
 		for _, figure := range part.Figures {
-			table.Row(fmt.Sprintf("%s <sup>%d</sup>", figure.Name, i+1), figure.Observer, figure.Alternative)
+			table.Row(fmt.Sprintf("%s&nbsp;<sup>%d</sup>", figure.Name, i+1), figure.Observer, figure.Alternative)
 		}
-		note := fmt.Sprintf("%d. %s. %s %s", i+1, report.Link(part.title, part.page), part.Conditions, part.staleness.Notice())
+
+		link := report.Link(part.title, part.page)
+		note := fmt.Sprintf("%d. %s. %s %s", i+1, link, part.Conditions, part.staleness.Notice())
 		notes = append(notes, strings.TrimSpace(note))
 	}
 
@@ -129,7 +131,7 @@ func (f figures) cutLinkHeadline(t *testing.T) headline {
 	return headline{
 		Headline: experiment.Headline{
 			Figures: []experiment.Figure{{
-				Name:     "harder cuts, until writes resume",
+				Name:     "other network partitions, until writes resume",
 				Observer: fmt.Sprintf("%.0f to %.0f s tuned", slices.Min(seconds), slices.Max(seconds)),
 			}},
 			Conditions: fmt.Sprintf("A longer lease, fencing by hand, or a lost quorum. A scripted failover, no delay; "+

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dustin/go-humanize"
 	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -113,8 +114,10 @@ func TestEveryHookAndClassIsInOneLayer(t *testing.T) {
 }
 
 func patchSize(t *testing.T, profile release.Profile) string {
-	addedLines := func(version string) int { return planOf(t, version, profile).Tree.Summary().Inserted }
-	return fmt.Sprintf("%d lines to Kafka %s, and %d to %s with ZooKeeper",
+	addedLines := func(version string) string {
+		return humanize.Comma(int64(planOf(t, version, profile).Tree.Summary().Inserted))
+	}
+	return fmt.Sprintf("%s lines to Kafka %s, and %s to %s with ZooKeeper",
 		addedLines(kraftRelease), kraftRelease, addedLines(zooKeeperRelease), zooKeeperRelease)
 }
 
