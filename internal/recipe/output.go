@@ -17,6 +17,16 @@ func checkOutsideBundle(bundle, out string) error {
 	return nil
 }
 
+// checkNoInput refuses an output file that would replace one of the inputs.
+func checkNoInput(out string, inputs ...string) error {
+	for _, input := range inputs {
+		if resolved(input) == resolved(out) {
+			return errkind.Invalid.Errorf("--out %s is the input %s; name another file", out, input)
+		}
+	}
+	return nil
+}
+
 // resolved returns the absolute path of dir, without symbolic links in the part of it that exists.
 func resolved(dir string) string {
 	if absolute, err := filepath.Abs(dir); err == nil {

@@ -101,6 +101,9 @@ func (p *Packager) Image(ctx context.Context, b *bundle.Bundle, want Image, l Li
 		if err := cmp.Or(checkOutsideBundle(b.Dir, want.Out), image.CheckOutput(want.Out)); err != nil {
 			return nil, err
 		}
+		if err := checkNoInput(want.Out, want.Base, want.Tarball, want.SHA512); err != nil {
+			return nil, err
+		}
 	}
 
 	temp, err := os.MkdirTemp("", "observer-patch-image-")

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"slices"
 
+	"observer-patch/internal/errkind"
 	"observer-patch/internal/patch"
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/pipeline"
@@ -18,11 +19,18 @@ type Repair struct {
 	Proposal *anchor.Proposal
 }
 
-// ProposeRepairs explains each anchor that does not match in some of the targets, which must be of one release.
+// ProposeRepairs explains each anchor that does not match in some of the targets. Targets of several releases are an
+// [errkind.Invalid] error.
 func ProposeRepairs(ctx context.Context, p *pipeline.Pipeline, targets []release.Target) ([]Repair, error) {
+	first := targets[0].Release
+	last := targets[len(targets)-1].Release
+	if !first.Version.Equal(last.Version) {
+		return nil, errkind.Invalid.Errorf("expected one release, but the selection runs from %s to %s", first, last)
+	}
+
 	repairing := *p
 	repairing.Repair = true // the code may have moved to any module of the broker
-	tree, err := repairing.Sources(ctx, targets[0].Release)
+	tree, err := repairing.Sources(ctx, first)
 	if err != nil {
 		return nil, err
 	}

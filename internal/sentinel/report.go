@@ -41,7 +41,7 @@ func StepsUntil(last Step) ([]Step, error) {
 	all := []Step{Source, Check, Generate, Build, Proof, Outputs, Whole}
 	position := slices.Index(all, last)
 	if position < 1 { // fetching the sources alone shows nothing about the patch
-		return nil, errkind.Invalid.Errorf("step %q: expected one of %s", last, stepNames(all[1:]))
+		return nil, errkind.Invalid.Errorf("--until %q: expected one of %s", last, stepNames(all[1:]))
 	}
 	return all[:position+1], nil
 }

@@ -77,13 +77,13 @@ func NewFailover(env *cmdutil.Env) *cobra.Command {
 		Use:   "failover (--to RACK | --elect-only) [TOPIC]...",
 		Short: "Restore writes in other racks after the loss of a site",
 		Long: `Restore writes after the loss of a site, by electing leaders in the racks that you name with --to. This
-applies to all affected topics, or only to the topics that you name. The command shows its plan, asks once, and then:
+applies to all affected topics, or only to the topics that you name. The command shows its plan, and waits for the old
+leaders' leases to expire, unless you add --fenced. It asks once, and then:
 
-  1. waits for the old leaders' leases to expire, unless you add --fenced;
-  2. makes all other brokers observers, until you switch back;
-  3. relaxes min.insync.replicas and observer.max.lag.ms where necessary;
-  4. elects the most up-to-date replicas, and ends hanging transactions;
-  5. rewinds the consumer groups of the topics that get no offset gap.
+  1. makes all other brokers observers, until you switch back;
+  2. relaxes min.insync.replicas and observer.max.lag.ms where necessary;
+  3. elects the most up-to-date replicas, and ends hanging transactions;
+  4. rewinds the consumer groups of the topics that get no offset gap.
 
 New records reuse the offsets of lost ones, so a reader that stores its own offsets may skip records. A topic's owner
 can prevent that with an offset gap: beforehand with 'observer-patch policy', or now with --offset-gap. A gap stops some
@@ -110,6 +110,9 @@ and the ACLs of 'observer-patch status'.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if electOnly && len(racks) > 0 {
 				return errkind.Invalid.Errorf("--elect-only changes no site; leave --to out")
+			}
+			if electOnly && rehearsal.always {
+				return errkind.Invalid.Errorf("--elect-only has no rehearsal; use --dry-run to see its plan")
 			}
 			if len(racks) == 0 && !electOnly {
 				return errkind.Invalid.Wrap(

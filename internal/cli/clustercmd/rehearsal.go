@@ -37,7 +37,7 @@ func addAcceptFlag(cmd *cobra.Command, names *[]string) {
 
 // validate rejects the rehearsal flags outside a rehearsal, where they would be silently ignored.
 func (r *rehearsalFlags) validate(mayRehearse bool) error {
-	used := r.always || len(r.accept)+len(r.ignoreTopics)+len(r.controllerRacks) > 0
+	used := len(r.accept)+len(r.ignoreTopics)+len(r.controllerRacks) > 0
 	if used && !mayRehearse {
 		return errkind.Invalid.Errorf("--accept, --ignore-topic and --controller-rack are only for a rehearsal, " +
 			"which takes --to and --rehearse")

@@ -41,31 +41,25 @@ type explainOptions struct {
 func newExplainCommand(env *cmdutil.Env) *cobra.Command {
 	var o explainOptions
 	cmd := &cobra.Command{
-		Use:   "explain --version V",
+		Use:   "explain VERSION",
 		Short: "Show, for each broken anchor, what upstream changed around it",
 		Long: `For each anchor that does not match exactly once, show what happened to it since the last release in which it
 matched, how upstream changed the enclosing method, and the likely new anchor, in any broker module.
 Nothing is written.
 
 The release does not have to be in versions.yaml. For a branch, name its checkout with --dir.`,
-		Example: `  observer-patch anchors explain --version 4.4.0
-  observer-patch anchors explain --version 4.3.1 --dir TREE`,
-		Args: cobra.NoArgs,
+		Example: `  observer-patch anchors explain 4.4.0
+  observer-patch anchors explain 4.3.1 --dir TREE`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context(), env) },
 	}
 
-	f := cmd.Flags()
-	o.sel.AddFlags(f)
-	o.src.AddFlags(f)
+	o.sel.AddFlagsAndArgs(cmd)
+	o.src.AddFlags(cmd.Flags())
 	o.format.AddFlag(cmd)
 	return cmd
 }
 
 func (o *explainOptions) run(ctx context.Context, env *cmdutil.Env) error {
-	if len(o.sel.Versions) != 1 {
-		return errkind.Invalid.Errorf("expected --version with one release")
-	}
-
 	p, targets, err := o.src.Open(env, &o.sel)
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -59,12 +60,23 @@ else failed.`,
   observer-patch sentinel discover --ref trunk        # the next release`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			steps, err := sentinel.StepsUntil(s.until)
+			if err != nil {
+				return err
+			}
+			if s.requireLocked && !slices.Contains(steps, sentinel.Outputs) {
+				return errkind.Invalid.Errorf("--require-locked has no effect with --until %s; remove one of them", s.until)
+			}
+			if jobs < 0 {
+				return errkind.Invalid.Errorf("--jobs %d: expected 1 or more", jobs)
+			}
+
 			if add {
 				if err := s.addInputs(cmd.Context(), env, sel.Versions); err != nil {
 					return err
 				}
 			}
-			return s.runMatrix(cmd.Context(), env, sel, shard, jobs)
+			return s.runMatrix(cmd.Context(), env, sel, steps, shard, jobs)
 		},
 	}
 
@@ -102,23 +114,22 @@ func (s *sentinelOptions) addInputs(ctx context.Context, env *cmdutil.Env, versi
 
 // runMatrix checks the selected targets of versions.yaml.
 func (s *sentinelOptions) runMatrix(
-	ctx context.Context, env *cmdutil.Env, sel cmdutil.TargetFlags, shard string, jobs int,
+	ctx context.Context, env *cmdutil.Env, sel cmdutil.TargetFlags, steps []sentinel.Step, shard string, jobs int,
 ) error {
-	steps, err := sentinel.StepsUntil(s.until)
-	if err != nil {
-		return err
-	}
-	if s.requireLocked && !slices.Contains(steps, sentinel.Outputs) {
-		return errkind.Invalid.Errorf("--require-locked has no effect with --until %s; remove one of them", s.until)
-	}
-
-	p, targets, err := s.src.Open(env, &sel)
+	p, selected, err := s.src.Open(env, &sel)
 	if err != nil {
 		return err
 	}
 
-	targets, err = sentinel.Shard(targets, shard)
+	targets, err := sentinel.Shard(selected, shard)
 	if err != nil {
+		return err
+	}
+	if len(targets) == 0 {
+		return errkind.Invalid.Errorf("--shard %s selects none of the %s; use fewer shards",
+			shard, textutil.Count(len(selected), "target"))
+	}
+	if err := s.createOut(); err != nil {
 		return err
 	}
 
@@ -128,7 +139,7 @@ func (s *sentinelOptions) runMatrix(
 	if c.Outputs, err = bundle.ReadOutputs(env.Data); err != nil {
 		return err
 	}
-	if jobs <= 0 {
+	if jobs == 0 {
 		jobs = sentinel.DefaultJobs(steps)
 	}
 
@@ -151,6 +162,14 @@ func (s *sentinelOptions) runMatrix(
 		return err
 	}
 	return r.Err()
+}
+
+// createOut creates the directory of the report in advance, because a run can take hours.
+func (s *sentinelOptions) createOut() error {
+	if err := os.MkdirAll(s.out, 0o755); err != nil {
+		return errkind.Invalid.Errorf("--out: %w; name another directory", err)
+	}
+	return nil
 }
 
 // report writes the report's files and prints it.

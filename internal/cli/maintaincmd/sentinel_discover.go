@@ -23,10 +23,10 @@ func newDiscoverCommand(env *cmdutil.Env) *cobra.Command {
 		Use:   "discover",
 		Short: "Check whether the patch applies to new releases and branches of upstream",
 		Long: `Find releases on Maven that are not in versions.yaml, and try the newest hooks on each. The report shows
-whether the patch applies, which anchors drifted, and the entries for versions.yaml and versions.lock. With
+whether the patch applies, which anchors drifted, and the entry for versions.yaml. With
 --ref, try an unreleased branch or tag.
 
-Branches are checked but not built, because there are no published jars to compile against. The exit codes
+A --ref is checked but not built, because there are no published jars to compile against. The exit codes
 are those of 'sentinel', and 1 if a release cannot be tried.`,
 		Example: `  observer-patch sentinel discover
   observer-patch sentinel discover --until proof
@@ -50,9 +50,17 @@ func (d *discoverOptions) run(ctx context.Context, env *cmdutil.Env) error {
 	if err != nil {
 		return err
 	}
-	if d.add && (env.DataDir == "" || !slices.Contains(steps, sentinel.Proof)) {
+
+	canAdd := env.DataDir != "" && slices.Contains(steps, sentinel.Proof)
+	if d.add && !canAdd {
 		return errkind.Invalid.Errorf(
 			"--add writes releases that were proven into the directory of --data: it needs --data . and --until proof")
+	}
+	if d.add && len(d.refs) > 0 {
+		return errkind.Invalid.Errorf("--add has no effect with --ref, which is never built; remove one of them")
+	}
+	if err := d.createOut(); err != nil {
+		return err
 	}
 
 	p, err := d.src.NewPipeline(env)

@@ -148,6 +148,9 @@ func withLoginHint(err error) error {
 // reference. Local images are copied into temp, which must outlive the result. A blob that does not match its digest
 // is an [errkind.Integrity] error.
 func Open(ctx context.Context, ref string, r Registry, temp string) (*Base, error) {
+	namesArchive := strings.HasSuffix(ref, ".tar") && !strings.Contains(ref, ":")
+	namesFile := filepath.IsAbs(ref) || strings.HasPrefix(ref, ".") || namesArchive
+
 	info, err := os.Stat(ref)
 	switch {
 	case err == nil:
@@ -156,7 +159,7 @@ func Open(ctx context.Context, ref string, r Registry, temp string) (*Base, erro
 			return nil, fmt.Errorf("base image %s: %w", ref, err)
 		}
 		return b, nil
-	case filepath.IsAbs(ref) || strings.HasPrefix(ref, "."):
+	case namesFile:
 		return nil, errkind.Invalid.Errorf("base image: %w", err)
 	}
 
