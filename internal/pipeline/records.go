@@ -2,13 +2,11 @@ package pipeline
 
 import (
 	"crypto/rand"
-	"crypto/sha256"
-	"encoding/hex"
-	"io"
 	"os"
 	"sync"
 
 	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/safefs"
 	"observer-patch/internal/upstream/cache"
 )
 
@@ -27,17 +25,11 @@ func (b *Build) Request() cache.Record {
 // binary is unreadable, the result matches no other process.
 var toolDigest = sync.OnceValue(func() string {
 	self, _ := os.Executable() // opening it reports the error
-	binary, err := os.Open(self)
+	digest, _, err := safefs.Digest(self)
 	if err != nil {
 		return rand.Text()
 	}
-	defer binary.Close()
-
-	sum := sha256.New()
-	if _, err := io.Copy(sum, binary); err != nil {
-		return rand.Text()
-	}
-	return hex.EncodeToString(sum.Sum(nil))
+	return digest
 })
 
 // HasYielded reports whether the same request has yielded these files on this machine. A bundle's own checksums cannot

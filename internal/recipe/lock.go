@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"regexp"
@@ -168,15 +167,8 @@ func describeChange(locked, found string) error {
 func digestOf(content []byte) string { return fmt.Sprintf("sha256:%x", sha256.Sum256(content)) }
 
 func fileDigest(name string) (string, error) {
-	file, err := safefs.OpenFollowing(name)
-	if err != nil {
-		return "", err
-	}
-	defer file.Close()
-
-	sum := sha256.New()
-	_, err = io.Copy(sum, file)
-	return fmt.Sprintf("sha256:%x", sum.Sum(nil)), err
+	digest, _, err := safefs.Digest(name)
+	return "sha256:" + digest, err
 }
 
 // hasDigest reports whether a file exists and has that digest.

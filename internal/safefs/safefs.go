@@ -3,6 +3,7 @@
 package safefs
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"io"
 	"io/fs"
@@ -58,6 +59,19 @@ func ReadFollowing(path string, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	return readAndClose(f, limit)
+}
+
+// Digest returns the hexadecimal SHA-256 and the size in bytes of a file that [OpenFollowing] accepts.
+func Digest(path string) (digest string, size int64, err error) {
+	f, err := OpenFollowing(path)
+	if err != nil {
+		return "", 0, err
+	}
+	defer f.Close()
+
+	sum := sha256.New()
+	size, err = io.Copy(sum, f)
+	return fmt.Sprintf("%x", sum.Sum(nil)), size, err
 }
 
 func readAndClose(f *os.File, limit int64) ([]byte, error) {

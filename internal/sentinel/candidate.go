@@ -113,7 +113,7 @@ func (c *Candidate) Evaluate() {
 		c.Verdict = c.driftVerdict()
 	case c.Status != Passed && c.Status != Skipped:
 		c.Verdict = "needs work: " + failure
-	case built && proven:
+	case proven:
 		c.Verdict = "would work as is: every anchor matches once, and it builds and is proven"
 	case built:
 		c.Verdict = "would work as is: every anchor matches once, and it builds; not proven"

@@ -37,7 +37,7 @@ func TakesGap(topic string) bool { return !slices.Contains(gaplessTopics, topic)
 func (t *Topic) KeepsGapMarkers() bool {
 	// "Never" is not always -1: Debezium sets retention.ms to the largest number, and accepts five years.
 	const year = 365 * 24 * time.Hour
-	return !t.MinISR.Known || t.Compacted || t.Retains(year)
+	return !t.HasConfig() || t.Compacted || t.Retains(year)
 }
 
 // OffsetRange is the offsets [From, Until) of a log.

@@ -64,7 +64,7 @@ func setThrottle(ctx context.Context, client *kafka.Client, topics []string, mov
 		t := &s.Topics[i]
 		list := t.Throttled
 		if slices.Contains(topics, t.Name) {
-			if !t.MinISR.Known {
+			if !t.HasConfig() {
 				return fmt.Errorf("the throttle of %s cannot be read: %s", t.Name, strings.Join(s.Missing, "; "))
 			}
 			list = throttledReplicas(s, t, moves, rate > 0)

@@ -34,8 +34,8 @@ type bundleJar struct {
 	// sha256 and stock are the hex digests of the patched jar and of the published jar it derives from.
 	sha256 string
 	stock  string
-	// entries lists the changed entries. It is nil if the bundle has no proof.
-	entries *proof.Entries
+	// entries lists the changed entries.
+	entries proof.Entries
 	opened  *jar.Jar
 }
 
@@ -82,12 +82,8 @@ func loadInstallSet(b *bundle.Bundle) (*installSet, error) {
 	return set, nil
 }
 
-// readProof returns the changed entries by jar name, or nil if there is no proof.
-func readProof(text []byte) (map[string]*proof.Entries, error) {
-	if text == nil {
-		return nil, nil
-	}
-
+// readProof returns the changed entries by jar name. A missing or damaged proof is an [errkind.Integrity] error.
+func readProof(text []byte) (map[string]proof.Entries, error) {
 	// Decode only the entries: the rest of the report does not round-trip through JSON.
 	var v struct {
 		Modules []struct {
@@ -97,12 +93,12 @@ func readProof(text []byte) (map[string]*proof.Entries, error) {
 	}
 
 	if err := json.Unmarshal(text, &v); err != nil {
-		return nil, fmt.Errorf("%s: %w", bundle.ProofFile, err)
+		return nil, errkind.Integrity.Errorf("%s is missing or damaged (%w); build the bundle again", bundle.ProofFile, err)
 	}
 
-	out := map[string]*proof.Entries{}
-	for i := range v.Modules {
-		out[v.Modules[i].Jar] = &v.Modules[i].Entries
+	out := map[string]proof.Entries{}
+	for _, module := range v.Modules {
+		out[module.Jar] = module.Entries
 	}
 	return out, nil
 }

@@ -174,11 +174,6 @@ func (h *Home) checkInstalled(b *bundle.Bundle) error {
 // compareContent accepts another build of the published jar; see [jar.EntryDigest].
 func (h *Home) compareContent(j *bundleJar, log *slog.Logger) error {
 	name := h.path(j.name)
-	if j.entries == nil {
-		return refusef("%s is not the published jar byte for byte, and this bundle has no proof that says what else may "+
-			"be there; build it again", name)
-	}
-
 	var present map[string]string
 	err := h.openJar(j.name, func(opened *jar.Jar) (err error) {
 		present, err = jar.EntryDigests(opened)
@@ -231,7 +226,7 @@ func SameContent(file, otherFile string) (bool, error) {
 
 // diffEntries returns the sorted differences between present and the stock jar, whose digests it reconstructs from
 // the patched jar and the proof. Entry order, timestamps and compression are ignored.
-func diffEntries(present, patched map[string]string, entries *proof.Entries) (problems []string) {
+func diffEntries(present, patched map[string]string, entries proof.Entries) (problems []string) {
 	stock := maps.Clone(patched)
 	for _, c := range entries.Added {
 		delete(stock, c.Entry)

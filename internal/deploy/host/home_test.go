@@ -279,13 +279,7 @@ func TestInstallRefusals(t *testing.T) {
 			code: errkind.Refused,
 			says: "MANIFEST.MF differs from the release",
 		},
-		{
-			name: "repackaged, bundle unproven",
-			set:  both(with(hosttest.Core, nil), bundleOf("1", "full", false)),
-			code: errkind.Refused,
-			says: "this bundle has no proof",
-		},
-		{name: "as released, bundle unproven", set: bundleOf("1", "full", false), code: errkind.None, says: ""},
+		{name: "a bundle without a proof", set: bundleOf("1", "full", false), code: errkind.Integrity, says: "proof.json"},
 		{
 			name: "unpatched class differs",
 			set:  with(hosttest.Core, change{"kafka/Kafka.class": "other"}),

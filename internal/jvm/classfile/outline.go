@@ -30,7 +30,6 @@ type Method struct {
 
 // Outline summarizes a class, with one digest each for its header, fields and methods.
 type Outline struct {
-	Name string // internal form, such as "kafka/cluster/Partition"
 	// Supers are the superclass and the interfaces.
 	Supers []string
 	// Access are the access flags of the class.
@@ -62,7 +61,6 @@ func ParseOutline(data []byte) (Outline, error) {
 	}
 
 	out := Outline{
-		Name:   c.this,
 		Supers: append(c.interfaces, c.super),
 		Access: c.access,
 		Parts: map[string]string{

@@ -21,7 +21,6 @@ type Changes struct {
 
 // Report describes what a rewrite did. Names are sorted.
 type Report struct {
-	Copied   int      // entries copied byte for byte, headers included
 	Replaced []string // entries with new content (also when it equals the old)
 	Added    []string // entries the source does not have, directories for them included
 	Removed  []string

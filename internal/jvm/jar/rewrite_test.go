@@ -64,7 +64,7 @@ func TestRewriteWithoutChanges(t *testing.T) {
 		before, err := os.ReadFile(src)
 		require.NoError(t, err)
 		assert.Equal(t, before, out.Bytes(), "raw %v", raw)
-		assert.Equal(t, Report{Copied: 3}, report)
+		assert.Equal(t, Report{}, report)
 	}
 }
 
@@ -84,7 +84,6 @@ func TestRewrite(t *testing.T) {
 		report, err := RewriteFile(dst, src, changes)
 		require.NoError(t, err)
 		assert.Equal(t, Report{
-			Copied:   4,
 			Replaced: []string{"a/Two.class"},
 			Added:    []string{"META-INF/x.properties", "b/", "b/c/", "b/c/New.class"},
 			Removed:  []string{"a/Three.class"},

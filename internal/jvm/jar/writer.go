@@ -54,7 +54,6 @@ func (w *writer) write(j *Jar, changes Changes) (Report, error) {
 				return Report{}, err
 			}
 		default:
-			report.Copied++
 			if err := w.copy(r); err != nil {
 				return Report{}, fmt.Errorf("copy %q: %w", r.name, err)
 			}

@@ -49,9 +49,7 @@ func newProject(name string) project {
 
 // resolveClasspaths returns the class path of each project, by name. One mvn run resolves them as separate modules, so
 // dependency mediation never crosses projects.
-func resolveClasspaths(
-	ctx context.Context, dir string, projects []Project, line func(string),
-) (map[string][]Coordinates, error) {
+func resolveClasspaths(ctx context.Context, dir string, projects []Project) (map[string][]Coordinates, error) {
 	parent := newProject("closures")
 	for _, p := range projects {
 		module := newProject(p.Name)
@@ -81,7 +79,7 @@ func resolveClasspaths(
 		return nil, err
 	}
 
-	if err := run(ctx, dir, line); err != nil {
+	if err := run(ctx, dir, nil); err != nil {
 		return nil, fmt.Errorf("resolve the dependencies of %d projects: %w", len(projects), err)
 	}
 

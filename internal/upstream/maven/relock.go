@@ -3,11 +3,8 @@ package maven
 import (
 	"archive/zip"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -19,6 +16,7 @@ import (
 
 	"observer-patch/internal/errkind"
 	jarfile "observer-patch/internal/jvm/jar"
+	"observer-patch/internal/safefs"
 	"observer-patch/internal/textutil"
 	"observer-patch/internal/upstream/cache"
 	"observer-patch/internal/upstream/release"
@@ -132,7 +130,7 @@ func (r *Resolver) classpaths(
 	}
 
 	r.progressf("resolving %d class paths", len(projects))
-	out, err := resolveClasspaths(ctx, filepath.Join(dir, "first"), projects, nil)
+	out, err := resolveClasspaths(ctx, filepath.Join(dir, "first"), projects)
 	if err != nil {
 		return nil, err
 	}
@@ -143,7 +141,7 @@ func (r *Resolver) classpaths(
 	}
 
 	r.progressf("resolving %d class paths for compilers, logging and tests", len(projects))
-	more, err := resolveClasspaths(ctx, filepath.Join(dir, "second"), projects, nil)
+	more, err := resolveClasspaths(ctx, filepath.Join(dir, "second"), projects)
 	if err != nil {
 		return nil, err
 	}
@@ -195,18 +193,8 @@ func digest(path string) (release.Digest, error) {
 		return release.Digest{}, err
 	}
 
-	f, err := os.Open(path)
-	if err != nil {
-		return release.Digest{}, err
-	}
-	defer f.Close()
-
-	h := sha256.New()
-	size, err := io.Copy(h, f)
-	if err != nil {
-		return release.Digest{}, err
-	}
-	return release.Digest{SHA256: hex.EncodeToString(h.Sum(nil)), Size: size}, nil
+	sum, size, err := safefs.Digest(path)
+	return release.Digest{SHA256: sum, Size: size}, err
 }
 
 func relockRelease(rel release.Release, lists map[string][]Coordinates, lock *release.Lock) error {
