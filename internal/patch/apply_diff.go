@@ -241,7 +241,8 @@ var newMode = regexp.MustCompile(`^new (?:file )?mode ([0-7]{6})`)
 
 // resolvePaths converts the names in a diff to paths in the tree.
 func resolvePaths(file *diff.FileDiff) (d fileDiff, err error) {
-	if file.NewName == "" || file.OrigName == devNull && file.NewName == devNull {
+	namesNoFile := file.OrigName == devNull && file.NewName == devNull
+	if file.NewName == "" || namesNoFile {
 		return fileDiff{}, fmt.Errorf("the patch has only the name of %s; make it with diff -ruN", file.OrigName)
 	}
 

@@ -50,7 +50,8 @@ var namedReason = regexp.MustCompile(`^(` + anchor.HunkName + `): (\S.*)$`)
 
 // named splits a label of the form "HOOK[/PART]: REASON". For any other, name is empty.
 func (b *block) named() (name, why string) {
-	if m := namedReason.FindStringSubmatch(b.label); m != nil && (b.hook == nil || b.hook.Why != b.label) {
+	isNewLabel := b.hook == nil || b.hook.Why != b.label
+	if m := namedReason.FindStringSubmatch(b.label); m != nil && isNewLabel {
 		return m[1], m[2]
 	}
 	return "", b.label

@@ -112,7 +112,8 @@ Requires the ACLs of 'observer-patch status', and ALTER_CONFIGS on the cluster t
   observer-patch policy --offset-gap auto --topic clickstream`,
 		ValidArgs: slices.Sorted(maps.Keys(policies)),
 		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) > 1 || len(args) == 1 && policies[args[0]] == "" {
+			isUnknown := len(args) == 1 && policies[args[0]] == ""
+			if len(args) > 1 || isUnknown {
 				return fmt.Errorf("expected on, off, none, under-min-isr, under-replicated or always, found %s",
 					strings.Join(args, " "))
 			}

@@ -43,7 +43,8 @@ Requires ALTER_CONFIGS on the cluster, and the ACLs of 'observer-patch status'.`
 			}
 
 			byTopic := len(o.request.Topics) > 0
-			if invalid == byTopic || invalid && only != "" {
+			onlyWithoutTopic := invalid && only != ""
+			if invalid == byTopic || onlyWithoutTopic {
 				return errkind.Invalid.Errorf("expected either --topic, with or without --only, or --invalid")
 			}
 

@@ -83,7 +83,8 @@ func (s *recoveryScreen) printSources(p *recovery.SalvagePlan) {
 	}
 
 	// A diverged replica saves its records in advance, so its file is no news.
-	if len(p.Files) > 0 && (s.verbose || len(p.Diverged) == 0) {
+	mentionsFiles := s.verbose || len(p.Diverged) == 0
+	if len(p.Files) > 0 && mentionsFiles {
 		s.printf("This host has records in %s; some may never have been acknowledged.",
 			textutil.Count(len(p.Files), "saved file"))
 	}

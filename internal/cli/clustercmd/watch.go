@@ -91,8 +91,9 @@ func (o *watchOptions) validate() error {
 }
 
 func (o *watchOptions) openJournal() (*watch.Journal, error) {
+	acts := o.Promote || o.Protect
 	switch {
-	case (o.Promote || o.Protect) && !o.dryRun:
+	case acts && !o.dryRun:
 		return watch.OpenJournal(o.stateDir, o.auditLog)
 	case o.stateDir != "":
 		return watch.ReadJournal(o.stateDir)

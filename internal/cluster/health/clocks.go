@@ -57,7 +57,8 @@ func shortestLease(o *kafka.Observers) time.Duration {
 	shortest := o.Of(kafka.ClusterDefault).Lease.Value
 	for _, topic := range o.Overrides() {
 		lease := o.Of(topic).Lease.Value
-		if lease > 0 && (shortest == 0 || lease < shortest) {
+		isShorter := shortest == 0 || lease < shortest
+		if lease > 0 && isShorter {
 			shortest = lease
 		}
 	}

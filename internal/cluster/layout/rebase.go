@@ -36,13 +36,14 @@ func Rebase(before, latest *kafka.Snapshot, plan kafka.ConfigUpdates) kafka.Conf
 		key := keyOf(t)
 		agree := func(a, b *Layout) bool { return reflect.DeepEqual(a.Shapes[key], b.Shapes[key]) }
 		earlier := before.Topic(t.Name)
+		isNewTopic := earlier == nil || earlier.ID != t.ID
 		switch {
 		case agree(base, theirs):
 		case lo.HasKey(lo.FromPtr(ours.Drain).Topics, key): // the counts that the drain remembers are outdated
 			return nil
 		case !agree(ours, base) && !agree(ours, theirs):
 			return nil
-		case newDefault && (earlier == nil || earlier.ID != t.ID): // the plan's default is meant for it too
+		case newDefault && isNewTopic: // the plan's default is meant for it too
 		case theirs.Has(t):
 			ours.Shapes[key] = theirs.Shapes[key]
 		default:

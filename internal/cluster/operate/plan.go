@@ -372,7 +372,8 @@ func checkRequest(s *kafka.Snapshot, r Request, extra kafka.ObserverList) error 
 // hasReplicas reports whether the broker hosts any of the topics, or any topic at all if none is given.
 func hasReplicas(s *kafka.Snapshot, broker int32, topics []string) bool {
 	for p := range health.Partitions(s) {
-		if slices.Contains(p.Replicas, broker) && (len(topics) == 0 || slices.Contains(topics, p.Topic.Name)) {
+		isSelected := len(topics) == 0 || slices.Contains(topics, p.Topic.Name)
+		if slices.Contains(p.Replicas, broker) && isSelected {
 			return true
 		}
 	}

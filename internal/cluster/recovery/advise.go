@@ -70,7 +70,8 @@ func (e *election) adviseAfterElection(open *state.Outstanding) {
 
 	// The site has returned by itself, perhaps with empty disks. Only a comparison of the logs tells what is next.
 	isBack := len(open.Awaited) > 0 && len(lo.Reject(open.Awaited, e.isAlive)) == 0
-	if e.isFailover() && (isBack || len(e.site.Topics) == 0) {
+	movedNothing := len(e.site.Topics) == 0
+	if e.isFailover() && (isBack || movedNothing) {
 		e.adviseToContinue(advice.Step{Kind: advice.Status})
 		return
 	}

@@ -601,7 +601,8 @@ func (e *election) checkWrites(began time.Time) Done {
 	for p := range health.Partitions(e.snapshot) {
 		// If the lost site returned while the failover was interrupted, no topic has moved. Count the operator's
 		// selection instead, because "0 of 0 partitions" would look like success.
-		if e.selects(p) || len(e.site.Topics) == 0 && e.Selection.Selects(p) {
+		selectedButUnmoved := len(e.site.Topics) == 0 && e.Selection.Selects(p)
+		if e.selects(p) || selectedButUnmoved {
 			done.Partitions++
 			if !p.WritesFail() && !p.WritesUnknown() {
 				done.Writable++

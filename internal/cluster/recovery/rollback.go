@@ -152,7 +152,8 @@ func remaining(s *kafka.Snapshot, overrides state.TemporaryOverrides, includeUnc
 			return !has(d.Key, d.Temporary) && !has(d.Key, d.Original)
 		})
 		for _, d := range list {
-			if !changedByOthers && (includeUnchanged || !has(d.Key, d.Original)) {
+			needsRestoring := includeUnchanged || !has(d.Key, d.Original)
+			if !changedByOthers && needsRestoring {
 				p.Config[d.Key] = d.Original
 			}
 		}
@@ -166,8 +167,9 @@ func remaining(s *kafka.Snapshot, overrides state.TemporaryOverrides, includeUnc
 
 		temporary := slices.Equal(lo.Without(now.Replicas, now.Removing...), d.Temporary)
 		unchanged := slices.Equal(now.Replicas, d.Original)
+		needsRestoring := temporary || includeUnchanged && unchanged
 		switch {
-		case len(now.Removing) == 0 && (temporary || includeUnchanged && unchanged):
+		case len(now.Removing) == 0 && needsRestoring:
 			p.Assignments = append(p.Assignments, kafka.Assignment{PartitionID: d.Key, Replicas: d.Original})
 		case temporary: // with KRaft, a pending removal outlives a new assignment, so it must be canceled
 			p.Assignments = append(p.Assignments, kafka.Assignment{PartitionID: d.Key})

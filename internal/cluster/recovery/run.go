@@ -209,7 +209,8 @@ func (r *run) awaitWritable(ctx context.Context, selected func(health.Partition)
 func (r *run) joining(p health.Partition) int {
 	count := 0
 	for _, broker := range p.Replicas {
-		if r.follows(p, broker) && (p.InISR(broker) || !p.TreatsAsObserver(broker) || p.AutoPromotes()) {
+		mayJoin := p.InISR(broker) || !p.TreatsAsObserver(broker) || p.AutoPromotes()
+		if r.follows(p, broker) && mayJoin {
 			count++
 		}
 	}

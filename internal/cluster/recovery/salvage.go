@@ -138,7 +138,10 @@ func (s *salvaging) checkNotInterrupted() error {
 		return advice.Refusef("the quorum was recovered, and partitions have no leader yet; first do what %s shows",
 			advice.Step{Kind: advice.Status})
 	}
-	if s.state.Running == nil || s.options.WriteOff && !s.failoverHasCandidates(s.snapshot) {
+	if s.state.Running == nil {
+		return nil
+	}
+	if s.options.WriteOff && !s.failoverHasCandidates(s.snapshot) {
 		return nil
 	}
 

@@ -9,8 +9,8 @@ import (
 	"observer-patch/internal/cluster/recovery/txn"
 )
 
-// A step reads the plan, and may update the stored state. It returns all else, and this file hands that on to later
-// steps and to the run's result.
+// A step reads the plan, and may update the stored state. It returns its other results, which this file passes to
+// later steps and to the run's result.
 
 // steps returns the steps of a failover or an election. They restore writes, and leave the lost records to [Salvage].
 func (e *election) steps(result *Result) []operate.Step {

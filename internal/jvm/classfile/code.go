@@ -225,7 +225,8 @@ func (in *instruction) readSwitch(r *reader) {
 		count = int64(r.s4())
 	}
 
-	if r.err == nil && (count < 0 || count*4 > int64(len(r.b)-r.at)) {
+	exceedsCode := count < 0 || count*4 > int64(len(r.b)-r.at)
+	if r.err == nil && exceedsCode {
 		r.err = errors.New("switch has more cases than there is code")
 	}
 

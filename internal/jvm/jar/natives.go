@@ -117,7 +117,8 @@ func (n *Native) readELF(content []byte) (err error) {
 	}
 
 	for _, p := range f.Progs {
-		if p.Type == elf.PT_LOAD && (n.Align == 0 || p.Align < n.Align) {
+		isSmallest := n.Align == 0 || p.Align < n.Align
+		if p.Type == elf.PT_LOAD && isSmallest {
 			n.Align = p.Align
 		}
 	}

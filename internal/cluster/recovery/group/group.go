@@ -179,10 +179,11 @@ func (g *groupRepair) run(ctx context.Context, dryRun bool) error {
 		// A commit succeeds only while the group is empty, so every later member starts from it.
 		rejoined := errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.RebalanceInProgress) ||
 			errors.Is(err, kerr.IllegalGeneration) || errors.Is(err, kerr.StaleMemberEpoch)
+		mayRetry := rejoined || kerr.IsRetriable(err)
 		switch {
 		case rejoined && g.OnlyIdle:
 			return "", nil
-		case (rejoined || kerr.IsRetriable(err)) && time.Since(began) < patience:
+		case mayRetry && time.Since(began) < patience:
 			return "the group to be empty, and to accept a commit", nil
 		case rejoined:
 			return "", errors.New("its members rejoin before the new offsets can be committed")

@@ -198,7 +198,9 @@ func offeredVersions() (keys []kmsg.ApiVersionsResponseApiKey) {
 
 func (l *listener) note(fetch *kmsg.FetchRequest) {
 	ofThisCluster := fetch.ClusterID != nil && *fetch.ClusterID == l.clusterID
-	if !ofThisCluster || fetch.ReplicaID < 0 || len(fetch.Topics) != 1 || len(fetch.Topics[0].Partitions) != 1 {
+	fromNode := fetch.ReplicaID >= 0
+	forOneLog := len(fetch.Topics) == 1 && len(fetch.Topics[0].Partitions) == 1
+	if !ofThisCluster || !fromNode || !forOneLog {
 		return
 	}
 

@@ -87,7 +87,8 @@ func readLog(dir string) (*metadataLog, error) {
 		}
 
 		path := filepath.Join(dir, fmt.Sprintf("%020d.log", base))
-		if base > l.end.Offset && (i == 0 || l.end != snapshot) {
+		mustBeContiguous := i == 0 || l.end != snapshot
+		if base > l.end.Offset && mustBeContiguous {
 			return nil, explainUnreadable(path, fmt.Errorf("offsets %d to %d are missing", l.end.Offset, base-1))
 		}
 		if err := l.readSegment(path, snapshot, isLast); err != nil {
@@ -196,7 +197,8 @@ func (l *metadataLog) readSegment(path string, snapshot Position, isLast bool) e
 
 		epoch := batch.Header.PartitionLeaderEpoch
 		// A follower that has downloaded a snapshot may still have a diverged log from an earlier epoch.
-		if l.end == snapshot && (batch.LastOffset < snapshot.Offset || epoch < snapshot.Epoch) {
+		precedesSnapshot := batch.LastOffset < snapshot.Offset || epoch < snapshot.Epoch
+		if l.end == snapshot && precedesSnapshot {
 			continue
 		}
 

@@ -154,12 +154,13 @@ func (m *metadata) replay(value []byte) error {
 	}
 
 	open := m.transaction != nil
+	endsTransaction := kind == endTransactionRecord || kind == abortTransactionRecord
 	switch {
 	case kind == beginTransactionRecord && open:
 		return errors.New("a metadata transaction begins within another")
 	case kind == beginTransactionRecord:
 		m.transaction = [][]byte{}
-	case (kind == endTransactionRecord || kind == abortTransactionRecord) && !open:
+	case endsTransaction && !open:
 		return errors.New("a metadata transaction ends that has not begun")
 	case kind == abortTransactionRecord:
 		m.transaction = nil

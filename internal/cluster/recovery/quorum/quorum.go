@@ -322,9 +322,10 @@ func (r *Recovery) surveyBrokers(ctx context.Context, o Options) error {
 	p.Unreachable = []int32{}
 	p.Racks = []string{}
 	for _, member := range slices.Concat(p.FormerVoters, brokers) {
+		isThisController := member.ID == r.node.id && !r.node.isBroker
 		if !slices.Contains(survivors, member.ID) {
 			p.Unreachable = append(p.Unreachable, member.ID)
-		} else if member.Rack != "" && (member.ID != r.node.id || r.node.isBroker) {
+		} else if member.Rack != "" && !isThisController {
 			p.Racks = append(p.Racks, member.Rack)
 		}
 	}

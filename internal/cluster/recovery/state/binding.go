@@ -89,7 +89,8 @@ func (all digests) resolve(bound *boundState) *State {
 func (bound *boundState) lookUp(reference string) (d digest, valid bool) {
 	digits, isReference := strings.CutPrefix(reference, referencePrefix)
 	index, err := strconv.Atoi(digits)
-	if !isReference || err != nil || index < 0 || index >= len(bound.Digests)/digestBytes {
+	inRange := index >= 0 && index < len(bound.Digests)/digestBytes
+	if !isReference || err != nil || !inRange {
 		return digest{}, false
 	}
 	return digest(bound.Digests[index*digestBytes:]), true
