@@ -27,10 +27,13 @@ type page struct {
 	text string
 }
 
-// pages returns the Markdown files in the root, in docs/ and in evidence/, and the README of the patch.
+// pages returns the Markdown files in the root, in docs/ and in evidence/, and the other READMEs.
 func pages(t *testing.T) []page {
 	t.Helper()
-	paths := []string{"README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "patches/README.md"}
+	paths := []string{
+		"README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md",
+		"patches/README.md", "test/README.md", "examples/graviton/README.md",
+	}
 	for _, dir := range []string{"docs", "evidence"} {
 		require.NoError(t, filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
 			if strings.HasSuffix(path, ".md") {
