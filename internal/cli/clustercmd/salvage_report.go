@@ -191,10 +191,13 @@ func printLossDetails(env *cmdutil.Env, row state.TopicReport) error {
 		}
 	}
 
-	detail("lost records", row.Loss.String())
+	detail("lost records", row.Loss.Claim())
 	detail("not exact", lo.Uniq(lo.Map(row.Unrecovered, func(u state.Unrecovered, _ int) string {
 		return reasonTexts[u.Reason]
 	}))...)
+	if slices.ContainsFunc(row.Tails, func(t state.Tail) bool { return t.Ambiguous }) {
+		detail("unknown outcome", "transactions that may have been committed are left out", "'salvage show' prints them")
+	}
 	detail("decision", describeDecision(row.Decision))
 	if !row.Oldest.IsZero() {
 		detail("written (UTC)", row.Oldest.Format(time.DateTime)+" to "+row.Newest.Format(time.DateTime))

@@ -180,7 +180,7 @@ func (rb *builder) addLoss() {
 
 // DescribeLoss states the loss of the latest incident, and why it is unknown although a salvage has found nothing.
 func DescribeLoss(report *state.Report) []string {
-	lines := []string{fmt.Sprintf("Records lost in incident %d: %s.", report.Incident, report.Loss)}
+	lines := []string{fmt.Sprintf("Records lost in incident %d: %s.", report.Incident, report.Loss.Claim())}
 	hasFindings := func(row state.TopicReport) bool { return row.Incident == report.Incident && !row.IsUnproven() }
 	if report.Loss.Certainty == state.Unknown && !slices.ContainsFunc(report.Topics, hasFindings) {
 		lines = append(lines, "None was found, but a broker that has lost its disk would look the same.")

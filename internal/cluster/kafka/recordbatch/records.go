@@ -126,17 +126,3 @@ func (b Batch) Detach() (Batch, error) {
 	}
 	return Encode(h, records)
 }
-
-// Commits reports whether a control batch is a commit marker (KIP-98). known is false if compaction has emptied it,
-// which happens once its records are gone. Errors wrap [ErrCorrupt].
-func (b Batch) Commits() (commits, known bool, err error) {
-	records, err := b.Records()
-	if err != nil || len(records) == 0 {
-		return false, false, err
-	}
-	var key kmsg.ControlRecordKey
-	if err := key.ReadFrom(records[0].Key); err != nil {
-		return false, false, fmt.Errorf("%w: marker at offset %d: %w", ErrCorrupt, b.BaseOffset, err)
-	}
-	return key.Type == kmsg.ControlRecordKeyTypeCommit, true, nil
-}

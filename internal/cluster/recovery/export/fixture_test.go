@@ -32,6 +32,7 @@ func script(t testing.TB, words string) (batches [][]byte) {
 			if marker := strings.IndexByte("-+", word[1]); marker >= 0 {
 				h.Attributes |= recordbatch.Control
 				r.Key = []byte{0, 0, 0, byte(marker)}
+				r.Value = new(kmsg.EndTxnMarker).AppendTo(nil)
 			} else {
 				h.FirstSequence = sequences[word[0]]
 				sequences[word[0]]++

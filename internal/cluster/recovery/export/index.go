@@ -42,6 +42,7 @@ func (x *index) add(batches stream) error {
 		t, err := ts.track(b)
 		if t.mayFollowLoss(b) {
 			t.outcome = Undecided
+			t.abortedLater = true
 		}
 		if err != nil || b.Count() == 0 {
 			return err

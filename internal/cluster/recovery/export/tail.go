@@ -30,8 +30,8 @@ type Tail struct {
 	// Uncertain counts the records of transactions whose commit may be in a coordinator's log that was out of reach,
 	// and the records that the leader has in an open transaction.
 	Uncertain int64 `json:"uncertain,omitempty"`
-	// Ambiguous is set if this count has left out a transaction for good, although it may have been committed.
-	Ambiguous bool `json:"-"`
+	// Ambiguous is set if a transaction is left out for good, although it may have been committed.
+	Ambiguous bool `json:"ambiguous,omitempty"`
 	// Transactional is set if some of the records belong to committed transactions.
 	Transactional bool `json:"transactional,omitempty"`
 

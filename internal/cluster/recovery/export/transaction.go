@@ -38,7 +38,9 @@ type transaction struct {
 	ongoing bool
 	// final is set for an unmarked transaction whose outcome no further replica of __transaction_state could change.
 	final bool
-	// ambiguous is set if the coordinator has a commit that may be this transaction's or a later one's.
+	// abortedLater is set if the export has an abort marker that is in doubt; see mayFollowLoss.
+	abortedLater bool
+	// ambiguous is set if the coordinators' records do not prove whether it was committed.
 	ambiguous bool
 
 	// leftOut is set if an earlier run skipped the transaction as uncommitted. Its offsets may then lie within
@@ -73,6 +75,7 @@ func (ts transactions) track(b recordbatch.Batch) (*transaction, error) {
 			ProducerID:    producer,
 			ProducerEpoch: b.Header.ProducerEpoch,
 			FirstOffset:   b.BaseOffset,
+			LeaderEpoch:   b.Header.PartitionLeaderEpoch,
 			FirstOfEpoch:  b.Header.FirstSequence == 0,
 			Previous:      ts.markers[producer],
 		}}
@@ -164,6 +167,7 @@ func (r *partitionReplay) recall(t *transaction) bool {
 		stands := verdict == Committed || !slices.ContainsFunc(r.options.Reconsider[r.result.Key()], tail.Covers)
 		if found && tail.has(t.last) && stands {
 			t.outcome = verdict
+			t.ambiguous = tail.Ambiguous && verdict == Undecided
 			t.final = true
 		}
 	}
@@ -177,7 +181,7 @@ func (r *partitionReplay) askLedger(ctx context.Context, t *transaction) (err er
 
 	id := t.identity
 	id.PartitionID = r.original.PartitionID
-	if !id.FirstOfEpoch && !id.Previous.Known {
+	if !id.Previous.Known {
 		before, err := r.sharedUntil(ctx, t.last)
 		if err != nil {
 			return err
@@ -188,17 +192,19 @@ func (r *partitionReplay) askLedger(ctx context.Context, t *transaction) (err er
 		}
 	}
 
-	switch r.options.Ledger.Outcome(id) {
-	case txn.Committed:
-		t.ambiguous = r.options.Ledger.MayBeAnother(id)
-		if !t.ambiguous {
-			t.outcome = Committed
-		}
-	case txn.Aborted:
-		t.outcome = Aborted
-	case txn.Ongoing:
+	outcome := r.options.Ledger.Outcome(id)
+	// Only the brokers' clocks tell the transactions of one producer epoch apart, and they must not overrule a marker.
+	isContradicted := outcome == txn.Committed && t.abortedLater && !id.FirstOfEpoch
+
+	switch {
+	case outcome == txn.Ongoing:
 		t.ongoing = true
-	case txn.Unknown:
+	case isContradicted || !r.options.Ledger.IsCertain(id):
+		t.ambiguous = true
+	case outcome == txn.Committed:
+		t.outcome = Committed
+	case outcome == txn.Aborted:
+		t.outcome = Aborted
 	}
 	t.final = t.outcome == Committed || r.options.LedgerComplete && !t.ongoing
 	return nil

@@ -308,10 +308,11 @@ func (l *TopicLoss) Update(partition int32, segments []string, tails []export.Ta
 		}
 
 		lost, mayBeMore := countLost(counted, replaced)
-		if mayBeMore || counted.Ambiguous {
+		if mayBeMore {
 			l.AddUnrecovered(Unrecovered{Partition: partition, Epoch: counted.Epoch, From: counted.From, Reason: NoEvidence})
 		}
-		l.Unacknowledged = l.Unacknowledged || counted.Ambiguous
+		wasReported := slices.ContainsFunc(replaced, func(old Tail) bool { return old.Ambiguous && old.Covers(counted) })
+		l.Unacknowledged = l.Unacknowledged || counted.Ambiguous && !wasReported
 
 		tail := Tail{Tail: counted, Segments: segments, Lost: lost}
 		if counted.Missing+counted.Uncertain == 0 {

@@ -50,3 +50,11 @@ func (l Loss) String() string {
 	}
 	return string(Unknown)
 }
+
+// Claim is like [Loss.String], with the condition of an exact count. A disk does not show what never reached it.
+func (l Loss) Claim() string {
+	if l.Certainty == Exactly {
+		return l.String() + ", unless a power loss has erased more"
+	}
+	return l.String()
+}

@@ -162,7 +162,7 @@ func (l *TopicLoss) partitions(open *State) []PartitionReport {
 
 	for _, t := range l.Tails {
 		add(t.Partition, Loss{Certainty: Exactly, Records: t.Lost.Value})
-		if !t.Lost.Known || t.Uncertain > 0 {
+		if !t.Lost.Known || t.Uncertain > 0 || t.Ambiguous {
 			add(t.Partition, Loss{Certainty: Unknown})
 		}
 	}
@@ -253,7 +253,7 @@ func (row TopicReport) actions(streams []string) []Action {
 	}
 	readers := lo.Without(row.Groups, streams...)
 	repeating := lo.Without(row.Repeating, streams...)
-	torn := slices.ContainsFunc(row.Tails, func(t Tail) bool { return t.Transactional || t.Uncertain > 0 })
+	torn := slices.ContainsFunc(row.Tails, func(t Tail) bool { return t.Transactional || t.Uncertain > 0 || t.Ambiguous })
 	gone := slices.ContainsFunc(row.Unrecovered, func(u Unrecovered) bool { return u.Reason != NotYetSalvaged })
 	derived := row.Kind == export.Streams
 	lostCommits := lo.Without(row.LostCommits, streams...)

@@ -202,9 +202,11 @@ func (s Search) readBeginning(ctx context.Context, t *Transaction) error {
 
 	err = log.Read(ctx, t.FirstOffset, t.FirstOffset+1, func(b recordbatch.Batch) error {
 		t.FirstOfEpoch = b.Header.FirstSequence == 0
+		t.LeaderEpoch = b.Header.PartitionLeaderEpoch
 		return nil
 	})
-	if err != nil || t.FirstOfEpoch {
+	needsPrevious := !t.FirstOfEpoch || s.Lost != nil
+	if err != nil || !needsPrevious {
 		return err
 	}
 
@@ -268,9 +270,24 @@ func PreviousMarker(
 }
 
 // MarkerOf decodes a control batch. The result is unknown if compaction has emptied it.
-func MarkerOf(b recordbatch.Batch) (kafka.Value[Marker], error) {
-	commits, known, err := b.Commits()
-	return kafka.Value[Marker]{Value: Marker{Time: b.Header.MaxTimestamp, Committed: commits}, Known: known}, err
+func MarkerOf(b recordbatch.Batch) (marker kafka.Value[Marker], err error) {
+	records, err := b.Records()
+	if err != nil || len(records) == 0 {
+		return marker, err
+	}
+
+	var key kmsg.ControlRecordKey
+	var value kmsg.EndTxnMarker
+	if err := cmp.Or(key.ReadFrom(records[0].Key), value.ReadFrom(records[0].Value)); err != nil {
+		return marker, fmt.Errorf("%w: marker at offset %d: %w", recordbatch.ErrCorrupt, b.BaseOffset, err)
+	}
+
+	return kafka.Known(Marker{
+		Time:             b.Header.MaxTimestamp,
+		Committed:        key.Type == kmsg.ControlRecordKeyTypeCommit,
+		LeaderEpoch:      b.Header.PartitionLeaderEpoch,
+		CoordinatorEpoch: value.CoordinatorEpoch,
+	}), nil
 }
 
 // describe asks one broker for the open transactions of its replicas (KIP-664), and adds an empty one for each other

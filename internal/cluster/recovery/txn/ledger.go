@@ -42,6 +42,8 @@ type Marker struct {
 	// Time is in Unix milliseconds, by the leader's clock.
 	Time      int64
 	Committed bool
+	// LeaderEpoch is that of the partition, and CoordinatorEpoch that of the author's partition of [StateTopic].
+	LeaderEpoch, CoordinatorEpoch int32
 }
 
 // Transaction is a transaction without a marker, as one partition knows it.
@@ -50,6 +52,8 @@ type Transaction struct {
 	ProducerID    int64 `json:"producerId"`
 	ProducerEpoch int16 `json:"producerEpoch"`
 	FirstOffset   int64 `json:"firstOffset"`
+	// LeaderEpoch is that of its first batch.
+	LeaderEpoch int32 `json:"-"`
 	// FirstOfEpoch is set if the producer had not written to the partition in this epoch before. From transaction
 	// version 2 on (KIP-890), each transaction has its own epoch.
 	FirstOfEpoch bool `json:"-"`
@@ -74,14 +78,16 @@ type attempt struct {
 	outcome    Outcome
 	// Its markers were written between these two times, which are 0 until they are known.
 	decided, completed int64
-	// afterLoss is set if it began after its coordinator had lost records.
-	afterLoss bool
+	// first is its oldest known record.
+	first origin
 }
 
 // history is what is known about one producer ID.
 type history struct {
 	// id is the transactional ID.
 	id string
+	// createdIn is the coordinator epoch in which the producer ID was handed out.
+	createdIn kafka.Value[int32]
 	// attempts are indexed by their start.
 	attempts map[int64]*attempt
 	// active is the transaction for which the coordinator will still write markers, or nil.
@@ -131,7 +137,13 @@ func (l *Ledger) reader(lost bool, truncatedAt int64) func(recordbatch.Batch) er
 			}
 			if h := l.producers[state.ProducerID]; h != nil {
 				h.id = id
-				h.add(*state, origin{time: r.Timestamp, lost: lost, compacted: compacted, afterLoss: r.Offset >= truncatedAt})
+				h.add(*state, origin{
+					time:             r.Timestamp,
+					coordinatorEpoch: b.Header.PartitionLeaderEpoch,
+					lost:             lost,
+					compacted:        compacted,
+					afterLoss:        r.Offset >= truncatedAt,
+				})
 			}
 		})
 	}
@@ -163,6 +175,7 @@ func eachState(b recordbatch.Batch, visit func(r recordbatch.Record, id string, 
 // origin describes the record that a state was read from.
 type origin struct {
 	time                       int64
+	coordinatorEpoch           int32
 	lost, compacted, afterLoss bool
 }
 
@@ -180,6 +193,9 @@ func (h *history) add(state kmsg.TxnMetadataValue, record origin) {
 	}
 
 	epoch := state.ProducerEpoch
+	if state.State == kmsg.TransactionStateEmpty && epoch == 0 {
+		h.createdIn = kafka.Known(record.coordinatorEpoch)
+	}
 	if state.State == kmsg.TransactionStateEmpty || state.State == kmsg.TransactionStateDead {
 		h.completeFrom = min(h.completeFrom, int(epoch))
 		return
@@ -193,7 +209,7 @@ func (h *history) add(state kmsg.TxnMetadataValue, record origin) {
 	a := h.attempts[state.StartTimestamp]
 	if a == nil {
 		a = &attempt{start: state.StartTimestamp, epoch: epoch, partitions: map[kafka.PartitionID]bool{}, outcome: Unknown}
-		a.afterLoss = record.afterLoss && state.State == kmsg.TransactionStateOngoing
+		a.first = record
 		h.attempts[a.start] = a
 	}
 	a.epoch = min(a.epoch, epoch)
@@ -238,6 +254,8 @@ func (l *Ledger) Outcome(t Transaction) Outcome {
 	h := l.producers[t.ProducerID]
 	a := h.identify(t)
 	switch {
+	case a != nil && a.first.lost && !h.isSame(a, t):
+		return Unknown // it may be from another incident
 	case a != nil && a.outcome != Unknown:
 		return a.outcome
 	case h.willEnd(t) && (a == nil || a == h.active):
@@ -246,18 +264,47 @@ func (l *Ledger) Outcome(t Transaction) Outcome {
 	return Unknown
 }
 
-// MayBeAnother reports whether [Ledger.Outcome] may describe a later transaction than a lost one. A coordinator that
-// has lost records hands out the same producer epochs again. The timestamps of the records cannot tell the two apart,
-// because the application sets them.
-func (l *Ledger) MayBeAnother(lost Transaction) bool {
-	a := l.producers[lost.ProducerID].identify(lost)
-	return a != nil && a.afterLoss
+// IsCertain reports whether [Ledger.Outcome] can be trusted to say if a lost transaction was committed: either the
+// coordinator's record is provably its own, or none with which that could be confused has a commit.
+func (l *Ledger) IsCertain(lost Transaction) bool {
+	h := l.producers[lost.ProducerID]
+	a := h.identify(lost)
+	if a == nil {
+		return false
+	}
+
+	for _, other := range h.attempts {
+		if other.fits(lost) && other.outcome == Committed {
+			return h.isSame(a, lost)
+		}
+	}
+	return true
+}
+
+func (a *attempt) fits(t Transaction) bool {
+	return a.epoch == t.ProducerEpoch && a.partitions[t.PartitionID]
+}
+
+// isSame reports whether no loss can separate an attempt from a transaction that it fits. A coordinator that has lost
+// records hands out the same producer epochs again. But every loss begins a leader epoch, so it is enough that both
+// began in the leader epochs of the previous marker.
+func (h *history) isSame(a *attempt, t Transaction) bool {
+	if a.first.afterLoss {
+		return false // an old site with a quorum of its own can have reached the same leader epochs
+	}
+	if t.FirstOfEpoch && t.ProducerEpoch == 0 { // it comes with the producer ID, so it is handed out only once
+		return h.createdIn == kafka.Known(a.first.coordinatorEpoch)
+	}
+
+	sameLeader := t.LeaderEpoch == t.Previous.Value.LeaderEpoch
+	sameCoordinator := a.first.coordinatorEpoch == t.Previous.Value.CoordinatorEpoch
+	return t.Previous.Known && sameLeader && sameCoordinator
 }
 
 // willEnd reports whether the coordinator is going to write a marker that ends t. The marker may be meant for a later
 // transaction of the same producer.
 func (h *history) willEnd(t Transaction) bool {
-	return h != nil && h.active != nil && h.active.epoch == t.ProducerEpoch && h.active.partitions[t.PartitionID]
+	return h != nil && h.active != nil && h.active.fits(t)
 }
 
 // identify returns the coordinator's record of a transaction, or nil if it cannot be determined. Each attempt writes
@@ -268,9 +315,7 @@ func (h *history) identify(t Transaction) *attempt {
 	}
 
 	all := slices.SortedFunc(maps.Values(h.attempts), func(a, b *attempt) int { return cmp.Compare(a.start, b.start) })
-	candidates := slices.DeleteFunc(slices.Clone(all), func(a *attempt) bool {
-		return a.epoch != t.ProducerEpoch || !a.partitions[t.PartitionID]
-	})
+	candidates := slices.DeleteFunc(slices.Clone(all), func(a *attempt) bool { return !a.fits(t) })
 
 	complete := h.completeFrom <= int(t.ProducerEpoch)
 	next := -1

@@ -153,3 +153,27 @@ func TestOutcome(t *testing.T) {
 		})
 	}
 }
+
+func TestALostCommitNeedsTheSameLeaders(t *testing.T) {
+	tests := []struct {
+		name                string
+		leader, coordinator int32
+		want                Outcome
+	}{
+		{name: "no change since the previous marker", want: Committed},
+		{name: "another leader", leader: 1, want: Unknown},
+		{name: "another coordinator", coordinator: 1, want: Unknown},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			ledger := NewLedger([]int64{producer})
+			add(t, ledger, false, 0, ended(100, Committed))
+			add(t, ledger, true, 3, ended(200, Committed))
+
+			open := Transaction{PartitionID: orders, ProducerID: producer, LeaderEpoch: test.leader}
+			open.Previous = kafka.Known(Marker{Time: 160, Committed: true, CoordinatorEpoch: test.coordinator})
+			require.Equal(t, test.want, ledger.Outcome(open))
+			require.Equal(t, test.want == Committed, ledger.IsCertain(open))
+		})
+	}
+}

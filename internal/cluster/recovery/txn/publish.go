@@ -133,14 +133,15 @@ func (s Search) FindPublished(
 // findMarker returns the offset of the marker that ended a transaction. If the marker is a commit, it also fills in the
 // fields of t that a [Ledger] needs.
 func (s Search) findMarker(ctx context.Context, t *Transaction) (offset kafka.Value[int64], commits bool, err error) {
+	var marker kafka.Value[Marker]
 	err = s.ReadTransaction(ctx, *t, func(b recordbatch.Batch) (err error) {
 		if b.Is(recordbatch.Control) {
 			offset = kafka.Known(b.BaseOffset)
-			commits, _, err = b.Commits()
+			marker, err = MarkerOf(b)
 		}
 		return err
 	})
-	if err != nil || !commits {
+	if err != nil || !marker.Value.Committed {
 		return offset, false, err
 	}
 	return offset, true, s.readBeginning(ctx, t)
