@@ -60,6 +60,10 @@ The release does not have to be in versions.yaml. For a branch, name its checkou
 }
 
 func (o *explainOptions) run(ctx context.Context, env *cmdutil.Env) error {
+	if len(o.sel.Versions) == 0 {
+		return errkind.Invalid.Errorf("expected one release, such as 4.1.0")
+	}
+
 	p, targets, err := o.src.Open(env, &o.sel)
 	if err != nil {
 		return err
