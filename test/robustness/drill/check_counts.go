@@ -25,7 +25,7 @@ func (d *drill) checkReport(ctx context.Context) error {
 	if err := json.Unmarshal([]byte(output.Stdout), &incident); err != nil {
 		return fmt.Errorf("%w: it prints no incident report: %w", ErrBadAdvice, err)
 	}
-	d.reported = incident.Loss
+	d.reported = incident
 
 	earlier, present := lo.FilterReject(incident.Topics, d.isOfPreviousAccount)
 	err := cmp.Or(
@@ -54,15 +54,15 @@ func (d *drill) checkOutcome(o outcome) error {
 
 // checkStatusLoss requires that status has the count of the report.
 func (d *drill) checkStatusLoss(ctx context.Context, r *report) error {
-	if r.Loss == nil || *r.Loss == d.reported {
+	if r.Loss == nil || *r.Loss == d.reported.Loss {
 		return nil
 	}
 
 	d.updateAccount()
-	if err := d.checkReport(ctx); err != nil || *r.Loss == d.reported {
+	if err := d.checkReport(ctx); err != nil || *r.Loss == d.reported.Loss {
 		return err
 	}
-	return fmt.Errorf("%w: status has %s, and the report %s", ErrWrongCount, r.Loss, d.reported)
+	return fmt.Errorf("%w: status has %s, and the report %s", ErrWrongCount, r.Loss, d.reported.Loss)
 }
 
 // checkTotal verifies the sum of the latest incident, unless the tool divides the account into several.

@@ -134,7 +134,11 @@ func (d *drill) checkReadable() error {
 		if err != nil {
 			return err
 		}
-		if absent := lo.Without(d.survivors[p], slices.Concat(values, elsewhere)...); len(absent) > 0 {
+		unproven, err := d.readUnproven(p)
+		if err != nil {
+			return err
+		}
+		if absent := lo.Without(d.survivors[p], slices.Concat(values, elsewhere, unproven)...); len(absent) > 0 {
 			return fmt.Errorf("%w: %d of %s, such as %.20q", ErrUnreadable, len(absent), p, absent[0])
 		}
 	}
@@ -153,4 +157,20 @@ func (d *drill) readElsewhere(p Partition) ([]string, error) {
 		return lo.Keys(exported), err
 	}
 	return nil, nil
+}
+
+// readUnproven returns the exported transactional values, if the report tells the partition's owner that transactions
+// with an unknown outcome were left out. The drill knows that they were committed, but the tool must not guess.
+func (d *drill) readUnproven(p Partition) ([]string, error) {
+	isAmbiguous := func(t state.Tail) bool { return t.Partition == p.Index && t.Ambiguous }
+	isReported := slices.ContainsFunc(d.reported.Topics, func(row state.TopicReport) bool {
+		return row.Topic == p.Topic && slices.ContainsFunc(row.Tails, isAmbiguous)
+	})
+	if !isReported {
+		return nil, nil
+	}
+
+	d.note("operator", "is told of a transaction with an unknown outcome")
+	exported, err := readExports(d.root)
+	return lo.Intersect(lo.Keys(exported), lo.Keys(d.decisions)), err
 }

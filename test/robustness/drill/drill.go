@@ -70,8 +70,8 @@ type drill struct {
 	owners
 	account
 	previous account
-	// reported is the total of the last incident report.
-	reported state.Loss
+	// reported is the last incident report.
+	reported state.Report
 
 	full      []int32
 	observers []int32

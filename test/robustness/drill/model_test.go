@@ -116,6 +116,7 @@ var formerFailures = []struct {
 	name  string
 	seeds []uint64
 }{
+	{name: "a check wants a transaction with an unknown outcome to be copied", seeds: []uint64{672}},
 	{name: "the failback is advised while a controller is offline", seeds: []uint64{1029}},
 	{name: "a topic without a trace of its loss has lost exactly 0", seeds: []uint64{2045}},
 	{name: "the old site returns empty during a failover, and salvage is advised", seeds: []uint64{3099}},
