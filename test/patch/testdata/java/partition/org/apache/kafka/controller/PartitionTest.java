@@ -41,6 +41,7 @@ import org.junit.jupiter.api.Test;
 
 import scala.Option;
 
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
@@ -694,8 +695,9 @@ public class PartitionTest extends PartitionFixture {
 
     /** Returns where the leader tells a follower that its log has diverged. */
     private long divergenceOf(int lastEpoch, long logEnd) {
-        var read = (LogReadInfo) Reflect.call(partition(), "readRecords", partition().localLogOrException(),
-            Optional.of(lastEpoch), logEnd, Optional.empty(), 1000, FetchIsolation.LOG_END, true);
+        var log = partition().localLogOrException();
+        var read = assertDoesNotThrow(() -> (LogReadInfo) Reflect.call(partition(), "readRecords", log,
+            Optional.of(lastEpoch), logEnd, Optional.empty(), 1000, FetchIsolation.LOG_END, true));
         return read.divergingEpoch.orElseThrow().endOffset();
     }
 
