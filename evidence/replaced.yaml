@@ -23,3 +23,13 @@
     The profile charged the patch for upstream's calls on a changed line. The ratios to stock were valid: **0.979**
     (0.960 to 0.998) without observers, and 0.990 with one.
   action: The profile was corrected. The next run, on the same jars, measured 0.993 without observers.
+
+- run: S16 on 3.9.2-zk
+  cause: >-
+    A broker reconnected while ZooKeeper was restarting, and hung until its session had expired. The scenario had
+    already gone on, and its next configuration change failed.
+  action: The lab now waits for the brokers' sessions after such a restart. The run was repeated.
+
+- run: The mutant of `failover-offset`
+  cause: Its test failed with an exception instead of an assertion, which does not count.
+  action: The test now asserts that there is no exception. All mutants were repeated.
