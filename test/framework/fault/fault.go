@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
 	"observer-patch/internal/localkafka"
@@ -55,7 +57,30 @@ func (f Fault) each(ctx context.Context, c *localkafka.Cluster, do action) error
 func kill(_ context.Context, _ *localkafka.Cluster, n *localkafka.Node) error { return n.Kill() }
 
 func restart(ctx context.Context, c *localkafka.Cluster, n *localkafka.Node) error {
-	return c.Restart(ctx, n.ID)
+	if err := c.Restart(ctx, n.ID); err != nil {
+		return err
+	}
+	if n.ID == localkafka.ZooKeeperID {
+		return awaitZooKeeperSessions(ctx, c)
+	}
+	return nil
+}
+
+// awaitZooKeeperSessions waits until every live broker can read from ZooKeeper, where the client quotas are. ZooKeeper
+// listens before it serves, and a broker that connects in between can hang until its session has expired.
+func awaitZooKeeperSessions(ctx context.Context, c *localkafka.Cluster) error {
+	return c.Await(ctx, time.Minute, "the brokers have ZooKeeper sessions", func(ctx context.Context) error {
+		for _, id := range c.LiveBrokers() {
+			response, err := c.RequestBroker(ctx, id, kmsg.NewPtrDescribeClientQuotasRequest())
+			if err != nil {
+				return err
+			}
+			if err := kerr.ErrorForCode(response.(*kmsg.DescribeClientQuotasResponse).ErrorCode); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
 // Kill sends SIGKILL. Healing restarts the nodes with their data intact.
