@@ -30,6 +30,12 @@
     already gone on, and its next configuration change failed.
   action: The lab now waits for the brokers' sessions after such a restart. The run was repeated.
 
+- run: S20 on 3.9.2-zk
+  cause: >-
+    `failover` made its plan in the second in which a new controller was still removing the lost replicas from the ISR.
+    It saw the leader epoch rise, elected nothing, and asked to be run again.
+  action: That refusal stays. The scenario now waits for the controller, and the run was repeated.
+
 - run: The mutant of `failover-offset`
   cause: Its test failed with an exception instead of an assertion, which does not count.
   action: The test now asserts that there is no exception. All mutants were repeated.
