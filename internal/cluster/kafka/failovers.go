@@ -145,5 +145,6 @@ func (o *Observers) FailoverUpdates(failovers Failovers) ConfigUpdates {
 }
 
 // HadLeaderSince reports whether a leaderless partition has had a leader since it was leaderless in an earlier epoch. A
-// new order of the replicas may take one epoch, but a leader that came and went takes two.
+// new order of the replicas may take one epoch, but a leader that came and went takes two. The answer can be a false
+// alarm in ZooKeeper mode, where removing each lost replica from the ISR takes an epoch too.
 func (p *Partition) HadLeaderSince(epoch int32) bool { return p.LeaderEpoch > epoch+1 }

@@ -554,7 +554,9 @@ func (e *election) apply(ctx context.Context, plan safety.Plan) error {
 			before := e.snapshot.Partition(planned.Topic, planned.Partition)
 			p := now.Partition(planned.Topic, planned.Partition)
 			if p != nil && p.HadLeaderSince(before.LeaderEpoch) {
-				return errkind.Refused.Errorf("%s has had another leader since the plan was made; run the command again", planned)
+				return errkind.Refused.Errorf(
+					"%s may have had another leader since the plan was made (leader epoch %d, now %d); run the command again",
+					planned, before.LeaderEpoch, p.LeaderEpoch)
 			}
 		}
 		return nil

@@ -33,7 +33,7 @@ func crashScenarios() []Scenario {
 				l.Await("the observer is 200 records behind", func(p history.Partition) bool { return p.HW-p.LEO[Observer] >= 200 })
 				all := l.Inject(fault.Kill(1, 2, 3))
 				load.Abandon()
-				l.AwaitLeader(-1)
+				l.AwaitOffline()
 				l.Rec.Mark("leaderless", 0, "")
 				l.Hold(5 * time.Second)
 				l.recordLossBound()

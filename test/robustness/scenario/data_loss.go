@@ -34,7 +34,7 @@ func dataLossScenarios() []Scenario {
 	return []Scenario{
 		lost("S18", "power loss in all in-sync zones", func(l *Lab) {
 			power := l.Inject(fault.PowerLoss(1, 2, 3))
-			l.AwaitLeader(-1)
+			l.AwaitOffline()
 			l.Heal(power)
 		}),
 		lost("S18-disk", "the disk of the last in-sync broker is replaced", func(l *Lab) {
@@ -65,7 +65,7 @@ func (l *Lab) loseRecords(lose func(l *Lab)) {
 	l.Rec.Mark(recovery, 0, "")
 	l.must(l.tryCommand(exit.Done, "salvage", "export", "--both-sides"))
 	others := l.Inject(fault.Stop(1, 2, 3))
-	l.AwaitLeader(-1)
+	l.AwaitOffline()
 	l.ElectObserver()
 	l.Heal(others)
 	l.AwaitISRWithout(Observer)

@@ -89,7 +89,7 @@ func (l *Lab) loseEastAndFailOver(flags ...string) fault.Fault {
 	load.Abandon()
 	l.Heal(cut)
 
-	l.AwaitLeader(-1)
+	l.AwaitOffline()
 	l.moveTo(westBrokers, append([]string{"failover", "--fenced"}, flags...)...)
 	l.writeInWest()
 	return lost
@@ -229,7 +229,7 @@ func failOverUnderRoamingProducer(l *Lab) {
 	l.awaitRecords()
 
 	cut := l.Inject(fault.Cut(localkafka.CutAll, l.Plan.Site...))
-	l.AwaitLeader(-1)
+	l.AwaitOffline()
 	l.moveTo(westBrokers, "failover")
 	l.Rec.Mark(failedOverMark, 0, "")
 	l.writeInWest()

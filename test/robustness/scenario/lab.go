@@ -170,11 +170,17 @@ func (l *Lab) AwaitISRWithout(without ...int32) {
 	})
 }
 
-// AwaitLeader waits until every partition is led by one of brokers. Pass -1 to wait for no leader.
+// AwaitLeader waits until every partition is led by one of brokers.
 func (l *Lab) AwaitLeader(brokers ...int32) {
 	l.Await(fmt.Sprintf("the leader is one of %v", brokers), func(p history.Partition) bool {
 		return slices.Contains(brokers, p.Leader)
 	})
+}
+
+// AwaitOffline waits until the controller has taken every partition offline, which leaves at most one replica in its
+// ISR. In ZooKeeper mode, brokers report no leader before that, while the leader epoch is still rising.
+func (l *Lab) AwaitOffline() {
+	l.Await("the partition is offline", func(p history.Partition) bool { return p.Leader == -1 && len(p.ISR) <= 1 })
 }
 
 // AwaitCaughtUp waits until broker has reached the leaders' log end offsets.

@@ -131,7 +131,7 @@ func cutBetweenSites(l *Lab) {
 func isolateActiveSite(l *Lab) {
 	load := l.startInEast()
 	cut := l.Inject(fault.Cut(localkafka.CutAll, l.Plan.Site...))
-	l.AwaitLeader(-1)
+	l.AwaitOffline()
 	l.moveTo(westBrokers, "failover")
 	l.writeInWest()
 	load.Abandon()
@@ -145,7 +145,7 @@ func loseSiteUnderBound(l *Lab) {
 	l.Hold(2 * rpoBound)
 	lost := l.Inject(fault.Kill(l.Plan.Site...))
 	load.Abandon()
-	l.AwaitLeader(-1)
+	l.AwaitOffline()
 	l.Failover(westBrokers...)
 	l.writeInWest()
 	l.Heal(cut)
@@ -170,7 +170,7 @@ func recoverQuorumAndReturn(l *Lab) {
 	}
 	l.must(l.tryCommand(exit.Done, args...))
 	l.Heal(survivor)
-	l.AwaitLeader(-1)
+	l.AwaitOffline()
 	l.Failover(westBrokers...)
 	l.writeInWest()
 

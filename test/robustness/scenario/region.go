@@ -78,7 +78,7 @@ func regionScenarios() []Scenario {
 			l.AwaitCaughtUp(secondObserver)
 			l.Hold(2 * time.Second) // for the internal topics, which are not sampled
 			lost := l.Inject(fault.Kill(1, 2, 3))
-			l.AwaitLeader(-1)
+			l.AwaitOffline()
 			l.Failover(Observer, secondObserver)
 			resumed, _ := l.consume(50)
 			l.Rec.Mark("after-failover", resumed, "")

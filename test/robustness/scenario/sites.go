@@ -46,7 +46,7 @@ func twoSitesScenario() Scenario {
 			}
 
 			active := l.Inject(fault.Kill(3, 4, localkafka.FirstController+1))
-			l.AwaitLeader(-1)
+			l.AwaitOffline()
 			l.Rec.Mark("leaderless", 0, "")
 			l.Hold(3 * time.Second)
 			l.Rec.Mark(recovery, 0, "")
