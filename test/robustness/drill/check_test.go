@@ -18,6 +18,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/test/fakekafka"
@@ -227,6 +228,48 @@ func TestDecisionsMustBeCarriedOut(t *testing.T) {
 
 		require.NoError(t, c.Produce(orders, 0, last))
 		assert.ErrorIs(t, d.checkReadable(), ErrUnwanted, decision)
+	}
+}
+
+func TestOnlyAReportedTransactionMayStayInTheExport(t *testing.T) {
+	ambiguous := func(partition int32) state.Tail {
+		return state.Tail{Tail: export.Tail{Partition: partition, Ambiguous: true}}
+	}
+	tests := []struct {
+		name string
+		// The report has this tail of this topic.
+		topic string
+		tail  state.Tail
+
+		plain, unexported bool
+		want              error
+	}{
+		{name: "the owner is told", topic: orders, tail: ambiguous(0)},
+		{name: "the report is silent", topic: orders, want: ErrUnreadable},
+		{name: "it names another topic", topic: "other", tail: ambiguous(0), want: ErrUnreadable},
+		{name: "it names another partition", topic: orders, tail: ambiguous(1), want: ErrUnreadable},
+		{name: "the record is not transactional", topic: orders, tail: ambiguous(0), plain: true, want: ErrUnreadable},
+		{name: "the record is in no export", topic: orders, tail: ambiguous(0), unexported: true, want: ErrUnreadable},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			d, c := newHistory(t, dedicated)
+			last := c.Records(orders, 0, 1)[3]
+			c.Kill(brokers...)
+			c.LoseTail(1, brokers...)
+			c.Start(brokers...)
+
+			if !test.plain {
+				d.decisions[last.Value] = segment.Record{}
+			}
+			if !test.unexported {
+				require.NoError(t, os.WriteFile("3.log", segment.Encode(time.Now(), last), 0o600))
+			}
+			loss := state.TopicLoss{Topic: test.topic, Tails: []state.Tail{test.tail}}
+			d.reported.Topics = []state.TopicReport{{TopicLoss: loss}}
+
+			assert.ErrorIs(t, d.checkReadable(), test.want)
+		})
 	}
 }
 
