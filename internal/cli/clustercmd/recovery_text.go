@@ -326,7 +326,7 @@ func (s *recoveryScreen) printTransactions(e recovery.TransactionsEnded) {
 
 	add(outcomes[txn.Committed] > 0, "%d committed, as the coordinator had decided", outcomes[txn.Committed])
 	add(outcomes[txn.Aborted] > 0, "%d aborted, as the coordinator had decided", outcomes[txn.Aborted])
-	add(outcomes[txn.Unknown] > 0, "%d aborted, because no decision survived", outcomes[txn.Unknown])
+	add(outcomes[txn.Unknown] > 0, "%d aborted, because the outcome is unknown", outcomes[txn.Unknown])
 	add(e.Left, "some may hang until all partitions accept writes")
 	add(len(parts) == 0, "none was hanging")
 	s.printStep(!e.Left, "transactions", "%s", strings.Join(parts, "; "))

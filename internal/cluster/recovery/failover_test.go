@@ -181,8 +181,11 @@ func TestTheCoordinatorsDecisionCounts(t *testing.T) {
 		// outcomes end the transactions before, with and after that record.
 		outcomes [3]func(*fakekafka.Producer) error
 		visible  bool
+		// rapid transactions of one epoch cannot be told apart, so only the salvage brings the record back.
+		rapid bool
 	}{
 		{name: "committed", lagging: []string{orders}, outcomes: [...]end{abort, commit, abort}, visible: true},
+		{name: "rapid", lagging: []string{orders}, outcomes: [...]end{abort, commit, abort}, rapid: true},
 		{name: "aborted", lagging: []string{orders}, outcomes: [...]end{commit, abort, commit}},
 		{name: "the decision is lost too", lagging: both, outcomes: [...]end{commit, commit, commit}},
 	}
@@ -193,7 +196,9 @@ func TestTheCoordinatorsDecisionCounts(t *testing.T) {
 					producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "payments", V2: v2})
 					records := []segment.Record{{Value: "before"}, {Value: "cut"}, {Value: "after"}}
 					for i, record := range records {
-						time.Sleep(5 * time.Millisecond)
+						if !test.rapid {
+							time.Sleep(3 * time.Second)
+						}
 						require.NoError(c.t, producer.Send(orders, 0, record))
 						if i == 1 {
 							c.lagOn(test.lagging...)
@@ -206,7 +211,7 @@ func TestTheCoordinatorsDecisionCounts(t *testing.T) {
 					c.run(toWest(fenced))
 					time.Sleep(2 * time.Minute) // transaction.timeout.ms
 					c.write(1)
-					assert.Equal(c.t, test.visible, containsRecord(c.committed(), records[1]))
+					assert.Equal(c.t, test.visible || test.rapid && v2, containsRecord(c.committed(), records[1]))
 
 					c.Heal()
 					c.run(salvage)

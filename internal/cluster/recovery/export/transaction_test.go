@@ -12,7 +12,7 @@ import (
 	"observer-patch/internal/cluster/recovery/txn"
 )
 
-// ledgerOf has decisions of producer 1 about orders, every 100 ms from a time on.
+// ledgerOf has decisions of producer 1 about orders, every 3 s from a time on.
 func ledgerOf(t *testing.T, from int64, decisions ...kmsg.TransactionState) *txn.Ledger {
 	ledger := txn.NewLedger([]int64{'1'})
 	read := ledger.Reader(false)
@@ -20,7 +20,7 @@ func ledgerOf(t *testing.T, from int64, decisions ...kmsg.TransactionState) *txn
 		value := kmsg.TxnMetadataValue{
 			ProducerID:     '1',
 			State:          decision,
-			StartTimestamp: from + 100*int64(i),
+			StartTimestamp: from + 3000*int64(i),
 			Topics:         []kmsg.TxnMetadataValueTopic{{Topic: "orders", Partitions: []int32{0}}},
 		}
 		key := kmsg.TxnMetadataKey{TransactionalID: "payments"}
@@ -45,7 +45,7 @@ func TestNoClockOverrulesAnAbortMarker(t *testing.T) {
 		ambiguous   bool
 	}{
 		{name: "the clocks agree", firstCommit: 1000},
-		{name: "the coordinator's is behind", firstCommit: 800, ambiguous: true},
+		{name: "the coordinator's is far behind", firstCommit: -5000, ambiguous: true},
 		{name: "the coordinator's is far ahead", firstCommit: 5000, ambiguous: true},
 	}
 	for _, test := range tests {

@@ -163,9 +163,11 @@ func (s Search) judge(ctx context.Context, ledger *Ledger, complete bool, o *Ope
 
 	truncatedAt, truncated := s.TruncationOffset(o.PartitionID)
 	mayHaveLostMarker := truncated && o.FirstOffset < truncatedAt
-	if h.willEnd(o.Transaction) && !mayHaveLostMarker {
-		o.Outcome = Ongoing
-		return nil
+	if !mayHaveLostMarker {
+		if live, err := s.isLive(ctx, h, *o); live || err != nil {
+			o.Outcome = Ongoing
+			return err
+		}
 	}
 
 	if err := s.readBeginning(ctx, &o.Transaction); err != nil {
@@ -173,10 +175,18 @@ func (s Search) judge(ctx context.Context, ledger *Ledger, complete bool, o *Ope
 	}
 
 	o.Outcome = ledger.Outcome(o.Transaction)
-	coordinatorEndsIt := o.Outcome == Ongoing || h.willEnd(o.Transaction) && h.identify(o.Transaction) == h.active
 	coordinatorKnown := complete || len(h.attempts) > 0
-	o.Hanging = coordinatorKnown && !coordinatorEndsIt
+	o.Hanging = coordinatorKnown && !h.isActive(o.Transaction)
 	return nil
+}
+
+// isLive reports whether the coordinator is going to end a transaction, or has done so while its log was read.
+func (s Search) isLive(ctx context.Context, h *history, o Open) (bool, error) {
+	if h.willEnd(o.Transaction) {
+		return true, nil
+	}
+	_, stillOpen, err := recheck(ctx, s.Client, o.broker, []Open{o})
+	return stillOpen == 0, err
 }
 
 // openLog opens the log of a partition on its source.
@@ -205,8 +215,7 @@ func (s Search) readBeginning(ctx context.Context, t *Transaction) error {
 		t.LeaderEpoch = b.Header.PartitionLeaderEpoch
 		return nil
 	})
-	needsPrevious := !t.FirstOfEpoch || s.Lost != nil
-	if err != nil || !needsPrevious {
+	if err != nil {
 		return err
 	}
 
@@ -285,6 +294,7 @@ func MarkerOf(b recordbatch.Batch) (marker kafka.Value[Marker], err error) {
 	return kafka.Known(Marker{
 		Time:             b.Header.MaxTimestamp,
 		Committed:        key.Type == kmsg.ControlRecordKeyTypeCommit,
+		ProducerEpoch:    b.Header.ProducerEpoch,
 		LeaderEpoch:      b.Header.PartitionLeaderEpoch,
 		CoordinatorEpoch: value.CoordinatorEpoch,
 	}), nil

@@ -2,6 +2,7 @@ package txn_test
 
 import (
 	"slices"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -289,4 +290,19 @@ func TestFenceIsRefused(t *testing.T) {
 			assert.Equal(c.t, test.behind, behind)
 		})
 	}
+}
+
+func TestATransactionThatEndsDuringTheSearchDoesNotHang(t *testing.T) {
+	run(t, "although the clocks cannot identify it", func(c *cluster) {
+		c.commit("a")
+		c.send("b")
+		commit := sync.OnceValue(c.producer.Commit)
+		c.edit(func(resp kmsg.Response) {
+			if _, described := resp.(*kmsg.DescribeProducersResponse); described {
+				require.NoError(c.t, commit())
+			}
+		})
+
+		require.False(c.t, c.find()[0].Hanging)
+	})
 }

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cluster/kafka"
@@ -30,7 +31,7 @@ const (
 	Aborted   Outcome = "aborted"
 	// Ongoing transactions end when their producer says so, or after its transaction.timeout.ms.
 	Ongoing Outcome = "ongoing"
-	// Unknown transactions have no decision in the records that were read, and no coordinator will make one.
+	// Unknown transactions have no decision that is provably theirs in the records that were read.
 	Unknown Outcome = "unknown"
 )
 
@@ -40,8 +41,9 @@ const maxSkewMs = 1000
 // Marker is the end of a transaction in a partition.
 type Marker struct {
 	// Time is in Unix milliseconds, by the leader's clock.
-	Time      int64
-	Committed bool
+	Time          int64
+	Committed     bool
+	ProducerEpoch int16
 	// LeaderEpoch is that of the partition, and CoordinatorEpoch that of the author's partition of [StateTopic].
 	LeaderEpoch, CoordinatorEpoch int32
 }
@@ -54,8 +56,7 @@ type Transaction struct {
 	FirstOffset   int64 `json:"firstOffset"`
 	// LeaderEpoch is that of its first batch.
 	LeaderEpoch int32 `json:"-"`
-	// FirstOfEpoch is set if the producer had not written to the partition in this epoch before. From transaction
-	// version 2 on (KIP-890), each transaction has its own epoch.
+	// FirstOfEpoch is set if the producer had written no records to the partition in this epoch before.
 	FirstOfEpoch bool `json:"-"`
 	// Previous is the marker of the producer's previous transaction in the partition. It distinguishes transactions
 	// that share a producer epoch.
@@ -78,6 +79,11 @@ type attempt struct {
 	outcome    Outcome
 	// Its markers were written between these two times, which are 0 until they are known.
 	decided, completed int64
+	// ownsEpoch is set from transaction version 2 on (KIP-890), where each transaction has its own producer epoch.
+	ownsEpoch bool
+	// A coordinator that has lost an abort takes the producer's next transaction for the rest of this one. If it has
+	// committed that, the attempt stands for two transactions with different outcomes.
+	lostAbort, keptCommit bool
 	// first is its oldest known record.
 	first origin
 }
@@ -126,18 +132,24 @@ func (l *Ledger) Reader(lost bool) func(recordbatch.Batch) error {
 func (l *Ledger) reader(lost bool, truncatedAt int64) func(recordbatch.Batch) error {
 	next := int64(0)
 	compacted := false
+	byID := map[string]*history{}
 	return func(b recordbatch.Batch) error {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		return eachState(b, func(r recordbatch.Record, id string, state *kmsg.TxnMetadataValue) {
 			compacted = compacted || r.Offset != next
 			next = r.Offset + 1
+			if h := byID[id]; h != nil && !lost {
+				h.active = nil // the transaction of a producer's last epoch is completed under its next producer ID
+			}
 			if state == nil {
 				return
 			}
 			if h := l.producers[state.ProducerID]; h != nil {
 				h.id = id
+				byID[id] = h
 				h.add(*state, origin{
+					offset:           r.Offset,
 					time:             r.Timestamp,
 					coordinatorEpoch: b.Header.PartitionLeaderEpoch,
 					lost:             lost,
@@ -174,7 +186,7 @@ func eachState(b recordbatch.Batch, visit func(r recordbatch.Record, id string, 
 
 // origin describes the record that a state was read from.
 type origin struct {
-	time                       int64
+	offset, time               int64
 	coordinatorEpoch           int32
 	lost, compacted, afterLoss bool
 }
@@ -184,7 +196,6 @@ func (h *history) add(state kmsg.TxnMetadataValue, record origin) {
 		h.completeFrom = 0
 	}
 	if !record.lost {
-		h.active = nil
 		h.epoch = kafka.Known(state.ProducerEpoch)
 		h.markerEpoch = int(state.ProducerEpoch)
 		if state.State == kmsg.TransactionStateOngoing {
@@ -213,26 +224,29 @@ func (h *history) add(state kmsg.TxnMetadataValue, record origin) {
 		h.attempts[a.start] = a
 	}
 	a.epoch = min(a.epoch, epoch)
+	a.ownsEpoch = state.ClientTransactionVersion >= 2
 	for _, t := range state.Topics {
 		for _, p := range t.Partitions {
 			a.partitions[kafka.PartitionID{Topic: t.Topic, Partition: p}] = true
 		}
 	}
 
-	complete := a.decide(state.State, record.time)
+	complete := a.decide(state.State, record)
 	if !record.lost && !complete {
 		h.active = a
 	}
 }
 
 // decide applies a state, and reports whether all markers have been written.
-func (a *attempt) decide(state kmsg.TransactionState, timestamp int64) (complete bool) {
+func (a *attempt) decide(state kmsg.TransactionState, record origin) (complete bool) {
 	switch state {
 	case kmsg.TransactionStatePrepareCommit, kmsg.TransactionStateCompleteCommit:
 		// The producer may have been told that it committed. A commit therefore wins over an abort by a coordinator
 		// that lost this record and timed the transaction out.
 		a.outcome = Committed
+		a.keptCommit = a.keptCommit || !record.lost
 	case kmsg.TransactionStatePrepareAbort, kmsg.TransactionStateCompleteAbort:
+		a.lostAbort = a.lostAbort || record.lost
 		if a.outcome != Committed {
 			a.outcome = Aborted
 		}
@@ -240,45 +254,56 @@ func (a *attempt) decide(state kmsg.TransactionState, timestamp int64) (complete
 		return false
 	}
 
-	a.decided = cmp.Or(a.decided, timestamp)
+	if !record.afterLoss { // otherwise, an earlier decision may be lost
+		a.decided = min(cmp.Or(a.decided, record.time), record.time)
+	}
 	complete = state == kmsg.TransactionStateCompleteCommit || state == kmsg.TransactionStateCompleteAbort
 	if complete {
-		a.completed = cmp.Or(a.completed, timestamp)
+		a.completed = max(a.completed, record.time)
 	}
 	return complete
 }
 
-// Outcome returns the coordinator's decision. Where one producer epoch has several transactions, it assumes that the
-// brokers' clocks differ by less than half the time between two of them.
+// Outcome returns the coordinator's decision, if that is the same for all of its transactions that t can be.
 func (l *Ledger) Outcome(t Transaction) Outcome {
 	h := l.producers[t.ProducerID]
-	a := h.identify(t)
+	outcomes := lo.Uniq(lo.Map(h.identify(t), func(a *attempt, _ int) Outcome { return h.outcomeOf(a, t) }))
 	switch {
-	case a != nil && a.first.lost && !h.isSame(a, t):
-		return Unknown // it may be from another incident
-	case a != nil && a.outcome != Unknown:
-		return a.outcome
-	case h.willEnd(t) && (a == nil || a == h.active):
+	case len(outcomes) == 1 && outcomes[0] != Unknown:
+		return outcomes[0]
+	case h.isActive(t):
 		return Ongoing
 	}
 	return Unknown
+}
+
+// outcomeOf returns the outcome of t, supposing that the attempt is the best match for it.
+func (h *history) outcomeOf(a *attempt, t Transaction) Outcome {
+	switch {
+	case a == nil, a.lostAbort && a.keptCommit:
+		return Unknown
+	case (a.first.lost || a.first.afterLoss) && !h.isSame(a, t):
+		return Unknown // it may be from the other side of a loss
+	}
+	return a.outcome
 }
 
 // IsCertain reports whether [Ledger.Outcome] can be trusted to say if a lost transaction was committed: either the
 // coordinator's record is provably its own, or none with which that could be confused has a commit.
 func (l *Ledger) IsCertain(lost Transaction) bool {
 	h := l.producers[lost.ProducerID]
-	a := h.identify(lost)
-	if a == nil {
+	possible := h.identify(lost)
+	if slices.Contains(possible, nil) {
 		return false
 	}
 
-	for _, other := range h.attempts {
-		if other.fits(lost) && other.outcome == Committed {
-			return h.isSame(a, lost)
-		}
+	commits := func(a *attempt) bool { return a.fits(lost) && a.outcome == Committed }
+	if !slices.ContainsFunc(lo.Values(h.attempts), commits) {
+		return true
 	}
-	return true
+
+	committed := l.Outcome(lost) == Committed
+	return lo.EveryBy(possible, func(a *attempt) bool { return h.isSame(a, lost) && commits(a) == committed })
 }
 
 func (a *attempt) fits(t Transaction) bool {
@@ -307,49 +332,84 @@ func (h *history) willEnd(t Transaction) bool {
 	return h != nil && h.active != nil && h.active.fits(t)
 }
 
-// identify returns the coordinator's record of a transaction, or nil if it cannot be determined. Each attempt writes
-// one marker to each of its partitions, so t belongs to the attempt that follows the author of t's previous marker.
-func (h *history) identify(t Transaction) *attempt {
-	if h == nil {
-		return nil
-	}
-
-	all := slices.SortedFunc(maps.Values(h.attempts), func(a, b *attempt) int { return cmp.Compare(a.start, b.start) })
-	candidates := slices.DeleteFunc(slices.Clone(all), func(a *attempt) bool { return !a.fits(t) })
-
-	complete := h.completeFrom <= int(t.ProducerEpoch)
-	next := -1
-	switch marker := t.Previous.Value; {
-	case len(candidates) == 0:
-	case t.FirstOfEpoch && complete:
-		next = 0
-	case t.FirstOfEpoch || !t.Previous.Known:
-	case authorOf(marker, candidates) >= 0:
-		next = authorOf(marker, candidates) + 1
-	case complete || all[0].start < marker.Time: // an earlier recovery wrote the marker, or its author is compacted
-		next = slices.IndexFunc(candidates, func(a *attempt) bool { return a.start > marker.Time })
-	}
-
-	if next < 0 || next == len(candidates) {
-		return nil
-	}
-	return candidates[next]
+// isActive reports whether the coordinator is going to end t, and has no other transaction that t can be.
+func (h *history) isActive(t Transaction) bool {
+	return h.willEnd(t) && len(lo.Without(h.identify(t), h.active, nil)) == 0
 }
 
-// authorOf returns the index of the attempt that most likely wrote a marker: it has the same outcome, and is closest in
-// time. It returns -1 if no such attempt is within maxSkewMs.
-func authorOf(marker Marker, attempts []*attempt) int {
-	author := -1
-	closest := int64(maxSkewMs)
+// identify returns every attempt that t can be, and at least one: nil stands for an attempt without a record.
+//
+// Each attempt writes a marker to each of its partitions, so t is the first attempt after t's previous marker. Within
+// one producer epoch, only the clocks of two brokers tell which that is.
+func (h *history) identify(t Transaction) []*attempt {
+	unrecorded := []*attempt{nil}
+	if h == nil {
+		return unrecorded
+	}
+
+	all := slices.SortedFunc(maps.Values(h.attempts), inLogOrder)
+	candidates := lo.Filter(all, func(a *attempt, _ int) bool { return a.fits(t) })
+	if len(candidates) == 0 {
+		return unrecorded
+	}
+
+	// The first records need not be from the first attempt: one that has sent no record leaves only its marker.
+	marker := t.Previous.Value
+	hasPredecessor := t.Previous.Known && marker.ProducerEpoch == t.ProducerEpoch && !candidates[0].ownsEpoch
+	complete := h.completeFrom <= int(t.ProducerEpoch)
+	switch {
+	case !hasPredecessor && t.FirstOfEpoch && complete:
+		return candidates[:1]
+	case !hasPredecessor:
+		return unrecorded
+	}
+
+	possible := successors(marker, candidates)
+	if !complete && candidates[0].mayFollow(marker) { // compaction may have removed the marker's author
+		possible = append(possible, candidates[0])
+	}
+
+	mayBeCompacted := !complete && all[0].mayFollow(marker)
+	if mayBeCompacted || len(possible) == 0 {
+		return append(possible, nil)
+	}
+	return possible
+}
+
+// successors returns the attempts that follow a possible author of the marker. The last attempt is followed by nil,
+// because the coordinator may have lost the next one.
+func successors(marker Marker, attempts []*attempt) (next []*attempt) {
+	precedes := func(a *attempt) bool { return a.mayHaveWritten(marker) }
+	if !slices.ContainsFunc(attempts, precedes) { // an earlier recovery wrote it
+		precedes = func(a *attempt) bool { return a.start <= marker.Time+maxSkewMs }
+	}
+
 	for i, a := range attempts {
-		if a.outcome == Unknown || (a.outcome == Committed) != marker.Committed {
-			continue
-		}
-		distance := max(a.decided-marker.Time, marker.Time-cmp.Or(a.completed, a.decided), 0)
-		if distance < closest {
-			author = i
-			closest = distance
+		switch {
+		case !precedes(a):
+		case i == len(attempts)-1:
+			next = append(next, nil)
+		case attempts[i+1].mayFollow(marker):
+			next = append(next, attempts[i+1])
 		}
 	}
-	return author
+	return next
+}
+
+// inLogOrder uses no times, because a clock can be set back, and the next coordinator has another clock.
+func inLogOrder(a, b *attempt) int {
+	return cmp.Or(
+		cmp.Compare(a.first.coordinatorEpoch, b.first.coordinatorEpoch),
+		cmp.Compare(a.first.offset, b.first.offset),
+	)
+}
+
+// mayFollow reports whether the attempt can have begun after a marker.
+func (a *attempt) mayFollow(marker Marker) bool { return a.start >= marker.Time-maxSkewMs }
+
+func (a *attempt) mayHaveWritten(marker Marker) bool {
+	endedOtherwise := a.decided != 0 && (a.outcome == Committed) != marker.Committed
+	isEarlier := a.completed != 0 && a.completed < marker.Time-maxSkewMs
+	isLater := cmp.Or(a.decided, a.start) > marker.Time+maxSkewMs || a.first.coordinatorEpoch > marker.CoordinatorEpoch
+	return !endedOtherwise && !isEarlier && !isLater
 }

@@ -1,8 +1,11 @@
 package txn
 
 import (
+	"cmp"
+	"math"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -21,6 +24,8 @@ type record struct {
 	epoch     int16
 	version   int16
 	topic     string
+	// nextID is 1 once the transactional ID has its next producer ID.
+	nextID int64
 }
 
 // ended returns the records of a transaction on orders that takes 50 ms, and writes its markers 60 ms after its start.
@@ -38,13 +43,12 @@ func ended(start int64, outcome Outcome) []record {
 	}
 }
 
-func add(t *testing.T, ledger *Ledger, lost bool, offset int64, logs ...[]record) {
-	read := ledger.Reader(lost)
+func add(t *testing.T, read func(recordbatch.Batch) error, offset int64, logs ...[]record) {
 	for _, records := range logs {
 		for _, r := range records {
 			value := kmsg.TxnMetadataValue{
 				Version:                  1,
-				ProducerID:               producer,
+				ProducerID:               producer + r.nextID,
 				ProducerEpoch:            r.epoch,
 				State:                    r.state,
 				StartTimestamp:           r.start,
@@ -63,12 +67,14 @@ func add(t *testing.T, ledger *Ledger, lost bool, offset int64, logs ...[]record
 	}
 }
 
+// after returns a transaction that follows a marker of its own producer epoch.
+func after(time int64, outcome Outcome) Transaction {
+	return Transaction{Previous: kafka.Known(Marker{Time: time, Committed: outcome == Committed})}
+}
+
 func TestOutcome(t *testing.T) {
-	after := func(time int64, outcome Outcome) Transaction {
-		return Transaction{Previous: kafka.Known(Marker{Time: time, Committed: outcome == Committed})}
-	}
 	first := Transaction{FirstOfEpoch: true}
-	mixed := [][]record{ended(100, Committed), ended(200, Committed), ended(300, Aborted), ended(400, Committed)}
+	mixed := [][]record{ended(100, Committed), ended(3000, Committed), ended(6000, Aborted), ended(9000, Committed)}
 	elsewhere := ended(200, Aborted)
 	elsewhere[0].topic = "audit"
 	elsewhere[1].topic = "audit"
@@ -88,14 +94,14 @@ func TestOutcome(t *testing.T) {
 		want      Outcome
 	}{
 		{name: "the first of its epoch", log: mixed, open: first, want: Committed},
-		{name: "the one after its previous marker", log: mixed, open: after(260, Committed), want: Aborted},
-		{name: "the leader's clock is 40 ms ahead", log: mixed, open: after(301, Committed), want: Aborted},
-		{name: "the leader's clock is 40 ms behind", log: mixed, open: after(220, Committed), want: Aborted},
-		{name: "the coordinator has lost it", log: mixed, open: after(460, Committed), want: Unknown},
+		{name: "the one after its previous marker", log: mixed, open: after(3060, Committed), want: Aborted},
+		{name: "the leader's clock is 900 ms ahead", log: mixed, open: after(3960, Committed), want: Aborted},
+		{name: "the leader's clock is 900 ms behind", log: mixed, open: after(2160, Committed), want: Aborted},
+		{name: "the coordinator has lost it", log: mixed, open: after(9060, Committed), want: Unknown},
 		{name: "the previous marker has expired", log: mixed, want: Unknown},
 		{
 			name: "a transaction on other partitions lies between",
-			log:  [][]record{ended(100, Committed), elsewhere, ended(300, Committed)},
+			log:  [][]record{ended(100, Committed), elsewhere, ended(3000, Committed)},
 			open: after(160, Committed),
 			want: Committed,
 		},
@@ -110,7 +116,7 @@ func TestOutcome(t *testing.T) {
 			name:      "compaction has kept its predecessor",
 			log:       mixed,
 			compacted: true,
-			open:      after(160, Committed),
+			open:      after(6060, Aborted),
 			want:      Committed,
 		},
 		{
@@ -122,7 +128,7 @@ func TestOutcome(t *testing.T) {
 		},
 		{
 			name: "the previous marker was written seconds after its decision",
-			log:  [][]record{slow, ended(5100, Aborted), ended(5200, Committed)},
+			log:  [][]record{slow, ended(5100, Aborted), ended(8000, Committed)},
 			open: after(4990, Committed),
 			want: Aborted,
 		},
@@ -145,8 +151,8 @@ func TestOutcome(t *testing.T) {
 			if test.compacted {
 				firstOffset = 50
 			}
-			add(t, ledger, false, firstOffset, test.log...)
-			add(t, ledger, true, 1, test.lost)
+			add(t, ledger.Reader(false), firstOffset, test.log...)
+			add(t, ledger.Reader(true), 1, test.lost)
 			test.open.PartitionID = orders
 			test.open.ProducerID = producer
 			require.Equal(t, test.want, ledger.Outcome(test.open))
@@ -167,8 +173,8 @@ func TestALostCommitNeedsTheSameLeaders(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			ledger := NewLedger([]int64{producer})
-			add(t, ledger, false, 0, ended(100, Committed))
-			add(t, ledger, true, 3, ended(200, Committed))
+			add(t, ledger.Reader(false), 0, ended(100, Committed))
+			add(t, ledger.Reader(true), 3, ended(3000, Committed))
 
 			open := Transaction{PartitionID: orders, ProducerID: producer, LeaderEpoch: test.leader}
 			open.Previous = kafka.Known(Marker{Time: 160, Committed: true, CoordinatorEpoch: test.coordinator})
@@ -176,4 +182,109 @@ func TestALostCommitNeedsTheSameLeaders(t *testing.T) {
 			require.Equal(t, test.want == Committed, ledger.IsCertain(open))
 		})
 	}
+}
+
+func TestNoTransactionGetsTheOutcomeOfAnother(t *testing.T) {
+	initialized := []record{{state: kmsg.TransactionStateEmpty, start: -1}}
+	firstRecordsAfter := func(time int64, outcome Outcome) Transaction {
+		return Transaction{FirstOfEpoch: true, Previous: after(time, outcome).Previous}
+	}
+	tests := []struct {
+		name      string
+		log, lost [][]record
+		// The log begins at firstOffset, and has replaced lost records from truncatedAt on.
+		firstOffset, truncatedAt int64
+		open                     Transaction
+		want                     Outcome
+	}{
+		{
+			name: "the third was aborted, and the leader's clock is 100 ms behind",
+			log:  [][]record{ended(100, Committed), ended(200, Committed), ended(300, Aborted)},
+			open: after(160, Committed),
+			want: Unknown,
+		},
+		{
+			name: "the second was committed, and the leader's clock is 100 ms ahead",
+			log:  [][]record{ended(100, Committed), ended(200, Committed), ended(300, Aborted)},
+			open: after(260, Committed),
+			want: Unknown,
+		},
+		{
+			name: "the coordinator has lost the third, and the leader's clock is 100 ms behind",
+			log:  [][]record{ended(100, Committed), ended(200, Committed)},
+			open: after(160, Committed),
+			want: Unknown,
+		},
+		{
+			name: "all that it can be were committed",
+			log:  [][]record{ended(100, Committed), ended(200, Committed), ended(3000, Committed), ended(3100, Aborted)},
+			open: after(160, Committed),
+			want: Committed,
+		},
+		{
+			name: "the first was aborted before it sent a record",
+			log:  [][]record{initialized, ended(100, Aborted), ended(3000, Committed)},
+			open: firstRecordsAfter(160, Aborted),
+			want: Committed,
+		},
+		{
+			name: "the first was committed without a record",
+			log:  [][]record{initialized, ended(100, Committed), ended(3000, Aborted)},
+			open: firstRecordsAfter(160, Committed),
+			want: Aborted,
+		},
+		{
+			name:        "compaction has removed the author of the previous marker",
+			log:         [][]record{ended(200, Aborted), ended(300, Committed)},
+			firstOffset: 50,
+			open:        after(160, Aborted),
+			want:        Unknown,
+		},
+		{
+			name: "the coordinator's clock was set back after the first",
+			log:  [][]record{initialized, ended(500, Aborted), ended(100, Committed)},
+			open: Transaction{FirstOfEpoch: true},
+			want: Aborted,
+		},
+		{
+			name:        "the coordinator has lost it, and the producer has committed another since",
+			log:         [][]record{ended(100, Committed), ended(30_000, Committed)},
+			truncatedAt: 3,
+			open:        after(160, Committed),
+			want:        Unknown,
+		},
+		{
+			name:        "the coordinator has lost its abort, and has applied the next commit to it",
+			log:         [][]record{initialized, ended(100, Committed)},
+			lost:        [][]record{ended(100, Aborted)[1:], ended(3000, Committed)[:1]},
+			truncatedAt: 2,
+			open:        Transaction{FirstOfEpoch: true},
+			want:        Unknown,
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			ledger := NewLedger([]int64{producer})
+			add(t, ledger.reader(false, cmp.Or(test.truncatedAt, math.MaxInt64)), test.firstOffset, test.log...)
+			add(t, ledger.Reader(true), test.truncatedAt, test.lost...)
+
+			test.open.PartitionID = orders
+			test.open.ProducerID = producer
+			assert.Equal(t, test.want, ledger.Outcome(test.open))
+			assert.Equal(t, test.want != Unknown, ledger.IsCertain(test.open))
+		})
+	}
+}
+
+func TestNoMarkerFollowsOnceTheEpochsAreExhausted(t *testing.T) {
+	const last = math.MaxInt16 - 1
+	ledger := NewLedger([]int64{producer})
+	add(t, ledger.Reader(false), 0, []record{
+		{state: kmsg.TransactionStatePrepareCommit, version: 2, epoch: last + 1, topic: orders.Topic},
+		{state: kmsg.TransactionStateCompleteCommit, version: 2, nextID: 1},
+	})
+
+	open := Transaction{PartitionID: orders, ProducerID: producer, ProducerEpoch: last, FirstOfEpoch: true}
+	assert.Equal(t, Committed, ledger.Outcome(open))
+	assert.False(t, ledger.producers[producer].willEnd(open))
 }
