@@ -101,3 +101,19 @@ func TestAnotherTransactionDecidesNoLostOne(t *testing.T) {
 		})
 	}
 }
+
+func TestATransactionThatIsAbortedInDoubtIsKept(t *testing.T) {
+	withSites(t, func(c *sites) {
+		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "payments"})
+		c.publish(producer, "within the same second")
+		require.NoError(c.t, producer.Send(orders, 0, segment.Record{Value: "committed"}))
+		c.failOverLosing(func() { require.NoError(c.t, producer.Commit()) }, orders)
+
+		c.run(writeOff)
+
+		row := c.row(orders)
+		assert.Equal(c.t, unknown, row.Loss)
+		assert.Contains(c.t, row.Actions, state.Action{Kind: state.CheckTransactions})
+		assert.NotEmpty(c.t, row.Locations, "the export keeps the record")
+	})
+}

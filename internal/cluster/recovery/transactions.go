@@ -109,10 +109,10 @@ func (r *run) findTransactions(ctx context.Context, search txn.Search) (found op
 
 		// A coordinator that has lost its decision aborts even a transaction that an export shows as committed.
 		mayLackCommit := !o.IsEmpty() && (o.Hanging || coordinatorsLostRecords)
-		if mayLackCommit || lacksCommitMarker(o) {
+		if mayLackCommit {
 			r.state.Transactions.InDoubt.Lower(o.PartitionID, o.FirstOffset)
 		}
-		if lacksCommitMarker(o) {
+		if mayBeCommitted(o) {
 			r.state.Transactions.Contested = true
 		}
 	}
@@ -146,6 +146,8 @@ func (r *run) searchReturned(ctx context.Context, search txn.Search) error {
 	return nil
 }
 
+func mayBeCommitted(o txn.Open) bool { return o.Hanging && !o.IsEmpty() && o.Outcome != txn.Aborted }
+
 func lacksCommitMarker(o txn.Open) bool { return o.Hanging && o.Outcome == txn.Committed }
 
 // concludeTransactions completes the repairs that the run has finished, and reports them.
@@ -163,7 +165,7 @@ func (r *run) concludeTransactions(
 		return done, err
 	}
 
-	committedAll := lo.CountBy(found.open, lacksCommitMarker) == lo.CountBy(done.Transactions, lacksCommitMarker)
+	committedAll := lo.CountBy(found.open, mayBeCommitted) == lo.CountBy(done.Transactions, lacksCommitMarker)
 	r.state.Transactions.Contested = found.wasContested || !committedAll
 	r.state.Transactions.MayHang = done.Left
 	r.operator.Notify(done)

@@ -83,8 +83,8 @@ type Rewinds struct {
 type Transactions struct {
 	// MayHang is set while transactions may hang, or producers are ahead of their coordinators.
 	MayHang bool `json:"mayHang,omitempty"`
-	// Contested is set until the committed transactions that have lost their markers are exported. A coordinator that has
-	// survived can abort them before the markers are written again, and then only an export has their records.
+	// Contested is set until hanging transactions that may have been committed are exported. They are aborted if their
+	// outcome is unknown, or if a surviving coordinator is faster than the tool. Then only an export has their records.
 	Contested bool `json:"contested,omitempty"`
 	// InDoubt has, per partition, the first offset of the open transactions that could be aborted although the lost
 	// site's coordinator may have committed them.
