@@ -193,6 +193,9 @@ func printLossDetails(env *cmdutil.Env, row state.TopicReport) error {
 
 	detail("lost records", row.Loss.Claim())
 	detail("not exact", lo.Uniq(lo.Map(row.Unrecovered, func(u state.Unrecovered, _ int) string {
+		if u.Interrupted {
+			return "a transaction was open when its coordinator lost records, and may have been committed"
+		}
 		return reasonTexts[u.Reason]
 	}))...)
 	if slices.ContainsFunc(row.Tails, func(t state.Tail) bool { return t.Ambiguous }) {

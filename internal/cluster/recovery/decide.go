@@ -128,10 +128,11 @@ func (s *salvaging) mayBeUndecided() []string {
 		t := s.snapshot.Topic(topic)
 		return t != nil && !export.KindOf(t).IsManaged()
 	}
-	truncated := lo.Filter(lo.Union(lo.Keys(s.state.TruncationOffsets), s.sources.topics()), mayNeedDecision)
+	interrupted := lo.Map(s.state.Transactions.Interrupted, func(t state.Interrupted, _ int) string { return t.Topic })
+	affected := lo.Filter(lo.Union(lo.Keys(s.state.TruncationOffsets), s.sources.topics(), interrupted), mayNeedDecision)
 
 	selected := func(topic string, _ int) bool { return s.Selection.HasTopic(topic) }
-	return lo.Filter(lo.Union(s.incident.Undecided(), truncated), selected)
+	return lo.Filter(lo.Union(s.incident.Undecided(), affected), selected)
 }
 
 func (s *salvaging) check(r Order, losses []*state.TopicLoss) (Order, error) {

@@ -76,6 +76,11 @@ func (s *salvaging) noteLostCommits(ctx context.Context, sec *secured) error {
 		return err
 	}
 
+	s.noteCommits(commits)
+	return nil
+}
+
+func (s *salvaging) noteCommits(commits group.Commits) {
 	s.noteReaders(commits, s.state.TruncationOffsets.IsBefore)
 	for key := range commits {
 		if t := s.snapshot.Topic(key.Topic); t != nil && !export.IsInternal(t.Name) {
@@ -83,7 +88,6 @@ func (s *salvaging) noteLostCommits(ctx context.Context, sec *secured) error {
 			loss.LostCommits = lo.Union(loss.LostCommits, []string{key.Group})
 		}
 	}
-	return nil
 }
 
 // noteReaders records the groups whose commits show that they have read lost records, and the Streams applications.
@@ -140,7 +144,7 @@ func (s *salvaging) noteUnrecovered(sec *secured) {
 
 	for p := range health.Partitions(s.snapshot) {
 		id := p.PartitionID()
-		if export.IsInternal(id.Topic) || !s.Selection.Selects(p) {
+		if !s.Selection.Selects(p) {
 			continue
 		}
 
@@ -150,7 +154,8 @@ func (s *salvaging) noteUnrecovered(sec *secured) {
 				s.noteWrittenOff(origin, tail.epoch, tail.OffsetRange)
 			}
 		}
-		if len(tails[id]) > 0 || lo.Some(p.Replicas, returned) {
+		hasSource := len(tails[id]) > 0 || lo.Some(p.Replicas, returned)
+		if hasSource && !export.IsInternal(id.Topic) {
 			s.noteExpired(p, tails[id])
 		}
 	}
@@ -178,6 +183,9 @@ func (s *salvaging) noteExpired(p health.Partition, tails []lostTail) {
 }
 
 func (s *salvaging) noteWrittenOff(origin export.Origin, epoch int32, offsets kafka.OffsetRange) {
+	if origin.Topic == txn.StateTopic {
+		s.incident.WriteOffDecisions(s.snapshot, s.state)
+	}
 	if export.IsInternal(origin.Topic) {
 		return
 	}
@@ -268,7 +276,7 @@ func (s *salvaging) doubtBeginnings(results []export.Result) (found bool) {
 
 		for _, tail := range r.Tails {
 			beginsEarlier := r.Spanning > 0 && tail.From < exportedFrom && tail.Until >= exportedFrom
-			if beginsEarlier && !s.isPast(s.lossAt(r.Origin, tail.Epoch, tail.Until-1)) {
+			if beginsEarlier && !tail.Interrupted && !s.isPast(s.lossAt(r.Origin, tail.Epoch, tail.Until-1)) {
 				s.state.Transactions.InDoubt.Lower(id, tail.From)
 				found = true
 			}
@@ -288,7 +296,11 @@ func (s *salvaging) recordTails(
 		}
 
 		ids := export.Export{Segments: segments[r.Key()]}.IDs()
-		tails := lo.GroupBy(r.Tails, func(t export.Tail) *state.TopicLoss { return s.lossAt(r.Origin, t.Epoch, t.Until-1) })
+		origin := r.Origin
+		origin.Topic = s.partitionOf(origin).Topic
+		tails := lo.GroupBy(r.Tails, func(t export.Tail) *state.TopicLoss {
+			return s.incident.OwnerOfTail(s.snapshot, origin, t)
+		})
 		for _, loss := range s.historyOf(r.Origin) {
 			loss.Update(r.Partition, ids, tails[loss], decided[loss])
 		}
@@ -351,7 +363,12 @@ func (s *salvaging) exportInDoubt(ctx context.Context, sec *secured) error {
 		}
 	}
 
-	if !lo.EveryBy(ranges, func(r export.Range) bool { return s.mayDrop(sec, r.PartitionID) }) {
+	finished, err := s.exportInterrupted(ctx, sec)
+	if err != nil {
+		return err
+	}
+
+	if !finished || !lo.EveryBy(ranges, func(r export.Range) bool { return s.mayDrop(sec, r.PartitionID) }) {
 		s.state.Transactions.Contested = true
 	} else if !s.state.Transactions.MayHang {
 		s.state.Transactions.Contested = false

@@ -246,6 +246,10 @@ func (s *salvaging) giveUpBrokers(sec *secured) {
 		}
 	}
 
+	if len(awaited)+len(outOfReach) > 0 {
+		s.incident.WriteOffDecisions(s.snapshot, s.state)
+	}
+
 	s.state.Brokers = lo.Without(s.state.Brokers, awaited...)
 	s.state.WrittenOff = sortedSet(slices.Concat(s.state.WrittenOff, awaited))
 	s.state.Exports.Forget(outOfReach)

@@ -117,7 +117,9 @@ func (s *salvaging) tailsOf(src sources) []lostTail {
 		add(f.Origin, kafka.OffsetRange{From: f.From, Until: f.Until}, f.Epoch, true)
 	}
 	for _, e := range src.unreported.Segments {
-		add(e.Origin, kafka.OffsetRange{From: e.From, Until: e.Until}, e.Epoch, false)
+		if !e.Interrupted {
+			add(e.Origin, kafka.OffsetRange{From: e.From, Until: e.Until}, e.Epoch, false)
+		}
 	}
 	return tails
 }

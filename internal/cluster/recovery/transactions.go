@@ -82,15 +82,14 @@ type openTransactions struct {
 	open []txn.Open
 	// complete is false if a coordinator or a partition could not be read.
 	complete bool
-	// wasContested is [state.Transactions.Contested] before the search.
+	// wasContested is [state.Transactions.Contested] without the hanging transactions of this search.
 	wasContested bool
 }
 
 // findTransactions classifies the open transactions, and records two kinds in the state. Unmarked transactions may have
 // lost an abort marker, so a later commit could publish them. InDoubt transactions may have been committed, and could
-// now be aborted.
+// now be aborted. Where only the coordinator has lost records, they are recorded as Interrupted instead.
 func (r *run) findTransactions(ctx context.Context, search txn.Search) (found openTransactions, err error) {
-	found.wasContested = r.state.Transactions.Contested
 	if found.open, found.complete, err = search.Find(ctx, r.mayHang()); err != nil {
 		return found, err
 	}
@@ -98,6 +97,13 @@ func (r *run) findTransactions(ctx context.Context, search txn.Search) (found op
 	if err := r.searchReturned(ctx, search); err != nil {
 		return found, err
 	}
+
+	for _, o := range found.open {
+		if o.Interrupted {
+			r.noteInterrupted(o.Transaction)
+		}
+	}
+	found.wasContested = r.state.Transactions.Contested
 
 	coordinatorsLostRecords := len(r.state.TruncationOffsets[txn.StateTopic]) > 0
 	for _, o := range found.open {
@@ -109,7 +115,7 @@ func (r *run) findTransactions(ctx context.Context, search txn.Search) (found op
 
 		// A coordinator that has lost its decision aborts even a transaction that an export shows as committed.
 		mayLackCommit := !o.IsEmpty() && (o.Hanging || coordinatorsLostRecords)
-		if mayLackCommit {
+		if mayLackCommit && truncated {
 			r.state.Transactions.InDoubt.Lower(o.PartitionID, o.FirstOffset)
 		}
 		if mayBeCommitted(o) {
@@ -139,6 +145,11 @@ func (r *run) searchReturned(ctx context.Context, search txn.Search) error {
 				return err
 			}
 			r.state.Transactions.Unmarked = lo.Union(r.state.Transactions.Unmarked, open)
+			for _, t := range open {
+				if len(r.state.TruncationOffsets[txn.StateTopic]) > 0 {
+					r.noteInterrupted(t)
+				}
+			}
 		}
 	}
 

@@ -14,6 +14,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/kafka/recordbatch"
+	"observer-patch/internal/cluster/recovery/txn"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/safefs/outdir"
 )
@@ -34,9 +36,9 @@ type Range struct {
 func FromBrokers(
 	ctx context.Context, client *kafka.Client, s *kafka.Snapshot, ranges []Range, dir string,
 ) (Export, error) {
-	return export(ctx, dir, ranges, func(ctx context.Context, r Range) (Origin, stream) {
+	return export(ctx, dir, ranges, func(ctx context.Context, r Range) (Segment, stream) {
 		t := s.Topic(r.Topic)
-		return NewOrigin(s, t, r.Partition), func(visit visitor) error {
+		return Segment{Origin: NewOrigin(s, t, r.Partition)}, func(visit visitor) error {
 			log, err := client.OpenLog(ctx, t, r.Partition, r.Broker)
 			if err != nil {
 				return err
@@ -46,10 +48,36 @@ func FromBrokers(
 	})
 }
 
+// FromInterrupted is like [FromBrokers], for transactions that a leader has aborted although their coordinators may
+// have committed them. Each group is from one partition, and becomes a segment without markers or other records.
+func FromInterrupted(
+	ctx context.Context, client *kafka.Client, s *kafka.Snapshot, groups [][]txn.Ended, dir string,
+) (Export, error) {
+	return export(ctx, dir, groups, func(ctx context.Context, group []txn.Ended) (Segment, stream) {
+		t := s.Topic(group[0].Topic)
+		p := s.Partition(t.Name, group[0].Partition)
+		from := slices.Min(lo.Map(group, func(e txn.Ended, _ int) int64 { return e.FirstOffset }))
+		until := slices.Max(lo.Map(group, func(e txn.Ended, _ int) int64 { return e.MarkerOffset }))
+
+		return Segment{Origin: NewOrigin(s, t, p.ID), Interrupted: true}, func(visit visitor) error {
+			log, err := client.OpenLog(ctx, t, p.ID, p.Leader)
+			if err != nil {
+				return err
+			}
+			return log.Read(ctx, from, until, func(b recordbatch.Batch) error {
+				if !slices.ContainsFunc(group, func(e txn.Ended) bool { return e.Has(b) }) {
+					return nil
+				}
+				return visit(b)
+			})
+		}
+	})
+}
+
 // FromFiles is like [FromBrokers], for the result of [FindSaved]. Of a damaged file, it exports the valid prefix.
 func FromFiles(ctx context.Context, files []SavedFile, dir string) (Export, error) {
-	return export(ctx, dir, chains(files), func(ctx context.Context, chain []SavedFile) (Origin, stream) {
-		return chain[0].Origin, func(visit visitor) error {
+	return export(ctx, dir, chains(files), func(ctx context.Context, chain []SavedFile) (Segment, stream) {
+		return Segment{Origin: chain[0].Origin}, func(visit visitor) error {
 			for _, f := range chain {
 				damage, err := f.read(ctx, visit)
 				if err != nil {
@@ -97,7 +125,7 @@ func (f PartitionsError) Unwrap() error {
 
 // export writes one segment for each source.
 func export[T any](
-	ctx context.Context, dir string, sources []T, open func(context.Context, T) (Origin, stream),
+	ctx context.Context, dir string, sources []T, open func(context.Context, T) (Segment, stream),
 ) (Export, error) {
 	if err := MakeDir(dir); err != nil {
 		return Export{}, err
@@ -111,13 +139,13 @@ func export[T any](
 	g.SetLimit(parallelism)
 	for i, source := range sources {
 		g.Go(func() error {
-			origin, batches := open(ctx, source)
-			segment, err := writeSegment(ctx, dir, origin, batches)
+			empty, batches := open(ctx, source)
+			segment, err := writeSegment(ctx, dir, empty, batches)
 
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
-				failures[origin] = err
+				failures[empty.Origin] = err
 			} else {
 				e.Segments[i] = segment
 			}

@@ -81,6 +81,24 @@ func (x *index) add(batches stream) error {
 	})
 }
 
+// reopen leaves the outcome of interrupted transactions to the coordinators' records, even if another stream has their
+// abort markers. The batches must have been added.
+func (x *index) reopen(interrupted stream) error {
+	return interrupted(func(b recordbatch.Batch) error {
+		e := x.byID[identify(b)]
+		if e == nil {
+			return nil
+		}
+
+		e.transaction.interrupted = true
+		e.transaction.revoked = true // the leader's log shows that only until retention removes the records
+		if e.transaction.outcome == Aborted {
+			e.transaction.outcome = Undecided
+		}
+		return nil
+	})
+}
+
 // originalOf detects that a non-transactional batch is a retry or a replay of a batch from the other side of a
 // divergence. It returns the entry with the same content from another stream and an earlier leader epoch, or nil.
 func (x *index) originalOf(b recordbatch.Batch, records []recordbatch.Record) *entry {

@@ -150,6 +150,15 @@ func (r *partitionReplay) indexSegments(ctx context.Context) (x *index, from int
 			return nil, 0, err
 		}
 	}
+
+	for _, s := range r.segments {
+		if !s.Interrupted {
+			continue
+		}
+		if err := x.reopen(s.read(ctx)); err != nil {
+			return nil, 0, err
+		}
+	}
 	return x, from, nil
 }
 
@@ -200,6 +209,10 @@ func (r *partitionReplay) withBeginnings(ctx context.Context, s Segment) (batche
 	continues, err := precedes(ctx, r.original, s)
 	if err != nil || !continues {
 		return s.read(ctx), 0, err
+	}
+
+	if s.Interrupted { // its transactions are whole
+		return s.read(ctx), s.From, nil
 	}
 
 	beginnings, err := openAt(ctx, r.original, s.From, producers)

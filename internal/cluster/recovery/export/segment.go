@@ -86,6 +86,8 @@ type Segment struct {
 	Records int64  `json:"records"`
 	Bytes   int64  `json:"bytes"`
 	SHA256  string `json:"sha256"`
+	// Interrupted is set for a segment of [FromInterrupted], which is not contiguous.
+	Interrupted bool `json:"interrupted,omitempty"`
 
 	path string
 }
@@ -154,8 +156,8 @@ func (e Export) MarkSalvaged() error {
 }
 
 // writeSegment stores batches in dir, which the caller must sync, and reads them back. It writes no empty file.
-func writeSegment(ctx context.Context, dir string, origin Origin, batches stream) (Segment, error) {
-	s := Segment{Origin: origin}
+// s has the fields that the batches do not determine.
+func writeSegment(ctx context.Context, dir string, s Segment, batches stream) (Segment, error) {
 	f, err := os.CreateTemp(dir, ".segment-*.tmp")
 	if err != nil {
 		return s, err

@@ -34,6 +34,8 @@ type Tail struct {
 	Ambiguous bool `json:"ambiguous,omitempty"`
 	// Transactional is set if some of the records belong to committed transactions.
 	Transactional bool `json:"transactional,omitempty"`
+	// Interrupted is set if the partition has not lost the offsets, but has aborted the records; see [FromInterrupted].
+	Interrupted bool `json:"interrupted,omitempty"`
 
 	// Verdicts has the outcomes of the transactions without a marker, by the offset of their last batch. Coordinators
 	// compact their logs, so a replay on a later day could not find these outcomes again.
@@ -84,6 +86,7 @@ func (r *partitionReplay) tally(b recordbatch.Batch, e *entry, f fate) {
 	tail.extend(b)
 
 	t := e.transaction
+	tail.Interrupted = tail.Interrupted && t.interrupted
 	tail.Transactional = tail.Transactional || t.outcome == Committed
 	if t.final && t.last == positionOf(b) {
 		if tail.Verdicts == nil {
@@ -127,19 +130,24 @@ func (r *partitionReplay) keepProgress() {
 }
 
 // tailOf returns a batch's tail. A tail never grows across the beginning of a known one, because the
-// earlier records of the same epoch can have been lost in a later incident.
+// earlier records of the same epoch can have been lost in a later incident. The records on either side of
+// interrupted transactions can belong to another incident too.
 func (r *partitionReplay) tailOf(b recordbatch.Batch) *Tail {
 	epoch := b.Header.PartitionLeaderEpoch
 	i := slices.IndexFunc(r.result.Tails, func(t Tail) bool {
-		separates := func(known Tail) bool {
-			return known.Epoch == epoch && (t.From < known.From) != (b.BaseOffset < known.From)
+		crosses := func(offset int64) bool { return (t.From < offset) != (b.BaseOffset < offset) }
+		separates := func(known Tail) bool { return known.Epoch == epoch && crosses(known.From) }
+		encloses := func(s Segment) bool {
+			hasEpoch := s.Epoch <= epoch && epoch <= s.LastEpoch
+			return s.Interrupted && hasEpoch && (crosses(s.From) || crosses(s.Until))
 		}
-		return t.Epoch == epoch && !slices.ContainsFunc(r.known(), separates)
+		return t.Epoch == epoch && !slices.ContainsFunc(r.known(), separates) && !slices.ContainsFunc(r.segments, encloses)
 	})
 	if i < 0 {
 		i = len(r.result.Tails)
 		empty := kafka.OffsetRange{From: b.BaseOffset, Until: b.BaseOffset}
 		r.result.Tails = append(r.result.Tails, Tail{Partition: r.result.Partition, Epoch: epoch, OffsetRange: empty})
+		r.result.Tails[i].Interrupted = true // until it gets another kind of batch
 	}
 	return &r.result.Tails[i]
 }

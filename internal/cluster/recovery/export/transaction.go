@@ -30,6 +30,8 @@ type transaction struct {
 	blocked bool
 	// revoked is set if the target partition has aborted some of the transaction's records.
 	revoked bool
+	// interrupted is set if it is in a segment of [FromInterrupted].
+	interrupted bool
 
 	// unmarked is set by decide if the export ends before the transaction's marker. The outcome then comes from an
 	// earlier run or from __transaction_state, and stays [Undecided] if neither knows it.
@@ -218,7 +220,12 @@ func (r *partitionReplay) sharedUntil(ctx context.Context, at position) (int64, 
 		if !hasBatch {
 			continue
 		}
-		if continues, err := precedes(ctx, r.original, s); continues || err != nil {
+
+		continues, err := precedes(ctx, r.original, s)
+		if continues && s.Interrupted { // it lacks the markers between its batches
+			return at.offset, err
+		}
+		if continues || err != nil {
 			return s.From, err
 		}
 	}

@@ -91,7 +91,7 @@ func (h History) Recount(partition int32, winner kafka.Log) {
 	for _, loss := range h {
 		first, end := loss.tailsOf(partition)
 		for i, t := range loss.Tails[first:end] {
-			stands := t.Decision == Replayed || t.Transactional && t.Decision != ""
+			stands := t.Interrupted || t.Decision == Replayed || t.Transactional && t.Decision != ""
 			if !stands && winner.Holds(t.From, t.From+1, t.Epoch) {
 				loss.Tails[first+i].Lost = kafka.Value[int64]{}
 			}
@@ -128,6 +128,8 @@ func (in *Incident) Account(s *kafka.Snapshot, open *State, settled Settled) {
 // account adds an open-ended range to each truncated partition whose count is not known to be complete. ifPending is
 // the reason for a partition whose records a salvage may still find. If it is empty, these partitions are left out.
 func (in *Incident) account(s *kafka.Snapshot, open *State, settled Settled, ifPending Reason) {
+	in.accountInterrupted(s, open, settled, ifPending)
+
 	awaited := open.Awaited(s)
 	unexported := lo.KeyBy(sightings(s, settled), func(seen Sighting) kafka.PartitionID { return seen.PartitionID })
 	disks := findSurvivingDisks(s, open)
@@ -166,7 +168,9 @@ func (in *Incident) account(s *kafka.Snapshot, open *State, settled Settled, ifP
 
 // hasUnrecovered reports whether the same truncation is already known to have unrecovered offsets.
 func (h History) hasUnrecovered(u Unrecovered) bool {
-	same := func(old Unrecovered) bool { return old.Partition == u.Partition && old.Epoch >= u.Epoch }
+	same := func(old Unrecovered) bool {
+		return !old.Interrupted && old.Partition == u.Partition && old.Epoch >= u.Epoch
+	}
 	return slices.ContainsFunc(h, func(l *TopicLoss) bool { return slices.ContainsFunc(l.Unrecovered, same) })
 }
 

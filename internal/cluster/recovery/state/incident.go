@@ -121,6 +121,9 @@ type Unrecovered struct {
 	// Until is unknown if nothing tells how many records there were. There may have been none.
 	Until  kafka.Value[int64] `json:"until"`
 	Reason Reason             `json:"reason"`
+	// Interrupted is set if it is the outcome of the transaction at From that is missing. The partition has lost no
+	// offsets, and Epoch has no meaning.
+	Interrupted bool `json:"interrupted,omitempty"`
 }
 
 // Reason says why records are not exported.
@@ -275,12 +278,15 @@ func (l *TopicLoss) Segments() []string {
 func (h History) covering(partition, epoch int32, offset int64) *TopicLoss {
 	for _, loss := range h {
 		first, end := loss.tailsOf(partition)
-		if slices.ContainsFunc(loss.Tails[first:end], func(t Tail) bool { return t.Epoch == epoch && t.From <= offset }) {
+		cuts := func(t Tail) bool { return !t.Interrupted && t.Epoch == epoch && t.From <= offset }
+		if slices.ContainsFunc(loss.Tails[first:end], cuts) {
 			return loss
 		}
 	}
 
-	covers := func(u Unrecovered) bool { return u.Partition == partition && epoch <= u.Epoch && u.From <= offset }
+	covers := func(u Unrecovered) bool {
+		return !u.Interrupted && u.Partition == partition && epoch <= u.Epoch && u.From <= offset
+	}
 	loss, _ := lo.Find(h, func(l *TopicLoss) bool { return slices.ContainsFunc(l.Unrecovered, covers) })
 	return loss
 }
@@ -309,7 +315,13 @@ func (l *TopicLoss) Update(partition int32, segments []string, tails []export.Ta
 
 		lost, mayBeMore := countLost(counted, replaced)
 		if mayBeMore {
-			l.AddUnrecovered(Unrecovered{Partition: partition, Epoch: counted.Epoch, From: counted.From, Reason: NoEvidence})
+			l.AddUnrecovered(Unrecovered{
+				Partition:   partition,
+				Epoch:       counted.Epoch,
+				From:        counted.From,
+				Reason:      NoEvidence,
+				Interrupted: counted.Interrupted,
+			})
 		}
 		wasReported := slices.ContainsFunc(replaced, func(old Tail) bool { return old.Ambiguous && old.Covers(counted) })
 		l.Unacknowledged = l.Unacknowledged || counted.Ambiguous && !wasReported
@@ -396,7 +408,9 @@ func (l *TopicLoss) Keep(selects func(Tail) bool) {
 
 // AddUnrecovered records offsets that no export has. If they have expired, the owner must acknowledge that.
 func (l *TopicLoss) AddUnrecovered(u Unrecovered) {
-	same := func(old Unrecovered) bool { return old.Partition == u.Partition && old.From == u.From }
+	same := func(old Unrecovered) bool {
+		return old.Partition == u.Partition && old.From == u.From && old.Interrupted == u.Interrupted
+	}
 	isExplained := func(old Unrecovered) bool { return same(old) && (old.Reason != NoEvidence || u.Reason == NoEvidence) }
 	if slices.ContainsFunc(l.Unrecovered, isExplained) {
 		return

@@ -172,6 +172,9 @@ func (l *TopicLoss) partitions(open *State) []PartitionReport {
 	}
 	for _, u := range l.Unrecovered {
 		add(u.Partition, Loss{Certainty: Unknown})
+		if u.Interrupted {
+			continue
+		}
 
 		// A salvage compares a gap with the lost offsets. For records that are gone, that never happens.
 		inGap := open.TruncationOffsets[l.Topic][u.Partition] <= u.From && u.From < open.Gaps.Ends[l.Topic][u.Partition]
@@ -254,6 +257,7 @@ func (row TopicReport) actions(streams []string) []Action {
 	readers := lo.Without(row.Groups, streams...)
 	repeating := lo.Without(row.Repeating, streams...)
 	torn := slices.ContainsFunc(row.Tails, func(t Tail) bool { return t.Transactional || t.Uncertain > 0 || t.Ambiguous })
+	torn = torn || slices.ContainsFunc(row.Unrecovered, func(u Unrecovered) bool { return u.Interrupted })
 	gone := slices.ContainsFunc(row.Unrecovered, func(u Unrecovered) bool { return u.Reason != NotYetSalvaged })
 	derived := row.Kind == export.Streams
 	lostCommits := lo.Without(row.LostCommits, streams...)

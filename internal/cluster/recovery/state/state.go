@@ -89,6 +89,8 @@ type Transactions struct {
 	// InDoubt has, per partition, the first offset of the open transactions that could be aborted although the lost
 	// site's coordinator may have committed them.
 	InDoubt Offsets `json:"inDoubt,omitempty"`
+	// Interrupted has such transactions where no truncation marks their end, and those that commit offsets.
+	Interrupted []Interrupted `json:"interrupted,omitempty"`
 	// Unsearched has the leader epochs of the partitions that had no leader during a search for hanging transactions.
 	Unsearched Offsets `json:"unsearched,omitempty"`
 	// Unmarked are the transactions that may have lost an abort marker, until a run has seen how they ended.

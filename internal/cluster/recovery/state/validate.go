@@ -139,6 +139,9 @@ func (v *validator) positions(state *State) {
 	for _, r := range slices.Concat(state.Copies.Done, state.Copies.Running) {
 		v.ids(r.Partition, r.Broker)
 	}
+	for _, t := range state.Transactions.Interrupted {
+		v.offsets(t.Partition, t.FirstOffset)
+	}
 	for _, t := range state.Transactions.Unmarked {
 		v.offsets(t.Partition, t.FirstOffset)
 	}

@@ -40,6 +40,8 @@ type Open struct {
 	// MarkerFollows is set if the coordinator is going to write a marker to the partition before the producer can begin
 	// another transaction.
 	MarkerFollows bool `json:"-"`
+	// Interrupted is set if it was open when its coordinator lost records, which may have included its commit.
+	Interrupted bool `json:"-"`
 
 	broker           int32
 	lastSequence     int32
@@ -130,6 +132,9 @@ func (s Search) Find(ctx context.Context, partitions []kafka.PartitionID) (open 
 		g.Go(func() error { return s.judge(ctx, ledger, complete, &open[i]) })
 	}
 	err = g.Wait()
+	for i, o := range open {
+		open[i].Interrupted = s.isInterrupted(ledger.producers[o.ProducerID], o)
+	}
 
 	return slices.DeleteFunc(open, func(o Open) bool { return o.IsEmpty() && !o.forgottenEpoch }), complete, err
 }

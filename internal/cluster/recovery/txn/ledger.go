@@ -84,6 +84,8 @@ type attempt struct {
 	// A coordinator that has lost an abort takes the producer's next transaction for the rest of this one. If it has
 	// committed that, the attempt stands for two transactions with different outcomes.
 	lostAbort, keptCommit bool
+	// ongoingAtLoss is set if it has no decision in the coordinator's log up to the truncation offset.
+	ongoingAtLoss bool
 	// first is its oldest known record.
 	first origin
 }
@@ -92,6 +94,8 @@ type attempt struct {
 type history struct {
 	// id is the transactional ID.
 	id string
+	// lostNothing is set if its coordinator is known, and that log has not been truncated.
+	lostNothing bool
 	// createdIn is the coordinator epoch in which the producer ID was handed out.
 	createdIn kafka.Value[int32]
 	// attempts are indexed by their start.
@@ -147,6 +151,7 @@ func (l *Ledger) reader(lost bool, truncatedAt int64) func(recordbatch.Batch) er
 			}
 			if h := l.producers[state.ProducerID]; h != nil {
 				h.id = id
+				h.lostNothing = !lost && truncatedAt == math.MaxInt64
 				byID[id] = h
 				h.add(*state, origin{
 					offset:           r.Offset,
@@ -229,6 +234,10 @@ func (h *history) add(state kmsg.TxnMetadataValue, record origin) {
 		for _, p := range t.Partitions {
 			a.partitions[kafka.PartitionID{Topic: t.Topic, Partition: p}] = true
 		}
+	}
+
+	if !record.lost && !record.afterLoss {
+		a.ongoingAtLoss = state.State == kmsg.TransactionStateOngoing
 	}
 
 	complete := a.decide(state.State, record)
