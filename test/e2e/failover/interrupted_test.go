@@ -1,0 +1,64 @@
+package failover
+
+import (
+	"encoding/json"
+	"slices"
+	"testing"
+
+	"github.com/samber/lo"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/internal/localkafka"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework/tier"
+)
+
+// TestOnlyTheLostCoordinatorHasTheCommit loses a committed record of a partition that west leads, and that no election
+// truncates.
+func TestOnlyTheLostCoordinatorHasTheCommit(t *testing.T) {
+	tier.Long(t)
+	s := startSites(t, release.KRaft, "")
+	s.Set("observer.topic.local.racks", "east")
+	s.Create("local", slices.Concat(west, east))
+	s.inWest.do("consume", "local", "local", "isolation.level=read_committed", "auto.offset.reset=earliest")
+	s.inEast.do("begin", "payer", "local", "paid")
+	s.AwaitSameLogs()
+	s.requireLeaders(west, "local")
+	s.requireLeaders(east, "__transaction_state")
+
+	// The coordinator acknowledges the commit within its lease, and can send neither the decision nor the marker.
+	require.NoError(s, s.Cluster.SetCut(localkafka.CutAll))
+	s.inEast.do("commit", "payer")
+	s.Kill(east...)
+	s.Converge()
+	require.Len(s, s.Replica(s, 3, "local"), 1, "west must have the record without a marker")
+
+	outcome := s.outcomeOf(exit.Done, "failover", "--to", "west", "--fenced", "--yes")
+	require.Contains(s, outcome.Fenced, "payer", "west must lack the decision")
+	s.inWest.transact("west-payer", "local", "new")
+	s.inWest.awaitConsumed("local", "new")
+	require.Equal(s, []string{"new"}, s.inWest.values(s, consumed, "local"), "the failover must abort the transaction")
+	s.requireLossWithoutRewind("local", state.Loss{Certainty: state.Unknown})
+
+	require.NoError(s, s.Cluster.SetCut(localkafka.CutNothing))
+	s.Restart(east...)
+	s.Command(exit.Failed, "status")
+	s.succeed("salvage --force-replay=* --yes")
+	s.awaitExit(exit.Done)
+
+	s.requireLossWithoutRewind("local", state.Loss{Certainty: state.Exactly, Records: 1})
+	s.inWest.awaitConsumed("local", "paid")
+	require.Equal(s, []string{"new", "paid"}, s.inWest.values(s, consumed, "local"))
+}
+
+func (s sites) requireLossWithoutRewind(topic string, want state.Loss) {
+	s.Helper()
+	var report state.Report
+	result := s.TryCommand("salvage", "report", "-o", "json")
+	require.NoError(s, json.Unmarshal([]byte(result.Stdout), &report), result.Output())
+
+	row, _ := lo.Find(report.Topics, func(row state.TopicReport) bool { return row.Topic == topic })
+	require.Equal(s, []state.PartitionReport{{Loss: want}}, row.Partitions, result.Output())
+}
