@@ -3,6 +3,7 @@ package recovery_test
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -154,7 +155,8 @@ func TestALostCommitIsReportedWithoutATruncation(t *testing.T) {
 		{
 			name: "the partition has no leader during the failover",
 			incident: func(c payments) {
-				c.Mount(1, c.t.TempDir())                                                 // after an election alone, east has its lost records in saved files
+				// After an election alone, east has its lost records in saved files.
+				c.Mount(1, c.t.TempDir())
 				require.NoError(c.t, c.Reassign(fakekafka.TransactionsTopic, 0, 1, 2, 3)) // 4 could not vouch for its disk
 				c.DeleteTopic(local)
 				c.CreateTopic(local, 1, 4)
@@ -350,13 +352,17 @@ func TestAnInterruptedTransactionNamesItsGroup(t *testing.T) {
 			}
 			require.NoError(c.t, c.CommitOffset("billing", orders, 0, 2, -1))
 			require.NoError(c.t, c.payer.SendOffset("billing", orders, 0, 4))
-			c.loseEastAfter(lo.Ternary(test.commits, c.payer.Commit, c.payer.Abort))
+			end := c.payer.Abort
+			if test.commits {
+				end = c.payer.Commit
+			}
+			c.loseEastAfter(end)
 			c.run(toWest(fenced))
 			c.Start(east...)
 
 			c.run(salvage)
 
-			assert.Equal(c.t, test.commits, lo.Contains(c.row(orders).Repeating, "billing"))
+			assert.Equal(c.t, test.commits, slices.Contains(c.row(orders).Repeating, "billing"))
 			assert.EqualValues(c.t, 2, c.CommittedOffset("billing", orders, 0))
 		})
 	}
