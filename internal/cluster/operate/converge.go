@@ -122,3 +122,16 @@ func awaitAgreement(
 		return "", nil
 	})
 }
+
+// AwaitReplaced waits until no responsive broker reports any of these former assignments. A snapshot comes from any
+// broker, so the next one could otherwise predate a reassignment that the controller has accepted.
+func AwaitReplaced(ctx context.Context, client *kafka.Client, former map[kafka.PartitionID][]int32) error {
+	if len(former) == 0 {
+		return nil
+	}
+
+	return awaitAgreement(ctx, client, nil, func(p health.Partition) bool {
+		replicas, reassigned := former[p.PartitionID()]
+		return !reassigned || !slices.Equal(p.Replicas, replicas)
+	})
+}

@@ -392,6 +392,14 @@ func (e *election) configure(ctx context.Context) error {
 	if _, err := safety.AwaitConfig(ctx, e.client, changes.Config); err != nil {
 		return err
 	}
+
+	former := map[kafka.PartitionID][]int32{}
+	for _, a := range changes.Assignments {
+		former[a.PartitionID] = e.snapshot.Partition(a.Topic, a.Partition).Replicas
+	}
+	if err := operate.AwaitReplaced(ctx, e.client, former); err != nil {
+		return err
+	}
 	return e.setMinISR(ctx, e.site.MinISR)
 }
 
