@@ -39,3 +39,11 @@
 - run: The mutant of `failover-offset`
   cause: Its test failed with an exception instead of an assertion, which does not count.
   action: The test now asserts that there is no exception. All mutants were repeated.
+
+- run: S29 on 3.9.2-kraft
+  cause: >-
+    A defect of the tool. `failover` reordered the replicas, so that the longer log would win, and checked its plan on a
+    broker that did not know the new order yet. It elected nothing, and asked to be run again.
+  action: >-
+    `failover` now waits until all brokers know the order, and a test provokes the race. This run was repeated; the
+    other runs of the matrix are from before that fix.
