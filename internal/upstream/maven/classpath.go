@@ -58,7 +58,7 @@ func resolveClasspaths(ctx context.Context, dir string, projects []Project) (map
 				Group:      root.Group,
 				Artifact:   root.Artifact,
 				Version:    root.Version,
-				Type:       root.Extension,
+				Type:       root.Ext(),
 				Classifier: root.Classifier,
 			}
 

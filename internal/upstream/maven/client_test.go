@@ -60,6 +60,11 @@ func TestMvnRunsNoCodeFromTheMirror(t *testing.T) {
 	assert.FileExists(t, paths[0])
 	assert.NoDirExists(t, filepath.Join(home, ".m2", "repository", "org", "apache"), "mvn has asked for a plugin")
 
+	wanted.Extension = ""
+	byDefault, err := fetchFiles(t.Context(), t.TempDir(), []Coordinates{wanted}, false, nil)
+	require.NoError(t, err)
+	require.Equal(t, paths, byDefault, "the extension defaults to jar")
+
 	_, err = fetchFiles(t.Context(), t.TempDir(), []Coordinates{jar("org.example", "library", "2")}, false, nil)
 	assert.True(t, IsNotPublished(err), err)
 }

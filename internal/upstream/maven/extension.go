@@ -72,7 +72,7 @@ func compileExtension(ctx context.Context, dir string) error {
 func writeWanted(dir string, files []Coordinates) error {
 	var text []byte
 	for _, f := range files {
-		text = fmt.Appendf(text, "%s:%s:%s:%s:%s\n", f.Group, f.Artifact, f.Classifier, f.Extension, f.Version)
+		text = fmt.Appendf(text, "%s:%s:%s:%s:%s\n", f.Group, f.Artifact, f.Classifier, f.Ext(), f.Version)
 	}
 	return os.WriteFile(filepath.Join(dir, wantedFile), text, 0o644)
 }

@@ -65,10 +65,10 @@ func checkPart(p string) error {
 func (c Coordinates) String() string {
 	s := c.Group + ":" + c.Artifact + ":" + c.Version
 	if c.Classifier != "" {
-		return s + ":" + c.ext() + ":" + c.Classifier
+		return s + ":" + c.Ext() + ":" + c.Classifier
 	}
-	if c.ext() != "jar" {
-		s += ":" + c.ext()
+	if c.Ext() != "jar" {
+		s += ":" + c.Ext()
 	}
 	return s
 }
@@ -79,7 +79,7 @@ func (c Coordinates) File() string {
 	if c.Classifier != "" {
 		s += "-" + c.Classifier
 	}
-	return s + "." + c.ext()
+	return s + "." + c.Ext()
 }
 
 // Path returns the slash-separated path of the file below the root of a Maven repository.
@@ -87,9 +87,10 @@ func (c Coordinates) Path() string {
 	return strings.ReplaceAll(c.Group, ".", "/") + "/" + c.Artifact + "/" + c.Version + "/" + c.File()
 }
 
-func (c Coordinates) ext() string { return cmp.Or(c.Extension, "jar") }
+// Ext returns the extension, with its default.
+func (c Coordinates) Ext() string { return cmp.Or(c.Extension, "jar") }
 
 // IsKafkaJar reports whether c is the main jar of one of Kafka's modules, as opposed to sources, tests or a library.
 func (c Coordinates) IsKafkaJar() bool {
-	return c.Group == "org.apache.kafka" && c.Classifier == "" && c.Extension == "jar"
+	return c.Group == "org.apache.kafka" && c.Classifier == "" && c.Ext() == "jar"
 }
