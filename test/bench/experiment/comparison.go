@@ -121,15 +121,15 @@ status.storage.replication.factor=1
 `
 
 func runComparison(s *session) {
-	// The lab's restriction to the C1 compiler would count against MirrorMaker's work on each record.
-	optimizing := []string{"-XX:TieredStopAtLevel=4", "-XX:CompileThresholdScaling=1"}
-	s.withTwoCopies(defaultProfile, optimizing, (*twoCopies).measureCopying)
-
 	for range comparisonTrials {
-		for _, p := range profiles {
+		for _, p := range lossProfiles {
 			s.withTwoCopies(p, nil, (*twoCopies).measureSiteLoss)
 		}
 	}
+
+	// The lab's restriction to the C1 compiler would count against MirrorMaker's work on each record.
+	optimizing := []string{"-XX:TieredStopAtLevel=4", "-XX:CompileThresholdScaling=1"}
+	s.withTwoCopies(defaultProfile, optimizing, (*twoCopies).measureCopying)
 }
 
 // twoCopies is a site with both kinds of remote copy.

@@ -26,6 +26,18 @@ const (
 	commitInterval = 5 * time.Second
 )
 
+var (
+	// gapProfile is for the owner of a topic whose readers store their own offsets.
+	gapProfile   = recommendedProfile.withOffsetGap()
+	lossProfiles = []profile{recommendedProfile, gapProfile, defaultProfile}
+)
+
+func (p profile) withOffsetGap() profile {
+	p.name += " and offset gap"
+	p.hasOffsetGap = true
+	return p
+}
+
 var lossMethod = fmt.Sprintf(`**Losing the site.** Each trial has new clusters, a round trip of %s, and %d MB of
 earlier records in each topic. For each topic, an application on west's side writes %d records per second to east,
 and reads them in a group that commits every %s. MirrorMaker also has %s, and groups form without an initial delay.
@@ -33,7 +45,8 @@ Then the link drops all packets, and east keeps running. As soon as the controll
 "failover", which waits for the lease. At the same moment it gives MirrorMaker's application the address of the
 second cluster, without fencing east. That application replaces its clients, and sends its unacknowledged records
 again. No process is restarted, and no person's reaction is included. The times run from the cut until a record that
-was sent after it has been acknowledged, or read, in *every* partition.
+was sent after it has been acknowledged, or read, in *every* partition. A failover has an offset gap only where the
+row says so. MirrorMaker has no such setting, and runs as with the recommended profile there.
 
 *Lost* records were acknowledged, and are not in west's log. They are few, because the producers are cut off too. A
 producer in east would go on writing until the lease expires (see scenario S28), or without limit under MirrorMaker.
@@ -58,9 +71,7 @@ func (c *twoCopies) measureSiteLoss() {
 
 	cutAt := c.cutEastOff()
 	applications[viaMirror].configure(map[string]string{"bootstrap.servers": c.targetAddr})
-	// The topic has a reader that stores its own offsets, so its owner asks for a gap.
-	check(c.command("failover", "--to", "west", "--offset-gap", "auto",
-		"--export-dir", c.exportDir(), topicOf[viaObserver]))
+	c.failOver()
 	c.env.Log.Info("failed over", "after", time.Since(cutAt))
 
 	for replicator, a := range applications {
@@ -74,6 +85,14 @@ func (c *twoCopies) measureSiteLoss() {
 
 	stopMirror()
 	c.measureFailbacks()
+}
+
+func (c *twoCopies) failOver() {
+	args := []string{"failover", "--to", "west", "--export-dir", c.exportDir(), topicOf[viaObserver]}
+	if c.profile.hasOffsetGap {
+		args = append(args, "--offset-gap", "auto")
+	}
+	check(c.command(args...))
 }
 
 func (c *twoCopies) record(value float64, replicator, name string) {

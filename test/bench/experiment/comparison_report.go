@@ -20,10 +20,6 @@ const (
 	applicationsLimit = 15
 )
 
-const gapNote = "**The observer's figure for a reader with its own offsets needs the offset gap**, which is off by " +
-	"default. These trials had one. Without it, such a reader skips records, and the group is rewound, which can add " +
-	"duplicates."
-
 // comparisonData reads the samples of the comparison.
 type comparisonData struct{ Data }
 
@@ -55,14 +51,14 @@ func (d comparisonData) untilWorking(profile, replicator string) []float64 {
 
 // inAllProfiles returns the samples of a site's loss, whatever the profile.
 func (d comparisonData) inAllProfiles(replicator, name string) []float64 {
-	return lo.FlatMap(profiles, func(p profile, _ int) []float64 { return d.samples(p.name, replicator, name) })
+	return lo.FlatMap(lossProfiles, func(p profile, _ int) []float64 { return d.samples(p.name, replicator, name) })
 }
 
 func halfOf(rtt time.Duration) float64 { return rtt.Seconds() * 500 }
 
 func evaluateComparison(data Data) Report {
 	d := comparisonData{data}
-	r := Report{chart: d.lagChart(), Headline: d.headline(), Conclusion: d.mirrorMakerWins() + " " + gapNote}
+	r := Report{chart: d.lagChart(), Headline: d.headline(), Conclusion: d.mirrorMakerWins() + " " + d.effectOfGap()}
 	d.evaluateCopying(&r)
 	d.evaluateSiteLoss(&r)
 
@@ -107,11 +103,11 @@ func (d comparisonData) evaluateCopying(r *Report) {
 }
 
 func (d comparisonData) evaluateSiteLoss(r *Report) {
-	loss := report.NewTable("timeouts", "replicator", "cut until writes work (s)", "until reads work (s)",
+	loss := report.NewTable("settings", "replicator", "cut until writes work (s)", "until reads work (s)",
 		"records lost", "duplicated", "skipped by the group", "skipped by a reader with its own offsets")
 	r.FurtherTables = []*report.Table{loss, d.failbackTable()}
 
-	for _, p := range profiles {
+	for _, p := range lossProfiles {
 		for _, via := range replicators {
 			figure := func(name string) string { return spread(1, d.samples(p.name, via, name)) }
 			count := func(name string) string { return spread(0, d.samples(p.name, via, name)) }
@@ -127,13 +123,14 @@ func (d comparisonData) evaluateSiteLoss(r *Report) {
 
 	r.invariant(lo.EveryBy(failbacks, d.isFailbackComplete), "every failback has sent the new records across the link")
 
-	most := func(name string) float64 { return quantile(1, d.inAllProfiles(viaObserver, name)) }
-	for _, p := range profiles {
+	for _, p := range lossProfiles {
 		r.invariant(quantile(1, d.samples(p.name, viaObserver, "lost")) > 0,
 			"%s: in some trial, the observer lacked acknowledged records", p.name)
 	}
-	r.invariant(most("skipped by the group") == 0, "with the observer, the group skips no record")
-	r.invariant(most("skipped by the reader") == 0, "with the observer, a reader with its own offsets skips no record")
+	r.invariant(quantile(1, d.inAllProfiles(viaObserver, "skipped by the group")) == 0,
+		"with the observer, the group skips no record")
+	r.invariant(quantile(1, d.samples(gapProfile.name, viaObserver, "skipped by the reader")) == 0,
+		"with the observer and an offset gap, a reader with its own offsets skips no record")
 
 	slowest := quantile(1, d.untilWorking(recommended, viaObserver))
 	r.target(slowest <= applicationsLimit,
@@ -142,8 +139,8 @@ func (d comparisonData) evaluateSiteLoss(r *Report) {
 }
 
 func (d comparisonData) failbackTable() *report.Table {
-	table := report.NewTable("timeouts", "failback with", "written in west (MB)", "transferred (MB)", "time (s)")
-	for _, p := range profiles {
+	table := report.NewTable("settings", "failback with", "written in west (MB)", "transferred (MB)", "time (s)")
+	for _, p := range lossProfiles {
 		for _, way := range failbacks {
 			figure := func(name string) string { return spread(1, d.samples(p.name, way, name)) }
 			table.Row(p.name, way, figure("new MB"), figure("failback MB"), figure("failback"))
@@ -157,7 +154,7 @@ func (d comparisonData) isFailbackComplete(way string) bool {
 	written := d.inAllProfiles(way, "new MB")
 	transferred := d.inAllProfiles(way, "failback MB")
 	covers := func(transferred, written float64) bool { return transferred >= written && written > 0 }
-	return len(written) == comparisonTrials*len(profiles) && slices.EqualFunc(transferred, written, covers)
+	return len(written) == comparisonTrials*len(lossProfiles) && slices.EqualFunc(transferred, written, covers)
 }
 
 func (d comparisonData) lagChart() chart {
@@ -223,6 +220,16 @@ func (d comparisonData) mirrorMakerWins() string {
 		return "MirrorMaker is better in none of these figures."
 	}
 	return "By the medians, MirrorMaker is better in " + strings.Join(wins, "; ") + "."
+}
+
+// effectOfGap says which figures need the offset gap.
+func (d comparisonData) effectOfGap() string {
+	count := func(p profile, name string) string { return spread(0, d.samples(p.name, viaObserver, name)) }
+	return fmt.Sprintf("**Only the rows that name the offset gap have one**, because it is off by default. "+
+		"With the recommended profile, a reader with its own offsets skips %s records without the gap, and %s with it. "+
+		"The group reads %s records twice without the gap, and %s with it.",
+		count(recommendedProfile, "skipped by the reader"), count(gapProfile, "skipped by the reader"),
+		count(recommendedProfile, "duplicated"), count(gapProfile, "duplicated"))
 }
 
 func (d comparisonData) headline() Headline {

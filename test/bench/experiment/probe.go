@@ -32,6 +32,8 @@ type profile struct {
 	consumer map[string]string
 	// lease is observer.lease.ms in the experiments that have one.
 	lease time.Duration
+	// hasOffsetGap says that a failover asks for one.
+	hasOffsetGap bool
 }
 
 // defaultProfile has Kafka's default timeouts, and a lease as long as the default session of a broker.

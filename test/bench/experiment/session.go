@@ -23,7 +23,7 @@ import (
 )
 
 // waitTimeout bounds every wait. A consumer with default timeouts can take minutes to leave a site that drops packets.
-const waitTimeout = 10 * time.Minute
+const waitTimeout = 20 * time.Minute
 
 // Environment is what an experiment runs with.
 type Environment struct {
