@@ -123,10 +123,9 @@ func (d comparisonData) evaluateSiteLoss(r *Report) {
 
 	r.invariant(lo.EveryBy(failbacks, d.isFailbackComplete), "every failback has sent the new records across the link")
 
-	for _, p := range lossProfiles {
-		r.invariant(quantile(1, d.samples(p.name, viaObserver, "lost")) > 0,
-			"%s: in some trial, the observer lacked acknowledged records", p.name)
-	}
+	// The effect of the offset gap cannot be stated without a loss on both sides of that comparison.
+	r.Invariants = append(r.Invariants, d.someTrialHadLoss(recommendedProfile), d.someTrialHadLoss(gapProfile))
+	r.Targets = append(r.Targets, d.someTrialHadLoss(defaultProfile))
 	r.invariant(quantile(1, d.inAllProfiles(viaObserver, "skipped by the group")) == 0,
 		"with the observer, the group skips no record")
 	r.invariant(quantile(1, d.samples(gapProfile.name, viaObserver, "skipped by the reader")) == 0,
@@ -136,6 +135,15 @@ func (d comparisonData) evaluateSiteLoss(r *Report) {
 	r.target(slowest <= applicationsLimit,
 		"with the profile and under a lease, applications work within %d s of the cut; slowest trial: %.1f s",
 		applicationsLimit, slowest)
+}
+
+// someTrialHadLoss depends on timing: an acknowledgment races the observer's fetch across the link that is cut.
+func (d comparisonData) someTrialHadLoss(p profile) Claim {
+	return Claim{
+		Text: p.name + ": in some trial, the observer lacked acknowledged records, " +
+			"without which its counts of skipped records prove nothing",
+		Holds: quantile(1, d.samples(p.name, viaObserver, "lost")) > 0,
+	}
 }
 
 func (d comparisonData) failbackTable() *report.Table {

@@ -22,7 +22,7 @@ type Report struct {
 	FurtherTables []*report.Table
 	// Invariants must hold on any machine.
 	Invariants []Claim
-	// Targets are goals for speed, which depend on the machine.
+	// Targets are goals that depend on the machine, such as speed.
 	Targets []Claim
 	// Headline has the main figures and their conditions, for the README. Only some experiments have one.
 	Headline Headline

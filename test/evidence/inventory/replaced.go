@@ -47,6 +47,6 @@ func (inv *Inventory) describeReplaced(page *report.Page) {
 	for _, r := range inv.Replaced {
 		table.Row(r.Run, r.Cause, r.Action)
 	}
-	page.Text("These runs failed or were faulty, and later ones have replaced them:")
+	page.Text("These runs failed or were faulty, and were then replaced or evaluated again:")
 	page.Table(table)
 }
