@@ -50,8 +50,9 @@
 
 - run: The comparison with MirrorMaker 2
   cause: >-
-    It required a loss with each of its settings, and no trial with Kafka's defaults had one. On an earlier patch, every
-    trial had lost 6 to 15 records.
+    It required a loss with each of its settings, and no trial with Kafka's defaults had one. On an earlier patch and a
+    faster machine, every trial had lost 6 to 15 records, and MirrorMaker was much closer: its p99 lag at 50 ms was
+    94 ms, against the observer's 78 ms.
   action: >-
     **The run was kept, and the requirement relaxed afterwards.** For Kafka's defaults, a loss is now a target, which is
     listed above as missed. The trials with and without the offset gap must still have one.

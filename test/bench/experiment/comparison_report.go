@@ -113,7 +113,7 @@ func (d comparisonData) evaluateSiteLoss(r *Report) {
 			count := func(name string) string { return spread(0, d.samples(p.name, via, name)) }
 			fenced := ", no fencing"
 			if via == viaObserver {
-				fenced = ", lease of " + d.Texts[key(p.name, "lease")]
+				fenced = ", lease of " + p.lease.String() // a run with another lease is labeled as stale
 			}
 
 			loss.Row(p.name, via+fenced, figure("producer"), figure("group"),
