@@ -8,6 +8,7 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/kafka/recordbatch"
 	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/group"
 	"observer-patch/internal/cluster/recovery/state"
@@ -30,6 +31,43 @@ func (r *run) noteInterrupted(t txn.Transaction) {
 	r.state.Transactions.Interrupted = append(r.state.Transactions.Interrupted, noted)
 	// Retention and compaction remove aborted records, so the export must not wait for the lost site.
 	r.state.Transactions.Contested = r.state.Transactions.Contested || !export.IsInternal(t.Topic)
+}
+
+// findLostCommits returns the partitions of applications whose commits a coordinator may have lost without an election.
+// An election finds the interrupted transactions open, because it searches before their coordinator runs again. After
+// any other loss, a timeout or a restarted producer can abort them first.
+func (s *salvaging) findLostCommits(ctx context.Context, sec *secured) ([]kafka.PartitionID, error) {
+	var inDoubt []kafka.PartitionID
+	for _, seen := range s.coordinatorLosses() {
+		if s.state.Failovers.Explains(s.snapshot.Topic(seen.Topic), seen.Partition, seen.Epoch, seen.From) {
+			continue
+		}
+
+		lost := sec.fresh.Where(func(e export.Segment) bool { return s.partitionOf(e.Origin) == seen.PartitionID })
+		readLost := func(visit func(recordbatch.Batch) error) error { return lost.ReadTopic(ctx, txn.StateTopic, visit) }
+		found, err := s.search(s.leaderOf).FindLostCommits(ctx, seen.PartitionID, seen.From, readLost)
+		if err != nil {
+			return nil, err
+		}
+		inDoubt = lo.Union(inDoubt, found)
+	}
+
+	isUnreported := func(id kafka.PartitionID) bool {
+		return s.snapshot.Partition(id.Topic, id.Partition) == nil || export.IsInternal(id.Topic)
+	}
+	return slices.DeleteFunc(inDoubt, isUnreported), nil
+}
+
+// coordinatorLosses returns the lost tails of the transaction coordinators that the run exports or writes off.
+func (s *salvaging) coordinatorLosses() []state.Sighting {
+	all := lo.Map(s.sources.tails, func(tail lostTail, _ int) state.Sighting { return tail.sighting() })
+	if s.options.WriteOff { // it also settles the saved files on other hosts
+		all = append(all, state.Sightings(s.snapshot, s.store.Settled)...)
+	}
+
+	return lo.Filter(lo.Uniq(all), func(seen state.Sighting, _ int) bool {
+		return seen.Topic == txn.StateTopic && s.Selection.HasPartition(seen.PartitionID)
+	})
 }
 
 // exportInterrupted exports the interrupted transactions that have been aborted, so that a survey decides them again.

@@ -97,9 +97,23 @@ func (s *salvaging) mayDrop(sec *secured, id kafka.PartitionID) bool {
 
 // recordLoss stores everything that can no longer be found out once the replicas have dropped their tails.
 func (s *salvaging) recordLoss(ctx context.Context, sec *secured) error {
+	opensRecovery := len(s.state.TruncationOffsets) == 0
+	previousIncident := s.incident.Number
 	if err := s.recordTruncations(ctx, sec); err != nil {
 		return err
 	}
+
+	inDoubt, err := s.findLostCommits(ctx, sec)
+	if err != nil {
+		return err
+	}
+	// The truncation of an internal topic begins no incident by itself.
+	lacksIncident := opensRecovery && s.incident.Number == previousIncident
+	if lacksIncident && len(inDoubt) > 0 {
+		s.incident.Begin(s.snapshot, s.state, s.store.Settled)
+	}
+	s.incident.AddUnknownOutcomes(s.snapshot, inDoubt)
+
 	if err := s.state.Exports.Remember(sec.fresh); err != nil {
 		return err
 	}

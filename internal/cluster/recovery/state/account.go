@@ -50,7 +50,7 @@ func (in *Incident) Begin(s *kafka.Snapshot, open *State, settled Settled) {
 	in.Number++
 	in.Began = time.Now().UTC().Truncate(time.Second)
 	in.Offline = nil
-	in.AfterLoss = len(sightings(s, settled)) > 0 || showsCrash(s)
+	in.AfterLoss = len(Sightings(s, settled)) > 0 || showsCrash(s)
 }
 
 // showsCrash reports whether Kafka elects no leader although a full replica is online. That is how a power loss on all
@@ -131,7 +131,7 @@ func (in *Incident) account(s *kafka.Snapshot, open *State, settled Settled, ifP
 	in.accountInterrupted(s, open, settled, ifPending)
 
 	awaited := open.Awaited(s)
-	unexported := lo.KeyBy(sightings(s, settled), func(seen Sighting) kafka.PartitionID { return seen.PartitionID })
+	unexported := lo.KeyBy(Sightings(s, settled), func(seen Sighting) kafka.PartitionID { return seen.PartitionID })
 	disks := findSurvivingDisks(s, open)
 	failovers := s.Observers.Failovers()
 
@@ -218,8 +218,8 @@ func sightingOf(s *kafka.Snapshot, f kafka.SavedRecords) (seen Sighting, topicEx
 	return Sighting{PartitionID: f.PartitionID, Epoch: f.Epoch, From: f.From}, true
 }
 
-// sightings returns the lost records that unsettled saved files and diverged replicas have.
-func sightings(s *kafka.Snapshot, settled Settled) []Sighting {
+// Sightings returns the lost records that unsettled saved files and diverged replicas have.
+func Sightings(s *kafka.Snapshot, settled Settled) []Sighting {
 	var all []Sighting
 	for _, f := range slices.Concat(lo.Values(unsettled(s, settled))...) {
 		if seen, exists := sightingOf(s, f); exists {

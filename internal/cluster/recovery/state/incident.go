@@ -122,7 +122,7 @@ type Unrecovered struct {
 	Until  kafka.Value[int64] `json:"until"`
 	Reason Reason             `json:"reason"`
 	// Interrupted is set if it is the outcome of the transaction at From that is missing. The partition has lost no
-	// offsets, and Epoch has no meaning.
+	// offsets, and Epoch has no meaning. From is 0 if the offset of the transaction is unknown.
 	Interrupted bool `json:"interrupted,omitempty"`
 }
 
@@ -263,8 +263,9 @@ func (l *TopicLoss) IsUndecided() bool {
 }
 
 // IsUnproven reports whether no lost record was found, and only the evidence that there is none is missing.
+// An interrupted transaction is a finding, even without its records.
 func (l *TopicLoss) IsUnproven() bool {
-	lacksEvidence := func(u Unrecovered) bool { return u.Reason == NoEvidence }
+	lacksEvidence := func(u Unrecovered) bool { return u.Reason == NoEvidence && !u.Interrupted }
 	return len(l.Tails)+len(l.Published) == 0 && len(l.Unrecovered) > 0 && lo.EveryBy(l.Unrecovered, lacksEvidence)
 }
 

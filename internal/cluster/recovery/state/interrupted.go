@@ -34,7 +34,7 @@ func (in *Incident) HasAllDecisions(s *kafka.Snapshot, open *State) bool {
 // been surveyed with all that the coordinators have lost.
 func (in *Incident) accountInterrupted(s *kafka.Snapshot, open *State, settled Settled, ifPending Reason) {
 	ofCoordinator := func(seen Sighting) bool { return seen.Topic == txn.StateTopic }
-	isUnexported := len(open.Awaited(s)) > 0 || slices.ContainsFunc(sightings(s, settled), ofCoordinator)
+	isUnexported := len(open.Awaited(s)) > 0 || slices.ContainsFunc(Sightings(s, settled), ofCoordinator)
 	isPending := isUnexported || len(open.Exports) > 0 || open.Transactions.arePending()
 	hasAllDecisions := in.HasAllDecisions(s, open)
 
@@ -54,6 +54,17 @@ func (in *Incident) accountInterrupted(s *kafka.Snapshot, open *State, settled S
 func (in *Incident) WriteOffDecisions(s *kafka.Snapshot, open *State) {
 	for _, t := range in.interrupted(s, open) {
 		in.addUnknownOutcome(s, t, WrittenOff)
+	}
+}
+
+// AddUnknownOutcomes records that the partitions, which must exist, may have aborted a committed transaction at an
+// unknown offset.
+func (in *Incident) AddUnknownOutcomes(s *kafka.Snapshot, partitions []kafka.PartitionID) {
+	for _, id := range partitions {
+		loss := in.Add(s, id.Topic, s.Topic(id.Topic).EncodedID())
+		loss.AddUnrecovered(Unrecovered{Partition: id.Partition, Reason: NoEvidence, Interrupted: true})
+		// Without an offset, nothing shows that an earlier decision was about the same transaction.
+		loss.Unacknowledged = true
 	}
 }
 

@@ -107,7 +107,7 @@ func NewReport(s *kafka.Snapshot) (*Report, error) {
 // Report describes the incidents, including what no salvage has recorded yet. open is the open recovery, or nil.
 func (in *Incident) Report(s *kafka.Snapshot, open *State, settled Settled) (*Report, error) {
 	report := &Report{Cluster: s.ClusterID, Phase: Finished, Loss: Loss{Certainty: Exactly}, Topics: []TopicReport{}}
-	found := sightings(s, settled)
+	found := Sightings(s, settled)
 	unexported := lo.KeyBy(found, func(seen Sighting) string { return seen.Topic })
 	switch {
 	case open != nil:

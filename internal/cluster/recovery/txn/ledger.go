@@ -189,6 +189,15 @@ func eachState(b recordbatch.Batch, visit func(r recordbatch.Record, id string, 
 	return nil
 }
 
+func partitionsIn(state kmsg.TxnMetadataValue) (ids []kafka.PartitionID) {
+	for _, t := range state.Topics {
+		for _, p := range t.Partitions {
+			ids = append(ids, kafka.PartitionID{Topic: t.Topic, Partition: p})
+		}
+	}
+	return ids
+}
+
 // origin describes the record that a state was read from.
 type origin struct {
 	offset, time               int64
@@ -230,10 +239,8 @@ func (h *history) add(state kmsg.TxnMetadataValue, record origin) {
 	}
 	a.epoch = min(a.epoch, epoch)
 	a.ownsEpoch = state.ClientTransactionVersion >= 2
-	for _, t := range state.Topics {
-		for _, p := range t.Partitions {
-			a.partitions[kafka.PartitionID{Topic: t.Topic, Partition: p}] = true
-		}
+	for _, id := range partitionsIn(state) {
+		a.partitions[id] = true
 	}
 
 	if !record.lost && !record.afterLoss {

@@ -1,0 +1,196 @@
+package recovery_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/internal/cluster/status"
+	"observer-patch/test/fakekafka"
+)
+
+var keepLocal = decide(recovery.Decisions{Keep: []string{local}})
+
+// losePowerAfter takes from east what its coordinator writes meanwhile. The observers keep these records.
+func (c payments) losePowerAfter(write func()) {
+	end := c.LogEnd(fakekafka.TransactionsTopic, 0, 1)
+	write()
+
+	c.Kill(east...)
+	for _, broker := range east {
+		c.Truncate(fakekafka.TransactionsTopic, 0, broker, end)
+	}
+	c.Heal()
+	c.Start(east...)
+	c.Resume(3, 4)
+}
+
+// commitWithoutMarker is acknowledged, but the coordinator cannot reach the leader of local.
+func (c payments) commitWithoutMarker() {
+	c.Cut(east, []int32{c.Partition(local, 0).Leader})
+	require.NoError(c.t, c.payer.Commit())
+}
+
+// passTimeout advances the fake clock beyond transaction.timeout.ms.
+func passTimeout() { time.Sleep(2 * time.Minute) }
+
+func (c payments) timeOutLostCommit() {
+	c.send(c.payer, "paid")
+	c.losePowerAfter(c.commitWithoutMarker)
+	passTimeout()
+}
+
+func (c payments) requireOwnerIsTold() {
+	c.t.Helper()
+	assert.NotEqual(c.t, status.OK, c.status().Verdict)
+	row := c.requireLoss(unknown)
+	require.Equal(c.t, state.Undecided, row.Decision)
+	require.False(c.t, row.IsUnproven())
+	require.Contains(c.t, row.Actions, state.Action{Kind: state.CheckTransactions})
+}
+
+func TestACommitThatIsAbortedBeforeAnyRunIsReported(t *testing.T) {
+	for name, incident := range map[string]func(c payments){
+		"it times out": payments.timeOutLostCommit,
+		"the producer restarts": func(c payments) {
+			c.send(c.payer, "paid")
+			c.losePowerAfter(c.commitWithoutMarker)
+			c.transact(c.producer("payer", 1), "later")
+		},
+		"the beginning is lost too, and the next transaction aborts": func(c payments) {
+			c.transact(c.payer, "earlier")
+			c.losePowerAfter(func() {
+				c.send(c.payer, "paid")
+				c.commitWithoutMarker()
+			})
+			restarted := c.producer("payer", 1)
+			c.send(restarted, "never committed")
+			require.NoError(c.t, restarted.Abort())
+		},
+		"the observers have missed the commit": func(c payments) {
+			c.send(c.payer, "paid")
+			c.losePowerAfter(func() {
+				c.transact(c.producer("other", 1), "shows the loss")
+				c.lagOn(fakekafka.TransactionsTopic)
+				c.commitWithoutMarker()
+			})
+			passTimeout()
+		},
+		"the coordinator has compacted its log": func(c payments) {
+			c.timeOutLostCommit()
+			c.transact(c.producer("payer", 1), "later")
+			c.Compact(fakekafka.TransactionsTopic)
+		},
+		"a failover brings the commit back too late": func(c payments) {
+			c.timeOutLostCommit()
+			c.killEast()
+			c.run(toWest(fenced))
+			c.Start(east...)
+		},
+		"the commit is written off": func(c payments) {
+			c.timeOutLostCommit()
+			c.run(salvageWith(recovery.SalvageOptions{WriteOff: true, Options: recovery.Options{SkipExport: true}}))
+		},
+		"the commit is written off in saved files on other hosts": func(c payments) {
+			c.timeOutLostCommit()
+			require.NoError(c.t, c.Reassign(fakekafka.TransactionsTopic, 0, east...))
+			require.NoError(c.t, c.Reassign(fakekafka.TransactionsTopic, 0, 1, 2, 3, 4))
+			c.run(writeOff)
+		},
+	} {
+		withPayments(t, name, func(c payments) {
+			incident(c)
+			_, isOpen, err := c.ReadCommitted(local, 0)
+			require.NoError(c.t, err)
+			require.False(c.t, isOpen)
+			require.NotContains(c.t, c.visible(local), "paid")
+
+			c.run(secure)
+			c.requireOwnerIsTold()
+
+			c.run(keepLocal)
+			c.run(secure)
+			assert.NotContains(c.t, c.status().Undecided, local)
+		})
+	}
+}
+
+func TestAPowerLossThatChangesNoOutcomeRaisesNoAlarm(t *testing.T) {
+	for name, incident := range map[string]func(c payments){
+		"the markers were written": func(c payments) {
+			c.losePowerAfter(func() { require.NoError(c.t, c.payer.Commit()) })
+		},
+		"the producer had aborted": func(c payments) {
+			c.losePowerAfter(func() { require.NoError(c.t, c.payer.Abort()) })
+		},
+		"the producer commits afterwards": func(c payments) {
+			c.losePowerAfter(func() { c.transact(c.producer("other", 1), "shows the loss") })
+			require.NoError(c.t, c.payer.Commit())
+		},
+		"the aborts are before and after the loss": func(c payments) {
+			require.NoError(c.t, c.payer.Abort())
+			c.losePowerAfter(func() { c.transact(c.producer("other", 1), "shows the loss") })
+			c.send(c.payer, "times out")
+		},
+	} {
+		withPayments(t, name, func(c payments) {
+			c.send(c.payer, "first")
+			incident(c)
+			passTimeout()
+
+			require.NotEmpty(c.t, c.run(secure).Diverged)
+
+			assert.Empty(c.t, c.losses())
+			assert.Equal(c.t, status.OK, c.status().Verdict)
+		})
+	}
+}
+
+func TestEachPowerLossOfACoordinatorIsAnIncident(t *testing.T) {
+	withPayments(t, "in one partition", func(c payments) {
+		for range 2 {
+			c.payer = c.producer("payer", 1)
+			c.timeOutLostCommit()
+			c.run(secure)
+			c.requireOwnerIsTold()
+			c.run(keepLocal)
+		}
+
+		assert.Equal(c.t, []state.Loss{unknown, unknown}, c.losses())
+		assert.Equal(c.t, status.OK, c.status().Verdict)
+	})
+}
+
+func TestATimeoutAfterAKilledRunHidesNoLostCommit(t *testing.T) {
+	for n, killed := int32(1), true; killed; n++ {
+		killed = false
+		withPayments(t, fmt.Sprint("failover ", n), func(c payments) {
+			c.send(c.payer, "paid")
+			c.loseEastAfter(c.payer.Commit)
+
+			killed = c.killAfter(n, toWest(fenced)) || killed
+			passTimeout()
+			c.run(toWest(fenced))
+			c.Start(east...)
+			c.run(secure)
+
+			c.requireLoss(exactly(1))
+		})
+		withPayments(t, fmt.Sprint("salvage ", n), func(c payments) {
+			c.send(c.payer, "paid")
+			c.losePowerAfter(c.commitWithoutMarker)
+
+			killed = c.killAfter(n, secure) || killed
+			passTimeout()
+			c.run(secure)
+
+			assert.Len(c.t, c.losses(), 1)
+			assert.Contains(c.t, c.status().Undecided, local)
+		})
+	}
+}
