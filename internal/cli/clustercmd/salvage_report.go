@@ -108,6 +108,9 @@ const (
 func printReport(env *cmdutil.Env, report *state.Report, c advice.Connection, detailed bool) error {
 	if len(report.Topics) == 0 {
 		fmt.Fprintf(env.Out, "No loss of an application topic is on record in cluster %s.\n", report.Cluster)
+		if report.Phase == state.Waiting {
+			fmt.Fprintln(env.Out, "That can change, because a salvage is still due. 'status' names the next step.")
+		}
 		return nil
 	}
 

@@ -120,6 +120,17 @@ func TestACommitThatIsAbortedBeforeAnyRunIsReported(t *testing.T) {
 	}
 }
 
+func TestACoordinatorsLossIsUnknownUntilASalvageHasReadIt(t *testing.T) {
+	withPayments(t, "the commit has timed out", func(c payments) {
+		c.timeOutLostCommit()
+
+		report, err := state.NewReport(c.snapshot())
+
+		require.NoError(c.t, err)
+		assert.Equal(c.t, unknown, report.Loss)
+	})
+}
+
 func TestAPowerLossThatChangesNoOutcomeRaisesNoAlarm(t *testing.T) {
 	for name, incident := range map[string]func(c payments){
 		"the markers were written": func(c payments) {

@@ -181,8 +181,9 @@ func (rb *builder) addLoss() {
 // DescribeLoss states the loss of the latest incident, and why it is unknown although a salvage has found nothing.
 func DescribeLoss(report *state.Report) []string {
 	lines := []string{fmt.Sprintf("Records lost in incident %d: %s.", report.Incident, report.Loss.Claim())}
-	hasFindings := func(row state.TopicReport) bool { return row.Incident == report.Incident && !row.IsUnproven() }
-	if report.Loss.Certainty == state.Unknown && !slices.ContainsFunc(report.Topics, hasFindings) {
+	rows := lo.Filter(report.Topics, func(row state.TopicReport, _ int) bool { return row.Incident == report.Incident })
+	isUnproven := func(row state.TopicReport) bool { return row.IsUnproven() }
+	if report.Loss.Certainty == state.Unknown && len(rows) > 0 && lo.EveryBy(rows, isUnproven) {
 		lines = append(lines, "None was found, but a broker that has lost its disk would look the same.")
 	}
 	return lines

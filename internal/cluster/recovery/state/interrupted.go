@@ -33,8 +33,7 @@ func (in *Incident) HasAllDecisions(s *kafka.Snapshot, open *State) bool {
 // accountInterrupted is [Incident.account] for the interrupted transactions. Their count is complete once they have
 // been surveyed with all that the coordinators have lost.
 func (in *Incident) accountInterrupted(s *kafka.Snapshot, open *State, settled Settled, ifPending Reason) {
-	ofCoordinator := func(seen Sighting) bool { return seen.Topic == txn.StateTopic }
-	isUnexported := len(open.Awaited(s)) > 0 || slices.ContainsFunc(Sightings(s, settled), ofCoordinator)
+	isUnexported := len(open.Awaited(s)) > 0 || slices.ContainsFunc(Sightings(s, settled), Sighting.isOfCoordinator)
 	isPending := isUnexported || len(open.Exports) > 0 || open.Transactions.arePending()
 	hasAllDecisions := in.HasAllDecisions(s, open)
 
@@ -119,3 +118,5 @@ func (in *Incident) OwnerOfTail(s *kafka.Snapshot, o export.Origin, t export.Tai
 	}
 	return in.Add(s, o.Topic, o.TopicID)
 }
+
+func (seen Sighting) isOfCoordinator() bool { return seen.Topic == txn.StateTopic }

@@ -17,7 +17,8 @@ import (
 type Report struct {
 	Cluster string `json:"cluster"`
 	Phase   Phase  `json:"phase"`
-	// Incident is the number of the latest incident, and Loss the sum of its rows.
+	// Incident is the number of the latest incident, and Loss the sum of its rows. Loss is not exact while a transaction
+	// coordinator has lost records that no salvage has read, because they can affect any topic.
 	Incident int  `json:"incident"`
 	Loss     Loss `json:"loss"`
 	// Topics has a row for each incident and application topic that has lost records or may have. The rows are sorted by
@@ -124,10 +125,14 @@ func (in *Incident) Report(s *kafka.Snapshot, open *State, settled Settled) (*Re
 	}
 	open = cmp.Or(open, &State{})
 	all.account(s, open, settled, NotYetSalvaged)
-	if unexplained := slices.DeleteFunc(found, open.Explains); len(unexplained) > 0 {
+	unexplained := slices.DeleteFunc(found, open.Explains)
+	if len(unexplained) > 0 {
 		all.AddUnexplained(s, open, settled, unexplained, NotYetSalvaged)
 	}
 	report.Incident = all.Number
+	if slices.ContainsFunc(unexplained, Sighting.isOfCoordinator) {
+		report.Loss.Certainty = Unknown
+	}
 
 	locations := in.Exports.Locations()
 	for _, loss := range all.Sorted() {
