@@ -22,8 +22,7 @@ import (
 func (r *run) noteInterrupted(t txn.Transaction) {
 	truncatedAt, truncated := r.state.TruncationOffsets.Get(t.PartitionID)
 	isInRange := truncated && t.FirstOffset < truncatedAt && !export.IsInternal(t.Topic)
-	isSame := func(noted state.Interrupted) bool { return noted.Is(t) }
-	if isInRange || slices.ContainsFunc(r.state.Transactions.Interrupted, isSame) {
+	if isInRange || r.isNotedAsInterrupted(t) {
 		return
 	}
 
@@ -31,6 +30,10 @@ func (r *run) noteInterrupted(t txn.Transaction) {
 	r.state.Transactions.Interrupted = append(r.state.Transactions.Interrupted, noted)
 	// Retention and compaction remove aborted records, so the export must not wait for the lost site.
 	r.state.Transactions.Contested = r.state.Transactions.Contested || !export.IsInternal(t.Topic)
+}
+
+func (r *run) isNotedAsInterrupted(t txn.Transaction) bool {
+	return slices.ContainsFunc(r.state.Transactions.Interrupted, func(noted state.Interrupted) bool { return noted.Is(t) })
 }
 
 // findLostCommits returns the partitions of applications whose commits a coordinator may have lost without an election.

@@ -98,10 +98,12 @@ func (r *run) findTransactions(ctx context.Context, search txn.Search) (found op
 		return found, err
 	}
 
-	for _, o := range found.open {
+	for i, o := range found.open {
 		if o.Interrupted {
 			r.noteInterrupted(o.Transaction)
+			continue
 		}
+		found.open[i].Interrupted = r.isNotedAsInterrupted(o.Transaction)
 	}
 	found.wasContested = r.state.Transactions.Contested
 

@@ -138,6 +138,7 @@ var formerFailures = []struct {
 	{name: "the operator promotes a broker of which no trace is left", seeds: []uint64{6026221, 6069993}},
 	{name: "a check expects writes despite a stopped fetcher", seeds: []uint64{6042088, 6099577}},
 	{name: "a check expects writes despite a failed log directory", seeds: []uint64{6073926, 6075445, 6096722}},
+	{name: "salvage is advised until an idle transaction times out", seeds: []uint64{7000021}},
 }
 
 func TestFormerFailures(t *testing.T) {
