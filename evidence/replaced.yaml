@@ -56,3 +56,7 @@
   action: >-
     **The run was kept, and the requirement relaxed afterwards.** For Kafka's defaults, a loss is now a target, which is
     listed above as missed. The trials with and without the offset gap must still have one.
+
+- run: Transactions on a leader and an observer
+  cause: Its producer never began, because the experiment's transaction timeout was above `transaction.max.timeout.ms`.
+  action: It now has the default timeout. The run was repeated.

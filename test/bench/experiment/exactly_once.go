@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"path/filepath"
+	"time"
 
 	"observer-patch/internal/cluster/kafka/recordbatch"
 	"observer-patch/internal/localkafka"
@@ -48,7 +49,7 @@ func runExactlyOnce(s *session) {
 			Partitions: 1,
 			Rate:       50,
 			Size:       100,
-			Timeout:    waitTimeout,
+			Timeout:    time.Minute, // the default of transaction.timeout.ms
 		}, rec))
 		progress := func() {
 			goal := len(rec.History()) + 200
