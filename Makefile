@@ -78,6 +78,9 @@ update: build
 	$(MAKE) build GO_COMMAND=$(GO) # again, because the binary embeds outputs.lock and the pages
 
 ## bench: how long builds, status, watch, switchover, protect and the broker's observer check take
+# Users run the tool with the default garbage collection.
+bench: GOGC = 100
+bench: GOMEMLIMIT = off
 bench: build
 	ci/prerequisites gradle >/dev/null
 	ci/bench $(TOOL) $(GO)
