@@ -276,6 +276,12 @@ func (p *Producer) Abort() error {
 	return p.check(p.end(kmsg.TransactionStatePrepareAbort))
 }
 
+// Init gets a producer ID and epoch from the coordinator, which the first write otherwise does.
+func (p *Producer) Init() error {
+	defer p.cluster.lock()()
+	return p.check(p.initialize())
+}
+
 func (p *Producer) check(err *kerr.Error) error {
 	if err != nil {
 		p.sequences = nil

@@ -321,6 +321,9 @@ func (e *election) exportEndangered(ctx context.Context) error {
 func (e *election) storePlan(ctx context.Context) (found openTransactions, err error) {
 	e.noteIncident(e.state, e.incident)
 	e.record(e.state)
+	if err := e.noteRegainedCommits(ctx); err != nil {
+		return found, err
+	}
 
 	if e.state.Transactions.MayHang {
 		if found, err = e.findTransactions(ctx, e.search(e.futureLeader)); err != nil {

@@ -54,11 +54,32 @@ func (s *salvaging) findLostCommits(ctx context.Context, sec *secured) ([]kafka.
 		}
 		inDoubt = lo.Union(inDoubt, found)
 	}
+	return s.reportable(inDoubt), nil
+}
 
-	isUnreported := func(id kafka.PartitionID) bool {
-		return s.snapshot.Partition(id.Topic, id.Partition) == nil || export.IsInternal(id.Topic)
+// noteRegainedCommits is like [salvaging.findLostCommits], for the lost records that an election brings back. No
+// salvage will export them.
+func (e *election) noteRegainedCommits(ctx context.Context) error {
+	for _, planned := range e.possible {
+		from, hasDiverged := e.snapshot.DivergedAt(planned.PartitionID, planned.Logs[0])
+		if planned.Topic != txn.StateTopic || !hasDiverged {
+			continue
+		}
+
+		inDoubt, err := e.search(e.futureLeader).FindRegainedCommits(ctx, planned.PartitionID, from)
+		if err != nil {
+			return err
+		}
+		e.incident.AddUnknownOutcomes(e.snapshot, e.reportable(inDoubt))
 	}
-	return slices.DeleteFunc(inDoubt, isUnreported), nil
+	return nil
+}
+
+// reportable returns the partitions that still exist, and belong to applications.
+func (r *run) reportable(ids []kafka.PartitionID) []kafka.PartitionID {
+	return lo.Filter(ids, func(id kafka.PartitionID, _ int) bool {
+		return r.snapshot.Partition(id.Topic, id.Partition) != nil && !export.IsInternal(id.Topic)
+	})
 }
 
 // coordinatorLosses returns the lost tails of the transaction coordinators that the run exports or writes off.

@@ -11,6 +11,7 @@ import (
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery/export"
+	"observer-patch/internal/cluster/recovery/txn"
 )
 
 // Report is the incident report. Its JSON encoding is the output of 'salvage report -o json'.
@@ -125,12 +126,11 @@ func (in *Incident) Report(s *kafka.Snapshot, open *State, settled Settled) (*Re
 	}
 	open = cmp.Or(open, &State{})
 	all.account(s, open, settled, NotYetSalvaged)
-	unexplained := slices.DeleteFunc(found, open.Explains)
-	if len(unexplained) > 0 {
+	if unexplained := slices.DeleteFunc(found, open.Explains); len(unexplained) > 0 {
 		all.AddUnexplained(s, open, settled, unexplained, NotYetSalvaged)
 	}
 	report.Incident = all.Number
-	if slices.ContainsFunc(unexplained, Sighting.isOfCoordinator) {
+	if lo.HasKey(unexported, txn.StateTopic) { // these records can name a lost commit in any topic
 		report.Loss.Certainty = Unknown
 	}
 

@@ -50,11 +50,11 @@ type incarnation struct {
 func (s Search) FindOutdated(ctx context.Context, open []Open) ([]Outdated, error) {
 	epochs := map[int64]int16{}
 	stuck := map[string]bool{}
-	mustEnd := map[int64]bool{}
+	mustEnd := map[transactionKey]bool{}
 	for _, o := range open {
 		stuck[o.Stuck] = true
 		if o.Interrupted && o.Outcome == Ongoing && !o.Hanging {
-			mustEnd[o.ProducerID] = true
+			mustEnd[o.active] = true
 		}
 		if o.forgottenEpoch {
 			epochs[o.ProducerID] = max(epochs[o.ProducerID], o.markerEpoch())
@@ -66,7 +66,11 @@ func (s Search) FindOutdated(ctx context.Context, open []Open) ([]Outdated, erro
 		if !stuck[t.TransactionalID] && epochs[state.ProducerID] > state.ProducerEpoch {
 			t.epoch = epochs[state.ProducerID]
 		}
-		return state.interrupted || mustEnd[state.ProducerID] || t.epoch > 0
+
+		// A live producer may have ended the transaction since the search.
+		latest := transactionKey{transactionalID: t.TransactionalID, start: state.StartTimestamp}
+		mustAbort := state.State == kmsg.TransactionStateOngoing && mustEnd[latest]
+		return state.interrupted || mustAbort || t.epoch > 0
 	})
 }
 

@@ -46,6 +46,8 @@ type Open struct {
 	broker           int32
 	lastSequence     int32
 	coordinatorEpoch int32
+	// active identifies the transaction that its coordinator was going to end, if there was one.
+	active transactionKey
 	// forgottenEpoch is set if the coordinator has lost the producer's epoch, and will hand it out again.
 	forgottenEpoch bool
 	// needsNextEpoch is set if reusing the forgotten epoch would make the leader mistake new batches for retries, and
@@ -154,7 +156,10 @@ func (s Search) isTruncated(id kafka.PartitionID) bool {
 // judge compares an open transaction with its coordinator's records, and fills in its outcome and whether it hangs.
 func (s Search) judge(ctx context.Context, ledger *Ledger, complete bool, o *Open) error {
 	h := ledger.producers[o.ProducerID]
-	o.MarkerFollows = h.active != nil && h.active.partitions[o.PartitionID]
+	if h.active != nil {
+		o.active = transactionKey{transactionalID: h.id, start: h.active.start}
+		o.MarkerFollows = h.active.partitions[o.PartitionID]
+	}
 	if o.MarkerFollows && h.markerEpoch < int(o.ProducerEpoch) {
 		o.Stuck = h.id
 	}

@@ -182,6 +182,27 @@ func TestAnOngoingTransactionIsAbortedOnlyIfItIsInterrupted(t *testing.T) {
 	}
 }
 
+func TestAProducerThatEndsItsInterruptedTransactionIsNotFenced(t *testing.T) {
+	for name, next := range map[string]func(*cluster){
+		"it is idle":            func(*cluster) {},
+		"it has begun the next": func(c *cluster) { c.send("next") },
+	} {
+		run(t, name, func(c *cluster) {
+			c.send("interrupted")
+			open := c.find()
+			require.Len(c.t, open, 1)
+			open[0].Interrupted = true // as an earlier run has noted
+			c.commit("the rest")
+			next(c)
+
+			outdated, err := c.search().FindOutdated(c.t.Context(), open)
+
+			require.NoError(c.t, err)
+			assert.Empty(c.t, outdated)
+		})
+	}
+}
+
 func TestWhatCannotBeRepaired(t *testing.T) {
 	run(t, "an offline coordinator may have committed", func(c *cluster) {
 		loseDecision(c)
