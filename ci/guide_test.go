@@ -24,7 +24,7 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// guideBlocks returns the two code blocks of a section of docs/how-to/offline.md.
+// guideBlocks returns the two code blocks that the reader copies from a section of docs/how-to/offline.md.
 func guideBlocks(t *testing.T, heading string) (first, second string) {
 	t.Helper()
 	tier.Long(t) // each starts from an empty cache
@@ -32,7 +32,7 @@ func guideBlocks(t *testing.T, heading string) (first, second string) {
 	require.NoError(t, err)
 	_, section, _ := strings.Cut(string(page), "\n## "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")
-	blocks := regexp.MustCompile("(?ms)^```[a-z]+\n(.*?)^```$").FindAllStringSubmatch(section, -1)
+	blocks := regexp.MustCompile("(?ms)^```(?:sh|xml)\n(.*?)^```$").FindAllStringSubmatch(section, -1)
 	require.Len(t, blocks, 2, heading)
 	return blocks[0][1], blocks[1][1]
 }
