@@ -262,8 +262,9 @@ var actionTexts = map[state.ActionKind]struct{ brief, full string }{
 	},
 	state.CheckTransactions: {
 		brief: "check for torn transactions in",
-		full: "Transactions can be torn, because each partition loses its tail by itself. Compare the output with its " +
-			"input. If the application has produced the lost output again, do not replay it.",
+		full: "Transactions can be torn, because each partition loses its tail by itself. Committed records may be " +
+			"missing, and aborted ones may be visible. Compare the output with its input. If the application has " +
+			"produced the lost output again, do not replay it.",
 	},
 	state.CheckPublished: {
 		brief: "check aborted records that are visible in",

@@ -56,8 +56,8 @@ func (in *Incident) WriteOffDecisions(s *kafka.Snapshot, open *State) {
 	}
 }
 
-// AddUnknownOutcomes records that the partitions, which must exist, may have aborted a committed transaction at an
-// unknown offset.
+// AddUnknownOutcomes records that the partitions, which must exist, may have given a transaction the wrong outcome at
+// an unknown offset.
 func (in *Incident) AddUnknownOutcomes(s *kafka.Snapshot, partitions []kafka.PartitionID) {
 	for _, id := range partitions {
 		loss := in.Add(s, id.Topic, s.Topic(id.Topic).EncodedID())
