@@ -105,7 +105,8 @@ func loseEast(f framework.Fixture, topics ...string) {
 	f.Restart(west)
 	for _, topic := range topics {
 		f.AwaitLeader(topic, -1)
-		require.EqualValues(f, cut, logEnd(f, f, west, topic), topic)
+		// With ZooKeeper, a restarted broker knows the metadata before it serves its replicas.
+		f.Await("west serves "+topic, func(t *assert.CollectT) { require.EqualValues(t, cut, logEnd(t, f, west, topic)) })
 	}
 }
 
