@@ -62,10 +62,12 @@ func plan(target string, packages []string, deferred deferral) []stage {
 		return taken
 	}
 
-	// The scenarios have deadlines, so they get the machine to themselves.
-	var quiet []string
+	var quiet, slowest []string
 	if target == "test-all" {
+		// The scenarios have deadlines, so they get the machine to themselves.
 		quiet = take("/test/robustness")
+		// The mutants run one at a time, and would leave a core idle if they came last.
+		slowest = take("/test/patch")
 	}
 
 	// The longest come first, so that a lane does not end with one cluster and an idle core.
@@ -74,7 +76,7 @@ func plan(target string, packages []string, deferred deferral) []stage {
 
 	// Clusters mostly wait for timeouts, and the other lane uses that time. More than two at once would starve each
 	// other on two cores, until sessions expire.
-	others := goTest("packages", remaining, "-p=2").yielding()
+	others := goTest("packages", slices.Concat(slowest, remaining), "-p=2").yielding()
 	lint := command("lint", "make", "--no-print-directory", "lint")
 	race := goTest("race detector", concurrent, "-p=2", "-race", "-short").with("CGO_ENABLED=1").yielding()
 

@@ -19,6 +19,7 @@ func TestEveryPackageIsInOneSuite(t *testing.T) {
 		"m/test/e2e/broker",
 		"m/test/e2e/new",
 		"m/test/new",
+		"m/test/patch",
 		"m/test/robustness",
 		"m/test/robustness/check",
 		"m/test/robustness/drill",
