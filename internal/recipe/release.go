@@ -198,6 +198,9 @@ func (r *releaseRun) checkRegistry(ctx context.Context) (err error) {
 	default:
 		r.next.Image.Base = r.locked.Image.Base
 	}
+	if err != nil {
+		err = fmt.Errorf("%w; without access to %s, name a mirror or a file from 'podman save'", err, want.Base)
+	}
 	return r.Recipe.file.at("image.base", err)
 }
 

@@ -71,8 +71,8 @@ func listVersions(env *cmdutil.Env, format cmdutil.Format, exprs []string) error
 	}
 
 	for _, a := range rows[0].Advisories.Open {
-		fmt.Fprintf(env.Out, "\n%s  %s.\n  fixed in: %s\n  %s\n",
-			a.ID, a.Summary, cmp.Or(cmdutil.Join(a.Fixed), "no release"), a.Source)
+		fixedIn := cmp.Or(cmdutil.Join(a.Fixed), fmt.Sprintf("no code change; it applies to %s", a.Affected))
+		fmt.Fprintf(env.Out, "\n%s  %s.\n  fixed in: %s\n  %s\n", a.ID, a.Summary, fixedIn, a.Source)
 	}
 	return nil
 }

@@ -58,7 +58,7 @@ Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, an
 	o.addFlags(cmd)
 	selectTopics(cmd, &o.request.Topics)
 	f.IntVar(&o.request.Count.Value, "count", 0, "observers per partition (default: as stored, or observer.count, or 1)")
-	f.IntVar(&o.request.Replicas, "replicas", 0, "full replicas per partition (default: as stored, or as they are)")
+	f.IntVar(&o.request.Replicas, "replicas", 0, "full replicas per partition (default: as stored, or see above)")
 	f.Int32SliceVar(&o.request.Demote.Brokers, "observer", nil, "first demote this broker to an observer; repeatable")
 	f.StringSliceVar(&o.request.Demote.Racks, "rack", nil, "first demote the brokers of this rack; repeatable")
 	f.BoolVar(&o.request.Demote.IgnoreFile, "ignore-file", false, ignoreFileUsage)
