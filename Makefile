@@ -21,17 +21,16 @@ ifeq ($(origin version),command line)
 $(error write VERSION=$(version), in capital letters)
 endif
 
-# The groups of ci/prerequisites, by tier.
-CI_PREREQUISITES  = gradle lint tests containers kerberos promtool sbom
-ALL_PREREQUISITES = $(CI_PREREQUISITES) prometheus clients interop arm64 spin faketime
+# Installs the groups of ci/prerequisites that tests need. Outside CI, a failure only makes those tests report a skip.
+install-for-tests = ci/prerequisites $(1) >/dev/null || [ "$$CI" != true ]
 # Runs a command with this Go first on PATH, and without looking for it again.
 WITH_GO = PATH="$(dir $(GO)):$$PATH" GO_COMMAND=$(GO)
-# The linters and the plots have a module of their own, so that go.mod lists only what the product and its tests import.
+# gotestsum, the linters and the plots have a module of their own, so that go.mod lists only what the product and its tests import.
 GO_TOOL = $(GO) tool -modfile ci/tools/go.mod
 # list-targets MAKEFILE
-list-targets = sed -n 's/^\#\# //p' $(1) | awk -F ': ' '{ printf "%-15s %s\n", $$1, substr($$0, length($$1) + 3) }'
+list-targets = sed -n 's/^\#\# //p' $(1) | awk -F ': ' '{ printf "%-16s %s\n", $$1, substr($$0, length($$1) + 3) }'
 
-.PHONY: kafka build quick test test-rest test-all lint update bench docs evidence release clean help
+.PHONY: kafka build quick test test-ci test-race test-all lint update bench docs evidence release clean help
 
 ## kafka: build the patched jars of a release into dist/ (make kafka VERSION=4.1.0)
 kafka: build
@@ -45,22 +44,27 @@ build: $(patsubst $(TOOL)-linux-%,binary-%,$(wildcard $(TOOL)-linux-amd64 $(TOOL
 
 ## quick: the tests that need neither Java nor a network; after every edit
 quick:
-	$(GO) test -short ./...
+	$(GO) test -short -vet=off -timeout 5m $(ARGS) ./...
 
-## test: all unit tests, the patch's tests, real Gradle, and real brokers through a failover; needs no root
+## test: all unit tests, the patch's tests, real Gradle, and the patched jars on real brokers; needs no root
 test:
 	ci/prerequisites gradle >/dev/null
-	$(WITH_GO) $(GO) run ./ci/suites test
+	$(GO) run ./ci/stock prefetch '$(VERSION)'
+	$(WITH_GO) ci/test test $(ARGS)
 
-## test-rest: after 'make test', the rest of CI: lint, race detector, containers, Kerberos, ZooKeeper, cut links; as root
-test-rest:
-	ci/prerequisites $(CI_PREREQUISITES) >/dev/null
-	$(WITH_GO) $(GO) run ./ci/suites test-rest
+## test-ci: what CI adds: the tutorial, the drills on the model, six tests on clusters, and the tests that need root
+test-ci:
+	$(call install-for-tests,tests containers promtool)
+	$(WITH_GO) ci/test ci $(ARGS)
 
-## test-all: both of these, and the long suites: more releases and seeds, mutants, faults, fuzzing, other tools
+## test-race: the quick tests of the concurrent packages, with the race detector
+test-race:
+	ci/prerequisites tests >/dev/null
+	$(WITH_GO) ci/test race $(ARGS)
+
+## test-all: every suite and shard in turn, in about two hours; run it again to resume after an interruption
 test-all:
-	ci/prerequisites $(ALL_PREREQUISITES) >/dev/null
-	$(WITH_GO) $(GO) run ./ci/suites test-all
+	@MAKE='$(MAKE)' ci/test-all test test-ci test-race $(SHARDS:%=test-%)
 
 ## lint: golangci-lint (layers included), actionlint and a tidy go.mod
 # Each clone has its own cache, because cached findings refer to the files of the clone in which they were made.
@@ -90,7 +94,7 @@ bench: build
 	@echo 'The bounds for demo up are 45 s and 3 GB.'
 	ci/bench-watch $(TOOL) $(GO)
 	$(GO) test -timeout 1h -run '^$$' -bench 'ObserverCheck|Fencing' -benchtime 1x ./test/patch
-	$(GO) test -timeout 1h -count 1 -v -run TestSwitchover ./test/e2e/operate >bin/switchover.log
+	$(LONG_TEST) -run TestSwitchover ./test/e2e/operate >bin/switchover.log
 	@echo 'Switchovers on four local brokers, under traffic. The bound is 5 s.'
 	@grep 'partitions led from' bin/switchover.log
 	$(GO) test -timeout 1h -count 1 -v ./test/bench/failover -measure >bin/failover.log
@@ -99,7 +103,7 @@ bench: build
 	$(LONG_TEST) -run TestClientsLeave ./test/e2e/fencing >bin/clients.log
 	@echo 'From the end of a failover by lease, with default client settings. The bound is 30 s.'
 	@grep -e '^ *|' -e 'SKIP' bin/clients.log
-	$(GO) test -timeout 1h -count 1 -v -run TestRecovery ./test/e2e/quorum >bin/quorum.log
+	$(LONG_TEST) -run TestQuorumRecovery ./test/e2e/quorum >bin/quorum.log
 	@echo "From the start of 'quorum recover', with 1 of 3 controllers and Kafka's default timeouts. The bound is 30 s."
 	@grep 'first acknowledgment after' bin/quorum.log
 	$(GO) test -timeout 1h -count 1 -v -run TestPlanningTime ./test/bench/layout -measure >bin/layout.log
@@ -135,7 +139,9 @@ clean:
 ## help: list the targets
 help:
 	@$(call list-targets,Makefile)
+	@printf '\nShards, of at most 30 minutes each:\n'
+	@$(call list-targets,ci/shards.mk)
 	@printf '\nRarely needed:\n'
 	@$(call list-targets,ci/rare.mk)
 
-include ci/rare.mk
+include ci/shards.mk ci/rare.mk

@@ -27,7 +27,6 @@ import (
 // guideBlocks returns the two code blocks that the reader copies from a section of docs/how-to/offline.md.
 func guideBlocks(t *testing.T, heading string) (first, second string) {
 	t.Helper()
-	tier.Long(t) // each starts from an empty cache
 	page, err := os.ReadFile("../docs/how-to/offline.md")
 	require.NoError(t, err)
 	_, section, _ := strings.Cut(string(page), "\n## "+heading+"\n")
@@ -50,11 +49,12 @@ func runIn(t *testing.T, dir string, env []string, args ...string) (string, erro
 func newUserEnv(home string) []string {
 	return []string{
 		"HOME=" + home, cache.Variable + "=" + filepath.Join(home, "cache"),
-		"MAVEN_ARGS=", "MAVEN_OPTS=-Duser.home=" + home + quickJVM,
+		"MAVEN_ARGS=", "MAVEN_OPTS=-Duser.home=" + home,
 	}
 }
 
 func TestGuideMavenMirror(t *testing.T) {
+	tier.Shard(t, "deploy")
 	settings, commands := guideBlocks(t, "Corporate Maven mirror")
 	// The mirror serves the local Maven repository, which a run with an empty cache completes.
 	out, err := runIn(t, t.TempDir(), []string{cache.Variable + "=" + t.TempDir()}, "sh", "-ec", commands)
@@ -90,6 +90,7 @@ func TestGuideMavenMirror(t *testing.T) {
 }
 
 func TestGuideAirGap(t *testing.T) {
+	tier.Shard(t, "deploy")
 	pack, build := guideBlocks(t, "Air-gapped build")
 	isolate := []string{"unshare", "--net"}
 	if os.Geteuid() != 0 {

@@ -129,6 +129,7 @@ ln -s ../init.d/new "$DPKG_ROOT/etc/rc2.d/S01new"
 `
 
 func TestInstallationEnablesNoService(t *testing.T) {
+	tier.CI(t)
 	tier.Root(t)
 	m := newMachine(t, "21", "8.5")
 	root := t.TempDir()

@@ -37,11 +37,11 @@ relock: build
 matrix: build
 	$(TOOL) sentinel --require-locked --out bin/matrix $(ARGS)
 
-# The suites of 'make test-all': alone, or with more seeds.
+# Long tests with their logs, or with more seeds.
 
 ## suite: one directory of test/, with its long tests and their logs (make suite NAME=e2e/monitoring ARGS="-run Rules")
 suite:
-	ci/prerequisites $(ALL_PREREQUISITES) >/dev/null
+	$(call install-for-tests,gradle tests containers kerberos promtool prometheus sbom clients interop arm64 spin faketime)
 	$(LONG_TEST) ./test/$(or $(NAME),$(error name a directory of test/, for example NAME=e2e/monitoring)) $(ARGS)
 
 ## drills: follow the advice of status in random incidents, on the model (make drills COUNT=1000 SEED=7)

@@ -21,9 +21,6 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// quickJVM halves the CPU time of a short run of mvn.
-const quickJVM = " -XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
-
 // TestMain puts observer-patch on PATH.
 func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){"observer-patch": func() { os.Exit(cli.Main(cli.Run, "test")) }})
@@ -31,16 +28,18 @@ func TestMain(m *testing.M) {
 
 func TestSentinelIssue(t *testing.T) {
 	tier.CI(t)
+	tier.Program(t, "jq")
 	runScript(t, "testdata/issue.txtar")
 }
 
 func TestSentinelWeek(t *testing.T) {
-	tier.Long(t) // it starts from an empty cache, and locks a release
+	tier.Shard(t, "sentinel") // it starts from an empty cache, and locks a release
+	tier.Program(t, "jq")
 	runScript(t, "testdata/week.txtar")
 }
 
-// runScript runs a testscript with the stand-ins of testdata/bin. $ROOT is the repository.
-func runScript(t *testing.T, script string) {
+// runScript runs testscripts with the stand-ins of testdata/bin. $ROOT is the repository.
+func runScript(t *testing.T, scripts ...string) {
 	root, err := filepath.Abs("..")
 	require.NoError(t, err)
 	mvn, err := exec.LookPath("mvn")
@@ -48,14 +47,13 @@ func runScript(t *testing.T, script string) {
 	// Maven needs the user's home and proxies; git must not see the user's identity or repository.
 	inherited := slices.DeleteFunc(os.Environ(), regexp.MustCompile(`^(GIT_|MAKE|WORK=|TMPDIR=)`).MatchString)
 	testscript.Run(t, testscript.Params{
-		Files:               []string{script},
+		Files:               scripts,
 		RequireExplicitExec: true,
 		Setup: func(env *testscript.Env) error {
 			env.Vars = append(env.Vars, inherited...)
 			env.Setenv("ROOT", root)
 			env.Setenv("REAL_MVN", mvn)
 			env.Setenv("PATH", filepath.Join(root, "ci", "testdata", "bin")+":"+os.Getenv("PATH"))
-			env.Setenv("MAVEN_OPTS", os.Getenv("MAVEN_OPTS")+quickJVM)
 			env.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)
 			env.Setenv(cache.Variable, filepath.Join(env.WorkDir, "cache"))
 			return os.MkdirAll(filepath.Join(env.WorkDir, "github"), 0o755)

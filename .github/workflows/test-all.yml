@@ -1,4 +1,4 @@
-# The long suites, every week. See test/README.md.
+# Every shard on a runner of its own, once a week. See test/README.md.
 name: test-all
 on:
   schedule:
@@ -7,17 +7,29 @@ on:
 permissions:
   contents: read
 jobs:
-  test-all:
+  shard:
     strategy:
       fail-fast: false
       matrix:
         target:
-          - test-all
-          # The two suites of which test-all runs a part. The scenarios have deadlines, and need a runner to themselves.
-          - suite NAME=robustness ARGS=-every-scenario
-          - suite NAME=patch ARGS='-run UpstreamSuite -every-release'
+          - test-pipeline
+          - test-sentinel
+          - test-deploy
+          - test-images
+          - test-patch
+          - test-mutants
+          - test-upstream
+          - test-broker
+          - test-operate
+          - test-failover
+          - test-fencing
+          - test-exhaustive
+          - test-fuzz
+          # These are not part of 'make test-all'.
+          - lab EVIDENCE=bin/evidence
+          - test-upstream ARGS=-every-release TIMEOUT=2h
     runs-on: ubuntu-24.04
-    timeout-minutes: 350
+    timeout-minutes: 150
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5

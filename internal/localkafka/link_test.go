@@ -51,7 +51,7 @@ func reachableFromNamespace(t *testing.T, l *link, port string, limit time.Durat
 }
 
 func TestLinkPartition(t *testing.T) {
-	tier.Full(t)
+	tier.CI(t)
 	tier.Root(t)
 	l, err := newLink()
 	require.NoError(t, err)
@@ -83,7 +83,7 @@ func TestLinkPartition(t *testing.T) {
 }
 
 func TestLinkLatency(t *testing.T) {
-	tier.Full(t)
+	tier.CI(t)
 	tier.Root(t)
 	l, err := newLink()
 	require.NoError(t, err)

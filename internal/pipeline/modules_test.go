@@ -17,7 +17,7 @@ import (
 )
 
 func TestExtraPatchWithUnpinnedModule(t *testing.T) {
-	tier.CI(t)
+	tier.Shard(t, "pipeline")
 	f := newFix(t, "4.1.0", "2.13")
 	unpinStreams := func(use string) {
 		uses := f.config.Upstream.Lock.Releases["4.1.0"].Uses

@@ -134,7 +134,7 @@ func TestRecheckDetectsTampering(t *testing.T) {
 
 // This test ignores -update on purpose: 'make update' must not make an edited or deleted run look right.
 func TestStoredVerdictsFollowFromTheirHistories(t *testing.T) {
-	tier.Full(t)
+	tier.Slow(t)
 	_, differences, err := Recheck(storedEvidence, false)
 	require.NoError(t, err)
 	assert.Empty(t, differences, "after changing a rule, run: observer-lab recheck --rewrite evidence")

@@ -73,7 +73,7 @@ var (
 )
 
 func TestStrimziExampleMatchesThePublishedSchemas(t *testing.T) {
-	tier.CI(t)
+	tier.Shard(t, "images")
 	api := publishedAPI(t)
 	for _, manifest := range manifests(t) {
 		t.Run(get[string](t, manifest, "$.kind")+"/"+get[string](t, manifest, "$.metadata.name"), func(t *testing.T) {

@@ -71,10 +71,6 @@ func Bundle(t testing.TB, version string) string {
 // BundleWith is like [Bundle], for either profile.
 func BundleWith(t testing.TB, version string, profile release.Profile) string {
 	t.Helper()
-	if version != Release || profile != release.Full {
-		tier.CI(t) // all of 'make test' shares one build
-	}
-
 	name := maventest.Target(t, version).String() + profile.Suffix()
 	bundle := filepath.Join(cmp.Or(os.Getenv("BUNDLES"), workspace(t)), name)
 	require.NoError(t, createOnce(t.Context(), bundle, func(path string) error {

@@ -22,6 +22,7 @@ var model []byte
 const modelFile = "lease.pml"
 
 func TestThereAreNeverTwoLeaders(t *testing.T) {
+	tier.Shard(t, "patch")
 	for name, parameters := range map[string]string{
 		"two brokers":   "BROKERS=2 RECORDS=4",
 		"three brokers": "BROKERS=3 RECORDS=3",
@@ -34,6 +35,7 @@ func TestThereAreNeverTwoLeaders(t *testing.T) {
 
 // A tool that always refuses would be safe, too.
 func TestTheToolFailsOverByLease(t *testing.T) {
+	tier.Shard(t, "patch")
 	assert.Equal(t, []string{
 		"start-with-lease-1",
 		"lose-leader east",
@@ -45,12 +47,14 @@ func TestTheToolFailsOverByLease(t *testing.T) {
 }
 
 func TestAFencedFollowerStopsNoLeader(t *testing.T) {
+	tier.Shard(t, "patch")
 	assert.Empty(t, shortestViolation(t, "FIND_OUTAGE CHANGES=FENCING"))
 	assert.Contains(t, shortestViolation(t, "FIND_OUTAGE CHANGES=FENCING WITHOUT=EXCUSING"), "fence west")
 }
 
 // A leader that does not wait for fenced followers is safe only with each of these.
 func TestExcusingFencedFollowersNeedsEveryIngredient(t *testing.T) {
+	tier.Shard(t, "patch")
 	for _, ingredient := range []string{"ACTIVE_WITNESS", "FENCING_TERMS", "EVERY_RECORD", "BOTH_LEASES"} {
 		t.Run(ingredient, func(t *testing.T) {
 			assert.Contains(t, shortestViolation(t, "CHANGES=FENCING WITHOUT="+ingredient), "fence west")
@@ -60,6 +64,7 @@ func TestExcusingFencedFollowersNeedsEveryIngredient(t *testing.T) {
 
 // Each search is a part of one in TestThereAreNeverTwoLeaders, so the missing ingredient causes the violation.
 func TestEveryIngredientIsNeeded(t *testing.T) {
+	tier.Shard(t, "patch")
 	for ingredient, parameters := range map[string]string{
 		"ANY_REPLICA":     "CHANGES=ROLES",
 		"METADATA_AGE":    "CHANGES=ROLES",
@@ -92,11 +97,8 @@ type verifier struct {
 // newVerifier compiles a verifier. The parameters are macros of the model, separated by spaces.
 func newVerifier(t *testing.T, parameters string, compilerFlags ...string) verifier {
 	t.Helper()
-	tier.Long(t)
-	for _, program := range []string{"spin", "gcc"} {
-		_, err := exec.LookPath(program)
-		tier.Requires(t, err)
-	}
+	tier.Program(t, "spin")
+	tier.Program(t, "gcc")
 
 	v := verifier{dir: t.TempDir()}
 	for parameter := range strings.FieldsSeq(parameters) {

@@ -8,53 +8,62 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// TestController covers every variant of upstream's KRaft controller.
 func TestController(t *testing.T) {
+	t.Parallel()
+	h := newMetadataHarness(t, brokerRelease, "")
+	h.compileTests(t, "rules", "controller")
+	h.compileHistories(t)
+
+	t.Run("Rules", func(t *testing.T) { testControllerRules(t, h) })
+	t.Run("Histories", func(t *testing.T) { randomHistories(t, *h, shortRun) })
+}
+
+// TestControllerVariants covers every variant of upstream's KRaft controller, and plays more histories.
+func TestControllerVariants(t *testing.T) {
+	tier.Shard(t, "patch")
 	t.Parallel()
 	newest := newMetadataHarness(t, "4.3.1", "")
 	newest.compileTests(t, "rules", "controller")
 	newest.compileHistories(t)
 	ourTests := newest.classPath[:2:2] // binary compatible with all releases
 	tests := []struct {
-		name      string
+		version   string
 		histories bool
-		long      bool
 	}{
-		{name: "3.6.2"},
-		{name: "3.7.1", long: true},
-		{name: "3.9.2", histories: true, long: true},
-		{name: "4.0.2", long: true},
-		{name: "4.1.0", histories: true},
-		{name: newest.version, histories: true},
+		{version: "3.6.2"},
+		{version: "3.7.1"},
+		{version: "3.9.2", histories: true},
+		{version: "4.0.2"},
+		{version: "4.1.0", histories: true},
+		{version: newest.version, histories: true},
 	}
 	for _, test := range tests {
-		version := test.name
-		t.Run(version, func(t *testing.T) {
-			if test.long {
-				tier.Long(t)
-			}
+		t.Run(test.version, func(t *testing.T) {
 			t.Parallel()
 			h := newest
-			if version != newest.version {
-				h = newMetadataHarness(t, version, "")
+			if test.version != newest.version {
+				h = newMetadataHarness(t, test.version, "")
 				h.classPath = append(ourTests, h.classPath...)
 			}
-			t.Run("Rules", func(t *testing.T) {
-				classes := []string{"ConfigTest", "ElectionTest", "FollowerTest", "ReassignmentTest", "SavedRecordsTest"}
-				if strings.HasPrefix(version, "4.") {
-					classes = append(classes, "ImageTest")
-				}
-				if slices.Contains(withTestJars, version) {
-					classes = append(classes, "ControllerTest", "OverrideTest", "PlacementTest")
-				}
-				if strings.HasPrefix(version, "4.") && slices.Contains(withTestJars, version) {
-					classes = append(classes, "ElrTest")
-				}
-				h.requirePass(t, classes...)
-			})
+			t.Run("Rules", func(t *testing.T) { testControllerRules(t, h) })
 			if test.histories {
-				t.Run("Histories", func(t *testing.T) { randomHistories(t, h) })
+				t.Run("Histories", func(t *testing.T) { randomHistories(t, *h, *count) })
 			}
 		})
 	}
+}
+
+// testControllerRules runs the Java tests that apply to the Kafka version of the harness.
+func testControllerRules(t *testing.T, h *harness) {
+	classes := []string{"ConfigTest", "ElectionTest", "FollowerTest", "ReassignmentTest", "SavedRecordsTest"}
+	if strings.HasPrefix(h.version, "4.") {
+		classes = append(classes, "ImageTest")
+	}
+	if slices.Contains(withTestJars, h.version) {
+		classes = append(classes, "ControllerTest", "OverrideTest", "PlacementTest")
+	}
+	if strings.HasPrefix(h.version, "4.") && slices.Contains(withTestJars, h.version) {
+		classes = append(classes, "ElrTest")
+	}
+	h.requirePass(t, classes...)
 }

@@ -14,6 +14,7 @@ import (
 	"observer-patch/internal/upstream/maven"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/maventest"
+	"observer-patch/test/framework/tier"
 )
 
 // The releases that the Java tests of the core module are written for.
@@ -43,6 +44,7 @@ func (h *harness) prependClasses(t *testing.T, classes map[string][]byte) {
 }
 
 func TestZooKeeperController(t *testing.T) {
+	tier.CI(t)
 	h := newCoreHarness(t, zooKeeperRelease)
 	h.compileTests(t, "rules", "zookeeper")
 	h.requirePass(t, "ZooKeeperTest")

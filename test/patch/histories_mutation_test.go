@@ -10,7 +10,8 @@ import (
 
 // Omitting a controller hook, or the model of a broker hook, must violate the invariant that the hook enforces.
 func TestRandomHistoriesKillMutants(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "mutants")
+	t.Parallel()
 	play := func(t *testing.T, h *harness, omittedBrokerHook string) []string {
 		return h.runHistories(t, "random", "1", "6000", "all", omittedBrokerHook).Violated
 	}

@@ -1,7 +1,6 @@
 package patch_test
 
 import (
-	"cmp"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -12,27 +11,15 @@ import (
 
 	"github.com/Masterminds/semver/v3"
 	"github.com/stretchr/testify/require"
-
-	"observer-patch/test/framework/tier"
 )
 
 var (
 	seed  = flag.Int("seed", 1, "seed of the first random history")
-	count = flag.Int("histories", 0, "number of random histories for each release; 0: as many as the tier plays")
+	count = flag.Int("histories", 100_000, "number of random histories for each Kafka version in TestControllerVariants")
 )
 
-// The number of histories for each release, by tier.
-const (
-	shortRun = 4_000
-	longRun  = 100_000
-)
-
-func historyCount() int {
-	if tier.All() {
-		return cmp.Or(*count, longRun)
-	}
-	return cmp.Or(*count, shortRun)
-}
+// shortRun is the number of random histories in 'make test'.
+const shortRun = 4_000
 
 // compileHistories compiles the simulator and adds it to the class path. It needs the patch to compile, but not to run.
 func (h *harness) compileHistories(t testing.TB) {
@@ -54,9 +41,7 @@ type historiesResult struct {
 func (h *harness) runHistories(t *testing.T, args ...string) historiesResult {
 	t.Helper()
 	java := []string{"-XX:+UseSerialGC", "-cp", h.path()}
-	if historyCount() <= shortRun { // too short to benefit from the C2 compiler
-		java = append(java, "-XX:TieredStopAtLevel=1")
-	}
+	java = append(java, h.jvm...)
 	cmd := exec.CommandContext(t.Context(), h.jdk.Tool("java"), slices.Concat(java, []string{"histories.Main"}, args)...)
 	cmd.Env = []string{"KAFKA_OBSERVER_IDS_FILE=" + filepath.Join(h.dir, "observer.ids")} // no such file
 	cmd.Stderr = t.Output()
@@ -67,8 +52,11 @@ func (h *harness) runHistories(t *testing.T, args ...string) historiesResult {
 	return result
 }
 
-func randomHistories(t *testing.T, h *harness) {
-	result := h.runHistories(t, "random", fmt.Sprint(*seed), fmt.Sprint(historyCount()))
+func randomHistories(t *testing.T, h harness, count int) {
+	if count <= shortRun { // too short to benefit from the C2 compiler
+		h.jvm = []string{"-XX:TieredStopAtLevel=1"}
+	}
+	result := h.runHistories(t, "random", fmt.Sprint(*seed), fmt.Sprint(count))
 	require.Empty(t, result.Violated)
 	require.Subset(t, upstreamDefects(t, h.version), result.Defects,
 		"the patch has a defect that the release does not have")

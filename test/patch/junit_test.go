@@ -90,8 +90,8 @@ func (h *harness) junit(t testing.TB, classes ...string) junitResult {
 			args = append(args, "--select-class", class)
 		}
 	}
-	// A test that hangs must fail long before the whole suite times out.
-	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+	// This ends a JVM that hangs. The timeout of 'go test' would leave it running.
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, h.jdk.Tool("java"), args...)
 	cmd.Dir = t.TempDir() // upstream's tests write into the working directory

@@ -30,7 +30,8 @@ var mutationDir = flag.String("mutations", "", "directory of results to resume f
 // TestHookMutants runs the mutants that have not yet been killed with the current patch and tests. With -update, the
 // result is stored in evidence/.
 func TestHookMutants(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "mutants")
+	t.Parallel()
 	results := openMutationResults(t)
 	results.store(t)
 	for _, version := range slices.Sorted(maps.Keys(mutants)) {

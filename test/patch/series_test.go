@@ -14,7 +14,8 @@ import (
 
 // As in upstream's build, a warning in our code is an error: for example, an import that only a later layer uses.
 func TestEveryPrefixOfTheSeriesCompiles(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "patch")
+	t.Parallel()
 	catalog := readCatalog(t)
 	layers, err := catalog.Layers()
 	require.NoError(t, err)

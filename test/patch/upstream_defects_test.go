@@ -15,7 +15,8 @@ import (
 
 // Also fails when a new release fixes or reintroduces a defect.
 func TestDocumentedUpstreamDefects(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "patch")
+	t.Parallel()
 	newest := newMetadataHarness(t, "4.3.1", "")
 	newest.compileHistories(t) // binary compatible with all releases
 	for version := range maventest.Lock(t).Releases {
@@ -40,7 +41,7 @@ func newStockHarness(t testing.TB, version string) *harness {
 
 // Reproduces two of the defects on the real controller, independently of the model.
 func TestUpstreamDefectsOnController(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "patch")
 	for version, failing := range map[string][]string{
 		"4.1.0": {"formerReplicaIsNotElected"},
 		"4.3.1": {"changedReassignmentCompletes", "formerLeaderDoesNotStopTheController", "formerReplicaIsNotElected"},

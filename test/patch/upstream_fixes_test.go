@@ -61,27 +61,34 @@ func (h *harness) neededFixes(t *testing.T) []string {
 }
 
 func TestFixesForUpstreamDefects(t *testing.T) {
+	tier.CI(t)
 	t.Parallel()
 	patched, tests := newFixesHarness(t)
 	catalog, err := anchor.ReadCatalog(observerpatch.Data())
 	require.NoError(t, err)
 
-	t.Run("only where needed", func(t *testing.T) { testRangesOfFixes(t, catalog, tests) })
+	// A new release is the newest of its line, so the pull request that adds it fails here until the ranges are right.
+	targets := maventest.Targets(t, ">=4")
+	if !tier.All() {
+		targets = newestOfEachLine(targets)
+	}
+	t.Run("only where needed", func(t *testing.T) { testRangesOfFixes(t, catalog, targets, tests) })
 	t.Run("beside upstream's own fix", func(t *testing.T) { testIndexFixIsIdempotent(t, catalog, patched) })
 }
 
-// A new release is the newest of its line, so the pull request that adds it fails here until the ranges are right.
-func testRangesOfFixes(t *testing.T, catalog *anchor.Catalog, tests []string) {
-	targets := maventest.Targets(t, ">=4")
-	require.NotEmpty(t, targets)
+func newestOfEachLine(targets []release.Target) []release.Target {
+	return lo.Reject(targets, func(target release.Target, _ int) bool {
+		successor := target.Release.Version.IncPatch()
+		return slices.ContainsFunc(targets, func(other release.Target) bool {
+			return other.Release.Version.Equal(&successor)
+		})
+	})
+}
 
+func testRangesOfFixes(t *testing.T, catalog *anchor.Catalog, targets []release.Target, tests []string) {
+	require.NotEmpty(t, targets)
 	for _, target := range targets {
 		t.Run(target.Release.String(), func(t *testing.T) {
-			successor := target.Release.Version.IncPatch()
-			if slices.ContainsFunc(targets, func(other release.Target) bool { return other.Release.Version.Equal(&successor) }) {
-				tier.Long(t)
-			}
-
 			var hooks []string
 			for _, file := range catalog.For(target) {
 				for _, hook := range file.Hooks {

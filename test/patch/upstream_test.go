@@ -28,12 +28,16 @@ var everyRelease = flag.Bool("every-release", false, "run upstream's tests of al
 
 // Without observers, the patch breaks none of upstream's tests. With -update, the result is stored in evidence/.
 func TestUpstreamSuite(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "upstream")
+	t.Parallel()
 	record := evidence.UpstreamTests{Date: evidence.Today()}
 	modules := []string{"metadata", "core"}
-	for _, version := range withTestJars {
+	versions := []string{brokerRelease}
+	if *everyRelease {
+		versions = withTestJars
+	}
+	for _, version := range versions {
 		t.Run(version, func(t *testing.T) {
-			tier.Requested(t, *everyRelease || version == brokerRelease, "make upstream-tests")
 			stock, in, plan := compileInputs(t, version)
 			patched := withPatchedJars(t, *stock, in)
 			record.Patches = append(record.Patches, testedPatch(t, version, plan))
@@ -51,7 +55,8 @@ func TestUpstreamSuite(t *testing.T) {
 }
 
 func TestUpstreamSuiteOnTheMinimalProfile(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "upstream")
+	t.Parallel()
 	stock, in, _ := compileInputs(t, brokerRelease)
 	in.Target.Profile = release.Minimal
 	plan := planWith(t, readCatalog(t), in)

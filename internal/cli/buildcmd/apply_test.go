@@ -73,7 +73,7 @@ func (s smallTree) assertOnlyLogWritten(t *testing.T) {
 }
 
 func TestApplySandboxesGradle(t *testing.T) {
-	tier.CI(t)
+	tier.Shard(t, "pipeline")
 	gradleHome := t.TempDir()
 	require.NoError(t, os.CopyFS(gradleHome, fstest.MapFS{
 		"init.d/mirror.gradle": {Data: []byte("println 'init script ran'")},
@@ -116,7 +116,7 @@ try { java.nio.channels.SocketChannel.open(StandardProtocolFamily.UNIX); println
 
 // In 'make test', package gradle shows this with a script in place of Gradle.
 func TestApplyHidesTheKeyFromGradle(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "pipeline")
 	t.Parallel()
 	dir, err := toolchain.MkdirTemp("key-")
 	require.NoError(t, err)
@@ -140,7 +140,7 @@ try { println new File('`+key+`').text } catch (IOException e) { println 'denied
 }
 
 func TestApplyFailures(t *testing.T) {
-	tier.CI(t)
+	tier.Shard(t, "pipeline")
 	t.Parallel()
 	const recentGradle = "[ $1 = --version ] && exec echo Gradle 9.9; "
 	oldGradle := filepath.Join(t.TempDir(), "gradle")
@@ -225,7 +225,7 @@ func TestApplyFailures(t *testing.T) {
 }
 
 func TestApplyFallsBackToGeneratedBuild(t *testing.T) {
-	tier.CI(t)
+	tier.Shard(t, "pipeline")
 	t.Parallel()
 	tree := newSmallTree(t, "assert false", "")
 	wrapper := "#!/bin/sh\necho 'curl: (7) Failed to connect' >&2; exit 1"
@@ -243,7 +243,7 @@ func TestApplyFallsBackToGeneratedBuild(t *testing.T) {
 
 // In 'make test', package gradle shows this with a script in place of Gradle.
 func TestApplyFallsBackWithoutPlugin(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "pipeline")
 	t.Parallel()
 	tree := newSmallTree(t, "plugins { id 'invalid.no-such-plugin' version '1' }", "")
 	clitest.MustRun(t, tree.applyArgs("--dry-run")...) // fills the cache for --offline
@@ -275,7 +275,7 @@ func processesWith(marker string) []string {
 
 // In 'make test', package toolchain shows this for a daemon that is not Gradle's.
 func TestInterruptedApplyLeavesNoDaemon(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "pipeline")
 	marker := rand.Text()
 	t.Setenv("GRADLE_TEST_MARKER", marker)
 	const endlessBuild = "tasks.register('classes') { doLast { println 'x'; Thread.currentThread().join() } }"

@@ -57,7 +57,7 @@ func TestBuildRejectsHostileSources(t *testing.T) {
 }
 
 func TestExtraPatchFailureWritesNothing(t *testing.T) {
-	tier.CI(t)
+	tier.Shard(t, "pipeline")
 	t.Parallel()
 	good := insertIntoPartition("    require(true)").Diff(t, "4.1.0")
 	tests := []struct {
@@ -110,7 +110,7 @@ func TestExtraPatchFailureWritesNothing(t *testing.T) {
 // A release that is not in versions.yaml yet is built with an extra patch that overlaps ours. Verification must
 // reproduce every file under a different umask, time zone, locale and home directory.
 func TestUntestedReleaseIsReproducible(t *testing.T) {
-	tier.CI(t)
+	tier.Shard(t, "pipeline")
 	const version = "4.3.0"
 	scalaEdit := insertIntoPartition("    require(Seq(1, 2).forall(n => n > 0))")
 	javaEdit := clitest.Insertion{

@@ -22,7 +22,6 @@ import (
 func TestGenerateEachTarget(t *testing.T) {
 	tier.Full(t)
 	t.Parallel()
-	// In 'make test', the sentinel's test generates every target.
 	versions := tier.Choose("", "3.9.2", "all")
 	out := t.TempDir()
 	clitest.MustRun(t, "generate", "--version", versions, "--mode", "all", "--scala", "all", "--out", out)
@@ -41,17 +40,8 @@ func TestGenerateNamesDiffAfterExtraPatch(t *testing.T) {
 
 // Maven, a directory and git give the same diff and the same patched tree.
 func TestSourceOriginsAgree(t *testing.T) {
-	t.Run("4.1.0", func(t *testing.T) {
-		tier.Full(t)
-		testSourceOriginsAgree(t, "4.1.0")
-	})
-	t.Run("3.7.1", func(t *testing.T) {
-		tier.Long(t)
-		testSourceOriginsAgree(t, "3.7.1")
-	})
-}
-
-func testSourceOriginsAgree(t *testing.T, version string) {
+	tier.Full(t)
+	version := tier.Choose("", "4.1.0", "3.7.1")
 	cacheDir := t.TempDir()
 	t.Setenv(cache.Variable, cacheDir)
 	upstream := clitest.Unpatched(t, version)

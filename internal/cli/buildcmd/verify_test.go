@@ -44,7 +44,7 @@ new file mode 100644
 
 // An attacker who controls the whole bundle must not control how it is verified.
 func TestVerifyRejectsForgedBundle(t *testing.T) {
-	tier.CI(t)
+	tier.Shard(t, "pipeline")
 	t.Parallel()
 	out := t.TempDir()
 	custom := clitest.TempFile(t, "theirs.diff", customDiff)

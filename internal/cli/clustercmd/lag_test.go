@@ -20,7 +20,7 @@ import (
 
 // Unreadable or diverged logs must not be reported as healthy.
 func TestLagReportsProblems(t *testing.T) {
-	tier.Full(t)
+	tier.Slow(t)
 	empty, err := kfake.NewCluster(kfake.NumBrokers(1))
 	require.NoError(t, err)
 	defer empty.Close()

@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestScripts(t *testing.T) {
-	tier.Full(t)
+	tier.Slow(t)
 	clitest.Scripts(t, clitest.ScriptCommands{"kafka": fakeKafka, "kraft": fakeKRaft})
 }
 

@@ -51,7 +51,7 @@ func TestObserversOfTextFile(t *testing.T) {
 }
 
 func TestConfigChangesResumeAfterAnyRequest(t *testing.T) {
-	tier.Full(t)
+	tier.Slow(t)
 	const (
 		ids    = "observer.broker.ids"
 		policy = "observer.topic.orders.promotion"

@@ -53,7 +53,7 @@ func TestProtect(t *testing.T) {
 }
 
 func TestProtectSpreadsManyPartitions(t *testing.T) {
-	tier.Full(t)
+	tier.Slow(t)
 	withConsole(t, "a b c d d e", func(c console) {
 		c.CreateTopic("orders", 1200, 1, 2, 3)
 		c.run(exit.Done, "protect --all --rack d,e --count 2", "1,200 partitions moved")

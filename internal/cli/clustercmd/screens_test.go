@@ -64,14 +64,7 @@ func (c console) requireOneScreen(code int, line string) {
 }
 
 func TestEachDecisionFitsOneScreen(t *testing.T) {
-	t.Run("12 topics", func(t *testing.T) { recoverOnScreen(t, 12) })
-	t.Run("1000 topics", func(t *testing.T) {
-		tier.CI(t)
-		recoverOnScreen(t, 1000)
-	})
-}
-
-func recoverOnScreen(t *testing.T, topics int) {
+	topics := tier.Choose(12, 12, 1000)
 	t.Chdir(t.TempDir())
 	withConsole(t, "east east west west", func(c console) {
 		name := func(i int) string { return fmt.Sprintf("prod.payments.card-authorizations.settled.v%d", i) }

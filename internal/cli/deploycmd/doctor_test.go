@@ -13,10 +13,12 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/hosttest"
+	"observer-patch/test/framework/tier"
 )
 
 // The attacker's broker names a root-only file as its observer file.
 func TestDoctorDoesNotLeakRootFiles(t *testing.T) {
+	tier.CI(t)
 	h := newHostileHome(t)
 	for _, jar := range []string{hosttest.Core, hosttest.Metadata} {
 		h.plantFile("libs/"+jar, clitest.ReadFile(t, h.bundle, jar), 0o644)
@@ -40,6 +42,7 @@ func TestDoctorDoesNotLeakRootFiles(t *testing.T) {
 
 // Root asks whether the broker's user can read what the broker needs.
 func TestDoctorAsBrokerUser(t *testing.T) {
+	tier.CI(t)
 	h := newHostileHome(t)
 	require.NoError(t, os.Chmod(filepath.Join(h.libs, hosttest.Core), 0o600))
 	data := t.TempDir()

@@ -50,7 +50,6 @@ type hostileHome struct {
 // newHostileHome makes a home with all jars in place. It belongs to root until handOver is called.
 func newHostileHome(t *testing.T) *hostileHome {
 	t.Helper()
-	tier.Full(t) // so that 'make quick' is the same for every user
 	tier.Root(t)
 	home, bundleDir := makeHomeAndBundle(t, "kafka")
 	dir := filepath.Dir(home)

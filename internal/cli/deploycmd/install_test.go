@@ -19,6 +19,7 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/hosttest"
+	"observer-patch/test/framework/tier"
 )
 
 // backupDir is where install keeps the stock jars, relative to the home.
@@ -91,6 +92,7 @@ func sshKeygen(t *testing.T, args ...string) {
 
 // The owner plants files in a Kafka home before root runs install, rollback or doctor.
 func TestHomeOwnerCannotEscalate(t *testing.T) {
+	tier.CI(t)
 	tests := []struct {
 		name  string
 		plant func(*hostileHome)
@@ -202,6 +204,7 @@ func assertNoEscalation(t *testing.T, h *hostileHome) {
 
 // TOCTOU: after install has checked the jars, the owner swaps one for a symlink to a root-only file.
 func TestInstallSymlinkRace(t *testing.T) {
+	tier.CI(t)
 	h := newHostileHome(t)
 	slowToCopy := strings.Repeat(secretText+"\n", 4<<20)
 	require.NoError(t, os.WriteFile(h.secret, []byte(slowToCopy), 0o600))

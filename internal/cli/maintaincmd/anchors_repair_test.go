@@ -256,21 +256,10 @@ func diagnose(t *testing.T, home string) (report host.Report, codes []string) {
 }
 
 func TestHooksInOtherModules(t *testing.T) {
-	tier.CI(t)
-	t.Run("direct compile", func(t *testing.T) {
-		tier.Full(t)
-		testHooksInOtherModules(t, "--no-gradle")
-	})
-	t.Run("with Gradle", func(t *testing.T) {
-		tier.Long(t)
-		testHooksInOtherModules(t, "--no-gradle=false")
-	})
-}
-
-func testHooksInOtherModules(t *testing.T, gradleFlag string) {
+	tier.Shard(t, "sentinel")
 	data := importHooksOfOtherModules(t, true)
 	out := t.TempDir()
-	clitest.MustRun(t, "--data", data, "apply", gradleFlag, "4.1.0", "--source", "maven", "--out", out)
+	clitest.MustRun(t, "--data", data, "apply", "4.1.0", "--source", "maven", "--out", out)
 	dir := filepath.Join(out, "4.1.0-kraft")
 	assert.Contains(t, clitest.ReadFile(t, dir, bundle.ProofFile), "kafka/server/CoreTally.class")
 
@@ -297,7 +286,7 @@ func testHooksInOtherModules(t *testing.T, gradleFlag string) {
 
 // Jars that somebody else builds from the tree identify the patch, and claim no proof.
 func TestJarsBuiltFromTheTree(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "sentinel")
 	tree := patchedTree(t, importHooksOfOtherModules(t, false), "4.1.0")
 	cacheDir, err := cache.Dir()
 	require.NoError(t, err)

@@ -96,18 +96,9 @@ func TestImportRoundTrip(t *testing.T) {
 
 // The real patch has hunks of many more shapes. This test depends only on how its classes are named.
 func TestImportOfTheRealPatch(t *testing.T) {
+	tier.Full(t)
 	t.Parallel()
-	t.Run("KRaft", func(t *testing.T) {
-		tier.Full(t)
-		testImportOfTheRealPatch(t, "4.1.0")
-	})
-	t.Run("with ZooKeeper", func(t *testing.T) {
-		tier.Long(t)
-		testImportOfTheRealPatch(t, "3.7.1")
-	})
-}
-
-func testImportOfTheRealPatch(t *testing.T, version string) {
+	version := tier.Choose("", "4.1.0", "3.7.1") // 3.7.1 also has the hooks for ZooKeeper
 	data := clitest.Data(t)
 	tree := patchedTree(t, data, version)
 	before := clitest.Contents(t, data)

@@ -29,7 +29,7 @@ func readReport(t *testing.T, dir string) sentinel.Report {
 
 // The whole matrix through check and generate; each shard has its part of it.
 func TestSentinelFullMatrix(t *testing.T) {
-	tier.CI(t)
+	tier.Shard(t, "sentinel")
 	t.Parallel()
 	out := t.TempDir()
 	clitest.MustRun(t, "sentinel", "--until", "generate", "--out", out)
@@ -52,7 +52,7 @@ func TestSentinelFullMatrix(t *testing.T) {
 
 // The lock says that the same diff gave other jars.
 func TestSentinelOutputsLockMismatch(t *testing.T) {
-	tier.CI(t)
+	tier.Shard(t, "sentinel")
 	t.Parallel()
 	data := dataWithJavaHooks(t)
 	out := t.TempDir()

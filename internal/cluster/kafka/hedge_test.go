@@ -29,7 +29,7 @@ func newFakeCluster(t *testing.T, brokers int) (*kfake.Cluster, *Client) {
 
 // An unresponsive broker stays registered until its session expires.
 func TestSnapshotUnresponsiveBroker(t *testing.T) {
-	tier.Full(t)
+	tier.Slow(t)
 	fake, c := newFakeCluster(t, 3)
 	_, err := c.Snapshot(t.Context())
 	require.NoError(t, err)

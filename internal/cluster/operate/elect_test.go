@@ -266,7 +266,7 @@ func (h *history) step() {
 
 // In any history, a Safe election retains every record acknowledged with acks=all.
 func TestSafeElectionKeepsAckedRecords(t *testing.T) {
-	tier.Full(t)
+	tier.Slow(t)
 	safe := 0
 	seeds := uint64(400)
 	if tier.All() {

@@ -378,7 +378,7 @@ func TestProtectDoesNotCountOnSeparateDisks(t *testing.T) {
 }
 
 func TestProtectCrashAtEveryRequest(t *testing.T) {
-	tier.Full(t)
+	tier.Slow(t)
 	for n, reached := 1, true; reached && !t.Failed(); n++ {
 		withProtection(t, func(f *fixture) {
 			reached = f.crash(n)

@@ -328,7 +328,7 @@ func (f *fixture) crash(n int) (reached bool) {
 }
 
 func TestCrashAtEveryRequest(t *testing.T) {
-	tier.Full(t)
+	tier.Slow(t)
 	for n, reached := 1, true; reached && !t.Failed(); n++ {
 		withFixture(t, "4.1", func(f *fixture) {
 			f.Kill(1, 2)
@@ -346,7 +346,7 @@ func TestCrashAtEveryRequest(t *testing.T) {
 
 // Whatever fails, writes resume while broker 3 and the observers run, and the configuration is restored exactly.
 func TestRandomHistories(t *testing.T) {
-	tier.Full(t)
+	tier.Slow(t)
 	seeds := uint64(10)
 	if tier.All() {
 		seeds = 40

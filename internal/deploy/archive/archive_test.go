@@ -124,7 +124,7 @@ func TestBuildReplacesEveryCopy(t *testing.T) {
 }
 
 func TestBuildRefusesEntries(t *testing.T) {
-	tier.Full(t)
+	tier.Slow(t)
 	const leaves = "leaves the archive"
 	symlink := func(name, target string) entry { return link(tar.TypeSymlink, name, target) }
 	tests := []struct {

@@ -140,7 +140,7 @@ func (s *fixture) requireRecovery(action string, before map[string]string) {
 }
 
 func TestCrashBeforeEachStep(t *testing.T) {
-	tier.Full(t)
+	tier.Slow(t)
 	s := newFixture(t)
 	before := s.snapshot()
 	for _, action := range []string{"install", "rollback"} {
@@ -165,7 +165,7 @@ func TestCrashBeforeEachStep(t *testing.T) {
 
 // Recovery must itself be crash-safe.
 func TestCrashDuringRecovery(t *testing.T) {
-	tier.Full(t)
+	tier.Slow(t)
 	s := newFixture(t)
 	before := s.snapshot()
 	// After the first jar's rename.
@@ -187,7 +187,7 @@ func TestCrashDuringRecovery(t *testing.T) {
 // Crashes at random times, to also hit the middle of a step. The time range adapts to the machine: a
 // completed run recalibrates it, and each kill widens it.
 func TestCrashAtRandomTimes(t *testing.T) {
-	tier.Full(t)
+	tier.Slow(t)
 	s := newFixture(t)
 	before := s.snapshot()
 	seed := uint64(time.Now().UnixNano())

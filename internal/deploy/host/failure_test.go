@@ -16,10 +16,12 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/test/framework/hosttest"
 	"observer-patch/test/framework/mounttest"
+	"observer-patch/test/framework/tier"
 )
 
 // With any amount of free space, Install succeeds or changes nothing, and Rollback succeeds or can be retried.
 func TestFullDisk(t *testing.T) {
+	tier.CI(t)
 	dir := mounttest.Tmpfs(t, "4m")
 	s := newFixtureIn(t, dir)
 	before := s.snapshot()
@@ -52,6 +54,7 @@ func TestFullDisk(t *testing.T) {
 }
 
 func TestReadOnlyHome(t *testing.T) {
+	tier.CI(t)
 	dir := mounttest.Tmpfs(t, "8m")
 	s := newFixtureIn(t, dir)
 	before := s.snapshot()
@@ -92,6 +95,7 @@ func (s *fixture) asNobody(action string) (string, error) {
 
 // Covers homes owned by another user, and root-owned homes writable by others.
 func TestInstallRefusesUnsafeOwnership(t *testing.T) {
+	tier.CI(t)
 	dir := mounttest.Tmpfs(t, "64m") // world-accessible
 	require.NoError(t, os.Chmod(filepath.Dir(dir), 0o755))
 	s := newFixtureIn(t, dir)

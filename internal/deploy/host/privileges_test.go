@@ -48,7 +48,7 @@ func printCredentials() int {
 }
 
 func TestPrivilegeDropCoversAllThreads(t *testing.T) {
-	tier.Full(t)
+	tier.CI(t)
 	tier.Root(t)
 	s := newFixture(t)
 	require.NoError(t, os.Chown(s.home, nobody, nobody))

@@ -114,7 +114,7 @@ func (b bomb) DiffID() (v1.Hash, error) { return b.diffID, nil }
 
 // A decompression bomb must not fill the disk.
 func TestBuildRefusesDecompressionBomb(t *testing.T) {
-	tier.Long(t) // writes 2 GB
+	tier.Shard(t, "images") // writes 2 GB
 	layer := bomb{Layer: static.NewLayer(nil, types.OCILayer), name: "opt/kafka/libs/zeros.jar", size: 2<<30 + 512}
 	content, err := layer.Uncompressed()
 	require.NoError(t, err)
@@ -133,7 +133,7 @@ func TestBuildRefusesDecompressionBomb(t *testing.T) {
 }
 
 func TestOpenRefusesSparseArchive(t *testing.T) {
-	tier.Full(t)
+	tier.Slow(t)
 	dir := t.TempDir()
 	huge := filepath.Join(dir, "huge")
 	require.NoError(t, os.WriteFile(huge, nil, 0o644))

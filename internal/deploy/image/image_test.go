@@ -582,7 +582,7 @@ func TestBuildRemovesStaleCDSArchives(t *testing.T) {
 }
 
 func TestBuildAddsBinary(t *testing.T) {
-	tier.CI(t)
+	tier.Shard(t, "images")
 	binary := func(name, arch string) string {
 		file := filepath.Join(t.TempDir(), name)
 		main := filepath.Join(t.TempDir(), "main.go")
@@ -704,7 +704,7 @@ func TestUnauthorizedHint(t *testing.T) {
 }
 
 func TestPushRoundTrip(t *testing.T) {
-	tier.Full(t)
+	tier.Slow(t)
 	for _, referrers := range []bool{true, false} {
 		host := startRegistry(t, referrers)
 		r, err := makeImage(t, baseOf(t, "opt/kafka/libs"), newBundle(t))

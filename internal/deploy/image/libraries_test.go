@@ -4,7 +4,6 @@ import (
 	"debug/elf"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -146,6 +145,7 @@ func TestBuildExplainsUnpatchableBases(t *testing.T) {
 }
 
 func TestBuildDescribesEveryJar(t *testing.T) {
+	tier.Shard(t, "images")
 	arm := hosttest.Contents{"linux/aarch64/a.so": hosttest.SharedObject(elf.EM_AARCH64)}
 	codec := func(version string) []byte {
 		manifest := hosttest.Contents{"META-INF/MANIFEST.MF": "Manifest-Version: 1.0\n"}
@@ -186,11 +186,7 @@ func TestBuildDescribesEveryJar(t *testing.T) {
 	assert.Equal(t, listed["/opt/kafka/libs/"+hosttest.Core].Hashes, listed["/opt/tool/core.jar"].Hashes)
 
 	t.Run("syft finds no other jar", func(t *testing.T) {
-		tier.Long(t)
-		syft, err := exec.LookPath("../../../bin/tools/syft")
-		if err != nil {
-			tier.Requires(t, fmt.Errorf("run 'ci/prerequisites sbom': %w", err))
-		}
+		syft := tier.Program(t, "../../../bin/tools/syft")
 		archive := filepath.Join(t.TempDir(), "image.tar")
 		hashable := &struct{ v1.Image }{Image: images(t, r.Index)[0]}
 		require.NoError(t, tarball.WriteToFile(archive, name.MustParseReference("kafka:1"), hashable))

@@ -19,7 +19,7 @@ import (
 )
 
 func TestPushWithImmutableTags(t *testing.T) {
-	tier.Full(t)
+	tier.Slow(t)
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
 	r, err := makeImage(t, baseOf(t, "libs"), newBundle(t))

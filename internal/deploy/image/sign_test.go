@@ -75,7 +75,7 @@ func content(t *testing.T, i v1.Image, digest v1.Hash) []byte {
 }
 
 func TestCosignCompatibility(t *testing.T) {
-	tier.Full(t)
+	tier.Slow(t)
 	host := startRegistry(t, true)
 	r, err := makeImage(t, baseOf(t, "opt/kafka/libs"), newBundle(t))
 	require.NoError(t, err)

@@ -199,12 +199,10 @@ func randomLayers(r *rand.Rand) string {
 }
 
 func TestStackAgreesWithUmoci(t *testing.T) {
-	tier.CI(t)
-	if _, err := exec.LookPath("umoci"); err != nil {
-		tier.Requires(t, fmt.Errorf("run 'ci/prerequisites containers': %w", err))
-	}
+	tier.Shard(t, "images")
+	tier.Program(t, "umoci")
 
-	stacks := tier.Choose(300, 300, 2000)
+	const stacks = 2000
 	accepted := 0
 	for seed := range stacks {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

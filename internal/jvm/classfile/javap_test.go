@@ -47,7 +47,7 @@ func classesOf(t testing.TB, version string, artifacts ...string) map[string][]b
 }
 
 // Compares the offset, mnemonic and operand of every instruction with javap, for a tenth of the metadata module.
-// 'make test-all' covers core, metadata and clients of two releases.
+// 'make test-exhaustive' covers core, metadata and clients of two releases.
 func TestDisassemblyMatchesJavap(t *testing.T) {
 	step := 10
 	versions := []string{"4.1.0"}

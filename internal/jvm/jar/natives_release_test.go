@@ -35,7 +35,7 @@ func TestReleaseNativesSupportARM64(t *testing.T) {
 
 // It downloads the libraries of every release, and keeps the table in the documentation up to date.
 func TestEveryReleaseNativesSupportARM64(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "sentinel")
 	versions := slices.SortedFunc(maps.Keys(maventest.Lock(t).Releases), func(a, b string) int {
 		return semver.MustParse(a).Compare(semver.MustParse(b))
 	})

@@ -74,7 +74,7 @@ func TestSandboxDropsPrivileges(t *testing.T) {
 
 // The test re-executes itself as an unprivileged user.
 func TestSandboxWithoutRoot(t *testing.T) {
-	tier.Full(t)
+	tier.CI(t)
 	tier.Root(t)
 	program := filepath.Join(confinedDirectory(t), "test")
 	self, err := os.Executable()
@@ -92,7 +92,7 @@ func TestSandboxWithoutRoot(t *testing.T) {
 
 // A command that needs a root-only directory keeps running as root, and the result must report that.
 func TestSandboxReportsRetainedPrivileges(t *testing.T) {
-	tier.Full(t)
+	tier.CI(t)
 	tier.Root(t)
 	dir := confinedDirectory(t)
 	require.NoError(t, os.Chmod(dir, 0o700))

@@ -91,6 +91,7 @@ func output(t *testing.T, cmd *exec.Cmd) string {
 
 // With any amount of free space, a build either succeeds or leaves only the previous bundle.
 func TestWriteOnFullDisk(t *testing.T) {
+	tier.CI(t)
 	dir := mounttest.Tmpfs(t, "4m")
 	fx := newFixture(t, t.TempDir())
 	parent := filepath.Join(dir, "dist")
@@ -116,6 +117,7 @@ func TestWriteOnFullDisk(t *testing.T) {
 }
 
 func TestWriteOnReadOnlyFileSystem(t *testing.T) {
+	tier.CI(t)
 	dir := mounttest.Tmpfs(t, "4m")
 	fx := newFixture(t, t.TempDir())
 	out := filepath.Join(dir, "x")
@@ -135,6 +137,7 @@ func TestWriteOnReadOnlyFileSystem(t *testing.T) {
 const otherUser = 65534
 
 func TestWritePermissionDenied(t *testing.T) {
+	tier.CI(t)
 	dir := mounttest.Tmpfs(t, "96m") // its root is world-accessible
 	require.NoError(t, os.Chmod(filepath.Dir(dir), 0o755))
 	fx := newFixture(t, filepath.Join(dir, "fixture"))
@@ -211,7 +214,7 @@ func TestConcurrentWrites(t *testing.T) {
 
 // Only root can access the JDK, so the compilers cannot run as another user.
 func TestRetainedPrivilegesAreRecorded(t *testing.T) {
-	tier.Full(t)
+	tier.CI(t)
 	tier.Root(t)
 	fx := newFixture(t, t.TempDir())
 	require.NoError(t, os.Chmod(fx.dir, 0o700))

@@ -36,6 +36,7 @@ func unit(t *testing.T, version, path string) compile.Unit {
 
 // Each failing case misconfigures the rebuild in one way. Unlike most files, these are sensitive to it.
 func TestProofDetectsMisconfiguredCompiler(t *testing.T) {
+	tier.Shard(t, "pipeline")
 	const alterPartition = "core/src/main/scala/kafka/server/AlterPartitionManager.scala"
 	const replicaManager = "core/src/main/scala/kafka/server/ReplicaManager.scala"
 	server := map[string]*compile.Server{} // by the version of scalac
@@ -51,7 +52,6 @@ func TestProofDetectsMisconfiguredCompiler(t *testing.T) {
 		path    string
 		change  func(u *compile.Unit)
 		refused string // the class that must differ, or empty
-		long    bool   // starts a second scalac
 	}{
 		{name: "right", version: "4.1.0", path: alterPartition, change: func(*compile.Unit) {}},
 		{
@@ -69,7 +69,6 @@ func TestProofDetectsMisconfiguredCompiler(t *testing.T) {
 		},
 		{
 			name:    "an older scalac that inlines less",
-			long:    true,
 			version: "4.1.0",
 			path:    alterPartition,
 			change: func(u *compile.Unit) {
@@ -81,14 +80,12 @@ func TestProofDetectsMisconfiguredCompiler(t *testing.T) {
 		},
 		{
 			name:    "right, with Java sources beside",
-			long:    true,
 			version: "3.7.1",
 			path:    replicaManager,
 			change:  func(*compile.Unit) {},
 		},
 		{
 			name:    "no Java sources beside",
-			long:    true,
 			version: "3.7.1",
 			path:    replicaManager,
 			change: func(u *compile.Unit) {
@@ -100,9 +97,6 @@ func TestProofDetectsMisconfiguredCompiler(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			if test.long {
-				tier.Long(t)
-			}
 			u := unit(t, test.version, test.path)
 			test.change(&u)
 			scalac := server[u.Options.Scala]
@@ -132,7 +126,7 @@ func TestProofDetectsMisconfiguredCompiler(t *testing.T) {
 
 // Without StableHashes.java, scalac numbers the local variables of one method in this file at random.
 func TestScalaOutputIsDeterministic(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "pipeline")
 	const entry = "kafka/server/ClientQuotaManager$DefaultQuotaCallback.class"
 	u := unit(t, "3.9.2", "core/src/main/scala/kafka/server/ClientQuotaManager.scala")
 	server, err := compile.Start(t.Context(), maventest.JDK(t), u.Options.Scalac)

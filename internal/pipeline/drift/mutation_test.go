@@ -445,14 +445,10 @@ func headerOf(s *subject) (header, end int) {
 
 // Applies every mutation to every anchor of a release. The sources come from the published jars.
 func TestUpstreamMutations(t *testing.T) {
-	tier.CI(t)
+	tier.Shard(t, "sentinel")
 	require.GreaterOrEqual(t, len(mutations), 20)
 	hooks := catalog(t)
-	versions := []string{"4.3.1"}
-	if tier.All() {
-		versions = append(versions, "3.6.2", "3.9.2")
-	}
-	for _, version := range versions {
+	for _, version := range []string{"3.6.2", "3.9.2", "4.3.1"} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			tree := maventest.Sources(t, version)

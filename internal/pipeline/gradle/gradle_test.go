@@ -227,7 +227,7 @@ func TestWrapperJarIsDownloadedOnce(t *testing.T) {
 
 // Real Gradle runs with a noexec temporary directory, and gets as far as asking the proxy for a plugin.
 func TestHardenedHost(t *testing.T) {
-	tier.CI(t)
+	tier.Shard(t, "pipeline")
 	jdk := maventest.JDK(t)
 	cacheDir, err := cache.Dir()
 	require.NoError(t, err)

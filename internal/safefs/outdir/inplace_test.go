@@ -55,35 +55,37 @@ func TestEmptyDirectoryIsFilledInPlace(t *testing.T) {
 }
 
 func TestContentsAreReplacedInPlace(t *testing.T) {
-	for name, setup := range map[string]func(*testing.T) string{
-		"working directory": func(t *testing.T) string {
-			t.Chdir(t.TempDir())
-			return "."
-		},
-		"mount point": func(t *testing.T) string { return mounttest.Tmpfs(t, "1m") },
-		"bind mount": func(t *testing.T) string {
-			tier.Root(t)
-			dir := t.TempDir()
-			require.NoError(t, unix.Mount(t.TempDir(), dir, "", unix.MS_BIND, ""))
-			t.Cleanup(func() { require.NoError(t, unix.Unmount(dir, unix.MNT_DETACH)) })
-			return dir
-		},
-		"symbolic link": func(t *testing.T) string {
-			link := filepath.Join(t.TempDir(), "link")
-			require.NoError(t, os.Symlink(t.TempDir(), link))
-			return link
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			dir := setup(t)
-			requireWriteInPlace(t, dir, "old")
-			require.ErrorIs(t, Write(t.Context(), dir, never, write("new")), errOccupied)
-			require.ErrorIs(t, Write(t.Context(), dir, always, failHalfway), unix.ENOSPC)
-			requireOnly(t, dir, "old")
-			require.NoError(t, os.WriteFile(filepath.Join(dir, "stale"), nil, 0o600))
-			requireWriteInPlace(t, dir, "new")
-		})
-	}
+	t.Run("working directory", func(t *testing.T) {
+		t.Chdir(t.TempDir())
+		requireReplacedInPlace(t, ".")
+	})
+	t.Run("symbolic link", func(t *testing.T) {
+		link := filepath.Join(t.TempDir(), "link")
+		require.NoError(t, os.Symlink(t.TempDir(), link))
+		requireReplacedInPlace(t, link)
+	})
+}
+
+func TestContentsOfAMountAreReplacedInPlace(t *testing.T) {
+	tier.CI(t)
+	tier.Root(t)
+	t.Run("mount point", func(t *testing.T) { requireReplacedInPlace(t, mounttest.Tmpfs(t, "1m")) })
+	t.Run("bind mount", func(t *testing.T) {
+		dir := t.TempDir()
+		require.NoError(t, unix.Mount(t.TempDir(), dir, "", unix.MS_BIND, ""))
+		t.Cleanup(func() { require.NoError(t, unix.Unmount(dir, unix.MNT_DETACH)) })
+		requireReplacedInPlace(t, dir)
+	})
+}
+
+func requireReplacedInPlace(t *testing.T, dir string) {
+	t.Helper()
+	requireWriteInPlace(t, dir, "old")
+	require.ErrorIs(t, Write(t.Context(), dir, never, write("new")), errOccupied)
+	require.ErrorIs(t, Write(t.Context(), dir, always, failHalfway), unix.ENOSPC)
+	requireOnly(t, dir, "old")
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "stale"), nil, 0o600))
+	requireWriteInPlace(t, dir, "new")
 }
 
 func TestWorkingDirectoryBelowOutputSurvives(t *testing.T) {

@@ -38,7 +38,7 @@ func TestResolveWithRealMvn(t *testing.T) {
 
 // The class paths in versions.lock were resolved by Maven's dependency plugin.
 func TestClasspathIsTheLockedOne(t *testing.T) {
-	tier.CI(t)
+	tier.Shard(t, "sentinel")
 	text, err := os.ReadFile("../../../versions.lock")
 	require.NoError(t, err)
 	lock, err := release.ReadLock(text, "versions.lock")

@@ -128,7 +128,7 @@ func TestNoClaimHoldsWithoutData(t *testing.T) {
 
 // Each claim must fail for some corruption of a single series or digest.
 func TestEveryClaimRejectsBadData(t *testing.T) {
-	tier.Full(t)
+	tier.Slow(t)
 	eachStored(t, func(t *testing.T, e Experiment, d Data) {
 		rejected := map[int]bool{}
 		evaluate := func() {

@@ -20,7 +20,7 @@ import (
 
 // TestFailbackTime loses a record of every partition, and measures salvage and switchover from east's return.
 func TestFailbackTime(t *testing.T) {
-	tier.Requested(t, *measure, "make bench")
+	tier.Benchmark(t, *measure)
 	f := framework.Start(t, localkafka.Spec{
 		Brokers:    4,
 		Racks:      map[int32]string{1: "east", 2: "east", 3: "west", 4: "west"},

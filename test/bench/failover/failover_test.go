@@ -43,7 +43,7 @@ func topic(i int) string { return fmt.Sprint("topic-", i%topics) }
 
 // TestFailoverTime alternates between failovers with and without an offset gap, each on a new cluster.
 func TestFailoverTime(t *testing.T) {
-	tier.Requested(t, *measure, "make bench")
+	tier.Benchmark(t, *measure)
 	table := report.NewTable("failover: partitions", "groups", "live members", "offset gap",
 		"lease expired to a write on every partition", "to the exit, with all groups repaired")
 

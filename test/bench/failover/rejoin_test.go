@@ -17,7 +17,7 @@ import (
 
 // TestRejoinTraffic reads from the brokers' meters how many bytes of records they send while a former leader rejoins.
 func TestRejoinTraffic(t *testing.T) {
-	tier.Requested(t, *measure, "make bench")
+	tier.Benchmark(t, *measure)
 	const (
 		east, west = 1, 2
 		name       = "ledger"

@@ -42,7 +42,7 @@ func isObserver(broker int32) bool { return rackOf(broker) == racks-1 }
 // TestPlanningTime plans for 100,000 partitions that a tool without a notion of roles or racks has placed. The
 // simulated brokers run in this process, and share the processors with the command.
 func TestPlanningTime(t *testing.T) {
-	tier.Requested(t, *measure, "make bench")
+	tier.Benchmark(t, *measure)
 	spec := fakekafka.Spec{}
 	for id := int32(1); id <= brokers; id++ {
 		spec.Racks = append(spec.Racks, fmt.Sprint("rack-", rackOf(id)))

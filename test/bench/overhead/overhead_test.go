@@ -45,7 +45,7 @@ type block struct {
 // only compete for the CPU. With a pause before each write, its fetch is always parked, and the thread that appends has
 // to answer it.
 func TestLatencyOverhead(t *testing.T) {
-	tier.Requested(t, *measure, "make bench")
+	tier.Benchmark(t, *measure)
 	tier.Requires(t, localkafka.CanLink())
 	f := framework.Start(t, localkafka.Spec{Brokers: 3, Controllers: 1, Linked: []int32{observer}})
 	f.Set("observer.broker.ids", fmt.Sprint(observer))

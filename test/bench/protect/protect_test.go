@@ -29,7 +29,7 @@ const (
 
 // TestProtectLatency adds a distant observer to a topic under traffic, while other partitions keep its fetcher busy.
 func TestProtectLatency(t *testing.T) {
-	tier.Requested(t, *measure, "make bench")
+	tier.Benchmark(t, *measure)
 	tier.Requires(t, localkafka.CanLink())
 	f := framework.Start(t, localkafka.Spec{
 		Brokers:    3,

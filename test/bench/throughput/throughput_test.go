@@ -40,7 +40,7 @@ var groups = [][]int32{{1, 2, 3}, {4, 5, 6}}
 // Interleaving patched and stock brokers cancels out machine noise. Each series starts new JVMs, because performance
 // varies between launches. With -update, the result is stored in evidence/.
 func TestProducerThroughput(t *testing.T) {
-	tier.Requested(t, *series > 0, "make throughput")
+	tier.Benchmark(t, *series > 0)
 	kafka := framework.Patched(t, framework.Release).Distribution
 	digests, err := lab.Digests(kafka)
 	require.NoError(t, err)

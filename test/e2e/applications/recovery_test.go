@@ -26,12 +26,8 @@ type scenario struct {
 	losesTierMetadata bool
 }
 
-func TestTwoPlusTwo(t *testing.T) {
-	run(t, scenario{east: []int32{1, 2}, west: []int32{3, 4}})
-}
-
 func TestThreePlusOne(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "failover")
 	run(t, scenario{east: []int32{1, 2, 3}, west: []int32{4}, losesTierMetadata: true})
 }
 

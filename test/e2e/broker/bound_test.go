@@ -18,7 +18,7 @@ import (
 
 // TestBoundWithoutRemoteSite loses broker 3, which is all of west, and then moves leaders within east.
 func TestBoundWithoutRemoteSite(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "broker")
 	const (
 		expiry   = 40 * time.Second // This leaves time to move the leader first.
 		inFlight = time.Second      // The leader may handle west's last fetch after the loss.

@@ -17,9 +17,11 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/release"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/tier"
 )
 
-func TestObservers(t *testing.T) {
+func TestObserversWithKRaft(t *testing.T) {
+	tier.CI(t)
 	// A busy machine must not shrink an ISR or move a leader.
 	f := start(t, localkafka.Spec{
 		Brokers: 3,

@@ -14,7 +14,7 @@ import (
 
 // TestRestartGate restarts each broker once kafka-topics.sh lists no under-replicated partition.
 func TestRestartGate(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "broker")
 	f := start(t, localkafka.Spec{Brokers: 3})
 	f.Set("observer.broker.ids", "3")
 	f.Create("gated", []int32{1, 2, 3})

@@ -31,7 +31,7 @@ const (
 // TestGuarantees cuts the link to broker 3 once. That broker is the observer of the topics with a bounded RPO, and the
 // leader of those with a lease.
 func TestGuarantees(t *testing.T) {
-	tier.Full(t)
+	tier.CI(t)
 	tier.Requires(t, localkafka.CanLink())
 	f := start(t, localkafka.Spec{
 		Brokers:    3,

@@ -17,7 +17,7 @@ import (
 
 // TestInspect checks what kafka.Client.Inspect assumes about the protocol. Broker 2 is the observer.
 func TestInspect(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "broker")
 	f := start(t, localkafka.Spec{
 		Brokers: 2,
 		Properties: map[string]string{

@@ -16,7 +16,7 @@ import (
 )
 
 func TestKRaft(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "broker")
 	f := start(t, localkafka.Spec{
 		Brokers:    5,
 		Racks:      map[int32]string{1: "east", 2: "east", 3: "west", 4: "west", 5: "north"},

@@ -29,7 +29,7 @@ const racingPartitions = 60
 
 // TestRoutineWork does what operators do to a healthy cluster in two sites. Broker 4 is 100 ms away from all others.
 func TestRoutineWork(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "broker")
 	tier.Requires(t, localkafka.CanLink())
 	f := start(t, localkafka.Spec{
 		Brokers: 4,

@@ -17,7 +17,7 @@ import (
 // TestRollingUpgradeThroughTheProfiles goes from stock to minimal to full and back, under traffic. It uses only the
 // observer.ids file and Kafka's own requests.
 func TestRollingUpgradeThroughTheProfiles(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "broker")
 	t.Run("kraft", func(t *testing.T) { rollThroughProfiles(t, framework.Release, release.KRaft) })
 	t.Run("zk", func(t *testing.T) { rollThroughProfiles(t, framework.MinimalZooKeeperRelease, release.ZK) })
 }

@@ -6,9 +6,11 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/release"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/tier"
 )
 
-func TestZooKeeper(t *testing.T) {
+func TestObserversWithZooKeeper(t *testing.T) {
+	tier.CI(t)
 	f := start(t, localkafka.Spec{
 		Mode:    release.ZK,
 		Brokers: 3,

@@ -18,6 +18,7 @@ import (
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/maventest"
+	"observer-patch/test/framework/tier"
 )
 
 // TestApplyFromGit runs the whole pipeline with real Gradle, on a repository made from Maven's sources.
@@ -60,5 +61,9 @@ func TestApplyFromGit(t *testing.T) {
 	for _, jar := range framework.Patched(t, version).PatchedJars() {
 		assert.True(t, clitest.ReadFile(t, jar) == clitest.ReadFile(t, dir, filepath.Base(jar)), "%s differs", jar)
 	}
-	clitest.MustRun(t, "--data", data, "verify", dir) // from Maven's sources, with the direct compile
+
+	// This compiles everything again, from Maven's sources and without Gradle.
+	if tier.All() {
+		clitest.MustRun(t, "--data", data, "verify", dir)
+	}
 }

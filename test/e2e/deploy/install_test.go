@@ -24,7 +24,7 @@ const patchedLine = "Applying observer configuration "
 // TestInstall runs a broker on the same data before and after installation. The controller stays unpatched: the
 // broker reads the observers from the metadata log.
 func TestInstall(t *testing.T) {
-	tier.CI(t)
+	tier.Shard(t, "deploy")
 	bundle := framework.Bundle(t, framework.Release)
 	home := filepath.Join(t.TempDir(), "kafka")
 	libs := filepath.Join(home, "libs")

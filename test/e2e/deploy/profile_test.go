@@ -14,9 +14,11 @@ import (
 	"observer-patch/internal/upstream/release"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/tier"
 )
 
 func TestMinimalBundleIsNamedAndVerified(t *testing.T) {
+	tier.Shard(t, "deploy")
 	dir := framework.BundleWith(t, framework.Release, release.Minimal)
 	opened, err := bundle.Open(dir)
 	require.NoError(t, err)

@@ -119,7 +119,8 @@ func forge(t *testing.T, file, genuine, forged string) {
 	t.Cleanup(func() { require.NoError(t, os.WriteFile(file, []byte(before), 0o644)) })
 }
 
-func TestRelease(t *testing.T) {
+func TestReleaseIsPushedOnce(t *testing.T) {
+	tier.Shard(t, "deploy")
 	p := newProject(t)
 
 	first := mustRelease(t)
@@ -137,7 +138,7 @@ func TestRelease(t *testing.T) {
 
 // TestReleaseUnderAttack plays somebody who can write to the registry, the lock and the output directory.
 func TestReleaseUnderAttack(t *testing.T) {
-	tier.CI(t)
+	tier.Shard(t, "deploy")
 	p := newProject(t)
 	genuine := mustRelease(t)
 	stockDigest := digestOf(t, p.base)

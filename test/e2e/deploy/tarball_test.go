@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -27,7 +26,7 @@ import (
 // TestTarball patches a distribution assembled from the published jars, extracts it with tar, and starts a broker
 // from its jars and launcher. lz4-java is replaced by that of another group, and the broker compresses with it.
 func TestTarball(t *testing.T) {
-	tier.CI(t)
+	tier.Shard(t, "deploy")
 	bundle := framework.Bundle(t, framework.Release)
 	home := t.TempDir()
 	t.Chdir(t.TempDir())
@@ -125,10 +124,7 @@ func openFiles(t *testing.T, process string) (names []string) {
 // Groups are not compared, because syft guesses them for jars without a POM.
 func requireSyftAgrees(t *testing.T, home string) {
 	t.Helper()
-	syft, err := exec.LookPath(framework.RepositoryPath(t, "bin/tools/syft"))
-	if err != nil {
-		tier.Requires(t, fmt.Errorf("run 'ci/prerequisites sbom': %w", err))
-	}
+	syft := tier.Program(t, framework.RepositoryPath(t, "bin/tools/syft"))
 	artifacts := func(document string) []string {
 		var bom cdx.BOM
 		require.NoError(t, json.Unmarshal([]byte(document), &bom))

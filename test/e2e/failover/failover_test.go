@@ -51,19 +51,33 @@ type variant struct {
 func (v variant) cutsLink() bool { return !lo.Every(v.killed, east) }
 
 // TestSiteFailover cuts east off from west and from the controller, but not from its producers.
-func TestSiteFailover(t *testing.T) { run(t, variant{}) }
+func TestSiteFailover(t *testing.T) {
+	tier.CI(t)
+	run(t, variant{})
+}
 
 func TestSiteFailoverVariants(t *testing.T) {
-	tier.Long(t)
-	newProtocol := []string{"group.protocol=consumer"}
+	tier.Shard(t, "failover")
 	for _, v := range []variant{
-		{name: "one observer survives", killed: []int32{4}},
-		{name: "ZooKeeper", mode: release.ZK, killed: east, args: []string{"--fenced"}},
-		{name: "named topics, with several transactions in one producer epoch", version: "3.9.2", args: dataTopics},
-		{name: "the command is killed, under a member of KIP-848", interrupted: true, member: newProtocol},
-		{name: "east crashes under a static member", killed: east, member: []string{"group.instance.id=static"}},
-		{name: "one topic first", inStages: true},
-		{name: "an offset gap", gap: true},
+		{
+			name:   "ZooKeeper, and east crashes under a static member",
+			mode:   release.ZK,
+			killed: east,
+			args:   []string{"--fenced"},
+			member: []string{"group.instance.id=static"},
+		},
+		{
+			name:    "named topics, with several transactions in one producer epoch, and one surviving observer",
+			version: "3.9.2",
+			args:    dataTopics,
+			killed:  []int32{4},
+		},
+		{
+			name:        "the command is killed, under a member of KIP-848",
+			interrupted: true,
+			member:      []string{"group.protocol=consumer"},
+		},
+		{name: "one topic first, with an offset gap", inStages: true, gap: true},
 	} {
 		t.Run(v.name, func(t *testing.T) { run(t, v) })
 	}
@@ -231,7 +245,7 @@ func (s sites) switchBack() {
 
 // TestFullReplicasReturnEmpty loses records and committed offsets without any failover: Kafka elects the empty brokers.
 func TestFullReplicasReturnEmpty(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "failover")
 	s := startSites(t, release.KRaft, "")
 	s.inWest.do("consume", "stopped", "orders")
 	s.inWest.awaitTotal(committed, "stopped", 1)
@@ -269,7 +283,7 @@ func TestFullReplicasReturnEmpty(t *testing.T) {
 
 // TestNobodyFetches lets a leader reach the controller, while the other brokers cannot connect to it.
 func TestNobodyFetches(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "failover")
 	tier.Requires(t, localkafka.CanLink())
 	f := framework.Start(t, localkafka.Spec{
 		Brokers:    4,

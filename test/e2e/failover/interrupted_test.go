@@ -18,7 +18,7 @@ import (
 // TestOnlyTheLostCoordinatorHasTheCommit loses a committed record of a partition that west leads, and that no election
 // truncates.
 func TestOnlyTheLostCoordinatorHasTheCommit(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "failover")
 	s := startSites(t, release.KRaft, "")
 	s.Set("observer.topic.local.racks", "east")
 	s.Create("local", slices.Concat(west, east))

@@ -18,7 +18,7 @@ import (
 
 // TestTheLargestNotes requires that Kafka stores a note within 2 % of what [kafka.Observers.CheckCapacity] allows.
 func TestTheLargestNotes(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "failover")
 	for mode, tooLarge := range map[release.Mode]int{release.KRaft: 6_200_000, release.ZK: 780_000} {
 		t.Run(string(mode), func(t *testing.T) {
 			f := framework.StartRelease(t, framework.ReleaseFor(mode), localkafka.Spec{Mode: mode, Brokers: 1})

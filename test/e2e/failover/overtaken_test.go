@@ -35,7 +35,7 @@ func (i interrupter) Runner() *operate.Runner {
 }
 
 func TestOldLeaderReturnsEmptyDuringAFailover(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "failover")
 	spec := localkafka.Spec{Mode: release.KRaft, Brokers: 2, Racks: map[int32]string{1: "east", 2: "west"}}
 	f := framework.StartRelease(t, framework.ReleaseFor(release.KRaft), spec)
 	t.Chdir(t.TempDir())

@@ -19,6 +19,7 @@ import (
 const shortLease = 5 * time.Second
 
 func TestAStoppedObserverEndsNoLease(t *testing.T) {
+	tier.Shard(t, "fencing")
 	f, probe := startUnderALease(t, nil)
 	stopObserver(f)
 
@@ -33,6 +34,7 @@ func TestAStoppedObserverEndsNoLease(t *testing.T) {
 }
 
 func TestAControllerWhoseClockIsBehind(t *testing.T) {
+	tier.Shard(t, "fencing")
 	f, probe := startUnderALease(t, clockBehind(t, shortLease+time.Second))
 
 	f.Subtest("TheToolNamesTheClock", func(f framework.Fixture) {
@@ -52,7 +54,6 @@ func TestAControllerWhoseClockIsBehind(t *testing.T) {
 
 // clockBehind returns the environment of a process whose wall clock is behind.
 func clockBehind(t *testing.T, by time.Duration) []string {
-	tier.Long(t)
 	libraries, err := filepath.Glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
 	require.NoError(t, err)
 	if len(libraries) == 0 {
@@ -70,7 +71,6 @@ func clockBehind(t *testing.T, by time.Duration) []string {
 
 // startUnderALease returns two sites with the topic orders, and a probe whose writes are acknowledged.
 func startUnderALease(t *testing.T, controllerEnv []string) (framework.Fixture, *framework.Probe) {
-	tier.Long(t)
 	f := framework.Start(t, localkafka.Spec{
 		Brokers: 4,
 		Racks:   map[int32]string{1: "east", 2: "east", 3: "west", 4: "west"},

@@ -22,12 +22,15 @@ import (
 	"observer-patch/internal/upstream/release"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/report"
+	"observer-patch/test/framework/tier"
 )
 
 const orders = "orders"
 
 // TestClientsLeaveAFencedSite runs clients with default settings that reach both sites. 'make bench' prints its table.
 func TestClientsLeaveAFencedSite(t *testing.T) {
+	tier.Shard(t, "fencing")
+	tier.Program(t, "kcat")
 	s := startSites(t)
 	s.Set("observer.lease.ms", "9000")
 	s.Create("__consumer_offsets", replicas, "cleanup.policy=compact")

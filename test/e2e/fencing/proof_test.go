@@ -11,6 +11,7 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/tier"
 )
 
 // overrides are settings of one topic, by name without the prefix.
@@ -19,6 +20,7 @@ type overrides map[string]string
 // TestChangesAroundACut loses east in two steps: first replication stops, and then east loses the controller. Each
 // topic has its own changes along the way. Either failover refuses, or east acknowledges nothing afterwards.
 func TestChangesAroundACut(t *testing.T) {
+	tier.Shard(t, "fencing")
 	const lease = "lease.ms"
 	tests := []struct {
 		// name is also that of the topic.
@@ -135,6 +137,7 @@ func (s sites) override(topic string, settings overrides, brokers ...int32) {
 
 // A leader that last saw west as fenced does not stop for it. So west proves nothing, although it never restarted.
 func TestWitnessesThatTheLeaderSawFenced(t *testing.T) {
+	tier.Shard(t, "fencing")
 	s := startSites(t)
 	s.Create("orders", replicas)
 	s.Command(exit.Done, "policy", "--lease", shortLease.String(), "--yes")

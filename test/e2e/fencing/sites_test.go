@@ -26,7 +26,6 @@ var replicas = []int32{1, 2, 3, 4}
 type sites struct{ framework.Fixture }
 
 func startSites(t *testing.T) sites {
-	tier.Long(t)
 	tier.Requires(t, localkafka.CanLink())
 
 	s := sites{framework.Start(t, localkafka.Spec{

@@ -3,7 +3,6 @@ package gap
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -27,8 +26,7 @@ type library func(f framework.Fixture, topic string, offset int64) reader
 
 // libraries returns the client libraries by name.
 func libraries(t *testing.T) map[string]library {
-	kcat, err := exec.LookPath("kcat")
-	tier.Requires(t, err)
+	kcat := tier.Program(t, "kcat")
 
 	sarama := filepath.Join(t.TempDir(), "sarama")
 	source := framework.RepositoryPath(t, "test/e2e/gap/testdata/sarama")

@@ -51,7 +51,7 @@ const (
 
 // TestReturningReplica lets east return to logs in which Kafka itself cannot see where they have diverged.
 func TestReturningReplica(t *testing.T) {
-	tier.CI(t)
+	tier.Shard(t, "broker")
 	f := start(t, framework.ClusterDir(t), localkafka.Spec{Properties: map[string]string{}})
 
 	topics := []string{emptied}

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/tier"
 )
 
 // javaPackages lists the Debian packages that a broker and its scripts require.
@@ -60,7 +61,8 @@ func buildBase(t *testing.T, release, arch, image string) {
 	}
 	// Extracting runs no maintainer scripts, so foreign architectures need no emulation.
 	java := fmt.Sprintf("localhost/observer-patch-test/java:%s", arch)
-	run(t, "mmdebstrap", "-q", "--variant=extract", "--architectures="+arch, "--include="+javaPackages, "",
+	run(t, tier.Program(t, "mmdebstrap"), "-q", "--variant=extract",
+		"--architectures="+arch, "--include="+javaPackages, "",
 		filepath.Join(dir, "java.tar"), sources)
 	run(t, "podman", "import", "--os=linux", "--arch="+arch, filepath.Join(dir, "java.tar"), java)
 

@@ -23,6 +23,7 @@ import (
 
 // Runs the documentation's examples verbatim, each against the image layout it describes.
 func TestPatchedImageRuns(t *testing.T) {
+	tier.Shard(t, "images")
 	requireContainers(t)
 	base := kafkaBase(t, framework.Release, runtime.GOARCH)
 	registry := startRegistry(t)
@@ -75,7 +76,7 @@ func TestPatchedImageRuns(t *testing.T) {
 
 // One of the platforms is emulated.
 func TestTwoPlatformsRun(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "images")
 	requireContainers(t)
 	buildOtherPlatform(t)
 	const list = "localhost/observer-patch-test/list"

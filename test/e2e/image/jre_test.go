@@ -18,10 +18,13 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-func TestImageFromJRE(t *testing.T) { requireImageFromJRE(t, runtime.GOARCH) }
+func TestImageFromJRE(t *testing.T) {
+	tier.CI(t)
+	requireImageFromJRE(t, runtime.GOARCH)
+}
 
 func TestImageFromJREUnderEmulation(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "images")
 	archive := requireImageFromJRE(t, map[string]string{"amd64": "arm64", "arm64": "amd64"}[runtime.GOARCH])
 	clitest.MustRun(t, "verify", archive)
 }

@@ -28,7 +28,6 @@ import (
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/maventest"
-	"observer-patch/test/framework/tier"
 )
 
 // The example's release, and the CVEs that the test's copy of the tool knows.
@@ -60,10 +59,6 @@ type example struct {
 }
 
 func newExample(t *testing.T) *example {
-	tier.Full(t)
-	_, err := exec.LookPath("docker-registry")
-	tier.Requires(t, err)
-
 	registry := startDistribution(t, "ci", "secret")
 	e := &example{
 		repository: registry + "/kafka",

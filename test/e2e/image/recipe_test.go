@@ -20,6 +20,7 @@ import (
 // TestGravitonExample takes examples/graviton through several weeks against CNCF Distribution. Each step builds on the
 // one before, so the first failure ends the test.
 func TestGravitonExample(t *testing.T) {
+	tier.Shard(t, "images")
 	e := newExample(t)
 	steps := []struct {
 		name string
@@ -129,7 +130,6 @@ func (e *example) changedTarball(t *testing.T) {
 
 // reproduces is a quiet week on a runner without a cache.
 func (e *example) reproduces(t *testing.T) {
-	tier.Long(t)
 	t.Setenv(cache.Variable, t.TempDir())
 
 	result := e.release(t)

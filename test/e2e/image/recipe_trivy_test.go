@@ -18,7 +18,6 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
-	"observer-patch/test/framework/tier"
 )
 
 const vexFile = "dist/observer-patch.openvex.json"
@@ -31,8 +30,7 @@ type vulnerability struct {
 
 // trivyAppliesVEX scans the release with a real trivy. Only the backported CVE of the patched jar may disappear.
 func (e *example) trivyAppliesVEX(t *testing.T) {
-	tier.Long(t)
-	t.Setenv("PATH", framework.RepositoryPath(t, "bin/tools")+":"+os.Getenv("PATH"))
+	requireInteropTools(t)
 	unfixed := []vulnerability{
 		{CVE: acceptedCVE, Package: "org.apache.kafka:kafka-metadata"},
 		{CVE: backportedCVE, Package: "org.apache.kafka:kafka-raft"}, // a stock jar in the patched image

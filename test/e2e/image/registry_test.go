@@ -31,11 +31,11 @@ import (
 // TestRegistryInterop pushes a real bundle to CNCF Distribution, which has no referrers API, with authentication and
 // immutable tags. crane, cosign and trivy then read the result.
 func TestRegistryInterop(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "images")
 	b, err := bundle.Open(framework.Bundle(t, framework.Release))
 	require.NoError(t, err)
 	version := b.Statement.Predicate.BuildDefinition.External.Release
-	t.Setenv("PATH", framework.RepositoryPath(t, "bin/tools")+":"+os.Getenv("PATH"))
+	requireInteropTools(t)
 	t.Chdir(t.TempDir())
 	t.Setenv("DOCKER_CONFIG", t.TempDir())
 	writeMuslBase(t, "base", version)
@@ -123,7 +123,7 @@ http: {addr: %q}
 auth: {htpasswd: {realm: test, path: %q}}
 `, dir, address, filepath.Join(dir, "htpasswd"))},
 	}))
-	framework.StartDaemon(t, "docker-registry", "serve", filepath.Join(dir, "config.yml"))
+	framework.StartDaemon(t, tier.Program(t, "docker-registry"), "serve", filepath.Join(dir, "config.yml"))
 	framework.AwaitPort(t, port)
 	return address
 }
@@ -133,4 +133,13 @@ func requireFailure(t *testing.T, message, command string, args ...string) {
 	out, err := exec.CommandContext(t.Context(), command, args...).CombinedOutput()
 	require.Error(t, err)
 	require.Contains(t, string(out), message)
+}
+
+// requireInteropTools puts the programs of 'ci/prerequisites interop' on PATH.
+func requireInteropTools(t *testing.T) {
+	t.Helper()
+	t.Setenv("PATH", framework.RepositoryPath(t, "bin/tools")+":"+os.Getenv("PATH"))
+	for _, program := range []string{"crane", "cosign", "trivy", "sqlite3"} {
+		tier.Program(t, program)
+	}
 }

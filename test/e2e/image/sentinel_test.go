@@ -22,7 +22,7 @@ import (
 // one package because the broker's port is that of upstream's image.
 
 func TestSentinelStartsPublishedImage(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "images")
 	requireContainers(t)
 	name := startRegistry(t) + "/apache/kafka"
 	push(t, kafkaBase(t, framework.Release, runtime.GOARCH), name+":"+framework.Release)
@@ -33,7 +33,7 @@ func TestSentinelStartsPublishedImage(t *testing.T) {
 }
 
 func TestSentinelStartsPublishedTarball(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "images")
 	site := t.TempDir()
 	archive := publishDistribution(t, filepath.Join(site, framework.Release))
 	server := httptest.NewServer(http.FileServer(http.Dir(site)))

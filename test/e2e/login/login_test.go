@@ -23,6 +23,7 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/tier"
 )
 
 const realm = "OBSERVER.TEST"
@@ -188,6 +189,10 @@ func (f *loginFixture) compare(t *testing.T, properties, wantErr string) {
 
 // TestSecurityProtocols is a differential test against Kafka's Java client, on a stock broker.
 func TestSecurityProtocols(t *testing.T) {
+	tier.Shard(t, "operate")
+	for _, program := range []string{"openssl", "kinit", "/usr/sbin/krb5kdc", "/usr/sbin/kadmin.local"} {
+		tier.Program(t, program)
+	}
 	cases, err := txtar.ParseFile("testdata/cases.txtar")
 	require.NoError(t, err)
 	f := newLoginFixture(t)

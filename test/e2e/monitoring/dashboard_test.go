@@ -35,7 +35,8 @@ tests:
 `
 
 func TestDashboardThroughTheLossOfASite(t *testing.T) {
-	tier.Full(t)
+	tier.Shard(t, "operate")
+	tier.Program(t, "promtool")
 	query := map[string]string{}
 	for _, panel := range readPanels(t) {
 		for _, target := range panel.Targets {

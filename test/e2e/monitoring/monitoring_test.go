@@ -21,7 +21,8 @@ import (
 )
 
 func TestAlertRules(t *testing.T) {
-	tier.Full(t)
+	tier.CI(t)
+	tier.Program(t, "promtool")
 	t.Chdir(framework.RepositoryPath(t, "monitoring"))
 	framework.Exec(t, "promtool", "check", "config", "--lint-fatal", "prometheus.yaml")
 	framework.Exec(t, "promtool", "test", "rules", "alerts_test.yaml")
@@ -64,7 +65,8 @@ func newMonitored(t *testing.T) *monitored {
 
 // TestMonitoring fires every alert in monitoring/ with a real fault. Expressions and thresholds are as shipped.
 func TestMonitoring(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "operate")
+	tier.Program(t, "prometheus")
 	m := newMonitored(t)
 	m.Create("orders", []int32{2, 1, 4}, "min.insync.replicas=2", "leader.replication.throttled.replicas=*")
 	m.Create("unobserved", []int32{2, 3})

@@ -20,6 +20,7 @@ import (
 
 // TestDemo requires that the demo finds the jars in dist/, shows a failover and a failback, and cleans up.
 func TestDemo(t *testing.T) {
+	tier.Shard(t, "operate")
 	acknowledged, last := runDemo(t)
 	assert.Positive(t, acknowledged["[1 2 3]"], "writes without the observer")
 	assert.Positive(t, acknowledged["[3 4]"], "writes after the failover")
@@ -27,7 +28,7 @@ func TestDemo(t *testing.T) {
 }
 
 func TestDemoOfASite(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "operate")
 	acknowledged, last := runDemo(t, "--scenario", "site")
 	assert.Positive(t, acknowledged["[3 4]"], "writes after the failover")
 	assert.Equal(t, []int32{1, 2}, last.ISR)

@@ -30,7 +30,7 @@ const (
 
 // TestReplaceEveryBroker replaces 1, 2, 3 and observer 4 with 5 to 8, one after the other and under traffic.
 func TestReplaceEveryBroker(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "operate")
 	for _, mode := range []release.Mode{release.KRaft, release.ZK} {
 		t.Run(string(mode), func(t *testing.T) { replaceEveryBroker(t, mode) })
 	}

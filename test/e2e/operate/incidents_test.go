@@ -19,6 +19,7 @@ import (
 // TestIncidents replaces an observer, then follows the advice of status through rack failures and a disk replacement.
 // Each step begins in the state that the one before has left.
 func TestIncidents(t *testing.T) {
+	tier.Shard(t, "operate")
 	o := newOperator(t, release.KRaft)
 	o.commonIncidents()
 	o.salvageDivergedRecords()
@@ -27,7 +28,7 @@ func TestIncidents(t *testing.T) {
 }
 
 func TestIncidentsWithZooKeeper(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "operate")
 	o := newOperator(t, release.ZK)
 	o.commonIncidents()
 	require.Contains(t, o.Command(exit.Refused, "promote", "4", "--topic", "orders", "--yes"), "require KRaft")

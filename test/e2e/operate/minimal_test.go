@@ -19,11 +19,9 @@ import (
 
 // TestMinimalProfile shows that real brokers are recognized. Package clustercmd tries every command on the model.
 func TestMinimalProfile(t *testing.T) {
+	tier.Shard(t, "operate")
 	t.Run("kraft", func(t *testing.T) { operateMinimal(t, release.KRaft) })
-	t.Run("zk", func(t *testing.T) {
-		tier.Long(t)
-		operateMinimal(t, release.ZK)
-	})
+	t.Run("zk", func(t *testing.T) { operateMinimal(t, release.ZK) })
 }
 
 func operateMinimal(t *testing.T, mode release.Mode) {

@@ -24,10 +24,13 @@ import (
 
 // TestSalvage lets the leader lose all records but one. After the recovery, a read_committed consumer must see exactly
 // what it saw before.
-func TestSalvage(t *testing.T) { testSalvage(startForSalvage(t, release.KRaft)) }
+func TestSalvage(t *testing.T) {
+	tier.Shard(t, "operate")
+	testSalvage(startForSalvage(t, release.KRaft))
+}
 
 func TestSalvageWithZooKeeper(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "operate")
 	testSalvage(startForSalvage(t, release.ZK))
 }
 

@@ -17,8 +17,10 @@ import (
 
 const transactionsTopic = "__transaction_state"
 
-// TestSwitchover protects a cluster that lives in the east, then switches over and back under Java's transactions.
-func TestSwitchover(t *testing.T) {
+// TestSwitchoverUnderTransactions protects a cluster that lives in the east, then switches over and back
+// under Java's transactions.
+func TestSwitchoverUnderTransactions(t *testing.T) {
+	tier.Shard(t, "operate")
 	const partitions = 100
 	f := framework.Start(t, localkafka.Spec{
 		Brokers: 4,
@@ -52,7 +54,7 @@ func TestSwitchover(t *testing.T) {
 // transaction version 2 (KIP-890), the partition's leader opens a transaction at the new coordinator, while the
 // producer commits at the one that it knows. Until that one has the new metadata, it answers from its old state.
 func TestFormerCoordinator(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "operate")
 	tier.Requires(t, localkafka.CanLink())
 	f := framework.Start(t, localkafka.Spec{
 		Brokers:   3,

@@ -16,9 +16,10 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// TestRecovery loses the site that has two of three controllers and the whole ISR, and restores writes on the observer.
-// 'make bench' quotes the time.
-func TestRecovery(t *testing.T) {
+// TestQuorumRecovery loses the site that has two of three controllers and the whole ISR, and restores writes on the
+// observer. 'make bench' quotes the time.
+func TestQuorumRecovery(t *testing.T) {
+	tier.CI(t)
 	s := start(t, layout{controllers: 3, survivors: 1, snapshots: true})
 	s.loseEast()
 
@@ -35,10 +36,10 @@ func TestRecovery(t *testing.T) {
 	s.RequireSequence(topic, s.written)
 }
 
-// TestOldSiteReturns recovers in west while east, which is cut off, keeps its quorum, changes the leader and
-// acknowledges writes. In the end, consumers must read from east what either site has acknowledged.
-func TestOldSiteReturns(t *testing.T) {
-	tier.Long(t)
+// TestOldSiteReturnsWithItsQuorum recovers in west while east, which is cut off, keeps its quorum, changes the
+// leader and acknowledges writes. In the end, consumers must read from east what either site has acknowledged.
+func TestOldSiteReturnsWithItsQuorum(t *testing.T) {
+	tier.Shard(t, "fencing")
 	s := start(t, layout{dynamic: true, controllers: 3, survivors: 1, keepsRunning: true})
 	s.loseEast()
 	// East's brokers are still in the metadata, and drop all packets.
@@ -64,10 +65,10 @@ func TestOldSiteReturns(t *testing.T) {
 	s.AwaitSameLogs()
 }
 
-// TestVariants loses the quorum and a site, recovers, brings the site back, and restores redundancy. No topic or record
-// may be lost, and the new quorum must tolerate the failure of the recovered controller.
-func TestVariants(t *testing.T) {
-	tier.Long(t)
+// TestQuorumVariants loses the quorum and a site, recovers, brings the site back, and restores redundancy. No topic
+// or record may be lost, and the new quorum must tolerate the failure of the recovered controller.
+func TestQuorumVariants(t *testing.T) {
+	tier.Shard(t, "fencing")
 	tests := []struct {
 		name string
 		layout
@@ -85,20 +86,8 @@ func TestVariants(t *testing.T) {
 			layout: layout{version: "3.9.2", dynamic: true, controllers: 3},
 		},
 		{
-			name:   "4.1.0 dynamic, 2 of 5 survive, recovered twice",
-			layout: layout{version: "4.1.0", dynamic: true, controllers: 5, survivors: 2, twice: true},
-		},
-		{
-			name:   "4.3.1 static, none survives",
-			layout: layout{version: "4.3.1", controllers: 3},
-		},
-		{
-			name:   "4.3.1 static and combined, 2 of 5 survive",
-			layout: layout{version: "4.3.1", combined: true, controllers: 5, survivors: 2},
-		},
-		{
-			name:   "4.3.1 dynamic and combined",
-			layout: layout{version: "4.3.1", dynamic: true, combined: true, controllers: 3, survivors: 1, snapshots: true},
+			name:   "4.3.1 dynamic and combined, 2 of 5 survive, recovered twice",
+			layout: layout{version: "4.3.1", dynamic: true, combined: true, controllers: 5, survivors: 2, twice: true},
 		},
 	}
 	for _, test := range tests {

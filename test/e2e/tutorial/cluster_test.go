@@ -23,7 +23,7 @@ import (
 // TestUpAfterACrash kills the supervisor, which leaves the same files as a reboot. The next cluster has the topology
 // that the tutorial only suggests.
 func TestUpAfterACrash(t *testing.T) {
-	tier.Long(t)
+	tier.Shard(t, "operate")
 	r := newReader(t)
 	r.enter(exit.Done, `export PATH="$PWD/bin:$PATH" OBSERVER_PATCH_CONTEXT=demo`)
 	r.enter(exit.Done, "observer-patch demo up")

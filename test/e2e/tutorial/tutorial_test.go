@@ -19,6 +19,7 @@ import (
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/golden"
+	"observer-patch/test/framework/tier"
 )
 
 // codeBlock matches the commands of a block, and the block with their output if the page has it yet.
@@ -87,6 +88,7 @@ func steps(r *reader) []step {
 // TestTutorial types the commands of the page into a shell. With -update, it writes their output into the page.
 // Otherwise the output is not compared, because its numbers and some of its lines depend on timing.
 func TestTutorial(t *testing.T) {
+	tier.CI(t)
 	path := framework.RepositoryPath(t, "docs/tutorial/first-failover.md")
 	page := clitest.ReadFile(t, path)
 	r := newReader(t)

@@ -51,10 +51,9 @@ func Main(m *testing.M) int {
 }
 
 // Tmpfs mounts a tmpfs of a size such as "4m" for the duration of the test, and returns the mount point. The test
-// needs root, so it is left out of 'make quick', and it must run under [Main].
+// needs root, so it must begin with [tier.CI] or [tier.Shard], and it must run under [Main].
 func Tmpfs(t testing.TB, size string) string {
 	t.Helper()
-	tier.Full(t)
 	tier.Root(t)
 	if os.Getenv(insideEnv) == "" {
 		t.Fatal("this test mounts a file system: call mounttest.Main in TestMain")

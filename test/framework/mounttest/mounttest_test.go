@@ -18,7 +18,7 @@ const waits = "MOUNTTEST_WAITS"
 func TestMain(m *testing.M) { os.Exit(Main(m)) }
 
 func TestKilledTestLeavesNoMount(t *testing.T) {
-	tier.Full(t)
+	tier.CI(t)
 	tier.Root(t)
 	file := os.Getenv(waits)
 	if file != "" {

@@ -21,7 +21,7 @@ import (
 
 // A killed coordinator refuses connections, and has no successor until its session has expired.
 func TestCommitOutlastsTheCoordinatorsOutage(t *testing.T) {
-	tier.Full(t) // waits for the retries
+	tier.Slow(t) // waits for the retries
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(1, "ledger"))
 	require.NoError(t, err)
 	defer cluster.Close()

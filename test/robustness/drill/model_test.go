@@ -30,7 +30,7 @@ var (
 )
 
 func TestModel(t *testing.T) {
-	tier.Full(t)
+	tier.CI(t)
 	eachSeed(t, *count, func(seed uint64) drill.Result { return onModel(t, seed) })
 }
 

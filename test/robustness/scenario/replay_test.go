@@ -15,7 +15,7 @@ import (
 
 // Each corruption is local and leaves the rest of a passing run intact.
 func TestLocalDefectsDoNotPass(t *testing.T) {
-	tier.Full(t)
+	tier.Slow(t)
 	neverWritten := drop(func(e history.Event) bool {
 		return e.Op != nil && e.Op.Partition == 1 || e.Read != nil && e.Read.Partition == 1
 	})

@@ -173,7 +173,7 @@ var (
 
 // Each rule must hold on a stored run, and be violated once that run is corrupted.
 func TestEveryRuleRejectsABadHistory(t *testing.T) {
-	tier.Full(t)
+	tier.Slow(t)
 	runs, err := evidence.Load("../../../evidence")
 	require.NoError(t, err)
 	tested := map[string]bool{}

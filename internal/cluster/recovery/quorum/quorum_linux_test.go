@@ -274,6 +274,7 @@ func (h *host) crashAfter(changes int) (crashed bool) {
 }
 
 func TestFilesBelongToKafka(t *testing.T) {
+	tier.CI(t)
 	tier.Root(t)
 	const kafka = 1234
 	h := newHost(t)

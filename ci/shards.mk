@@ -1,0 +1,36 @@
+# The long suites. The Makefile includes this file.
+#
+# A test joins a shard with tier.Shard. The shards do not depend on each other, and each must stay under 30 minutes on
+# two slow cores. Most of them need root. ARGS passes flags to 'go test': make test-broker ARGS='-run TestKRaft'
+
+## test-pipeline: builds with Gradle, in its sandbox and with extra patches
+## test-sentinel: the weekly workflow, drifted anchors and their repair
+## test-deploy: installation, tarballs, signed releases, and builds behind a mirror or without a network
+## test-images: images and recipes in podman, with a real registry and under emulation
+## test-patch: the patch on other Kafka versions, every prefix of the series, and the model of the lease
+## test-mutants: break each hook of the patch in turn, and require that a test fails
+## test-upstream: Kafka's own tests on the patched jars
+## test-broker: the patch on real brokers: configuration, saved records, upgrades and offset gaps
+## test-operate: everyday commands on real brokers, logins, monitoring and the demo
+## test-failover: the loss of a site on real brokers, and the drills
+## test-fencing: leases while clients reach both sites, and the recovery of the controller quorum
+## test-exhaustive: the tests that sample their inputs, with more seeds and Kafka versions
+## test-fuzz: every fuzz target, for five seconds
+SHARDS = pipeline sentinel deploy images patch mutants upstream broker operate failover fencing exhaustive fuzz
+
+# The groups of ci/prerequisites that each shard needs.
+test-pipeline:   PREREQUISITES = gradle
+test-sentinel:   PREREQUISITES = gradle tests
+test-deploy:     PREREQUISITES = gradle sbom
+test-images:     PREREQUISITES = tests containers interop arm64 sbom
+test-patch:      PREREQUISITES = tests spin
+test-broker:     PREREQUISITES = tests clients
+test-operate:    PREREQUISITES = tests kerberos promtool prometheus
+test-failover:   PREREQUISITES = tests
+test-fencing:    PREREQUISITES = tests clients faketime
+test-exhaustive: PREREQUISITES = gradle
+
+.PHONY: $(SHARDS:%=test-%)
+$(SHARDS:%=test-%): test-%:
+	$(call install-for-tests,$(PREREQUISITES))
+	$(WITH_GO) ci/test $* $(ARGS)
