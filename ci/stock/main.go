@@ -1,6 +1,11 @@
-// Command stock copies the published class path of a release to a directory. Run it in the repository's root.
+// Command stock downloads Kafka's published artifacts for scripts and tests. Run it in the repository's root.
 //
 //	stock libs VERSION DIR
+//	stock prefetch VERSION
+//
+// libs copies the class path of a Kafka version to a directory. prefetch puts what 'make test' needs into the cache:
+// all artifacts of one Kafka version, and the sources of the others. It starts mvn once, where the tests would start
+// it dozens of times.
 package main
 
 import (
@@ -9,6 +14,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"github.com/samber/lo"
 
 	"observer-patch/internal/upstream"
 	"observer-patch/internal/upstream/cache"
@@ -24,14 +31,35 @@ func main() {
 }
 
 func run(args []string) error {
-	if len(args) != 3 || args[0] != "libs" {
-		return errors.New("usage: stock libs VERSION DIR")
-	}
 	lock, err := upstream.LoadLock(os.DirFS("."))
-	if err != nil {
+	switch {
+	case err != nil:
 		return err
+	case len(args) == 3 && args[0] == "libs":
+		return copyLibs(lock, args[1], args[2])
+	case len(args) == 2 && args[0] == "prefetch":
+		return prefetch(lock, args[1])
+	default:
+		return errors.New("usage: stock libs VERSION DIR, or stock prefetch VERSION")
 	}
-	return copyLibs(lock, args[1], args[2])
+}
+
+func prefetch(lock *release.Lock, testedVersion string) error {
+	var wanted []release.LockedArtifact
+	for version, locked := range lock.Releases {
+		for use := range locked.Uses {
+			if version != testedVersion && use != "source" {
+				continue
+			}
+			artifacts, err := lock.Artifacts(version, use)
+			if err != nil {
+				return err
+			}
+			wanted = append(wanted, artifacts...)
+		}
+	}
+	_, err := resolve(lo.Uniq(wanted))
+	return err
 }
 
 func copyLibs(lock *release.Lock, version, dir string) error {

@@ -74,16 +74,20 @@ func mvn(ctx context.Context, dir string, line func(string), args ...string) (st
 	return string(r.Stdout), err
 }
 
-// environment makes mvn read the settings in $HOME, if there are any. Java takes the home directory from the passwd
-// entry, which a user in a CI container often lacks. A user.home in the user's own options still takes precedence.
+// environment returns the environment of mvn. The user's own JVM options take precedence over those that it adds.
 func environment() []string {
+	// mvn ends before the optimizing JIT compiler pays off. Without it, a run takes about a quarter less CPU time.
+	env := append(os.Environ(), "MAVEN_OPTS=-XX:TieredStopAtLevel=1 "+os.Getenv("MAVEN_OPTS"))
+
+	// mvn has to read the settings in $HOME, if there are any. Java takes the home directory from the passwd entry,
+	// which a user in a CI container often lacks.
 	home := os.Getenv("HOME")
 	if _, err := os.Stat(filepath.Join(home, ".m2", "settings.xml")); err != nil || !filepath.IsAbs(home) {
-		return os.Environ()
+		return env
 	}
 
 	// Unlike MAVEN_OPTS, this variable can quote a path with spaces.
-	return append(os.Environ(), `JAVA_TOOL_OPTIONS="-Duser.home=`+home+`" `+os.Getenv("JAVA_TOOL_OPTIONS"))
+	return append(env, `JAVA_TOOL_OPTIONS="-Duser.home=`+home+`" `+os.Getenv("JAVA_TOOL_OPTIONS"))
 }
 
 var color = regexp.MustCompile("\x1b\\[[0-9;]*m")
