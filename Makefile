@@ -120,13 +120,15 @@ docs:
 	bin/venv/bin/pip install -q zensical==0.1.6
 	bin/venv/bin/zensical build --clean --strict
 
-## evidence: measure the current patch for evidence/ and outputs.lock; many hours, and needed only for a release
+## evidence: record what a release requires in evidence/ and outputs.lock; takes hours, and resumes if interrupted
+# The lock has a make of its own, because the other parts need a binary that embeds the new outputs.lock.
 evidence:
-	$(MAKE) relock GO_COMMAND=$(GO)
-	$(MAKE) --keep-going lab soak $(addprefix experiment-,$(EXPERIMENTS)) throughput mutation upstream-tests GO_COMMAND=$(GO)
-EXPERIMENTS = $(notdir $(wildcard evidence/experiments/*))
+	$(MAKE) evidence-lock GO_COMMAND=$(GO)
+	$(MAKE) --jobs=1 --keep-going $$($(LAB) parts) GO_COMMAND=$(GO)
+	$(MAKE) regenerate GO_COMMAND=$(GO)
+	$(LAB) recheck --fresh evidence
 
-## release: binaries, SBOMs and packages in bin/release; requires fresh evidence (make release SIGN=KEY)
+## release: binaries, SBOMs and packages in bin/release; requires 'make evidence' (make release SIGN=KEY)
 release: build-lab
 	$(LAB) recheck --fresh evidence
 	ci/prerequisites release >/dev/null

@@ -1,14 +1,14 @@
 # The rarely used targets. The Makefile includes this file.
 
 LAB = bin/observer-lab
-# lab and soak store their runs here, and skip those that are already there.
+# lab, soak and evidence-PART store their runs here, and skip those that are already there.
 EVIDENCE ?= evidence
 # Runs one of the long suites with its log. Clusters use tmpfs, because slow disks stall brokers.
 LONG_TEST = TIER=all $(GO) test -timeout 0 -count 1 -v
 ON_TMPFS  = TMPDIR=$${TMPDIR:-/dev/shm}
 
 .PHONY: build-lab regenerate relock matrix suite drills lab soak experiment throughput mutation upstream-tests \
-  vuln examples timeline
+  evidence-lock scenarios vuln examples timeline
 
 ## binary-arm64: the tool for arm64; 'image' puts it into arm64 images (binary-amd64 likewise)
 binary-%:
@@ -16,7 +16,7 @@ binary-%:
 
 ## build-lab: the fault injection binary, bin/observer-lab
 build-lab:
-	$(GO) build $(STAMP) -o $(LAB) ./test/cmd/observer-lab
+	stamp=$$($(WITH_GO) $(GO) run ./ci/labstamp) && $(GO) build -ldflags "$$stamp" -o $(LAB) ./test/cmd/observer-lab
 
 ## regenerate: the second half of 'make update', which is enough if the patch has not changed
 # -short, and the empty TIER, keep out the long suites, which would measure and store new evidence with -update.
@@ -49,15 +49,45 @@ drills:
 	$(ON_TMPFS) $(LONG_TEST) -cpu 1 -run TestModel ./test/robustness/drill \
 	  -seed $(or $(SEED),0) -drills $(or $(COUNT),100000) $(ARGS)
 
-# The parts of 'make evidence'.
+# The parts of 'make evidence'. test/evidence/inventory/required.go defines them. Each one skips what is recorded.
 
-## lab: the fault matrix, in several hours; completes evidence/ (to repeat all of it: make lab EVIDENCE=bin/evidence)
-lab: build build-lab
-	ci/lab $(TOOL) "$(EVIDENCE)"
+## evidence-lock: build the releases that outputs.lock lacks for the present patch, and add them. Needs JDK 17
+evidence-lock: build-lab
+	$(LAB) lock
 
-## soak: two hours of random faults, five minutes per seed; completes evidence/ (make soak EVIDENCE=bin/evidence MINUTES=60 SEED=7)
+## evidence-matrix: the fault matrix on 4.1.0; likewise evidence-minimal, evidence-zookeeper and evidence-soak
+evidence-%: build-lab
+	$(ON_TMPFS) $(LAB) record $* --out "$(EVIDENCE)"
+
+## mutation: break each hook in turn, and require that a test fails; writes evidence/
+mutation:
+	$(LONG_TEST) -run HookMutants ./test/patch -update $(ARGS)
+	$(MAKE) regenerate GO_COMMAND=$(GO)
+
+## upstream-tests: upstream's own tests of every patched file, on patched jars; writes evidence/ (ARGS=-every-release)
+upstream-tests:
+	$(LONG_TEST) -run 'UpstreamSuite$$' ./test/patch -update $(ARGS)
+	$(MAKE) regenerate GO_COMMAND=$(GO)
+
+# Measurements that a release does not require.
+
+## scenarios: S1 to S8 on the working tree; writes bin/scenarios (VERSION=3.9.2 ARGS="--mode zk --profile minimal")
+scenarios: build build-lab
+	rm -rf bin/scenarios-dist
+	$(TOOL) apply --no-gradle --version $(VERSION) --out bin/scenarios-dist $(ARGS)
+	$(ON_TMPFS) $(LAB) run S1 S2 S3 S4 S5 S6 S7 S8 --version $(VERSION) --dist bin/scenarios-dist \
+	  --out bin/scenarios $(ARGS)
+
+## lab: all columns of the fault matrix, in about three hours (make lab TARGETS=3.9.2-zk EVIDENCE=bin/evidence)
+TARGETS ?= 4.1.0-kraft 4.1.0-kraft-minimal 4.3.1-kraft 3.9.2-kraft 3.9.2-zk 3.7.1-zk 3.7.1-zk-minimal
+lab: build-lab
+	$(ON_TMPFS) $(LAB) record $(TARGETS) --out "$(EVIDENCE)"
+
+## soak: two hours of random faults, five minutes per seed (make soak EVIDENCE=bin/evidence MINUTES=60 SEED=7)
 soak: build build-lab
-	ci/soak $(TOOL) "$(EVIDENCE)" $(VERSION) $(or $(MINUTES),120) $(or $(SEED),1)
+	$(TOOL) apply --no-gradle --version $(VERSION) --out dist
+	$(ON_TMPFS) $(LAB) run S16 --resume --version $(VERSION) --out "$(EVIDENCE)" \
+	  --seed $(or $(SEED),1) --seeds $$(( ($(or $(MINUTES),120) + 4) / 5 )) --seconds 300
 
 ## experiment: NAME=comparison, clients, latency, fetches, failover, topologies, mirrormaker, exactly-once or replication; writes evidence/
 experiment: experiment-$(or $(NAME),name-is-missing)
@@ -70,16 +100,6 @@ experiment-%: build build-lab
 ## throughput: patched against stock brokers, in half an hour; writes evidence/ (ARGS="-series 30")
 throughput:
 	$(ON_TMPFS) $(LONG_TEST) -run ProducerThroughput ./test/bench/throughput -series 12 -update $(ARGS)
-	$(MAKE) regenerate GO_COMMAND=$(GO)
-
-## mutation: break each hook in turn, and require that a test fails; resumes from bin/mutations; writes evidence/
-mutation:
-	$(LONG_TEST) -run HookMutants ./test/patch -mutations "$(CURDIR)/bin/mutations" -update $(ARGS)
-	$(MAKE) regenerate GO_COMMAND=$(GO)
-
-## upstream-tests: upstream's own tests of every patched file, on patched jars; writes evidence/
-upstream-tests:
-	$(LONG_TEST) -run UpstreamSuite ./test/patch -every-release -update
 	$(MAKE) regenerate GO_COMMAND=$(GO)
 
 # Everything else.

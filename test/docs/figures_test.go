@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -171,6 +172,11 @@ func (f figures) partitionResults(t *testing.T) string {
 func (f figures) soak(t *testing.T) inventory.Runs {
 	runs := f.Runs.OfTarget(soakTarget).OfScenario(scenario.Soak)
 	require.NotEmpty(t, runs, "run 'make soak'")
+	// A release repeats only a few seeds. The total must not mix them with the seeds of an earlier patch.
+	fresh := lo.Filter(runs, func(r inventory.Run, _ int) bool { return r.Staleness == evidence.Fresh })
+	if len(fresh) > 0 {
+		return fresh
+	}
 	return runs
 }
 

@@ -42,8 +42,8 @@ const (
 type MutantResult struct {
 	Mutant
 	Outcome MutantOutcome `json:"outcome"`
-	// Date is empty if the mutant has not run.
-	Date string `json:"date,omitempty"`
+	// Origin is empty if the mutant has not run.
+	Origin
 }
 
 // Name implements [Suite].
@@ -54,6 +54,17 @@ func (Mutation) Title() string { return "Mutation testing" }
 
 // Measured implements [Suite].
 func (m Mutation) Measured() []Patch { return m.Patches }
+
+// Origins implements [Suite].
+func (m Mutation) Origins() []Origin {
+	return lo.FilterMap(m.Results, func(r MutantResult, _ int) (Origin, bool) { return r.Origin, r.Outcome != NotRun })
+}
+
+// Reusable returns the results that were recorded from a clean commit with one of the present patches.
+func (m Mutation) Reusable(present []Patch) []MutantResult {
+	unchanged := unchangedReleases(m.Patches, present)
+	return lo.Filter(m.Results, func(r MutantResult, _ int) bool { return unchanged[r.Release] && r.Commit.Clean() })
+}
 
 // Problems implements [Suite].
 func (m Mutation) Problems() []string {
@@ -82,7 +93,7 @@ func (m Mutation) describe(page *report.Page) {
 		len(outcomes[Killed]), len(m.Results), len(outcomes[NotRun]), len(hooks))
 	page.Text(mutationMethod)
 
-	table := report.NewTable("hook", "release", "mutation", "test", "result", "date (UTC)")
+	table := report.NewTable("hook", "release", "mutation", "test", "result", "date (UTC)", "commit")
 	for _, r := range m.Results {
 		change := "omitted"
 		if r.From != "" {
@@ -92,7 +103,7 @@ func (m Mutation) describe(page *report.Page) {
 		if r.Outcome != Killed {
 			outcome = "**" + outcome + "**"
 		}
-		table.Row(r.Hook, r.Release, change, "`"+r.Test+"`", outcome, r.Date)
+		table.Row(r.Hook, r.Release, change, "`"+r.Test+"`", outcome, r.Date, r.Commit)
 	}
 	page.Table(table)
 }

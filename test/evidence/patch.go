@@ -39,6 +39,17 @@ func (p Patch) matches(locked bundle.LockedOutput) bool {
 	return p.Diff != "" && p.Diff == locked.Diff
 }
 
+// unchangedReleases returns the set of releases whose diff is the same in both lists.
+func unchangedReleases(stored, present []Patch) map[string]bool {
+	unchanged := map[string]bool{}
+	for _, old := range stored {
+		unchanged[old.Release] = slices.ContainsFunc(present, func(p Patch) bool {
+			return p.Release == old.Release && p.Diff == old.Diff
+		})
+	}
+	return unchanged
+}
+
 // Staleness says why a result does not describe what the repository has now. It is empty if the result does.
 type Staleness string
 
@@ -71,6 +82,8 @@ func (s Staleness) Notice() string {
 type Current struct {
 	// Outputs has only the entries of outputs.lock that are for the present patch.
 	Outputs bundle.Outputs
+	// CodeDigest identifies the present Go code. Only [Current.WhyRepeat] uses it, and [ReadCurrent] leaves it empty.
+	CodeDigest string
 }
 
 // ReadCurrent reads outputs.lock, patches/ and anchors/ from the root of data.

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"observer-patch/test/evidence/worktree"
 	"observer-patch/test/framework/report"
 )
 
@@ -18,6 +19,8 @@ type Suite interface {
 	Title() string
 	// Measured returns the patch, for each release that was measured.
 	Measured() []Patch
+	// Origins returns the origin of each stored result.
+	Origins() []Origin
 	// Problems describes what failed or did not run, in Markdown.
 	Problems() []string
 	// describe appends the method and the figures.
@@ -80,5 +83,14 @@ func SuitePage(s Suite, staleness Staleness) string {
 	return page.String()
 }
 
-// Today returns the date as results record it.
-func Today() string { return time.Now().UTC().Format(time.DateOnly) }
+// Origin says when a result was recorded, and from which commit. Older results have no commit.
+type Origin struct {
+	// Date is in UTC, e.g. "2026-12-30".
+	Date   string          `json:"date,omitempty"`
+	Commit worktree.Commit `json:"commit,omitempty"`
+}
+
+// NewOrigin returns the origin of a result that is recorded today.
+func NewOrigin(commit worktree.Commit) Origin {
+	return Origin{Date: time.Now().UTC().Format(time.DateOnly), Commit: commit}
+}

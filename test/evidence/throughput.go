@@ -11,9 +11,9 @@ import (
 
 // Throughput compares the producer throughput of patched and stock brokers.
 type Throughput struct {
-	Patch Patch  `json:"patch"`
-	Date  string `json:"date"`
-	CPUs  int    `json:"cpus"`
+	Patch Patch `json:"patch"`
+	Origin
+	CPUs int `json:"cpus"`
 	// Restarts is how often the cluster was started. Each start yields one pair of measurements per result.
 	Restarts int                `json:"restarts"`
 	Results  []ThroughputResult `json:"results"`
@@ -52,6 +52,9 @@ func (Throughput) Title() string { return "Producer throughput" }
 // Measured implements [Suite].
 func (t Throughput) Measured() []Patch { return []Patch{t.Patch} }
 
+// Origins implements [Suite].
+func (t Throughput) Origins() []Origin { return []Origin{t.Origin} }
+
 // Problems implements [Suite]. The comparison has no target to miss.
 func (t Throughput) Problems() []string {
 	if len(t.Results) == 0 {
@@ -63,8 +66,9 @@ func (t Throughput) Problems() []string {
 	return nil
 }
 
-const throughputMethod = `Measured on %s with Kafka %s and %d CPUs. Load alternates between three patched and three
-stock brokers of one cluster, over %d restarts. acks=all, 1,000-byte records, three partitions, replication factor 3.
+const throughputMethod = `Measured on %s (commit %s) with Kafka %s and %d CPUs.
+Load alternates between three patched and three stock brokers of one cluster, over %d restarts. acks=all, 1,000-byte
+records, three partitions, replication factor 3.
 
 Throughput captures every effect of the patch, but varies by a few percent between restarts. The profile gives the
 share of Java execution samples in added lines and their callees, and in changed lines. Few samples fall there, and
@@ -72,7 +76,7 @@ garbage collection and native code are not sampled, so it does not establish the
 confidence. The observer hosts no replica of the measured topics.`
 
 func (t Throughput) describe(page *report.Page) {
-	page.Textf(throughputMethod, t.Date, t.Patch.Release, t.CPUs, t.Restarts)
+	page.Textf(throughputMethod, t.Date, t.Commit, t.Patch.Release, t.CPUs, t.Restarts)
 	table := report.NewTable("cluster", "throughput, relative to stock", "samples in the patch")
 	for _, r := range t.Results {
 		table.Row(r.Name, r.Ratio, r.Profile)

@@ -4,6 +4,7 @@
 package patch_test
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -21,6 +22,8 @@ import (
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/upstream/source"
 	"observer-patch/test/evidence"
+	"observer-patch/test/evidence/worktree"
+	"observer-patch/test/framework/golden"
 	"observer-patch/test/framework/maventest"
 )
 
@@ -98,6 +101,22 @@ func planOf(t testing.TB, version string) (*patch.Plan, fs.FS) {
 
 // evidenceDir is where the long suites store their results when they run with -update.
 const evidenceDir = "../../evidence"
+
+// beginRecording reads the stored result of a suite into stored, and returns the commit for new results. It stops the
+// test if the checkout has uncommitted changes. Without -update it does nothing, so that the whole suite runs.
+func beginRecording(t *testing.T, stored evidence.Suite) worktree.Commit {
+	t.Helper()
+	if !golden.Updating() {
+		return ""
+	}
+	commit, err := worktree.ReadCommit("../..")
+	require.NoError(t, err)
+	require.NoError(t, commit.RequireClean())
+	if err := evidence.LoadSuite(evidenceDir, stored); !errors.Is(err, fs.ErrNotExist) {
+		require.NoError(t, err)
+	}
+	return commit
+}
 
 // testedPatch identifies the patch of a plan in a stored result.
 func testedPatch(t *testing.T, version string, plan *patch.Plan) evidence.Patch {

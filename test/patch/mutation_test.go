@@ -2,15 +2,7 @@ package patch_test
 
 import (
 	"bytes"
-	"cmp"
-	"crypto/sha256"
-	"errors"
-	"flag"
-	"fmt"
-	"io/fs"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -21,14 +13,13 @@ import (
 	"observer-patch/internal/patch"
 	"observer-patch/internal/pipeline/compile"
 	"observer-patch/test/evidence"
+	"observer-patch/test/evidence/worktree"
 	"observer-patch/test/framework/golden"
 	"observer-patch/test/framework/tier"
 )
 
-var mutationDir = flag.String("mutations", "", "directory of results to resume from; empty: run every mutant")
-
-// TestHookMutants runs the mutants that have not yet been killed with the current patch and tests. With -update, the
-// result is stored in evidence/.
+// TestHookMutants runs every mutant. With -update, it stores the results in evidence/, and skips the mutants that are
+// already recorded there as killed with the present patch.
 func TestHookMutants(t *testing.T) {
 	tier.Shard(t, "mutants")
 	t.Parallel()
@@ -139,34 +130,18 @@ func (r *mutantRunner) run(t *testing.T, m mutant) evidence.MutantOutcome {
 // mutationResults has the outcome of each mutant.
 type mutationResults struct {
 	evidence.Mutation
-	// dir keeps a copy, from which an interrupted run resumes.
-	dir string
+	commit worktree.Commit
 }
 
-// openMutationResults selects a subdirectory by a digest of the patch and the tests, so that no stale result counts.
+// openMutationResults returns the stored results that are still valid. All other mutants are marked as not run.
 func openMutationResults(t *testing.T) *mutationResults {
-	digest := sha256.New()
-	for _, root := range []string{"../../anchors", "../../patches", "testdata/java"} {
-		require.NoError(t, filepath.WalkDir(root, func(name string, entry fs.DirEntry, err error) error {
-			if err != nil || entry.IsDir() {
-				return err
-			}
-			text, err := os.ReadFile(name)
-			fmt.Fprintf(digest, "%q %q\n", name, text)
-			return err
-		}))
-	}
-	r := &mutationResults{dir: filepath.Join(cmp.Or(*mutationDir, t.TempDir()), fmt.Sprintf("%.8x", digest.Sum(nil)))}
-
-	var earlier evidence.Mutation
-	if err := evidence.LoadSuite(r.dir, &earlier); !errors.Is(err, fs.ErrNotExist) {
-		require.NoError(t, err)
-	}
-	r.Results = everyMutant(earlier.Results)
+	var stored evidence.Mutation
+	r := &mutationResults{commit: beginRecording(t, &stored)}
 	for _, version := range slices.Sorted(maps.Keys(mutants)) {
 		plan, _ := planOf(t, version)
 		r.Patches = append(r.Patches, testedPatch(t, version, plan))
 	}
+	r.Results = everyMutant(stored.Reusable(r.Patches))
 	return r
 }
 
@@ -179,12 +154,11 @@ func (r *mutationResults) of(m evidence.Mutant) *evidence.MutantResult {
 func (r *mutationResults) killed(m evidence.Mutant) bool { return r.of(m).Outcome == evidence.Killed }
 
 func (r *mutationResults) record(t *testing.T, m evidence.Mutant, outcome evidence.MutantOutcome) {
-	*r.of(m) = evidence.MutantResult{Mutant: m, Outcome: outcome, Date: evidence.Today()}
+	*r.of(m) = evidence.MutantResult{Mutant: m, Outcome: outcome, Origin: evidence.NewOrigin(r.commit)}
 	r.store(t)
 }
 
 func (r *mutationResults) store(t *testing.T) {
-	require.NoError(t, evidence.StoreSuite(r.dir, r.Mutation))
 	if golden.Updating() {
 		require.NoError(t, evidence.StoreSuite(evidenceDir, r.Mutation))
 	}

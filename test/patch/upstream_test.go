@@ -19,6 +19,7 @@ import (
 	"observer-patch/internal/upstream/maven"
 	"observer-patch/internal/upstream/release"
 	"observer-patch/test/evidence"
+	"observer-patch/test/evidence/inventory"
 	"observer-patch/test/framework/golden"
 	"observer-patch/test/framework/maventest"
 	"observer-patch/test/framework/tier"
@@ -26,31 +27,45 @@ import (
 
 var everyRelease = flag.Bool("every-release", false, "run upstream's tests of all releases with pinned test jars")
 
-// Without observers, the patch breaks none of upstream's tests. With -update, the result is stored in evidence/.
+// Without observers, the patch breaks none of upstream's tests. With -update, this runs the releases that the release
+// gate requires, stores the result of each module in evidence/, and skips the modules that have already passed.
 func TestUpstreamSuite(t *testing.T) {
 	tier.Shard(t, "upstream")
 	t.Parallel()
-	record := evidence.UpstreamTests{Date: evidence.Today()}
-	modules := []string{"metadata", "core"}
+	var record evidence.UpstreamTests
+	commit := beginRecording(t, &record)
+	record = record.Reusable(lo.Map(record.Patches, func(p evidence.Patch, _ int) evidence.Patch {
+		plan, _ := planOf(t, p.Release)
+		return testedPatch(t, p.Release, plan)
+	}))
+
 	versions := []string{brokerRelease}
-	if *everyRelease {
+	switch {
+	case *everyRelease:
 		versions = withTestJars
+	case golden.Updating():
+		versions = inventory.UpstreamReleases
 	}
 	for _, version := range versions {
+		pending := lo.Reject(inventory.UpstreamModules, func(m string, _ int) bool { return record.Passed(version, m) })
+		if len(pending) == 0 {
+			t.Logf("%s is already recorded", version)
+			continue
+		}
 		t.Run(version, func(t *testing.T) {
 			stock, in, plan := compileInputs(t, version)
 			patched := withPatchedJars(t, *stock, in)
-			record.Patches = append(record.Patches, testedPatch(t, version, plan))
-			for _, module := range modules {
+			for _, module := range pending {
 				t.Run(module, func(t *testing.T) {
-					record.Modules = append(record.Modules, runModule(t, *stock, patched, plan, module))
+					result := runModule(t, *stock, patched, plan, module)
+					result.Origin = evidence.NewOrigin(commit)
+					record.Put(testedPatch(t, version, plan), result)
+					if golden.Updating() {
+						require.NoError(t, evidence.StoreSuite(evidenceDir, record))
+					}
 				})
 			}
 		})
-	}
-	record.Complete = !t.Failed() && len(record.Modules) == len(withTestJars)*len(modules)
-	if golden.Updating() {
-		require.NoError(t, evidence.StoreSuite(evidenceDir, record))
 	}
 }
 

@@ -67,7 +67,7 @@ type Conditions struct {
 	// Method is the experiment's description of its setup at the time of the run, in Markdown.
 	Method  string `json:"method"`
 	Release string `json:"release"`
-	Date    string `json:"date"`
+	evidence.Origin
 	Machine string `json:"machine"`
 	Java    string `json:"java"`
 	// Jars maps the names of the patched jars to their SHA-256.

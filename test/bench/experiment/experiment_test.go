@@ -29,7 +29,7 @@ func eachStored(t *testing.T, test func(*testing.T, Experiment, Data)) {
 	for _, e := range All {
 		d, err := e.Load(stored)
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // only a release needs every experiment to have run
+			continue // an experiment is optional
 		}
 		t.Run(e.Name, func(t *testing.T) {
 			require.NoError(t, err)

@@ -162,8 +162,8 @@ func (r Result) Page() string {
 	d := r.Data
 	page.Heading(2, "Conditions")
 	page.Text(d.Method)
-	page.Textf("Kafka %s (KRaft) on %s, %s. All nodes and clients share one machine (%s), and run with small "+
-		"heaps and, unless stated above, the C1 compiler only.", d.Release, d.Java, d.Date, d.Machine)
+	page.Textf("Kafka %s (KRaft) on %s, %s, commit %s. All nodes and clients share one machine (%s), and run with "+
+		"small heaps and, unless stated above, the C1 compiler only.", d.Release, d.Java, d.Date, d.Commit, d.Machine)
 	page.List(d.patch().Describe()...)
 	page.Textf("Generated from %s. Reproduce with `make experiment NAME=%s VERSION=%s`.",
 		report.Link("the data", DataFile), r.Name, d.Release)

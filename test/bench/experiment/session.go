@@ -18,6 +18,7 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream"
 	"observer-patch/internal/upstream/release"
+	"observer-patch/test/bench/idle"
 	"observer-patch/test/framework"
 	"observer-patch/test/robustness/lab"
 )
@@ -34,7 +35,8 @@ type Environment struct {
 	Log           *slog.Logger
 }
 
-// NewEnvironment resolves the jars and the JDK of a target. It fails if the directory dist has no bundle for it.
+// NewEnvironment resolves the jars and the JDK of a target, and waits until the machine is idle. It fails if the
+// directory dist has no bundle for the target. The caller sets the Origin.
 func NewEnvironment(
 	ctx context.Context, client *upstream.Client, t release.Target, dist string, log *slog.Logger,
 ) (Environment, error) {
@@ -51,10 +53,12 @@ func NewEnvironment(
 	if err != nil {
 		return Environment{}, err
 	}
+	if err := idle.Wait(ctx, log); err != nil {
+		return Environment{}, err
+	}
 	env := Environment{
 		Conditions: Conditions{
 			Release: t.Release.String(),
-			Date:    time.Now().UTC().Format(time.DateOnly),
 			Machine: lab.DescribeHost(),
 			Java:    "JDK " + kafka.JDK.Version,
 			Jars:    digests,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"log/slog"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -16,8 +17,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"observer-patch/internal/localkafka"
+	"observer-patch/test/bench/idle"
 	"observer-patch/test/bench/paired"
 	"observer-patch/test/evidence"
+	"observer-patch/test/evidence/worktree"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/golden"
 	"observer-patch/test/framework/tier"
@@ -41,9 +44,15 @@ var groups = [][]int32{{1, 2, 3}, {4, 5, 6}}
 // varies between launches. With -update, the result is stored in evidence/.
 func TestProducerThroughput(t *testing.T) {
 	tier.Benchmark(t, *series > 0)
+	commit, err := worktree.ReadCommit(framework.RepositoryPath(t, "."))
+	if golden.Updating() {
+		require.NoError(t, err)
+		require.NoError(t, commit.RequireClean())
+	}
 	kafka := framework.Patched(t, framework.Release).Distribution
 	digests, err := lab.Digests(kafka)
 	require.NoError(t, err)
+	require.NoError(t, idle.Wait(t.Context(), slog.New(slog.NewTextHandler(t.Output(), nil))))
 	without := result{name: "no observers"}
 	with := result{name: "the cluster has an observer"}
 	for n := range *series {
@@ -64,7 +73,7 @@ func TestProducerThroughput(t *testing.T) {
 		}
 		record := evidence.Throughput{
 			Patch:    evidence.Patch{Release: framework.Release, Jars: digests},
-			Date:     evidence.Today(),
+			Origin:   evidence.NewOrigin(commit),
 			CPUs:     runtime.NumCPU(),
 			Restarts: n + 1,
 			Results:  []evidence.ThroughputResult{without.summary(t), with.summary(t)},

@@ -8,7 +8,10 @@ import (
 	"observer-patch/test/cmd/observer-lab/labcmd"
 )
 
-// stamp is the version or commit, set with -ldflags.
-var stamp string
+// 'make build-lab' sets these with -ldflags; see ci/labstamp.
+var stamp, codeDigest string
 
-func main() { os.Exit(cli.Main(labcmd.Run, stamp)) }
+func main() {
+	labcmd.CodeDigest = codeDigest
+	os.Exit(cli.Main(labcmd.Run, stamp))
+}

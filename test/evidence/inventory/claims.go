@@ -112,8 +112,7 @@ func claimsTable(runs Runs) (*report.Table, error) {
 		if figure == "" {
 			return nil, fmt.Errorf("%s has nothing that begins with %q, the figure for: %s", worst.Path, c.figure, c.text)
 		}
-		day := fmt.Sprintf("%.10s", worst.Plan.Date)
-		table.Row(c.text, figure+worst.Staleness.Label(), worst.title(), own.tally(), day)
+		table.Row(c.text, figure+worst.Staleness.Label(), worst.title(), own.tally(), worst.origin().Date)
 	}
 	return table, nil
 }

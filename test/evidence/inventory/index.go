@@ -3,6 +3,8 @@ package inventory
 import (
 	"cmp"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/samber/lo"
 
@@ -16,8 +18,11 @@ const introduction = `Results of experiments and fault injection on real cluster
 run records a history of writes, metadata samples and faults, and its verdict is computed from that history alone. The
 fault runs use newly started JVMs that share the CPUs, so their latencies are higher than those of the experiments.
 
-Each result names the patch that it measured. It is **stale** if the patch, or the settings under test, have changed
-since. Stale results stay here, labeled as such; a release has none.`
+Each result records the patch that it measured. It is labeled **stale** if the patch or the settings under test have
+changed since. The label does not reflect changes to the Go code, so also look at the date and the commit.
+
+A release requires [only some of these results](../CONTRIBUTING.md#releasing) to be up to date. The experiments, the
+throughput and the other columns of the fault matrix may be older than the release.`
 
 const soakIntroduction = `Random faults against automatic promotion (` + scenario.Soak + `). The totals include runs
 that did not pass. Brokers and KRaft controllers are killed, frozen and stopped, and a broker is cut off; ZooKeeper is
@@ -37,17 +42,18 @@ const legend = `A rule **holds**, is **violated**, or is **not exercised** if th
 about. A run **fails** if a rule is violated. It is **inconclusive** if a precondition was not met or a rule specific to
 its scenario was not exercised. Every rule is tested with a corrupted history that it must reject.`
 
-const commands = `make lab EVIDENCE=bin/evidence    # the fault matrix
-make soak EVIDENCE=bin/evidence   # random faults
-observer-lab run S17 --version 4.1.0
+const commands = `make evidence                           # everything that a release requires
+make scenarios                          # S1 to S8, into bin/scenarios
+make lab TARGETS=3.9.2-zk               # any column of the fault matrix
+make soak MINUTES=60                    # a longer soak
 observer-lab events evidence/4.1.0-kraft/S17.events.zst
-observer-lab recheck evidence           # recompute every verdict and page, as make test does
-observer-lab recheck --fresh evidence   # also list what a release must repeat`
+observer-lab recheck evidence           # recompute every verdict and page
+observer-lab recheck --fresh evidence   # also list what a release still needs`
 
-const resuming = "Both `make` targets skip the runs that the directory already holds for the current jars, so they " +
-	"resume after an interruption. Without `EVIDENCE`, they repeat what is stale or missing here. Afterwards, " +
-	"`make update` regenerates these pages and the figures in the documentation. To drop a stale run instead, " +
-	"delete its events and run `observer-lab recheck --rewrite evidence`."
+const resuming = "`make evidence`, `make lab` and `make soak` write to this directory, and skip the runs that are " +
+	"already recorded for the present patch and Go code. To repeat those runs elsewhere, add `EVIDENCE=bin/evidence` " +
+	"to `make lab` or `make soak`. Afterwards, `make update` regenerates these pages and the figures in the " +
+	"documentation. To remove a stale run, delete its events and run `observer-lab recheck --rewrite evidence`."
 
 // renderIndex renders the index page. Every figure on it is computed from the stored results.
 func (inv *Inventory) renderIndex() (string, error) {
@@ -98,27 +104,36 @@ func experimentLink(r experiment.Result) string {
 	return report.Link(r.Title, experimentFile(r, experiment.PageFile)) + r.Staleness.Label()
 }
 
-// overview lists every result, and whether it is stale.
+// overview lists every result with its state, dates and commits.
 func (inv *Inventory) overview() *report.Table {
-	state := func(s evidence.Staleness) string {
-		if s == evidence.Fresh {
-			return "current"
+	table := report.NewTable("result", "patch and settings", "date (UTC)", "commit")
+	addRow := func(title string, staleness evidence.Staleness, origins ...evidence.Origin) {
+		state := "current"
+		if staleness != evidence.Fresh {
+			state = "**stale**: " + string(staleness)
 		}
-		return "**stale**: " + string(s)
+		dates := lo.Map(origins, func(o evidence.Origin, _ int) string { return o.Date })
+		commits := lo.Map(origins, func(o evidence.Origin, _ int) string { return o.Commit.String() })
+		table.Row(title, state, joinDistinct(dates), joinDistinct(commits))
 	}
-	table := report.NewTable("result", "state")
+
 	for _, r := range inv.Experiments {
-		table.Row(report.Link(r.Title, experimentFile(r, experiment.PageFile)), state(r.Staleness))
+		addRow(report.Link(r.Title, experimentFile(r, experiment.PageFile)), r.Staleness, r.Data.Origin)
 	}
 	for _, s := range inv.Suites {
-		table.Row(report.Link(s.Title(), s.page()), state(s.Staleness))
+		addRow(report.Link(s.Title(), s.page()), s.Staleness, s.Origins()...)
 	}
 	for _, target := range inv.Runs.targets() {
 		runs := inv.Runs.OfTarget(target)
 		link := report.Link("Fault injection on "+target, runs[0].Plan.Release+".md")
-		table.Row(link+", runs passed: "+runs.tally(), state(runs.Staleness()))
+		origins := lo.Map(runs, func(r Run, _ int) evidence.Origin { return r.origin() })
+		addRow(link+", runs passed: "+runs.tally(), runs.Staleness(), origins...)
 	}
 	return table
+}
+
+func joinDistinct(values []string) string {
+	return strings.Join(slices.Sorted(slices.Values(lo.Uniq(values))), ", ")
 }
 
 // problems lists every claim of an experiment that does not hold, and everything else that did not pass.

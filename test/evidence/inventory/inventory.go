@@ -72,16 +72,10 @@ func (inv *Inventory) loadRuns() error {
 		case r.Path != want: // a copy would count twice
 			return fmt.Errorf("%s belongs in %s; move or delete it", r.Path, want)
 		}
-		s, err := scenario.Find(r.Plan.Scenario)
-		if err != nil {
+		if _, err := scenario.Find(r.Plan.Scenario); err != nil {
 			return fmt.Errorf("%s: %w", r.Path, err)
 		}
-		staleness := inv.Current.Staleness(r.Patch())
-		settings := s.NewPlan(r.Plan.Release, r.Plan.Mode).Settings
-		if staleness == evidence.Fresh && !maps.Equal(settings, r.Plan.Settings) {
-			staleness = evidence.SettingsChanged
-		}
-		inv.Runs = append(inv.Runs, Run{Run: r, Staleness: staleness})
+		inv.Runs = append(inv.Runs, Run{Run: r, Staleness: inv.Current.RunStaleness(r)})
 	}
 	return nil
 }

@@ -44,7 +44,7 @@ func storeRun(t *testing.T, root string, p scenario.Plan) evidence.Run {
 // locking returns a lock for which exactly the given patches are current.
 func locking(patches ...evidence.Patch) evidence.Current {
 	locked := lo.Map(patches, func(p evidence.Patch, _ int) bundle.LockedOutput {
-		return bundle.LockedOutput{JDK: releaseJDK, Diff: p.Diff, Jars: p.Jars}
+		return bundle.LockedOutput{JDK: ReleaseJDK, Diff: p.Diff, Jars: p.Jars}
 	})
 	return evidence.Current{Outputs: bundle.Outputs{Targets: map[string][]bundle.LockedOutput{"4.1.0-kraft": locked}}}
 }
@@ -84,6 +84,25 @@ func TestStalenessOfARun(t *testing.T) {
 			assert.Equal(t, tc.want, inv.Runs[0].Staleness)
 		})
 	}
+}
+
+// Otherwise every edit of Go code would make the pages out of date.
+func TestPagesDoNotDependOnTheCodeDigest(t *testing.T) {
+	root := t.TempDir()
+	p := newPlan(t, "S17")
+	p.Commit = cleanCommit
+	p.CodeDigest = "recorded"
+	storeRun(t, root, p)
+	pagesWith := func(digest string) map[string]string {
+		current := locking(evidence.Patch{Jars: someJars})
+		current.CodeDigest = digest
+		inv, err := Load(root, current)
+		require.NoError(t, err)
+		pages, err := inv.Pages()
+		require.NoError(t, err)
+		return pages
+	}
+	assert.Equal(t, pagesWith("recorded"), pagesWith("edited"))
 }
 
 func TestTamperingIsDetected(t *testing.T) {

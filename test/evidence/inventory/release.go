@@ -1,158 +1,120 @@
 package inventory
 
 import (
-	_ "embed" // for targets.txt
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/samber/lo"
 
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/upstream/release"
-	"observer-patch/test/bench/experiment"
 	"observer-patch/test/evidence"
 	"observer-patch/test/robustness/scenario"
 )
 
-// releaseJDK is the major version of the JDK for which a release pins the jars of every target.
-const releaseJDK = 17
+const fixTheCause = "fix the cause; see Releasing in CONTRIBUTING.md"
 
-// minSoakMinutes is the least time of random faults, on one target, that a release needs.
-const minSoakMinutes = 60
-
-// matrixTargets lists the columns of the fault matrix, one per line. ci/lab reads the same file.
-//
-//go:embed targets.txt
-var matrixTargets string
-
-const (
-	notMeasured = "not measured"
-	fixTheCause = "fix the cause, then make evidence"
-)
-
-// Task is something to repeat before a release.
+// Task is something to do before a release.
 type Task struct {
 	What    string `json:"what"`
 	Why     string `json:"why"`
 	Command string `json:"command"`
 }
 
-// ReleaseTasks lists what is stale or missing, in the order in which to repeat it. targets are those that outputs.lock
-// must have. It also lists the runs of the present patch that have not passed, and the experiments that have broken an
-// invariant. An experiment's missed target is not listed: it depends on the machine, so it is published, not repeated.
+// ReleaseTasks lists the required evidence that is missing or outdated, in the order in which to record it. targets are
+// those that outputs.lock must contain.
+//
+// Optional results may be old or missing, but a known defect blocks a release wherever it was found. So the list also
+// includes every failed run of the present patch and code, and every experiment in which the present patch violated an
+// invariant. A missed performance target is not a defect, because it depends on the machine.
 func (inv *Inventory) ReleaseTasks(targets []release.Target) []Task {
 	// The lock comes first, because a result is stale until its target is locked.
-	return slices.Concat(inv.lockTasks(targets), inv.runTasks(), inv.soakTasks(), inv.failureTasks(),
-		inv.experimentTasks(), inv.suiteTasks())
+	return slices.Concat(inv.lockTasks(targets), inv.failureTasks(), inv.runTasks(), inv.suiteTasks())
+}
+
+// Unlocked returns the targets that are not locked for the present patch and the [ReleaseJDK].
+func Unlocked(current evidence.Current, targets []release.Target) []release.Target {
+	return lo.Reject(targets, func(t release.Target, _ int) bool { return current.Locks(t.String(), ReleaseJDK) })
 }
 
 func (inv *Inventory) lockTasks(targets []release.Target) []Task {
-	unlocked := lo.CountBy(targets, func(t release.Target) bool { return !inv.Current.Locks(t.String(), releaseJDK) })
+	unlocked := len(Unlocked(inv.Current, targets))
 	if unlocked == 0 {
 		return nil
 	}
 	return []Task{{
 		What:    bundle.OutputsFile,
-		Why:     fmt.Sprintf("%d of %d targets are not locked for this patch on JDK %d", unlocked, len(targets), releaseJDK),
-		Command: "make relock",
+		Why:     fmt.Sprintf("%d of %d targets are not locked for this patch on JDK %d", unlocked, len(targets), ReleaseJDK),
+		Command: "make " + lockTarget,
 	}}
-}
-
-func (inv *Inventory) runTasks() []Task {
-	var tasks []Task
-	for _, target := range lo.Union(strings.Fields(matrixTargets), inv.Runs.targets()) {
-		runs := inv.Runs.OfTarget(target)
-		if len(runs) == 0 {
-			tasks = append(tasks, Task{What: "the fault matrix on " + target, Why: notMeasured, Command: "make lab"})
-			continue
-		}
-		// The matrix includes the first seed of the soak.
-		laterSeeds, matrix := lo.FilterReject(runs, func(r Run, _ int) bool {
-			return r.Plan.Scenario == scenario.Soak && r.Plan.Seed > 1
-		})
-		tasks = append(tasks, staleRuns(matrix, "the fault matrix on "+target, "make lab")...)
-		tasks = append(tasks, staleRuns(laterSeeds, "the soak on "+target, "make soak VERSION="+runs[0].Plan.Release)...)
-
-		missing := lo.FilterMap(scenario.All(), func(s scenario.Scenario, _ int) (string, bool) {
-			return s.ID, runs.lacks(s)
-		})
-		if len(missing) > 0 {
-			what := strings.Join(missing, ", ") + " on " + target
-			tasks = append(tasks, Task{What: what, Why: notMeasured, Command: "make lab"})
-		}
-	}
-	return tasks
-}
-
-func (inv *Inventory) soakTasks() []Task {
-	minutes := 0
-	for _, target := range inv.Runs.targets() {
-		minutes = max(minutes, inv.Runs.OfTarget(target).OfScenario(scenario.Soak).Minutes())
-	}
-	if minutes >= minSoakMinutes {
-		return nil
-	}
-	why := fmt.Sprintf("%d minutes are stored, and a release needs %d", minutes, minSoakMinutes)
-	return []Task{{What: "the soak", Why: why, Command: "make soak"}}
 }
 
 func (inv *Inventory) failureTasks() []Task {
 	var tasks []Task
 	for _, r := range inv.Runs {
-		if r.stale() || r.passed() {
-			continue
+		if r.Outcome.Verdict == scenario.Fail && inv.Current.WhyRepeat(r.Run, r.Plan) == "" {
+			what := evidence.Name(r.Plan) + " on " + r.target()
+			tasks = append(tasks, Task{What: what, Why: r.Outcome.Reason(), Command: fixTheCause})
 		}
-		what := evidence.Name(r.Plan) + " on " + r.target()
-		tasks = append(tasks, Task{What: what, Why: r.Outcome.Reason(), Command: fixTheCause})
+	}
+	for _, r := range inv.Experiments {
+		if err := r.Report.Err(); err != nil && r.Staleness == evidence.Fresh {
+			tasks = append(tasks, Task{What: r.Title, Why: err.Error(), Command: fixTheCause})
+		}
 	}
 	return tasks
 }
 
-func staleRuns(runs Runs, what, command string) []Task {
-	stale := lo.CountBy(runs, Run.stale)
-	if stale == 0 {
-		return nil
+// runTasks returns one task for each part and reason.
+func (inv *Inventory) runTasks() []Task {
+	stored := lo.KeyBy(inv.Runs, func(r Run) string { return evidence.EventsPath("", r.Plan) })
+	whyRepeat := func(want scenario.Plan) evidence.Reason {
+		return inv.Current.WhyRepeat(stored[evidence.EventsPath("", want)].Run, want)
 	}
-	why := fmt.Sprintf("%d of %d runs: %s", stale, len(runs), runs.Staleness())
-	return []Task{{What: what, Why: why, Command: command}}
-}
 
-func (inv *Inventory) experimentTasks() []Task {
 	var tasks []Task
-	for _, e := range experiment.All {
-		task := Task{What: e.Title, Command: "make experiment NAME=" + e.Name}
-		switch result, found := inv.Experiment(e.Name); {
-		case !found:
-			task.Why = notMeasured
-		case result.Staleness != evidence.Fresh:
-			task.Why = string(result.Staleness)
-		case result.Report.Err() != nil:
-			task.Why = result.Report.Err().Error()
-			task.Command = fixTheCause
-		default:
-			continue
+	for _, part := range Parts() {
+		for _, plans := range lo.PartitionBy(part.Plans, whyRepeat) {
+			if reason := whyRepeat(plans[0]); reason != "" {
+				what := fmt.Sprintf("%s: %d of %d runs", part.Name, len(plans), len(part.Plans))
+				tasks = append(tasks, Task{What: what, Why: string(reason), Command: "make " + part.makeTarget()})
+			}
 		}
-		tasks = append(tasks, task)
 	}
 	return tasks
 }
 
 func (inv *Inventory) suiteTasks() []Task {
 	var tasks []Task
-	for _, kind := range newSuites() {
-		task := Task{What: kind.Title(), Command: "make " + kind.Name()}
-		switch stored, found := lo.Find(inv.Suites, func(s Suite) bool { return s.Name() == kind.Name() }); {
-		case !found:
-			task.Why = notMeasured
-		case stored.Staleness != evidence.Fresh:
-			task.Why = string(stored.Staleness)
-		case len(stored.Problems()) > 0: // unlike a missed target, this does not depend on the machine
-			task.Why = stored.Problems()[0]
-		default:
-			continue
+	for _, kind := range requiredSuites {
+		if why := inv.whyRepeatSuite(kind.Name()); why != "" {
+			tasks = append(tasks, Task{What: kind.Title(), Why: why, Command: "make " + kind.Name()})
 		}
-		tasks = append(tasks, task)
 	}
 	return tasks
+}
+
+func (inv *Inventory) whyRepeatSuite(name string) string {
+	stored, found := lo.Find(inv.Suites, func(s Suite) bool { return s.Name() == name })
+	switch {
+	case !found:
+		return string(evidence.NotRecorded)
+	case stored.Staleness != evidence.Fresh:
+		return string(stored.Staleness)
+	case len(stored.Problems()) > 0:
+		return stored.Problems()[0]
+	case !lo.EveryBy(stored.Origins(), func(o evidence.Origin) bool { return o.Commit.Clean() }):
+		return string(evidence.UncleanCommit)
+	}
+
+	if upstream, ok := stored.Suite.(*evidence.UpstreamTests); ok {
+		for _, version := range UpstreamReleases {
+			for _, module := range UpstreamModules {
+				if !upstream.Passed(version, module) {
+					return fmt.Sprintf("%s on %s: %s", module, version, evidence.NotRecorded)
+				}
+			}
+		}
+	}
+	return ""
 }

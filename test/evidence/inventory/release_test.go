@@ -1,12 +1,14 @@
 package inventory
 
 import (
-	"strings"
+	"slices"
 	"testing"
 
 	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/upstream/release"
 	"observer-patch/test/bench/experiment"
 	"observer-patch/test/evidence"
@@ -14,146 +16,188 @@ import (
 	"observer-patch/test/robustness/scenario"
 )
 
-// completeInventory returns made-up results that suffice for a release.
-func completeInventory() *Inventory {
-	inv := &Inventory{
-		Current: locking(evidence.Patch{Jars: someJars}),
-		Suites: []Suite{
-			{Suite: evidence.Mutation{Results: []evidence.MutantResult{{Outcome: evidence.Killed}}}},
-			{Suite: evidence.Throughput{Restarts: evidence.MinRestarts, Results: []evidence.ThroughputResult{{}}}},
-			{Suite: evidence.UpstreamTests{Complete: true, Modules: []evidence.UpstreamModule{{}}}},
-		},
-	}
-	for _, target := range strings.Fields(matrixTargets) {
-		version, mode, _ := strings.Cut(target, "-")
-		mode, profile, _ := strings.Cut(mode, "-")
-		for _, s := range scenario.All() {
-			run := evidence.Run{Plan: s.NewPlan(version, release.Mode(mode))}
-			run.Plan.Profile = release.Profile(profile)
-			run.Outcome.Verdict = scenario.Pass
-			if s.ID == scenario.Soak {
-				run.Outcome.Measurements = []scenario.Measurement{{Name: scenario.SoakDuration, MS: minSoakMinutes * 60_000}}
-			}
-			inv.Runs = append(inv.Runs, Run{Run: run})
+const cleanCommit = "0123456789ab"
+
+// releaseFixture contains exactly the results that a release requires.
+type releaseFixture struct {
+	Inventory
+	mutation evidence.Mutation
+	upstream evidence.UpstreamTests
+}
+
+func newReleaseFixture() *releaseFixture {
+	f := &releaseFixture{}
+	f.Current.CodeDigest = "present"
+	f.Current.Outputs.Targets = map[string][]bundle.LockedOutput{}
+	for _, part := range Parts() {
+		for _, p := range part.Plans {
+			f.addRun(p, scenario.Pass)
 		}
 	}
-	for _, e := range experiment.All {
-		inv.Experiments = append(inv.Experiments, experiment.Result{Experiment: e})
+
+	origin := evidence.Origin{Commit: cleanCommit}
+	f.mutation.Results = []evidence.MutantResult{{Outcome: evidence.Killed, Origin: origin}}
+	for _, version := range UpstreamReleases {
+		for _, module := range UpstreamModules {
+			f.upstream.Put(evidence.Patch{Release: version},
+				evidence.UpstreamModule{Release: version, Module: module, Origin: origin})
+		}
 	}
-	return inv
+	f.Suites = []Suite{{Suite: &f.mutation}, {Suite: &f.upstream}}
+	return f
+}
+
+// addRun adds a run of the present patch and code.
+func (f *releaseFixture) addRun(p scenario.Plan, verdict string) *Run {
+	p.Jars = someJars
+	p.Commit = cleanCommit
+	p.CodeDigest = f.Current.CodeDigest
+	f.Current.Outputs.Targets[evidence.Target(p)] = []bundle.LockedOutput{{JDK: ReleaseJDK, Jars: someJars}}
+	f.Runs = append(f.Runs, Run{Run: evidence.Run{Plan: p, Outcome: scenario.Outcome{Verdict: verdict}}})
+	return &f.Runs[len(f.Runs)-1]
 }
 
 func TestReleaseTasks(t *testing.T) {
+	optionalRun := column("4.3.1", release.KRaft, release.Full)[0]
+	violation := experiment.Report{Invariants: []experiment.Claim{{Holds: false}}}
 	for _, tc := range []struct {
 		name   string
-		change func(*Inventory)
+		change func(*releaseFixture)
 		want   []string
 	}{
-		{name: "everything is fresh", change: func(*Inventory) {}},
-		{
-			name:   "a missed target is published, not repeated",
-			change: func(inv *Inventory) { inv.Experiments[0].Report.Targets = []experiment.Claim{{Holds: false}} },
-		},
+		{name: "no optional result exists", change: func(*releaseFixture) {}},
+		{name: "nothing is recorded", change: func(f *releaseFixture) { f.Inventory = Inventory{} }, want: MakeTargets()},
 		{
 			name:   "a target is locked only for another JDK",
-			change: func(inv *Inventory) { inv.Current.Outputs.Targets["4.1.0-kraft"][0].JDK = 21 },
-			want:   []string{"make relock"},
+			change: func(f *releaseFixture) { f.Current.Outputs.Targets["4.1.0-kraft"][0].JDK = 21 },
+			want:   []string{"evidence-lock"},
 		},
 		{
-			name:   "a stale run",
-			change: func(inv *Inventory) { inv.Runs[0].Staleness = evidence.PatchChanged },
-			want:   []string{"make lab"},
+			name:   "the Go code has changed",
+			change: func(f *releaseFixture) { f.Current.CodeDigest = "later" },
+			want:   []string{"evidence-matrix", "evidence-minimal", "evidence-zookeeper", "evidence-soak"},
 		},
 		{
-			name:   "a scenario that has not run",
-			change: func(inv *Inventory) { inv.Runs = inv.Runs[1:] },
-			want:   []string{"make lab"},
+			name:   "a required run is missing",
+			change: func(f *releaseFixture) { f.Runs = f.Runs[1:] },
+			want:   []string{"evidence-matrix"},
 		},
 		{
-			name:   "a whole target is deleted",
-			change: func(inv *Inventory) { inv.Runs = inv.Runs[len(scenario.All()):] },
-			want:   []string{"make lab"},
+			name:   "a required run is from a dirty tree",
+			change: func(f *releaseFixture) { f.Runs[0].Plan.Commit += "-dirty" },
+			want:   []string{"evidence-matrix"},
 		},
 		{
-			name: "a short soak",
-			change: func(inv *Inventory) {
-				for _, soak := range inv.Runs.OfScenario(scenario.Soak) {
-					soak.Outcome.Measurements[0].MS /= 2
-				}
-			},
-			want: []string{"make soak"},
+			name:   "a required run is inconclusive",
+			change: func(f *releaseFixture) { f.Runs[0].Outcome.Verdict = scenario.Inconclusive },
+			want:   []string{"evidence-matrix"},
 		},
 		{
-			name:   "a run has failed",
-			change: func(inv *Inventory) { inv.Runs[0].Outcome.Verdict = scenario.Fail },
+			name:   "the soak is too short",
+			change: func(f *releaseFixture) { f.Runs[len(f.Runs)-1].Plan.Seconds = 60 },
+			want:   []string{"evidence-soak"},
+		},
+		{
+			name:   "a required run has failed",
+			change: func(f *releaseFixture) { f.Runs[0].Outcome.Verdict = scenario.Fail },
 			want:   []string{fixTheCause},
 		},
 		{
-			name:   "a run is inconclusive",
-			change: func(inv *Inventory) { inv.Runs[0].Outcome.Verdict = scenario.Inconclusive },
+			name:   "an optional run has failed",
+			change: func(f *releaseFixture) { f.addRun(optionalRun, scenario.Fail) },
 			want:   []string{fixTheCause},
 		},
 		{
-			name:   "an experiment has broken an invariant",
-			change: func(inv *Inventory) { inv.Experiments[0].Report.Invariants = []experiment.Claim{{Holds: false}} },
+			name:   "an optional run has failed with earlier code",
+			change: func(f *releaseFixture) { f.addRun(optionalRun, scenario.Fail).Plan.CodeDigest = "earlier" },
+		},
+		{
+			name:   "an experiment has violated an invariant",
+			change: func(f *releaseFixture) { f.Experiments = []experiment.Result{{Report: violation}} },
 			want:   []string{fixTheCause},
 		},
 		{
-			name: "a stale seed of the soak",
-			change: func(inv *Inventory) {
-				soak := inv.Runs.OfScenario(scenario.Soak)[0]
-				soak.Plan.Seed = 2
-				soak.Staleness = evidence.SettingsChanged
-				inv.Runs = append(inv.Runs, soak)
+			name: "an experiment has violated an invariant with an earlier patch",
+			change: func(f *releaseFixture) {
+				f.Experiments = []experiment.Result{{Report: violation, Staleness: evidence.PatchChanged}}
 			},
-			want: []string{"make soak VERSION=4.1.0"},
 		},
 		{
-			name: "a missing and a stale experiment",
-			change: func(inv *Inventory) {
-				inv.Experiments = inv.Experiments[1:]
-				inv.Experiments[0].Staleness = evidence.PatchChanged
+			name: "an experiment has missed a performance target",
+			change: func(f *releaseFixture) {
+				f.Experiments = []experiment.Result{{Report: experiment.Report{Targets: violation.Invariants}}}
 			},
-			want: []string{"make experiment NAME=" + experiment.All[0].Name, "make experiment NAME=" + experiment.All[1].Name},
 		},
 		{
-			name: "a missing and a stale suite",
-			change: func(inv *Inventory) {
-				inv.Suites = inv.Suites[1:]
-				inv.Suites[0].Staleness = evidence.PatchChanged
+			name: "the throughput is stale and incomplete",
+			change: func(f *releaseFixture) {
+				f.Suites = append(f.Suites, Suite{Suite: &evidence.Throughput{}, Staleness: evidence.PatchChanged})
 			},
-			want: []string{"make mutation", "make throughput"},
 		},
 		{
-			name: "suites without results",
-			change: func(inv *Inventory) {
-				inv.Suites[0].Suite = evidence.Mutation{}
-				inv.Suites[1].Suite = evidence.Throughput{}
-				inv.Suites[2].Suite = evidence.UpstreamTests{Complete: true}
-			},
-			want: []string{"make mutation", "make throughput", "make upstream-tests"},
+			name:   "the mutants are stale",
+			change: func(f *releaseFixture) { f.Suites[0].Staleness = evidence.PatchChanged },
+			want:   []string{"mutation"},
 		},
 		{
-			name: "an interrupted measurement of throughput",
-			change: func(inv *Inventory) {
-				inv.Suites[1].Suite = evidence.Throughput{Restarts: 2, Results: []evidence.ThroughputResult{{}}}
-			},
-			want: []string{"make throughput"},
+			name:   "a mutant has survived",
+			change: func(f *releaseFixture) { f.mutation.Results[0].Outcome = evidence.Survived },
+			want:   []string{"mutation"},
 		},
 		{
-			name: "a mutant that has not run, and a part of upstream's tests",
-			change: func(inv *Inventory) {
-				inv.Suites[0].Suite = evidence.Mutation{Results: []evidence.MutantResult{{Outcome: evidence.NotRun}}}
-				inv.Suites[2].Suite = evidence.UpstreamTests{Complete: false, Modules: []evidence.UpstreamModule{{}}}
+			name: "the suites are from a dirty tree and an unknown commit",
+			change: func(f *releaseFixture) {
+				f.mutation.Results[0].Commit += "-dirty"
+				f.upstream.Modules[0].Commit = ""
 			},
-			want: []string{"make mutation", "make upstream-tests"},
+			want: []string{"mutation", "upstream-tests"},
+		},
+		{
+			name:   "upstream's tests were interrupted",
+			change: func(f *releaseFixture) { f.upstream.Modules = f.upstream.Modules[:1] },
+			want:   []string{"upstream-tests"},
+		},
+		{
+			name:   "the patch breaks one of upstream's tests",
+			change: func(f *releaseFixture) { f.upstream.Modules[0].Broken = true },
+			want:   []string{"upstream-tests"},
 		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			inv := completeInventory()
-			tc.change(inv)
-			tasks := inv.ReleaseTasks([]release.Target{maventest.Target(t, "4.1.0")})
-			assert.ElementsMatch(t, tc.want, lo.Map(tasks, func(task Task, _ int) string { return task.Command }))
+			f := newReleaseFixture()
+			tc.change(f)
+
+			var want, got []string
+			for _, target := range tc.want {
+				if target != fixTheCause {
+					target = "make " + target
+				}
+				want = append(want, target)
+			}
+			for _, task := range f.ReleaseTasks([]release.Target{maventest.Target(t, "4.1.0")}) {
+				got = append(got, task.Command)
+			}
+			assert.Equal(t, want, got)
+		})
+	}
+}
+
+func TestPlans(t *testing.T) {
+	for _, tc := range []struct {
+		name    string
+		targets []string
+	}{
+		{name: "minimal", targets: []string{"4.1.0-kraft-minimal", "3.7.1-zk-minimal"}},
+		{name: "zookeeper", targets: []string{"3.9.2-zk"}},
+		{name: "3.9.2-kraft-minimal", targets: []string{"3.9.2-kraft-minimal"}},
+	} {
+		t.Run(tc.name+" runs S1 to S8", func(t *testing.T) {
+			plans, err := Plans(tc.name)
+			require.NoError(t, err)
+			targets := lo.Map(plans, func(p scenario.Plan, _ int) string { return evidence.Target(p) })
+			ids := lo.Map(plans, func(p scenario.Plan, _ int) string { return p.Scenario })
+			assert.Equal(t, tc.targets, slices.Compact(targets))
+			assert.Equal(t, slices.Repeat(scenario.Original, len(tc.targets)), ids)
 		})
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/test/evidence"
+	"observer-patch/test/evidence/worktree"
 	"observer-patch/test/framework/report"
 	"observer-patch/test/robustness/check"
 	"observer-patch/test/robustness/scenario"
@@ -27,6 +28,11 @@ func (r Run) target() string { return evidence.Target(r.Plan) }
 func (r Run) passed() bool { return r.Outcome.Verdict == scenario.Pass }
 
 func (r Run) stale() bool { return r.Staleness != evidence.Fresh }
+
+func (r Run) origin() evidence.Origin {
+	day, _, _ := strings.Cut(r.Plan.Date, " ")
+	return evidence.Origin{Date: day, Commit: worktree.Commit(r.Plan.Commit)}
+}
 
 // verdict returns the verdict with its label.
 func (r Run) verdict() string { return r.Outcome.Verdict + r.Staleness.Label() }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"maps"
 	"math/rand/v2"
 	"os"
 	"runtime"
@@ -22,15 +21,18 @@ import (
 
 // Runner runs scenarios against the bundles in a directory.
 type Runner struct {
-	Upstream  *upstream.Client
-	Log       *slog.Logger
+	Upstream *upstream.Client
+	Log      *slog.Logger
+	// Current describes the patch and the Go code of this binary.
+	Current evidence.Current
+
 	Version   string // version of this tool, recorded in the evidence
 	Dist      string // directory that contains the bundles
 	Out       string // directory that receives the evidence
 	JDKHome   string // JDK that runs the nodes; empty to detect one
 	NextScala string // Scala version of the release that upgrade scenarios move to; empty for its default
 	Keep      bool   // keep a cluster's files even if its run passed
-	Resume    bool   // report the stored verdict of a run with the same jars and settings, instead of repeating it
+	Resume    bool   // report the stored verdict of a run that does not need to be repeated
 	Seed      uint64 // first seed of random faults; 0 picks one
 	Seeds     int    // number of runs with random faults, with consecutive seeds; 0 means 1
 	Seconds   int    // duration of random faults, per run
@@ -51,7 +53,7 @@ type Summary struct {
 }
 
 // RunAll runs each scenario on each target, in both modes where a target has both. It stops at the first run that
-// cannot be carried out. It returns the summaries so far, and an error unless every applicable run passed.
+// cannot be carried out. It returns the summaries so far.
 func (r *Runner) RunAll(
 	ctx context.Context, targets []release.Target, scenarios []scenario.Scenario,
 ) ([]Summary, error) {
@@ -63,13 +65,18 @@ func (r *Runner) RunAll(
 		}
 		for _, mode := range modes {
 			t.Mode = mode
-			done, err := r.runTarget(ctx, t, scenarios)
+			done, err := r.RunPlans(ctx, t, r.plans(t, scenarios))
 			summaries = append(summaries, done...)
 			if err != nil {
 				return summaries, err
 			}
 		}
 	}
+	return summaries, nil
+}
+
+// RequirePassed returns an error unless every applicable run passed.
+func RequirePassed(summaries []Summary) error {
 	failed := 0
 	for _, sum := range summaries {
 		if sum.Verdict != scenario.Pass && sum.Verdict != NotApplicable {
@@ -77,15 +84,18 @@ func (r *Runner) RunAll(
 		}
 	}
 	if failed > 0 {
-		return summaries, fmt.Errorf("%d of %d runs did not pass", failed, len(summaries))
+		return fmt.Errorf("%d of %d runs did not pass", failed, len(summaries))
 	}
-	return summaries, nil
+	return nil
 }
 
-// runTarget runs one column of the fault matrix. The target has a single mode.
-func (r *Runner) runTarget(ctx context.Context, t release.Target, scenarios []scenario.Scenario) ([]Summary, error) {
+// RunPlans is like [Runner.RunAll], for plans that all belong to the target t. The target has a single mode.
+func (r *Runner) RunPlans(ctx context.Context, t release.Target, plans []scenario.Plan) ([]Summary, error) {
 	distribution, err := localkafka.FindDistribution(ctx, r.Upstream, t, r.Dist, r.JDKHome)
 	if err != nil {
+		return nil, err
+	}
+	if err := r.checkLocked(t, distribution); err != nil {
 		return nil, err
 	}
 	archives, err := os.MkdirTemp("", "observer-patch-archive-")
@@ -100,6 +110,37 @@ func (r *Runner) runTarget(ctx context.Context, t release.Target, scenarios []sc
 		Log:      r.Log,
 	}
 	var summaries []Summary
+	for _, p := range plans {
+		sum, err := r.runOne(ctx, p, opt)
+		if err != nil {
+			return summaries, fmt.Errorf("%s on %s %s: %w", p.Scenario, t.Release, t.Mode, err)
+		}
+		r.Log.Info("verdict", "target", sum.Target, "scenario", sum.Scenario, "verdict", sum.Verdict, "took",
+			sum.Took.Round(time.Second), "resumed", sum.Resumed, "why", sum.Reason)
+		summaries = append(summaries, sum)
+	}
+	return summaries, nil
+}
+
+// checkLocked refuses to write to evidence/ with jars that outputs.lock does not list. Such runs would be stale.
+func (r *Runner) checkLocked(t release.Target, d localkafka.Distribution) error {
+	if !evidence.InRepository(r.Out) {
+		return nil
+	}
+	jars, err := Digests(d)
+	if err != nil {
+		return err
+	}
+	if r.Current.Staleness(evidence.Patch{Release: t.Release.String(), Jars: jars}) != evidence.Fresh {
+		return fmt.Errorf("the jars of %s in %s are not in outputs.lock for the present patch; "+
+			"run 'make evidence-lock', and build the jars with the same JDK", t, r.Dist)
+	}
+	return nil
+}
+
+// plans returns one plan for each scenario, and one for each seed of the random faults.
+func (r *Runner) plans(t release.Target, scenarios []scenario.Scenario) []scenario.Plan {
+	var plans []scenario.Plan
 	firstSeed := cmp.Or(r.Seed, 1+rand.Uint64N(1<<32))
 	for _, s := range scenarios {
 		runs := 1
@@ -107,29 +148,25 @@ func (r *Runner) runTarget(ctx context.Context, t release.Target, scenarios []sc
 			runs = max(r.Seeds, 1)
 		}
 		for i := range uint64(runs) {
-			sum, err := r.runOne(ctx, s, r.plan(s, t, firstSeed+i), opt)
-			if err != nil {
-				return summaries, fmt.Errorf("%s on %s %s: %w", s.ID, t.Release, t.Mode, err)
-			}
-			r.Log.Info("verdict", "target", sum.Target, "scenario", sum.Scenario, "verdict", sum.Verdict, "took",
-				sum.Took.Round(time.Second), "resumed", sum.Resumed, "why", sum.Reason)
-			summaries = append(summaries, sum)
+			p := s.NewPlan(t.Release.String(), t.Mode)
+			p.Profile = t.Profile
+			p.Seed = firstSeed + i
+			p.Seconds = r.Seconds
+			plans = append(plans, p)
 		}
 	}
-	return summaries, nil
+	return plans
 }
 
-func (r *Runner) plan(s scenario.Scenario, t release.Target, seed uint64) scenario.Plan {
-	p := s.NewPlan(t.Release.String(), t.Mode)
-	p.Profile = t.Profile
+func (r *Runner) runOne(ctx context.Context, p scenario.Plan, opt Options) (Summary, error) {
+	s, err := scenario.Find(p.Scenario)
+	if err != nil {
+		return Summary{}, err
+	}
 	p.Machine = DescribeHost()
 	p.Commit = r.Version
-	p.Seed = seed
-	p.Seconds = r.Seconds
-	return p
-}
+	p.CodeDigest = r.Current.CodeDigest
 
-func (r *Runner) runOne(ctx context.Context, s scenario.Scenario, p scenario.Plan, opt Options) (Summary, error) {
 	start := time.Now()
 	sum := Summary{Target: evidence.Target(p), Scenario: evidence.Name(p), Reason: s.WhyNot(p)}
 	if sum.Reason != "" {
@@ -137,12 +174,8 @@ func (r *Runner) runOne(ctx context.Context, s scenario.Scenario, p scenario.Pla
 		return sum, nil
 	}
 	if r.Resume {
-		var err error
-		if p.Jars, err = Digests(opt.Launcher.Distribution); err != nil {
-			return sum, err
-		}
 		stored, err := evidence.Find(r.Out, p)
-		if err != nil || covers(stored, p) {
+		if err != nil || r.Current.WhyRepeat(stored, p) == "" {
 			sum.Verdict = stored.Outcome.Verdict
 			sum.Reason = stored.Outcome.Reason()
 			sum.Path = stored.Path
@@ -167,18 +200,6 @@ func (r *Runner) runOne(ctx context.Context, s scenario.Scenario, p scenario.Pla
 	sum.Path = run.Path
 	sum.Took = time.Since(start)
 	return sum, err
-}
-
-// covers reports whether a stored run makes a run of p unnecessary. A failure does: repeating it could hide a defect.
-func covers(stored evidence.Run, p scenario.Plan) bool {
-	if !maps.Equal(stored.Plan.Jars, p.Jars) || !maps.Equal(stored.Plan.Settings, p.Settings) {
-		return false
-	}
-	tooShort := p.Scenario == scenario.Soak && stored.Plan.Seconds < p.Seconds
-	if stored.Outcome.Verdict == scenario.Fail {
-		return true
-	}
-	return stored.Outcome.Verdict == scenario.Pass && !tooShort
 }
 
 // DescribeHost describes the host, so that recorded timings can be interpreted.

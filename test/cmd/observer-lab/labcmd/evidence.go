@@ -11,14 +11,39 @@ import (
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/errkind"
 	"observer-patch/internal/upstream/release"
 	"observer-patch/test/evidence"
 	"observer-patch/test/evidence/inventory"
+	"observer-patch/test/evidence/worktree"
 	"observer-patch/test/framework/history"
 )
 
-func loadInventory(env *cmdutil.Env, dir string) (*inventory.Inventory, error) {
+var errNoCodeDigest = errors.New("this binary does not know the digest of its code; build it with 'make build-lab'")
+
+// readCurrent returns the patch and the code that this binary was built from.
+func readCurrent(env *cmdutil.Env) (evidence.Current, error) {
 	current, err := evidence.ReadCurrent(env.Data)
+	current.CodeDigest = CodeDigest
+	return current, err
+}
+
+// checkDestination refuses to write to evidence/ unless 'make build-lab' built this binary from a clean commit.
+func checkDestination(env *cmdutil.Env, dir string) error {
+	if !evidence.InRepository(dir) {
+		return nil
+	}
+	if CodeDigest == "" {
+		return errkind.Refused.Wrap(errNoCodeDigest)
+	}
+	if err := worktree.Commit(env.Version).RequireClean(); err != nil {
+		return errkind.Refused.Wrap(err)
+	}
+	return nil
+}
+
+func loadInventory(env *cmdutil.Env, dir string) (*inventory.Inventory, error) {
+	current, err := readCurrent(env)
 	if err != nil {
 		return nil, err
 	}
@@ -48,8 +73,8 @@ func newRecheck(env *cmdutil.Env) *cobra.Command {
 		Long: `Recompute the outcome of every run under DIR from its events, and compare it with the stored one. The
 generated pages are compared, too. The exit code is 1 if they differ.
 
-A result of an earlier patch is stale, which is an error only with --fresh. That is the check for a release: it
-lists what to repeat unless every result, and every target in outputs.lock, is there and describes the current patch.`,
+--fresh is the release gate. It also fails unless the evidence that a release requires was recorded from a clean
+commit, with the present patch and Go code. It lists the commands that record what is missing.`,
 		Example: `  observer-lab recheck evidence
   observer-lab recheck --fresh evidence`,
 		Args: cmdutil.ExactlyOneArg("the directory with runs"),
@@ -57,7 +82,7 @@ lists what to repeat unless every result, and every target in outputs.lock, is t
 	}
 	o.format.AddFlag(cmd)
 	f := cmd.Flags()
-	f.BoolVar(&o.fresh, "fresh", false, "also fail if a result or outputs.lock is stale or incomplete")
+	f.BoolVar(&o.fresh, "fresh", false, "also fail if the evidence is not sufficient for a release")
 	f.BoolVar(&o.rewrite, "rewrite", false,
 		"store the computed outcomes and pages: after correcting a rule, or deleting a stale run")
 	return cmd
@@ -106,21 +131,29 @@ func (o *recheckOptions) printDifferences(env *cmdutil.Env, differences []eviden
 }
 
 func (o *recheckOptions) requireFresh(env *cmdutil.Env, inv *inventory.Inventory) error {
+	if CodeDigest == "" {
+		return errNoCodeDigest
+	}
 	targets, err := allTargets(env.Data)
 	if err != nil {
 		return err
 	}
 	tasks := inv.ReleaseTasks(targets)
+	// A release is built from HEAD, so the comparison with this binary is only valid if the binary was too.
+	if commit := worktree.Commit(env.Version); !commit.Clean() {
+		why := "not a clean commit: " + commit.String()
+		tasks = append([]inventory.Task{{What: "the source code", Why: why, Command: "git commit"}}, tasks...)
+	}
 	if len(tasks) == 0 {
-		fmt.Fprintf(env.Err, "Every result, and all %d targets in outputs.lock, are for the current patch.\n", len(targets))
+		fmt.Fprintln(env.Err, "The evidence that a release requires is recorded for the present patch and code.")
 		return nil
 	}
-	header := table.Row{"repeat", "because", "with"}
+	header := table.Row{"what", "why", "next step"}
 	printErr := cmdutil.PrintRows(env.Out, o.format, tasks, header, func(t inventory.Task) table.Row {
 		return table.Row{t.What, t.Why, t.Command}
 	})
 	return errors.Join(printErr,
-		errors.New("a release needs fresh evidence; run the listed commands in that order, then 'make update'"))
+		errors.New("the evidence is not sufficient for a release; follow the steps above, then run 'make update'"))
 }
 
 // allTargets returns every release of versions.yaml, in each of its modes and Scala versions.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -12,6 +13,7 @@ import (
 
 	observerpatch "observer-patch"
 	"observer-patch/internal/cli"
+	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/upstream/release"
 	"observer-patch/test/cmd/observer-lab/labcmd"
 	"observer-patch/test/evidence"
@@ -47,15 +49,56 @@ func TestOnlyFreshRejectsAStaleRun(t *testing.T) {
 	code, _, stderr := runLab(t, "recheck", dir)
 	require.Zero(t, code, stderr)
 
+	setCodeDigest(t, "present")
 	code, stdout, _ := runLab(t, "recheck", "--fresh", dir, "-o", "json")
 	assert.Equal(t, 1, code)
 	var tasks []inventory.Task
 	require.NoError(t, json.Unmarshal([]byte(stdout), &tasks))
-	assert.Contains(t, tasks, inventory.Task{
-		What:    "the fault matrix on 4.1.0-kraft",
-		Why:     "1 of 1 runs: " + string(evidence.PatchChanged),
-		Command: "make lab",
-	})
+	assert.Equal(t, "git commit", tasks[0].Command, "the binary has no commit")
+	assert.True(t, slices.ContainsFunc(tasks, func(task inventory.Task) bool {
+		return task.Why == string(evidence.PatchChanged) && task.Command == "make evidence-matrix"
+	}), tasks)
+}
+
+func setCodeDigest(t *testing.T, digest string) {
+	labcmd.CodeDigest = digest
+	t.Cleanup(func() { labcmd.CodeDigest = "" })
+}
+
+func TestRecordingRequiresACleanCommit(t *testing.T) {
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.WriteFile("go.mod", nil, 0o644))
+	// Each command fails with exit.Usage once it is past the check, because Kafka 1.0.0 is not supported.
+	commands := [][]string{
+		{"run", "S1", "--version", "1.0.0"},
+		{"record", "1.0.0-zk"},
+		{"experiment", "latency", "--version", "1.0.0"},
+	}
+	for _, tc := range []struct {
+		name    string
+		commit  string
+		digest  string
+		out     string
+		refused bool
+	}{
+		{name: "a clean commit", commit: "0123456789ab", digest: "present", out: "evidence"},
+		{name: "a dirty tree", commit: "0123456789ab-dirty", digest: "present", out: "evidence", refused: true},
+		{name: "an unknown commit", commit: "devel", digest: "present", out: "evidence", refused: true},
+		{name: "a binary without a digest", commit: "0123456789ab", out: "evidence", refused: true},
+		{name: "another directory accepts anything", commit: "devel", out: "bin/evidence"},
+	} {
+		for _, args := range commands {
+			t.Run(tc.name+"/"+args[0], func(t *testing.T) {
+				setCodeDigest(t, tc.digest)
+				env := &cli.Env{Out: t.Output(), Err: t.Output(), Data: observerpatch.Data(), Version: tc.commit}
+				want := exit.Usage
+				if tc.refused {
+					want = exit.Refused
+				}
+				assert.Equal(t, want, labcmd.Run(t.Context(), env, append(args, "--out", tc.out)))
+			})
+		}
+	}
 }
 
 func TestRecheckRejectsEditsUntilTheyAreRewritten(t *testing.T) {

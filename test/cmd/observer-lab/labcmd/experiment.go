@@ -11,6 +11,7 @@ import (
 	"observer-patch/internal/cli/cmdutil"
 	"observer-patch/test/bench/experiment"
 	"observer-patch/test/evidence"
+	"observer-patch/test/evidence/worktree"
 )
 
 type experimentOptions struct {
@@ -27,6 +28,7 @@ func newExperiment(env *cmdutil.Env) *cobra.Command {
 		Short: "Measure observers on a real cluster, and plot the result",
 		Long: `Run an experiment, and write its data, page and plot to OUT/NAME. The exit code is 1 if an invariant is
 violated; a missed speed target is only reported. Experiments with network delay need root.
+The experiment first waits up to ten minutes for the machine to become idle.
 `,
 		Example: "  observer-lab experiment latency --version 4.1.0",
 		Args:    cmdutil.ExactlyOneArg("the name of an experiment"),
@@ -45,6 +47,9 @@ violated; a missed speed target is only reported. Experiments with network delay
 func (o *experimentOptions) run(ctx context.Context, env *cmdutil.Env, name string) error {
 	e, err := experiment.Find(name)
 	if err != nil {
+		return err
+	}
+	if err := checkDestination(env, o.out); err != nil {
 		return err
 	}
 	data, err := o.measure(ctx, env, e)
@@ -72,5 +77,6 @@ func (o *experimentOptions) measure(
 	if err != nil {
 		return experiment.Data{}, err
 	}
+	environment.Origin = evidence.NewOrigin(worktree.Commit(env.Version))
 	return e.Run(ctx, environment)
 }

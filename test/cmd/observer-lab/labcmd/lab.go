@@ -19,6 +19,10 @@ import (
 	"observer-patch/test/robustness/scenario"
 )
 
+// CodeDigest identifies the Go code that this binary runs in a scenario. It is empty unless 'make build-lab' built the
+// binary.
+var CodeDigest string
+
 // Run runs observer-lab with args and returns its exit code. It prints errors to env.Err.
 func Run(ctx context.Context, env *cli.Env, args []string) int {
 	return cli.Execute(ctx, env, Commands, args)
@@ -28,6 +32,9 @@ func Run(ctx context.Context, env *cli.Env, args []string) int {
 func Commands(env *cli.Env) *cobra.Command {
 	return cli.NewProgram(env, "observer-lab", "Inject faults into patched Kafka clusters and record the evidence",
 		newRun(env),
+		newRecord(env),
+		newLock(env),
+		newParts(env),
 		newList(env),
 		newRecheck(env),
 		newEvents(env),
@@ -85,12 +92,7 @@ did not occur.`,
 		Example: "  observer-lab run S17 S18 --version 4.1.0",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			summaries, err := o.run(cmd.Context(), env, args)
-			// The runs before an error or an interruption are stored, too.
-			stored := slices.ContainsFunc(summaries, func(s lab.Summary) bool { return s.Path != "" })
-			if stored {
-				err = errors.Join(err, writePages(env, o.runner.Out))
-			}
-			return errors.Join(err, o.print(env, summaries))
+			return o.finish(env, summaries, err)
 		},
 	}
 	f := cmd.Flags()
@@ -98,7 +100,8 @@ did not occur.`,
 	o.format.AddFlag(cmd)
 	f.BoolVar(&o.all, "all", false, "run every scenario")
 	f.BoolVar(&o.runner.Keep, "keep", false, "keep the files of the clusters even if everything passed")
-	f.BoolVar(&o.runner.Resume, "resume", false, "skip runs that have passed or failed with the same jars and settings")
+	f.BoolVar(&o.runner.Resume, "resume", false,
+		"skip runs that have passed or failed with the present patch and code, from a clean commit")
 	f.BoolVar(&o.offline, "offline", false, "use only what is in the cache and the local Maven repository")
 	f.Uint64Var(&o.runner.Seed, "seed", 0, "seed of random faults (S16); default: a new one, recorded with the run")
 	f.IntVar(&o.runner.Seeds, "seeds", 1, "number of runs with random faults (S16), with consecutive seeds")
@@ -108,6 +111,32 @@ did not occur.`,
 	f.StringVar(&o.runner.JDKHome, "jdk", "",
 		"directory of the JDK that runs the nodes; default: the one that 'apply' finds")
 	return cmd
+}
+
+// prepare completes the runner. It fails at once if the results would not be accepted in the output directory.
+func (o *runOptions) prepare(env *cmdutil.Env) (err error) {
+	if runtime.GOOS != "linux" {
+		return errkind.Refused.Errorf("the lab needs Linux, this is %s", runtime.GOOS)
+	}
+	if err := checkDestination(env, o.runner.Out); err != nil {
+		return err
+	}
+	if o.runner.Current, err = readCurrent(env); err != nil {
+		return err
+	}
+	o.runner.Upstream, err = (&cmdutil.SourceFlags{Offline: o.offline}).NewClient(env)
+	o.runner.Version = env.Version
+	o.runner.Log = env.Log
+	o.runner.NextScala = o.sel.Scala
+	return err
+}
+
+// finish writes the pages and prints the verdicts, including those of the runs before an error or an interruption.
+func (o *runOptions) finish(env *cmdutil.Env, summaries []lab.Summary, err error) error {
+	if slices.ContainsFunc(summaries, func(s lab.Summary) bool { return s.Path != "" }) {
+		err = errors.Join(err, writePages(env, o.runner.Out))
+	}
+	return errors.Join(err, lab.RequirePassed(summaries), o.print(env, summaries))
 }
 
 func (o *runOptions) print(env *cmdutil.Env, summaries []lab.Summary) error {
@@ -125,9 +154,6 @@ func (o *runOptions) print(env *cmdutil.Env, summaries []lab.Summary) error {
 }
 
 func (o *runOptions) run(ctx context.Context, env *cmdutil.Env, ids []string) ([]lab.Summary, error) {
-	if runtime.GOOS != "linux" {
-		return nil, errkind.Refused.Errorf("the lab needs Linux, this is %s", runtime.GOOS)
-	}
 	if o.all == (len(ids) > 0) {
 		return nil, errkind.Invalid.Errorf("name scenarios, or use --all; 'observer-lab list' shows them")
 	}
@@ -142,13 +168,12 @@ func (o *runOptions) run(ctx context.Context, env *cmdutil.Env, ids []string) ([
 			scenarios = append(scenarios, s)
 		}
 	}
-	p, targets, err := (&cmdutil.SourceFlags{Offline: o.offline}).Open(env, &o.sel)
+	if err := o.prepare(env); err != nil {
+		return nil, err
+	}
+	targets, err := o.sel.Targets(o.runner.Upstream.Matrix)
 	if err != nil {
 		return nil, err
 	}
-	o.runner.Upstream = p.Upstream
-	o.runner.Version = env.Version
-	o.runner.Log = env.Log
-	o.runner.NextScala = o.sel.Scala
 	return o.runner.RunAll(ctx, targets, scenarios)
 }

@@ -1,0 +1,107 @@
+package inventory
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/upstream/release"
+	"observer-patch/test/evidence"
+	"observer-patch/test/robustness/scenario"
+)
+
+// This file defines the evidence that a release requires. The release gate checks it, and 'make evidence' records it.
+
+// ReleaseJDK is the major version of the JDK for which outputs.lock must contain every target.
+const ReleaseJDK = 17
+
+// lockTarget is the make target that completes outputs.lock.
+const lockTarget = "evidence-lock"
+
+// Upstream's tests must pass for each of these modules in each of these releases.
+var (
+	UpstreamReleases = []string{"3.9.2", "4.1.0"}
+	UpstreamModules  = []string{"metadata", "core"}
+)
+
+// requiredSuites are the long tests whose results a release requires.
+var requiredSuites = []evidence.Suite{evidence.Mutation{}, evidence.UpstreamTests{}}
+
+// Part is a group of required runs. 'make evidence-NAME' records it.
+type Part struct {
+	Name  string
+	Plans []scenario.Plan
+}
+
+func (p Part) makeTarget() string { return "evidence-" + p.Name }
+
+// Parts returns the runs that a release requires.
+func Parts() []Part {
+	matrix := column("4.1.0", release.KRaft, release.Full)
+	minimal := slices.Concat(
+		column("4.1.0", release.KRaft, release.Minimal),
+		column("3.7.1", release.ZK, release.Minimal),
+	)
+	zooKeeper := lo.Filter(column("3.9.2", release.ZK, release.Full), func(p scenario.Plan, _ int) bool {
+		return slices.Contains(scenario.Original, p.Scenario)
+	})
+
+	// The matrix already includes one minute with seed 1.
+	var soak []scenario.Plan
+	for _, seed := range []uint64{2, 3} {
+		p, _ := lo.Find(matrix, func(p scenario.Plan) bool { return p.Scenario == scenario.Soak })
+		p.Seed = seed
+		p.Seconds = 300
+		soak = append(soak, p)
+	}
+
+	return []Part{
+		{Name: "matrix", Plans: matrix},
+		{Name: "minimal", Plans: minimal},
+		{Name: "zookeeper", Plans: zooKeeper},
+		{Name: "soak", Plans: soak},
+	}
+}
+
+// MakeTargets returns the make targets that record the required evidence, in the order in which to run them.
+func MakeTargets() []string {
+	return slices.Concat(
+		[]string{lockTarget},
+		lo.Map(Parts(), func(p Part, _ int) string { return p.makeTarget() }),
+		lo.Map(requiredSuites, func(s evidence.Suite, _ int) string { return s.Name() }),
+	)
+}
+
+// Plans returns the runs of a [Part], or of any column of the fault matrix, such as "3.9.2-zk" or "3.7.1-zk-minimal".
+func Plans(name string) ([]scenario.Plan, error) {
+	var partNames []string
+	for _, part := range Parts() {
+		if part.Name == name {
+			return part.Plans, nil
+		}
+		partNames = append(partNames, part.Name)
+	}
+
+	for _, mode := range []release.Mode{release.KRaft, release.ZK} {
+		for _, profile := range release.Profiles {
+			if version, found := strings.CutSuffix(name, "-"+string(mode)+profile.Suffix()); found {
+				return column(version, mode, profile), nil
+			}
+		}
+	}
+	return nil, fmt.Errorf("unknown part %q: expected %s, or a column of the fault matrix such as 3.9.2-zk",
+		name, strings.Join(partNames, ", "))
+}
+
+// column returns a plan for each scenario that applies to a target.
+func column(version string, mode release.Mode, profile release.Profile) []scenario.Plan {
+	return lo.FilterMap(scenario.All(), func(s scenario.Scenario, _ int) (scenario.Plan, bool) {
+		p := s.NewPlan(version, mode)
+		p.Profile = profile
+		p.Seed = 1
+		p.Seconds = 60
+		return p, s.WhyNot(p) == ""
+	})
+}

@@ -1,0 +1,74 @@
+package evidence
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+
+	"observer-patch/test/evidence/worktree"
+	"observer-patch/test/robustness/scenario"
+)
+
+// Reason says why a result does not count for a release. It is empty if the result counts. Every [Staleness] is also a
+// Reason, but only those appear on the generated pages, so that editing Go code does not change any page.
+type Reason string
+
+// The values of [Reason], in addition to those of [Staleness].
+const (
+	NotRecorded   Reason = "not recorded"
+	UncleanCommit Reason = "recorded with uncommitted changes, or from an unknown commit"
+	NoCodeDigest  Reason = "recorded without a digest of the Go code"
+	CodeChanged   Reason = "the Go code has changed since"
+	Inconclusive  Reason = "the run was inconclusive"
+	TooShort      Reason = "the run was too short"
+)
+
+// RunStaleness compares a stored run with the present patch, and with the present settings of its scenario.
+func (c Current) RunStaleness(r Run) Staleness {
+	if staleness := c.Staleness(r.Patch()); staleness != Fresh {
+		return staleness
+	}
+	s, err := scenario.Find(r.Plan.Scenario)
+	if err != nil || !maps.Equal(r.Plan.Settings, s.NewPlan(r.Plan.Release, r.Plan.Mode).Settings) {
+		return SettingsChanged
+	}
+	return Fresh
+}
+
+// WhyRepeat returns why the plan want must be run, or "" if the stored run makes that unnecessary. stored is the zero
+// Run if there is none. Both the release gate and 'observer-lab run --resume' use this rule.
+//
+// A failed run of the present patch and code is not repeated, because a lucky second run would hide the defect.
+func (c Current) WhyRepeat(stored Run, want scenario.Plan) Reason {
+	switch staleness := c.RunStaleness(stored); {
+	case stored.Outcome.Verdict == "":
+		return NotRecorded
+	case staleness != Fresh:
+		return Reason(staleness)
+	case !worktree.Commit(stored.Plan.Commit).Clean():
+		return UncleanCommit
+	case stored.Plan.CodeDigest == "":
+		return NoCodeDigest
+	case stored.Plan.CodeDigest != c.CodeDigest:
+		return CodeChanged
+	case stored.Outcome.Verdict == scenario.Inconclusive:
+		return Inconclusive
+	case stored.Outcome.Verdict == scenario.Pass && want.Scenario == scenario.Soak && stored.Plan.Seconds < want.Seconds:
+		return TooShort
+	}
+	return ""
+}
+
+// InRepository reports whether dir is the directory evidence/ of a checkout, or is inside it. dir need not exist.
+func InRepository(dir string) bool {
+	dir, err := filepath.Abs(dir)
+	for ; err == nil && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if filepath.Base(dir) != "evidence" {
+			continue
+		}
+		if _, err := os.Stat(filepath.Join(filepath.Dir(dir), "go.mod")); err == nil {
+			return true
+		}
+	}
+	return false
+}

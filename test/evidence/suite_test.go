@@ -1,0 +1,48 @@
+package evidence
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"observer-patch/test/evidence/worktree"
+)
+
+func TestReusableResults(t *testing.T) {
+	present := []Patch{{Release: "3.9.2", Diff: "other"}, {Release: "4.1.0", Diff: "present"}}
+	for _, tc := range []struct {
+		name   string
+		diff   string
+		commit worktree.Commit
+		reused int
+	}{
+		{name: "the present patch", diff: "present", commit: "0123456789ab", reused: 1},
+		{name: "an earlier patch", diff: "earlier", commit: "0123456789ab"},
+		{name: "the patch of another release", diff: "other", commit: "0123456789ab"},
+		{name: "a dirty tree", diff: "present", commit: "0123456789ab-dirty"},
+		{name: "no commit", diff: "present"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			tested := []Patch{{Release: "4.1.0", Diff: tc.diff}}
+			origin := Origin{Commit: tc.commit}
+
+			mutation := Mutation{Patches: tested, Results: []MutantResult{{Mutant: Mutant{Release: "4.1.0"}, Origin: origin}}}
+			assert.Len(t, mutation.Reusable(present), tc.reused)
+
+			upstream := UpstreamTests{Patches: tested, Modules: []UpstreamModule{{Release: "4.1.0", Origin: origin}}}
+			assert.Len(t, upstream.Reusable(present).Modules, tc.reused)
+			assert.Len(t, upstream.Reusable(present).Patches, tc.reused)
+		})
+	}
+}
+
+func TestPutReplacesTheResultOfAModule(t *testing.T) {
+	tested := Patch{Release: "4.1.0"}
+	var u UpstreamTests
+	u.Put(tested, UpstreamModule{Release: "4.1.0", Module: "core", Broken: true})
+	assert.False(t, u.Passed("4.1.0", "core"))
+
+	repeated := UpstreamModule{Release: "4.1.0", Module: "core"}
+	u.Put(tested, repeated)
+	assert.Equal(t, UpstreamTests{Patches: []Patch{tested}, Modules: []UpstreamModule{repeated}}, u)
+}
