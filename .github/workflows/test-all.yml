@@ -26,7 +26,11 @@ jobs:
           - test-exhaustive
           - test-fuzz
           # These are not part of 'make test-all'.
-          - lab EVIDENCE=bin/evidence
+          - lab EVIDENCE=bin/evidence TARGETS=4.1.0-kraft
+          - lab EVIDENCE=bin/evidence TARGETS=3.9.2-kraft
+          - lab EVIDENCE=bin/evidence TARGETS=3.9.2-zk
+          - evidence-minimal EVIDENCE=bin/evidence
+          - experiment-exactly-once experiment-mirrormaker
           - test-upstream ARGS=-every-release TIMEOUT=2h
     runs-on: ubuntu-24.04
     timeout-minutes: 150
