@@ -317,6 +317,38 @@ func (c *Cluster) Records(topic string, partition, broker int32) []segment.Recor
 	return records
 }
 
+// RecordsWithCommitMarker returns the transactional records on a broker's disk that are followed by their commit marker
+// in the same log or saved file.
+func (c *Cluster) RecordsWithCommitMarker(topic string, partition, broker int32) (records []segment.Record) {
+	defer c.lock()()
+	p := c.partition(topic, partition)
+	if l := p.logs[broker]; l != nil {
+		records = committedRecords(l.batches)
+	}
+	for _, f := range c.broker(broker).savedFiles() {
+		if f.of == p.name() {
+			records = append(records, committedRecords(f.batches)...)
+		}
+	}
+	return records
+}
+
+func committedRecords(batches []*batch) (records []segment.Record) {
+	open := map[int64][]segment.Record{}
+	for _, b := range batches {
+		switch {
+		case b.marker != nil:
+			if b.marker.commit {
+				records = append(records, open[b.producerID]...)
+			}
+			delete(open, b.producerID)
+		case b.transactional:
+			open[b.producerID] = append(open[b.producerID], b.records...)
+		}
+	}
+	return records
+}
+
 // LogEnd returns the log end offset of a replica, or 0 if the broker has none.
 func (c *Cluster) LogEnd(topic string, partition, broker int32) int64 {
 	defer c.lock()()

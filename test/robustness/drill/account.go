@@ -25,6 +25,8 @@ type account struct {
 	// elected are the partitions whose leaders the tool has chosen. It has no excuse for overlooking their losses.
 	elected map[Partition]bool
 	readers map[Partition]*externalReader
+	// disrupted is set once the drill has crashed a node or cut the link.
+	disrupted bool
 }
 
 func newAccount() account {

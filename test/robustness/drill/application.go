@@ -42,6 +42,21 @@ type applications struct {
 	published []string
 	// decisions has, for each value of a committed transaction, the coordinator's record of that.
 	decisions map[string]segment.Record
+	// needsMarker are the values whose commit can only be proven by its marker.
+	needsMarker map[string]bool
+	// hasMarker are the values whose commit marker has survived the incident.
+	hasMarker map[string]bool
+	// epochsAtLastMarker are the leader epochs at the end of the latest transaction.
+	epochsAtLastMarker map[Partition]int32
+}
+
+func newApplications() applications {
+	return applications{
+		uncommitted: map[string]bool{},
+		decisions:   map[string]segment.Record{},
+		needsMarker: map[string]bool{},
+		hasMarker:   map[string]bool{},
+	}
 }
 
 type group struct {
@@ -58,6 +73,12 @@ type producer struct {
 	// open are the records of its transaction.
 	open    recordSets
 	commits int
+	// bumpsEpoch is set if each transaction has its own producer epoch (KIP-890).
+	bumpsEpoch bool
+	// epochIsUsed is set if the next transaction shares its producer epoch with an earlier one.
+	epochIsUsed bool
+	// isAmbiguous is set if the coordinator's decision will not identify the open transaction.
+	isAmbiguous bool
 }
 
 func (d *drill) startApplications() {
@@ -99,7 +120,7 @@ func (d *drill) newProducer(id string, near int32) *producer {
 		Near:            near,
 	}
 	d.logf("# producer %+v", spec)
-	return &producer{Producer: d.cluster.Producer(spec), id: id}
+	return &producer{Producer: d.cluster.Producer(spec), id: id, bumpsEpoch: spec.V2}
 }
 
 // work lets each application make some progress. It leaves no transaction open.
@@ -136,10 +157,12 @@ func (d *drill) send(p *producer) {
 	d.settle()
 	if p.open == nil {
 		p.open = recordSets{}
+		p.isAmbiguous = !d.decisionIsUnambiguous(p)
 	}
 	for _, partition := range d.ledger {
 		record := d.newRecord("", "")
 		d.uncommitted[record.Value] = true
+		d.needsMarker[record.Value] = p.isAmbiguous
 		if err := p.Send(partition.Topic, partition.Index, record); err != nil {
 			p.open = nil
 			return
@@ -169,6 +192,7 @@ func (d *drill) commit(p *producer) {
 		return
 	}
 	p.commits++
+	d.noteEnded(p)
 	decision := d.lastDecision(p.id)
 	for partition, values := range records {
 		destroyed := missing(partition, values, brokers, d.onDisk)
@@ -183,6 +207,7 @@ func (d *drill) commit(p *producer) {
 func (d *drill) abort(p *producer) {
 	if p.open != nil {
 		d.logf("# %s aborts %v: %v", p.id, p.open, p.Abort())
+		d.noteEnded(p)
 		p.open = nil
 	}
 }

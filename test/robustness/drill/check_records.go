@@ -26,12 +26,15 @@ func (d *drill) onDisk(topic string, partition, broker int32) []segment.Record {
 func (d *drill) findSurvivors() {
 	d.settle()
 	d.survivors = d.heldBy(d.acknowledged, brokers, d.onDisk)
+	d.hasMarker = d.findMarkers(brokers)
 	d.noticeLoss()
 }
 
 // writeOff gives up the survivors that are in no log of a broker that the operator can ask.
 func (d *drill) writeOff() {
-	d.survivors = d.heldBy(d.survivors, d.running(d.inReach(brokers)), d.cluster.Records)
+	remaining := d.running(d.inReach(brokers))
+	d.survivors = d.heldBy(d.survivors, remaining, d.cluster.Records)
+	d.hasMarker = d.findMarkers(remaining)
 }
 
 // heldBy returns the records that any of the brokers has. One of a transaction counts only with the decision to commit.

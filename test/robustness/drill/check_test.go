@@ -259,9 +259,7 @@ func TestOnlyAReportedTransactionMayStayInTheExport(t *testing.T) {
 			c.LoseTail(1, brokers...)
 			c.Start(brokers...)
 
-			if !test.plain {
-				d.decisions[last.Value] = segment.Record{}
-			}
+			d.needsMarker[last.Value] = !test.plain
 			if !test.unexported {
 				require.NoError(t, os.WriteFile("3.log", segment.Encode(time.Now(), last), 0o600))
 			}
@@ -269,6 +267,59 @@ func TestOnlyAReportedTransactionMayStayInTheExport(t *testing.T) {
 			d.reported.Topics = []state.TopicReport{{TopicLoss: loss}}
 
 			assert.ErrorIs(t, d.checkReadable(), test.want)
+		})
+	}
+}
+
+func TestProvableCommitMustNotBeCalledUnknown(t *testing.T) {
+	ownEpoch := (*drill).restartProducer
+	sharedEpoch := func(*drill) {}
+	tests := []struct {
+		name string
+		// before runs between the previous transaction and the one that the observers miss.
+		before      func(*drill)
+		keepsMarker bool
+		want        error
+	}{
+		{name: "the decision identifies the transaction", before: ownEpoch, want: ErrUnreadable},
+		{name: "the marker has survived", before: sharedEpoch, keepsMarker: true, want: ErrUnreadable},
+		{name: "an earlier transaction has the same epoch", before: sharedEpoch},
+		{
+			name: "the leaders have changed",
+			before: func(d *drill) {
+				leader := d.cluster.Partition(d.ledger[0].Topic, 0).Leader
+				d.stop(leader)
+				d.start(leader)
+				d.restartProducer()
+			},
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				d := newSites(t)
+				topic := d.ledger[0].Topic
+				test.before(d)
+				d.send(d.payments)
+				loseEast(d, topic, func() { d.commit(d.payments) })
+				if !test.keepsMarker {
+					d.wipe(d.full...)
+				}
+				d.findSurvivors()
+				d.send(d.payments)
+				d.abort(d.payments)
+
+				// The tool exports the aborted records, and reports that their outcome is unknown.
+				loss := state.TopicLoss{Topic: topic}
+				for _, p := range d.ledger {
+					exported := segment.Encode(time.Now(), d.cluster.Records(topic, p.Index, 4)...)
+					require.NoError(t, os.WriteFile(p.String()+".log", exported, 0o600))
+					loss.Tails = append(loss.Tails, state.Tail{Tail: export.Tail{Partition: p.Index, Ambiguous: true}})
+				}
+				d.reported.Topics = []state.TopicReport{{TopicLoss: loss}}
+
+				assert.ErrorIs(t, d.checkReadable(), test.want)
+			})
 		})
 	}
 }

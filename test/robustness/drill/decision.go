@@ -159,8 +159,8 @@ func (d *drill) readElsewhere(p Partition) ([]string, error) {
 	return nil, nil
 }
 
-// readUnproven returns the exported transactional values, if the report tells the partition's owner that transactions
-// with an unknown outcome were left out. The drill knows that they were committed, but the tool must not guess.
+// readUnproven returns the exported values whose commit cannot be proven. The drill knows that they were committed, but
+// the tool must not guess. They count only if the report warns the partition's owner about an unknown outcome.
 func (d *drill) readUnproven(p Partition) ([]string, error) {
 	isAmbiguous := func(t state.Tail) bool { return t.Partition == p.Index && t.Ambiguous }
 	isReported := slices.ContainsFunc(d.reported.Topics, func(row state.TopicReport) bool {
@@ -172,5 +172,5 @@ func (d *drill) readUnproven(p Partition) ([]string, error) {
 
 	d.note("operator", "is told of a transaction with an unknown outcome")
 	exported, err := readExports(d.root)
-	return lo.Intersect(lo.Keys(exported), lo.Keys(d.decisions)), err
+	return slices.DeleteFunc(lo.Keys(exported), d.canProveCommit), err
 }

@@ -141,7 +141,7 @@ func newDrill(seed uint64, cluster Cluster, run Runner) *drill {
 		cluster:          cluster,
 		run:              run,
 		root:             lo.Must(os.Getwd()),
-		applications:     applications{uncommitted: map[string]bool{}, decisions: map[string]segment.Record{}},
+		applications:     newApplications(),
 		owners:           newOwners(),
 		account:          newAccount(),
 		full:             fullBrokers,
@@ -198,7 +198,11 @@ func (d *drill) hasQuorum() bool {
 }
 
 func (d *drill) stop(ids ...int32) { d.takeDown("stop", d.cluster.Stop, ids) }
-func (d *drill) kill(ids ...int32) { d.takeDown("kill -9", d.cluster.Kill, ids) }
+
+func (d *drill) kill(ids ...int32) {
+	d.takeDown("kill -9", d.cluster.Kill, ids)
+	d.disrupted = true
+}
 
 func (d *drill) takeDown(how string, apply func(...int32), ids []int32) {
 	d.settle()
