@@ -27,6 +27,8 @@ type account struct {
 	readers map[Partition]*externalReader
 	// disrupted is set once the drill has crashed a node or cut the link.
 	disrupted bool
+	// damaged is set once a replica has lost records from its disk.
+	damaged bool
 }
 
 func newAccount() account {
@@ -103,12 +105,17 @@ func (d *drill) splitLog(p Partition, leader int32) (kept, pending []string) {
 	return kept, log
 }
 
-func (d *drill) noticeElections(o outcome) {
-	for _, e := range o.Elections {
-		if o.code == exit.Done && e.Leader >= 0 {
-			d.elected[Partition{Topic: e.Topic, Index: e.Partition}] = true
-		}
+// noticeElections adds the partitions that a completed failover or election has given a leader, and returns them.
+func (d *drill) noticeElections(s step, o outcome) []Partition {
+	if !s.runs("failover") || o.code != exit.Done {
+		return nil
 	}
+
+	elected := lo.Without(o.before.leaderless, d.leaderless()...)
+	for _, p := range elected {
+		d.elected[p] = true
+	}
+	return elected
 }
 
 // readable returns what a read_committed consumer gets at once, which is nothing without a leader.

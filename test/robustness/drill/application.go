@@ -36,7 +36,7 @@ type applications struct {
 	// uncommitted are the values that were sent in a transaction whose commit was never requested.
 	uncommitted map[string]bool
 	// mayPublish is set if producers have gone on during an interrupted failover, so that a commit can precede an abort
-	// marker. A command must then name the records.
+	// marker. A command must then name the records. It is reset when the cluster is healthy again.
 	mayPublish bool
 	// published are the aborted values that a command has named. A reader that has passed them misses nothing.
 	published []string
@@ -239,6 +239,27 @@ func (d *drill) transactionLog(ids []int32, read reader) (records []segment.Reco
 		}
 	}
 	return records
+}
+
+// hasOpenTransaction reports whether the log of a coordinator has a transaction that is not complete.
+func (d *drill) hasOpenTransaction() bool {
+	latest := map[string]kmsg.TransactionState{}
+	for _, p := range d.internal {
+		leader := d.cluster.Partition(p.Topic, p.Index).Leader
+		if p.Topic != fakekafka.TransactionsTopic || leader < 0 {
+			continue
+		}
+		for _, r := range d.cluster.Records(p.Topic, p.Index, leader) {
+			var value kmsg.TxnMetadataValue
+			if value.ReadFrom([]byte(r.Value)) == nil {
+				latest[r.Key] = value.State
+			}
+		}
+	}
+
+	return lo.Some(lo.Values(latest), []kmsg.TransactionState{
+		kmsg.TransactionStateOngoing, kmsg.TransactionStatePrepareCommit, kmsg.TransactionStatePrepareAbort,
+	})
 }
 
 // restartProducer abandons the open transaction.

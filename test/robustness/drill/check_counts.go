@@ -18,7 +18,7 @@ var noLoss = state.Loss{Certainty: state.Exactly}
 func (d *drill) checkReport(ctx context.Context) error {
 	output := d.run(ctx, []string{"salvage", "report", "-o", "json"})
 	if output.Stdout == "" && output.Code != exit.Done {
-		return nil // it claims nothing, for example because no broker is reachable
+		return d.checkSilence("salvage report")
 	}
 
 	var incident state.Report

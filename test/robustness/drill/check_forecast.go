@@ -22,7 +22,7 @@ func (d *drill) expect(s advice.Step) (verify func(outcome) error) {
 	}
 	var checks []func() error
 	if promised := forecast.WritesResume; promised > 0 {
-		checks = append(checks, d.expectWrites(promised))
+		checks = append(checks, d.expectGain(CheckWritesResume, promised-d.countUnjudged(), d.countWritable))
 	}
 	if promised := forecast.LeadersReturn.Count; promised > 0 {
 		checks = append(checks, d.expectGain(CheckLeadersReturn, promised, d.countLed))
@@ -49,20 +49,6 @@ func (d *drill) expect(s advice.Step) (verify func(outcome) error) {
 	}
 }
 
-// expectWrites returns a check that writes resume. Clients cannot write to internal partitions, so only the model can
-// judge those.
-func (d *drill) expectWrites(promised int) func() error {
-	model, simulated := d.cluster.(Model)
-	if !simulated {
-		return d.expectGain(CheckWritesResume, promised-len(d.internal), d.countWritable)
-	}
-
-	accepts := func(p Partition) bool { return model.AcceptsWrites(applicationHost, p.Topic, p.Index) }
-	return d.expectGain(CheckWritesResume, promised, func() int {
-		return d.countWritable() + lo.CountBy(d.internal, accepts)
-	})
-}
-
 // expectGain returns a check that count grows by at least the promised number.
 func (d *drill) expectGain(check Check, promised int, count func() int) func() error {
 	before := count()
@@ -75,8 +61,24 @@ func (d *drill) expectGain(check Check, promised int, count func() int) func() e
 	}
 }
 
-// countWritable writes to every partition but the internal ones, which its callers must allow for.
-func (d *drill) countWritable() int { return len(d.write(d.partitions, 1)) }
+// countWritable writes to every partition. Clients cannot write to internal partitions, so only the model counts those.
+func (d *drill) countWritable() int {
+	count := len(d.write(d.partitions, 1))
+	if model, simulated := d.cluster.(Model); simulated {
+		count += lo.CountBy(d.internal, func(p Partition) bool {
+			return model.AcceptsWrites(applicationHost, p.Topic, p.Index)
+		})
+	}
+	return count
+}
+
+// countUnjudged returns the number of partitions that countWritable leaves out.
+func (d *drill) countUnjudged() int {
+	if d.isSimulated() {
+		return 0
+	}
+	return len(d.internal)
+}
 
 func (d *drill) countLed() int { return len(d.partitions) + len(d.internal) - len(d.leaderless()) }
 
@@ -141,10 +143,16 @@ func (d *drill) checkAvailability(r *status.Report) error {
 		return nil
 	}
 	d.fire(CheckWritable)
-	unjudged := len(d.internal) + lo.CountBy(d.partitions, d.hidesStall)
+	unjudged := d.countUnjudged() + lo.CountBy(d.partitions, d.hidesStall)
 	writable := d.countWritable()
-	// A write that hangs can succeed once the leader has dropped the stalled replica from the ISR.
-	if writable+unjudged < r.Writable || writable > r.Writable+r.Uncertain()+r.Hanging {
+
+	// Status may leave a partition open only if a fault hides its state. A write that hangs can succeed once the leader
+	// has dropped the stalled replica from the ISR.
+	atMost := r.Writable
+	if !d.isSimulated() || !d.hasQuorum() || d.cut != CutNothing || d.stall.broker != 0 {
+		atMost += r.Uncertain() + r.Hanging
+	}
+	if writable+unjudged < r.Writable || writable > atMost {
 		return fmt.Errorf("%w: status reports %d writable partitions, but %d are", ErrWrongForecast, r.Writable, writable)
 	}
 	return nil
@@ -153,13 +161,13 @@ func (d *drill) checkAvailability(r *status.Report) error {
 // hidesStall reports whether the stalled observer is in the ISR of an idle partition, and did not yet say so when
 // status began. No broker knows of the stall for replica.lag.time.max.ms, which restarts with each leader epoch.
 func (d *drill) hidesStall(p Partition) bool {
-	if d.stalled == 0 || slices.Contains(d.active, p) {
+	if d.stall.broker == 0 || slices.Contains(d.active, p) {
 		return false
 	}
 	const statusTakes = 4 * kafka.CatchUpWindow
 	model, simulated := d.cluster.(Model)
-	evident := simulated && model.HasReferredConsumers(p.Topic, p.Index, d.stalled, statusTakes)
-	return !evident && slices.Contains(d.cluster.Partition(p.Topic, p.Index).ISR, d.stalled)
+	evident := simulated && model.HasReferredConsumers(p.Topic, p.Index, d.stall.broker, statusTakes)
+	return !evident && slices.Contains(d.cluster.Partition(p.Topic, p.Index).ISR, d.stall.broker)
 }
 
 // checkRackLoss takes a rack down, and requires that writes survive it.

@@ -5,7 +5,6 @@ import (
 	"math"
 	"slices"
 
-	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/recovery/state"
 )
 
@@ -40,12 +39,11 @@ func (d *drill) readExternally() {
 }
 
 // checkElectedOffsets verifies the offsets that a completed failover or election gives to external readers.
-func (d *drill) checkElectedOffsets(o outcome) error {
+// Giving none for an elected partition claims that it reuses no offset.
+func (d *drill) checkElectedOffsets(elected []Partition, o outcome) error {
 	offsets := map[Partition]int64{}
-	for _, e := range o.Elections {
-		if o.code == exit.Done && e.Leader >= 0 {
-			offsets[Partition{Topic: e.Topic, Index: e.Partition}] = math.MaxInt64
-		}
+	for _, p := range elected {
+		offsets[p] = math.MaxInt64
 	}
 	for _, r := range slices.Concat(o.GapOutcome.Reusing, o.GapOutcome.Unchecked) {
 		offsets[Partition{Topic: r.Topic, Index: r.Partition}] = r.ResumeFrom

@@ -11,7 +11,9 @@ import (
 
 // checkUnfinished requires that status offers no alternative to finishing a failover, whose roles are half changed.
 func (d *drill) checkUnfinished(r *report) error {
-	if r.Recovery == nil || r.Recovery.Phase != state.Electing || !d.hasQuorum() {
+	isUnfinished := d.killedFailover || lo.FromPtr(r.Recovery).Phase == state.Electing
+	d.killedFailover = false
+	if !isUnfinished || !d.hasQuorum() {
 		return nil
 	}
 
@@ -26,11 +28,8 @@ func (d *drill) checkUnfinished(r *report) error {
 
 // checkHolders requires that status names the offline brokers that alone have records.
 func (d *drill) checkHolders(r *report) error {
-	if r.Recovery == nil {
-		return nil
-	}
-
-	known := slices.Concat(d.running(d.inReach(brokers)), r.Recovery.Holders, r.Recovery.WrittenOff)
+	holders := lo.FromPtr(r.Recovery).Holders
+	known := slices.Concat(d.running(d.inReach(brokers)), holders)
 	for _, p := range d.partitions {
 		if !d.elected[p] {
 			continue
@@ -39,7 +38,7 @@ func (d *drill) checkHolders(r *report) error {
 		inLogs := lo.Without(d.survivors[p], d.missingFrom(p, d.survivors[p], brokers...)...)
 		if unnamed := missing(p, inLogs, known, d.onDisk); len(unnamed) > 0 {
 			return fmt.Errorf("%w: status names brokers %v, but %d records of %s are only on others",
-				ErrBadAdvice, r.Recovery.Holders, len(unnamed), p)
+				ErrBadAdvice, holders, len(unnamed), p)
 		}
 	}
 	return nil

@@ -147,7 +147,11 @@ func TestWrongReportsAreRejected(t *testing.T) {
 	d, c := newHistory(t, dedicated)
 	d.traffic = true
 	assert.ErrorIs(t, d.checkAvailability(&status.Report{Partitions: 1, BelowMinISR: 1}), ErrWrongForecast)
-	assert.NoError(t, d.checkAvailability(&status.Report{Partitions: 1}), "the partition is reported as uncertain")
+	uncertain := &status.Report{Partitions: 1}
+	assert.ErrorIs(t, d.checkAvailability(uncertain), ErrWrongForecast, "no fault explains the uncertainty")
+	d.stall.broker = 4
+	assert.NoError(t, d.checkAvailability(uncertain))
+	d.stall = stall{}
 
 	diverge(c)
 	election := operate.Election{Safe: true}
@@ -333,6 +337,14 @@ func TestMisleadingRecoveryIsRejected(t *testing.T) {
 	r.Recovery = &state.Outstanding{Phase: state.Electing, Holders: []int32{5}}
 	assert.ErrorIs(t, d.checkUnfinished(r), ErrBadAdvice)
 	assert.ErrorIs(t, d.checkHolders(r), ErrBadAdvice)
+
+	r.Recovery = &state.Outstanding{WrittenOff: brokers}
+	assert.ErrorIs(t, d.checkHolders(r), ErrBadAdvice, "the operator has written nothing off")
+
+	r.Recovery = nil
+	d.killedFailover = true
+	assert.ErrorIs(t, d.checkUnfinished(r), ErrBadAdvice, "status has forgotten the recovery")
+	assert.ErrorIs(t, d.checkHolders(r), ErrBadAdvice, "status has forgotten the recovery")
 }
 
 func TestBadAdviceIsRejected(t *testing.T) {
@@ -596,12 +608,11 @@ func TestWrongOffsetsAreRejected(t *testing.T) {
 			assert.ErrorIs(t, d.checkReport(t.Context()), test.want)
 
 			id := kafka.PartitionID{Topic: orders}
-			o := outcome{Elections: make([]operate.Election, 1)}
-			o.Elections[0].PartitionID = id
+			var o outcome
 			if test.resume.Known {
 				o.GapOutcome.Reusing = []recovery.Resumption{{PartitionID: id, ResumeFrom: test.resume.Value}}
 			}
-			assert.ErrorIs(t, d.checkElectedOffsets(o), test.want)
+			assert.ErrorIs(t, d.checkElectedOffsets(d.active, o), test.want)
 		})
 	}
 }

@@ -15,6 +15,9 @@ type Partition struct {
 
 func (p Partition) String() string { return fmt.Sprintf("%s-%d", p.Topic, p.Index) }
 
+// argument returns the partition as a command line selects it.
+func (p Partition) argument() string { return fmt.Sprintf("%s:%d", p.Topic, p.Index) }
+
 // Cut is a set of the kinds of connections between [Layout.Linked] and everything else.
 type Cut int
 

@@ -10,8 +10,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/samber/lo"
-
 	"observer-patch/internal/cli/clustercmd"
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
@@ -73,7 +71,8 @@ type outcome struct {
 	GapOutcome recovery.GapOutcome `json:"gapOutcome"`
 	Error      clustercmd.Failure  `json:"error"`
 
-	code int
+	code   int
+	before situation
 	// isDisturbed is set if the drill has killed the command, or has made its export fail.
 	isDisturbed bool
 }
@@ -86,25 +85,12 @@ func (o *outcome) listed(p Partition) bool {
 	return slices.ContainsFunc(o.Elections, func(c operate.Election) bool { return c.PartitionID == id })
 }
 
-// nothingElectable reports whether elect has found leaderless partitions, but no candidate for any.
-func (o *outcome) nothingElectable() bool {
-	blocked := func(c operate.Election) bool { return c.Leader == kafka.None }
-	return len(o.Elections) > 0 && lo.EveryBy(o.Elections, blocked)
-}
-
-// protectsSoleCopies reports whether salvage advises on replicas that it must not empty unasked.
-func (o *outcome) protectsSoleCopies() bool {
-	return slices.ContainsFunc(o.Advice, func(p procedure) bool {
-		return p.Goal == advice.KeepSoleCopies || p.Steps[0].Targets.EmptyObservers
-	})
-}
-
 // status returns the report and the exit code of status. The report is nil if the command could not make one.
 func (d *drill) status(ctx context.Context) (*report, int, error) {
 	output := d.command(ctx, "status", "-o", "json")
 	d.unsettled = false // it changes nothing
 	if output.Stdout == "" && output.Code != exit.Done {
-		return nil, output.Code, nil
+		return nil, output.Code, d.checkSilence("status")
 	}
 	r := &report{}
 	stdout := []byte(output.Stdout)
@@ -120,13 +106,14 @@ func (d *drill) runStep(ctx context.Context, s step) (outcome, error) {
 	if s.Targets.Via != "" {
 		args = append(args, "--bootstrap-server", s.Targets.Via)
 	}
+	before := d.observe(args)
 	if !s.recovers() {
 		output := d.command(ctx, args...)
 		d.transcript.WriteString(output.Stdout)
-		return outcome{code: output.Code}, nil
+		return outcome{code: output.Code, before: before}, nil
 	}
 	output := d.command(ctx, append(args, "-o", "json")...)
-	o := outcome{code: output.Code}
+	o := outcome{code: output.Code, before: before}
 	if output.Code == exit.Usage {
 		return o, nil // the command has not started
 	}

@@ -83,14 +83,9 @@ type drill struct {
 	minISR           map[string]string
 	down             []int32
 	cut              Cut
-	// stalled is the observer that does not replicate, or 0.
-	stalled int32
-	// hasStalled stays set when that observer is elected.
-	hasStalled bool
+	stall            stall
 	// stranded nodes are down or cut off, and cannot be started.
 	stranded []int32
-	// damaged is set once a replica has lost records from its disk.
-	damaged bool
 	// unsettled is set if the cluster may still be reacting to the last change.
 	unsettled bool
 	// traffic is set while producers write between the operator's steps.
@@ -101,9 +96,7 @@ type drill struct {
 	followed []procedure
 	// observerUnseen is set if an observer was offline at the last status.
 	observerUnseen bool
-	// rejecting counts the partitions that were not writable at the last status.
-	rejecting int
-	// narrowed is set once the operator has left partitions out of an election.
+	// narrowed is set if the operator has left partitions out of an election since the last status.
 	narrowed bool
 	// second says when another incident is due.
 	second timing
@@ -113,6 +106,8 @@ type drill struct {
 	failedOver bool
 	// killedSwitchover is set from the interruption of a switchover until the cluster is healthy.
 	killedSwitchover *advice.Targets
+	// killedFailover is set until the next status if the operator has abandoned a failover before all its elections.
+	killedFailover bool
 	// repaired is set once a failover has been completed.
 	repaired bool
 	// inCommand is set while a command runs.
@@ -221,6 +216,9 @@ func (d *drill) start(ids ...int32) {
 		d.cluster.Start(ids...)
 		d.down = lo.Without(d.down, ids...)
 		d.unsettled = true
+	}
+	if slices.Contains(ids, d.stall.broker) && d.stall.throttledTopic == "" {
+		d.stall = stall{}
 	}
 }
 

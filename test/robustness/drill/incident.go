@@ -97,7 +97,7 @@ func (d *drill) workUnflushed() (lose func()) {
 		return func() {}
 	}
 	// After an earlier loss, the observer would not have the marker either, and nothing would tell of its loss.
-	if d.random.IntN(2) == 0 && !d.damaged {
+	if d.random.IntN(2) == 0 && !d.damaged && !d.previous.damaged {
 		d.send(d.payments)
 	}
 	topics := d.someApplicationTopics()
@@ -193,11 +193,18 @@ func (d *drill) loseInSyncReplicas() {
 	d.start(absent...)
 }
 
+// stall describes the observer that does not replicate. It is zero if there is none.
+type stall struct {
+	broker          int32
+	hasFailedLogDir bool
+	// throttledTopic is set if a throttle is the cause. Any other stall ends when the broker restarts.
+	throttledTopic string
+}
+
 // stallObserver keeps an observer from replicating while its broker looks healthy.
 func (d *drill) stallObserver() error {
 	id := pick(d, d.observers...)
-	d.stalled = id
-	d.hasStalled = true
+	d.stall = stall{broker: id}
 	fetchers, canPause := d.cluster.(pauser)
 	switch n := d.random.IntN(3); {
 	case n == 0 && canPause:
@@ -206,6 +213,7 @@ func (d *drill) stallObserver() error {
 		d.write(d.active, 3)
 	case n <= 1 && d.layout.LogDirs > 1:
 		d.note("incident", "failed log directory")
+		d.stall.hasFailedLogDir = true
 		d.cluster.FailLogDir(id, d.random.IntN(d.layout.LogDirs))
 		d.write(d.active, 3)
 	default:
@@ -221,15 +229,15 @@ func (d *drill) stallObserver() error {
 
 // unstallIfLeading ends the stall of an observer that has been elected, after which status could not notice it.
 func (d *drill) unstallIfLeading() {
-	leads := func(p Partition) bool { return d.cluster.Partition(p.Topic, p.Index).Leader == d.stalled }
-	if d.stalled == 0 || !slices.ContainsFunc(d.active, leads) {
+	leads := func(p Partition) bool { return d.cluster.Partition(p.Topic, p.Index).Leader == d.stall.broker }
+	if d.stall.broker == 0 || !slices.ContainsFunc(d.active, leads) {
 		return
 	}
 	if fetchers, canPause := d.cluster.(pauser); canPause {
-		fetchers.Resume(d.stalled)
+		fetchers.Resume(d.stall.broker)
 	}
-	d.cluster.SetBrokerConfig(d.stalled, throttledRate, ampleRate)
-	d.stalled = 0
+	d.cluster.SetBrokerConfig(d.stall.broker, throttledRate, ampleRate)
+	d.stall = stall{}
 }
 
 // throttleObserver also builds up a backlog, without which a follower is exempt from its throttle.
@@ -238,6 +246,7 @@ func (d *drill) throttleObserver(id int32) error {
 	p := d.active[0]
 	d.settle()
 	d.throttle(p.Topic, "*", "1", id)
+	d.stall.throttledTopic = p.Topic
 	if bound, set := d.cluster.Defaults()[maxLagKey]; set { // the model's bound has no time in which a backlog could grow
 		d.cluster.SetDefault(maxLagKey, "-1")
 		defer d.cluster.SetDefault(maxLagKey, bound)

@@ -139,6 +139,8 @@ var formerFailures = []struct {
 	{name: "a check expects writes despite a stopped fetcher", seeds: []uint64{6042088, 6099577}},
 	{name: "a check expects writes despite a failed log directory", seeds: []uint64{6073926, 6075445, 6096722}},
 	{name: "salvage is advised until an idle transaction times out", seeds: []uint64{7000021}},
+	{name: "a check expects a promotion to help an unprotected topic", seeds: []uint64{9100250}},
+	{name: "a check overlooks an open transaction that no leader has records of", seeds: []uint64{9101110}},
 }
 
 func TestFormerFailures(t *testing.T) {

@@ -70,6 +70,7 @@ func (d *drill) operate(ctx context.Context) error {
 	for range maxRounds {
 		d.traffic = d.keepsWriting
 		d.listing = nil
+		d.narrowed = false
 		d.observerUnseen = lo.Some(d.down, d.observers)
 		report, code, err := d.status(ctx)
 		if err != nil {
@@ -87,7 +88,6 @@ func (d *drill) operate(ctx context.Context) error {
 			return d.conclude(ctx, report)
 		}
 
-		d.rejecting = report.Partitions - report.Writable
 		if err := d.checkAvailability(&report.Report); err != nil {
 			return err
 		}
@@ -126,6 +126,7 @@ func (d *drill) conclude(ctx context.Context, r *report) error {
 	if err := d.checkReport(ctx); err != nil {
 		return err
 	}
+	d.mayPublish = false
 
 	if d.strikeAfterRecovery() {
 		return d.operate(ctx)
@@ -267,20 +268,21 @@ func (d *drill) performAndCheck(ctx context.Context, s step) (outcome, error) {
 	}
 	verify := d.expect(s.Step)
 	verifyLogs := d.expectLogsKept(s)
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	stepCtx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	o, err := d.perform(ctx, s)
+	o, err := d.perform(stepCtx, s)
 	if s.runs("failover") && !slices.Contains(s.Args, fencedFlag) {
-		if o.code == exit.Refused && !o.nothingElectable() {
+		if o.code == exit.Refused && !d.nothingElectable(o.before, o.before.offline) {
 			d.note("step", fmt.Sprintf("%s needs %s", s.Kind, fencedFlag))
 			s.Args = append(slices.Clone(s.Args), fencedFlag)
-			o, err = d.perform(ctx, s)
+			o, err = d.perform(stepCtx, s)
 		} else if o.code == exit.Done && d.cut != CutNothing && len(d.running(d.layout.Linked)) > 0 {
 			d.fire(CheckLease)
 		}
 	}
-	timedOut := ctx.Err() != nil
+	timedOut := stepCtx.Err() != nil
 	d.settle()
+	exitErr := d.checkExit(s, o) // before the applications and the drill change the cluster again
 	d.writeBehindLink()
 	if slices.ContainsFunc(o.Replays, func(r recovery.Replay) bool { return r.Blocked > 0 }) {
 		d.note("operator", "waits for a transaction")
@@ -294,16 +296,13 @@ func (d *drill) performAndCheck(ctx context.Context, s step) (outcome, error) {
 		return outcome{}, cmp.Or(err, d.violation)
 	case timedOut:
 		return outcome{}, fmt.Errorf("%w: it does not finish within %s", ErrBadAdvice, stepTimeout)
-	case o.code == exit.Usage:
-		return outcome{}, fmt.Errorf("%w: the command line is invalid", ErrBadAdvice)
-	case o.code == exit.Refused && o.protectsSoleCopies() && (d.narrowed || d.observerUnseen): // unforeseeable
-	case o.code == exit.Refused && !o.nothingElectable(): // status recommends elect without knowing that
-		return outcome{}, fmt.Errorf("%w: the command refuses", ErrBadAdvice)
+	case exitErr != nil:
+		return outcome{}, exitErr
 	}
 
-	d.noticeElections(o)
+	elected := d.noticeElections(s, o)
 	if err := cmp.Or(d.checkRecords(), verifyLogs(), d.checkOutcome(o), d.checkReport(ctx)); err != nil {
 		return outcome{}, err
 	}
-	return o, cmp.Or(d.checkElectedOffsets(o), d.checkFailure(s, o), verify(o))
+	return o, cmp.Or(d.checkElectedOffsets(elected, o), verify(o))
 }

@@ -86,6 +86,9 @@ func (d *drill) liftThrottles(topics []string) {
 			d.throttle(topic, "", ampleRate, brokers...)
 			d.unsettled = true
 		}
+		if topic == d.stall.throttledTopic {
+			d.stall = stall{}
+		}
 	}
 }
 
@@ -219,6 +222,7 @@ func (d *drill) runInterrupted(ctx context.Context, s step) (outcome, error) {
 		d.followed = nil
 		if s.runs("failover") {
 			d.mayPublish = true
+			d.killedFailover = s.Kind == advice.Failover && tookEffect() && d.lacksElection(o)
 			if d.vary(3, "incident", "the old site is within reach again") {
 				d.bringBack()
 			}
@@ -236,9 +240,16 @@ func (d *drill) runInterrupted(ctx context.Context, s step) (outcome, error) {
 	return d.runStep(ctx, s)
 }
 
-// watchRoles returns a function that reports whether a switchover or a promotion has changed any cluster default.
+// lacksElection reports whether a partition that a command has selected has a working replica, but no leader.
+func (d *drill) lacksElection(o outcome) bool {
+	return slices.ContainsFunc(lo.Intersect(o.before.selected, d.leaderless()), func(p Partition) bool {
+		return !d.isOnlyOn(p, d.unusable(o.before))
+	})
+}
+
+// watchRoles returns a function that reports whether a command that changes roles has changed any cluster default.
 func (d *drill) watchRoles(s step) (tookEffect func() bool) {
-	if s.Kind != advice.Switchover && s.Kind != advice.Promote {
+	if s.Kind != advice.Switchover && s.Kind != advice.Promote && s.Kind != advice.Failover {
 		return func() bool { return false }
 	}
 
@@ -253,7 +264,7 @@ func (d *drill) watchRoles(s step) (tookEffect func() bool) {
 func (d *drill) narrow(selected []string) []string {
 	var named, listed []string
 	for _, p := range d.partitions {
-		argument := fmt.Sprintf("%s:%d", p.Topic, p.Index)
+		argument := p.argument()
 		if slices.Contains(selected, argument) {
 			named = append(named, argument)
 		} else if d.listing == nil || d.listing.listed(p) {

@@ -1,0 +1,182 @@
+package drill
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/advice"
+)
+
+// situation is what the drill knows about the cluster when a command starts. Nothing in it comes from the tool, and it
+// applies only to that command.
+type situation struct {
+	// named are the partitions that the command line lists. selected are the same, or all partitions if it lists none.
+	named, selected []Partition
+	leaderless      []Partition
+	// offline are the brokers that the drill has stopped or cut off.
+	offline []int32
+	// diverged has the online replicas with records that their leader has lost.
+	diverged map[Partition][]int32
+	// hasOpenTransaction is set if a coordinator has not yet completed one of the producers' transactions.
+	hasOpenTransaction bool
+}
+
+func (d *drill) observe(args []string) situation {
+	d.settle()
+	now := situation{
+		selected:   slices.Concat(d.partitions, d.internal),
+		leaderless: d.leaderless(),
+		offline:    lo.Reject(brokers, func(id int32, _ int) bool { return d.isOnline(id) }),
+		diverged:   map[Partition][]int32{},
+
+		hasOpenTransaction: d.hasOpenTransaction(),
+	}
+	for _, p := range now.selected {
+		if lo.Some(args, []string{p.Topic, p.argument()}) {
+			now.named = append(now.named, p)
+		}
+		if ids := d.divergedReplicas(p); len(ids) > 0 {
+			now.diverged[p] = ids
+		}
+	}
+	if len(now.named) > 0 {
+		now.selected = now.named
+	}
+	return now
+}
+
+func (d *drill) isOnline(id int32) bool {
+	isCutOff := d.cut != CutNothing && d.layout.isLinked(id)
+	return !isCutOff && !slices.Contains(d.down, id)
+}
+
+func (d *drill) divergedReplicas(p Partition) []int32 {
+	state := d.cluster.Partition(p.Topic, p.Index)
+	if state.Leader < 0 {
+		return nil
+	}
+
+	onLeader := d.cluster.Records(p.Topic, p.Index, state.Leader)
+	return slices.DeleteFunc(lo.Without(state.Replicas, state.ISR...), func(id int32) bool {
+		records := d.cluster.Records(p.Topic, p.Index, id)
+		return !d.isOnline(id) || len(records) == 0 || slices.Contains(onLeader, records[len(records)-1])
+	})
+}
+
+// isOnlyOn reports whether the brokers have all replicas of a partition.
+func (d *drill) isOnlyOn(p Partition, ids []int32) bool {
+	return lo.Every(ids, d.cluster.Partition(p.Topic, p.Index).Replicas)
+}
+
+// checkExit verifies the exit code of a step that the tool has advised.
+func (d *drill) checkExit(s step, o outcome) error {
+	switch o.code {
+	case exit.Usage:
+		return fmt.Errorf("%w: the command line is invalid", ErrBadAdvice)
+	case exit.Refused:
+		return d.checkRefusal(s, o)
+	case exit.Failed:
+		return d.checkFailure(s, o)
+	}
+	return nil
+}
+
+// checkFailure accepts the exit code 1 only if the drill has disturbed the command, or if one of its faults still keeps
+// the command from finishing.
+func (d *drill) checkFailure(s step, o outcome) error {
+	reportsHealth := s.runs("status", "lag")
+	if reportsHealth || o.isDisturbed || d.isObstructed(s, o.before) {
+		return nil
+	}
+	return fmt.Errorf("%w: it exits with 1, although nothing has disturbed it: %s", ErrBadAdvice, o.Error.Message)
+}
+
+// isObstructed reports whether a command depends on something that the drill has made unavailable.
+func (d *drill) isObstructed(s step, before situation) bool {
+	switch s.Kind {
+	case advice.Promote:
+		return slices.Contains(s.Targets.Brokers, d.stall.broker) || slices.ContainsFunc(before.selected, d.lacksReplicas)
+	case advice.Elect:
+		return slices.ContainsFunc(before.named, func(p Partition) bool { return d.isOnlyOn(p, d.unusable(before)) })
+	case advice.Failover:
+		return slices.ContainsFunc(before.selected, func(p Partition) bool {
+			replicas := d.cluster.Partition(p.Topic, p.Index).Replicas
+			hasStuckReplica := slices.Contains(replicas, d.stall.broker) || len(before.diverged[p]) > 0
+			return hasStuckReplica && d.mayRejectWrites(p)
+		})
+	case advice.Report:
+		// A replay needs the outcome of each transaction, and a copy needs a side topic that accepts writes.
+		return len(before.offline)+len(before.diverged) > 0 || before.hasOpenTransaction
+	}
+	return false
+}
+
+// mayRejectWrites is always true on real brokers, where only a write could tell.
+func (d *drill) mayRejectWrites(p Partition) bool {
+	model, simulated := d.cluster.(Model)
+	waitsForStalled := slices.Contains(d.cluster.Partition(p.Topic, p.Index).ISR, d.stall.broker)
+	return !simulated || waitsForStalled || !model.AcceptsWrites(applicationHost, p.Topic, p.Index)
+}
+
+// lacksReplicas reports whether too few replicas of a partition work to reach its min.insync.replicas.
+func (d *drill) lacksReplicas(p Partition) bool {
+	needed := 2
+	if d.minISR[p.Topic] == "1" {
+		needed = 1
+	}
+	replicas := d.cluster.Partition(p.Topic, p.Index).Replicas
+	return lo.CountBy(replicas, func(id int32) bool { return d.isOnline(id) && id != d.stall.broker }) < needed
+}
+
+// unusable returns the brokers whose replicas may be offline.
+func (d *drill) unusable(before situation) []int32 {
+	if d.stall.hasFailedLogDir {
+		return lo.Union(before.offline, []int32{d.stall.broker})
+	}
+	return before.offline
+}
+
+// checkRefusal accepts a refusal only for a reason that the tool could not know when it advised the step.
+func (d *drill) checkRefusal(s step, o outcome) error {
+	if s.runs("failover") && d.nothingElectable(o.before, d.unusable(o.before)) {
+		return nil
+	}
+
+	// The advice may predate the return of an observer, or an election that the operator has limited to one partition.
+	isOutdated := d.observerUnseen || d.narrowed
+	if s.runs("salvage") && isOutdated && slices.ContainsFunc(o.before.selected, d.hasSoleCopy) {
+		return nil
+	}
+	return fmt.Errorf("%w: the command refuses", ErrBadAdvice)
+}
+
+// nothingElectable reports whether an election has leaderless partitions, and all their replicas are on the brokers.
+func (d *drill) nothingElectable(before situation, offline []int32) bool {
+	leaderless := lo.Intersect(before.selected, before.leaderless)
+	return len(leaderless) > 0 && lo.EveryBy(leaderless, func(p Partition) bool { return d.isOnlyOn(p, offline) })
+}
+
+// hasSoleCopy reports whether a replica has records, and the leader has none of them.
+func (d *drill) hasSoleCopy(p Partition) bool {
+	state := d.cluster.Partition(p.Topic, p.Index)
+	if state.Leader < 0 {
+		return false
+	}
+
+	onLeader := d.cluster.Records(p.Topic, p.Index, state.Leader)
+	return slices.ContainsFunc(d.running(state.Replicas), func(id int32) bool {
+		records := d.cluster.Records(p.Topic, p.Index, id)
+		return len(records) > 0 && !lo.Some(onLeader, records)
+	})
+}
+
+// checkSilence accepts that a command has failed without any output only if it had no broker to ask.
+func (d *drill) checkSilence(command string) error {
+	if d.hasQuorum() && slices.ContainsFunc(brokers, d.isOnline) {
+		return fmt.Errorf("%w: %s prints nothing, although brokers are online", ErrBadAdvice, command)
+	}
+	return nil
+}

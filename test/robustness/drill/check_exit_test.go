@@ -1,0 +1,132 @@
+package drill
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery"
+)
+
+func newStep(kind advice.Kind, targets advice.Targets) step {
+	s := advice.Step{Kind: kind, Targets: targets}
+	return step{Step: s, Args: s.Args(advice.Connection{})}
+}
+
+func TestExitCodeNeedsACurrentFault(t *testing.T) {
+	const observer = 4
+	var (
+		promoteObserver = newStep(advice.Promote, advice.Targets{Brokers: []int32{observer}})
+		promoteOther    = newStep(advice.Promote, advice.Targets{Brokers: []int32{5}})
+		failover        = newStep(advice.Failover, advice.Targets{Racks: []string{"zone-4"}})
+		elect           = newStep(advice.Elect, advice.Targets{})
+		electOrders     = newStep(advice.Elect, advice.Targets{Partitions: []string{orders}})
+		salvage         = newStep(advice.Salvage, advice.Targets{})
+		decide          = newStep(advice.Report, advice.Targets{})
+	)
+
+	pause := func(d *drill) {
+		d.stall = stall{broker: observer}
+		d.cluster.Suspend(observer)
+	}
+	throttle := func(d *drill) { require.NoError(t, d.throttleObserver(observer)) }
+	restart := func(d *drill) {
+		d.stop(observer)
+		d.start(observer)
+	}
+	lift := func(d *drill) { d.liftThrottles([]string{orders}) }
+	killFull := func(d *drill) { d.kill(fullBrokers...) }
+	killAll := func(d *drill) { d.kill(brokers...) }
+	emptyFull := func(d *drill) {
+		d.kill(fullBrokers...)
+		d.wipe(fullBrokers...)
+		d.start(fullBrokers...)
+	}
+	narrow := func(d *drill) { d.narrowed = true }
+
+	type history []func(*drill)
+	tests := []struct {
+		name     string
+		history  history
+		step     step
+		code     int
+		accepted bool
+	}{
+		{"promotion of a stalled observer", history{pause}, promoteObserver, exit.Failed, true},
+		{"promotion of another broker", history{pause}, promoteOther, exit.Failed, false},
+		{"too few replicas are left", history{killFull}, promoteObserver, exit.Failed, true},
+		{"a restart has ended the stall", history{pause, restart}, promoteObserver, exit.Failed, false},
+		{"a throttle outlasts a restart", history{pause, throttle, restart}, promoteObserver, exit.Failed, true},
+		{"the throttle is lifted", history{pause, throttle, lift}, promoteObserver, exit.Failed, false},
+		{"failover to a stalled observer", history{pause, killFull}, failover, exit.Failed, true},
+		{"failover after a stall has ended", history{pause, restart, killFull}, failover, exit.Failed, false},
+		{"writes work despite the stall", history{pause}, failover, exit.Failed, false},
+		{"writes work despite a disk loss", history{emptyFull}, failover, exit.Failed, false},
+		{"a named partition has no replica", history{killAll}, electOrders, exit.Failed, true},
+		{"a named partition has a replica", history{killFull}, electOrders, exit.Failed, false},
+		{"salvage with offline brokers", history{killFull}, salvage, exit.Failed, false},
+		{"a replay with offline brokers", history{killFull}, decide, exit.Failed, true},
+		{"a replay in a healthy cluster", nil, decide, exit.Failed, false},
+		{"no replica is electable", history{killAll}, elect, exit.Refused, true},
+		{"a replica is electable", history{killFull}, elect, exit.Refused, false},
+		{"outdated advice meets a sole copy", history{emptyFull, narrow}, salvage, exit.Refused, true},
+		{"current advice meets a sole copy", history{emptyFull}, salvage, exit.Refused, false},
+		{"there is no sole copy", history{narrow}, salvage, exit.Refused, false},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			d, _ := newHistory(t, dedicated)
+			for _, event := range test.history {
+				event(d)
+			}
+
+			// The reasons that the tool gives must make no difference.
+			o := outcome{
+				Elections: make([]operate.Election, 1),
+				Problems:  make([]recovery.Problem, 1),
+				Replays:   make([]recovery.Replay, 1),
+				Advice:    []procedure{{Goal: advice.KeepSoleCopies}},
+				code:      test.code,
+				before:    d.observe(test.step.Args),
+			}
+			o.Elections[0].Leader = kafka.None
+			o.Replays[0].Blocked = 1
+
+			if err := d.checkExit(test.step, o); test.accepted {
+				assert.NoError(t, err)
+			} else {
+				assert.ErrorIs(t, err, ErrBadAdvice)
+			}
+		})
+	}
+}
+
+func TestSilenceNeedsAnUnreachableCluster(t *testing.T) {
+	d, _ := newHistory(t, dedicated)
+	d.run = func(context.Context, []string) Output { return Output{Code: exit.Failed} }
+	_, _, err := d.status(t.Context())
+	assert.ErrorIs(t, err, ErrBadAdvice)
+	assert.ErrorIs(t, d.checkReport(t.Context()), ErrBadAdvice)
+
+	d.kill(brokers...)
+	_, _, err = d.status(t.Context())
+	assert.NoError(t, err)
+	assert.NoError(t, d.checkReport(t.Context()))
+}
+
+func TestUnreportedElectionIsNoticed(t *testing.T) {
+	d := newSites(t)
+	s := newStep(advice.Failover, advice.Targets{Racks: []string{west}})
+	d.kill(d.full...)
+	o := outcome{before: d.observe(s.Args)}
+	assert.Empty(t, d.noticeElections(s, o))
+
+	electWest(d, east)
+	assert.Subset(t, d.noticeElections(s, o), d.partitions)
+}
