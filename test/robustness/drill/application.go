@@ -75,10 +75,11 @@ type producer struct {
 	commits int
 	// bumpsEpoch is set if each transaction has its own producer epoch (KIP-890).
 	bumpsEpoch bool
-	// epochIsUsed is set if the next transaction shares its producer epoch with an earlier one.
-	epochIsUsed bool
-	// isAmbiguous is set if the coordinator's decision will not identify the open transaction.
-	isAmbiguous bool
+	// lastEnded and lastAborted tell when and how its previous transaction ended.
+	lastEnded   time.Time
+	lastAborted bool
+	// ambiguousIn are the partitions in which the coordinator's decision will not identify the open transaction.
+	ambiguousIn []Partition
 }
 
 func (d *drill) startApplications() {
@@ -157,12 +158,11 @@ func (d *drill) send(p *producer) {
 	d.settle()
 	if p.open == nil {
 		p.open = recordSets{}
-		p.isAmbiguous = !d.decisionIsUnambiguous(p)
+		p.ambiguousIn = d.ambiguousPartitions(p)
 	}
 	for _, partition := range d.ledger {
 		record := d.newRecord("", "")
 		d.uncommitted[record.Value] = true
-		d.needsMarker[record.Value] = p.isAmbiguous
 		if err := p.Send(partition.Topic, partition.Index, record); err != nil {
 			p.open = nil
 			return
@@ -192,7 +192,6 @@ func (d *drill) commit(p *producer) {
 		return
 	}
 	p.commits++
-	d.noteEnded(p)
 	decision := d.lastDecision(p.id)
 	for partition, values := range records {
 		destroyed := missing(partition, values, brokers, d.onDisk)
@@ -200,14 +199,16 @@ func (d *drill) commit(p *producer) {
 		d.survivors[partition] = append(d.survivors[partition], lo.Without(values, destroyed...)...)
 		for _, value := range values {
 			d.decisions[value] = decision
+			d.needsMarker[value] = p.resemblesPrevious() || slices.Contains(p.ambiguousIn, partition)
 		}
 	}
+	d.noteEnded(p, false)
 }
 
 func (d *drill) abort(p *producer) {
 	if p.open != nil {
 		d.logf("# %s aborts %v: %v", p.id, p.open, p.Abort())
-		d.noteEnded(p)
+		d.noteEnded(p, true)
 		p.open = nil
 	}
 }

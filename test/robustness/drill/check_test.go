@@ -287,13 +287,15 @@ func TestProvableCommitMustNotBeCalledUnknown(t *testing.T) {
 	}{
 		{name: "the decision identifies the transaction", before: ownEpoch, want: ErrUnreadable},
 		{name: "the marker has survived", before: sharedEpoch, keepsMarker: true, want: ErrUnreadable},
-		{name: "an earlier transaction has the same epoch", before: sharedEpoch},
+		{name: "the timestamps identify it", before: func(*drill) { time.Sleep(time.Minute) }, want: ErrUnreadable},
+		{name: "it closely follows a transaction of the same epoch", before: sharedEpoch},
 		{
 			name: "the leaders have changed",
 			before: func(d *drill) {
-				leader := d.cluster.Partition(d.ledger[0].Topic, 0).Leader
-				d.stop(leader)
-				d.start(leader)
+				for _, id := range d.full {
+					d.stop(id)
+					d.start(id)
+				}
 				d.restartProducer()
 			},
 		},
