@@ -52,7 +52,7 @@ test:
 	$(GO) run ./ci/stock prefetch '$(VERSION)'
 	$(WITH_GO) ci/test test $(ARGS)
 
-## test-ci: what CI adds: the tutorial, the drills on the model, six tests on clusters, and the tests that need root
+## test-ci: what CI adds: the tutorial, the drills on the model, six tests on clusters, and short tests that need root
 test-ci:
 	$(call install-for-tests,tests containers promtool)
 	$(WITH_GO) ci/test ci $(ARGS)

@@ -12,11 +12,12 @@
 ## test-upstream: Kafka's own tests on the patched jars
 ## test-broker: the patch on real brokers: configuration, saved records, upgrades and offset gaps
 ## test-operate: everyday commands on real brokers, logins, monitoring and the demo
-## test-failover: the loss of a site on real brokers, and the drills
+## test-failover: the loss of a site on real brokers, as applications see it
+## test-drills: the drills on real brokers, including one with Kafka's default settings
 ## test-fencing: leases while clients reach both sites, and the recovery of the controller quorum
-## test-exhaustive: the tests that sample their inputs, with more seeds and Kafka versions
+## test-exhaustive: the tests that sample their inputs, with more seeds and Kafka versions, and very large clusters on the model
 ## test-fuzz: every fuzz target, for five seconds
-SHARDS = pipeline sentinel deploy images patch mutants upstream broker operate failover fencing exhaustive fuzz
+SHARDS = pipeline sentinel deploy images patch mutants upstream broker operate failover drills fencing exhaustive fuzz
 
 # The groups of ci/prerequisites that each shard needs.
 test-pipeline:   PREREQUISITES = gradle
@@ -27,6 +28,7 @@ test-patch:      PREREQUISITES = tests spin
 test-broker:     PREREQUISITES = tests clients
 test-operate:    PREREQUISITES = tests kerberos promtool prometheus
 test-failover:   PREREQUISITES = tests
+test-drills:     PREREQUISITES = tests
 test-fencing:    PREREQUISITES = tests clients faketime
 test-exhaustive: PREREQUISITES = gradle
 

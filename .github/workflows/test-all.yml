@@ -22,6 +22,7 @@ jobs:
           - test-broker
           - test-operate
           - test-failover
+          - test-drills
           - test-fencing
           - test-exhaustive
           - test-fuzz

@@ -29,6 +29,7 @@ import (
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/segment"
+	"observer-patch/test/framework/tier"
 )
 
 // contract is a command line that changes a cluster, with a situation in which it has work to do.
@@ -150,12 +151,20 @@ func TestContract(t *testing.T) {
 			t.Run("changes nothing without consent", func(t *testing.T) { k.with(t, k.checkConsent) })
 			t.Run("asks once, and logs every request", func(t *testing.T) { k.with(t, k.checkRun) })
 
-			// Package quorum interrupts its own file operations.
 			if k.removes == "" {
 				t.Run("checks permissions first", func(t *testing.T) { k.with(t, k.checkPermissions) })
-				t.Run("is finished by a second run", k.checkInterruptions)
 			}
 		})
+	}
+}
+
+func TestInterruptedCommandIsFinishedByASecondRun(t *testing.T) {
+	tier.CI(t)
+	for _, k := range contracts() {
+		// Package quorum interrupts its own file operations.
+		if k.removes == "" {
+			t.Run(k.line, k.checkInterruptions)
+		}
 	}
 }
 

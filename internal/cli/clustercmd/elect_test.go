@@ -44,7 +44,7 @@ func TestElectAdviceKeepsBothSides(t *testing.T) {
 }
 
 func TestElectAdviceOnManyPartitionsFitsAScreen(t *testing.T) {
-	tier.Slow(t)
+	tier.Shard(t, "exhaustive")
 	withIncident(t, fakekafka.Spec{}, 1200, oneObserver, func(c *incident) {
 		c.diverge()
 		require.Less(c.t, len(c.run(exit.Done, "salvage --dry-run --export-dir incident")), 3000)
@@ -234,7 +234,7 @@ func TestElectRollsBackOnInterrupt(t *testing.T) {
 
 // A killed command sends no further request. Running it again must finish its work.
 func TestRecoveryResumesAfterAnyRequest(t *testing.T) {
-	tier.Slow(t)
+	tier.CI(t)
 	run := func(line string) func(*incident) { return func(c *incident) { c.run(exit.Done, line) } }
 	finish := func(c *incident) {
 		c.Start(1, 2, 3)

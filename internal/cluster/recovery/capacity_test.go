@@ -11,6 +11,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/errkind"
+	"observer-patch/test/framework/tier"
 )
 
 type silentOperator struct{}
@@ -59,6 +60,7 @@ func planLargeFailover(t *testing.T, s *kafka.Snapshot) *election {
 }
 
 func TestCapacity(t *testing.T) {
+	tier.Shard(t, "exhaustive")
 	for name, test := range map[string]struct {
 		topics, partitions int
 		zooKeeper          bool

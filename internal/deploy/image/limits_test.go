@@ -39,7 +39,7 @@ func withDeadline(t *testing.T, f func() error) error {
 
 // These headers compress well but are huge once expanded.
 func TestBaseResourceLimits(t *testing.T) {
-	tier.Slow(t)
+	tier.Shard(t, "images")
 	changed := newBundle(t)
 	good := baseOf(t, "opt/kafka/libs").Images[0]
 	const hole = "4611686018427387904"

@@ -10,11 +10,13 @@ import (
 
 	"observer-patch/internal/pipeline/compile"
 	"observer-patch/test/framework/maventest"
+	"observer-patch/test/framework/tier"
 )
 
 // The patch adds a Java class to one module, and a Scala macro that refers to it to the next. Expanding the macro
 // would run the class's static initializer.
 func TestCompileDoesNotExecutePatchCode(t *testing.T) {
+	tier.CI(t)
 	jdk := maventest.JDK(t)
 	classpath := maventest.Resolve(t.Context(), t, "4.1.0", "classpath/2.13", nil)
 	scalac := maventest.Resolve(t.Context(), t, "4.1.0", "scalac/2.13", nil)

@@ -11,6 +11,7 @@ import (
 	"observer-patch/internal/patch"
 	"observer-patch/internal/pipeline/compile"
 	"observer-patch/test/framework/maventest"
+	"observer-patch/test/framework/tier"
 )
 
 const (
@@ -51,6 +52,7 @@ func (b fixture) scala(text string) compile.Output {
 
 // When a hook adds a method to a trait, scalac adds a forwarder to every class that mixes it in.
 func TestMixinForwarderOwnership(t *testing.T) {
+	tier.Shard(t, "pipeline")
 	b := newFixture(t)
 	const at = 4 // below "def name: String"
 	lines := strings.SplitAfter(birds, "\n")

@@ -13,9 +13,11 @@ import (
 	"observer-patch/internal/pipeline/compile"
 	"observer-patch/internal/upstream/maven"
 	"observer-patch/test/framework/maventest"
+	"observer-patch/test/framework/tier"
 )
 
 func TestCompareGradle(t *testing.T) {
+	tier.CI(t)
 	isCore := func(c maven.Coordinates) bool { return c.Artifact == "kafka_2.13" }
 	core := maventest.Resolve(t.Context(), t, "4.1.0", "classpath/2.13", isCore)[0].Path
 	released, err := readClasses(core)

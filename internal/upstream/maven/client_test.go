@@ -42,7 +42,7 @@ func TestSettingsInHomeApply(t *testing.T) {
 
 // The mirror has nothing but the wanted jar, so mvn would fail if it needed a plugin.
 func TestMvnRunsNoCodeFromTheMirror(t *testing.T) {
-	tier.Full(t)
+	tier.Shard(t, "sentinel")
 	home := t.TempDir()
 	wanted := jar("org.example", "library", "1")
 	settings := "<settings><mirrors><mirror><id>bare</id><mirrorOf>*</mirrorOf><url>file://" + home +

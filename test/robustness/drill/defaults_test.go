@@ -19,7 +19,7 @@ import (
 // TestKafkaDefaults loses a site of real brokers that have all of Kafka's default settings. The tool cannot see their
 // disks, as on an operator's own machine.
 func TestKafkaDefaults(t *testing.T) {
-	tier.Shard(t, "failover")
+	tier.Shard(t, "drills")
 	tier.Root(t)
 	r := startCluster(t, framework.Patched(t, framework.Release), drill.DefaultsLayout(), nil)
 	r.t = t

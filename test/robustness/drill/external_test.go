@@ -21,7 +21,7 @@ func TestMain(m *testing.M) { clitest.Main(m, nil) }
 
 // TestExternalBinary runs the tool as a process against the model, over TCP and in real time.
 func TestExternalBinary(t *testing.T) {
-	tier.Shard(t, "failover")
+	tier.Shard(t, "drills")
 	binary := cmp.Or(*tool, "observer-patch")
 	eachSeed(t, *realCount, func(seed uint64) drill.Result {
 		ctx, cancel := context.WithCancel(t.Context())

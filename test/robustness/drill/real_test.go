@@ -48,7 +48,7 @@ var properties = map[string]string{
 
 // TestRealBrokers prints one line per seed. Seeds with the same layout share a cluster, unless one of them fails.
 func TestRealBrokers(t *testing.T) {
-	tier.Shard(t, "failover")
+	tier.Shard(t, "drills")
 	launcher := framework.Patched(t, framework.Release)
 	summary := drill.Summary{}
 	var shared *realCluster
