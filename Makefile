@@ -46,7 +46,7 @@ build: $(patsubst $(TOOL)-linux-%,binary-%,$(wildcard $(TOOL)-linux-amd64 $(TOOL
 quick:
 	$(GO) test -short -vet=off -timeout 5m $(ARGS) ./...
 
-## test: all unit tests, the patch's tests, real Gradle, and the patched jars on real brokers; needs no root
+## test: the unit tests, the patch's tests, real Gradle, and the patched jars on real brokers; needs no root
 test:
 	ci/prerequisites gradle >/dev/null
 	$(GO) run ./ci/stock prefetch '$(VERSION)'
@@ -62,9 +62,9 @@ test-race:
 	ci/prerequisites tests >/dev/null
 	$(WITH_GO) ci/test race $(ARGS)
 
-## test-all: every suite and shard in turn, in about two hours; run it again to resume after an interruption
+## test-all: every tier and shard in turn, in about two hours; run it again to resume after an interruption
 test-all:
-	@MAKE='$(MAKE)' ci/test-all test test-ci test-race $(SHARDS:%=test-%)
+	ci/test-all test test-ci test-race $(SHARDS:%=test-%)
 
 ## lint: golangci-lint (layers included), actionlint and a tidy go.mod
 # Each clone has its own cache, because cached findings refer to the files of the clone in which they were made.
@@ -124,7 +124,7 @@ docs:
 # The lock has a make of its own, because the other parts need a binary that embeds the new outputs.lock.
 evidence:
 	$(MAKE) evidence-lock GO_COMMAND=$(GO)
-	$(MAKE) --jobs=1 --keep-going $$($(LAB) parts) GO_COMMAND=$(GO)
+	parts=$$($(LAB) parts) && $(MAKE) --jobs=1 --keep-going $$parts GO_COMMAND=$(GO)
 	$(MAKE) regenerate GO_COMMAND=$(GO)
 	$(LAB) recheck --fresh evidence
 

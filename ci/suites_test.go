@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/goccy/go-yaml"
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -51,9 +52,13 @@ func TestEveryTestIsInExactlyOneSuite(t *testing.T) {
 				selectedBy = append(selectedBy, suite)
 			}
 		}
-		assert.ElementsMatch(t, test.suites, selectedBy,
-			"%s in %s: its shard must be in ci/shards.mk, and no test of another suite may have the same name",
-			test.name, test.pkg)
+		if _, isKnown := selections[test.suites[0]]; !isKnown {
+			t.Errorf("%s in %s asks for the shard %q; use one of %v",
+				test.name, test.pkg, test.suites[0], lo.Without(shards(t), fuzzSuite))
+		} else if len(selectedBy) != len(test.suites) || !lo.Every(selectedBy, test.suites) {
+			t.Errorf("%s in %s asks for %v, but is selected by %v; rename it if a test of another suite has the same name",
+				test.name, test.pkg, test.suites, selectedBy)
+		}
 	}
 }
 
@@ -69,7 +74,8 @@ func TestWeeklyWorkflowRunsEveryShard(t *testing.T) {
 	require.NoError(t, yaml.Unmarshal(text, &workflow))
 
 	for _, shard := range shards(t) {
-		assert.Contains(t, workflow.Jobs["shard"].Strategy.Matrix.Target, "test-"+shard)
+		assert.Contains(t, workflow.Jobs["shard"].Strategy.Matrix.Target, "test-"+shard,
+			"add the shard to .github/workflows/test-all.yml")
 	}
 }
 
@@ -171,8 +177,9 @@ func suitesOf(t *testing.T, function *ast.FuncDecl) []string {
 		default:
 			return true
 		}
-		assert.Equal(t, function.Body.List[0].Pos(), node.Pos(), "%s: only the first statement can choose a suite",
-			function.Name)
+		if node.Pos() != function.Body.List[0].Pos() {
+			t.Errorf("%s: tier.%s must be the first statement of the test", function.Name, tierFunction(node))
+		}
 		return true
 	})
 
