@@ -41,7 +41,7 @@ func TestSandboxHasNoTerminal(t *testing.T) {
 }
 
 func TestSandboxLeavesNoProcess(t *testing.T) {
-	tier.Full(t)
+	tier.CI(t)
 	if !capable(1 << unix.CAP_SYS_ADMIN) {
 		tier.Requires(t, errors.New("needs CAP_SYS_ADMIN for a PID namespace"))
 	}
