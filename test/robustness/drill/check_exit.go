@@ -8,6 +8,7 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/recovery/state"
 )
 
 // situation is what the drill knows about the cluster when a command starts. Nothing in it comes from the tool, and it
@@ -109,7 +110,8 @@ func (d *drill) isObstructed(s step, before situation) bool {
 		})
 	case advice.Report:
 		// A replay needs the outcome of each transaction, and a copy needs a side topic that accepts writes.
-		return len(before.offline)+len(before.diverged) > 0 || before.hasOpenTransaction
+		writesRecords := lo.Some(lo.Values(d.decided), []state.Decision{state.Replayed, state.Copied})
+		return writesRecords && (len(before.offline)+len(before.diverged) > 0 || before.hasOpenTransaction)
 	}
 	return false
 }

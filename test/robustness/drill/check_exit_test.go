@@ -12,6 +12,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/state"
 )
 
 func newStep(kind advice.Kind, targets advice.Targets) step {
@@ -31,6 +32,9 @@ func TestExitCodeNeedsACurrentFault(t *testing.T) {
 		decide          = newStep(advice.Report, advice.Targets{})
 	)
 
+	decided := func(decision state.Decision) func(*drill) {
+		return func(d *drill) { d.decided[orders] = decision }
+	}
 	pause := func(d *drill) {
 		d.stall = stall{broker: observer}
 		d.cluster.Suspend(observer)
@@ -71,8 +75,9 @@ func TestExitCodeNeedsACurrentFault(t *testing.T) {
 		{"a named partition has no replica", history{killAll}, electOrders, exit.Failed, true},
 		{"a named partition has a replica", history{killFull}, electOrders, exit.Failed, false},
 		{"salvage with offline brokers", history{killFull}, salvage, exit.Failed, false},
-		{"a replay with offline brokers", history{killFull}, decide, exit.Failed, true},
-		{"a replay in a healthy cluster", nil, decide, exit.Failed, false},
+		{"a replay with offline brokers", history{killFull, decided(state.Replayed)}, decide, exit.Failed, true},
+		{"keeping an export with offline brokers", history{killFull, decided(state.Kept)}, decide, exit.Failed, false},
+		{"a replay in a healthy cluster", history{decided(state.Replayed)}, decide, exit.Failed, false},
 		{"no replica is electable", history{killAll}, elect, exit.Refused, true},
 		{"a replica is electable", history{killFull}, elect, exit.Refused, false},
 		{"outdated advice meets a sole copy", history{emptyFull, narrow}, salvage, exit.Refused, true},
