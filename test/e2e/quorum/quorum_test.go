@@ -86,6 +86,10 @@ func TestQuorumVariants(t *testing.T) {
 			layout: layout{version: "3.9.2", dynamic: true, controllers: 3},
 		},
 		{
+			name:   "4.3.1 static and combined",
+			layout: layout{version: "4.3.1", combined: true, controllers: 3, survivors: 1},
+		},
+		{
 			name:   "4.3.1 dynamic and combined, 2 of 5 survive, recovered twice",
 			layout: layout{version: "4.3.1", dynamic: true, combined: true, controllers: 5, survivors: 2, twice: true},
 		},
