@@ -11,7 +11,9 @@ import (
 // Mutation is the result of breaking each hook of the patch in turn.
 type Mutation struct {
 	// Patches are the unmodified ones.
-	Patches []Patch        `json:"patches"`
+	Patches []Patch `json:"patches"`
+	// Tests is a digest of the Java tests that ran.
+	Tests   string         `json:"tests,omitempty"`
 	Results []MutantResult `json:"results"`
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/samber/lo"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/mod/sumdb/dirhash"
 
 	"observer-patch/internal/patch"
 	"observer-patch/internal/pipeline/compile"
@@ -19,7 +20,7 @@ import (
 )
 
 // TestHookMutants runs every mutant. With -update, it stores the results in evidence/, and skips the mutants that are
-// already recorded there as killed with the present patch.
+// already recorded there as killed with the present patch and tests.
 func TestHookMutants(t *testing.T) {
 	tier.Shard(t, "mutants")
 	t.Parallel()
@@ -140,6 +141,13 @@ func openMutationResults(t *testing.T) *mutationResults {
 	for _, version := range slices.Sorted(maps.Keys(mutants)) {
 		plan, _ := planOf(t, version)
 		r.Patches = append(r.Patches, testedPatch(t, version, plan))
+	}
+
+	var err error
+	r.Tests, err = dirhash.HashDir("testdata/java", "", dirhash.DefaultHash)
+	require.NoError(t, err)
+	if stored.Tests != r.Tests {
+		stored.Results = nil
 	}
 	r.Results = everyMutant(stored.Reusable(r.Patches))
 	return r

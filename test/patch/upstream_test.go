@@ -39,6 +39,13 @@ func TestUpstreamSuite(t *testing.T) {
 		return testedPatch(t, p.Release, plan)
 	}))
 
+	store := func(t *testing.T) {
+		if golden.Updating() {
+			require.NoError(t, evidence.StoreSuite(evidenceDir, record))
+		}
+	}
+	store(t) // removes outdated results, even those of a version that does not run below
+
 	versions := []string{brokerRelease}
 	switch {
 	case *everyRelease:
@@ -60,9 +67,7 @@ func TestUpstreamSuite(t *testing.T) {
 					result := runModule(t, *stock, patched, plan, module)
 					result.Origin = evidence.NewOrigin(commit)
 					record.Put(testedPatch(t, version, plan), result)
-					if golden.Updating() {
-						require.NoError(t, evidence.StoreSuite(evidenceDir, record))
-					}
+					store(t)
 				})
 			}
 		})

@@ -25,7 +25,7 @@ type Task struct {
 // those that outputs.lock must contain.
 //
 // Optional results may be old or missing, but a known defect blocks a release wherever it was found. So the list also
-// includes every failed run of the present patch and code, and every experiment in which the present patch violated an
+// includes every failed run of the present patch, and every experiment in which the present patch violated an
 // invariant. A missed performance target is not a defect, because it depends on the machine.
 func (inv *Inventory) ReleaseTasks(targets []release.Target) []Task {
 	// The lock comes first, because a result is stale until its target is locked.
@@ -52,7 +52,8 @@ func (inv *Inventory) lockTasks(targets []release.Target) []Task {
 func (inv *Inventory) failureTasks() []Task {
 	var tasks []Task
 	for _, r := range inv.Runs {
-		if r.Outcome.Verdict == scenario.Fail && inv.Current.WhyRepeat(r.Run, r.Plan) == "" {
+		// A change to the Go code does not clear a failure, because the patch may have caused it.
+		if r.Outcome.Verdict == scenario.Fail && inv.Current.RunStaleness(r.Run) == evidence.Fresh {
 			what := evidence.Name(r.Plan) + " on " + r.target()
 			tasks = append(tasks, Task{What: what, Why: r.Outcome.Reason(), Command: fixTheCause})
 		}

@@ -110,6 +110,11 @@ func TestReleaseTasks(t *testing.T) {
 		{
 			name:   "an optional run has failed with earlier code",
 			change: func(f *releaseFixture) { f.addRun(optionalRun, scenario.Fail).Plan.CodeDigest = "earlier" },
+			want:   []string{fixTheCause},
+		},
+		{
+			name:   "an optional run has failed with an earlier patch",
+			change: func(f *releaseFixture) { f.addRun(optionalRun, scenario.Fail).Plan.Jars = map[string]string{"a": "b"} },
 		},
 		{
 			name:   "an experiment has violated an invariant",
