@@ -28,7 +28,7 @@ WITH_GO = PATH="$(dir $(GO)):$$PATH" GO_COMMAND=$(GO)
 # gotestsum, the linters and the plots have a module of their own, so that go.mod lists only what the product and its tests import.
 GO_TOOL = $(GO) tool -modfile ci/tools/go.mod
 # list-targets MAKEFILE
-list-targets = sed -n 's/^\#\# //p' $(1) | awk -F ': ' '{ printf "%-16s %s\n", $$1, substr($$0, length($$1) + 3) }'
+list-targets = sed -n 's/^\#\# //p' $(1) | awk -F ': ' '{ printf "%-18s %s\n", $$1, substr($$0, length($$1) + 3) }'
 
 .PHONY: kafka build quick test test-ci test-race test-all lint update bench docs evidence release clean help
 

@@ -11,26 +11,28 @@
 ## test-mutants: break each hook of the patch in turn, and require that a test fails
 ## test-upstream: Kafka's own tests on the patched jars
 ## test-broker: the patch on real brokers: configuration, saved records, upgrades and offset gaps
-## test-operate: everyday commands on real brokers, logins, monitoring and the demo
+## test-operate: everyday commands on real brokers, and the demo
+## test-integrations: Prometheus, TLS and SASL including Kerberos, Kafka Streams and Connect
 ## test-failover: the loss of a site on real brokers, as applications see it
 ## test-drills: the drills on real brokers, including one with Kafka's default settings
 ## test-fencing: leases while clients reach both sites, and the recovery of the controller quorum
 ## test-exhaustive: the tests that sample their inputs, with more seeds and Kafka versions, and very large clusters on the model
 ## test-fuzz: every fuzz target, for five seconds
-SHARDS = pipeline sentinel deploy images patch mutants upstream broker operate failover drills fencing exhaustive fuzz
+SHARDS = pipeline sentinel deploy images patch mutants upstream broker operate integrations failover drills fencing exhaustive fuzz
 
 # The groups of ci/prerequisites that each shard needs.
-test-pipeline:   PREREQUISITES = gradle
-test-sentinel:   PREREQUISITES = gradle tests
-test-deploy:     PREREQUISITES = gradle sbom
-test-images:     PREREQUISITES = tests containers interop arm64 sbom
-test-patch:      PREREQUISITES = tests spin
-test-broker:     PREREQUISITES = tests clients
-test-operate:    PREREQUISITES = tests kerberos promtool prometheus
-test-failover:   PREREQUISITES = tests
-test-drills:     PREREQUISITES = tests
-test-fencing:    PREREQUISITES = tests clients faketime
-test-exhaustive: PREREQUISITES = gradle
+test-pipeline:     PREREQUISITES = gradle
+test-sentinel:     PREREQUISITES = gradle tests
+test-deploy:       PREREQUISITES = gradle sbom
+test-images:       PREREQUISITES = tests containers interop arm64 sbom
+test-patch:        PREREQUISITES = tests spin
+test-broker:       PREREQUISITES = tests clients
+test-operate:      PREREQUISITES = tests
+test-integrations: PREREQUISITES = kerberos promtool prometheus
+test-failover:     PREREQUISITES = tests
+test-drills:       PREREQUISITES = tests
+test-fencing:      PREREQUISITES = tests clients faketime
+test-exhaustive:   PREREQUISITES = gradle
 
 .PHONY: $(SHARDS:%=test-%)
 $(SHARDS:%=test-%): test-%:

@@ -21,6 +21,7 @@ jobs:
           - test-upstream
           - test-broker
           - test-operate
+          - test-integrations
           - test-failover
           - test-drills
           - test-fencing

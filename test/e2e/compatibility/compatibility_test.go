@@ -35,7 +35,7 @@ func startWatch(f framework.Fixture) {
 
 // Brokers 1 to 4 are in a rack each, and 4 is the observer. The dedicated controller survives.
 func TestLossOfTwoRacks(t *testing.T) {
-	tier.Shard(t, "operate")
+	tier.Shard(t, "integrations")
 	f := framework.Start(t, localkafka.Spec{Brokers: 4, Properties: map[string]string{"default.replication.factor": "3"}})
 	f.Command(exit.Done, "demote", "4", "--yes")
 	for _, topic := range []string{"payments", "balances", "lines"} {

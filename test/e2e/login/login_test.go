@@ -189,7 +189,7 @@ func (f *loginFixture) compare(t *testing.T, properties, wantErr string) {
 
 // TestSecurityProtocols is a differential test against Kafka's Java client, on a stock broker.
 func TestSecurityProtocols(t *testing.T) {
-	tier.Shard(t, "operate")
+	tier.Shard(t, "integrations")
 	for _, program := range []string{"openssl", "kinit", "/usr/sbin/krb5kdc", "/usr/sbin/kadmin.local"} {
 		tier.Program(t, program)
 	}

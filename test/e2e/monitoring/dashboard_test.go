@@ -35,7 +35,7 @@ tests:
 `
 
 func TestDashboardThroughTheLossOfASite(t *testing.T) {
-	tier.Shard(t, "operate")
+	tier.Shard(t, "integrations")
 	tier.Program(t, "promtool")
 	query := map[string]string{}
 	for _, panel := range readPanels(t) {

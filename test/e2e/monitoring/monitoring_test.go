@@ -65,7 +65,7 @@ func newMonitored(t *testing.T) *monitored {
 
 // TestMonitoring fires every alert in monitoring/ with a real fault. Expressions and thresholds are as shipped.
 func TestMonitoring(t *testing.T) {
-	tier.Shard(t, "operate")
+	tier.Shard(t, "integrations")
 	tier.Program(t, "prometheus")
 	m := newMonitored(t)
 	m.Create("orders", []int32{2, 1, 4}, "min.insync.replicas=2", "leader.replication.throttled.replicas=*")
