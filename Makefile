@@ -62,7 +62,7 @@ test-race:
 	ci/prerequisites tests >/dev/null
 	$(WITH_GO) ci/test race $(ARGS)
 
-## test-all: every tier and shard in turn, in about two hours; run it again to resume after an interruption
+## test-all: every tier and shard in turn, which takes hours; run it again to resume after an interruption
 test-all:
 	ci/test-all test test-ci test-race $(SHARDS:%=test-%)
 
