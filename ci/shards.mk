@@ -6,7 +6,8 @@
 ## test-pipeline: builds with Gradle, in its sandbox and with extra patches
 ## test-sentinel: the weekly workflow, drifted anchors and their repair
 ## test-deploy: installation, tarballs, signed releases, and builds behind a mirror or without a network
-## test-images: images and recipes in podman, with a real registry and under emulation
+## test-images: images and recipes in podman, with a real registry
+## test-emulation: images of the other architecture, which start under emulation
 ## test-patch: the patch on other Kafka versions, every prefix of the series, and the model of the lease
 ## test-mutants: break each hook of the patch in turn, and require that a test fails
 ## test-upstream: Kafka's own tests on the patched jars
@@ -18,13 +19,14 @@
 ## test-fencing: leases while clients reach both sites, and the recovery of the controller quorum
 ## test-exhaustive: the tests that sample their inputs, with more seeds and Kafka versions, and very large clusters on the model
 ## test-fuzz: every fuzz target, for five seconds
-SHARDS = pipeline sentinel deploy images patch mutants upstream broker operate integrations failover drills fencing exhaustive fuzz
+SHARDS = pipeline sentinel deploy images emulation patch mutants upstream broker operate integrations failover drills fencing exhaustive fuzz
 
 # The groups of ci/prerequisites that each shard needs.
 test-pipeline:     PREREQUISITES = gradle
 test-sentinel:     PREREQUISITES = gradle tests
 test-deploy:       PREREQUISITES = gradle sbom
 test-images:       PREREQUISITES = tests containers interop arm64 sbom
+test-emulation:    PREREQUISITES = tests containers arm64
 test-patch:        PREREQUISITES = tests spin
 test-broker:       PREREQUISITES = tests clients
 test-operate:      PREREQUISITES = tests

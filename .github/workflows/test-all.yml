@@ -16,6 +16,7 @@ jobs:
           - test-sentinel
           - test-deploy
           - test-images
+          - test-emulation
           - test-patch
           - test-mutants
           - test-upstream

@@ -76,7 +76,7 @@ func TestPatchedImageRuns(t *testing.T) {
 
 // One of the platforms is emulated.
 func TestTwoPlatformsRun(t *testing.T) {
-	tier.Shard(t, "images")
+	tier.Shard(t, "emulation")
 	requireContainers(t)
 	buildOtherPlatform(t)
 	const list = "localhost/observer-patch-test/list"

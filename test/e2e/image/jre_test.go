@@ -24,7 +24,7 @@ func TestImageFromJRE(t *testing.T) {
 }
 
 func TestImageFromJREUnderEmulation(t *testing.T) {
-	tier.Shard(t, "images")
+	tier.Shard(t, "emulation")
 	archive := requireImageFromJRE(t, map[string]string{"amd64": "arm64", "arm64": "amd64"}[runtime.GOARCH])
 	clitest.MustRun(t, "verify", archive)
 }
