@@ -43,8 +43,9 @@ build: $(patsubst $(TOOL)-linux-%,binary-%,$(wildcard $(TOOL)-linux-amd64 $(TOOL
 	$(GO) build $(STAMP) -o $(TOOL) ./cmd/observer-patch
 
 ## quick: the tests that need neither Java nor a network; after every edit
+# Linking is much of the time, so this leaves out the packages whose tests are all in other suites.
 quick:
-	$(GO) test -short -vet=off -timeout 5m $(ARGS) ./...
+	@selection=$$(ci/select-tests test) && $(GO) test -short -vet=off -timeout 5m $(ARGS) $$(echo "$$selection" | grep '^\./')
 
 ## test: the unit tests, the patch's tests, real Gradle, and the patched jars on real brokers; needs no root
 test:
