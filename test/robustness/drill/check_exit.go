@@ -19,7 +19,7 @@ type situation struct {
 	leaderless      []Partition
 	// offline are the brokers that the drill has stopped or cut off.
 	offline []int32
-	// diverged has the online replicas with records that their leader has lost.
+	// diverged maps each partition to its online replicas that hold records which the leader has lost.
 	diverged map[Partition][]int32
 	// hasOpenTransaction is set if a coordinator has not yet completed one of the producers' transactions.
 	hasOpenTransaction bool
