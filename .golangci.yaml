@@ -49,6 +49,7 @@ linters:
           deny: &layers
             - {pkg: observer-patch/internal, desc: see docs/internals/architecture.md}
             - {pkg: observer-patch/test, desc: the product must not link test code}
+            - {pkg: observer-patch$, desc: only the commands of observer-patch use the embedded data}
             - {pkg: github.com/spf13, desc: flags belong in internal/cli}
           allow:
             - observer-patch/internal/errkind
@@ -154,7 +155,33 @@ linters:
             - observer-patch/internal/safefs
             - observer-patch/internal/textutil
         cli:
-          files: ["**/internal/cli/**", "**/cmd/observer-patch/**", "!$test"]
+          files: ["**/internal/cli/*.go", "**/internal/cli/exit/**", "!$test"]
+          list-mode: lax
+          deny: &programs
+            - {pkg: observer-patch, desc: "the two programs are separate; see docs/internals/architecture.md"}
+          allow:
+            - observer-patch/docs
+            - observer-patch/internal/cli/exit
+            - observer-patch/internal/errkind
+            - observer-patch/internal/textutil
+        observerctl:
+          files: ["**/internal/cli/observerctl/**", "**/cmd/observerctl/**", "!$test"]
+          list-mode: lax
+          deny: *programs
+          allow:
+            - observer-patch/internal/cli$
+            - observer-patch/internal/cli/observerctl
+            - observer-patch/internal/cluster
+            - observer-patch/internal/errkind
+            - observer-patch/internal/textutil
+        builder:
+          files: ["**/internal/cli/builder/**", "**/cmd/observer-patch/**", "!$test"]
           list-mode: lax
           deny:
+            - {pkg: observer-patch/internal/cli/observerctl, desc: the two programs are separate}
             - {pkg: observer-patch/test, desc: the product must not link test code}
+        builder-without-demo:
+          files: ["**/internal/cli/builder/**", "**/cmd/observer-patch/**", "!**/democmd/**", "!$test"]
+          list-mode: lax
+          deny:
+            - {pkg: observer-patch/internal/cluster, desc: only the demo connects to a cluster}

@@ -12,13 +12,19 @@ before:
     - go build -trimpath -o bin/gensbom ./ci/gensbom
 
 builds:
-  - main: ./cmd/observer-patch
-    binary: observer-patch-{{ .Os }}-{{ .Arch }} # see image.FindBinary
+  - &program
+    id: observer-patch
+    main: ./cmd/observer-patch
+    binary: observer-patch-{{ .Os }}-{{ .Arch }}
     no_unique_dist_dir: true
     targets: [linux_amd64, linux_arm64, darwin_arm64]
     flags: [-trimpath, -buildvcs=true]
     ldflags: ["-s -w -buildid= -X main.stamp={{ .Version }}"]
     mod_timestamp: "{{ .CommitTimestamp }}"
+  - <<: *program
+    id: observerctl
+    main: ./cmd/observerctl
+    binary: observerctl-{{ .Os }}-{{ .Arch }} # see image.FindObserverctl
 
 archives:
   - formats: [binary]
@@ -33,8 +39,8 @@ nfpms:
     license: Apache-2.0
     description: |
       Observer replicas for Apache Kafka
-      Builds Kafka with a third kind of replica, proves that nothing else changed,
-      and operates clusters that have observers.
+      observer-patch builds Kafka with a third kind of replica, and verifies that
+      nothing else changed. observerctl operates clusters that have observers.
     mtime: "{{ .CommitDate }}"
     bindir: /usr/lib/observer-patch
     rpm:
@@ -45,16 +51,18 @@ nfpms:
       rpm:
         recommends: [java-17-openjdk-devel, git, maven, openssh-clients]
     contents:
-      # 'observer-patch image' builds multi-platform images, and looks for the other binary next to its own.
-      - src: bin/goreleaser/observer-patch-linux-{{ if eq .Arch "amd64" }}arm64{{ else }}amd64{{ end }}
+      # 'observer-patch image --with-observerctl' needs observerctl for both architectures, next to its own binary.
+      - src: bin/goreleaser/observerctl-linux-{{ if eq .Arch "amd64" }}arm64{{ else }}amd64{{ end }}
         dst: /usr/lib/observer-patch/
       - {src: "../lib/observer-patch/observer-patch-linux-{{ .Arch }}", dst: /usr/bin/observer-patch, type: symlink}
-      - {src: examples/systemd/observer-patch-watch.service, dst: /usr/lib/systemd/system/}
+      - {src: "../lib/observer-patch/observerctl-linux-{{ .Arch }}", dst: /usr/bin/observerctl, type: symlink}
+      - {src: examples/systemd/observerctl-watch.service, dst: /usr/lib/systemd/system/}
       - {src: bin/docs/man/*, dst: /usr/share/man/man1/}
       - {src: bin/docs/observer-patch.bash, dst: /usr/share/bash-completion/completions/observer-patch}
-      - {src: bin/docs/observer-patch.fish, dst: /usr/share/fish/vendor_completions.d/}
-      - {src: bin/docs/_observer-patch, dst: /usr/share/zsh/vendor-completions/, packager: deb}
-      - {src: bin/docs/_observer-patch, dst: /usr/share/zsh/site-functions/, packager: rpm}
+      - {src: bin/docs/observerctl.bash, dst: /usr/share/bash-completion/completions/observerctl}
+      - {src: bin/docs/*.fish, dst: /usr/share/fish/vendor_completions.d/}
+      - {src: bin/docs/_*, dst: /usr/share/zsh/vendor-completions/, packager: deb}
+      - {src: bin/docs/_*, dst: /usr/share/zsh/site-functions/, packager: rpm}
       - {src: monitoring/*, dst: /usr/share/observer-patch/monitoring/}
       - {src: examples, dst: /usr/share/observer-patch/examples}
       - {src: ci/Containerfile, dst: /usr/share/observer-patch/ci/}

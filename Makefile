@@ -9,6 +9,7 @@ export VERSION
 GO = $(or $(GO_COMMAND),$(eval GO_COMMAND := $(shell ci/prerequisites))$(GO_COMMAND),$(error ci/prerequisites failed, see above))
 STAMP = -ldflags "-X main.stamp=$(shell git rev-parse --short=12 HEAD 2>/dev/null)$(shell git diff --quiet HEAD -- ':!evidence' 2>/dev/null || echo -dirty)"
 TOOL = bin/observer-patch
+OBSERVERCTL = bin/observerctl
 # Go's cache then serves every clone, and programs and logs have no path of the machine.
 export GOFLAGS += -trimpath
 # The product is static. One setting for all targets lets them share their compiled packages.
@@ -37,10 +38,10 @@ kafka: build
 	$(TOOL) apply --version '$(VERSION)' --install-gradle 'ci/prerequisites gradle' $(ARGS)
 	@echo 'Next: docs/tutorial/first-failover.md, or docs/how-to/minimal-profile.md for the minimal profile.' >&2
 
-## build: the binary, in bin/
-# A binary that 'make binary-ARCH' has made is kept up to date, or images would get an older tool.
-build: $(patsubst $(TOOL)-linux-%,binary-%,$(wildcard $(TOOL)-linux-amd64 $(TOOL)-linux-arm64))
-	$(GO) build $(STAMP) -o $(TOOL) ./cmd/observer-patch
+## build: observer-patch and observerctl, in bin/
+# Programs that 'make binary-ARCH' has built are kept up to date, so that an image never gets an older observerctl.
+build: $(patsubst $(OBSERVERCTL)-linux-%,binary-%,$(wildcard $(OBSERVERCTL)-linux-amd64 $(OBSERVERCTL)-linux-arm64))
+	$(GO) build $(STAMP) -o bin/ ./cmd/...
 
 ## quick: the tests that need neither Java nor a network; after every edit
 # Linking is much of the time, so this leaves out the packages whose tests are all in other suites.
@@ -80,7 +81,7 @@ lint:
 update: build
 	$(TOOL) apply --no-gradle 3.9.2 4.1.0 --profile all --out bin/update --update-outputs-lock outputs.lock
 	$(MAKE) regenerate GO_COMMAND=$(GO)
-	$(MAKE) build GO_COMMAND=$(GO) # again, because the binary embeds outputs.lock and the pages
+	$(MAKE) build GO_COMMAND=$(GO) # again, because the programs embed outputs.lock and the pages
 
 ## bench: how long builds, status, watch, switchover, protect and the broker's observer check take
 # Users run the tool with the default garbage collection.
@@ -93,7 +94,7 @@ bench: build
 	@echo 'The bounds are 3 s for an unchanged recipe, and 1.2 times image alone for a new base.'
 	$(GO) test -timeout 1h -run '^$$' -bench DemoUp -benchtime 1x ./test/e2e/tutorial
 	@echo 'The bounds for demo up are 45 s and 3 GB.'
-	ci/bench-watch $(TOOL) $(GO)
+	ci/bench-watch $(OBSERVERCTL) $(GO)
 	$(GO) test -timeout 1h -run '^$$' -bench 'ObserverCheck|Fencing' -benchtime 1x ./test/patch
 	$(LONG_TEST) -run TestSwitchover ./test/e2e/operate >bin/switchover.log
 	@echo 'Switchovers on four local brokers, under traffic. The bound is 5 s.'

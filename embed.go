@@ -1,4 +1,4 @@
-// Package observerpatch embeds the release matrix, the lock files, the broker patch and the documentation, so that
+// Package observerpatch embeds the release matrix, the lock files and the broker patch, so that
 // each binary carries exactly one generation of the patch.
 package observerpatch
 
@@ -7,9 +7,9 @@ import (
 	"io/fs"
 )
 
-//go:embed advisories.yaml versions.yaml versions.lock outputs.lock anchors patches docs/README.md docs/*/*.md
+//go:embed advisories.yaml versions.yaml versions.lock outputs.lock anchors patches
 var data embed.FS
 
 // Data returns the embedded files with the paths they have in the repository:
-// advisories.yaml, versions.yaml, versions.lock, outputs.lock, anchors/, patches/ and the pages in docs/.
+// advisories.yaml, versions.yaml, versions.lock, outputs.lock, anchors/ and patches/.
 func Data() fs.FS { return data }

@@ -57,7 +57,8 @@ nav:
   - Reference:
       - Glossary: reference/glossary.md
       - The tool:
-          - Commands: reference/cli.md
+          - observer-patch: reference/observer-patch.md
+          - observerctl: reference/observerctl.md
           - Status and JSON: reference/status.md
           - Permissions: reference/permissions.md
           - Client properties: reference/client-properties.md

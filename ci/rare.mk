@@ -10,9 +10,10 @@ ON_TMPFS  = TMPDIR=$${TMPDIR:-/dev/shm}
 .PHONY: build-lab regenerate relock matrix suite drills lab soak experiment throughput mutation upstream-tests \
   evidence-lock scenarios vuln examples timeline
 
-## binary-arm64: the tool for arm64; 'image' puts it into arm64 images (binary-amd64 likewise)
+## binary-arm64: both programs for arm64 hosts, and for 'image --with-observerctl' (binary-amd64 likewise)
 binary-%:
 	GOOS=linux GOARCH=$* $(GO) build $(STAMP) -o $(TOOL)-linux-$* ./cmd/observer-patch
+	GOOS=linux GOARCH=$* $(GO) build $(STAMP) -o $(OBSERVERCTL)-linux-$* ./cmd/observerctl
 
 ## build-lab: the fault injection binary, bin/observer-lab
 build-lab:

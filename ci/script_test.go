@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli"
+	"observer-patch/internal/cli/builder"
 	"observer-patch/internal/upstream/cache"
 	"observer-patch/test/framework/maventest"
 	"observer-patch/test/framework/tier"
@@ -23,7 +24,7 @@ import (
 
 // TestMain puts observer-patch on PATH.
 func TestMain(m *testing.M) {
-	testscript.Main(m, map[string]func(){"observer-patch": func() { os.Exit(cli.Main(cli.Run, "test")) }})
+	testscript.Main(m, map[string]func(){"observer-patch": func() { os.Exit(cli.Main(builder.Run, "test")) }})
 }
 
 func TestSentinelIssue(t *testing.T) {

@@ -1,7 +1,7 @@
-# Alerts on the metrics of 'observer-patch watch'.
+# Alerts on the metrics of 'observerctl watch'.
 # Targets need the job name and the cluster label of prometheus.yaml. See docs/how-to/monitoring.md.
 groups:
-  - name: observer-patch-watch
+  - name: observerctl-watch
     rules:
       - alert: KafkaPartitionsOffline
         expr: max by (cluster) (observer_patch_partitions{state="leaderless"}) > 0
@@ -72,7 +72,7 @@ groups:
         labels: {severity: warning, source: watch}
         annotations:
           summary: A recovery is not finished
-          description: "Acknowledged records may be missing, or durability lowered; 'observer-patch status' says what is left."
+          description: "Acknowledged records may be missing, or durability lowered; 'observerctl status' says what is left."
           runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkarecoveryopen
 
       - alert: KafkaBrokerOffline
@@ -166,7 +166,7 @@ groups:
         labels: {severity: warning, source: watch}
         annotations:
           summary: The status check keeps failing
-          description: "Run 'observer-patch status' for the cause and the next steps."
+          description: "Run 'observerctl status' for the cause and the next steps."
           runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkaclusterunhealthy
 
       # The second case is a target that has vanished from service discovery.

@@ -1,6 +1,6 @@
-# A tag such as v0.1.0 publishes the tool and, for each Kafka release without a listed open CVE, an image.
-# The secret SIGNING_KEY is the ECDSA key that signs both: ssh-keygen -t ecdsa -N '' -f signing_key
-# The jobs that have this key use only GitHub's own actions, pinned by commit, and no shared cache.
+# A tag such as v0.1.0 publishes the two programs and their packages. Users build their own jars and images.
+# The secret SIGNING_KEY is the ECDSA key that signs them: ssh-keygen -t ecdsa -N '' -f signing_key
+# The job that has this key uses only GitHub's own actions, pinned by commit, and no shared cache.
 name: release
 on:
   push:
@@ -31,8 +31,6 @@ jobs:
     needs: [test, matrix]
     permissions:
       contents: write
-    outputs:
-      kafka: ${{ steps.list.outputs.kafka }}
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     env:
@@ -54,55 +52,7 @@ jobs:
           umask 077
           echo "${SIGNING_KEY:?add this secret to the repository}" > "$RUNNER_TEMP/key"
       - run: make release SIGN="$RUNNER_TEMP/key" GO_COMMAND=go
-      - name: List the Kafka releases that have an upstream image, and no listed open CVE
-        id: list
-        shell: bash
-        run: |
-          kafka=$(bin/release/observer-patch-linux-amd64 versions --version '>=3.7' -o json |
-            jq -c 'map(select(.advisories.open == []) | .version)')
-          echo "kafka=$kafka" >> "$GITHUB_OUTPUT"
       - name: Publish the release
         run: |
           ssh-keygen -y -f "$RUNNER_TEMP/key" > bin/release/signing_key.pub
           gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes bin/release/*
-
-  # One job per image: a failure blocks neither the release nor the other images, and can be rerun alone.
-  image:
-    needs: release
-    if: needs.release.outputs.kafka != '[]'
-    permissions:
-      contents: read
-      packages: write
-    strategy:
-      fail-fast: false
-      matrix:
-        kafka: ${{ fromJSON(needs.release.outputs.kafka) }}
-    runs-on: ubuntu-24.04
-    timeout-minutes: 30
-    env:
-      GH_TOKEN: ${{ github.token }}
-      KAFKA: ${{ matrix.kafka }}
-    steps:
-      - uses: actions/setup-java@b6effb05e454b25005698d916606bdc6ffcbf961 # v5.7.0
-        with:
-          distribution: temurin
-          java-version: "17"
-      - name: Download the released binaries
-        run: |
-          gh release download "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" \
-            --pattern observer-patch-linux-amd64 --pattern observer-patch-linux-arm64
-          chmod +x observer-patch-linux-*
-      - name: Publish the image in the release's default mode, which includes ZooKeeper on 3.x
-        env:
-          SIGNING_KEY: ${{ secrets.SIGNING_KEY }}
-        run: |
-          (umask 077 && echo "$SIGNING_KEY" > "$RUNNER_TEMP/key")
-          echo "$GH_TOKEN" | docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin
-          cat > observer-patch.yaml <<EOF
-          kafka: $KAFKA
-          gradle: false
-          image:
-            base: docker.io/apache/kafka:$KAFKA
-            push: ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/kafka-observer:$KAFKA-${GITHUB_REF_NAME#v}
-          EOF
-          ./observer-patch-linux-amd64 release --sign "$RUNNER_TEMP/key"

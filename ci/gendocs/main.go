@@ -9,10 +9,12 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
 
-	observerpatch "observer-patch"
 	"observer-patch/internal/cli"
+	"observer-patch/internal/cli/builder"
+	"observer-patch/internal/cli/observerctl"
 )
 
 func main() {
@@ -26,16 +28,21 @@ func main() {
 	}
 }
 
-// writeDocs writes a manual page for every command, and the shell completions.
+// writeDocs writes the manual pages and the shell completions of both programs.
 func writeDocs(dir string) error {
-	root := cli.Commands(&cli.Env{Out: io.Discard, Err: io.Discard, Data: observerpatch.Data()})
+	env := &cli.Env{Out: io.Discard, Err: io.Discard}
+	return errors.Join(writeProgramDocs(dir, builder.Commands(env)), writeProgramDocs(dir, observerctl.Commands(env)))
+}
+
+func writeProgramDocs(dir string, root *cobra.Command) error {
 	root.DisableAutoGenTag = true
+	name := root.Name()
 	man := filepath.Join(dir, "man")
 	return errors.Join(
 		os.MkdirAll(man, 0o755),
-		doc.GenManTree(root, &doc.GenManHeader{Section: "1", Source: "observer-patch", Manual: "observer-patch"}, man),
-		root.GenBashCompletionFileV2(filepath.Join(dir, "observer-patch.bash"), true),
-		root.GenZshCompletionFile(filepath.Join(dir, "_observer-patch")),
-		root.GenFishCompletionFile(filepath.Join(dir, "observer-patch.fish"), true),
+		doc.GenManTree(root, &doc.GenManHeader{Section: "1", Source: "observer-patch", Manual: name}, man),
+		root.GenBashCompletionFileV2(filepath.Join(dir, name+".bash"), true),
+		root.GenZshCompletionFile(filepath.Join(dir, "_"+name)),
+		root.GenFishCompletionFile(filepath.Join(dir, name+".fish"), true),
 	)
 }

@@ -18,6 +18,8 @@ func TestWriteDocs(t *testing.T) {
 	}{
 		{name: "man/observer-patch.1", want: "observer-patch-apply(1)"},
 		{name: "man/observer-patch-apply.1", want: "--out"},
+		{name: "man/observerctl-status.1", want: "--can-restart"},
+		{name: "observerctl.bash", want: "__complete"},
 		{name: "observer-patch.bash", want: "__complete"},
 		{name: "_observer-patch", want: "__complete"},
 		{name: "observer-patch.fish", want: "__complete"},

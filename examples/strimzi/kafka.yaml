@@ -21,7 +21,7 @@ spec:
           type: tls
     authorization:
       type: simple
-    # The observer.* settings do not belong here. 'observer-patch protect' stores them in the cluster.
+    # The observer.* settings do not belong here. 'observerctl protect' stores them in the cluster.
     config:
       min.insync.replicas: 2
       # Three full replicas and the observer.

@@ -75,7 +75,7 @@ spec:
                   - {key: kubernetes.io/arch, operator: In, values: [arm64]}
                   - {key: topology.kubernetes.io/zone, operator: In, values: [zone-c]}
 ---
-# An ordinary broker, until 'observer-patch protect --rack zone-d' makes its zone that of the observers.
+# An ordinary broker, until 'observerctl protect --rack zone-d' makes its zone that of the observers.
 apiVersion: kafka.strimzi.io/v1
 kind: KafkaNodePool
 metadata:

@@ -2,10 +2,10 @@
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  name: observer-patch-watch
+  name: observerctl-watch
 spec:
   selector:
-    matchLabels: {app.kubernetes.io/name: observer-patch-watch}
+    matchLabels: {app.kubernetes.io/name: observerctl-watch}
   podMetricsEndpoints:
     - port: metrics
       interval: 15s

@@ -1,18 +1,18 @@
-# 'observer-patch watch' exports the cluster's health, and gives new topics their observers. See docs/how-to/watch.md.
+# 'observerctl watch' exports the cluster's health, and gives new topics their observers. See docs/how-to/watch.md.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  name: observer-patch-watch
+  name: observerctl-watch
 spec:
   # Only one instance may act on a cluster, also during an update.
   replicas: 1
   strategy:
     type: Recreate
   selector:
-    matchLabels: {app.kubernetes.io/name: observer-patch-watch}
+    matchLabels: {app.kubernetes.io/name: observerctl-watch}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: observer-patch-watch}
+      labels: {app.kubernetes.io/name: observerctl-watch}
     spec:
       # The zone without a broker, so that watch outlives the outages that it should report.
       nodeSelector:
@@ -28,7 +28,7 @@ spec:
         - name: watch
           # The brokers' image includes the binary.
           image: registry.example/strimzi-kafka:4.3.1-observer
-          command: [observer-patch]
+          command: [observerctl]
           args:
             - watch
             - --command-config=/etc/observer-patch/config/client.properties
@@ -56,19 +56,19 @@ spec:
             - {name: state, mountPath: /var/lib/observer-patch}
       volumes:
         - name: config
-          configMap: {name: observer-patch-watch}
+          configMap: {name: observerctl-watch}
         - name: user
-          secret: {secretName: observer-patch-watch}
+          secret: {secretName: observerctl-watch}
         - name: cluster-ca
           secret: {secretName: ledger-cluster-ca-cert}
         - name: state
-          persistentVolumeClaim: {claimName: observer-patch-watch}
+          persistentVolumeClaim: {claimName: observerctl-watch}
 ---
 # The state and the audit log.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
-  name: observer-patch-watch
+  name: observerctl-watch
 spec:
   accessModes: [ReadWriteOnce]
   resources:
@@ -77,7 +77,7 @@ spec:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: observer-patch-watch
+  name: observerctl-watch
 data:
   client.properties: |
     bootstrap.servers=ledger-kafka-bootstrap:9093
@@ -94,7 +94,7 @@ data:
 apiVersion: kafka.strimzi.io/v1
 kind: KafkaUser
 metadata:
-  name: observer-patch-watch
+  name: observerctl-watch
   labels: {strimzi.io/cluster: ledger}
 spec:
   authentication:

@@ -18,7 +18,7 @@ var errEmpty = errors.New("is empty (an unset shell variable?): give a value or 
 //
 // It sets no flag, and leaves all other mistakes to cobra.
 func rejectEmpty(root *cobra.Command, args []string) error {
-	if len(args) > 0 && (args[0] == cobra.ShellCompRequestCmd || args[0] == cobra.ShellCompNoDescRequestCmd) {
+	if IsCompletionRequest(args) {
 		return nil // the shell passes the word to complete, which may be empty
 	}
 	cmd, rest, err := root.Find(args)

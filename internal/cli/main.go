@@ -7,17 +7,16 @@ import (
 	"os/signal"
 	"syscall"
 
-	observerpatch "observer-patch"
 	"observer-patch/internal/textutil"
 )
 
-// Main calls run, usually [Run], with the arguments, streams and signals of the process, and returns the
+// Main calls run with the arguments, streams and signals of the process, and returns the
 // exit code. An empty version is reported as "devel".
 func Main(run func(context.Context, *Env, []string) int, version string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), stopSignals()...)
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
-	env := &Env{Out: os.Stdout, Err: os.Stderr, Data: observerpatch.Data(), Version: cmp.Or(version, "devel")}
+	env := &Env{Out: os.Stdout, Err: os.Stderr, Version: cmp.Or(version, "devel")}
 	env.Width = textutil.Width(os.Stdout)
 	return run(ctx, env, os.Args[1:])
 }

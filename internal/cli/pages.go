@@ -6,6 +6,8 @@ import (
 	"path"
 	"regexp"
 	"strings"
+
+	"observer-patch/docs"
 )
 
 // blockMarker matches the comments around the generated parts of a page, which a browser would not show either.
@@ -15,13 +17,13 @@ var blockMarker = regexp.MustCompile(`(?m)^<!-- (generated: \S+|end) -->\n\n?|<!
 const warningMarker = "> [!WARNING]"
 
 // documentationPages returns the path of each embedded page by the page's name.
-func documentationPages(data fs.FS) (map[string]string, error) {
-	files, err := fs.Glob(data, "docs/*/*.md")
+func documentationPages() (map[string]string, error) {
+	files, err := fs.Glob(docs.Pages, "*/*.md")
 	if err != nil {
 		return nil, err
 	}
 
-	pages := map[string]string{"README": "docs/README.md"}
+	pages := map[string]string{"README": "README.md"}
 	for _, file := range files {
 		pages[pageName(file)] = file
 	}
@@ -36,14 +38,14 @@ func pageName(link string) string {
 }
 
 // printPage prints an embedded page without the markup that only a browser understands.
-func printPage(env *Env, file string) error {
-	page, err := fs.ReadFile(env.Data, file)
+func printPage(w io.Writer, file string) error {
+	page, err := fs.ReadFile(docs.Pages, file)
 	if err != nil {
 		return err
 	}
 
 	text := blockMarker.ReplaceAllString(string(page), "")
 	text = strings.ReplaceAll(text, warningMarker, "> WARNING")
-	_, err = io.WriteString(env.Out, text)
+	_, err = io.WriteString(w, text)
 	return err
 }

@@ -1,55 +1,51 @@
-// Package cli assembles the command tree of observer-patch. Its subpackages define the commands:
-// they parse flags, call the libraries and print the results.
+// Package cli provides what the programs have in common: global flags, help, logging, output formats and error
+// handling. The commands of observer-patch are in package builder, and the commands of observerctl are in package
+// observerctl. A command parses its flags, calls the libraries and prints the result.
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
-	"maps"
-	"os"
 	"runtime"
-	"slices"
 	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"observer-patch/internal/cli/buildcmd"
-	"observer-patch/internal/cli/clustercmd"
-	"observer-patch/internal/cli/cmdutil"
-	"observer-patch/internal/cli/democmd"
-	"observer-patch/internal/cli/deploycmd"
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/cli/maintaincmd"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
-	"observer-patch/internal/upstream/release"
 )
 
 // Env is the process environment of a command.
-type Env = cmdutil.Env
-
-// Run runs observer-patch with args and returns its exit code. It prints errors to env.Err.
-func Run(ctx context.Context, env *Env, args []string) int {
-	return Execute(ctx, env, Commands, args)
+type Env struct {
+	// In answers confirmation prompts; nil means standard input.
+	In io.Reader
+	// Out receives results, and Err receives progress and logs.
+	Out io.Writer
+	Err io.Writer
+	// Width is the number of columns at which text for people is wrapped, or 0.
+	Width int
+	// Log writes to Err at the level of --log-level.
+	Log *slog.Logger
+	// Version is the version or commit of the program.
+	Version string
 }
 
-// Execute is like [Run], for any command tree.
+// ErrReported makes a command exit with code 1 and no further message, because its output explains the failure.
+var ErrReported = errors.New("see the output")
+
+// Execute builds a command tree, runs it with args and returns the exit code. It prints errors to env.Err.
 func Execute(ctx context.Context, env *Env, commands func(*Env) *cobra.Command, args []string) int {
 	own := *env
 	own.Out = textutil.SanitizingWriter{Writer: env.Out, Allowed: "\n\t"}
 	env = &own
 	root := commands(env)
 	root.SetArgs(args)
-
-	// cobra never frees a command tree with flag completions, and the drills run millions of commands in one process.
-	if len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
-		addCompletions(env, root)
-	}
 
 	cmd := root
 	err := rejectEmpty(root, args)
@@ -58,7 +54,7 @@ func Execute(ctx context.Context, env *Env, commands func(*Env) *cobra.Command, 
 	}
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		fmt.Fprintf(env.Err, "%s: interrupted\n", root.Name())
-	} else if err != nil && !errors.Is(err, cmdutil.ErrReported) {
+	} else if err != nil && !errors.Is(err, ErrReported) {
 		fmt.Fprintln(env.Err, errorText(cmd, err, env.Width))
 		if errors.Is(err, syscall.ENOSPC) {
 			fmt.Fprintln(env.Err, "Free some space on that file system and run the command again.")
@@ -76,80 +72,90 @@ func errorText(cmd *cobra.Command, err error, width int) string {
 	return textutil.Wrap(text, width)
 }
 
-// Commands returns the command tree of observer-patch.
-func Commands(env *Env) *cobra.Command {
-	root := newRoot(env, "observer-patch", "Observer replicas for Apache Kafka: build a patched Kafka, and run it")
-	for _, g := range groups(env) {
-		root.AddGroup(&cobra.Group{ID: g.title, Title: g.title + ":"})
-		for _, cmd := range g.commands {
-			cmd.GroupID = g.title
-			root.AddCommand(cmd)
-		}
-	}
-	root.SetHelpCommand(helpCommand(env, root))
-	wrapArgErrors(root)
-	wrapHelp(root)
-	return root
+// Program describes a command tree.
+type Program struct {
+	Name    string
+	Summary string
+	// Details, if not empty, is added to the output of --version.
+	Details string
+	Groups  []Group
 }
 
-// NewProgram returns the command tree of another program, with the global flags, help and errors of observer-patch.
-func NewProgram(env *Env, name, short string, commands ...*cobra.Command) *cobra.Command {
-	root := newRoot(env, name, short)
-	root.AddCommand(commands...)
-	wrapArgErrors(root)
-	wrapHelp(root)
-	return root
+// Group is a section of the list of commands in a program's help.
+type Group struct {
+	Title    string
+	Commands []*cobra.Command
 }
 
-// newRoot returns a root command with the global flags.
-func newRoot(env *Env, name, short string) *cobra.Command {
+// NewRoot returns the root command of a program, with the global flags and the help command.
+func NewRoot(env *Env, p Program) *cobra.Command {
 	var logLevel string
 	var version bool
 	root := &cobra.Command{
-		Use:           name,
-		Short:         short,
-		SilenceErrors: true,
-		SilenceUsage:  true,
+		Use:               p.Name,
+		Short:             p.Summary,
+		SilenceErrors:     true,
+		SilenceUsage:      true,
+		CompletionOptions: cobra.CompletionOptions{HiddenDefaultCmd: true},
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if version { // not cobra's own flag, which wins over a misspelled command
-				_, err := fmt.Fprintf(env.Out, "%s version %s, patch generation %d, %s %s/%s\n",
-					name, env.Version, release.Generation, runtime.Version(), runtime.GOOS, runtime.GOARCH)
-				return err
+			if version { // cobra's own flag would hide a misspelled command
+				return printVersion(env, p)
 			}
 			return cmd.Help()
 		},
-		PersistentPreRunE: func(*cobra.Command, []string) error { return applyGlobalFlags(env, logLevel) },
+		PersistentPreRunE: func(*cobra.Command, []string) error { return setLogLevel(env, logLevel) },
 	}
 	root.SetOut(env.Out)
 	root.SetErr(env.Err)
 	root.SetFlagErrorFunc(flagError)
-	root.Flags().BoolVar(&version, "version", false, "print the version of this tool")
+	root.Flags().BoolVar(&version, "version", false, "print the version of this program")
 	root.PersistentFlags().StringVar(&logLevel, "log-level", "info", "debug, info, warn or error")
-	root.PersistentFlags().StringVar(&env.DataDir, "data", "",
-		"directory with versions.yaml, versions.lock, anchors and patches, instead of the embedded ones")
-	cobra.EnableCommandSorting = false // the groups have their own order
+
+	for _, group := range p.Groups {
+		root.AddGroup(&cobra.Group{ID: group.Title, Title: group.Title + ":"})
+		for _, cmd := range group.Commands {
+			cmd.GroupID = group.Title
+			root.AddCommand(cmd)
+		}
+	}
+	addRedirects(root)
+	wrapArgErrors(root)
+	setHelp(root)
 	return root
 }
 
-// applyGlobalFlags applies --log-level and --data to env.
-func applyGlobalFlags(env *Env, logLevel string) error {
+func printVersion(env *Env, p Program) error {
+	version := env.Version
+	if p.Details != "" {
+		version += ", " + p.Details
+	}
+	_, err := fmt.Fprintf(env.Out, "%s version %s, %s %s/%s\n",
+		p.Name, version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	return err
+}
+
+func setLogLevel(env *Env, name string) error {
 	var level slog.Level
-	if err := level.UnmarshalText([]byte(logLevel)); err != nil {
-		return errkind.Invalid.Errorf("--log-level %q: expected debug, info, warn or error", logLevel)
+	if err := level.UnmarshalText([]byte(name)); err != nil {
+		return errkind.Invalid.Errorf("--log-level %q: expected debug, info, warn or error", name)
 	}
 	env.Log = newLogger(env.Err, level)
-	if env.DataDir != "" {
-		info, err := os.Stat(env.DataDir)
-		if err == nil && !info.IsDir() {
-			err = fmt.Errorf("%s is a file", env.DataDir)
-		}
-		if err != nil {
-			return errkind.Invalid.Errorf(
-				"--data: %w; expected a directory with versions.yaml, versions.lock, anchors and patches", err)
-		}
-		env.Data = os.DirFS(env.DataDir)
-	}
 	return nil
+}
+
+// IsCompletionRequest reports whether args come from a shell that asks for completions.
+func IsCompletionRequest(args []string) bool {
+	return len(args) > 0 && (args[0] == cobra.ShellCompRequestCmd || args[0] == cobra.ShellCompNoDescRequestCmd)
+}
+
+// ExactlyOneArg requires exactly one argument, which the error describes as what.
+func ExactlyOneArg(what string) cobra.PositionalArgs {
+	return func(_ *cobra.Command, args []string) error {
+		if len(args) != 1 {
+			return fmt.Errorf("expected %s, found %d arguments", what, len(args))
+		}
+		return nil
+	}
 }
 
 // flagError adds a suggestion or the expected value to a flag parsing error.
@@ -185,41 +191,6 @@ func usageError(cmd *cobra.Command, err error) error {
 	return errkind.Invalid.Wrap(err)
 }
 
-// helpCommand returns the help command, which also prints the embedded documentation for offline use.
-func helpCommand(env *Env, root *cobra.Command) *cobra.Command {
-	return &cobra.Command{
-		Use:   "help [COMMAND|PAGE]",
-		Short: "Explain a command, or print a page of the documentation",
-		Example: `  observer-patch help promote
-  observer-patch help runbook
-  observer-patch help image.md     # 'image' is a command, too
-  observer-patch help README.md    # names all pages`,
-		GroupID: tryIt,
-		RunE: func(_ *cobra.Command, args []string) error {
-			cmd, rest, err := root.Find(args)
-			if err == nil && len(rest) == 0 {
-				cmd.InitDefaultHelpFlag()
-				return cmd.Help()
-			}
-
-			pages, err := documentationPages(env.Data)
-			if err != nil {
-				return err
-			}
-			if file, found := pages[pageName(args[0])]; found && len(args) == 1 {
-				return printPage(env, file)
-			}
-
-			hint := cmp.Or(
-				didYouMeanCommand(cmd, rest),
-				textutil.DidYouMean(args[0], "", slices.Sorted(maps.Keys(pages))),
-				"; 'observer-patch help README.md' lists the pages",
-			)
-			return errkind.Invalid.Errorf("no help for %q%s", strings.Join(args, " "), hint)
-		},
-	}
-}
-
 // wrapArgErrors turns the argument errors of cmd and its descendants into usage errors, and suggests the closest match
 // for an unknown subcommand.
 func wrapArgErrors(cmd *cobra.Command) {
@@ -253,7 +224,7 @@ func didYouMeanCommand(parent *cobra.Command, args []string) string {
 	if parent == nil || len(args) == 0 {
 		return ""
 	}
-	if args[0] == "version" && !parent.HasParent() { // the closest command, versions, lists Kafka's releases
+	if args[0] == "version" && !parent.HasParent() { // the closest command, versions, lists Kafka's versions
 		return `; did you mean "--version"?`
 	}
 
@@ -262,81 +233,4 @@ func didYouMeanCommand(parent *cobra.Command, args []string) string {
 		known = append(known, c.Name())
 	}
 	return textutil.DidYouMean(args[0], "", known)
-}
-
-// tryIt is the title of the group with demo and help.
-const tryIt = "Try it"
-
-type group struct {
-	title    string
-	commands []*cobra.Command
-}
-
-// groups lists all commands as the help page shows them.
-func groups(env *Env) []group {
-	return []group{
-		{
-			title: "Build a patched Kafka",
-			commands: []*cobra.Command{
-				buildcmd.NewVersions(env),
-				buildcmd.NewApply(env),
-				buildcmd.NewGenerate(env),
-				buildcmd.NewVerify(env),
-				deploycmd.NewImage(env),
-				deploycmd.NewTarball(env),
-				deploycmd.NewRelease(env),
-			},
-		},
-		{
-			title: "Install it on hosts",
-			commands: []*cobra.Command{
-				deploycmd.NewInstall(env),
-				deploycmd.NewRollback(env),
-				deploycmd.NewDoctor(env),
-			},
-		},
-		{
-			title: "Inspect a cluster",
-			commands: []*cobra.Command{
-				clustercmd.NewContext(env),
-				clustercmd.NewStatus(env),
-				clustercmd.NewLag(env),
-				clustercmd.NewWatch(env),
-			},
-		},
-		{
-			title: "Configure a cluster",
-			commands: []*cobra.Command{
-				clustercmd.NewProtect(env),
-				clustercmd.NewPolicy(env),
-				clustercmd.NewPromote(env),
-				clustercmd.NewDemote(env),
-				clustercmd.NewSwitchover(env),
-				clustercmd.NewDrain(env),
-				clustercmd.NewReassign(env),
-			},
-		},
-		{
-			title: "Recover a cluster",
-			commands: []*cobra.Command{
-				clustercmd.NewFailover(env),
-				clustercmd.NewSalvage(env),
-				clustercmd.NewQuorum(env),
-			},
-		},
-		{
-			title: tryIt,
-			commands: []*cobra.Command{
-				democmd.New(env, Run),
-			},
-		},
-		{
-			title: "Maintain the patch",
-			commands: []*cobra.Command{
-				maintaincmd.NewCheck(env),
-				maintaincmd.NewSentinel(env),
-				maintaincmd.NewAnchors(env),
-			},
-		},
-	}
 }

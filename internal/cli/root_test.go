@@ -12,7 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli"
+	"observer-patch/internal/cli/builder"
 	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cli/observerctl"
 	"observer-patch/test/framework/clitest"
 )
 
@@ -20,7 +22,7 @@ func TestOutputWriteError(t *testing.T) {
 	for _, format := range []string{"table", "json"} {
 		t.Run(format, func(t *testing.T) {
 			var stderr strings.Builder
-			code := cli.Run(t.Context(), clitest.Env(clitest.FullDisk{}, &stderr), []string{"versions", "-o", format})
+			code := builder.Run(t.Context(), clitest.Env(clitest.FullDisk{}, &stderr), []string{"versions", "-o", format})
 			assert.Equal(t, exit.Failed, code)
 			assert.Contains(t, stderr.String(), "no space left on device")
 		})
@@ -33,7 +35,8 @@ func TestEmptyValuesAreUsageErrors(t *testing.T) {
 	cancel() // a command that wrongly accepts the value must not start working
 
 	flagTypes := map[string]bool{}
-	for _, cmd := range withDescendants(cli.Commands(&cli.Env{})) {
+	all := slices.Concat(withDescendants(builder.Commands(&cli.Env{})), withDescendants(observerctl.Commands(&cli.Env{})))
+	for _, cmd := range all {
 		path := strings.Fields(cmd.CommandPath())[1:]
 		requireRejected := func(culprit string, args ...string) {
 			args = slices.Concat(path, args)
@@ -71,11 +74,30 @@ func TestEmptyValuesAreUsageErrors(t *testing.T) {
 func withDescendants(cmd *cobra.Command) []*cobra.Command {
 	all := []*cobra.Command{cmd}
 	for _, child := range cmd.Commands() {
-		all = append(all, withDescendants(child)...)
+		if cli.CheckProgram(child) == nil {
+			all = append(all, withDescendants(child)...)
+		}
 	}
 	return all
 }
 
 func TestEmptyWordIsCompleted(t *testing.T) {
-	require.Contains(t, clitest.MustRun(t, cobra.ShellCompRequestCmd, ""), "promote")
+	require.Contains(t, clitest.MustRun(t, cobra.ShellCompRequestCmd, ""), "apply")
+}
+
+func TestEachProgramRedirectsTheCommandsOfTheOther(t *testing.T) {
+	names := func(root *cobra.Command) (own, redirected []string) {
+		for _, cmd := range root.Commands() {
+			if cli.CheckProgram(cmd) == nil {
+				own = append(own, cmd.Name())
+			} else {
+				redirected = append(redirected, cmd.Name())
+			}
+		}
+		return own, redirected
+	}
+	builderCommands, sentToObserverctl := names(builder.Commands(&cli.Env{}))
+	observerctlCommands, sentToBuilder := names(observerctl.Commands(&cli.Env{}))
+	assert.ElementsMatch(t, builderCommands, sentToBuilder)
+	assert.ElementsMatch(t, observerctlCommands, sentToObserverctl)
 }

@@ -16,22 +16,8 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// Scenario is what the demo loses.
-type Scenario string
-
-// The scenarios.
-const (
-	// Racks loses two of three in-sync replicas. The observer joins the ISR by itself.
-	Racks Scenario = "racks"
-	// Site loses all in-sync replicas, and runs the commands failover, salvage and switchover.
-	Site Scenario = "site"
-)
-
 // Options configures [Run].
 type Options struct {
-	Scenario Scenario
-	// Command runs observer-patch with these arguments, and fails unless it exits with 0. Only [Site] needs it.
-	Command func(ctx context.Context, args []string) error
 	Release string
 	// Mode is release.KRaft or release.ZK.
 	Mode  release.Mode
@@ -64,20 +50,16 @@ func Run(ctx context.Context, opt Options) (err error) {
 		err = errors.Join(ctx.Err(), os.RemoveAll(dir)) // cancellation supersedes the step's error
 	}()
 
-	d := &demo{out: opt.Out, began: time.Now(), mode: opt.Mode, run: opt.Command}
-	s := d.racksScenario()
-	if opt.Scenario == Site {
-		s = d.siteScenario()
-	}
-	d.say("Starting Kafka %s: %s.", opt.Release, s.layout)
+	d := &demo{out: opt.Out, began: time.Now(), mode: opt.Mode}
+	d.say("Starting Kafka %s: 4 brokers, each in a separate rack.", opt.Release)
 	d.say("The controller is not among the nodes that will fail.")
 	d.say("Failure detection is tuned; with Kafka's defaults, failover takes longer.")
-	d.cluster, err = localkafka.Start(ctx, spec(opt, s.racks), dir, slog.New(slog.DiscardHandler))
+	d.cluster, err = localkafka.Start(ctx, spec(opt), dir, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, d.cluster.Close()) }()
-	if err := d.createTopic(ctx, s.defaults); err != nil {
+	if err := d.createTopic(ctx); err != nil {
 		return err
 	}
 	d.producer, err = startProducer(ctx, d.cluster)
@@ -90,7 +72,7 @@ func Run(ctx context.Context, opt Options) (err error) {
 		defer func() { err = errors.Join(err, stop()) }()
 	}
 
-	for _, step := range s.steps {
+	for _, step := range []func(context.Context) error{d.observe, d.loseRacks, d.recoverRacks, d.verify} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -98,34 +80,10 @@ func Run(ctx context.Context, opt Options) (err error) {
 	return nil
 }
 
-type step func(context.Context) error
-
-type scenario struct {
-	// layout describes the brokers.
-	layout string
-	// racks maps broker IDs to racks. A broker that is not listed gets a rack of its own.
-	racks map[int32]string
-	// defaults are the cluster-wide dynamic configs to set before the topic is created.
-	defaults map[string]*string
-	steps    []step
-}
-
-func (d *demo) racksScenario() scenario {
-	return scenario{
-		layout: "4 brokers, each in a separate rack",
-		defaults: map[string]*string{
-			"observer.broker.ids": new(fmt.Sprint(observer)),
-			"observer.promotion":  new("under-min-isr"),
-		},
-		steps: []step{d.observe, d.loseRacks, d.recoverRacks, d.verifyOrder},
-	}
-}
-
-func spec(opt Options, racks map[int32]string) localkafka.Spec {
+func spec(opt Options) localkafka.Spec {
 	s := localkafka.Spec{
 		Mode:      opt.Mode,
 		Brokers:   4,
-		Racks:     racks,
 		Classpath: opt.Kafka.Patched,
 		Java:      opt.Kafka.JDK.Tool("java"),
 		Properties: map[string]string{
@@ -146,12 +104,15 @@ type demo struct {
 	out      io.Writer
 	began    time.Time
 	mode     release.Mode
-	run      func(ctx context.Context, args []string) error
 	cluster  *localkafka.Cluster
 	producer *producer
 }
 
-func (d *demo) createTopic(ctx context.Context, defaults map[string]*string) error {
+func (d *demo) createTopic(ctx context.Context) error {
+	defaults := map[string]*string{
+		"observer.broker.ids": new(fmt.Sprint(observer)),
+		"observer.promotion":  new("under-min-isr"),
+	}
 	if err := d.cluster.Configure(ctx, defaults); err != nil {
 		return err
 	}
@@ -198,10 +159,8 @@ func (d *demo) recoverRacks(ctx context.Context) error {
 	return d.show(ctx)
 }
 
-func (d *demo) verifyOrder(ctx context.Context) error { return d.verify(ctx, checkLog) }
-
 // verify stops the producer, and checks the partition's directory on every broker.
-func (d *demo) verify(ctx context.Context, check func(dir string, count int64) error) error {
+func (d *demo) verify(ctx context.Context) error {
 	if err := d.producer.flush(ctx); err != nil {
 		return err
 	}
@@ -213,7 +172,7 @@ func (d *demo) verify(ctx context.Context, check func(dir string, count int64) e
 		}
 		// The observer replicates asynchronously, so its log may be incomplete at first.
 		what := fmt.Sprintf("broker %d has every acknowledged record", id)
-		err = d.cluster.Await(ctx, patience, what, func(context.Context) error { return check(dir, count) })
+		err = d.cluster.Await(ctx, patience, what, func(context.Context) error { return checkLog(dir, count) })
 		if err != nil {
 			return err
 		}

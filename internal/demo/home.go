@@ -154,7 +154,7 @@ func (h Home) readOtherContexts() (*kafka.Contexts, error) {
 
 	if other, taken := contexts.Contexts[ContextName]; taken {
 		return nil, errkind.Refused.Errorf("the context %[1]s belongs to another cluster, at %[2]s; if you need it, save "+
-			"it under another name, and then run 'observer-patch context delete %[1]s'", ContextName, other.Bootstrap)
+			"it under another name, and then run 'observerctl context delete %[1]s'", ContextName, other.Bootstrap)
 	}
 	return contexts, nil
 }

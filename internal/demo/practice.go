@@ -41,7 +41,7 @@ func (t Topology) racks() map[int32]string {
 // fullReplicas returns the brokers on which the topics are created.
 func (t Topology) fullReplicas() []int32 {
 	if t == TwoSites {
-		return east
+		return []int32{1, 2}
 	}
 	return []int32{1, 2, 3}
 }

@@ -13,7 +13,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"observer-patch/internal/cluster/kafka/recordbatch"
@@ -145,21 +144,6 @@ func checkLog(dir string, count int64) error {
 	}
 	if int64(len(values)) != count {
 		return fmt.Errorf("the log has %d records, and %d were acknowledged", len(values), count)
-	}
-	return nil
-}
-
-// checkPresent returns nil if the segments in a partition's directory hold each of the values 0 to count-1.
-func checkPresent(dir string, count int64) error {
-	values, err := readValues(dir)
-	if err != nil {
-		return err
-	}
-	present := lo.Keyify(values)
-	for i := range count {
-		if _, found := present[strconv.FormatInt(i, 10)]; !found {
-			return fmt.Errorf("the log lacks the record with the value %d", i)
-		}
 	}
 	return nil
 }

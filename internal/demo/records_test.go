@@ -16,14 +16,12 @@ func TestCheckLog(t *testing.T) {
 		name    string
 		values  []string
 		wantErr string
-		// lacks reports that one of the three values is missing.
-		lacks bool
 	}{
 		{name: "complete", values: []string{"0", "1", "2"}},
-		{name: "the tail is lost", values: []string{"0", "1"}, wantErr: "has 2 records", lacks: true},
-		{name: "a record in the middle is lost", values: []string{"0", "2", "3"}, wantErr: "record 1", lacks: true},
-		{name: "a duplicate", values: []string{"0", "1", "1"}, wantErr: "record 2", lacks: true},
-		{name: "replayed at the end", values: []string{"0", "2", "1"}, wantErr: "record 1"},
+		{name: "the tail is lost", values: []string{"0", "1"}, wantErr: "has 2 records"},
+		{name: "a record in the middle is lost", values: []string{"0", "2", "3"}, wantErr: "record 1"},
+		{name: "a duplicate", values: []string{"0", "1", "1"}, wantErr: "record 2"},
+		{name: "out of order", values: []string{"0", "2", "1"}, wantErr: "record 1"},
 		{name: "a record that was never acknowledged", values: []string{"0", "1", "2", "3"}, wantErr: "has 4 records"},
 	}
 	for _, test := range tests {
@@ -37,7 +35,6 @@ func TestCheckLog(t *testing.T) {
 			dir := t.TempDir()
 			require.NoError(t, os.WriteFile(filepath.Join(dir, "0.log"), batch.Raw, 0o644))
 
-			require.Equal(t, test.lacks, checkPresent(dir, 3) != nil)
 			err = checkLog(dir, 3)
 			if test.wantErr == "" {
 				require.NoError(t, err)

@@ -17,9 +17,9 @@ func TestWrap(t *testing.T) {
 		{name: "indentation", lines: []string{"  losing nothing if its", "  disk is intact"}},
 		{name: "a bullet", lines: []string{"  - losing nothing if", "    their disks are"}},
 		{name: "columns are not bytes", lines: []string{"✓ rpo   no records at 12", "        noon"}},
-		{name: "a command", lines: []string{"  observer-patch failover --to west"}},
-		{name: "a quoted command", lines: []string{"first run", "'observer-patch salvage -v',", "then wait"}},
-		{name: "a command after a word", lines: []string{"undo:", "observer-patch demote 3 4"}},
+		{name: "a command", lines: []string{"  observerctl failover --to west"}},
+		{name: "a quoted command", lines: []string{"first run", "'observerctl salvage -v',", "then wait"}},
+		{name: "a command after a word", lines: []string{"undo:", "observerctl demote 3 4"}},
 		{name: "an error is no command", lines: []string{"observer-patch: nothing", "was changed"}},
 		{name: "a table", lines: []string{"orders-0  3  4  held by offline replicas"}},
 	}

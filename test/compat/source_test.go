@@ -17,7 +17,7 @@ import (
 
 const (
 	internal  = "observer-patch/internal/"
-	printRows = internal + "cli/cmdutil.PrintRows"
+	printRows = internal + "cli.PrintRows"
 )
 
 // codecs has the functions that encode or decode a document, and the index of the argument that is the document.
@@ -28,7 +28,7 @@ var codecs = map[string]int{
 	"github.com/goccy/go-yaml.Marshal": 0,
 
 	printRows: 2,
-	"(" + internal + "cli/cmdutil.Format).EncodeJSON":     1,
+	"(" + internal + "cli.Format).EncodeJSON":             1,
 	"(*" + internal + "cluster/kafka.Observers).ReadNote": 1,
 	internal + "recipe.decode":                            2,
 }

@@ -32,7 +32,7 @@ func figureGenerators(inv *inventory.Inventory) map[string]generator {
 	all["failover-producer-settings"] = propertiesBlock(producer)
 	all["failover-consumer-settings"] = propertiesBlock(consumer)
 	all["failover-lease"] = func(*testing.T) string {
-		return report.Code("sh", fmt.Sprint("observer-patch policy --lease ", experiment.FailoverLease()))
+		return report.Code("sh", fmt.Sprint("observerctl policy --lease ", experiment.FailoverLease()))
 	}
 	all["client-settings"] = propertiesBlock(experiment.ClientProperties())
 	all["replication-settings"] = propertiesBlock(experiment.ReplicationProperties())

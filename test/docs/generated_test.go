@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	observerpatch "observer-patch"
-	"observer-patch/internal/cli"
+	"observer-patch/internal/cli/builder"
 	"observer-patch/internal/upstream/release"
 	"observer-patch/test/evidence"
 	"observer-patch/test/evidence/inventory"
@@ -100,13 +100,13 @@ func TestGeneratedEvidencePages(t *testing.T) {
 }
 
 // statusScreens has the golden files of 'status': a situation and, after a line of dashes, the screen.
-const statusScreens = "internal/cli/clustercmd/testdata/status"
+const statusScreens = "internal/cli/observerctl/testdata/status"
 
-// statusScreen generates what 'observer-patch status' prints in a situation of its tests.
+// statusScreen generates what 'observerctl status' prints in a situation of its tests.
 func statusScreen(t *testing.T, situation string) string {
 	_, screen, found := strings.Cut(readText(t, filepath.Join(statusScreens, situation+".txt")), "---\n")
 	require.True(t, found)
-	return simulatedLabel + report.Code("console", "$ observer-patch status\n"+screen)
+	return simulatedLabel + report.Code("console", "$ observerctl status\n"+screen)
 }
 
 // These labels tell the reader what a transcript was recorded on.
@@ -115,14 +115,14 @@ const (
 	fixtureLabel   = "*Output for small test jars that stand in for Kafka; paths, digests and CVEs are cut.*\n\n"
 )
 
-// clusterTranscript quotes a command that the TestGuide tests of package clustercmd have run.
+// clusterTranscript quotes a command that the TestGuide tests of package observerctl have run.
 func clusterTranscript(t *testing.T, name string) string {
-	return simulatedLabel + report.Code("console", readText(t, "internal/cli/clustercmd/testdata/guide/"+name+".txt"))
+	return simulatedLabel + report.Code("console", readText(t, "internal/cli/observerctl/testdata/guide/"+name+".txt"))
 }
 
 // deployTranscript quotes a command that the TestGuide test of package deploycmd has run.
 func deployTranscript(t *testing.T, name string) string {
-	return fixtureLabel + report.Code("console", readText(t, "internal/cli/deploycmd/testdata/guide/"+name+".txt"))
+	return fixtureLabel + report.Code("console", readText(t, "internal/cli/builder/deploycmd/testdata/guide/"+name+".txt"))
 }
 
 // commandOutput runs a command that writes no file, and needs nothing but Maven.
@@ -151,7 +151,7 @@ func recipeMistake(t *testing.T) string {
 	var screen strings.Builder
 	env := quietEnv()
 	env.Err = &screen
-	require.NotZero(t, cli.Execute(t.Context(), env, cli.Commands, []string{"release", "--file", file, "--no-push"}))
+	require.NotZero(t, builder.Run(t.Context(), env, []string{"release", "--file", file, "--no-push"}))
 	return report.Code("console", strings.ReplaceAll(screen.String(), dir+"/", ""))
 }
 
@@ -169,7 +169,7 @@ func TestHelpHidesTheMarkers(t *testing.T) {
 		var screen strings.Builder
 		env := quietEnv()
 		env.Out = &screen
-		require.Zero(t, cli.Execute(t.Context(), env, cli.Commands, []string{"help", name}))
+		require.Zero(t, builder.Run(t.Context(), env, []string{"help", name}))
 		assert.NotEmpty(t, screen.String())
 		assert.False(t, strings.Contains(screen.String(), "<!--"), "help %s prints a comment", name)
 		assert.False(t, strings.Contains(screen.String(), "[!"), "help %s prints the markup of a warning box", name)

@@ -16,8 +16,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	observerpatch "observer-patch"
 	"observer-patch/internal/cli"
+	"observer-patch/internal/cli/builder"
+	"observer-patch/internal/cli/observerctl"
 	"observer-patch/test/cmd/observer-lab/labcmd"
 )
 
@@ -53,27 +54,30 @@ func readText(t *testing.T, path string) string {
 }
 
 func quietEnv() *cli.Env {
-	return &cli.Env{Out: io.Discard, Err: io.Discard, Data: observerpatch.Data()}
+	return &cli.Env{Out: io.Discard, Err: io.Discard}
 }
 
 var (
 	fence  = regexp.MustCompile("(?ms)^```[a-z]*\n(.*?)^```$")
 	inline = regexp.MustCompile("`([^`\n]+)`")
 	// call is a command line of the tool, with its arguments.
-	call = regexp.MustCompile(`^(?:\$ +)?(?:[a-z]+ exec \S+ +)?(?:bin/)?(observer-(?:patch|lab) +.*)$`)
+	call = regexp.MustCompile(`^(?:\$ +)?(?:[a-z]+ exec \S+ +)?(?:bin/)?(observer(?:-patch|ctl|-lab) +.*)$`)
 	// word is an argument as a shell sees it.
 	word = regexp.MustCompile(`'[^']*'|"[^"]*"|[^\s]+`)
 )
 
+// programs maps the name of each program to its command tree.
+var programs = map[string]func(*cli.Env) *cobra.Command{
+	cli.Builder:     builder.Commands,
+	cli.Observerctl: observerctl.Commands,
+	"observer-lab":  labcmd.Commands,
+}
+
 // checkCommand reports why the tool would refuse a command line. It does not look at arguments that are incomplete in a
-// sentence, as in 'observer-patch promote'.
+// sentence, as in 'observerctl promote'.
 func checkCommand(line string, complete bool) error {
 	binary, line, _ := strings.Cut(line, " ")
-	commands := cli.Commands
-	if binary == "observer-lab" {
-		commands = labcmd.Commands
-	}
-	root := commands(quietEnv())
+	root := programs[binary](quietEnv())
 	var args []string
 	for _, w := range word.FindAllString(line, -1) {
 		if strings.ContainsAny(w[:1], "|#>&") {
@@ -86,6 +90,9 @@ func checkCommand(line string, complete bool) error {
 	}
 	cmd, rest, err := root.Find(args)
 	if err != nil {
+		return err
+	}
+	if err := cli.CheckProgram(cmd); err != nil {
 		return err
 	}
 	cmd.InitDefaultHelpFlag()
@@ -101,7 +108,7 @@ func checkCommand(line string, complete bool) error {
 func TestDocumentedCommandsExist(t *testing.T) {
 	n := 0
 	for _, p := range pages(t) {
-		if p.path == "docs/reference/cli.md" {
+		if p.path == referencePath(cli.Builder) || p.path == referencePath(cli.Observerctl) {
 			continue // has synopses; TestHelpWidthAndExamples checks its examples
 		}
 		for _, block := range fence.FindAllStringSubmatch(p.text, -1) {
@@ -174,8 +181,9 @@ func TestHelpWidthAndExamples(t *testing.T) {
 			visit(sub)
 		}
 	}
-	visit(labcmd.Commands(quietEnv()))
-	visit(cli.Commands(quietEnv()))
+	for _, commands := range programs {
+		visit(commands(quietEnv()))
+	}
 }
 
 var (

@@ -16,6 +16,7 @@ import (
 
 	observerpatch "observer-patch"
 	"observer-patch/internal/cli"
+	"observer-patch/internal/cli/builder"
 	"observer-patch/internal/patch"
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/upstream/release"
@@ -126,10 +127,10 @@ func patchSize(t *testing.T, profile release.Profile) string {
 func applyOutput(t *testing.T) string {
 	tier.Full(t)
 	var screen, errs bytes.Buffer
-	env := &cli.Env{Out: &screen, Err: &errs, Data: observerpatch.Data()}
+	env := &cli.Env{Out: &screen, Err: &errs}
 	args := []string{"apply", "--version", kraftRelease, "--source", "maven", "--dry-run", "--out", t.TempDir()}
 	args = append(args, "--install-gradle", "false") // a dry run never calls it, and then needs no Gradle
-	require.Zero(t, cli.Execute(t.Context(), env, cli.Commands, args), errs.String())
+	require.Zero(t, builder.Run(t.Context(), env, args), errs.String())
 
 	stages, _, _ := strings.Cut(screen.String(), "\n\n") // what follows says that nothing was written
 	recording := readText(t, "test/docs/testdata/apply-gradle.txt")

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli"
+	"observer-patch/internal/cli/observerctl"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/golden"
 	"observer-patch/test/framework/maventest"
@@ -80,7 +81,7 @@ func TestStrimziRulesAreGenerated(t *testing.T) {
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  name: observer-patch-watch
+  name: observerctl-watch
 spec:
 `)
 	for line := range strings.Lines(readText(t, source)) {
@@ -120,7 +121,7 @@ const watchContainer = "$.spec.template.spec.containers[0]"
 
 func TestStrimziWatchKnowsTheZonesOfTheControllers(t *testing.T) {
 	args := get[[]string](t, manifestsOfKind(t, "Deployment")[0], watchContainer+".args")
-	watch, flags, err := cli.Commands(&cli.Env{Out: io.Discard, Err: io.Discard}).Find(args)
+	watch, flags, err := observerctl.Commands(&cli.Env{Out: io.Discard, Err: io.Discard}).Find(args)
 	require.NoError(t, err)
 	require.NoError(t, watch.ParseFlags(flags))
 	told, err := watch.Flags().GetStringSlice("controller-rack")

@@ -137,7 +137,7 @@ func (m *image) clone() image {
 // recoveryEpochs is how far the recovery of a quorum raises the leader epochs.
 const recoveryEpochs = 1_000_000
 
-// RecoverQuorum does what 'observer-patch quorum recover' does on a controller, and starts it: it becomes the only
+// RecoverQuorum does what 'observerctl quorum recover' does on a controller, and starts it: it becomes the only
 // voter, with the metadata that it has and higher leader epochs. If the old quorum still exists out of its reach, the
 // leaders on that side keep their leases.
 func (c *Cluster) RecoverQuorum(controller int32) {

@@ -59,6 +59,16 @@ func Tool(t testing.TB) string {
 	return filepath.Join(workspace(t), "observer-patch")
 }
 
+// Observerctl returns the path of a static observerctl binary, built from the working tree. It is next to [Tool].
+func Observerctl(t testing.TB) string {
+	t.Helper()
+	binary := filepath.Join(workspace(t), "observerctl")
+	root := RepositoryPath(t, ".")
+	// Go leaves a binary alone if it is up to date.
+	require.NoError(t, withLock(t.Context(), binary+".lock", func() error { return goBuild(root, binary) }))
+	return binary
+}
+
 // Bundle returns the directory of a release's bundle in its default mode, as [Tool] builds and verifies it.
 //
 // BUNDLES in the environment is the absolute path of a directory to take bundles from instead, whichever patch they
@@ -172,12 +182,8 @@ var buildTool = sync.OnceValues(func() (dir string, err error) {
 	}
 	err = withLock(context.Background(), filepath.Join(base, "lock"), func() error {
 		binary := filepath.Join(base, "observer-patch")
-		// Without the commit in the binary, a change to a test keeps the digest.
-		build := exec.Command("go", "build", "-buildvcs=false", "-o", binary, "./cmd/observer-patch")
-		build.Dir = root
-		build.Env = append(os.Environ(), "CGO_ENABLED=0") // it also runs in containers
-		if out, err := build.CombinedOutput(); err != nil {
-			return fmt.Errorf("build observer-patch: %w\n%s", err, out)
+		if err := goBuild(root, binary); err != nil {
+			return err
 		}
 		content, err := os.ReadFile(binary)
 		if err != nil {
@@ -190,6 +196,19 @@ var buildTool = sync.OnceValues(func() (dir string, err error) {
 	})
 	return dir, err
 })
+
+// goBuild builds the program below root/cmd that has the same name as the file binary.
+func goBuild(root, binary string) error {
+	program := filepath.Base(binary)
+	// Without the commit in the binary, a change to a test keeps the digest.
+	build := exec.Command("go", "build", "-buildvcs=false", "-o", binary, "./cmd/"+program)
+	build.Dir = root
+	build.Env = append(os.Environ(), "CGO_ENABLED=0") // it also runs in containers
+	if out, err := build.CombinedOutput(); err != nil {
+		return fmt.Errorf("build %s: %w\n%s", program, err, out)
+	}
+	return nil
+}
 
 func removeOtherBuilds(current string) error {
 	builds, err := filepath.Glob(filepath.Join(filepath.Dir(current), "build-*"))

@@ -23,20 +23,20 @@ import (
 	"observer-patch/test/framework/clitest"
 )
 
-// Command runs observer-patch against the cluster, requires its exit code, and returns what it printed. The brokers
+// Command runs observerctl against the cluster, requires its exit code, and returns what it printed. The brokers
 // converge before and after, so that the result does not depend on which of them is asked.
 func (f Fixture) Command(code int, args ...string) string {
 	f.Helper()
 	f.Converge()
 	began := time.Now()
 	result := f.TryCommand(args...)
-	f.Logf("$ observer-patch %s (%.1f s)\n%s", strings.Join(args, " "), time.Since(began).Seconds(), result.Output())
+	f.Logf("$ observerctl %s (%.1f s)\n%s", strings.Join(args, " "), time.Since(began).Seconds(), result.Output())
 	require.Equal(f, code, result.Code, "exit code")
 	f.Converge()
 	return result.Output()
 }
 
-// TryCommand runs observer-patch against the cluster at once, and accepts any result.
+// TryCommand runs observerctl against the cluster at once, and accepts any result.
 func (f Fixture) TryCommand(args ...string) clitest.Result {
 	return clitest.RunContext(f.Context(), slices.Concat(args, f.Connection)...)
 }

@@ -12,7 +12,7 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-const program = "observer-patch"
+const program = "observerctl"
 
 // Connection holds the flags with which the operator has selected the cluster. Suggested commands repeat them.
 type Connection struct {
@@ -60,7 +60,7 @@ func digits(ids []int32) []string {
 	return lo.Map(ids, func(id int32, _ int) string { return strconv.Itoa(int(id)) })
 }
 
-// Args returns the arguments of observer-patch that perform the step, or nil if it is performed by hand.
+// Args returns the arguments of observerctl that perform the step, or nil if it is performed by hand.
 func (s Step) Args(c Connection) []string {
 	args := s.arguments()
 	if args == nil || s.Kind == HelpControllers || s.Kind == RecoverQuorum {

@@ -26,45 +26,45 @@ func TestInstruction(t *testing.T) {
 			name:    "every target of a role change",
 			kind:    advice.Promote,
 			targets: advice.Targets{Brokers: []int32{4, 5}, Racks: []string{"c", "d"}, Topics: []string{"x", "y"}},
-			want:    "observer-patch promote 4 5 --rack c --rack d --topic x,y",
+			want:    "observerctl promote 4 5 --rack c --rack d --topic x,y",
 		},
 		{
 			name:    "a rack name cannot inject a command",
 			kind:    advice.Switchover,
 			targets: advice.Targets{Racks: []string{"$(id)"}, IgnoredTopics: []string{"x"}},
-			want:    "observer-patch switchover --to '$(id)' --all --ignore-topic x",
+			want:    "observerctl switchover --to '$(id)' --all --ignore-topic x",
 		},
 		{
 			name:    "named topics replace --all",
 			kind:    advice.Protect,
 			targets: advice.Targets{Topics: []string{"x"}, Observers: 2},
-			want:    "observer-patch protect x --count 2",
+			want:    "observerctl protect x --count 2",
 		},
 		{
 			name:       "the connection flags are repeated",
 			kind:       advice.Lag,
 			connection: bootstrap,
-			want:       "observer-patch lag --bootstrap-server a:1,b:1 --command-config 'my client.properties'",
+			want:       "observerctl lag --bootstrap-server a:1,b:1 --command-config 'my client.properties'",
 		},
 		{
 			name:       "a surviving broker replaces the bootstrap servers",
 			kind:       advice.Elect,
 			targets:    advice.Targets{Via: "d:1"},
 			connection: bootstrap,
-			want:       "observer-patch failover --elect-only --bootstrap-server d:1 --command-config 'my client.properties'",
+			want:       "observerctl failover --elect-only --bootstrap-server d:1 --command-config 'my client.properties'",
 		},
 		{
 			name:       "a context knows that broker already",
 			kind:       advice.Elect,
 			targets:    advice.Targets{Via: "d:1"},
 			connection: advice.Connection{Context: "prod"},
-			want:       "observer-patch failover --elect-only --context prod",
+			want:       "observerctl failover --elect-only --context prod",
 		},
 		{
 			name:       "help takes no connection flags",
 			kind:       advice.HelpControllers,
 			connection: bootstrap,
-			want:       "observer-patch help controllers",
+			want:       "observerctl help controllers",
 		},
 		{
 			name:       "neither does a manual step",
@@ -126,7 +126,7 @@ func TestJSON(t *testing.T) {
 		"targets": {"brokers": [4]},
 		"forecast": {"lossless": true, "writesResume": 2},
 		"args": ["promote", "4"],
-		"text": "observer-patch promote 4: no data loss; writes resume on 2 partitions"
+		"text": "observerctl promote 4: no data loss; writes resume on 2 partitions"
 	}`, string(text))
 
 	var decoded advice.Step
@@ -140,7 +140,7 @@ func TestSuggested(t *testing.T) {
 	cause := advice.Errorf("%w; see %s", io.EOF, lag)
 	err := fmt.Errorf("outer: %w", advice.Refusef("%w, or %s", cause, status))
 
-	assert.EqualError(t, err, "outer: EOF; see 'observer-patch lag', or 'observer-patch status'")
+	assert.EqualError(t, err, "outer: EOF; see 'observerctl lag', or 'observerctl status'")
 	assert.ErrorIs(t, err, io.EOF)
 	assert.Equal(t, errkind.Refused, errkind.Of(err))
 	assert.Equal(t, []advice.Step{status, lag}, advice.Suggested(err))

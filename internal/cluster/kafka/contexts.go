@@ -126,7 +126,7 @@ func (c *Contexts) Delete(name string) error {
 
 func (c *Contexts) checkExists(name string) error {
 	if _, found := c.Contexts[name]; !found {
-		return errkind.Invalid.Errorf("there is no context %q; 'observer-patch context list' shows the saved ones", name)
+		return errkind.Invalid.Errorf("there is no context %q; 'observerctl context list' shows the saved ones", name)
 	}
 	return nil
 }
@@ -164,7 +164,7 @@ func Resolve(flags Settings) (Settings, error) {
 
 	name := cmp.Or(named, c.Current)
 	context, found := c.Contexts[name]
-	create := fmt.Sprintf("create it with 'observer-patch context add %s --bootstrap-server HOST:PORT'",
+	create := fmt.Sprintf("create it with 'observerctl context add %s --bootstrap-server HOST:PORT'",
 		cmp.Or(name, "NAME"))
 	if flags.Context == "" && named != "" {
 		create = "unset " + ContextVariable + ", and then " + create
@@ -173,7 +173,7 @@ func Resolve(flags Settings) (Settings, error) {
 	case name == "" && flags.CommandConfig != "":
 		return flags, nil
 	case name == "" && len(c.Contexts) > 0:
-		return flags, errors.New("which cluster? No context is current; use --context, or 'observer-patch context use NAME'")
+		return flags, errors.New("which cluster? No context is current; use --context, or 'observerctl context use NAME'")
 	case name == "":
 		return flags, errors.New("which cluster? Use --bootstrap-server HOST:PORT")
 	case len(c.Contexts) == 0:

@@ -31,7 +31,7 @@ func TestResolvePrecedence(t *testing.T) {
 
 	kafkaErr(kafka.Settings{}, "Use --bootstrap-server HOST:PORT")
 	kafkaErr(kafka.Settings{Context: "prod"}, `no context "prod"`, path+" does not exist",
-		"create it with 'observer-patch context add prod --bootstrap-server HOST:PORT'", "or use --bootstrap-server")
+		"create it with 'observerctl context add prod --bootstrap-server HOST:PORT'", "or use --bootstrap-server")
 
 	var saved kafka.Contexts
 	saved.Add("prod", kafka.Context{Bootstrap: "p:1, p:2", ClusterID: "P"})

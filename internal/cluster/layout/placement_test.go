@@ -140,7 +140,7 @@ func TestAssign(t *testing.T) {
 	assert.EqualError(t, err, `rack "b" needs 1 more online broker for full replicas`)
 	_, err = brokers().Assign(nil,
 		parse(t, `{"replicas":[{"count":1}],"observers":[{"count":1,"constraints":{"rack":"a"}}]}`))
-	assert.EqualError(t, err, `rack "a" needs 1 more online observer; make brokers observers with 'observer-patch demote'`)
+	assert.EqualError(t, err, `rack "a" needs 1 more online observer; make brokers observers with 'observerctl demote'`)
 	got, err := brokers().Assign([]int32{1}, parse(t, `{"replicas":[{"count":1},{"count":1,"constraints":{"rack":"a"}}]}`))
 	require.NoError(t, err)
 	assert.Equal(t, []int32{1, 2}, got, "a constraint without a rack leaves broker 1 to the other")

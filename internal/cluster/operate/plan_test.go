@@ -338,7 +338,7 @@ func TestPlanRefusals(t *testing.T) {
 			name:    "a rack with ZooKeeper",
 			config:  "\nzookeeper",
 			command: "demote --rack c",
-			refusal: "'observer-patch demote 4 5'",
+			refusal: "'observerctl demote 4 5'",
 		},
 		{name: "a topic with ZooKeeper", config: "\nzookeeper", command: "demote 4 --topic x", refusal: "require KRaft"},
 		{

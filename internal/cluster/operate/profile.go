@@ -17,7 +17,7 @@ func CheckFullPatch(s *kafka.Snapshot) error {
 	if len(without) > 0 {
 		return advice.Refusef("the observers cannot be seen or changed: that needs the full patch on every running broker, "+
 			"but there are stock jars or the minimal profile on %s. Install the full patch, or use %s and the steps in "+
-			"'observer-patch help minimal-profile'", textutil.Brokers(without), advice.Step{Kind: advice.Lag})
+			"'observerctl help minimal-profile'", textutil.Brokers(without), advice.Step{Kind: advice.Lag})
 	}
 
 	// Only the full patch shows the values of its settings.

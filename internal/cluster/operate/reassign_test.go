@@ -176,13 +176,13 @@ func TestMoves(t *testing.T) {
 			name:    "records that only the observer has",
 			state:   "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,2:9,3:9,4:12 diverged=4:7",
 			to:      []int32{1, 2, 3, 5},
-			refused: "observer-patch salvage",
+			refused: "observerctl salvage",
 		},
 		{
 			name:    "another reassignment",
 			state:   "orders-0 replicas=1,2,6,3 adding=6 removing=3 isr=1,2,3 ends=1:9,2:9,3:9,6:4",
 			to:      []int32{1, 2, 3},
-			refused: "is being reassigned to [1 2 6]; wait, or cancel that with 'observer-patch reassign --cancel orders'",
+			refused: "is being reassigned to [1 2 6]; wait, or cancel that with 'observerctl reassign --cancel orders'",
 		},
 		{
 			name:   "more brokers than another reassignment adds",
@@ -238,7 +238,7 @@ func TestMoveWaitsForNewObserver(t *testing.T) {
 	assert.Equal(t, operate.Progress{
 		Left: 1,
 		Waiting: "orders-0: broker 5 is not running, and the move would wait for it; " +
-			"start it, or name all lost brokers in one 'observer-patch drain'",
+			"start it, or name all lost brokers in one 'observerctl drain'",
 	}, left)
 }
 

@@ -75,7 +75,7 @@ func checkGapTopics(s *kafka.Snapshot, topics []string) error {
 	}
 	if len(topics) == 0 {
 		return errkind.Invalid.Errorf("an offset gap stops some applications, so name its topics with --topic; " +
-			"see 'observer-patch help offset-gap'")
+			"see 'observerctl help offset-gap'")
 	}
 
 	for _, topic := range topics {

@@ -96,7 +96,7 @@ func (e *election) chooseGaps() error {
 	}
 	if e.gaps.OneSize && len(withGap) < len(e.gaps.Topics) {
 		return errkind.Refused.Errorf("with ZooKeeper, either all topics of one run get an offset gap or none. "+
-			"First run 'observer-patch failover --elect-only %s' with --offset-gap, and then this command without it",
+			"First run 'observerctl failover --elect-only %s' with --offset-gap, and then this command without it",
 			strings.Join(withGap, " "))
 	}
 	return e.checkGapSupport()

@@ -52,7 +52,7 @@ func (rb *builder) addRisks() {
 	if len(rb.unleased) > 0 {
 		rb.addRisk("One rack holds the whole ISR of %s, and would go on acknowledging writes if it were cut off. "+
 			"Unless it keeps the controller quorum, a lease stops it, and a failover then needs no fencing by hand: "+
-			"'observer-patch policy --lease 9s'.",
+			"'observerctl policy --lease 9s'.",
 			textutil.JoinFirst(rb.unleased))
 	}
 	rb.addTopicRisks()

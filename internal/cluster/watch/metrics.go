@@ -37,7 +37,7 @@ var (
 
 // Gauges about the cluster.
 var (
-	verdict         = gauge("verdict", "1 for the verdict of 'observer-patch status', 0 for the others.", "verdict")
+	verdict         = gauge("verdict", "1 for the verdict of 'observerctl status', 0 for the others.", "verdict")
 	scanComplete    = gauge("scan_complete", "Whether the last scan could read everything.")
 	partitions      = gauge("partitions", "Partitions by their availability for acks=all.", "state")
 	underReplicated = gauge("under_replicated_partitions", "Partitions with a full replica outside the ISR.")

@@ -288,7 +288,7 @@ func (pl topicPlanner) plan(topics ...string) (r operate.Reassignment, err error
 		// A promotion is temporary, but the replicas that are chosen now would stay after it.
 		if slices.ContainsFunc(pl.promoted, pl.s.Observers.Of(topic).List.Value.Equal) {
 			return r, errors.New("an observer seems to be promoted; once the incident is over, demote it, " +
-				"or run 'observer-patch protect' to replace it")
+				"or run 'observerctl protect' to replace it")
 		}
 	}
 
@@ -303,7 +303,7 @@ func (pl topicPlanner) plan(topics ...string) (r operate.Reassignment, err error
 	}
 	if len(operate.PausedWrites(pl.s, r.Moves)) > 0 {
 		return r, errors.New("writes would fail during the copy, because min.insync.replicas exceeds its replicas; " +
-			"run 'observer-patch protect' at a quiet time")
+			"run 'observerctl protect' at a quiet time")
 	}
 
 	if len(r.Moves) > 0 {
@@ -313,7 +313,7 @@ func (pl topicPlanner) plan(topics ...string) (r operate.Reassignment, err error
 		}
 		if len(space.NeedSeparateDisks) > 0 {
 			return r, fmt.Errorf("%w: it fits on %s only if the log directories are on separate disks; if they are, "+
-				"run 'observer-patch protect'", errNoRoom, textutil.Brokers(space.NeedSeparateDisks))
+				"run 'observerctl protect'", errNoRoom, textutil.Brokers(space.NeedSeparateDisks))
 		}
 	}
 	return r, safety.Refuse(safety.Losses(pl.s, r.Plan()))

@@ -356,7 +356,7 @@ func (r *Report) checkConfigs(h *Home) {
 				continue // files with credentials are often unreadable
 			}
 			if key := observerProperty.FindSubmatch(text); key != nil && !r.Patch.Custom {
-				r.addFinding(Warning, "static-observer-config", "remove it, and use 'observer-patch demote' or 'policy'",
+				r.addFinding(Warning, "static-observer-config", "remove it, and use 'observerctl demote' or 'policy'",
 					"%s sets %s, which nodes ignore: observers are configured as cluster defaults", name, key[1])
 			}
 

@@ -56,7 +56,7 @@ func (c *linkedSites) killClients() {
 
 func (c *linkedSites) exportDir() string { return filepath.Join(c.source.Dir, "export") }
 
-// command runs observer-patch in west. If that fails, the error has its output.
+// command runs observerctl in west. If that fails, the error has its output.
 func (c *linkedSites) command(args ...string) error {
 	args = append(args, "--yes", "--bootstrap-server", c.source.Node(remoteObserver).Addr())
 	began := time.Now()

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"observer-patch/internal/cli/clustercmd"
 	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cli/observerctl"
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/report"
@@ -44,7 +44,7 @@ func TestFailbackTime(t *testing.T) {
 	f.Restart(1, 2)
 
 	began := time.Now()
-	var salvage clustercmd.Outcome
+	var salvage observerctl.Outcome
 	f.CommandJSON(f, &salvage, "salvage", "--yes")
 	require.Nil(f, salvage.Error)
 	salvaged := time.Since(began)

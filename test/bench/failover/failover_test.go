@@ -1,4 +1,4 @@
-// Package failover_test measures how long 'observer-patch failover' takes on a large site, and what it costs a former
+// Package failover_test measures how long 'observerctl failover' takes on a large site, and what it costs a former
 // leader to rejoin.
 package failover_test
 

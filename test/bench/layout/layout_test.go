@@ -19,7 +19,7 @@ import (
 	"github.com/samber/lo"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/cli/clustercmd"
+	"observer-patch/internal/cli/observerctl"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework"
@@ -81,7 +81,7 @@ func TestPlanningTime(t *testing.T) {
 
 func plan(t *testing.T, bootstrap, line string, minimum int) {
 	args := append(strings.Fields(line), "--dry-run", "-o", "json", "--bootstrap-server", bootstrap)
-	cmd := exec.CommandContext(t.Context(), framework.Tool(t), args...)
+	cmd := exec.CommandContext(t.Context(), framework.Observerctl(t), args...)
 	// The Makefile's settings are meant for Go's tools; users run with the defaults.
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "GO") })
 	var text strings.Builder
@@ -96,7 +96,7 @@ func plan(t *testing.T, bootstrap, line string, minimum int) {
 	require.NoError(t, err)
 	took := time.Since(began)
 	megabytes := peakMemory(t, cmd.Process.Pid)
-	var outcome clustercmd.Outcome
+	var outcome observerctl.Outcome
 	require.NoError(t, json.NewDecoder(output).Decode(&outcome))
 	require.NoError(t, cmd.Wait(), text.String())
 

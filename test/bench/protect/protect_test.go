@@ -1,4 +1,4 @@
-// Package protect_test measures how 'observer-patch protect' affects producers.
+// Package protect_test measures how 'observerctl protect' affects producers.
 package protect_test
 
 import (

@@ -19,7 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	observerpatch "observer-patch"
-	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cli/builder/cmdutil"
 	"observer-patch/internal/pipeline"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"

@@ -23,7 +23,7 @@ import (
 	"observer-patch/test/framework/clitest"
 )
 
-var binary = flag.String("binary", "", "the absolute path of an observer-patch to judge instead of the working tree")
+var binary = flag.String("binary", "", "the absolute path of an observerctl to judge instead of the working tree")
 
 const tierMetadata = "__remote_log_metadata"
 
@@ -213,7 +213,7 @@ func (s *sites) tryCommand(args ...string) clitest.Result {
 	return clitest.Result{Code: cmd.ProcessState.ExitCode(), Stdout: stdout.String(), Stderr: stderr.String()}
 }
 
-// command runs observer-patch, and keeps counting the copies of each record until it exits.
+// command runs observerctl, and keeps counting the copies of each record until it exits.
 func (s *sites) command(code int, args ...string) {
 	s.Helper()
 	s.Converge()
@@ -225,7 +225,7 @@ func (s *sites) command(code int, args ...string) {
 		case <-time.After(censusInterval):
 			s.countCopies()
 		case result := <-exited:
-			s.Logf("$ observer-patch %s\n%s", strings.Join(args, " "), result.Output())
+			s.Logf("$ observerctl %s\n%s", strings.Join(args, " "), result.Output())
 			assert.Equal(s, code, result.Code, "the exit code of %s", args)
 			s.Converge()
 			return

@@ -30,7 +30,7 @@ func startWatch(f framework.Fixture) {
 	if !*protect {
 		args = append(args, "--ignore-topic", strings.Join(internalTopics, ","))
 	}
-	framework.StartDaemon(f, framework.Tool(f), args...)
+	framework.StartDaemon(f, framework.Observerctl(f), args...)
 }
 
 // Brokers 1 to 4 are in a rack each, and 4 is the observer. The dedicated controller survives.

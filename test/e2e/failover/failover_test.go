@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/cli/clustercmd"
 	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cli/observerctl"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/release"
@@ -156,7 +156,7 @@ func (s sites) loseEast(v variant) {
 	s.Command(exit.Failed, "status")
 }
 
-func (s sites) failOver(v variant) clustercmd.Outcome {
+func (s sites) failOver(v variant) observerctl.Outcome {
 	// It waits for leaders, so that it writes as soon as the command allows it. With more requests in flight, a
 	// leader that has just refused a new producer's first batch for want of replicas would accept its second, and then
 	// never the first.
@@ -169,7 +169,7 @@ func (s sites) failOver(v variant) clustercmd.Outcome {
 		s.Command(exit.Done, append(slices.Clone(args), "orders")...)
 	}
 	if v.interrupted {
-		command := framework.StartDaemon(s, framework.Tool(s), slices.Concat(args, s.Connection)...)
+		command := framework.StartDaemon(s, framework.Observerctl(s), slices.Concat(args, s.Connection)...)
 		require.Eventually(s, func() bool {
 			return s.Describe(s, 3, "__consumer_offsets").Partitions[0].Leader >= 0
 		}, framework.Patience, 5*time.Millisecond, "the first election")
@@ -297,7 +297,7 @@ func TestNobodyFetches(t *testing.T) {
 	defer func() { assert.NoError(f, f.Cluster.SetCut(localkafka.CutNothing)) }() // the probe waits for its answer
 
 	// Only from the leader's side of the link do all brokers respond.
-	line := f.Cluster.Node(1).Beside(framework.Tool(f), "status", "-o", "json", "--bootstrap-server", f.Bootstrap())
+	line := f.Cluster.Node(1).Beside(framework.Observerctl(f), "status", "-o", "json", "--bootstrap-server", f.Bootstrap())
 	f.Await("status names the leader", func(t *assert.CollectT) {
 		output, _ := exec.CommandContext(f.Context(), line[0], line[1:]...).Output() // it exits with 1
 		var report status.Report

@@ -7,14 +7,14 @@ import (
 	"github.com/samber/lo"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/cli/clustercmd"
 	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cli/observerctl"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
 )
 
-func (s sites) outcomeOf(code int, args ...string) (outcome clustercmd.Outcome) {
+func (s sites) outcomeOf(code int, args ...string) (outcome observerctl.Outcome) {
 	s.Helper()
 	result := s.TryCommand(append(slices.Clone(args), "-o", "json")...)
 	s.Log(result.Stderr)
@@ -38,7 +38,7 @@ func (s sites) rehearse(v variant) *recovery.Rehearsal {
 }
 
 // requireAsRehearsed does not compare the winners, because either observer may get the last record.
-func (s sites) requireAsRehearsed(v variant, r *recovery.Rehearsal, outcome clustercmd.Outcome) {
+func (s sites) requireAsRehearsed(v variant, r *recovery.Rehearsal, outcome observerctl.Outcome) {
 	partition := func(c operate.Election, _ int) kafka.PartitionID { return c.PartitionID }
 	forecast := lo.Map(r.Plan.Elections, partition)
 	elected := lo.Map(outcome.Elections, partition)

@@ -55,7 +55,7 @@ func newMonitored(t *testing.T) *monitored {
 	}
 	m := &monitored{Fixture: framework.StartIn(t, dir, spec), auditLog: filepath.Join(dir, "audit.jsonl")}
 	m.Set("observer.broker.ids", "4")
-	m.watch = framework.StartDaemon(t, framework.Tool(t), "watch", "--bootstrap-server", m.Bootstrap(),
+	m.watch = framework.StartDaemon(t, framework.Observerctl(t), "watch", "--bootstrap-server", m.Bootstrap(),
 		"--listen", watchAddr, "--interval", "1s", "--ignore-topic", "unobserved", "--partition-metrics",
 		"--rehearse", localkafka.Rack(4), "--accept", "quorum,fencing",
 		"--promote", "--cooldown", "0s", "--state-dir", filepath.Join(dir, "state"), "--audit-log", m.auditLog)

@@ -27,15 +27,8 @@ func TestDemo(t *testing.T) {
 	assert.NotContains(t, last.ISR, int32(4), "the observer has left the ISR again")
 }
 
-func TestDemoOfASite(t *testing.T) {
-	tier.Shard(t, "operate")
-	acknowledged, last := runDemo(t, "--scenario", "site")
-	assert.Positive(t, acknowledged["[3 4]"], "writes after the failover")
-	assert.Equal(t, []int32{1, 2}, last.ISR)
-}
-
 // runDemo returns the acknowledgments that were counted while each ISR lasted, and the last sample.
-func runDemo(t *testing.T, flags ...string) (acknowledged map[string]int64, last demo.Sample) {
+func runDemo(t *testing.T) (acknowledged map[string]int64, last demo.Sample) {
 	dist := framework.Dist(t, framework.Release)
 	temp := framework.ClusterDir(t)
 	t.Chdir(t.TempDir())
@@ -46,7 +39,7 @@ func runDemo(t *testing.T, flags ...string) (acknowledged map[string]int64, last
 	require.NoError(t, os.Symlink(portLocks, localkafka.PortLockDir()))
 	require.NoError(t, os.Symlink(dist, "dist"))
 
-	t.Log("\n" + clitest.MustRun(t, append([]string{"demo", framework.Release, "--events", "events.jsonl"}, flags...)...))
+	t.Log("\n" + clitest.MustRun(t, "demo", framework.Release, "--events", "events.jsonl"))
 
 	acknowledged = map[string]int64{}
 	for line := range strings.Lines(clitest.ReadFile(t, "events.jsonl")) {

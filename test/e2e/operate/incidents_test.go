@@ -65,7 +65,7 @@ func (o operator) promoteByHand() {
 	if o.Cluster.Spec.Mode == release.KRaft { // ZooKeeper mode does not report the racks of offline brokers
 		require.Equal(o, "zone-2", broker(report, 2).Rack)
 	}
-	require.Contains(o, o.Command(exit.Failed, "status"), "observer-patch promote 4 --bootstrap-server")
+	require.Contains(o, o.Command(exit.Failed, "status"), "observerctl promote 4 --bootstrap-server")
 	require.Contains(o, o.Command(exit.Done, "promote", "4", "--yes"), "writes work on all partitions")
 	o.produce(100)
 	o.Restart(2)
@@ -194,6 +194,6 @@ func (o operator) racksAndOverrides() {
 	require.Contains(o, o.Command(exit.Done, "policy", "reset", "--topic", "orders", "--yes"),
 		"observer.topic.orders.promotion=under-replicated")
 	o.AwaitISR("orders", 1, 2)
-	require.Contains(o, o.Command(exit.Done, "promote", "4", "--yes"), "undo: observer-patch demote --rack zone-4")
+	require.Contains(o, o.Command(exit.Done, "promote", "4", "--yes"), "undo: observerctl demote --rack zone-4")
 	o.AwaitISR("orders.racks", 1, 2, 4)
 }

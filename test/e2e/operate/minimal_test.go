@@ -17,7 +17,7 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// TestMinimalProfile shows that real brokers are recognized. Package clustercmd tries every command on the model.
+// TestMinimalProfile shows that real brokers are recognized. Package observerctl tries every command on the model.
 func TestMinimalProfile(t *testing.T) {
 	tier.Shard(t, "operate")
 	t.Run("kraft", func(t *testing.T) { operateMinimal(t, release.KRaft) })

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"observer-patch/internal/cli/clustercmd"
+	"observer-patch/internal/cli/observerctl"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/errkind"
 )
@@ -40,7 +40,7 @@ func (o operator) lackPermissions() {
 		kafka.OnTopics([]string{"__consumer_offsets"}, kafka.OpDescribe),
 	)
 	for _, flag := range []string{"--dry-run", "--yes"} {
-		var outcome clustercmd.Outcome
+		var outcome observerctl.Outcome
 		o.CommandJSON(o, &outcome, "protect", "--all", "--count", "2", flag)
 		require.ElementsMatch(o, denied, outcome.MissingPermissions, "%+v", outcome.Error)
 		require.Equal(o, errkind.Refused, outcome.Error.Kind)

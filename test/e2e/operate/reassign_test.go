@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"observer-patch/internal/cli"
 	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cli/observerctl"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework/clitest"
@@ -85,7 +85,7 @@ func (o operator) interrupt(text string, args ...string) string {
 	ctx, stop := context.WithCancel(o.Context())
 	defer stop()
 	out := &watcher{text: text, found: stop}
-	code := cli.Run(ctx, clitest.Env(out, out), append(args, o.Connection...))
+	code := observerctl.Run(ctx, clitest.Env(out, out), append(args, o.Connection...))
 	o.Logf("%v:\n%s", args, out.String())
 	require.NotZero(o, code)
 	return out.String()

@@ -56,7 +56,7 @@ func (o operator) watchProtects() {
 
 func (o operator) startWatch(flags ...string) *framework.Daemon {
 	watch := []string{"watch", "--interval", "500ms", "--listen", "127.0.0.1:0"}
-	return framework.StartDaemon(o, framework.Tool(o), slices.Concat(watch, flags, o.Connection)...)
+	return framework.StartDaemon(o, framework.Observerctl(o), slices.Concat(watch, flags, o.Connection)...)
 }
 
 // awaitEvents waits until a log of watch has the events in this order, with any others in between.

@@ -12,8 +12,8 @@ import (
 	"github.com/samber/lo"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/cli/clustercmd"
 	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cli/observerctl"
 	"observer-patch/internal/cluster/recovery/quorum"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/test/framework"
@@ -27,7 +27,7 @@ type dumped struct {
 }
 
 // recoverAndCompare recovers the quorum, and compares the snapshot with its source, both as Kafka decodes them.
-func (s *sites) recoverAndCompare() clustercmd.QuorumOutcome {
+func (s *sites) recoverAndCompare() observerctl.QuorumOutcome {
 	planned, from := s.commandWithCopies("--dry-run")
 	before := s.dump(planned.Plan.Source.Dir)
 	outcome, code := s.command(append(from, "--fenced", "--yes")...)

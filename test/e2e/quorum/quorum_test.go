@@ -1,4 +1,4 @@
-// Package quorum tests 'observer-patch quorum recover' on real clusters, with the steps that it prints.
+// Package quorum tests 'observerctl quorum recover' on real clusters, with the steps that it prints.
 package quorum
 
 import (

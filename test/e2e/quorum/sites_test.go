@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"observer-patch/internal/cli/clustercmd"
 	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cli/observerctl"
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery/quorum"
@@ -179,21 +179,21 @@ func eastKeys() []string {
 }
 
 // command runs 'quorum recover'. Only with patched jars does it get the brokers' addresses, so that both ways are used.
-func (s *sites) command(args ...string) (outcome clustercmd.QuorumOutcome, code int) {
+func (s *sites) command(args ...string) (outcome observerctl.QuorumOutcome, code int) {
 	config := s.Cluster.Node(s.recovered).ConfigPath()
 	args = append([]string{"quorum", "recover", "--config", config, "-o", "json"}, args...)
 	if s.version == "" {
 		args = append(args, s.Connection...)
 	}
 	result := clitest.Run(s, args...)
-	s.Logf("$ observer-patch %v\n%s", args, result.Stderr)
+	s.Logf("$ observerctl %v\n%s", args, result.Stderr)
 	require.NoError(s, json.Unmarshal([]byte(result.Stdout), &outcome))
 	return outcome, result.Code
 }
 
 // commandWithCopies runs 'quorum recover' with the copies that it asks for, and returns their flags. Any broker may
 // have got one more record than the controller before the quorum was lost.
-func (s *sites) commandWithCopies(args ...string) (outcome clustercmd.QuorumOutcome, from []string) {
+func (s *sites) commandWithCopies(args ...string) (outcome observerctl.QuorumOutcome, from []string) {
 	for _, id := range lo.Without(s.voters, append(slices.Clone(s.east), s.recovered)...) {
 		from = append(from, "--from", s.copyMetadata(id))
 	}
@@ -238,7 +238,7 @@ func (s *sites) startRecovered() {
 }
 
 // failOver runs the command that the recovery has printed. Like an operator, it does not wait for east to be fenced.
-func (s *sites) failOver(outcome clustercmd.QuorumOutcome) {
+func (s *sites) failOver(outcome observerctl.QuorumOutcome) {
 	step := outcome.Next[len(outcome.Next)-1]
 	require.Equal(s, advice.Failover, step.Kind)
 	s.Chdir(s.Cluster.Dir) // for any export
@@ -306,7 +306,7 @@ func (s *sites) addController(id int32) {
 }
 
 // requireNewProducerIDs asks a restarted broker, which needs a new block of IDs.
-func (s *sites) requireNewProducerIDs(outcome clustercmd.QuorumOutcome) {
+func (s *sites) requireNewProducerIDs(outcome observerctl.QuorumOutcome) {
 	s.Await("a producer gets an ID", func(t *assert.CollectT) {
 		resp, err := s.Cluster.RequestBroker(s.Context(), s.diverged, kmsg.NewPtrInitProducerIDRequest())
 		require.NoError(t, err)

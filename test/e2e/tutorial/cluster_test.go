@@ -38,8 +38,8 @@ func TestUpAfterACrash(t *testing.T) {
 
 	r.enter(exit.Done, "observer-patch demo up --topology 3+1")
 	state := r.state()
-	r.enter(exit.Done, "observer-patch protect --all --rack d")
-	r.enter(exit.Done, "observer-patch policy on")
+	r.enter(exit.Done, "observerctl protect --all --rack d")
+	r.enter(exit.Done, "observerctl policy on")
 	r.enter(exit.Done, "observer-patch demo stop a b")
 	r.enter(exit.Done, "observer-patch demo wait")
 	r.requireISR(3, 4)
@@ -57,7 +57,7 @@ func BenchmarkDemoUp(b *testing.B) {
 		r.enter(exit.Done, "bin/observer-patch demo up")
 		b.ReportMetric(time.Since(began).Seconds(), "s-until-ready")
 
-		r.enter(exit.Done, "bin/observer-patch protect --all --rack west --count 2 --context demo")
+		r.enter(exit.Done, "bin/observerctl protect --all --rack west --count 2 --context demo")
 		r.enter(exit.Done, "bin/observer-patch demo wait")
 		b.ReportMetric(r.peakMemoryBytes()/1e9, "GB")
 

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/cli"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/demo"
 	"observer-patch/test/framework"
@@ -38,7 +39,7 @@ func ownContexts() *kafka.Contexts {
 
 func newReader(t testing.TB) *reader {
 	r := &reader{TB: t, dir: framework.ClusterDir(t), tool: framework.Tool(t)}
-	require.NoError(t, os.Symlink(filepath.Dir(r.tool), r.path("bin")))
+	require.NoError(t, os.Symlink(filepath.Dir(framework.Observerctl(t)), r.path("bin")))
 	require.NoError(t, os.Symlink(framework.Dist(t, release), r.path("dist")))
 	require.NoError(t, ownContexts().Write(r.path("contexts.yaml")))
 	framework.Stock(t, release) // downloads are part of neither the page nor the benchmark
@@ -102,7 +103,8 @@ func (r *reader) anonymize(output string) string {
 
 // query decodes the JSON output of a command. The exit code is ignored, because a report uses it for its verdict.
 func (r *reader) query(result any, args ...string) {
-	output, err := exec.CommandContext(r.Context(), r.tool, append(args, "-o", "json")...).Output()
+	program := r.path("bin/" + cli.ProgramOf(args[0]))
+	output, err := exec.CommandContext(r.Context(), program, append(args, "-o", "json")...).Output()
 	require.NoError(r, json.Unmarshal(output, result), "%v: %v", args, err)
 }
 

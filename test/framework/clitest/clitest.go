@@ -1,8 +1,9 @@
-// Package clitest runs observer-patch for the tests of its commands: in the test's process, as a subprocess, and from
+// Package clitest runs the commands of observer-patch and observerctl: in the test's process, as a subprocess, and from
 // testscripts. It also makes the directories that the commands read. Its functions fail the test on error.
 package clitest
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"os"
@@ -13,15 +14,22 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	observerpatch "observer-patch"
 	"observer-patch/internal/cli"
+	"observer-patch/internal/cli/builder"
 	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cli/observerctl"
 )
 
-const (
-	program = "observer-patch"
-	version = "test"
-)
+const version = "test"
+
+// programs maps the name of each program to its entry point.
+var programs = map[string]func(context.Context, *cli.Env, []string) int{
+	cli.Builder:     builder.Run,
+	cli.Observerctl: observerctl.Run,
+}
+
+// programFor returns the name of the program that provides the command args[0]. The default is observer-patch.
+func programFor(args []string) string { return cmp.Or(cli.ProgramOf(args[0]), cli.Builder) }
 
 // Result is what a command returned and printed.
 type Result struct {
@@ -34,12 +42,12 @@ type Result struct {
 // Output returns both streams, standard output first.
 func (r Result) Output() string { return r.Stdout + r.Stderr }
 
-// Env returns the environment of a command that has the embedded data and prints to the given streams.
+// Env returns the environment of a command that prints to the given streams.
 func Env(stdout, stderr io.Writer) *cli.Env {
-	return &cli.Env{Out: stdout, Err: stderr, Data: observerpatch.Data(), Version: version}
+	return &cli.Env{Out: stdout, Err: stderr, Version: version}
 }
 
-// Run runs a command in the test's process.
+// Run runs a command of either program in the test's process.
 func Run(t testing.TB, args ...string) Result {
 	return RunContext(t.Context(), args...)
 }
@@ -47,7 +55,7 @@ func Run(t testing.TB, args ...string) Result {
 // RunContext is like [Run]. The end of ctx interrupts the command.
 func RunContext(ctx context.Context, args ...string) Result {
 	var stdout, stderr strings.Builder
-	code := cli.Run(ctx, Env(&stdout, &stderr), args)
+	code := programs[programFor(args)](ctx, Env(&stdout, &stderr), args)
 	return Result{Code: code, Stdout: stdout.String(), Stderr: stderr.String()}
 }
 
@@ -59,13 +67,13 @@ func MustRun(t testing.TB, args ...string) string {
 	return result.Stdout
 }
 
-// Command returns observer-patch as a subprocess that has not been started. The package's TestMain must call [Main].
+// Command returns a command as a subprocess that has not been started. The package's TestMain must call [Main].
 func Command(t testing.TB, args ...string) *exec.Cmd {
 	t.Helper()
 	self, err := os.Executable()
 	require.NoError(t, err)
 	cmd := exec.CommandContext(t.Context(), self, args...)
-	cmd.Args[0] = program // Main chooses the program by this name
+	cmd.Args[0] = programFor(args) // Main chooses the program by this name
 	return cmd
 }
 

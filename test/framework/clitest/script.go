@@ -21,13 +21,14 @@ type Programs map[string]func()
 type ScriptCommands map[string]func(ts *testscript.TestScript, negated bool, args []string)
 
 // Main is the TestMain of a package that calls [Scripts], [Command] or [RunProcess]. It puts the test binary on PATH
-// as observer-patch, and under the name of each of more, which may be nil.
+// as observer-patch and observerctl, and under the name of each of more, which may be nil.
 func Main(m *testing.M, more Programs) {
-	programs := Programs{
-		program: func() { os.Exit(cli.Main(cli.Run, version)) },
+	mains := Programs{}
+	for name, run := range programs {
+		mains[name] = func() { os.Exit(cli.Main(run, version)) }
 	}
-	maps.Copy(programs, more)
-	testscript.Main(m, programs)
+	maps.Copy(mains, more)
+	testscript.Main(m, mains)
 }
 
 // Scripts runs the testscripts in testdata/script, in parallel. Besides more, which may be nil, they have the command

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"sync"
 
-	"observer-patch/internal/cli/clustercmd"
 	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cli/observerctl"
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
@@ -21,7 +21,7 @@ import (
 	"observer-patch/internal/cluster/status"
 )
 
-// Runner runs observer-patch against the drill's cluster, and answers every prompt with yes.
+// Runner runs observerctl against the drill's cluster, and answers every prompt with yes.
 type Runner func(ctx context.Context, args []string) Output
 
 // Output is what a command returned and printed.
@@ -69,7 +69,7 @@ type outcome struct {
 	Published  []txn.Published     `json:"publishedTransactions"`
 	Advice     []procedure         `json:"advice"`
 	GapOutcome recovery.GapOutcome `json:"gapOutcome"`
-	Error      clustercmd.Failure  `json:"error"`
+	Error      observerctl.Failure `json:"error"`
 
 	code   int
 	before situation
@@ -97,7 +97,7 @@ func (d *drill) status(ctx context.Context) (*report, int, error) {
 	if err := cmp.Or(json.Unmarshal(stdout, r), json.Unmarshal(stdout, &r.Report)); err != nil {
 		return nil, output.Code, fmt.Errorf("%w: status prints no report: %w", ErrBadAdvice, err)
 	}
-	return r, output.Code, clustercmd.WriteStatus(&d.transcript, &r.Report, advice.Connection{}, false)
+	return r, output.Code, observerctl.WriteStatus(&d.transcript, &r.Report, advice.Connection{}, false)
 }
 
 // runStep runs the command of a step. The operator reads the data of a recovery, and only the exit code of the others.
@@ -128,7 +128,7 @@ func (d *drill) command(ctx context.Context, args ...string) Output {
 	stop := d.interleave()
 	output := d.run(ctx, args)
 	stop()
-	d.logf("$ observer-patch %s (exit %d)", strings.Join(args, " "), output.Code)
+	d.logf("$ observerctl %s (exit %d)", strings.Join(args, " "), output.Code)
 	d.transcript.WriteString(output.Stderr)
 	d.unsettled = true
 	return output

@@ -37,7 +37,7 @@ func TestKafkaDefaults(t *testing.T) {
 
 	bootstrap := strings.Join(r.cluster.Addrs(), ",")
 	result := drill.RunSiteLoss(t.Context(), r, func(ctx context.Context, args []string) drill.Output {
-		return runProcess(t, hiding(ctx, r.cluster.Dir, "observer-patch", withBootstrap(args, bootstrap)...))
+		return runProcess(t, hiding(ctx, r.cluster.Dir, "observerctl", withBootstrap(args, bootstrap)...))
 	})
 	requireRecoveredLoss(t, result)
 }

@@ -22,7 +22,7 @@ func TestMain(m *testing.M) { clitest.Main(m, nil) }
 // TestExternalBinary runs the tool as a process against the model, over TCP and in real time.
 func TestExternalBinary(t *testing.T) {
 	tier.Shard(t, "drills")
-	binary := cmp.Or(*tool, "observer-patch")
+	binary := cmp.Or(*tool, "observerctl")
 	eachSeed(t, *realCount, func(seed uint64) drill.Result {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()

@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli"
-	"observer-patch/internal/cli/clustercmd"
+	"observer-patch/internal/cli/observerctl"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/test/framework/tier"
 	"observer-patch/test/robustness/drill"
@@ -81,26 +81,30 @@ func inProcess(transport kafka.Transport, bootstrap string) drill.Runner {
 		var stdout, stderr strings.Builder
 		// Each prompt buffers its input, and must not take the answers to later ones.
 		stdin := iotest.OneByteReader(strings.NewReader(answers))
-		env := &cli.Env{Transport: transport, In: stdin, Out: &stdout, Err: &stderr}
-		code := cli.Execute(ctx, env, commandsFor(args[0]), withBootstrap(args, bootstrap))
+		env := &cli.Env{In: stdin, Out: &stdout, Err: &stderr}
+		code := execute(ctx, env, observerctl.Options{Transport: transport}, withBootstrap(args, bootstrap))
 		echoed := strings.ReplaceAll(stderr.String(), "Type yes: ", "Type yes: yes\n")
 		return drill.Output{Code: code, Stdout: stdout.String(), Stderr: echoed}
 	}
 }
 
 // frequentCommands get a command tree of their own, because building the whole tree took an eighth of a drill's time.
-var frequentCommands = map[string]func(*cli.Env) *cobra.Command{
-	"status":   clustercmd.NewStatus,
-	"failover": clustercmd.NewFailover,
-	"salvage":  clustercmd.NewSalvage,
+var frequentCommands = map[string]func(*observerctl.Env) *cobra.Command{
+	"status":   observerctl.NewStatus,
+	"failover": observerctl.NewFailover,
+	"salvage":  observerctl.NewSalvage,
 }
 
-func commandsFor(name string) func(*cli.Env) *cobra.Command {
-	newCommand, isFrequent := frequentCommands[name]
+func execute(ctx context.Context, env *cli.Env, options observerctl.Options, args []string) int {
+	newCommand, isFrequent := frequentCommands[args[0]]
 	if !isFrequent {
-		return cli.Commands
+		return options.Run(ctx, env, args)
 	}
-	return func(env *cli.Env) *cobra.Command { return cli.NewProgram(env, "observer-patch", "", newCommand(env)) }
+	onlyThisCommand := func(process *cli.Env) *cobra.Command {
+		group := cli.Group{Commands: []*cobra.Command{newCommand(&observerctl.Env{Env: process, Options: options})}}
+		return cli.NewRoot(process, cli.Program{Name: cli.Observerctl, Groups: []cli.Group{group}})
+	}
+	return cli.Execute(ctx, env, onlyThisCommand, args)
 }
 
 func withBootstrap(args []string, bootstrap string) []string {

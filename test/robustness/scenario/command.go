@@ -22,7 +22,7 @@ func (l *Lab) addrsOf(brokers []int32) []string {
 	return lo.Map(brokers, func(id int32, _ int) string { return l.Cluster.Node(id).Addr() })
 }
 
-// tryCommand runs observer-patch against the live brokers. Unless it exits with want, the error has its output.
+// tryCommand runs observerctl against the live brokers. Unless it exits with want, the error has its output.
 func (l *Lab) tryCommand(want int, args ...string) error {
 	addrs := l.addrsOf(l.Cluster.LiveBrokers())
 	all := slices.Concat(args, []string{"--bootstrap-server", strings.Join(addrs, ",")})
@@ -35,7 +35,7 @@ func (l *Lab) tryCommand(want int, args ...string) error {
 	l.Log.Debug("command", "stdout", result.Stdout, "stderr", result.Stderr)
 	l.Rec.Mark(commandMark, int64(result.Code), line)
 	if result.Code != want {
-		return fmt.Errorf("'observer-patch %s' exited with %d, not %d:\n%s", line, result.Code, want, result.Output())
+		return fmt.Errorf("'observerctl %s' exited with %d, not %d:\n%s", line, result.Code, want, result.Output())
 	}
 	return nil
 }

@@ -73,7 +73,7 @@ var builtinClasses = map[string][]string{
 	"sasl.oauthbearer.jwt.validator.class": {"oauthbearer.DefaultJwtValidator", "oauthbearer.ClientJwtValidator"},
 }
 
-const noCustomClasses = "observer-patch does not run in a JVM and cannot load custom Java classes; " +
+const noCustomClasses = "observerctl does not run in a JVM and cannot load custom Java classes; " +
 	"see docs/reference/client-properties.md for alternatives"
 
 func (p Properties) checkClasses() error {

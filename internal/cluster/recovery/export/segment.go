@@ -241,7 +241,7 @@ func Open(dir string) (Export, error) {
 	}
 
 	if len(e.Segments) == 0 {
-		return e, errkind.Invalid.Errorf("%s has no exported records; see 'observer-patch salvage export --help'", dir)
+		return e, errkind.Invalid.Errorf("%s has no exported records; see 'observerctl salvage export --help'", dir)
 	}
 
 	e.normalize()

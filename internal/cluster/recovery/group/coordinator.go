@@ -144,7 +144,7 @@ func (c coordinators) topicName(name string, id [16]byte) string {
 // members returns the members of a group, as a request to remove them needs them.
 func (c coordinators) members(ctx context.Context, group, groupType string) ([]kmsg.LeaveGroupRequestMember, error) {
 	var members []kmsg.LeaveGroupRequestMember
-	reason := "observer-patch rewinds the group after a loss of records"
+	reason := "observerctl rewinds the group after a loss of records"
 	add := func(id string, instance *string) {
 		members = append(members, kmsg.LeaveGroupRequestMember{MemberID: id, InstanceID: instance, Reason: &reason})
 	}

@@ -225,7 +225,7 @@ func setVoters(path, voters string) error {
 
 	want[VotersKey] = voters
 	// The empty line ends a continuation.
-	content = fmt.Appendf(content, "\n\n# From 'observer-patch quorum recover'. It overrides the voters above.\n%s=%s\n",
+	content = fmt.Appendf(content, "\n\n# From 'observerctl quorum recover'. It overrides the voters above.\n%s=%s\n",
 		VotersKey, voters)
 	got, err := javaconf.ReadProperties(content)
 	if err != nil {

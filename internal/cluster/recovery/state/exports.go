@@ -45,7 +45,7 @@ func (all *Exports) ExplainAbsent(id string) error {
 		return fmt.Errorf("its export is %s on %s; run the command there, or name a copy with --export-dir", e.Dir, e.Host)
 	}
 	return fmt.Errorf("its files in %s are deleted, damaged or unreadable. Name a copy with --export-dir; if a broker "+
-		"still has its saved files, 'observer-patch salvage export --log-dir DIR' makes one. Otherwise use --keep", e.Dir)
+		"still has its saved files, 'observerctl salvage export --log-dir DIR' makes one. Otherwise use --keep", e.Dir)
 }
 
 // Remember records that segments are on this machine, in place of where they were before.

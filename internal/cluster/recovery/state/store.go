@@ -20,7 +20,7 @@ import (
 const watchInterval = 200 * time.Millisecond
 
 // ErrTakenOver ends a run after another one has begun to work on the recovery.
-var ErrTakenOver = errors.New("another run of observer-patch has taken over this recovery; let it finish")
+var ErrTakenOver = errors.New("another run of observerctl has taken over this recovery; let it finish")
 
 // Store saves a recovery for one run. Kafka cannot make a change conditional, so it detects a second run only by
 // reading the owner before each write.

@@ -10,7 +10,8 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
-	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cli"
+	"observer-patch/internal/cli/builder/cmdutil"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/upstream/release"
 	"observer-patch/test/evidence"
@@ -59,7 +60,7 @@ func writePages(env *cmdutil.Env, dir string) error {
 }
 
 type recheckOptions struct {
-	format  cmdutil.Format
+	format  cli.Format
 	rewrite bool
 	fresh   bool
 }
@@ -77,7 +78,7 @@ generated pages are compared, too. The exit code is 1 if they differ.
 commit, with the present patch and Go code. It lists the commands that record what is missing.`,
 		Example: `  observer-lab recheck evidence
   observer-lab recheck --fresh evidence`,
-		Args: cmdutil.ExactlyOneArg("the directory with runs"),
+		Args: cli.ExactlyOneArg("the directory with runs"),
 		RunE: func(_ *cobra.Command, args []string) error { return o.run(env, args[0]) },
 	}
 	o.format.AddFlag(cmd)
@@ -125,7 +126,7 @@ func (o *recheckOptions) run(env *cmdutil.Env, dir string) error {
 
 func (o *recheckOptions) printDifferences(env *cmdutil.Env, differences []evidence.Difference) error {
 	header := table.Row{"outcome differs", "stored", "now"}
-	return cmdutil.PrintRows(env.Out, o.format, differences, header, func(d evidence.Difference) table.Row {
+	return cli.PrintRows(env.Out, o.format, differences, header, func(d evidence.Difference) table.Row {
 		return table.Row{d.Path, cmp.Or(d.Stored, "none"), cmp.Or(d.Now, "deleted")}
 	})
 }
@@ -149,7 +150,7 @@ func (o *recheckOptions) requireFresh(env *cmdutil.Env, inv *inventory.Inventory
 		return nil
 	}
 	header := table.Row{"what", "why", "next step"}
-	printErr := cmdutil.PrintRows(env.Out, o.format, tasks, header, func(t inventory.Task) table.Row {
+	printErr := cli.PrintRows(env.Out, o.format, tasks, header, func(t inventory.Task) table.Row {
 		return table.Row{t.What, t.Why, t.Command}
 	})
 	return errors.Join(printErr,
@@ -176,7 +177,7 @@ func newEvents(env *cmdutil.Env) *cobra.Command {
 		Use:     "events FILE",
 		Short:   "Print the history of a run as JSON Lines",
 		Example: "  observer-lab events evidence/4.1.0-kraft/S17.events.zst",
-		Args:    cmdutil.ExactlyOneArg("the file with a run's events"),
+		Args:    cli.ExactlyOneArg("the file with a run's events"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			h, err := history.Load(args[0])
 			if err != nil {

@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	observerpatch "observer-patch"
 	"observer-patch/internal/cli"
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/upstream/release"
@@ -23,7 +22,7 @@ import (
 
 func runLab(t *testing.T, args ...string) (code int, stdout, stderr string) {
 	var out, errs bytes.Buffer
-	code = labcmd.Run(t.Context(), &cli.Env{Out: &out, Err: &errs, Data: observerpatch.Data()}, args)
+	code = labcmd.Run(t.Context(), &cli.Env{Out: &out, Err: &errs}, args)
 	return code, out.String(), errs.String()
 }
 
@@ -90,7 +89,7 @@ func TestRecordingRequiresACleanCommit(t *testing.T) {
 		for _, args := range commands {
 			t.Run(tc.name+"/"+args[0], func(t *testing.T) {
 				setCodeDigest(t, tc.digest)
-				env := &cli.Env{Out: t.Output(), Err: t.Output(), Data: observerpatch.Data(), Version: tc.commit}
+				env := &cli.Env{Out: t.Output(), Err: t.Output(), Version: tc.commit}
 				want := exit.Usage
 				if tc.refused {
 					want = exit.Refused

@@ -8,7 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cli"
+	"observer-patch/internal/cli/builder/cmdutil"
 	"observer-patch/test/bench/experiment"
 	"observer-patch/test/evidence"
 	"observer-patch/test/evidence/worktree"
@@ -31,7 +32,7 @@ violated; a missed speed target is only reported. Experiments with network delay
 The experiment first waits up to ten minutes for the machine to become idle.
 `,
 		Example: "  observer-lab experiment latency --version 4.1.0",
-		Args:    cmdutil.ExactlyOneArg("the name of an experiment"),
+		Args:    cli.ExactlyOneArg("the name of an experiment"),
 		RunE:    func(cmd *cobra.Command, args []string) error { return o.run(cmd.Context(), env, args[0]) },
 	}
 	for _, e := range experiment.All {

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli"
-	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cli/builder/cmdutil"
 	"observer-patch/internal/errkind"
 	"observer-patch/test/robustness/lab"
 	"observer-patch/test/robustness/scenario"
@@ -29,8 +29,9 @@ func Run(ctx context.Context, env *cli.Env, args []string) int {
 }
 
 // Commands returns the command tree of observer-lab.
-func Commands(env *cli.Env) *cobra.Command {
-	return cli.NewProgram(env, "observer-lab", "Inject faults into patched Kafka clusters and record the evidence",
+func Commands(process *cli.Env) *cobra.Command {
+	env := cmdutil.NewEnv(process)
+	commands := []*cobra.Command{
 		newRun(env),
 		newRecord(env),
 		newLock(env),
@@ -39,7 +40,14 @@ func Commands(env *cli.Env) *cobra.Command {
 		newRecheck(env),
 		newEvents(env),
 		newExperiment(env),
-	)
+	}
+	root := cli.NewRoot(process, cli.Program{
+		Name:    "observer-lab",
+		Summary: "Inject faults into patched Kafka clusters and record the evidence",
+		Groups:  []cli.Group{{Title: "Commands", Commands: commands}},
+	})
+	env.AddDataFlag(root)
+	return root
 }
 
 // scenarioRow is one line of the output of list.
@@ -51,7 +59,7 @@ type scenarioRow struct {
 
 // newList returns the list command.
 func newList(env *cmdutil.Env) *cobra.Command {
-	var format cmdutil.Format
+	var format cli.Format
 	cmd := &cobra.Command{
 		Use:     "list",
 		Short:   "List the scenarios of the fault matrix",
@@ -62,7 +70,7 @@ func newList(env *cmdutil.Env) *cobra.Command {
 			for _, s := range scenario.All() {
 				rows = append(rows, scenarioRow{ID: s.ID, Title: s.Title, Expect: s.Expect})
 			}
-			return cmdutil.PrintRows(env.Out, format, rows, table.Row{"id", "scenario", "expected"},
+			return cli.PrintRows(env.Out, format, rows, table.Row{"id", "scenario", "expected"},
 				func(r scenarioRow) table.Row {
 					return table.Row{r.ID, r.Title, r.Expect}
 				})
@@ -75,7 +83,7 @@ func newList(env *cmdutil.Env) *cobra.Command {
 type runOptions struct {
 	sel     cmdutil.TargetFlags
 	runner  lab.Runner
-	format  cmdutil.Format
+	format  cli.Format
 	all     bool
 	offline bool
 }
@@ -144,7 +152,7 @@ func (o *runOptions) print(env *cmdutil.Env, summaries []lab.Summary) error {
 		return nil
 	}
 	header := table.Row{"target", "scenario", "verdict", "took", "why"}
-	return cmdutil.PrintRows(env.Out, o.format, summaries, header, func(s lab.Summary) table.Row {
+	return cli.PrintRows(env.Out, o.format, summaries, header, func(s lab.Summary) table.Row {
 		took := s.Took.Round(time.Second).String()
 		if s.Resumed {
 			took = "stored"

@@ -10,8 +10,8 @@ import (
 	"github.com/samber/lo"
 	"github.com/spf13/cobra"
 
-	"observer-patch/internal/cli"
-	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cli/builder"
+	"observer-patch/internal/cli/builder/cmdutil"
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline/bundle"
@@ -161,10 +161,13 @@ func lock(ctx context.Context, env *cmdutil.Env) error {
 
 // apply runs 'observer-patch apply --no-gradle' in this process, so that it builds the patch that this binary embeds.
 func apply(ctx context.Context, env *cmdutil.Env, args ...string) error {
-	buildEnv := *env
+	buildEnv := *env.Env
 	buildEnv.Out = env.Err // standard output is reserved for the verdicts
 	args = append([]string{"apply", "--no-gradle"}, args...)
-	if code := cli.Run(ctx, &buildEnv, args); code != exit.Done {
+	if env.DataDir != "" {
+		args = append(args, "--data", env.DataDir)
+	}
+	if code := builder.Run(ctx, &buildEnv, args); code != exit.Done {
 		return fmt.Errorf("'observer-patch %s' exited with %d; see the error above", strings.Join(args, " "), code)
 	}
 	return nil

@@ -1,0 +1,14 @@
+// Command observerctl inspects, configures and recovers Kafka clusters that have observer replicas.
+package main
+
+import (
+	"os"
+
+	"observer-patch/internal/cli"
+	"observer-patch/internal/cli/observerctl"
+)
+
+// stamp is the version or commit, set with -ldflags.
+var stamp string
+
+func main() { os.Exit(cli.Main(observerctl.Run, stamp)) }

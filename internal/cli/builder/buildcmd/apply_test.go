@@ -1,0 +1,358 @@
+package buildcmd_test
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"github.com/samber/lo"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cli/builder"
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/jvm/toolchain"
+	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/pipeline/compile"
+	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/tier"
+)
+
+// smallTree is a source tree with its own Gradle build, and a custom patch that adds the only class.
+type smallTree struct {
+	dir   string
+	patch string
+	out   string
+}
+
+const javaBuild = `plugins { id 'java' }
+compileJava.options.release = 17
+`
+
+func newSmallTree(t *testing.T, buildScript, classBody string) smallTree {
+	t.Helper()
+	root := t.TempDir()
+	diff := "--- /dev/null\n" +
+		"+++ b/metadata/src/main/java/small/Small.java\n" +
+		"@@ -0,0 +1,2 @@\n" +
+		"+package small;\n" +
+		"+class Small { " + classBody + " }\n"
+	require.NoError(t, os.CopyFS(root, fstest.MapFS{
+		"tree/core/src/main/.keep":   {},
+		"tree/settings.gradle":       {Data: []byte("include 'metadata'\n")},
+		"tree/gradle.properties":     {Data: []byte("org.gradle.jvmargs=-XX:TieredStopAtLevel=1\n")},
+		"tree/metadata/build.gradle": {Data: []byte(buildScript)},
+		"small.diff":                 {Data: []byte(diff)},
+	}))
+	return smallTree{
+		dir:   filepath.Join(root, "tree"),
+		patch: filepath.Join(root, "small.diff"),
+		out:   filepath.Join(root, "out"),
+	}
+}
+
+func (s smallTree) applyArgs(more ...string) []string {
+	return append([]string{"apply", "4.1.0", "--dir", s.dir, "--only-patch", s.patch, "--out", s.out}, more...)
+}
+
+func (s smallTree) assertOnlyLogWritten(t *testing.T) {
+	t.Helper()
+	entries, _ := os.ReadDir(s.out) // it need not exist
+	for _, entry := range entries {
+		assert.Equal(t, "4.1.0-kraft-patch-gradle.log", entry.Name())
+	}
+}
+
+func TestApplySandboxesGradle(t *testing.T) {
+	tier.Shard(t, "pipeline")
+	gradleHome := t.TempDir()
+	require.NoError(t, os.CopyFS(gradleHome, fstest.MapFS{
+		"init.d/mirror.gradle": {Data: []byte("println 'init script ran'")},
+	}))
+	t.Setenv("GRADLE_USER_HOME", gradleHome)
+	t.Setenv("CI_TOKEN", "secret")
+	escape := filepath.Join(os.TempDir(), "escape-"+rand.Text())
+	t.Cleanup(func() { _ = os.Remove(escape) })
+	tree := newSmallTree(t, javaBuild+`
+println "token=${System.getenv('CI_TOKEN')} uid=${'id -u'.execute().text}"
+try { new File('`+escape+`').text = 'x' } catch (IOException e) { }
+try { java.nio.channels.SocketChannel.open(StandardProtocolFamily.UNIX); println 'opened a socket' } catch (e) { }
+`, "")
+
+	assert.Contains(t, clitest.MustRun(t, tree.applyArgs()...), "source-tree build")
+	dir := filepath.Join(tree.out, "4.1.0-kraft-patch")
+	log := clitest.ReadFile(t, dir+"-gradle.log")
+	assert.Contains(t, log, "init script ran")
+	assert.Contains(t, log, "token=null")
+	assert.NoDirExists(t, filepath.Join(tree.dir, "metadata", "build"))
+
+	// Not every machine can take every privilege away, but the provenance must admit those that were left.
+	applied, err := bundle.Open(dir)
+	require.NoError(t, err)
+	admitted := applied.Statement.Predicate.BuildDefinition.Internal.Gradle.Unconfined
+	if strings.Contains(log, "uid=0") {
+		assert.Contains(t, admitted, toolchain.PrivilegeRoot)
+	}
+	if _, err := os.Stat(escape); err == nil {
+		assert.Contains(t, admitted, toolchain.PrivilegeWrite)
+	}
+	if strings.Contains(log, "opened a socket") {
+		assert.Contains(t, admitted, toolchain.PrivilegeNetwork)
+	}
+
+	// This script would fail verify, if verify ran it.
+	require.NoError(t, os.WriteFile(filepath.Join(tree.dir, "settings.gradle"), []byte("assert false"), 0o644))
+	clitest.MustRun(t, "verify", dir, "--dir", tree.dir, "--only-patch", tree.patch)
+}
+
+// In 'make test', package gradle shows this with a script in place of Gradle.
+func TestApplyHidesTheKeyFromGradle(t *testing.T) {
+	tier.Shard(t, "pipeline")
+	t.Parallel()
+	dir, err := toolchain.MkdirTemp("key-")
+	require.NoError(t, err)
+	defer os.RemoveAll(dir)
+	key := filepath.Join(dir, "key")
+	require.NoError(t, exec.CommandContext(t.Context(), "ssh-keygen", "-t", "ecdsa", "-N", "", "-f", key).Run())
+	if os.Geteuid() == 0 {
+		// Gradle runs as another user, who must not be stopped by the mode. ssh-keygen accepts that for a foreign key.
+		require.NoError(t, errors.Join(os.Chown(key, 1234, 1234), os.Chmod(key, 0o644)))
+	}
+	tree := newSmallTree(t, javaBuild+`
+try { println new File('`+key+`').text } catch (IOException e) { println 'denied' }
+`, "")
+
+	clitest.MustRun(t, tree.applyArgs("--sign", key)...)
+
+	log := clitest.ReadFile(t, tree.out, "4.1.0-kraft-patch-gradle.log")
+	assert.Contains(t, log, "denied")
+	assert.NotContains(t, log, "PRIVATE KEY")
+	assert.FileExists(t, filepath.Join(tree.out, "4.1.0-kraft-patch", bundle.SignatureFile))
+}
+
+func TestApplyFailures(t *testing.T) {
+	tier.Shard(t, "pipeline")
+	t.Parallel()
+	const recentGradle = "[ $1 = --version ] && exec echo Gradle 9.9; "
+	oldGradle := filepath.Join(t.TempDir(), "gradle")
+	require.NoError(t, os.WriteFile(oldGradle, []byte("#!/bin/sh\necho Gradle 4.4.1"), 0o755))
+	tests := []struct {
+		name        string
+		buildScript string
+		classBody   string
+		wrapper     string // a shell script; without one, real Gradle runs
+		args        []string
+		wantCode    int
+		wantStderr  string // a regular expression
+	}{
+		{
+			name: "Gradle changes one class",
+			buildScript: javaBuild + `compileJava.doLast {
+				def file = destinationDirectory.file('small/Small.class').get().asFile
+				file.write(file.getText('ISO-8859-1').replace('good', 'evil'), 'ISO-8859-1')
+			}`,
+			classBody:  `String s = "good";`,
+			wantCode:   exit.Integrity,
+			wantStderr: `small/Small.class differs`,
+		},
+		{
+			name:       "nothing is compiled",
+			wrapper:    recentGradle + "true",
+			wantCode:   exit.Integrity,
+			wantStderr: `Small.class is missing`,
+		},
+		{
+			name:       "a task fails",
+			wrapper:    recentGradle + `printf '* What went wrong:\nTask :x failed.\n\n* Try:\n' >&2; exit 1`,
+			wantCode:   exit.Failed,
+			wantStderr: `(?s)failed:\n  Task :x failed.\nFix.*Log: .*-gradle.log`,
+		},
+		{
+			name:       "the disk is full",
+			wrapper:    recentGradle + "echo No space left on device; exit 1",
+			wantCode:   exit.Failed,
+			wantStderr: `set TMPDIR`,
+		},
+		{
+			name:       "the patch does not compile",
+			wrapper:    recentGradle + "exit 1",
+			classBody:  "int i = true;",
+			wantCode:   exit.Failed,
+			wantStderr: `Small.java#1.*incompatible types`,
+		},
+		{
+			name:       "--gradle is too old",
+			args:       []string{"--gradle", oldGradle},
+			wantCode:   exit.Failed,
+			wantStderr: `Gradle 4.4.1, which is too old`,
+		},
+		{
+			name:       "--gradle is another program",
+			args:       []string{"--gradle", "true"},
+			wantCode:   exit.Failed,
+			wantStderr: `printed no Gradle version`,
+		},
+		{
+			name:       "--gradle does not exist",
+			args:       []string{"--gradle", "nowhere"},
+			wantCode:   exit.Usage,
+			wantStderr: `--gradle nowhere: not found`,
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			tree := newSmallTree(t, test.buildScript, test.classBody)
+			if test.wrapper != "" {
+				script := []byte("#!/bin/sh\n" + test.wrapper)
+				require.NoError(t, os.WriteFile(filepath.Join(tree.dir, "gradlew"), script, 0o755))
+			}
+
+			result := clitest.Run(t, tree.applyArgs(test.args...)...)
+			assert.Equal(t, test.wantCode, result.Code)
+			assert.Regexp(t, test.wantStderr, result.Stderr)
+			tree.assertOnlyLogWritten(t)
+		})
+	}
+}
+
+func TestApplyFallsBackToGeneratedBuild(t *testing.T) {
+	tier.Shard(t, "pipeline")
+	t.Parallel()
+	tree := newSmallTree(t, "assert false", "")
+	wrapper := "#!/bin/sh\necho 'curl: (7) Failed to connect' >&2; exit 1"
+	require.NoError(t, os.WriteFile(filepath.Join(tree.dir, "gradlew"), []byte(wrapper), 0o755))
+
+	result := clitest.Run(t, tree.applyArgs("--install-gradle", "false")...)
+	require.Equal(t, exit.Done, result.Code, result.Stderr)
+	assert.Contains(t, result.Stderr, "Failed to connect); using the generated build")
+	dir := filepath.Join(tree.out, "4.1.0-kraft-patch")
+	applied, err := bundle.Open(dir)
+	require.NoError(t, err)
+	assert.Equal(t, compile.GeneratedBuild, applied.Statement.Predicate.BuildDefinition.Internal.Gradle.Build)
+	assert.Regexp(t, `(?s)Failed to connect.*BUILD SUCCESSFUL`, clitest.ReadFile(t, dir+"-gradle.log"))
+}
+
+// In 'make test', package gradle shows this with a script in place of Gradle.
+func TestApplyFallsBackWithoutPlugin(t *testing.T) {
+	tier.Shard(t, "pipeline")
+	t.Parallel()
+	tree := newSmallTree(t, "plugins { id 'invalid.no-such-plugin' version '1' }", "")
+	clitest.MustRun(t, tree.applyArgs("--dry-run")...) // fills the cache for --offline
+
+	assert.Contains(t, clitest.MustRun(t, tree.applyArgs("--offline")...), "generated build")
+}
+
+// onOutput calls a function when a write contains a text.
+type onOutput struct {
+	text string
+	call func()
+}
+
+func (o onOutput) Write(p []byte) (int, error) {
+	if bytes.Contains(p, []byte(o.text)) {
+		o.call()
+	}
+	return len(p), nil
+}
+
+// processesWith returns the processes whose environment contains marker, as paths below /proc.
+func processesWith(marker string) []string {
+	files, _ := filepath.Glob("/proc/[0-9]*/environ")
+	return lo.Filter(files, func(file string, _ int) bool {
+		environment, _ := os.ReadFile(file) // the process may have exited
+		return bytes.Contains(environment, []byte(marker))
+	})
+}
+
+// In 'make test', package toolchain shows this for a daemon that is not Gradle's.
+func TestInterruptedApplyLeavesNoDaemon(t *testing.T) {
+	tier.Shard(t, "pipeline")
+	marker := rand.Text()
+	t.Setenv("GRADLE_TEST_MARKER", marker)
+	const endlessBuild = "tasks.register('classes') { doLast { println 'x'; Thread.currentThread().join() } }"
+	tree := newSmallTree(t, endlessBuild, "")
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	var running []string
+	stderr := onOutput{
+		text: "gradle    :metadata:classes",
+		call: func() {
+			running = processesWith(marker)
+			interrupt()
+		},
+	}
+
+	code := builder.Run(ctx, clitest.Env(io.Discard, stderr), tree.applyArgs())
+	assert.Equal(t, exit.Failed, code)
+	assert.GreaterOrEqual(t, len(running), 2, "the client and the daemon")
+	assert.Empty(t, processesWith(marker))
+	tree.assertOnlyLogWritten(t)
+}
+
+func TestApplyMavenFallback(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	silent, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer silent.Close()
+	moved := newSmallTree(t, "", "").dir
+	clitest.Repository(t, moved, "4.1.0")
+	const refused = "http://token@127.0.0.1:1/kafka.git"
+
+	tests := []struct {
+		name          string
+		args          []string
+		wantCode      int
+		wantStderr    string
+		wantFallbacks int
+	}{
+		{
+			name:          "a silent server is given up once for all releases",
+			args:          []string{"4.0.0", "4.1.0", "--git-url", "http://" + silent.Addr().String()},
+			wantStderr:    "not respond",
+			wantFallbacks: 1,
+		},
+		{
+			name:          "the connection is refused",
+			args:          []string{"4.1.0", "--git-url", refused},
+			wantStderr:    "connection refused",
+			wantFallbacks: 1,
+		},
+		{
+			name:       "--source git forbids the fallback",
+			args:       []string{"4.1.0", "--git-url", refused, "--source", "git"},
+			wantCode:   exit.Failed,
+			wantStderr: "refused",
+		},
+		{
+			name:       "a moved tag is not hidden",
+			args:       []string{"4.1.0", "--git-url", moved},
+			wantCode:   exit.Integrity,
+			wantStderr: "the tag was moved",
+		},
+		{
+			name:       "a missing tag is not hidden",
+			args:       []string{"4.0.0", "--git-url", moved},
+			wantCode:   exit.Failed,
+			wantStderr: "git fetch --tags",
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			result := clitest.Run(t, append([]string{"apply", "--no-build", "--dry-run"}, test.args...)...)
+			assert.Equal(t, test.wantCode, result.Code, result.Stderr)
+			assert.Contains(t, result.Stderr, test.wantStderr)
+			assert.NotContains(t, result.Stderr, "token")
+			assert.Equal(t, test.wantFallbacks, strings.Count(result.Stderr, "using Maven's sources"))
+		})
+	}
+}

@@ -1,0 +1,86 @@
+package buildcmd
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/samber/lo"
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli"
+	"observer-patch/internal/cli/builder/cmdutil"
+	"observer-patch/internal/upstream/advisory"
+	"observer-patch/internal/upstream/release"
+)
+
+// listedRelease is a row of the versions command.
+type listedRelease struct {
+	release.Release
+	Advisories advisory.Assessment `json:"advisories"`
+}
+
+// NewVersions returns the versions command.
+func NewVersions(env *cmdutil.Env) *cobra.Command {
+	var exprs []string
+	var format cli.Format
+
+	cmd := &cobra.Command{
+		Use:   "versions",
+		Short: "List the supported releases, and their known CVEs",
+		Long: `List the releases that the patch is tested on, with Kafka's own CVEs that are open in each. For a single
+release, each CVE is shown with its source. The list has a date, and does not cover libraries, so it can never show
+that a release has no vulnerability.`,
+		Example: `  observer-patch versions --version 4.1.0
+  observer-patch versions --version '>=3.7,<4' -o json`,
+		Args: cobra.NoArgs,
+		RunE: func(*cobra.Command, []string) error { return listVersions(env, format, exprs) },
+	}
+
+	cmd.Flags().StringArrayVar(&exprs, "version", []string{release.All}, cmdutil.VersionsHelp)
+	format.AddFlag(cmd)
+	return cmd
+}
+
+func listVersions(env *cmdutil.Env, format cli.Format, exprs []string) error {
+	matrix, err := env.Matrix()
+	if err != nil {
+		return err
+	}
+	releases, err := matrix.Select(exprs...)
+	if err != nil {
+		return err
+	}
+	advisories, err := env.Advisories()
+	if err != nil {
+		return err
+	}
+
+	rows := lo.Map(releases, func(r release.Release, _ int) listedRelease {
+		return listedRelease{Release: r, Advisories: advisories.Assess(r.Version, nil)}
+	})
+	header := table.Row{"version", "modes", "scala", "class files", "sources", "status", "open CVEs"}
+	if err := cli.PrintRows(env.Out, format, rows, header, releaseRow); err != nil || format != "table" {
+		return err
+	}
+
+	fmt.Fprintf(env.Out, "\nThese are Kafka's own CVEs as of %s. Newer ones, and those of libraries, are not listed.\n",
+		advisories.Date)
+	if len(rows) > 1 {
+		fmt.Fprintln(env.Out, "--version with one release explains each.")
+		return nil
+	}
+
+	for _, a := range rows[0].Advisories.Open {
+		fixedIn := cmp.Or(cli.Join(a.Fixed), fmt.Sprintf("no code change; it applies to %s", a.Affected))
+		fmt.Fprintf(env.Out, "\n%s  %s.\n  fixed in: %s\n  %s\n", a.ID, a.Summary, fixedIn, a.Source)
+	}
+	return nil
+}
+
+func releaseRow(r listedRelease) table.Row {
+	return table.Row{
+		r.Version, cli.Join(r.Modes), cli.Join(r.Scala), r.ClassRelease, cli.Join(r.Sources), r.Status,
+		r.Advisories.Brief(),
+	}
+}

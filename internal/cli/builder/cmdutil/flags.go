@@ -1,0 +1,219 @@
+package cmdutil
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"observer-patch/internal/cli"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/jvm/toolchain"
+	"observer-patch/internal/patch"
+	"observer-patch/internal/pipeline"
+	"observer-patch/internal/textutil"
+	"observer-patch/internal/upstream"
+	"observer-patch/internal/upstream/release"
+)
+
+// TargetFlags select targets with --version, --mode, --scala and --profile.
+type TargetFlags struct {
+	Versions []string
+	release.Variant
+}
+
+// AddFlagsAndArgs registers the flags, and accepts versions as positional arguments too.
+func (s *TargetFlags) AddFlagsAndArgs(cmd *cobra.Command) {
+	s.AddFlags(cmd.Flags())
+	cmd.Args = func(_ *cobra.Command, args []string) error {
+		s.Versions = append(s.Versions, args...)
+		return nil
+	}
+}
+
+// AddFlags registers --version, --mode, --scala and --profile.
+func (s *TargetFlags) AddFlags(f *pflag.FlagSet) {
+	f.StringArrayVar(&s.Versions, "version", nil, VersionsHelp)
+	f.StringVar(&s.Mode, "mode", "", "zk, kraft, both or all; default: both for 3.x, otherwise kraft")
+	f.StringVar(&s.Scala, "scala", "", "2.12, 2.13 or all; default: 2.13")
+	f.StringVar(&s.Profile, "profile", "", "how much of the patch: minimal, full or all; default: full")
+}
+
+// VersionsHelp is the usage text of --version.
+const VersionsHelp = "release (4.1.0), range (\">=3.6.2 <4.2\"), latest or all (repeatable)"
+
+// Targets returns the selected targets in matrix order. An ambiguous version such as "4.1" is a usage error.
+func (s *TargetFlags) Targets(m *release.Matrix) ([]release.Target, error) {
+	for _, expr := range s.Versions {
+		if r, err := m.Select(expr); err == nil && len(r) > 1 && shortVersion.MatchString(expr) {
+			return nil, errkind.Invalid.Errorf("which %s? There are %s; '~%[1]s' selects all of them",
+				expr, strings.ReplaceAll(cli.Join(r), " ", ", "))
+		}
+	}
+	return m.Targets(s.Versions, s.Variant)
+}
+
+// shortVersion is a range that looks like one release.
+var shortVersion = regexp.MustCompile(`^[0-9]+(\.[0-9]+)?$`)
+
+// SourceFlags select where upstream's files come from, and which patches are applied to them.
+type SourceFlags struct {
+	GitURL  string
+	Dir     string
+	Offline bool
+	// Policy starts as the command's default; --source overrides it.
+	Policy upstream.Policy
+	// ExtraPatches and CustomPatch are the files of --with-patch and --only-patch.
+	ExtraPatches []string
+	CustomPatch  string
+}
+
+// OriginFlags returns the shell-quoted flags that make another command read the same sources, each after a space.
+func (s *SourceFlags) OriginFlags() string {
+	switch {
+	case s.Dir != "":
+		return " --dir " + textutil.ShellQuote(s.Dir)
+	case s.Policy == upstream.OnlyMaven:
+		return " --source maven"
+	}
+
+	var flags string
+	if s.Policy == upstream.OnlyGit {
+		flags = " --source git"
+	}
+	if s.GitURL != "" {
+		// Print a placeholder, because the real URL may hold credentials.
+		flags += " --git-url URL"
+	}
+	return flags
+}
+
+// AddFlags registers --source, --dir, --git-url and --offline.
+func (s *SourceFlags) AddFlags(f *pflag.FlagSet) {
+	s.AddDownloadFlags(f)
+	f.StringVar(&s.Dir, "dir", "", "take upstream's sources from this directory")
+}
+
+// AddDownloadFlags is like AddFlags without --dir, which can hold only one release.
+func (s *SourceFlags) AddDownloadFlags(f *pflag.FlagSet) {
+	f.Func("source", "take upstream's sources only from this `origin`: git or maven", func(value string) error {
+		policy, ok := map[string]upstream.Policy{"git": upstream.OnlyGit, "maven": upstream.OnlyMaven}[value]
+		if !ok {
+			return errors.New("expected git or maven")
+		}
+		s.Policy = policy
+		return nil
+	})
+
+	f.StringVar(&s.GitURL, "git-url", "", "clone the release's tag from this repository: a URL or a path")
+	f.BoolVar(&s.Offline, "offline", false, "use only what is in the cache and the local Maven repository")
+}
+
+// AddExtraPatchFlag adds --with-patch.
+func (s *SourceFlags) AddExtraPatchFlag(f *pflag.FlagSet) {
+	f.StringArrayVar(&s.ExtraPatches, "with-patch", nil,
+		"apply the diff or git format-patch output in this `file` before the observer patch; repeatable, in order")
+}
+
+// Open returns the pipeline that the flags configure, and the selected targets.
+func (s *SourceFlags) Open(env *Env, sel *TargetFlags) (*pipeline.Pipeline, []release.Target, error) {
+	if s.CustomPatch != "" && sel.Profile != "" {
+		return nil, nil, errkind.Invalid.Errorf(
+			"--only-patch replaces this tool's patch, and --profile selects a part of it; expected one of them")
+	}
+
+	p, err := s.NewPipeline(env)
+	if err != nil {
+		return nil, nil, err
+	}
+	targets, err := sel.Targets(p.Upstream.Matrix)
+	return p, targets, err
+}
+
+// NewPipeline returns the pipeline that the flags configure. Conflicting or unreadable patches are usage errors.
+func (s *SourceFlags) NewPipeline(env *Env) (p *pipeline.Pipeline, err error) {
+	if len(s.ExtraPatches) > 0 && s.CustomPatch != "" {
+		return nil, errkind.Invalid.Errorf(
+			"--only-patch replaces this tool's patch, and --with-patch adds to it; expected one of them")
+	}
+
+	p = &pipeline.Pipeline{Tool: env.Version, Log: env.Log}
+	if p.CustomPatch, err = readPatch("--only-patch", s.CustomPatch); err != nil {
+		return nil, err
+	}
+
+	for _, file := range s.ExtraPatches {
+		extra, err := readPatch("--with-patch", file)
+		if err != nil {
+			return nil, err
+		}
+		extra.Name = unsafeNameChars.ReplaceAllString(filepath.Base(file), "-") // it becomes part of file names
+		p.ExtraPatches = append(p.ExtraPatches, *extra)
+	}
+
+	if p.Catalog, err = env.catalog(); err != nil {
+		return nil, err
+	}
+
+	p.Upstream, err = s.NewClient(env)
+	return p, err
+}
+
+// NewClient returns the upstream client that the flags configure. It reports download progress to env.Err.
+func (s *SourceFlags) NewClient(env *Env) (*upstream.Client, error) {
+	opts := upstream.Options{
+		Policy:        s.Policy,
+		Dir:           s.Dir,
+		GitURL:        s.GitURL,
+		Offline:       s.Offline,
+		MavenProgress: env.Err,
+		Log:           env.Log,
+		OnFallback: func(reason error) {
+			fmt.Fprintf(env.Err, "git is unreachable (%s); using Maven's sources\n", textutil.Sanitize(reason.Error()))
+		},
+	}
+
+	if s.GitURL != "" && s.Policy == upstream.PreferMaven {
+		opts.Policy = upstream.OnlyGit
+	}
+	if textutil.IsTerminal(env.Err) { // git's counter rewrites its line, which would clutter a log
+		opts.GitProgress = textutil.SanitizingWriter{Writer: env.Err, Allowed: "\r\n\t"}
+	}
+	return upstream.New(env.Data, opts)
+}
+
+var unsafeNameChars = regexp.MustCompile(`[^\w.+-]+`)
+
+// readPatch reads the diff that a flag names. It returns nil if the flag is not set.
+func readPatch(flag, file string) (*patch.ExtraPatch, error) {
+	if file == "" {
+		return nil, nil
+	}
+
+	text, err := os.ReadFile(file)
+	switch {
+	case err == nil:
+		return &patch.ExtraPatch{Name: file, Text: text}, nil
+	case errors.Is(err, fs.ErrNotExist):
+		err = fmt.Errorf("%s does not exist", file)
+	case errors.Is(err, syscall.EISDIR):
+		err = fmt.Errorf("%s is a directory; expected a file with a unified diff", file)
+	}
+	return nil, errkind.Invalid.Errorf("%s: %w", flag, err)
+}
+
+// CompilerFlags choose the JDK.
+type CompilerFlags struct{ toolchain.JDKRequirement }
+
+// AddFlags registers --jdk and --any-jdk.
+func (c *CompilerFlags) AddFlags(f *pflag.FlagSet) {
+	f.StringVar(&c.Home, "jdk", "", "JDK directory; default: the first usable of JAVA_HOME, PATH, usual directories")
+	f.BoolVar(&c.AnyVersion, "any-jdk", false, "accept an unsupported JDK version; recorded in the provenance")
+}

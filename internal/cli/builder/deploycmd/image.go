@@ -1,0 +1,211 @@
+package deploycmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli"
+	"observer-patch/internal/cli/builder/cmdutil"
+	"observer-patch/internal/deploy/image"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/recipe"
+	"observer-patch/internal/textutil"
+	"observer-patch/internal/upstream/advisory"
+)
+
+// imageOptions are the flags of image.
+type imageOptions struct {
+	recipe.Image
+	dryRun    bool
+	libraries libraryFlags
+	signature cmdutil.SignatureFlags
+	format    cli.Format
+}
+
+// NewImage returns the image command.
+func NewImage(env *cmdutil.Env) *cobra.Command {
+	var o imageOptions
+	cmd := &cobra.Command{
+		Use:   "image BUNDLE --base IMAGE",
+		Short: "Put patched jars into a Kafka image",
+		Long: `Replace Kafka's jars in IMAGE with those of BUNDLE on every platform, and push the result or write it to a
+file. No container engine is needed. File ownership, modes, user, entrypoint and environment are preserved.
+
+IMAGE is a registry reference, an archive from 'podman save' or 'docker save', or an OCI layout. If BUNDLE
+was not built for its jars, nothing is written (exit code 5).
+
+With --tarball, IMAGE needs only a JRE and a shell. Kafka goes into /opt/kafka, and runs as user 1000.
+
+The observer-patch binary is added to the image, and its SBOM, NOTICE and provenance are attached. --out FILE
+also writes them to the directory FILE.documents. For a signed image, use 'observer-patch release'.
+
+` + replaceLibraryHelp,
+		Example: `  observer-patch image dist/4.1.0-kraft --base docker.io/apache/kafka:4.1.0 ` +
+			`--push registry.example/kafka:4.1.0-observer
+  observer-patch image dist/4.1.0-kraft --base docker.io/apache/kafka:4.1.0 --platform linux/arm64 --out kafka.tar`,
+		Args: cli.ExactlyOneArg("a bundle"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := o.validate(); err != nil {
+				return err
+			}
+			return o.run(cmd.Context(), env, args[0])
+		},
+	}
+
+	f := cmd.Flags()
+	f.StringVar(&o.Base, "base", "", "the Kafka image to patch: a name with its registry, an archive or an OCI layout")
+	f.StringVar(&o.Tarball, "tarball", "", "upstream's distribution, for a base that has only a JRE")
+	f.StringVar(&o.SHA512, "sha512", "", "the expected SHA-512 of --tarball: the digest, or upstream's .sha512 file")
+	f.StringVar(&o.Push, "push", "", "push the image to a registry under this name")
+	f.StringVar(&o.Out, "out", "", "write the image to this file, for 'podman load' or 'docker load'")
+	f.StringSliceVar(&o.Platforms, "platform", nil,
+		"make the image for these platforms only, e.g. linux/arm64 (default: all of the base)")
+	f.StringArrayVar(&o.Libs, "libs", nil,
+		"directory with the jars to replace; repeat it for several (default: the one that brokers run)")
+	f.BoolVar(&o.NoBinary, "no-binary", false, "leave the observer-patch binary out of the image")
+	f.BoolVar(&o.dryRun, "dry-run", false, "check everything and print the result, but write and push nothing")
+	f.BoolVar(&o.Insecure, "insecure", false,
+		"connect to registries by plain HTTP; loopback addresses do not need this")
+	o.libraries.addFlags(f)
+	o.signature.AddFlags(f)
+	o.format.AddFlag(cmd)
+	return cmd
+}
+
+func (o *imageOptions) validate() error {
+	out, statErr := os.Stat(o.Out)
+	switch {
+	case o.Base == "":
+		return errkind.Invalid.Errorf(
+			"--base is missing; name the Kafka image to patch, for example --base docker.io/apache/kafka:4.1.0")
+	case o.Out == "" && o.Push == "" && !o.dryRun:
+		return errkind.Invalid.Errorf(
+			"where should the image go? --push NAME sends it to a registry, --out FILE writes a file")
+	case statErr == nil && out.IsDir():
+		return errkind.Invalid.Errorf("--out %s is a directory; expected a file, for example %s",
+			o.Out, filepath.Join(o.Out, "kafka.tar"))
+	}
+
+	if o.Push != "" {
+		if err := o.Registry().Check(o.Push); err != nil {
+			return err
+		}
+	}
+	return o.signature.Validate()
+}
+
+func (o *imageOptions) run(ctx context.Context, env *cmdutil.Env, dir string) error {
+	packager, err := o.libraries.newPackager(env)
+	if err != nil {
+		return err
+	}
+	packager.DryRun = o.dryRun
+
+	bundle, err := o.signature.Open(ctx, dir)
+	if err != nil {
+		return err
+	}
+	o.signature.WarnUnsigned(env)
+	advisories, err := assess(env, bundle)
+	if err != nil {
+		return err
+	}
+
+	built, err := packager.Image(ctx, bundle, o.Image, o.libraries.Libraries)
+	if err != nil {
+		return err
+	}
+	result := imageResult{ImageResult: built, advisories: advisories}
+	result.plainHTTP = built.Pushed != "" && o.Registry().IsPlainHTTP(ctx, o.Push)
+	return result.print(env, o)
+}
+
+// imageResult is what image prints.
+type imageResult struct {
+	*recipe.ImageResult
+
+	advisories advisory.Assessment
+	plainHTTP  bool
+}
+
+// printDocuments says how to get the documents of each platform as files.
+func (r imageResult) printDocuments(b *strings.Builder) {
+	b.WriteString("\nSBOM, NOTICE and provenance of the image (those in the bundle describe only the bundle):\n")
+	repository, _, _ := strings.Cut(r.Pushed, "@")
+	pull := "oras pull"
+	if r.plainHTTP {
+		pull += " --plain-http" // oras does not fall back to it
+	}
+
+	for _, img := range r.Images {
+		switch {
+		case r.File != "":
+			fmt.Fprintf(b, "  %s/\n", image.DocumentsDir(r.File, img.Platform))
+		case slices.Contains(img.Unattached, image.DocumentsType):
+			fmt.Fprintf(b, "  %s: not in the registry; add --out FILE to get them\n", img.Platform)
+		default:
+			fmt.Fprintf(b, "  %s -o %s %s@%s\n",
+				pull, textutil.ShellQuote(image.DocumentsDir("image", img.Platform)), repository, img.Documents)
+		}
+	}
+}
+
+func (r imageResult) print(env *cmdutil.Env, o *imageOptions) error {
+	if done, err := o.format.EncodeJSON(env.Out, r); done {
+		return err
+	}
+
+	var b strings.Builder
+	fmt.Fprintf(&b, "Kafka %s, patched, from %s\n", r.Release, o.Base)
+	for _, img := range r.Images {
+		printPlatform(&b, img)
+	}
+
+	fmt.Fprintf(&b, "  CVEs: %s\n", r.advisories)
+	if !o.dryRun {
+		r.printDocuments(&b) // before the image's digest, which people take from the last line to sign it
+	}
+
+	switch {
+	case o.dryRun:
+		b.WriteString("\nNothing was written: this was a dry run.\n")
+	case r.Pushed != "":
+		fmt.Fprintf(&b, "\nPushed %s\n", r.Pushed)
+	}
+
+	if r.File != "" && !o.dryRun {
+		fmt.Fprintf(&b, "\nNext: podman load -i %[1]s        (or: docker load -i %[1]s)\n      podman run %s\n",
+			textutil.ShellQuote(r.File), r.Name)
+	}
+
+	_, err := fmt.Fprint(env.Out, b.String())
+	return err
+}
+
+// printPlatform lists what has changed in the image of one platform.
+func printPlatform(w io.Writer, img image.PlatformImage) {
+	fmt.Fprintf(w, "  %s  %s\n", img.Platform, img.Digest)
+	for _, j := range img.Jars {
+		fmt.Fprintf(w, "    replaced   %s\n", j.Path)
+	}
+
+	for _, name := range img.Removed {
+		fmt.Fprintf(w, "    removed    %s (class data archive of the stock jars)\n", name)
+	}
+
+	for _, name := range img.Unchanged {
+		fmt.Fprintf(w, "    unchanged  %s (not a broker's)\n", name)
+	}
+
+	printLibraries(w, "    %-10s %s\n", img.Report)
+	if img.Binary != "" {
+		fmt.Fprintf(w, "    added      %s\n", img.Binary)
+	}
+}

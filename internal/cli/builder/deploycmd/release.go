@@ -1,0 +1,164 @@
+package deploycmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/Masterminds/semver/v3"
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli"
+	"observer-patch/internal/cli/builder/cmdutil"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/recipe"
+	"observer-patch/internal/textutil"
+	"observer-patch/internal/upstream/advisory"
+)
+
+// releaseOptions are the flags of release.
+type releaseOptions struct {
+	recipe.Options
+	file     cmdutil.RecipeFlags
+	compiler cmdutil.CompilerFlags
+	format   cli.Format
+	push     string
+}
+
+// NewRelease returns the release command.
+func NewRelease(env *cmdutil.Env) *cobra.Command {
+	var o releaseOptions
+	cmd := &cobra.Command{
+		Use:   "release",
+		Short: "Build, sign and publish what observer-patch.yaml describes",
+		Long: `Build the jars, the image and the tarball that a recipe describes, sign them, and push the image.
+'observer-patch help recipe' describes the file.
+
+The first run writes observer-patch.lock, which pins every input. Later runs give the same bytes, and make only what
+is missing. After a change to the recipe, or to take a newer base image, pass --update, which prints each change.
+Only what this machine has built is signed.
+
+The exit code is 2 for a mistake in the recipe or a stale lock, 4 if an output differs from the lock, and 5 for an
+advisory that the recipe forbids. Nothing is published in these cases.`,
+		Example: `  observer-patch release --sign release_key
+  observer-patch release --sign release_key --update
+  observer-patch release --update --no-push`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context(), env) },
+	}
+
+	f := cmd.Flags()
+	f.StringVar(&o.KeyFile, "sign", "", "sign all outputs with this ECDSA key")
+	f.BoolVar(&o.Update, "update", false, "accept changed inputs, take the newest base image, and rewrite the lock")
+	f.BoolVar(&o.NoPush, "no-push", false, "write the lock and the local outputs, but push nothing")
+	f.StringVar(&o.push, "push", "", "push the image under this name instead of the recipe's")
+	o.file.AddFlags(f)
+	o.compiler.AddFlags(f)
+	o.format.AddFlag(cmd)
+
+	cmd.AddCommand(&cobra.Command{
+		Use:     "schema",
+		Short:   "Print the JSON Schema of observer-patch.yaml",
+		Long:    "Print the JSON Schema of a recipe, with which an editor completes and checks its keys.",
+		Example: "  observer-patch release schema > observer-patch.schema.json",
+		Args:    cobra.NoArgs,
+		RunE: func(*cobra.Command, []string) error {
+			_, err := io.WriteString(env.Out, recipe.Schema)
+			return err
+		},
+	})
+	return cmd
+}
+
+func (o *releaseOptions) run(ctx context.Context, env *cmdutil.Env) error {
+	project, err := o.file.Open(env)
+	if err != nil {
+		return err
+	}
+	project.Pipeline.JDK = o.compiler.JDKRequirement
+
+	if o.push != "" {
+		want := project.Recipe.Image
+		if want == nil {
+			return errkind.Invalid.Errorf("--push needs an image, but %s has none; add the key image", o.file.File)
+		}
+		if err := want.Registry().Check(o.push); err != nil {
+			return fmt.Errorf("--push: %w", err)
+		}
+		want.Push = o.push
+	}
+
+	result, err := project.Release(ctx, o.Options)
+	if err != nil {
+		return err
+	}
+	if done, err := o.format.EncodeJSON(env.Out, result); done {
+		return err
+	}
+	_, err = io.WriteString(env.Out, releaseText(project.Recipe, result))
+	return err
+}
+
+func releaseText(want *recipe.Recipe, result *recipe.Result) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "Kafka %s, patched\n", want.Kafka)
+	for _, img := range result.BuiltImages {
+		printPlatform(&b, img)
+	}
+	if result.BuiltTarball != nil {
+		b.WriteString("  tarball\n")
+		printLibraries(&b, "    %-10s %s\n", result.BuiltTarball.Report)
+	}
+	fmt.Fprintf(&b, "  CVEs: %s\n", result.Advisories)
+	if open := len(result.Advisories.Open); open > 0 {
+		fmt.Fprintf(&b, "        the recipe accepts %d of %d\n", open-want.Unaccepted(result.Advisories), open)
+	}
+	b.WriteString("\n")
+
+	pushed := result.Image
+	pushed.Location += "@" + pushed.Digest
+	for _, output := range []recipe.Output{result.Jars, result.Tarball, result.Archive, result.VEX, pushed, result.Lock} {
+		if output.Action != "" {
+			fmt.Fprintf(&b, "  %-10s %s\n", output.Action, output.Location)
+		}
+	}
+
+	printChanges(&b, result.Changes)
+
+	if result.Signed {
+		b.WriteString("\nThe outputs are signed.\n")
+	} else {
+		b.WriteString("\nNothing was signed; --sign KEY adds the signatures.\n")
+	}
+	if result.Lock.Action == recipe.Written {
+		fmt.Fprintf(&b, "Next: commit %s\n", result.Lock.Location)
+	}
+	return b.String()
+}
+
+func printChanges(w io.Writer, changes []recipe.Change) {
+	if len(changes) > 0 {
+		fmt.Fprint(w, "\nChanges to the lock:\n")
+	}
+	for _, change := range changes {
+		line := fmt.Sprintf("%s: %s → %s", change.Key, cmp.Or(change.From, "(none)"), cmp.Or(change.To, "(none)"))
+		fmt.Fprintf(w, "  %s\n", textutil.Sanitize(line))
+	}
+}
+
+// assess returns the advisories of a release. Only a recipe can say which of them a backport fixes.
+func assess(env *cmdutil.Env, b *bundle.Bundle) (advisory.Assessment, error) {
+	list, err := env.Advisories()
+	if err != nil {
+		return advisory.Assessment{}, err
+	}
+
+	version, err := semver.NewVersion(b.Statement.Predicate.BuildDefinition.External.Release)
+	if err != nil {
+		return advisory.Assessment{}, fmt.Errorf("the release of %s: %w", b.Dir, err)
+	}
+	return list.Assess(version, nil), nil
+}

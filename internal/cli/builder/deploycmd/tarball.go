@@ -1,0 +1,108 @@
+package deploycmd
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli"
+	"observer-patch/internal/cli/builder/cmdutil"
+	"observer-patch/internal/deploy/archive"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/recipe"
+)
+
+// tarballOptions are the flags of tarball.
+type tarballOptions struct {
+	recipe.Tarball
+	libraries libraryFlags
+	signature cmdutil.SignatureFlags
+	format    cli.Format
+}
+
+// NewTarball returns the tarball command.
+func NewTarball(env *cmdutil.Env) *cobra.Command {
+	var o tarballOptions
+	cmd := &cobra.Command{
+		Use:   "tarball BUNDLE --base FILE --out FILE",
+		Short: "Put patched jars into a Kafka tarball",
+		Long: `Replace Kafka's jars in upstream's binary distribution with those of BUNDLE, and write a reproducible .tgz
+file and its .sha512 file. The result serves arm64 and amd64. NOTICE, provenance, proof and the SBOM,
+sbom.cdx.json, are added in the directory observer-patch.
+
+Nothing is written if the base is corrupt or fails --sha512 (exit code 4), or if it has other jars than BUNDLE
+was built for, a native library that does not load on arm64, or a path or link that escapes it (exit code 5).
+
+` + replaceLibraryHelp,
+		Example: "  observer-patch tarball dist/4.1.0-kraft --base kafka_2.13-4.1.0.tgz " +
+			"--sha512 kafka_2.13-4.1.0.tgz.sha512 --out kafka-observer.tgz",
+		Args: cli.ExactlyOneArg("a bundle"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := o.validate(); err != nil {
+				return err
+			}
+			return o.run(cmd.Context(), env, args[0])
+		},
+	}
+
+	f := cmd.Flags()
+	f.StringVar(&o.Base, "base", "", "upstream's binary distribution, e.g. kafka_2.13-4.1.0.tgz")
+	f.StringVar(&o.SHA512, "sha512", "", "the expected SHA-512 of the base: the digest, or upstream's .sha512 file")
+	f.StringVar(&o.Out, "out", "", "write the patched tarball to this file, and its checksum next to it")
+	o.libraries.addFlags(f)
+	o.signature.AddFlags(f)
+	o.format.AddFlag(cmd)
+	return cmd
+}
+
+func (o *tarballOptions) validate() error {
+	switch {
+	case o.Base == "":
+		return errkind.Invalid.Errorf("--base is missing; name upstream's tarball, for example kafka_2.13-4.1.0.tgz")
+	case o.Out == "":
+		return errkind.Invalid.Errorf("--out is missing; name the file to write, for example kafka-observer.tgz")
+	}
+	return o.signature.Validate()
+}
+
+func (o *tarballOptions) run(ctx context.Context, env *cmdutil.Env, dir string) error {
+	packager, err := o.libraries.newPackager(env)
+	if err != nil {
+		return err
+	}
+
+	bundle, err := o.signature.Open(ctx, dir)
+	if err != nil {
+		return err
+	}
+	o.signature.WarnUnsigned(env)
+	advisories, err := assess(env, bundle)
+	if err != nil {
+		return err
+	}
+
+	r, err := packager.Tarball(ctx, bundle, o.Tarball, o.libraries.Libraries)
+	if err != nil {
+		return err
+	}
+	if done, err := o.format.EncodeJSON(env.Out, r); done {
+		return err
+	}
+	base := "SHA-512 not checked: pass upstream's .sha512 file as --sha512"
+	if r.BaseVerified {
+		base = "SHA-512 verified"
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "Kafka %s, patched, from %s\n  base      %s\n", r.Release, o.Base, base)
+	for _, name := range r.Replaced {
+		fmt.Fprintf(&b, "  replaced  %s\n", name)
+	}
+	printLibraries(&b, "  %-9s %s\n", r.Report)
+	fmt.Fprintf(&b, "  added     %s/, with the tarball's own SBOM, NOTICE and provenance\n", r.Documents)
+	fmt.Fprintf(&b, "  CVEs      %s\n", advisories)
+	fmt.Fprintf(&b, "\nWrote %s and %s\n", r.File, r.File+archive.ChecksumSuffix)
+	_, err = fmt.Fprint(env.Out, b.String())
+	return err
+}

@@ -1,0 +1,216 @@
+package maintaincmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/google/renameio/v2"
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli"
+	"observer-patch/internal/cli/builder/cmdutil"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/patch"
+	"observer-patch/internal/patch/anchor"
+	"observer-patch/internal/pipeline"
+	"observer-patch/internal/sentinel"
+	"observer-patch/internal/upstream"
+)
+
+// NewAnchors returns the anchors command.
+func NewAnchors(env *cmdutil.Env) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "anchors",
+		Short: "Explain anchors that no longer match, and copy edits of a patched tree into the hooks",
+		Args:  cobra.NoArgs,
+		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	cmd.AddCommand(newExplainCommand(env), newImportCommand(env))
+	return cmd
+}
+
+type explainOptions struct {
+	sel    cmdutil.TargetFlags
+	src    cmdutil.SourceFlags
+	format cli.Format
+}
+
+func newExplainCommand(env *cmdutil.Env) *cobra.Command {
+	var o explainOptions
+	cmd := &cobra.Command{
+		Use:   "explain VERSION",
+		Short: "Show, for each broken anchor, what upstream changed around it",
+		Long: `For each anchor that does not match exactly once, show what happened to it since the last release in which it
+matched, how upstream changed the enclosing method, and the likely new anchor, in any broker module.
+Nothing is written.
+
+The release does not have to be in versions.yaml. For a branch, name its checkout with --dir.`,
+		Example: `  observer-patch anchors explain 4.4.0
+  observer-patch anchors explain 4.3.1 --dir TREE`,
+		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context(), env) },
+	}
+
+	o.sel.AddFlagsAndArgs(cmd)
+	o.src.AddFlags(cmd.Flags())
+	o.format.AddFlag(cmd)
+	return cmd
+}
+
+func (o *explainOptions) run(ctx context.Context, env *cmdutil.Env) error {
+	if len(o.sel.Versions) == 0 {
+		return errkind.Invalid.Errorf("expected one release, such as 4.1.0")
+	}
+
+	p, targets, err := o.src.Open(env, &o.sel)
+	if err != nil {
+		return err
+	}
+	repairs, err := sentinel.ProposeRepairs(ctx, p, targets)
+	if err != nil {
+		return err
+	}
+
+	drifts := []explained{}
+	var text strings.Builder
+	for _, r := range repairs {
+		drifts = append(drifts, explained{Drift: r.Drift(), Proposal: r.Proposal})
+		writeExplanation(&text, r.Explanation)
+		if proposal := r.Proposal; proposal != nil {
+			fmt.Fprintf(&text, "proposed anchor, for line %d of %s:\n%s\n", proposal.Line, proposal.Path, proposal.Entry)
+		}
+	}
+
+	if done, err := o.format.EncodeJSON(env.Out, drifts); done {
+		return err
+	}
+
+	if len(drifts) == 0 {
+		fmt.Fprintf(&text, "every anchor of %s matches exactly once\n", targets[0].Release)
+	} else {
+		text.WriteString("To repair them in a tree, see 'observer-patch anchors import --help'.\n")
+	}
+
+	_, err = io.WriteString(env.Out, text.String())
+	return err
+}
+
+// explained is the JSON output of explain for one anchor.
+type explained struct {
+	sentinel.Drift
+	Proposal *anchor.Proposal `json:"proposal,omitempty"`
+}
+
+// writeExplanation renders a mismatch with the upstream change that caused it.
+func writeExplanation(b *strings.Builder, e sentinel.Explanation) {
+	fmt.Fprintf(b, "%s\n", e.Miss.String())
+	if len(e.Elsewhere) > 0 {
+		fmt.Fprintf(b, "perhaps now in %s\n", strings.Join(e.Elsewhere, ", "))
+	}
+
+	switch {
+	case e.LastGood == "":
+		b.WriteString("no release of the matrix has it: the anchor is new, or wrong\n")
+	case e.Member != "":
+		fmt.Fprintf(b, "last found in %s, in: %s\n", e.LastGood, e.Member)
+	default:
+		fmt.Fprintf(b, "last found in %s\n", e.LastGood)
+	}
+
+	if len(e.Diff) > 0 {
+		fmt.Fprintf(b, "\n%s", e.Diff)
+	} else if e.Member != "" {
+		b.WriteString("nothing in it changed\n")
+	}
+	b.WriteString("\n")
+}
+
+func newImportCommand(env *cmdutil.Env) *cobra.Command {
+	var sel cmdutil.TargetFlags
+	var src cmdutil.SourceFlags
+	var from string
+	cmd := &cobra.Command{
+		Use:   "import VERSION --from TREE",
+		Short: "Copy your edits of a patched tree into anchors/ and patches/",
+		Long: `Copy what you changed in a tree of 'apply' into anchors/ and patches/ in the --data directory. You can
+edit and add files of this patch, and edit or move any hunk with its OBSERVER PATCH comment. For a new hook, in any
+broker module, write '// OBSERVER PATCH: NAME: REASON' above the lines that you insert, or the line that you change.
+
+A hunk that is new or has moved gets the shortest unique anchor. If its old anchor does not match, as with the
+conflicts of 'apply --partial', earlier releases keep their anchor and their code.
+
+Any other edit is refused with its file and line, and nothing is written. If the tree was made with --with-patch,
+undo that patch first: 'patch -R -p1 <fix.diff' in the tree.`,
+		Example: `  observer-patch --data . apply 4.1.0 --no-build --partial --source maven --out patched
+  observer-patch --data . anchors import 4.1.0 --from patched/source`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if env.DataDir == "" || from == "" {
+				return errkind.Invalid.Errorf("expected --data with the directory to change, and --from with the patched tree")
+			}
+
+			p, targets, err := src.Open(env, &sel)
+			if err != nil {
+				return err
+			}
+			if len(targets) != 1 {
+				return errkind.Invalid.Errorf("--from is the tree of one release and mode")
+			}
+
+			p.Repair = true
+			edited, err := upstream.OpenDir(from)
+			if err != nil {
+				return err
+			}
+
+			return p.ForEach(cmd.Context(), targets, func(b *pipeline.Build) error {
+				if err := b.Run(cmd.Context(), pipeline.Check); err != nil {
+					return err
+				}
+
+				changes, err := b.Plan.Import(b.Source.FS, edited.FS, env.Data)
+				if err != nil {
+					return errkind.Refused.Wrap(err)
+				}
+				if err := writeChanges(env, changes); err != nil {
+					return err
+				}
+				return warnAboutLayers(env)
+			})
+		},
+	}
+
+	sel.AddFlagsAndArgs(cmd)
+	src.AddFlags(cmd.Flags())
+	cmd.Flags().StringVar(&from, "from", "", "the patched tree with your edits")
+	return cmd
+}
+
+// writeChanges writes files into the directory of --data, and prints their paths.
+func writeChanges(env *cmdutil.Env, changes patch.Tree) error {
+	for _, f := range changes.Files {
+		file := filepath.Join(env.DataDir, filepath.FromSlash(f.Path))
+		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+			return err
+		}
+		if err := renameio.WriteFile(file, f.After, 0o644); err != nil {
+			return err
+		}
+		fmt.Fprintln(env.Out, f.Path)
+	}
+	return nil
+}
+
+// warnAboutLayers names the new hooks and classes, whose layer only the maintainer can choose.
+func warnAboutLayers(env *cmdutil.Env) error {
+	catalog, err := anchor.ReadCatalog(env.Data)
+	if err != nil {
+		return err
+	}
+	if _, err := catalog.Layers(); err != nil {
+		env.Log.Warn("'generate --series' fails until you update the layers", "error", err)
+	}
+	return nil
+}

@@ -1,0 +1,187 @@
+package maintaincmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli"
+	"observer-patch/internal/cli/builder/cmdutil"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/sentinel"
+	"observer-patch/internal/textutil"
+	"observer-patch/internal/upstream/release"
+)
+
+// sentinelOptions are the flags that sentinel and discover share.
+type sentinelOptions struct {
+	src      cmdutil.SourceFlags
+	compiler cmdutil.CompilerFlags
+	until    sentinel.Step
+	out      string
+	format   cli.Format
+
+	requireLocked bool // not a flag of discover
+}
+
+func (s *sentinelOptions) addFlags(cmd *cobra.Command, until sentinel.Step) {
+	f := cmd.Flags()
+	f.StringVar((*string)(&s.until), "until", string(until),
+		"the last `step` for each target: check, generate, build, proof, outputs or whole (takes minutes)")
+	f.StringVar(&s.out, "out", filepath.Join("dist", "sentinel"), "directory for report.md, report.json and junit.xml")
+	s.format.AddFlag(cmd)
+	s.compiler.AddFlags(f)
+}
+
+// NewSentinel returns the sentinel command.
+func NewSentinel(env *cmdutil.Env) *cobra.Command {
+	var s sentinelOptions
+	sel := cmdutil.TargetFlags{}
+	var shard string
+	var add bool
+	var jobs int
+	cmd := &cobra.Command{
+		Use:   "sentinel",
+		Short: "Check, build and prove every target, and report what fails",
+		Long: `Check the patch on every release, mode, Scala version and profile: fetch the sources, match every anchor,
+build, prove, and compare the results with outputs.lock. Reports are written to --out: report.md (a summary),
+report.json and junit.xml.
+
+The exit code is 4 if a proof or digest is wrong, otherwise 3 if an anchor does not match, otherwise 1 if something
+else failed.`,
+		Example: `  observer-patch sentinel --until generate            # takes seconds
+  observer-patch sentinel --jobs 2 --until whole
+  observer-patch sentinel --shard 2/6
+  observer-patch sentinel discover --ref trunk        # the next release`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			steps, err := sentinel.StepsUntil(s.until)
+			if err != nil {
+				return err
+			}
+			if s.requireLocked && !slices.Contains(steps, sentinel.Outputs) {
+				return errkind.Invalid.Errorf("--require-locked has no effect with --until %s; remove one of them", s.until)
+			}
+			if jobs < 0 {
+				return errkind.Invalid.Errorf("--jobs %d: expected 1 or more", jobs)
+			}
+
+			if add {
+				if err := s.addInputs(cmd.Context(), env, sel.Versions); err != nil {
+					return err
+				}
+			}
+			return s.runMatrix(cmd.Context(), env, sel, steps, shard, jobs)
+		},
+	}
+
+	f := cmd.Flags()
+	f.StringArrayVar(&sel.Versions, "version", []string{release.All}, cmdutil.VersionsHelp)
+	f.StringVar(&sel.Mode, "mode", release.All, "zk, kraft, both or all")
+	f.StringVar(&sel.Scala, "scala", release.All, "2.12, 2.13 or all")
+	f.StringVar(&sel.Profile, "profile", release.All, "minimal, full or all")
+	f.StringVar(&shard, "shard", "", "run only shard i of n (\"2/6\"), for parallel CI jobs")
+	f.IntVar(&jobs, "jobs", 0, "releases to check concurrently; default: the number of CPUs, halved when building")
+	f.BoolVar(&s.requireLocked, "require-locked", false, "fail if outputs.lock lacks a target for this patch and JDK")
+	f.BoolVar(&add, "add", false, "first write the missing digests into versions.lock in the directory of --data")
+	s.src.AddDownloadFlags(f)
+	s.addFlags(cmd, sentinel.Outputs)
+	cmd.AddCommand(newRecipeCommand(env), newDiscoverCommand(env), newAdvisoriesCommand(env), newTagsCommand(env))
+	return cmd
+}
+
+// addInputs completes versions.lock for the selected releases.
+func (s *sentinelOptions) addInputs(ctx context.Context, env *cmdutil.Env, versions []string) error {
+	if env.DataDir == "" {
+		return errkind.Invalid.Errorf("--add writes versions.lock into a directory; name it with --data")
+	}
+
+	client, err := s.src.NewClient(env)
+	if err != nil {
+		return err
+	}
+	releases, err := client.Matrix.Select(versions...)
+	if err != nil {
+		return err
+	}
+	return client.UpdateLock(ctx, env.DataDir, releases)
+}
+
+// runMatrix checks the selected targets of versions.yaml.
+func (s *sentinelOptions) runMatrix(
+	ctx context.Context, env *cmdutil.Env, sel cmdutil.TargetFlags, steps []sentinel.Step, shard string, jobs int,
+) error {
+	p, selected, err := s.src.Open(env, &sel)
+	if err != nil {
+		return err
+	}
+
+	targets, err := sentinel.Shard(selected, shard)
+	if err != nil {
+		return err
+	}
+	if len(targets) == 0 {
+		return errkind.Invalid.Errorf("--shard %s selects none of the %s; use fewer shards",
+			shard, textutil.Count(len(selected), "target"))
+	}
+	if err := s.createOut(); err != nil {
+		return err
+	}
+
+	p.JDK = s.compiler.JDKRequirement
+	c := sentinel.NewChecker(p, steps)
+	c.RequireLocked = s.requireLocked
+	if c.Outputs, err = bundle.ReadOutputs(env.Data); err != nil {
+		return err
+	}
+	if jobs == 0 {
+		jobs = sentinel.DefaultJobs(steps)
+	}
+
+	r := sentinel.NewReport(env.Version, steps)
+	r.Shard = shard
+	progress := textutil.Progress{Out: env.Err}
+	n := 0
+	r.Targets, err = sentinel.Run(ctx, c, targets, jobs, func(t sentinel.Result) {
+		n++
+		if slices.Contains(steps, sentinel.Build) { // the others take seconds
+			progress.Show(fmt.Sprintf("%d of %d: %s %s", n, len(targets), t.Target, t.Status()))
+		}
+	})
+
+	progress.Clear()
+	if err != nil {
+		return err
+	}
+	if err := s.report(env, r); err != nil {
+		return err
+	}
+	return r.Err()
+}
+
+// createOut creates the directory of the report in advance, because a run can take hours.
+func (s *sentinelOptions) createOut() error {
+	if err := os.MkdirAll(s.out, 0o755); err != nil {
+		return errkind.Invalid.Errorf("--out: %w; name another directory", err)
+	}
+	return nil
+}
+
+// report writes the report's files and prints it.
+func (s *sentinelOptions) report(env *cmdutil.Env, r *sentinel.Report) error {
+	r.Evaluate()
+	if err := r.WriteFiles(s.out); err != nil {
+		return err
+	}
+	if done, err := s.format.EncodeJSON(env.Out, r); done {
+		return err
+	}
+	_, err := io.WriteString(env.Out, textutil.Sanitize(r.Text()))
+	return err
+}

@@ -1,0 +1,62 @@
+package maintaincmd
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+
+	"github.com/google/renameio/v2"
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli/builder/cmdutil"
+	"observer-patch/internal/errkind"
+)
+
+type tagsOptions struct {
+	src cmdutil.SourceFlags
+	add bool
+}
+
+func newTagsCommand(env *cmdutil.Env) *cobra.Command {
+	var o tagsOptions
+	cmd := &cobra.Command{
+		Use:   "tags",
+		Short: "Compare upstream's tags with versions.lock",
+		Long: `Compare the tag of every supported release with the commit in versions.lock, and list the tags that are
+not locked yet. Nothing is cloned. The exit code is 4 if a tag was moved or is missing.`,
+		Example: "  observer-patch sentinel tags --data . --add",
+		Args:    cobra.NoArgs,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context(), env) },
+	}
+
+	cmd.Flags().StringVar(&o.src.GitURL, "git-url", "", "upstream's repository: a URL or a path")
+	cmd.Flags().BoolVar(&o.add, "add", false, "write the missing commits into versions.lock in the directory of --data")
+	return cmd
+}
+
+func (o *tagsOptions) run(ctx context.Context, env *cmdutil.Env) error {
+	if o.add && env.DataDir == "" {
+		return errkind.Invalid.Errorf("--add writes versions.lock into a directory; name it with --data")
+	}
+
+	client, err := o.src.NewClient(env)
+	if err != nil {
+		return err
+	}
+	added, err := client.LockTags(ctx)
+	if err != nil {
+		return err
+	}
+
+	total := len(client.Matrix.Releases)
+	fmt.Fprintf(env.Out, "%d of %d tags are at their locked commits.\n", total-len(added), total)
+	for _, version := range added {
+		fmt.Fprintf(env.Out, "- The tag of %s was not locked. It is commit %s.\n",
+			version, client.Lock.Releases[version].Commit)
+	}
+
+	if !o.add || len(added) == 0 {
+		return nil
+	}
+	return renameio.WriteFile(filepath.Join(env.DataDir, "versions.lock"), client.Lock.Format(), 0o644)
+}

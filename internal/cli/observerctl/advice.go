@@ -1,0 +1,56 @@
+package observerctl
+
+import (
+	"fmt"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/errkind"
+)
+
+// Outcome is what a command that changes a cluster prints with -o json, whether it succeeds or fails.
+type Outcome struct {
+	operate.Record
+	// Result is set by failover and salvage.
+	recovery.Result
+	// Rehearsal is the result of a failover's dry run on a healthy cluster.
+	Rehearsal *recovery.Rehearsal `json:"rehearsal,omitempty"`
+	// Moves are set by protect, drain and reassign. Warnings are set by reassign.
+	Moves    []operate.Move   `json:"moves,omitempty"`
+	Warnings operate.Warnings `json:"warnings,omitzero"`
+	// Policies are the settings that policy shows.
+	Policies []Policy `json:"policies,omitempty"`
+	// KeepGapMarkers is the warning of policy: the compacted or never-expiring topics that have an offset gap.
+	KeepGapMarkers []string `json:"keepGapMarkers,omitempty"`
+	// Advice has alternative procedures.
+	Advice []advice.Procedure `json:"advice"`
+	Error  *Failure           `json:"error,omitempty"`
+}
+
+// Failure is the error of a command.
+type Failure struct {
+	Kind    errkind.Kind `json:"kind"`
+	Message string       `json:"message"`
+	// Suggested are the steps that the message mentions.
+	Suggested []advice.Step `json:"suggested,omitempty"`
+}
+
+// advise prints alternative procedures, and adds them to the outcome.
+func (c *changer) advise(env *Env, alternatives ...advice.Procedure) {
+	c.outcome.Advice = append(c.outcome.Advice, alternatives...)
+	printLines(env, advice.Render(alternatives, c.flags()))
+}
+
+// adviseSteps is like advise, for one procedure that may have no steps.
+func (c *changer) adviseSteps(env *Env, goal advice.Goal, steps ...advice.Step) {
+	if len(steps) > 0 {
+		c.advise(env, advice.Procedure{Goal: goal, Steps: steps})
+	}
+}
+
+func printLines(env *Env, lines []string) {
+	for _, line := range lines {
+		fmt.Fprintln(env.Out, line)
+	}
+}

@@ -1,0 +1,119 @@
+package observerctl_test
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/samber/lo"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/test/fakekafka"
+)
+
+// statusSteps returns the steps of all alternatives that an unhealthy status offers.
+func (c console) statusSteps() []advice.Step {
+	c.t.Helper()
+	procedures := c.advised(exit.Failed, "status").Advice
+	return lo.FlatMap(procedures, func(p advice.Procedure, _ int) []advice.Step { return p.Steps })
+}
+
+func TestStatusMakesATopicWritableThatIsNewerThanTheFailover(t *testing.T) {
+	t.Chdir(t.TempDir())
+	withConsole(t, "a b c d", func(c console) {
+		c.input = "yes\n"
+		c.SetDefault("observer.broker.ids", "4")
+		c.CreateTopic("orders", 1, 1, 2, 3, 4)
+		c.Kill(1, 2, 3)
+		c.run(exit.Done, "failover --to d --fenced")
+		c.CreateTopic("later", 1, 4, 1, 2)
+		require.Empty(t, c.Write("later", 1))
+
+		step, found := lo.Find(c.statusSteps(), func(s advice.Step) bool { return s.Kind == advice.Failover })
+		require.True(t, found)
+		c.expect(exit.Done, step.Args(advice.Connection{}))
+		require.Len(t, c.Write("later", 1), 1)
+
+		c.Start(1, 2, 3)
+		c.run(exit.Done, "salvage")
+		require.Empty(t, c.TopicConfigs("later"))
+	})
+}
+
+// permanentLoss is a cluster of brokers 1 to 4, whose full replicas are lost. The further brokers are not bought yet.
+type permanentLoss struct {
+	racks      string
+	lost       []int32
+	successors []int32
+}
+
+func (l permanentLoss) strike(c console) {
+	for _, id := range lo.Without(l.successors, l.lost...) {
+		c.Stop(id)
+		c.Unregister(id)
+	}
+	c.SetDefault("observer.racks", "west")
+	c.CreateTopic("orders", 2, 1, 2, 3, 4)
+	c.run(exit.Done, "protect --all")
+	c.Write("orders", 3)
+
+	c.Kill(l.lost...)
+	c.run(exit.Done, "failover --to west --fenced")
+	c.run(exit.Done, "salvage --write-off")
+}
+
+// followStatus returns the steps that lead to a healthy status.
+func (l permanentLoss) followStatus(c console) (followed []advice.Kind) {
+	for c.try(c.t.Context(), "status").Code != exit.Done {
+		require.Less(c.t, len(followed), 8, "%v\n%s", followed, c.run(exit.Failed, "status"))
+		steps := c.statusSteps()
+		require.NotEmpty(c.t, steps, c.run(exit.Failed, "status"))
+
+		for _, step := range steps {
+			require.NotEqual(c.t, advice.StartBrokers, step.Kind)
+			followed = append(followed, step.Kind)
+
+			switch step.Kind {
+			case advice.ReplaceBrokers:
+				c.ReplaceDisk(l.successors...)
+				c.Start(l.successors...)
+			case advice.Unregister:
+				c.Unregister(step.Targets.Brokers[0])
+			default:
+				require.NotEmpty(c.t, step.Args(advice.Connection{}), step.Kind)
+				c.expect(exit.Done, step.Args(advice.Connection{}))
+			}
+		}
+	}
+	return followed
+}
+
+func TestStatusLeadsFromAPermanentLossToFullRedundancy(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for name, loss := range map[string]permanentLoss{
+		"3+1, same racks": {racks: "a b c west a b c", lost: []int32{1, 2, 3}, successors: []int32{5, 6, 7}},
+		"3+1, new racks":  {racks: "a b c west x y z", lost: []int32{1, 2, 3}, successors: []int32{5, 6, 7}},
+		"3+1, same IDs":   {racks: "a b c west", lost: []int32{1, 2, 3}, successors: []int32{1, 2, 3}},
+		"2+2, new site":   {racks: "east east west west north north", lost: []int32{1, 2}, successors: []int32{5, 6}},
+	} {
+		for _, release := range []string{"3.9", "4.1"} {
+			t.Run(name+" on "+release, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					spec := fakekafka.Spec{Racks: strings.Fields(loss.racks), Release: release}
+					c := console{Cluster: fakekafka.New(spec), t: t, input: "yes\n"}
+					loss.strike(c)
+
+					require.NotContains(t, loss.followStatus(c), advice.SetPolicy)
+					require.Empty(t, c.TopicConfigs("orders"))
+					replicas := c.Partition("orders", 0).Replicas
+					require.Len(t, replicas, 4)
+					for _, broker := range replicas {
+						require.Len(t, c.Records("orders", 0, broker), 3)
+					}
+				})
+			})
+		}
+	}
+}

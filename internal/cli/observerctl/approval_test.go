@@ -1,0 +1,86 @@
+package observerctl_test
+
+import (
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/errkind"
+	"observer-patch/test/fakekafka"
+)
+
+func TestRecoveryDryRuns(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.diverge()
+		c.SetDefault("observer.topic.orders.promotion", "none")
+		c.forbidChanges()
+		c.run(exit.Done, "salvage export --export-dir x")
+		for _, line := range []string{
+			"promote 5", "demote 3", "policy on", "policy reset --topic orders", "salvage",
+			"salvage --replay orders --export-dir x",
+		} {
+			require.Contains(c.t, c.run(exit.Done, line+" --dry-run"), "dry run: nothing was changed")
+		}
+		entries, err := os.ReadDir(".")
+		require.NoError(c.t, err)
+		require.Len(c.t, entries, 1)
+	})
+}
+
+func TestRefusalRetractsPrintedPlan(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.diverge()
+		c.forbidChanges()
+		require.Regexp(c.t, `(?s)observers: .* -> .*this plan was not applied`, c.run(exit.Refused, "promote 4"))
+	})
+}
+
+func TestRefusalSuggestsAStep(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.diverge()
+		failure := c.advised(exit.Refused, "promote 4").Error
+		require.NotNil(c.t, failure)
+		require.Equal(c.t, errkind.Refused, failure.Kind)
+		require.Equal(c.t, []advice.Step{{Kind: advice.Salvage}}, failure.Suggested)
+	})
+}
+
+func TestHiddenTopicsAreNotTakenForHealthy(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.CreateTopic(fakekafka.OffsetsTopic, 1, 3)
+		c.Kill(3)
+		hidden := kafka.OnTopics([]string{fakekafka.OffsetsTopic}, kafka.OpDescribe)
+		c.Deny(fakekafka.Denial(hidden[0]))
+
+		require.Equal(c.t, hidden, c.advised(exit.Refused, "failover --elect-only").MissingPermissions)
+	})
+}
+
+func TestDebugLogHasNoRecords(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.diverge()
+
+		log := c.run(exit.Done, "salvage --replay orders --log-level debug", "api=Produce")
+		require.NotRegexp(c.t, `api=(Produce|Fetch) .*body=`, log)
+		c.run(exit.Done, "policy --lease off --log-level debug", "api=IncrementalAlterConfigs body=")
+	})
+}
+
+func TestDrainDeclinesARiskThatAppearsAfterThePrompt(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.answer = readFunc(func(p []byte) (int, error) {
+			c.CreateTopic("late", 1, oneObserver...)
+			c.Write("late", 1)
+			return copy(p, "yes\n"), nil
+		})
+		c.Kill(4)
+
+		c.run(exit.Refused, "drain 4", "the next change needs a confirmation")
+		c.requireReplicas("orders", 1, 2, 3, 5)
+		c.requireReplicas("late", oneObserver...)
+	})
+}

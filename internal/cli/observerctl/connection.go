@@ -1,0 +1,119 @@
+package observerctl
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"github.com/spf13/pflag"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/errkind"
+)
+
+// connection holds the flags that select a cluster.
+type connection struct {
+	settings kafka.Settings
+}
+
+func (c *connection) addFlags(f *pflag.FlagSet) {
+	c.addAddressFlags(f)
+	f.StringVar(&c.settings.Context, "context", "",
+		"name of a saved context (default: the current one)")
+}
+
+// addAddressFlags registers the flags that a context stores.
+func (c *connection) addAddressFlags(f *pflag.FlagSet) {
+	f.StringSliceVar(&c.settings.Bootstrap, "bootstrap-server", nil, "comma-separated HOST:PORT list of brokers")
+	f.StringVar(&c.settings.CommandConfig, "command-config", "",
+		"client.properties with TLS and SASL settings, as for Kafka's own scripts")
+}
+
+// connect returns a client for the selected cluster. The caller must close it.
+func (c *connection) connect(env *Env) (*kafka.Client, error) {
+	connect, err := c.connector(env)
+	if err != nil {
+		return nil, err
+	}
+	return connect()
+}
+
+// connector selects the cluster once, and returns a function that connects to it with the current credentials.
+func (c *connection) connector(env *Env) (func() (*kafka.Client, error), error) {
+	if env.Transport != nil {
+		return func() (*kafka.Client, error) {
+			client := kafka.NewClient(env.Transport)
+			client.LogRequests(env.Log)
+			return client, nil
+		}, nil
+	}
+
+	s, err := kafka.Resolve(c.settings)
+	if err != nil {
+		return nil, errkind.Invalid.Wrap(err)
+	}
+
+	s.Timeouts = env.Timeouts
+	if s.Assumed {
+		fmt.Fprintf(env.Err, "context: %s\n", s.Context)
+	}
+
+	var warned sync.Map // watch connects many times, and would repeat the warnings
+	warn := func(text string) {
+		if _, repeated := warned.LoadOrStore(text, true); !repeated {
+			env.Log.Warn(text)
+		}
+	}
+	return func() (*kafka.Client, error) {
+		client, err := kafka.Connect(s, warn)
+		if err != nil {
+			return nil, errkind.Invalid.Wrap(err)
+		}
+
+		client.LogRequests(env.Log)
+		return client, nil
+	}, nil
+}
+
+// connectToChange is like connect, but also takes a snapshot. It refuses without the full patch or an active
+// controller.
+func (c *changer) connectToChange(
+	ctx context.Context, env *Env, topics ...string,
+) (*kafka.Client, *kafka.Snapshot, error) {
+	client, err := c.connect(env)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	s, err := client.Inspect(ctx, topics...)
+	if err != nil {
+		client.Close()
+		return nil, nil, err
+	}
+
+	c.runner.Cluster = operate.ClusterOf(client, s)
+	if err := operate.CheckFullPatch(s); err != nil {
+		client.Close()
+		return nil, nil, err
+	}
+	if s.NoController {
+		client.Close()
+		return nil, nil, advice.Refusef("no controller responds, so nothing can be changed; %s shows the next steps",
+			advice.Step{Kind: advice.Status})
+	}
+	return client, s, nil
+}
+
+// flags returns what a suggested command needs to reach the same cluster.
+func (c *connection) flags() advice.Connection {
+	return advice.Connection{
+		Bootstrap:     c.settings.Bootstrap,
+		CommandConfig: c.settings.CommandConfig,
+		Context:       c.settings.Context,
+	}
+}
+
+// quote returns a command without arguments for the same cluster, for use within a sentence.
+func (c *connection) quote(kind advice.Kind) string { return advice.Step{Kind: kind}.Quoted(c.flags()) }

@@ -1,0 +1,185 @@
+package observerctl
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/samber/lo"
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/errkind"
+)
+
+// NewContext returns the context command.
+func NewContext(env *Env) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "context",
+		Short: "Save and select the connection settings of clusters",
+		Long: `A context is a name for the addresses of a cluster and the path of its client.properties. Commands without
+--bootstrap-server use the current context. --context or $` + kafka.ContextVariable + ` selects another one.`,
+		Example: "  observerctl context list",
+		Args:    cobra.NoArgs,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+
+	cmd.AddCommand(newContextAdd(env), newContextUse(env), newContextList(env), newContextDelete(env))
+	return cmd
+}
+
+func newContextAdd(env *Env) *cobra.Command {
+	var c connection
+	cmd := &cobra.Command{
+		Use:   "add NAME --bootstrap-server HOST:PORT",
+		Short: "Save or update a context",
+		Long: `Save the addresses of all live brokers and the path of client.properties under a name. The first context
+becomes the current one. After that, only 'observerctl context use' selects another.`,
+		Example: "  observerctl context add prod --bootstrap-server kafka-1:9092 --command-config client.properties",
+		Args:    cli.ExactlyOneArg("a name for the cluster"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			saved, err := c.discover(cmd.Context(), env)
+			if err != nil {
+				return err
+			}
+
+			done := fmt.Sprintf("saved context %s: cluster %s at %s", args[0], saved.ClusterID, saved.Bootstrap)
+			return editContexts(env, done, func(contexts *kafka.Contexts) error {
+				contexts.Add(args[0], saved)
+				return nil
+			})
+		},
+	}
+
+	c.addAddressFlags(cmd.Flags())
+	return cmd
+}
+
+// discover asks the cluster for what a context stores.
+func (c *connection) discover(ctx context.Context, env *Env) (kafka.Context, error) {
+	if len(c.settings.Bootstrap) == 0 {
+		return kafka.Context{}, errkind.Invalid.Errorf("--bootstrap-server is missing")
+	}
+
+	client, err := c.connect(env)
+	if err != nil {
+		return kafka.Context{}, err
+	}
+	defer client.Close()
+
+	s, err := client.Snapshot(ctx)
+	if err != nil {
+		return kafka.Context{}, err
+	}
+
+	return kafka.NewContext(s, c.settings.CommandConfig)
+}
+
+func newContextUse(env *Env) *cobra.Command {
+	return &cobra.Command{
+		Use:               "use NAME",
+		Short:             "Make a context the current one",
+		Example:           "  observerctl context use prod",
+		Args:              cli.ExactlyOneArg("the name of a context"),
+		ValidArgsFunction: completeContexts,
+		RunE: func(_ *cobra.Command, args []string) error {
+			return editContexts(env, "selected context "+args[0], func(c *kafka.Contexts) error { return c.Use(args[0]) })
+		},
+	}
+}
+
+func newContextDelete(env *Env) *cobra.Command {
+	return &cobra.Command{
+		Use:               "delete NAME",
+		Short:             "Forget a context, without changing its cluster",
+		Example:           "  observerctl context delete staging",
+		Args:              cli.ExactlyOneArg("the name of a context"),
+		ValidArgsFunction: completeContexts,
+		RunE: func(_ *cobra.Command, args []string) error {
+			return editContexts(env, "deleted context "+args[0], func(c *kafka.Contexts) error { return c.Delete(args[0]) })
+		},
+	}
+}
+
+type contextRow struct {
+	Name      string `json:"name"`
+	Current   bool   `json:"current"`
+	ClusterID string `json:"clusterId"`
+	Bootstrap string `json:"bootstrapServer"`
+}
+
+func newContextList(env *Env) *cobra.Command {
+	var format cli.Format
+	cmd := &cobra.Command{
+		Use:     "list",
+		Short:   "List the contexts, and mark the one that commands use",
+		Example: "  observerctl context list -o json",
+		Args:    cobra.NoArgs,
+		RunE: func(*cobra.Command, []string) error {
+			contexts, _, err := readContexts()
+			if err != nil {
+				return err
+			}
+
+			current := cmp.Or(os.Getenv(kafka.ContextVariable), contexts.Current)
+			rows := lo.Map(contexts.Names(), func(name string, _ int) contextRow {
+				saved := contexts.Contexts[name]
+				return contextRow{Name: name, Current: name == current, ClusterID: saved.ClusterID, Bootstrap: saved.Bootstrap}
+			})
+
+			header := table.Row{"current", "name", "cluster", "brokers"}
+			return cli.PrintRows(env.Out, format, rows, header, func(r contextRow) table.Row {
+				mark := ""
+				if r.Current {
+					mark = "*"
+				}
+				return table.Row{mark, r.Name, r.ClusterID, r.Bootstrap}
+			})
+		},
+	}
+
+	format.AddFlag(cmd)
+	return cmd
+}
+
+func readContexts() (contexts *kafka.Contexts, path string, err error) {
+	if path, err = kafka.ContextsFile(); err != nil {
+		return nil, "", errkind.Invalid.Wrap(err)
+	}
+
+	contexts, err = kafka.ReadContexts(path)
+	return contexts, path, err
+}
+
+// editContexts changes the contexts file, and then prints done and the file's current context. It warns if
+// the environment selects another one.
+func editContexts(env *Env, done string, edit func(*kafka.Contexts) error) error {
+	contexts, path, err := readContexts()
+	if err != nil {
+		return err
+	}
+	if err := edit(contexts); err != nil {
+		return err
+	}
+	if err := contexts.Write(path); err != nil {
+		return err
+	}
+
+	if override := os.Getenv(kafka.ContextVariable); override != "" && override != contexts.Current {
+		env.Log.Warn(fmt.Sprintf("commands use the context %s until you unset %s", override, kafka.ContextVariable))
+	}
+	_, err = fmt.Fprintf(env.Out, "%s\ncurrent context in %s: %s\n", done, path, cmp.Or(contexts.Current, "none"))
+	return err
+}
+
+// completeContexts offers the names of the saved contexts to the shell.
+func completeContexts(*cobra.Command, []string, string) ([]cobra.Completion, cobra.ShellCompDirective) {
+	contexts, _, err := readContexts()
+	if err != nil {
+		return nil, cobra.ShellCompDirectiveError
+	}
+	return contexts.Names(), cobra.ShellCompDirectiveNoFileComp
+}

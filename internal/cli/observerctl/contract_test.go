@@ -1,0 +1,336 @@
+package observerctl_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/samber/lo"
+	"github.com/spf13/cobra"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cli/observerctl"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/errkind"
+	"observer-patch/test/fakekafka"
+	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/segment"
+	"observer-patch/test/framework/tier"
+)
+
+// contract is a command line that changes a cluster, with a situation in which it has work to do.
+type contract struct {
+	line  string
+	setup func(*incident)
+	// needs are permissions without which the command must refuse.
+	needs []kafka.Permission
+	// removes is set for a command that changes files instead of sending requests. The command removes this file.
+	removes string
+}
+
+// notChanging are the cluster commands that change no cluster. watch cannot ask, and has its own tests.
+var notChanging = []string{
+	"status", "lag", "watch", "quorum", "context", "context add", "context use", "context list", "context delete",
+	"salvage list", "salvage export", "salvage show", "salvage report",
+}
+
+const savedFile = "0.1.0.none.orders-0.saved.log"
+
+func contracts() []contract {
+	orders := []string{"orders"}
+	toSeeAll := kafka.OnTopics([]string{kafka.Wildcard, fakekafka.OffsetsTopic}, kafka.OpDescribe)
+	toConfigure := kafka.OnCluster(kafka.OpAlterConfigs)
+	toAlter := kafka.OnCluster(kafka.OpAlterConfigs, kafka.OpAlter)
+	toMove := slices.Concat(toAlter, kafka.OnTopics(orders, kafka.OpAlterConfigs))
+	toRecover := slices.Concat(toMove, toSeeAll, kafka.OnCluster(kafka.OpClusterAction),
+		kafka.ToReadGroups(kafka.Wildcard))
+
+	loseSite := func(c *incident) { c.Kill(1, 2, 3) }
+	return []contract{
+		{line: "promote 4", needs: slices.Concat(toConfigure, toSeeAll)},
+		{line: "demote 3 --topic orders", needs: toConfigure},
+		{line: "policy on --lease 9s", needs: slices.Concat(toConfigure, toSeeAll)},
+		{
+			line:  "policy reset --topic orders",
+			setup: func(c *incident) { c.SetDefault("observer.topic.orders.promotion", "always") },
+			needs: toConfigure,
+		},
+		{line: "protect --all --count 2 --replicas 2", needs: slices.Concat(toMove, toSeeAll)},
+		{line: "drain 4", needs: slices.Concat(toMove, toSeeAll)},
+		{line: "drain 4 --cancel", setup: func(c *incident) { c.run(exit.Done, "drain 4") }, needs: toConfigure},
+		{line: "reassign move.json", setup: writeMove, needs: toMove},
+		{line: "reassign --cancel --throttle 0", setup: leaveThrottle, needs: toMove},
+		{
+			line:  "switchover --to d,e --all",
+			setup: func(c *incident) { c.run(exit.Done, "protect --all --count 2") },
+			needs: slices.Concat(toAlter, toSeeAll),
+		},
+		{line: "failover --to d --fenced", setup: loseSite, needs: toRecover},
+		{line: "failover --elect-only --fenced", setup: loseSite, needs: toRecover},
+		{line: "salvage --replay orders", setup: (*incident).diverge, needs: kafka.OnTopics(orders, kafka.OpWrite)},
+		{line: "salvage", setup: (*incident).diverge, needs: toRecover},
+		{
+			line:  "salvage forget recovery",
+			setup: func(c *incident) { c.SetDefault("observer.note.recovery.0", "damaged") },
+			needs: toConfigure,
+		},
+		{line: "salvage delete --log-dir . --force", setup: writeSavedFile, removes: savedFile},
+		{line: "quorum recover --config controller.properties --fenced", setup: loseQuorum, removes: "metadata.log"},
+	}
+}
+
+func writeMove(c *incident) {
+	const move = `{"partitions": [{"topic": "orders", "partition": 0, "replicas": [1, 2, 3, 5]}]}`
+	require.NoError(c.t, os.WriteFile("move.json", []byte(move), 0o600))
+}
+
+func leaveThrottle(c *incident) {
+	c.SetTopicConfig("orders", kafka.ThrottledReplicas, kafka.OwnThrottleEntry(0, 4))
+	c.SetBrokerConfig(4, kafka.FollowerRateKey, kafka.OwnRate(1_000_000))
+}
+
+func writeSavedFile(c *incident) {
+	require.NoError(c.t, os.WriteFile("meta.properties", []byte("node.id=1\ncluster.id=simulated\n"), 0o600))
+	require.NoError(c.t, os.WriteFile(savedFile, segment.Encode(time.Now(), segment.Record{Value: "saved"}), 0o600))
+}
+
+func loseQuorum(c *incident) {
+	c.Kill(1, 2, 3, 4, 5)
+
+	config, log := stoppedController(c.t, "simulated")
+	require.NoError(c.t, os.Rename(config, "controller.properties"))
+	require.NoError(c.t, os.Symlink(log, "metadata.log"))
+}
+
+func TestEveryClusterCommandHasAContract(t *testing.T) {
+	lines := lo.Map(contracts(), func(k contract, _ int) string { return k.line })
+	assert.Empty(t, clusterCommandsWithout(t, append(lines, notChanging...)), "add them to contracts, or to notChanging")
+}
+
+// clusterCommandsWithout returns the cluster commands that none of the command lines runs.
+func clusterCommandsWithout(t *testing.T, lines []string) (missing []string) {
+	root := observerctl.Commands(clitest.Env(io.Discard, io.Discard))
+	covered := lo.Map(lines, func(line string, _ int) *cobra.Command {
+		cmd, _, err := root.Find(strings.Fields(line))
+		require.NoError(t, err)
+		return cmd
+	})
+
+	var visit func(cmd *cobra.Command, inClusterGroup bool)
+	visit = func(cmd *cobra.Command, inClusterGroup bool) {
+		reachesCluster := inClusterGroup || cmd.Flags().Lookup("bootstrap-server") != nil
+		if reachesCluster && !slices.Contains(covered, cmd) {
+			missing = append(missing, cmd.CommandPath())
+		}
+
+		for _, sub := range cmd.Commands() {
+			visit(sub, inClusterGroup || strings.HasSuffix(sub.GroupID, " a cluster"))
+		}
+	}
+	visit(root, false)
+	return missing
+}
+
+func TestContract(t *testing.T) {
+	for _, k := range contracts() {
+		t.Run(k.line, func(t *testing.T) {
+			t.Run("changes nothing without consent", func(t *testing.T) { k.with(t, k.checkConsent) })
+			t.Run("asks once, and logs every request", func(t *testing.T) { k.with(t, k.checkRun) })
+
+			if k.removes == "" {
+				t.Run("checks permissions first", func(t *testing.T) { k.with(t, k.checkPermissions) })
+			}
+		})
+	}
+}
+
+func TestInterruptedCommandIsFinishedByASecondRun(t *testing.T) {
+	tier.CI(t)
+	for _, k := range contracts() {
+		// Package quorum interrupts its own file operations.
+		if k.removes == "" {
+			t.Run(k.line, k.checkInterruptions)
+		}
+	}
+}
+
+func (k contract) with(t *testing.T, test func(*incident)) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		if k.setup != nil {
+			k.setup(c)
+		}
+		test(c)
+	})
+}
+
+// trial is what a run has printed and done.
+type trial struct {
+	clitest.Result
+	outcome  observerctl.Outcome
+	requests int
+	changed  bool
+	prompts  int
+}
+
+// readFunc is a standard input that acts when it is read.
+type readFunc func([]byte) (int, error)
+
+func (f readFunc) Read(p []byte) (int, error) { return f(p) }
+
+// try runs the command with -o json, and requires the exit code, the cluster's name, and no change before a prompt.
+func (k contract) try(c *incident, code int, flags, answer string) (tr trial) {
+	c.t.Helper()
+
+	var requests, changes atomic.Int32
+	c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+		requests.Add(1)
+		if fakekafka.Mutates(req) {
+			changes.Add(1)
+		}
+		return nil
+	})
+	changed := func() bool {
+		_, err := os.Stat(k.removes)
+		return changes.Load() > 0 || k.removes != "" && err != nil
+	}
+	c.answer = readFunc(func(p []byte) (int, error) {
+		tr.prompts++
+		assert.False(c.t, changed(), "a change precedes the prompt")
+		return copy(p, answer), io.EOF
+	})
+
+	tr.Result = c.expect(code, strings.Fields(k.line+" -o json "+flags), "cluster: simulated\n")
+	tr.requests = int(requests.Load())
+	tr.changed = changed()
+
+	require.NoError(c.t, json.Unmarshal([]byte(tr.Stdout), &tr.outcome), tr.Stdout)
+	require.Equal(c.t, "simulated", tr.outcome.ID)
+	require.Equal(c.t, tr.changed, tr.outcome.Confirmed)
+	require.Equal(c.t, code != exit.Done, tr.outcome.Error != nil)
+	return tr
+}
+
+func (tr trial) stepStates() []operate.StepState {
+	return lo.Uniq(lo.Map(tr.outcome.Steps, func(s operate.StepOutcome, _ int) operate.StepState { return s.State }))
+}
+
+func (k contract) checkConsent(c *incident) {
+	for _, flags := range []string{"--dry-run", "--dry-run --yes"} {
+		dry := k.try(c, exit.Done, flags, "yes\n")
+		require.False(c.t, dry.changed)
+		require.Zero(c.t, dry.prompts)
+		require.True(c.t, dry.outcome.DryRun)
+		require.Equal(c.t, []operate.StepState{operate.StepPlanned}, dry.stepStates())
+	}
+
+	for _, answer := range []string{"no\n", "\n", ""} {
+		declined := k.try(c, exit.Refused, "", answer)
+		require.False(c.t, declined.changed)
+		require.Equal(c.t, 1, declined.prompts)
+		require.Equal(c.t, errkind.Refused, declined.outcome.Error.Kind)
+	}
+
+	scripted := k.try(c, exit.Done, "--yes", "")
+	require.True(c.t, scripted.changed)
+	require.Zero(c.t, scripted.prompts)
+}
+
+func (k contract) checkRun(c *incident) {
+	run := k.try(c, exit.Done, "--log-level debug", "yes\n")
+	require.True(c.t, run.changed)
+	require.Equal(c.t, 1, run.prompts)
+	require.Equal(c.t, []operate.StepState{operate.StepDone}, run.stepStates())
+
+	require.Equal(c.t, run.requests, strings.Count(run.Stderr, " msg=request "))
+	require.GreaterOrEqual(c.t, strings.Count(run.Stderr, ` msg="step done" `), len(run.outcome.Steps))
+}
+
+func (k contract) checkPermissions(c *incident) {
+	require.NotEmpty(c.t, k.needs)
+
+	// Each permission is denied alone, and then all together.
+	for _, denied := range append(slices.Collect(slices.Chunk(k.needs, 1)), k.needs) {
+		c.Deny(lo.Map(denied, func(p kafka.Permission, _ int) fakekafka.Denial { return fakekafka.Denial(p) })...)
+
+		for _, flags := range []string{"", "--dry-run", "--yes"} {
+			refused := k.try(c, exit.Refused, flags, "yes\n")
+			require.False(c.t, refused.changed)
+			require.Zero(c.t, refused.prompts)
+			require.Subset(c.t, refused.outcome.MissingPermissions, denied)
+		}
+	}
+}
+
+// checkInterruptions stops the command at each of its requests, so that not even a rollback gets through. A second
+// run must then leave what an undisturbed run leaves.
+func (k contract) checkInterruptions(t *testing.T) {
+	var want map[string]any
+	var requests int
+	k.with(t, func(c *incident) {
+		requests = k.try(c, exit.Done, "--yes", "").requests
+		want = c.endState()
+	})
+
+	failedSteps := 0
+	for n := 1; n <= requests; n++ {
+		k.with(t, func(c *incident) {
+			interrupted := k.interrupt(c, n)
+			if slices.Contains(interrupted.stepStates(), operate.StepFailed) {
+				failedSteps++
+			}
+
+			c.run(exit.Done, k.line)
+			require.Equal(c.t, want, c.endState(), "after an interruption at request %d:\n%s", n, interrupted.Stderr)
+		})
+	}
+	require.Positive(t, failedSteps, "no interruption has hit a step")
+}
+
+func (k contract) interrupt(c *incident, request int) trial {
+	ctx, cancel := context.WithCancel(c.t.Context())
+	defer cancel()
+	c.Intercept(func(n int, _ int32, _ kmsg.Request) error {
+		if n >= request {
+			cancel()
+		}
+		return ctx.Err()
+	})
+	defer c.Intercept(nil)
+
+	tr := trial{Result: c.try(ctx, strings.Fields(k.line+" -o json")...)}
+	synctest.Wait()
+	require.NoError(c.t, json.Unmarshal([]byte(tr.Stdout), &tr.outcome), tr.Output())
+	return tr
+}
+
+// endState has everything that a command can change, except for the content of notes, which includes times.
+func (c *incident) endState() map[string]any {
+	partition := c.Partition("orders", 0)
+	state := map[string]any{
+		"settings": c.settings(),
+		"keys":     slices.Sorted(maps.Keys(c.Defaults())),
+		"topic":    c.TopicConfigs("orders"),
+		"replicas": partition.Replicas,
+		"leader":   partition.Leader,
+		"ISR":      slices.Sorted(slices.Values(partition.ISR)),
+	}
+
+	for _, broker := range partition.Replicas {
+		state[fmt.Sprint("records of broker ", broker)] = c.Records("orders", 0, broker)
+		state[fmt.Sprint("settings of broker ", broker)] = c.BrokerConfigs(broker)
+	}
+	return state
+}

@@ -1,0 +1,431 @@
+package observerctl_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/test/fakekafka"
+	"observer-patch/test/framework/segment"
+)
+
+// These are recoveries that leave the straight path. Drills have found each of them.
+
+func (c console) incidentReport() *state.Report {
+	s, err := kafka.NewClient(c.Cluster).Inspect(c.t.Context())
+	require.NoError(c.t, err)
+	report, err := state.NewReport(s)
+	require.NoError(c.t, err)
+	return report
+}
+
+func TestDetourOldSiteReturnsDamagedDuringAFailover(t *testing.T) {
+	const failover = "failover --to west --fenced"
+	for name, damage := range map[string]func(console){
+		"empty disks": func(c console) { c.ReplaceDisk(1, 2) },
+		"a lost tail": func(c console) { c.LoseTail(2, 1, 2) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			overtaken := 0
+			for n, crashed := int32(1), true; crashed; n++ {
+				withStandby(t, func(c console) {
+					c.SetDefault(kafka.SavedMaxBytesKey, "1000000")
+					complete := c.Records("orders", 0, 3)
+					c.Kill(1, 2)
+					damage(c)
+					crashed = c.crash(failover, n)
+					c.Start(1, 2)
+					require.Equal(c.t, complete, c.Records("orders", 0, 3), "killed before change %d", n)
+
+					outcome := c.advised(exit.Failed, "status")
+					if outcome.Advice[0].Steps[0].Kind != advice.StopBrokers {
+						return
+					}
+					overtaken++
+					c.runReadOnly(exit.Refused, failover)
+					c.runReadOnly(exit.Refused, "salvage")
+
+					c.follow(outcome, outcome.Advice[0].Goal)
+					c.Start(1, 2)
+					require.Equal(c.t, complete, c.Records("orders", 0, 1))
+					require.Equal(c.t, "1000000", c.Defaults()[kafka.SavedMaxBytesKey])
+				})
+			}
+			require.Positive(t, overtaken)
+		})
+	}
+}
+
+func TestDetourOldSiteIsNotStartedAfterAPartOfTheElections(t *testing.T) {
+	for _, line := range []string{"failover --to west --fenced orders", "failover --elect-only --fenced orders:0"} {
+		withStandby(t, func(c console) {
+			c.Kill(1, 2)
+			require.Equal(c.t, []advice.Step{{Kind: advice.Status}}, c.steps(c.advised(exit.Done, line), advice.Continue))
+		})
+	}
+}
+
+func TestDetourNarrowElectionLeavesAKilledOneOpen(t *testing.T) {
+	withStandby(t, func(c console) {
+		c.Kill(1, 2)
+		require.True(c.t, c.crash("failover --elect-only --fenced", 2))
+		c.run(exit.Done, "failover --elect-only --fenced orders")
+		c.requireOnlyAdvice("failover --elect-only")
+	})
+}
+
+func TestDetourStatusAfterStoppingTheEmptiedLeaders(t *testing.T) {
+	withStandby(t, func(c console) {
+		c.restartEmpty(1, 2)
+		c.Stop(1, 2)
+		c.requireOnlyAdvice("failover --elect-only --export-dir both-sides")
+	})
+}
+
+func TestDetourEmptiedLeadersHaveAnUnprotectedTopic(t *testing.T) {
+	withStandby(t, func(c console) {
+		c.CreateTopic("scratch", 1, 1, 2)
+		c.restartEmpty(1, 2)
+		c.follow(c.advised(exit.Failed, "status"), advice.KeepSoleCopies)
+	})
+}
+
+func TestDetourOneSalvageIsAdvisedAtATime(t *testing.T) {
+	withStandby(t, func(c console) {
+		s, err := kafka.NewClient(c.Cluster).Inspect(c.t.Context())
+		require.NoError(c.t, err)
+
+		open := state.Outstanding{Groups: true, Exports: []state.Export{{Host: "one"}, {Host: "another"}}}
+		require.Len(c.t, open.Steps(s), 1)
+	})
+}
+
+func TestDetourSecondFailoverTopicByTopicIsOneIncident(t *testing.T) {
+	withStandby(t, func(c console) {
+		c.failOverWithLoss()
+		c.Start(1, 2)
+		c.Kill(3, 4)
+		c.run(exit.Done, "failover --to east --fenced orders")
+		c.run(exit.Done, "failover --to east --fenced")
+		require.Equal(c.t, 2, c.incidentReport().Incident)
+
+		c.Start(3, 4)
+		c.Kill(1, 2)
+		c.run(exit.Done, "failover --to west --fenced payments")
+		require.Equal(c.t, 3, c.incidentReport().Incident)
+	})
+}
+
+func TestDetourElectionBringsCountedRecordsBack(t *testing.T) {
+	withStandby(t, func(c console) {
+		c.failOverWithLoss()
+		c.Start(1)
+		c.run(exit.Done, "salvage")
+		require.EqualValues(c.t, 3, c.incidentReport().Loss.Records)
+
+		c.Kill(1, 3, 4)
+		c.Start(2)
+		c.run(exit.Done, "failover --to east --fenced")
+		for _, row := range c.incidentReport().Topics {
+			require.Zero(c.t, row.Loss.Records)
+		}
+	})
+}
+
+func TestDetourGapDoesNotHideRecordsThatAFailoverBringsBack(t *testing.T) {
+	withStandby(t, func(c console) {
+		c.SetDefault("observer.topic.orders.offset.gap", "100000")
+		want := recovery.Resumption{PartitionID: kafka.PartitionID{Topic: "orders"}, ResumeFrom: c.LogEnd("orders", 0, 3)}
+		c.failOverWithLoss()
+		c.Start(1, 2)
+		c.Kill(3, 4)
+		require.Contains(c.t, c.advised(exit.Done, "failover --to east --fenced").GapOutcome.Reusing, want)
+		require.Equal(c.t, kafka.Known(want.ResumeFrom), c.incidentReport().Topics[0].Partitions[0].ResumeFrom)
+	})
+}
+
+func TestDetourGapGoesBeyondThatOfAnEmptiedLeader(t *testing.T) {
+	withIncident(t, fakekafka.Spec{Release: "4.1", ELR: true}, 1, oneObserver, func(c *incident) {
+		c.SetDefault("observer.topic.orders.offset.gap", "100000")
+		c.restartEmpty(1, 2, 3)
+		c.write(20)
+		used := c.LogEnd("orders", 0, 1)
+		require.Greater(c.t, used, int64(100_000))
+
+		c.follow(c.advised(exit.Failed, "status"), advice.KeepSoleCopies)
+		require.Greater(c.t, c.LogEnd("orders", 0, 1), used)
+	})
+}
+
+func TestDetourAdviceToEmptyObserversSaysSo(t *testing.T) {
+	withStandby(t, func(c console) {
+		c.restartEmpty(1, 2)
+		steps := c.steps(c.advised(exit.Done, "salvage --empty-observers --dry-run"), advice.RecoverAtNewOffsets)
+		require.Equal(c.t, advice.EmptiesObservers, steps[0].Forecast.Effect)
+
+		steps = c.steps(c.advised(exit.Done, "salvage --empty-observers orders"), advice.Continue)
+		require.Equal(c.t, []advice.Step{{Kind: advice.Status}}, steps, "a plain salvage would refuse the other topics")
+	})
+}
+
+func TestDetourGapDoesNotProtectAGroupWithoutCommits(t *testing.T) {
+	withIncident(t, fakekafka.Spec{Release: "4.1", ELR: true}, 1, oneObserver, func(c *incident) {
+		c.SetDefault("observer.topic.orders.offset.gap", "100000")
+		c.CreateTopic(fakekafka.OffsetsTopic, 1, oneObserver...)
+		require.NoError(c.t, c.CommitOffset("billing", "orders", 0, 5, -1))
+		c.restartEmpty(1, 2, 3)
+		c.write(2)
+		require.NoError(c.t, c.CommitOffset("billing", "orders", 0, 100_002, -1))
+
+		c.run(exit.Done, "salvage --empty-observers")
+		require.Zero(c.t, c.CommittedOffset("billing", "orders", 0))
+	})
+}
+
+// beginTransaction leaves a transaction open on orders.
+func (c console) beginTransaction(value string) *fakekafka.Producer {
+	c.CreateTopic(fakekafka.TransactionsTopic, 1, 1, 2, 3, 4)
+	producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "payer", Timeout: time.Hour})
+	require.NoError(c.t, producer.Send("orders", 0, segment.Record{Value: value}))
+	return producer
+}
+
+func TestDetourElectionEndsATransactionUnderABound(t *testing.T) {
+	withStandby(t, func(c console) {
+		c.SetDefault("observer.racks", "")
+		c.SetDefault("observer.broker.ids", "3,4")
+		c.SetDefault("observer.max.lag.ms", "5000")
+		before := c.settings()
+		c.beginTransaction("open")
+		c.Kill(1, 2)
+
+		c.run(exit.Done, "failover --elect-only --fenced")
+		require.Equal(c.t, before, c.settings())
+	})
+}
+
+func TestDetourExportHasTheBeginningThatALeaderHasAborted(t *testing.T) {
+	withStandby(t, func(c console) {
+		producer := c.beginTransaction("committed")
+		marker := c.LogEnd("orders", 0, 1)
+		require.NoError(c.t, producer.Commit())
+		c.Kill(1, 2)
+		c.Truncate("orders", 0, 1, marker)
+		c.Truncate("orders", 0, 2, marker)
+		c.Start(1, 2)
+		require.NoError(c.t, producer.Send("orders", 0, segment.Record{Value: "aborted"}))
+		require.NoError(c.t, producer.Abort())
+
+		c.run(exit.Done, "salvage --keep orders --export-dir kept")
+		require.EqualValues(c.t, 1, c.incidentReport().Loss.Records)
+		require.DirExists(c.t, "kept/in-doubt")
+	})
+}
+
+func TestDetourEarlierIncidentDoesNotCommitAnOpenTransaction(t *testing.T) {
+	withStandby(t, func(c console) {
+		producer := c.beginTransaction("first")
+		require.NoError(c.t, producer.Commit())
+		c.failOverWithLoss()
+		c.Start(1, 2)
+		c.run(exit.Done, "salvage --keep *")
+
+		require.NoError(c.t, producer.Send("orders", 0, segment.Record{Value: "second"}))
+		require.NoError(c.t, producer.Commit())
+		time.Sleep(time.Minute) // on the fake clock
+		c.Pause(1, 2)
+		require.NoError(c.t, producer.Send("orders", 0, segment.Record{Value: "never committed"}))
+		c.Kill(3, 4)
+		c.Resume(1, 2)
+
+		c.run(exit.Done, "failover --to east --fenced")
+		c.Start(3, 4)
+		c.run(exit.Done, "salvage")
+		require.Zero(c.t, c.incidentReport().Loss.Records)
+	})
+}
+
+func TestDetourNoFailbackToASiteThatIsTooSmall(t *testing.T) {
+	t.Chdir(t.TempDir())
+	withConsole(t, "east east west", func(c console) {
+		c.SetDefault("observer.racks", "west")
+		c.CreateTopic("orders", 1, 1, 2, 3)
+		c.Kill(1, 2)
+		c.run(exit.Done, "failover --to west --fenced")
+		c.Start(1, 2)
+		c.Kill(3)
+		c.run(exit.Done, "failover --to east --fenced")
+		c.Start(3)
+
+		for _, step := range c.steps(c.advised(exit.Done, "salvage"), advice.Continue) {
+			require.NotEqual(c.t, advice.Switchover, step.Kind)
+		}
+	})
+}
+
+func TestDetourRefilledDiskIsNoEvidence(t *testing.T) {
+	withStandby(t, func(c console) {
+		c.Pause(3, 4)
+		c.Write("orders", 3)
+		c.Kill(1, 2)
+		c.Resume(3, 4)
+		c.run(exit.Done, "failover --to west --fenced orders")
+		c.ReplaceDisk(1, 2)
+		c.Start(1, 2)
+		require.NotEmpty(c.t, c.Write("payments", 1))
+		c.follow(c.advised(exit.Failed, "status"), advice.KeepSoleCopies)
+
+		row := c.incidentReport().Topics[0]
+		require.Equal(c.t, "orders", row.Topic)
+		require.Equal(c.t, state.Unknown, row.Loss.Certainty)
+	})
+}
+
+func TestDetourStalledSoleCopyIsRestarted(t *testing.T) {
+	withIncident(t, fakekafka.Spec{Controllers: []int32{1, 2, 3}}, 1, oneObserver, func(c *incident) {
+		c.Pause(4)
+		c.restartEmpty(1, 2, 3)
+		c.run(exit.Failed, "salvage --empty-observers")
+		c.follow(c.advised(exit.Failed, "status"), advice.Repair)
+		c.run(exit.Done, "salvage --empty-observers")
+	})
+}
+
+// killBeforeElections leaves a failover with its roles changed, and no leader elected.
+func (c console) killBeforeElections(line string) {
+	require.True(c.t, c.crash(line, 3))
+	require.Equal(c.t, "0", c.Defaults()[kafka.SavedMaxBytesKey])
+	require.EqualValues(c.t, kafka.None, c.Partition("payments", 0).Leader)
+}
+
+func TestDetourOtherCommandsKeepTheLogsOfAKilledFailover(t *testing.T) {
+	for line, code := range map[string]int{
+		"failover --to west --fenced orders":    exit.Done,
+		"failover --elect-only --fenced orders": exit.Done,
+		"salvage --write-off":                   exit.Refused,
+	} {
+		t.Run(line, func(t *testing.T) {
+			withStandby(t, func(c console) {
+				complete := c.Records("payments", 0, 3)
+				c.Kill(1, 2)
+				c.killBeforeElections("failover --to west --fenced")
+				c.run(code, line)
+				c.ReplaceDisk(1, 2)
+				c.Start(1, 2)
+				require.Equal(c.t, complete, c.Records("payments", 0, 3))
+
+				c.follow(c.advised(exit.Failed, "status"), advice.Repair)
+				c.Start(1, 2)
+				require.Equal(c.t, complete, c.Records("payments", 0, 1))
+				require.NotContains(c.t, c.Defaults(), kafka.SavedMaxBytesKey)
+			})
+		})
+	}
+}
+
+func TestDetourIntactSiteIsNotStoppedForAnEarlierLoss(t *testing.T) {
+	withStandby(t, func(c console) {
+		c.failOverWithLoss()
+		require.Len(c.t, c.Write("orders", 50), 50)
+		c.Kill(3, 4)
+		c.Start(1, 2)
+		c.killBeforeElections("failover --to east --fenced")
+		c.Start(3, 4)
+		c.requireOnlyAdvice("failover --to east")
+
+		complete := c.Records("orders", 0, 3)
+		c.Mount(1, c.t.TempDir())
+		c.run(exit.Done, "failover --to east")
+		c.follow(c.advised(exit.Failed, "status"), advice.Repair)
+		require.Equal(c.t, complete, c.Records("orders", 0, 1))
+		c.run(exit.Done, "salvage --replay *")
+		require.Len(c.t, c.Records("orders", 0, 1), len(complete)+3)
+		c.run(exit.Done, "status")
+	})
+}
+
+func TestDetourReadersResumeWhereTheElectedObserverHadDiverged(t *testing.T) {
+	const elect = "failover --elect-only --fenced"
+	withStandby(t, func(c console) {
+		c.restartEmpty(1, 2)
+		c.Write("orders", 2)
+		c.Stop(1, 2)
+		assert.NotContains(c.t, c.run(exit.Done, elect+" --dry-run"), "start them instead")
+
+		fromStart := recovery.Resumption{PartitionID: kafka.PartitionID{Topic: "orders"}, ResumeFrom: 0}
+		assert.Contains(c.t, c.advised(exit.Done, elect).GapOutcome.Reusing, fromStart)
+		assert.Equal(c.t, kafka.Known[int64](0), c.incidentReport().Topics[0].Partitions[0].ResumeFrom)
+	})
+}
+
+func TestDetourUnknownLossFollowsADecidedOne(t *testing.T) {
+	withStandby(t, func(c console) {
+		c.failOverWithLoss()
+		c.Start(1, 2)
+		c.run(exit.Done, "salvage --replay *")
+
+		c.Kill(3, 4)
+		c.run(exit.Done, "failover --to east --fenced")
+		c.ReplaceDisk(3, 4)
+		c.Start(3, 4)
+		assert.NotContains(c.t, c.run(exit.Done, "salvage"), "Keep the export")
+		assert.Contains(c.t, c.run(exit.Done, "salvage report"), "If records were lost")
+
+		c.run(exit.Done, "salvage --keep *")
+		assert.Equal(c.t, state.Accepted, c.incidentReport().Topics[0].Decision)
+	})
+}
+
+func TestDetourGapGoesBeyondOneThatTheLiveReplicasHaveLost(t *testing.T) {
+	withIncident(t, fakekafka.Spec{Release: "4.1", ELR: true}, 1, oneObserver, func(c *incident) {
+		c.SetDefault("observer.topic.orders.offset.gap", "100000")
+		gapStart := c.LogEnd("orders", 0, 1) - 2
+		c.Kill(1, 2, 3)
+		c.LoseTail(2, 1, 2, 3)
+		c.Start(1, 2, 3)
+		c.write(20)
+		used := c.LogEnd("orders", 0, 1)
+		require.Greater(c.t, used, int64(100_000))
+
+		c.Kill(1, 2, 3)
+		c.Truncate("orders", 0, 1, gapStart+1) // only the first marker is left
+		c.Start(1)
+		c.run(exit.Done, "failover --elect-only --fenced")
+		require.EqualValues(c.t, 1, c.Partition("orders", 0).Leader)
+		require.Greater(c.t, c.LogEnd("orders", 0, 1), used)
+	})
+}
+
+func TestDetourNoDecisionIsAdvisedWhileWritesFail(t *testing.T) {
+	t.Chdir(t.TempDir())
+	withTwoRacks(t, func(c console) {
+		c.Kill(1, 2)
+		c.Truncate("orders", 0, 1, 8)
+		c.Truncate("orders", 0, 2, 8)
+		c.Start(1, 2)
+		c.Stop(1)
+		require.Equal(c.t, []advice.Step{{Kind: advice.Status}}, c.steps(c.advised(exit.Done, "salvage"), advice.Continue))
+	})
+}
+
+func TestDetourGroupGoesBackToWhereTheWinnerHadDiverged(t *testing.T) {
+	withStandby(t, func(c console) {
+		c.Kill(1, 2)
+		c.Truncate("orders", 0, 1, 8)
+		c.Truncate("orders", 0, 2, 8)
+		c.Start(1, 2)
+		c.Write("orders", 2)
+		require.NoError(c.t, c.CommitOffset("billing", "orders", 0, 10, -1))
+
+		c.Kill(1, 2)
+		c.run(exit.Done, "failover --to west --fenced")
+		require.EqualValues(c.t, 8, c.CommittedOffset("billing", "orders", 0))
+	})
+}

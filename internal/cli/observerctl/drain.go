@@ -1,0 +1,156 @@
+package observerctl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/samber/lo"
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/textutil"
+)
+
+type drainOptions struct {
+	moveOptions
+	request operate.DrainRequest
+	cancel  bool
+}
+
+// NewDrain returns the drain command.
+func NewDrain(env *Env) *cobra.Command {
+	var o drainOptions
+	cmd := &cobra.Command{
+		Use:   "drain BROKER... [--to BROKER]...",
+		Short: "Move all replicas off brokers, to remove or replace them",
+		Long: `Move all replicas off the brokers, whether they are running or lost. Every partition keeps its number of
+full replicas and of observers, and its spread over racks. An old replica is removed once its replacement has
+caught up. If a partition would end up in fewer racks, or a broker lacks the disk space, nothing is moved.
+
+With --to, only the named brokers receive replicas, and a broker that replaces an observer becomes an observer. To
+replace several brokers at once, name one replacement for each, in the same order.
+
+Replication is throttled during the move. If the command is interrupted, run it again, on any machine. Afterwards,
+this tool places no replicas on the drained brokers until you run drain with --cancel, or name them in --to.
+
+Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, and the ACLs of
+'observerctl status'.`,
+		Example: `  observerctl drain 4 --to 14 --dry-run
+  observerctl drain 1 2 3 4 --to 11,12,13,14 --throttle 200
+  observerctl drain 5`,
+		Args: func(_ *cobra.Command, args []string) error { return o.parse(args) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return o.report(env, func(env *Env) error { return runDrain(cmd.Context(), env, &o) })
+		},
+	}
+
+	o.addFlags(cmd)
+	f := cmd.Flags()
+	f.Int32SliceVar(&o.request.To, "to", nil, "move the replicas only to this broker; repeatable")
+	f.BoolVar(&o.cancel, "cancel", false, "let the brokers have replicas again; nothing moves back")
+	return cmd
+}
+
+func (o *drainOptions) parse(args []string) (err error) {
+	o.request.Brokers, err = parseBrokerIDs(args)
+	if err != nil {
+		return err
+	}
+
+	o.request.Unthrottled = o.throttle == 0
+	for _, ids := range [][]int32{o.request.Brokers, o.request.To} {
+		for i, id := range ids {
+			if slices.Contains(ids[:i], id) {
+				return fmt.Errorf("broker %d is named twice; leave one out", id)
+			}
+		}
+	}
+
+	switch {
+	case len(args) == 0:
+		return errors.New("which brokers? Name their ids")
+	case o.cancel && len(o.request.To) > 0:
+		return errors.New("--cancel moves nothing; leave --to out")
+	}
+	return nil
+}
+
+func runDrain(ctx context.Context, env *Env, o *drainOptions) error {
+	if err := checkThrottle(o.throttle); err != nil {
+		return err
+	}
+
+	client, s, err := o.connectToChange(ctx, env)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+
+	if o.cancel {
+		return undrain(ctx, env, o, client, s)
+	}
+
+	// The confirmation covers the later rounds, but only --yes covers their risks.
+	later := operate.Runner{Out: env.Out, Confirm: operate.DeclineRisks, Log: env.Log}
+	if o.yes {
+		later.Confirm = o.runner.Confirm
+	}
+
+	planner := o.newPlanner(env, client, func(r operate.Reassignment) { printLines(env, r.Notes) })
+	drained := func(s *kafka.Snapshot) { printDrained(env, s, o.request.Brokers) }
+	plan, err := planner.Drain(ctx, s, o.request, later, drained)
+	if err != nil {
+		return err
+	}
+
+	plan.Question = fmt.Sprintf("Drain %s?", textutil.Brokers(o.request.Brokers))
+
+	_, err = o.runner.Run(ctx, client, s, plan)
+	return err
+}
+
+func undrain(ctx context.Context, env *Env, o *drainOptions, client *kafka.Client, s *kafka.Snapshot) error {
+	r, err := operate.PlanUndrain(s, o.request.Brokers)
+	if err != nil {
+		return err
+	}
+
+	planner := o.newPlanner(env, client, func(operate.Reassignment) {
+		fmt.Fprintln(env.Out, "The drain is canceled in the stored layout. No replica moves.")
+	})
+	plan, err := planner.Plan(ctx, s, r, nil)
+	if err != nil {
+		return err
+	}
+
+	plan.Question = fmt.Sprintf("Let %s have replicas again?", textutil.Brokers(o.request.Brokers))
+	if done, err := o.runner.Run(ctx, client, s, plan); !done {
+		return err
+	}
+	fmt.Fprintf(env.Out, "%s may have replicas again. Moves that are under way continue; %s tidies up after them.\n",
+		textutil.Brokers(o.request.Brokers), advice.Step{Kind: advice.Protect})
+	return nil
+}
+
+func printDrained(env *Env, s *kafka.Snapshot, brokers []int32) {
+	fmt.Fprintf(env.Out, "drained: no replica is left on %s\n", textutil.Brokers(brokers))
+	retire := "stop it and run 'kafka-cluster.sh unregister'"
+	if s.Observers.ZooKeeper {
+		retire = "stop it"
+	}
+	fmt.Fprintf(env.Out, "Kafka places new partitions on a broker until you %s.\n", retire)
+	if listed := lo.Intersect(brokers, s.Observers.Union().IDs); len(listed) > 0 {
+		fmt.Fprintf(env.Out, "After that, %s takes it off the observer lists.\n",
+			operate.Request{Brokers: listed}.Step(advice.Promote))
+	}
+
+	for _, voter := range lo.FromPtr(s.Quorum).Voters {
+		if slices.Contains(brokers, voter.ID) {
+			fmt.Fprintf(env.Out, "Node %d is also a controller: replace it in the quorum before you stop it.\n", voter.ID)
+		}
+	}
+}

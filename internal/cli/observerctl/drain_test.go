@@ -1,0 +1,247 @@
+package observerctl_test
+
+import (
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+
+	"github.com/samber/lo"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/test/fakekafka"
+)
+
+// withSuccessors has brokers 1 to 3 and observer 4, and in the same racks the empty brokers 5 to 8.
+func withSuccessors(t *testing.T, test func(c console)) {
+	withConsole(t, "a b c d a b c d", func(c console) {
+		c.SetDefault("observer.broker.ids", "4")
+		c.CreateAssigned("orders", []int32{1, 2, 3, 4}, []int32{2, 3, 4})
+		c.CreateTopic("scratch", 1, 3, 1)
+		c.Write("orders", 5)
+		test(c)
+	})
+}
+
+func (c console) requireAssignments(topic string, want ...[]int32) {
+	c.t.Helper()
+	for p, replicas := range want {
+		require.ElementsMatch(c.t, replicas, c.Partition(topic, int32(p)).Replicas, "%s-%d", topic, p)
+	}
+}
+
+func TestDrainKeepsEachShape(t *testing.T) {
+	tests := []struct {
+		name            string
+		line            string
+		orders, scratch [][]int32
+	}{
+		{
+			name:    "a full broker, to its rack",
+			line:    "drain 3",
+			orders:  [][]int32{{1, 2, 7, 4}, {2, 7, 4}},
+			scratch: [][]int32{{7, 1}},
+		},
+		{
+			name:    "the observer",
+			line:    "drain 4 --to 8",
+			orders:  [][]int32{{1, 2, 3, 8}, {2, 3, 8}},
+			scratch: [][]int32{{3, 1}},
+		},
+		{
+			name:    "all at once",
+			line:    "drain 1 2 3 4 --to 5,6,7,8",
+			orders:  [][]int32{{5, 6, 7, 8}, {6, 7, 8}},
+			scratch: [][]int32{{7, 5}},
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			for n, crashed := int32(1), true; crashed; n++ {
+				withSuccessors(t, func(c console) {
+					c.runReadOnly(exit.Done, test.line+" --dry-run")
+					c.AfterChange(func() {
+						for p := range int32(2) {
+							hasAll := func(b int32) bool { return (b == 4 || b == 8) && len(c.Records("orders", p, b)) == 5 }
+							assert.True(t, slices.ContainsFunc(c.Partition("orders", p).Replicas, hasAll), "an observer has all records")
+						}
+					})
+					crashed = c.crash(test.line, n)
+					c.run(exit.Done, test.line, "no replica is left")
+					c.requireAssignments("orders", test.orders...)
+					c.requireAssignments("scratch", test.scratch...)
+					assert.Empty(t, c.TopicConfigs("orders"))
+					c.runReadOnly(exit.Done, test.line)
+				})
+			}
+		})
+	}
+}
+
+func TestDrainResumesWhileTheSuccessorCatchesUp(t *testing.T) {
+	withSuccessors(t, func(c console) {
+		c.Pause(8)
+		c.run(exit.Failed, "drain 4 --to 8")
+		c.requireAssignments("orders", []int32{1, 2, 3, 4, 8})
+		c.Resume(8)
+		c.follow(c.advised(exit.Failed, "status"), advice.Repair)
+		c.requireAssignments("orders", []int32{1, 2, 3, 8}, []int32{2, 3, 8})
+	})
+}
+
+func TestDrainRefuses(t *testing.T) {
+	tests := []struct {
+		name    string
+		prepare func(c console)
+		line    string
+		want    string
+	}{
+		{name: "no other observer", line: "drain 4", want: "needs 1 more online observer"},
+		{name: "too few racks", line: "drain 3 --to 5", want: "too few racks"},
+		{name: "an observer in the rack of a full replica", line: "drain 4 --to 5", want: "too few racks"},
+		{name: "a successor that has the partition", line: "drain 3 --to 2", want: "needs 1 more online broker"},
+		{name: "a successor of an observer with full replicas", line: "drain 4 --to 1", want: "it has full replicas"},
+		{name: "an observer for a full broker", line: "drain 3 --to 4", want: "--to names only observers"},
+		{name: "an unknown broker", line: "drain 9", want: "there is no broker 9"},
+		{name: "an offline successor", prepare: func(c console) { c.Stop(7) }, line: "drain 3 --to 7", want: "not running"},
+		{
+			name:    "too little disk",
+			prepare: func(c console) { c.SetFreeSpace(8, 500) },
+			line:    "drain 4 --to 8",
+			want:    "too little disk: broker 8",
+		},
+		{
+			name:    "a cordoned successor",
+			prepare: func(c console) { c.SetBrokerConfig(7, "cordoned.log.dirs", "*") },
+			line:    "drain 3 --to 7",
+			want:    "cordoned broker 7",
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			withSuccessors(t, func(c console) {
+				if test.prepare != nil {
+					test.prepare(c)
+				}
+				c.runReadOnly(exit.Refused, test.line+" --yes", test.want)
+			})
+		})
+	}
+}
+
+func TestDrainDoesNotCountOnSeparateDisks(t *testing.T) {
+	const question = "only if the log directories are on separate disks"
+	tests := []struct {
+		name string
+		// free is what each of two directories reports, in percent of the two logs that the broker receives.
+		free   int64
+		answer string
+		code   int
+		want   string
+	}{
+		{name: "room on a shared disk", answer: "yes\n", free: 120, code: exit.Done, want: "no replica is left"},
+		{name: "room only on separate disks", free: 75, code: exit.Refused, want: question},
+		{name: "the operator knows them to be separate", free: 75, answer: "yes\n", code: exit.Done, want: question},
+		{name: "no room either way", free: 52, answer: "yes\n", code: exit.Refused, want: "too little disk"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				spec := fakekafka.Spec{Racks: strings.Fields("a b c d d"), LogDirs: 2}
+				c := console{Cluster: fakekafka.New(spec), t: t, input: test.answer}
+				c.SetDefault("observer.broker.ids", "4,5")
+				c.CreateTopic("orders", 2, oneObserver...)
+				c.Write("orders", 20)
+				client := kafka.NewClient(c.Cluster)
+				s, err := client.Snapshot(t.Context())
+				require.NoError(t, err)
+				size := lo.Sum(lo.Values(client.Disks(t.Context(), s)[4].Logs))
+				c.SetFreeSpace(5, size*test.free/100)
+				c.run(test.code, "drain 4", test.want)
+				assert.Equal(t, test.code == exit.Done, slices.Contains(c.Partition("orders", 0).Replicas, 5))
+			})
+		})
+	}
+}
+
+// watch --protect checks the layout before each change, but its request can still arrive after the drain has begun.
+func TestDrainCorrectsAClientThatMissedItsMark(t *testing.T) {
+	const layoutKey = kafka.NotePrefix + "layout.0"
+	tests := []struct {
+		name    string
+		late    func(c console)
+		scratch []int32
+	}{
+		{
+			name:    "it adds a replica",
+			late:    func(c console) { assert.NoError(c.t, c.Reassign("scratch", 0, 3, 1, 8)) },
+			scratch: []int32{3, 1, 4},
+		},
+		{
+			name:    "it stores a layout without the mark",
+			late:    func(c console) { c.SetDefault(layoutKey, `{"default":"3+1"}`) },
+			scratch: []int32{3, 1},
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			withSuccessors(t, func(c console) {
+				c.SetDefault("observer.broker.ids", "4,8")
+				var once sync.Once
+				c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+					// A drain that moves nothing reads the rates only once all brokers have its mark.
+					r, ok := req.(*kmsg.DescribeConfigsRequest)
+					if ok && len(r.Resources) > 0 && slices.Contains(r.Resources[0].ConfigNames, kafka.FollowerRateKey) {
+						once.Do(func() { test.late(c) })
+					}
+					return nil
+				})
+				c.run(exit.Done, "drain 8", "no replica is left")
+				c.requireAssignments("scratch", test.scratch)
+				assert.Contains(t, c.Defaults()[layoutKey], `"drained":[8]`)
+			})
+		})
+	}
+}
+
+func TestDrainALostBroker(t *testing.T) {
+	onEachCluster(t, oneObserver, func(c *incident) {
+		c.Kill(4)
+		c.run(exit.Done, "drain 4", "gives up any records that only offline replicas have")
+		c.requireAssignments("orders", []int32{1, 2, 3, 5}, []int32{1, 2, 3, 5})
+		assert.Len(t, c.Records("orders", 0, 5), 5)
+	})
+}
+
+func TestDrainDoesNotGuessRoles(t *testing.T) {
+	withIncident(t, fakekafka.Spec{Release: "3.9"}, 1, oneObserver, func(c *incident) {
+		c.SetDefault("observer.broker.ids", "")
+		c.SetDefault("observer.racks", "d")
+		c.Kill(4)
+		c.runReadOnly(exit.Refused, "drain 4 --to 5", "the role of offline broker 4 is unknown")
+	})
+}
+
+func TestADrainedBrokerStaysEmpty(t *testing.T) {
+	withSuccessors(t, func(c console) {
+		c.run(exit.Done, "drain 3 --to 7")
+		c.run(exit.Done, "protect --all")
+		c.CreateTopic("later", 1, 1, 2, 3, 4)
+		assert.Equal(t, []int32{3}, c.drift(exit.Done).Undrained)
+		c.follow(c.advised(exit.Done, "status"), advice.Repair)
+		c.requireReplicas("later", 1, 2, 7, 4)
+
+		c.Stop(3)
+		assert.Equal(t, advice.Unregister, c.steps(c.advised(exit.Failed, "status"), advice.Repair)[0].Kind)
+		c.Start(3)
+		c.run(exit.Done, "drain 3 --cancel")
+		c.run(exit.Done, "drain 7")
+		c.requireReplicas("later", 1, 2, 3, 4)
+	})
+}

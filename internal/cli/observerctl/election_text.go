@@ -1,0 +1,117 @@
+package observerctl
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cli"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery/export"
+	"observer-patch/internal/textutil"
+)
+
+// electionGroup is one row of the summary: a topic, all further topics, or Kafka's internal topics.
+type electionGroup struct {
+	name      string
+	elections []operate.Election
+}
+
+// printElections prints a summary that leaves room for the question on one screen or, with -v, each partition.
+func (s *recoveryScreen) printElections(elections []operate.Election) {
+	var applications, internal, impossible []operate.Election
+	for _, e := range elections {
+		switch {
+		case e.Leader == kafka.None:
+			impossible = append(impossible, e)
+		case export.IsInternal(e.Topic):
+			internal = append(internal, e)
+		default:
+			applications = append(applications, e)
+		}
+	}
+
+	slices.SortStableFunc(applications, func(a, b operate.Election) int {
+		return textutil.ApplicationsFirst(a.Topic, b.Topic)
+	})
+
+	switch {
+	case len(impossible) == len(elections):
+	case s.verbose:
+		header := table.Row{"partition", "leader", "log end", "last record (UTC)", "other live logs", "offline"}
+		printTable(s, slices.Concat(applications, internal), header, electionRow)
+	default:
+		header := table.Row{"topic", "partitions", "new leaders", "last record (UTC)"}
+		printTable(s, groupElections(applications, internal), header, electionGroup.row)
+	}
+
+	if safe := lo.CountBy(elections, func(e operate.Election) bool { return e.Safe }); safe > 0 {
+		s.printf("No loss with acks=all on %s, unless a live replica lost its tail.", textutil.Count(safe, "partition"))
+	}
+	for _, alike := range lo.PartitionBy(impossible, func(e operate.Election) string { return e.Problem }) {
+		names := lo.Map(alike, func(e operate.Election, _ int) string { return e.String() })
+		s.printf("No leader for %s: %s", s.join(names), alike[0].Problem)
+	}
+}
+
+func groupElections(applications, internal []operate.Election) []electionGroup {
+	const mostRows = 4
+
+	var groups []electionGroup
+	topics := lo.PartitionBy(applications, func(e operate.Election) string { return e.Topic })
+	for i, ofTopic := range topics {
+		if rest := topics[i:]; i == mostRows-1 && len(rest) > 1 {
+			name := textutil.Count(len(rest), "more topic") + " (see -v)"
+			groups = append(groups, electionGroup{name: name, elections: slices.Concat(rest...)})
+			break
+		}
+		groups = append(groups, electionGroup{name: ofTopic[0].Topic, elections: ofTopic})
+	}
+
+	if len(internal) > 0 {
+		groups = append(groups, electionGroup{name: internalTopics, elections: internal})
+	}
+	return groups
+}
+
+func (g electionGroup) row() table.Row {
+	const mostLeaders = 3
+
+	var leaders []int32
+	var times []time.Time
+	for _, e := range g.elections {
+		leaders = append(leaders, e.Leader)
+		times = append(times, e.Logs[0].LastTime)
+	}
+
+	slices.Sort(leaders)
+	leaders = slices.Compact(leaders)
+	names := cli.Join(leaders)
+	if len(leaders) > mostLeaders {
+		names = textutil.Count(len(leaders), "broker")
+	}
+	return table.Row{g.name, len(g.elections), names, formatLastRecord(slices.MaxFunc(times, time.Time.Compare))}
+}
+
+func electionRow(e operate.Election) table.Row {
+	var others []string
+	for _, l := range e.Logs[1:] {
+		others = append(others, fmt.Sprintf("%d: %d", l.Broker, l.End.Value))
+	}
+
+	best := e.Logs[0]
+	last := formatLastRecord(best.LastTime)
+	return table.Row{e, e.Leader, best.End.Value, last, strings.Join(others, ", "), cli.Join(e.Offline)}
+}
+
+func formatLastRecord(written time.Time) string {
+	if written.IsZero() {
+		return ""
+	}
+	return written.UTC().Format(time.DateTime)
+}

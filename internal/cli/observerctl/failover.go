@@ -1,0 +1,153 @@
+package observerctl
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
+)
+
+// recoveryOptions holds the flags that failover and salvage share.
+type recoveryOptions struct {
+	changer
+	request recovery.Options
+	verbose bool
+}
+
+// recoveryCommand is one of the runs of package recovery.
+type recoveryCommand func(*kafka.Client, *kafka.Snapshot, recovery.Operator) (recovery.Result, error)
+
+func (o *recoveryOptions) addFlags(cmd *cobra.Command) {
+	f := cmd.Flags()
+	o.changer.addFlags(cmd)
+	f.StringVar(&o.request.ExportDir, "export-dir", "", exportDirUsage)
+	f.BoolVar(&o.request.SkipExport, "skip-export", false,
+		"do not export the records that replicas lose (risks data loss)")
+	f.StringArrayVar(&o.request.SkipGroups, "skip-group", nil,
+		"leave this consumer `GROUP` alone, although it may skip records; repeatable")
+	f.BoolVarP(&o.verbose, "verbose", "v", false, "list every partition and group")
+}
+
+func addFencedFlag(cmd *cobra.Command, request *recovery.ElectionOptions) {
+	cmd.Flags().BoolVar(&request.Fenced, "fenced", false,
+		"confirm that the offline brokers are stopped, or cut off from all clients; --yes does not imply it")
+}
+
+func (o *recoveryOptions) run(
+	ctx context.Context, env *Env, selection []string, command recoveryCommand,
+) error {
+	o.request.Selection = selection
+	o.request.DryRun = o.dryRun
+	return o.report(env, func(env *Env) error {
+		client, s, err := o.connectToChange(ctx, env)
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+
+		screen := &recoveryScreen{recoveryOptions: o, env: env, progress: textutil.Progress{Out: env.Err}}
+		defer screen.progress.Clear()
+		o.outcome.Result, err = command(client, s, screen)
+
+		// Kafka hides the topics that the principal may not describe. Before reporting that there is nothing to do,
+		// check that all topics are visible.
+		if err == nil && len(o.runner.Steps) == 0 && len(selection) == 0 {
+			err = o.runner.CheckPermissions(ctx, client, kafka.ToSeeAllTopics())
+		}
+		return cmp.Or(err, screen.err)
+	})
+}
+
+// NewFailover returns the failover command.
+func NewFailover(env *Env) *cobra.Command {
+	var o recoveryOptions
+	var request recovery.ElectionOptions
+	var racks []string
+	var rehearsal rehearsalFlags
+	var electOnly bool
+	cmd := &cobra.Command{
+		Use:   "failover (--to RACK | --elect-only) [TOPIC]...",
+		Short: "Restore writes in other racks after the loss of a site",
+		Long: `Restore writes after the loss of a site, by electing leaders in the racks that you name with --to. This
+applies to all affected topics, or only to the topics that you name. The command shows its plan, and waits for the old
+leaders' leases to expire, unless you add --fenced. It asks once, and then:
+
+  1. makes all other brokers observers, until you switch back;
+  2. relaxes min.insync.replicas and observer.max.lag.ms where necessary;
+  3. elects the most up-to-date replicas, and ends hanging transactions;
+  4. rewinds the consumer groups of the topics that get no offset gap.
+
+New records reuse the offsets of lost ones, so a reader that stores its own offsets may skip records. A topic's owner
+can prevent that with an offset gap: beforehand with 'observerctl policy', or now with --offset-gap. A gap stops some
+applications; see 'observerctl help offset-gap'.
+
+Records that only the old site has are missing until it returns. The cluster stores this as an open recovery:
+'observerctl status' reports it, and 'observerctl salvage' finishes it. After an interruption, run the same
+command again, on any machine. While the old site works, use 'observerctl switchover', which loses nothing.
+
+On a healthy cluster, --dry-run is a rehearsal: it reports what would happen if all other racks were lost now, and
+exits with 1 unless the cluster is ready. In a CI job, use --rehearse, which also rehearses on an unhealthy cluster.
+
+--elect-only elects leaders without moving to another site. Each selected partition that has no leader gets the live
+replica with the highest leader epoch and log end offset. Observer lists and min.insync.replicas stay as they are. If
+the offline brokers still have their disks, start them instead: that loses nothing. With --elect-only,
+TOPIC:PARTITION selects one partition.
+
+Requires ALTER, ALTER_CONFIGS and CLUSTER_ACTION on the cluster, ALTER_CONFIGS on the topics, READ on all groups,
+and the ACLs of 'observerctl status'.`,
+		Example: `  observerctl failover --to west --dry-run
+  observerctl failover --to west --fenced orders payments
+  observerctl failover --to west --offset-gap clicks=auto
+  observerctl failover --elect-only orders:0 payments --fenced`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if electOnly && len(racks) > 0 {
+				return errkind.Invalid.Errorf("--elect-only changes no site; leave --to out")
+			}
+			if electOnly && rehearsal.always {
+				return errkind.Invalid.Errorf("--elect-only has no rehearsal; use --dry-run to see its plan")
+			}
+			if len(racks) == 0 && !electOnly {
+				return errkind.Invalid.Wrap(
+					advice.Errorf("which racks? Name them with --to; %s lists them", advice.Step{Kind: advice.StatusDetails}))
+			}
+
+			o.dryRun = o.dryRun || rehearsal.always
+			if err := rehearsal.validate(o.dryRun && !electOnly); err != nil {
+				return err
+			}
+
+			return o.run(cmd.Context(), env, args, func(c *kafka.Client, s *kafka.Snapshot, screen recovery.Operator) (
+				recovery.Result, error,
+			) {
+				request.Options = o.request
+				if electOnly {
+					return recovery.Elect(cmd.Context(), c, s, request, screen)
+				}
+				if !rehearsal.always {
+					result, err := recovery.Failover(cmd.Context(), c, s, racks, request, screen)
+					if !o.dryRun || !errors.Is(err, recovery.ErrNoSiteLost) {
+						return result, err
+					}
+				}
+
+				options := recovery.RehearsalOptions{ElectionOptions: request, Racks: racks}
+				return recovery.Result{}, rehearsal.rehearse(cmd.Context(), &o, c, s, options)
+			})
+		},
+	}
+
+	o.addFlags(cmd)
+	addFencedFlag(cmd, &request)
+	addOffsetGapFlag(cmd, &request)
+	rehearsal.addFlags(cmd)
+	cmd.Flags().StringSliceVar(&racks, "to", nil, "the broker.rack values of the brokers that take over")
+	cmd.Flags().BoolVar(&electOnly, "elect-only", false, "only elect leaders for the partitions that have none")
+	return cmd
+}

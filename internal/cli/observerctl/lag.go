@@ -1,0 +1,126 @@
+package observerctl
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/samber/lo"
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli"
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/status"
+	"observer-patch/internal/textutil"
+)
+
+// NewLag returns the lag command.
+func NewLag(env *Env) *cobra.Command {
+	var c connection
+	var format cli.Format
+	cmd := &cobra.Command{
+		Use:   "lag [TOPIC[:PARTITION]]...",
+		Short: "Show the log end offset and lag of each replica",
+		Long: `Show each replica's log end offset, its lag in records and in time, and its condition: in sync, caught up,
+lagging, stalled, diverged, offline or unknown. Without arguments, healthy replicas are omitted. This also works for
+leaderless partitions.
+
+Requires DESCRIBE and READ on the topics, and DESCRIBE on the cluster.`,
+		Example: "  observerctl lag orders --bootstrap-server kafka-1:9092",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			client, err := c.connect(env)
+			if err != nil {
+				return err
+			}
+			defer client.Close()
+			return runLag(cmd.Context(), env, client, format, args)
+		},
+	}
+
+	c.addFlags(cmd.Flags())
+	format.AddFlag(cmd)
+	return cmd
+}
+
+func runLag(
+	ctx context.Context, env *Env, client *kafka.Client, format cli.Format, names operate.Selector,
+) error {
+	s, err := client.Inspect(ctx)
+	if err != nil {
+		return err
+	}
+	if err := names.Validate(s); err != nil {
+		return err
+	}
+
+	rows := status.Lag(s, names)
+	if done, err := format.EncodeJSON(env.Out, rows); done {
+		return err
+	}
+	if len(rows) == 0 {
+		_, err := fmt.Fprintln(env.Out, "every replica is in sync or caught up")
+		return err
+	}
+	return printLag(env.Wrapping(), rows, len(names) > 0)
+}
+
+// printLag names each problem once, below the table. Internal topics take one line, unless they were named.
+func printLag(env *Env, rows []status.ReplicaLag, named bool) error {
+	internal, listed := lo.FilterReject(rows, func(r status.ReplicaLag, _ int) bool {
+		return !named && textutil.IsInternal(r.Partition)
+	})
+	slices.SortStableFunc(listed, func(a, b status.ReplicaLag) int {
+		return textutil.ApplicationsFirst(a.Partition, b.Partition)
+	})
+
+	if len(listed) > 0 {
+		header := table.Row{"partition", "broker", "role", "log end", "behind", "time", "condition"}
+		if err := printFitted(env, listed, header, lagRow); err != nil {
+			return err
+		}
+	}
+
+	var counts []string
+	for _, alike := range lo.PartitionBy(internal, func(r status.ReplicaLag) health.Condition { return r.Condition }) {
+		counts = append(counts, fmt.Sprintf("%s %s", textutil.Count(len(alike), "replica"), alike[0].Condition))
+	}
+	if len(counts) > 0 {
+		fmt.Fprintf(env.Out, "%s: %s; name a topic to list them\n", internalTopics, textutil.JoinAnd(counts))
+	}
+
+	printLagProblems(env, rows)
+	return nil
+}
+
+func lagRow(r status.ReplicaLag) table.Row {
+	end := "?"
+	behind := "?"
+	delay := "?"
+	if r.LogEnd.Known {
+		end = fmt.Sprint(r.LogEnd.Value)
+	}
+	if r.Behind.Known {
+		behind = fmt.Sprint(r.Behind.Value)
+		delay = status.FormatDelay(r.BehindMs.Value)
+	}
+	return table.Row{r.Partition, r.Broker, r.Role, end, behind, delay, r.Condition}
+}
+
+func printLagProblems(env *Env, rows []status.ReplicaLag) {
+	problemOf := func(r status.ReplicaLag) status.ReplicaLag {
+		return status.ReplicaLag{Broker: r.Broker, Problem: r.Problem}
+	}
+
+	for _, alike := range lo.PartitionBy(rows, problemOf) {
+		first := alike[0]
+		if first.Problem == "" || first.Problem == health.CauseBrokerOffline { // the condition says it all
+			continue
+		}
+
+		partitions := lo.Map(alike, func(r status.ReplicaLag, _ int) string { return r.Partition })
+		fmt.Fprintf(env.Out, "broker %d, on %s: %s\n", first.Broker, textutil.JoinFirst(partitions), first.Problem)
+	}
+}

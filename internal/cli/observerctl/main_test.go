@@ -1,0 +1,96 @@
+package observerctl_test
+
+import (
+	"context"
+	"errors"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/rogpeppe/go-internal/testscript"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cli"
+	"observer-patch/internal/cli/observerctl"
+	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/kafkatest"
+	"observer-patch/test/framework/tier"
+)
+
+// TestMain gives subprocesses patient timeouts. Tests against kfake use the real clock, and so run the command as one.
+func TestMain(m *testing.M) {
+	run := observerctl.Options{Timeouts: kafkatest.Patient}.Run
+	clitest.Main(m, clitest.Programs{cli.Observerctl: func() { os.Exit(cli.Main(run, "test")) }})
+}
+
+func TestScripts(t *testing.T) {
+	tier.Slow(t)
+	clitest.Scripts(t, clitest.ScriptCommands{"kafka": fakeKafka, "kraft": fakeKRaft})
+}
+
+// fakeKafka starts a cluster of three brokers with the topic orders: kafka. It sets KAFKA to its address.
+func fakeKafka(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) != 0 {
+		ts.Fatalf("usage: kafka")
+	}
+	c, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(2, "orders"), kfake.ClusterID("fake"))
+	ts.Check(err)
+	ts.Defer(c.Close)
+	reportGeneration(c)
+	ts.Setenv("KAFKA", strings.Join(c.ListenAddrs(), ","))
+}
+
+// reportGeneration makes the brokers answer observer.state like patched ones.
+func reportGeneration(c *kfake.Cluster) {
+	c.ControlKey(kmsg.DescribeConfigs.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		c.KeepControl()
+		req := r.(*kmsg.DescribeConfigsRequest)
+		resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
+		resp.Resources = []kmsg.DescribeConfigsResponseResource{{
+			Configs: []kmsg.DescribeConfigsResponseResourceConfig{{Name: "observer.state.generation", Value: new("4")}},
+		}}
+		return resp, nil, len(req.Resources) == 1 && slices.Contains(req.Resources[0].ConfigNames, "observer.state")
+	})
+}
+
+// fakeKRaft is like fakeKafka, but with racks, a controller quorum and cluster defaults: kraft [KEY=VALUE]...
+func fakeKRaft(ts *testscript.TestScript, _ bool, args []string) {
+	configs := map[string]string{}
+	for _, arg := range args {
+		key, value, _ := strings.Cut(arg, "=")
+		configs[key] = value
+	}
+	c, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(1, "orders", "orders.racks"),
+		kfake.ClusterID("fake"), kfake.BrokerConfigs(configs))
+	ts.Check(err)
+	ts.Defer(c.Close)
+	reportGeneration(c)
+	ts.Check(errors.Join(c.MoveTopicPartition("orders", 0, 0), c.MoveTopicPartition("orders.racks", 0, 0)))
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...))
+	ts.Check(err)
+	defer client.Close()
+	metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(context.Background(), client)
+	ts.Check(err)
+	for i, b := range metadata.Brokers {
+		metadata.Brokers[i].Rack = &[]string{"east", "west", "west"}[b.NodeID]
+	}
+	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(context.Background(), client)
+	ts.Check(err)
+	versions.ApiKeys = append(versions.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: int16(kmsg.DescribeQuorum)})
+	quorum := &kmsg.DescribeQuorumResponse{Topics: []kmsg.DescribeQuorumResponseTopic{
+		{Partitions: []kmsg.DescribeQuorumResponseTopicPartition{{}}},
+	}}
+	for _, resp := range []kmsg.Response{metadata, versions, quorum} {
+		c.ControlKey(resp.Key(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			c.KeepControl()
+			if metadata, ok := req.(*kmsg.MetadataRequest); ok && metadata.IncludeTopicAuthorizedOperations {
+				return nil, nil, false
+			}
+			return resp, nil, req.GetVersion() == resp.GetVersion()
+		})
+	}
+	ts.Setenv("KAFKA", strings.Join(c.ListenAddrs(), ","))
+}

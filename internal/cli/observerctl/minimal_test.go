@@ -1,0 +1,194 @@
+package observerctl_test
+
+import (
+	"encoding/json"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/status"
+	"observer-patch/test/fakekafka"
+)
+
+const (
+	minimalPage   = "help minimal-profile"
+	recoverQuorum = "quorum recover --config controller.properties --fenced"
+)
+
+// needFullPatch are the command lines that refuse where a broker lacks the full patch.
+var needFullPatch = []string{
+	"promote 4", "demote 3", "policy", "policy on", "policy --lease 9s", "policy --offset-gap auto --topic orders",
+	"policy reset --topic orders", "protect --all", "protect --all --dry-run", "drain 4", "drain 4 --cancel",
+	"reassign move.json", "reassign --cancel", "switchover --to d --all",
+	"failover --to d --fenced", "failover --to d --rehearse", "failover --elect-only --fenced",
+	"salvage", "salvage list", "salvage export", "salvage report", "salvage forget recovery",
+}
+
+func TestEveryClusterCommandIsTriedWithoutTheFullPatch(t *testing.T) {
+	// watch needs a real clock for its listener, so package watch has its test.
+	haveOwnTests := []string{"lag", "status", "watch", recoverQuorum}
+	handleOnlyFiles := []string{
+		"quorum", "context", "context add", "context use", "context list", "context delete", "salvage show", "salvage delete",
+	}
+	assert.Empty(t, clusterCommandsWithout(t, slices.Concat(needFullPatch, haveOwnTests, handleOnlyFiles)))
+}
+
+var (
+	allBrokers       = []int32{1, 2, 3, 4, 5}
+	oneMinimalBroker = fakekafka.Spec{Minimal: []int32{2}}
+)
+
+// withMinimal runs test on a cluster whose observer.ids files list broker 4.
+func withMinimal(t *testing.T, minimal []int32, test func(*incident)) {
+	t.Chdir(t.TempDir())
+	synctest.Test(t, func(t *testing.T) {
+		spec := fakekafka.Spec{Racks: strings.Fields("a b c d e"), ObserverFile: []int32{4}, Minimal: minimal}
+		c := &incident{console: console{Cluster: fakekafka.New(spec), t: t, input: "yes\n"}}
+		c.CreateTopic("orders", 1, oneObserver...)
+		c.write(5)
+		require.ElementsMatch(t, []int32{1, 2, 3}, c.Partition("orders", 0).ISR)
+		test(c)
+	})
+}
+
+func TestCommandsWithoutTheFullPatch(t *testing.T) {
+	storeList := func(c *incident) { c.SetDefault("observer.broker.ids", "4") }
+	tests := []struct {
+		name     string
+		minimal  []int32
+		prepare  func(*incident)
+		verdict  status.Verdict
+		observer health.Condition
+	}{
+		{name: "minimal", minimal: allBrokers, verdict: status.Unknown, observer: health.CaughtUp},
+		{name: "downgraded", minimal: allBrokers, prepare: storeList, verdict: status.Unknown, observer: health.CaughtUp},
+		{name: "the observer is not upgraded", minimal: []int32{4}, verdict: status.Degraded, observer: health.CaughtUp},
+		{
+			name:     "the leader is downgraded",
+			minimal:  []int32{1},
+			prepare:  storeList,
+			verdict:  status.Degraded,
+			observer: health.CaughtUp,
+		},
+		{
+			name:    "the observer is behind",
+			minimal: allBrokers,
+			prepare: func(c *incident) {
+				c.Pause(4)
+				c.write(1)
+			},
+			verdict:  status.Unknown,
+			observer: health.Stalled,
+		},
+		{
+			name:     "only the observer is left",
+			minimal:  allBrokers,
+			prepare:  func(c *incident) { c.Kill(1, 2, 3) },
+			verdict:  status.Failing,
+			observer: health.Unknown,
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			withMinimal(t, test.minimal, func(c *incident) {
+				if test.prepare != nil {
+					test.prepare(c)
+				}
+				writeMove(c)
+				writeSavedFile(c)
+				export := c.t.TempDir()
+				c.run(exit.Done, "salvage export --log-dir . --export-dir "+export)
+				require.NoError(c.t, os.Rename(export, "export"))
+
+				c.forbidChanges()
+				for _, line := range needFullPatch {
+					c.run(exit.Refused, line, minimalPage)
+				}
+				c.run(exit.Failed, "status --can-restart 2", minimalPage)
+				c.run(exit.Failed, "status -v", minimalPage)
+
+				report := c.status(exit.Failed)
+				assert.Equal(c.t, test.verdict, report.Verdict)
+				assert.Equal(c.t, status.Protection{Unknown: 1, UnprotectedTopics: []string{}}, report.Protection)
+				assert.False(c.t, report.ObserverLag.MaxRecords.Known)
+				assert.Empty(c.t, report.Advice)
+
+				var lags []status.ReplicaLag
+				require.NoError(c.t, json.Unmarshal([]byte(c.run(exit.Done, "lag orders -o json")), &lags))
+				assert.Equal(c.t, kafka.Known[int64](5), lags[3].LogEnd)
+				assert.Equal(c.t, test.observer, lags[3].Condition)
+			})
+		})
+	}
+}
+
+func TestQuorumRecoverWithoutTheFullPatch(t *testing.T) {
+	withMinimal(t, allBrokers, func(c *incident) {
+		loseQuorum(c)
+		c.Start(4)
+		c.Kill(101, 102, 103)
+
+		c.runReadOnly(exit.Refused, recoverQuorum, minimalPage)
+		_, err := os.Stat("metadata.log")
+		require.NoError(c.t, err)
+	})
+}
+
+// dropStateRequests is an interceptor under which no broker reports its state.
+func dropStateRequests(_ int, _ int32, req kmsg.Request) error {
+	describe, ok := req.(*kmsg.DescribeConfigsRequest)
+	if ok && slices.Contains(describe.Resources[0].ConfigNames, "observer.state") {
+		return syscall.ECONNRESET
+	}
+	return nil
+}
+
+func TestVisibleSettingsProveTheFullPatch(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.Kill(1, 2, 3)
+		c.Intercept(dropStateRequests)
+
+		assert.NotEmpty(c.t, c.status(exit.Failed).Advice)
+		c.run(exit.Done, "failover --to d --fenced")
+		assert.EqualValues(c.t, 4, c.Partition("orders", 0).Leader)
+	})
+}
+
+// Stock and minimal controllers store any key, and it outlives the upgrade.
+func TestAForeignKeyDoesNotHideTheFullPatch(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.SetDefault("observer.ids", "4")
+		c.Kill(1, 2, 3)
+
+		c.run(exit.Done, "failover --to d --fenced")
+		assert.EqualValues(c.t, 4, c.Partition("orders", 0).Leader)
+	})
+}
+
+func TestAnUnknownPatchIsNotTheFullPatch(t *testing.T) {
+	withMinimal(t, allBrokers, func(c *incident) {
+		c.Intercept(dropStateRequests)
+
+		c.run(exit.Refused, "policy on")
+		require.NotContains(c.t, c.Defaults(), "observer.promotion")
+	})
+}
+
+func TestAMixedClusterStillExportsDivergedRecords(t *testing.T) {
+	withIncident(t, oneMinimalBroker, 1, oneObserver, func(c *incident) {
+		c.diverge()
+
+		c.runReadOnly(exit.Refused, "salvage export --export-dir export", minimalPage)
+		c.run(exit.Done, "salvage show export", c.acknowledged[4].Key)
+	})
+}

@@ -1,0 +1,187 @@
+package observerctl
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/dustin/go-humanize"
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/samber/lo"
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli"
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
+)
+
+// moveOptions holds the flags of the commands that reassign partitions.
+type moveOptions struct {
+	changer
+	throttle int64
+	backup   string
+	verbose  bool
+}
+
+func (o *moveOptions) addFlags(cmd *cobra.Command) {
+	o.changer.addFlags(cmd)
+	f := cmd.Flags()
+	f.Int64Var(&o.throttle, "throttle", defaultThrottle, "replication rate limit per broker in MB/s; 0 for no limit")
+	f.StringVar(&o.backup, "backup", "",
+		"write the current assignments to this file first; 'reassign' with it undoes the move")
+	f.BoolVarP(&o.verbose, "verbose", "v", false, "list all moves")
+}
+
+// defaultThrottle is in MB/s.
+const defaultThrottle = 50
+
+func checkThrottle(megabytes int64) error {
+	if megabytes < 0 || megabytes > 100_000 { // more is probably meant as bytes, which kafka-reassign-partitions takes
+		return errkind.Invalid.Errorf("--throttle %d: expected MB per second, or 0", megabytes)
+	}
+	return nil
+}
+
+// moveScreen implements [operate.MoveReporter].
+type moveScreen struct {
+	*moveOptions
+	env *Env
+	// introduce prints what precedes the moves.
+	introduce func(operate.Reassignment)
+}
+
+func (o *moveOptions) newPlanner(
+	env *Env, client *kafka.Client, introduce func(operate.Reassignment),
+) *operate.MovePlanner {
+	return &operate.MovePlanner{
+		Client:   client,
+		Rate:     o.throttle * humanize.MByte,
+		Backup:   o.backup,
+		Reporter: moveScreen{moveOptions: o, env: env, introduce: introduce},
+	}
+}
+
+func (s moveScreen) Planned(p operate.MovePreview) {
+	s.outcome.Moves = append(s.outcome.Moves, p.Moves...)
+	s.introduce(p.Reassignment)
+	s.printMoves(s.env, p.Snapshot, p.Moves, p.Disks)
+	s.printWarnings(s.env, p.Warnings)
+	s.printLimits(s.env, p.Unchecked, p.ForeignRates)
+}
+
+func (s moveScreen) BackedUp(undo []advice.Step) { s.adviseSteps(s.env, advice.Undo, undo...) }
+
+func (s moveScreen) Progressed(p operate.Progress) { s.progress.Show(formatProgress(p)) }
+
+func (s moveScreen) Moved(partitions int) {
+	fmt.Fprintf(s.env.Out, "%s moved\n", textutil.Count(partitions, "partition"))
+}
+
+func (o *moveOptions) printLimits(env *Env, unchecked []int32, foreignRates string) {
+	if len(unchecked) > 0 {
+		fmt.Fprintf(env.Out, "The free space of %s was not checked: the brokers did not describe their log directories.\n",
+			textutil.Brokers(unchecked))
+	}
+	if foreignRates != "" && o.throttle > 0 {
+		fmt.Fprintf(env.Out, "An existing rate limit applies instead of --throttle: %s.\n", foreignRates)
+	}
+}
+
+// moveGroup is one row of a plan: a partition, all further partitions, or Kafka's internal topics.
+type moveGroup struct {
+	name  string
+	moves []operate.Move
+}
+
+// groupMoves leaves room for the question on one screen, unless -v asks for each partition.
+func (o *moveOptions) groupMoves(moves []operate.Move) []moveGroup {
+	const mostRows = 8
+
+	single := func(m operate.Move, _ int) moveGroup { return moveGroup{name: m.String(), moves: []operate.Move{m}} }
+	isInternal := func(m operate.Move, _ int) bool { return textutil.IsInternal(m.Topic) }
+	internal, applications := lo.FilterReject(moves, isInternal)
+	if o.verbose {
+		return lo.Map(slices.Concat(applications, internal), single)
+	}
+
+	groups := lo.Map(applications, single)
+	if len(groups) > mostRows {
+		rest := applications[mostRows-1:]
+		name := textutil.Count(len(rest), "more partition") + " (see -v)"
+		groups = append(groups[:mostRows-1], moveGroup{name: name, moves: rest})
+	}
+	if len(internal) > 0 {
+		groups = append(groups, moveGroup{name: internalTopics, moves: internal})
+	}
+	return groups
+}
+
+// shared formats a list of brokers, if it is the same in all moves.
+func (g moveGroup) shared(brokers func(operate.Move) []int32) string {
+	first := brokers(g.moves[0])
+	if slices.ContainsFunc(g.moves, func(m operate.Move) bool { return !slices.Equal(brokers(m), first) }) {
+		return "various"
+	}
+	return cli.Join(first)
+}
+
+// printMoves prints the moves and the amount of data to replicate.
+func (o *moveOptions) printMoves(env *Env, s *kafka.Snapshot, moves []operate.Move, disks kafka.Disks) {
+	if len(moves) == 0 {
+		return
+	}
+
+	size := func(m operate.Move) int64 { return disks[s.Partition(m.Topic, m.Partition).Leader].Logs[m.PartitionID] }
+	header := table.Row{"partition", "current", "target", "copy to", "size"}
+	_ = printRows(env, o.verbose, o.groupMoves(moves), header, func(g moveGroup) table.Row {
+		return table.Row{
+			g.name,
+			g.shared(func(m operate.Move) []int32 { return m.From }),
+			g.shared(func(m operate.Move) []int32 { return m.To }),
+			g.shared(func(m operate.Move) []int32 { return m.Copies }),
+			formatSize(lo.SumBy(g.moves, size)),
+		}
+	})
+
+	if total := lo.SumBy(moves, func(m operate.Move) int64 { return size(m) * int64(len(m.Copies)) }); total > 0 {
+		fmt.Fprintf(env.Out, "\n%s to copy\n", formatSize(total))
+	}
+
+	changesLeader := func(m operate.Move) bool { return !slices.Contains(m.To, s.Partition(m.Topic, m.Partition).Leader) }
+	if n := lo.CountBy(moves, changesLeader); n > 0 {
+		fmt.Fprintf(env.Out, "The leader of %s will change, which producers retry.\n", textutil.Count(n, "partition"))
+	}
+}
+
+func (o *moveOptions) printWarnings(env *Env, w operate.Warnings) {
+	o.outcome.Warnings = w
+	names := func(ids []kafka.PartitionID) string {
+		return textutil.JoinFirst(lo.Map(ids, func(id kafka.PartitionID, _ int) string { return id.String() }))
+	}
+
+	if len(w.LoseObservers) > 0 {
+		fmt.Fprintf(env.Out, "Warning: this takes observers from %s.\n", names(w.LoseObservers))
+	}
+	if len(w.Drift) > 0 {
+		fmt.Fprintf(env.Out, "Warning: the layout differs for %s. %s would restore it.\n",
+			names(w.Drift), advice.Step{Kind: advice.Protect})
+	}
+}
+
+// formatProgress returns the progress line of a reassignment. It names no size, because the logs have grown since the
+// plan.
+func formatProgress(p operate.Progress) string {
+	text := textutil.Count(p.Left, "partition") + " left"
+	if p.Total > 0 {
+		text = fmt.Sprintf("%d%% copied, %s", 100*p.Copied/p.Total, text)
+	}
+	if p.Waiting != "" {
+		text += "; waiting: " + p.Waiting
+	}
+	return text
+}
+
+// formatSize formats a number of bytes in SI units, such as "1.5 GB".
+func formatSize(n int64) string { return humanize.Bytes(uint64(max(n, 0))) }

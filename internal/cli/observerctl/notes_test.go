@@ -1,0 +1,83 @@
+package observerctl_test
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/test/fakekafka"
+)
+
+// TestUntrustedNotes in package state has what makes a note bad.
+func TestABadNoteChangesNothingAndHasAWayOut(t *testing.T) {
+	for name, note := range map[string]string{
+		"a newer version":     `recovery v2:{}`,
+		"a relative path":     `recovery {"exports":[{"dir":"../etc"}]}`,
+		"a null loss":         `incident {"topics":{"x":null}}`,
+		"newer settled files": `settled v2:[]`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+				noteName, text, _ := strings.Cut(note, " ")
+				key := kafka.NotePrefix + noteName + ".0"
+				c.SetDefault(key, text)
+
+				c.forbidChanges()
+				c.run(exit.Failed, "status", key)
+				c.run(exit.Failed, "failover --to d --fenced --yes", key)
+				suggested := c.advised(exit.Failed, "salvage --yes").Error.Suggested
+				c.Intercept(nil)
+
+				require.Len(c.t, suggested, 1)
+				c.expect(exit.Done, suggested[0].Args(advice.Connection{}))
+				c.run(exit.Done, "status")
+				require.Equal(c.t, map[string]string{key: text}, savedNote(c.t))
+			})
+		})
+	}
+}
+
+func savedNote(t *testing.T) (configs map[string]string) {
+	files, err := filepath.Glob("note-*.json")
+	require.NoError(t, err)
+	require.Len(t, files, 1)
+
+	content, err := os.ReadFile(files[0])
+	require.NoError(t, err)
+	require.NoError(t, json.Unmarshal(content, &configs))
+	return configs
+}
+
+func TestARestoreLeavesANewTopicOfTheSameNameAlone(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.Kill(1, 2, 3)
+		c.run(exit.Done, "failover --to d --fenced")
+		c.Start(1, 2, 3)
+		c.DeleteTopic("orders")
+		c.CreateTopic("orders", 1, 4, 1, 2, 3)
+		c.SetTopicConfig("orders", kafka.MinISRKey, "1")
+
+		require.Nil(c.t, c.advised(exit.Done, "salvage").Recovery)
+		require.Equal(c.t, "1", c.TopicConfigs("orders")[kafka.MinISRKey])
+	})
+}
+
+func TestARestoreNeverFallsBackToALowerDefault(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
+		c.SetDefault(kafka.MinISRKey, "3")
+		c.Kill(1, 2, 3)
+		c.run(exit.Done, "failover --to d,e --fenced")
+		c.SetDefault(kafka.MinISRKey, "1")
+		c.Start(1, 2, 3)
+
+		c.run(exit.Done, "salvage")
+		require.Equal(c.t, "3", c.TopicConfigs("orders")[kafka.MinISRKey])
+	})
+}

@@ -1,0 +1,317 @@
+package observerctl
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/samber/lo"
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/status"
+	"observer-patch/internal/textutil"
+)
+
+// policies maps the arguments of policy to promotion policies.
+var policies = map[string]kafka.Policy{
+	"off":              kafka.Manual,
+	"none":             kafka.Manual,
+	"on":               kafka.UnderMinISR,
+	"under-min-isr":    kafka.UnderMinISR,
+	"under-replicated": kafka.UnderReplicated,
+	"always":           kafka.Always,
+}
+
+var policyText = map[kafka.Policy]string{
+	kafka.Manual:          "off: promote them manually with " + advice.Step{Kind: advice.Promote}.String(),
+	kafka.UnderMinISR:     "on: observers join when an ISR is smaller than min.insync.replicas",
+	kafka.UnderReplicated: "on: observers join when an ISR is smaller than the number of full replicas",
+	kafka.Always:          "always: observers stay in the ISRs, and acks=all waits for them",
+}
+
+// limitFlag is a duration that can be "off", which is 0. It implements pflag.Value.
+type limitFlag kafka.Value[time.Duration]
+
+func (*limitFlag) Type() string { return "limit" }
+
+func (f *limitFlag) String() string {
+	if !f.Known {
+		return ""
+	}
+	return f.Value.String()
+}
+
+func (f *limitFlag) Set(text string) error {
+	limit, err := time.ParseDuration(text)
+	valid := err == nil && kafka.MinLimit <= limit && limit <= kafka.MaxLimit && limit%time.Millisecond == 0
+	if !valid && text != "off" {
+		return errors.New("expected off, or whole milliseconds from 1s to 277h, such as 10s")
+	}
+	*f = limitFlag(kafka.Known(limit))
+	return nil
+}
+
+type policyOptions struct {
+	changer
+	topics  []string
+	racks   []string
+	request operate.SettingsRequest
+}
+
+// NewPolicy returns the policy command.
+func NewPolicy(env *Env) *cobra.Command {
+	var o policyOptions
+	cmd := &cobra.Command{
+		Use:   "policy [on | off | POLICY] [--topic TOPIC]",
+		Short: "Show or set promotion, the RPO bound, the lease and offset gaps",
+		Long: `Show or change the settings that brokers enforce without this tool: automatic promotion, a bound on the
+recovery point objective (RPO), the leader lease, and offset gaps. A setting that you do not name keeps its value.
+
+The policy (observer.promotion) decides when caught-up observers join an ISR. They leave replica.lag.time.max.ms
+after enough full replicas are back in sync.
+
+  none (off)           failover is manual, with 'observerctl promote'
+  under-min-isr (on)   when the ISR is smaller than min.insync.replicas
+  under-replicated     when the ISR is smaller than the number of full replicas
+  always               for maintenance, with tools that wait for a full ISR
+
+Under any policy, all observers join a partition that has fewer full replicas than min.insync.replicas.
+
+--max-lag (observer.max.lag.ms) bounds the RPO: leaders refuse acks=all while no remote copy has caught up within that
+time. Remote copies are the observers in racks without a full replica or, in a stretched cluster, all replicas outside
+the leader's rack. Choose more than replica.fetch.wait.max.ms plus two round trips. If there is only one remote copy,
+restarting it stops writes.
+
+--lease (observer.lease.ms, requires KRaft) fences an isolated leader: it turns its clients away once it has heard from
+neither the controllers nor all other replicas for that long. Losing the quorum and one broker then stops reads and
+writes. With metadata.max.idle.interval.ms=0 on the controllers, losing the broker is enough. The command waits until
+the brokers have confirmed the lease to each other; from then on, a failover needs no fencing by hand.
+
+--offset-gap (observer.offset.gap, requires --topic) makes an uncleanly elected leader skip offsets, so that new records
+do not reuse those of lost ones. Choose it for a busy topic whose readers store their own offsets. The size is a
+minimum, which a failover enlarges to suit the topic's traffic; auto is 100000. A gap stops some applications, above all
+on compacted or never-expiring topics; see 'observerctl help offset-gap'.
+
+A topic's own setting overrides the cluster default until 'observerctl policy reset' removes it.
+
+Requires the ACLs of 'observerctl status', and ALTER_CONFIGS on the cluster to change a setting.`,
+		Example: `  observerctl policy on --bootstrap-server kafka-1:9092
+  observerctl policy under-replicated --topic payments
+  observerctl policy --max-lag 10s --lease 9s
+  observerctl policy --max-lag off --topic clickstream
+  observerctl policy --offset-gap auto --topic clickstream`,
+		ValidArgs: slices.Sorted(maps.Keys(policies)),
+		Args: func(_ *cobra.Command, args []string) error {
+			isUnknown := len(args) == 1 && policies[args[0]] == ""
+			if len(args) > 1 || isUnknown {
+				return fmt.Errorf("expected on, off, none, under-min-isr, under-replicated or always, found %s",
+					strings.Join(args, " "))
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 1 {
+				o.request.Promotion = policies[args[0]]
+			}
+			return o.report(env, func(env *Env) error { return runPolicy(cmd.Context(), env, &o) })
+		},
+	}
+
+	o.addFlags(cmd)
+	cmd.Flags().StringSliceVar(&o.topics, "topic", nil, "show or change only this topic; repeatable, requires KRaft")
+	cmd.Flags().StringSliceVar(&o.racks, "rack", nil, "like --topic, for each existing topic that this rack observes")
+	cmd.Flags().Var((*limitFlag)(&o.request.MaxLag), "max-lag", "bound the RPO to this `DURATION`, or off")
+	cmd.Flags().Var((*limitFlag)(&o.request.Lease), "lease", "fence an isolated leader after this `DURATION`, or off")
+	cmd.Flags().Func("offset-gap", "skip at least `SIZE` offsets in a failover: a number, auto or off", o.setOffsetGap)
+	cmd.AddCommand(newPolicyReset(env))
+	return cmd
+}
+
+func runPolicy(ctx context.Context, env *Env, o *policyOptions) error {
+	client, s, err := o.connectToChange(ctx, env)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+
+	topics := o.topics
+	for _, rack := range o.racks {
+		observed, err := operate.ObservedBy(s, rack)
+		if err != nil {
+			return err
+		}
+		topics = append(topics, observed...)
+	}
+
+	slices.Sort(topics)
+	topics = slices.Compact(topics)
+	if len(topics) > 0 {
+		if err := operate.CheckTopics(s, topics); err != nil {
+			return err
+		}
+	}
+
+	changes := o.request != operate.SettingsRequest{}
+	if changes {
+		s, err = o.apply(ctx, env, client, s, topics)
+		if err != nil || o.dryRun {
+			return err
+		}
+	}
+	wouldShowPart := !changes && len(s.Missing) > 0
+	if s.Observers.Unknown || wouldShowPart {
+		return errors.New(strings.Join(s.Missing, "; "))
+	}
+
+	o.outcome.Policies = policiesOf(&s.Observers, topics)
+	lines, promotes := describeSettings(&s.Observers, topics, o.request)
+	if risk := status.NewQuorum(s, nil).FailoverRisk(); promotes && risk != "" {
+		lines = append(lines, risk)
+	}
+	if !changes || o.request.Promotion != "" {
+		lines = append(lines, operate.Uncovered(s, topics)...)
+	}
+
+	printLines(env, slices.Concat(lines, health.ClocksOf(s).Warnings()))
+	if !changes { // A plan has shown the costs already.
+		printLines(env, operate.SettingCosts(s, topics))
+		o.warnOfGaps(env, s, topics)
+	}
+	return nil
+}
+
+func (o *policyOptions) warnOfGaps(env *Env, s *kafka.Snapshot, topics []string) {
+	o.outcome.KeepGapMarkers = operate.KeepingGapMarkers(s, topics)
+	warnOfGapMarkers(env.Out, textutil.JoinAnd(o.outcome.KeepGapMarkers))
+}
+
+// Policy has the effective settings of a topic. A number of 0 is off.
+type Policy struct {
+	// Topic is empty for the cluster's defaults.
+	Topic     string       `json:"topic,omitempty"`
+	Promotion kafka.Policy `json:"promotion"`
+	MaxLagMs  int64        `json:"maxLagMs"`
+	LeaseMs   int64        `json:"leaseMs"`
+	OffsetGap int64        `json:"offsetGap"`
+}
+
+// policiesOf returns the settings of the topics or, if there are none, the defaults and all overrides.
+func policiesOf(o *kafka.Observers, topics []string) []Policy {
+	if len(topics) == 0 {
+		topics = append([]string{kafka.ClusterDefault}, o.Overrides()...)
+	}
+
+	return lo.Map(topics, func(topic string, _ int) Policy {
+		settings := o.Of(topic)
+		return Policy{
+			Topic:     topic,
+			Promotion: settings.Promotion,
+			MaxLagMs:  settings.MaxLag.Value.Milliseconds(),
+			LeaseMs:   settings.Lease.Value.Milliseconds(),
+			OffsetGap: max(0, settings.OffsetGap.Value),
+		}
+	})
+}
+
+// describeSettings has a line for each setting of the topics or, if there are none, for the defaults and all overrides.
+// After a change, it has only the changed settings. promotes reports whether a described policy is on.
+func describeSettings(o *kafka.Observers, topics []string, r operate.SettingsRequest) (lines []string, promotes bool) {
+	showsAll := r == operate.SettingsRequest{}
+	changed := map[kafka.Setting]bool{
+		kafka.SettingPromotion: r.Promotion != "",
+		kafka.SettingMaxLag:    r.MaxLag.Known,
+		kafka.SettingLease:     r.Lease.Known,
+		kafka.SettingOffsetGap: r.OffsetGap.Known,
+	}
+
+	add := func(setting kafka.Setting, name string, describe func(kafka.ObserverSettings) string) {
+		if !showsAll && !changed[setting] {
+			return
+		}
+
+		shown := topics
+		if len(topics) == 0 {
+			overriding := lo.Filter(o.Overrides(), func(topic string, _ int) bool { return o.Sets(topic, setting) })
+			shown = append([]string{kafka.ClusterDefault}, overriding...)
+		}
+
+		for _, topic := range shown {
+			subject := name
+			if topic != kafka.ClusterDefault {
+				subject += " of " + topic
+			}
+			lines = append(lines, subject+" is "+describe(o.Of(topic)))
+		}
+	}
+
+	add(kafka.SettingPromotion, "automatic promotion", func(s kafka.ObserverSettings) string {
+		promotes = promotes || s.Promotion != kafka.Manual
+		return policyText[s.Promotion]
+	})
+
+	add(kafka.SettingMaxLag, "the RPO bound", func(s kafka.ObserverSettings) string {
+		return describeLimit(s.MaxLag.Value, "acks=all is refused while no remote copy has caught up within that time")
+	})
+
+	add(kafka.SettingLease, "the lease", func(s kafka.ObserverSettings) string {
+		return describeLimit(s.Lease.Value, "an isolated leader turns its clients away after that time")
+	})
+
+	add(kafka.SettingOffsetGap, "the offset gap", describeGap)
+	return lines, promotes
+}
+
+func describeLimit(limit time.Duration, effect string) string {
+	if limit == 0 {
+		return "off"
+	}
+	return limit.String() + ": " + effect
+}
+
+// apply returns the snapshot with the configuration that the brokers have applied, unless this is a dry run.
+func (o *policyOptions) apply(
+	ctx context.Context, env *Env, client *kafka.Client, s *kafka.Snapshot, topics []string,
+) (*kafka.Snapshot, error) {
+	plan, err := operate.NewSettingsPlan(client, s, topics, o.request)
+	if err != nil {
+		return nil, err
+	}
+
+	plan.Question = "Change these settings?"
+	plan.Show = func() error {
+		printUpdates(env, s, plan.Safety.Config)
+		if o.request.MaxLag.Known || o.request.Lease.Known {
+			printLines(env, operate.SettingCosts(&plan.After, topics))
+		}
+		o.warnOfGaps(env, &plan.After, topics)
+		return nil
+	}
+
+	_, err = o.runner.Run(ctx, client, s, plan.Plan)
+	if len(plan.Unconfirmed) > 0 {
+		fmt.Fprintf(env.Out, "The lease is not confirmed by %s. Until all replicas are running and replicate, "+
+			"a failover can still require --fenced.\n", textutil.Brokers(plan.Unconfirmed))
+	}
+	return &plan.After, err
+}
+
+func printUpdates(env *Env, s *kafka.Snapshot, updates kafka.ConfigUpdates) {
+	const unset = "not set"
+	for _, key := range slices.Sorted(maps.Keys(updates)) {
+		before := cmp.Or(s.Observers.Configs[key], unset)
+		after := unset
+		if updates[key] != nil {
+			after = *updates[key]
+		}
+		fmt.Fprintf(env.Out, "%s: %s -> %s\n", key, before, after)
+	}
+}

@@ -1,0 +1,62 @@
+package observerctl
+
+import (
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/errkind"
+)
+
+// resettable maps the values of --only to settings.
+var resettable = map[string][]kafka.Setting{
+	"": {
+		kafka.SettingIDs, kafka.SettingRacks, kafka.SettingPromotion, kafka.SettingCount,
+		kafka.SettingMaxLag, kafka.SettingLease, kafka.SettingOffsetGap,
+	},
+	"list":       {kafka.SettingIDs, kafka.SettingRacks},
+	"promotion":  {kafka.SettingPromotion},
+	"count":      {kafka.SettingCount},
+	"max-lag":    {kafka.SettingMaxLag},
+	"lease":      {kafka.SettingLease},
+	"offset-gap": {kafka.SettingOffsetGap},
+}
+
+func newPolicyReset(env *Env) *cobra.Command {
+	o := changeOptions{question: "Remove these settings?"}
+	var only string
+	var invalid bool
+	cmd := &cobra.Command{
+		Use:   "reset --topic TOPIC | --invalid",
+		Short: "Remove a topic's observer overrides, or invalid keys",
+		Long: `Delete the observer.topic.TOPIC.* keys, so that the topic follows the cluster defaults again, and wait for the
+resulting ISR changes. With --invalid, delete the stored observer.* keys that brokers ignore.
+
+Requires ALTER_CONFIGS on the cluster, and the ACLs of 'observerctl status'.`,
+		Example: `  observerctl policy reset --topic orders --dry-run
+  observerctl policy reset --topic orders --only promotion`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if resettable[only] == nil {
+				return errkind.Invalid.Errorf("--only %s: expected list, promotion, count, max-lag, lease or offset-gap", only)
+			}
+
+			byTopic := len(o.request.Topics) > 0
+			onlyWithoutTopic := invalid && only != ""
+			if invalid == byTopic || onlyWithoutTopic {
+				return errkind.Invalid.Errorf("expected either --topic, with or without --only, or --invalid")
+			}
+
+			planReset := func(s *kafka.Snapshot, r operate.Request) (operate.Change, error) {
+				return operate.PlanReset(s, r.Topics, resettable[only], invalid)
+			}
+			return o.report(env, func(env *Env) error { return runChange(cmd.Context(), env, &o, planReset) })
+		},
+	}
+
+	o.addFlags(cmd)
+	cmd.Flags().StringVar(&only, "only", "",
+		"remove only this override: list (ids and racks), promotion, count, max-lag, lease or offset-gap")
+	cmd.Flags().BoolVar(&invalid, "invalid", false, "delete the observer.* keys that brokers ignore")
+	return cmd
+}

@@ -1,0 +1,234 @@
+package observerctl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli"
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
+)
+
+type changeOptions struct {
+	changer
+	request  operate.Request
+	question string
+	// result is the state that the selected brokers reach.
+	result  string
+	timeout time.Duration
+}
+
+func (o *changeOptions) addFlags(cmd *cobra.Command) {
+	o.changer.addFlags(cmd)
+	f := cmd.Flags()
+	f.StringSliceVar(&o.request.Topics, "topic", nil, "change only this topic; repeatable, requires KRaft")
+	f.DurationVar(&o.timeout, "timeout", 2*time.Minute, "how long to wait for ISR changes")
+}
+
+type planner func(*kafka.Snapshot, operate.Request) (operate.Change, error)
+
+// Values of changeOptions.result.
+const (
+	promoted = "in sync"
+	demoted  = "observer"
+)
+
+// NewPromote returns the promote command.
+func NewPromote(env *Env) *cobra.Command {
+	o := &changeOptions{question: "Promote these observers?", result: promoted}
+	cmd := newChangeCommand(env, o, operate.PlanPromotion, &cobra.Command{
+		Use:   "promote [BROKER]... [--rack RACK] [--topic TOPIC]",
+		Short: "Promote observers into the ISR",
+		Long: `Remove brokers from the observer lists and wait until they have joined the ISRs. A caught-up broker joins
+at its next fetch, and no records are lost. For leaderless partitions, use
+'observerctl failover --elect-only' instead.
+
+Without --topic, the cluster default and all overrides change. With --topic, a topic that inherits the default
+gets its own list; 'observerctl policy reset' removes it. Promoting part of a listed rack replaces the rack with
+the ids of its other brokers.
+
+Requires ALTER_CONFIGS on the cluster, and the ACLs of 'observerctl status'.`,
+		Example: `  observerctl promote 4 --bootstrap-server kafka-1:9092
+  observerctl promote --rack west --topic orders --topic payments`,
+	})
+
+	cmd.Flags().BoolVar(&o.request.DefaultOnly, "default-only", false, "skip the topics that have their own list")
+	return cmd
+}
+
+// NewDemote returns the demote command.
+func NewDemote(env *Env) *cobra.Command {
+	o := &changeOptions{question: "Demote these brokers?", result: demoted}
+	return newChangeCommand(env, o, operate.PlanDemotion, &cobra.Command{
+		Use:   "demote [BROKER]... [--rack RACK] [--topic TOPIC]",
+		Short: "Demote brokers to observers",
+		Long: `Add brokers or racks to an observer list and wait until they have left the ISRs. Followers leave at their
+next fetch; leaders take up to half of replica.lag.time.max.ms. Writes are not interrupted: an observer stays
+in an ISR that would otherwise fall below min.insync.replicas.
+
+Without --topic, the cluster default changes, and topics that have their own list do not. With --topic, a
+topic that inherits the default gets its own list; 'observerctl policy reset' removes it. Racks require KRaft.
+
+Requires ALTER_CONFIGS on the cluster, and the ACLs of 'observerctl status'.`,
+		Example: `  observerctl demote 4 --dry-run --bootstrap-server kafka-1:9092
+  observerctl demote --rack east --topic orders`,
+	})
+}
+
+const ignoreFileUsage = "set the first list even if that promotes brokers listed in observer.ids"
+
+// newChangeCommand adds the flags and run function that promote and demote share.
+func newChangeCommand(env *Env, o *changeOptions, planChange planner, cmd *cobra.Command) *cobra.Command {
+	o.addFlags(cmd)
+	cmd.Flags().StringSliceVar(&o.request.Racks, "rack", nil, "all brokers with this broker.rack; repeatable")
+	cmd.Flags().BoolVar(&o.request.IgnoreFile, "ignore-file", false, ignoreFileUsage)
+	cmd.Args = func(_ *cobra.Command, args []string) error {
+		if len(args)+len(o.request.Racks) == 0 {
+			return errors.New("which broker? Name its id, for example 4, or use --rack")
+		}
+		if o.request.DefaultOnly && len(o.request.Topics) > 0 {
+			return errors.New("--default-only and --topic exclude each other")
+		}
+		return nil
+	}
+
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		o.request.Brokers, err = parseBrokerIDs(args)
+		if err != nil {
+			return err
+		}
+		return o.report(env, func(env *Env) error { return runChange(cmd.Context(), env, o, planChange) })
+	}
+	return cmd
+}
+
+func runChange(ctx context.Context, env *Env, o *changeOptions, planChange planner) error {
+	client, s, err := o.connectToChange(ctx, env)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+
+	c, err := planChange(s, o.request)
+	if err != nil {
+		return err
+	}
+
+	plan := c.Plan(client, o.request.Topics, operate.ISRWait{Timeout: o.timeout, Progress: o.progress.Show})
+	plan.Question = o.question
+	plan.Show = func() error {
+		printCost(env, operate.CostOf(s, c))
+		printEdits(env, s, c)
+		return nil
+	}
+
+	done, err := o.runner.Run(ctx, client, s, plan)
+	if isStored := o.runner.Steps[0].State == operate.StepDone; isStored {
+		defer o.adviseSteps(env, o.undoGoal(s), c.Undo...)
+	}
+	if errors.Is(err, operate.ErrISRTimeout) {
+		return fmt.Errorf("%w; Kafka continues without this command, and %s shows the progress", err, o.quote(advice.Lag))
+	}
+	if !done {
+		return err
+	}
+
+	if len(c.Brokers) > 0 && operate.AffectsReplicas(s, c) {
+		fmt.Fprintf(env.Out, "%s: %s after %.1f s\n", textutil.Brokers(c.Brokers), o.result, o.runner.Seconds())
+	}
+	return checkAvailability(ctx, env, &o.connection, client)
+}
+
+func printEdits(env *Env, s *kafka.Snapshot, c operate.Change) {
+	for _, e := range c.Edits {
+		label := "observers"
+		if e.Topic != kafka.ClusterDefault {
+			label += " of " + e.Topic
+		}
+
+		switch {
+		case !e.Before.Equal(e.After):
+			fmt.Fprintf(env.Out, "%s: %s -> %s\n", label, e.Before, e.After)
+		case !s.Observers.Of(e.Topic).List.Known && c.After.Of(e.Topic).List.Known:
+			fmt.Fprintf(env.Out, "%s: those of the observer.ids file -> %s\n", label, e.After)
+		default:
+			fmt.Fprintf(env.Out, "%s: %s, as before\n", label, e.Before)
+		}
+	}
+	printLines(env, c.Notes)
+}
+
+// undoGoal returns how the undo steps are presented. A promotion while a broker is offline should be undone only after
+// the outage.
+func (o *changeOptions) undoGoal(s *kafka.Snapshot) advice.Goal {
+	if o.result == promoted && slices.ContainsFunc(s.Brokers, func(b kafka.Broker) bool { return !b.Alive }) {
+		return advice.UndoAfterOutage
+	}
+	return advice.Undo
+}
+
+// checkAvailability prints whether all partitions are writable, and fails if not.
+func checkAvailability(ctx context.Context, env *Env, c *connection, client *kafka.Client) error {
+	a, err := operate.AvailabilityAfterChange(ctx, client)
+	if err != nil {
+		return err
+	}
+	printAvailability(env, c, a)
+	if a.Failing > 0 {
+		return cli.ErrReported
+	}
+	return nil
+}
+
+func printAvailability(env *Env, c *connection, a health.Availability) {
+	switch {
+	case a.Partitions == 0:
+		fmt.Fprintln(env.Out, operate.ErrNoTopics)
+	case a.Failing == 0:
+		fmt.Fprintln(env.Out, "writes work on all partitions")
+	default:
+		fmt.Fprintf(env.Out, "writes still fail on %s; %s shows the next steps\n",
+			textutil.Count(a.Failing, "partition"), c.quote(advice.Status))
+	}
+}
+
+func printCost(env *Env, c operate.Cost) {
+	line := func(partitions int, format string) {
+		if partitions > 0 {
+			fmt.Fprintf(env.Out, format+"\n", textutil.Count(partitions, "partition"))
+		}
+	}
+
+	line(c.Shrunk, "the ISR shrinks on %s")
+	line(c.AtMinISR, "writes stop on %s if another one fails")
+	line(c.LeaderChanges, "leadership moves on %s")
+	line(c.NoObserver, "no observer on %s: all brokers that hold a replica are on the list")
+	line(c.Deferred, "nothing changes yet on %s: too few full replicas are in sync")
+	line(c.Maintenance, "observers stay in the ISR of %s: the promotion policy is always")
+	line(c.Permanent, "observers stay in the ISR of %s: there are fewer full replicas than min.insync.replicas")
+}
+
+func parseBrokerIDs(args []string) ([]int32, error) {
+	var out []int32
+	for _, arg := range args {
+		for word := range strings.SplitSeq(arg, ",") {
+			id, err := strconv.ParseInt(word, 10, 32)
+			if err != nil || id < 0 {
+				return nil, errkind.Invalid.Errorf("%q is not a broker id; expected a number, for example 4", word)
+			}
+			out = append(out, int32(id))
+		}
+	}
+	return out, nil
+}

@@ -1,0 +1,158 @@
+package observerctl_test
+
+import (
+	"io"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/test/fakekafka"
+	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/tier"
+)
+
+func TestObserversOfTextFile(t *testing.T) {
+	for name, test := range map[string]func(console){
+		"promote": func(c console) { c.runReadOnly(exit.Refused, "promote 4", "observer.ids file") },
+		"protect": func(c console) {
+			c.runReadOnly(exit.Refused, "protect --all --observer 4", "--ignore-file")
+			c.run(exit.Done, "protect --all --observer 4 --ignore-file")
+		},
+		"status": func(c console) {
+			c.run(exit.Done, "policy on")
+			c.follow(c.advised(exit.Failed, "status"), advice.Repair)
+			c.run(exit.Done, "status")
+		},
+		"elect": func(c console) {
+			c.Kill(1, 2, 3)
+			c.follow(c.advised(exit.Done, "failover --elect-only --fenced --yes"), advice.Continue)
+			require.Len(c.t, c.Records("orders", 0, 1), 5)
+			require.Empty(c.t, c.settings())
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			synctest.Test(t, func(t *testing.T) {
+				spec := fakekafka.Spec{Racks: make([]string, 5), ObserverFile: []int32{4, 5}}
+				c := console{Cluster: fakekafka.New(spec), t: t, input: "yes\n"}
+				c.CreateTopic("orders", 1, twoObservers...)
+				c.Write("orders", 5)
+				test(c)
+			})
+		})
+	}
+}
+
+func TestConfigChangesResumeAfterAnyRequest(t *testing.T) {
+	tier.Slow(t)
+	const (
+		ids    = "observer.broker.ids"
+		policy = "observer.topic.orders.promotion"
+	)
+	tests := []struct {
+		name string
+		line string
+		want map[string]string
+	}{
+		{name: "promote", line: "promote 4", want: map[string]string{ids: "5", policy: "none"}},
+		{name: "auto", line: "policy on --topic orders", want: map[string]string{ids: "4,5", policy: "under-min-isr"}},
+		{name: "reset", line: "policy reset --topic orders", want: map[string]string{ids: "4,5"}},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			for last, killed := 0, true; killed; last++ {
+				withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+					c.SetDefault(policy, "none")
+					killed = c.kill(test.line, last)
+					c.run(exit.Done, test.line)
+					require.Equal(c.t, test.want, c.Defaults())
+				})
+			}
+		})
+	}
+}
+
+func TestPromoteUnknownAvailability(t *testing.T) {
+	empty, err := kfake.NewCluster(kfake.NumBrokers(2))
+	require.NoError(t, err)
+	defer empty.Close()
+	reportGeneration(empty)
+	result := clitest.RunProcess(t, "demote", "1", "--yes", "--bootstrap-server", empty.ListenAddrs()[0])
+	require.Equal(t, exit.Done, result.Code, result.Output())
+	assert.Contains(t, result.Stdout, "there are no topics, or you need DESCRIBE on them")
+	assert.NotContains(t, result.Stdout, "writes work")
+
+	c, err := kfake.NewCluster(kfake.NumBrokers(2), kfake.SeedTopics(1, "orders"))
+	require.NoError(t, err)
+	defer c.Close()
+	reportGeneration(c)
+	c.ControlKey(int16(kmsg.DescribeConfigs), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		c.KeepControl()
+		asked := req.(*kmsg.DescribeConfigsRequest).Resources[0]
+		resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
+		r := kmsg.NewDescribeConfigsResponseResource()
+		r.ResourceType = asked.ResourceType
+		r.ResourceName = asked.ResourceName
+		r.ErrorCode = kerr.TopicAuthorizationFailed.Code
+		resp.Resources = append(resp.Resources, r)
+		return resp, nil, asked.ResourceType == kmsg.ConfigResourceTypeTopic
+	})
+	result = clitest.RunProcess(t, "promote", "1", "--yes", "--bootstrap-server", c.ListenAddrs()[0])
+	assert.Equal(t, exit.Failed, result.Code, result.Output())
+	assert.Contains(t, result.Stderr, "it is not known whether writes work on 1 partition: min.insync.replicas: "+
+		"TOPIC_AUTHORIZATION_FAILED: you need DESCRIBE_CONFIGS")
+}
+
+// An unresponsive broker stays in the ISR for a while, and blocks acks=all.
+func TestPromoteUnresponsiveBroker(t *testing.T) {
+	c, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(1, "orders"))
+	require.NoError(t, err)
+	defer c.Close()
+	reportGeneration(c)
+	c.ControlKey(int16(kmsg.DescribeConfigs), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		c.KeepControl()
+		broken := c.CurrentNode() == 2 &&
+			req.(*kmsg.DescribeConfigsRequest).Resources[0].ResourceType == kmsg.ConfigResourceTypeBroker
+		return nil, io.EOF, broken
+	})
+	result := clitest.RunProcess(t, "promote", "1", "--yes", "--bootstrap-server", c.ListenAddrs()[0])
+	assert.Equal(t, exit.Failed, result.Code, result.Output())
+	assert.Contains(t, result.Stdout, "writes still fail on 1 partition;")
+}
+
+func TestPromoteAdvisesItsUndo(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.follow(c.advised(exit.Done, "promote 4 --topic orders"), advice.Undo)
+		c.requireRecovered()
+
+		c.Kill(1, 2)
+		failover := c.advised(exit.Done, "promote 4")
+		c.Start(1, 2)
+		c.follow(failover, advice.UndoAfterOutage)
+		c.requireRecovered()
+	})
+}
+
+func TestPromoteRejectsItsArguments(t *testing.T) {
+	tests := []struct {
+		name       string
+		line, want string
+	}{
+		{name: "no broker", line: "promote", want: "which broker"},
+		{name: "two scopes", line: "promote 4 --topic orders --default-only", want: "exclude each other"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+				c.runReadOnly(exit.Usage, test.line, test.want)
+			})
+		})
+	}
+}

@@ -1,0 +1,157 @@
+package observerctl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/layout"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
+)
+
+type protectOptions struct {
+	moveOptions
+	request operate.ProtectRequest
+}
+
+// NewProtect returns the protect command.
+func NewProtect(env *Env) *cobra.Command {
+	var o protectOptions
+	cmd := &cobra.Command{
+		Use:   "protect --all | TOPIC...",
+		Short: "Add observers to topics",
+		Long: `Give every partition of the topics the requested number of observers and full replicas. Missing replicas
+are added and spread over racks; surplus replicas are removed after a confirmation. The numbers are stored in the
+cluster as its layout. Run the command again whenever status reports drift from that layout.
+
+--all includes Kafka's internal topics, without which consumer groups and transactions do not survive a failover. The
+numbers that you give with --all also become the default for topics that you protect later.
+
+Without --count and --replicas, a topic keeps its stored numbers. A new topic gets one observer, and at least
+min.insync.replicas + 1 full replicas where the cluster has enough brokers, so that a rolling restart does not
+interrupt writes. Replication is throttled during the move. The command is safe to repeat, and resumes an interrupted
+run.
+
+With --count 0, the named topics are intentionally unprotected: status and --all skip them. This requires KRaft.
+
+Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, and the ACLs of
+'observerctl status'.`,
+		Example: `  observerctl protect --all --observer 4 --dry-run
+  observerctl protect orders payments --count 2 --throttle 200
+  observerctl protect clickstream --count 0`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			o.request.Count.Known = cmd.Flags().Changed("count")
+			o.request.Unthrottled = o.throttle == 0
+			return o.report(env, func(env *Env) error { return runProtect(cmd.Context(), env, &o) })
+		},
+	}
+
+	f := cmd.Flags()
+	o.addFlags(cmd)
+	selectTopics(cmd, &o.request.Topics)
+	f.IntVar(&o.request.Count.Value, "count", 0, "observers per partition (default: as stored, or observer.count, or 1)")
+	f.IntVar(&o.request.Replicas, "replicas", 0, "full replicas per partition (default: as stored, or see above)")
+	f.Int32SliceVar(&o.request.Demote.Brokers, "observer", nil, "first demote this broker to an observer; repeatable")
+	f.StringSliceVar(&o.request.Demote.Racks, "rack", nil, "first demote the brokers of this rack; repeatable")
+	f.BoolVar(&o.request.Demote.IgnoreFile, "ignore-file", false, ignoreFileUsage)
+	return cmd
+}
+
+// selectTopics makes cmd take either topic names or --all, and store them in sel.
+func selectTopics(cmd *cobra.Command, sel *operate.TopicSelection) {
+	all := cmd.Flags().Bool("all", false, "all topics, including internal ones, unless intentionally unprotected")
+	cmd.Flags().StringSliceVar(&sel.Ignored, "ignore-topic", nil,
+		"with --all, treat this topic as intentionally unprotected; repeatable")
+	cmd.Args = func(_ *cobra.Command, args []string) error {
+		sel.Named = args
+		if *all == (len(args) > 0) {
+			return errors.New("which topics? Either name them, or use --all")
+		}
+		if !*all && len(sel.Ignored) > 0 {
+			return errors.New("--ignore-topic requires --all")
+		}
+		return nil
+	}
+}
+
+func runProtect(ctx context.Context, env *Env, o *protectOptions) error {
+	unprotect := o.request.Count == kafka.Known(0)
+	unprotectsAll := unprotect && len(o.request.Topics.Named) == 0
+	if o.request.Count.Value < 0 || unprotectsAll {
+		return errkind.Invalid.Errorf("--count %d: expected 1 or more, or 0 for named topics", o.request.Count.Value)
+	}
+	if o.request.Replicas < 0 {
+		return errkind.Invalid.Errorf("--replicas %d: expected 1 or more", o.request.Replicas)
+	}
+	if err := checkThrottle(o.throttle); err != nil {
+		return err
+	}
+
+	client, s, err := o.connectToChange(ctx, env)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+
+	protection, err := operate.PlanProtection(s, o.request)
+	if err != nil {
+		return err
+	}
+
+	planner := o.newPlanner(env, client, func(operate.Reassignment) {
+		printEdits(env, s, protection.Change)
+		printShapes(env, protection.Shapes)
+	})
+	planner.ChoosesRemovals = true
+	plan, err := planner.Plan(ctx, s, protection.Reassignment, o.request.Topics.Named)
+	if err != nil {
+		return err
+	}
+
+	plan.Question = fmt.Sprintf("Store this layout, and move %s?", textutil.Count(len(protection.Moves), "partition"))
+	if done, err := o.runner.Run(ctx, client, s, plan); !done {
+		return err
+	}
+
+	if unprotect {
+		fmt.Fprintf(env.Out, "intentionally unprotected: %s\n", textutil.JoinFirst(o.request.Topics.Named))
+		return nil
+	}
+	if len(protection.Topics) == 0 {
+		fmt.Fprintln(env.Out, "there is no topic to protect, or you need DESCRIBE on the topics")
+		return nil
+	}
+
+	if s, err = client.Inspect(ctx); err != nil {
+		return err
+	}
+	if err := protection.Verify(s); err != nil {
+		return err
+	}
+
+	fmt.Fprintf(env.Out, "%s protected: every partition has an observer that keeps up\n",
+		textutil.Count(len(protection.Topics), "topic"))
+	if len(o.request.Topics.Named) == 0 {
+		fmt.Fprintln(env.Out, "New topics need this command again, unless 'observerctl watch --protect' is running.")
+	}
+	return nil
+}
+
+// printShapes prints a line such as "layout: 3+1 for 12 topics, 3+2 for 1 topic (full replicas + observers)".
+func printShapes(env *Env, shapes map[layout.Counts]int) {
+	var parts []string
+	for counts, topics := range shapes {
+		parts = append(parts, fmt.Sprintf("%s for %s", counts, textutil.Count(topics, "topic")))
+	}
+	slices.Sort(parts)
+	if len(parts) > 0 {
+		fmt.Fprintf(env.Out, "layout: %s (full replicas + observers)\n", strings.Join(parts, ", "))
+	}
+}

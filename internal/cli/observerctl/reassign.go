@@ -1,0 +1,153 @@
+package observerctl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cluster/layout"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
+)
+
+type reassignOptions struct {
+	moveOptions
+	cancel bool
+}
+
+// NewReassign returns the reassign command.
+func NewReassign(env *Env) *cobra.Command {
+	var o reassignOptions
+	cmd := &cobra.Command{
+		Use:   "reassign FILE [TOPIC]... | --cancel [TOPIC]...",
+		Short: "Move replicas and observers to other brokers",
+		Long: `Reassign partitions according to FILE, which contains either assignments in the JSON format of
+kafka-reassign-partitions, or the placement constraints of multi-region clusters for the topics that you name:
+
+  {"version": 2, "replicas": [{"count": 1, "constraints": {"rack": "a"}},
+                              {"count": 1, "constraints": {"rack": "b"}}],
+   "observers": [{"count": 1, "constraints": {"rack": "c"}}]}
+
+Placement constraints are stored as the topics' layout (see protect), and observerPromotionPolicy sets their
+promotion policy. Assignments do not change the layout; you get a warning if they differ from it or drop an observer.
+Observers always come last in an assignment, and an old observer is removed only once its replacement has caught up.
+
+Replication is throttled until the end. Throttles that others have set are never changed. If this command is
+interrupted, the reassignment continues in Kafka: run the same command again to finish it, or use --cancel.
+Interrupt a running reassign or protect before you cancel, or it submits its moves again. Kafka adds an observer
+at once, so --cancel cannot take it back: its copy continues, under the throttle unless you pass --throttle 0.
+
+Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, and the ACLs of
+'observerctl status'.`,
+		Example: `  observerctl reassign placement.json orders payments --dry-run
+  observerctl reassign assignments.json --throttle 100 --backup before.json
+  observerctl reassign --cancel`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return o.report(env, func(env *Env) error { return runReassign(cmd.Context(), env, &o, args) })
+		},
+	}
+
+	o.addFlags(cmd)
+	cmd.Flags().BoolVar(&o.cancel, "cancel", false, "cancel ongoing reassignments, and remove this tool's throttle")
+	return cmd
+}
+
+func runReassign(ctx context.Context, env *Env, o *reassignOptions, args []string) error {
+	if err := checkThrottle(o.throttle); err != nil {
+		return err
+	}
+	if o.cancel {
+		return runCancel(ctx, env, o, args)
+	}
+
+	file, topics, err := readPlacement(args)
+	if err != nil {
+		return errkind.Invalid.Wrap(err)
+	}
+
+	client, s, err := o.connectToChange(ctx, env, topics...)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+
+	r, err := operate.PlanReassignment(s, file)
+	if err != nil {
+		return err
+	}
+
+	planner := o.newPlanner(env, client, func(r operate.Reassignment) {
+		printLines(env, r.Notes)
+		if len(r.Moves) == 0 {
+			fmt.Fprintln(env.Out, "every partition is where it should be")
+		}
+	})
+	plan, err := planner.Plan(ctx, s, r, topics)
+	if err != nil {
+		return err
+	}
+
+	plan.Question = fmt.Sprintf("Move %s?", textutil.Count(len(r.Moves), "partition"))
+	_, err = o.runner.Run(ctx, client, s, plan)
+	return err
+}
+
+func runCancel(ctx context.Context, env *Env, o *reassignOptions, topics []string) error {
+	client, s, err := o.connectToChange(ctx, env, topics...)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+
+	r, err := operate.PlanCancel(s)
+	if err != nil {
+		return err
+	}
+
+	planner := o.newPlanner(env, client, func(r operate.Reassignment) { printLines(env, r.Notes) })
+	plan := planner.Cancel(ctx, s, r, topics)
+	plan.Question = fmt.Sprintf("Cancel %s, and remove this tool's throttle?", textutil.Count(len(r.Moves), "move"))
+	if done, err := o.runner.Run(ctx, client, s, plan); !done {
+		return err
+	}
+
+	fmt.Fprintf(env.Out, "%s cancelled\n", textutil.Count(len(r.Moves), "move"))
+	return nil
+}
+
+// readPlacement parses the file in args[0] and returns it with the topics that it applies to.
+func readPlacement(args []string) (*layout.File, []string, error) {
+	if len(args) == 0 {
+		return nil, nil, errors.New("name the file with assignments or a placement; see 'observerctl reassign --help'")
+	}
+
+	text, err := os.ReadFile(args[0])
+	if err != nil {
+		return nil, nil, err
+	}
+
+	f, err := layout.ParseFile(text)
+	if err != nil {
+		return nil, nil, fmt.Errorf("%s: %w", args[0], err)
+	}
+
+	topics := args[1:]
+	switch {
+	case len(f.Partitions) == 0 && len(topics) == 0:
+		return nil, nil, fmt.Errorf("which topics should follow %s? Name them after the file", args[0])
+	case len(f.Partitions) > 0 && len(topics) > 0:
+		return nil, nil, fmt.Errorf("%s already names its partitions; leave %q out", args[0], topics)
+	}
+
+	for _, a := range f.Partitions {
+		topics = append(topics, a.Topic)
+	}
+
+	slices.Sort(topics)
+	return f, slices.Compact(topics), nil
+}

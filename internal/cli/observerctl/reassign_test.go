@@ -1,0 +1,124 @@
+package observerctl_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/test/fakekafka"
+)
+
+func TestForeignThrottlesStay(t *testing.T) {
+	for _, list := range []string{"*", "0:1,0:2,0:3,0:4", "0:0"} {
+		withConsole(t, "a b c d", func(c console) {
+			c.SetDefault("observer.broker.ids", "4")
+			c.CreateTopic("orders", 1, 1, 2, 3)
+			c.Write("orders", 10)
+			c.SetTopicConfig("orders", kafka.ThrottledReplicas, list)
+			c.SetBrokerConfig(4, kafka.FollowerRateKey, "9000000")
+			c.Pause(4)
+			c.run(exit.Failed, "protect --all", "9000000 bytes/s on broker 4", "Run the same command again")
+			c.Stop(3)
+			c.Write("orders", 10)
+			c.run(exit.Done, "reassign --cancel --throttle 0", "Another tool's throttle stays on orders")
+			assert.Equal(t, list, c.TopicConfigs("orders")[kafka.ThrottledReplicas])
+			assert.Equal(t, "9000000", c.BrokerConfigs(4)[kafka.FollowerRateKey])
+		})
+	}
+}
+
+func TestReassignCancelKeepsTheRateThatAnotherTopicNeeds(t *testing.T) {
+	withConsole(t, "a b c d", func(c console) {
+		for _, topic := range []string{"orders", "payments"} {
+			c.CreateTopic(topic, 1, 1, 2, 3)
+			c.Write(topic, 10)
+		}
+		c.Pause(4)
+		c.run(exit.Failed, "protect --all --observer 4")
+		c.run(exit.Done, "reassign --cancel orders --throttle 0")
+		assert.Empty(t, c.TopicConfigs("orders"))
+		assert.Equal(t, "0:04", c.TopicConfigs("payments")[kafka.ThrottledReplicas])
+		assert.Equal(t, "050000000", c.BrokerConfigs(4)[kafka.FollowerRateKey])
+		c.Resume(4)
+		c.run(exit.Done, "reassign --cancel")
+		assert.Empty(t, c.BrokerConfigs(4))
+	})
+}
+
+func TestReassignCancelLeavesAddedObservers(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, []int32{1, 2}, func(c *incident) {
+		c.Pause(3, 4)
+		c.run(exit.Failed, "protect --all")
+		c.run(exit.Done, "reassign --cancel", "1 move cancelled", "orders-0 on broker 4")
+		c.requireReplicas("orders", 1, 2, 4)
+		assert.Equal(t, "0:04", c.TopicConfigs("orders")[kafka.ThrottledReplicas], "the copy continues")
+		c.follow(c.advised(exit.Failed, "status"), advice.Repair)
+		assert.Empty(t, c.TopicConfigs("orders"))
+	})
+}
+
+func TestReassignRemovesObserverOnlyOnceItsSuccessorHasCaughtUp(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		line := "reassign " + c.file(`{"partitions":[{"topic":"orders","replicas":[1,2,3,5]}]}`)
+		c.Pause(5)
+		c.run(exit.Failed, line, "0% copied")
+		c.requireReplicas("orders", 1, 2, 3, 5, 4)
+		assert.Empty(t, c.Partition("orders", 0).Adding, "writes would wait for it")
+		c.Resume(5)
+		c.run(exit.Done, line)
+		c.requireReplicas("orders", 1, 2, 3, 5)
+	})
+}
+
+// A throttle entry does not mean that its replica is new.
+func TestReassignCancelKeepsTheOnlyCopy(t *testing.T) {
+	for _, entry := range []string{"0:2", "0:02"} {
+		withConsole(t, "a b", func(c console) {
+			c.SetDefault("observer.broker.ids", "2")
+			c.SetDefault("min.insync.replicas", "1")
+			c.CreateTopic("orders", 1, 1, 2)
+			c.Write("orders", 10)
+			c.SetTopicConfig("orders", kafka.ThrottledReplicas, entry)
+			c.Kill(1)
+			c.ReplaceDisk(1)
+			c.Start(1)
+			c.run(exit.Done, "reassign --cancel --yes", "0 moves cancelled")
+			c.runReadOnly(exit.Refused, "reassign --yes "+c.file(`{"replicas":[{"count":1}]}`)+" orders")
+			assert.Len(t, c.Records("orders", 0, 2), 10)
+		})
+	}
+}
+
+func TestReassignFiles(t *testing.T) {
+	withConsole(t, "a b c d a", func(c console) {
+		c.SetDefault("observer.broker.ids", "4")
+		c.CreateTopic("orders", 1, 1, 4, 5)
+		placement := func(policy string) string {
+			return "reassign " + c.file(`{"replicas":[{"count":3}],"observers":[{"count":1}],
+				"observerPromotionPolicy":"`+policy+`"}`) + " orders"
+		}
+		c.runReadOnly(exit.Usage, placement("sometimes"), `observerPromotionPolicy "sometimes"`)
+		c.run(exit.Done, placement("under-min-isr"), "promotion policy of orders: under-min-isr")
+		c.requireReplicas("orders", 1, 2, 3, 4)
+		assert.Equal(t, "under-min-isr", c.Defaults()["observer.topic.orders.promotion"])
+		c.runReadOnly(exit.Done, placement("under-min-isr"))
+
+		c.run(exit.Done, "reassign "+c.file(`{"partitions":[{"topic":"orders","replicas":[4,2,1,3]}]}`), "observers go last")
+		c.requireReplicas("orders", 2, 1, 3, 4)
+	})
+}
+
+const threePlusOne = `{"replicas":[{"count":3}],"observers":[{"count":1}]}`
+
+func TestReplaceLostObserver(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
+		c.Kill(4)
+		c.run(exit.Failed, "protect --all", "observerctl drain")
+		c.run(exit.Done, "reassign "+c.file(threePlusOne)+" orders", "may hold the last copy")
+		c.replicas = []int32{1, 2, 3, 5}
+		c.requireRecovered()
+	})
+}

@@ -1,0 +1,375 @@
+package observerctl
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cli"
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/group"
+	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/internal/cluster/recovery/txn"
+	"observer-patch/internal/cluster/safety"
+	"observer-patch/internal/textutil"
+)
+
+// recoveryScreen is the [recovery.Operator] at a terminal.
+type recoveryScreen struct {
+	*recoveryOptions
+	env      *Env
+	progress textutil.Progress
+	// needsExport is set if an undecided topic has exported records.
+	needsExport bool
+	// err is the first failure to print a table.
+	err error
+}
+
+func (s *recoveryScreen) Runner() *operate.Runner { return &s.runner }
+
+func (s *recoveryScreen) Notify(event recovery.Event) {
+	switch e := event.(type) {
+	case recovery.AwaitingSessions:
+		s.progress.Show("waiting for the controller to fence " + textutil.Brokers(e.Brokers))
+	case recovery.AwaitingLeases:
+		s.progress.Show(fmt.Sprintf("waiting %s for the leases of %s", seconds(e.Remaining), textutil.Brokers(e.Brokers)))
+	case recovery.AwaitingISRs:
+		s.progress.Show("waiting for the ISRs of " + textutil.Count(e.Partitions, "partition"))
+	case recovery.Copying:
+		s.progress.Show(formatProgress(e.Progress))
+	default:
+		s.progress.Clear()
+		s.printPlanning(event)
+		s.printOutcome(event)
+	}
+}
+
+// printPlanning prints the events up to the confirmation.
+func (s *recoveryScreen) printPlanning(event recovery.Event) {
+	switch e := event.(type) {
+	case recovery.ExportUnreadable:
+		s.printf("An export is left out: %s.", e.Err)
+	case recovery.TooManyToNote:
+		s.printf("The cluster can note the truncation offsets of only %d partitions. In the others, a returning "+
+			"replica deletes its lost records if the new leader's retention has passed them: copy its disks first.", e.Limit)
+	case recovery.NothingToElect:
+		s.printNothingToElect(e)
+	case recovery.NothingToSalvage:
+		s.printf("no recovery is open, and no online replica has records that its leader lacks")
+	case recovery.Unreadable:
+		s.printf("Saved files on this host may be left out: %s. Run this command as the broker's user.", e.Err)
+	case recovery.LogsCompared:
+		s.runner.Introduce()
+		s.printElections(e.Elections)
+		s.printf("")
+	case recovery.PlanRefused:
+		s.printf(operate.RefusalNotice)
+	case recovery.Fenced:
+		s.printFenced(e)
+	case recovery.Proposal:
+		s.printProposal(e)
+	}
+}
+
+// printOutcome prints the events after the confirmation.
+func (s *recoveryScreen) printOutcome(event recovery.Event) {
+	switch e := event.(type) {
+	case recovery.Exported:
+		s.printExport(e)
+	case recovery.GroupsUnreachable:
+		s.printStep(false, "groups", "%s", e.Reason)
+	case recovery.Reported:
+		s.printIncident(e)
+	case recovery.GroupsRepaired:
+		s.printGroups(e.Result)
+	case recovery.TransactionsEnded:
+		s.printTransactions(e)
+	case recovery.GapsChecked:
+		s.printGapOutcome(e.Outcome)
+	case recovery.Done:
+		s.printStep(true, "leaders", "%s elected", humanize.Comma(int64(e.Leaders)))
+		s.printStep(e.Writable == e.Partitions, "writes", "work on %s of %s, after %s",
+			humanize.Comma(int64(e.Writable)), textutil.Count(e.Partitions, "partition"), seconds(e.Took))
+		s.printAtRisk(e.AtRisk)
+	case recovery.NothingToDecide:
+		s.printf("The decision about %s has had no effect: no records of the latest loss are exported and selected.",
+			textutil.JoinFirst(e.Topics))
+		s.printf("Records that turn up later need a new decision.")
+	case recovery.Replayed:
+		s.printReplays(e)
+	case recovery.Released:
+		s.printStep(true, "replicas", "%s truncated in place", textutil.Count(e.Replicas, "replica"))
+	case recovery.RebuildDeferred:
+		s.printStep(false, "replicas", "%s", e.Reason)
+	case recovery.Rebuilding:
+		s.printStep(true, "replicas", "copying %s in full", textutil.Count(e.Replicas, "replica"))
+	case recovery.SettingsRestored:
+		s.printSettings(e)
+	case recovery.LeftOpen:
+		s.printLeftOpen(e)
+	case recovery.Closed:
+		s.printClosed(e)
+	case recovery.Advised:
+		s.advise(s.env, e.Alternatives...)
+	}
+}
+
+// printf prints a line.
+func (s *recoveryScreen) printf(format string, args ...any) {
+	fmt.Fprintf(s.env.Out, format+"\n", args...)
+}
+
+// printStep prints one line of the checklist.
+func (s *recoveryScreen) printStep(complete bool, name, format string, args ...any) {
+	mark := "!"
+	if complete {
+		mark = "✓"
+	}
+	s.printf("%s %-13s %s", mark, name, fmt.Sprintf(format, args...))
+}
+
+func printTable[T any](s *recoveryScreen, rows []T, header table.Row, row func(T) table.Row) {
+	s.err = cmp.Or(s.err, printRows(s.env, s.verbose, rows, header, row))
+}
+
+func seconds(d time.Duration) string { return fmt.Sprintf("%.1f s", d.Seconds()) }
+
+func (s *recoveryScreen) printNothingToElect(e recovery.NothingToElect) {
+	switch {
+	case len(e.Racks) > 0:
+		s.printf("%s is the active site already; %s shows what is left to do",
+			textutil.JoinAnd(e.Racks), s.quote(advice.Status))
+	case e.Narrowed:
+		s.printf("every partition that you named has a leader")
+	default:
+		s.printf("every partition has a leader")
+	}
+}
+
+func (s *recoveryScreen) printFenced(e recovery.Fenced) {
+	switch brokers := textutil.Brokers(e.Brokers); {
+	case !e.ByLease:
+		s.printStep(true, "fenced", "%s, on your word (--fenced)", brokers)
+	case e.Remaining > 0:
+		s.printStep(false, "fenced", "the leases of %s expire in %s", brokers, seconds(e.Remaining))
+	default:
+		s.printStep(true, "fenced", "the leases of %s have expired", brokers)
+	}
+}
+
+func (s *recoveryScreen) printProposal(p recovery.Proposal) {
+	s.printUndo(p.Undo)
+
+	if p.Salvage != nil {
+		s.printSalvagePlan(p.Salvage, p.ExportDir)
+	} else {
+		s.printElectionPlan(p)
+	}
+}
+
+// printUndo lists every change, because the values come from a note in the cluster's dynamic configs,
+// which other clients can write.
+func (s *recoveryScreen) printUndo(undo safety.Plan) {
+	if len(undo.Config)+len(undo.Assignments) == 0 {
+		return
+	}
+
+	s.printf("An earlier run has left temporary values. These are restored, as its note in the cluster says:")
+	s.printUpdates(undo.Config)
+	for _, a := range undo.Assignments {
+		s.printf("  replicas of %s: %s", a.PartitionID, cmp.Or(cli.Join(a.Replicas), "as before the reassignment"))
+	}
+}
+
+func (s *recoveryScreen) printUpdates(updates kafka.ConfigUpdates) {
+	for _, key := range slices.Sorted(maps.Keys(updates)) {
+		value := "deleted"
+		if updates[key] != nil {
+			value = cmp.Or(*updates[key], "empty")
+		}
+		s.printf("  %s: %s", key, value)
+	}
+}
+
+func (s *recoveryScreen) printAtRisk(actions []state.Action) {
+	if len(actions) == 0 {
+		return
+	}
+
+	s.printf("\nIf records were lost, the owners of applications must act:")
+	for _, action := range actions {
+		s.printf("%s", briefAction(action))
+	}
+}
+
+func (s *recoveryScreen) printElectionPlan(p recovery.Proposal) {
+	remark := "If these brokers can return in time, start them instead."
+	if p.Regains {
+		remark = "The new leaders bring back records that these brokers have lost."
+	}
+	if len(p.Offline) > 0 {
+		s.printf("Records held only by %s will be missing; a salvage can export them later. %s",
+			textutil.Brokers(p.Offline), remark)
+	}
+
+	// The offline replicas of an election are covered above.
+	printLines(s.env, safety.Describe(lo.Reject(p.Losses, func(l safety.Loss, _ int) bool {
+		return l.Reason == safety.Offline && l.Effect == safety.Truncated
+	})))
+
+	exportNotice := "exported to " + p.ExportDir + " first"
+	if p.ExportDir == "" {
+		exportNotice = "protected only by the brokers' saved files (--skip-export)"
+	}
+	if records := lo.SumBy(p.Losses, safety.Loss.RecordCount); records > 0 {
+		s.printf("Up to %s of live replicas will be %s.", textutil.Count(records, "record"), exportNotice)
+	}
+
+	if p.Elections > 0 {
+		printGapPlan(s.env.Out, p.Gaps, s.verbose)
+		s.printf("Without a gap, groups beyond the new log end are rewound, and may read twice.")
+		s.printf("Transactional producers, and idempotent ones of librdkafka, may need a restart.")
+	}
+
+	if len(p.Tiered) > 0 {
+		s.printf("%s", advice.TieredRisk(s.join(p.Tiered)))
+	}
+	if p.MayLowerMinISR {
+		s.printf("To end a hanging transaction, min.insync.replicas of its topic may be lowered for a moment.")
+	}
+	if p.Site != nil && len(p.Site.Topics) > 0 {
+		s.printSite(p.Site)
+	}
+
+	asks := !s.yes && !s.dryRun // the question has the age
+	if !asks && !p.Staleness.Newest.IsZero() {
+		s.printf("The new leaders' last records are %s old; anything newer will be missing.", p.Staleness.Age())
+	}
+}
+
+func (s *recoveryScreen) printSite(site *recovery.Site) {
+	racks := textutil.JoinAnd(site.Racks)
+	s.printf("All brokers outside %s become observers of %s, until a switchover.", racks, s.join(site.Topics))
+	for _, same := range lo.PartitionBy(site.MinISR, func(m state.MinISR) int32 { return m.Lowered }) {
+		topics := lo.Map(same, func(m state.MinISR, _ int) string { return m.Topic })
+		s.printf("min.insync.replicas is lowered to %d on %s, until more replicas are back.",
+			same[0].Lowered, s.join(topics))
+	}
+
+	if slices.ContainsFunc(site.MinISR, func(m state.MinISR) bool { return m.Inherited }) {
+		s.printf("The default stays, so a topic that is created later rejects acks=all until you run this command again.")
+	}
+	if len(site.MaxLag) > 0 {
+		s.printf("observer.max.lag.ms is lifted, until an observer is back.")
+	}
+	if len(site.Stranded) > 0 {
+		s.printf("Not restored, because %s has no replica: %s.", racks, s.join(site.Stranded))
+	}
+}
+
+var groupHeader = table.Row{"group", "partition", "committed", "new offset"}
+
+func groupRow(c group.Change) table.Row {
+	var from any = "none"
+	if c.From.Known {
+		from = c.From.Value
+	}
+	return table.Row{textutil.Sanitize(c.Group), c.PartitionID, from, c.To}
+}
+
+func (s *recoveryScreen) printGroups(r group.Result) {
+	text := "none needed a rewind"
+	if len(r.Changes) > 0 {
+		text = fmt.Sprintf("%s of %s set", textutil.Count(len(r.Changes), "offset"), textutil.Count(r.Groups(), "group"))
+	}
+	if r.Evicted > 0 {
+		text += "; " + textutil.Count(r.Evicted, "member") + " made to rejoin"
+	}
+	if r.Unavailable > 0 {
+		text = fmt.Sprintf("not all repaired yet: writes fail on %s of %s",
+			textutil.Count(r.Unavailable, "partition"), group.OffsetsTopic)
+	}
+	if len(r.Changes) > 0 || len(r.Failed) == 0 {
+		s.printStep(r.Unavailable == 0, "groups", "%s", text)
+	}
+
+	for _, name := range slices.Sorted(maps.Keys(r.Failed)) {
+		s.printStep(false, "groups", "%q keeps its offsets for now: %s", name, r.Failed[name])
+	}
+	if s.verbose && len(r.Changes) > 0 {
+		printTable(s, r.Changes, groupHeader, groupRow)
+	}
+}
+
+func (s *recoveryScreen) printTransactions(e recovery.TransactionsEnded) {
+	outcomes := map[txn.Outcome]int{}
+	for _, open := range e.Transactions {
+		outcomes[open.Outcome]++
+	}
+
+	var parts []string
+	add := func(applies bool, format string, args ...any) {
+		if applies {
+			parts = append(parts, fmt.Sprintf(format, args...))
+		}
+	}
+
+	add(outcomes[txn.Committed] > 0, "%d committed, as the coordinator had decided", outcomes[txn.Committed])
+	add(outcomes[txn.Aborted] > 0, "%d aborted, as the coordinator had decided", outcomes[txn.Aborted])
+	add(outcomes[txn.Unknown] > 0, "%d aborted, because the outcome is unknown", outcomes[txn.Unknown])
+	add(e.Left, "some may hang until all partitions accept writes")
+	add(len(parts) == 0, "none was hanging")
+	s.printStep(!e.Left, "transactions", "%s", strings.Join(parts, "; "))
+	for _, t := range e.Published {
+		s.printStep(false, "transactions", "check offsets %d to %d of %s: producer %d has committed records that were to "+
+			"be aborted", t.FirstOffset, t.MarkerOffset-1, t.PartitionID, t.ProducerID)
+	}
+
+	if len(e.Fenced) > 0 {
+		s.printStep(true, "producers", "fenced, and must restart: %s", textutil.JoinFirst(e.Fenced))
+	}
+	if len(e.Denied) > 0 {
+		s.printStep(false, "producers", "restart %s, or they may commit the wrong records: fencing needs WRITE on them",
+			textutil.JoinFirst(e.Denied))
+	}
+	if len(e.Stuck) > 0 {
+		s.printStep(false, "producers", "need another transactional.id, because the coordinator has lost their epochs: %s",
+			strings.Join(e.Stuck, ", "))
+	}
+}
+
+func (s *recoveryScreen) printLeftOpen(e recovery.LeftOpen) {
+	s.printf("\nThe recovery is open; %s tracks it.", s.quote(advice.Status))
+	for _, finding := range e.Outstanding.Findings() {
+		s.printf("  %s", finding)
+	}
+}
+
+func (s *recoveryScreen) printClosed(e recovery.Closed) {
+	switch {
+	case len(e.Undecided) == 0:
+		s.printf("\nThe recovery is finished.")
+	case s.needsExport:
+		s.printf("\nThe replicas are repaired. Keep the export until the owners have decided.")
+	default:
+		s.printf("\nThe replicas are repaired.")
+	}
+
+	if e.LacksVoters {
+		s.printf("The quorum still survives no failure. Restore its redundancy now; see %s.",
+			advice.Step{Kind: advice.HelpControllers})
+	}
+	if len(e.Saving) > 0 {
+		s.printf("Saved files still take space on %s; see 'salvage delete --help'.", textutil.Brokers(e.Saving))
+	}
+}

@@ -1,0 +1,127 @@
+package observerctl
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
+)
+
+// rehearsalFlags are the flags of failover that only a rehearsal uses.
+type rehearsalFlags struct {
+	always          bool
+	accept          []string
+	ignoreTopics    []string
+	controllerRacks []string
+}
+
+func (r *rehearsalFlags) addFlags(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&r.always, "rehearse", false, "like --dry-run, but always assume that the other racks are lost")
+	addAcceptFlag(cmd, &r.accept)
+	addTopologyFlags(cmd.Flags(), &r.ignoreTopics, &r.controllerRacks)
+}
+
+func addAcceptFlag(cmd *cobra.Command, names *[]string) {
+	cmd.Flags().StringSliceVar(names, "accept", nil,
+		"a `CHECK` that a rehearsal may fail: quorum, fencing, permissions, stranded or rpo")
+}
+
+// validate rejects the rehearsal flags outside a rehearsal, where they would be silently ignored.
+func (r *rehearsalFlags) validate(mayRehearse bool) error {
+	used := len(r.accept)+len(r.ignoreTopics)+len(r.controllerRacks) > 0
+	if used && !mayRehearse {
+		return errkind.Invalid.Errorf("--accept, --ignore-topic and --controller-rack are only for a rehearsal, " +
+			"which takes --to and --rehearse")
+	}
+	return nil
+}
+
+func parseChecks(names []string) ([]recovery.Check, error) {
+	var checks []recovery.Check
+	for _, name := range names {
+		if !slices.Contains(recovery.AcceptableChecks, recovery.Check(name)) {
+			return nil, errkind.Invalid.Errorf("--accept %q: expected one of %v", name, recovery.AcceptableChecks)
+		}
+		checks = append(checks, recovery.Check(name))
+	}
+	return checks, nil
+}
+
+// rehearse prints a rehearsal, and returns [cli.ErrReported] unless the cluster is ready.
+func (r *rehearsalFlags) rehearse(
+	ctx context.Context, c *recoveryOptions, client *kafka.Client, s *kafka.Snapshot, o recovery.RehearsalOptions,
+) (err error) {
+	o.IgnoreTopics = r.ignoreTopics
+	if o.Accept, err = parseChecks(r.accept); err != nil {
+		return err
+	}
+	if o.ControllerRacks, err = parseControllerRacks(s.Quorum, r.controllerRacks); err != nil {
+		return err
+	}
+
+	rehearsal, err := recovery.Rehearse(ctx, client, s, o)
+	if err != nil {
+		return err
+	}
+	c.outcome.Rehearsal = rehearsal
+
+	show := func() error {
+		printRehearsal(c.runner.Out, rehearsal, c.verbose)
+		return nil
+	}
+	if _, err := c.runner.Run(ctx, client, s, &operate.Plan{Show: show}); err != nil {
+		return err
+	}
+	if !rehearsal.Ready {
+		return cli.ErrReported
+	}
+	return nil
+}
+
+func printRehearsal(w io.Writer, r *recovery.Rehearsal, verbose bool) {
+	fmt.Fprintf(w, "Rehearsal: a failover after the loss of %s.\n", textutil.Brokers(r.Lost))
+	for _, f := range r.Findings {
+		switch {
+		case f.Passed:
+			fmt.Fprintf(w, "✓ %-13s %s\n", f.Check, f.Text)
+		case f.Accepted:
+			fmt.Fprintf(w, "! %-13s %s (accepted)\n", f.Check, f.Text)
+		default:
+			fmt.Fprintf(w, "✗ %-13s %s\n", f.Check, f.Text)
+		}
+	}
+
+	if len(r.Plan.GapPlan.Topics) > 0 {
+		printGapPlan(w, r.Plan.GapPlan, verbose)
+	}
+
+	for _, remark := range r.Tuning {
+		fmt.Fprintln(w, remark)
+	}
+
+	if len(r.ApplicationsAtRisk) > 0 {
+		fmt.Fprintln(w, "If records are lost, the owners of applications must act:")
+	}
+	for _, action := range r.ApplicationsAtRisk {
+		if verbose {
+			fmt.Fprintln(w, fullAction(action))
+		} else {
+			fmt.Fprintln(w, briefAction(action))
+		}
+	}
+
+	if r.Ready {
+		fmt.Fprintln(w, "\nREADY")
+		return
+	}
+	fmt.Fprintln(w, "\nNOT READY   fix the failed checks, or --accept those that your runbook covers")
+}

@@ -1,0 +1,196 @@
+package observerctl_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/samber/lo"
+	"github.com/stretchr/testify/assert"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery"
+	"observer-patch/test/fakekafka"
+)
+
+const threeSites = " --controller-rack 101=east,102=west,103=tiebreaker"
+
+func TestARehearsalGatesOnEachCheck(t *testing.T) {
+	for name, test := range map[string]struct {
+		fault    func(console)
+		flags    string
+		blockers []recovery.Check
+	}{
+		"ready":                        {flags: threeSites},
+		"controllers in unknown racks": {blockers: []recovery.Check{recovery.CheckQuorum}},
+		"a majority in east": {
+			flags:    " --controller-rack 101=east,102=east",
+			blockers: []recovery.Check{recovery.CheckQuorum, recovery.CheckFencing},
+		},
+		"a runbook for two sites": {flags: " --controller-rack 101=east,102=east --accept quorum --fenced"},
+		"a missing ACL": {
+			fault: func(c console) {
+				c.Deny(fakekafka.Denial{Resource: kmsg.ACLResourceTypeTopic, Name: "orders", Operation: kafka.OpAlterConfigs})
+			},
+			flags:    threeSites,
+			blockers: []recovery.Check{recovery.CheckPermissions},
+		},
+		"a topic only in east": {
+			fault:    func(c console) { c.CreateTopic("local", 1, 1, 2) },
+			flags:    threeSites,
+			blockers: []recovery.Check{recovery.CheckStranded},
+		},
+		"an ignored topic only in east": {
+			fault: func(c console) { c.CreateTopic("local", 1, 1, 2) },
+			flags: threeSites + " --ignore-topic local",
+		},
+		"stalled observers": {
+			fault:    func(c console) { c.Pause(3, 4) },
+			flags:    threeSites,
+			blockers: []recovery.Check{recovery.CheckRPO},
+		},
+		"a newer note": {
+			fault:    func(c console) { c.SetDefault("observer.note.recovery.0", "v2:{}") },
+			flags:    threeSites + " --rehearse --accept rpo",
+			blockers: []recovery.Check{recovery.CheckPlan},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withConsole(t, "east east west west", func(c console) {
+				c.SetDefault("observer.racks", "west")
+				c.SetDefault("observer.lease.ms", "5000")
+				c.CreateTopic("orders", 1, 1, 2, 3, 4)
+				if test.fault != nil {
+					test.fault(c)
+				}
+				c.Write("orders", 3)
+
+				c.forbidChanges()
+				code := exit.Failed
+				if test.blockers == nil {
+					code = exit.Done
+				}
+				outcome := c.advised(code, "failover --to west --dry-run"+test.flags)
+				assert.ElementsMatch(c.t, test.blockers, outcome.Rehearsal.Blockers())
+			})
+		})
+	}
+}
+
+// randomSites is a cluster with a random layout, lag and lease. Its topics have one partition.
+type randomSites struct {
+	console
+	east   []int32
+	topics []string
+}
+
+func newRandomSites(t *testing.T, random *rand.Rand) randomSites {
+	pick := func(words ...string) string { return words[random.IntN(len(words))] }
+	east := lo.RangeFrom[int32](1, 2+random.IntN(2))
+	west := lo.RangeFrom(int32(len(east)+1), 1+random.IntN(3))
+
+	spec := fakekafka.Spec{Release: pick("3.6", "3.9", "4.1")}
+	spec.ELR = spec.Release == "4.1" && random.IntN(2) == 0
+	spec.Racks = strings.Fields(strings.Repeat("east ", len(east)) + strings.Repeat("west ", len(west)))
+	c := randomSites{console: console{Cluster: fakekafka.New(spec), t: t}, east: east}
+
+	if stretched := random.IntN(4) == 0; stretched {
+		c.SetDefault("observer.broker.ids", fmt.Sprint(slices.Max(west)))
+	} else {
+		c.SetDefault("observer.racks", "west")
+	}
+	c.SetDefault("observer.promotion", pick("none", "under-min-isr"))
+	c.SetDefault("observer.lease.ms", pick("-1", "5000", "5000"))
+
+	c.topics = []string{"orders", "app-counts-changelog", "refunds"}
+	for i, topic := range c.topics {
+		inWest := max(1-i, random.IntN(len(west)+1))
+		c.CreateTopic(topic, 1, slices.Concat(east, west[:inWest])...)
+		c.Write(topic, 2)
+	}
+
+	for _, broker := range west {
+		if random.IntN(2) == 0 && !slices.Contains(c.Partition("orders", 0).ISR, broker) {
+			c.PauseTopics(broker, "orders")
+			c.Write("orders", 1+random.IntN(3))
+		}
+	}
+	if random.IntN(3) == 0 { // paused observers do not learn that east has this lease
+		c.SetDefault("observer.lease.ms", "6000")
+	}
+	return c
+}
+
+// failOverAsRehearsed loses east, and compares the failover and the model's logs with the forecast.
+func (c randomSites) failOverAsRehearsed(r *recovery.Rehearsal) {
+	c.Kill(c.east...)
+	c.Resume(lo.Without(c.Partition("orders", 0).Replicas, c.east...)...)
+
+	var missing int64
+	for _, e := range r.Plan.Elections {
+		missing += c.LogEnd(e.Topic, 0, 1) - c.LogEnd(e.Topic, 0, e.Leader)
+	}
+	assert.Equal(c.t, missing, r.RPO.Records)
+
+	line := "failover --to west --yes"
+	if fencing, _ := lo.Find(r.Findings, isFencing); !fencing.Passed {
+		c.run(exit.Refused, line)
+		line += " --fenced"
+	}
+	outcome := c.advised(exit.Done, line)
+	assert.Equal(c.t, outcome.Elections, r.Plan.Elections)
+	assert.Equal(c.t, outcome.GapPlan, r.Plan.GapPlan)
+	assert.Equal(c.t, lo.FromPtr(outcome.Recovery).MinISR, r.MinISR)
+	assert.Equal(c.t, outcome.ApplicationsAtRisk, r.ApplicationsAtRisk)
+
+	unwritable := lo.Filter(c.topics, func(topic string, _ int) bool { return len(c.Write(topic, 1)) == 0 })
+	assert.ElementsMatch(c.t, unwritable, r.Stranded)
+}
+
+func isFencing(f recovery.Finding) bool { return f.Check == recovery.CheckFencing }
+
+func TestARehearsalForecastsTheFailover(t *testing.T) {
+	const layouts = 100
+	t.Chdir(t.TempDir())
+
+	failures := map[recovery.Check]int{}
+	for seed := range uint64(layouts) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newRandomSites(t, rand.New(rand.NewPCG(seed, 0)))
+				c.forbidChanges()
+				r := c.advised(exit.Done, "failover --to west --dry-run --accept fencing,stranded,rpo"+threeSites).Rehearsal
+				c.Intercept(nil)
+
+				c.failOverAsRehearsed(r)
+				for _, f := range r.Findings {
+					count := failures[f.Check]
+					if !f.Passed {
+						count++
+					}
+					failures[f.Check] = count // a check that never fails gets an entry too
+				}
+			})
+		})
+	}
+
+	for _, check := range []recovery.Check{recovery.CheckFencing, recovery.CheckStranded, recovery.CheckRPO} {
+		assert.NotContains(t, []int{0, layouts}, failures[check], "the layouts must cover both results of %s", check)
+	}
+}
+
+func TestARehearsalCountsOnObserversThatDifferOnlyFromTheLostLeader(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.diverge()
+		r := c.advised(exit.Failed, "failover --to d --rehearse").Rehearsal
+		assert.Contains(c.t, r.Blockers(), recovery.CheckRPO)
+
+		c.Kill(1, 2, 3)
+		assert.Equal(c.t, c.advised(exit.Done, "failover --to d --fenced").Recovery.MinISR, r.MinISR)
+	})
+}

@@ -1,0 +1,149 @@
+package observerctl
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/export"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
+)
+
+const (
+	exportDirUsage = "the `directory` for exported records (default: a new one below the current directory)"
+	logDirUsage    = "use the saved files in this log `directory` of a broker; repeatable"
+)
+
+// NewSalvage returns the salvage command.
+func NewSalvage(env *Env) *cobra.Command {
+	var o recoveryOptions
+	var request recovery.SalvageOptions
+	var throttle int64
+	cmd := &cobra.Command{
+		Use:   "salvage [TOPIC[:PARTITION]]...",
+		Short: "Export lost records, and finish the recovery after a failover",
+		Long: `Finish the recovery after a failover, or after a leader has lost records. The lost records survive on diverged
+replicas, and in the files that brokers save before they truncate a log. The command shows its plan, asks once, and
+then:
+
+  1. exports the lost records to a directory, and verifies the export;
+  2. lets the diverged replicas truncate, and follow their leaders again;
+  3. ends hanging transactions;
+  4. rewinds the consumer groups that could skip records at reused offsets;
+  5. restores the settings that the failover has relaxed.
+
+A replica that cannot be truncated in place is deleted and copied again, one replica of a partition at a time.
+
+It writes no record to a topic unless you say so, because only the owner of a topic knows whether an old record may
+follow newer ones. 'observerctl salvage report' shows what each topic has lost. Then decide for each topic with
+--replay, --copy or --keep, on a machine that has the export; '*' stands for all undecided topics. Until then,
+'observerctl status' is not green, but protection and the switchover back work.
+
+The command can be repeated or interrupted. Saved files are readable only on their broker's host, and
+'observerctl status' says where to run it. The other subcommands do single steps by hand.
+
+Requires the ACLs of 'observerctl failover', and WRITE on the topics that a decision writes to.`,
+		Example: `  observerctl salvage --export-dir incident
+  observerctl salvage --replay orders --keep clicks
+  observerctl salvage --copy payments=payments-lost
+  observerctl salvage --write-off`,
+		Args: cobra.ArbitraryArgs,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := checkThrottle(throttle); err != nil {
+				return err
+			}
+			return o.run(cmd.Context(), env, args, func(c *kafka.Client, s *kafka.Snapshot, screen recovery.Operator) (
+				recovery.Result, error,
+			) {
+				request.Options = o.request
+				request.Rate = throttle * humanize.MByte
+				request.CopyRate = defaultThrottle * humanize.MByte
+				if cmd.Flags().Changed("throttle") {
+					request.CopyRate = request.Rate
+				}
+				return recovery.Salvage(cmd.Context(), c, s, request, screen)
+			})
+		},
+	}
+
+	f := cmd.Flags()
+	o.addFlags(cmd)
+	f.StringSliceVar(&request.LogDirs, "log-dir", nil,
+		"also read the saved files in this log `directory`, such as a copy of a broker's disk; repeatable")
+	f.BoolVar(&request.WriteOff, "write-off", false,
+		"give up the lost records that cannot be exported; without a topic, also stop waiting for offline brokers")
+	f.BoolVar(&request.EmptyObservers, "empty-observers", false,
+		"also truncate observers whose leaders have none of their records, so that only the export has them")
+	f.Int64Var(&throttle, "throttle", 0, fmt.Sprintf("let replicas catch up at this many MB/s per broker, and wait "+
+		"for them; 0 for no limit (default: %d for full copies only)", defaultThrottle))
+	addDecisionFlags(f, &request.Decisions)
+
+	cmd.AddCommand(newSalvageList(env), newSalvageExport(env), newSalvageShow(env),
+		newSalvageReport(env), newSalvageDelete(env), newSalvageForget(env))
+	return cmd
+}
+
+func addDecisionFlags(f *pflag.FlagSet, d *recovery.Decisions) {
+	f.StringSliceVar(&d.Replay, "replay", nil, "append the lost records of this `TOPIC` to it; repeatable")
+	f.StringSliceVar(&d.ForceReplay, "force-replay", nil,
+		"like --replay, also for a `TOPIC` that is compacted or belongs to Streams or Connect (can corrupt its state)")
+	f.StringToStringVar(&d.Copy, "copy", nil,
+		"with `TOPIC=SIDE`, write the lost records to the existing topic SIDE, with their offsets in headers; repeatable")
+	f.StringSliceVar(&d.Keep, "keep", nil, "leave the lost records of this `TOPIC` in the export; repeatable")
+}
+
+func newSalvageShow(env *Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "show DIR [TOPIC[:PARTITION]]...",
+		Short: "Print the records of an export as JSON lines",
+		Long: `Verify an export, and print one line of JSON for each record. Keys, values and headers are strings, null, or
+{"base64": ...} if they are not text. Timestamps are Unix milliseconds. Aborted transactions are left out, and
+the others are marked "committed" or "open".`,
+		Example: `  observerctl salvage show incident orders:0`,
+		Args:    needsExport,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			e, err := operate.OpenExport(args[0], args[1:])
+			if err != nil {
+				return err
+			}
+			return e.WriteJSON(cmd.Context(), env.Out)
+		},
+	}
+}
+
+func needsExport(_ *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return errors.New("which export? Name the directory that 'salvage' or 'failover' has printed")
+	}
+	return nil
+}
+
+func findSaved(ctx context.Context, logDirs []string, names operate.Selector) ([]export.SavedFile, error) {
+	var partitions []kafka.PartitionID
+	files, err := export.FindSaved(ctx, logDirs, func(o export.Origin) bool {
+		partitions = append(partitions, o.PartitionID())
+		return names.HasPartition(o.PartitionID())
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	if name, hint, found := names.FindUnknown(partitions); found {
+		hint = cmp.Or(hint, "; leave it out, or see what 'observerctl salvage list --log-dir DIR' names")
+		return nil, errkind.Invalid.Errorf("no saved file belongs to %s%s", name, hint)
+	}
+	return files, nil
+}
+
+func printExported(env *Env, e export.Export) {
+	fmt.Fprintf(env.Out, "exported the lost records of %s to %s\n", textutil.Count(e.Partitions(), "partition"), e.Dir)
+}

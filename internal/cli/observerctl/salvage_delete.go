@@ -1,0 +1,100 @@
+package observerctl
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/samber/lo"
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery/export"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
+)
+
+type deleteOptions struct {
+	changer
+	logDirs []string
+	dir     string
+	force   bool
+}
+
+func newSalvageDelete(env *Env) *cobra.Command {
+	var o deleteOptions
+	cmd := &cobra.Command{
+		Use:   "delete [TOPIC[:PARTITION]]... --log-dir DIR",
+		Short: "Delete saved files that have been exported",
+		Long: `Delete *.saved.log files, which retention never removes, after verifying that an export has each of their
+batches. The broker may be running.
+
+Requires write permission on the log directories.`,
+		Example: `  observerctl salvage delete --log-dir /var/lib/kafka/data --export-dir incident`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return o.report(env, func(env *Env) error { return o.run(cmd.Context(), env, args) })
+		},
+	}
+
+	f := cmd.Flags()
+	o.addRunnerFlags(cmd)
+	f.StringSliceVar(&o.logDirs, "log-dir", nil, logDirUsage)
+	f.StringVar(&o.dir, "export-dir", "", "the `directory` of the export that has the records")
+	f.BoolVar(&o.force, "force", false, "also delete files that are damaged or not exported")
+	return cmd
+}
+
+func (o *deleteOptions) run(ctx context.Context, env *Env, names operate.Selector) error {
+	if len(o.logDirs) == 0 {
+		return errkind.Invalid.Errorf("--log-dir is required; run this command on the broker's host")
+	}
+
+	files, err := findSaved(ctx, o.logDirs, names)
+	if err != nil {
+		return err
+	}
+
+	show := func() error { return printSaved(env, "table", files) }
+	if len(files) == 0 {
+		return show()
+	}
+
+	count := textutil.Count(len(files), "saved file")
+	plan := &operate.Plan{Show: show, Question: "Delete " + count + " permanently?"}
+	plan.Add("delete the files", func(context.Context) error { return export.Delete(files) })
+
+	clusters := lo.Uniq(lo.Map(files, func(f export.SavedFile, _ int) string { return cmp.Or(f.ClusterID, "unknown") }))
+	check := func() error { return o.checkExported(ctx, env, files) }
+	if done, err := o.runner.RunLocal(ctx, operate.Cluster{ID: strings.Join(clusters, ",")}, plan, check); !done {
+		return err
+	}
+
+	fmt.Fprintln(env.Out, "deleted", count)
+	return nil
+}
+
+func (o *deleteOptions) checkExported(ctx context.Context, env *Env, files []export.SavedFile) (err error) {
+	var e export.Export
+	if o.dir != "" {
+		if e, err = export.Open(o.dir); err != nil {
+			return err
+		}
+	}
+
+	lacking, err := e.Lacks(ctx, files)
+	if err != nil || len(lacking) == 0 {
+		return err
+	}
+
+	finding := fmt.Sprintf("%s may hold the last copy of records, such as %s",
+		textutil.Count(len(lacking), "file"), lacking[0].Path)
+	if !o.force {
+		return advice.Refusef("%s; run %s with the same --log-dir, and name its directory with --export-dir, or add --force",
+			finding, advice.Step{Kind: advice.Export})
+	}
+
+	fmt.Fprintln(env.Out, finding)
+	return nil
+}

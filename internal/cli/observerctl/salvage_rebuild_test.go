@@ -1,0 +1,149 @@
+package observerctl_test
+
+import (
+	"os"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/test/fakekafka"
+)
+
+// divergeUnsaved is like diverge, but the observer cannot save its tail, so that salvage copies its replicas in full.
+func (c *incident) divergeUnsaved() {
+	c.SetDefault(kafka.SavedMaxBytesKey, "1")
+	c.diverge()
+}
+
+func TestRebuildWithOfflineBroker(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
+		c.divergeUnsaved()
+		c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+			if req.Key() == kmsg.AlterPartitionAssignments.Int16() {
+				c.Intercept(nil)
+				c.Kill(3)
+			}
+			return nil
+		})
+		require.Contains(c.t, c.run(exit.Failed, "salvage --force-replay *"), "broker 4 to delete its log")
+		require.Empty(c.t, c.Partition("orders", 0).Removing)
+
+		c.follow(c.advised(exit.Done, "salvage --force-replay *", "start or replace broker 3"), advice.Continue)
+		c.requireRecovered()
+	})
+}
+
+func TestRebuildNeedsExport(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.diverge()
+		c.forbidChanges()
+		require.NoError(c.t, os.WriteFile("meta.properties", nil, 0o600))
+		require.Contains(c.t, c.run(exit.Refused, "salvage --force-replay *"), "would be in a log directory")
+	})
+}
+
+func TestRebuildAfterBrokerIsLostForGood(t *testing.T) {
+	onEachCluster(t, oneObserver, func(c *incident) {
+		c.run(exit.Done, "promote 5")
+		c.divergeUnsaved()
+		c.Kill(3)
+		c.run(exit.Done, "salvage --force-replay *", "start or replace broker 3")
+		c.runReadOnly(exit.Refused, "reassign "+c.file(`{"replicas":[{"count":3}]}`)+" orders")
+		c.run(exit.Done, "reassign "+c.file(threePlusOne)+" orders")
+		c.run(exit.Done, "salvage --force-replay *")
+		require.ElementsMatch(c.t, c.acknowledged, append(c.Records("orders", 0, 5), c.Records("orders", 1, 5)...))
+	})
+}
+
+func TestRebuildThrottlesRebuild(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
+		c.divergeUnsaved()
+		c.Pause(4)
+		time.AfterFunc(5*time.Minute, func() { c.Resume(4) })
+		var throttle string // when the replicas are added
+		c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+			if req.Key() == kmsg.AlterPartitionAssignments.Int16() {
+				throttle = c.TopicConfigs("orders")[kafka.ThrottledReplicas] + " " + c.BrokerConfigs(4)[kafka.FollowerRateKey]
+			}
+			return nil
+		})
+		c.run(exit.Done, "salvage --force-replay * --throttle 7")
+		require.Equal(c.t, "0:04,1:04 07000000", throttle)
+		require.Empty(c.t, c.TopicConfigs("orders"))
+		require.Empty(c.t, c.BrokerConfigs(4))
+		c.requireRecovered()
+	})
+}
+
+func TestRebuildFailureRestoresAssignments(t *testing.T) {
+	const line = "salvage --force-replay * --export-dir x"
+	type removal = kmsg.AlterPartitionAssignmentsRequest
+	tests := []struct {
+		name  string
+		fault func(*incident, *removal)
+		want  string
+	}{
+		{
+			name:  "Kafka accepts only a part of the request",
+			fault: func(_ *incident, r *removal) { r.Topics[0].Partitions[1].Replicas = []int32{99} },
+			want:  "assignment of orders-1",
+		},
+		{
+			name: "the observer's disk fails during a pending removal",
+			fault: func(c *incident, _ *removal) {
+				c.Kill(3)
+				c.FailLogDir(4, 0)
+			},
+			want: "KAFKA_STORAGE_ERROR",
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
+				c.divergeUnsaved()
+				c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+					if r, ok := req.(*removal); ok {
+						c.Intercept(nil)
+						test.fault(c, r)
+					}
+					return nil
+				})
+				c.run(exit.Failed, line, test.want)
+				c.requireReplicas("orders", oneObserver...)
+				c.Stop(4)
+				c.Start(3, 4)
+				c.run(exit.Done, line)
+				c.requireRecovered()
+			})
+		})
+	}
+}
+
+// An observer whose log has expired resumes at its old end offset, although the leader has reused the earlier ones.
+func TestIncompleteObserver(t *testing.T) {
+	withConsole(t, "a b c d", func(c console) {
+		c.SetDefault("observer.broker.ids", "4")
+		c.CreateTopic("orders", 1, 1, 2, 3, 4)
+		c.Write("orders", 5)
+		c.Expire("orders")
+		c.Kill(1, 2, 3, 4)
+		c.ReplaceDisk(1, 2, 3)
+		c.Start(1, 2, 3)
+		c.Write("orders", 8)
+		c.Start(4)
+		require.Len(t, c.Records("orders", 0, 4), 3)
+
+		c.SetTopicConfig("orders", "retention.ms", "1000")
+		c.run(exit.Done, "status") // retention explains the gap
+		c.SetTopicConfig("orders", "retention.ms", "-1")
+		c.run(exit.Failed, "status", "skipped the leader's first records", "observerctl salvage")
+		c.run(exit.Done, "salvage --force-replay * --yes --export-dir "+t.TempDir())
+		require.Len(t, c.Records("orders", 0, 4), 8)
+		c.run(exit.Done, "status")
+	})
+}

@@ -1,0 +1,210 @@
+package observerctl_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery"
+	"observer-patch/test/fakekafka"
+)
+
+// beforeRelease calls fault just before the first release is stored, and fails the test if an assignment changes.
+func (c *incident) beforeRelease(fault func()) {
+	isRelease := func(op kafka.ConfigOp) bool { return strings.HasPrefix(op.Name, "observer.release.") }
+	injected := false
+	c.t.Cleanup(func() { require.True(c.t, injected, "no release was stored") })
+
+	c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+		switch req := req.(type) {
+		case *kmsg.AlterPartitionAssignmentsRequest:
+			c.t.Error("an assignment was changed")
+		case *kmsg.IncrementalAlterConfigsRequest:
+			if !injected && !req.ValidateOnly && slices.ContainsFunc(req.Resources[0].Configs, isRelease) {
+				injected = true
+				fault()
+			}
+		}
+		return nil
+	})
+}
+
+func TestReleaseNeedsNoCompleteISR(t *testing.T) {
+	onEachCluster(t, twoObservers, func(c *incident) {
+		c.diverge()
+		c.Kill(3)
+		c.beforeRelease(func() {})
+
+		c.run(exit.Done, "salvage --force-replay *", "4 replicas truncated in place")
+
+		c.Start(3)
+		c.requireRecovered()
+		c.run(exit.Done, "status")
+	})
+}
+
+func TestReleaseSurvivesLeaderChange(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.diverge()
+		leader := c.Partition("orders", 0).Leader
+		c.beforeRelease(func() {
+			c.Stop(leader)
+			c.Start(leader)
+		})
+
+		c.run(exit.Done, "salvage --force-replay *")
+
+		require.NotEqual(c.t, leader, c.Partition("orders", 0).Leader)
+		c.requireRecovered()
+	})
+}
+
+func TestReleaseSparesRecordsThatWereNotExported(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.diverge()
+		kept := c.Records("orders", 0, 4)
+		c.beforeRelease(func() {
+			c.Kill(1, 2, 3)
+			c.LoseTail(c.LogEnd("orders", 0, 1)-1, 1, 2, 3)
+			c.Start(1, 2, 3)
+		})
+
+		outcome := c.advised(exit.Done, "salvage --force-replay *", "has changed since the plan was made")
+
+		require.Equal(c.t, 1, outcome.Recovery.Diverged)
+		require.Equal(c.t, kept, c.Records("orders", 0, 4))
+		require.NotContains(c.t, c.Defaults(), "observer.release.0")
+
+		c.run(exit.Done, "salvage --force-replay *")
+		require.Subset(c.t, c.Records("orders", 0, 1), kept)
+	})
+}
+
+func TestReleaseIsWithdrawnFromOfflineObserver(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.diverge()
+		c.beforeRelease(func() { c.Kill(4) })
+
+		c.run(exit.Done, "salvage --force-replay *", "orders-0 on broker 4 is not truncated yet")
+		require.NotContains(c.t, c.Defaults(), "observer.release.0")
+
+		c.Start(4)
+		c.run(exit.Done, "salvage --force-replay *")
+		c.requireRecovered()
+	})
+}
+
+func TestReleaseResumesAfterEachChange(t *testing.T) {
+	leftRelease := false
+	for n, crashed := int32(1), true; crashed; n++ {
+		withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+			c.diverge()
+			crashed = c.crash("salvage --force-replay *", n)
+			leftRelease = leftRelease || c.Defaults()["observer.release.0"] != ""
+			require.Empty(c.t, kafka.ParseObservers(c.Defaults(), false).Invalid)
+
+			c.run(exit.Done, "salvage --force-replay *")
+			c.requireRecovered()
+		})
+	}
+	require.True(t, leftRelease)
+}
+
+func TestFullCopyResumesAfterEachChange(t *testing.T) {
+	leftRemoved := false
+	for n, crashed := int32(1), true; crashed; n++ {
+		withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+			c.divergeUnsaved()
+			crashed = c.crash("salvage --force-replay *", n)
+			leftRemoved = leftRemoved || !slices.Contains(c.Partition("orders", 0).Replicas, 4)
+
+			c.run(exit.Done, "salvage --force-replay *")
+			c.requireRecovered()
+		})
+	}
+	require.True(t, leftRemoved)
+}
+
+func TestReleaseIsThrottled(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
+		c.diverge()
+		var throttled string
+		c.beforeRelease(func() { throttled = c.TopicConfigs("orders")[kafka.ThrottledReplicas] })
+
+		c.run(exit.Done, "salvage --force-replay * --throttle 7")
+
+		require.Equal(c.t, "0:04,1:04", throttled)
+		require.Empty(c.t, c.TopicConfigs("orders"))
+		c.requireRecovered()
+	})
+}
+
+func TestPlanExplainsFullCopy(t *testing.T) {
+	compact := func(c *incident) { c.SetTopicConfig("orders", "cleanup.policy", "compact") }
+	tests := []struct {
+		name    string
+		prepare func(*incident)
+		away    time.Duration
+		want    operate.CopyReason
+	}{
+		{
+			name:    "the records exceed the limit",
+			prepare: func(c *incident) { c.SetDefault(kafka.SavedMaxBytesKey, "1") },
+			want:    operate.CopyUnsaved,
+		},
+		{
+			name: "the cleaner has seen the tail",
+			prepare: func(c *incident) {
+				compact(c)
+				c.Compact("orders")
+			},
+			want: operate.CopyCompacted,
+		},
+		{name: "tombstones may be gone", prepare: compact, away: 25 * time.Hour, want: operate.CopyMissedTombstones},
+		{name: "tombstones are still there", prepare: compact, away: 23 * time.Hour},
+		{name: "time does not matter without compaction", away: 25 * time.Hour},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+				if test.prepare != nil {
+					test.prepare(c)
+				}
+				c.diverge()
+				time.Sleep(test.away)
+
+				var want []recovery.FullCopy
+				announcement := "1 replica will truncate only those records"
+				if test.want != "" {
+					want = []recovery.FullCopy{{PartitionID: kafka.PartitionID{Topic: "orders"}, Broker: 4, Reason: test.want}}
+					announcement = "1 replica cannot be truncated in place"
+				}
+				require.Equal(c.t, want, c.advised(exit.Done, "salvage --dry-run", announcement).Copies)
+
+				c.run(exit.Done, "salvage --force-replay *")
+				require.ElementsMatch(c.t, c.acknowledged, c.Records("orders", 0, 4))
+				c.run(exit.Done, "status")
+			})
+		})
+	}
+}
+
+func TestStatusShowsTheWayOutOfAnUnsavedTail(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.SetDefault(kafka.SavedMaxBytesKey, "1")
+		c.diverge()
+		c.run(exit.Failed, "status", "Broker 4 could not save records of orders-0", kafka.SavedMaxBytesKey)
+
+		c.SetDefault(kafka.SavedMaxBytesKey, "1000000")
+		c.Stop(4)
+		c.Start(4)
+		c.run(exit.Done, "salvage --force-replay *", "1 replica truncated in place")
+	})
+}

@@ -1,0 +1,252 @@
+package observerctl
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dustin/go-humanize"
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/export"
+	"observer-patch/internal/cluster/recovery/group"
+	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/internal/textutil"
+)
+
+func (s *recoveryScreen) printSalvagePlan(p *recovery.SalvagePlan, dir string) {
+	s.printSources(p)
+	if p.WriteOff || len(p.Diverged)+len(p.Files) == 0 {
+		printLines(s.env, p.Outstanding.Findings())
+	}
+	if s.verbose {
+		printLines(s.env, p.Outstanding.Offsets.Findings())
+	}
+
+	if len(p.Diverged)+len(p.Files) > 0 && dir != "" {
+		s.printf("The lost records will be exported to %s.", dir)
+	}
+	if p.WriteOff {
+		s.printf("The lost records that are not exported are given up.")
+	}
+	if p.InPlace > 0 {
+		s.printf("Then %s will truncate only those records, and follow the leaders again.",
+			textutil.Count(p.InPlace, "replica"))
+	}
+	s.printFullCopies(p.Copies, p.CopyRate)
+	for _, alike := range lo.PartitionBy(p.Unblocking, func(m state.MinISR) int32 { return m.Lowered }) {
+		topics := lo.Map(alike, func(m state.MinISR, _ int) string { return m.Topic })
+		s.printf("min.insync.replicas of %s is lowered to %d during the copies, which would otherwise block each other.",
+			s.join(topics), alike[0].Lowered)
+	}
+	s.printRestores(p)
+
+	if len(p.Groups.Changes) > 0 {
+		groups := lo.Uniq(lo.Map(p.Groups.Changes, func(c group.Change, _ int) string { return textutil.Sanitize(c.Group) }))
+		s.printf("These groups may have skipped records at reused offsets. They rebalance and go back: %s.", s.join(groups))
+		if s.verbose {
+			printTable(s, p.Groups.Changes, groupHeader, groupRow)
+		}
+	}
+	if len(p.ReadFromStart) > 0 {
+		s.printf("Groups that have lost their commits go to the start of the emptied logs of %s; --skip-group exempts one.",
+			s.join(p.ReadFromStart))
+	}
+	s.printOrders(p.Orders)
+}
+
+// printSources leaves counts to the report: sources overlap, and include markers and retried records.
+func (s *recoveryScreen) printSources(p *recovery.SalvagePlan) {
+	internal, topics := lo.FilterReject(p.Topics, func(topic string, _ int) bool { return export.IsInternal(topic) })
+	if len(p.Topics)+len(p.Orders) == 0 {
+		s.printf("Found no lost records to export.")
+	}
+	if len(topics) > 0 {
+		s.printf("Found lost records of %s.", s.join(topics))
+	}
+	if len(internal) > 0 {
+		s.printf("Found lost records of Kafka's internal topics, which need no decision.")
+	}
+	if s.verbose && len(p.Diverged) > 0 {
+		printTable(s, p.Diverged, divergenceHeader, divergenceRow)
+		s.printf("")
+	}
+
+	if d, found := lo.Find(p.Diverged, func(d recovery.Divergence) bool { return !d.OnlyObserver.Known }); found {
+		s.printf("The lost offsets of %s are not known: %s", d, d.Problem)
+	}
+
+	// A diverged replica saves its records in advance, so its file is no news.
+	mentionsFiles := s.verbose || len(p.Diverged) == 0
+	if len(p.Files) > 0 && mentionsFiles {
+		s.printf("This host has records in %s; some may never have been acknowledged.",
+			textutil.Count(len(p.Files), "saved file"))
+	}
+}
+
+func (s *recoveryScreen) printExport(e recovery.Exported) {
+	if e.Failed > 0 {
+		s.printStep(false, "export", "%s could not be written to %s", textutil.Count(e.Failed, "partition"), e.Dir)
+		return
+	}
+	s.printStep(true, "export", "written to %s, and verified", e.Dir)
+}
+
+func (s *recoveryScreen) printRestores(p *recovery.SalvagePlan) {
+	if len(p.MinISR)+len(p.MaxLag) == 0 {
+		return
+	}
+
+	s.printf("Where enough replicas are back, these settings are restored:")
+	original := func(m state.MinISR) string {
+		if m.Inherited {
+			return "the default"
+		}
+		return fmt.Sprint(m.Original)
+	}
+	for _, alike := range lo.PartitionBy(p.MinISR, original) {
+		topics := lo.Map(alike, func(m state.MinISR, _ int) string { return m.Topic })
+		s.printf("  min.insync.replicas of %s: %s", textutil.JoinFirst(topics), original(alike[0]))
+	}
+	s.printUpdates(p.MaxLag)
+}
+
+func (s *recoveryScreen) printOrders(orders []recovery.Order) {
+	if len(orders) == 0 {
+		s.printf("No record is written to any topic.")
+	}
+
+	for _, alike := range lo.PartitionBy(orders, describeOrder) {
+		topics := lo.Map(alike, func(o recovery.Order, _ int) string { return o.Topic })
+		s.printf("%s: %s.", s.join(topics), describeOrder(alike[0]))
+	}
+}
+
+func describeOrder(o recovery.Order) string {
+	switch {
+	case o.Decision == state.Kept:
+		return "the loss is accepted, and nothing is written; any exported records stay in the export"
+	case o.Decision == state.Copied:
+		return "the lost records are copied to " + o.SideTopic
+	case o.Hazard != "":
+		return "the lost records are appended, ALTHOUGH " + o.Hazard
+	}
+	return "the lost records are appended after all newer ones; consumers may see them twice"
+}
+
+// printIncident leaves the reason for the first unfinished partition to the run's error.
+func (s *recoveryScreen) printIncident(e recovery.Reported) {
+	if s.verbose {
+		for _, p := range e.Problems {
+			s.printStep(false, "unfinished", "%s: %s", p.PartitionID, p.Message)
+		}
+	} else if len(e.Problems) > 0 {
+		names := lo.Map(e.Problems, func(p recovery.Problem, _ int) string { return p.String() })
+		s.printStep(false, "unfinished", "%s", s.join(names))
+	}
+
+	if len(e.Report.Topics) == 0 {
+		return
+	}
+
+	s.printf("")
+	rows := minLossRows
+	if s.verbose {
+		rows = len(e.Report.Topics)
+	}
+	s.err = cmp.Or(s.err, printLosses(s.env, e.Report, rows))
+	s.needsExport = slices.ContainsFunc(e.Report.Topics, func(row state.TopicReport) bool {
+		return row.Decision == state.Undecided && isExported(row)
+	})
+
+	// Only an undecided topic leads the operator to the report.
+	isManaged := func(row state.TopicReport) bool { return row.Managed && row.Incident == e.Report.Incident }
+	if slices.ContainsFunc(e.Report.Topics, isManaged) {
+		need := "need"
+		if e.Report.Loss.Certainty == state.Unknown {
+			need = "may need"
+		}
+		s.printf("Applications %s a restart or a reset; see %s.", need, s.quote(advice.Report))
+	}
+}
+
+var copyReasons = map[operate.CopyReason]string{
+	operate.CopyIncomplete: "the leader's first records are missing there",
+	operate.CopyNoTopicID:  "the topic has no ID",
+	operate.CopyUnsaved: "the broker could not save the records; to avoid the copy, free disk space or raise " +
+		kafka.SavedMaxBytesKey + ", and restart the broker",
+	operate.CopyCompacted:        "compaction may have dropped older values in favor of the lost records",
+	operate.CopyMissedTombstones: "deleted keys could return after an absence of more than delete.retention.ms",
+	operate.CopyOffloaded:        "its first lost records are only in tiered storage",
+	operate.CopyOtherOffset:      "the broker would not truncate exactly where the export begins",
+}
+
+func (s *recoveryScreen) printFullCopies(copies []recovery.FullCopy, rate int64) {
+	if len(copies) == 0 {
+		return
+	}
+
+	s.printf("%s cannot be truncated in place, and will be deleted and copied from the leaders in full:",
+		textutil.Count(len(copies), "replica"))
+	for _, alike := range lo.PartitionBy(copies, func(c recovery.FullCopy) operate.CopyReason { return c.Reason }) {
+		names := lo.Map(alike, func(c recovery.FullCopy, _ int) string { return fmt.Sprintf("%s on broker %d", c, c.Broker) })
+		s.printf("  %s: %s.", textutil.JoinFirst(names), copyReasons[alike[0].Reason])
+	}
+
+	speed := "at " + humanize.Bytes(uint64(rate)) + "/s per broker"
+	if rate == 0 {
+		speed = "without a throttle"
+	}
+	s.printf("Each partition lacks one replica at a time. The copies run %s, and the command waits for them.", speed)
+}
+
+var divergenceHeader = table.Row{"partition", "observer", "only the observer has", "leader", "only the leader has"}
+
+func divergenceRow(d recovery.Divergence) table.Row {
+	offsets := func(n kafka.Value[int64]) string {
+		if !n.Known {
+			return "unknown"
+		}
+		return textutil.Count(n.Value, "offset")
+	}
+	return table.Row{d, d.Observer, offsets(d.OnlyObserver), d.Leader, offsets(d.OnlyLeader)}
+}
+
+func (s *recoveryScreen) printReplays(e recovery.Replayed) {
+	var parts []string
+	add := func(count func(recovery.Replay) int64, text string) int64 {
+		n := lo.SumBy(e.Partitions, count)
+		if n > 0 || len(parts) == 0 {
+			parts = append(parts, textutil.Count(n, "record")+" "+text)
+		}
+		return n
+	}
+
+	add(func(r recovery.Replay) int64 { return r.Replayed }, "written")
+	add(func(r recovery.Replay) int64 { return r.Superseded }, "superseded by newer values")
+	blocked := add(func(r recovery.Replay) int64 { return r.Blocked }, "blocked")
+	s.printStep(blocked == 0, "records", "%s", strings.Join(parts, ", "))
+	if s.verbose {
+		header := table.Row{"partition", "replayed", "already present", "aborted", "open", "superseded", "blocked"}
+		printTable(s, e.Partitions, header, func(r recovery.Replay) table.Row {
+			return table.Row{r, r.Replayed, r.Present, r.Aborted, r.Open, r.Superseded, r.Blocked}
+		})
+	}
+}
+
+func (s *recoveryScreen) printSettings(e recovery.SettingsRestored) {
+	var restored []string
+	if e.Topics > 0 {
+		restored = append(restored, "min.insync.replicas of "+textutil.Count(e.Topics, "topic"))
+	}
+	if e.MaxLag {
+		restored = append(restored, "observer.max.lag.ms")
+	}
+	s.printStep(true, "settings", "restored %s", textutil.JoinAnd(restored))
+}

@@ -1,0 +1,146 @@
+package observerctl
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"observer-patch/internal/cli"
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/status"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
+)
+
+type statusOptions struct {
+	connection
+	format          cli.Format
+	verbose         bool
+	ignoreTopics    []string
+	controllerRacks []string
+	restart         kafka.Value[int32]
+}
+
+// NewStatus returns the status command.
+func NewStatus(env *Env) *cobra.Command {
+	var o statusOptions
+	cmd := &cobra.Command{
+		Use:   "status",
+		Short: "Show availability, protection, observer lag and quorum",
+		Long: `Report whether writes work, which topics observers protect, how far the observers lag, and which rack
+outages the controller quorum survives; then the cause of any failure, recovery steps and operations to avoid. With
+-v, also show the risks of the topology, and the impact of losing each broker and rack. The command is read-only.
+
+The exit code is 0 if all nodes and replicas are healthy, every partition has an observer and no recovery is open,
+and 1 otherwise. Risks of the topology are only warnings. To leave a topic unprotected, pass --ignore-topic, or run
+'observerctl protect TOPIC --count 0'.
+
+--can-restart is a gate for rolling restarts. It exits with 0 only if every partition keeps its leader and
+min.insync.replicas, a bounded RPO keeps an observer, the quorum holds, and all other nodes have caught up. An
+unprotected topic without a spare replica does not block it, if that is intentional.
+
+Requires DESCRIBE and DESCRIBE_CONFIGS on the topics and on the cluster, and READ on the topics to compare leader
+epochs. No records are transferred.`,
+		Example: `  observerctl status --bootstrap-server kafka-1:9092
+  observerctl status --controller-rack 101=a,102=b,103=c -o json
+  observerctl status --can-restart 2`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			o.restart.Known = cmd.Flags().Changed("can-restart")
+			return runStatus(cmd.Context(), env, &o)
+		},
+	}
+
+	f := cmd.Flags()
+	o.connection.addFlags(f)
+	f.BoolVarP(&o.verbose, "verbose", "v", false, "also show risks, brokers, racks and unhealthy partitions")
+	f.Int32Var(&o.restart.Value, "can-restart", 0,
+		"only check whether the broker or controller with this `ID` can restart")
+	addTopologyFlags(f, &o.ignoreTopics, &o.controllerRacks)
+	o.format.AddFlag(cmd)
+	return cmd
+}
+
+// addTopologyFlags registers the flags for [status.Options].
+func addTopologyFlags(f *pflag.FlagSet, ignoreTopics, controllerRacks *[]string) {
+	f.StringSliceVar(ignoreTopics, "ignore-topic", nil, "a `TOPIC` that needs no observer; repeatable")
+	f.StringSliceVar(controllerRacks, "controller-rack", nil, "`ID=RACK` of a dedicated controller; repeatable")
+}
+
+func runStatus(ctx context.Context, env *Env, o *statusOptions) error {
+	client, err := o.connect(env)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+
+	s, err := client.InspectHealth(ctx)
+	if err != nil {
+		return err
+	}
+
+	racks, err := parseControllerRacks(s.Quorum, o.controllerRacks)
+	if err != nil {
+		return err
+	}
+
+	options := status.Options{IgnoreTopics: o.ignoreTopics, ControllerRacks: racks}
+	if o.restart.Known {
+		return checkRestart(env, o, s, options)
+	}
+
+	r := status.NewReport(s, options)
+	if err := printStatus(env, o, r); err != nil {
+		return err
+	}
+	if r.Verdict != status.OK {
+		return cli.ErrReported
+	}
+	return nil
+}
+
+func printStatus(env *Env, o *statusOptions, r *status.Report) error {
+	if done, err := o.format.EncodeJSON(env.Out, r); done {
+		return err
+	}
+	return WriteStatus(env.Wrapping().Out, r, o.flags(), o.verbose)
+}
+
+// parseControllerRacks parses ID=RACK pairs. If the quorum is known, each ID must be one of its voters.
+func parseControllerRacks(quorum *kafka.Quorum, pairs []string) (health.ControllerRacks, error) {
+	racks := health.ControllerRacks{}
+	for _, pair := range pairs {
+		digits, rack, _ := strings.Cut(pair, "=")
+		id, err := strconv.ParseInt(digits, 10, 32)
+		if err != nil || rack == "" {
+			return nil, errkind.Invalid.Errorf("--controller-rack %q: expected ID=RACK, such as 101=a", pair)
+		}
+		if quorum != nil && !slices.ContainsFunc(quorum.Voters, func(v kafka.Voter) bool { return v.ID == int32(id) }) {
+			return nil, errkind.Invalid.Errorf("--controller-rack %q: node %d is not a controller; those online are %s",
+				pair, id, textutil.JoinIDs(quorum.Alive()))
+		}
+		racks[int32(id)] = rack
+	}
+	return racks, nil
+}
+
+func checkRestart(env *Env, o *statusOptions, s *kafka.Snapshot, options status.Options) error {
+	check, err := status.CanRestart(s, o.restart.Value, options)
+	if err != nil {
+		return err
+	}
+
+	done, err := o.format.EncodeJSON(env.Out, check)
+	if !done {
+		err = writeRestartCheck(env.Wrapping().Out, check)
+	}
+	if err == nil && !check.Safe {
+		return cli.ErrReported
+	}
+	return err
+}

@@ -1,0 +1,438 @@
+package observerctl_test
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cli/observerctl"
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/status"
+	"observer-patch/test/fakekafka"
+	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/golden"
+	"observer-patch/test/framework/kafkatest"
+	"observer-patch/test/framework/tier"
+)
+
+// Demoting broker 3 alone would leave the partition without a spare full replica.
+func TestStatusSuggestsProtectForFirstObserver(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, []int32{1, 2, 3}, func(c *incident) {
+		c.SetDefault("observer.broker.ids", "")
+		c.CreateTopic("clicks", 1, 3, 4, 5)
+		c.run(exit.Failed, "status --ignore-topic clicks", "protect --all --ignore-topic clicks --observer ID")
+		c.run(exit.Done, "protect --all --ignore-topic clicks --observer 3")
+		require.Len(c.t, c.Partition("orders", 0).ISR, 3)
+	})
+}
+
+func TestLastReplicaDoesNotProtectItself(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
+		c.Kill(1, 2, 3)
+		c.run(exit.Done, "failover --elect-only --fenced")
+		out := c.run(exit.Failed, "status")
+		require.Contains(c.t, out, "Protection    0 of 2 partitions")
+		require.NotContains(c.t, out, "your RPO")
+	})
+}
+
+// pastLagTimeMax exceeds the model's replica.lag.time.max.ms. It passes on the test's fake clock.
+const pastLagTimeMax = 31 * time.Second
+
+// Kafka keeps a follower in the ISR for as long as its log is as long as the leader's.
+func TestStatusRestartsStalledObserverOfIdlePartition(t *testing.T) {
+	tests := []struct {
+		name    string
+		setting string
+		wait    time.Duration
+	}{
+		{name: "the observer tells, outside the ISR", setting: "policy on", wait: pastLagTimeMax},
+		{name: "the observer tells, in the ISR", setting: "policy always", wait: pastLagTimeMax},
+		{name: "the leader's refusal tells sooner", setting: "policy always --max-lag 5s"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+				c.run(exit.Done, test.setting)
+				c.Pause(4)
+				time.Sleep(test.wait)
+				out := c.run(exit.Failed, "status", "Observer 4 is stalled on orders-0", "restart broker 4")
+				assert.NotContains(c.t, out, "--max-lag off")
+				c.Stop(4)
+				c.Start(4)
+				c.run(exit.Done, "status")
+			})
+		})
+	}
+}
+
+func TestStatusDoesNotWarnAgainstItsOwnRestart(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.run(exit.Done, "policy on")
+		c.Kill(2, 3)
+		c.Pause(4)
+		time.Sleep(pastLagTimeMax)
+		c.run(exit.Failed, "status", "WRITES ARE HANGING", "restart broker 4", "Do not restart broker 1:")
+	})
+}
+
+func TestUnhealthyObserverFailsBothGates(t *testing.T) {
+	for name, fault := range map[string]func(*incident){
+		"stalled": func(c *incident) {
+			c.Pause(4)
+			c.write(1)
+		},
+		"stalled, expired": func(c *incident) {
+			c.Pause(4)
+			c.write(1)
+			c.Expire("orders")
+		},
+		"stalled, idle": func(c *incident) {
+			c.Pause(4)
+			time.Sleep(pastLagTimeMax)
+		},
+		"failed disk": func(c *incident) { c.FailLogDir(4, 0) },
+		"diverged":    (*incident).diverge,
+		"diverged, behind": func(c *incident) {
+			c.diverge()
+			c.write(9)
+		},
+		"throttled": func(c *incident) {
+			c.SetTopicConfig("orders", kafka.ThrottledReplicas, "*")
+			c.SetBrokerConfig(4, kafka.FollowerRateKey, "1")
+			c.Stop(4)
+			c.write(9)
+			c.Start(4)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onEachCluster(t, oneObserver, func(c *incident) {
+				fault(c)
+				c.runReadOnly(exit.Failed, "status -v", "Observer 4")
+				c.runReadOnly(exit.Failed, "status --can-restart 2", "Observer 4")
+			})
+		})
+	}
+}
+
+func TestBusyClusterPassesBothGates(t *testing.T) {
+	onEachCluster(t, twoObservers, func(c *incident) {
+		c.Intercept(func(n int, _ int32, _ kmsg.Request) error {
+			c.Write("orders", 1)
+			if n%3 == 0 {
+				c.Expire("orders")
+			}
+			return nil
+		})
+		c.run(exit.Done, "status")
+		c.run(exit.Done, "status --can-restart 2")
+	})
+}
+
+func TestStatusRepairsForgottenPromotion(t *testing.T) {
+	for _, line := range []string{"promote 4 5", "promote 4 5 --topic orders"} {
+		onEachCluster(t, oneObserver, func(c *incident) {
+			c.run(exit.Done, line)
+			c.follow(c.advised(exit.Failed, "status"), advice.Repair)
+			c.run(exit.Done, "status")
+		})
+	}
+}
+
+func TestStatusAdvisesOnlyWhatProtectDoes(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, []int32{1, 2, 4}, func(c *incident) {
+		c.run(exit.Done, "protect orders --count 0")
+		assert.Empty(c.t, c.advised(exit.Done, "status").Advice)
+		c.CreateTopic("payments", 1, 1, 2, 3)
+		c.follow(c.advised(exit.Failed, "status --ignore-topic deleted"), advice.Repair)
+	})
+}
+
+func TestStatusWarnsOfUnguardedTopics(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.SetTopicConfig("orders", "unclean.leader.election.enable", "true")
+		c.run(exit.Done, "status -v", "disables the truncation guard of orders")
+	})
+}
+
+func TestStatusLargeCluster(t *testing.T) {
+	tier.Slow(t)
+	opts := []kfake.Opt{kfake.NumBrokers(5)}
+	for i := range 1000 {
+		opts = append(opts, kfake.SeedTopics(100, fmt.Sprintf("topic-%013d", i)))
+	}
+	c, err := kfake.NewCluster(opts...)
+	require.NoError(t, err)
+	defer c.Close()
+	reportGeneration(c)
+	address := c.ListenAddrs()[0]
+	demote := clitest.Command(t, "demote", "4", "--yes", "--timeout", "1ms", "--bootstrap-server", address)
+	out, err := demote.CombinedOutput()
+	require.Error(t, err, "its replicas never leave the ISR here")
+	require.Contains(t, string(out), "observers: none -> 4")
+
+	cmd := clitest.Command(t, "status", "--bootstrap-server", address)
+	text, err := cmd.Output()
+	require.Error(t, err, "broker 4 has only some of the partitions")
+	assert.Contains(t, string(text), "100,000 of 100,000 partitions accept writes")
+	assert.Contains(t, string(text), "Observer lag  at most 0 records")
+	used := cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
+	t.Logf("%v of processor time, %d MB", used, cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss>>10)
+}
+
+// Each golden file has a snapshot and, after a line of dashes, the expected output. A first line "-v" sets that flag.
+func TestStatusScreens(t *testing.T) {
+	const separator = "---\n"
+	files, err := filepath.Glob("testdata/status/*.txt")
+	require.NoError(t, err)
+	require.NotEmpty(t, files)
+	for _, file := range files {
+		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
+			text, err := os.ReadFile(file)
+			require.NoError(t, err)
+			situation, _, found := strings.Cut(string(text), separator)
+			require.True(t, found)
+			snapshot, verbose := strings.CutPrefix(situation, "-v\n")
+			report := status.NewReport(kafkatest.Snapshot(t, snapshot), status.Options{})
+			var screen strings.Builder
+			require.NoError(t, observerctl.WriteStatus(&screen, report, advice.Connection{}, verbose))
+			golden.Assert(t, file, situation+separator+screen.String())
+		})
+	}
+}
+
+func (c console) status(code int) status.Report {
+	c.t.Helper()
+	var report status.Report
+	result := c.expect(code, []string{"status", "-o", "json"})
+	require.NoError(c.t, json.Unmarshal([]byte(result.Stdout), &report))
+	return report
+}
+
+// Each alternative that promises writes must bring them back by itself.
+func TestStatusAdviceEndsRefusals(t *testing.T) {
+	tests := []struct {
+		name  string
+		key   string
+		fault func(*incident)
+		want  []advice.Kind
+	}{
+		{
+			name:  "an offline observer",
+			key:   "observer.max.lag.ms",
+			fault: func(c *incident) { c.Stop(4) },
+			want:  []advice.Kind{advice.StartBrokers, advice.LiftMaxLag},
+		},
+		{
+			name:  "the bound is an override",
+			key:   "observer.topic.orders.max.lag.ms",
+			fault: func(c *incident) { c.Stop(4) },
+			want:  []advice.Kind{advice.StartBrokers, advice.LiftMaxLag},
+		},
+		{
+			name:  "a stopped fetcher with a complete log",
+			key:   "observer.max.lag.ms",
+			fault: func(c *incident) { c.Pause(4) },
+			want:  []advice.Kind{advice.RestartBrokers, advice.Lag, advice.LiftMaxLag},
+		},
+	}
+	for _, test := range tests {
+		for i, kind := range test.want {
+			t.Run(test.name+"/"+string(kind), func(t *testing.T) {
+				withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
+					c.SetDefault(test.key, "5000")
+					test.fault(c)
+					require.Empty(c.t, c.Write("orders", 1))
+					report := c.status(exit.Failed)
+					require.Equal(c.t, status.Failing, report.Verdict)
+					require.Equal(c.t, status.Refusals{MaxLag: 2}, report.Refused)
+					require.Zero(c.t, report.Writable+report.Uncertain())
+					require.Len(c.t, report.Advice, len(test.want))
+					require.Equal(c.t, kind, report.Advice[i].Steps[0].Kind)
+					if kind != advice.Lag {
+						c.follow(observerctl.Outcome{Advice: report.Advice[i:]}, advice.Repair)
+						require.Len(c.t, c.Write("orders", 1), 2)
+					}
+				})
+			})
+		}
+	}
+}
+
+// Promoting observer 4 would leave only the offline observer 5 to satisfy the bound.
+func TestStatusKeepsTheLastObserverOfABoundListed(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
+		c.SetDefault("observer.max.lag.ms", "5000")
+		c.Kill(2, 3, 5)
+		report := c.status(exit.Failed)
+		c.follow(observerctl.Outcome{Advice: report.Advice[1:]}, advice.Repair)
+		require.Len(c.t, c.Write("orders", 1), 1)
+	})
+}
+
+func TestStatusIgnoresBriefRefusal(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.SetDefault("observer.max.lag.ms", "5000")
+		c.Pause(4)
+		time.AfterFunc(900*time.Millisecond, func() { c.Resume(4) })
+		c.run(exit.Done, "status")
+	})
+}
+
+func TestStatusReportsExpiredLease(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 2, twoObservers, func(c *incident) {
+		c.SetDefault("observer.lease.ms", "9000")
+		c.Kill(101, 102)
+		require.Equal(c.t, 2, c.status(exit.Failed).Writable)
+		c.Kill(5)
+		report := c.status(exit.Failed)
+		require.Equal(c.t, status.Refusals{Lease: 2}, report.Refused)
+		require.Equal(c.t, advice.StartControllers, report.Advice[0].Steps[0].Kind)
+	})
+}
+
+func TestStatusReportsSavedRecords(t *testing.T) {
+	withIncident(t, oneMinimalBroker, 1, oneObserver, func(c *incident) {
+		c.diverge()
+		c.Stop(3)
+		c.Intercept(func(_ int, broker int32, req kmsg.Request) error {
+			describe, ok := req.(*kmsg.DescribeConfigsRequest)
+			if ok && broker == 5 && describe.Resources[0].ResourceName == "5" {
+				return syscall.ECONNRESET
+			}
+			return nil
+		})
+		brokers := c.status(exit.Failed).Brokers
+		assert.Equal(c.t, kafka.Known([]kafka.SavedRecords{}), brokers[0].SavedRecords)
+		assert.False(c.t, brokers[1].SavedRecords.Known, "the minimal profile")
+		assert.False(c.t, brokers[2].SavedRecords.Known, "offline")
+		assert.False(c.t, brokers[4].SavedRecords.Known, "the request fails")
+		require.Len(c.t, brokers[3].SavedRecords.Value, 1)
+		assert.Equal(c.t, "orders-0", brokers[3].SavedRecords.Value[0].String())
+		assert.Positive(c.t, brokers[3].SavedRecords.Value[0].Bytes)
+	})
+}
+
+func TestCanRestartDoesNotCountOnHeldObserver(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, []int32{1, 2, 4}, func(c *incident) {
+		c.run(exit.Done, "policy on")
+		c.Stop(2)
+		c.Start(2)
+		require.Len(c.t, c.Partition("orders", 0).ISR, 3)
+		require.Empty(c.t, c.status(exit.Done).DoNot)
+		c.run(exit.Failed, "status --can-restart 1")
+		c.run(exit.Done, "status --can-restart 4")
+		c.run(exit.Done, "policy always")
+		c.run(exit.Done, "status --can-restart 1")
+	})
+}
+
+// Promoting observer 4 would help orders, and leave payments with only the offline observer 5 to satisfy its bound.
+func TestStatusAdviceStopsNoOtherTopic(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, []int32{1, 2, 4}, func(c *incident) {
+		c.CreateTopic("payments", 1, 1, 3, 4, 5)
+		c.SetDefault("observer.max.lag.ms", "5000")
+		c.Kill(2, 5)
+		c.follow(observerctl.Outcome{Advice: c.status(exit.Failed).Advice[1:]}, advice.Repair)
+		require.Equal(c.t, 2, c.status(exit.Failed).Writable)
+	})
+}
+
+func TestCanRestartRemediesWork(t *testing.T) {
+	tests := []struct {
+		name  string
+		racks string
+		setup string
+		want  advice.Kind
+	}{
+		{name: "two sites have no broker to spare", racks: "east east west west", want: advice.SetPolicy},
+		{
+			name:  "the topic overrides the policy",
+			racks: "east east west west",
+			setup: "policy on --topic orders",
+			want:  advice.SetPolicy,
+		},
+		{name: "a broker is free", racks: "east east west west east", want: advice.Protect},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			withConsole(t, test.racks, func(c console) {
+				c.SetDefault("observer.racks", "west")
+				c.CreateTopic("orders", 2, 1, 2, 3, 4)
+				c.run(exit.Done, cmp.Or(test.setup, "status"))
+				var check status.RestartCheck
+				result := c.expect(exit.Failed, strings.Fields("status --can-restart 1 -o json"))
+				require.NoError(t, json.Unmarshal([]byte(result.Stdout), &check))
+				require.Len(t, check.Remedies, 1)
+				require.Equal(t, test.want, check.Remedies[0].Kind)
+				c.expect(exit.Done, check.Remedies[0].Args(advice.Connection{}))
+				c.run(exit.Done, "status --can-restart 1")
+			})
+		})
+	}
+}
+
+func TestCanRestartHonorsIgnoredTopics(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.CreateTopic("scratch", 1, 1)
+		c.run(exit.Failed, "status --can-restart 1")
+		c.run(exit.Done, "status --can-restart 1 --ignore-topic scratch")
+	})
+}
+
+func TestStatusRepairsSingleFullReplica(t *testing.T) {
+	for name, racks := range map[string]string{"a broker is free": "east west west east", "none is": "east west west"} {
+		t.Run(name, func(t *testing.T) {
+			withConsole(t, racks, func(c console) {
+				c.SetDefault("observer.racks", "west")
+				c.CreateTopic("orders", 1, 1, 2, 3)
+				c.SetTopicConfig("orders", "min.insync.replicas", "1")
+				report := c.status(exit.Failed)
+				require.Equal(t, status.Degraded, report.Verdict)
+				c.follow(observerctl.Outcome{Advice: report.Advice}, advice.Repair)
+				c.run(exit.Done, "status")
+			})
+		})
+	}
+}
+
+func TestStatusExtendsTheObserverOfOtherTopics(t *testing.T) {
+	withConsole(t, "a b c d", func(c console) {
+		c.CreateTopic("orders", 1, 1, 2, 3)
+		c.CreateTopic("payments", 1, 1, 2, 3)
+		c.run(exit.Done, "protect orders --observer 4")
+		outcome := c.advised(exit.Failed, "status")
+		require.Equal(t, advice.Protect, c.steps(outcome, advice.Repair)[0].Kind)
+		c.follow(outcome, advice.Repair)
+		c.run(exit.Done, "status")
+	})
+}
+
+// Brokers that have just died are still in the metadata. Those that remain must be found, however many are not.
+func TestStatusFindsTheBrokersThatRespond(t *testing.T) {
+	withConsole(t, "a a a a b b b", func(c console) {
+		c.CreateTopic("orders", 1, 5, 6, 7)
+		c.Intercept(func(_ int, broker int32, req kmsg.Request) error {
+			_, forwarded := req.(*kmsg.DescribeQuorumRequest)
+			// Broker 5 responds, but is cut off from the controllers.
+			if broker >= 1 && broker <= 4 || forwarded && broker != 6 && broker != 7 {
+				return os.ErrDeadlineExceeded
+			}
+			return nil
+		})
+		require.Equal(t, status.QuorumAvailable, c.status(exit.Failed).Quorum.State)
+	})
+}

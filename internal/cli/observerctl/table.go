@@ -1,0 +1,52 @@
+package observerctl
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/jedib0t/go-pretty/v6/text"
+
+	"observer-patch/internal/cli"
+	"observer-patch/internal/textutil"
+)
+
+// internalTopics names the one row that stands for all of Kafka's own topics.
+const internalTopics = "Kafka's internal topics"
+
+// printFitted prints a table, and shortens the names in its first column as far as the terminal's width requires.
+func printFitted[T any](env *Env, rows []T, header table.Row, row func(T) table.Row) error {
+	if env.Width == 0 {
+		return cli.PrintRows(env.Out, "table", rows, header, row)
+	}
+
+	var others strings.Builder
+	withoutName := func(r T) table.Row { return row(r)[1:] }
+	if err := cli.PrintRows(&others, "table", rows, header[1:], withoutName); err != nil {
+		return err
+	}
+
+	const padding = 2
+	room := max(len(internalTopics), env.Width-padding-text.LongestLineLen(others.String()))
+	return cli.PrintRows(env.Out, "table", rows, header, func(r T) table.Row {
+		cells := row(r)
+		cells[0] = textutil.Shorten(fmt.Sprint(cells[0]), room)
+		return cells
+	})
+}
+
+// printRows is like printFitted, but keeps the names whole if verbose is set.
+func printRows[T any](env *Env, verbose bool, rows []T, header table.Row, row func(T) table.Row) error {
+	if verbose {
+		return cli.PrintRows(env.Out, "table", rows, header, row)
+	}
+	return printFitted(env, rows, header, row)
+}
+
+// joinNames abbreviates a long list of names, unless verbose is set.
+func joinNames(names []string, verbose bool) string {
+	if verbose {
+		return textutil.JoinAnd(names)
+	}
+	return textutil.JoinFirst(names)
+}

@@ -1,0 +1,140 @@
+package observerctl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/watch"
+	"observer-patch/internal/errkind"
+)
+
+type watchOptions struct {
+	connection
+	watch.Options
+	throttle        int64
+	dryRun          bool
+	listen          string
+	stateDir        string
+	auditLog        string
+	controllerRacks []string
+	accept          []string
+}
+
+// NewWatch returns the watch command.
+func NewWatch(env *Env) *cobra.Command {
+	var o watchOptions
+	cmd := &cobra.Command{
+		Use:   "watch",
+		Short: "Monitor a cluster, serve metrics, and optionally promote observers",
+		Long: `Scan the cluster until interrupted. Each change of state, and each action that --promote would take, is
+logged as a JSON line. Prometheus metrics are served at /metrics. By default the command is read-only.
+
+With --promote, a caught-up observer is promoted when partitions fall below min.insync.replicas, and demoted once
+enough full replicas are in sync again. Every action is first written to the audit log. The command reverts only
+its own promotions, yields to an operator's changes, and skips topics whose brokers promote by themselves.
+
+With --protect, each topic that the stored layout does not know gets the replicas that 'observerctl protect'
+would add. No replica is removed, and later changes to a topic are only reported as drift.
+
+Requires the ACLs of 'observerctl status'; for --promote, ALTER_CONFIGS on the cluster; and for --protect, those
+of 'observerctl protect'.`,
+		Example: `  observerctl watch --bootstrap-server kafka-1:9092 --listen :9476
+  observerctl watch --promote --dry-run
+  observerctl watch --promote --protect --state-dir /var/lib/observerctl`,
+		Args: cobra.MatchAll(cobra.NoArgs, func(*cobra.Command, []string) error { return o.validate() }),
+		RunE: func(cmd *cobra.Command, _ []string) error { return runWatch(cmd.Context(), env, &o) },
+	}
+
+	f := cmd.Flags()
+	o.connection.addFlags(f)
+	f.StringVar(&o.listen, "listen", "127.0.0.1:9476", "`HOST:PORT` of the metrics endpoint")
+	f.DurationVar(&o.Interval, "interval", 5*time.Second, "pause between scans")
+	f.DurationVar(&o.Timeout, "timeout", 30*time.Second, "how long a scan or an action may take")
+	f.BoolVar(&o.PartitionMetrics, "partition-metrics", false, "also export series for each partition")
+	addTopologyFlags(f, &o.Status.IgnoreTopics, &o.controllerRacks)
+	f.StringSliceVar(&o.Rehearse, "rehearse", nil, "export whether a failover to these `RACKS` would succeed")
+	addAcceptFlag(cmd, &o.accept)
+	f.BoolVar(&o.Promote, "promote", false, "promote and demote observers; requires --state-dir")
+	f.BoolVar(&o.Protect, "protect", false, "give new topics their observers; requires --state-dir")
+	f.Int64Var(&o.throttle, "throttle", defaultThrottle, "rate limit of --protect per broker in MB/s; 0 for no limit")
+	f.BoolVar(&o.dryRun, "dry-run", false, "only log what --promote and --protect would do")
+	f.DurationVar(&o.Cooldown, "cooldown", 5*time.Minute, "minimum time between two actions on the same broker")
+	f.StringVar(&o.stateDir, "state-dir", "", "`DIR` that records actions across restarts")
+	f.StringVar(&o.auditLog, "audit-log", "", "`FILE` that actions are appended to (default: audit.jsonl in --state-dir)")
+	return cmd
+}
+
+func (o *watchOptions) validate() error {
+	switch {
+	case o.Interval <= 0:
+		return fmt.Errorf("--interval %s: expected a positive duration, such as 5s", o.Interval)
+	case o.Timeout <= kafka.CatchUpWindow:
+		return fmt.Errorf("--timeout %s: a scan may wait %s for an observer; allow more", o.Timeout, kafka.CatchUpWindow)
+	case len(o.accept) > 0 && len(o.Rehearse) == 0:
+		return errors.New("--accept needs --rehearse")
+	case o.Cooldown < 0:
+		return fmt.Errorf("--cooldown %s: expected a duration such as 5m, or 0 for none", o.Cooldown)
+	case o.Promote && !o.dryRun && o.stateDir == "":
+		return errors.New("--promote needs --state-dir, for the audit log and to remember its promotions")
+	case o.Protect && !o.dryRun && o.stateDir == "":
+		return errors.New("--protect needs --state-dir, for the audit log and to remember its throttles")
+	}
+	return checkThrottle(o.throttle)
+}
+
+func (o *watchOptions) openJournal() (*watch.Journal, error) {
+	acts := o.Promote || o.Protect
+	switch {
+	case acts && !o.dryRun:
+		return watch.OpenJournal(o.stateDir, o.auditLog)
+	case o.stateDir != "":
+		return watch.ReadJournal(o.stateDir)
+	}
+	return &watch.Journal{}, nil
+}
+
+func runWatch(ctx context.Context, env *Env, o *watchOptions) (err error) {
+	if o.Status.ControllerRacks, err = parseControllerRacks(nil, o.controllerRacks); err != nil {
+		return err
+	}
+	if o.Accept, err = parseChecks(o.accept); err != nil {
+		return err
+	}
+
+	connect, err := o.connector(env)
+	if err != nil {
+		return err
+	}
+	client, err := connect() // invalid settings are fatal, unlike an unreachable cluster
+	if err != nil {
+		return err
+	}
+	client.Close()
+
+	journal, err := o.openJournal()
+	if err != nil {
+		return err
+	}
+	defer journal.Close()
+
+	listener, err := net.Listen("tcp", o.listen)
+	if err != nil {
+		return errkind.Invalid.Errorf("cannot serve metrics: %w; choose another address with --listen", err)
+	}
+
+	log := watch.NewLogger(env.Out)
+	log.Info("started", "promote", o.Promote && !o.dryRun, "protect", o.Protect && !o.dryRun,
+		"metrics", "http://"+listener.Addr().String()+"/metrics")
+	o.Throttle = o.throttle * humanize.MByte
+	watcher := watch.New(connect, journal, log, o.Options)
+	defer watcher.Close()
+
+	return watcher.Serve(ctx, listener)
+}
