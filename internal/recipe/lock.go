@@ -53,7 +53,7 @@ type Product struct {
 	// JDK is the version and vendor of the compiler. Commit is set if the sources came from git.
 	JDK    string `yaml:"jdk,omitempty"`
 	Commit string `yaml:"commit,omitempty"`
-	// Binaries has the digest of observer-patch in the image, by platform, or "none" where it was not available.
+	// Binaries has the digest of observerctl in the image, by platform, or "none" where it was not available.
 	Binaries map[string]string `json:",omitempty" yaml:"binaries,omitempty"`
 	// Artifacts has the digests of sources, compilers and libraries from Maven, by package URL.
 	Artifacts map[string]string `json:",omitempty" yaml:"artifacts,omitempty"`
@@ -116,6 +116,10 @@ func (p *Project) inputs() map[string]string {
 	}
 	if len(r.fixes()) > 0 && r.Image != nil {
 		inputs["image.name"] = r.Image.shortName()
+	}
+
+	if epoch := os.Getenv(epochVariable); epoch != "" && r.Image != nil {
+		inputs[epochVariable] = epoch
 	}
 
 	inputs["tool.version"] = p.Pipeline.Tool

@@ -7,6 +7,9 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
+	"strconv"
+	"time"
 
 	"observer-patch/internal/deploy/archive"
 	"observer-patch/internal/deploy/image"
@@ -29,8 +32,8 @@ type Image struct {
 	Platforms []string `yaml:"platforms"`
 	// Libs has the directories of the base to patch. Empty means the directory that brokers run.
 	Libs []string `yaml:"libs"`
-	// NoBinary leaves observer-patch itself out of the image.
-	NoBinary bool `yaml:"no-binary"`
+	// WithObserverctl adds observerctl to the image.
+	WithObserverctl bool `yaml:"with-observerctl"`
 	// Push is the name of the result in a registry, and Out the path of an archive. Either may be empty.
 	Push string `yaml:"push"`
 	Out  string `yaml:"out"`
@@ -123,6 +126,10 @@ func (p *Packager) Image(ctx context.Context, b *bundle.Bundle, want Image, l Li
 func (p *Packager) buildImage(
 	ctx context.Context, b *bundle.Bundle, want Image, l Libraries, temp string,
 ) (*image.Result, error) {
+	created, err := creationTime()
+	if err != nil {
+		return nil, err
+	}
 	options, err := p.options(ctx, b, l)
 	if err != nil {
 		return nil, err
@@ -139,18 +146,42 @@ func (p *Packager) buildImage(
 		Platforms: want.Platforms,
 		Libs:      want.Libs,
 		Tool:      p.Tool,
+		Created:   created,
 		Temp:      temp,
 		Options:   options,
 	}
 	if spec.Kafka, err = want.kafkaLayer(ctx, temp); err != nil {
 		return nil, err
 	}
-	if !want.NoBinary {
-		if spec.Binary, err = os.Executable(); err != nil {
-			return nil, fmt.Errorf("locate this binary to add it to the image (--no-binary leaves it out): %w", err)
+	if want.WithObserverctl {
+		if spec.ObserverctlDir, err = programDir(); err != nil {
+			return nil, fmt.Errorf("cannot find observerctl: %w", err)
 		}
 	}
 	return image.Build(ctx, spec)
+}
+
+// programDir returns the directory of the running program, in which observerctl is installed too.
+func programDir() (string, error) {
+	self, err := os.Executable()
+	return filepath.Dir(self), err
+}
+
+// epochVariable sets the creation time of an image; see https://reproducible-builds.org/specs/source-date-epoch/.
+const epochVariable = "SOURCE_DATE_EPOCH"
+
+// creationTime returns the time in epochVariable, or the zero time if the variable is not set.
+func creationTime() (time.Time, error) {
+	value := os.Getenv(epochVariable)
+	if value == "" {
+		return time.Time{}, nil
+	}
+	seconds, err := strconv.ParseUint(value, 10, 32)
+	if err != nil {
+		return time.Time{}, errkind.Invalid.Errorf(
+			"%s is %q; expected the seconds since 1970, as printed by 'date +%%s'", epochVariable, value)
+	}
+	return time.Unix(int64(seconds), 0).UTC(), nil
 }
 
 func (p *Packager) publishImage(ctx context.Context, built *image.Result, want Image) (*ImageResult, error) {

@@ -206,8 +206,8 @@ func (r *releaseRun) checkRegistry(ctx context.Context) (err error) {
 
 // binaryDigest returns the value of [Product.Binaries] for an image that is built now.
 func binaryDigest(platform string) string {
-	self, _ := os.Executable() // building the image reports this error
-	digest, err := fileDigest(image.FindBinary(self, platform))
+	dir, _ := programDir() // building the image reports this error
+	digest, err := fileDigest(image.FindObserverctl(dir, platform))
 	if err != nil {
 		return "none"
 	}
@@ -279,7 +279,7 @@ func (r *releaseRun) buildImage(ctx context.Context) (err error) {
 	built.Base = r.next.Image.Base
 	built.Binaries = map[string]string{}
 	for _, img := range r.image.Images {
-		if !want.NoBinary {
+		if want.WithObserverctl {
 			built.Binaries[img.Platform] = binaryDigest(img.Platform)
 		}
 	}

@@ -57,7 +57,7 @@ func newWorkspace(t *testing.T, stock smallRelease, catalog *anchor.Catalog) *wo
 	w.write(DefaultFile, fmt.Sprintf(`kafka: 4.1.0
 advisories: warn
 patches: [{file: fix.patch, fixes: [CVE-2000-0001]}]
-image: {base: %q, push: %q, out: image.tar, no-binary: true}
+image: {base: %q, push: %q, out: image.tar}
 tarball: {base: k.tgz, sha512: "%x"}
 `, w.base, w.push, sha512.Sum512([]byte(distribution))))
 
@@ -156,6 +156,12 @@ func TestASecondRelease(t *testing.T) {
 		kind    errkind.Kind
 	}{
 		{name: "a key that affects no output", change: func(w *workspace) { w.replace(DefaultFile, ": warn", ": error") }},
+		{
+			name:    "a new creation time gives a new image",
+			change:  func(w *workspace) { w.t.Setenv(epochVariable, "86400") },
+			options: Options{Update: true},
+			touched: "archive image lock vex",
+		},
 		{name: "the base's tag has moved", change: func(w *workspace) { w.moveTag(w.base) }},
 		{
 			name:    "an update follows that tag",

@@ -223,7 +223,7 @@ func TestAlteredCodeIsNeitherPackagedNorVerified(t *testing.T) {
 			}
 
 			requireRejected(r.verify(r.patched().layout()))
-			want := Image{Base: string(r.layout()), Out: out + "/result", NoBinary: true}
+			want := Image{Base: string(r.layout()), Out: out + "/result"}
 			requireRejected(r.packager.Image(t.Context(), r.bundle, want, Libraries{}))
 			if !test.onlyImage {
 				requireRejected(r.packager.Tarball(t.Context(), r.bundle, Tarball{Base: r.tarball(), Out: want.Out}, Libraries{}))
@@ -243,7 +243,7 @@ func TestVerifyNamesWhatItCannotJudge(t *testing.T) {
 		"app/" + hosttest.Core:       {},
 	}, "KAFKA_OPTS=-javaagent:/jmx.jar", "KAFKA_HEAP_OPTS=-Xmx1g", "CLASSPATH=/k/libs/*")
 
-	want := Image{Base: string(r.layout()), Out: filepath.Join(t.TempDir(), "out.tar"), NoBinary: true}
+	want := Image{Base: string(r.layout()), Out: filepath.Join(t.TempDir(), "out.tar")}
 	built, err := r.packager.Image(t.Context(), r.bundle, want, Libraries{})
 	require.NoError(t, err)
 	require.Len(t, built.Images[0].Warnings, 2)

@@ -112,7 +112,8 @@ func TestStrimziImageIsTheOneThatTheGuideBuilds(t *testing.T) {
 	version := get[string](t, kafka, "$.spec.kafka.version")
 	image := get[string](t, kafka, "$.spec.kafka.image")
 	command := "observer-patch image dist/" + maventest.Target(t, version).String() +
-		" --base quay.io/strimzi/kafka:" + strimziVersion + "-kafka-" + version + " --push " + image + "\n"
+		" --with-observerctl --base quay.io/strimzi/kafka:" + strimziVersion + "-kafka-" + version +
+		" --push " + image + "\n"
 	assert.Contains(t, readText(t, "docs/how-to/kubernetes.md"), command)
 	assert.Equal(t, image, get[string](t, manifestsOfKind(t, "Deployment")[0], watchContainer+".image"))
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/cli"
 	"observer-patch/internal/cluster/recovery/quorum"
 )
 
@@ -31,7 +32,7 @@ func TestAQuorumPlanNamesWhatTheOperatorMustKnow(t *testing.T) {
 			var out strings.Builder
 			test.plan.Voter = quorum.Member{ID: 103, Endpoints: []quorum.Endpoint{{Host: "west", Port: 9093}}}
 
-			require.NoError(t, printQuorumPlan(&Env{Out: &out}, test.plan, "node.properties"))
+			require.NoError(t, printQuorumPlan(&Env{Env: &cli.Env{Out: &out}}, test.plan, "node.properties"))
 
 			for _, text := range test.want {
 				assert.Contains(t, out.String(), text)

@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"os"
 	"path"
@@ -24,14 +23,12 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/jvm/jar"
 	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/safefs"
 	"observer-patch/internal/safefs/outdir"
 )
 
 // ChecksumSuffix names the file next to the output that holds its digest, in the format of sha512sum.
 const ChecksumSuffix = ".sha512"
-
-const noticeSuffix = "\n----\n\nMODIFIED: this is not a release of the upstream project. observer-patch changed jars " +
-	"in libs/.\n" + host.DocumentsDir + "/NOTICE lists the changes.\n"
 
 const sbomScope = "Covers the jars in the archive, and the artifacts that they declare as embedded."
 
@@ -132,7 +129,7 @@ func (d *distribution) patch(ctx context.Context, spec Spec) (*Result, error) {
 		File:         spec.Out,
 		BaseSHA512:   d.sha512,
 		BaseVerified: spec.SHA512 != "",
-		Documents:    path.Join(d.home, host.DocumentsDir),
+		Documents:    path.Join(d.home, bundle.DocumentsDir),
 	}
 
 	copies, err := d.findCopies(plan.Kafka, base.Dirs[0])
@@ -177,7 +174,7 @@ func (d *distribution) patch(ctx context.Context, spec Spec) (*Result, error) {
 	result.Report = plan.Report
 	template := *d.tree[result.Replaced[0]]
 	template.Mode = 0o644
-	if err := d.extendNotice(template, noticeSuffix+string(bundle.ReplacementNotice(plan.Replacements))); err != nil {
+	if err := d.extendNotice(template, spec.Bundle, plan.Replacements); err != nil {
 		return nil, err
 	}
 	return result, d.addDocuments(result.Documents, template, documents)
@@ -247,7 +244,7 @@ func (d *distribution) documents(spec Spec, plan *libs.Plan) (map[string][]byte,
 	}
 
 	documents := maps.Clone(spec.Bundle.Files)
-	documents[bundle.NoticeFile] = slices.Concat(documents[bundle.NoticeFile], bundle.ReplacementNotice(plan.Replacements))
+	documents[bundle.NoticeFile] = spec.Bundle.DistributionNotice(plan.Replacements)
 	documents[bundle.SBOMFile], plan.Unlicensed, err = spec.Bundle.DistributionSBOM(bundle.Distribution{
 		Type:         cdx.ComponentTypeApplication,
 		Name:         "observer-patch-tarball",
@@ -277,23 +274,20 @@ func (d *distribution) documents(spec Spec, plan *libs.Plan) (map[string][]byte,
 	return documents, err
 }
 
-// extendNotice appends suffix to the distribution's NOTICE, to mark the distribution as modified. The existing text is
-// kept, because it also covers the dependencies. If there is no NOTICE, h is the header of the new file.
-func (d *distribution) extendNotice(h tar.Header, suffix string) error {
+// extendNotice adds the changes to the distribution's NOTICE. If there is no NOTICE, h is the header of the new file.
+func (d *distribution) extendNotice(h tar.Header, b *bundle.Bundle, replacements []bundle.Replacement) (err error) {
 	name := path.Join(d.home, bundle.NoticeFile)
-	if d.tree[name] == nil {
-		return d.putFile(name, &h, strings.NewReader(suffix))
+	var text []byte
+	if existing := d.tree[name]; existing != nil {
+		if existing.Typeflag != tar.TypeReg {
+			return refusef("%q is not a regular file", name)
+		}
+		h = *existing
+		if text, err = safefs.ReadFollowing(d.files[name].path, libs.MaxTextBytes); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
 	}
-	if d.tree[name].Typeflag != tar.TypeReg {
-		return refusef("%q is not a regular file", name)
-	}
-
-	in, err := os.Open(d.files[name].path)
-	if err != nil {
-		return err
-	}
-	defer in.Close()
-	return d.putFile(name, d.tree[name], io.MultiReader(in, strings.NewReader(suffix)))
+	return d.putFile(name, &h, bytes.NewReader(b.ExtendNotice(text, replacements)))
 }
 
 // addDocuments adds documents as dir, with the owner, mode and mtime of template.

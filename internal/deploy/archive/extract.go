@@ -8,7 +8,6 @@ import (
 
 	"github.com/samber/lo"
 
-	"observer-patch/internal/deploy/host"
 	"observer-patch/internal/deploy/libs"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline/bundle"
@@ -36,7 +35,7 @@ func Extract(ctx context.Context, file, sha512, temp string) (Extracted, error) 
 // RecordedJDK returns the version of the JDK that a patched tarball claims to be built with, or "" if it has no
 // provenance. A malformed provenance is an [errkind.Integrity] error.
 func (e Extracted) RecordedJDK() (string, error) {
-	name := path.Join(e.KafkaHome, host.DocumentsDir, bundle.ProvenanceFile)
+	name := path.Join(e.KafkaHome, bundle.DocumentsDir, bundle.ProvenanceFile)
 	file, exists := e.Files[name]
 	if !exists {
 		return "", nil

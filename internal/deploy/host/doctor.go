@@ -14,6 +14,7 @@ import (
 	"strings"
 	"syscall"
 
+	"observer-patch/internal/jvm/jar"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/safefs"
 	"observer-patch/internal/textutil"
@@ -108,6 +109,7 @@ func (h *Home) Diagnose(idsFile string, stock Stock) (*Report, error) {
 	report.checkPatches()
 	report.checkStock(h, stock)
 	report.checkARM64(h)
+	report.checkJVM(h)
 	if err := report.checkBackups(h, installed); err != nil {
 		return nil, err
 	}
@@ -208,6 +210,19 @@ func (r *Report) checkPatches() {
 	}
 }
 
+// checkJVM reports a JVM that is too old for the core jar.
+func (r *Report) checkJVM(h *Home) {
+	for _, f := range h.filesWith(coreClass) {
+		// checkModules reports a jar that cannot be read.
+		_ = jar.Inspect(h.path(f.name), func(entries jar.Reader) error {
+			if err := h.JVM.Check(f.name, entries); err != nil {
+				r.addFinding(Error, "java-too-old", newerJVMAdvice, "%v", err)
+			}
+			return nil
+		})
+	}
+}
+
 // checkARM64 reports jars whose native code does not load on arm64. Many fall back to Java, so this is only a note.
 func (r *Report) checkARM64(h *Home) {
 	for _, f := range h.files {
@@ -259,13 +274,10 @@ func (r *Report) checkBackups(h *Home, installed *installation) error {
 	return nil
 }
 
-// DocumentsDir is the directory in the Kafka home where a patched tarball has the documents of its bundle.
-const DocumentsDir = "observer-patch"
-
 // checkProvenance compares the jars of a home that was extracted from a patched tarball with their recorded digests.
 func (r *Report) checkProvenance(h *Home) {
 	const remedy = "extract the patched tarball again"
-	name := path.Join(DocumentsDir, bundle.ProvenanceFile)
+	name := path.Join(bundle.DocumentsDir, bundle.ProvenanceFile)
 	text, err := safefs.ReadFollowing(filepath.Join(h.Dir, name), 16<<20)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) { // the binary has the directory's name
 		return

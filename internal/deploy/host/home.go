@@ -19,6 +19,7 @@ import (
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/jvm/jar"
+	"observer-patch/internal/jvm/toolchain"
 	"observer-patch/internal/safefs"
 	"observer-patch/internal/textutil"
 )
@@ -28,6 +29,8 @@ type Home struct {
 	// Dir and Libs are the absolute paths of the home and its libs directory, with symlinks resolved.
 	Dir  string
 	Libs string
+	// JVM is the JVM that brokers use, or nil if it is unknown. See [Home.FindJVM].
+	JVM *toolchain.JVM
 	// home and root confine file access to Dir and to Libs, even if their paths are redirected later.
 	home *os.Root
 	root *os.Root

@@ -100,6 +100,12 @@ func (h *Home) Install(ctx context.Context, b *bundle.Bundle, options Options) (
 		return nil, err
 	}
 
+	for _, j := range set.jars {
+		if err := h.JVM.Check(j.name, j.opened); err != nil {
+			return nil, fmt.Errorf("%w; %s", err, newerJVMAdvice)
+		}
+	}
+
 	op, before, unlock, err := h.begin(ctx, options)
 	if err != nil {
 		return nil, err

@@ -3,6 +3,7 @@ package host
 import (
 	"bytes"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/samber/lo"
 
+	"observer-patch/internal/jvm/toolchain"
 	"observer-patch/internal/safefs"
 )
 
@@ -38,6 +40,26 @@ func (h *Home) Broker(proc, variable string) (*Process, string) {
 		}
 	}
 	return &found[0], ""
+}
+
+const newerJVMAdvice = "install a newer Java, or set JAVA_HOME to the JVM that the brokers use"
+
+// FindJVM returns the JVM of the running broker or, if there is none, the JVM that Kafka's scripts would start in this
+// environment. It returns nil if the version is unknown. proc is the mount point of procfs.
+func (h *Home) FindJVM(proc string) *toolchain.JVM {
+	java, _ := exec.LookPath("java")
+	if home := os.Getenv("JAVA_HOME"); home != "" {
+		java = filepath.Join(home, "bin", "java")
+	}
+	if running, _ := h.findProcesses(proc, nil); len(running) > 0 {
+		java = filepath.Join(proc, strconv.Itoa(running[0].PID), "exe")
+	}
+
+	resolved, err := filepath.EvalSymlinks(java)
+	if java == "" || err != nil {
+		return nil
+	}
+	return toolchain.IdentifyJVM(resolved, func(file string) ([]byte, error) { return safefs.ReadFollowing(file, 1<<20) })
 }
 
 // findProcesses returns the processes that have libs on their class path or one of jars open. Only root sees other

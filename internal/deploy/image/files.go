@@ -1,10 +1,12 @@
 package image
 
 import (
+	"archive/tar"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
 	"path"
 	"slices"
@@ -70,6 +72,20 @@ func applyLayer(ctx context.Context, files *tartree.Stack, layer v1.Layer) error
 			"find out who changed the image", want.Hex, found)
 	}
 	return nil
+}
+
+// readText returns the content of a small file of an image, or [fs.ErrNotExist]. It follows links.
+func readText(files *tartree.Stack, name string) ([]byte, error) {
+	name = files.Tree.Resolve(name)
+	header := files.Tree[name]
+	if header == nil {
+		return nil, fs.ErrNotExist
+	}
+	if header.Typeflag != tar.TypeReg || header.Size > libs.MaxTextBytes {
+		return nil, refusef("/%s in the base image is not a regular file of at most %d MB; use another base",
+			name, libs.MaxTextBytes>>20)
+	}
+	return io.ReadAll(files.Open(name))
 }
 
 // serverScript distinguishes a Kafka home from other applications that ship Kafka's jars, such as Cruise Control.

@@ -44,8 +44,10 @@ type Spec struct {
 	Platforms []string
 	// Libs lists the directories in the base to patch. Empty means autodetect.
 	Libs []string
-	// Binary is the path of an observer-patch binary to include. Optional.
-	Binary string
+	// ObserverctlDir, if not empty, is the directory from which observerctl is copied into the image.
+	ObserverctlDir string
+	// Created is the creation time of the image. If it is zero, the image keeps the time of its base.
+	Created time.Time
 	// Tool is the observer-patch version recorded in the provenance.
 	Tool string
 	// Temp is a scratch directory that must outlive the Result.
@@ -71,7 +73,9 @@ type PlatformImage struct {
 	Removed []string `json:"removed"`
 	// Unchanged lists directories with stock jars that brokers do not use.
 	Unchanged []string `json:"unchanged"`
-	// Binary is the path of observer-patch in the image, or empty if it has none.
+	// Notices lists the NOTICE file of each patched Kafka home.
+	Notices []string `json:"notices"`
+	// Binary is the path of observerctl in the image, or empty if it has none.
 	Binary string `json:"program,omitempty"`
 	// BinarySHA256 is the hex digest of that binary.
 	BinarySHA256 string `json:"programSha256,omitempty"`
@@ -102,7 +106,7 @@ type Result struct {
 	images []v1.Image
 }
 
-// Build builds one image per platform. The same base, bundle and binary yield the same digests. The error is
+// Build builds one image per platform. The same inputs yield the same digests. The error is
 // [errkind.Refused] if the base fails [libs.NewPlan] or, for arm64, [libs.Plan.CheckARM64]. Each image must pass
 // [libs.Base.Verify].
 func Build(ctx context.Context, s Spec) (*Result, error) {
@@ -166,7 +170,7 @@ func (s Spec) buildPlatform(
 	defer files.Close()
 
 	if s.Kafka != nil {
-		if base, err = s.Kafka.onto(ctx, base, files); err != nil {
+		if base, err = s.Kafka.onto(ctx, base, files, s.Created); err != nil {
 			return fmt.Errorf("%s: %w", platform, err)
 		}
 	}
@@ -181,7 +185,7 @@ func (s Spec) buildPlatform(
 	if s.Base.Name != "" {
 		labels["org.opencontainers.image.base.name"] = s.Base.Name
 	}
-	img, err := assemble(base, top, labels)
+	img, err := assemble(base, top, labels, s.Created)
 	if err != nil {
 		return err
 	}
@@ -231,8 +235,13 @@ func (s Spec) buildLayer(
 	}
 
 	top := layerBuilder{base: below, all: map[string]entry{}}
-	if err := s.replaceJars(ctx, top, report, stock); err != nil {
+	if err := s.replaceJars(ctx, top, report, files, stock); err != nil {
 		return nil, err
+	}
+	for _, dir := range stock.Dirs {
+		if err := s.addLicenseDocuments(top, report, files, libs.KafkaHome(below, dir)); err != nil {
+			return nil, err
+		}
 	}
 
 	stale, err := staleCDSArchives(files, changed)
@@ -242,7 +251,7 @@ func (s Spec) buildLayer(
 
 	replaceCDSArchives(top, report, stale, config.Config)
 	checkLibc(below, stock.Dirs, report)
-	if err := s.addBinary(top, report); err != nil {
+	if err := s.addObserverctl(top, report); err != nil {
 		return nil, err
 	}
 
@@ -264,7 +273,9 @@ func (s Spec) buildLayer(
 }
 
 // replaceJars adds the patched jars and the replaced libraries to top, and describes the result in report.
-func (s Spec) replaceJars(ctx context.Context, top layerBuilder, report *PlatformImage, stock libs.Base) error {
+func (s Spec) replaceJars(
+	ctx context.Context, top layerBuilder, report *PlatformImage, files *tartree.Stack, stock libs.Base,
+) error {
 	plan, err := libs.NewPlan(ctx, stock, s.Bundle, s.Options)
 	if errors.Is(err, host.ErrPatched) {
 		return refusef("the base image is patched already; use the stock image as --base")
@@ -301,13 +312,15 @@ func (s Spec) replaceJars(ctx context.Context, top layerBuilder, report *Platfor
 		report.Jars = append(report.Jars, Jar{Path: "/" + change.Path, Before: change.Before, After: change.After})
 	}
 
-	report.inventory, err = plan.Inventory()
+	if report.inventory, err = plan.Inventory(); err != nil {
+		return err
+	}
 	report.Report = plan.Report
-	return err
+	return checkJava(files, stock.Env, slices.Concat(plan.Kafka, plan.Libraries), report)
 }
 
 // assemble appends top to base, converts to OCI media types, and replaces the base's descriptive labels.
-func assemble(base v1.Image, top v1.Layer, labels map[string]string) (v1.Image, error) {
+func assemble(base v1.Image, top v1.Layer, labels map[string]string, created time.Time) (v1.Image, error) {
 	below, err := base.Layers()
 	if err != nil {
 		return nil, fmt.Errorf("layers of the base: %w", err)
@@ -319,6 +332,10 @@ func assemble(base v1.Image, top v1.Layer, labels map[string]string) (v1.Image, 
 	}
 
 	config := baseConfig.DeepCopy()
+	if !created.IsZero() {
+		config.Created = v1.Time{Time: created}
+	}
+
 	var all []mutate.Addendum
 	for n, l := range below {
 		all = append(all, mutate.Addendum{Layer: baseLayer{Layer: l, content: baseConfig.RootFS.DiffIDs[n]}})
@@ -332,7 +349,7 @@ func assemble(base v1.Image, top v1.Layer, labels map[string]string) (v1.Image, 
 
 	config.RootFS.DiffIDs = append(config.RootFS.DiffIDs, content)
 	config.History = append(config.History, v1.History{
-		Created:   baseConfig.Created,
+		Created:   config.Created,
 		CreatedBy: "observer-patch image",
 		Comment:   Title,
 	})
@@ -340,8 +357,8 @@ func assemble(base v1.Image, top v1.Layer, labels map[string]string) (v1.Image, 
 	config.Author = ""
 	config.Config.Labels = inheritedLabels(config.Config.Labels)
 	maps.Copy(config.Config.Labels, labels)
-	if !baseConfig.Created.IsZero() {
-		config.Config.Labels["org.opencontainers.image.created"] = baseConfig.Created.UTC().Format(time.RFC3339)
+	if !config.Created.IsZero() {
+		config.Config.Labels["org.opencontainers.image.created"] = config.Created.UTC().Format(time.RFC3339)
 	}
 
 	img, err := mutate.Append(asOCI(empty.Image, types.OCIConfigJSON), all...)
@@ -370,7 +387,8 @@ func inheritedLabels(labels map[string]string) map[string]string {
 	})
 }
 
-// bundleLabels returns the labels for a bundle (OCI image spec, "Annotations").
+// bundleLabels returns the labels for a bundle (OCI image spec, "Annotations"). There is no label for the licenses,
+// because it would have to cover the JRE and the operating system too.
 func bundleLabels(s bundle.Statement) map[string]string {
 	d := s.Predicate.BuildDefinition
 	what := d.External.Profile + " profile, "
@@ -385,7 +403,6 @@ func bundleLabels(s bundle.Statement) map[string]string {
 		"org.opencontainers.image.title":       Title,
 		"org.opencontainers.image.description": description,
 		"org.opencontainers.image.version":     d.External.Release,
-		"org.opencontainers.image.licenses":    "Apache-2.0",
 		"observer-patch.generation":            fmt.Sprint(d.Internal.Generation),
 		"observer-patch.hooks.sha256":          d.Internal.HooksSHA256,
 		"observer-patch.profile":               d.External.Profile,

@@ -68,7 +68,11 @@ func stockFiles(t *testing.T, libs string) []file {
 	t.Helper()
 	home := t.TempDir()
 	require.NoError(t, hosttest.MakeHome(home))
-	out := []file{{name: "etc/passwd", content: []byte("root"), mode: 0o644}}
+	out := []file{
+		{name: "etc/passwd", content: []byte("root"), mode: 0o644},
+		{name: "bin/java"},
+		{name: "release", content: []byte(`JAVA_VERSION="17"`)},
+	}
 	for i, c := range libs + "/" {
 		if c == '/' {
 			out = append(out, file{name: libs[:i] + "/", mode: 0o750, uid: 1001})
@@ -224,7 +228,7 @@ func jar(t *testing.T, files []file, name string) *file {
 	return &files[i]
 }
 
-func TestBuildChangesOnlyJars(t *testing.T) {
+func TestBuildChangesOnlyJarsAndDocuments(t *testing.T) {
 	changed := newBundle(t)
 	b := baseOf(t, "opt/kafka/libs")
 	r, err := makeImage(t, b, changed)
@@ -236,6 +240,7 @@ func TestBuildChangesOnlyJars(t *testing.T) {
 		require.Equal(t, both[n], platform)
 		before := flatten(t, b.Images[n])
 		after := flatten(t, i)
+		maps.DeleteFunc(after, func(name string, _ *tar.Header) bool { return isDocument(name) })
 		require.Equal(t, slices.Sorted(maps.Keys(before)), slices.Sorted(maps.Keys(after)))
 		for file, h := range after {
 			want := before[file].PAXRecords["sha256"]
@@ -257,7 +262,11 @@ func TestBuildChangesOnlyJars(t *testing.T) {
 	}
 }
 
-// entriesOf returns the entry names of a layer and asserts that uid owns them.
+func isDocument(name string) bool {
+	return name == "opt/kafka/NOTICE" || strings.HasPrefix(name, "opt/kafka/observer-patch")
+}
+
+// entriesOf returns the entry names of a layer, without the documents, and asserts that uid owns them.
 func entriesOf(t *testing.T, l v1.Layer, uid int) []string {
 	t.Helper()
 	content, err := l.Uncompressed()
@@ -270,6 +279,9 @@ func entriesOf(t *testing.T, l v1.Layer, uid int) []string {
 			return names
 		}
 		require.NoError(t, err)
+		if isDocument(h.Name) {
+			continue
+		}
 		require.Equal(t, uid, h.Uid, h.Name)
 		names = append(names, h.Name)
 	}
@@ -287,6 +299,7 @@ func TestBuildLabels(t *testing.T) {
 	require.NoError(t, err)
 	labels := c.Config.Labels
 	require.Equal(t, "observer-patch for Apache Kafka", labels["org.opencontainers.image.title"])
+	require.NotContains(t, labels, "org.opencontainers.image.licenses")
 	require.Equal(t, "4.1.0", labels["org.opencontainers.image.version"])
 	require.Equal(t, r.Images[1].Base, labels["org.opencontainers.image.base.digest"])
 	require.Equal(t, "2023-11-14T22:13:20Z", labels["org.opencontainers.image.created"])
@@ -581,7 +594,7 @@ func TestBuildRemovesStaleCDSArchives(t *testing.T) {
 	require.Contains(t, after, "usr/lib/jvm/classes.jsa")
 }
 
-func TestBuildAddsBinary(t *testing.T) {
+func TestBuildAddsObserverctl(t *testing.T) {
 	tier.Shard(t, "images")
 	binary := func(name, arch string) string {
 		file := filepath.Join(t.TempDir(), name)
@@ -594,22 +607,22 @@ func TestBuildAddsBinary(t *testing.T) {
 		return file
 	}
 	s := image.Spec{
-		Bundle: newBundle(t),
-		Base:   baseWith(t, append(stockFiles(t, "opt/kafka/libs"), file{name: "usr/local/bin", link: "../bin"})),
-		Binary: binary("observer-patch", "amd64"),
-		Temp:   t.TempDir(),
+		Bundle:         newBundle(t),
+		Base:           baseWith(t, append(stockFiles(t, "opt/kafka/libs"), file{name: "usr/local/bin", link: "../bin"})),
+		ObserverctlDir: filepath.Dir(binary("observerctl", "amd64")),
+		Temp:           t.TempDir(),
 	}
 	_, err := image.Build(t.Context(), s)
 	require.Equal(t, errkind.Refused, errkind.Of(err), "the binary for arm64 is missing")
 
-	other := binary("observer-patch-linux-arm64", "arm64")
-	require.NoError(t, os.Rename(other, filepath.Join(filepath.Dir(s.Binary), filepath.Base(other))))
+	other := binary("observerctl-linux-arm64", "arm64")
+	require.NoError(t, os.Rename(other, filepath.Join(s.ObserverctlDir, filepath.Base(other))))
 	s.Temp = t.TempDir()
 	r, err := image.Build(t.Context(), s)
 	require.NoError(t, err)
-	require.Equal(t, "/usr/bin/observer-patch", r.Images[1].Binary)
+	require.Equal(t, "/usr/bin/observerctl", r.Images[1].Binary)
 	require.NotEqual(t, r.Images[0].BinarySHA256, r.Images[1].BinarySHA256)
-	h := flatten(t, images(t, r.Index)[0])["usr/bin/observer-patch"]
+	h := flatten(t, images(t, r.Index)[0])["usr/bin/observerctl"]
 	require.NotNil(t, h)
 	require.Equal(t, int64(0o755), h.Mode)
 }

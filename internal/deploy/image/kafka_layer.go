@@ -2,12 +2,16 @@ package image
 
 import (
 	"archive/tar"
+	"cmp"
 	"context"
 	_ "embed"
 	"fmt"
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
+	"strings"
+	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
@@ -73,9 +77,7 @@ func NewKafkaLayer(ctx context.Context, tarball, sha512, temp string) (*KafkaLay
 	builder.add(startScript, tar.Header{Typeflag: tar.TypeReg, Mode: 0o755, ModTime: released}, startScriptText)
 
 	// Any user may write, as in /tmp, because a platform may assign a user and a group of its own.
-	for _, dir := range []string{dataDir, kafkaHome + "/logs"} {
-		builder.add(dir, tar.Header{Typeflag: tar.TypeDir, Mode: 0o1777, Uid: kafkaUID, ModTime: released}, nil)
-	}
+	builder.add(dataDir, tar.Header{Typeflag: tar.TypeDir, Mode: 0o1777, Uid: kafkaUID, ModTime: released}, nil)
 
 	layer, err := builder.write(filepath.Join(temp, "kafka.tar.gz"))
 	return &KafkaLayer{layer: layer, sha512: stock.SHA512}, err
@@ -83,7 +85,9 @@ func NewKafkaLayer(ctx context.Context, tarball, sha512, temp string) (*KafkaLay
 
 // onto returns a runnable image with stock Kafka, and adds Kafka to the base's files. It refuses a base that has Kafka,
 // or that cannot run its scripts.
-func (k *KafkaLayer) onto(ctx context.Context, jre v1.Image, files *tartree.Stack) (v1.Image, error) {
+func (k *KafkaLayer) onto(
+	ctx context.Context, jre v1.Image, files *tartree.Stack, created time.Time,
+) (v1.Image, error) {
 	file, err := jre.ConfigFile()
 	if err != nil {
 		return nil, err
@@ -100,15 +104,25 @@ func (k *KafkaLayer) onto(ctx context.Context, jre v1.Image, files *tartree.Stac
 	config.WorkingDir = "/" + kafkaHome
 	config.Entrypoint = nil
 	config.Cmd = []string{"/" + startScript}
-	config.Env = append(config.Env, "KAFKA_HOME=/"+kafkaHome)
+	// The JVM exits if it cannot write its GC log to LOG_DIR, whose default is unwritable if the root is read-only.
+	config.Env = setEnv(config.Env, "LOG_DIR", "/tmp")
+	config.Env = setEnv(config.Env, "KAFKA_HOME", "/"+kafkaHome)
 	config.ExposedPorts = map[string]struct{}{"9092/tcp": {}}
 
-	history := v1.History{Created: file.Created, CreatedBy: "observer-patch image --tarball"}
+	history := v1.History{
+		Created:   v1.Time{Time: cmp.Or(created, file.Created.Time)},
+		CreatedBy: "observer-patch image --tarball",
+	}
 	stock, err := mutate.Append(jre, mutate.Addendum{Layer: k.layer, History: history})
 	if err != nil {
 		return nil, err
 	}
 	return mutate.Config(stock, config)
+}
+
+func setEnv(env []string, name, value string) []string {
+	others := slices.DeleteFunc(env, func(variable string) bool { return strings.HasPrefix(variable, name+"=") })
+	return append(others, name+"="+value)
 }
 
 func checkJRE(files tartree.Tree, env []string) error {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"slices"
+	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
@@ -16,6 +17,9 @@ import (
 
 	"observer-patch/internal/deploy/tartree"
 )
+
+// fixedModTime is the modification time of added files. It keeps the digests reproducible.
+var fixedModTime = time.Date(1980, 2, 1, 0, 0, 0, 0, time.UTC)
 
 // entry is a file, directory or whiteout in a layer.
 type entry struct {

@@ -27,7 +27,7 @@ const (
 )
 
 const sbomScope = "Covers every .jar file of the image, and the artifacts that they declare as embedded. It omits " +
-	"the base image's operating system and JDK, jars inside other archives, and the observer-patch binary: scan the " +
+	"the base image's operating system and JDK, jars inside other archives, and observerctl: scan the " +
 	"image itself for those."
 
 // imageProvenance describes the image, next to the provenance of its bundle.
@@ -73,9 +73,7 @@ func (s Spec) attach(r *Result) error {
 
 // describe sets the documents of the image with the given digest, including their own SHA256SUMS.
 func (s Spec) describe(report *PlatformImage, digest v1.Hash) (err error) {
-	files := maps.Clone(s.Bundle.Files)
-	maps.DeleteFunc(files, func(name string, _ []byte) bool { return !slices.Contains(inheritedDocuments, name) })
-	files[bundle.NoticeFile] = slices.Concat(files[bundle.NoticeFile], bundle.ReplacementNotice(report.Replacements))
+	files := s.bundleDocuments(inheritedDocuments, report)
 	if files[imageProvenance], err = s.provenance(digest, *report); err != nil {
 		return err
 	}
@@ -106,10 +104,8 @@ func (s Spec) describe(report *PlatformImage, digest v1.Hash) (err error) {
 }
 
 // inheritedDocuments are the files of a bundle that also describe an image.
-var inheritedDocuments = []string{
-	bundle.NoticeFile, bundle.LicenseFile, bundle.ChangesFile, bundle.DiffFile, bundle.ProofPage, bundle.ProofFile,
-	bundle.ProvenanceFile,
-}
+var inheritedDocuments = slices.Concat(
+	bundle.LicenseDocuments, []string{bundle.ProofPage, bundle.ProofFile, bundle.ProvenanceFile})
 
 // mediaTypes has the files that are not of plainType, by name.
 var mediaTypes = map[string]types.MediaType{
@@ -176,7 +172,7 @@ func (s Spec) provenance(subject v1.Hash, report PlatformImage) ([]byte, error) 
 
 	if report.Binary != "" {
 		definition.ResolvedDependencies = append(definition.ResolvedDependencies, bundle.Resource{
-			Name:   "observer-patch program",
+			Name:   "observerctl",
 			Digest: map[string]string{"sha256": report.BinarySHA256},
 		})
 	}

@@ -9,8 +9,10 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
+	"observer-patch/internal/deploy/libs"
 	"observer-patch/internal/deploy/tartree"
 	"observer-patch/internal/jvm/jar"
+	"observer-patch/internal/jvm/toolchain"
 	"observer-patch/internal/pipeline/bundle"
 )
 
@@ -43,6 +45,27 @@ func defaultCDSArchive(files tartree.Tree, env []string) string {
 		return ""
 	}
 	return archive
+}
+
+// checkJava refuses a base whose JVM is too old for one of the new jars, and warns if the JVM's version is unknown.
+func checkJava(files *tartree.Stack, env []string, jars []libs.Change, report *PlatformImage) error {
+	var jvm *toolchain.JVM
+	if java := lookPath(files.Tree, env, "java"); java != "" {
+		jvm = toolchain.IdentifyJVM("/"+java, func(name string) ([]byte, error) { return readText(files, name) })
+	}
+	if jvm == nil {
+		report.Warnings = append(report.Warnings,
+			"the Java version of the base was not checked, because JAVA_HOME and PATH lead to no JVM with a release file")
+		return nil
+	}
+
+	for _, change := range jars {
+		err := jar.Inspect(change.File, func(entries jar.Reader) error { return jvm.Check(path.Base(change.Path), entries) })
+		if err != nil {
+			return fmt.Errorf("%w; use a base image with a newer Java", err)
+		}
+	}
+	return nil
 }
 
 // lookPath returns the file of a program on PATH, or "". As in Kafka's scripts, JAVA_HOME decides about java.

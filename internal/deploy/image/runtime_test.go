@@ -2,11 +2,13 @@ package image_test
 
 import (
 	"debug/elf"
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/errkind"
 	"observer-patch/test/framework/hosttest"
 )
 
@@ -14,6 +16,7 @@ func TestBuildLinksDefaultCDSArchive(t *testing.T) {
 	r, err := makeImage(t, baseWith(t, append(stockFiles(t, "libs"),
 		file{name: "kafka.jsa", content: []byte(hosttest.Core)},
 		file{name: "usr/bin/java", link: "/jdk25/bin/java"}, file{name: "jdk25/bin/java"},
+		file{name: "jdk25/release", content: []byte(`JAVA_VERSION="25"`)},
 		file{name: "jdk17/lib/server/classes.jsa"}, file{name: "jdk25/lib/server/classes.jsa"})), newBundle(t))
 	require.NoError(t, err)
 	require.Empty(t, r.Images[0].Warnings)
@@ -50,4 +53,36 @@ func TestBuildAcceptsPluginsUnlessTheyShadow(t *testing.T) {
 	require.NoError(t, err)
 	_, err = makeImage(t, baseWith(t, append(files, file{name: "libs/plugin/kafka/Kafka.class"})), newBundle(t))
 	require.ErrorContains(t, err, "2 files with the classes")
+}
+
+// The classes of the test bundle need Java 8.
+func TestBuildChecksTheJavaVersion(t *testing.T) {
+	tests := []struct {
+		name     string
+		java     string
+		version  string
+		want     errkind.Kind
+		warnings int
+	}{
+		{name: "the oldest that works", java: "jdk/bin/java", version: "1.8.0_412"},
+		{name: "too old", java: "jdk/bin/java", version: "1.7.0_80", want: errkind.Refused},
+		{name: "the JRE inside a JDK", java: "jdk/jre/bin/java", version: "1.7.0_80", want: errkind.Refused},
+		{name: "a wrapper script", java: "opt/bin/java", version: "1.7.0_80", warnings: 1},
+		{name: "a damaged release file", java: "jdk/bin/java", version: "latest", warnings: 1},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			base := baseWith(t, append(stockFiles(t, "libs"),
+				file{name: "usr/bin/java", link: "/" + test.java},
+				file{name: test.java},
+				file{name: "jdk/release", content: fmt.Appendf(nil, "JAVA_VERSION=%q\n", test.version)}))
+
+			r, err := makeImage(t, base, newBundle(t))
+
+			require.Equal(t, test.want, errkind.Of(err), "%v", err)
+			if err == nil {
+				require.Len(t, r.Images[0].Warnings, test.warnings)
+			}
+		})
+	}
 }

@@ -329,6 +329,9 @@ func (p *Plan) Inventory() ([]bundle.Library, error) {
 	return jars, nil
 }
 
+// MaxTextBytes limits the size of a text file of a base, such as its NOTICE.
+const MaxTextBytes = 16 << 20
+
 // LicenseFile returns the path of the LICENSE that belongs to a directory of jars.
 func LicenseFile(dir string) string { return path.Join(path.Dir(dir), "LICENSE") }
 

@@ -119,6 +119,16 @@ func scriptHomes(files tartree.Tree) []string {
 	return slices.Sorted(maps.Keys(homes))
 }
 
+// KafkaHome returns the Kafka home whose start scripts load the jars in dir. Without one, it returns the parent of dir.
+func KafkaHome(files tartree.Tree, dir string) string {
+	for _, home := range scriptHomes(files) {
+		if files.Resolve(path.Join(home, "libs")) == dir {
+			return home
+		}
+	}
+	return path.Dir(dir)
+}
+
 // ScriptLibs returns the directories from which Kafka's start scripts load jars, sorted and with links resolved.
 func ScriptLibs(files tartree.Tree) []string {
 	dirs := map[string]bool{}

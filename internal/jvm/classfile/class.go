@@ -1,6 +1,7 @@
 package classfile
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -282,4 +283,13 @@ func SourceFile(data []byte) (string, error) {
 		return "", err
 	}
 	return c.source, nil
+}
+
+// JavaVersion returns the oldest major version of Java that can load a class file, such as 17 (JVMS table 4.1-A).
+// ok is false if file does not begin like a class file.
+func JavaVersion(file []byte) (major int, ok bool) {
+	if len(file) < 8 || binary.BigEndian.Uint32(file) != 0xcafebabe {
+		return 0, false
+	}
+	return int(binary.BigEndian.Uint16(file[6:])) - 44, true
 }

@@ -143,8 +143,8 @@ func licensedComponent(c Coordinates, sha256 string) cdx.Component {
 	return part
 }
 
-// ReplacementNotice returns the paragraph that a NOTICE gets for replaced libraries, or nil if there are none.
-func ReplacementNotice(replacements []Replacement) []byte {
+// replacementNotice returns the paragraph that a NOTICE gets for replaced libraries, or nil if there are none.
+func replacementNotice(replacements []Replacement) []byte {
 	if len(replacements) == 0 {
 		return nil
 	}

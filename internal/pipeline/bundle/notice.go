@@ -3,6 +3,7 @@ package bundle
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/jedib0t/go-pretty/v6/table"
@@ -13,13 +14,41 @@ import (
 // attribution is this project's attribution in NOTICE.
 const attribution = "observer-patch for Apache Kafka\n"
 
+// copyright applies to the code that the observer patch adds.
+const copyright = "Copyright 2026 the observer-patch authors. Licensed under the Apache License, Version 2.0.\n"
+
+// noticeSeparator separates upstream's part of a NOTICE from ours.
+const noticeSeparator = "\n\n----\n\n"
+
+// LicenseDocuments are the files that section 4 of the Apache License requires with every copy of the patched jars.
+var LicenseDocuments = []string{LicenseFile, NoticeFile, ChangesFile, DiffFile}
+
+// DocumentsDir is the directory in the Kafka home of a tarball or image that contains the documents of its bundle.
+const DocumentsDir = "observer-patch"
+
+// DistributionNotice returns the bundle's NOTICE for a tarball or image, with the list of replaced libraries.
+func (b *Bundle) DistributionNotice(replacements []Replacement) []byte {
+	return slices.Concat(b.Files[NoticeFile], replacementNotice(replacements))
+}
+
+// ExtendNotice returns the NOTICE at the top of a patched Kafka home: the base's NOTICE, which also covers Kafka's
+// dependencies, followed by our part of [Bundle.DistributionNotice]. If base is empty, the NOTICE of upstream's core
+// jar takes its place.
+func (b *Bundle) ExtendNotice(base []byte, replacements []Replacement) []byte {
+	notice := b.DistributionNotice(replacements)
+	if ours := bytes.LastIndex(notice, []byte(noticeSeparator)); ours >= 0 && len(base) > 0 {
+		notice = notice[ours+1:]
+	}
+	return fmt.Appendf(slices.Concat(base, notice), "\nThe changes are listed in %s/%s.\n", DocumentsDir, ChangesFile)
+}
+
 // notice renders NOTICE: upstream's text, the list of modified files (Apache License 2.0, sections 4b and 4d), and
 // our attribution.
 func (c Contents) notice() []byte {
 	var b strings.Builder
 	b.Write(bytes.TrimRight(c.Notice, "\n"))
-	b.WriteString(
-		"\n\n----\n\nMODIFIED: this is not a release of the upstream project. The jars in this directory are those of\n")
+	b.WriteString(noticeSeparator)
+	b.WriteString("MODIFIED: this is not a release of the upstream project. The patched jars were built from\n")
 	fmt.Fprintf(&b, "upstream Kafka %s with changes to these source files:\n\n", c.Target.Release)
 	c.writeModifications(&b)
 	b.WriteString("\nThe text above the line is upstream's own, unchanged.\n\n")
@@ -46,6 +75,7 @@ func (c Contents) writeAttribution(b *strings.Builder) {
 	b.WriteString(attribution)
 	if !c.CustomPatch {
 		fmt.Fprintf(b, "An observer replica state (%s profile), added to the files listed above.\n", c.Target.Profile)
+		b.WriteString("The code that observer-patch adds is\n" + copyright)
 	}
 }
 

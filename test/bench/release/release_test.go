@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	observerpatch "observer-patch"
+	"observer-patch/internal/cli"
 	"observer-patch/internal/cli/builder/cmdutil"
 	"observer-patch/internal/pipeline"
 	"observer-patch/test/framework"
@@ -49,7 +50,7 @@ func BenchmarkRelease(b *testing.B) {
 		require.NoError(b, crane.Push(changed, base))
 	}
 
-	text := fmt.Sprintf("kafka: %s\ngradle: false\nimage: {base: %q, push: %q, no-binary: true}\n",
+	text := fmt.Sprintf("kafka: %s\ngradle: false\nimage: {base: %q, push: %q}\n",
 		framework.Release, base, result)
 	b.Chdir(filepath.Dir(clitest.TempFile(b, "observer-patch.yaml", text)))
 	framework.Exec(b, "ssh-keygen", "-t", "ecdsa", "-N", "", "-f", "key")
@@ -59,7 +60,7 @@ func BenchmarkRelease(b *testing.B) {
 	var unchanged, updated, ratios []float64
 	for i := range pairs {
 		pushBase(fmt.Sprint("image-", i))
-		alone := seconds("image", "dist/observer-patch", "--base", base, "--push", result, "--no-binary")
+		alone := seconds("image", "dist/observer-patch", "--base", base, "--push", result)
 
 		// Without a JDK, a release that compiles fails.
 		pushBase(fmt.Sprint("release-", i))
@@ -76,7 +77,7 @@ func BenchmarkRelease(b *testing.B) {
 
 // BenchmarkCompilersOnce is the least that a build can take: it compiles the patched files, and proves nothing.
 func BenchmarkCompilersOnce(b *testing.B) {
-	env := &cmdutil.Env{Data: observerpatch.Data(), Err: io.Discard, Log: slog.New(slog.DiscardHandler)}
+	env := cmdutil.NewEnv(&cli.Env{Data: observerpatch.Data(), Err: io.Discard, Log: slog.New(slog.DiscardHandler)})
 	for b.Loop() {
 		p, targets, err := new(cmdutil.SourceFlags).Open(env, &cmdutil.TargetFlags{Versions: []string{"4.1.0"}})
 		require.NoError(b, err)

@@ -38,7 +38,7 @@ func startWith(t *testing.T, image string, arguments func(client, controller int
 	detached := []string{"run", "-d", "--timeout=1200", "--pull=never", "--network=host", "--name=" + b.name}
 	run(t, "podman", append(detached, arguments(client, controller)...)...)
 	t.Cleanup(func() {
-		out, err := exec.Command("podman", "rm", "-f", "-t=0", b.name).CombinedOutput()
+		out, err := exec.Command("podman", "rm", "-f", "--volumes", "-t=0", b.name).CombinedOutput()
 		require.NoError(t, err, "%s", out)
 	})
 	cl, err := kgo.NewClient(kgo.SeedBrokers(b.addr))

@@ -2,13 +2,13 @@
 package image
 
 import (
-	"encoding/json"
 	"io"
 	"log"
 	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -61,6 +61,7 @@ func TestPatchedImageRuns(t *testing.T) {
 		name := registry + "/strimzi-kafka:" + framework.Release + "-observer"
 		run(t, "podman", "pull", "--tls-verify=false", name)
 		requirePatched(t, strimzi, name, "/opt/kafka")
+		run(t, "podman", "run", "--rm", "--pull=never", name, "observerctl", "--version")
 	})
 
 	t.Run("Containerfile", func(t *testing.T) {
@@ -68,8 +69,7 @@ func TestPatchedImageRuns(t *testing.T) {
 		run(t, "podman", "build", "--network=host", "--pull=false",
 			"-f", framework.RepositoryPath(t, "ci/Containerfile"), "--build-arg=BASE="+base, "-t", name,
 			framework.Bundle(t, framework.Release))
-		t.Cleanup(func() { remove(t, name) })
-		requireSameFiles(t, base, name, "/opt/kafka")
+		requirePatched(t, base, name, "/opt/kafka")
 		start(t, name).requireRecompression(t)
 	})
 }
@@ -78,7 +78,6 @@ func TestPatchedImageRuns(t *testing.T) {
 func TestTwoPlatformsRun(t *testing.T) {
 	tier.Shard(t, "emulation")
 	requireContainers(t)
-	buildOtherPlatform(t)
 	const list = "localhost/observer-patch-test/list"
 	_ = exec.CommandContext(t.Context(), "podman", "manifest", "rm", list).Run() // left over from an interrupted run
 	run(t, "podman", "manifest", "create", list)
@@ -104,13 +103,6 @@ func TestTwoPlatformsRun(t *testing.T) {
 	}
 }
 
-// buildOtherPlatform puts the tool for the emulated platform where 'image' looks for it: beside its own binary.
-func buildOtherPlatform(t *testing.T) {
-	other := map[string]string{"amd64": "arm64", "arm64": "amd64"}[runtime.GOARCH]
-	framework.Exec(t, "env", "CGO_ENABLED=0", "GOARCH="+other,
-		"go", "build", "-o", framework.Tool(t)+"-linux-"+other, "observer-patch/cmd/observer-patch")
-}
-
 // derive builds an image on top of another.
 func derive(t *testing.T, from, name, lines string) string {
 	t.Helper()
@@ -121,12 +113,13 @@ func derive(t *testing.T, from, name, lines string) string {
 	return name
 }
 
-// requireSameFiles asserts that the image preserves its base's files, owners and modes, except for CDS archives.
+// requireSameFiles asserts that the image preserves its base's files, owners and modes, except for CDS archives and
+// the license documents.
 func requireSameFiles(t *testing.T, base, name, home string) {
 	t.Helper()
-	isArchive := func(line string) bool { return strings.Contains(line, ".jsa ") }
-	before := slices.DeleteFunc(files(t, base, home), isArchive)
-	require.Equal(t, before, slices.DeleteFunc(files(t, name, home), isArchive))
+	mayDiffer := regexp.MustCompile(`\.jsa |/NOTICE |/observer-patch[/ ]`).MatchString
+	before := slices.DeleteFunc(files(t, base, home), mayDiffer)
+	require.Equal(t, before, slices.DeleteFunc(files(t, name, home), mayDiffer))
 }
 
 // requirePatched verifies a patched image and removes it on cleanup.
@@ -134,10 +127,13 @@ func requirePatched(t *testing.T, base, name, home string) {
 	t.Helper()
 	t.Cleanup(func() { remove(t, name) })
 	requireSameFiles(t, base, name, home)
-	var seen struct{ Patched bool }
-	require.NoError(t, json.Unmarshal(
-		[]byte(run(t, "podman", "run", "--rm", "--pull=never", name, "observer-patch", "doctor", home, "-o", "json")), &seen))
-	require.True(t, seen.Patched)
+
+	dir := framework.Bundle(t, framework.Release)
+	const script = `cd /bundle
+for jar in *.jar; do cmp "$jar" "$0/libs/$jar"; done
+for document in LICENSE NOTICE CHANGES.md; do cmp "$document" "$0/observer-patch/$document"; done
+grep -q 'the observer-patch authors' "$0/NOTICE"`
+	run(t, "podman", "run", "--rm", "--pull=never", "-v", dir+":/bundle:ro", name, "sh", "-ec", script, home)
 }
 
 // startRegistry runs a registry for the test and returns its host:port.
@@ -175,7 +171,7 @@ func runDocExample(t *testing.T, registry, page, section string) string {
 	cmd := exec.CommandContext(t.Context(), "bash", "-exc",
 		"trap 'podman rm -f --ignore -t=0 kafka' EXIT\n"+here.Replace(example))
 	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "PATH="+filepath.Dir(framework.Tool(t))+":"+os.Getenv("PATH"))
+	cmd.Env = append(os.Environ(), "PATH="+filepath.Dir(framework.Observerctl(t))+":"+os.Getenv("PATH"))
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	return string(out)

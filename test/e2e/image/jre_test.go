@@ -43,7 +43,7 @@ func requireImageFromJRE(t *testing.T, arch string) string {
 
 	archive := filepath.Join(dir, "kafka.tar")
 	image := startRegistry(t) + "/kafka:jre"
-	command := []string{"image", framework.Bundle(t, framework.Release), "--no-binary", "--tarball", distribution(t)}
+	command := []string{"image", framework.Bundle(t, framework.Release), "--tarball", distribution(t)}
 	command = append(command, "--add-library", "io.prometheus.jmx:jmx_prometheus_javaagent:1.0.1")
 	clitest.MustRun(t, append(command, "--base", jre, "--out", archive, "--push", image)...)
 
@@ -61,6 +61,8 @@ func requireImageFromJRE(t *testing.T, arch string) string {
 		require.NoError(t, os.WriteFile(config, fmt.Appendf(nil, serverProperties, client, controller), 0o644))
 		return []string{
 			"--user=12345:12345",
+			"--read-only",
+			"--volume=/var/lib/kafka",
 			"--env=CLUSTER_ID=5L6g3nShT-eMCtK--X86sw",
 			"--env=KAFKA_OPTS=-javaagent:/opt/kafka/libs/jmx_prometheus_javaagent-1.0.1.jar=" + exporter + ":/etc/jmx.yaml",
 			"-v", framework.RepositoryPath(t, "monitoring/jmx-exporter.yaml") + ":/etc/jmx.yaml",
@@ -70,7 +72,8 @@ func requireImageFromJRE(t *testing.T, arch string) string {
 	})
 	b.requireRecompression(t)
 	require.Equal(t, "12345", b.exec(t, "id", "-G"))
-	require.Equal(t, "/opt/kafka/logs", b.exec(t, "find", "/opt/kafka", "-writable", "-prune"))
+	require.Empty(t, b.exec(t, "find", "/opt/kafka", "-perm", "/go+w", "-o", "!", "-uid", "0"), "only root can write")
+	require.Contains(t, b.exec(t, "cat", "/opt/kafka/NOTICE"), "the observer-patch authors")
 
 	response, err := http.Get("http://" + exporter + "/metrics")
 	require.NoError(t, err)
@@ -91,6 +94,7 @@ initial.broker.registration.timeout.ms=600000
 `
 
 // distribution returns a tarball with the published jars, and with scripts that take the arguments of upstream's.
+// Like upstream's, they write a GC log to LOG_DIR.
 func distribution(t *testing.T) string {
 	dir := t.TempDir()
 	framework.CopyStockJars(t, framework.Release, filepath.Join(dir, "kafka", "libs"))
@@ -99,7 +103,7 @@ func distribution(t *testing.T) string {
 	classes := map[string]string{"kafka-storage.sh": "kafka.tools.StorageTool", "kafka-server-start.sh": "kafka.Kafka"}
 	for script, class := range classes {
 		text := "#!/bin/bash\nexec $JAVA_HOME/bin/java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xmx256m " +
-			"$KAFKA_OPTS -cp '/opt/kafka/libs/*' " + class + ` "$@"`
+			"-Xlog:gc:file=${LOG_DIR:-/opt/kafka/logs}/gc.log $KAFKA_OPTS -cp '/opt/kafka/libs/*' " + class + ` "$@"`
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "kafka", "bin", script), []byte(text), 0o755))
 	}
 

@@ -92,7 +92,6 @@ func newExample(t *testing.T) *example {
 	// Gradle takes minutes, and upstream's own build needs GitHub. The tests of apply cover it.
 	editRecipe(t, `\z`, "source: maven\ngradle: false\n")
 	// The tool for arm64 would take minutes to compile.
-	editRecipe(t, `\nimage:\n`, "\nimage:\n  no-binary: true\n")
 	e.publishTool(t)
 	e.startOSV(t)
 	framework.Exec(t, "./download-kafka")

@@ -152,9 +152,11 @@ func MakeBundle(dir, generation, hooks string, proven bool) error {
 	}
 	release := Release()
 	files := map[string][]byte{
-		bundle.DiffFile:   []byte("a diff: " + hooks + "\n"),
-		bundle.NoticeFile: []byte("a notice\n"),
-		bundle.SBOMFile:   []byte("{}\n"),
+		bundle.DiffFile:    []byte("a diff: " + hooks + "\n"),
+		bundle.NoticeFile:  []byte("the notice of the core jar\n\n----\n\nMODIFIED: a notice\n"),
+		bundle.LicenseFile: []byte("a license\n"),
+		bundle.ChangesFile: []byte("the changes\n"),
+		bundle.SBOMFile:    []byte("{}\n"),
 	}
 	statement := bundle.Statement{Type: "https://in-toto.io/Statement/v1", PredicateType: "https://slsa.dev/provenance/v1"}
 	definition := &statement.Predicate.BuildDefinition

@@ -40,7 +40,7 @@ jobs:
           cd "$RUNNER_TEMP/tool"
           git fetch --depth 1 "$TOOL_REPOSITORY" "$TOOL_COMMIT"
           git checkout --quiet "$TOOL_COMMIT"
-          make build binary-arm64
+          make build
           echo "$PWD/bin" >> "$GITHUB_PATH"
       # Upstream's Gradle build runs third-party code, so it comes before the key and the registry's credentials.
       - name: Build Kafka

@@ -53,6 +53,7 @@ running broker.`,
 			if err != nil {
 				return err
 			}
+			home.JVM = home.FindJVM(procDir)
 			report, err := home.Diagnose(ids, recipe.StockJars(lock))
 			if err != nil {
 				return err

@@ -34,7 +34,7 @@ func TestGuideToDeploying(t *testing.T) {
 	writeBaseImage("my-kafka.tar", func(err error) { require.NoError(t, err) })
 
 	for _, line := range []string{
-		"image dist/4.1.0-kraft --base my-kafka.tar --out my-kafka-observer.tar --no-binary",
+		"image dist/4.1.0-kraft --base my-kafka.tar --out my-kafka-observer.tar",
 		"tarball dist/4.1.0-kraft --base kafka_2.13-4.1.0.tgz --out kafka-observer-4.1.0.tgz",
 		"install dist/4.1.0-kraft --kafka-home kafka",
 		"rollback --kafka-home kafka",

@@ -43,8 +43,9 @@ was not built for its jars, nothing is written (exit code 5).
 
 With --tarball, IMAGE needs only a JRE and a shell. Kafka goes into /opt/kafka, and runs as user 1000.
 
-The observer-patch binary is added to the image, and its SBOM, NOTICE and provenance are attached. --out FILE
-also writes them to the directory FILE.documents. For a signed image, use 'observer-patch release'.
+The image contains the NOTICE and the list of changes. Its SBOM and provenance are attached in the registry, or
+written to the directory FILE.documents with --out FILE. SOURCE_DATE_EPOCH sets the creation time.
+For a signed image, use 'observer-patch release'.
 
 ` + replaceLibraryHelp,
 		Example: `  observer-patch image dist/4.1.0-kraft --base docker.io/apache/kafka:4.1.0 ` +
@@ -69,7 +70,7 @@ also writes them to the directory FILE.documents. For a signed image, use 'obser
 		"make the image for these platforms only, e.g. linux/arm64 (default: all of the base)")
 	f.StringArrayVar(&o.Libs, "libs", nil,
 		"directory with the jars to replace; repeat it for several (default: the one that brokers run)")
-	f.BoolVar(&o.NoBinary, "no-binary", false, "leave the observer-patch binary out of the image")
+	f.BoolVar(&o.WithObserverctl, "with-observerctl", false, "add observerctl to the image")
 	f.BoolVar(&o.dryRun, "dry-run", false, "check everything and print the result, but write and push nothing")
 	f.BoolVar(&o.Insecure, "insecure", false,
 		"connect to registries by plain HTTP; loopback addresses do not need this")
@@ -205,6 +206,9 @@ func printPlatform(w io.Writer, img image.PlatformImage) {
 	}
 
 	printLibraries(w, "    %-10s %s\n", img.Report)
+	for _, name := range img.Notices {
+		fmt.Fprintf(w, "    extended   %s\n", name)
+	}
 	if img.Binary != "" {
 		fmt.Fprintf(w, "    added      %s\n", img.Binary)
 	}

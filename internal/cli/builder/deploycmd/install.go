@@ -89,6 +89,7 @@ When run as root, it drops privileges to the owner of the Kafka home.`,
 			}
 			defer home.Close()
 
+			home.JVM = home.FindJVM(procDir)
 			signature.WarnUnsigned(env)
 			jars, err := home.Install(cmd.Context(), b, flags.Options)
 			if err != nil {

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/google/go-containerregistry/pkg/name"
 	"github.com/google/go-containerregistry/pkg/registry"
@@ -86,6 +87,7 @@ func kafkaBase(ts *testscript.TestScript, negated bool, args []string) {
 func writeBaseImage(file string, check func(error)) {
 	root := file + ".root"
 	check(hosttest.MakeHome(filepath.Join(root, "opt", "kafka")))
+	check(os.CopyFS(root, fstest.MapFS{"usr/bin/java": {}, "usr/release": {Data: []byte(`JAVA_VERSION="17"`)}}))
 	packed, err := os.Create(root + ".tar")
 	check(err)
 	writer := tar.NewWriter(packed)

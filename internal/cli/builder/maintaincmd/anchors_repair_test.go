@@ -269,7 +269,7 @@ func TestHooksInOtherModules(t *testing.T) {
 		filepath.Base(home)).CombinedOutput()
 	require.NoError(t, err, "%s", output)
 	clitest.MustRun(t, "tarball", dir, "--base", base, "--out", filepath.Join(t.TempDir(), "patched.tgz"))
-	clitest.MustRun(t, "image", dir, "--base", imageOf(t, base), "--no-binary",
+	clitest.MustRun(t, "image", dir, "--base", imageOf(t, base),
 		"--out", filepath.Join(t.TempDir(), "patched.tar"))
 
 	const storageJar = "libs/kafka-storage-4.1.0.jar"

@@ -1,0 +1,49 @@
+package image
+
+import (
+	"archive/tar"
+	"errors"
+	"io/fs"
+	"path"
+	"slices"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/deploy/tartree"
+	"observer-patch/internal/pipeline/bundle"
+)
+
+// addLicenseDocuments extends the NOTICE of a Kafka home, and adds [bundle.LicenseDocuments] as in a tarball. Unlike
+// attachments, these files survive every copy of the image.
+func (s Spec) addLicenseDocuments(top layerBuilder, report *PlatformImage, files *tartree.Stack, home string) error {
+	dir := path.Join(home, bundle.DocumentsDir)
+	if files.Tree[dir] != nil || len(files.Tree.Glob(dir, "*")) > 0 {
+		return refusef("the base image already has /%s, where the list of changes belongs; remove it from the base", dir)
+	}
+
+	header := tar.Header{Typeflag: tar.TypeReg, Mode: 0o644, ModTime: fixedModTime}
+	for name, content := range s.bundleDocuments(bundle.LicenseDocuments, report) {
+		top.add(path.Join(dir, name), header, content)
+	}
+
+	notice := path.Join(home, bundle.NoticeFile)
+	text, err := readText(files, notice)
+	if err == nil {
+		header = *files.Tree[files.Tree.Resolve(notice)]
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	top.add(notice, header, s.Bundle.ExtendNotice(text, report.Replacements))
+
+	if !slices.Contains(report.Notices, "/"+notice) {
+		report.Notices = append(report.Notices, "/"+notice)
+	}
+	return nil
+}
+
+// bundleDocuments returns the named files of the bundle, with a NOTICE that also lists the replaced libraries.
+func (s Spec) bundleDocuments(names []string, report *PlatformImage) map[string][]byte {
+	documents := lo.PickBy(s.Bundle.Files, func(name string, _ []byte) bool { return slices.Contains(names, name) })
+	documents[bundle.NoticeFile] = s.Bundle.DistributionNotice(report.Replacements)
+	return documents
+}

@@ -1,0 +1,76 @@
+package image
+
+import (
+	"archive/tar"
+	"crypto/sha256"
+	"debug/elf"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// binaryPath is the location of observerctl in the image, on the default PATH.
+const binaryPath = "usr/local/bin/observerctl"
+
+// addObserverctl adds the observerctl binary, and refuses if it is missing. For a platform that it is not built
+// for, such as s390x, it only warns.
+func (s Spec) addObserverctl(top layerBuilder, report *PlatformImage) error {
+	if s.ObserverctlDir == "" {
+		return nil
+	}
+
+	if _, supported := machines[report.Platform]; !supported {
+		report.Warnings = append(report.Warnings,
+			"there is no observerctl binary for this platform; --platform selects the ones that you run")
+		return nil
+	}
+
+	file := FindObserverctl(s.ObserverctlDir, report.Platform)
+	if file == "" {
+		return refusef("cannot add observerctl to the image, because there is no static %s in %s.\n"+
+			"In a clone, run 'make binary-%s'. Otherwise, download that file from the release",
+			binaryName(report.Platform), s.ObserverctlDir, path.Base(report.Platform))
+	}
+
+	content, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+
+	name := top.base.Resolve(binaryPath)
+	top.add(name, tar.Header{Typeflag: tar.TypeReg, Mode: 0o755, ModTime: fixedModTime}, content)
+	report.Binary = "/" + name
+	report.BinarySHA256 = fmt.Sprintf("%x", sha256.Sum256(content))
+	return nil
+}
+
+// binaryName returns the release file name for a platform, e.g. observerctl-linux-arm64 for linux/arm64.
+func binaryName(platform string) string {
+	return "observerctl-" + strings.ReplaceAll(platform, "/", "-")
+}
+
+// FindObserverctl returns the path of an observerctl in dir that is statically linked for platform, or "".
+func FindObserverctl(dir, platform string) string {
+	for _, file := range []string{filepath.Join(dir, "observerctl"), filepath.Join(dir, binaryName(platform))} {
+		if isStatic(file, platform) {
+			return file
+		}
+	}
+	return ""
+}
+
+var machines = map[string]elf.Machine{"linux/amd64": elf.EM_X86_64, "linux/arm64": elf.EM_AARCH64}
+
+// isStatic reports whether file is a statically linked ELF binary for platform.
+func isStatic(file, platform string) bool {
+	f, err := elf.Open(file)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	interpreted := slices.ContainsFunc(f.Progs, func(p *elf.Prog) bool { return p.Type == elf.PT_INTERP })
+	return f.Machine == machines[platform] && !interpreted
+}
