@@ -160,7 +160,7 @@ func TestASecondRelease(t *testing.T) {
 			name:    "a new creation time gives a new image",
 			change:  func(w *workspace) { w.t.Setenv(epochVariable, "86400") },
 			options: Options{Update: true},
-			touched: "archive image lock vex",
+			touched: "archive image lock tarball vex",
 		},
 		{name: "the base's tag has moved", change: func(w *workspace) { w.moveTag(w.base) }},
 		{
@@ -261,7 +261,7 @@ func TestARecipeGetsOnlyTheOutputsThatItNames(t *testing.T) {
 	}{
 		{name: "no tarball", old: "tarball:", new: "#", want: "archive image jars lock vex"},
 		{name: "no image", old: "image:", new: "#", want: "jars lock tarball"},
-		{name: "no archive", old: "out: image.tar, ", want: "image jars lock tarball vex"},
+		{name: "no archive", old: ", out: image.tar", want: "image jars lock tarball vex"},
 		{name: "no fixed CVE", old: ", fixes: [CVE-2000-0001]", want: "archive image jars lock tarball"},
 	}
 	for _, test := range tests {

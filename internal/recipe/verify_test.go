@@ -240,6 +240,8 @@ func TestVerifyNamesWhatItCannotJudge(t *testing.T) {
 		"k/logs/server.log":          {Data: []byte("/dev/stdout"), Mode: fs.ModeSymlink},
 		"k/other.jsa":                {},
 		"jdk/lib/server/classes.jsa": {},
+		"usr/bin/java":               {},
+		"usr/release":                {Data: []byte(`JAVA_VERSION="17"`)},
 		"app/" + hosttest.Core:       {},
 	}, "KAFKA_OPTS=-javaagent:/jmx.jar", "KAFKA_HEAP_OPTS=-Xmx1g", "CLASSPATH=/k/libs/*")
 

@@ -80,8 +80,8 @@ var unpromised = map[string]string{
 	"export: export.line":                    notYetStable,
 
 	"operate: map[string]string": "'salvage forget' saves cluster defaults as they are",
-	"cmdutil: []T":               "PrintRows passes on its argument",
-	"cmdutil: any":               "EncodeJSON passes on its argument",
+	"cli: []T":                   "PrintRows passes on its argument",
+	"cli: any":                   "EncodeJSON passes on its argument",
 	"democmd: []demo.NodeState":  "everything about demo can change",
 	"democmd: demo.State":        "everything about demo can change",
 	"deploycmd: []table.Row":     "doctor prints these rows only as a table",
