@@ -61,8 +61,9 @@ var (
 	// notInJars matches upstream's tests, benchmarks, documentation and linter settings.
 	notInJars = regexp.MustCompile(`^([\w-]+/)+?src/test/|^[^/]+\.md$|^gradle/spotbugs-exclude\.xml$|` +
 		`^(docs|tests|test-common|jmh-benchmarks|checkstyle|\.github)/`)
-	buildScript    = regexp.MustCompile(`\.gradle$|^gradle\.properties$`)
-	testDependency = regexp.MustCompile(`^\s*(test(Implementation|RuntimeOnly|CompileOnly)\b[^{;]*)?\s*$`)
+	buildScript     = regexp.MustCompile(`\.gradle$|^gradle\.properties$`)
+	versionProperty = regexp.MustCompile(`(?m)^[-+]\s*version\s*[=:]`)
+	testDependency  = regexp.MustCompile(`^\s*(test(Implementation|RuntimeOnly|CompileOnly)\b[^{;]*)?\s*$`)
 )
 
 // sourceDiffs separates the changes that can affect the jars from the paths of the others. It refuses changes to the
@@ -87,15 +88,29 @@ func (p ExtraPatch) sourceDiffs() (diffs []*diff.FileDiff, skipped []string, err
 		case outsideJars || onlyTestDependencies:
 			skipped = append(skipped, to)
 		case buildScript.MatchString(to):
-			return nil, nil, errkind.Refused.Errorf("refused: it changes %s, but a bundle cannot change dependencies "+
-				"or build settings. To upgrade a library, pass --replace-library GROUP:ARTIFACT:VERSION to "+
-				"'observer-patch image' or 'tarball'. "+
-				"Then pass the source changes, if there are any, without the build and license files", to)
+			return nil, nil, errkind.Refused.Errorf("refused: %s", explainBuildChange(to, file))
 		default:
 			diffs = append(diffs, file)
 		}
 	}
 	return diffs, skipped, nil
+}
+
+// explainBuildChange says why a patch may not change a build script, and what to do instead.
+func explainBuildChange(script string, d *diff.FileDiff) string {
+	changesVersion := slices.ContainsFunc(d.Hunks, func(h *diff.Hunk) bool { return versionProperty.Match(h.Body) })
+	switch {
+	case script == "gradle.properties" && changesVersion:
+		return "it changes Kafka's version in gradle.properties, but the patched jars replace upstream's jars and " +
+			"must keep their version. Remove the version change from the patch, and put your own version in the " +
+			"image tag or the name of the tarball"
+	case script == "gradle.properties" || script == "settings.gradle":
+		return "it changes build settings in " + script + ", but the patched classes must be compiled in the same " +
+			"way as upstream's. Remove that file from the patch"
+	}
+	return "it changes " + script + ", but a bundle cannot change dependencies or build settings. To upgrade a " +
+		"library, pass --replace-library GROUP:ARTIFACT:VERSION to 'observer-patch image' or 'tarball'. " +
+		"Then pass the source changes, if there are any, without the build and license files"
 }
 
 // changesOnly reports whether every added and removed line matches pattern.

@@ -133,6 +133,16 @@ func TestSeries(t *testing.T) {
 		assert.Equal(t, errkind.Refused, errkind.Of(err))
 		assert.ErrorContains(t, err, "--replace-library")
 	}
+	for _, test := range []struct{ file, before, after, want string }{
+		{file: "gradle.properties", before: "version=1\n", after: "version=1-acme\n", want: "Kafka's version"},
+		{file: "gradle.properties", before: "scalaVersion=1\n", after: "scalaVersion=2\n", want: "build settings"},
+		{file: "settings.gradle", before: "include 'a'\n", after: "include 'b'\n", want: "build settings"},
+	} {
+		_, err = plan(string(diffOf(t, test.file, test.before, test.after)))
+		assert.Equal(t, errkind.Refused, errkind.Of(err))
+		require.ErrorContains(t, err, test.want)
+		assert.NotContains(t, err.Error(), "--replace-library")
+	}
 	_, err = plan(string(changing(t, "light()", "lamp()")))
 	assert.ErrorContains(t, err, "is already applied")
 }
