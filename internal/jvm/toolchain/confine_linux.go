@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"unsafe"
 
+	"github.com/landlock-lsm/go-landlock/landlock"
+	ll "github.com/landlock-lsm/go-landlock/landlock/syscall"
 	"golang.org/x/sys/unix"
 )
 
@@ -87,73 +89,33 @@ func capable(need uint32) bool {
 // restrictFiles uses Landlock to restrict writes to one directory and /dev/null, and to deny reading the secrets. It
 // reports whether the restriction is complete; covering truncation needs Linux 6.2.
 func restrictFiles(below string, secrets []string) (complete bool, err error) {
-	abi, _, errno := unix.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, 0, 0, unix.LANDLOCK_CREATE_RULESET_VERSION)
-	if errno != 0 {
+	abi, _ := ll.LandlockGetABIVersion()
+	if abi < 1 { // the kernel lacks Landlock, or has it disabled
 		return false, nil
 	}
 
-	access := uint64(unix.LANDLOCK_ACCESS_FS_WRITE_FILE |
-		unix.LANDLOCK_ACCESS_FS_REMOVE_DIR |
-		unix.LANDLOCK_ACCESS_FS_REMOVE_FILE |
-		unix.LANDLOCK_ACCESS_FS_MAKE_CHAR |
-		unix.LANDLOCK_ACCESS_FS_MAKE_DIR |
-		unix.LANDLOCK_ACCESS_FS_MAKE_REG |
-		unix.LANDLOCK_ACCESS_FS_MAKE_SOCK |
-		unix.LANDLOCK_ACCESS_FS_MAKE_FIFO |
-		unix.LANDLOCK_ACCESS_FS_MAKE_BLOCK |
-		unix.LANDLOCK_ACCESS_FS_MAKE_SYM)
-	file := uint64(unix.LANDLOCK_ACCESS_FS_WRITE_FILE)
-	if abi >= 2 {
-		access |= unix.LANDLOCK_ACCESS_FS_REFER // renames between directories
+	// The library's best-effort mode is not used, because it would restrict nothing on version 1 of the ABI.
+	config := []landlock.Config{landlock.V1, landlock.V2, landlock.V3}[min(abi, 3)-1]
+	config.HandledAccessFS &^= ll.AccessFSExecute | ll.AccessFSReadDir
+	if len(secrets) == 0 {
+		config.HandledAccessFS &^= ll.AccessFSReadFile
 	}
 
-	if abi >= 3 {
-		access |= unix.LANDLOCK_ACCESS_FS_TRUNCATE
-		file |= unix.LANDLOCK_ACCESS_FS_TRUNCATE
+	ruleset, flags, err := config.NewRulesetFD(
+		landlock.PathAccess(config.HandledAccessFS, below),
+		landlock.RWFiles(os.DevNull),
+		landlock.ROFiles(allExcept(secrets)...).IgnoreIfMissing(),
+	)
+	if err != nil {
+		return false, fmt.Errorf("create a Landlock ruleset: %w", err)
 	}
+	defer unix.Close(ruleset)
 
-	if len(secrets) > 0 {
-		access |= unix.LANDLOCK_ACCESS_FS_READ_FILE
-	}
-
-	attr := unix.LandlockRulesetAttr{Handled_access_fs: access}
-	rules, _, errno := unix.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, uintptr(unsafe.Pointer(&attr)),
-		unsafe.Sizeof(attr.Handled_access_fs), 0)
-	if errno != 0 {
-		return false, fmt.Errorf("create a Landlock ruleset: %w", errno)
-	}
-	defer unix.Close(int(rules))
-
-	for path, allowed := range map[string]uint64{below: access, os.DevNull: file} {
-		if err := allow(rules, path, allowed); err != nil {
-			return false, err
-		}
-	}
-	for _, path := range allExcept(secrets) {
-		_ = allow(rules, path, unix.LANDLOCK_ACCESS_FS_READ_FILE) // what fails, such as a deleted file, stays unreadable
-	}
-
-	if _, _, errno := unix.Syscall(unix.SYS_LANDLOCK_RESTRICT_SELF, rules, 0, 0); errno != 0 {
-		return false, fmt.Errorf("apply a Landlock ruleset: %w", errno)
+	// Unlike config.Restrict, this affects only the calling thread.
+	if err := ll.LandlockRestrictSelf(ruleset, flags); err != nil {
+		return false, fmt.Errorf("apply a Landlock ruleset: %w", err)
 	}
 	return abi >= 3, nil
-}
-
-// allow adds a rule for a file, or for everything below a directory, to a Landlock ruleset.
-func allow(rules uintptr, path string, access uint64) error {
-	fd, err := unix.Open(path, unix.O_PATH|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return fmt.Errorf("open %s: %w", path, err)
-	}
-	defer unix.Close(fd)
-
-	beneath := unix.LandlockPathBeneathAttr{Allowed_access: access, Parent_fd: int32(fd)}
-	_, _, errno := unix.Syscall6(unix.SYS_LANDLOCK_ADD_RULE, rules, unix.LANDLOCK_RULE_PATH_BENEATH,
-		uintptr(unsafe.Pointer(&beneath)), 0, 0, 0)
-	if errno != 0 {
-		return fmt.Errorf("add %s to a Landlock ruleset: %w", path, errno)
-	}
-	return nil
 }
 
 // denySockets makes the creation of sockets fail, except for IP and netlink sockets where network allows them.

@@ -26,7 +26,8 @@ func allExcept(secrets []string) []string {
 		entries, _ := os.ReadDir(dir) // what cannot be listed stays unreadable
 		for _, entry := range entries {
 			path := filepath.Join(dir, entry.Name())
-			if !leadsToSecret[path] && entry.Type() != fs.ModeSymlink {
+			info, err := entry.Info() // so does what cannot be inspected, such as a stale mount
+			if err == nil && !leadsToSecret[path] && info.Mode().Type() != fs.ModeSymlink {
 				others = append(others, path)
 			}
 		}
