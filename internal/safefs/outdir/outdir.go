@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/gofrs/flock"
 )
@@ -52,7 +53,7 @@ func Write(ctx context.Context, dir string, mayReplace func() error, fill func(t
 
 	var tmp string
 	var alive *flock.Flock // keeps other runs from removing tmp as abandoned
-	err = withLock(parent, func() error {
+	err = withLock(ctx, parent, func() error {
 		tmp, alive, err = newTemp(parent)
 		return err
 	})
@@ -68,7 +69,7 @@ func Write(ctx context.Context, dir string, mayReplace func() error, fill func(t
 		return err
 	}
 
-	return withLock(parent, func() error {
+	return withLock(ctx, parent, func() error {
 		if err := Check(dir, mayReplace); err != nil { // another run may have filled it
 			return err
 		}
@@ -107,9 +108,9 @@ func contents(dir string) ([]fs.DirEntry, error) {
 func IsTemp(e fs.DirEntry) bool { return e.IsDir() && strings.HasPrefix(e.Name(), tempPrefix) }
 
 // withLock calls f while holding an exclusive file lock on dir.
-func withLock(dir string, f func() error) error {
+func withLock(ctx context.Context, dir string, f func() error) error {
 	lock := flock.New(dir, flock.SetFlag(os.O_RDONLY))
-	if err := lock.Lock(); err != nil {
+	if _, err := lock.TryLockContext(ctx, 10*time.Millisecond); err != nil {
 		return err
 	}
 	return errors.Join(f(), lock.Unlock())

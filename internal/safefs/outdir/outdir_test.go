@@ -6,7 +6,9 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
+	"github.com/gofrs/flock"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
@@ -76,4 +78,15 @@ func TestWriteRefusesSecondConcurrentRun(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(dir, "f"))
 	require.NoError(t, err)
 	assert.Equal(t, "first", string(text))
+}
+
+func TestWaitForLockCanBeInterrupted(t *testing.T) {
+	parent := t.TempDir()
+	other := flock.New(parent, flock.SetFlag(os.O_RDONLY))
+	require.NoError(t, other.Lock())
+	defer other.Close()
+
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+	defer cancel()
+	require.ErrorIs(t, Write(ctx, filepath.Join(parent, "out"), never, write("one")), context.DeadlineExceeded)
 }

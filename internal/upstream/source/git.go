@@ -37,6 +37,8 @@ type GitSpec struct {
 	Cache string
 	// Offline allows only cached clones.
 	Offline bool
+	// Required means that there is no other source. A silent repository then gets as much time as git gives it.
+	Required bool
 	// Progress receives the server's progress messages. It may be nil.
 	Progress io.Writer
 }
@@ -185,17 +187,22 @@ func fetch(ctx context.Context, spec GitSpec, ref plumbing.ReferenceName, dir st
 
 func cloneWithLibrary(ctx context.Context, spec GitSpec, ref plumbing.ReferenceName, dir string) error {
 	spec.URL = rewriteURL(ctx, spec.URL)
+	if isLocal(spec.URL) {
+		return errLocal
+	}
 	if err := awaitResponse(ctx, spec.URL); err != nil {
 		return err
 	}
 
-	_, err := git.PlainCloneContext(ctx, dir, true, &git.CloneOptions{
-		URL:           spec.URL,
-		ReferenceName: ref,
-		SingleBranch:  true,
-		Depth:         1,
-		Tags:          git.NoTags,
-		Progress:      spec.Progress,
+	_, err := interruptible(ctx, func() (*git.Repository, error) {
+		return git.PlainCloneContext(ctx, dir, true, &git.CloneOptions{
+			URL:           spec.URL,
+			ReferenceName: ref,
+			SingleBranch:  true,
+			Depth:         1,
+			Tags:          git.NoTags,
+			Progress:      spec.Progress,
+		})
 	})
 	if ctx.Err() != nil {
 		return ctx.Err()

@@ -24,15 +24,10 @@ import (
 // listWithProgram lists the tags and branches after go-git has failed with libraryErr. If the program fails too, the
 // error wraps libraryErr.
 func listWithProgram(ctx context.Context, url string, libraryErr error) ([]*plumbing.Reference, error) {
-	args := []string{"ls-remote", "--heads", "--tags", "--", url}
-	if errors.Is(libraryErr, errSilent) {
-		// Behind a firewall that drops packets, git would wait for minutes.
-		if _, err := toolchain.Run(ctx, toolchain.Command{Path: "git", Args: args, Timeout: responseTimeout}); err != nil {
-			return nil, cmp.Or(ctx.Err(), libraryErr)
-		}
+	output, err := runProgram(ctx, url, "ls-remote", "--heads", "--tags", "--", url)
+	if err != nil && errors.Is(libraryErr, errLocal) {
+		return nil, cmp.Or(ctx.Err(), err)
 	}
-
-	output, err := runProgram(ctx, url, args...)
 	if err != nil {
 		return nil, cmp.Or(ctx.Err(), fmt.Errorf("%w; %w", libraryErr, err))
 	}
@@ -50,6 +45,14 @@ func listWithProgram(ctx context.Context, url string, libraryErr error) ([]*plum
 func cloneWithProgram(
 	ctx context.Context, spec GitSpec, ref plumbing.ReferenceName, dir string, libraryErr error,
 ) error {
+	if errors.Is(libraryErr, errSilent) && !spec.Required {
+		// Behind a firewall that drops packets, git would wait for minutes.
+		args := []string{"ls-remote", "--heads", "--tags", "--", spec.URL}
+		if _, err := toolchain.Run(ctx, toolchain.Command{Path: "git", Args: args, Timeout: responseTimeout}); err != nil {
+			return cmp.Or(ctx.Err(), fmt.Errorf("%w; --source git waits longer", libraryErr))
+		}
+	}
+
 	refs, err := listWithProgram(ctx, spec.URL, libraryErr)
 	if err != nil {
 		return err
@@ -66,7 +69,9 @@ func cloneWithProgram(
 		return err
 	}
 
-	fetch := []string{"--git-dir", dir, "-c", "maintenance.auto=false", "fetch", "--quiet", "--no-tags"}
+	fetch := []string{
+		"--git-dir", dir, "-c", "maintenance.auto=false", "-c", "fetch.unpackLimit=1", "fetch", "--quiet", "--no-tags",
+	}
 	what := []string{"--", spec.URL, string(ref + ":" + ref)}
 	_, err = runProgram(ctx, spec.URL, slices.Concat(fetch, []string{"--depth=1"}, what)...)
 	if err != nil { // a plain file server cannot serve a shallow clone

@@ -1,28 +1,114 @@
 package source_test
 
 import (
+	"context"
+	"crypto/rand"
+	"net"
 	"net/http"
 	"net/http/cgi"
 	"net/http/httptest"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/upstream/source"
+	"observer-patch/test/framework/mounttest"
+	"observer-patch/test/framework/tier"
 )
+
+// httpBackend serves the repository in dir at the path /.git.
+func httpBackend(t *testing.T, dir string) http.Handler {
+	t.Helper()
+	program, err := exec.LookPath("git")
+	require.NoError(t, err)
+	return &cgi.Handler{
+		Path: program,
+		Args: []string{"http-backend"},
+		Env:  []string{"GIT_PROJECT_ROOT=" + dir, "GIT_HTTP_EXPORT_ALL=1"},
+	}
+}
+
+// serve returns an HTTP URL of the repository in dir.
+func serve(t *testing.T, dir string) string {
+	t.Helper()
+	server := httptest.NewServer(httpBackend(t, dir))
+	t.Cleanup(server.Close)
+	return server.URL + "/.git"
+}
+
+func TestRemoteCloneNeedsNoGitProgram(t *testing.T) {
+	origin, commit := repository(t, "9.9.9")
+	url := serve(t, origin)
+	t.Setenv("PATH", t.TempDir())
+	_, err := source.Git(t.Context(), source.GitSpec{URL: url, Tag: "9.9.9", Commit: commit, Cache: t.TempDir()})
+	require.NoError(t, err)
+}
+
+func TestRequiredRepositoryMayBeSlow(t *testing.T) {
+	source.ExpireResponseTimeout(t)
+	origin, _ := repository(t, "9.9.9")
+	spec := source.GitSpec{URL: serve(t, origin), Tag: "9.9.9", Cache: t.TempDir(), Required: true}
+	_, err := source.Git(t.Context(), spec)
+	require.NoError(t, err)
+}
+
+func TestCloneToFullDisk(t *testing.T) {
+	tier.CI(t)
+	origin, _ := repository(t, "9.9.8")
+	large := make([]byte, 4<<20) // more than the disk and a pipe can hold
+	_, _ = rand.Read(large)
+	require.NoError(t, os.WriteFile(filepath.Join(origin, "large"), large, 0o644))
+	t.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)
+	t.Setenv("LC_ALL", "C")
+	commit := exec.CommandContext(t.Context(), "sh", "-c",
+		"git add . && git -c user.name=t -c user.email=t@invalid commit -m large && git tag 9.9.9")
+	commit.Dir = origin
+	require.NoError(t, commit.Run())
+
+	for _, url := range []string{origin, "file://" + origin, serve(t, origin)} {
+		cache := mounttest.Tmpfs(t, "512k")
+		_, err := source.Git(t.Context(), source.GitSpec{URL: url, Tag: "9.9.9", Cache: cache})
+		require.ErrorContains(t, err, "No space left on device", url)
+		assert.Empty(t, clonesIn(t, cache))
+	}
+}
+
+func TestSilentServerCanBeInterrupted(t *testing.T) {
+	// go-git tries SSH only if it finds an agent and a list of known hosts.
+	agent, err := net.Listen("unix", filepath.Join(t.TempDir(), "agent"))
+	require.NoError(t, err)
+	defer agent.Close()
+	t.Setenv("SSH_AUTH_SOCK", agent.Addr().String())
+	t.Setenv("SSH_KNOWN_HOSTS", os.DevNull)
+
+	for _, scheme := range []string{"git", "http", "ssh"} {
+		t.Run(scheme, func(t *testing.T) {
+			listener, err := net.Listen("tcp", "127.0.0.1:0")
+			require.NoError(t, err)
+			defer listener.Close()
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			go func() {
+				if connection, err := listener.Accept(); err == nil {
+					defer connection.Close()
+					cancel()
+					<-t.Context().Done()
+				}
+			}()
+
+			_, err = source.ListRefs(ctx, scheme+"://"+listener.Addr().String()+"/kafka.git")
+			require.ErrorIs(t, err, context.Canceled)
+		})
+	}
+}
 
 func TestGitSettingsApply(t *testing.T) {
 	origin, commit := repository(t, "9.9.9")
-	program, err := exec.LookPath("git")
-	require.NoError(t, err)
-	backend := &cgi.Handler{
-		Path: program,
-		Args: []string{"http-backend"},
-		Env:  []string{"GIT_PROJECT_ROOT=" + origin, "GIT_HTTP_EXPORT_ALL=1"},
-	}
+	backend := httpBackend(t, origin)
 	open := httptest.NewServer(backend)
 	defer open.Close()
 	private := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

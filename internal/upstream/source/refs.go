@@ -47,6 +47,11 @@ func ListRefs(ctx context.Context, url string) (Refs, error) {
 }
 
 func listWithLibrary(ctx context.Context, url string) ([]*plumbing.Reference, error) {
+	if isLocal(url) {
+		return nil, errLocal
+	}
 	remote := git.NewRemote(memory.NewStorage(), &config.RemoteConfig{Name: "upstream", URLs: []string{url}})
-	return remote.ListContext(ctx, &git.ListOptions{PeelingOption: git.AppendPeeled})
+	return interruptible(ctx, func() ([]*plumbing.Reference, error) {
+		return remote.ListContext(ctx, &git.ListOptions{PeelingOption: git.AppendPeeled})
+	})
 }

@@ -31,6 +31,41 @@ func (e *UnreachableError) Error() string { return e.Reason }
 // errSilent means that a repository neither answered nor refused the connection.
 var errSilent = errors.New("did not respond")
 
+// errLocal means that go-git was not tried, because the repository is a local directory. go-git would run the git
+// program for it anyway, and waits for that process forever after an error such as a full disk.
+var errLocal = errors.New("the repository is local")
+
+func isLocal(address string) bool {
+	endpoint, err := transport.NewEndpoint(address)
+	return err == nil && endpoint.Protocol == "file"
+}
+
+// stopTimeout is how long a canceled call of go-git may take to stop writing files.
+const stopTimeout = time.Second
+
+// interruptible returns the result of call, or abandons it soon after ctx is done. go-git ignores its context at times,
+// such as during an SSH handshake.
+func interruptible[T any](ctx context.Context, call func() (T, error)) (T, error) {
+	var result, zero T
+	var err error
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		result, err = call()
+	}()
+
+	select {
+	case <-done:
+		return result, err
+	case <-ctx.Done():
+	}
+	select {
+	case <-done:
+	case <-time.After(stopTimeout):
+	}
+	return zero, ctx.Err()
+}
+
 // rewriteURL applies the user's url.<base>.insteadOf settings, if git is installed.
 func rewriteURL(ctx context.Context, address string) string {
 	if Redacted(address) != address {
@@ -48,7 +83,7 @@ func rewriteURL(ctx context.Context, address string) string {
 // drops packets. Any other failure is left for the clone to report.
 func awaitResponse(ctx context.Context, address string) error {
 	endpoint, _ := transport.NewEndpoint(address)
-	if endpoint == nil || endpoint.Protocol == "file" {
+	if endpoint == nil {
 		return nil
 	}
 
@@ -56,7 +91,7 @@ func awaitResponse(ctx context.Context, address string) error {
 	defer cancel()
 	responded := make(chan struct{})
 	respond := sync.OnceFunc(func() { close(responded) })
-	go func() { // go-git's ssh and git transports ignore the context while they connect
+	go func() {
 		defer respond()
 		traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotFirstResponseByte: respond})
 		_, _ = listWithLibrary(traced, address)
@@ -74,6 +109,9 @@ func awaitResponse(ctx context.Context, address string) error {
 
 // briefError shortens an error of go-git to one line without credentials.
 func briefError(err error, address string) error {
+	if errors.Is(err, errLocal) {
+		return err
+	}
 	if dns, ok := errors.AsType[*net.DNSError](err); ok {
 		return errors.New("cannot resolve " + dns.Name)
 	}

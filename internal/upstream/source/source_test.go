@@ -243,7 +243,8 @@ func (c canceling) Write(p []byte) (int, error) {
 }
 
 func TestCanceledCloneLeavesCacheEmpty(t *testing.T) {
-	url, _ := repository(t, "9.9.9")
+	origin, _ := repository(t, "9.9.9")
+	url := serve(t, origin)
 	cache := t.TempDir()
 	ctx, cancel := context.WithCancel(t.Context())
 	_, err := source.Git(ctx, source.GitSpec{URL: url, Tag: "9.9.9", Cache: cache, Progress: canceling{cancel}})
