@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 
 	"observer-patch/internal/jvm/toolchain"
@@ -70,32 +71,43 @@ var (
 
 const reasonLines = 6
 
-func (c *Compiler) diagnose(result toolchain.Result) *BuildError {
+func (w *workspace) diagnose(result toolchain.Result) *BuildError {
 	output := strings.TrimSpace(string(result.Stdout) + string(result.Stderr))
-	e := &BuildError{Reason: fmt.Sprintf("exit code %d", result.Code), LogFile: c.LogFile}
+	e := &BuildError{Reason: fmt.Sprintf("exit code %d", result.Code), LogFile: w.LogFile}
 	if m := summary.FindStringSubmatch(output); m != nil {
 		lines := strings.Split(m[1], "\n")
-		e.Reason = strings.Join(lines[:min(len(lines), reasonLines)], "\n")
+		if len(lines) > reasonLines { // the root cause comes last
+			lines = slices.Concat(lines[:reasonLines/2], []string{"..."}, lines[len(lines)-reasonLines/2:])
+		}
+		e.Reason = strings.Join(lines, "\n")
 	} else if output != "" {
 		lines := strings.Split(stackFrame.ReplaceAllString(output, ""), "\n")
 		e.Reason = strings.Join(lines[max(0, len(lines)-reasonLines):], "\n")
 	}
 
+	sandbox := w.sandboxAdvice(output)
 	switch {
 	case strings.Contains(output, "No space left on device"):
 		e.Advice = fmt.Sprintf("The disk is full. Free some space in %s, or set TMPDIR.", os.TempDir())
-	case c.Tree.HasBuild && missingProgram.MatchString(output):
+	case w.Tree.HasBuild && missingProgram.MatchString(output):
 		program := missingProgram.FindStringSubmatch(output)[1]
 		e.unavailable = "its wrapper needs " + program + ", which is not installed"
 		e.Advice = "Install " + program + ", which the Gradle wrapper needs."
-	case c.Tree.HasBuild && downloadError.MatchString(output):
-		e.unavailable = "a download failed, see " + e.LogFile
+	case w.Tree.HasBuild && downloadError.MatchString(output):
+		e.unavailable = fmt.Sprintf("a download failed: %s; see %s", strings.Join(strings.Fields(e.Reason), " "), e.LogFile)
 		e.Advice = "Gradle, a plugin or a library could not be downloaded. Configure a proxy or mirror in your " +
 			"Gradle user home, or add --source maven: that build needs no plugins."
+		if sandbox != "" {
+			e.unavailable += ". " + sandbox
+			e.Advice = sandbox + "\nAlternatively, add --source maven: that build needs no plugins."
+		}
 	case memoryError.MatchString(output):
 		e.Advice = "Gradle ran out of memory or was killed. It needs up to 4 GB. Free some memory, or " + withoutGradle
 	default:
 		e.Advice = "Fix the cause that the log shows, or " + withoutGradle
+		if w.Tree.HasBuild && sandbox != "" {
+			e.Advice += "\n" + sandbox
+		}
 	}
 	return e
 }

@@ -11,6 +11,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"testing/fstest"
@@ -266,10 +267,91 @@ func TestHardenedHost(t *testing.T) {
 }
 
 func TestMissingProgramIsNotBlamedOnDownload(t *testing.T) {
-	c := newCompiler(t, treeWithWrapper("8.10.2", ""))
+	w := &workspace{Compiler: newCompiler(t, treeWithWrapper("8.10.2", ""))}
 	for _, complaint := range []string{"gradlew: 206: curl: not found", "gradlew: line 206: curl: command not found"} {
-		err := c.diagnose(toolchain.Result{Stderr: []byte(complaint + "\nClassNotFoundException: GradleWrapperMain")})
+		err := w.diagnose(toolchain.Result{Stderr: []byte(complaint + "\nClassNotFoundException: GradleWrapperMain")})
 		assert.Contains(t, err.Advice, "Install curl")
 		assert.Contains(t, unavailableReason(err), "needs curl")
 	}
+}
+
+func TestFailureExplainsWithheldVariable(t *testing.T) {
+	const rejected = "Could not GET x. Received status code 401 from server"
+	tests := []struct {
+		name   string
+		script string
+		output string
+		// withheld is whether the error mentions the variable.
+		withheld bool
+	}{
+		{name: "getenv", script: `System.getenv("MIRROR_TOKEN")`, output: rejected, withheld: true},
+		{name: "a Groovy property", script: `"$System.env.MIRROR_TOKEN"`, output: rejected, withheld: true},
+		{name: "the script fails", script: `required('MIRROR_TOKEN')`, output: "null", withheld: true},
+		{name: "a login from elsewhere", script: `apply from: "login.gradle"`, output: rejected},
+		{name: "a variable that is passed", script: `System.getenv("GRADLE_MIRROR_TOKEN")`, output: rejected},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			c := newCompiler(t, treeWithWrapper("8.10.2", "echo '"+test.output+"' $MIRROR_TOKEN; exit 1"))
+			c.NoFallback = true
+			t.Setenv("MIRROR_TOKEN", "s3cret")
+			t.Setenv("GRADLE_MIRROR_TOKEN", "s3cret")
+			scripts := fstest.MapFS{"init.d/mirror.gradle": {Data: []byte(test.script)}}
+			require.NoError(t, os.CopyFS(os.Getenv("GRADLE_USER_HOME"), scripts))
+
+			_, err := c.Compile(t.Context(), onJDK21)
+
+			require.ErrorContains(t, err, "ORG_GRADLE_PROJECT_")
+			assert.Equal(t, test.withheld, strings.Contains(err.Error(), "MIRROR_TOKEN"))
+			assert.NotContains(t, err.Error(), "s3cret")
+			if test.output == rejected { // the notice of the fallback explains it too
+				assert.Contains(t, unavailableReason(err), rejected)
+				assert.Contains(t, unavailableReason(err), "ORG_GRADLE_PROJECT_")
+			}
+		})
+	}
+}
+
+// Real Gradle logs in to a mirror once the user has followed the advice.
+func TestInitScriptLogsIn(t *testing.T) {
+	tier.Shard(t, "pipeline")
+	in := compile.Inputs{JDK: maventest.JDK(t)}
+	cacheDir, err := cache.Dir()
+	require.NoError(t, err)
+	launcher := (&Compiler{Tree: &source.Tree{FS: fstest.MapFS{}}, CacheDir: cacheDir}).Launcher()
+	mirror := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, password, _ := r.BasicAuth(); password != "s3cret" {
+			w.Header().Set("WWW-Authenticate", `Basic realm="mirror"`)
+			w.WriteHeader(http.StatusUnauthorized)
+			return
+		}
+		fmt.Fprint(w, "<project><groupId>g</groupId><artifactId>a</artifactId><version>1</version></project>")
+	}))
+	defer mirror.Close()
+
+	isolateSettings(t)
+	script := `allprojects { repositories { maven {
+		url = '` + mirror.URL + `'
+		allowInsecureProtocol = true
+		credentials.username = 'ci'
+		credentials.password = System.getenv('MIRROR_TOKEN') ?: System.getenv('GRADLE_MIRROR_TOKEN') ?: ''
+	} } }`
+	require.NoError(t, os.CopyFS(os.Getenv("GRADLE_USER_HOME"), fstest.MapFS{"init.gradle": {Data: []byte(script)}}))
+	const build = "configurations.detachedConfiguration(dependencies.create('g:a:1@pom')).resolve()"
+	c := &Compiler{
+		Options:    Options{Path: launcher, LogFile: filepath.Join(t.TempDir(), "log")},
+		Tree:       &source.Tree{HasBuild: true, FS: fstest.MapFS{"build.gradle": {Data: []byte(build), Mode: 0o644}}},
+		CacheDir:   t.TempDir(),
+		NoFallback: true,
+	}
+
+	t.Setenv("MIRROR_TOKEN", "s3cret")
+	_, err = c.Compile(t.Context(), in)
+	t.Log(err)
+	require.ErrorContains(t, err, "MIRROR_TOKEN")
+	assert.Regexp(t, `\b401\b`, err.Error())
+
+	t.Setenv("GRADLE_MIRROR_TOKEN", "s3cret")
+	_, err = c.Compile(t.Context(), in)
+	require.NoError(t, err)
 }

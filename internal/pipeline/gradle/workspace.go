@@ -41,6 +41,11 @@ var (
 		`^((?i:(https?|all|no)_proxy)|GRADLE_\w+|ORG_GRADLE_\w+|JAVA_OPTS|SSL_CERT_\w+|CURL_CA_BUNDLE)=`)
 )
 
+// userHome returns the user's own Gradle home.
+func userHome() string {
+	return cmp.Or(os.Getenv("GRADLE_USER_HOME"), filepath.Join(os.Getenv("HOME"), ".gradle"))
+}
+
 // workspace is the temporary directory of one build.
 type workspace struct {
 	*Compiler
@@ -90,9 +95,8 @@ func (w *workspace) populate(ctx context.Context, in compile.Inputs) error {
 		return err
 	}
 
-	home := cmp.Or(os.Getenv("GRADLE_USER_HOME"), filepath.Join(os.Getenv("HOME"), ".gradle"))
 	for _, name := range userSettings {
-		err := toolchain.CopyTree(filepath.Join(home, name), w.path(userHomeDir, name))
+		err := toolchain.CopyTree(filepath.Join(userHome(), name), w.path(userHomeDir, name))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("read Gradle settings: %w", err)
 		}
