@@ -8,6 +8,8 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -118,6 +120,30 @@ func TestFailedDownloadInstallsNothing(t *testing.T) {
 		require.NoError(t, err)
 		assert.Empty(t, left)
 	}
+}
+
+func TestGradleMirrorWithLogin(t *testing.T) {
+	m := newMachine(t, "21", "4.4.1")
+	mirror := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, password, _ := r.BasicAuth(); password != "s3cret" {
+			w.WriteHeader(http.StatusUnauthorized)
+			return
+		}
+		http.ServeFile(w, r, m.archive)
+	}))
+	defer mirror.Close()
+
+	t.Setenv("GRADLE_DISTRIBUTIONS", "http://ci:expired@"+mirror.Listener.Addr().String())
+	out, err := m.install(t)
+	require.Error(t, err)
+	assert.NotContains(t, out, "expired")
+
+	t.Setenv("GRADLE_DISTRIBUTIONS", mirror.URL)
+	t.Setenv("HOME", m.dir)
+	const netrc = "machine 127.0.0.1 login ci password s3cret\n"
+	require.NoError(t, os.WriteFile(filepath.Join(m.dir, ".netrc"), []byte(netrc), 0o600))
+	out, err = m.install(t)
+	require.NoError(t, err, out)
 }
 
 // enablingAptGet imitates a package's postinst script.
