@@ -4,6 +4,7 @@
 # two slow cores. Most of them need root. ARGS passes flags to 'go test': make test-broker ARGS='-run TestKRaft'
 
 ## test-pipeline: builds with Gradle, in its sandbox and with extra patches
+## test-maven: Maven 3.8 and 3.9 behind a mirror with a login, set up as in common CI templates
 ## test-sentinel: the weekly workflow, drifted anchors and their repair
 ## test-deploy: installation, tarballs, signed releases, and builds behind a mirror or without a network
 ## test-images: images and recipes in podman, with a real registry
@@ -19,7 +20,7 @@
 ## test-fencing: leases while clients reach both sites, and the recovery of the controller quorum
 ## test-exhaustive: the tests that sample their inputs, with more seeds and Kafka versions, and very large clusters on the model
 ## test-fuzz: every fuzz target, for five seconds
-SHARDS = pipeline sentinel deploy images emulation patch mutants upstream broker operate integrations failover drills fencing exhaustive fuzz
+SHARDS = pipeline maven sentinel deploy images emulation patch mutants upstream broker operate integrations failover drills fencing exhaustive fuzz
 
 # The groups of ci/prerequisites that each shard needs.
 test-pipeline:     PREREQUISITES = gradle

@@ -13,6 +13,7 @@ jobs:
       matrix:
         target:
           - test-pipeline
+          - test-maven
           - test-sentinel
           - test-deploy
           - test-images

@@ -160,8 +160,9 @@ func (c *Client) fromUnlockedJars(
 		// missing too.
 		core := []maven.Coordinates{maven.ModuleJar(r, "kafka_2.13")}
 		if _, err := resolver.ResolveUnlocked(ctx, core); maven.IsNotPublished(err) {
-			return nil, errkind.Invalid.Errorf("there is no Kafka %s; the nearest releases are %s",
-				r, strings.Join(c.Matrix.Around(r.Version), " and "))
+			return nil, errkind.Invalid.Errorf(
+				"your Maven repositories have no Kafka %s; the nearest versions are %s\n%w",
+				r, strings.Join(c.Matrix.Around(r.Version), " and "), err)
 		}
 	}
 	if err != nil {
@@ -214,6 +215,7 @@ func (c *Client) Clone(ctx context.Context, ref source.GitSpec) (*source.Tree, e
 	earlier := c.unreachable.Load()
 	ref.URL = c.Repository()
 	ref.Cache = resolver.Cache.Root()
+	ref.Required = c.Policy == OnlyGit
 	ref.Progress = c.GitProgress
 	ref.Offline = c.Offline || earlier != nil
 	tree, err := source.Git(ctx, ref)
@@ -232,14 +234,9 @@ type UnavailableError struct {
 
 // Error implements error.
 func (e *UnavailableError) Error() string {
-	mavenReason := e.Maven.Error()
-	if maven.IsNotPublished(e.Maven) {
-		mavenReason = "the sources jars are not published"
-	}
-
 	var b strings.Builder
 	fmt.Fprintf(&b, "the sources of Kafka %s could not be fetched\n", e.Release)
-	fmt.Fprintf(&b, "  from Maven: %s\n  from git: %v\n", mavenReason, e.Git)
+	fmt.Fprintf(&b, "  from Maven: %v\n  from git: %v\n", e.Maven, e.Git)
 
 	b.WriteString("Fix either cause, or get the sources and name them:\n")
 	fmt.Fprintf(&b, "  --dir TREE      the unpacked source release, kafka-%s-src.tgz\n", e.Release)

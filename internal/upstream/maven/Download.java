@@ -3,7 +3,9 @@
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.Paths;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 
 import javax.inject.Inject;
@@ -17,14 +19,23 @@ import org.apache.maven.project.DependencyResolutionException;
 import org.apache.maven.project.DependencyResolutionRequest;
 import org.apache.maven.project.MavenProject;
 import org.apache.maven.project.ProjectDependenciesResolver;
+import org.eclipse.aether.DefaultRepositorySystemSession;
+import org.eclipse.aether.RepositoryException;
 import org.eclipse.aether.RepositorySystem;
 import org.eclipse.aether.RepositorySystemSession;
 import org.eclipse.aether.artifact.Artifact;
 import org.eclipse.aether.artifact.DefaultArtifact;
 import org.eclipse.aether.graph.Dependency;
+import org.eclipse.aether.metadata.DefaultMetadata;
+import org.eclipse.aether.metadata.Metadata;
+import org.eclipse.aether.repository.RepositoryPolicy;
 import org.eclipse.aether.resolution.ArtifactRequest;
 import org.eclipse.aether.resolution.ArtifactResolutionException;
 import org.eclipse.aether.resolution.ArtifactResult;
+import org.eclipse.aether.resolution.MetadataRequest;
+import org.eclipse.aether.resolution.MetadataResult;
+import org.eclipse.aether.transfer.ArtifactNotFoundException;
+import org.eclipse.aether.transfer.RepositoryOfflineException;
 
 /**
  * A Maven extension that downloads the artifacts in a project's wanted.txt, and then the project's dependencies. It
@@ -37,14 +48,77 @@ public class Download extends AbstractMavenLifecycleParticipant {
     @Inject
     private ProjectDependenciesResolver dependencies;
 
+    private final Path directory = Paths.get(System.getenv("OBSERVER_PATCH_MAVEN_PROJECT")).toAbsolutePath();
+
+    /** Replaces the user's project, and the options that select what to build, before Maven reads any POM. */
+    @Override
+    public void afterSessionStart(MavenSession session) {
+        session.getRequest()
+            .setPom(directory.resolve("pom.xml").toFile())
+            .setBaseDirectory(directory.toFile())
+            .setGoals(Arrays.asList("validate")) // no plugin is bound to this phase
+            .setRecursive(true)
+            .setSelectedProjects(new ArrayList<>())
+            .setExcludedProjects(new ArrayList<>())
+            .setResumeFrom(null);
+    }
+
     @Override
     public void afterProjectsRead(MavenSession session) throws MavenExecutionException {
+        // By default, Maven remembers for a day that a repository did not have a file.
+        RepositorySystemSession uncached = new DefaultRepositorySystemSession(session.getRepositorySession())
+            .setUpdatePolicy(RepositoryPolicy.UPDATE_POLICY_ALWAYS);
         try {
             for (MavenProject project : session.getProjects()) {
-                download(project, session.getRepositorySession());
+                refreshVersions(project, uncached);
+                download(project, uncached);
             }
-        } catch (IOException | ArtifactResolutionException | DependencyResolutionException e) {
-            throw new MavenExecutionException(e.getMessage().replaceAll("\\s+", " "), e);
+        } catch (IOException | RepositoryException | DependencyResolutionException e) {
+            throw report(e);
+        }
+    }
+
+    /** Writes failure.txt, and returns the exception that stops Maven. */
+    private MavenExecutionException report(Exception failure) {
+        String message = "";
+        boolean missing = false;
+        for (Throwable cause = failure; cause != null; cause = cause.getCause()) {
+            String text = cause.getMessage() == null ? cause.toString() : cause.getMessage().replaceAll("\\s+", " ");
+            if (!message.contains(text)) message += (message.isEmpty() ? "" : ": ") + text;
+            if (cause instanceof ArtifactResolutionException) missing = isMissing((ArtifactResolutionException) cause);
+        }
+
+        try {
+            Files.write(directory.resolve("failure.txt"), Arrays.asList(missing ? "missing" : "failed", message));
+        } catch (IOException e) {
+            failure.addSuppressed(e);
+        }
+        return new MavenExecutionException(message, failure);
+    }
+
+    /** Returns whether every repository answered that it does not have the unresolved artifacts. */
+    private static boolean isMissing(ArtifactResolutionException failure) {
+        return failure.getResults().stream()
+            .filter(result -> !result.isResolved())
+            .flatMap(result -> result.getExceptions().stream())
+            .allMatch(e -> e instanceof ArtifactNotFoundException
+                && !(e.getCause() instanceof RepositoryOfflineException));
+    }
+
+    /** Fails if no repository lists the versions for a range. Maven would only warn, and use an outdated list. */
+    private void refreshVersions(MavenProject project, RepositorySystemSession session) throws RepositoryException {
+        for (org.apache.maven.model.Dependency dependency : project.getDependencies()) {
+            if (!dependency.getVersion().startsWith("[")) continue;
+
+            Metadata versions = new DefaultMetadata(dependency.getGroupId(), dependency.getArtifactId(),
+                "maven-metadata.xml", Metadata.Nature.RELEASE_OR_SNAPSHOT);
+            List<MetadataRequest> requests = new ArrayList<>();
+            project.getRemoteProjectRepositories().forEach(r -> requests.add(new MetadataRequest(versions, r, null)));
+            List<String> failures = new ArrayList<>();
+            for (MetadataResult result : repositories.resolveMetadata(session, requests)) {
+                if (result.getException() != null) failures.add(result.getException().getMessage());
+            }
+            if (failures.size() == requests.size()) throw new RepositoryException(String.join("; ", failures));
         }
     }
 

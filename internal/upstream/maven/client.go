@@ -7,7 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,22 +17,19 @@ import (
 // timeout bounds one run of mvn.
 const timeout = 30 * time.Minute
 
-// DownloadError reports that mvn failed.
-type DownloadError struct {
-	// Reason is the first error line of mvn's output.
-	Reason string
-	Err    error
-}
-
-// Error implements error.
-func (e *DownloadError) Error() string { return "mvn: " + e.Reason }
-
-// Unwrap returns the error of the process.
-func (e *DownloadError) Unwrap() error { return e.Err }
+// quickJIT disables the optimizing JIT compiler, which saves a short run of mvn about a quarter of its CPU time.
+const quickJIT = "-XX:TieredStopAtLevel=1"
 
 // run downloads what the projects in dir/pom.xml ask for; see [readResolved].
+//
+// mvn runs in the user's working directory and without -f, so that .mvn and relative paths mean the same as they do
+// for the user. The extension then selects our project.
 func run(ctx context.Context, dir string, line func(string), args ...string) error {
-	if err := compileExtension(ctx, dir); err != nil {
+	mvn, err := command(dir)
+	if err != nil {
+		return err
+	}
+	if err := compileExtension(ctx, mvn, dir); err != nil {
 		return err
 	}
 
@@ -42,42 +39,47 @@ func run(ctx context.Context, dir string, line func(string), args ...string) err
 	}
 	defer unlock()
 
-	// No plugin is bound to the phase validate.
-	_, err = mvn(ctx, dir, line, append(args, "-Dmaven.ext.class.path="+extensionDir, "validate")...)
-	return err
+	extensions := filepath.Join(dir, extensionDir)
+	if others := userOption("-Dmaven.ext.class.path"); others != "" {
+		extensions += string(filepath.ListSeparator) + others
+	}
+	mvn.Args = slices.Concat(
+		strings.Fields(os.Getenv("MAVEN_CLI_OPTS")), // GitLab's templates pass this variable to every mvn
+		args,
+		[]string{"-B", "-Dmaven.ext.class.path=" + extensions, placeholderGoal},
+	)
+	mvn.Line = line
+	result, err := toolchain.Run(ctx, mvn)
+	if _, exited := errors.AsType[*toolchain.ExitError](err); err != nil && !exited {
+		return err
+	}
+	if failure := readFailure(dir); failure != nil { // with --fail-never, the exit status is 0
+		return failure
+	}
+	if err != nil {
+		return startupError(result)
+	}
+	return nil
 }
 
-// mvn runs in batch mode on dir/pom.xml, with the user's settings, mirrors and credentials. It creates an empty
-// dir/.mvn, because mvn would otherwise load JVM options and extensions from any ancestor directory.
-func mvn(ctx context.Context, dir string, line func(string), args ...string) (stdout string, err error) {
+// command returns the mvn command for the project in dir, without arguments.
+func command(dir string) (toolchain.Command, error) {
 	path, err := exec.LookPath("mvn")
 	if err != nil {
-		return "", fmt.Errorf("mvn is not on PATH (%w): install Maven 3.6 or later (on Debian: "+
+		return toolchain.Command{}, fmt.Errorf("mvn is not on PATH (%w): install Maven 3.6 or later (on Debian: "+
 			"apt-get install maven), or use --offline with a populated cache", err)
 	}
-	if err := os.MkdirAll(filepath.Join(dir, ".mvn"), 0o755); err != nil {
-		return "", err
+	base, err := safeBaseDir(dir)
+	if err != nil {
+		return toolchain.Command{}, err
 	}
-
-	r, err := toolchain.Run(ctx, toolchain.Command{
-		Path:    path,
-		Args:    append([]string{"-B", "-f", filepath.Join(dir, "pom.xml")}, args...),
-		Dir:     dir,
-		Env:     environment(),
-		Timeout: timeout,
-		Line:    line,
-	})
-
-	if failure, ok := errors.AsType[*toolchain.ExitError](err); ok {
-		return "", &DownloadError{Reason: reason(string(r.Stdout), failure), Err: err}
-	}
-	return string(r.Stdout), err
+	env := append(environment(), "MAVEN_BASEDIR="+base, projectVariable+"="+dir)
+	return toolchain.Command{Path: path, Env: env, Timeout: timeout}, nil
 }
 
 // environment returns the environment of mvn. The user's own JVM options take precedence over those that it adds.
 func environment() []string {
-	// mvn ends before the optimizing JIT compiler pays off. Without it, a run takes about a quarter less CPU time.
-	env := append(os.Environ(), "MAVEN_OPTS=-XX:TieredStopAtLevel=1 "+os.Getenv("MAVEN_OPTS"))
+	env := append(os.Environ(), "MAVEN_OPTS="+quickJIT+" "+os.Getenv("MAVEN_OPTS"))
 
 	// mvn has to read the settings in $HOME, if there are any. Java takes the home directory from the passwd entry,
 	// which a user in a CI container often lacks.
@@ -88,19 +90,6 @@ func environment() []string {
 
 	// Unlike MAVEN_OPTS, this variable can quote a path with spaces.
 	return append(env, `JAVA_TOOL_OPTIONS="-Duser.home=`+home+`" `+os.Getenv("JAVA_TOOL_OPTIONS"))
-}
-
-var color = regexp.MustCompile("\x1b\\[[0-9;]*m")
-
-// reason returns the first error line of mvn's output, without color, or the failure itself
-// when mvn wrote none.
-func reason(stdout string, failure error) string {
-	for text := range strings.Lines(color.ReplaceAllString(stdout, "")) {
-		if message, ok := strings.CutPrefix(strings.TrimSpace(text), "[ERROR] "); ok {
-			return strings.TrimSpace(strings.TrimSuffix(message, "-> [Help 1]"))
-		}
-	}
-	return failure.Error()
 }
 
 // fetchFiles downloads files without their dependencies, and returns the paths in the same order. fresh selects an

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"observer-patch/internal/jvm/toolchain"
@@ -26,20 +27,54 @@ const (
 	wantedFile = "wanted.txt"
 	// resolvedFile has such lines too, each followed by a colon and a path in the local repository.
 	resolvedFile = "resolved.txt"
+	// failureFile has "missing" or "failed" on its first line, and Maven's message on the second. Unlike mvn's output,
+	// it does not depend on the user's logging options.
+	failureFile = "failure.txt"
 )
 
-var mavenHome = regexp.MustCompile(`(?m)^Maven home: (.+)$`)
+const (
+	// projectVariable is the environment variable that gives the extension the directory of our pom.xml.
+	projectVariable = "OBSERVER_PATCH_MAVEN_PROJECT"
+	// placeholderGoal is replaced by the extension. If the extension is not loaded, Maven rejects this goal instead of
+	// building the user's own project.
+	placeholderGoal = "observer-patch-download"
+)
 
-// compileExtension compiles the extension into dir, with the libraries and the Java runtime that mvn uses.
-func compileExtension(ctx context.Context, dir string) error {
-	// The mvn on PATH can be a version manager's script, so its location says nothing.
-	version, err := mvn(ctx, dir, nil, "--version")
+var homeProperty = regexp.MustCompile(`(?m)^ +(maven|java)\.home = (.+)$`)
+
+// findHomes returns the installation directories of Maven and of the Java runtime that it uses. It asks the JVM,
+// because mvn may be a wrapper script, and options such as --quiet change what Maven itself prints.
+func findHomes(ctx context.Context, mvn toolchain.Command) (mavenHome, javaHome string, err error) {
+	mvn.Args = []string{"--version"}
+	mvn.Env = slices.Clone(mvn.Env)
+	// A mavenrc file may overwrite the first variable, and Java 8 ignores the second.
+	for _, name := range []string{"MAVEN_OPTS", "JDK_JAVA_OPTIONS"} {
+		mvn.Env = append(mvn.Env, name+"="+quickJIT+" "+os.Getenv(name)+" -XshowSettings:properties")
+	}
+	result, err := toolchain.Run(ctx, mvn)
+
+	homes := map[string]string{}
+	for _, match := range homeProperty.FindAllStringSubmatch(string(result.Stderr)+"\n"+string(result.Stdout), -1) {
+		homes[match[1]] = match[2]
+	}
+	_, exited := errors.AsType[*toolchain.ExitError](err)
+	switch {
+	case err != nil && !exited:
+		return "", "", err
+	case homes["maven"] != "": // if mvn failed, the next run reports why
+		return homes["maven"], homes["java"], nil
+	case exited && len(homes) == 0: // a list of properties may include passwords, so it is never quoted
+		return "", "", startupError(result)
+	}
+	return "", "", fmt.Errorf("%s did not start a JVM with the property maven.home; "+
+		"put the bin directory of Maven 3.6 or later first on PATH", mvn.Path)
+}
+
+// compileExtension compiles the extension into dir, against the libraries that mvn uses.
+func compileExtension(ctx context.Context, mvn toolchain.Command, dir string) error {
+	mavenHome, javaHome, err := findHomes(ctx, mvn)
 	if err != nil {
 		return err
-	}
-	home := mavenHome.FindStringSubmatch(version)
-	if home == nil {
-		return fmt.Errorf("'mvn --version' names no Maven home, but prints %q; install Maven 3.6 or later", version)
 	}
 
 	index := filepath.Join(dir, extensionDir, "META-INF", "sisu", "javax.inject.Named")
@@ -53,13 +88,15 @@ func compileExtension(ctx context.Context, dir string) error {
 		return err
 	}
 
-	java := "java"
-	if javaHome := os.Getenv("JAVA_HOME"); javaHome != "" {
-		java = filepath.Join(javaHome, "bin", "java")
+	if !exists(filepath.Join(javaHome, "bin", "javac")) { // Maven itself needs only a JRE
+		if jdk, err := toolchain.FindJDK(toolchain.JDKRequirement{}); err == nil {
+			javaHome = jdk.Home
+		}
 	}
-	libraries := filepath.Join(home[1], "lib", "*")
+	java := filepath.Join(javaHome, "bin", "java")
+	libraries := filepath.Join(mavenHome, "lib", "*")
 	args := []string{
-		"-XX:TieredStopAtLevel=1", "-cp", libraries, "com.sun.tools.javac.Main", "-proc:none",
+		quickJIT, "-cp", libraries, "com.sun.tools.javac.Main", "-proc:none",
 		"-source", "8", "-target", "8", // Maven silently ignores a class file that is newer than it knows
 		source,
 	}
@@ -75,6 +112,16 @@ func writeWanted(dir string, files []Coordinates) error {
 		text = fmt.Appendf(text, "%s:%s:%s:%s:%s\n", f.Group, f.Artifact, f.Classifier, f.Ext(), f.Version)
 	}
 	return os.WriteFile(filepath.Join(dir, wantedFile), text, 0o644)
+}
+
+// readFailure returns the error that the extension has reported in dir, or nil.
+func readFailure(dir string) error {
+	text, _ := os.ReadFile(filepath.Join(dir, failureFile)) // it exists only after a failure
+	kind, message, found := strings.Cut(strings.TrimSpace(string(text)), "\n")
+	if !found {
+		return nil
+	}
+	return &DownloadError{Reason: message, NotFound: kind == "missing", Ignored: ignoredFiles()}
 }
 
 // readResolved returns what mvn has downloaded for the project in dir, and the paths in the same order.

@@ -16,8 +16,9 @@ import (
 
 // partialMvn serves $REMOTE/any.jar as every artifact, but fails with $REASON if the request matches $MISSING.
 const partialMvn = `#!/bin/sh
-case "$*" in *--version) echo "Maven home: $REMOTE"; exit;; esac
-if grep -rqE "$MISSING" --include pom.xml --include wanted.txt .; then echo "[ERROR] $REASON"; exit 1; fi
+case "$*" in *--version) printf ' %s.home = %s\n' maven "$REMOTE" java "$JAVA_HOME"; exit;; esac
+cd "$OBSERVER_PATCH_MAVEN_PROJECT" || exit
+if grep -rqE "$MISSING" --include pom.xml --include wanted.txt .; then echo "$REASON" >failure.txt; exit 1; fi
 if [ -d extras ]; then
   sed -nE 's,.*<artifactId>(.*-.*)<.*,org.apache.kafka:\1::jar:4.1.0:unused,p' extras/pom.xml >extras/resolved.txt
 fi
@@ -38,10 +39,10 @@ func TestLockExtrasPinsWhatResolves(t *testing.T) {
 	lock.Releases["4.1.0"] = &release.LockedRelease{Uses: uses}
 
 	t.Setenv("MISSING", "connect-file|kafka-shell:sources")
-	t.Setenv("REASON", "Connection reset")
+	t.Setenv("REASON", "failed\nConnection reset")
 	require.ErrorContains(t, b.resolver.lockExtras(t.Context(), rel, lock), "Connection reset")
 
-	t.Setenv("REASON", "Could not find artifact")
+	t.Setenv("REASON", "missing\nCould not find artifact")
 	require.NoError(t, b.resolver.lockExtras(t.Context(), rel, lock))
 	require.Equal(t, []release.Module{release.ModuleAt("connect/file"), release.ModuleAt("shell")},
 		lock.UnpinnedModules("4.1.0"))

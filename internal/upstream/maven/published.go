@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/samber/lo"
 
@@ -43,7 +42,7 @@ func versionsOf(ctx context.Context, dir string, within Coordinates) ([]string, 
 	if err := writePOM(dir, p); err != nil {
 		return nil, err
 	}
-	if err := run(ctx, dir, nil, "-U"); err != nil {
+	if err := run(ctx, dir, nil); err != nil {
 		return nil, fmt.Errorf("list the versions of %s:%s: %w", within.Group, within.Artifact, err)
 	}
 
@@ -127,17 +126,6 @@ func (r *Resolver) ResolveUnlocked(ctx context.Context, files []Coordinates) ([]
 		locked[i] = release.LockedArtifact{Coordinates: f, Digest: lock.Digests[f]}
 	}
 	return r.Resolve(ctx, locked)
-}
-
-// IsNotPublished reports whether err means that an artifact does not exist, as opposed to a failed download.
-func IsNotPublished(err error) bool {
-	failed, ok := errors.AsType[*DownloadError](err)
-	if !ok {
-		return false
-	}
-	// mvn uses the second wording when it repeats a failure that it has cached.
-	return strings.Contains(failed.Reason, "Could not find artifact") ||
-		strings.Contains(failed.Reason, "was not found in")
 }
 
 // inRepository reports whether a local repository has a valid archive for c, and if so adds its digest to lock.

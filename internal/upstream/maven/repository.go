@@ -1,6 +1,7 @@
 package maven
 
 import (
+	"cmp"
 	"context"
 	"encoding/xml"
 	"os"
@@ -14,7 +15,7 @@ import (
 )
 
 // LocalRepositories returns the directories that may be the user's local Maven repository, the
-// most likely first: maven.repo.local in MAVEN_ARGS or MAVEN_OPTS, localRepository in the
+// most likely first: maven.repo.local in the user's options, localRepository in the
 // user's settings.xml, and ~/.m2/repository. A wrong guess does no harm, since every file
 // is recognized by its digest.
 func LocalRepositories() []string {
@@ -25,17 +26,10 @@ func LocalRepositories() []string {
 		}
 	}
 
-	for _, name := range []string{"MAVEN_ARGS", "MAVEN_OPTS"} {
-		for _, word := range strings.Fields(os.Getenv(name)) {
-			if dir, ok := strings.CutPrefix(word, "-Dmaven.repo.local="); ok {
-				add(dir)
-			}
-		}
-	}
-
+	add(userOption("-Dmaven.repo.local"))
 	if home := os.Getenv("HOME"); home != "" {
 		// Missing or unreadable settings select the default.
-		text, err := os.ReadFile(filepath.Join(home, ".m2", "settings.xml"))
+		text, err := os.ReadFile(cmp.Or(userOption("-s", "--settings"), filepath.Join(home, ".m2", "settings.xml")))
 		if err == nil {
 			add(settingsRepository(text))
 		}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -24,12 +25,14 @@ import (
 // fakeMvn serves the wanted files from the directory $REMOTE according to $MODE, and logs its arguments to
 // $REMOTE/log.
 const fakeMvn = `#!/bin/sh
-case "$*" in *--version) echo "Maven home: $REMOTE"; exit;; esac
+case "$*" in *--version) printf ' %s.home = %s\n' maven "$REMOTE" java "$JAVA_HOME"; exit;; esac
+cd "$OBSERVER_PATCH_MAVEN_PROJECT" || exit
 echo "$@" >> "$REMOTE/log"
 fresh=; case "$*" in *-Dmaven.repo.local=*) fresh=yes;; esac
 case $MODE in
 refused) printf '[INFO] Scanning\n\033[1;31m[ERROR]\033[m Failed to execute goal: '
   printf 'Could not find artifact g:a:jar:1 in mirror -> [Help 1]\n[ERROR] more\n'; exit 1;;
+denied) printf 'failed\n401 from https://me:secret@mirror.invalid\n' > failure.txt; exit 1;;
 silent) exit 3;;
 forgetful) exit 0;;
 hang) echo $$ > "$REMOTE/pid.new"; mv "$REMOTE/pid.new" "$REMOTE/pid"; while :; do sleep 1; done;;
@@ -68,6 +71,7 @@ func newFixture(t *testing.T) *fixture {
 	t.Setenv("MAVEN_ARGS", "-Dmaven.repo.local="+t.TempDir()) // do not wait for the real downloads of other tests
 	require.NoError(t, os.WriteFile(filepath.Join(bin, "mvn"), []byte(fakeMvn), 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(bin, "java"), []byte("#!/bin/sh\n"), 0o755))
+	require.NoError(t, os.WriteFile(filepath.Join(bin, "javac"), nil, 0o755))
 	t.Setenv("JAVA_HOME", root)
 	t.Setenv("PATH", bin+string(filepath.ListSeparator)+os.Getenv("PATH"))
 	t.Setenv("REMOTE", b.remote)
@@ -211,7 +215,8 @@ func TestResolveReportsMvnError(t *testing.T) {
 	for mode, want := range map[string]string{
 		"refused": "fetch 1 file, beginning with g:one:1: mvn: Failed to execute goal: " +
 			"Could not find artifact g:a:jar:1 in mirror",
-		"silent":    "mvn exited with status 3",
+		"silent":    "mvn: exited with status 3",
+		"denied":    "mvn: 401 from https://xxxxx@mirror.invalid",
 		"forgetful": "mvn succeeded, but its list of files is missing",
 	} {
 		t.Run(mode, func(t *testing.T) {
@@ -225,6 +230,34 @@ func TestResolveReportsMvnError(t *testing.T) {
 			b.requireNothingLeft()
 		})
 	}
+}
+
+func TestErrorListsIgnoredConfiguration(t *testing.T) {
+	b := newFixture(t)
+	dir := t.TempDir()
+	require.NoError(t, os.CopyFS(dir, fstest.MapFS{".mvn/extensions.xml": {}, "pom.xml": {}}))
+	t.Chdir(dir)
+	t.Setenv("MODE", "denied")
+
+	_, err := b.resolver.Resolve(t.Context(), []release.LockedArtifact{b.publish("one", "first")})
+
+	var failure *DownloadError
+	require.ErrorAs(t, err, &failure)
+	require.Equal(t, []string{filepath.Join(dir, ".mvn", "extensions.xml"), "pom.xml"}, failure.Ignored)
+}
+
+func TestPlantedConfigurationIsRefused(t *testing.T) {
+	tier.CI(t)
+	tier.Root(t)
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.Mkdir(".mvn", 0o755))
+	require.NoError(t, os.Chown(".mvn", 1234, 1234))
+	_, err := safeBaseDir(t.TempDir())
+	require.NoError(t, err, "a checkout may belong to another user")
+
+	require.NoError(t, os.Chmod(".", 0o777|os.ModeSticky))
+	_, err = safeBaseDir(t.TempDir())
+	require.Equal(t, errkind.Refused, errkind.Of(err))
 }
 
 func TestResolveWithoutMvn(t *testing.T) {

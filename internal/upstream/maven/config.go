@@ -1,0 +1,118 @@
+package maven
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"observer-patch/internal/errkind"
+)
+
+// baseDir returns the directory whose .mvn subdirectory configures the user's mvn, or "" if there is none.
+func baseDir() string {
+	if dir := os.Getenv("MAVEN_BASEDIR"); dir != "" {
+		return dir
+	}
+
+	dir, _ := os.Getwd() // mvn reports it if the working directory is gone
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if info, err := os.Stat(filepath.Join(dir, ".mvn")); err == nil && info.IsDir() {
+			return dir
+		}
+	}
+	return ""
+}
+
+// configFile returns the path of a file in the user's .mvn directory, which need not exist.
+func configFile(name string) string { return filepath.Join(baseDir(), ".mvn", name) }
+
+func exists(file string) bool {
+	_, err := os.Stat(file)
+	return err == nil
+}
+
+// userOption returns the value that the user has configured for an option such as "-l" or "-Dmaven.repo.local", or "".
+// It does not see options that a wrapper script adds, and ignores values that Maven would have to interpolate.
+func userOption(names ...string) string {
+	jvmConfig, _ := os.ReadFile(configFile("jvm.config")) // both files are optional
+	mavenConfig, _ := os.ReadFile(configFile("maven.config"))
+	sources := []string{ // in increasing order of precedence
+		string(jvmConfig), os.Getenv("MAVEN_OPTS"),
+		string(mavenConfig), os.Getenv("MAVEN_ARGS"), os.Getenv("MAVEN_CLI_OPTS"),
+	}
+
+	var words []string
+	for line := range strings.Lines(strings.Join(sources, "\n")) {
+		if !strings.HasPrefix(line, "#") {
+			words = append(words, strings.Fields(line)...)
+		}
+	}
+	for i, word := range slices.Backward(words) {
+		name, value, hasValue := strings.Cut(word, "=")
+		if !hasValue && i+1 < len(words) {
+			value = words[i+1]
+		}
+		if slices.Contains(names, name) && !strings.Contains(value, "${") {
+			return value
+		}
+	}
+	return ""
+}
+
+// safeBaseDir returns the value of MAVEN_BASEDIR. Maven would download the extensions in .mvn/extensions.xml and run
+// them unchecked. If that file exists, the result is a new directory in scratch with links to all the other files.
+func safeBaseDir(scratch string) (string, error) {
+	base, err := filepath.Abs(baseDir())
+	if err != nil {
+		return "", err
+	}
+	config := filepath.Join(base, ".mvn")
+	if isPlanted(config) {
+		return "", errkind.Refused.Errorf("%s belongs to another user and is in a shared directory, and its options "+
+			"could run any code; remove it, or create an empty .mvn in a working directory of your own", config)
+	}
+	if !exists(filepath.Join(config, "extensions.xml")) {
+		return base, nil
+	}
+
+	links := filepath.Join(scratch, "base")
+	return links, errors.Join(
+		os.RemoveAll(links),
+		linkEntries(base, links, ".mvn"),
+		linkEntries(config, filepath.Join(links, ".mvn"), "extensions.xml"),
+	)
+}
+
+// isPlanted reports whether another user, except root, has created path in a shared directory such as /tmp. The owner
+// alone says little, because a checkout that is mounted into a container often belongs to another user.
+func isPlanted(path string) bool {
+	parent, parentErr := os.Stat(filepath.Dir(path))
+	info, err := os.Lstat(path)
+	if parentErr != nil || err != nil {
+		return false
+	}
+	owner := int(info.Sys().(*syscall.Stat_t).Uid)
+	return parent.Mode()&fs.ModeSticky != 0 && owner != 0 && owner != os.Geteuid()
+}
+
+// linkEntries creates the directory to, with a symbolic link to each entry of from but one.
+func linkEntries(from, to, except string) error {
+	entries, err := os.ReadDir(from)
+	err = errors.Join(err, os.MkdirAll(to, 0o755))
+	for _, entry := range entries {
+		if err == nil && entry.Name() != except {
+			err = os.Symlink(filepath.Join(from, entry.Name()), filepath.Join(to, entry.Name()))
+		}
+	}
+	return err
+}
+
+// ignoredFiles returns the files that the user's own mvn would read, and that we keep from it.
+func ignoredFiles() []string {
+	files := []string{configFile("extensions.xml"), "pom.xml"}
+	return slices.DeleteFunc(files, func(file string) bool { return !exists(file) })
+}

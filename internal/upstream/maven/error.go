@@ -1,0 +1,77 @@
+package maven
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+
+	"observer-patch/internal/jvm/toolchain"
+)
+
+// DownloadError reports that mvn failed.
+type DownloadError struct {
+	// Reason is Maven's own message, on one line.
+	Reason string
+	// NotFound is set if every repository answered that it does not have an artifact.
+	NotFound bool
+	// Ignored lists the user's configuration files that mvn was not allowed to read.
+	Ignored []string
+}
+
+// Error implements error.
+func (e *DownloadError) Error() string {
+	text := "mvn: " + urlCredentials.ReplaceAllString(e.Reason, "://xxxxx@")
+	if len(e.Ignored) > 0 {
+		text += "\nFor security, mvn ran without " + strings.Join(e.Ignored, " and ") + ", which can load unverified " +
+			"code from the mirror. Declare repositories in settings.xml, and pass the jars of a required extension " +
+			"with -Dmaven.ext.class.path in MAVEN_OPTS"
+	}
+	return text
+}
+
+// IsNotPublished reports whether err means that the user's repositories do not have an artifact, as opposed to a
+// failed download.
+func IsNotPublished(err error) bool {
+	failed, ok := errors.AsType[*DownloadError](err)
+	return ok && failed.NotFound
+}
+
+var (
+	urlCredentials = regexp.MustCompile(`://[^/\s]+@`)
+	color          = regexp.MustCompile("\x1b\\[[0-9;]*m")
+	errorLine      = regexp.MustCompile(`\[(?:ERROR|FATAL)\] +(\S.*)`)
+	// noise matches stack frames, Maven's help, and the JVM's echo of its options, which may include passwords.
+	noise = regexp.MustCompile(`(?m)^\s+at .*|^(NOTE: )?Picked up \w+:.*|(?s:(-> \[Help 1\]|^usage: mvn).*)`)
+)
+
+// maxReasonLines limits how much of mvn's output an error quotes.
+const maxReasonLines = 5
+
+// startupError describes a failure that the extension could not report, such as invalid settings.
+func startupError(result toolchain.Result) error {
+	outputs := [][]byte{result.Stderr, result.Stdout}
+	if log, err := os.ReadFile(userOption("-l", "--log-file", "-Dorg.slf4j.simpleLogger.logFile")); err == nil {
+		outputs = append(outputs, log)
+	}
+
+	var lines, errorLines []string
+	for _, output := range outputs {
+		for line := range strings.Lines(string(noise.ReplaceAll(color.ReplaceAll(output, nil), nil))) {
+			line = strings.TrimSpace(line)
+			if match := errorLine.FindStringSubmatch(line); match != nil {
+				errorLines = append(errorLines, match[1])
+			} else if line != "" {
+				lines = append(lines, line)
+			}
+		}
+	}
+	if len(errorLines) > 0 {
+		lines = errorLines
+	}
+
+	message := strings.Join(lines[:min(len(lines), maxReasonLines)], " ")
+	return &DownloadError{Reason: cmp.Or(message, fmt.Sprintf("exited with status %d and no message", result.Code))}
+}
