@@ -24,6 +24,7 @@ SHARDS = pipeline maven sentinel deploy images emulation patch mutants upstream 
 
 # The groups of ci/prerequisites that each shard needs.
 test-pipeline:     PREREQUISITES = gradle
+test-maven:        PREREQUISITES =
 test-sentinel:     PREREQUISITES = gradle tests
 test-deploy:       PREREQUISITES = gradle sbom
 test-images:       PREREQUISITES = tests containers interop arm64 sbom

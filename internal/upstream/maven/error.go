@@ -42,7 +42,7 @@ func IsNotPublished(err error) bool {
 var (
 	urlCredentials = regexp.MustCompile(`://[^/\s]+@`)
 	color          = regexp.MustCompile("\x1b\\[[0-9;]*m")
-	errorLine      = regexp.MustCompile(`\[(?:ERROR|FATAL)\] +(\S.*)`)
+	errorPrefix    = regexp.MustCompile(`(?m)^.*\[(ERROR|FATAL)\]`)
 	// noise matches stack frames, Maven's help, and the JVM's echo of its options, which may include passwords.
 	noise = regexp.MustCompile(`(?m)^\s+at .*|^(NOTE: )?Picked up \w+:.*|(?s:(-> \[Help 1\]|^usage: mvn).*)`)
 )
@@ -52,26 +52,21 @@ const maxReasonLines = 5
 
 // startupError describes a failure that the extension could not report, such as invalid settings.
 func startupError(result toolchain.Result) error {
-	outputs := [][]byte{result.Stderr, result.Stdout}
-	if log, err := os.ReadFile(userOption("-l", "--log-file", "-Dorg.slf4j.simpleLogger.logFile")); err == nil {
-		outputs = append(outputs, log)
+	log, _ := os.ReadFile(userOption("-l", "--log-file", "-Dorg.slf4j.simpleLogger.logFile")) // usually there is none
+	var text string
+	for _, output := range [][]byte{result.Stderr, result.Stdout, log} {
+		text += string(noise.ReplaceAll(color.ReplaceAll(output, nil), nil)) + "\n"
+	}
+	if first := errorPrefix.FindStringIndex(text); first != nil {
+		text = errorPrefix.ReplaceAllString(text[first[0]:], "")
 	}
 
-	var lines, errorLines []string
-	for _, output := range outputs {
-		for line := range strings.Lines(string(noise.ReplaceAll(color.ReplaceAll(output, nil), nil))) {
-			line = strings.TrimSpace(line)
-			if match := errorLine.FindStringSubmatch(line); match != nil {
-				errorLines = append(errorLines, match[1])
-			} else if line != "" {
-				lines = append(lines, line)
-			}
+	var lines []string
+	for line := range strings.Lines(text) {
+		if line = strings.TrimSpace(line); line != "" {
+			lines = append(lines, line)
 		}
 	}
-	if len(errorLines) > 0 {
-		lines = errorLines
-	}
-
 	message := strings.Join(lines[:min(len(lines), maxReasonLines)], " ")
 	return &DownloadError{Reason: cmp.Or(message, fmt.Sprintf("exited with status %d and no message", result.Code))}
 }
