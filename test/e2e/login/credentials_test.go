@@ -15,6 +15,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -22,7 +23,9 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/cluster/kafka/auth/keystore"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/tier"
 )
 
 // secret is part of every password.
@@ -125,6 +128,8 @@ func writeStores(t *testing.T, java oracle) {
 		"trust.jks JKS hunter2 other ca", "trust.p12 PKCS12 hunter2 other ca", "trust.jceks JCEKS hunter2 ca",
 		"user.jks JKS hunter2 user:hunter2", "user.p12 PKCS12 hunter2 user:hunter2", "tls.p12 PKCS12 hunter2 tls:hunter2",
 		"all.jks JKS hunter2é other:hunter2ü ca user:hunter2ü", "all.p12 PKCS12 hunter2 other:hunter2k ca user:hunter2k",
+		"both.p12 PKCS12 hunter2 ca user:hunter2", "keys.p12 PKCS12 hunter2 other:hunter2 user:hunter2",
+		"user.jceks JCEKS hunter2 user:hunter2",
 	} {
 		_, err := java.ask(t, strings.Fields("store "+store)...)
 		require.NoError(t, err)
@@ -135,8 +140,96 @@ func writeStores(t *testing.T, java oracle) {
 		pkcs8 + "-out rc2.key -v1 PBE-SHA1-RC2-128", pkcs8 + "-out rc4.key -v1 PBE-SHA1-RC4-128",
 		pkcs12 + "-out openssl.p12", pkcs12 + "-out legacy.p12 -legacy", pkcs12 + "-out nomac.p12 -nomac",
 		pkcs12 + "-out sha512.p12 -macalg sha512 -keypbe aes-128-cbc -certpbe NONE", pkcs12 + "-out certs.p12 -nokeys",
+		pkcs12 + "-out extra.p12 -certfile other.crt", pkcs8 + "-out aes.key",
 	} {
 		framework.Exec(t, "openssl", strings.Fields(command+" -passout pass:"+secret)...)
+	}
+
+	convertStore(t, "nomac.p12", secret)
+	convertStore(t, "all.p12", secret+"k")
+	for _, name := range []string{"des.key", "rc4.key"} {
+		_, err := keystore.ParsePEMKey(readFile(t, name), secret)
+		require.ErrorContains(t, err, keystore.ConvertKeyCommand)
+		args := strings.Fields(strings.Replace(keystore.ConvertKeyCommand, "FILE", name, 1))
+		framework.Exec(t, args[0], append(args[1:], "-passin", "pass:"+secret, "-passout", "pass:"+secret)...)
+		require.NoError(t, os.Rename("converted.key", name+".converted"))
+	}
+}
+
+func readKeyPairs(t *testing.T, name, password, keyPassword string) ([]tls.Certificate, error) {
+	store, err := keystore.Parse([]byte(readFile(t, name)), &password)
+	if err != nil {
+		return nil, err
+	}
+	return store.KeyPairs(keyPassword)
+}
+
+// convertStore requires that a store is rejected, and runs the command from the error to create NAME.jks.
+func convertStore(t *testing.T, name, keyPassword string) {
+	_, err := readKeyPairs(t, name, secret, keyPassword)
+	require.ErrorContains(t, err, keystore.ConvertCommand, name)
+
+	args := strings.Fields(strings.Replace(keystore.ConvertCommand, "FILE", name, 1))
+	cmd := exec.CommandContext(t.Context(), args[0], args[1:]...)
+	// keytool asks for the new password twice, for the old one, and for that of each key if it differs.
+	cmd.Stdin = strings.NewReader(strings.Repeat(secret+"\n", 3) + strings.Repeat(keyPassword+"\n", 2))
+	output, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%s", output)
+	require.NoError(t, os.Rename("converted.jks", name+".jks"))
+}
+
+// TestStoresOfJavaAndOpenSSL checks which keys and certificates are read from each store. It needs no broker.
+func TestStoresOfJavaAndOpenSSL(t *testing.T) {
+	tier.Shard(t, "integrations")
+	tier.Program(t, "openssl")
+	jars := framework.Stock(t, framework.Release).Stock
+	t.Chdir(t.TempDir())
+	issueCertificates(t)
+	writeStores(t, startOracle(t, []string{"-XX:TieredStopAtLevel=1", "-cp", strings.Join(jars, ":")}))
+	convertStore(t, "keys.p12", secret)
+	convertStore(t, "user.jceks", secret)
+	user, err := tls.LoadX509KeyPair("user.crt", "user.key")
+	require.NoError(t, err)
+
+	hasUserKey := func(name, password, keyPassword string) {
+		pairs, err := readKeyPairs(t, name, password, keyPassword)
+		require.NoError(t, err, name)
+		require.NotEmpty(t, pairs, name)
+		require.Equal(t, user.Certificate, pairs[len(pairs)-1].Certificate, name)
+	}
+	for _, name := range []string{
+		"user.jks", "user.p12", "both.p12", "openssl.p12", "legacy.p12", "sha512.p12",
+		"nomac.p12.jks", "keys.p12.jks", "user.jceks.jks",
+	} {
+		hasUserKey(name, secret, secret)
+	}
+	hasUserKey("all.jks", secret+"é", secret+"ü")
+	hasUserKey("all.p12.jks", secret, secret+"k")
+
+	for _, name := range []string{"aes.key", "3des.key", "rc2.key", "des.key.converted", "rc4.key.converted"} {
+		key, err := keystore.ParsePEMKey(readFile(t, name), secret)
+		require.NoError(t, err, name)
+		require.True(t, user.PrivateKey.(*rsa.PrivateKey).Equal(key), name)
+	}
+
+	for name, trusted := range map[string][]string{
+		"trust.jks":   {"ca", "other"},
+		"trust.p12":   {"ca", "other"},
+		"trust.jceks": {"ca"},
+		"both.p12":    {"ca", "user"},
+		"user.p12":    {"user"},
+		"extra.p12":   {"user"},
+	} {
+		want := x509.NewCertPool()
+		for _, subject := range trusted {
+			leaf, _ := pem.Decode([]byte(readFile(t, subject+".crt")))
+			want.AppendCertsFromPEM(pem.EncodeToMemory(leaf))
+		}
+		store, err := keystore.Parse([]byte(readFile(t, name)), new(secret))
+		require.NoError(t, err, name)
+		got, err := store.TrustAnchors()
+		require.NoError(t, err, name)
+		require.True(t, want.Equal(got), name)
 	}
 }
 

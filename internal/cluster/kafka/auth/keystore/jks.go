@@ -4,129 +4,101 @@ import (
 	"bytes"
 	"crypto"
 	"crypto/sha1"
-	"crypto/subtle"
+	"encoding/binary"
 	"errors"
+	"io"
 	"slices"
+	"unicode"
+	"unicode/utf16"
 
-	"golang.org/x/crypto/cryptobyte"
+	jks "github.com/pavlo-v-chernykh/keystore-go/v4"
 )
-
-const (
-	jksKeyTag          = 1
-	jksTrustedTag      = 2
-	oidJKSKeyProtector = "1.3.6.1.4.1.42.2.17.1.1"
-)
-
-// jksReader reads the format of sun.security.provider.JavaKeyStore. keystore-go trusts the lengths in a file, so that
-// one corrupt byte can exhaust memory or cause a panic.
-type jksReader struct {
-	cryptobyte.String
-	version uint32
-}
 
 // parseJKS requires that data is longer than the magic number and the digest.
 func parseJKS(data []byte, password *string) (*Store, error) {
-	body := data[:len(data)-sha1.Size]
-	digest := data[len(data)-sha1.Size:]
-	if password != nil && !bytes.Equal(digest, jksDigest(*password, append([]byte("Mighty Aphrodite"), body...))) {
+	body, digest := data[:len(data)-sha1.Size], data[len(data)-sha1.Size:]
+	if password != nil && !bytes.Equal(digest, jksDigest(*password, body)) {
 		return nil, errPassword
 	}
 
-	r := jksReader{String: body[len(jksMagic):]}
-	store := &Store{}
-	var entries uint32
-	if !r.ReadUint32(&r.version) || !r.ReadUint32(&entries) {
-		return nil, errFormat
-	}
-	if r.version != 1 && r.version != 2 {
-		return nil, errFormat
+	// keystore-go always checks the digest, but Java reads a trust store without its password. Give the library a copy
+	// with an empty password. A JCEKS store without keys differs from JKS only in its magic number.
+	body = slices.Concat(jksMagic, body[len(jksMagic):])
+	file := jks.New(jks.WithOrderedAliases(), jks.WithCaseExactAliases())
+	unprotected := bytes.NewReader(slices.Concat(body, jksDigest("", body)))
+	if err := file.Load(&lengthChecker{data: unprotected, textFollows: true}, nil); err != nil {
+		return nil, unsupported(err)
 	}
 
-	for range entries {
-		if !r.readEntry(store) {
+	store := &Store{}
+	for _, alias := range file.Aliases() {
+		if entry, err := file.GetTrustedCertificateEntry(alias); err == nil {
+			store.trusted = append(store.trusted, entry.Certificate.Content)
+			continue
+		}
+
+		chain, err := file.GetPrivateKeyEntryCertificateChain(alias)
+		if err != nil || len(chain) == 0 {
 			return nil, errFormat
 		}
-	}
-
-	if !r.Empty() {
-		return nil, errFormat
+		key := keyEntry{decrypt: func(password string) (crypto.PrivateKey, error) {
+			if bytes.HasPrefix(data, jceksMagic) {
+				return nil, unsupported(errors.New("it contains a JCEKS key"))
+			}
+			return decryptJKSKey(file, alias, password)
+		}}
+		for _, cert := range chain {
+			key.chain = append(key.chain, cert.Content)
+		}
+		store.keys = append(store.keys, key)
 	}
 	return store, nil
 }
 
-func (r *jksReader) readEntry(store *Store) bool {
-	var tag, chainLength uint32
-	var alias cryptobyte.String
-	var created uint64
-	if !r.ReadUint32(&tag) || !r.ReadUint16LengthPrefixed(&alias) || !r.ReadUint64(&created) {
-		return false
-	}
-	if tag == jksTrustedTag {
-		return r.appendCertificate(&store.trusted)
-	}
+func decryptJKSKey(file jks.KeyStore, alias, password string) (_ crypto.PrivateKey, err error) {
+	defer recoverMalformed(&err)
 
-	var encrypted []byte
-	if tag != jksKeyTag || !r.readBlob(&encrypted) || !r.ReadUint32(&chainLength) || chainLength == 0 {
-		return false
-	}
-
-	key := keyEntry{decrypt: func(password string) (crypto.PrivateKey, error) {
-		return decryptJKSKey(encrypted, password)
-	}}
-
-	for range chainLength {
-		if !r.appendCertificate(&key.chain) {
-			return false
+	var latin1 []byte // keystore-go treats each byte as one character
+	for _, r := range password {
+		if r > unicode.MaxLatin1 {
+			return nil, errors.New("the password of a JKS key must contain only Latin-1 characters; " +
+				"change it with 'keytool -keypasswd -keystore FILE -alias ALIAS'")
 		}
+		latin1 = append(latin1, byte(r))
 	}
 
-	store.keys = append(store.keys, key)
-	return true
-}
-
-func (r *jksReader) appendCertificate(list *[][]byte) bool {
-	var kind cryptobyte.String
-	var der []byte
-	if r.version > 1 && !r.ReadUint16LengthPrefixed(&kind) {
-		return false
-	}
-	if !r.readBlob(&der) {
-		return false
-	}
-	*list = append(*list, der)
-	return true
-}
-
-func (r *jksReader) readBlob(out *[]byte) bool {
-	var size uint32
-	return r.ReadUint32(&size) && r.ReadBytes(out, int(size))
-}
-
-// decryptJKSKey reverses sun.security.provider.KeyProtector: a salt, the key XORed with a hash chain, and a checksum.
-func decryptJKSKey(der []byte, password string) (crypto.PrivateKey, error) {
-	var info algorithmAndData
-	if !unmarshal(der, &info) || len(info.Data) < 2*sha1.Size {
-		return nil, errFormat
-	}
-	if info.Algorithm.Algorithm.String() != oidJKSKeyProtector {
-		return nil, errors.New("JCEKS keys are not supported; convert the store with 'keytool -importkeystore'")
-	}
-
-	end := len(info.Data) - sha1.Size
-	pad := info.Data[:sha1.Size]
-	key := slices.Clone(info.Data[sha1.Size:end])
-	for block := range slices.Chunk(key, sha1.Size) {
-		pad = jksDigest(password, pad)
-		subtle.XORBytes(block, block, pad)
-	}
-
-	if !bytes.Equal(info.Data[end:], jksDigest(password, key)) {
+	entry, err := file.GetPrivateKeyEntry(alias, latin1)
+	if err != nil {
 		return nil, errPassword
 	}
-	return parseKey(key)
+	return parseKey(entry.PrivateKey)
 }
 
-func jksDigest(password string, data []byte) []byte {
-	sum := sha1.Sum(append(utf16BE(password), data...))
+// jksDigest returns the checksum at the end of a JKS file.
+func jksDigest(password string, body []byte) []byte {
+	var encoded []byte
+	for _, unit := range utf16.Encode([]rune(password)) {
+		encoded = binary.BigEndian.AppendUint16(encoded, unit)
+	}
+	sum := sha1.Sum(slices.Concat(encoded, []byte("Mighty Aphrodite"), body))
 	return sum[:]
+}
+
+// lengthChecker rejects 32-bit numbers that exceed the size of the store. keystore-go reads one field at a time, and
+// allocates whatever a length field says, so one corrupt byte could otherwise exhaust memory.
+type lengthChecker struct {
+	data *bytes.Reader
+	// textFollows is set if the next four bytes are the magic number or a four-letter text, and so not a length.
+	textFollows bool
+}
+
+// Read implements io.Reader.
+func (c *lengthChecker) Read(field []byte) (int, error) {
+	n, err := c.data.Read(field)
+	isNumber := len(field) == 4 && !c.textFollows
+	if isNumber && (n < len(field) || int64(binary.BigEndian.Uint32(field)) > c.data.Size()) {
+		return 0, io.ErrUnexpectedEOF
+	}
+	c.textFollows = bytes.Equal(field, []byte{0, 4})
+	return n, err
 }

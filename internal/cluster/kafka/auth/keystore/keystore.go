@@ -18,14 +18,29 @@ var (
 	jceksMagic = []byte{0xCE, 0xCE, 0xCE, 0xCE}
 
 	errPassword = errors.New("decryption or integrity check failed; is the password right?")
-	errFormat   = errors.New("not a valid JKS or DER-encoded PKCS12 store; " +
-		"set the store type for PEM, and convert other formats with 'keytool -importkeystore'")
+	errFormat   = errors.New("not a valid JKS or PKCS12 store; for a PEM file, set the store type to PEM")
 )
 
-// Store holds trusted certificates and private keys. Keys stay encrypted until [Store.KeyPairs] is called.
+// ConvertCommand converts the store FILE, which Java can read, to one that this package can read.
+const ConvertCommand = "keytool -importkeystore -srckeystore FILE -destkeystore converted.jks -deststoretype JKS"
+
+func unsupported(cause error) error {
+	return fmt.Errorf("the store is damaged or not supported (%w); convert it with '%s'", cause, ConvertCommand)
+}
+
+// recoverMalformed turns a panic into an error. The libraries panic if a salt or an IV has the wrong length.
+func recoverMalformed(err *error) {
+	if recover() != nil {
+		*err = errors.New("the encrypted data is malformed; restore the file from a backup, or create it again")
+	}
+}
+
+// Store holds trusted certificates and private keys.
 type Store struct {
 	trusted [][]byte // DER
 	keys    []keyEntry
+	// trustErr is set if the store can only be used as a key store.
+	trustErr error
 }
 
 type keyEntry struct {
@@ -34,7 +49,7 @@ type keyEntry struct {
 }
 
 // Parse reads a JKS, JCEKS or PKCS12 store, whose type it detects by content. As in Java, a nil password skips the
-// integrity check and any encrypted certificates.
+// integrity check of a JKS or JCEKS store.
 func Parse(data []byte, password *string) (*Store, error) {
 	hasMagic := bytes.HasPrefix(data, jksMagic) || bytes.HasPrefix(data, jceksMagic)
 	if len(data) > len(jksMagic)+sha1.Size && hasMagic {
@@ -46,6 +61,10 @@ func Parse(data []byte, password *string) (*Store, error) {
 // TrustAnchors returns the trusted certificates and, as in Java, the leaf certificate of each key, but not its issuers.
 // It omits certificates that crypto/x509 rejects, which old copies of cacerts contain, and fails if none remains.
 func (s *Store) TrustAnchors() (*x509.CertPool, error) {
+	if s.trustErr != nil {
+		return nil, s.trustErr
+	}
+
 	anchors := slices.Clone(s.trusted)
 	for _, key := range s.keys {
 		anchors = append(anchors, key.chain[0])
@@ -59,8 +78,7 @@ func (s *Store) TrustAnchors() (*x509.CertPool, error) {
 	}
 
 	if pool.Equal(x509.NewCertPool()) {
-		return nil, errors.New("no trusted certificate; " +
-			"a PKCS12 store needs its password, and certificates that were added with 'keytool -importcert'")
+		return nil, errors.New("no trusted certificate; add one with 'keytool -importcert'")
 	}
 	return pool, nil
 }
@@ -79,14 +97,18 @@ func (s *Store) KeyPairs(password string) ([]tls.Certificate, error) {
 			return nil, err
 		}
 
-		signer, canSign := key.(crypto.Signer)
-		public, canCompare := leaf.PublicKey.(interface{ Equal(crypto.PublicKey) bool })
-		if !canSign || !canCompare || !public.Equal(signer.Public()) {
+		if !isKeyOf(key, leaf) {
 			return nil, fmt.Errorf("the private key does not match the first certificate (%s)", leaf.Subject)
 		}
 		pairs = append(pairs, tls.Certificate{Certificate: entry.chain, PrivateKey: key, Leaf: leaf})
 	}
 	return pairs, nil
+}
+
+func isKeyOf(key crypto.PrivateKey, cert *x509.Certificate) bool {
+	signer, canSign := key.(crypto.Signer)
+	public, canCompare := cert.PublicKey.(interface{ Equal(crypto.PublicKey) bool })
+	return canSign && canCompare && public.Equal(signer.Public())
 }
 
 func parseKey(der []byte) (crypto.PrivateKey, error) {

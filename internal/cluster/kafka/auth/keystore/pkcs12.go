@@ -1,215 +1,104 @@
 package keystore
 
 import (
-	"bytes"
 	"crypto"
-	"crypto/hmac"
 	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/asn1"
+	"errors"
+	"fmt"
 	"slices"
+	"strings"
+
+	"github.com/samber/lo"
+	"software.sslmate.com/src/go-pkcs12"
 )
 
-// The structures of RFC 7292. go-pkcs12 decodes either a single key or a pure trust store, with a single password, and
-// does not expose the bags; keytool routinely writes stores that are neither.
-type (
-	pfx struct {
-		Version  int
-		AuthSafe typedValue
-		MAC      macData `asn1:"optional"`
-	}
-	macData struct {
-		Digest     algorithmAndData
-		Salt       []byte
-		Iterations int `asn1:"optional,default:1"`
-	}
-	// algorithmAndData is a DigestInfo or an EncryptedPrivateKeyInfo.
-	algorithmAndData struct {
-		Algorithm pkix.AlgorithmIdentifier
-		Data      []byte
-	}
-	// typedValue is a ContentInfo, a SafeBag or a CertBag.
-	typedValue struct {
-		Type       asn1.ObjectIdentifier
-		Value      asn1.RawValue `asn1:"tag:0,explicit"`
-		Attributes []struct {
-			Type   asn1.ObjectIdentifier
-			Values asn1.RawValue
-		} `asn1:"set,optional"`
-	}
-	encryptedData struct {
-		Version int
-		Content struct {
-			Type      asn1.ObjectIdentifier
-			Algorithm pkix.AlgorithmIdentifier
-			Data      []byte `asn1:"tag:0"`
-		}
-	}
-)
+// oidJavaTrusted is the attribute with which keytool marks a trusted certificate.
+const oidJavaTrusted = "2.16.840.1.113894.746875.1.1"
 
-const (
-	oidData           = "1.2.840.113549.1.7.1"
-	oidKeyBag         = "1.2.840.113549.1.12.10.1.1"
-	oidShroudedKeyBag = "1.2.840.113549.1.12.10.1.2"
-	oidCertBag        = "1.2.840.113549.1.12.10.1.3"
-	oidFriendlyName   = "1.2.840.113549.1.9.20"
-	oidLocalKeyID     = "1.2.840.113549.1.9.21"
-	oidJavaTrusted    = "2.16.840.1.113894.746875.1.1"
-)
+// parsePKCS12 reads a store with trusted certificates, at most one key, and a single password.
+func parsePKCS12(data []byte, password *string) (_ *Store, err error) {
+	defer recoverMalformed(&err)
 
-func unmarshal(der []byte, into any) bool {
-	_, err := asn1.Unmarshal(der, into)
-	return err == nil
-}
-
-// attribute returns the encoded values of a bag attribute, or "".
-func (v typedValue) attribute(oid string) string {
-	for _, a := range v.Attributes {
-		if a.Type.String() == oid {
-			return string(a.Values.FullBytes)
-		}
+	const asn1Sequence = 0x30
+	if len(data) == 0 || data[0] != asn1Sequence {
+		return nil, errFormat
 	}
-	return ""
-}
 
-type certBag struct {
-	typedValue
-	*x509.Certificate
-}
+	trusted, trustErr := pkcs12.DecodeTrustStore(data, lo.FromPtr(password))
+	switch {
+	case trustErr == nil:
+		return &Store{trusted: rawCertificates(trusted)}, nil
+	case errors.Is(trustErr, pkcs12.ErrIncorrectPassword) && password == nil:
+		return nil, errors.New("a PKCS12 store needs its password")
+	case errors.Is(trustErr, pkcs12.ErrIncorrectPassword):
+		return nil, errPassword
+	}
 
-func parsePKCS12(data []byte, password *string) (*Store, error) {
-	bags, err := readBags(data, password)
+	// Java ignores the password of an unprotected store, such as cacerts since JDK 18.
+	if trusted, err := pkcs12.DecodeTrustStore(data, ""); err == nil {
+		return &Store{trusted: rawCertificates(trusted)}, nil
+	}
+
+	store, err := parsePKCS12Key(data, lo.FromPtr(password))
 	if err != nil {
-		return nil, err
-	}
-
-	store := &Store{}
-	var certs []certBag
-	var keys []typedValue
-	for _, bag := range bags {
-		switch bag.Type.String() {
-		case oidKeyBag, oidShroudedKeyBag:
-			keys = append(keys, bag)
-		case oidCertBag:
-			var content typedValue
-			var der []byte
-			if !unmarshal(bag.Value.Bytes, &content) || !unmarshal(content.Value.Bytes, &der) {
-				return nil, errFormat
-			}
-			if bag.attribute(oidJavaTrusted) != "" {
-				store.trusted = append(store.trusted, der)
-			}
-			if cert, err := x509.ParseCertificate(der); err == nil {
-				certs = append(certs, certBag{typedValue: bag, Certificate: cert})
-			}
-		}
-	}
-
-	for _, key := range keys {
-		if chain := buildChain(key, certs); chain != nil {
-			store.keys = append(store.keys, keyEntry{
-				chain: chain,
-				decrypt: func(password string) (crypto.PrivateKey, error) {
-					if key.Type.String() == oidKeyBag {
-						return parseKey(key.Value.Bytes)
-					}
-					return decryptKey(key.Value.Bytes, password)
-				},
-			})
-		}
+		return nil, fmt.Errorf("%w. If it has no trusted certificate entry and no key, create a new store with "+
+			"'keytool -importcert -keystore NEW -file CA.crt' instead", unsupported(err))
 	}
 	return store, nil
 }
 
-// buildChain returns the certificate that belongs to a key bag, followed by its issuers.
-func buildChain(key typedValue, certs []certBag) (chain [][]byte) {
-	sameID := func(c certBag) bool { return c.attribute(oidLocalKeyID) == key.attribute(oidLocalKeyID) }
-	sameName := func(c certBag) bool { return c.attribute(oidFriendlyName) == key.attribute(oidFriendlyName) }
-	i := slices.IndexFunc(certs, func(c certBag) bool { return sameID(c) && sameName(c) })
-	if i < 0 {
-		i = slices.IndexFunc(certs, sameID)
+func parsePKCS12Key(data []byte, password string) (*Store, error) {
+	key, first, others, err := pkcs12.DecodeChain(data, password)
+	if err != nil {
+		return nil, err
+	}
+	chain, rest := splitChain(key, append([]*x509.Certificate{first}, others...))
+	if len(chain) == 0 {
+		return nil, errors.New("no certificate matches the private key")
 	}
 
-	// The length bounds a cycle of issuers.
-	for i >= 0 && len(chain) < len(certs) {
-		child := certs[i]
-		chain = append(chain, child.Raw)
-		if bytes.Equal(child.RawIssuer, child.RawSubject) {
+	decrypt := func(keyPassword string) (crypto.PrivateKey, error) {
+		if keyPassword != password {
+			return nil, errPassword
+		}
+		return key, nil
+	}
+	store := &Store{keys: []keyEntry{{chain: rawCertificates(chain), decrypt: decrypt}}}
+
+	// go-pkcs12 does not return the attributes of certificates, but ToPEM reports the first that it does not know. In a
+	// store from keytool, every certificate outside the key's chain is a trusted entry.
+	_, err = pkcs12.ToPEM(data, password) //nolint:staticcheck // deprecated for its output, which is not used
+	switch {
+	case err == nil || len(others) == 0:
+	case strings.Contains(err.Error(), oidJavaTrusted) && len(rest) > 0:
+		store.trusted = rawCertificates(rest)
+	default:
+		store.trustErr = unsupported(errors.New("its trusted certificates cannot be told from the chain of its key"))
+	}
+	return store, nil
+}
+
+// splitChain returns the chain of key, leaf first, and the remaining certificates. It modifies certs.
+func splitChain(key crypto.PrivateKey, certs []*x509.Certificate) (chain, rest []*x509.Certificate) {
+	next := slices.IndexFunc(certs, func(c *x509.Certificate) bool { return isKeyOf(key, c) })
+	for next >= 0 {
+		cert := certs[next]
+		chain = append(chain, cert)
+		certs = slices.Delete(certs, next, next+1)
+		isIssuer := func(c *x509.Certificate) bool { return strings.EqualFold(c.Subject.String(), cert.Issuer.String()) }
+		if isIssuer(cert) && isSignedByOwnKey(cert) {
 			break
 		}
-		i = slices.IndexFunc(certs, func(c certBag) bool {
-			hasKeyIDs := child.AuthorityKeyId != nil && c.SubjectKeyId != nil
-			otherKey := hasKeyIDs && !bytes.Equal(c.SubjectKeyId, child.AuthorityKeyId)
-			return bytes.Equal(c.RawSubject, child.RawIssuer) && !otherKey
-		})
+		next = slices.IndexFunc(certs, isIssuer)
 	}
-	return chain
+	return chain, certs
 }
 
-func readBags(data []byte, password *string) ([]typedValue, error) {
-	var file pfx
-	var content []byte
-	var safes, bags []typedValue
-	if !unmarshal(data, &file) || !unmarshal(file.AuthSafe.Value.Bytes, &content) || !unmarshal(content, &safes) {
-		return nil, errFormat
-	}
-
-	if password != nil && file.MAC.Digest.Algorithm.Algorithm != nil {
-		if err := file.MAC.verify(content, *password); err != nil {
-			return nil, err
-		}
-	}
-
-	for _, safe := range safes {
-		var plain []byte
-		var encrypted encryptedData
-		switch {
-		case safe.Type.String() == oidData && unmarshal(safe.Value.Bytes, &plain):
-		case !unmarshal(safe.Value.Bytes, &encrypted):
-			return nil, errFormat
-		case password == nil:
-			continue
-		default:
-			var err error
-			if plain, err = decrypt(encrypted.Content.Algorithm, encrypted.Content.Data, *password); err != nil {
-				return nil, err
-			}
-		}
-
-		var more []typedValue
-		if !unmarshal(plain, &more) {
-			return nil, errFormat
-		}
-		bags = append(bags, more...)
-	}
-	return bags, nil
+// isSignedByOwnKey tells a root from a certificate that only has the same name as its issuer.
+func isSignedByOwnKey(c *x509.Certificate) bool {
+	return c.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) == nil
 }
 
-func (m macData) verify(content []byte, password string) error {
-	algorithm := m.Digest.Algorithm
-	var pbmac1 pbes2Parameters // RFC 9579
-	isPBMAC1 := algorithm.Algorithm.String() == oidPBMAC1 && unmarshal(algorithm.Parameters.FullBytes, &pbmac1)
-	if isPBMAC1 {
-		algorithm = pbmac1.Scheme
-	}
-
-	hash := hashes[algorithm.Algorithm.String()]
-	if hash == nil || m.Iterations > maxIterations {
-		return unsupported(algorithm)
-	}
-
-	key := pkcs12KDF(hash, purposeMAC, password, pbeParameters{Salt: m.Salt, Iterations: m.Iterations}, hash().Size())
-	if isPBMAC1 {
-		var err error
-		if key, err = pbmac1.deriveKey(password, hash().Size()); err != nil {
-			return err
-		}
-	}
-
-	mac := hmac.New(hash, key)
-	mac.Write(content)
-	if !hmac.Equal(mac.Sum(nil), m.Digest.Data) {
-		return errPassword
-	}
-	return nil
+func rawCertificates(certs []*x509.Certificate) [][]byte {
+	return lo.Map(certs, func(c *x509.Certificate, _ int) []byte { return c.Raw })
 }
