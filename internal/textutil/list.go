@@ -33,8 +33,22 @@ func JoinAnd(words []string) string {
 	return english.WordSeries(words, "and")
 }
 
-// IsInternal reports whether a topic or partition is named like Kafka's own, which sort before all applications.
-func IsInternal(name string) bool { return strings.HasPrefix(name, "__") }
+// InternalTopics lists the topics in which the brokers keep their own state.
+var InternalTopics = []string{
+	"__consumer_offsets", "__transaction_state", "__share_group_state", "__remote_log_metadata",
+}
+
+// IsInternal reports whether the brokers keep their own state in the topic. The name of an application's topic may
+// begin with two underscores too.
+func IsInternal(topic string) bool { return slices.Contains(InternalTopics, topic) }
+
+var partitionName = regexp.MustCompile(`^(.+)-\d+$`)
+
+// IsInternalPartition reports whether name, in the form TOPIC-NUMBER, is a partition of an internal topic.
+func IsInternalPartition(name string) bool {
+	match := partitionName.FindStringSubmatch(name)
+	return match != nil && IsInternal(match[1])
+}
 
 // ApplicationsFirst compares the names of topics or partitions for a stable sort. It puts those of infrastructure, such
 // as _schemas, after those of applications, and Kafka's own last.
@@ -42,8 +56,6 @@ func ApplicationsFirst(a, b string) int {
 	underscores := func(name string) int { return len(name) - len(strings.TrimLeft(name, "_")) }
 	return underscores(a) - underscores(b)
 }
-
-var internalPartition = regexp.MustCompile(`^__\w+-\d+$`)
 
 // JoinFirst is like [JoinAnd], but abbreviates more than four names to about half a line: "a, b, c and 7 more". Kafka's
 // internal topics come last, and their partitions are only counted: "orders-0 and 50 internal partitions".
@@ -53,8 +65,10 @@ func JoinFirst(names []string) string {
 		halfLine = 40
 	)
 
-	internal, applications := lo.FilterReject(names, func(name string, _ int) bool { return IsInternal(name) })
-	if len(internal) > 1 && lo.EveryBy(internal, internalPartition.MatchString) {
+	internal, applications := lo.FilterReject(names, func(name string, _ int) bool {
+		return IsInternal(name) || IsInternalPartition(name)
+	})
+	if len(internal) > 1 && lo.EveryBy(internal, IsInternalPartition) {
 		internal = []string{Count(len(internal), "internal partition")}
 	}
 

@@ -12,8 +12,17 @@ func TestJoinFirst(t *testing.T) {
 	tests := []struct{ name, names, want string }{
 		{name: "a short list is complete", names: "a b c d", want: "a, b, c and d"},
 		{name: "applications come first", names: "__offsets _schemas a", want: "a, _schemas and __offsets"},
-		{name: "internal partitions are counted", names: "__a-0 __b-1 a-0", want: "a-0 and 2 internal partitions"},
-		{name: "the rest includes them", names: "__a-0 __a-1 a-0 a-1 a-2 a-3", want: "a-0, a-1, a-2 and 3 more"},
+		{name: "underscores do not make a topic internal", names: "__a-0 __a-1", want: "__a-0 and __a-1"},
+		{
+			name:  "internal partitions are counted",
+			names: "__consumer_offsets-0 __transaction_state-1 a-0",
+			want:  "a-0 and 2 internal partitions",
+		},
+		{
+			name:  "the rest includes them",
+			names: "__consumer_offsets-0 __consumer_offsets-1 a-0 a-1 a-2 a-3",
+			want:  "a-0, a-1, a-2 and 3 more",
+		},
 		{name: "a long name stays whole", names: long + " b c d e", want: long + " and 4 more"},
 	}
 	for _, test := range tests {

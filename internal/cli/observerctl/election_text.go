@@ -12,7 +12,6 @@ import (
 	"observer-patch/internal/cli"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/textutil"
 )
 
@@ -29,7 +28,7 @@ func (s *recoveryScreen) printElections(elections []operate.Election) {
 		switch {
 		case e.Leader == kafka.None:
 			impossible = append(impossible, e)
-		case export.IsInternal(e.Topic):
+		case textutil.IsInternal(e.Topic):
 			internal = append(internal, e)
 		default:
 			applications = append(applications, e)

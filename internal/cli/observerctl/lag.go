@@ -70,7 +70,7 @@ func runLag(
 // printLag names each problem once, below the table. Internal topics take one line, unless they were named.
 func printLag(env *Env, rows []status.ReplicaLag, named bool) error {
 	internal, listed := lo.FilterReject(rows, func(r status.ReplicaLag, _ int) bool {
-		return !named && textutil.IsInternal(r.Partition)
+		return !named && textutil.IsInternalPartition(r.Partition)
 	})
 	slices.SortStableFunc(listed, func(a, b status.ReplicaLag) int {
 		return textutil.ApplicationsFirst(a.Partition, b.Partition)

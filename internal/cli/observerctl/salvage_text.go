@@ -14,7 +14,6 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
-	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/group"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/textutil"
@@ -63,7 +62,7 @@ func (s *recoveryScreen) printSalvagePlan(p *recovery.SalvagePlan, dir string) {
 
 // printSources leaves counts to the report: sources overlap, and include markers and retried records.
 func (s *recoveryScreen) printSources(p *recovery.SalvagePlan) {
-	internal, topics := lo.FilterReject(p.Topics, func(topic string, _ int) bool { return export.IsInternal(topic) })
+	internal, topics := lo.FilterReject(p.Topics, func(topic string, _ int) bool { return textutil.IsInternal(topic) })
 	if len(p.Topics)+len(p.Orders) == 0 {
 		s.printf("Found no lost records to export.")
 	}

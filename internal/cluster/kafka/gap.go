@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cluster/kafka/recordbatch"
+	"observer-patch/internal/textutil"
 )
 
 // This file finds offset gaps. A gap always begins a leader epoch, and has a marker at its first and its last offset.
@@ -24,13 +25,9 @@ const (
 // markerFetchBytes is enough for one marker, which has at most 90 bytes.
 const markerFetchBytes = 128
 
-// gaplessTopics never get a gap, because the brokers that read them cannot cope with its markers.
-var gaplessTopics = []string{
-	"__consumer_offsets", "__transaction_state", "__share_group_state", "__remote_log_metadata",
-}
-
-// TakesGap reports whether brokers apply [SettingOffsetGap] to the topic.
-func TakesGap(topic string) bool { return !slices.Contains(gaplessTopics, topic) }
+// TakesGap reports whether brokers apply [SettingOffsetGap] to the topic. Internal topics never get a gap, because the
+// brokers that read them cannot handle its markers.
+func TakesGap(topic string) bool { return !textutil.IsInternal(topic) }
 
 // KeepsGapMarkers reports whether the topic is compacted or never expires, or its configuration is unknown.
 // Applications read such a topic up to its last offset when they start, and some never finish if that is a marker.

@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
+
+	"observer-patch/internal/textutil"
 )
 
 // Wildcard is the resource name of an ACL that covers all topics or all groups. Kafka hides the resources that a
@@ -52,7 +54,7 @@ func ToReadGroups(groups ...string) []Permission {
 // ToSeeAllTopics returns the permissions without which a snapshot may silently omit topics. Kafka's internal topics
 // are named, because a DENY rule may exempt them from the wildcard.
 func ToSeeAllTopics() []Permission {
-	return OnTopics(append([]string{Wildcard}, gaplessTopics...), OpDescribe)
+	return OnTopics(append([]string{Wildcard}, textutil.InternalTopics...), OpDescribe)
 }
 
 func permissions(resource kmsg.ACLResourceType, names []string, operations ...kmsg.ACLOperation) []Permission {

@@ -55,7 +55,7 @@ func CheckIdle(ctx context.Context, client *kafka.Client, ranges []export.Range)
 		if err != nil {
 			return fmt.Errorf("check %s on broker %d for new records: %w", r, r.Broker, err)
 		}
-		if end != r.Until && !export.IsInternal(r.Topic) {
+		if end != r.Until && !textutil.IsInternal(r.Topic) {
 			active = append(active, r.String())
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/textutil"
 )
@@ -27,7 +26,7 @@ type Staleness struct {
 func StalenessOf(elections []Election, open *state.State) Staleness {
 	var st Staleness
 	for _, e := range elections {
-		if e.Safe || export.IsInternal(e.Topic) {
+		if e.Safe || textutil.IsInternal(e.Topic) {
 			continue
 		}
 

@@ -138,7 +138,7 @@ func (s *salvaging) mayBeUndecided() []string {
 func (s *salvaging) check(r Order, losses []*state.TopicLoss) (Order, error) {
 	t := s.snapshot.Topic(r.Topic)
 	switch {
-	case export.IsInternal(r.Topic):
+	case textutil.IsInternal(r.Topic):
 		return Order{}, errkind.Refused.Errorf("%s takes no decision: %s", r.Topic, export.Internal.ReplayHazard())
 	case t == nil && len(losses) == 0:
 		return Order{}, errkind.Invalid.Wrap(advice.Errorf("%w; %s lists the topics that have lost records",

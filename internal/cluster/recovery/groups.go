@@ -14,6 +14,7 @@ import (
 	"observer-patch/internal/cluster/recovery/group"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/recovery/txn"
+	"observer-patch/internal/textutil"
 )
 
 // repairGroupsAfterElection rewinds the groups of the partitions that have got no offset gap. A failure leaves the
@@ -89,7 +90,7 @@ func (s *salvaging) readFromStart(rewinds state.Offsets) (topics []string) {
 	}
 
 	for t, p := range s.snapshot.Partitions() {
-		if !export.IsInternal(t.Name) && s.rewindsToStart(rewinds, kafka.PartitionID{Topic: t.Name, Partition: p.ID}) {
+		if !textutil.IsInternal(t.Name) && s.rewindsToStart(rewinds, kafka.PartitionID{Topic: t.Name, Partition: p.ID}) {
 			topics = append(topics, t.Name)
 		}
 	}

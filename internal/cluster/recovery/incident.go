@@ -15,6 +15,7 @@ import (
 	"observer-patch/internal/cluster/recovery/group"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/recovery/txn"
+	"observer-patch/internal/textutil"
 )
 
 // This file collects the findings of the incident report.
@@ -27,7 +28,7 @@ const inDoubtDir = "in-doubt"
 // Retries arrive first, and reading all traffic since the failover would delay the recovery.
 const surveyBytes = 4 << 20
 
-func ofApplication(e export.Segment) bool { return !export.IsInternal(e.Topic) }
+func ofApplication(e export.Segment) bool { return !textutil.IsInternal(e.Topic) }
 
 func ofCoordinator(e export.Segment) bool { return e.Topic == txn.StateTopic }
 
@@ -55,7 +56,7 @@ func (e *election) noteIncident(stored *state.State, incident *state.Incident) {
 		incident.Find(t.Name, t.EncodedID()).Recount(planned.Partition, planned.Logs[0])
 
 		from, hasDiverged := e.snapshot.DivergedAt(planned.PartitionID, planned.Logs[0])
-		if hasDiverged && !export.IsInternal(t.Name) {
+		if hasDiverged && !textutil.IsInternal(t.Name) {
 			loss := incident.Add(e.snapshot, t.Name, t.EncodedID())
 			tail := kafka.OffsetRange{From: from, Until: planned.Logs[0].End.Value}
 			loss.Reused = lo.Union(loss.Reused, []state.Range{{Partition: planned.Partition, OffsetRange: tail}})
@@ -83,7 +84,7 @@ func (s *salvaging) noteLostCommits(ctx context.Context, sec *secured) error {
 func (s *salvaging) noteCommits(commits group.Commits) {
 	s.noteReaders(commits, s.state.TruncationOffsets.IsBefore)
 	for key := range commits {
-		if t := s.snapshot.Topic(key.Topic); t != nil && !export.IsInternal(t.Name) {
+		if t := s.snapshot.Topic(key.Topic); t != nil && !textutil.IsInternal(t.Name) {
 			loss := s.lossOf(t)
 			loss.LostCommits = lo.Union(loss.LostCommits, []string{key.Group})
 		}
@@ -94,7 +95,7 @@ func (s *salvaging) noteCommits(commits group.Commits) {
 func (r *run) noteReaders(commits group.Commits, hasReadLost func(id kafka.PartitionID, offset int64) bool) {
 	for key, commit := range commits {
 		t := r.snapshot.Topic(key.Topic)
-		if t == nil || export.IsInternal(t.Name) {
+		if t == nil || textutil.IsInternal(t.Name) {
 			continue
 		}
 
@@ -115,7 +116,7 @@ func (r *run) noteReaders(commits group.Commits, hasReadLost func(id kafka.Parti
 // noteOffsets records what has become of the lost offsets. They count as reused unless a known gap covers them.
 func (s *salvaging) noteOffsets() {
 	for _, tail := range s.sources.tails {
-		if export.IsInternal(tail.Topic) {
+		if textutil.IsInternal(tail.Topic) {
 			continue
 		}
 
@@ -155,7 +156,7 @@ func (s *salvaging) noteUnrecovered(sec *secured) {
 			}
 		}
 		hasSource := len(tails[id]) > 0 || lo.Some(p.Replicas, returned)
-		if hasSource && !export.IsInternal(id.Topic) {
+		if hasSource && !textutil.IsInternal(id.Topic) {
 			s.noteExpired(p, tails[id])
 		}
 	}
@@ -186,7 +187,7 @@ func (s *salvaging) noteWrittenOff(origin export.Origin, epoch int32, offsets ka
 	if origin.Topic == txn.StateTopic {
 		s.incident.WriteOffDecisions(s.snapshot, s.state)
 	}
-	if export.IsInternal(origin.Topic) {
+	if textutil.IsInternal(origin.Topic) {
 		return
 	}
 
@@ -330,7 +331,7 @@ func (s *salvaging) inDoubtRanges(ctx context.Context) (ranges []export.Range, e
 		id := p.PartitionID()
 		from, inDoubt := s.state.Transactions.InDoubt.Get(id)
 		epoch, truncated := s.state.Epochs.Get(id)
-		if !inDoubt || !truncated || !p.HasLeader() || export.IsInternal(id.Topic) {
+		if !inDoubt || !truncated || !p.HasLeader() || textutil.IsInternal(id.Topic) {
 			continue
 		}
 

@@ -13,6 +13,7 @@ import (
 	"observer-patch/internal/cluster/recovery/group"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/recovery/txn"
+	"observer-patch/internal/textutil"
 )
 
 // A coordinator acknowledges a commit before it sends the markers. If it then loses the commit, the transaction is
@@ -21,7 +22,7 @@ import (
 // noteInterrupted remembers a transaction, unless the in-doubt range of a truncated partition has its records.
 func (r *run) noteInterrupted(t txn.Transaction) {
 	truncatedAt, truncated := r.state.TruncationOffsets.Get(t.PartitionID)
-	isInRange := truncated && t.FirstOffset < truncatedAt && !export.IsInternal(t.Topic)
+	isInRange := truncated && t.FirstOffset < truncatedAt && !textutil.IsInternal(t.Topic)
 	if isInRange || r.isNotedAsInterrupted(t) {
 		return
 	}
@@ -29,7 +30,7 @@ func (r *run) noteInterrupted(t txn.Transaction) {
 	noted := state.Interrupted{Transaction: t, Incident: r.incident.Number}
 	r.state.Transactions.Interrupted = append(r.state.Transactions.Interrupted, noted)
 	// Retention and compaction remove aborted records, so the export must not wait for the lost site.
-	r.state.Transactions.Contested = r.state.Transactions.Contested || !export.IsInternal(t.Topic)
+	r.state.Transactions.Contested = r.state.Transactions.Contested || !textutil.IsInternal(t.Topic)
 }
 
 func (r *run) isNotedAsInterrupted(t txn.Transaction) bool {
@@ -78,7 +79,7 @@ func (e *election) noteRegainedCommits(ctx context.Context) error {
 // reportable returns the partitions that still exist, and belong to applications.
 func (r *run) reportable(ids []kafka.PartitionID) []kafka.PartitionID {
 	return lo.Filter(ids, func(id kafka.PartitionID, _ int) bool {
-		return r.snapshot.Partition(id.Topic, id.Partition) != nil && !export.IsInternal(id.Topic)
+		return r.snapshot.Partition(id.Topic, id.Partition) != nil && !textutil.IsInternal(id.Topic)
 	})
 }
 
@@ -124,7 +125,7 @@ func (s *salvaging) exportInterrupted(ctx context.Context, sec *secured) (finish
 		case end.Outcome == txn.Unknown: // unless an earlier run has exported it, the loss stays unknown
 		case t.Topic == group.OffsetsTopic:
 			commits = append(commits, t.Transaction)
-		case !export.IsInternal(t.Topic):
+		case !textutil.IsInternal(t.Topic):
 			key := segment{PartitionID: t.PartitionID, incident: t.Incident}
 			aborted[key] = append(aborted[key], end)
 		}

@@ -13,6 +13,7 @@ import (
 	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
 )
 
 // This file secures lost records: it exports them, and stores where they are before any replica drops them.
@@ -175,7 +176,7 @@ func (s *salvaging) firstReused(tail lostTail) (offset int64, reused bool) {
 	t := s.snapshot.Topic(tail.Topic)
 	wasRewound := s.incident.Find(t.Name, t.EncodedID()).Explains(tail.Partition, tail.epoch, tail.From)
 	byElection := s.state.Failovers.Explains(t, tail.Partition, tail.epoch, tail.From)
-	if export.IsInternal(t.Name) || wasRewound || byElection {
+	if textutil.IsInternal(t.Name) || wasRewound || byElection {
 		return 0, false
 	}
 
@@ -255,7 +256,7 @@ func (s *salvaging) giveUpBrokers(sec *secured) {
 	for t, p := range s.snapshot.Partitions() {
 		unknown, truncated := s.state.UnknownTail(kafka.PartitionID{Topic: t.Name, Partition: p.ID}, state.WrittenOff)
 		mayHaveMore := lo.Some(p.Replicas, awaited) || len(outOfReach) > 0
-		if truncated && mayHaveMore && !export.IsInternal(t.Name) {
+		if truncated && mayHaveMore && !textutil.IsInternal(t.Name) {
 			s.lossOf(t).AddUnrecovered(unknown)
 		}
 	}

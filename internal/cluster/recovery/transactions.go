@@ -11,6 +11,7 @@ import (
 	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/recovery/txn"
+	"observer-patch/internal/textutil"
 )
 
 // leaderOf returns the leader of a partition if it responds, else [kafka.None].
@@ -200,7 +201,7 @@ func (r *run) findPublished(ctx context.Context, search txn.Search, ended []txn.
 	r.state.Transactions.Unmarked = unmarked
 
 	for _, p := range published {
-		if export.IsInternal(p.Topic) {
+		if textutil.IsInternal(p.Topic) {
 			continue
 		}
 		offsets := kafka.OffsetRange{From: p.FirstOffset, Until: p.MarkerOffset}

@@ -4,6 +4,7 @@ import (
 	"regexp"
 
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/textutil"
 )
 
 // Kind says what the records of a topic mean, as far as its name and settings tell. It decides whether an old record
@@ -30,7 +31,7 @@ var (
 // KindOf classifies a topic.
 func KindOf(t *kafka.Topic) Kind {
 	switch {
-	case IsInternal(t.Name):
+	case textutil.IsInternal(t.Name):
 		return Internal
 	case streamsName.MatchString(t.Name):
 		return Streams
@@ -43,10 +44,6 @@ func KindOf(t *kafka.Topic) Kind {
 	}
 	return Plain
 }
-
-// IsInternal reports whether the brokers keep their own state in the topic. These are the topics that get no offset
-// gap.
-func IsInternal(topic string) bool { return !kafka.TakesGap(topic) }
 
 // IsManaged reports whether a framework keeps its state in such a topic. No replay can repair that state.
 func (k Kind) IsManaged() bool { return k != Plain && k != Compacted }

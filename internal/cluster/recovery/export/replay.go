@@ -12,6 +12,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery/txn"
 	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
 )
 
 // Evidence is what is known about exported records, besides what the export and the leaders' logs show.
@@ -90,7 +91,7 @@ func (e Export) Replay(
 	ctx context.Context, client *kafka.Client, s *kafka.Snapshot, o ReplayOptions,
 ) ([]Result, error) {
 	for _, segment := range e.Segments {
-		if t := o.target(s, segment.Origin); t == nil || IsInternal(t.Name) {
+		if t := o.target(s, segment.Origin); t == nil || textutil.IsInternal(t.Name) {
 			return nil, errkind.Refused.Errorf("cluster %s has no topic that may receive the records of %s",
 				s.ClusterID, segment.Origin)
 		}

@@ -9,6 +9,7 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery/export"
+	"observer-patch/internal/textutil"
 )
 
 // This file decides which incident a loss belongs to, and whether there is evidence that its count is complete.
@@ -102,7 +103,7 @@ func (h History) Recount(partition int32, winner kafka.Log) {
 // AddUnexplained records losses that no election of open has caused. The replica that has the records may have lagged,
 // so their count is never exact. They begin an incident if none is open, or if a partition has lost records again.
 func (in *Incident) AddUnexplained(s *kafka.Snapshot, open *State, settled Settled, all []Sighting, reason Reason) {
-	all = lo.Reject(all, func(seen Sighting, _ int) bool { return export.IsInternal(seen.Topic) })
+	all = lo.Reject(all, func(seen Sighting, _ int) bool { return textutil.IsInternal(seen.Topic) })
 	beginsIncident := func(seen Sighting) bool {
 		isOnRecord := in.Find(seen.Topic, s.Topic(seen.Topic).EncodedID()).Explains(seen.Partition, seen.Epoch, seen.From)
 		return !isOnRecord && (len(open.TruncationOffsets) == 0 || open.truncatedBefore(seen))
@@ -139,7 +140,7 @@ func (in *Incident) account(s *kafka.Snapshot, open *State, settled Settled, ifP
 		id := kafka.PartitionID{Topic: t.Name, Partition: p.ID}
 		unknown, truncated := open.UnknownTail(id, NoEvidence)
 		history := in.Find(t.Name, t.EncodedID())
-		if !truncated || export.IsInternal(t.Name) || history.hasUnrecovered(unknown) {
+		if !truncated || textutil.IsInternal(t.Name) || history.hasUnrecovered(unknown) {
 			continue
 		}
 		unknown.From = min(unknown.From, failovers.LostFrom(t, p.ID, unknown.Epoch))

@@ -8,6 +8,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/txn"
+	"observer-patch/internal/textutil"
 )
 
 // Interrupted is a transaction whose coordinator may have lost its commit; see [txn.Open.Interrupted].
@@ -82,7 +83,7 @@ func (in *Incident) interrupted(s *kafka.Snapshot, open *State) []txn.Transactio
 		}
 	}
 
-	isUnreported := func(t txn.Transaction) bool { return s.Topic(t.Topic) == nil || export.IsInternal(t.Topic) }
+	isUnreported := func(t txn.Transaction) bool { return s.Topic(t.Topic) == nil || textutil.IsInternal(t.Topic) }
 	return slices.DeleteFunc(all, isUnreported)
 }
 

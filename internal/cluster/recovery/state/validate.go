@@ -12,6 +12,7 @@ import (
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery/export"
+	"observer-patch/internal/textutil"
 )
 
 // Notes are untrusted. A principal with only ALTER_CONFIGS on the cluster can write a note, and an administrator's run
@@ -99,7 +100,7 @@ func (v *validator) loss(loss *TopicLoss) {
 	}
 
 	for _, t := range loss.Tails {
-		v.requiref(!export.IsInternal(loss.Topic), "the internal topic %q is never replayed", loss.Topic)
+		v.requiref(!textutil.IsInternal(loss.Topic), "the internal topic %q is never replayed", loss.Topic)
 		v.offsets(t.Partition, t.From, t.Until, t.Until-t.From, t.Missing, t.Uncertain, t.Restored.Until)
 		v.offsets(t.Partition, t.Lost.Value, t.Present)
 		oneOf(v, t.Decision, "", Replayed, Copied, Kept)
