@@ -27,6 +27,8 @@ type importer struct {
 	catalog  *anchor.Catalog
 	editor   *anchor.Editor
 	hooks    []*knownHook
+	// supported lists the supported versions, oldest first.
+	supported []release.Release
 	// files are the upstream files that the tree changes, and classes the sources that it adds, by path.
 	files   []*editedFile
 	classes map[string][]byte
@@ -43,8 +45,8 @@ type knownHook struct {
 
 // Import returns the files in anchors/ and patches/ that must change for the patch to produce the edited tree. data
 // holds the current catalog. The plan may have mismatches: a hunk that the tree has in a new place gets a new anchor
-// from this release on. An edit that hooks cannot express is an error that names its line.
-func (p *Plan) Import(upstream, edited, data fs.FS) (Tree, error) {
+// from this version up to the next supported one. An edit that hooks cannot express is an error that gives its line.
+func (p *Plan) Import(upstream, edited, data fs.FS, supported []release.Release) (Tree, error) {
 	if p.Target.Profile == release.Minimal {
 		return Tree{}, errkind.Invalid.Errorf("only a tree of the full profile can be imported; omit --profile here " +
 			"and for 'apply'. The minimal profile uses the same anchors")
@@ -56,12 +58,13 @@ func (p *Plan) Import(upstream, edited, data fs.FS) (Tree, error) {
 	}
 
 	im := &importer{
-		plan:     p,
-		upstream: upstream,
-		data:     data,
-		catalog:  catalog,
-		editor:   anchor.NewEditor(data, catalog),
-		classes:  map[string][]byte{},
+		plan:      p,
+		supported: supported,
+		upstream:  upstream,
+		data:      data,
+		catalog:   catalog,
+		editor:    anchor.NewEditor(data, catalog),
+		classes:   map[string][]byte{},
 	}
 
 	if err := im.readTree(edited); err != nil {
@@ -290,18 +293,31 @@ func (im *importer) importBlock(b *block, above, below []*block) error {
 		ahead = next.hook.Pos
 	}
 	version := im.plan.Target.Release.Version
-	switch {
-	case known == nil:
+	repaired, _ := hook.Split(version, im.supported)
+	// An anchor that was derived from an unsupported version must not affect the supported ones.
+	isSupported := im.plan.Target.Release.Status != release.Untested
+	if known == nil {
+		if !isSupported {
+			hook = repaired
+		}
 		return im.addHook(b, hook, ahead)
-	case known.path == file && (known.match != nil || known.Releases.BeginsAt(version)):
-		return cmp.Or(im.editor.PutHunk(file, hook), im.editor.Update(file, hook))
 	}
 
-	// Upstream's code has changed in this release. Keep the old anchor for earlier releases, and add a new one.
-	if err := im.editor.Update(known.path, known.Until(version)); err != nil {
+	_, rest := known.Split(version, im.supported)
+	movesInAllVersions := known.match != nil && isSupported
+	if known.path == file && (movesInAllVersions || rest == nil) {
+		return cmp.Or(im.editor.PutHunk(file, hook), im.editor.Update(file, hook))
+	}
+	if rest == nil {
+		return b.errorf("no other version uses the anchor of hunk %s at %s; delete that anchor and its hunk, and write "+
+			"'%s%s: REASON' here", known.Hunk, known.Pos, anchor.Mark, known.Hunk)
+	}
+
+	// Upstream's code has changed in this version. Keep the old anchor for the other versions, and add a new one.
+	if err := im.editor.Update(known.path, *rest); err != nil {
 		return err
 	}
-	hook = hook.Since(version)
+	hook = repaired
 	switch {
 	case known.path != file:
 		return im.addHook(b, hook, ahead)
@@ -455,12 +471,7 @@ func (im *importer) importClasses(files map[string][]byte) error {
 
 // requireReproduced applies the changed catalog, and compares the result with the tree.
 func (im *importer) requireReproduced(changes Tree) error {
-	data, err := withFiles(im.data, changes)
-	if err != nil {
-		return err
-	}
-
-	catalog, err := anchor.ReadCatalog(data)
+	catalog, err := ChangedCatalog(im.data, changes)
 	if err != nil {
 		return err
 	}
@@ -514,8 +525,8 @@ func (f *editedFile) requireSame(applied *editedFile) error {
 	return nil
 }
 
-// withFiles returns the catalog's files in data with the changes. Unlike an [overlayFS], it lists new files.
-func withFiles(data fs.FS, changes Tree) (fs.FS, error) {
+// ChangedCatalog returns the catalog that data will hold once the result of [Plan.Import] is written to it.
+func ChangedCatalog(data fs.FS, changes Tree) (*anchor.Catalog, error) {
 	files := fstest.MapFS{}
 	for _, dir := range []string{"anchors", "patches"} {
 		err := fs.WalkDir(data, dir, func(name string, d fs.DirEntry, err error) error {
@@ -534,5 +545,5 @@ func withFiles(data fs.FS, changes Tree) (fs.FS, error) {
 	for _, f := range changes.Files {
 		files[f.Path] = &fstest.MapFile{Data: f.After}
 	}
-	return files, nil
+	return anchor.ReadCatalog(files)
 }

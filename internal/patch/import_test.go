@@ -257,7 +257,7 @@ func TestImport(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			plan, tree := planFarm(t, farmSources, farmData, "4.1.0")
 			tree = tree.edited(t, test.edits)
-			changes, err := plan.Import(farmSources.fs(), tree.fs(), farmData.fs())
+			changes, err := plan.Import(farmSources.fs(), tree.fs(), farmData.fs(), nil)
 			if test.wantErr != "" {
 				require.ErrorContains(t, err, test.wantErr)
 				return
@@ -325,7 +325,7 @@ func TestRepair(t *testing.T) {
 			assert.Contains(t, tree[barnFile], "lock(doors.asScala, doors)")
 			tree = tree.edited(t, test.edits)
 
-			changes, err := plan.Import(sources.fs(), tree.fs(), farmData.fs())
+			changes, err := plan.Import(sources.fs(), tree.fs(), farmData.fs(), nil)
 			if test.wantErr != "" {
 				require.ErrorContains(t, err, test.wantErr)
 				return
@@ -366,7 +366,7 @@ func TestImportNamesLineEnds(t *testing.T) {
 	for _, name := range []string{barnFile, foxFile} {
 		plan, tree := planFarm(t, farmSources, farmData, "4.1.0")
 		tree[name] = strings.ReplaceAll(tree[name], "\n", "\r\n")
-		_, err := plan.Import(farmSources.fs(), tree.fs(), farmData.fs())
+		_, err := plan.Import(farmSources.fs(), tree.fs(), farmData.fs(), nil)
 		assert.ErrorContains(t, err, name+" has CRLF line ends")
 	}
 }

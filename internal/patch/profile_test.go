@@ -87,6 +87,6 @@ func TestDigestCoversWhereTheMinimalProfileEnds(t *testing.T) {
 func TestMinimalTreeIsNotImported(t *testing.T) {
 	plan, err := planMinimalFarm(t, farmStandIns...)
 	require.NoError(t, err)
-	_, err = plan.Import(farmSources.fs(), farmSources.with(plan.Tree).fs(), farmData.fs())
+	_, err = plan.Import(farmSources.fs(), farmSources.with(plan.Tree).fs(), farmData.fs(), nil)
 	assert.Equal(t, errkind.Invalid, errkind.Of(err))
 }

@@ -31,6 +31,8 @@ type Candidate struct {
 	// work" or "not tried".
 	Verdict string `json:"verdict"`
 	Status  Status `json:"status"`
+	// Error is the complete error, with its remedy, if the candidate could not be tried.
+	Error string `json:"error,omitempty"`
 	// Against is the supported release that served as the baseline.
 	Against string   `json:"against,omitempty"`
 	Targets []Result `json:"targets,omitempty"`
@@ -43,8 +45,11 @@ type Candidate struct {
 // Drift is an anchor mismatch, compared with the latest release in which the anchor matches.
 type Drift struct {
 	anchor.Mismatch
+	anchor.LineChange
 	// LastGood is that release, empty when there is none.
 	LastGood string `json:"lastGood,omitempty"`
+	// BaselineError explains why a version could not be fetched for the comparison.
+	BaselineError string `json:"baselineError,omitempty"`
 	// Member is the beginning of the enclosing method's first line, at most 60 characters.
 	Member string `json:"member,omitempty"`
 	// Removed and Added count the lines that upstream changed in that method.
@@ -52,6 +57,23 @@ type Drift struct {
 	Added   int `json:"added"`
 	// Elsewhere lists the files that the code may have moved to.
 	Elsewhere []string `json:"elsewhere,omitempty"`
+}
+
+// Suggestion returns the old line, the new line and the proposed anchor as plain text. It omits what is unknown.
+func (d Drift) Suggestion() string {
+	var b strings.Builder
+	if d.OldLine != nil {
+		fmt.Fprintf(&b, "old line %-5d %s\n", d.OldLine.Number, d.OldLine.Text)
+	}
+	if d.NewLine != nil {
+		fmt.Fprintf(&b, "new line %-5d %s\n", d.NewLine.Number, d.NewLine.Text)
+	} else if d.OldLine != nil {
+		b.WriteString("no line of the new file clearly corresponds to it\n")
+	}
+	if p := d.Proposal; p != nil {
+		fmt.Fprintf(&b, "proposed anchor, for line %d of %s:\n%s", p.Line, p.Path, p.Entry)
+	}
+	return b.String()
 }
 
 // NewVersions returns the published versions that are missing from the matrix, oldest first. It ignores prereleases
@@ -91,6 +113,13 @@ func (c Candidate) Release(m *release.Matrix) (release.Release, error) {
 // isPrerelease reports whether c is a tag other than that of its version, such as 4.4.0-rc1.
 func (c Candidate) isPrerelease() bool {
 	return c.Tag != "" && c.Version != "" && strings.TrimPrefix(c.Tag, "v") != c.Version
+}
+
+// fail records that c could not be tried.
+func (c *Candidate) fail(err error) {
+	c.Status = Failed
+	c.Error = err.Error()
+	c.Verdict = "not tried: " + firstLine(c.Error)
 }
 
 // Evaluate derives Verdict and Status from Targets and Drifts. Drift on a branch counts the same as in a release.
@@ -146,6 +175,12 @@ func (c *Candidate) driftVerdict() string {
 	return head + ": " + strings.Join(slices.Compact(list), ", ")
 }
 
+// fetchErrors returns the distinct errors that prevented trying c, or comparing it with a supported version.
+func (c Candidate) fetchErrors() []string {
+	texts := lo.Map(c.Drifts, func(d Drift, _ int) string { return d.BaselineError })
+	return lo.Uniq(lo.Compact(append(texts, c.Error)))
+}
+
 func (c Candidate) markdown(b *strings.Builder) {
 	fmt.Fprintf(b, "\n### %s\n\n**%s**\n\n", c.Name, escapeText(c.Verdict))
 	if c.Origin != "" {
@@ -171,6 +206,13 @@ func (c Candidate) markdown(b *strings.Builder) {
 		if len(d.Elsewhere) > 0 {
 			fmt.Fprintf(b, "  Possibly moved to %s.\n", strings.Join(d.Elsewhere, ", "))
 		}
+		b.WriteString(codeBlock(d.Suggestion(), "  "))
+	}
+	for _, text := range c.fetchErrors() {
+		b.WriteString(codeBlock(text, ""))
+	}
+	if len(c.Drifts) > 0 {
+		b.WriteString("\nTo repair the anchors, see `observer-patch anchors import --help`.\n")
 	}
 
 	if c.isPrerelease() {

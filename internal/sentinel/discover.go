@@ -2,8 +2,10 @@ package sentinel
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"slices"
 
@@ -25,14 +27,19 @@ type Discoverer struct {
 	Checker func(Candidate) *Checker
 }
 
-// Try checks c in every mode and Scala version, and records the results and any drift in c. Unavailable sources and
-// failed steps are reported in the verdict, not as errors.
+// Try checks c in every mode and Scala version, and records the results, any drift and any failure in c. The only
+// error is that of ctx.
 func (d *Discoverer) Try(ctx context.Context, c *Candidate) error {
+	if err := d.try(ctx, c); err != nil {
+		c.fail(err)
+	}
+	return ctx.Err()
+}
+
+func (d *Discoverer) try(ctx context.Context, c *Candidate) error {
 	tree, err := d.New(ctx, c)
 	if err != nil {
-		c.Status = Failed
-		c.Verdict = "not tried: " + firstLine(err.Error())
-		return ctx.Err()
+		return err
 	}
 
 	c.Origin = tree.Origin
@@ -90,14 +97,17 @@ func (d *Discoverer) explain(ctx context.Context, c *Candidate, targets []releas
 // Explanation is the analysis of an anchor mismatch.
 type Explanation struct {
 	drift.Change
+	anchor.LineChange
+	// BaselineError explains why a version could not be fetched for the comparison, or is empty.
+	BaselineError string
 	// LastGood is the latest release in which the anchor matches, or empty.
 	LastGood string
 	// Elsewhere lists the files that the code may have moved to; see [drift.Elsewhere].
 	Elsewhere []string
 }
 
-// Explain compares tree with the latest earlier release in which the anchor matches. known supplies the sources of
-// supported releases. It fails if sources cannot be read.
+// Explain compares tree with the latest version, up to that of t, in which the anchor matches, and proposes a new
+// anchor. known supplies the sources of supported versions. If it fails, the result records why.
 func Explain(
 	ctx context.Context, m *release.Matrix, c *anchor.Catalog, known SourceFunc,
 	tree fs.FS, t release.Target, mismatch anchor.Mismatch,
@@ -114,39 +124,75 @@ func Explain(
 		return out, err
 	}
 
-	for _, r := range slices.Backward(m.Releases) {
-		if err := ctx.Err(); err != nil {
+	old, match := out.findBaseline(ctx, m, c, known, t)
+	if err := ctx.Err(); err != nil {
+		return out, err
+	}
+	if match != nil && !gone {
+		out.Change = drift.Explain(mismatch, h, old, drift.Source{Target: t, Text: text})
+	}
+	if h.Place.Op == anchor.Import || mismatch.Cause == anchor.Present || mismatch.Cause == anchor.Patched {
+		return out, nil
+	}
+
+	repaired, _ := h.Split(t.Release.Version, m.Releases)
+	if match != nil {
+		match.Source = repaired
+		out.LineChange = anchor.Follow(*match, old.Text, text, t)
+	} else {
+		out.Proposal = anchor.Propose(mismatch.Path, text, repaired, t)
+	}
+
+	if out.NewLine != nil {
+		out.Miss.Candidates = nil // lines that merely resemble the anchor would distract from the one that was found
+		if out.Miss.Cause == anchor.Deleted {
+			out.Miss.Cause = anchor.Renamed
+		}
+		return out, nil
+	}
+	if gone || out.Miss.Cause == anchor.Deleted {
+		if out.Elsewhere, err = drift.Elsewhere(tree, mismatch.Path, h, t); err != nil {
 			return out, err
+		}
+	}
+	if out.Proposal == nil {
+		out.Proposal, err = anchor.ProposeElsewhere(tree, mismatch.Path, repaired, t)
+	}
+	return out, err
+}
+
+// findBaseline returns the file and the match in the latest available version, up to that of t, in which the anchor
+// matches. The match is nil if there is none. It sets e.LastGood and e.BaselineError.
+func (e *Explanation) findBaseline(
+	ctx context.Context, m *release.Matrix, c *anchor.Catalog, known SourceFunc, t release.Target,
+) (drift.Source, *anchor.Match) {
+	// A mirror may lack a few versions. If it is down, trying all of them would take minutes.
+	const maxFailures = 4
+	failures := 0
+	for _, r := range slices.Backward(m.Releases) {
+		if ctx.Err() != nil || failures == maxFailures {
+			break
 		}
 
 		old := t
 		old.Release = r
-		earlier := r.Version.LessThan(t.Release.Version)
 		hasTarget := slices.Contains(r.Modes, t.Mode) && slices.Contains(r.Scala, t.Scala)
-		_, hasHook := hookOf(c, old, mismatch)
-		if !earlier || !hasTarget || !hasHook {
+		h, hasHook := hookOf(c, old, e.Miss)
+		if r.Version.GreaterThan(t.Release.Version) || !hasTarget || !hasHook {
 			continue
 		}
 
-		src, found, err := sourceOf(ctx, known, old, mismatch.Path, h)
+		src, match, err := sourceOf(ctx, known, old, e.Miss.Path, h)
 		if err != nil {
-			return out, err
+			failures++
+			e.BaselineError = cmp.Or(e.BaselineError, fmt.Sprintf("not compared with %s: %v", r, err))
 		}
-
-		if found {
-			out.LastGood = r.String()
-			if !gone {
-				out.Change = drift.Explain(mismatch, h, src, drift.Source{Target: t, Text: text})
-			}
-			break
+		if match != nil {
+			e.LastGood = r.String()
+			return src, match
 		}
 	}
-
-	if gone || out.Miss.Cause == anchor.Deleted {
-		out.Elsewhere, err = drift.Elsewhere(tree, mismatch.Path, h, t)
-		return out, err
-	}
-	return out, nil
+	return drift.Source{}, nil
 }
 
 // hookOf returns the hook that a mismatch refers to.
@@ -164,29 +210,39 @@ func hookOf(c *anchor.Catalog, t release.Target, mismatch anchor.Mismatch) (anch
 	return anchor.Hook{}, false
 }
 
+// sourceOf returns a file of a supported version, and the match of h in it or nil.
 func sourceOf(
 	ctx context.Context, known SourceFunc, t release.Target, path string, h anchor.Hook,
-) (src drift.Source, found bool, err error) {
+) (src drift.Source, match *anchor.Match, err error) {
 	tree, err := known(ctx, t.Release)
 	if err != nil {
-		return src, false, err
+		return src, nil, err
 	}
 
 	text, err := fs.ReadFile(tree.FS, path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return src, false, nil
+		return src, nil, nil
 	}
 	if err != nil {
-		return src, false, err
+		return src, nil, err
 	}
 
-	_, mismatches := anchor.Locate(path, text, []anchor.Hook{h}, t)
-	return drift.Source{Target: t, Text: text}, len(mismatches) == 0, nil
+	if matches, _ := anchor.Locate(path, text, []anchor.Hook{h}, t); len(matches) > 0 {
+		match = &matches[0]
+	}
+	return drift.Source{Target: t, Text: text}, match, nil
 }
 
-// Drift summarizes e for a report. It keeps short excerpts and line counts, but not the diff of upstream's code.
+// Drift summarizes e for a report. It keeps single lines and line counts, but not the diff of upstream's code.
 func (e Explanation) Drift() Drift {
-	d := Drift{Mismatch: e.Miss, LastGood: e.LastGood, Member: anchor.Excerpt(e.Member), Elsewhere: e.Elsewhere}
+	d := Drift{
+		Mismatch:      e.Miss,
+		LineChange:    e.LineChange,
+		BaselineError: e.BaselineError,
+		LastGood:      e.LastGood,
+		Member:        anchor.Excerpt(e.Member),
+		Elsewhere:     e.Elsewhere,
+	}
 	for line := range bytes.Lines(e.Diff) {
 		switch {
 		case bytes.HasPrefix(line, []byte("---")), bytes.HasPrefix(line, []byte("+++")):

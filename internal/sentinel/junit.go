@@ -1,6 +1,7 @@
 package sentinel
 
 import (
+	"cmp"
 	"encoding/xml"
 	"fmt"
 	"strings"
@@ -56,8 +57,9 @@ func (r Report) JUnit() ([]byte, error) {
 		for _, t := range c.Targets {
 			all.add(t, c.Name+" "+t.Target, r.Started)
 		}
-		if len(c.Targets) == 0 {
-			all.add(Result{Steps: []StepResult{{Step: Source, Status: c.Status, Detail: c.Verdict}}}, c.Name, r.Started)
+		if len(c.Targets) == 0 || c.Error != "" {
+			step := StepResult{Step: Source, Status: c.Status, Detail: cmp.Or(c.Error, c.Verdict)}
+			all.add(Result{Steps: []StepResult{step}}, c.Name, r.Started)
 		}
 	}
 

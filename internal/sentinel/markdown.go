@@ -50,6 +50,9 @@ func (r Report) Text() string {
 
 	for _, c := range r.Candidates {
 		line(c.Name, c.Status == Passed, c.Verdict, 0)
+		for _, text := range c.fetchErrors() {
+			b.WriteString(indentLines(text, "  "))
+		}
 	}
 	return b.String()
 }
@@ -100,6 +103,13 @@ func (r Report) Markdown() []byte {
 		}
 	}
 
+	if texts := r.sourceErrors(); len(texts) > 0 {
+		b.WriteString("\n## Sources that could not be fetched\n")
+		for _, text := range texts {
+			b.WriteString(codeBlock(text, ""))
+		}
+	}
+
 	if len(r.Candidates) > 0 {
 		b.WriteString("\n## Upstream candidates\n")
 		for _, c := range r.Candidates {
@@ -116,6 +126,14 @@ func (r Report) Markdown() []byte {
 		b.WriteString("\n'–' is a step that did not run: report.json explains why.\n")
 	}
 	return []byte(b.String())
+}
+
+// sourceErrors returns the distinct errors of the Source step that are too long for the list of problems.
+func (r Report) sourceErrors() []string {
+	return lo.Uniq(lo.FilterMap(r.Targets, func(t Result, _ int) (string, bool) {
+		s, ran := t.Step(Source)
+		return s.Detail, ran && s.failed() && s.Detail != firstLine(s.Detail)
+	}))
 }
 
 // notCompared returns the targets that passed, but whose jars outputs.lock could not confirm.
@@ -210,6 +228,22 @@ func headline(worst Status) string {
 func stepNames(steps []Step) string {
 	names := lo.Map(steps, func(s Step, _ int) string { return string(s) })
 	return strings.Join(names, ", ")
+}
+
+// codeBlock returns text as a fenced Markdown block, or "" if text is empty.
+func codeBlock(text, indent string) string {
+	if text == "" {
+		return ""
+	}
+	fence := "```"
+	for strings.Contains(text, fence) {
+		fence += "`"
+	}
+	return "\n" + indentLines(fence+"text\n"+strings.TrimSuffix(text, "\n")+"\n"+fence, indent)
+}
+
+func indentLines(text, indent string) string {
+	return indent + strings.ReplaceAll(text, "\n", "\n"+indent) + "\n"
 }
 
 // escapeCode sanitizes s for a Markdown code span.

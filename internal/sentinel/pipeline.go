@@ -1,9 +1,11 @@
 package sentinel
 
 import (
+	"cmp"
 	"context"
 	"runtime"
 	"slices"
+	"strings"
 
 	"github.com/samber/lo"
 
@@ -25,12 +27,16 @@ func DefaultJobs(steps []Step) int {
 }
 
 // Discover runs the steps on the given git refs or, without refs, on the published releases that versions.yaml
-// lacks. Failures of a candidate are recorded in the report, not returned.
+// lacks. Failures of a candidate are recorded in the report, not returned. The report is never nil: if the candidates
+// cannot be listed or ctx ends, it records the error that is returned.
 func Discover(ctx context.Context, p *pipeline.Pipeline, steps []Step, refs []string) (*Report, error) {
 	report := NewReport(p.Tool, steps)
 	var err error
 	if report.Candidates, err = FindCandidates(ctx, p.Upstream, refs); err != nil {
-		return nil, err
+		c := Candidate{Name: cmp.Or(strings.Join(refs, ", "), "new versions")}
+		c.fail(err)
+		report.Candidates = []Candidate{c}
+		return report, err
 	}
 
 	// An unpublished candidate has no jars to compile against.
@@ -38,7 +44,7 @@ func Discover(ctx context.Context, p *pipeline.Pipeline, steps []Step, refs []st
 	d := &Discoverer{
 		Matrix:  p.Upstream.Matrix,
 		Catalog: p.Catalog,
-		Known:   p.Sources,
+		Known:   publishedSources(p),
 		New:     func(ctx context.Context, c *Candidate) (*source.Tree, error) { return c.Sources(ctx, p) },
 		Checker: func(c Candidate) *Checker {
 			if c.Published {
@@ -51,7 +57,10 @@ func Discover(ctx context.Context, p *pipeline.Pipeline, steps []Step, refs []st
 	for i := range report.Candidates {
 		c := &report.Candidates[i]
 		if err := d.Try(ctx, c); err != nil {
-			return nil, err
+			for j := i; j < len(report.Candidates); j++ {
+				report.Candidates[j].fail(err)
+			}
+			return report, err
 		}
 		p.Log.Info("tried", "candidate", c.Name, "verdict", c.Verdict)
 	}

@@ -2,26 +2,19 @@ package sentinel
 
 import (
 	"context"
-	"errors"
-	"io/fs"
 	"slices"
+	"sync"
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/patch"
-	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/pipeline"
 	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/source"
 )
-
-// Repair is an anchor that does not match, with its likely new place. Proposal is nil if there is none.
-type Repair struct {
-	Explanation
-	Proposal *anchor.Proposal
-}
 
 // ProposeRepairs explains each anchor that does not match in some of the targets. Targets of several releases are an
 // [errkind.Invalid] error.
-func ProposeRepairs(ctx context.Context, p *pipeline.Pipeline, targets []release.Target) ([]Repair, error) {
+func ProposeRepairs(ctx context.Context, p *pipeline.Pipeline, targets []release.Target) ([]Explanation, error) {
 	first := targets[0].Release
 	last := targets[len(targets)-1].Release
 	if !first.Version.Equal(last.Version) {
@@ -35,7 +28,8 @@ func ProposeRepairs(ctx context.Context, p *pipeline.Pipeline, targets []release
 		return nil, err
 	}
 
-	var repairs []Repair
+	known := publishedSources(p)
+	var repairs []Explanation
 	for _, t := range targets {
 		plan, err := patch.NewPlan(tree.FS, p.Catalog, t)
 		if err != nil {
@@ -43,42 +37,28 @@ func ProposeRepairs(ctx context.Context, p *pipeline.Pipeline, targets []release
 		}
 
 		for _, m := range plan.Mismatches {
-			if slices.ContainsFunc(repairs, func(r Repair) bool { return r.Miss.Pos == m.Pos }) {
+			if slices.ContainsFunc(repairs, func(r Explanation) bool { return r.Miss.Pos == m.Pos }) {
 				continue
 			}
 
-			e, err := Explain(ctx, p.Upstream.Matrix, p.Catalog, p.Sources, tree.FS, t, m)
+			e, err := Explain(ctx, p.Upstream.Matrix, p.Catalog, known, tree.FS, t, m)
 			if err != nil {
 				return nil, err
 			}
-			proposal, err := propose(tree.FS, p.Catalog, t, e)
-			if err != nil {
-				return nil, err
-			}
-			repairs = append(repairs, Repair{Explanation: e, Proposal: proposal})
+			repairs = append(repairs, e)
 		}
 	}
 	return repairs, nil
 }
 
-// propose returns the likely new anchor of the hook that has a mismatch, or nil.
-func propose(tree fs.FS, catalog *anchor.Catalog, t release.Target, e Explanation) (*anchor.Proposal, error) {
-	m := e.Miss
-	hook, found := hookOf(catalog, t, m)
-	if !found || m.Cause == anchor.Present || m.Cause == anchor.Patched {
-		return nil, nil
+// publishedSources returns a function that fetches upstream's own sources, even if p reads a local directory. The
+// function tries each version only once, and is not safe for concurrent use.
+func publishedSources(p *pipeline.Pipeline) SourceFunc {
+	fetch := map[string]func() (*source.Tree, error){}
+	return func(ctx context.Context, r release.Release) (*source.Tree, error) {
+		if fetch[r.String()] == nil {
+			fetch[r.String()] = sync.OnceValues(func() (*source.Tree, error) { return p.Upstream.Fetch(ctx, r, p.Scope(r)) })
+		}
+		return fetch[r.String()]()
 	}
-
-	src, err := fs.ReadFile(tree, m.Path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
-
-	// If the comparison with the earlier release shows that the code was deleted, similar lines in this file are
-	// unrelated.
-	deleted := e.LastGood != "" && m.Cause == anchor.Deleted
-	if proposal := anchor.Propose(m.Path, src, hook, t); proposal != nil && !deleted {
-		return proposal, nil
-	}
-	return anchor.ProposeElsewhere(tree, m.Path, hook, t)
 }

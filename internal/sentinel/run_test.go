@@ -206,6 +206,12 @@ func TestDiscovererExplainsDrift(t *testing.T) {
 	out := try("4.3.0")
 	assert.Equal(t, sentinel.Failed, out.Status, "without sources, it neither passes nor has drifted")
 	assert.False(t, out.Proven())
+	report := sentinel.Report{Candidates: []sentinel.Candidate{out}}
+	asXML, err := report.JUnit()
+	require.NoError(t, err)
+	for _, text := range []string{report.Text(), string(report.Markdown()), string(asXML)} {
+		assert.Contains(t, text, "anywhere", "the cause is in the second line of the error")
+	}
 }
 
 func TestBranchVersion(t *testing.T) {

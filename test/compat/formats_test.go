@@ -26,7 +26,7 @@ const listDir = "testdata/formats"
 // a Go type, change only the right side.
 var formats = map[string]string{
 	"output-anchors-check":       "maintaincmd: []maintaincmd.anchorRow",
-	"output-anchors-explain":     "maintaincmd: []maintaincmd.explained",
+	"output-anchors-explain":     "maintaincmd: []sentinel.Drift",
 	"output-build":               "buildcmd: []buildcmd.buildResult",
 	"output-cluster-change":      "observerctl: observerctl.Outcome",
 	"output-context-list":        "observerctl: []observerctl.contextRow",

@@ -122,17 +122,30 @@ func (h Hook) PlaceIn(t release.Target) Place {
 	return p
 }
 
-// Until returns a copy of the hook that is restricted to the releases before v.
-func (h Hook) Until(v *semver.Version) Hook {
-	h.Releases = h.Releases.and("<" + Boundary(v))
-	return h
-}
+// Split divides the releases of a hook for a repair in version v. The repaired hook applies from v up to, but not
+// including, the next supported version. The rest applies to all other releases of h, and is nil if there are none.
+// supported must be sorted, oldest first.
+func (h Hook) Split(v *semver.Version, supported []release.Release) (repaired Hook, rest *Hook) {
+	repaired = h
+	repaired.Older = h.Older.For(v)
+	var others []string
+	isEarlier := func(r release.Release) bool { return r.Version.LessThan(v) && h.Releases.Matches(r.Version) }
+	if !h.Releases.BeginsAt(v) || slices.ContainsFunc(supported, isEarlier) {
+		repaired.Releases = repaired.Releases.and(">=" + Boundary(v))
+		others = append(others, h.Releases.and("<"+Boundary(v)).text)
+	}
 
-// Since returns a copy of the hook that is restricted to v and later releases.
-func (h Hook) Since(v *semver.Version) Hook {
-	h.Releases = h.Releases.and(">=" + Boundary(v))
-	h.Older = h.Older.For(v)
-	return h
+	isLater := func(r release.Release) bool { return r.Version.GreaterThan(v) && h.Releases.Matches(r.Version) }
+	if next, found := lo.Find(supported, isLater); found {
+		repaired.Releases = repaired.Releases.and("<" + Boundary(next.Version))
+		others = append(others, h.Releases.and(">="+Boundary(next.Version)).text)
+	}
+
+	if len(others) == 0 {
+		return repaired, nil
+	}
+	h.Releases, _ = parseRange(strings.Join(others, " || ")) // every part is valid
+	return repaired, &h
 }
 
 func (h Hook) appliesTo(t release.Target) bool {

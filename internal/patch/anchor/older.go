@@ -1,6 +1,7 @@
 package anchor
 
 import (
+	"iter"
 	"regexp"
 	"slices"
 	"strings"
@@ -79,38 +80,51 @@ var token = regexp.MustCompile(`(?s)\w+|\s+|.`)
 // Tokens splits code into words, runs of white space, and single other characters.
 func Tokens(code string) []string { return token.FindAllString(code, -1) }
 
-// keptRuns compares two texts token by token.
-func keptRuns(old, edited string) []keptRun {
-	// diffmatchpatch compares runes, so each distinct token is encoded as one rune, above the UTF-16 surrogates.
+// diffStrings yields the runs of equal, deleted and inserted elements that turn before into after.
+func diffStrings(before, after []string) iter.Seq2[diffmatchpatch.Operation, []string] {
+	// diffmatchpatch compares runes, so each distinct element is encoded as one rune, above the UTF-16 surrogates.
 	const firstRune = 0x10000
-	var tokens []string
-	encode := func(text string) (runes []rune) {
-		for _, t := range Tokens(text) {
-			if !slices.Contains(tokens, t) {
-				tokens = append(tokens, t)
+	var distinct []string
+	codes := map[string]rune{}
+	encode := func(elements []string) (runes []rune) {
+		for _, e := range elements {
+			if codes[e] == 0 {
+				codes[e] = firstRune + rune(len(distinct))
+				distinct = append(distinct, e)
 			}
-			runes = append(runes, firstRune+rune(slices.Index(tokens, t)))
+			runes = append(runes, codes[e])
 		}
 		return runes
 	}
 
 	differ := diffmatchpatch.New()
 	differ.DiffTimeout = 0 // the result must not depend on the machine's speed
+	return func(yield func(diffmatchpatch.Operation, []string) bool) {
+		for _, d := range differ.DiffMainRunes(encode(before), encode(after), false) {
+			var run []string
+			for _, r := range d.Text {
+				run = append(run, distinct[r-firstRune])
+			}
+			if !yield(d.Type, run) {
+				return
+			}
+		}
+	}
+}
+
+// keptRuns compares two texts token by token.
+func keptRuns(old, edited string) []keptRun {
 	var runs []keptRun
 	var next keptRun
-	for _, d := range differ.DiffMainRunes(encode(old), encode(edited), false) {
-		next.length = 0
-		for _, r := range d.Text {
-			next.length += len(tokens[r-firstRune])
-		}
-
-		if d.Type == diffmatchpatch.DiffEqual {
+	for op, tokens := range diffStrings(Tokens(old), Tokens(edited)) {
+		next.length = len(strings.Join(tokens, ""))
+		if op == diffmatchpatch.DiffEqual {
 			runs = append(runs, next)
 		}
-		if d.Type != diffmatchpatch.DiffInsert {
+		if op != diffmatchpatch.DiffInsert {
 			next.old += next.length
 		}
-		if d.Type != diffmatchpatch.DiffDelete {
+		if op != diffmatchpatch.DiffDelete {
 			next.edited += next.length
 		}
 	}

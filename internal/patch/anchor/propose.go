@@ -19,7 +19,7 @@ type Proposal struct {
 	Path string `json:"path"`
 	// Line is the 1-based number of the anchored line.
 	Line int `json:"line"`
-	// Entry is the anchor in the format of anchors/, limited to this release and later ones.
+	// Entry is the anchor in the format of anchors/, for the releases of the given hook; see [Hook.Split].
 	Entry string `json:"entry"`
 	// Match is where the hunk would go.
 	Match Match `json:"-"`
@@ -135,24 +135,28 @@ func best(found []lookalike, hook Hook, t release.Target) *Proposal {
 		return nil
 	}
 
-	file := found[0].file
+	return found[0].file.proposeAt(found[0].at, hook.PlaceIn(t).Fragment, hook, t)
+}
+
+// proposeAt returns the proposal that anchors the hook at line index at, or nil if the hunk does not apply there.
+func (f sourceFile) proposeAt(at int, fragment string, hook Hook, t release.Target) *Proposal {
 	old := hook.PlaceIn(t)
-	place, ok := file.derive(found[0].at, old.Op)
+	place, ok := f.derive(at, old.Op)
 	if !ok {
 		return nil
 	}
 
-	place.Fragment = old.Fragment
+	place.Fragment = fragment
 	place.Body = old.Body
-	match, mismatch := search{sourceFile: file, hook: hook, place: place}.locate()
+	match, mismatch := search{sourceFile: f, hook: hook, place: place}.locate()
 	if mismatch != nil {
 		return nil
 	}
 
-	moved := hook.Since(t.Release.Version)
+	moved := hook
 	moved.Place = place
 	moved.Place.Body = hook.Place.Body
 	entry := entryOf(moved, document{})
 	entry.pruneOlder(moved.Place.Body)
-	return &Proposal{Path: file.path, Line: found[0].at + 1, Entry: entry.render(""), Match: match}
+	return &Proposal{Path: f.path, Line: at + 1, Entry: entry.render(""), Match: match}
 }

@@ -65,23 +65,25 @@ func (o *explainOptions) run(ctx context.Context, env *cmdutil.Env) error {
 		return errkind.Invalid.Errorf("expected one release, such as 4.1.0")
 	}
 
-	p, targets, err := o.src.Open(env, &o.sel)
+	// Other commands reject --dir with --git-url. Here, the repository supplies the versions to compare with.
+	published := o.src
+	published.Dir = ""
+	p, targets, err := published.Open(env, &o.sel)
 	if err != nil {
 		return err
 	}
+	p.Upstream.Dir = o.src.Dir
+
 	repairs, err := sentinel.ProposeRepairs(ctx, p, targets)
 	if err != nil {
 		return err
 	}
 
-	drifts := []explained{}
+	drifts := []sentinel.Drift{}
 	var text strings.Builder
 	for _, r := range repairs {
-		drifts = append(drifts, explained{Drift: r.Drift(), Proposal: r.Proposal})
-		writeExplanation(&text, r.Explanation)
-		if proposal := r.Proposal; proposal != nil {
-			fmt.Fprintf(&text, "proposed anchor, for line %d of %s:\n%s\n", proposal.Line, proposal.Path, proposal.Entry)
-		}
+		drifts = append(drifts, r.Drift())
+		writeExplanation(&text, r)
 	}
 
 	if done, err := o.format.EncodeJSON(env.Out, drifts); done {
@@ -98,12 +100,6 @@ func (o *explainOptions) run(ctx context.Context, env *cmdutil.Env) error {
 	return err
 }
 
-// explained is the JSON output of explain for one anchor.
-type explained struct {
-	sentinel.Drift
-	Proposal *anchor.Proposal `json:"proposal,omitempty"`
-}
-
 // writeExplanation renders a mismatch with the upstream change that caused it.
 func writeExplanation(b *strings.Builder, e sentinel.Explanation) {
 	fmt.Fprintf(b, "%s\n", e.Miss.String())
@@ -111,7 +107,12 @@ func writeExplanation(b *strings.Builder, e sentinel.Explanation) {
 		fmt.Fprintf(b, "perhaps now in %s\n", strings.Join(e.Elsewhere, ", "))
 	}
 
+	if e.BaselineError != "" {
+		fmt.Fprintln(b, e.BaselineError)
+	}
+
 	switch {
+	case e.LastGood == "" && e.BaselineError != "":
 	case e.LastGood == "":
 		b.WriteString("no release of the matrix has it: the anchor is new, or wrong\n")
 	case e.Member != "":
@@ -120,6 +121,7 @@ func writeExplanation(b *strings.Builder, e sentinel.Explanation) {
 		fmt.Fprintf(b, "last found in %s\n", e.LastGood)
 	}
 
+	b.WriteString(e.Drift().Suggestion())
 	if len(e.Diff) > 0 {
 		fmt.Fprintf(b, "\n%s", e.Diff)
 	} else if e.Member != "" {
@@ -140,7 +142,7 @@ edit and add files of this patch, and edit or move any hunk with its OBSERVER PA
 broker module, write '// OBSERVER PATCH: NAME: REASON' above the lines that you insert, or the line that you change.
 
 A hunk that is new or has moved gets the shortest unique anchor. If its old anchor does not match, as with the
-conflicts of 'apply --partial', earlier releases keep their anchor and their code.
+conflicts of 'apply --partial', the other supported versions keep their anchor and their code.
 
 Any other edit is refused with its file and line, and nothing is written. If the tree was made with --with-patch,
 undo that patch first: 'patch -R -p1 <fix.diff' in the tree.`,
@@ -170,9 +172,16 @@ undo that patch first: 'patch -R -p1 <fix.diff' in the tree.`,
 					return err
 				}
 
-				changes, err := b.Plan.Import(b.Source.FS, edited.FS, env.Data)
+				changes, err := b.Plan.Import(b.Source.FS, edited.FS, env.Data, p.Upstream.Matrix.Releases)
 				if err != nil {
 					return errkind.Refused.Wrap(err)
+				}
+				changed, err := patch.ChangedCatalog(env.Data, changes)
+				if err != nil {
+					return err
+				}
+				if err := sentinel.CheckMovedHunks(cmd.Context(), p, changed, b.Target.Release); err != nil {
+					return err
 				}
 				if err := writeChanges(env, changes); err != nil {
 					return err

@@ -2,6 +2,7 @@ package maintaincmd
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -70,10 +71,7 @@ func (d *discoverOptions) run(ctx context.Context, env *cmdutil.Env) error {
 
 	p.JDK = d.compiler.JDKRequirement
 	r, err := sentinel.Discover(ctx, p, steps, d.refs)
-	if err != nil {
-		return err
-	}
-	if err := d.report(env, r); err != nil {
+	if err := errors.Join(err, d.report(env, r)); err != nil {
 		return err
 	}
 	if len(r.Candidates) == 0 {

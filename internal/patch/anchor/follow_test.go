@@ -1,0 +1,130 @@
+package anchor_test
+
+import (
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/Masterminds/semver/v3"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/patch/anchor"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework/maventest"
+	"observer-patch/test/framework/tier"
+)
+
+func TestFollow(t *testing.T) {
+	const feed = "feed(cows, hens)"
+	method := func(name string, lines ...string) string {
+		return "  def " + name + "(): Unit = {\n    " + strings.Join(lines, "\n    ") + "\n  }\n"
+	}
+	class := func(methods string) []byte { return []byte("class Barn {\n" + methods + "}\n") }
+	wake := method("wake", "open()", feed, "milk()")
+	sleep := func(lines ...string) string {
+		return method("sleep", slices.Concat([]string{"count()"}, lines, []string{"lock()"})...)
+	}
+
+	tests := []struct {
+		name    string
+		methods string
+		// line is the proposed line, or 0 if there must be no proposal.
+		line int
+	}{
+		{name: "edited, with an unchanged twin in another method", methods: wake + sleep("serve(cows, hens)"), line: 9},
+		{name: "a new line resembles the anchor more", methods: wake + sleep("feeds()", "val n = "+feed), line: 10},
+		{name: "wrapped", methods: wake + sleep("feed(", "  cows,", "  hens)"), line: 11},
+		{name: "extracted", methods: method("supper", feed) + wake + sleep("supper()"), line: 3},
+		{name: "the method was renamed and moved", methods: method("rest", "count()", feed, "lock()") + wake, line: 4},
+		{name: "deleted", methods: wake + sleep()},
+		{name: "deleted, and the twin has moved", methods: sleep() + wake},
+		{name: "commented out", methods: wake + sleep("// "+feed)},
+	}
+	target := release.Target{Release: release.Release{Version: semver.MustParse("4.4.0")}}
+	place := anchor.Place{
+		In: []anchor.Lines{{"def sleep("}}, Op: anchor.After, Anchor: anchor.Lines{"feed(c"}, Body: "x()",
+	}
+	old := class(wake + sleep(feed))
+	matches, _ := anchor.Locate("Barn.scala", old, []anchor.Hook{{Place: place}}, target)
+	require.Len(t, matches, 1)
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			change := anchor.Follow(matches[0], old, class(test.methods), target)
+
+			assert.Equal(t, &anchor.SourceLine{Number: 9, Text: feed}, change.OldLine)
+			if test.line == 0 {
+				assert.Nil(t, change.NewLine)
+				return
+			}
+			require.NotNil(t, change.Proposal)
+			assert.Equal(t, test.line, change.Proposal.Line)
+		})
+	}
+}
+
+// TestFollowOurHistory hides the anchors of each supported version, and finds them again from the version before.
+func TestFollowOurHistory(t *testing.T) {
+	tier.Shard(t, "sentinel")
+	catalog, err := anchor.ReadCatalog(os.DirFS("../../.."))
+	require.NoError(t, err)
+
+	type located struct {
+		anchor.Match
+		src []byte
+	}
+	lineOf := func(m anchor.Match) int {
+		if m.Op == anchor.After {
+			return m.End
+		}
+		return m.Start
+	}
+	textOf := func(l located) string { return strings.TrimSpace(anchor.SplitLines(l.src)[lineOf(l.Match)-1]) }
+
+	const changedAnchor, editedLine = "changed anchors", "edited lines whose anchor still matches"
+	total, right := map[string]int{}, map[string]int{}
+	previous := map[string]located{}
+	for _, r := range maventest.Matrix(t).Releases {
+		tree := maventest.Sources(t, r.String())
+		target := release.Target{Release: r, Mode: release.Both}
+		for _, f := range catalog.For(target) {
+			if f.New != nil {
+				continue
+			}
+			src, err := fs.ReadFile(tree, f.Path)
+			require.NoError(t, err)
+			matches, mismatches := anchor.Locate(f.Path, src, f.Hooks, target)
+			require.Empty(t, mismatches)
+
+			for _, want := range matches {
+				now := located{Match: want, src: src}
+				old, existed := previous[want.Pos]
+				previous[want.Pos] = now
+				if !existed || want.Hook == anchor.ImportID || old.Place == now.Place && textOf(old) == textOf(now) {
+					continue
+				}
+
+				kind := editedLine
+				if old.Place != now.Place {
+					kind = changedAnchor
+				}
+				total[kind]++
+				old.Source = anchor.Hook{Place: anchor.Place{Op: old.Op, Body: old.Body}}
+				change := anchor.Follow(old.Match, old.src, src, target)
+				got := change.Proposal
+				if got == nil || got.Line != lineOf(want) || got.Match.Fragment != want.Fragment {
+					t.Errorf("%s in %s: followed %v to %v and proposed %+v; want line %d",
+						want.Pos, r, change.OldLine, change.NewLine, got, lineOf(want))
+					continue
+				}
+				right[kind]++
+			}
+		}
+	}
+	for _, kind := range []string{changedAnchor, editedLine} {
+		assert.Positive(t, total[kind], kind)
+		t.Logf("the first suggestion is right for %d of %d %s", right[kind], total[kind], kind)
+	}
+}
