@@ -170,9 +170,12 @@ func convertStore(t *testing.T, name, keyPassword string) {
 	require.ErrorContains(t, err, keystore.ConvertCommand, name)
 
 	args := strings.Fields(strings.Replace(keystore.ConvertCommand, "FILE", name, 1))
+	if keyPassword != secret {
+		require.ErrorContains(t, err, "-srcstoretype JKS -srcalias ALIAS -srckeypass PASSWORD")
+		args = append(args, "-srcstoretype", "JKS", "-srcalias", "user", "-srckeypass", keyPassword)
+	}
 	cmd := exec.CommandContext(t.Context(), args[0], args[1:]...)
-	// keytool asks for the new password twice, for the old one, and for that of each key if it differs.
-	cmd.Stdin = strings.NewReader(strings.Repeat(secret+"\n", 3) + strings.Repeat(keyPassword+"\n", 2))
+	cmd.Stdin = strings.NewReader(strings.Repeat(secret+"\n", 3)) // the new password twice, then the old one
 	output, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s", output)
 	require.NoError(t, os.Rename("converted.jks", name+".jks"))

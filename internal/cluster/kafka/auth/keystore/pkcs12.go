@@ -41,7 +41,10 @@ func parsePKCS12(data []byte, password *string) (_ *Store, err error) {
 
 	store, err := parsePKCS12Key(data, lo.FromPtr(password))
 	if err != nil {
-		return nil, fmt.Errorf("%w. If it has no trusted certificate entry and no key, create a new store with "+
+		// keytool ignores -srckeypass for the type PKCS12, but its JKS reader accepts PKCS12 files too.
+		return nil, fmt.Errorf("%w. For a key with its own password, "+
+			"add '-srcstoretype JKS -srcalias ALIAS -srckeypass PASSWORD'. "+
+			"If 'keytool -list' shows no trusted certificate and no key, create a new store with "+
 			"'keytool -importcert -keystore NEW -file CA.crt' instead", unsupported(err))
 	}
 	return store, nil
