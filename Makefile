@@ -89,7 +89,7 @@ bench: GOGC = 100
 bench: GOMEMLIMIT = off
 bench: build
 	ci/prerequisites gradle >/dev/null
-	ci/bench $(TOOL) $(GO)
+	ci/bench $(TOOL) $(OBSERVERCTL) $(GO)
 	$(GO) test -timeout 1h -run '^$$' -bench Release -benchtime 1x ./test/bench/release
 	@echo 'The bounds are 3 s for an unchanged recipe, and 1.2 times image alone for a new base.'
 	$(GO) test -timeout 1h -run '^$$' -bench DemoUp -benchtime 1x ./test/e2e/tutorial
