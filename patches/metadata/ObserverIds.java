@@ -3,25 +3,28 @@ package org.apache.kafka.metadata.observer;
 
 import org.apache.kafka.server.util.KafkaScheduler;
 
+import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.Paths;
-import java.nio.file.attribute.FileTime;
 import java.util.Set;
 
 /** The broker ids in the observer.ids file, which each node polls. A failed read keeps the previous ids. */
 final class ObserverIds {
+    private static final Logger LOG = LoggerFactory.getLogger("kafka.observers");
+    private static final String FILE_VARIABLE = "KAFKA_OBSERVER_IDS_FILE";
     private static final long INTERVAL_MS = 2000;
     private static final long MAX_BYTES = 1 << 20;
 
     /** Replaced when the ids change, and only then. */
     static volatile Set<Integer> last =
         ObserverList.parseIds(System.getenv().getOrDefault("KAFKA_OBSERVER_BROKER_IDS", ""));
-    /** Null until a file has been read. */
-    private static volatile FileTime lastModified;
+    private static volatile boolean hasReadFile;
+    private static Object lastVersion;
     private static String lastMessage;
 
     static {
@@ -35,32 +38,50 @@ final class ObserverIds {
 
     /** Whether this node has a list, even one that an operator has emptied to promote all observers. */
     static boolean isConfigured() {
-        return !last.isEmpty() || lastModified != null;
+        return !last.isEmpty() || hasReadFile;
     }
 
     private static void read() {
-        String name = System.getenv().getOrDefault("KAFKA_OBSERVER_IDS_FILE", "/opt/kafka/observer.ids");
+        Path file = Paths.get(System.getenv().getOrDefault(FILE_VARIABLE, "/opt/kafka/observer.ids"));
         String problem = "";
         try {
-            Path file = Paths.get(name);
-            Set<Integer> ids = parse(file);
-            // A file that is being written may be cut short, so it has to stay the same for two reads.
-            FileTime modified = Files.getLastModifiedTime(file);
-            if (modified.equals(lastModified) && !ids.equals(last)) last = ids;
-            lastModified = modified;
+            if (!Files.isRegularFile(file) || Files.size(file) > MAX_BYTES) throw new IOException("no file or over 1 MB");
+            byte[] content = Files.readAllBytes(file);
+            Set<Integer> ids = parse(content);
+            // A file that is being written may be cut short, so two reads must agree. Every rewrite in place begins with
+            // a file of zero bytes, which therefore counts only if it was not modified between the reads.
+            Object version = content.length > 0 ? ids : Files.getLastModifiedTime(file);
+            if (!ids.equals(last) && version.equals(lastVersion)) last = ids;
+            if (content.length == 0 && !last.isEmpty()) problem = "the file is empty, and may still be being written";
+            lastVersion = version;
+            hasReadFile = true;
         } catch (Exception e) {
-            problem = ": " + e;
+            lastVersion = null;
+            problem = e.toString();
         }
-        String message = "Observer ids from " + name + ": " + last + problem;
-        if (!message.equals(lastMessage)) LoggerFactory.getLogger("kafka.observers").info(message);
-        lastMessage = message;
+        log(file, problem);
     }
 
-    private static Set<Integer> parse(Path file) throws IOException {
-        if (!Files.isRegularFile(file) || Files.size(file) > MAX_BYTES) throw new IOException("no file or over 1 MB");
-        String text = String.join("\n", Files.readAllLines(file)).replaceAll("#.*", "");
+    private static void log(Path file, String problem) {
+        String message = "Observer ids from " + file + ": " + last + (problem.isEmpty() ? "" : ": " + problem);
+        if (message.equals(lastMessage)) return;
+        lastMessage = message;
+
+        boolean isUnused = !hasReadFile && System.getenv(FILE_VARIABLE) == null && Files.notExists(file);
+        if (problem.isEmpty() || isUnused) LOG.info(message);
+        else if (hasReadFile) LOG.warn("{}. This node keeps its list.", message);
+        else LOG.error("{}. Until the file is repaired, all other brokers can join the ISR and become leaders.", message);
+    }
+
+    private static Set<Integer> parse(byte[] content) throws IOException {
+        boolean isUtf16 = new String(content, StandardCharsets.ISO_8859_1).matches("(?s)(\\xff\\xfe|\\xfe\\xff).*");
+        String text = new String(content, isUtf16 ? StandardCharsets.UTF_16 : StandardCharsets.UTF_8)
+            .replaceAll("#[^\r\n]*|[\\p{Z}\\x{feff}]", " ");
+        for (String word : text.split("[\\s,]+")) {
+            if (!word.matches("\\d{0,9}")) throw new IOException(String.format("'%.40s' is not a broker id", word));
+        }
         Set<Integer> ids = ObserverList.parseIds(text);
-        if (ids.isEmpty() && !text.matches("\\s*")) throw new IOException("no broker id in it");
+        if (ids.isEmpty() && text.contains(",")) throw new IOException("commas without a broker id");
         return ids;
     }
 }

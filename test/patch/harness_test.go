@@ -35,6 +35,9 @@ const metadataSources = "metadata/src/main/java/"
 // sharedCases is the table that tests both the Java and the Go code that decide who is an observer.
 const sharedCases = "../../internal/cluster/kafka/testdata/observers.json"
 
+// sharedIDsFiles is the table that tests how both the nodes and doctor read the observer.ids file.
+const sharedIDsFiles = "../../internal/deploy/host/testdata/ids-files.json"
+
 // harness runs Java tests against the patched classes of one release.
 type harness struct {
 	version string

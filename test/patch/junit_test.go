@@ -56,19 +56,25 @@ func (h *harness) requirePass(t testing.TB, classes ...string) {
 	require.True(t, result.passed, result.output)
 }
 
+// inputFile returns the absolute path of a file that the JVM reads.
+func inputFile(t testing.TB, name string) string {
+	path, err := filepath.Abs(name)
+	require.NoError(t, err)
+	require.FileExists(t, path) // also makes it an input of Go's test cache
+	return path
+}
+
 // junit runs test classes in a new JVM without an observer ids file. Unqualified names are our classes; Class#method
 // selects one test.
 func (h *harness) junit(t testing.TB, classes ...string) junitResult {
 	t.Helper()
-	cases, err := filepath.Abs(sharedCases)
-	require.NoError(t, err)
-	require.FileExists(t, cases) // also makes it an input of Go's test cache
 	reports := t.TempDir()
 	args := slices.Concat(h.jvm, []string{
 		"-XX:+UseSerialGC",
 		"-XX:TieredStopAtLevel=1",
 		"-Dkafka.version=" + h.version,
-		"-Dobserver.cases=" + cases,
+		"-Dobserver.cases=" + inputFile(t, sharedCases),
+		"-Dobserver.files=" + inputFile(t, sharedIDsFiles),
 		fmt.Sprint("-Dobserver.generation=", release.Generation),
 		"-cp", h.path(),
 		"org.junit.platform.console.ConsoleLauncher", "execute",

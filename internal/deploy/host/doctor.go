@@ -82,7 +82,7 @@ func (r *Report) addFinding(severity Severity, code, remedy, format string, args
 }
 
 // Diagnose reports the installed patch and any inconsistencies, most severe first. It is read-only. For idsFile it
-// checks type, location and permissions, but not the content. Unpatched Kafka jars are compared with stock.
+// checks type, location, permissions and content. Unpatched Kafka jars are compared with stock.
 func (h *Home) Diagnose(idsFile string, stock Stock) (*Report, error) {
 	if err := h.scan(); err != nil {
 		return nil, err
@@ -330,6 +330,11 @@ func (r *Report) checkIDsFile(h *Home, name string) {
 	case info.Mode().Perm()&0o022 != 0:
 		r.addFinding(Warning, "ids-file-writable", "chmod go-w "+textutil.ShellQuote(name),
 			"%s is group- or world-writable; anyone who can write it controls the observer list", name)
+	}
+
+	if err := validateIDsFile(f); err != nil {
+		r.addFinding(Error, "ids-file-invalid", "list only broker IDs, separated by commas or white space",
+			"nodes reject %s, because %v; a node that starts now would let the observers join the ISR", name, err)
 	}
 
 	if dir, err := filepath.EvalSymlinks(filepath.Dir(name)); err == nil && strings.HasPrefix(dir+"/", h.Dir+"/") {

@@ -125,7 +125,7 @@ class ConfigTest {
         Path file = Path.of(System.getenv("KAFKA_OBSERVER_IDS_FILE"));
         configure(Map.of());
         assertEquals(Set.of(77), observers(), "KAFKA_OBSERVER_BROKER_IDS, until there is a file");
-        read(file, "# east\n4, 5 and\t6 # not 8\n");
+        read(file, "# east\n4, 5\t6 # not 8\n");
         read(file, null);
         assertEquals(Set.of(4, 5, 6), observers());
         configure(Map.of(IDS, ""));
@@ -143,15 +143,9 @@ class ConfigTest {
         read(file, null);
         assertEquals(Set.of(9), observers(), "it stayed the same for two reads");
         assertFalse(cached.isCurrent());
-        for (String damaged : List.of("none", "\0\0\0", "\u00e9".repeat(600_000))) {
-            read(file, damaged);
-            read(file, null);
-            assertEquals(Set.of(9), observers(), damaged.substring(0, 3));
-        }
-        Files.write(file, new byte[] {'4', (byte) 0xff});
+        read(file, "4,".repeat(600_000));
         read(file, null);
-        read(file, null);
-        assertEquals(Set.of(9), observers(), "not a text");
+        assertEquals(Set.of(9), observers(), "too large");
         Files.delete(file);
         read(file, null);
         assertEquals(Set.of(9), observers(), "no file");
@@ -163,6 +157,32 @@ class ConfigTest {
         read(file, null);
         assertEquals(Set.of(), observers(), "a comment is an empty list");
         assertEquals(true, ObserverReplicas.of("foo").isConfigured(), "a promoted observer still saves records");
+
+        checkRewrites(file);
+        checkSharedFiles(file);
+    }
+
+    private void checkRewrites(Path file) throws Exception {
+        read(file, "4 # 12:00:01");
+        read(file, "4 # 12:00:03");
+        assertEquals(Set.of(4), observers(), "a sidecar rewrites the file between any two reads");
+        read(file, "");
+        read(file, "");
+        assertEquals(Set.of(4), observers(), "two reads happen to fall into rewrites");
+    }
+
+    /** ids is null for a file that must be rejected. */
+    record IdsFile(String name, String text, String charset, Set<Integer> ids) { }
+
+    private void checkSharedFiles(Path file) throws Exception {
+        for (IdsFile c : new ObjectMapper().readValue(new File(System.getProperty("observer.files")), IdsFile[].class)) {
+            read(file, "9");
+            read(file, null);
+            Files.write(file, c.text().getBytes(c.charset()));
+            read(file, null);
+            read(file, null);
+            assertEquals(Objects.requireNonNullElse(c.ids(), Set.of(9)), observers(), c.name());
+        }
     }
 
     private long writes;

@@ -1,0 +1,48 @@
+package host
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"strings"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+)
+
+// These follow ObserverIds.java. Both implementations are tested with testdata/ids-files.json.
+const maxIDsFileBytes = 1 << 20
+
+var (
+	idsFileIgnored = regexp.MustCompile(`#[^\r\n]*|[\p{Z}\x{feff}]`)
+	idsFileWord    = regexp.MustCompile(`[^\s\v,]+`)
+	brokerID       = regexp.MustCompile(`^\d{1,9}$`)
+)
+
+// validateIDsFile returns the reason why a node would reject an observer.ids file, or nil.
+func validateIDsFile(file io.Reader) error {
+	content, err := io.ReadAll(io.LimitReader(file, maxIDsFileBytes+1))
+	if err != nil {
+		return err
+	}
+	if len(content) > maxIDsFileBytes {
+		return errors.New("it is larger than 1 MB")
+	}
+	content, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), content)
+	if err != nil {
+		return err
+	}
+
+	text := idsFileIgnored.ReplaceAllString(string(content), " ")
+	words := idsFileWord.FindAllString(text, -1)
+	for _, word := range words {
+		if !brokerID.MatchString(word) {
+			return fmt.Errorf("%.40q is not a broker ID", word)
+		}
+	}
+	if len(words) == 0 && strings.Contains(text, ",") {
+		return errors.New("it contains commas, but no broker ID")
+	}
+	return nil
+}
