@@ -7,7 +7,7 @@ PartitionLeaderElectionAlgorithms.fullReplicasOrAll(UPSTREAM)
 
 // region zk-notify: tell observers about the new partition, too
 (UPSTREAM ++
-  controllerContext.partitionReplicaAssignment(partition)).distinct
+  controllerContext.partitionReplicaAssignment(partition).filter(ObserverReplicas.ofCluster.contains)).distinct
 // endregion
 
 // region zk-leader/helpers: an observer leads only while no other in-sync replica can

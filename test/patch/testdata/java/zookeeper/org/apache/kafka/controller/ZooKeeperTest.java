@@ -167,6 +167,12 @@ public class ZooKeeperTest {
     }
 
     @Test
+    void aFullReplicaThatIsShuttingDownIsNotNotified() {
+        context.shuttingDownBrokerIds().add(2);
+        assertEquals(Set.of(1, 4), initializePartition());
+    }
+
+    @Test
     void cleanElectionsRankObserversLast() {
         var live = REPLICAS.toSet();
         Map.<Seq<Object>, Option<Object>>of(seq(4, 2), Option.apply(2), seq(4), Option.apply(4)).forEach((isr, id) -> {
