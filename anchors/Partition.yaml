@@ -32,6 +32,7 @@ anchors:
 - hunk: failover-offset/declare
   in: "class Partition(val topicPartition"
   before: "def isUnderReplicated: Boolean ="
+  older: [{releases: "<4.1", from: .asScala.exists, to: .exists}]
 - hunk: failover-offset
   before: "// If fetch offset is less than log start"
 - hunk: failover-offset/range

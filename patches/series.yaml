@@ -147,12 +147,13 @@ layers:
     sends its consumers back to the leader.
 
     A failover notes where it has cut each log. An observer with records
-    beyond that offset stops whatever its high watermark, and also after the
-    leader's retention has passed the offset. A log that has lost its leader
-    epochs in a crash gets them back from its batches.
+    beyond that offset stops whatever its high watermark, and whatever
+    retention or compaction have done to the leader's log. A log that has lost
+    its leader epochs in a crash gets them back from its batches.
 
     observer.saved.max.bytes and the free space limit the saved files. A
-    replica that cannot save keeps its log. Leadership changes need the
+    replica that cannot save keeps its log and tries again, unless it has
+    neither observers nor an open recovery. Leadership changes need the
     fetcher's lock, so the guard sends no request under it, and waits there
     for a copy only if a delay could hide the divergence.
   classes: [ObserverTruncationGuard, ObserverSavedRecords, ObserverFailovers]

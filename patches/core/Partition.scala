@@ -162,12 +162,21 @@ def lostFrom(lastEpoch: Int): Long =
   if (!ObserverReplicas.of(topic).isConfigured) Long.MaxValue
   else topicId.fold(Long.MaxValue)(id => ObserverFailovers.current.lostFrom(id.toString, partitionId, lastEpoch))
 
+/** Whether the log has a batch in this range of offsets. Tiered logs are never compacted, so they have no holes. */
+private def hasBatch(log: UnifiedLog, from: Long, until: Long): Boolean =
+  from < until && (log.remoteLogEnabled() || log.logSegments(from, until).asScala.exists { segment =>
+    Option(segment.read(from, Int.MaxValue)).exists(_.records.batches.iterator.next().baseOffset < until)
+  })
+
 // endregion
 
-// region failover-offset: Kafka takes an expired epoch to end at the log start, which hides what a failover has lost
-val expiredEpochEnd = if (epochEndOffset.endOffset <= initialLogStartOffset) lostFrom(fetchEpoch) else Long.MaxValue
-val hasLostRecords = expiredEpochEnd < fetchOffset
-if (hasLostRecords) epochEndOffset.setEndOffset(expiredEpochEnd.min(epochEndOffset.endOffset))
+// region failover-offset: the failover's note overrides the leader's epochs, which retention and compaction distort
+val failoverOffset = lostFrom(fetchEpoch)
+// The note is written before the election. If this leader has a record that it calls lost, the election never happened.
+def isNoteRefuted =
+  hasBatch(localLog, lostFrom(epochEndOffset.leaderEpoch).max(initialLogStartOffset), epochEndOffset.endOffset)
+val hasLostRecords = failoverOffset < fetchOffset && !isNoteRefuted
+if (hasLostRecords) epochEndOffset.setEndOffset(failoverOffset.min(epochEndOffset.endOffset))
 
 // endregion
 

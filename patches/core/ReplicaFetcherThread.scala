@@ -61,18 +61,26 @@ private def guardTruncation(tp: TopicPartition, state: OffsetTruncationState, ma
   // Retention and the cleaner spare the records above the high watermark.
   if (stop && awaitsSalvage) log.updateHighWatermark(from.min(log.highWatermark))
 
-  if (action != Truncation.DISCARD) saveRecords(partition, from, state.offset, lastEpoch)
+  val saved = partition.savedRecords
+  def save(): Unit = saveRecords(partition, from, state.offset, lastEpoch)
+  def mayTruncate = !stop && !saved.isInProgress && !(saved.hasFailed && guard.mustSave(partition.observerRoles))
+
+  if (action != Truncation.DISCARD) save()
   try {
     if (stop)
       throw new IllegalStateException(s"The leader of $tp has lost records after $from. This observer keeps " +
-        s"its own up to ${log.logEndOffset}, and stops fetching. Run 'observer-patch salvage' to resolve this.")
-    val delay = mayDelay && partition.savedRecords.isInProgress && guard.mayDelayTruncation(lastEpoch)
-    if (!delay) partition.savedRecords.await(partition.getLeaderEpoch)
+        s"its own up to ${log.logEndOffset}, and stops fetching. Run 'observerctl salvage' to resolve this.")
+    val delay = mayDelay && saved.isInProgress && guard.mayDelayTruncation(lastEpoch)
+    if (!delay) saved.await(partition.getLeaderEpoch)
     !delay
   } catch {
+    case _: java.util.concurrent.CompletionException if mayTruncate => true
     case e: Exception =>
       val fetchedEpoch = fetchState(tp).fold(partition.getLeaderEpoch)(_.currentLeaderEpoch)
-      guard.onStop(fetchedEpoch, from, () => truncateAndFollow(partition, from))
+      val isHeld = guard.isHeld(partition.observerRoles)
+      guard.onStop(fetchedEpoch, from, () => truncateAndFollow(partition, from), stopped =>
+        if (!isHeld && mayTruncate) guard.release(stopped)
+        else if (!isHeld && saved.allowRetry()) save())
       throw e
   }
 }

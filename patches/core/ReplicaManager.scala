@@ -82,19 +82,21 @@ ObserverState.register(config.brokerId, "diverged", entries => onlinePartitionsI
 // endregion
 
 // region release: the lock keeps the leader from changing while a released replica truncates its log
+private def forEachStoppedReplica(action: Partition => Unit): Unit =
+  onlinePartitionsIterator.filter(_.truncationGuard.isStopped).foreach { stopped =>
+    replicaStateChangeLock.synchronized(onlinePartition(stopped.topicPartition).foreach(action))
+  }
+
 private def releaseDivergedReplicas(): Unit = {
   val releases = ObserverReleases.current
-  if (releases.isEmpty) return
-
-  onlinePartitionsIterator.filter(_.truncationGuard.isStopped).foreach { stopped =>
-    replicaStateChangeLock.synchronized(onlinePartition(stopped.topicPartition).foreach(_.maybeRelease(releases)))
-  }
+  if (!releases.isEmpty) forEachStoppedReplica(_.maybeRelease(releases))
 }
 
 // endregion
 
 // region release/schedule: a release can arrive before the replica has stopped, or has saved its tail
 scheduler.schedule("observer-release", () => releaseDivergedReplicas(), 500L, 500L)
+scheduler.schedule("observer-retry", () => forEachStoppedReplica(_.truncationGuard.retry()), 5000L, 5000L)
 // endregion
 
 // Layer: lease

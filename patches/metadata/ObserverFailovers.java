@@ -10,8 +10,8 @@ import java.util.regex.Pattern;
 
 /**
  * The cluster defaults observer.note.failovers.N, which say where the failovers of an open recovery have cut the logs.
- * The logs themselves do not always tell: a leader forgets an epoch when its records expire, and a replica that has
- * crashed returns with an old high watermark.
+ * The logs themselves do not always tell: a leader does not know where an epoch began if those records were deleted or
+ * compacted, and a replica that has crashed returns with an old high watermark.
  *
  * <p>A value lists TOPIC_ID:PARTITION:LEADER_EPOCH:OFFSET. A log that ends in that epoch, or in an earlier one after the
  * partition's previous entry, differs from the leader's from that offset on. N only divides a long list.

@@ -113,6 +113,13 @@ public final class ObserverSavedRecords {
         if (!isRepeated || !attempt.links.isEmpty()) work = CompletableFuture.runAsync(attempt::complete, executor);
     }
 
+    /** Returns whether saving has failed. If so, the next call of save starts a new attempt. */
+    public synchronized boolean allowRetry() {
+        if (!hasFailed()) return false;
+        workCut = -1;
+        return true;
+    }
+
     public boolean isInProgress() {
         return !work.isDone();
     }
@@ -230,7 +237,7 @@ public final class ObserverSavedRecords {
             long limit = configured == ObserverSettings.OFF ? dir.getTotalSpace() / 10 : configured;
             if (total > limit) {
                 throw new IOException("The saved files would take " + total + " bytes, but observer.saved.max.bytes " +
-                    "allows " + limit + ". Run 'observer-patch salvage' to export the records.");
+                    "allows " + limit + ". Run 'observerctl salvage' to export the records.");
             }
             requireSpace(dir, total);
         }

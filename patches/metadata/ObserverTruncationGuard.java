@@ -3,6 +3,7 @@ package org.apache.kafka.metadata.observer;
 
 import java.util.Arrays;
 import java.util.Locale;
+import java.util.function.Consumer;
 
 /**
  * Decides what the local replica of a partition does with records that its leader lacks.
@@ -35,11 +36,13 @@ public final class ObserverTruncationGuard {
         public final int leaderEpoch;
         public final long from;
         private final Runnable resume;
+        private final Consumer<Stop> retry;
 
-        private Stop(int leaderEpoch, long from, Runnable resume) {
+        private Stop(int leaderEpoch, long from, Runnable resume, Consumer<Stop> retry) {
             this.leaderEpoch = leaderEpoch;
             this.from = from;
             this.resume = resume;
+            this.retry = retry;
         }
 
         /** Returns the value of observer.state.diverged.TOPIC-PARTITION. */
@@ -49,7 +52,7 @@ public final class ObserverTruncationGuard {
     }
 
     private static final int NO_EPOCH = -1;
-    /** One of these configs exists from an unclean election until observer-patch has finished the recovery. */
+    /** One of these configs exists from an unclean election until observerctl has finished the recovery. */
     private static final String[] RECOVERY_NOTES = {"observer.note.recovery.0", "observer.note.quorum-recovered"};
 
     private volatile int leaderEpoch = NO_EPOCH;
@@ -117,9 +120,10 @@ public final class ObserverTruncationGuard {
      *
      * @param from the offset from which the log differs from the leader's
      * @param resume truncates the log to that offset, and starts the fetcher
+     * @param retry repeats a failed save, and releases a replica that was only waiting for it
      */
-    public void onStop(int stoppedInEpoch, long from, Runnable resume) {
-        stop = new Stop(stoppedInEpoch, from, resume);
+    public void onStop(int stoppedInEpoch, long from, Runnable resume, Consumer<Stop> retry) {
+        stop = new Stop(stoppedInEpoch, from, resume, retry);
     }
 
     /** Returns null unless the replica is stopped. */
@@ -136,6 +140,22 @@ public final class ObserverTruncationGuard {
     public void release(Stop released) {
         stop = null;
         released.resume.run();
+    }
+
+    /** Call periodically. The caller must keep the leader from changing. */
+    public void retry() {
+        Stop stopped = stop();
+        if (stopped != null) stopped.retry.accept(stopped);
+    }
+
+    /** Whether a failed save prevents the truncation. Otherwise the replica rejoins, as it does on stock Kafka. */
+    public boolean mustSave(ObserverRoles roles) {
+        return roles.observers().length > 0 || isRecoveryOpen(roles.topic.config);
+    }
+
+    /** Whether a failover makes saving fail on purpose, so that replicas keep their logs for this leader epoch. */
+    public boolean isHeld(ObserverRoles roles) {
+        return roles.topic.settings.savedMaxBytes == 0 && isRecoveryOpen(roles.topic.config);
     }
 
     /** The leader has answered a fetch without an error. */

@@ -135,7 +135,7 @@ func (c *Cluster) fetch(broker int32, req *kmsg.FetchRequest) kmsg.Response {
 			if err == nil && !toLogEnd && c.sendsConsumersToLeader(p, broker) {
 				out.PreferredReadReplica = p.Leader
 			} else if err == nil {
-				err = l.validateFetch(q, out)
+				err = c.viewOf(broker).validateFetch(p, l, q, out)
 			}
 			out.Partition = q.Partition
 			out.ErrorCode = code(err)
@@ -164,9 +164,15 @@ func (c *Cluster) fetch(broker int32, req *kmsg.FetchRequest) kmsg.Response {
 }
 
 // validateFetch has the checks of Partition.readRecords, and sets the diverging epoch.
-func (l *log) validateFetch(q kmsg.FetchRequestTopicPartition, out *kmsg.FetchResponseTopicPartition) *kerr.Error {
+func (c *Cluster) validateFetch(
+	p *partition, l *log, q kmsg.FetchRequestTopicPartition, out *kmsg.FetchResponseTopicPartition,
+) *kerr.Error {
 	epoch, end := l.epochEnd(q.LastFetchedEpoch)
+	lostFrom := c.lostFrom(p, q.LastFetchedEpoch)
 	switch {
+	case lostFrom < q.FetchOffset && !c.refutesNote(p, l, q.LastFetchedEpoch):
+		out.DivergingEpoch.Epoch = epoch
+		out.DivergingEpoch.EndOffset = min(end, lostFrom)
 	case q.FetchOffset < l.start, q.LastFetchedEpoch != none && epoch == none:
 		return kerr.OffsetOutOfRange
 	case q.LastFetchedEpoch != none && (epoch < q.LastFetchedEpoch || end < q.FetchOffset):

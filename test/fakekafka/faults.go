@@ -52,7 +52,7 @@ func (c *Cluster) Start(ids ...int32) {
 			n.pausedOn = nil
 			n.failedDirs = nil
 			if c.isBroker(id) {
-				c.retrySaving(id)
+				c.restartUnsaved(id)
 			}
 			c.reconcile()
 		}
@@ -148,6 +148,11 @@ func (c *Cluster) dirFailed(p *partition, broker int32) bool {
 // Expire deletes all committed records of a topic on its online replicas, as retention does.
 func (c *Cluster) Expire(topic string) {
 	c.eachOnlineLog(topic, func(l *log) { l.advanceStart(l.highWatermark) })
+}
+
+// DeleteRecords deletes the committed records of a topic below an offset, on its online replicas.
+func (c *Cluster) DeleteRecords(topic string, offset int64) {
+	c.eachOnlineLog(topic, func(l *log) { l.advanceStart(min(offset, l.highWatermark)) })
 }
 
 // Compact runs the log cleaner on the online replicas of a topic. It removes only whole batches.

@@ -55,6 +55,9 @@ type log struct {
 	// tailFrom and tail are what a stopped replica reports in observer.state.diverged.
 	tailFrom int64
 	tail     string
+	// isHeld is set if a failover has made the save fail, and onlyAwaitsSave if nothing else has stopped the replica.
+	isHeld         bool
+	onlyAwaitsSave bool
 
 	stoppedIn int32 // the leader epoch in which the truncation guard stopped the fetcher, or none
 	caughtUp  bool  // the last fetch reached the leader's log end

@@ -44,10 +44,10 @@ func divergenceOffset(l, leader *log) int64 {
 	}
 }
 
-// lostFrom is ObserverFailovers.lostFrom, for a replica that has missed an election.
-func (c *Cluster) lostFrom(p *partition, l *log) int64 {
+// lostFrom is ObserverFailovers.lostFrom.
+func (c *Cluster) lostFrom(p *partition, lastEpoch int32) int64 {
 	from := int64(math.MaxInt64)
-	if !l.missedElection || l.latestEpoch() == none || !p.topic.configured {
+	if lastEpoch == none || !p.topic.configured {
 		return from
 	}
 
@@ -61,13 +61,20 @@ func (c *Cluster) lostFrom(p *partition, l *log) int64 {
 			var epoch int32
 			var offset int64
 			_, err := fmt.Sscanf(entry, "%d:%d", &epoch, &offset)
-			if err == nil && l.latestEpoch() <= epoch && epoch < nearest {
+			if err == nil && lastEpoch <= epoch && epoch < nearest {
 				nearest = epoch
 				from = offset
 			}
 		}
 	}
 	return from
+}
+
+// refutesNote reports whether a leader's log has a record up to lastEpoch that the note of a failover calls lost.
+func (c *Cluster) refutesNote(p *partition, leader *log, lastEpoch int32) bool {
+	epoch, end := leader.epochEnd(lastEpoch)
+	beyond := leader.from(c.lostFrom(p, epoch))
+	return epoch == none || len(beyond) > 0 && beyond[0].base < end
 }
 
 // applyRelease truncates a stopped replica if its broker knows a matching release.
@@ -87,6 +94,19 @@ func (c *Cluster) applyRelease(p *partition, broker int32) {
 	}
 }
 
+// retrySave is ObserverTruncationGuard.retry.
+func (c *Cluster) retrySave(p *partition, broker int32) {
+	l := p.logs[broker]
+	if !c.reportsStop(p, broker) || l.tail != "unsaved" || l.isHeld || !c.save(p, broker, l.tailFrom) {
+		return
+	}
+	l.stop(p, l.tailFrom, true)
+	if l.onlyAwaitsSave {
+		l.truncate(l.tailFrom)
+		l.stoppedIn = none
+	}
+}
+
 func (c *Cluster) reportsStop(p *partition, broker int32) bool {
 	l := p.logs[broker]
 	return l != nil && l.stoppedIn == p.LeaderEpoch && c.online(p, broker)
@@ -103,8 +123,8 @@ func (c *Cluster) exceedsSavedLimit(b *node, added savedFile) bool {
 	return lo.SumBy(append(neighbors, added), func(f savedFile) int { return len(f.content()) }) > limit
 }
 
-// retrySaving lets a restarted broker examine the replicas again whose records it could not save.
-func (c *Cluster) retrySaving(broker int32) {
+// restartUnsaved lets a restarted broker examine the replicas again whose records it could not save.
+func (c *Cluster) restartUnsaved(broker int32) {
 	for p := range c.partitions() {
 		if l := p.logs[broker]; l != nil && l.tail == "unsaved" {
 			l.stoppedIn = none

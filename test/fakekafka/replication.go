@@ -291,6 +291,7 @@ func (c *Cluster) fetching(p *partition, broker int32) bool {
 
 // follow is ReplicaFetcherThread, with the truncation guard (rule 14). It reports whether the replica has caught up.
 func (c *Cluster) follow(p *partition, broker int32, observer bool) bool {
+	c.retrySave(p, broker)
 	c.applyRelease(p, broker)
 	if !c.fetching(p, broker) {
 		return false
@@ -319,16 +320,19 @@ func (c *Cluster) truncateTail(p *partition, broker int32, observer bool) bool {
 	recovering := lo.HasKey(defaults, "observer.note.recovery.0") || lo.HasKey(defaults, "observer.note.quorum-recovered")
 	for {
 		_, epochEnd := leader.epochEnd(l.latestEpoch())
-		lostFrom := c.viewOf(broker).lostFrom(p, l)
-		lostAndExpired := lostFrom < l.end && epochEnd != none && epochEnd <= leader.start
-		if l.end < leader.start && !lostAndExpired {
+		lostFrom := int64(math.MaxInt64)
+		if l.missedElection { // parsing the note for every fetch would be slow
+			lostFrom = c.viewOf(broker).lostFrom(p, l.latestEpoch())
+		}
+		hasLostRecords := lostFrom < l.end && !c.viewOf(broker).refutesNote(p, leader, l.latestEpoch())
+		if l.end < leader.start && !hasLostRecords {
 			*l = log{start: leader.start, end: leader.start, highWatermark: leader.start, stoppedIn: none}
 		}
 		offset, diverged := truncationOffset(l, leader)
-		if !diverged && !lostAndExpired {
+		if !diverged && !hasLostRecords {
 			return true
 		}
-		if lostAndExpired {
+		if hasLostRecords {
 			offset = min(offset, lostFrom)
 		}
 
@@ -344,9 +348,13 @@ func (c *Cluster) truncateTail(p *partition, broker int32, observer bool) bool {
 			l.highWatermark = max(l.start, min(l.highWatermark, offset)) // retention spares what lies above
 		}
 		saves := p.topic.configured && (stops || committed || (observer || recovering) && !routine)
-		safe := !saves || c.save(p, broker, offset)
+		observers, _ := c.viewOf(broker).roles(p)
+		mustSave := recovering || len(observers) > 0
+		safe := !saves || c.save(p, broker, offset) || !mustSave
 		if stops || !safe {
 			l.stop(p, offset, safe)
+			l.isHeld = recovering && defaults["observer.saved.max.bytes"] == "0"
+			l.onlyAwaitsSave = !stops
 			return false
 		}
 		l.truncate(offset)

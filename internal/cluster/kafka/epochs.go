@@ -4,6 +4,10 @@ import (
 	"context"
 	"math"
 	"slices"
+
+	"github.com/samber/lo"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // compareEpochs sets Common and Diverged for all followers except in-sync full replicas; see [Snapshot.trusted]. Whole
@@ -26,13 +30,13 @@ func (in *inspection) compareEpochs(ctx context.Context, s *Snapshot) {
 	in.readHistories(ctx, needHistory)
 
 	for _, r := range followers {
-		leader := r.leader()
-		r.Common = r.CommonEnd(*leader.Log)
-		if r.Common.Known {
-			if expiredOnLeader := r.Common.Value <= leader.Start.Value; expiredOnLeader && !r.Empty() {
-				r.Common.Value = min(r.Common.Value, failovers.LostFrom(r.topic, r.partition.ID, r.LastEpoch.Value))
-			}
+		r.Common = r.CommonEnd(*r.leader().Log)
+	}
+	in.applyFailovers(ctx, followers, failovers)
 
+	for _, r := range followers {
+		leader := r.leader()
+		if r.Common.Known {
 			endsBeyondCommon := r.Common.Value < r.End.Value
 			r.Diverged = endsBeyondCommon && !r.Empty()
 			r.Stalled = r.Stalled || endsBeyondCommon
@@ -43,6 +47,53 @@ func (in *inspection) compareEpochs(ctx context.Context, s *Snapshot) {
 
 	tiered := slices.DeleteFunc(followers, func(r replica) bool { return !r.Diverged || !r.topic.Tiered })
 	in.readOffsets(ctx, tiered, earliestLocal, func(r replica, offset int64) { r.LocalStart = offset })
+}
+
+// applyFailovers corrects Common where the epoch histories disagree with the note of a failover. Either can be wrong:
+// retention and compaction distort a leader's epochs, and the noted election may never have happened. The leader
+// decides that from its records, so this sends it the fetch request that the follower would send.
+func (in *inspection) applyFailovers(ctx context.Context, followers []replica, failovers Failovers) {
+	disputed := lo.Filter(followers, func(r replica, _ int) bool {
+		lostFrom := failovers.LostFrom(r.topic, r.partition.ID, r.LastEpoch.Value)
+		return r.Common.Known && !r.Empty() && lostFrom < r.End.Value && lostFrom != r.Common.Value
+	})
+	position := func(r replica, p *kmsg.FetchRequestTopicPartition) {
+		p.FetchOffset = r.End.Value
+		p.LastFetchedEpoch = r.LastEpoch.Value
+	}
+	fail := func(r replica, err error) {
+		r.Common = Value[int64]{}
+		in.fail(r, err, readTopics)
+	}
+	send := func(leader int32, batch []replica) error {
+		answers, err := in.fetch(ctx, futureLocalReplica, leader, batch, position)
+		if err != nil {
+			return err
+		}
+		for _, r := range batch {
+			if err := r.applyDivergingEpoch(answers[r.partitionID()]); err != nil {
+				fail(r, err)
+			}
+		}
+		return nil
+	}
+	inBatches(disputed, itsLeader, send, fail)
+}
+
+// applyDivergingEpoch updates Common from the leader's answer to a fetch at the end of this log (KIP-595).
+func (l *Log) applyDivergingEpoch(answer *kmsg.FetchResponseTopicPartition) error {
+	switch {
+	case answer == nil:
+		return errOmitted
+	case answer.ErrorCode == kerr.OffsetOutOfRange.Code: // the log ends before the leader's starts
+	case answer.ErrorCode != 0:
+		return kerr.ErrorForCode(answer.ErrorCode)
+	case answer.DivergingEpoch.Epoch == l.LastEpoch.Value:
+		l.Common.Value = answer.DivergingEpoch.EndOffset
+	case answer.DivergingEpoch.Epoch != NoEpoch:
+		l.Common.Value = min(l.Common.Value, answer.DivergingEpoch.EndOffset)
+	}
+	return nil
 }
 
 // confirmPrefixes sets Common for the followers whose last offset has the same epoch in the leader's log. It walks the
@@ -64,7 +115,8 @@ func (in *inspection) confirmPrefixes(ctx context.Context, followers []replica, 
 	for pending := slices.Clone(followers); len(pending) > 0; {
 		pending = slices.DeleteFunc(pending, settled)
 		in.probeEpochs(ctx, pending, itself, epoch, func(r replica, own Value[EpochEnd]) {
-			if own.Known && own.Value.Epoch == epoch(r) && own.Value.End >= r.End.Value {
+			isPrefix := own.Known && own.Value.Epoch == epoch(r) && own.Value.End >= r.End.Value
+			if isPrefix && r.End.Value <= failovers.LostFrom(r.topic, r.partition.ID, epoch(r)) {
 				r.Common = r.End
 			}
 			candidates[r.Log].Epoch--

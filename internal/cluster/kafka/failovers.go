@@ -20,7 +20,7 @@ const (
 var failoverEntry = regexp.MustCompile(`^([\w-]{22}:\d{1,10}):(\d{1,10}):(\d{1,18})$`)
 
 // Failovers says where the unclean elections of an open recovery have cut the logs, by TOPIC_ID:PARTITION. A leader
-// forgets that when the records around the offset expire. See ObserverFailovers.java.
+// forgets that when the records around the offset expire or are compacted. See ObserverFailovers.java.
 //
 // A partition's entries are sorted by epoch. Each is for the logs that end in its epoch, or in an earlier one after the
 // previous entry, and has the offset from which they differ from the current leader's.

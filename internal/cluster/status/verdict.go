@@ -120,7 +120,7 @@ func (rb *builder) failure() string {
 	case len(rb.soleCopies) > 0:
 		return "LEADERS LOST THEIR LOGS   only observers have the records of " + partitions(len(rb.soleCopies))
 	case rb.diverged > 0 && !rb.returned:
-		return fmt.Sprintf("RECORDS WERE LOST   the %s of %s %s lost records that an observer still has",
+		return fmt.Sprintf("RECORDS WERE LOST   the %s of %s %s lost records that another replica still has",
 			plural(rb.diverged, "leader", "leaders"), partitions(rb.diverged), plural(rb.diverged, "has", "have"))
 	}
 	return ""

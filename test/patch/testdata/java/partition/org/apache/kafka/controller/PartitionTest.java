@@ -693,12 +693,12 @@ public class PartitionTest extends PartitionFixture {
         assertEquals(0, partition().localLogOrException().deleteOldSegments());
     }
 
-    /** Returns where the leader tells a follower that its log has diverged. */
+    /** Returns where the leader tells a follower that its log has diverged, or -1. */
     private long divergenceOf(int lastEpoch, long logEnd) {
         var log = partition().localLogOrException();
         var read = assertDoesNotThrow(() -> (LogReadInfo) Reflect.call(partition(), "readRecords", log,
             Optional.of(lastEpoch), logEnd, Optional.empty(), 1000, FetchIsolation.LOG_END, true));
-        return read.divergingEpoch.orElseThrow().endOffset();
+        return read.divergingEpoch.map(epoch -> epoch.endOffset()).orElse(-1L);
     }
 
     @Test
@@ -718,6 +718,82 @@ public class PartitionTest extends PartitionFixture {
         noteFailovers("104", "0:6", "1:3");
         assertEquals(6, divergenceOf(0, 8), "a reversed failover has restored the older log");
         assertEquals(3, divergenceOf(1, 8));
+    }
+
+    /** Leads with offsets 0 to 9 in epoch 1, and one more record after a hole that compaction has left. */
+    private void leadCompactedCopy(int epochOfOffset25) {
+        lead(List.of(LEADER, 102, 104), List.of(), List.of(), LEADER, 102);
+        var batch = MemoryRecords.withRecords(25L, Compression.NONE, epochOfOffset25, new SimpleRecord(new byte[1]));
+        partition().localLogOrException().appendAsFollower(batch, 3);
+        elect(4, LeaderRecoveryState.RECOVERED, LEADER, 102);
+    }
+
+    @Test
+    public void aLeaderThatCopiedACompactedLogKnowsWhereItWasCut() {
+        noteFailovers("104", "2:10");
+        leadCompactedCopy(3);
+        assertEquals(-1, divergenceOf(1, 10));
+        assertEquals(-1, divergenceOf(3, 26));
+        for (long logEnd : List.of(11, 25, 30)) {
+            assertEquals(10, divergenceOf(1, logEnd));
+        }
+    }
+
+    @Test
+    public void anElectionThatNeverHappenedTruncatesNothing() {
+        noteFailovers("104", "2:10");
+        leadCompactedCopy(1);
+        assertEquals(-1, divergenceOf(1, 20));
+        assertEquals(-1, divergenceOf(1, 26));
+        assertEquals(26, divergenceOf(2, 26), "a follower that has led without writing loses only that epoch");
+    }
+
+    @Test
+    public void withoutObserversAFailedSaveStopsNothing() {
+        configure(Map.of("observer.broker.ids", "104", "observer.saved.max.bytes", "1"));
+        truncateCommittedRecords();
+        assertEquals(0, logEnd());
+        assertFalse(partition().truncationGuard().isStopped());
+    }
+
+    /** Makes a save fail with this limit, and then lifts the limit. */
+    private void failAndRetry(String limit, Map<String, String> configs) {
+        Map<String, String> limited = new HashMap<>(configs);
+        limited.put("observer.saved.max.bytes", limit);
+        configure(limited);
+        assertThrows(RuntimeException.class, this::truncateCommittedRecords);
+        retryTwice();
+        assertEquals(10, logEnd());
+
+        configure(configs);
+        retryTwice();
+    }
+
+    private void retryTwice() {
+        for (int i = 0; i < 2; i++) {
+            partition().truncationGuard().retry();
+            awaitCopies();
+        }
+    }
+
+    @Test
+    public void aFullReplicaFollowsAgainOnceItCanSave() {
+        failAndRetry("1", Map.of("observer.broker.ids", "103"));
+        assertEquals(0, logEnd());
+        assertTrue(savedBytes() > 0);
+    }
+
+    @Test
+    public void anObserverKeepsItsLogAfterASuccessfulRetry() {
+        failAndRetry("1", Map.of("observer.broker.ids", "101"));
+        assertEquals(10, logEnd());
+        assertTrue(truncatesAfterRelease(LEADER, topicId().get(), 2));
+    }
+
+    @Test
+    public void aLogThatAFailoverHoldsIsNotTruncatedByARetry() {
+        failAndRetry("0", Map.of("observer.broker.ids", "104", "observer.note.recovery.0", "open"));
+        assertEquals(10, logEnd());
     }
 
     @Test

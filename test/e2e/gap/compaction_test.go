@@ -1,0 +1,55 @@
+package gap
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework"
+	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/tier"
+)
+
+// A replica that copies a compacted log takes an epoch to begin at the first batch that has survived. If it becomes the
+// leader, Kafka takes east's lost records for a part of its log.
+func TestLeaderWithACompactedCopy(t *testing.T) {
+	tier.Shard(t, "broker")
+	f := start(t, framework.ClusterDir(t), localkafka.Spec{Properties: map[string]string{"log.cleaner.backoff.ms": "200"}})
+	f.Create(compacted, replicas, "cleanup.policy=compact")
+	fallBehind(f, compacted)
+	loseEast(f, compacted)
+	run(f, toWest()...)
+
+	// The cleaner would keep the last batch of an idempotent producer.
+	f.ConfigureTopics("segment.bytes", "1048576", compacted)
+	f.ConfigureTopics("min.cleanable.dirty.ratio", "0", compacted)
+	client := f.Client(kgo.DisableIdempotentWrite(), kgo.ProducerBatchMaxBytes(20*valueBytes))
+	produce(f, client, compacted, slices.Concat(fresh, fresh, fresh))
+	f.Await("the cleaner has removed the offsets that east has too", func(t *assert.CollectT) {
+		requireNoOffsetOfLostRecords(t, f, west)
+	})
+
+	f.Reassign(compacted, bystander, west, east)
+	f.AwaitISR(compacted, west, bystander)
+	require.NoError(f, f.ElectPreferred(compacted))
+	f.AwaitLeader(compacted, bystander)
+
+	f.Restart(east)
+	require.Regexp(f, fmt.Sprintf(`^\d+:%d:`, cut), awaitStopOrCatchUp(f, compacted))
+	run(f, "salvage", "--export-dir", "export")
+	require.Len(f, slices.Collect(strings.Lines(clitest.MustRun(f, "salvage", "show", "export"))), len(lost))
+	f.AwaitSameLogs()
+	requireNoOffsetOfLostRecords(f, f, east) // the comparison skips what may have been compacted
+}
+
+func requireNoOffsetOfLostRecords(t require.TestingT, f framework.Fixture, broker int32) {
+	for offset := range f.Replica(t, broker, compacted) {
+		require.False(t, cut <= offset && offset < eastEnd, "broker %d has offset %d", broker, offset)
+	}
+}
