@@ -153,13 +153,12 @@ class ConfigTest {
         read(file, null);
         assertEquals(Set.of(9), observers(), "a directory");
         Files.delete(file);
+        checkRewrites(file);
+        checkSharedFiles(file);
         read(file, "# nobody\n");
         read(file, null);
         assertEquals(Set.of(), observers(), "a comment is an empty list");
         assertEquals(true, ObserverReplicas.of("foo").isConfigured(), "a promoted observer still saves records");
-
-        checkRewrites(file);
-        checkSharedFiles(file);
     }
 
     private void checkRewrites(Path file) throws Exception {
