@@ -109,8 +109,8 @@ func (p *producer) close() {
 	p.client.Close()
 }
 
-// startConsumer reads the topic in the group billing until ctx is done. It commits often, so that the incident report
-// can show a group that has read lost records.
+// startConsumer reads the topic in the group billing until ctx is done. It commits often, so that a failover
+// finds a group that has read lost records.
 func startConsumer(ctx context.Context, c *localkafka.Cluster) error {
 	client, err := kgo.NewClient(
 		kgo.SeedBrokers(c.Addrs()...),

@@ -50,7 +50,7 @@ var formats = map[string]string{
 	"watch-events-broker": "watch: map[string]any",
 	"watch-state":         "watch: watch.storedState",
 
-	"note-incident":   "state: state.Incident",
+	"note-report":     "state: state.Findings",
 	"note-layout":     "layout: layout.Layout",
 	"note-recovery":   "state: state.boundState",
 	"note-switchover": "operate: operate.PendingSwitchover",
@@ -69,12 +69,10 @@ var inYAML = []string{"contexts", "recipe", "recipe-lock"}
 const notYetStable = "the JSON of the recovery commands is not yet stable"
 
 // unstableParts are the types by which that JSON enters promised documents. The lists leave their fields out.
-var unstableParts = []string{"recovery.Result", "recovery.Rehearsal", "state.Outstanding"}
+var unstableParts = []string{"recovery.Result", "recovery.Rehearsal", "state.Outstanding", "export.Copy"}
 
 // unpromised says why each other document has no list.
 var unpromised = map[string]string{
-	"observerctl: []export.Range":            notYetStable,
-	"observerctl: []export.SavedFile":        notYetStable,
 	"observerctl: observerctl.QuorumOutcome": notYetStable,
 	"observerctl: state.Report":              notYetStable,
 	"export: export.line":                    notYetStable,

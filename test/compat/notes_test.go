@@ -20,7 +20,7 @@ var recoveryNotes = []struct {
 	load func(*kafka.Snapshot) (any, error)
 }{
 	{name: "recovery", load: func(s *kafka.Snapshot) (any, error) { return state.Load(s) }},
-	{name: "incident", load: func(s *kafka.Snapshot) (any, error) { return state.LoadIncident(s) }},
+	{name: "report", load: func(s *kafka.Snapshot) (any, error) { return state.LoadFindings(s) }},
 }
 
 func readSampleNote(t *testing.T, name string) string {
@@ -57,7 +57,7 @@ func TestANewerRecoveryIsRefused(t *testing.T) {
 	for _, note := range recoveryNotes {
 		t.Run(note.name, func(t *testing.T) {
 			sample := readSampleNote(t, note.name)
-			_, err := state.Open(nil, clusterWithNote(t, note.name, "v2:"+sample))
+			_, err := note.load(clusterWithNote(t, note.name, "v2:"+sample))
 			require.ErrorIs(t, err, kafka.ErrNewerNote)
 
 			for i, character := range sample {
@@ -66,7 +66,7 @@ func TestANewerRecoveryIsRefused(t *testing.T) {
 				}
 
 				extended := sample[:i+1] + `"newField": true,` + sample[i+1:]
-				_, err := state.Open(nil, clusterWithNote(t, note.name, "v1:"+extended))
+				_, err := note.load(clusterWithNote(t, note.name, "v1:"+extended))
 				assert.ErrorAs(t, err, new(*kafka.NoteError), "a new field after byte %d", i)
 			}
 		})

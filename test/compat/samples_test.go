@@ -66,14 +66,14 @@ func TestSavedRecordsStaySettled(t *testing.T) {
 	assert.True(t, settled.Has(1, files[0].Reported()))
 }
 
-func TestIncidentFindsItsExport(t *testing.T) {
-	incident, err := state.LoadIncident(sampleCluster(t))
+func TestRecoveryFindsItsExport(t *testing.T) {
+	recovery, err := state.Load(sampleCluster(t))
 	require.NoError(t, err)
-	require.Len(t, incident.Exports, 1)
+	require.Len(t, recovery.Salvaged, 1)
 
 	exported, err := export.Open(filepath.Join(samples, "export"))
 	require.NoError(t, err)
-	assert.Equal(t, incident.Exports[0].Segments, exported.IDs())
+	assert.Equal(t, recovery.Salvaged[0].Segments, exported.IDs())
 	assert.True(t, exported.Segments[0].Salvaged())
 }
 
@@ -92,7 +92,7 @@ func TestExportShowsItsRecords(t *testing.T) {
 	assert.Equal(t, []any{"id", "text", nil, map[string]any{"base64": "/w=="}}, payloads)
 }
 
-// A replay recognizes the copies of an earlier run by these headers, and would otherwise copy the records again.
+// Applications recognize copied records by these headers.
 func TestHeadersOfCopiedRecords(t *testing.T) {
 	assert.Equal(t, "observer-patch.topic", export.TopicHeader)
 	assert.Equal(t, "observer-patch.partition", export.PartitionHeader)

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/jvm/toolchain"
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework/clitest"
@@ -34,6 +35,14 @@ func (f Fixture) Command(code int, args ...string) string {
 	require.Equal(f, code, result.Code, "exit code")
 	f.Converge()
 	return result.Output()
+}
+
+// CopyBack appends the exported records of each topic to that topic.
+func (f Fixture) CopyBack(exportDir string, topics ...string) {
+	f.Helper()
+	for _, topic := range topics {
+		f.Command(exit.Done, "salvage", "copy", exportDir, topic, "--to", topic, "--yes")
+	}
 }
 
 // TryCommand runs observerctl against the cluster at once, and accepts any result.

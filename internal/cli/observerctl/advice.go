@@ -6,6 +6,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/errkind"
 )
 
@@ -14,6 +15,8 @@ type Outcome struct {
 	operate.Record
 	// Result is set by failover and salvage.
 	recovery.Result
+	// Copy is set by 'salvage copy'.
+	Copy *export.Copy `json:"copy,omitempty"`
 	// Rehearsal is the result of a failover's dry run on a healthy cluster.
 	Rehearsal *recovery.Rehearsal `json:"rehearsal,omitempty"`
 	// Moves are set by protect, drain and reassign. Warnings are set by reassign.

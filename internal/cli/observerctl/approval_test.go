@@ -21,7 +21,7 @@ func TestRecoveryDryRuns(t *testing.T) {
 		c.run(exit.Done, "salvage export --export-dir x")
 		for _, line := range []string{
 			"promote 5", "demote 3", "policy on", "policy reset --topic orders", "salvage",
-			"salvage --replay orders --export-dir x",
+			"salvage copy x orders --to orders",
 		} {
 			require.Contains(c.t, c.run(exit.Done, line+" --dry-run"), "dry run: nothing was changed")
 		}
@@ -64,7 +64,8 @@ func TestDebugLogHasNoRecords(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.diverge()
 
-		log := c.run(exit.Done, "salvage --replay orders --log-level debug", "api=Produce")
+		log := c.run(exit.Done, "salvage --export-dir x --log-level debug", "api=Fetch")
+		log += c.run(exit.Done, "salvage copy x orders --to orders --log-level debug", "api=Produce")
 		require.NotRegexp(c.t, `api=(Produce|Fetch) .*body=`, log)
 		c.run(exit.Done, "policy --lease off --log-level debug", "api=IncrementalAlterConfigs body=")
 	})

@@ -39,12 +39,14 @@ type contract struct {
 	needs []kafka.Permission
 	// removes is set for a command that changes files instead of sending requests. The command removes this file.
 	removes string
+	// duplicates is set if a second run is documented to repeat the work of the first.
+	duplicates bool
 }
 
 // notChanging are the cluster commands that change no cluster. watch cannot ask, and has its own tests.
 var notChanging = []string{
 	"status", "lag", "watch", "quorum", "context", "context add", "context use", "context list", "context delete",
-	"salvage list", "salvage export", "salvage show", "salvage report",
+	"salvage export", "salvage show", "salvage report",
 }
 
 const savedFile = "0.1.0.none.orders-0.saved.log"
@@ -80,7 +82,15 @@ func contracts() []contract {
 		},
 		{line: "failover --to d --fenced", setup: loseSite, needs: toRecover},
 		{line: "failover --elect-only --fenced", setup: loseSite, needs: toRecover},
-		{line: "salvage --replay orders", setup: (*incident).diverge, needs: kafka.OnTopics(orders, kafka.OpWrite)},
+		{
+			line: "salvage copy x orders --to orders",
+			setup: func(c *incident) {
+				c.diverge()
+				c.run(exit.Done, "salvage --export-dir x")
+			},
+			needs:      kafka.OnTopics(orders, kafka.OpWrite),
+			duplicates: true,
+		},
 		{line: "salvage", setup: (*incident).diverge, needs: toRecover},
 		{
 			line:  "salvage forget recovery",
@@ -161,7 +171,7 @@ func TestInterruptedCommandIsFinishedByASecondRun(t *testing.T) {
 	tier.CI(t)
 	for _, k := range contracts() {
 		// Package quorum interrupts its own file operations.
-		if k.removes == "" {
+		if k.removes == "" && !k.duplicates {
 			t.Run(k.line, k.checkInterruptions)
 		}
 	}

@@ -18,14 +18,6 @@ import (
 
 // These are recoveries that leave the straight path. Drills have found each of them.
 
-func (c console) incidentReport() *state.Report {
-	s, err := kafka.NewClient(c.Cluster).Inspect(c.t.Context())
-	require.NoError(c.t, err)
-	report, err := state.NewReport(s)
-	require.NoError(c.t, err)
-	return report
-}
-
 func TestDetourOldSiteReturnsDamagedDuringAFailover(t *testing.T) {
 	const failover = "failover --to west --fenced"
 	for name, damage := range map[string]func(console){
@@ -107,38 +99,6 @@ func TestDetourOneSalvageIsAdvisedAtATime(t *testing.T) {
 	})
 }
 
-func TestDetourSecondFailoverTopicByTopicIsOneIncident(t *testing.T) {
-	withStandby(t, func(c console) {
-		c.failOverWithLoss()
-		c.Start(1, 2)
-		c.Kill(3, 4)
-		c.run(exit.Done, "failover --to east --fenced orders")
-		c.run(exit.Done, "failover --to east --fenced")
-		require.Equal(c.t, 2, c.incidentReport().Incident)
-
-		c.Start(3, 4)
-		c.Kill(1, 2)
-		c.run(exit.Done, "failover --to west --fenced payments")
-		require.Equal(c.t, 3, c.incidentReport().Incident)
-	})
-}
-
-func TestDetourElectionBringsCountedRecordsBack(t *testing.T) {
-	withStandby(t, func(c console) {
-		c.failOverWithLoss()
-		c.Start(1)
-		c.run(exit.Done, "salvage")
-		require.EqualValues(c.t, 3, c.incidentReport().Loss.Records)
-
-		c.Kill(1, 3, 4)
-		c.Start(2)
-		c.run(exit.Done, "failover --to east --fenced")
-		for _, row := range c.incidentReport().Topics {
-			require.Zero(c.t, row.Loss.Records)
-		}
-	})
-}
-
 func TestDetourGapDoesNotHideRecordsThatAFailoverBringsBack(t *testing.T) {
 	withStandby(t, func(c console) {
 		c.SetDefault("observer.topic.orders.offset.gap", "100000")
@@ -147,7 +107,7 @@ func TestDetourGapDoesNotHideRecordsThatAFailoverBringsBack(t *testing.T) {
 		c.Start(1, 2)
 		c.Kill(3, 4)
 		require.Contains(c.t, c.advised(exit.Done, "failover --to east --fenced").GapOutcome.Reusing, want)
-		require.Equal(c.t, kafka.Known(want.ResumeFrom), c.incidentReport().Topics[0].Partitions[0].ResumeFrom)
+		require.Equal(c.t, map[int32]int64{0: want.ResumeFrom}, c.report().Resume["orders"])
 	})
 }
 
@@ -223,32 +183,8 @@ func TestDetourExportHasTheBeginningThatALeaderHasAborted(t *testing.T) {
 		require.NoError(c.t, producer.Send("orders", 0, segment.Record{Value: "aborted"}))
 		require.NoError(c.t, producer.Abort())
 
-		c.run(exit.Done, "salvage --keep orders --export-dir kept")
-		require.EqualValues(c.t, 1, c.incidentReport().Loss.Records)
-		require.DirExists(c.t, "kept/in-doubt")
-	})
-}
-
-func TestDetourEarlierIncidentDoesNotCommitAnOpenTransaction(t *testing.T) {
-	withStandby(t, func(c console) {
-		producer := c.beginTransaction("first")
-		require.NoError(c.t, producer.Commit())
-		c.failOverWithLoss()
-		c.Start(1, 2)
-		c.run(exit.Done, "salvage --keep *")
-
-		require.NoError(c.t, producer.Send("orders", 0, segment.Record{Value: "second"}))
-		require.NoError(c.t, producer.Commit())
-		time.Sleep(time.Minute) // on the fake clock
-		c.Pause(1, 2)
-		require.NoError(c.t, producer.Send("orders", 0, segment.Record{Value: "never committed"}))
-		c.Kill(3, 4)
-		c.Resume(1, 2)
-
-		c.run(exit.Done, "failover --to east --fenced")
-		c.Start(3, 4)
-		c.run(exit.Done, "salvage")
-		require.Zero(c.t, c.incidentReport().Loss.Records)
+		c.run(exit.Done, "salvage --export-dir kept")
+		c.run(exit.Done, "salvage show kept orders", `"transaction":"committed","key":null,"value":"committed"`)
 	})
 }
 
@@ -264,27 +200,7 @@ func TestDetourNoFailbackToASiteThatIsTooSmall(t *testing.T) {
 		c.run(exit.Done, "failover --to east --fenced")
 		c.Start(3)
 
-		for _, step := range c.steps(c.advised(exit.Done, "salvage"), advice.Continue) {
-			require.NotEqual(c.t, advice.Switchover, step.Kind)
-		}
-	})
-}
-
-func TestDetourRefilledDiskIsNoEvidence(t *testing.T) {
-	withStandby(t, func(c console) {
-		c.Pause(3, 4)
-		c.Write("orders", 3)
-		c.Kill(1, 2)
-		c.Resume(3, 4)
-		c.run(exit.Done, "failover --to west --fenced orders")
-		c.ReplaceDisk(1, 2)
-		c.Start(1, 2)
-		require.NotEmpty(c.t, c.Write("payments", 1))
-		c.follow(c.advised(exit.Failed, "status"), advice.KeepSoleCopies)
-
-		row := c.incidentReport().Topics[0]
-		require.Equal(c.t, "orders", row.Topic)
-		require.Equal(c.t, state.Unknown, row.Loss.Certainty)
+		require.Empty(c.t, c.advised(exit.Done, "salvage").Advice)
 	})
 }
 
@@ -345,7 +261,7 @@ func TestDetourIntactSiteIsNotStoppedForAnEarlierLoss(t *testing.T) {
 		c.run(exit.Done, "failover --to east")
 		c.follow(c.advised(exit.Failed, "status"), advice.Repair)
 		require.Equal(c.t, complete, c.Records("orders", 0, 1))
-		c.run(exit.Done, "salvage --replay *")
+		c.copyBack()
 		require.Len(c.t, c.Records("orders", 0, 1), len(complete)+3)
 		c.run(exit.Done, "status")
 	})
@@ -361,25 +277,7 @@ func TestDetourReadersResumeWhereTheElectedObserverHadDiverged(t *testing.T) {
 
 		fromStart := recovery.Resumption{PartitionID: kafka.PartitionID{Topic: "orders"}, ResumeFrom: 0}
 		assert.Contains(c.t, c.advised(exit.Done, elect).GapOutcome.Reusing, fromStart)
-		assert.Equal(c.t, kafka.Known[int64](0), c.incidentReport().Topics[0].Partitions[0].ResumeFrom)
-	})
-}
-
-func TestDetourUnknownLossFollowsADecidedOne(t *testing.T) {
-	withStandby(t, func(c console) {
-		c.failOverWithLoss()
-		c.Start(1, 2)
-		c.run(exit.Done, "salvage --replay *")
-
-		c.Kill(3, 4)
-		c.run(exit.Done, "failover --to east --fenced")
-		c.ReplaceDisk(3, 4)
-		c.Start(3, 4)
-		assert.NotContains(c.t, c.run(exit.Done, "salvage"), "Keep the export")
-		assert.Contains(c.t, c.run(exit.Done, "salvage report"), "If records were lost")
-
-		c.run(exit.Done, "salvage --keep *")
-		assert.Equal(c.t, state.Accepted, c.incidentReport().Topics[0].Decision)
+		assert.Equal(c.t, map[int32]int64{0: 0}, c.report().Resume["orders"])
 	})
 }
 
@@ -403,7 +301,7 @@ func TestDetourGapGoesBeyondOneThatTheLiveReplicasHaveLost(t *testing.T) {
 	})
 }
 
-func TestDetourNoDecisionIsAdvisedWhileWritesFail(t *testing.T) {
+func TestDetourOnlyStatusIsAdvisedWhileWritesFail(t *testing.T) {
 	t.Chdir(t.TempDir())
 	withTwoRacks(t, func(c console) {
 		c.Kill(1, 2)

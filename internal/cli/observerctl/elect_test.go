@@ -11,8 +11,6 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
-	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/golden"
 	"observer-patch/test/framework/segment"
@@ -36,7 +34,6 @@ func TestElectAdviceKeepsBothSides(t *testing.T) {
 				c.diverge()
 				c.run(exit.Refused, "promote 4")
 				c.follow(c.advised(exit.Done, "salvage --dry-run --export-dir incident"), test.goal)
-				c.run(exit.Done, "salvage --force-replay orders")
 				c.requireRecovered()
 			})
 		})
@@ -49,7 +46,6 @@ func TestElectAdviceOnManyPartitionsFitsAScreen(t *testing.T) {
 		c.diverge()
 		require.Less(c.t, len(c.run(exit.Done, "salvage --dry-run --export-dir incident")), 3000)
 		c.follow(c.advised(exit.Done, "salvage --dry-run --export-dir incident"), advice.RestoreOffsets)
-		c.run(exit.Done, "salvage --replay orders")
 		c.requireRecovered()
 	})
 }
@@ -89,31 +85,10 @@ func TestElectScreens(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
 				test.incident(c)
-				golden.Assert(c.t, filepath.Join(dir, test.name+".txt"), c.run(exit.Done, test.line))
+				golden.Assert(c.t, filepath.Join(dir, test.name+".txt"), hideExportLocation(c.run(exit.Done, test.line)))
 			})
 		})
 	}
-}
-
-// The leader's side then holds copies of the observer's records, as after a producer's retry.
-func TestRestoreOffsetsAfterReplay(t *testing.T) {
-	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
-		c.diverge()
-		c.run(exit.Done, "salvage export --export-dir x")
-		exported, err := export.Open("x")
-		require.NoError(c.t, err)
-
-		client := kafka.NewClient(c.Cluster)
-		s, err := client.Snapshot(c.t.Context())
-		require.NoError(c.t, err)
-		results, err := exported.Replay(c.t.Context(), client, s, export.ReplayOptions{})
-		require.NoError(c.t, err)
-		require.Positive(c.t, results[0].Replayed)
-
-		c.follow(c.advised(exit.Done, "salvage --dry-run"), advice.RestoreOffsets)
-		c.run(exit.Done, "salvage --force-replay orders")
-		c.requireRecovered()
-	})
 }
 
 func TestElectLastObserver(t *testing.T) {
@@ -171,7 +146,7 @@ func TestElectExportsLogOfLowerEpoch(t *testing.T) {
 		c.Kill(1, 2, 3)
 		c.Start(1)
 		c.follow(c.advised(exit.Done, "failover --elect-only --fenced"), advice.Continue)
-		c.run(exit.Done, "salvage --force-replay orders")
+		c.copyBack()
 		require.ElementsMatch(c.t, c.acknowledged, c.Records("orders", 0, 1))
 	})
 }
@@ -227,7 +202,7 @@ func TestElectRollsBackOnInterrupt(t *testing.T) {
 		c.Intercept(nil)
 		require.Equal(c.t, map[string]string{"observer.broker.ids": "4,5"}, c.settings())
 		c.Start(1, 2, 3)
-		c.run(exit.Done, "salvage --force-replay *")
+		c.run(exit.Done, "salvage")
 		c.requireRecovered()
 	})
 }
@@ -238,7 +213,7 @@ func TestRecoveryResumesAfterAnyRequest(t *testing.T) {
 	run := func(line string) func(*incident) { return func(c *incident) { c.run(exit.Done, line) } }
 	finish := func(c *incident) {
 		c.Start(1, 2, 3)
-		c.run(exit.Done, "salvage --force-replay *")
+		c.run(exit.Done, "salvage")
 	}
 	tests := []struct {
 		name          string
@@ -246,7 +221,7 @@ func TestRecoveryResumesAfterAnyRequest(t *testing.T) {
 		before, after func(*incident)
 	}{
 		{name: "election", line: "failover --elect-only --fenced", before: crossLogs, after: finish},
-		{name: "salvage", line: "salvage --replay orders", before: (*incident).diverge, after: run("status")},
+		{name: "salvage", line: "salvage", before: (*incident).diverge, after: run("status")},
 		{name: "demotion", line: "demote 4", before: run("promote 4"), after: run("status")},
 	}
 	for _, test := range tests {
@@ -288,7 +263,7 @@ func TestSalvageRefersToStatusWhileWritesFail(t *testing.T) {
 		c.FailLogDir(2, 0)
 		c.FailLogDir(3, 0)
 		c.FailLogDir(4, 0)
-		steps := c.steps(c.advised(exit.Done, "salvage --force-replay * --yes"), advice.Continue)
+		steps := c.steps(c.advised(exit.Done, "salvage --yes"), advice.Continue)
 		require.Equal(c.t, advice.Status, steps[0].Kind)
 	})
 }
@@ -303,9 +278,7 @@ func TestOriginalOffsetsAdviceCoversCompactedTopics(t *testing.T) {
 		first := c.steps(outcome, advice.RestoreOffsets)[0]
 		require.Equal(c.t, advice.AfterStoppingProducers, first.Forecast.Condition)
 		c.follow(outcome, advice.RestoreOffsets)
-		c.run(exit.Done, "salvage --force-replay orders")
-		records := c.Records("orders", 0, 1)
-		require.Equal(c.t, newer, records[len(records)-1])
+		require.Contains(c.t, c.exported(), newer)
 	})
 }
 

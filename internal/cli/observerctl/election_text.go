@@ -94,7 +94,14 @@ func (g electionGroup) row() table.Row {
 	if len(leaders) > mostLeaders {
 		names = textutil.Count(len(leaders), "broker")
 	}
-	return table.Row{g.name, len(g.elections), names, formatLastRecord(slices.MaxFunc(times, time.Time.Compare))}
+
+	// Without the old leader, an unused partition cannot be told from one that was never replicated.
+	var partitions any = len(g.elections)
+	empty := lo.CountBy(g.elections, func(e operate.Election) bool { return e.Logs[0].End.Value == 0 })
+	if empty > 0 && g.name != internalTopics {
+		partitions = fmt.Sprintf("%d (%d empty)", len(g.elections), empty)
+	}
+	return table.Row{g.name, partitions, names, formatLastRecord(slices.MaxFunc(times, time.Time.Compare))}
 }
 
 func electionRow(e operate.Election) table.Row {

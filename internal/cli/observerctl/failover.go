@@ -52,6 +52,11 @@ func (o *recoveryOptions) run(
 		}
 		defer client.Close()
 
+		// Most steps have nothing to do in a given recovery, so a log gets only the checklist of what was done.
+		if !textutil.IsTerminal(env.Err) {
+			o.runner.Progress = nil
+		}
+
 		screen := &recoveryScreen{recoveryOptions: o, env: env, progress: textutil.Progress{Out: env.Err}}
 		defer screen.progress.Clear()
 		o.outcome.Result, err = command(client, s, screen)

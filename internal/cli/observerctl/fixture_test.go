@@ -23,6 +23,7 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cli/observerctl"
 	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/segment"
@@ -221,7 +222,38 @@ func (c console) settings() map[string]string {
 	return settings
 }
 
-// requireRecovered requires the original configuration, and each acknowledged record exactly once on each replica.
+func (c console) report() (report state.Report) {
+	result := c.expect(exit.Done, strings.Fields("salvage report -o json"))
+	require.NoError(c.t, json.Unmarshal([]byte(result.Stdout), &report))
+	return report
+}
+
+// exportDirs returns the directories that the report lists.
+func (c console) exportDirs() []string {
+	return lo.Map(c.report().Exports, func(e state.ExportSummary, _ int) string { return e.Dir })
+}
+
+// exported returns the exported records of orders.
+func (c console) exported() (records []segment.Record) {
+	for _, dir := range c.exportDirs() {
+		for line := range strings.Lines(c.expect(exit.Done, []string{"salvage", "show", dir, "orders"}).Stdout) {
+			var record segment.Record
+			require.NoError(c.t, json.Unmarshal([]byte(line), &record))
+			records = append(records, record)
+		}
+	}
+	return records
+}
+
+// copyBack appends the exported records of orders to that topic.
+func (c console) copyBack() {
+	for _, dir := range c.exportDirs() {
+		c.expect(exit.Done, []string{"salvage", "copy", dir, "orders", "--to", "orders"})
+	}
+}
+
+// requireRecovered requires the original configuration, and each acknowledged record exactly once: either on every
+// replica, or in the export.
 func (c *incident) requireRecovered() {
 	c.t.Helper()
 	settings := c.settings()
@@ -229,8 +261,9 @@ func (c *incident) requireRecovered() {
 	require.Equal(c.t, map[string]string{"observer.broker.ids": "4,5"}, settings)
 	byKey := func(a, b segment.Record) int { return cmp.Compare(a.Key, b.Key) }
 	slices.SortFunc(c.acknowledged, byKey)
+	exported := c.exported()
 	for _, broker := range c.replicas {
-		var records []segment.Record
+		records := slices.Clone(exported)
 		for p := range c.partitions {
 			require.Equal(c.t, c.replicas, c.Partition("orders", p).Replicas)
 			records = append(records, c.Records("orders", p, broker)...)

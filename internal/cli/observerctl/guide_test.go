@@ -15,7 +15,11 @@ import (
 )
 
 // exportLocation matches the host and the temporary directory of an export, which differ from run to run.
-var exportLocation = regexp.MustCompile(`\S+:/.*/incident`)
+var exportLocation = regexp.MustCompile(`/\S*/incident on \S+\.`)
+
+func hideExportLocation(text string) string {
+	return exportLocation.ReplaceAllString(text, "…/incident on HOST.")
+}
 
 // guide follows a how-to guide on a simulated cluster. The documentation quotes its transcripts; see test/docs.
 type guide struct {
@@ -42,7 +46,7 @@ func (g guide) record(name string, code int, line string) {
 
 	require.Equal(g.t, code, got, "%s\n%s", line, screen.String())
 
-	text := exportLocation.ReplaceAllString(screen.String(), "HOST:…/incident")
+	text := hideExportLocation(screen.String())
 	golden.Assert(g.t, filepath.Join(g.transcripts, name+".txt"), "$ observerctl "+line+"\n"+text)
 }
 
@@ -77,7 +81,6 @@ func TestGuideToALostSite(t *testing.T) {
 		g.record("salvage", exit.Done, "salvage --export-dir incident --yes")
 		g.record("switchover", exit.Done, "switchover --to east --all --yes")
 		g.record("report", exit.Done, "salvage report")
-		g.record("report-topic", exit.Done, "salvage report orders")
-		g.record("replay", exit.Done, "salvage --replay orders --export-dir incident --yes")
+		g.record("copy", exit.Done, "salvage copy incident orders --to orders --yes")
 	})
 }

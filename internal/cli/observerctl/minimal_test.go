@@ -31,7 +31,7 @@ var needFullPatch = []string{
 	"policy reset --topic orders", "protect --all", "protect --all --dry-run", "drain 4", "drain 4 --cancel",
 	"reassign move.json", "reassign --cancel", "switchover --to d --all",
 	"failover --to d --fenced", "failover --to d --rehearse", "failover --elect-only --fenced",
-	"salvage", "salvage list", "salvage export", "salvage report", "salvage forget recovery",
+	"salvage", "salvage copy x orders --to orders", "salvage export", "salvage report", "salvage forget recovery",
 }
 
 func TestEveryClusterCommandIsTriedWithoutTheFullPatch(t *testing.T) {

@@ -81,7 +81,7 @@ func TestNextStepKeepsTheOnlyCompleteReplicas(t *testing.T) {
 				test.fault(c)
 				complete := c.Records("orders", 0, test.observer)
 				require.NotEmpty(c.t, complete)
-				for _, flags := range []string{"", "orders", "--write-off", "--keep *", "--dry-run"} {
+				for _, flags := range []string{"", "orders", "--write-off", "--dry-run"} {
 					c.runReadOnly(exit.Refused, "salvage --yes "+flags)
 				}
 
@@ -100,19 +100,17 @@ func TestNextStepRewindsNoGroupIfTheObserversHadEverything(t *testing.T) {
 	withStandby(t, func(c console) {
 		c.restartEmpty(1, 2)
 		c.follow(c.advised(exit.Failed, "status"), advice.KeepSoleCopies)
-		report := c.status(exit.Failed) // nothing shows what else the lost disks had
-		require.Nil(c.t, report.Recovery)
-		require.Zero(c.t, report.Loss.Records)
+		c.status(exit.Done)
+		require.Empty(c.t, c.exportDirs())
 		require.EqualValues(c.t, 7, c.CommittedOffset("billing", "orders", 0))
 	})
 }
 
-func TestNextStepIsAReplayIfTheQuorumNeedsTheEmptyLeaders(t *testing.T) {
+func TestNextStepIsAnExportIfTheQuorumNeedsTheEmptyLeaders(t *testing.T) {
 	withIncident(t, fakekafka.Spec{Controllers: []int32{1, 2, 3}}, 1, oneObserver, func(c *incident) {
 		c.restartEmpty(1, 2, 3)
 		c.runReadOnly(exit.Refused, "salvage --yes")
 		c.follow(c.advised(exit.Failed, "status"), advice.RecoverAtNewOffsets)
-		c.run(exit.Done, "salvage --replay orders")
 		c.requireRecovered()
 	})
 }
@@ -242,29 +240,5 @@ func TestSlowDefaultsAreNamed(t *testing.T) {
 		c.SetBrokerConfig(3, kafka.ReceiveBufferKey, "-1")
 		c.SetBrokerConfig(3, kafka.SessionTimeoutKey, "4000")
 		require.Empty(c.t, c.advised(exit.Done, rehearse).Rehearsal.Tuning)
-	})
-}
-
-func TestNextStepAcceptsALossOfWhichNothingWasFound(t *testing.T) {
-	const why = "None was found"
-	withStandby(t, func(c console) {
-		c.Kill(1, 2)
-		c.run(exit.Done, "failover --to west --fenced")
-		c.Start(1, 2)
-		require.NotContains(c.t, c.run(exit.Done, "salvage", why, "--keep '*'"), "Keep the export")
-		require.NotContains(c.t, c.run(exit.Done, "salvage report", why, "--keep '*'"), "--replay")
-
-		c.requireOnlyAdvice("salvage --keep *")
-		c.follow(c.advised(exit.Failed, "status", why), advice.Repair)
-		c.run(exit.Done, "status")
-	})
-}
-
-func TestNextStepLeavesFoundRecordsToTheirOwner(t *testing.T) {
-	withStandby(t, func(c console) {
-		c.failOverWithLoss()
-		c.Start(1, 2)
-		c.run(exit.Done, "salvage", "Keep the export")
-		c.requireOnlyAdvice("salvage report")
 	})
 }

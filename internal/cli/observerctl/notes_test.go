@@ -20,7 +20,6 @@ func TestABadNoteChangesNothingAndHasAWayOut(t *testing.T) {
 	for name, note := range map[string]string{
 		"a newer version":     `recovery v2:{}`,
 		"a relative path":     `recovery {"exports":[{"dir":"../etc"}]}`,
-		"a null loss":         `incident {"topics":{"x":null}}`,
 		"newer settled files": `settled v2:[]`,
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -90,8 +90,6 @@ var gapSources = map[recovery.GapSource]string{
 
 // printGapPlan has a line for each source of gaps. If verbose is set, it names every topic with its size.
 func printGapPlan(w io.Writer, plan recovery.GapPlan, verbose bool) {
-	const reuse = "new records reuse lost offsets (see --offset-gap)."
-
 	var withGap []recovery.TopicGap
 	var keepingMarkers []string
 	for _, gap := range plan.Topics {
@@ -103,7 +101,6 @@ func printGapPlan(w io.Writer, plan recovery.GapPlan, verbose bool) {
 		}
 	}
 	if len(withGap) == 0 {
-		fmt.Fprintln(w, "No topic gets an offset gap:", reuse)
 		return
 	}
 
@@ -128,7 +125,7 @@ func printGapPlan(w io.Writer, plan recovery.GapPlan, verbose bool) {
 		fmt.Fprintln(w, "With ZooKeeper, all topics get the largest gap that any of them needs.")
 	}
 	if len(withGap) < len(plan.Topics) {
-		fmt.Fprintln(w, "No other topic gets a gap:", reuse)
+		fmt.Fprintln(w, "No other topic gets a gap: new records reuse lost offsets (see --offset-gap).")
 	}
 	warnOfGapMarkers(w, joinNames(keepingMarkers, verbose))
 }
@@ -152,17 +149,17 @@ func (s *recoveryScreen) printGapOutcome(outcome recovery.GapOutcome) {
 
 	var offsets []string
 	for _, r := range slices.Concat(outcome.Reusing, outcome.Unchecked) {
-		offsets = append(offsets, fmt.Sprintf("%s to offset %d", r.PartitionID, r.ResumeFrom))
+		offsets = append(offsets, fmt.Sprintf("%s at %d", r.PartitionID, r.ResumeFrom))
 	}
 	if len(offsets) == 0 {
 		return
 	}
 
 	shown := s.join(offsets)
-	if len(offsets) > 1 && !s.verbose {
+	if shown != joinNames(offsets, true) {
 		shown += "; 'observerctl salvage report -v' lists all"
 	}
-	s.printStep(false, "offsets", "readers that store their own offsets and have read further must rewind %s", shown)
+	s.printStep(false, "offsets", "if records were lost, readers with their own offsets resume %s", shown)
 }
 
 func (s *recoveryScreen) join(names []string) string { return joinNames(names, s.verbose) }

@@ -29,8 +29,6 @@ type recoveryScreen struct {
 	*recoveryOptions
 	env      *Env
 	progress textutil.Progress
-	// needsExport is set if an undecided topic has exported records.
-	needsExport bool
 	// err is the first failure to print a table.
 	err error
 }
@@ -89,7 +87,7 @@ func (s *recoveryScreen) printOutcome(event recovery.Event) {
 	case recovery.GroupsUnreachable:
 		s.printStep(false, "groups", "%s", e.Reason)
 	case recovery.Reported:
-		s.printIncident(e)
+		s.printSummary(e)
 	case recovery.GroupsRepaired:
 		s.printGroups(e.Result)
 	case recovery.TransactionsEnded:
@@ -100,13 +98,7 @@ func (s *recoveryScreen) printOutcome(event recovery.Event) {
 		s.printStep(true, "leaders", "%s elected", humanize.Comma(int64(e.Leaders)))
 		s.printStep(e.Writable == e.Partitions, "writes", "work on %s of %s, after %s",
 			humanize.Comma(int64(e.Writable)), textutil.Count(e.Partitions, "partition"), seconds(e.Took))
-		s.printAtRisk(e.AtRisk)
-	case recovery.NothingToDecide:
-		s.printf("The decision about %s has had no effect: no records of the latest loss are exported and selected.",
-			textutil.JoinFirst(e.Topics))
-		s.printf("Records that turn up later need a new decision.")
-	case recovery.Replayed:
-		s.printReplays(e)
+		printActions(s.env, e.AtRisk, s.verbose)
 	case recovery.Released:
 		s.printStep(true, "replicas", "%s truncated in place", textutil.Count(e.Replicas, "replica"))
 	case recovery.RebuildDeferred:
@@ -159,7 +151,7 @@ func (s *recoveryScreen) printNothingToElect(e recovery.NothingToElect) {
 func (s *recoveryScreen) printFenced(e recovery.Fenced) {
 	switch brokers := textutil.Brokers(e.Brokers); {
 	case !e.ByLease:
-		s.printStep(true, "fenced", "%s, on your word (--fenced)", brokers)
+		s.printStep(false, "fencing", "not verified for %s (--fenced)", brokers)
 	case e.Remaining > 0:
 		s.printStep(false, "fenced", "the leases of %s expire in %s", brokers, seconds(e.Remaining))
 	default:
@@ -201,17 +193,6 @@ func (s *recoveryScreen) printUpdates(updates kafka.ConfigUpdates) {
 	}
 }
 
-func (s *recoveryScreen) printAtRisk(actions []state.Action) {
-	if len(actions) == 0 {
-		return
-	}
-
-	s.printf("\nIf records were lost, the owners of applications must act:")
-	for _, action := range actions {
-		s.printf("%s", briefAction(action))
-	}
-}
-
 func (s *recoveryScreen) printElectionPlan(p recovery.Proposal) {
 	remark := "If these brokers can return in time, start them instead."
 	if p.Regains {
@@ -235,10 +216,13 @@ func (s *recoveryScreen) printElectionPlan(p recovery.Proposal) {
 		s.printf("Up to %s of live replicas will be %s.", textutil.Count(records, "record"), exportNotice)
 	}
 
-	if p.Elections > 0 {
-		printGapPlan(s.env.Out, p.Gaps, s.verbose)
-		s.printf("Without a gap, groups beyond the new log end are rewound, and may read twice.")
-		s.printf("Transactional producers, and idempotent ones of librdkafka, may need a restart.")
+	printGapPlan(s.env.Out, p.Gaps, s.verbose)
+	hasNoGap := func(gap recovery.TopicGap) bool { return gap.Size == kafka.NoGap }
+	if slices.ContainsFunc(p.Gaps.Topics, hasNoGap) && p.HasGroups {
+		s.printf("Groups beyond the new log end are rewound, and may read records twice.")
+	}
+	if p.Elections > 0 && p.HasTransactions {
+		s.printf("Transactional producers may need a restart.")
 	}
 
 	if len(p.Tiered) > 0 {
@@ -299,7 +283,7 @@ func (s *recoveryScreen) printGroups(r group.Result) {
 		text = fmt.Sprintf("not all repaired yet: writes fail on %s of %s",
 			textutil.Count(r.Unavailable, "partition"), group.OffsetsTopic)
 	}
-	if len(r.Changes) > 0 || len(r.Failed) == 0 {
+	if len(r.Changes)+r.Evicted+r.Unavailable > 0 {
 		s.printStep(r.Unavailable == 0, "groups", "%s", text)
 	}
 
@@ -328,8 +312,9 @@ func (s *recoveryScreen) printTransactions(e recovery.TransactionsEnded) {
 	add(outcomes[txn.Aborted] > 0, "%d aborted, as the coordinator had decided", outcomes[txn.Aborted])
 	add(outcomes[txn.Unknown] > 0, "%d aborted, because the outcome is unknown", outcomes[txn.Unknown])
 	add(e.Left, "some may hang until all partitions accept writes")
-	add(len(parts) == 0, "none was hanging")
-	s.printStep(!e.Left, "transactions", "%s", strings.Join(parts, "; "))
+	if len(parts) > 0 {
+		s.printStep(!e.Left, "transactions", "%s", strings.Join(parts, "; "))
+	}
 	for _, t := range e.Published {
 		s.printStep(false, "transactions", "check offsets %d to %d of %s: producer %d has committed records that were to "+
 			"be aborted", t.FirstOffset, t.MarkerOffset-1, t.PartitionID, t.ProducerID)
@@ -356,15 +341,7 @@ func (s *recoveryScreen) printLeftOpen(e recovery.LeftOpen) {
 }
 
 func (s *recoveryScreen) printClosed(e recovery.Closed) {
-	switch {
-	case len(e.Undecided) == 0:
-		s.printf("\nThe recovery is finished.")
-	case s.needsExport:
-		s.printf("\nThe replicas are repaired. Keep the export until the owners have decided.")
-	default:
-		s.printf("\nThe replicas are repaired.")
-	}
-
+	s.printf("\nThe recovery is finished.")
 	if e.LacksVoters {
 		s.printf("The quorum still survives no failure. Restore its redundancy now; see %s.",
 			advice.Step{Kind: advice.HelpControllers})

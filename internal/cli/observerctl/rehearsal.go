@@ -112,11 +112,7 @@ func printRehearsal(w io.Writer, r *recovery.Rehearsal, verbose bool) {
 		fmt.Fprintln(w, "If records are lost, the owners of applications must act:")
 	}
 	for _, action := range r.ApplicationsAtRisk {
-		if verbose {
-			fmt.Fprintln(w, fullAction(action))
-		} else {
-			fmt.Fprintln(w, briefAction(action))
-		}
+		fmt.Fprintln(w, formatAction(action, verbose))
 	}
 
 	if r.Ready {

@@ -5,10 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
@@ -43,18 +44,15 @@ then:
 
 A replica that cannot be truncated in place is deleted and copied again, one replica of a partition at a time.
 
-It writes no record to a topic unless you say so, because only the owner of a topic knows whether an old record may
-follow newer ones. 'observerctl salvage report' shows what each topic has lost. Then decide for each topic with
---replay, --copy or --keep, on a machine that has the export; '*' stands for all undecided topics. Until then,
-'observerctl status' is not green, but protection and the switchover back work.
+It writes no record to a topic, because only the owner of a topic knows whether an old record may follow newer ones.
+'salvage report' summarizes the export, 'salvage show' prints its records, and 'salvage copy' writes them to a topic.
 
-The command can be repeated or interrupted. Saved files are readable only on their broker's host, and
-'observerctl status' says where to run it. The other subcommands do single steps by hand.
+The command can be repeated or interrupted. A later run copies the earlier exports of the same recovery into its own
+directory, if they are on this machine. Saved files are readable only on their broker's host, and
+'observerctl status' says where to run the command.
 
-Requires the ACLs of 'observerctl failover', and WRITE on the topics that a decision writes to.`,
+Requires the ACLs of 'observerctl failover'.`,
 		Example: `  observerctl salvage --export-dir incident
-  observerctl salvage --replay orders --keep clicks
-  observerctl salvage --copy payments=payments-lost
   observerctl salvage --write-off`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -85,20 +83,10 @@ Requires the ACLs of 'observerctl failover', and WRITE on the topics that a deci
 		"also truncate observers whose leaders have none of their records, so that only the export has them")
 	f.Int64Var(&throttle, "throttle", 0, fmt.Sprintf("let replicas catch up at this many MB/s per broker, and wait "+
 		"for them; 0 for no limit (default: %d for full copies only)", defaultThrottle))
-	addDecisionFlags(f, &request.Decisions)
 
-	cmd.AddCommand(newSalvageList(env), newSalvageExport(env), newSalvageShow(env),
+	cmd.AddCommand(newSalvageCopy(env), newSalvageExport(env), newSalvageShow(env),
 		newSalvageReport(env), newSalvageDelete(env), newSalvageForget(env))
 	return cmd
-}
-
-func addDecisionFlags(f *pflag.FlagSet, d *recovery.Decisions) {
-	f.StringSliceVar(&d.Replay, "replay", nil, "append the lost records of this `TOPIC` to it; repeatable")
-	f.StringSliceVar(&d.ForceReplay, "force-replay", nil,
-		"like --replay, also for a `TOPIC` that is compacted or belongs to Streams or Connect (can corrupt its state)")
-	f.StringToStringVar(&d.Copy, "copy", nil,
-		"with `TOPIC=SIDE`, write the lost records to the existing topic SIDE, with their offsets in headers; repeatable")
-	f.StringSliceVar(&d.Keep, "keep", nil, "leave the lost records of this `TOPIC` in the export; repeatable")
 }
 
 func newSalvageShow(env *Env) *cobra.Command {
@@ -106,14 +94,21 @@ func newSalvageShow(env *Env) *cobra.Command {
 		Use:   "show DIR [TOPIC[:PARTITION]]...",
 		Short: "Print the records of an export as JSON lines",
 		Long: `Verify an export, and print one line of JSON for each record. Keys, values and headers are strings, null, or
-{"base64": ...} if they are not text. Timestamps are Unix milliseconds. Aborted transactions are left out, and
-the others are marked "committed" or "open".`,
+{"base64": ...} if they are not text. Timestamps are Unix milliseconds. A record that several replicas had is
+printed once. The field "transaction" is "committed", "aborted", or "open" if the export does not prove the outcome.
+
+If a file of the export is damaged, the command prints no record and fails.`,
 		Example: `  observerctl salvage show incident orders:0`,
 		Args:    needsExport,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			e, err := operate.OpenExport(args[0], args[1:])
 			if err != nil {
 				return err
+			}
+
+			precaution := filepath.Join(args[0], recovery.PrecautionDir)
+			if _, err := os.Stat(precaution); err == nil {
+				fmt.Fprintf(env.Err, "%s is a separate export, of records that were not lost\n", precaution)
 			}
 			return e.WriteJSON(cmd.Context(), env.Out)
 		},
@@ -138,7 +133,7 @@ func findSaved(ctx context.Context, logDirs []string, names operate.Selector) ([
 	}
 
 	if name, hint, found := names.FindUnknown(partitions); found {
-		hint = cmp.Or(hint, "; leave it out, or see what 'observerctl salvage list --log-dir DIR' names")
+		hint = cmp.Or(hint, "; leave it out to select all saved files")
 		return nil, errkind.Invalid.Errorf("no saved file belongs to %s%s", name, hint)
 	}
 	return files, nil

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/samber/lo"
 	"github.com/spf13/cobra"
 
+	"observer-patch/internal/cli"
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/export"
@@ -29,7 +31,7 @@ func newSalvageDelete(env *Env) *cobra.Command {
 		Use:   "delete [TOPIC[:PARTITION]]... --log-dir DIR",
 		Short: "Delete saved files that have been exported",
 		Long: `Delete *.saved.log files, which retention never removes, after verifying that an export has each of their
-batches. The broker may be running.
+batches. The broker may be running. With --dry-run, it only lists and verifies the files.
 
 Requires write permission on the log directories.`,
 		Example: `  observerctl salvage delete --log-dir /var/lib/kafka/data --export-dir incident`,
@@ -56,7 +58,7 @@ func (o *deleteOptions) run(ctx context.Context, env *Env, names operate.Selecto
 		return err
 	}
 
-	show := func() error { return printSaved(env, "table", files) }
+	show := func() error { return printSaved(env, files) }
 	if len(files) == 0 {
 		return show()
 	}
@@ -97,4 +99,20 @@ func (o *deleteOptions) checkExported(ctx context.Context, env *Env, files []exp
 
 	fmt.Fprintln(env.Out, finding)
 	return nil
+}
+
+func printSaved(env *Env, files []export.SavedFile) error {
+	if len(files) == 0 {
+		_, err := fmt.Fprintln(env.Out, "there are no saved files")
+		return err
+	}
+
+	header := table.Row{"partition", "first offset", "last offset", "records", "file", "state"}
+	return cli.PrintRows(env.Out, "table", files, header, func(f export.SavedFile) table.Row {
+		state := cmp.Or(f.Damage, "intact")
+		if f.Leftover {
+			state = "unfinished copy"
+		}
+		return table.Row{f, f.From, f.Until - 1, f.Records, f.Path, state}
+	})
 }

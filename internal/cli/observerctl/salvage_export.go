@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
-	"observer-patch/internal/cli"
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/export"
@@ -17,43 +15,18 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// exportOptions holds the flags of salvage export and salvage list. If dir is empty, the command only lists.
+// exportOptions holds the flags of salvage export.
 type exportOptions struct {
 	changer
-	// listFormat is the output format of the list. Only salvage list prints the list as JSON; salvage export prints its
-	// [Outcome].
-	listFormat cli.Format
-	logDirs    []string
-	dir        string
-	bothSides  bool
+	logDirs   []string
+	dir       string
+	bothSides bool
 }
 
-// addFlags leaves out --yes: listing and exporting print the same JSON as other commands, but change no cluster.
+// addFlags leaves out --yes: exporting prints the same JSON as other commands, but changes no cluster.
 func (o *exportOptions) addFlags(cmd *cobra.Command) {
 	o.connection.addFlags(cmd.Flags())
 	o.format.AddFlag(cmd)
-}
-
-func newSalvageList(env *Env) *cobra.Command {
-	var o exportOptions
-	cmd := &cobra.Command{
-		Use:   "list [TOPIC[:PARTITION]]... [--log-dir DIR]",
-		Short: "List the lost offsets that replicas or saved files still have",
-		Long: `List the offsets that online replicas have and their leaders do not. Saved files are not visible over the
-network: use --log-dir on the broker's host to list and verify them.
-
-Requires the ACLs of 'observerctl status', or read permission on the log directories.`,
-		Example: `  observerctl salvage list --bootstrap-server kafka-1:9092
-  observerctl salvage list --log-dir /var/lib/kafka/data`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			o.listFormat = o.format
-			return o.run(cmd.Context(), env, args)
-		},
-	}
-
-	o.addFlags(cmd)
-	cmd.Flags().StringSliceVar(&o.logDirs, "log-dir", nil, logDirUsage)
-	return cmd
 }
 
 func newSalvageExport(env *Env) *cobra.Command {
@@ -61,7 +34,8 @@ func newSalvageExport(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "export [TOPIC[:PARTITION]]... [--log-dir DIR]",
 		Short: "Copy diverged or saved records to a directory",
-		Long: `Copy what 'observerctl salvage list' shows, verifying the CRC of each batch. The cluster is not changed.
+		Long: `Export the records that online replicas have and their leaders lack, without changing the cluster. With
+--log-dir, export the saved files in that directory instead, which needs no connection to the cluster.
 Several runs can share a directory, and may overlap.
 
 Requires the ACLs of 'observerctl status', or read permission on the log directories.`,
@@ -116,8 +90,9 @@ func (o *exportOptions) run(ctx context.Context, env *Env, names operate.Selecto
 	if unseen := operate.UncomparedObservers(s, names); len(unseen) > 0 {
 		fmt.Fprintf(env.Err, "not compared, because the observer or the leader is offline: %s\n", textutil.JoinFirst(unseen))
 	}
-	if o.dir == "" || len(ranges) == 0 {
-		return cmp.Or(printRanges(env, o.listFormat, ranges), incomplete)
+	if len(ranges) == 0 {
+		fmt.Fprintln(env.Out, "found no diverged replica; for saved files, use --log-dir on the broker's host")
+		return incomplete
 	}
 
 	e, err := export.FromBrokers(ctx, client, s, ranges, o.dir)
@@ -139,8 +114,8 @@ func (o *exportOptions) fromFiles(ctx context.Context, env *Env, names operate.S
 	if err != nil {
 		return err
 	}
-	if o.dir == "" || len(files) == 0 {
-		return printSaved(env, o.listFormat, files)
+	if len(files) == 0 {
+		return printSaved(env, files)
 	}
 
 	e, err := export.FromFiles(ctx, files, o.dir)
@@ -159,36 +134,11 @@ func (o *exportOptions) fromFiles(ctx context.Context, env *Env, names operate.S
 	return errkind.Integrity.Wrap(errors.Join(damage...))
 }
 
-// salvageStep returns the step that enters the export in the incident report.
+// salvageStep returns the step that enters the export in the report.
 func (o *exportOptions) salvageStep() advice.Step {
 	return advice.Step{
 		Kind:     advice.Salvage,
 		Targets:  advice.Targets{Path: o.dir},
 		Forecast: advice.Forecast{Effect: advice.FinishesRecovery},
 	}
-}
-
-func printRanges(env *Env, format cli.Format, ranges []export.Range) error {
-	if len(ranges) == 0 && format != "json" {
-		_, err := fmt.Fprintln(env.Out, "found no diverged replica; for saved files, use --log-dir on the broker's host")
-		return err
-	}
-	return cli.PrintRows(env.Out, format, ranges, table.Row{"partition", "broker", "first offset", "last offset"},
-		func(r export.Range) table.Row { return table.Row{r, r.Broker, r.From, r.Until - 1} })
-}
-
-func printSaved(env *Env, format cli.Format, files []export.SavedFile) error {
-	if len(files) == 0 && format != "json" {
-		_, err := fmt.Fprintln(env.Out, "there are no saved files")
-		return err
-	}
-
-	header := table.Row{"partition", "first offset", "last offset", "records", "file", "state"}
-	return cli.PrintRows(env.Out, format, files, header, func(f export.SavedFile) table.Row {
-		state := cmp.Or(f.Damage, "intact")
-		if f.Leftover {
-			state = "unfinished copy"
-		}
-		return table.Row{f, f.From, f.Until - 1, f.Records, f.Path, state}
-	})
 }

@@ -19,7 +19,7 @@ func newSalvageForget(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "forget NOTE",
 		Short: "Back up and delete state that this tool has stored in the cluster",
-		Long: `Delete one of the notes in which this tool keeps its state in the cluster: recovery, incident, settled,
+		Long: `Delete one of the notes in which this tool keeps its state in the cluster: recovery, report, settled,
 switchover or layout.
 
 The note is first saved to a new file in the current directory, and nothing that it says is carried out. If a

@@ -30,10 +30,10 @@ func TestRebuildWithOfflineBroker(t *testing.T) {
 			}
 			return nil
 		})
-		require.Contains(c.t, c.run(exit.Failed, "salvage --force-replay *"), "broker 4 to delete its log")
+		require.Contains(c.t, c.run(exit.Failed, "salvage"), "broker 4 to delete its log")
 		require.Empty(c.t, c.Partition("orders", 0).Removing)
 
-		c.follow(c.advised(exit.Done, "salvage --force-replay *", "start or replace broker 3"), advice.Continue)
+		c.follow(c.advised(exit.Done, "salvage", "start or replace broker 3"), advice.Continue)
 		c.requireRecovered()
 	})
 }
@@ -43,7 +43,7 @@ func TestRebuildNeedsExport(t *testing.T) {
 		c.diverge()
 		c.forbidChanges()
 		require.NoError(c.t, os.WriteFile("meta.properties", nil, 0o600))
-		require.Contains(c.t, c.run(exit.Refused, "salvage --force-replay *"), "would be in a log directory")
+		require.Contains(c.t, c.run(exit.Refused, "salvage"), "would be in a log directory")
 	})
 }
 
@@ -52,10 +52,11 @@ func TestRebuildAfterBrokerIsLostForGood(t *testing.T) {
 		c.run(exit.Done, "promote 5")
 		c.divergeUnsaved()
 		c.Kill(3)
-		c.run(exit.Done, "salvage --force-replay *", "start or replace broker 3")
+		c.run(exit.Done, "salvage", "start or replace broker 3")
 		c.runReadOnly(exit.Refused, "reassign "+c.file(`{"replicas":[{"count":3}]}`)+" orders")
 		c.run(exit.Done, "reassign "+c.file(threePlusOne)+" orders")
-		c.run(exit.Done, "salvage --force-replay *")
+		c.run(exit.Done, "salvage")
+		c.copyBack()
 		require.ElementsMatch(c.t, c.acknowledged, append(c.Records("orders", 0, 5), c.Records("orders", 1, 5)...))
 	})
 }
@@ -72,7 +73,7 @@ func TestRebuildThrottlesRebuild(t *testing.T) {
 			}
 			return nil
 		})
-		c.run(exit.Done, "salvage --force-replay * --throttle 7")
+		c.run(exit.Done, "salvage --throttle 7")
 		require.Equal(c.t, "0:04,1:04 07000000", throttle)
 		require.Empty(c.t, c.TopicConfigs("orders"))
 		require.Empty(c.t, c.BrokerConfigs(4))
@@ -81,7 +82,7 @@ func TestRebuildThrottlesRebuild(t *testing.T) {
 }
 
 func TestRebuildFailureRestoresAssignments(t *testing.T) {
-	const line = "salvage --force-replay * --export-dir x"
+	const line = "salvage --export-dir x"
 	type removal = kmsg.AlterPartitionAssignmentsRequest
 	tests := []struct {
 		name  string
@@ -142,7 +143,7 @@ func TestIncompleteObserver(t *testing.T) {
 		c.run(exit.Done, "status") // retention explains the gap
 		c.SetTopicConfig("orders", "retention.ms", "-1")
 		c.run(exit.Failed, "status", "skipped the leader's first records", "observerctl salvage")
-		c.run(exit.Done, "salvage --force-replay * --yes --export-dir "+t.TempDir())
+		c.run(exit.Done, "salvage --yes --export-dir "+t.TempDir())
 		require.Len(t, c.Records("orders", 0, 4), 8)
 		c.run(exit.Done, "status")
 	})

@@ -42,7 +42,7 @@ func TestReleaseNeedsNoCompleteISR(t *testing.T) {
 		c.Kill(3)
 		c.beforeRelease(func() {})
 
-		c.run(exit.Done, "salvage --force-replay *", "4 replicas truncated in place")
+		c.run(exit.Done, "salvage", "4 replicas truncated in place")
 
 		c.Start(3)
 		c.requireRecovered()
@@ -59,7 +59,7 @@ func TestReleaseSurvivesLeaderChange(t *testing.T) {
 			c.Start(leader)
 		})
 
-		c.run(exit.Done, "salvage --force-replay *")
+		c.run(exit.Done, "salvage")
 
 		require.NotEqual(c.t, leader, c.Partition("orders", 0).Leader)
 		c.requireRecovered()
@@ -76,14 +76,14 @@ func TestReleaseSparesRecordsThatWereNotExported(t *testing.T) {
 			c.Start(1, 2, 3)
 		})
 
-		outcome := c.advised(exit.Done, "salvage --force-replay *", "has changed since the plan was made")
+		outcome := c.advised(exit.Done, "salvage", "has changed since the plan was made")
 
 		require.Equal(c.t, 1, outcome.Recovery.Diverged)
 		require.Equal(c.t, kept, c.Records("orders", 0, 4))
 		require.NotContains(c.t, c.Defaults(), "observer.release.0")
 
-		c.run(exit.Done, "salvage --force-replay *")
-		require.Subset(c.t, c.Records("orders", 0, 1), kept)
+		c.run(exit.Done, "salvage")
+		require.Subset(c.t, append(c.exported(), c.Records("orders", 0, 1)...), kept)
 	})
 }
 
@@ -92,11 +92,11 @@ func TestReleaseIsWithdrawnFromOfflineObserver(t *testing.T) {
 		c.diverge()
 		c.beforeRelease(func() { c.Kill(4) })
 
-		c.run(exit.Done, "salvage --force-replay *", "orders-0 on broker 4 is not truncated yet")
+		c.run(exit.Done, "salvage", "orders-0 on broker 4 is not truncated yet")
 		require.NotContains(c.t, c.Defaults(), "observer.release.0")
 
 		c.Start(4)
-		c.run(exit.Done, "salvage --force-replay *")
+		c.run(exit.Done, "salvage")
 		c.requireRecovered()
 	})
 }
@@ -106,11 +106,11 @@ func TestReleaseResumesAfterEachChange(t *testing.T) {
 	for n, crashed := int32(1), true; crashed; n++ {
 		withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 			c.diverge()
-			crashed = c.crash("salvage --force-replay *", n)
+			crashed = c.crash("salvage", n)
 			leftRelease = leftRelease || c.Defaults()["observer.release.0"] != ""
 			require.Empty(c.t, kafka.ParseObservers(c.Defaults(), false).Invalid)
 
-			c.run(exit.Done, "salvage --force-replay *")
+			c.run(exit.Done, "salvage")
 			c.requireRecovered()
 		})
 	}
@@ -122,10 +122,10 @@ func TestFullCopyResumesAfterEachChange(t *testing.T) {
 	for n, crashed := int32(1), true; crashed; n++ {
 		withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 			c.divergeUnsaved()
-			crashed = c.crash("salvage --force-replay *", n)
+			crashed = c.crash("salvage", n)
 			leftRemoved = leftRemoved || !slices.Contains(c.Partition("orders", 0).Replicas, 4)
 
-			c.run(exit.Done, "salvage --force-replay *")
+			c.run(exit.Done, "salvage")
 			c.requireRecovered()
 		})
 	}
@@ -138,7 +138,7 @@ func TestReleaseIsThrottled(t *testing.T) {
 		var throttled string
 		c.beforeRelease(func() { throttled = c.TopicConfigs("orders")[kafka.ThrottledReplicas] })
 
-		c.run(exit.Done, "salvage --force-replay * --throttle 7")
+		c.run(exit.Done, "salvage --throttle 7")
 
 		require.Equal(c.t, "0:04,1:04", throttled)
 		require.Empty(c.t, c.TopicConfigs("orders"))
@@ -188,8 +188,8 @@ func TestPlanExplainsFullCopy(t *testing.T) {
 				}
 				require.Equal(c.t, want, c.advised(exit.Done, "salvage --dry-run", announcement).Copies)
 
-				c.run(exit.Done, "salvage --force-replay *")
-				require.ElementsMatch(c.t, c.acknowledged, c.Records("orders", 0, 4))
+				c.run(exit.Done, "salvage")
+				require.ElementsMatch(c.t, c.acknowledged, append(c.exported(), c.Records("orders", 0, 4)...))
 				c.run(exit.Done, "status")
 			})
 		})
@@ -205,6 +205,6 @@ func TestStatusShowsTheWayOutOfAnUnsavedTail(t *testing.T) {
 		c.SetDefault(kafka.SavedMaxBytesKey, "1000000")
 		c.Stop(4)
 		c.Start(4)
-		c.run(exit.Done, "salvage --force-replay *", "1 replica truncated in place")
+		c.run(exit.Done, "salvage", "1 replica truncated in place")
 	})
 }

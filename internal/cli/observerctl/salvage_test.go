@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/cluster/advice"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/segment"
 )
@@ -30,11 +29,10 @@ func TestSalvageSavedFiles(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		const file = "data/0.1.0.none.orders-0.saved.log"
 		require.NoError(c.t, os.Mkdir("data", 0o700))
-		c.run(exit.Usage, "salvage list --log-dir data")
+		c.run(exit.Usage, "salvage export --log-dir data")
 		require.NoError(c.t, os.WriteFile(file, segment.Encode(time.Now(), segment.Record{Value: "saved"}), 0o600))
-		require.Contains(c.t, c.run(exit.Done, "salvage list --log-dir data -o json"), `"records": 1`)
 		c.run(exit.Refused, "salvage delete --log-dir data --yes")
-		c.run(exit.Done, "salvage delete --log-dir data --force --dry-run")
+		c.run(exit.Done, "salvage delete --log-dir data --force --dry-run", "intact")
 		c.run(exit.Done, "salvage export --log-dir data --export-dir x")
 		c.answer = strings.NewReader("")
 		c.run(exit.Refused, "salvage delete --log-dir data --export-dir x")
@@ -42,18 +40,6 @@ func TestSalvageSavedFiles(t *testing.T) {
 		c.run(exit.Done, "salvage delete --log-dir data --export-dir x --yes")
 		require.NoFileExists(c.t, file)
 		c.run(exit.Done, "salvage show x", `"value":"saved"`)
-	})
-}
-
-func TestTheAdviceOfAnExportWritesNoKeptRecord(t *testing.T) {
-	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
-		c.diverge()
-		exported := c.advised(exit.Done, "salvage export --export-dir x")
-		c.run(exit.Done, "salvage --keep orders")
-		kept := c.Records("orders", 0, 1)
-
-		c.follow(exported, advice.Continue)
-		require.Equal(c.t, kept, c.Records("orders", 0, 1))
 	})
 }
 

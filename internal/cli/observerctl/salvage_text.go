@@ -1,16 +1,12 @@
 package observerctl
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/dustin/go-humanize"
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/samber/lo"
 
-	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
@@ -30,6 +26,10 @@ func (s *recoveryScreen) printSalvagePlan(p *recovery.SalvagePlan, dir string) {
 
 	if len(p.Diverged)+len(p.Files) > 0 && dir != "" {
 		s.printf("The lost records will be exported to %s.", dir)
+	}
+	if p.ReusesDir && dir != "" {
+		s.printf("%s also contains records of an earlier recovery, which the report and 'salvage copy' will include. "+
+			"Choose another --export-dir to keep them apart.", dir)
 	}
 	if p.WriteOff {
 		s.printf("The lost records that are not exported are given up.")
@@ -57,20 +57,19 @@ func (s *recoveryScreen) printSalvagePlan(p *recovery.SalvagePlan, dir string) {
 		s.printf("Groups that have lost their commits go to the start of the emptied logs of %s; --skip-group exempts one.",
 			s.join(p.ReadFromStart))
 	}
-	s.printOrders(p.Orders)
 }
 
-// printSources leaves counts to the report: sources overlap, and include markers and retried records.
+// printSources leaves counts to the report: sources overlap, and include markers.
 func (s *recoveryScreen) printSources(p *recovery.SalvagePlan) {
 	internal, topics := lo.FilterReject(p.Topics, func(topic string, _ int) bool { return textutil.IsInternal(topic) })
-	if len(p.Topics)+len(p.Orders) == 0 {
+	if len(p.Topics) == 0 {
 		s.printf("Found no lost records to export.")
 	}
 	if len(topics) > 0 {
 		s.printf("Found lost records of %s.", s.join(topics))
 	}
 	if len(internal) > 0 {
-		s.printf("Found lost records of Kafka's internal topics, which need no decision.")
+		s.printf("Found lost records of Kafka's internal topics.")
 	}
 	if s.verbose && len(p.Diverged) > 0 {
 		printTable(s, p.Diverged, divergenceHeader, divergenceRow)
@@ -116,31 +115,8 @@ func (s *recoveryScreen) printRestores(p *recovery.SalvagePlan) {
 	s.printUpdates(p.MaxLag)
 }
 
-func (s *recoveryScreen) printOrders(orders []recovery.Order) {
-	if len(orders) == 0 {
-		s.printf("No record is written to any topic.")
-	}
-
-	for _, alike := range lo.PartitionBy(orders, describeOrder) {
-		topics := lo.Map(alike, func(o recovery.Order, _ int) string { return o.Topic })
-		s.printf("%s: %s.", s.join(topics), describeOrder(alike[0]))
-	}
-}
-
-func describeOrder(o recovery.Order) string {
-	switch {
-	case o.Decision == state.Kept:
-		return "the loss is accepted, and nothing is written; any exported records stay in the export"
-	case o.Decision == state.Copied:
-		return "the lost records are copied to " + o.SideTopic
-	case o.Hazard != "":
-		return "the lost records are appended, ALTHOUGH " + o.Hazard
-	}
-	return "the lost records are appended after all newer ones; consumers may see them twice"
-}
-
-// printIncident leaves the reason for the first unfinished partition to the run's error.
-func (s *recoveryScreen) printIncident(e recovery.Reported) {
+// printSummary leaves the reason for the first unfinished partition to the run's error.
+func (s *recoveryScreen) printSummary(e recovery.Reported) {
 	if s.verbose {
 		for _, p := range e.Problems {
 			s.printStep(false, "unfinished", "%s: %s", p.PartitionID, p.Message)
@@ -150,28 +126,11 @@ func (s *recoveryScreen) printIncident(e recovery.Reported) {
 		s.printStep(false, "unfinished", "%s", s.join(names))
 	}
 
-	if len(e.Report.Topics) == 0 {
-		return
-	}
-
 	s.printf("")
-	rows := minLossRows
-	if s.verbose {
-		rows = len(e.Report.Topics)
-	}
-	s.err = cmp.Or(s.err, printLosses(s.env, e.Report, rows))
-	s.needsExport = slices.ContainsFunc(e.Report.Topics, func(row state.TopicReport) bool {
-		return row.Decision == state.Undecided && isExported(row)
-	})
-
-	// Only an undecided topic leads the operator to the report.
-	isManaged := func(row state.TopicReport) bool { return row.Managed && row.Incident == e.Report.Incident }
-	if slices.ContainsFunc(e.Report.Topics, isManaged) {
-		need := "need"
-		if e.Report.Loss.Certainty == state.Unknown {
-			need = "may need"
-		}
-		s.printf("Applications %s a restart or a reset; see %s.", need, s.quote(advice.Report))
+	printLines(s.env, summarizeReport(e.Report, s.verbose))
+	if len(e.Report.Exports)+len(e.Report.InDoubt)+len(e.Report.Published) > 0 {
+		s.printf("'salvage report' has the details, and 'salvage copy' writes records to a topic.")
+		printActions(s.env, e.Report.Applications, s.verbose)
 	}
 }
 
@@ -215,28 +174,6 @@ func divergenceRow(d recovery.Divergence) table.Row {
 		return textutil.Count(n.Value, "offset")
 	}
 	return table.Row{d, d.Observer, offsets(d.OnlyObserver), d.Leader, offsets(d.OnlyLeader)}
-}
-
-func (s *recoveryScreen) printReplays(e recovery.Replayed) {
-	var parts []string
-	add := func(count func(recovery.Replay) int64, text string) int64 {
-		n := lo.SumBy(e.Partitions, count)
-		if n > 0 || len(parts) == 0 {
-			parts = append(parts, textutil.Count(n, "record")+" "+text)
-		}
-		return n
-	}
-
-	add(func(r recovery.Replay) int64 { return r.Replayed }, "written")
-	add(func(r recovery.Replay) int64 { return r.Superseded }, "superseded by newer values")
-	blocked := add(func(r recovery.Replay) int64 { return r.Blocked }, "blocked")
-	s.printStep(blocked == 0, "records", "%s", strings.Join(parts, ", "))
-	if s.verbose {
-		header := table.Row{"partition", "replayed", "already present", "aborted", "open", "superseded", "blocked"}
-		printTable(s, e.Partitions, header, func(r recovery.Replay) table.Row {
-			return table.Row{r, r.Replayed, r.Present, r.Aborted, r.Open, r.Superseded, r.Blocked}
-		})
-	}
 }
 
 func (s *recoveryScreen) printSettings(e recovery.SettingsRestored) {

@@ -2,16 +2,19 @@ package observerctl_test
 
 import (
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 	"unicode/utf8"
 
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cli/observerctl"
 	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/golden"
 	"observer-patch/test/framework/tier"
 )
 
@@ -101,6 +104,23 @@ func TestEachDecisionFitsOneScreen(t *testing.T) {
 		c.requireOneScreen(exit.Done, "salvage report")
 		c.requireOneScreen(exit.Done, "salvage --export-dir incident")
 		c.requireOneScreen(exit.Done, "salvage report")
-		c.requireOneScreen(exit.Done, "salvage --keep *")
+		c.requireOneScreen(exit.Done, "salvage copy incident "+name(0)+" --to "+name(0))
+	})
+}
+
+func TestADrillWithoutLossTakesThreeCommands(t *testing.T) {
+	const standbyLeads = "The standby site leads"
+	transcript := lo.Must(filepath.Abs("testdata/elect/lossless.txt"))
+	withStandby(t, func(c console) {
+		c.CreateTopic("unused", 1, 1, 2, 3, 4)
+		c.Kill(1, 2)
+		log := c.run(exit.Done, "failover --to west --fenced --yes")
+		c.Start(1, 2)
+		log += c.run(exit.Done, "salvage --yes")
+		golden.Assert(c.t, transcript, log)
+		c.run(exit.Done, "status", standbyLeads, "switchover --to east")
+
+		c.run(exit.Done, "switchover --to east --all")
+		assert.NotContains(c.t, c.run(exit.Done, "status"), standbyLeads)
 	})
 }

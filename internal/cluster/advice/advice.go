@@ -49,7 +49,6 @@ const (
 	Elect              Kind = "elect"
 	Salvage            Kind = "salvage"
 	Report             Kind = "report"
-	AcceptLoss         Kind = "accept-loss"
 	Forget             Kind = "forget"
 	WriteOff           Kind = "write-off"
 	Export             Kind = "export"
@@ -115,7 +114,7 @@ const (
 	Unblock Goal = "unblock"
 	// Continue completes what a command has begun.
 	Continue Goal = "continue"
-	// RecoverAtNewOffsets exports the records of diverged observers, which their owners can then replay.
+	// RecoverAtNewOffsets exports the records of diverged observers, which can then be copied to their topics.
 	RecoverAtNewOffsets Goal = "recover-at-new-offsets"
 	// RestoreOffsets elects diverged observers, and appends the records of the former leaders.
 	RestoreOffsets Goal = "restore-offsets"

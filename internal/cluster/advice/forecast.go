@@ -116,8 +116,6 @@ const (
 	ResumesRecovery     Effect = "resumes-recovery"
 	GivesUpRecords      Effect = "gives-up-records"
 	CopiesStale         Effect = "copies-stale"
-	AcceptsUnknownLoss  Effect = "accepts-unknown-loss"
-	ShowsDecisions      Effect = "shows-decisions"
 	FailsBack           Effect = "fails-back"
 	RestoresMinISR      Effect = "restores-min-isr"
 )

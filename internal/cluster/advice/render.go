@@ -136,8 +136,6 @@ func (s Step) arguments() arguments {
 		return command("salvage", "--write-off").with(t.Partitions...)
 	case Report:
 		return command("salvage", "report")
-	case AcceptLoss:
-		return command("salvage", "--keep", "*")
 	case Forget:
 		return command("salvage", "forget", t.Note)
 	case Export:
@@ -243,15 +241,13 @@ var effectTexts = map[Effect]string{
 	OffersMoreLogs:      "gives the election more logs to choose from",
 	ElectsBestLog:       "elects the best log",
 	ElectsObservers:     "elects the observers",
-	RecoversRecords:     "exports the records that the leaders lack; their owners then decide about a replay",
-	EmptiesObservers:    "exports the observers' logs and empties them; until a replay, only the export has the records",
-	FinishesRecovery:    "counts the loss, and closes the recovery",
+	RecoversRecords:     "exports the records that the leaders lack",
+	EmptiesObservers:    "exports the observers' logs and empties them; afterwards, only the export has the records",
+	FinishesRecovery:    "closes the recovery",
 	RepairsApplications: "repairs groups and transactions, as soon as writes work",
 	ResumesRecovery:     "resumes where it stopped, unless it is still running",
 	GivesUpRecords:      "gives up the missing records",
 	CopiesStale:         "copies the replicas that may keep deleted keys, one at a time",
-	ShowsDecisions:      "shows what each topic has lost, and the choices of its owner",
-	AcceptsUnknownLoss:  "accepts the unknown loss; if a disk was lost, first see 'salvage report'",
 	FailsBack:           "whenever you want the leaders back",
 	RestoresMinISR:      "in place of the lost ones; the recovery stays open until the relaxed settings can be restored",
 

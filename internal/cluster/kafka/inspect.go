@@ -18,6 +18,7 @@ const CatchUpWindow = 2500 * time.Millisecond
 const (
 	firstPause      = 10 * time.Millisecond // between samples of a follower; it doubles
 	suspectPause    = 8 * firstPause        // by now, most followers that fetch have caught up
+	longestPause    = 250 * time.Millisecond
 	inspectAttempts = 3
 )
 
@@ -212,7 +213,7 @@ func (in *inspection) watchFollowers(ctx context.Context, s *Snapshot) {
 		r.Stalled = !r.trusted
 	}
 
-	for wait := firstPause; ; wait *= 2 {
+	for wait := firstPause; ; wait = min(2*wait, longestPause) {
 		last := time.Since(began) >= CatchUpWindow
 		in.readOffsets(ctx, pending, latestOffset, func(r replica, offset int64) {
 			target := r.leader().End.Value
@@ -227,7 +228,7 @@ func (in *inspection) watchFollowers(ctx context.Context, s *Snapshot) {
 		})
 
 		pending = slices.DeleteFunc(pending, func(r replica) bool { return r.trusted || !differs(r) })
-		if wait == suspectPause {
+		if wait >= suspectPause { // a broker that has just started stops its replicas one by one
 			pending = in.withoutStopped(ctx, pending)
 		}
 		if len(pending) == 0 || last || !pause(ctx, min(wait, CatchUpWindow-time.Since(began))) {
@@ -290,7 +291,7 @@ func (in *inspection) findUncommitted(ctx context.Context, s *Snapshot) {
 // One that cannot be read is left out: a new leader withholds it (KIP-207).
 func (in *inspection) watchWatermarks(ctx context.Context, leaders []replica) []replica {
 	began := time.Now()
-	for wait := firstPause; ; wait *= 2 {
+	for wait := firstPause; ; wait = min(2*wait, longestPause) {
 		last := time.Since(began) >= CatchUpWindow
 		record := func(r replica, offset, _ int64, err error) {
 			moved := wait > firstPause && offset != r.watermark
@@ -317,7 +318,7 @@ func (in *inspection) findDetached(ctx context.Context, s *Snapshot) {
 	})
 
 	began := time.Now()
-	for wait := firstPause; ; wait *= 2 {
+	for wait := firstPause; ; wait = min(2*wait, longestPause) {
 		last := time.Since(began) >= CatchUpWindow
 		in.probeReferrals(ctx, pending, func(r replica, referred bool) { r.Detached = referred })
 		pending = slices.DeleteFunc(pending, func(r replica) bool { return !r.Detached })

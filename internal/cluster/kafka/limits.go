@@ -57,9 +57,6 @@ func (c *Client) ReadLimits(ctx context.Context, topic string) (Limits, error) {
 	return limits, kerr.ErrorForCode(resp.Resources[0].ErrorCode)
 }
 
-// LimitsAge reports whether the topic rejects old timestamps.
-func (l Limits) LimitsAge() bool { return l.Check(0, time.Unix(0, 0), time.Unix(0, 0)) != nil }
-
 // Check names the setting that would reject a batch of the given size and timestamps now. The timestamps may be zero.
 func (l Limits) Check(bytes int, oldest, newest time.Time) error {
 	needs := map[string]int64{maxMessageBytesKey: int64(bytes)}

@@ -47,17 +47,17 @@ func (c *Client) LogRange(ctx context.Context, broker int32, id PartitionID) (st
 // It needs READ on the topic.
 func (c *Client) FetchLog(
 	ctx context.Context, broker int32, t *Topic, partition int32, offset int64,
-) (batches []byte, highWatermark int64, err error) {
-	batches, highWatermark, err = c.fetchAs(ctx, futureLocalReplica, broker, t, partition, offset)
+) (batches []byte, err error) {
+	batches, err = c.fetchAs(ctx, futureLocalReplica, broker, t, partition, offset)
 	if errors.Is(err, kerr.OffsetMovedToTieredStorage) {
 		return c.fetchRemote(ctx, broker, t, partition, offset)
 	}
-	return batches, highWatermark, err
+	return batches, err
 }
 
 func (c *Client) fetchAs(
 	ctx context.Context, replicaID, broker int32, t *Topic, partition int32, offset int64,
-) (batches []byte, highWatermark int64, err error) {
+) (batches []byte, err error) {
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID = replicaID
 	req.ReplicaState.ID = replicaID
@@ -74,14 +74,14 @@ func (c *Client) fetchAs(
 	for {
 		resp, err := req.RequestWith(ctx, c.transport.Broker(broker))
 		if err != nil {
-			return nil, 0, err
+			return nil, err
 		}
 		if len(resp.Topics) == 1 && len(resp.Topics[0].Partitions) == 1 {
 			result := resp.Topics[0].Partitions[0]
-			return result.RecordBatches, result.HighWatermark, kerr.ErrorForCode(result.ErrorCode)
+			return result.RecordBatches, kerr.ErrorForCode(result.ErrorCode)
 		}
 		if resp.ThrottleMillis == 0 { // a client quota empties the response and delays the next one (KIP-219)
-			return nil, 0, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errOmitted)
+			return nil, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errOmitted)
 		}
 	}
 }

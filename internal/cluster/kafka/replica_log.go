@@ -16,8 +16,6 @@ type ReplicaLog struct {
 	Broker int32
 	// Start and End are the log's offsets when it was opened.
 	Start, End int64
-	// HighWatermark is the high watermark that the last fetch returned.
-	HighWatermark int64
 
 	client *Client
 	topic  *Topic
@@ -56,12 +54,11 @@ var ErrStopReading = errors.New("stop reading")
 // It needs READ on the topic.
 func (l *ReplicaLog) Read(ctx context.Context, from, until int64, visit func(recordbatch.Batch) error) error {
 	for next := max(from, l.Start); next < until; {
-		data, highWatermark, err := l.client.FetchLog(ctx, l.Broker, l.topic, l.Partition, next)
+		data, err := l.client.FetchLog(ctx, l.Broker, l.topic, l.Partition, next)
 		if err != nil {
 			return l.explain(err, "READ")
 		}
 
-		l.HighWatermark = highWatermark
 		requested := next
 		reader := recordbatch.NewReader(bytes.NewReader(data))
 		for {

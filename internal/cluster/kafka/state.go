@@ -50,8 +50,6 @@ type BrokerState struct {
 	Stopped map[PartitionID]StoppedReplica
 	// Cordoned reports that all log directories are cordoned, so that the broker gets no new replicas (KIP-1066).
 	Cordoned bool
-	// JBOD reports that the broker has several log directories, which can fail independently.
-	JBOD bool
 	// OldProtocol is inter.broker.protocol.version if that is before 3.2. With ZooKeeper, a leader then does not learn
 	// that its election was unclean (KIP-704).
 	OldProtocol string
@@ -192,7 +190,6 @@ func parseState(entries map[string]string) BrokerState {
 		Answered:      true,
 		Stopped:       map[PartitionID]StoppedReplica{},
 		Cordoned:      slices.Contains(cordoned, "*") || len(dirs) > 0 && lo.Every(cordoned, dirs),
-		JBOD:          len(dirs) > 1,
 		OldProtocol:   oldProtocol.FindString(entries[protocolKey]),
 		FetchWait:     milliseconds(FetchWaitKey).Value,
 		MetadataIdle:  milliseconds(MetadataIdleKey),

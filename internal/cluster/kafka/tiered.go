@@ -21,11 +21,11 @@ const (
 // fetchRemote reads a leader's offloaded records, which Kafka serves only to consumers (KIP-405).
 func (c *Client) fetchRemote(
 	ctx context.Context, leader int32, t *Topic, partition int32, offset int64,
-) (batches []byte, highWatermark int64, err error) {
+) (batches []byte, err error) {
 	for range remoteAttempts {
-		batches, highWatermark, err = c.fetchAs(ctx, consumerReplica, leader, t, partition, offset)
+		batches, err = c.fetchAs(ctx, consumerReplica, leader, t, partition, offset)
 		if err != nil {
-			return nil, 0, fmt.Errorf("read offset %d from tiered storage: %w", offset, err)
+			return nil, fmt.Errorf("read offset %d from tiered storage: %w", offset, err)
 		}
 		if len(batches) == 0 {
 			continue
@@ -34,9 +34,9 @@ func (c *Client) fetchRemote(
 		batches, err = withinFirstEpoch(batches, func(epoch int32) (int64, error) {
 			return c.LeaderEpochEnd(ctx, leader, PartitionID{Topic: t.Name, Partition: partition}, epoch)
 		})
-		return batches, highWatermark, err
+		return batches, err
 	}
-	return nil, 0, fmt.Errorf("tiered storage has not delivered offset %d; see the broker's server log", offset)
+	return nil, fmt.Errorf("tiered storage has not delivered offset %d; see the broker's server log", offset)
 }
 
 // withinFirstEpoch cuts a response where the epoch of its first batch ends in the leader's log. Kafka chooses a remote

@@ -22,7 +22,7 @@ var forgettingRisks = map[string]string{
 		"Replicas that hold lost records may save and truncate them. " +
 		"Check min.insync.replicas, the observer settings and the assignments yourself. " +
 		"An unfinished failover leaves " + kafka.SavedMaxBytesKey + " at 0.",
-	"incident":   "The incident report, its decisions and the progress of replays are forgotten.",
+	"report":     "The report of the latest recovery is deleted. The exports are not affected.",
 	"settled":    "Saved files that were exported or written off will be reported again.",
 	"switchover": "Status will no longer advise finishing the interrupted switchover.",
 	"layout":     "The shapes of all topics and the drained brokers are forgotten; run protect again.",

@@ -101,6 +101,7 @@ func (m *Mover) Throttle(ctx context.Context, moves []Move) error {
 
 // runWave polls until the moves of a wave are complete. queued is the number of moves in later waves.
 func (m *Mover) runWave(ctx context.Context, wave, all []Move, queued int) error {
+	pause := pollInterval // short at first, because a replica with little to copy catches up at once
 	for round := 0; len(m.Topics) > 0; round++ {
 		start := time.Now()
 		progress, err := m.advance(ctx, wave, all)
@@ -126,8 +127,9 @@ func (m *Mover) runWave(ctx context.Context, wave, all []Move, queued int) error
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(max(time.Second, time.Since(start))):
+		case <-time.After(max(pause, time.Since(start))):
 		}
+		pause = min(2*pause, time.Second)
 	}
 	return nil
 }

@@ -26,7 +26,7 @@ func SoleCopies(diverged []DivergedReplica, open *state.State) []string {
 	return slices.Compact(names)
 }
 
-// KeepSoleCopies returns the way out of [SoleCopies]: electing the observers or, where that is impossible, a replay of
+// KeepSoleCopies returns the way out of [SoleCopies]: electing the observers or, where that is impossible, an export of
 // their whole logs. scope is as in [ElectDiverged].
 func KeepSoleCopies(s *kafka.Snapshot, diverged []DivergedReplica, scope advice.Targets) advice.Procedure {
 	if steps := ElectDiverged(s, diverged, scope); steps != nil {

@@ -62,9 +62,6 @@ func (st Staleness) Clause() string {
 // Risks returns the sentences for [Plan.Risks], which a dry run and --yes print too.
 func (st Staleness) Risks() []string {
 	var risks []string
-	if len(st.Empty) > 0 {
-		risks = append(risks, "The new leaders have no record at all of "+textutil.JoinFirst(st.Empty)+".")
-	}
 	if len(st.Reverted) > 0 {
 		risks = append(risks, "This gives up EVERYTHING that was written to "+textutil.JoinFirst(st.Reverted)+
 			" since the previous failover: the new leaders have none of it.")

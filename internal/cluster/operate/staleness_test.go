@@ -29,7 +29,7 @@ func TestStaleness(t *testing.T) {
 		{name: "an older log", second: election("audit", 9, hour(9)), oldest: 9, newest: 12},
 		{name: "a newer log", second: election("audit", 9, hour(13)), oldest: 12, newest: 13},
 		{name: "an internal topic", second: election("__consumer_offsets", 9, hour(9)), oldest: 12, newest: 12},
-		{name: "an empty log has no age", second: election("audit", 0, time.Time{}), oldest: 12, newest: 12, risks: 1},
+		{name: "an empty log has no age", second: election("audit", 0, time.Time{}), oldest: 12, newest: 12},
 		{name: "a log from before the last failover", second: election("moved", 9, hour(9)), oldest: 9, newest: 12, risks: 1},
 	}
 	for _, test := range tests {

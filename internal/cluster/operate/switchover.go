@@ -334,10 +334,28 @@ func (sw *Switchover) await(
 	}
 }
 
-// FailbackRacks returns the racks of the switchover that undoes a failover: those of the brokers that it has left or,
+// FailbackStep returns the switchover that undoes a failover, if there was one and its site can take over again.
+func FailbackStep(s *kafka.Snapshot, back state.Failback) (step advice.Step, possible bool) {
+	namesTopics := len(back.Topics) > 0
+	exists := func(topic string, _ int) bool { return s.Topic(topic) != nil }
+	back.Topics = lo.Filter(back.Topics, exists)
+	back.IgnoredTopics = lo.Filter(back.IgnoredTopics, exists)
+	if len(back.Brokers) == 0 || namesTopics && len(back.Topics) == 0 {
+		return step, false
+	}
+
+	racks := failbackRacks(s, back)
+	return advice.Step{
+		Kind:     advice.Switchover,
+		Targets:  advice.Targets{Racks: racks, Topics: back.Topics, IgnoredTopics: back.IgnoredTopics},
+		Forecast: advice.Forecast{Effect: advice.FailsBack},
+	}, len(racks) > 0
+}
+
+// failbackRacks returns the racks of the switchover that undoes a failover: those of the brokers that it has left or,
 // if any was replaced, those of all observers. It returns nil while a switchover would refuse for an offline broker,
 // or for too few replicas.
-func FailbackRacks(s *kafka.Snapshot, back state.Failback) []string {
+func failbackRacks(s *kafka.Snapshot, back state.Failback) []string {
 	assigned := map[int32]bool{}
 	observes := map[int32]bool{}
 	for p := range health.Partitions(s) {

@@ -90,7 +90,7 @@ func (s *salvaging) adviseAfterDryRun(open *state.Outstanding) {
 		s.adviseOnDiverged(open)
 	}
 
-	if s.sources.isEmpty() && len(s.orders) == 0 {
+	if s.sources.isEmpty() {
 		s.adviseToContinue(s.nextSteps(open)...)
 	}
 }
@@ -107,33 +107,20 @@ func (s *salvaging) adviseAfterSalvage(open *state.Outstanding, problems []Probl
 	}
 
 	saving := s.snapshot.BrokersWhere(func(b kafka.Broker) bool { return len(s.snapshot.States[b.ID].Saved) > 0 })
-	s.operator.Notify(Closed{
-		Saving:      saving,
-		Undecided:   s.incident.Undecided(),
-		LacksVoters: state.LacksVoters(s.snapshot),
-	})
+	s.operator.Notify(Closed{Saving: saving, LacksVoters: state.LacksVoters(s.snapshot)})
 
-	// A replay and a switchover both need writes.
+	// A switchover needs writes.
 	if health.AvailabilityOf(s.snapshot).Failing > 0 {
 		s.adviseToContinue(advice.Step{Kind: advice.Status})
 		return
 	}
-	s.adviseToContinue(append(s.incident.Steps(nil), s.failbackSteps()...)...)
+	s.adviseToContinue(s.failbackSteps()...)
 }
 
 // failbackSteps returns the switchover that undoes a failover, if there was one and its site is back.
 func (s *salvaging) failbackSteps() []advice.Step {
-	// After a failover, the lost site has come back as observers.
-	back := s.state.Failback
-	exists := func(topic string, _ int) bool { return s.snapshot.Topic(topic) != nil }
-	back.Topics = lo.Filter(back.Topics, exists)
-	back.IgnoredTopics = lo.Filter(back.IgnoredTopics, exists)
-	if len(back.Topics) == 0 && len(s.state.Failback.Topics) > 0 {
-		return nil
-	}
-
-	racks := operate.FailbackRacks(s.snapshot, back)
-	if len(racks) == 0 {
+	switchover, possible := operate.FailbackStep(s.snapshot, s.state.Failback)
+	if !possible {
 		return nil
 	}
 
@@ -149,11 +136,7 @@ func (s *salvaging) failbackSteps() []advice.Step {
 	}
 	steps = append(steps, s.startStopped(nil, sortedSet(assigned), advice.ReplicatesNewLeaders)...)
 
-	return append(steps, advice.Step{
-		Kind:     advice.Switchover,
-		Targets:  advice.Targets{Racks: racks, Topics: back.Topics, IgnoredTopics: back.IgnoredTopics},
-		Forecast: advice.Forecast{Effect: advice.FailsBack},
-	})
+	return append(steps, switchover)
 }
 
 // startStopped returns a step that starts the given brokers, leaving out any that are online or written off. It returns
@@ -198,7 +181,7 @@ func (r *run) adviseOnBlocked(blocked []operate.Election) {
 	r.advise(advice.Procedure{Goal: advice.Unblock, Steps: steps})
 }
 
-// adviseOnDiverged advises how to keep the records of both the leaders and the diverged observers: by replaying at new
+// adviseOnDiverged advises how to keep the records of both the leaders and the diverged observers: by a copy at new
 // offsets or, where possible, by electing the observers to restore the original offsets.
 func (s *salvaging) adviseOnDiverged(open *state.Outstanding) {
 	salvage := s.salvageStep(advice.Forecast{Effect: advice.RecoversRecords})

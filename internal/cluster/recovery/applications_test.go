@@ -14,7 +14,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
-	exports "observer-patch/internal/cluster/recovery/export"
+	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/segment"
 )
@@ -170,6 +170,7 @@ func TestAnAbortedTransactionIsNeverPublishedSilently(t *testing.T) {
 			assert.Len(c.t, resumed.Published, lo.CountBy(recordsOf(visible), func(r segment.Record) bool {
 				return r.Value == aborted.Value
 			}), "killed after %d changes", n)
+			assert.Len(c.t, c.report().Published, len(resumed.Published))
 			reported += len(resumed.Published)
 		})
 	}
@@ -187,7 +188,7 @@ func TestElectDoesNotWaitForAnAbortThatCannotEnd(t *testing.T) {
 	})
 }
 
-func TestSalvageReplaysACommitThatALiveCoordinatorHasAborted(t *testing.T) {
+func TestSalvageExportsACommitThatALiveCoordinatorHasAborted(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.SetDefault("observer.topic."+fakekafka.TransactionsTopic+".racks", "east")
 		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "payments"})
@@ -195,7 +196,6 @@ func TestSalvageReplaysACommitThatALiveCoordinatorHasAborted(t *testing.T) {
 		require.NoError(c.t, producer.Send(orders, 0, record))
 		c.lagOn(orders)
 		require.NoError(c.t, producer.Commit())
-		c.acknowledged = append(c.acknowledged, record)
 		c.killEast()
 		c.ReplaceDisk(east...)
 		c.AfterChange(func() {
@@ -203,11 +203,12 @@ func TestSalvageReplaysACommitThatALiveCoordinatorHasAborted(t *testing.T) {
 				assert.NoError(c.t, producer.Abort())
 			}
 		})
-		assert.True(c.t, c.run(toWest(fenced)).Recovery.Transactions)
+		assert.True(c.t, c.run(toWest(fenced)).Recovery.InDoubt)
 		c.AfterChange(nil)
 		require.NotContains(c.t, c.committed(), record)
 
-		assert.False(c.t, c.run(salvage).Recovery.Transactions)
+		assert.False(c.t, c.run(salvage).Recovery.InDoubt)
+		assert.Contains(c.t, c.exported(orders, export.Undecided), record)
 		c.Start(east...)
 		c.run(salvage)
 		c.requireRecovered()
@@ -229,7 +230,7 @@ func TestASecondElectionHidesNoCommitOfTheFirstSite(t *testing.T) {
 
 		c.Start(1, 2, 3)
 		c.run(salvage)
-		assert.Contains(c.t, c.committed(), record)
+		assert.Contains(c.t, c.exported(orders, export.Committed), record)
 	})
 }
 
@@ -263,15 +264,9 @@ func TestACommitAfterTheCoordinatorsLossIsNotDroppedSilently(t *testing.T) {
 		c.Resume(east...)
 		require.NotContains(c.t, c.committed(), record)
 
-		c.run(secure)
-		row := c.row(orders)
-		require.Len(c.t, row.Tails, 1)
-		assert.True(c.t, row.IsUndecided(), "the owner must learn of it")
-		assert.Equal(c.t, unknown, row.Loss)
-
 		c.run(salvage)
 		c.requireRecovered()
-		assert.NotEmpty(c.t, c.row(orders).Locations, "the export keeps the record")
+		assert.Contains(c.t, c.exported(orders, export.Undecided), record)
 	})
 }
 
@@ -294,7 +289,6 @@ func TestAReusedProducerEpochCommitsNoLostRecord(t *testing.T) {
 		c.Start(east...)
 		c.run(salvage)
 		c.requireRecovered()
-		assert.Equal(c.t, atLeast(1), c.row(orders).Loss)
 	})
 }
 
@@ -328,7 +322,7 @@ func TestRestoredOffsetsRewindGroupsToTheDivergence(t *testing.T) {
 		require.NoError(c.t, err)
 		bothSides, err := operate.DivergedRanges(s, nil, true)
 		require.NoError(c.t, err)
-		_, err = exports.FromBrokers(c.t.Context(), client, s, bothSides, "both")
+		_, err = export.FromBrokers(c.t.Context(), client, s, bothSides, "both")
 		require.NoError(c.t, err)
 
 		c.Stop(east...)
@@ -339,7 +333,7 @@ func TestRestoredOffsetsRewindGroupsToTheDivergence(t *testing.T) {
 	})
 }
 
-func TestTheReplayDoesNotWaitForTheReplicasThatWaitForIt(t *testing.T) {
+func TestSalvageDoesNotWaitForTheReplicasThatWaitForIt(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.CreateTopic("small", 1, 1, 2, 3)
 		c.lagOn("small")
@@ -349,7 +343,7 @@ func TestTheReplayDoesNotWaitForTheReplicasThatWaitForIt(t *testing.T) {
 		c.SetTopicConfig("small", "min.insync.replicas", "2") // as if the failover had not got that far
 		c.Start(east...)
 		c.run(salvage)
-		assert.Equal(c.t, lost, c.Records("small", 0, 3))
+		assert.Equal(c.t, lost, c.exported("small", export.NoTransaction))
 	})
 }
 

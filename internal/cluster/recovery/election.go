@@ -17,6 +17,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/export"
+	"observer-patch/internal/cluster/recovery/group"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/recovery/txn"
 	"observer-patch/internal/cluster/safety"
@@ -82,6 +83,12 @@ func (e *election) selects(p health.Partition) bool {
 func runElection(
 	ctx context.Context, client *kafka.Client, s *kafka.Snapshot, racks []string, o ElectionOptions, operator Operator,
 ) (result Result, err error) {
+	if !o.DryRun {
+		if s, err = awaitShrunkISRs(ctx, client, s, operator); err != nil {
+			return result, err
+		}
+	}
+
 	r, err := newRun(client, s, o.Options, operator)
 	if err != nil {
 		return result, err
@@ -241,7 +248,9 @@ func (e *election) proposal(undo safety.Plan) Proposal {
 	if e.isFailover() {
 		p.Site = &e.site
 	}
-	p.MayLowerMinISR = !e.failsOverAll() && e.snapshot.Topic(txn.StateTopic) != nil
+	p.HasGroups = e.snapshot.Topic(group.OffsetsTopic) != nil
+	p.HasTransactions = e.snapshot.Topic(txn.StateTopic) != nil
+	p.MayLowerMinISR = !e.failsOverAll() && p.HasTransactions
 	return p
 }
 
@@ -319,12 +328,7 @@ func (e *election) exportEndangered(ctx context.Context) error {
 // storePlan stores the truncation offsets and the open transactions. It must run before the elections, because new
 // writes make both impossible to determine.
 func (e *election) storePlan(ctx context.Context) (found openTransactions, err error) {
-	e.noteIncident(e.state, e.incident)
 	e.record(e.state)
-	if err := e.noteRegainedCommits(ctx); err != nil {
-		return found, err
-	}
-
 	if e.state.Transactions.MayHang {
 		if found, err = e.findTransactions(ctx, e.search(e.futureLeader)); err != nil {
 			return found, err
@@ -371,8 +375,11 @@ func (e *election) recordTruncation(stored *state.State, id kafka.PartitionID, w
 
 	// The same goes for a winner that has diverged without an election. Leaders that were emptied have lost the commits
 	// too, so the commits that return match the winner's log.
-	if from, hasDiverged := e.snapshot.DivergedAt(id, winner); hasDiverged && from > 0 {
-		stored.RequireRewind(id, from)
+	if from, hasDiverged := e.snapshot.DivergedAt(id, winner); hasDiverged {
+		stored.Resume.Lower(id, from)
+		if from > 0 {
+			stored.RequireRewind(id, from)
+		}
 	}
 
 	p := e.snapshot.Partition(id.Topic, id.Partition)
@@ -580,7 +587,8 @@ func (e *election) apply(ctx context.Context, plan safety.Plan) error {
 }
 
 // settleRegained forgets the saved files and the exported segments that the new leaders hold. A diverged observer has
-// saved its tail, and after its election those records are not lost.
+// saved its tail, and after its election those records are not lost. The segments move to
+// [PrecautionDir], so that 'salvage copy' does not duplicate them.
 func (e *election) settleRegained() error {
 	logOf := func(o export.Origin) kafka.Log {
 		winner, elected := e.winners[o.PartitionID()]
@@ -603,13 +611,15 @@ func (e *election) settleRegained() error {
 	if err != nil {
 		return err
 	}
-	regained := exported.Where(func(s export.Segment) bool { return logOf(s.Origin).Holds(s.From, s.Until, s.LastEpoch) })
+	regained := exported.Where(func(s export.Segment) bool {
+		return !s.OneTransaction && !s.Salvaged() && logOf(s.Origin).Holds(s.From, s.Until, s.LastEpoch)
+	})
 	e.state.Exports.Forget(regained.IDs())
-	return regained.MarkSalvaged()
+	return regained.MoveTo(filepath.Join(e.dir, PrecautionDir))
 }
 
 // checkWrites reports on how many of the selected partitions writes work. The snapshot must be current.
-func (e *election) checkWrites(began time.Time) Done {
+func (e *election) checkWrites(ctx context.Context, began time.Time) Done {
 	done := Done{Leaders: len(e.possible), Took: time.Since(began)}
 	for p := range health.Partitions(e.snapshot) {
 		// If the lost site returned while the failover was interrupted, no topic has moved. Count the operator's
@@ -623,7 +633,8 @@ func (e *election) checkWrites(began time.Time) Done {
 		}
 	}
 
-	done.AtRisk = state.ApplicationsAtRisk(e.snapshot, lo.Keys(e.state.TruncationOffsets), e.incident.Streams)
+	groups := listedGroups(ctx, e.client, e.snapshot)
+	done.AtRisk = state.ApplicationsAtRisk(e.snapshot, lo.Keys(e.state.TruncationOffsets), groups)
 	e.operator.Notify(done)
 	return done
 }

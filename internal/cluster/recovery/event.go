@@ -76,6 +76,8 @@ type Proposal struct {
 	Losses []safety.Loss
 	// ExportDir receives the exportable losses before any change. It is empty with [Options.SkipExport].
 	ExportDir string
+	// HasGroups and HasTransactions are set if clients have ever used these features in the cluster.
+	HasGroups, HasTransactions bool
 	// MayLowerMinISR is set if the election may briefly lower min.insync.replicas to end a hanging transaction.
 	MayLowerMinISR bool
 	// Site is set by [Failover], and Salvage by [Salvage].
@@ -90,6 +92,8 @@ type SalvagePlan struct {
 	Topics   []string
 	Diverged []Divergence
 	Files    []export.SavedFile
+	// ReusesDir is set if the export directory already contains records of an earlier recovery.
+	ReusesDir bool
 	// InPlace counts the diverged replicas that only truncate their tails. Copies are deleted and copied again instead,
 	// at CopyRate bytes per second.
 	InPlace  int
@@ -105,7 +109,6 @@ type SalvagePlan struct {
 	// MinISR and MaxLag are restored where enough replicas are back.
 	MinISR   []state.MinISR
 	MaxLag   kafka.ConfigUpdates
-	Orders   []Order
 	WriteOff bool
 }
 
@@ -116,7 +119,7 @@ type Exported struct {
 	Failed int
 }
 
-// AwaitingISRs counts the partitions that accept writes once their replicas have caught up.
+// AwaitingISRs counts the partitions whose ISRs are still changing.
 type AwaitingISRs struct{ Partitions int }
 
 // GroupsRepaired reports the new offsets of consumer groups.
@@ -154,13 +157,7 @@ type Done struct {
 	AtRisk []state.Action
 }
 
-// NothingToDecide reports the topics of [Result.NothingToDecide].
-type NothingToDecide struct{ Topics []string }
-
-// Replayed reports the records that decisions have written.
-type Replayed struct{ Partitions []Replay }
-
-// Reported has the incident report at the end of [Salvage], and what that run has left unfinished.
+// Reported has the report at the end of [Salvage], and what that run has left unfinished.
 type Reported struct {
 	Report   *state.Report
 	Problems []Problem
@@ -192,8 +189,6 @@ type LeftOpen struct {
 // Closed reports that [Salvage] has finished the recovery. Saving brokers still have files, which are no longer needed.
 type Closed struct {
 	Saving []int32
-	// Undecided topics wait for their owners.
-	Undecided []string
 	// LacksVoters is set if a recovered quorum has no redundancy yet.
 	LacksVoters bool
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/errkind"
@@ -367,4 +368,35 @@ func TestRollbackKeepsWhatSomebodyElseHasChanged(t *testing.T) {
 		c.run(elect(fenced))
 		assert.Equal(c.t, "north", c.settings()["observer.racks"])
 	})
+}
+
+func TestATopicsNameSelectsNoPartitionOfAnotherTopic(t *testing.T) {
+	withSites(t, func(c *sites) {
+		const successor = orders + "-0"
+		c.CreateTopic(successor, 1, 1, 2, 3, 4)
+		c.killEast()
+
+		c.run(elect(recovery.ElectionOptions{Options: recovery.Options{Selection: []string{successor}}, Fenced: true}))
+		s := c.snapshot()
+		assert.Positive(c.t, s.Topic(successor).Partitions[0].Leader)
+		assert.Negative(c.t, s.Topic(orders).Partitions[0].Leader)
+	})
+}
+
+// A new ZooKeeper controller raises the leader epoch for each lost broker that it removes from an ISR.
+func TestAnElectionWaitsUntilTheISRsHaveShrunk(t *testing.T) {
+	for _, run := range []command{toWest(fenced), elect(fenced)} {
+		withSites(t, func(c *sites) {
+			c.killEast()
+			early := c.snapshot()
+			early.Observers.ZooKeeper = true
+			early.Partition(orders, 0).ISR = east
+			early.Partition(orders, 0).LeaderEpoch -= 2
+
+			_, err := run(c.t.Context(), kafka.NewClient(c.Cluster), early, c)
+
+			require.NoError(c.t, err)
+			assert.Positive(c.t, c.Partition(orders, 0).Leader)
+		})
+	}
 }

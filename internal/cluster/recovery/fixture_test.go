@@ -1,8 +1,11 @@
 package recovery_test
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"maps"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -18,6 +21,8 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/export"
+	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/segment"
@@ -111,13 +116,11 @@ func salvageWith(o recovery.SalvageOptions) command {
 	}
 }
 
-var (
-	replayAll = recovery.Decisions{ForceReplay: []string{recovery.AllUndecided}}
+var salvage = salvageWith(recovery.SalvageOptions{})
 
-	// secure is the bare command, and salvage also has the owners' decision to replay everything.
-	secure  = salvageWith(recovery.SalvageOptions{})
-	salvage = salvageWith(recovery.SalvageOptions{Decisions: replayAll})
-)
+func salvageIn(dir string) command {
+	return salvageWith(recovery.SalvageOptions{Options: recovery.Options{ExportDir: dir}})
+}
 
 // outcome is the result of a run, with its last advice.
 type outcome struct {
@@ -203,10 +206,92 @@ func (c *sites) committed() []segment.Record {
 	return recordsOf(consumed)
 }
 
-// requireRecovered requires a healthy cluster, in which consumers read each acknowledged record exactly once.
+// requireRecovered requires a healthy cluster with equal replicas, in which each acknowledged record is either readable
+// or exported as committed, exactly once.
 func (c *sites) requireRecovered() {
 	c.t.Helper()
 	report := c.status()
 	require.Equal(c.t, status.OK, report.Verdict, "%s %v", report.Headline, report.Cause)
-	require.ElementsMatch(c.t, c.acknowledged, c.committed())
+	require.ElementsMatch(c.t, c.acknowledged,
+		append(c.committed(), c.exported(orders, export.NoTransaction, export.Committed)...))
+
+	p := c.Partition(orders, 0)
+	for _, broker := range p.Replicas {
+		require.Equal(c.t, c.Records(orders, 0, p.Leader), c.Records(orders, 0, broker), "broker %d", broker)
+	}
+}
+
+func (c *sites) report() *state.Report {
+	report, err := state.NewReport(c.snapshot())
+	require.NoError(c.t, err)
+	return report
+}
+
+// exported returns a topic's records in the report's exports, if their transactions have one of the outcomes.
+func (c *sites) exported(topic string, outcomes ...export.Outcome) (records []segment.Record) {
+	var out bytes.Buffer
+	for _, summary := range c.report().Exports {
+		e, err := export.Open(summary.Dir)
+		require.NoError(c.t, err)
+		require.NoError(c.t, e.Where(func(s export.Segment) bool { return s.Topic == topic }).WriteJSON(c.t.Context(), &out))
+	}
+
+	for line := range bytes.Lines(out.Bytes()) {
+		var shown struct {
+			segment.Record
+			Transaction export.Outcome
+		}
+		require.NoError(c.t, json.Unmarshal(line, &shown))
+		if slices.Contains(outcomes, shown.Transaction) {
+			records = append(records, shown.Record)
+		}
+	}
+	return records
+}
+
+func (c *sites) snapshot() *kafka.Snapshot {
+	s, err := kafka.NewClient(c.Cluster).Inspect(c.t.Context())
+	require.NoError(c.t, err)
+	return s
+}
+
+// failOverLosing fails over to west, which has missed what write does to the topics.
+func (c *sites) failOverLosing(write func(), topics ...string) outcome {
+	c.lagOn(topics...)
+	write()
+	c.killEast()
+	return c.run(toWest(fenced))
+}
+
+// put writes records such as "a=1" to orders, each in a batch of its own.
+func (c *sites) put(pairs ...string) {
+	for _, pair := range pairs {
+		key, value, _ := strings.Cut(pair, "=")
+		require.NoError(c.t, c.Produce(orders, 0, segment.Record{Key: key, Value: value}))
+	}
+}
+
+// loseInEast is an incident that loses the given records of orders, up to the return of the site.
+func (c *sites) loseInEast(pairs ...string) {
+	c.failOverLosing(func() { c.put(pairs...) }, orders)
+	c.Start(east...)
+}
+
+// loseInWest is a second incident, in the other direction.
+func (c *sites) loseInWest(pairs ...string) {
+	c.Pause(east...)
+	c.put(pairs...)
+	c.Kill(3, 4)
+	c.Resume(east...)
+
+	c.run(func(ctx context.Context, k *kafka.Client, s *kafka.Snapshot, op recovery.Operator) (recovery.Result, error) {
+		return recovery.Failover(ctx, k, s, []string{"east"}, fenced, op)
+	})
+	c.Start(3, 4)
+}
+
+func (c *sites) recreateOrders() {
+	c.DeleteTopic(orders)
+	c.CreateTopic(orders, 1, 3, 4, 1, 2)
+	c.write(1)
 }

@@ -354,11 +354,16 @@ func (e *election) confirmGaps(ctx context.Context) (outcome GapOutcome, s *kafk
 	}
 	e.operator.Notify(GapsChecked{Outcome: outcome})
 
-	e.state.Rewinds.Offsets.DeleteFunc(func(id kafka.PartitionID, truncatedAt int64) bool {
+	needsNoRewind := func(id kafka.PartitionID, truncatedAt int64) bool {
 		p := s.Partition(id.Topic, id.Partition)
 		beginsAtTruncation := func(gap kafka.OffsetRange) bool { return gap.From == truncatedAt }
 		return p == nil || !kafka.TakesGap(id.Topic) || slices.ContainsFunc(p.Log(p.Leader).Gaps, beginsAtTruncation)
-	})
+	}
+	e.state.Rewinds.Offsets.DeleteFunc(needsNoRewind)
+	e.state.Resume.DeleteFunc(needsNoRewind)
+	for _, r := range slices.Concat(outcome.Reusing, outcome.Unchecked) {
+		e.state.Resume.Lower(r.PartitionID, r.ResumeFrom)
+	}
 	return outcome, s, nil
 }
 
@@ -369,7 +374,9 @@ func (e *election) resumeFrom(t *kafka.Topic, id kafka.PartitionID, tails []kafk
 
 	// A winner that has missed an earlier election differs from its predecessor below its own log end.
 	offset = min(offset, e.state.Failovers.LostFrom(t, id.Partition, int32(epoch)))
-	offset = min(offset, e.incident.FirstReused(t, id.Partition))
+	if reused, found := e.state.Resume.Get(id); found {
+		offset = min(offset, reused)
+	}
 	if _, electedNow := e.winners[id]; electedNow {
 		return offset
 	}

@@ -2,7 +2,6 @@ package recovery_test
 
 import (
 	"fmt"
-	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -419,8 +418,7 @@ func TestReadersAreRewoundUnlessAGapIsKnownToCoverTheLoss(t *testing.T) {
 				c.write(6)
 				test.finish(c)
 
-				isRewind := func(a state.Action) bool { return a.Kind == state.RewindReaders }
-				assert.Equal(c.t, test.want, slices.ContainsFunc(c.row(orders).Actions, isRewind))
+				assert.Equal(c.t, test.want, len(c.report().Resume[orders]) > 0)
 			})
 		})
 	}

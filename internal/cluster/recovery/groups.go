@@ -50,11 +50,6 @@ func (e *election) moveCommitsOutOfGaps(ctx context.Context, s, gaps *kafka.Snap
 	if len(result.Changes)+len(result.Failed) > 0 {
 		e.operator.Notify(GroupsRepaired{Result: result})
 	}
-
-	e.noteReaders(result.Found, func(id kafka.PartitionID, offset int64) bool {
-		_, withinGap := repair.Resume(id, offset)
-		return withinGap
-	})
 	return result.Changes, err
 }
 
@@ -138,7 +133,6 @@ func (r *run) rewindGroups(
 	if err != nil {
 		return result, fmt.Errorf("repair the consumer groups: %w", err)
 	}
-	r.noteReaders(result.Found, r.state.Rewinds.Offsets.IsBefore)
 
 	r.state.Rewinds.Done = append(r.state.Rewinds.Done, result.Repaired...)
 	if result.Unavailable+len(result.Failed) == 0 {
@@ -179,6 +173,10 @@ func (r *run) pendingCommits(ctx context.Context, open []txn.Open, lost export.E
 func (s *salvaging) repairAndStoreGroups(
 	ctx context.Context, sec *secured, open []txn.Open,
 ) (rewound group.Result, err error) {
+	if len(s.state.Rewinds.Offsets) == 0 {
+		return rewound, nil
+	}
+
 	err = s.store.Exclusively(ctx, func(ctx context.Context) (err error) {
 		rewound, err = s.rewindGroups(ctx, s.snapshot, open, s.reachable(sec))
 		return err

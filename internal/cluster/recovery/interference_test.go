@@ -11,6 +11,7 @@ import (
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/errkind"
 	"observer-patch/test/fakekafka"
@@ -20,12 +21,6 @@ import (
 // In these cases, something else happens while a recovery is open.
 
 var writeOff = salvageWith(recovery.SalvageOptions{WriteOff: true})
-
-func (c *sites) inspect() *kafka.Snapshot {
-	s, err := kafka.NewClient(c.Cluster).Inspect(c.t.Context())
-	require.NoError(c.t, err)
-	return s
-}
 
 func TestAWriteOffDoesNotGiveUpTheGroups(t *testing.T) {
 	withSites(t, func(c *sites) {
@@ -121,7 +116,7 @@ func TestPartOfAnExportDoesNotSettleTheRest(t *testing.T) {
 		assert.Nil(c.t, c.run(into(elsewhere)).Recovery)
 		c.run(salvage)
 		c.requireRecovered()
-		assert.Len(c.t, c.Records("audit", 0, 1), 2)
+		assert.Len(c.t, c.exported("audit", export.NoTransaction), 1)
 	})
 }
 
@@ -129,7 +124,7 @@ func TestPartOfAnExportDoesNotSettleTheRest(t *testing.T) {
 func TestAQuorumRecoveryAwaitsTheSilentBrokers(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.SetDefault(state.QuorumRecoveredKey, "2000-01-01T00:00:00Z")
-		s := c.inspect()
+		s := c.snapshot()
 		s.Brokers[0].Unresponsive = true
 		stored, err := state.Load(s)
 		require.NoError(c.t, err)
@@ -139,7 +134,7 @@ func TestAQuorumRecoveryAwaitsTheSilentBrokers(t *testing.T) {
 
 func TestAnUnreadableMinISRIsNotTakenForRestored(t *testing.T) {
 	withSites(t, func(c *sites) {
-		s := c.inspect()
+		s := c.snapshot()
 		lowered := state.MinISR{Topic: orders, Original: 2, Lowered: 1}
 		require.True(c.t, lowered.Restorable(s))
 		s.Topic(orders).MinISR = kafka.Value[int32]{}
@@ -189,7 +184,7 @@ func TestAResumedFailoverThatMovesNothingReportsFailingWrites(t *testing.T) {
 		c.Start(east...)
 		_, err := c.try(toWest(fenced))
 		assert.Error(c.t, err)
-		c.run(salvageWith(recovery.SalvageOptions{Decisions: replayAll, EmptyObservers: true}))
+		c.run(salvageWith(recovery.SalvageOptions{EmptyObservers: true}))
 		c.requireRecovered()
 	})
 }
@@ -213,66 +208,4 @@ func TestAWriteOffDoesNotRestoreTheTrustInLeases(t *testing.T) {
 		_, err := c.try(salvageWith(recovery.SalvageOptions{WriteOff: true}))
 		assert.Equal(c.t, errkind.Refused, errkind.Of(err), err)
 	})
-}
-
-// A producer is told that its transaction has committed before the markers are written.
-func TestARecordAndItsCommitReturnOnDifferentBrokers(t *testing.T) {
-	tests := []struct {
-		name  string
-		order []int32
-		// westKnowsIt makes the coordinator in west abort the transaction.
-		westKnowsIt bool
-		// saved makes both brokers truncate when they return, so that only their hosts have the halves.
-		saved bool
-	}{
-		{name: "the record first", order: []int32{1, 2}},
-		{name: "the record first, after an abort in west", order: []int32{1, 2}, westKnowsIt: true},
-		{name: "the commit first", order: []int32{2, 1}},
-		{name: "saved files, the record first", order: []int32{1, 2}, saved: true},
-		{name: "saved files, the commit first", order: []int32{2, 1}, saved: true},
-	}
-	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
-			withSites(t, func(c *sites) {
-				c.SetDefault("min.insync.replicas", "1")
-				c.SetTopicConfig(fakekafka.TransactionsTopic, "min.insync.replicas", "1")
-				require.NoError(c.t, c.Reassign(orders, 0, 1, 3, 4))
-				require.NoError(c.t, c.Reassign(fakekafka.TransactionsTopic, 0, 2, 3, 4))
-				c.lagOn(orders)
-				if !test.westKnowsIt {
-					c.lagOn(orders, fakekafka.TransactionsTopic)
-				}
-				producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "payments"})
-				record := segment.Record{Value: "committed"}
-				require.NoError(c.t, producer.Send(orders, 0, record))
-				c.lagOn(orders, fakekafka.TransactionsTopic)
-				c.Kill(1)
-				require.NoError(c.t, producer.Commit())
-				c.acknowledged = append(c.acknowledged, record)
-				c.Kill(2)
-				c.Resume(3, 4)
-				if test.saved {
-					c.run(elect(fenced))
-					c.Start(east...)
-					shared := salvageWith(recovery.SalvageOptions{Options: recovery.Options{ExportDir: "shared"}})
-					c.Mount(test.order[0], c.t.TempDir())
-					assert.NotNil(c.t, c.run(shared).Recovery)
-					c.Unmount(test.order[0])
-					c.Mount(test.order[1], c.t.TempDir())
-					c.run(shared)
-					c.run(salvage)
-					assert.ElementsMatch(c.t, c.acknowledged, c.committed())
-					return
-				}
-				c.run(toWest(fenced))
-
-				c.Start(test.order[0])
-				_, err := c.try(salvage)
-				assert.Equal(c.t, test.order[0] == 1, err != nil, "a record without its commit is not replayed yet")
-				c.Start(test.order[1])
-				c.run(salvage)
-				c.requireRecovered()
-			})
-		})
-	}
 }

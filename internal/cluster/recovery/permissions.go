@@ -16,7 +16,7 @@ import (
 	"observer-patch/internal/cluster/recovery/txn"
 )
 
-// Permissions returns what a failover or a salvage with these options needs. A replay also needs WRITE on its topics.
+// Permissions returns what a failover or a salvage with these options needs.
 func Permissions(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, o Options) []kafka.Permission {
 	var selected []string
 	for p := range health.Partitions(s) {

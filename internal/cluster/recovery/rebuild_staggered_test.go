@@ -29,7 +29,7 @@ func TestFullCopiesDoNotBlockEachOther(t *testing.T) {
 		c.run(toWest(fenced))
 
 		c.Start(1)
-		c.run(secure)
+		c.run(salvage)
 		require.Empty(t, c.TopicConfigs(orders))
 
 		c.Start(2, 3)

@@ -60,11 +60,14 @@ func (s *salvaging) release(
 		return round.awaited, s.storeReleases(ctx, batch)
 	})
 
+	s.state.Stalled = nil
+
 	// A replica whose fetcher has died never learns that it has diverged. It must not hold up the other partitions.
 	if errors.Is(err, safety.ErrTimeout) && len(round.silent) > 0 {
 		for _, r := range round.silent {
 			reason := advice.Errorf("broker %d does not fetch it: %w; %s shows the next steps",
 				r.Broker, err, advice.Step{Kind: advice.Status})
+			s.state.Stalled = lo.Union(s.state.Stalled, []int32{r.Broker})
 			problems = append(problems, newProblem(r.PartitionID, reason))
 		}
 		err = nil

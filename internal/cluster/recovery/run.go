@@ -1,6 +1,6 @@
 // Package recovery recovers from the loss of a site or of an ISR. [Failover] and [Elect] restore writes, and open a
-// recovery. [Salvage] secures the lost records, closes the recovery, and carries out the decisions of the topics'
-// owners. Begin with steps.go; docs/explanation/recovery.md explains the design.
+// recovery. [Salvage] exports the lost records, lets the replicas rejoin, and closes the recovery.
+// Begin with steps.go; docs/explanation/recovery.md explains the design.
 //
 // Each run stores its intent in the cluster before it acts, so the next run finishes one that was killed at any point.
 package recovery
@@ -21,8 +21,8 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// PrecautionDir is the subdirectory of an export for the records of replicas that only lose their truncation guard
-// during an election. They normally keep these records, so a replay of the export does not read it.
+// PrecautionDir is a separate export below an export's directory, for records that are not lost: those of replicas that
+// only lose their truncation guard during an election, and those that an election has brought back.
 const PrecautionDir = "precaution"
 
 // Options are common to [Elect], [Failover] and [Salvage].
@@ -62,13 +62,9 @@ type Result struct {
 	Diverged []Divergence `json:"diverged,omitempty"`
 	// Copies lists the replicas that cannot be truncated in place.
 	Copies []FullCopy `json:"fullCopies,omitempty"`
-	// Replays has an entry for each partition of the exports that were replayed.
-	Replays []Replay `json:"replays,omitempty"`
-	// NothingToDecide lists the topics that a decision names, but that have no lost records to which it could apply.
-	NothingToDecide []string `json:"nothingToDecide,omitempty"`
-	// Incident has the rows of the incident report after [Salvage], and Problems what that run has left unfinished.
-	Incident []state.TopicReport `json:"incident,omitempty"`
-	Problems []Problem           `json:"problems,omitempty"`
+	// Report describes the recovery after [Salvage], and Problems lists what that run has left unfinished.
+	Report   *state.Report `json:"report,omitempty"`
+	Problems []Problem     `json:"problems,omitempty"`
 	// ApplicationsAtRisk are the applications whose topics an election may have left inconsistent with each other.
 	ApplicationsAtRisk []state.Action `json:"applicationsAtRisk,omitempty"`
 	// FailedGroups has the reason for each group that could not be rewound.
@@ -87,9 +83,8 @@ type run struct {
 	operator Operator
 	snapshot *kafka.Snapshot
 	store    *state.Store
-	// incident and state are shortcuts for store.Incident and store.State.
-	incident *state.Incident
-	state    *state.State
+	// state is a shortcut for store.State.
+	state *state.State
 	// dir receives exports.
 	dir string
 }
@@ -121,7 +116,6 @@ func newRun(client *kafka.Client, s *kafka.Snapshot, o Options, operator Operato
 		snapshot: s,
 		store:    store,
 		state:    store.State,
-		incident: store.Incident,
 		dir:      cmp.Or(o.ExportDir, export.NewDirName()),
 	}, nil
 }
@@ -168,7 +162,6 @@ func (r *run) conclude(ctx context.Context) (*state.Outstanding, error) {
 
 	outstanding := r.state.Outstanding(r.snapshot, r.store.Settled)
 	if outstanding.Finished() {
-		r.incident.Account(r.snapshot, r.state, r.store.Settled)
 		return nil, r.store.Close(ctx)
 	}
 	if err := r.store.Save(ctx); err != nil {

@@ -21,9 +21,6 @@ import (
 // SalvageOptions control [Salvage].
 type SalvageOptions struct {
 	Options
-	// Decisions say what to do with each topic's lost records. Without a decision, no lost record is written to a
-	// topic.
-	Decisions Decisions
 	// LogDirs are searched for saved files, in addition to the log directories of the brokers on this host.
 	LogDirs []string
 	// WriteOff gives up the records of the selected partitions that cannot be exported. Without a selection, it also
@@ -52,16 +49,12 @@ type salvaging struct {
 	*run
 	options SalvageOptions
 	sources sources
-	// isWhole is set if the cluster needs no repair, so that the run only carries out decisions.
-	isWhole bool
-	// orders are the decisions, by topic.
-	orders map[string]Order
 	// unblocking has the values of min.insync.replicas that the full copies need.
 	unblocking []state.MinISR
 }
 
-// Salvage secures the records that leaders have lost, makes the cluster whole again, and carries out the decisions of
-// the topics' owners, as far as this machine can. The snapshot must come from [kafka.Client.Inspect].
+// Salvage exports the records that leaders have lost and repairs the cluster, as far as this machine can. It writes no
+// record to a topic. The snapshot must come from [kafka.Client.Inspect].
 //
 // The result is valid even with an error. That the recovery stays open is no error; see [Result.Recovery].
 func Salvage(
@@ -89,15 +82,10 @@ func Salvage(
 	if err := s.checkSoleCopies(); err != nil {
 		return result, err
 	}
-	if s.orders, err = s.resolveDecisions(); err != nil {
-		return result, err
-	}
 
 	open, _ := state.Assess(s.snapshot) // newRun has read the same notes
-	s.isWhole = open == nil && s.sources.isEmpty()
-	if s.isWhole && len(s.orders) == 0 {
+	if open == nil && s.sources.isEmpty() {
 		s.operator.Notify(NothingToSalvage{})
-		s.adviseToContinue(s.incident.Steps(nil)...)
 		return result, s.sources.uncompared
 	}
 
@@ -109,7 +97,7 @@ func Salvage(
 
 	s.state.Phase = state.Salvaging
 	err = s.approve(ctx, Proposal{Salvage: plan, Undo: s.plannedUndo()},
-		operate.Plan{Question: plan.question(), Needs: plan.writePermissions(), Steps: s.steps(&result)})
+		operate.Plan{Question: plan.question(), Steps: s.steps(&result)})
 	if s.DryRun {
 		result.Groups = plan.Groups.Changes
 		s.adviseAfterDryRun(plan.Outstanding)
@@ -173,16 +161,13 @@ func (s *salvaging) plan(ctx context.Context) (plan *SalvagePlan, err error) {
 		MinISR:      s.state.MinISR,
 		MaxLag:      remaining(s.snapshot, state.TemporaryOverrides{Config: s.state.MaxLag}, false).Config,
 		WriteOff:    s.options.WriteOff,
-		Orders:      sortedValues(s.orders),
+		ReusesDir:   s.reusesDir(),
 	}
 	if plan.Groups, plan.ReadFromStart, err = s.planRewinds(ctx); err != nil {
 		return nil, err
 	}
 
-	if err := s.checkCapacity(); err != nil || !s.DryRun {
-		return plan, err
-	}
-	return plan, s.checkOrders(ctx)
+	return plan, s.checkCapacity()
 }
 
 func (p *SalvagePlan) question() string {
@@ -190,12 +175,6 @@ func (p *SalvagePlan) question() string {
 		return "Give up these records?"
 	}
 	return "Go ahead?"
-}
-
-// writePermissions returns what the decisions need.
-func (p *SalvagePlan) writePermissions() []kafka.Permission {
-	targets := lo.FilterMap(p.Orders, func(o Order, _ int) (string, bool) { return o.target(), o.writes() })
-	return kafka.OnTopics(targets, kafka.OpRead, kafka.OpWrite)
 }
 
 // givesUpBrokers reports whether the run stops waiting for the brokers that are offline.
@@ -209,7 +188,7 @@ func firstProblems(ofSteps ...[]Problem) []Problem {
 }
 
 // finish stops waiting for the brokers that have shown all their records, and closes the recovery if nothing is left.
-func (s *salvaging) finish(ctx context.Context, problems []Problem) ([]state.TopicReport, *state.Outstanding, error) {
+func (s *salvaging) finish(ctx context.Context, problems []Problem) (*state.Report, *state.Outstanding, error) {
 	s.store.Settled.Prune(s.snapshot)
 
 	open := s.state.Outstanding(s.snapshot, s.store.Settled)
@@ -224,17 +203,18 @@ func (s *salvaging) finish(ctx context.Context, problems []Problem) ([]state.Top
 	}
 	s.state.Brokers = sortedSet(lo.Intersect(s.state.Brokers, needed))
 
-	report, err := s.incident.Report(s.snapshot, s.state, s.store.Settled)
-	if err != nil {
-		return nil, nil, err
+	report := s.store.Findings.Report(s.snapshot, s.state, s.store.Settled)
+	report.Phase = state.Waiting
+	if open.Finished() {
+		report.Phase = state.Finished
 	}
 	s.operator.Notify(Reported{Report: report, Problems: problems})
 
-	open, err = s.conclude(ctx)
+	open, err := s.conclude(ctx)
 	if err == nil {
 		s.adviseAfterSalvage(open, problems)
 	}
-	return report.Topics, open, err
+	return report, open, err
 }
 
 // unfinishedError describes the first partition or group that the run has failed on. It returns nil if there is none.

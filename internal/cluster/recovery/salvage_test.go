@@ -1,21 +1,28 @@
 package recovery_test
 
 import (
+	"slices"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/status"
+	"observer-patch/internal/errkind"
 	"observer-patch/test/fakekafka"
-	"observer-patch/test/framework/segment"
 )
 
 // loseTail is a power loss in east, after which it leads without the last records of orders.
@@ -47,7 +54,7 @@ func TestLeaderExpiresTheTruncationOffset(t *testing.T) {
 				c.Start(east...)
 				require.Equal(c.t, test.lost > 0, c.status().Recovery.Diverged == len(east))
 				assert.Empty(c.t, c.run(salvage).Copies)
-				assert.Len(c.t, c.Records(orders, 0, east[0]), len(lost))
+				assert.Len(c.t, c.exported(orders, export.NoTransaction), len(lost))
 				assert.NotContains(c.t, c.Defaults(), "observer.note.failovers.0")
 			})
 		})
@@ -77,9 +84,9 @@ func TestEmptyDisks(t *testing.T) {
 				if test.restarts {
 					require.NoError(c.t, c.CommitOffset("billing", orders, 0, 2, -1))
 				}
-				c.run(salvageWith(recovery.SalvageOptions{Decisions: replayAll, EmptyObservers: true}))
+				c.run(salvageWith(recovery.SalvageOptions{EmptyObservers: true}))
 				c.requireRecovered()
-				assert.Equal(c.t, []string{"billing"}, c.row(orders).LostCommits)
+				assert.Equal(c.t, []string{"billing"}, c.report().LostCommits)
 				assert.Zero(c.t, c.CommittedOffset("billing", orders, 0))
 
 				var announced []string
@@ -126,29 +133,6 @@ func TestSalvageAfterAFailoverLeavesGroupsAlone(t *testing.T) {
 	})
 }
 
-func TestReplayKeepsNewerValuesOfCompactedTopics(t *testing.T) {
-	for kills := int32(1); kills > 0; {
-		withSites(t, func(c *sites) {
-			c.SetTopicConfig(orders, "cleanup.policy", "compact")
-			c.cutOffEast()
-			first := []segment.Record{{Key: "a", Value: "old"}, {Key: "b", Value: "older"}}
-			require.NoError(c.t, c.ProduceNear(1, orders, 0, first...))
-			require.NoError(c.t, c.ProduceNear(1, orders, 0, segment.Record{Key: "b", Value: "lost"}))
-			c.run(toWest(fenced))
-			require.NoError(c.t, c.Produce(orders, 0, segment.Record{Key: "a", Value: "new"}))
-			c.Heal()
-			if c.killAfter(kills, salvage) {
-				kills++
-			} else {
-				kills = 0
-			}
-			c.run(salvage)
-			values := lo.Map(c.committed()[5:], func(r segment.Record, _ int) string { return r.Value })
-			require.Equal(c.t, []string{"new", "older", "lost"}, values)
-		})
-	}
-}
-
 func TestSavedFilesNeedTheirHost(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.lagOn(orders)
@@ -176,13 +160,14 @@ func TestWriteOff(t *testing.T) {
 
 		c.Heal()
 		assert.NotEqual(c.t, status.OK, c.status().Verdict, "records that turn up are reported again")
-		c.run(decide(recovery.Decisions{Keep: []string{orders}}))
+		c.run(salvage)
+		c.acknowledged = append(c.acknowledged, lost...)
 		c.requireRecovered()
 		assert.NotContains(c.t, c.committed(), lost[0])
 	})
 }
 
-func TestABoundOnTheRPODoesNotBlockTheReplay(t *testing.T) {
+func TestABoundOnTheRPODoesNotBlockTheSalvage(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.SetDefault("observer.max.lag.ms", "1000")
 		c.loseTail(3)
@@ -191,13 +176,14 @@ func TestABoundOnTheRPODoesNotBlockTheReplay(t *testing.T) {
 	})
 }
 
-// Two runs at once would both find the records missing.
+// Two runs at once would both rewind the groups.
 func TestALaterRunTakesOver(t *testing.T) {
 	withSites(t, func(c *sites) {
+		require.NoError(c.t, c.CommitOffset("billing", orders, 0, 5, -1))
 		c.loseTail(3)
 		var once sync.Once
 		c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
-			if req.Key() == kmsg.Produce.Int16() {
+			if req.Key() == kmsg.OffsetCommit.Int16() {
 				once.Do(func() { c.SetDefault("observer.note.recovery.0", `{"owner":"another"}`) })
 			}
 			return nil
@@ -217,5 +203,151 @@ func TestDryRunOffersTheOriginalOffsets(t *testing.T) {
 		assert.Equal(c.t, []advice.Goal{advice.RecoverAtNewOffsets, advice.RestoreOffsets}, goals)
 		assert.Equal(c.t, kafka.Known[int64](3), result.Diverged[0].OnlyObserver)
 		assert.Equal(c.t, kafka.Known[int64](2), result.Diverged[0].OnlyLeader)
+	})
+}
+
+func TestALongOutageRevivesNoDeletedKey(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.CreateTopic("rows", 1, 1, 2, 3, 4)
+		c.Write("rows", 2)
+		for _, topic := range []string{orders, "rows"} {
+			c.SetTopicConfig(topic, "cleanup.policy", "compact")
+			c.SetTopicConfig(topic, "delete.retention.ms", "60000")
+		}
+		c.failOverLosing(func() { c.put("a=1") }, orders)
+		c.put("b=1", "b=2")
+		c.Compact(orders)
+		time.Sleep(2 * time.Minute)
+		c.Start(east...)
+
+		rows := operate.TopicSelection{Named: []string{"rows"}}
+		_, err := operate.PlanSwitchover(c.snapshot(), []string{"east"}, rows)
+		assert.Equal(c.t, errkind.Refused, errkind.Of(err), "rows has lost nothing, but east may have missed tombstones")
+
+		fewest := 4
+		c.AfterChange(func() { fewest = min(fewest, len(c.Partition(orders, 0).Replicas)) })
+		assert.Len(c.t, c.run(salvage).Copies, 4)
+		c.AfterChange(nil)
+		assert.Equal(c.t, 3, fewest, "one replica at a time")
+
+		_, err = operate.PlanSwitchover(c.snapshot(), []string{"east"}, rows)
+		require.NoError(c.t, err)
+	})
+}
+
+func TestAGroupThatCannotBeRewoundHoldsUpNothing(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.lagOn(orders)
+		c.write(3)
+		for _, group := range []string{"billing", "stubborn"} {
+			require.NoError(c.t, c.CommitOffset(group, orders, 0, 8, -1))
+		}
+		c.killEast()
+
+		c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+			if commit, is := req.(*kmsg.OffsetCommitRequest); is && commit.Group == "stubborn" {
+				assert.GreaterOrEqual(c.t, c.Partition(orders, 0).Leader, int32(3), "elections come first")
+				return kerr.UnknownMemberID
+			}
+			return nil
+		})
+		result := c.run(toWest(fenced))
+		c.Intercept(nil)
+		assert.Contains(c.t, result.FailedGroups, "stubborn")
+		assert.True(c.t, result.Recovery.Groups)
+		assert.EqualValues(c.t, 5, c.CommittedOffset("billing", orders, 0))
+
+		c.write(4)
+		require.NoError(c.t, c.CommitOffset("billing", orders, 0, 9, -1))
+		c.run(salvage)
+		assert.EqualValues(c.t, 5, c.CommittedOffset("stubborn", orders, 0))
+		assert.EqualValues(c.t, 9, c.CommittedOffset("billing", orders, 0), "no group is rewound twice")
+	})
+}
+
+func TestRetentionCausesNoRewindAndHidesNoLoss(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.failOverLosing(func() {
+			c.write(2)
+			c.Expire(orders)
+			c.write(1)
+		}, orders)
+		c.write(2)
+		c.Expire(orders)
+		c.write(2)
+		end := c.LogEnd(orders, 0, 3)
+		require.NoError(c.t, c.CommitOffset("billing", orders, 0, end, -1))
+
+		c.Start(east...)
+		c.run(salvage)
+		assert.Equal(c.t, end, c.CommittedOffset("billing", orders, 0))
+		assert.Len(c.t, c.exported(orders, export.NoTransaction), 1)
+		assert.EqualValues(c.t, 5, c.report().Resume[orders][0])
+	})
+}
+
+func TestAnUnreadableTopicCanBeWrittenOffAlone(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.CreateTopic("audit", 1, 1, 2, 3, 4)
+		c.failOverLosing(func() {
+			c.write(2)
+			c.Write("audit", 2)
+		}, orders, "audit")
+		c.Start(east...)
+
+		audit := c.snapshot().Topic("audit")
+		c.Intercept(func(_ int, broker int32, req kmsg.Request) error {
+			fetch, is := req.(*kmsg.FetchRequest)
+			readsRecords := is && fetch.Topics[0].Partitions[0].PartitionMaxBytes > 1024 // and does not just compare epochs
+			if readsRecords && slices.Contains(east, broker) && fetch.Topics[0].TopicID == audit.ID {
+				return kerr.CorruptMessage
+			}
+			return nil
+		})
+
+		result, err := c.try(salvage)
+		require.Error(c.t, err)
+		assert.Equal(c.t, []string{"audit"}, lo.Map(result.Problems, func(p recovery.Problem, _ int) string {
+			return p.Topic
+		}))
+		assert.Len(c.t, result.Report.Unexported, 2)
+		for _, event := range c.events {
+			if exported, is := event.(recovery.Exported); is {
+				assert.Equal(c.t, 1, exported.Failed)
+			}
+		}
+		assert.Len(c.t, c.Records("audit", 0, 1), 2, "what is not exported stays on its replica")
+		assert.Len(c.t, c.exported(orders, export.NoTransaction), 2)
+
+		c.run(salvageWith(recovery.SalvageOptions{Options: recovery.Options{Selection: []string{"audit"}}, WriteOff: true}))
+		c.Intercept(nil)
+		c.requireRecovered()
+		assert.True(c.t, c.report().WrittenOff)
+	})
+}
+
+func TestAnInterruptedReportRewindsNoGroupAgain(t *testing.T) {
+	withSites(t, func(c *sites) {
+		require.NoError(c.t, c.CommitOffset("billing", orders, 0, 5, -1))
+		c.loseTail(3)
+		c.write(4)
+
+		var rewound, killed atomic.Bool
+		c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+			rewound.CompareAndSwap(false, req.Key() == kmsg.OffsetCommit.Int16())
+			killed.CompareAndSwap(false, rewound.Load() && req.Key() == kmsg.Fetch.Int16())
+			if killed.Load() {
+				return syscall.ECONNRESET
+			}
+			return nil
+		})
+		_, err := c.try(salvage)
+		c.Intercept(nil)
+		require.Error(c.t, err)
+		require.EqualValues(c.t, 2, c.CommittedOffset("billing", orders, 0))
+
+		require.NoError(c.t, c.CommitOffset("billing", orders, 0, 6, -1))
+		c.run(salvage)
+		assert.EqualValues(c.t, 6, c.CommittedOffset("billing", orders, 0))
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/export"
@@ -38,17 +39,13 @@ func (s *salvaging) export(ctx context.Context) (*secured, error) {
 		return sec, nil
 	}
 
-	if len(s.sources.ranges) > 0 {
-		exported, err := export.FromBrokers(ctx, s.client, s.snapshot, s.sources.ranges, s.dir)
-		if err := s.addExport(sec, exported, err); err != nil {
-			return nil, err
-		}
+	exported, err := export.FromBrokers(ctx, s.client, s.snapshot, s.sources.ranges, s.dir)
+	if err := s.addExport(sec, exported, err); err != nil {
+		return nil, err
 	}
-	if len(s.sources.files) > 0 {
-		exported, err := export.FromFiles(ctx, s.sources.files, s.dir)
-		if err := s.addExport(sec, exported, err); err != nil {
-			return nil, err
-		}
+	exported, err = export.FromFiles(ctx, s.sources.files, s.dir)
+	if err := s.addExport(sec, exported, err); err != nil {
+		return nil, err
 	}
 
 	for _, f := range s.sources.files {
@@ -98,29 +95,13 @@ func (s *salvaging) mayDrop(sec *secured, id kafka.PartitionID) bool {
 
 // recordLoss stores everything that can no longer be found out once the replicas have dropped their tails.
 func (s *salvaging) recordLoss(ctx context.Context, sec *secured) error {
-	opensRecovery := len(s.state.TruncationOffsets) == 0
-	previousIncident := s.incident.Number
-	if err := s.recordTruncations(ctx, sec); err != nil {
-		return err
-	}
-
-	inDoubt, err := s.findLostCommits(ctx, sec)
-	if err != nil {
-		return err
-	}
-	// The truncation of an internal topic begins no incident by itself.
-	lacksIncident := opensRecovery && s.incident.Number == previousIncident
-	if lacksIncident && len(inDoubt) > 0 {
-		s.incident.Begin(s.snapshot, s.state, s.store.Settled)
-	}
-	s.incident.AddUnknownOutcomes(s.snapshot, inDoubt)
-
+	s.state.UpdateResumeOffsets(s.snapshot, s.store.Settled)
+	s.recordTruncations()
 	if err := s.state.Exports.Remember(sec.fresh); err != nil {
 		return err
 	}
 
-	s.noteOffsets()
-	s.noteUnrecovered(sec)
+	s.store.Findings.WrittenOff = s.store.Findings.WrittenOff || s.options.WriteOff
 	s.settle(sec)
 	if s.givesUpBrokers() {
 		s.giveUpBrokers(sec)
@@ -130,81 +111,40 @@ func (s *salvaging) recordLoss(ctx context.Context, sec *secured) error {
 
 // recordTruncations stores the truncation offsets of losses that no failover caused, such as when a leader has lost its
 // disk.
-func (s *salvaging) recordTruncations(ctx context.Context, sec *secured) error {
-	tails := s.unexplainedTails()
-	if len(tails) == 0 {
-		return nil
-	}
-
-	retried, err := s.findRetried(ctx, sec, tails)
-	if err != nil {
-		return err
-	}
-
-	var sightings []state.Sighting
-	for _, tail := range tails {
-		sightings = append(sightings, tail.sighting())
-		if from, reused := s.firstReused(tail); reused && !retried[tail.PartitionID] {
+func (s *salvaging) recordTruncations() {
+	var firstLost state.Offsets
+	for _, tail := range s.unexplainedTails() {
+		if from, reused := s.firstReused(tail); reused {
 			s.state.RequireRewind(tail.PartitionID, from)
 		}
-	}
-	s.incident.AddUnexplained(s.snapshot, s.state, s.store.Settled, sightings, state.NoEvidence)
 
-	var firstLost state.Offsets
-	for _, tail := range tails {
 		firstLost.Lower(tail.PartitionID, tail.From)
 		truncatedAt, _ := firstLost.Get(tail.PartitionID)
 		s.state.TruncationOffsets.Set(tail.PartitionID, truncatedAt)
-		s.state.Epochs.Raise(tail.PartitionID, int64(tail.epoch))
+		s.state.Epochs.Raise(tail.PartitionID, int64(tail.Epoch))
+		s.state.Transactions.MayHang = true
 	}
-
-	s.state.Transactions.MayHang = true
-	return nil
 }
 
 // unexplainedTails returns the lost tails that no recorded truncation accounts for.
-func (s *salvaging) unexplainedTails() []lostTail {
-	return lo.Reject(s.sources.tails, func(tail lostTail, _ int) bool { return s.state.Explains(tail.sighting()) })
+func (s *salvaging) unexplainedTails() []state.Loss {
+	return lo.Reject(s.sources.tails, func(tail state.Loss, _ int) bool { return s.state.Explains(tail) })
 }
 
 // firstReused returns the first offset of a tail at which a group could skip a record of the leader. There is none if
-// retention has passed the tail, or if the groups were rewound for this loss before.
+// retention has passed the tail, or if an election has already rewound the groups.
 //
 // An offset gap proves nothing here. The tail ends where its replica stopped fetching, and the leaders may have lost
 // much more, even an earlier gap and the records behind it.
-func (s *salvaging) firstReused(tail lostTail) (offset int64, reused bool) {
+func (s *salvaging) firstReused(tail state.Loss) (offset int64, reused bool) {
 	t := s.snapshot.Topic(tail.Topic)
-	wasRewound := s.incident.Find(t.Name, t.EncodedID()).Explains(tail.Partition, tail.epoch, tail.From)
-	byElection := s.state.Failovers.Explains(t, tail.Partition, tail.epoch, tail.From)
-	if textutil.IsInternal(t.Name) || wasRewound || byElection {
+	byElection := s.state.Failovers.Explains(t, tail.Partition, tail.Epoch, tail.From)
+	if textutil.IsInternal(t.Name) || byElection {
 		return 0, false
 	}
 
 	offset = s.retained(tail.PartitionID, tail.From)
 	return offset, offset < tail.Until
-}
-
-// findRetried returns the partitions whose saved files contain only records that the producers have sent again. Such
-// records were never acknowledged, so no consumer has read them, and no group needs a rewind.
-func (s *salvaging) findRetried(
-	ctx context.Context, sec *secured, tails []lostTail,
-) (map[kafka.PartitionID]bool, error) {
-	onlySaved := map[kafka.PartitionID]bool{}
-	for _, tail := range tails {
-		if soFar, seen := onlySaved[tail.PartitionID]; soFar || !seen {
-			onlySaved[tail.PartitionID] = tail.saved
-		}
-	}
-
-	saved := sec.fresh.Where(func(e export.Segment) bool { return onlySaved[s.partitionOf(e.Origin)] && ofApplication(e) })
-	results, err := saved.Survey(ctx, s.client, s.snapshot, export.Evidence{}, 0)
-
-	retried := map[kafka.PartitionID]bool{}
-	for _, r := range results {
-		absent := r.Aborted + r.Open + r.Blocked + lo.SumBy(r.Tails, func(t export.Tail) int64 { return t.Missing })
-		retried[s.partitionOf(r.Origin)] = r.Counted && r.Present > 0 && absent == 0 && r.Spanning == 0
-	}
-	return retried, err
 }
 
 // settle marks the saved files that are exported or written off, so that they keep no recovery open.
@@ -229,13 +169,8 @@ func (s *salvaging) settle(sec *secured) {
 			isExported := origin.Find(s.snapshot) != nil && !sec.unexported[id] &&
 				slices.ContainsFunc(diverged[id], func(d operate.DivergedReplica) bool { return hasAll(d, f) })
 
-			switch {
-			case s.store.Settled.Has(broker, f):
-			case isExported:
+			if isExported || s.options.WriteOff && s.selectsOrigin(origin) {
 				s.store.Settled.Add(broker, f)
-			case s.options.WriteOff && s.selectsOrigin(origin):
-				s.store.Settled.Add(broker, f)
-				s.noteWrittenOff(origin, f.Epoch, kafka.OffsetRange{From: f.From, Until: f.Until})
 			}
 		}
 	}
@@ -253,16 +188,11 @@ func (s *salvaging) giveUpBrokers(sec *secured) {
 	awaited := s.state.Awaited(s.snapshot)
 	outOfReach := lo.Without(s.state.Exports.Segments(), sec.fresh.IDs()...)
 
-	for t, p := range s.snapshot.Partitions() {
-		unknown, truncated := s.state.UnknownTail(kafka.PartitionID{Topic: t.Name, Partition: p.ID}, state.WrittenOff)
-		mayHaveMore := lo.Some(p.Replicas, awaited) || len(outOfReach) > 0
-		if truncated && mayHaveMore && !textutil.IsInternal(t.Name) {
-			s.lossOf(t).AddUnrecovered(unknown)
+	// Without the lost records, nothing shows whether an offset gap was large enough.
+	for p := range health.Partitions(s.snapshot) {
+		if offset, truncated := s.state.TruncationOffsets.Get(p.PartitionID()); truncated && lo.Some(p.Replicas, awaited) {
+			s.state.Resume.Lower(p.PartitionID(), offset)
 		}
-	}
-
-	if len(awaited)+len(outOfReach) > 0 {
-		s.incident.WriteOffDecisions(s.snapshot, s.state)
 	}
 
 	s.state.Brokers = lo.Without(s.state.Brokers, awaited...)

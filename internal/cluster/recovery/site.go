@@ -97,6 +97,35 @@ func awaitSessions(
 	return client.Inspect(ctx)
 }
 
+// awaitShrunkISRs waits while a ZooKeeper controller removes the lost brokers from the ISRs of leaderless partitions.
+// Each removal raises the leader epoch, which an election would mistake for a new leader. The last member of an ISR is
+// never removed. It returns the snapshot to plan with, after sessionTimeout at the latest.
+func awaitShrunkISRs(
+	ctx context.Context, client *kafka.Client, first *kafka.Snapshot, operator Operator,
+) (*kafka.Snapshot, error) {
+	deadline := time.Now().Add(sessionTimeout)
+	s := first
+	err := safety.Await(ctx, func() (_ string, err error) {
+		shrinking := 0
+		for _, p := range s.Partitions() {
+			if s.Observers.ZooKeeper && p.Leader == kafka.None && len(p.ISR) > 1 {
+				shrinking++
+			}
+		}
+		if shrinking == 0 || time.Now().After(deadline) {
+			return "", nil
+		}
+
+		operator.Notify(AwaitingISRs{Partitions: shrinking})
+		s, err = client.Snapshot(ctx)
+		return "the controller to shrink the ISRs", err
+	})
+	if err != nil || s == first {
+		return s, err
+	}
+	return client.Inspect(ctx)
+}
+
 func switchoverStep(racks, topics []string) advice.Step {
 	return advice.Step{Kind: advice.Switchover, Targets: advice.Targets{Racks: racks, Topics: topics}}
 }

@@ -38,33 +38,17 @@ type sources struct {
 	inPlace, copied []operate.DivergedReplica
 	ranges          []export.Range
 	files           []export.SavedFile
-	// unreported and reported are the exports of other runs, before and after they have entered the incident report.
+	// unreported and reported are the exports of other runs, before and after they have entered the report.
 	unreported, reported export.Export
 	// tails has the lost offsets found in diverged, files and unreported. Deleted topics are left out.
-	tails []lostTail
+	tails []state.Loss
 	// uncompared is set if some replicas could not be compared with their leaders.
 	uncompared error
 }
 
-// lostTail is what one source shows that a partition has lost.
-type lostTail struct {
-	kafka.PartitionID
-	kafka.OffsetRange
-	// epoch is a leader epoch of the records.
-	epoch int32
-	// retainedFrom is the first of the offsets that the source still has.
-	retainedFrom int64
-	// saved is set if the source is a saved file, whose records may never have been acknowledged.
-	saved bool
-}
-
-func (tail lostTail) sighting() state.Sighting {
-	return state.Sighting{PartitionID: tail.PartitionID, Epoch: tail.epoch, From: tail.From}
-}
-
 // topics returns the sorted topics of the tails.
 func (src sources) topics() []string {
-	topics := lo.Map(src.tails, func(tail lostTail, _ int) string { return tail.Topic })
+	topics := lo.Map(src.tails, func(tail state.Loss, _ int) string { return tail.Topic })
 	slices.Sort(topics)
 	return slices.Compact(topics)
 }
@@ -89,36 +73,25 @@ func (s *salvaging) findSources(ctx context.Context) (src sources, err error) {
 	return src, nil
 }
 
-func (s *salvaging) tailsOf(src sources) []lostTail {
-	var tails []lostTail
+func (s *salvaging) tailsOf(src sources) []state.Loss {
+	var tails []state.Loss
 	for _, d := range src.diverged {
 		if d.Observer.Common.Known {
-			tails = append(tails, lostTail{
-				PartitionID:  d.PartitionID,
-				OffsetRange:  kafka.OffsetRange{From: d.Observer.Common.Value, Until: d.Observer.End.Value},
-				epoch:        d.Observer.LastEpoch.Value,
-				retainedFrom: d.Unshared(d.Observer).From,
-			})
+			tails = append(tails, state.LossOn(d.PartitionID, d.Observer))
 		}
 	}
 
-	add := func(o export.Origin, offsets kafka.OffsetRange, epoch int32, saved bool) {
+	add := func(o export.Origin, offsets kafka.OffsetRange, epoch int32) {
 		if o.Find(s.snapshot) != nil {
-			tails = append(tails, lostTail{
-				PartitionID:  s.partitionOf(o),
-				OffsetRange:  offsets,
-				epoch:        epoch,
-				retainedFrom: offsets.From,
-				saved:        saved,
-			})
+			tails = append(tails, state.Loss{PartitionID: s.partitionOf(o), OffsetRange: offsets, Epoch: epoch})
 		}
 	}
 	for _, f := range src.files {
-		add(f.Origin, kafka.OffsetRange{From: f.From, Until: f.Until}, f.Epoch, true)
+		add(f.Origin, kafka.OffsetRange{From: f.From, Until: f.Until}, f.Epoch)
 	}
 	for _, e := range src.unreported.Segments {
-		if !e.Interrupted {
-			add(e.Origin, kafka.OffsetRange{From: e.From, Until: e.Until}, e.Epoch, false)
+		if !e.OneTransaction {
+			add(e.Origin, kafka.OffsetRange{From: e.From, Until: e.Until}, e.Epoch)
 		}
 	}
 	return tails
@@ -193,23 +166,23 @@ func (s *salvaging) selectsOrigin(o export.Origin) bool {
 	return s.Selection.HasPartition(id)
 }
 
-// findExports opens the run's export directory, and the local directories that the stored recovery and incident refer
+// findExports opens the run's export directory, and the local directories that the stored recovery refers
 // to. The stored paths are untrusted, so it takes only segments with a recorded ID from them.
 func (s *salvaging) findExports(ctx context.Context) (unreported, reported export.Export, err error) {
 	awaited := lo.Keyify(s.state.Exports.Segments())
-	known := lo.Keyify(s.incident.Exports.Segments())
+	known := lo.Keyify(s.state.Salvaged.Segments())
 	isNoted := func(e export.Segment) bool { return lo.HasKey(awaited, e.ID()) || lo.HasKey(known, e.ID()) }
 
 	found, err := openExport(s.dir)
 	if err != nil && !s.options.WriteOff {
 		return unreported, reported, err
 	}
-	found = found.Where(func(e export.Segment) bool { return isNoted(e) || !e.Salvaged() })
+	found = found.Where(func(e export.Segment) bool { return isNoted(e) || !e.Salvaged() && !s.isSettled(e) })
 
-	noted := lo.Map(slices.Concat(s.state.Exports, s.incident.Exports), func(e state.Export, _ int) string {
+	noted := lo.Map(slices.Concat(s.state.Exports, s.state.Salvaged), func(e state.Export, _ int) string {
 		return e.Dir
 	})
-	for _, dir := range lo.Union([]string{filepath.Join(s.dir, inDoubtDir)}, noted) {
+	for _, dir := range lo.Uniq(noted) {
 		other, err := openExport(dir)
 		if err != nil {
 			s.operator.Notify(ExportUnreadable{Err: err})
@@ -226,13 +199,25 @@ func (s *salvaging) findExports(ctx context.Context) (unreported, reported expor
 		case e.ClusterID != "" && e.ClusterID != s.snapshot.ClusterID:
 			return unreported, reported, errkind.Refused.Errorf("%s has records of cluster %s, but this is cluster %s; "+
 				"choose another --export-dir", e.Dir(), e.ClusterID, s.snapshot.ClusterID)
-		case isReported && (ofCoordinator(e) || s.selectsOrigin(e.Origin)) && s.isIntact(ctx, e):
+		case isReported && s.isIntact(ctx, e):
 			reported.Segments = append(reported.Segments, e)
 		case !isReported && s.selectsOrigin(e.Origin) && s.isIntact(ctx, e):
 			unreported.Segments = append(unreported.Segments, e)
 		}
 	}
 	return unreported, reported, ctx.Err()
+}
+
+// isSettled reports whether a segment has the records of a saved file that an earlier run has exported or written off.
+func (s *salvaging) isSettled(e export.Segment) bool {
+	file := export.SavedFile{Origin: e.Origin, From: e.From, Until: e.Until, Epoch: e.LastEpoch}.Reported()
+	return slices.ContainsFunc(s.snapshot.Brokers, func(b kafka.Broker) bool { return s.store.Settled.Has(b.ID, file) })
+}
+
+// reusesDir reports whether the run's directory contains segments of an earlier recovery.
+func (s *salvaging) reusesDir() bool {
+	found, _ := openExport(s.dir) // findExports has reported the error
+	return len(lo.Without(found.Where(export.Segment.Salvaged).IDs(), s.state.Salvaged.Segments()...)) > 0
 }
 
 // isIntact verifies a segment of another run. A damaged one counts as out of reach.

@@ -71,7 +71,7 @@ func (e *election) steps(result *Result) []operate.Step {
 			return err
 		}
 
-		done := e.at(elected).checkWrites(began)
+		done := e.at(elected).checkWrites(ctx, began)
 		result.ApplicationsAtRisk = done.AtRisk
 		result.Recovery, err = e.at(elected).finish(ctx, done, waitErr)
 		return err
@@ -79,39 +79,16 @@ func (e *election) steps(result *Result) []operate.Step {
 	return plan.Steps
 }
 
-// steps returns the steps of a salvage. They export the lost records and repair the cluster. Lost records are written
-// to a topic only in the step that carries out decisions.
+// steps returns the steps of a salvage. They export the lost records and repair the cluster.
 func (s *salvaging) steps(result *Result) []operate.Step {
 	var (
 		plan        operate.Plan
 		now         = s // s, with the latest snapshot
-		sec         = &secured{unexported: map[kafka.PartitionID]bool{}}
+		sec         *secured
 		following   []operate.DivergedReplica
 		untruncated []Problem
 		open        []txn.Open
 	)
-	report := func(ctx context.Context) (err error) {
-		sec, err = now.report(ctx, sec)
-		return err
-	}
-	decide := func(ctx context.Context) error {
-		done, err := now.decide(ctx, sec)
-		result.Replays = done.replays
-		result.NothingToDecide = done.unused
-		result.Problems = firstProblems(sec.problems, untruncated, done.problems)
-		return err
-	}
-	finish := func(ctx context.Context) (err error) {
-		result.Incident, result.Recovery, err = now.finish(ctx, result.Problems)
-		return err
-	}
-
-	if s.isWhole {
-		plan.Add("update the incident report", report)
-		plan.Add("carry out decisions", decide)
-		plan.Add("store the decisions", finish)
-		return plan.Steps
-	}
 
 	plan.Add("check for an interrupted run", s.undoInterrupted)
 	plan.Add("export and verify lost records", func(ctx context.Context) (err error) {
@@ -139,14 +116,19 @@ func (s *salvaging) steps(result *Result) []operate.Step {
 		result.FailedGroups = rewound.Failed
 		return err
 	})
-	plan.Add("write the incident report", report)
+	plan.Add("export aborted transactions", func(ctx context.Context) error { return now.exportTransactions(ctx, sec) })
+	plan.Add("write the report", func(ctx context.Context) error { return now.report(ctx, sec) })
 
 	plan.Add("copy replicas, one at a time", func(ctx context.Context) error { return now.copyReplicas(ctx, sec) })
 	plan.Add("restore settings", func(ctx context.Context) (err error) {
 		now, err = now.restoreSettings(ctx, following)
 		return err
 	})
-	plan.Add("carry out decisions", decide)
-	plan.Add("close the recovery", finish)
+	plan.Add("close the recovery", func(ctx context.Context) (err error) {
+		now.settle(sec) // a replica may have finished saving its tail during the run
+		result.Problems = firstProblems(sec.problems, untruncated)
+		result.Report, result.Recovery, err = now.finish(ctx, result.Problems)
+		return err
+	})
 	return plan.Steps
 }

@@ -11,7 +11,6 @@ import (
 	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/recovery/txn"
-	"observer-patch/internal/textutil"
 )
 
 // leaderOf returns the leader of a partition if it responds, else [kafka.None].
@@ -83,13 +82,11 @@ type openTransactions struct {
 	open []txn.Open
 	// complete is false if a coordinator or a partition could not be read.
 	complete bool
-	// wasContested is [state.Transactions.Contested] without the hanging transactions of this search.
-	wasContested bool
 }
 
 // findTransactions classifies the open transactions, and records two kinds in the state. Unmarked transactions may have
 // lost an abort marker, so a later commit could publish them. InDoubt transactions may have been committed, and could
-// now be aborted. Where only the coordinator has lost records, they are recorded as Interrupted instead.
+// now be aborted.
 func (r *run) findTransactions(ctx context.Context, search txn.Search) (found openTransactions, err error) {
 	if found.open, found.complete, err = search.Find(ctx, r.mayHang()); err != nil {
 		return found, err
@@ -99,16 +96,6 @@ func (r *run) findTransactions(ctx context.Context, search txn.Search) (found op
 		return found, err
 	}
 
-	for i, o := range found.open {
-		if o.Interrupted {
-			r.noteInterrupted(o.Transaction)
-			continue
-		}
-		found.open[i].Interrupted = r.isNotedAsInterrupted(o.Transaction)
-	}
-	found.wasContested = r.state.Transactions.Contested
-
-	coordinatorsLostRecords := len(r.state.TruncationOffsets[txn.StateTopic]) > 0
 	for _, o := range found.open {
 		truncatedAt, truncated := r.state.TruncationOffsets.Get(o.PartitionID)
 		mayLackAbort := o.MustAbort() || truncated && o.FirstOffset < truncatedAt && o.Outcome == txn.Ongoing
@@ -116,13 +103,9 @@ func (r *run) findTransactions(ctx context.Context, search txn.Search) (found op
 			r.state.Transactions.Unmarked = append(r.state.Transactions.Unmarked, o.Transaction)
 		}
 
-		// A coordinator that has lost its decision aborts even a transaction that an export shows as committed.
-		mayLackCommit := !o.IsEmpty() && (o.Hanging || coordinatorsLostRecords)
-		if mayLackCommit && truncated {
-			r.state.Transactions.InDoubt.Lower(o.PartitionID, o.FirstOffset)
-		}
-		if mayBeCommitted(o) {
-			r.state.Transactions.Contested = true
+		mayLackMarker := o.Hanging || mayLackAbort
+		if o.Interrupted || mayLackMarker && !o.IsEmpty() && o.Outcome != txn.Aborted {
+			r.noteInDoubt(o.Transaction)
 		}
 	}
 	return found, nil
@@ -150,7 +133,7 @@ func (r *run) searchReturned(ctx context.Context, search txn.Search) error {
 			r.state.Transactions.Unmarked = lo.Union(r.state.Transactions.Unmarked, open)
 			for _, t := range open {
 				if len(r.state.TruncationOffsets[txn.StateTopic]) > 0 {
-					r.noteInterrupted(t)
+					r.noteInDoubt(t)
 				}
 			}
 		}
@@ -160,9 +143,14 @@ func (r *run) searchReturned(ctx context.Context, search txn.Search) error {
 	return nil
 }
 
-func mayBeCommitted(o txn.Open) bool { return o.Hanging && !o.IsEmpty() && o.Outcome != txn.Aborted }
-
-func lacksCommitMarker(o txn.Open) bool { return o.Hanging && o.Outcome == txn.Committed }
+// noteInDoubt adds a transaction to the report, and makes the next salvage export its records.
+func (r *run) noteInDoubt(t txn.Transaction) {
+	for _, list := range []*[]txn.Transaction{&r.state.Transactions.InDoubt, &r.store.Findings.InDoubt} {
+		if !slices.ContainsFunc(*list, t.Is) {
+			*list = append(*list, t)
+		}
+	}
+}
 
 // concludeTransactions completes the repairs that the run has finished, and reports them.
 func (r *run) concludeTransactions(
@@ -179,15 +167,19 @@ func (r *run) concludeTransactions(
 		return done, err
 	}
 
-	committedAll := lo.CountBy(found.open, mayBeCommitted) == lo.CountBy(done.Transactions, lacksCommitMarker)
-	r.state.Transactions.Contested = found.wasContested || !committedAll
+	for _, o := range done.Transactions {
+		if o.Outcome == txn.Committed {
+			r.state.Transactions.InDoubt = slices.DeleteFunc(r.state.Transactions.InDoubt, o.Is)
+			r.store.Findings.InDoubt = slices.DeleteFunc(r.store.Findings.InDoubt, o.Is)
+		}
+	}
 	r.state.Transactions.MayHang = done.Left
 	r.operator.Notify(done)
 	return done, nil
 }
 
 // findPublished checks how the unmarked transactions have ended. If a producer's commit has published one by accident,
-// it is added to the incident. That can even happen between this run's search and its abort marker.
+// it is added to the report. That can even happen between this run's search and its abort marker.
 func (r *run) findPublished(ctx context.Context, search txn.Search, ended []txn.Open) ([]txn.Published, error) {
 	watched := lo.Reject(r.state.Transactions.Unmarked, func(t txn.Transaction, _ int) bool {
 		committedByRun := func(o txn.Open) bool { return o.Is(t) && o.Outcome == txn.Committed }
@@ -199,14 +191,7 @@ func (r *run) findPublished(ctx context.Context, search txn.Search, ended []txn.
 		return nil, err
 	}
 	r.state.Transactions.Unmarked = unmarked
-
-	for _, p := range published {
-		if textutil.IsInternal(p.Topic) {
-			continue
-		}
-		offsets := kafka.OffsetRange{From: p.FirstOffset, Until: p.MarkerOffset}
-		r.lossOf(r.snapshot.Topic(p.Topic)).AddPublished(state.Range{Partition: p.Partition, OffsetRange: offsets})
-	}
+	r.store.Findings.Published = append(r.store.Findings.Published, published...)
 	return published, nil
 }
 
@@ -229,7 +214,8 @@ func (s *salvaging) transactionSearch(ctx context.Context, sec *secured) txn.Sea
 func (s *salvaging) repairTransactions(
 	ctx context.Context, sec *secured,
 ) (open []txn.Open, done TransactionsEnded, err error) {
-	if s.hasNewDecisions(sec) || len(s.state.Transactions.Unmarked)+len(s.state.Transactions.Unsearched) > 0 {
+	hasNewDecisions := slices.ContainsFunc(sec.fresh.Segments, ofCoordinator)
+	if hasNewDecisions || len(s.state.Transactions.Unmarked)+len(s.state.Transactions.Unsearched) > 0 {
 		s.state.Transactions.MayHang = true
 	}
 	if !s.state.Transactions.MayHang {

@@ -50,7 +50,7 @@ func TestARecoveryOfAnEarlierReleaseIsFinished(t *testing.T) {
 				c.run(salvage)
 
 				c.requireRecovered()
-				assert.Equal(c.t, []state.PartitionReport{{Loss: exactly(3)}}, c.row(orders).Partitions, "behind a gap")
+				assert.Empty(c.t, c.report().Resume, "behind a gap")
 				assert.Equal(c.t, "5000", c.settings()["observer.max.lag.ms"])
 				assert.NotContains(c.t, c.settings(), "observer.saved.max.bytes")
 			})

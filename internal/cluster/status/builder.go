@@ -11,16 +11,14 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/layout"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/recovery/state"
 )
 
 // builder holds the totals from which a Report is derived.
 type builder struct {
 	*Report
-	incident *state.Incident
-	s        *kafka.Snapshot
-	options  Options
-	byID     map[int32]*Broker
+	s       *kafka.Snapshot
+	options Options
+	byID    map[int32]*Broker
 	// steps become the advice.
 	steps []advice.Step
 	// faults are sorted by broker.

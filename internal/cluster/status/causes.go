@@ -159,34 +159,19 @@ func (rb *builder) addOpenRecovery() {
 	if rb.switchover, err = operate.LoadSwitchover(rb.s); err != nil {
 		rb.Unknown = append(rb.Unknown, "the unfinished switchover: "+err.Error())
 	}
-	if rb.incident, err = state.LoadIncident(rb.s); err != nil {
-		rb.Unknown = append(rb.Unknown, "the incident report: "+err.Error())
-	}
-
-	rb.Undecided = rb.incident.Undecided()
-	if len(rb.Undecided) > 0 {
-		rb.addLoss()
-		rb.Cause = append(rb.Cause, "The owners have yet to decide about "+textutil.JoinFirst(rb.Undecided)+".")
+	if rb.Recovery == nil && rb.switchover == nil {
+		rb.addStandbySite()
 	}
 }
 
-// addLoss quotes the incident report. A damaged note is among the unknowns already.
-func (rb *builder) addLoss() {
-	if report, err := state.NewReport(rb.s); err == nil {
-		rb.Loss = &report.Loss
-		rb.Cause = append(rb.Cause, DescribeLoss(report)...)
+// addStandbySite points out that the site which was lost in the latest failover is back, but does not lead.
+func (rb *builder) addStandbySite() {
+	findings, _ := state.LoadFindings(rb.s) // the cluster's health does not depend on the report
+	step, possible := operate.FailbackStep(rb.s, findings.Failback)
+	isInTarget := func(broker int32) bool { return slices.Contains(step.Targets.Racks, rb.s.Broker(broker).Rack) }
+	if possible && slices.ContainsFunc(findings.Failback.Brokers, isInTarget) {
+		rb.addCause("The standby site leads. %s moves the leaders back to where they were before the last failover.", step)
 	}
-}
-
-// DescribeLoss states the loss of the latest incident, and why it is unknown although a salvage has found nothing.
-func DescribeLoss(report *state.Report) []string {
-	lines := []string{fmt.Sprintf("Records lost in incident %d: %s.", report.Incident, report.Loss.Claim())}
-	rows := lo.Filter(report.Topics, func(row state.TopicReport, _ int) bool { return row.Incident == report.Incident })
-	isUnproven := func(row state.TopicReport) bool { return row.IsUnproven() }
-	if report.Loss.Certainty == state.Unknown && len(rows) > 0 && lo.EveryBy(rows, isUnproven) {
-		lines = append(lines, "None was found, but a broker that has lost its disk would look the same.")
-	}
-	return lines
 }
 
 func (rb *builder) addOfflineNodes() {

@@ -57,13 +57,13 @@ func (rb *builder) restartStalled() {
 		return
 	}
 
-	// A replica whose tail is exported, and that has not even noticed its divergence, does not fetch either.
+	// A replica that has not noticed its divergence during a whole salvage does not fetch either.
 	stalled := rb.stalledBrokers()
 	diverged, _ := operate.DivergedReplicas(rb.s, nil)
 	for _, d := range diverged {
 		p, _ := health.Find(rb.s, d.PartitionID)
 		stopped, hasNoticed := p.Stopped(d.Observer.Broker)
-		if !hasNoticed && rb.incident.Find(d.Topic, p.Topic.EncodedID()).HasRecordAt(p.ID, d.Observer.End.Value-1) {
+		if !hasNoticed && slices.Contains(rb.Recovery.Stalled, d.Observer.Broker) {
 			stalled = insert(stalled, d.Observer.Broker)
 		}
 
@@ -151,9 +151,6 @@ func (rb *builder) isOvertaken() bool { return rb.Recovery != nil && len(rb.Reco
 func (rb *builder) suggestFinishingRecovery() {
 	if rb.Recovery != nil {
 		rb.steps = append(rb.steps, rb.Recovery.Steps(rb.s)...)
-	}
-	if rb.Recovery == nil || rb.Recovery.Phase == state.Waiting { // an unfinished command may add to the report
-		rb.steps = append(rb.steps, rb.incident.Steps(rb.Recovery)...)
 	}
 	if state.LacksVoters(rb.s) {
 		rb.suggest(advice.HelpControllers, advice.Targets{}, advice.Forecast{Effect: advice.AddsControllers})

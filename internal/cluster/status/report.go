@@ -53,11 +53,7 @@ type Report struct {
 	Drift *layout.Drift `json:"drift"`
 	// Recovery is what a failover, an election or a loss of records has left to do, or null.
 	Recovery *state.Outstanding `json:"recovery"`
-	// Loss is that of the latest incident. It is set while there are Undecided topics.
-	Loss *state.Loss `json:"loss,omitempty"`
-	// Undecided names the topics whose owners have yet to decide about lost records.
-	Undecided []string `json:"undecided,omitempty"`
-	Cause     []string `json:"cause"`
+	Cause    []string           `json:"cause"`
 	// Advice says what to do. While writes fail or the quorum is lost, its procedures are alternatives, the safest
 	// first. Otherwise one procedure has all repairs. A write-off is always a separate alternative.
 	Advice []advice.Procedure `json:"advice"`

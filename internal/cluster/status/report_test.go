@@ -97,12 +97,7 @@ func TestVerdictCauseAndAdvice(t *testing.T) {
 			verdict: status.Unknown,
 			names:   "layout",
 		},
-		{
-			name:    "a damaged incident",
-			cluster: caughtUp + "\n config note.incident.0={",
-			verdict: status.Unknown,
-			names:   "incident",
-		},
+		{name: "a damaged report", cluster: caughtUp + "\n config note.report.0={", verdict: status.OK},
 		{
 			name:    "a damaged switchover",
 			cluster: caughtUp + "\n config note.switchover.0={",

@@ -51,9 +51,6 @@ func (rb *builder) verdict() (verdict Verdict, headline string) {
 		return Degraded, "DEGRADED   writes work, but " + degradation
 	case degradation != "":
 		return Degraded, "DEGRADED   " + degradation
-	case len(rb.Undecided) > 0:
-		return Degraded, "DECISIONS ARE OPEN   the cluster is whole, but " +
-			textutil.Count(len(rb.Undecided), "topic") + plural(len(rb.Undecided), " needs", " need") + " a decision"
 	case len(rb.Unknown) > 0 || rb.Protection.Impaired > 0:
 		return Unknown, "NO FAILURE FOUND   but not everything could be read"
 	case rb.Partitions == 0:

@@ -275,9 +275,7 @@ func (all *series) addRecovery(s *kafka.Snapshot) {
 	}
 
 	open, err := recoverystate.Assess(s)
-	incident, incidentErr := recoverystate.LoadIncident(s)
-	isDamaged := err != nil || incidentErr != nil
-	all.flag(recoveryOpen, open != nil || len(incident.Undecided()) > 0 || isDamaged)
+	all.flag(recoveryOpen, open != nil || err != nil)
 	if err != nil {
 		return
 	}

@@ -51,14 +51,16 @@ func TestFailbackTime(t *testing.T) {
 	switchover := f.TryCommand("switchover", "--to", "east", "--all", "--yes")
 	total := time.Since(began)
 	require.Equal(f, exit.Done, switchover.Code, switchover.Output())
+	f.AwaitSameLogs()
 
 	table := report.NewTable("failback of 100 partitions", "time")
 	for _, step := range salvage.Steps {
 		table.Row("salvage: "+step.Name, fmt.Sprintf("%.1fs", step.Seconds))
 	}
 	table.Row("salvage, with its plan", salvaged.Round(100*time.Millisecond))
+	table.Row("switchover", (total - salvaged).Round(100*time.Millisecond))
 	table.Row("salvage and switchover", total.Round(100*time.Millisecond))
-	fmt.Printf("%sThe bound for a failback: 10 s.\n", table)
+	fmt.Printf("%sThe bound for a failback: 8 s.\n", table)
 }
 
 func writeToEachPartition(f framework.Fixture, seed int32) {

@@ -31,7 +31,7 @@ func (schemaHistory) start(s *sites) {
 // The connector restarts in every phase. The schema stays as it is, so no new record follows the failover.
 func (h schemaHistory) work(s *sites, _ phase) { h.judge(s) }
 
-func (schemaHistory) decisions() []string { return nil }
+func (schemaHistory) destinations() map[string]string { return nil }
 
 func (schemaHistory) judge(s *sites) {
 	s.java.do("recover-schema", historyTopic)

@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"observer-patch/internal/cluster/recovery/state"
 )
 
 // billing is VerifiableProducer, and a group of VerifiableConsumers with default settings that is never restarted.
@@ -53,16 +55,12 @@ func (billing) work(s *sites, p phase) {
 	})
 }
 
-func (billing) decisions() []string { return []string{"--replay", orders} }
+func (billing) destinations() map[string]string { return map[string]string{orders: orders} }
 
 func (billing) judge(s *sites) {
 	assert.Equal(s, len(s.java.values(s, acknowledged)), len(s.onDisk(1, orders)), "the orders in the topic")
-
-	// The group has seen the lost orders twice: in east, and when they were replayed.
-	row := s.reported(orders)
-	assert.Equal(s, ordersPerPhase, row.Loss.Records)
-	assert.Equal(s, []string{billingGroup}, row.Groups)
-	s.assertAction(orders, "rewind-readers")
+	assert.EqualValues(s, ordersPerPhase, s.exportedRecords(orders))
+	assert.Contains(s, s.report().Resume, orders)
 }
 
 // copier is TransactionalMessageCopier. The failover keeps its commits, but loses its output.
@@ -92,11 +90,9 @@ func (copier) work(s *sites, p phase) {
 	s.java.do("stop", id)
 }
 
-func (copier) decisions() []string { return []string{"--replay", bookings} }
+func (copier) destinations() map[string]string { return map[string]string{bookings: bookings} }
 
 func (copier) judge(s *sites) {
-	s.assertAction(bookings, "check-transactions")
-
 	want := numbered(transfersPerPhase, replicated, lost, inWest, backInEast)
 	assert.ElementsMatch(s, want, s.readKeys(bookings), "each transfer must be booked exactly once")
 }
@@ -142,19 +138,19 @@ func (c *counter) work(s *sites, p phase) {
 	}
 }
 
-// The owner replays the input, and nothing that was derived from it.
-func (c *counter) decisions() []string {
+// The owner copies back the input, and nothing that was derived from it.
+func (c *counter) destinations() map[string]string {
 	if c.lagsEverywhere {
-		return []string{"--replay", c.input(), "--keep", c.changelog(), "--keep", c.output()}
+		return map[string]string{c.input(): c.input()}
 	}
-	return []string{"--keep", c.changelog()}
+	return nil
 }
 
 func (c *counter) judge(s *sites) {
 	want := fmt.Sprint(c.inputs)
 	count := s.readTable(c.output())[countedKey]
 	s.Logf("%s has counted %s of %s inputs", c.id, count, want)
-	if count == want || !s.assertAction(c.changelog(), "reset-streams", c.id) {
+	if count == want || !s.assertAction(c.changelog(), state.ResetStreams) {
 		return
 	}
 

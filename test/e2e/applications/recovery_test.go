@@ -1,6 +1,6 @@
 // Package applications lets real applications judge a whole recovery: the loss of a site, the failover, new writes, a
-// staggered return, salvage, the owners' decisions, and the failback. Each application must end correct, either by
-// itself or after its owner has done what the incident report says.
+// staggered return, salvage, the owners' copies, and the failback. Each application must end correct, either by
+// itself or after its owner has done what the report says.
 //
 // A verdict does not end the test, so that one run shows all the harm that a recovery does.
 package applications
@@ -47,8 +47,8 @@ type application interface {
 	start(s *sites)
 	// work writes the records of a phase, and waits until they are processed.
 	work(s *sites, p phase)
-	// decisions returns the flags of salvage with which the owner decides about the lost records.
-	decisions() []string
+	// destinations maps each topic whose lost records the owner wants to the topic that receives them.
+	destinations() map[string]string
 	// judge checks the result. Where it is wrong, the report must say so, and the owner's remedy must correct it.
 	judge(s *sites)
 }
@@ -87,10 +87,9 @@ func run(t *testing.T, sc scenario) {
 
 	s.step("one broker returns", func() { s.Restart(s.east[0]) })
 	s.step("first salvage", s.salvage)
-	s.step("an early decision", func() { replayProfiles(s) })
 	s.step("the other brokers return", func() { s.Restart(s.east[1:]...) })
 	s.step("second salvage", s.salvage)
-	s.step("the owners decide", func() { s.decide(applications) })
+	s.step("the owners copy their records", func() { s.copyLostRecords(applications) })
 
 	s.step("failback", s.failBack)
 	s.step("writes in east", func() { work(backInEast) })
@@ -123,15 +122,16 @@ func (s *sites) salvage() {
 	}
 }
 
-func (s *sites) decide(applications []application) {
-	s.command(exit.Failed, "status")
+func (s *sites) copyLostRecords(applications []application) {
 	s.command(exit.Done, "salvage", "report")
+	dir := s.export().Dir
+	s.command(exit.Refused, "salvage", "copy", dir, profiles, "--to", profiles, "--yes")
 
-	args := []string{"salvage", "--yes"}
 	for _, a := range applications {
-		args = append(args, a.decisions()...)
+		for source, destination := range a.destinations() {
+			s.command(exit.Done, "salvage", "copy", dir, source, "--to", destination, "--yes")
+		}
 	}
-	s.command(exit.Done, args...)
 }
 
 func (s *sites) failBack() {

@@ -18,6 +18,7 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
@@ -242,35 +243,33 @@ func (s *sites) awaitSuccess(args ...string) {
 	})
 }
 
-// reportRow is what an owner's script reads about a topic in 'salvage report -o json'.
-type reportRow struct {
-	Topic       string
-	Loss        struct{ Records int }
-	Groups      []string
-	Unrecovered []json.RawMessage
-	Actions     []action
-}
-
-type action struct {
-	Kind     string
-	Subjects []string
-}
-
-// reported returns a topic's row of the incident report, which is empty if the report omits the topic.
-func (s *sites) reported(name string) reportRow {
+func (s *sites) report() (report state.Report) {
 	s.Helper()
-	var report struct{ Topics []reportRow }
 	result := s.tryCommand("salvage", "report", "-o", "json")
-	assert.NoError(s, json.Unmarshal([]byte(result.Stdout), &report), result.Output())
-
-	row, _ := lo.Find(report.Topics, func(row reportRow) bool { return row.Topic == name })
-	return row
+	require.NoError(s, json.Unmarshal([]byte(result.Stdout), &report), result.Output())
+	return report
 }
 
-// assertAction asserts that the report asks a topic's owner for an action, and names the subjects.
-func (s *sites) assertAction(name, kind string, subjects ...string) bool {
+// export returns the one export of the recovery.
+func (s *sites) export() state.ExportSummary {
 	s.Helper()
-	actions := s.reported(name).Actions
-	asked := slices.ContainsFunc(actions, func(a action) bool { return a.Kind == kind && lo.Every(a.Subjects, subjects) })
-	return assert.True(s, asked, "the report of %s lacks %s %v; it has %v", name, kind, subjects, actions)
+	exports := s.report().Exports
+	require.Len(s, exports, 1)
+	return exports[0]
+}
+
+func (s *sites) exportedRecords(name string) (records int64) {
+	for _, p := range s.export().Partitions {
+		if p.Topic == name {
+			records += p.Records
+		}
+	}
+	return records
+}
+
+// assertAction asserts that the report asks a topic's owner for an action.
+func (s *sites) assertAction(name string, kind state.ActionKind) bool {
+	s.Helper()
+	action, _ := lo.Find(s.report().Applications, func(a state.Action) bool { return a.Kind == kind })
+	return assert.Contains(s, action.Subjects, name, kind)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/test/framework"
 )
 
@@ -19,8 +20,9 @@ type changeData struct{}
 const (
 	// The source of customers sends the current rows again after the failover, so the lost changes are obsolete.
 	customers = "customers"
-	// The source of profiles does not, so its owner replays the lost changes.
-	profiles = "profiles"
+	// The source of profiles does not, so its owner reads the lost changes from another topic.
+	profiles     = "profiles"
+	lostProfiles = "lost-profiles"
 	// sessions loses nothing, but east misses a deletion.
 	sessions = "sessions"
 
@@ -36,6 +38,7 @@ func (changeData) start(s *sites) {
 		s.create(topic{name: name, lags: name != sessions, cleanup: byCompaction, settings: settings})
 		change(s, name, constantKey+"=0")
 	}
+	s.create(topic{name: lostProfiles})
 }
 
 // change writes rows as KEY=VALUE. A key alone is a deletion.
@@ -80,20 +83,14 @@ func (s *sites) localKeys(broker int32, name string) []string {
 	return lo.Map(lo.Keys(s.onDisk(broker, name)), func(r record, _ int) string { return r.key })
 }
 
-// replayProfiles does not wait for the other brokers. When they return with the same lost changes, the log no longer
-// shows that all of those were replayed.
-func replayProfiles(s *sites) {
-	s.command(exit.Done, "salvage", "--yes", "--force-replay", profiles)
-	awaitCleaner(s, profiles)
-}
-
-func (changeData) decisions() []string { return []string{"--keep", customers} }
+func (changeData) destinations() map[string]string { return map[string]string{profiles: lostProfiles} }
 
 func (changeData) judge(s *sites) {
 	for name, want := range map[string]map[string]string{
-		customers: {constantKey: "0", heartbeatKey: "0", "updated": "2"},
-		profiles:  {constantKey: "0", heartbeatKey: "0", "updated": "2"},
-		sessions:  {constantKey: "0", heartbeatKey: "0"},
+		customers:    {constantKey: "0", heartbeatKey: "0", "updated": "2"},
+		profiles:     {constantKey: "0"},
+		lostProfiles: {"updated": "2"},
+		sessions:     {constantKey: "0", heartbeatKey: "0"},
 	} {
 		assert.Equal(s, want, s.readTable(name), name)
 	}
@@ -157,8 +154,8 @@ func (expiring) work(s *sites, p phase) {
 	s.produceKeys(metrics, numbered(few, p), 1)
 }
 
-func (expiring) decisions() []string {
-	return []string{"--copy", alerts + "=" + lostAlerts, "--copy", metrics + "=" + lostMetrics}
+func (expiring) destinations() map[string]string {
+	return map[string]string{alerts: lostAlerts, metrics: lostMetrics}
 }
 
 func (expiring) judge(s *sites) {
@@ -219,7 +216,7 @@ func (a tiered) work(s *sites, p phase) {
 func (tiered) restartIfUnreadable(s *sites) {
 	readable := true
 	for _, name := range []string{archive, offloaded} {
-		s.assertAction(name, "check-tiered")
+		s.assertAction(name, state.CheckTiered)
 		readable = readable && lo.Every(s.readKeys(name), numbered(many, inWest))
 	}
 	assert.Equal(s, !s.losesTierMetadata, readable, "whether the new tiered records are readable before a restart")
@@ -238,7 +235,7 @@ func (tiered) restartIfUnreadable(s *sites) {
 	}
 }
 
-func (tiered) decisions() []string { return []string{"--replay", archive, "--keep", offloaded} }
+func (tiered) destinations() map[string]string { return map[string]string{archive: archive} }
 
 func (tiered) judge(s *sites) {
 	// Kafka serves a remote segment to its end, so east's segment may deliver lost records after the replicated ones.
@@ -246,13 +243,11 @@ func (tiered) judge(s *sites) {
 	for _, name := range []string{archive, offloaded} {
 		assert.Equal(s, surviving, lo.Without(s.readKeys(name), numbered(many, lost)...), name)
 	}
-	s.assertAction(offloaded, "rewind-readers")
+	assert.EqualValues(s, few, s.report().Resume[offloaded][0], "the first lost offset, although it is not exported")
 
 	newest := numbered(few, lost, backInEast)
 	archived := s.readKeys(archive)
-	assert.Equal(s, newest, archived[max(0, len(archived)-len(newest)):], "the replayed records")
+	assert.Equal(s, newest, archived[max(0, len(archived)-len(newest)):], "the copied records")
 
-	row := s.reported(offloaded)
-	assert.Positive(s, row.Loss.Records, "the lost records that were still local")
-	assert.NotEmpty(s, row.Unrecovered, "the lost records that were only in remote storage")
+	assert.Positive(s, s.exportedRecords(offloaded), "the lost records that were still local")
 }

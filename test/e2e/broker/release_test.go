@@ -47,10 +47,12 @@ func testTruncationInPlace(f framework.Fixture, l framework.Ledger) {
 	partition := f.Describe(f, 1, l.Topic).Partitions[0]
 	end := logEnd(f, 1, l.Topic)
 
-	f.Command(exit.Done, "salvage", "--force-replay=*", l.Topic, "--yes", "--export-dir", f.TempDir())
+	dir := f.TempDir()
+	f.Command(exit.Done, "salvage", l.Topic, "--yes", "--export-dir", dir)
+	f.CopyBack(dir, l.Topic)
 
 	f.AwaitReplicated(l.Observer, l.Topic, 0)
-	assert.EqualValues(f, len(l.Acknowledged)-framework.Kept, logEnd(f, 1, l.Topic)-end, "replayed records")
+	assert.EqualValues(f, len(l.Acknowledged)-framework.Kept, logEnd(f, 1, l.Topic)-end, "copied records")
 	// The removal of a replica would have begun a new leader epoch.
 	assert.Equal(f, partition, f.Describe(f, 1, l.Topic).Partitions[0])
 

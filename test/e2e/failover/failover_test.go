@@ -216,8 +216,9 @@ func (s sites) regainEast(v variant) {
 
 // salvage must give a new group, which knows nothing from before the failover, every acknowledged record.
 func (s sites) salvage() {
-	s.succeed("salvage --force-replay=* --yes")
+	s.succeed("salvage --export-dir incident --yes")
 	s.awaitExit(exit.Done)
+	s.CopyBack("incident", "orders", "payments")
 	s.AwaitSameLogs()
 	s.requireLeaders(west, slices.Concat(dataTopics, internalTopics)...)
 	s.requireMinISR()
@@ -268,8 +269,9 @@ func TestFullReplicasReturnEmpty(t *testing.T) {
 	}
 	s.Command(exit.Failed, "status")
 	s.Command(exit.Refused, "salvage", "--yes")
-	s.succeed("salvage --empty-observers --force-replay=* --yes")
+	s.succeed("salvage --empty-observers --export-dir incident --yes")
 	s.awaitExit(exit.Done)
+	s.CopyBack("incident", "orders")
 	s.AwaitSameLogs()
 
 	// On an idle topic, the group commits only once, so the earlier commits are counted before it starts.

@@ -5,13 +5,13 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/samber/lo"
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -40,25 +40,27 @@ func TestOnlyTheLostCoordinatorHasTheCommit(t *testing.T) {
 	s.inWest.transact("west-payer", "local", "new")
 	s.inWest.awaitConsumed("local", "new")
 	require.Equal(s, []string{"new"}, s.inWest.values(s, consumed, "local"), "the failover must abort the transaction")
-	s.requireLossWithoutRewind("local", state.Loss{Certainty: state.Unknown})
+	s.requireInDoubtWithoutRewind("local")
 
 	require.NoError(s, s.Cluster.SetCut(localkafka.CutNothing))
 	s.Restart(east...)
 	s.Command(exit.Failed, "status")
-	s.succeed("salvage --force-replay=* --yes")
+	s.succeed("salvage --export-dir incident --yes")
 	s.awaitExit(exit.Done)
+	s.AwaitSameLogs()
 
-	s.requireLossWithoutRewind("local", state.Loss{Certainty: state.Exactly, Records: 1})
-	s.inWest.awaitConsumed("local", "paid")
-	require.Equal(s, []string{"new", "paid"}, s.inWest.values(s, consumed, "local"))
+	s.requireInDoubtWithoutRewind("local")
+	shown := clitest.RunContext(s.Context(), "salvage", "show", "incident", "local")
+	require.Regexp(s, `^{.*"transaction":"open".*"value":"paid".*}\n$`, shown.Stdout)
 }
 
-func (s sites) requireLossWithoutRewind(topic string, want state.Loss) {
+func (s sites) requireInDoubtWithoutRewind(topic string) {
 	s.Helper()
 	var report state.Report
 	result := s.TryCommand("salvage", "report", "-o", "json")
 	require.NoError(s, json.Unmarshal([]byte(result.Stdout), &report), result.Output())
 
-	row, _ := lo.Find(report.Topics, func(row state.TopicReport) bool { return row.Topic == topic })
-	require.Equal(s, []state.PartitionReport{{Loss: want}}, row.Partitions, result.Output())
+	require.Len(s, report.InDoubt, 1, result.Output())
+	require.Equal(s, topic, report.InDoubt[0].Topic)
+	require.NotContains(s, report.Resume, topic)
 }

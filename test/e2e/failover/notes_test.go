@@ -37,8 +37,8 @@ func TestTheLargestNotes(t *testing.T) {
 			}
 
 			t.Chdir(t.TempDir())
-			f.Command(exit.Done, "salvage", "forget", "incident", "--yes")
-			require.NotContains(t, f.Defaults(f, 1), kafka.NotePrefix+"incident.0")
+			f.Command(exit.Done, "salvage", "forget", "report", "--yes")
+			require.NotContains(t, f.Defaults(f, 1), kafka.NotePrefix+"report.0")
 		})
 	}
 }
@@ -48,7 +48,7 @@ func largestNote(t *testing.T, o kafka.Observers, tooLarge int) kafka.ConfigUpda
 	_, _ = rand.Read(content) // never fails
 
 	for size := tooLarge; ; size -= size / 50 {
-		updates, err := o.NoteUpdates("incident", content[:size])
+		updates, err := o.NoteUpdates("report", content[:size])
 		require.NoError(t, err)
 		if o.CheckCapacity(updates) == nil {
 			require.Less(t, size, tooLarge)

@@ -214,8 +214,9 @@ func eastReturns(f framework.Fixture) {
 		OffsetRange: kafka.OffsetRange{From: cut + 300, Until: eastEnd},
 	}}})
 
-	// The compacted topic retains no tombstones, so salvage would refuse to replay it.
-	result := run(f, "salvage", "--force-replay", tooSmall, "--force-replay", transactional, "--keep", compacted)
+	dir := f.TempDir()
+	result := run(f, "salvage", "--export-dir", dir)
+	f.CopyBack(dir, tooSmall, transactional)
 	diverged := lo.KeyBy(result.Diverged, func(d recovery.Divergence) string { return d.Topic })
 	assert.Equal(f, bystander, diverged[compacted].Leader)
 	assert.EqualValues(f, len(lost), diverged[compacted].OnlyObserver.Value)

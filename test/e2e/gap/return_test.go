@@ -1,18 +1,20 @@
 package gap
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -86,19 +88,18 @@ func TestReturningReplica(t *testing.T) {
 	f.Restart(east)
 	awaitStopOrCatchUp(f, onlyAway)
 	assert.Empty(f, f.Glob(east, "*."+onlyAway+"-0.saved.log"))
-	ends := map[string]int64{}
 	for _, c := range returnCases {
 		f.Subtest(c.topic, func(f framework.Fixture) {
 			assert.Regexp(f, fmt.Sprintf(`^\d+:%d:saved$`, cut), awaitStopOrCatchUp(f, c.topic))
 		})
-		ends[c.topic] = logEnd(f, f, west, c.topic)
 	}
 
 	// Without this file, salvage takes the directory for another host's, and has to export over the network.
 	require.NoError(f, os.Remove(f.Path(east, "meta.properties")))
-	run(f, "salvage", "--force-replay=*")
-	for topic, end := range ends {
-		assert.Equal(f, lost, keysFrom(f, topic, end), "replayed to %s", topic)
+	dir := f.TempDir()
+	run(f, "salvage", "--export-dir", dir)
+	for _, c := range returnCases {
+		assert.Equal(f, lost, exportedKeys(f, dir, c.topic), c.topic)
 	}
 	f.AwaitSameLogs()
 	assert.Equal(f, f.Replica(f, west, emptied), f.Replica(f, east, emptied))
@@ -144,16 +145,14 @@ func awaitStopOrCatchUp(f framework.Fixture, topic string) (stop string) {
 	return stop
 }
 
-// keysFrom reads the keys of as many records as were lost, which must be all that the topic has from an offset on.
-func keysFrom(f framework.Fixture, topic string, offset int64) (read []string) {
-	require.EqualValues(f, len(lost), logEnd(f, f, west, topic)-offset, "records replayed to %s", topic)
-	client := f.Client(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().At(offset)))
-	defer client.Close()
+func exportedKeys(f framework.Fixture, dir, topic string) (keys []string) {
+	shown := clitest.RunContext(f.Context(), "salvage", "show", dir, topic)
+	require.Empty(f, shown.Stderr)
 
-	for len(read) < len(lost) {
-		fetches := client.PollFetches(f.Context())
-		require.NoError(f, fetches.Err())
-		fetches.EachRecord(func(r *kgo.Record) { read = append(read, string(r.Key)) })
+	for line := range strings.Lines(shown.Stdout) {
+		var record struct{ Key string }
+		require.NoError(f, json.Unmarshal([]byte(line), &record))
+		keys = append(keys, record.Key)
 	}
-	return read
+	return keys
 }

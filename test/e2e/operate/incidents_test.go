@@ -107,7 +107,7 @@ func (o operator) failOverAndBack() {
 	o.Restart(1, 2)
 	o.AwaitISR("orders", 1, 2)
 	o.awaitVerdict(status.Degraded, 2)
-	o.Command(exit.Done, "salvage", "--force-replay=*", "--yes")
+	o.Command(exit.Done, "salvage", "--yes")
 	o.AwaitSameLogs()
 	o.awaitVerdict(status.OK, 2)
 	ends := slices.Repeat([]int64{200}, 6)
@@ -128,7 +128,7 @@ func (o operator) promoteAutomatically() {
 	o.Command(exit.Done, "policy", "off", "--yes")
 }
 
-// salvageDivergedRecords diverges again, and this time keeps the leader's log and replays the observer's records.
+// salvageDivergedRecords diverges again, and this time keeps the leader's log and copies the observer's records.
 func (o operator) salvageDivergedRecords() {
 	o.lose(2)
 	o.awaitOutage(advice.Promote, 2)
@@ -138,7 +138,9 @@ func (o operator) salvageDivergedRecords() {
 	o.Restart(2)
 	o.AwaitISR("orders", 1, 2)
 	o.awaitDiverged()
-	o.Command(exit.Done, "salvage", "--empty-observers", "--force-replay=*", "--yes")
+	dir := o.TempDir()
+	o.Command(exit.Done, "salvage", "--empty-observers", "--export-dir", dir, "--yes")
+	o.CopyBack(dir, "orders")
 	o.AwaitSameLogs()
 	o.awaitAssignments([]int32{1, 2, 4}, []int32{2, 1, 4})
 	o.awaitVerdict(status.OK, 2)

@@ -67,18 +67,14 @@ func testSalvage(f framework.Fixture) {
 	logDir := "--log-dir=" + f.Path(2, "")
 	fromBroker := filepath.Join(f.TempDir(), "broker")
 	fromFiles := filepath.Join(f.TempDir(), "files")
-	// A write-off exports the records and truncates the observer, and leaves the replay to a decision.
+	// A write-off still exports the records before it truncates the observer.
 	f.Command(exit.Done, "salvage", "--write-off", "--yes", "--export-dir", fromBroker)
 	clitest.MustRun(f, "salvage", "export", logDir, "--export-dir", fromFiles)
 
-	decide := func(decision, dir string) string {
-		return f.Command(exit.Done, "salvage", "--yes", decision, "--export-dir", dir)
-	}
 	f.AwaitLeader("copy", 1)
-	require.Contains(f, decide("--copy=orders=copy", fromBroker), " 14 records written")
-	require.Contains(f, decide("--copy=orders=copy", fromBroker), " 0 records written")
-	require.Contains(f, decide("--replay=orders", fromBroker), " 14 records written")
-	require.Contains(f, decide("--replay=orders", fromFiles), " 0 records written")
+	require.Contains(f, f.Command(exit.Done, "salvage", "copy", fromFiles, "orders", "--to", "copy", "--yes"),
+		"wrote 14 records")
+	f.CopyBack(fromBroker, "orders")
 	require.Equal(f, want, readCommitted(f, "orders", "after"))
 	clitest.MustRun(f, "salvage", "delete", logDir, "--export-dir", fromBroker, "--yes")
 	require.Empty(f, f.Glob(2, "*.saved.log"))
@@ -89,7 +85,7 @@ func testSalvage(f framework.Fixture) {
 	f.AwaitLeader("orders", -1)
 	configs := f.Defaults(f, 2)
 	f.Command(exit.Done, "failover", "--elect-only", "orders", "--yes", "--fenced", "--export-dir", f.TempDir())
-	notes := []string{"observer.note.recovery.0", "observer.note.failovers.0", "observer.note.incident.0"}
+	notes := []string{"observer.note.recovery.0", "observer.note.failovers.0", "observer.note.report.0"}
 	isSetting := func(key string, _ *string) bool { return !slices.Contains(notes, key) }
 	require.Equal(f, lo.PickBy(configs, isSetting), lo.PickBy(f.Defaults(f, 2), isSetting))
 	require.Equal(f, want, readCommitted(f, "orders", "elected"), "from the truncated observer")
@@ -108,7 +104,7 @@ func writeVariety(f framework.Fixture, topic string) {
 			&kgo.Record{Topic: topic, Key: []byte{}, Headers: []kgo.RecordHeader{{Key: "h"}, {Key: "h", Value: []byte{1}}}},
 		).FirstErr())
 	}
-	client := f.Client(kgo.TransactionalID("decided"))
+	client := f.Client(kgo.TransactionalID("variety"))
 	for i, outcome := range []kgo.TransactionEndTry{kgo.TryCommit, kgo.TryAbort, kgo.TryCommit, kgo.TryCommit} {
 		require.NoError(f, client.BeginTransaction())
 		require.NoError(f, f.Produce(client, topic, fmt.Sprint("transaction-", i), 1))
@@ -128,7 +124,9 @@ func readCommitted(f framework.Fixture, topic, mark string) (records []string) {
 		require.NoError(f, fetches.Err())
 		for _, r := range fetches.Records() {
 			if name, isMark := strings.CutPrefix(string(r.Key), "mark-"); !isMark {
-				records = append(records, fmt.Sprintf("%#v %#v %#v %d", r.Key, r.Value, r.Headers, r.Timestamp.UnixMilli()))
+				isOrigin := func(h kgo.RecordHeader, _ int) bool { return strings.HasPrefix(h.Key, "observer-patch.") }
+				headers := lo.Reject(r.Headers, isOrigin)
+				records = append(records, fmt.Sprintf("%#v %#v %#v %d", r.Key, r.Value, headers, r.Timestamp.UnixMilli()))
 			} else if name == mark {
 				return records
 			}

@@ -52,7 +52,9 @@ func TestOldSiteReturnsWithItsQuorum(t *testing.T) {
 
 	s.returnEast()
 	require.NotEqual(t, exit.Done, s.TryCommand("status").Code, "east's records are not back yet")
-	s.Command(exit.Done, "salvage", "--force-replay=*", "--yes", "--export-dir", filepath.Join(s.Cluster.Dir, "export"))
+	dir := filepath.Join(s.Cluster.Dir, "export")
+	s.Command(exit.Done, "salvage", "--yes", "--export-dir", dir)
+	s.CopyBack(dir, topic)
 	s.Command(exit.Done, "switchover", "--to", "east", "--all", "--yes")
 	s.MoveLeader(topic, s.diverged, 1, s.west)
 

@@ -73,7 +73,7 @@ func steps(r *reader) []step {
 		{name: "east has diverged", reportsProblem: true},
 		{name: "salvage writes nothing back", check: func() { require.NotEmpty(r, r.missingRecords()) }},
 		{name: "report"},
-		{name: "replay"},
+		{name: "copy the records back"},
 		{name: "switch back"},
 		{name: "east has every record", check: func() {
 			r.requireISR(1, 2)

@@ -34,7 +34,7 @@ func Records(h history.History) []Finding {
 // Salvaged is the rule that [Recovered] checks.
 const Salvaged = "after salvage, every acknowledged record is in the log"
 
-// Recovered is [NoLoss] after a replay, which changes offsets. It also returns the writes whose offsets have changed.
+// Recovered is [NoLoss] after a copy, which changes offsets. It also returns the writes whose offsets have changed.
 func Recovered(h history.History) (finding Finding, displaced []history.Op) {
 	found := violations{rule: Salvaged}
 	offsets := offsetsOf(h.Reads(false))

@@ -8,8 +8,7 @@ import (
 	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/internal/cluster/recovery/txn"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/segment"
 )
@@ -42,19 +41,14 @@ type applications struct {
 	published []string
 	// decisions has, for each value of a committed transaction, the coordinator's record of that.
 	decisions map[string]segment.Record
-	// needsMarker are the values whose commit can only be proven by its marker.
-	needsMarker map[string]bool
 	// hasMarker are the values whose commit marker has survived the incident.
 	hasMarker map[string]bool
-	// epochsAtLastMarker are the leader epochs at the end of the latest transaction.
-	epochsAtLastMarker map[Partition]int32
 }
 
 func newApplications() applications {
 	return applications{
 		uncommitted: map[string]bool{},
 		decisions:   map[string]segment.Record{},
-		needsMarker: map[string]bool{},
 		hasMarker:   map[string]bool{},
 	}
 }
@@ -73,13 +67,6 @@ type producer struct {
 	// open are the records of its transaction.
 	open    recordSets
 	commits int
-	// bumpsEpoch is set if each transaction has its own producer epoch (KIP-890).
-	bumpsEpoch bool
-	// lastEnded and lastAborted tell when and how its previous transaction ended.
-	lastEnded   time.Time
-	lastAborted bool
-	// ambiguousIn are the partitions in which the coordinator's decision will not identify the open transaction.
-	ambiguousIn []Partition
 }
 
 func (d *drill) startApplications() {
@@ -121,7 +108,7 @@ func (d *drill) newProducer(id string, near int32) *producer {
 		Near:            near,
 	}
 	d.logf("# producer %+v", spec)
-	return &producer{Producer: d.cluster.Producer(spec), id: id, bumpsEpoch: spec.V2}
+	return &producer{Producer: d.cluster.Producer(spec), id: id}
 }
 
 // work lets each application make some progress. It leaves no transaction open.
@@ -158,7 +145,6 @@ func (d *drill) send(p *producer) {
 	d.settle()
 	if p.open == nil {
 		p.open = recordSets{}
-		p.ambiguousIn = d.ambiguousPartitions(p)
 	}
 	for _, partition := range d.ledger {
 		record := d.newRecord("", "")
@@ -199,16 +185,13 @@ func (d *drill) commit(p *producer) {
 		d.survivors[partition] = append(d.survivors[partition], lo.Without(values, destroyed...)...)
 		for _, value := range values {
 			d.decisions[value] = decision
-			d.needsMarker[value] = p.resemblesPrevious() || slices.Contains(p.ambiguousIn, partition)
 		}
 	}
-	d.noteEnded(p, false)
 }
 
 func (d *drill) abort(p *producer) {
 	if p.open != nil {
 		d.logf("# %s aborts %v: %v", p.id, p.open, p.Abort())
-		d.noteEnded(p, true)
 		p.open = nil
 	}
 }
@@ -242,27 +225,6 @@ func (d *drill) transactionLog(ids []int32, read reader) (records []segment.Reco
 	return records
 }
 
-// hasOpenTransaction reports whether the log of a coordinator has a transaction that is not complete.
-func (d *drill) hasOpenTransaction() bool {
-	latest := map[string]kmsg.TransactionState{}
-	for _, p := range d.internal {
-		leader := d.cluster.Partition(p.Topic, p.Index).Leader
-		if p.Topic != fakekafka.TransactionsTopic || leader < 0 {
-			continue
-		}
-		for _, r := range d.cluster.Records(p.Topic, p.Index, leader) {
-			var value kmsg.TxnMetadataValue
-			if value.ReadFrom([]byte(r.Value)) == nil {
-				latest[r.Key] = value.State
-			}
-		}
-	}
-
-	return lo.Some(lo.Values(latest), []kmsg.TransactionState{
-		kmsg.TransactionStateOngoing, kmsg.TransactionStatePrepareCommit, kmsg.TransactionStatePrepareAbort,
-	})
-}
-
 // restartProducer abandons the open transaction.
 func (d *drill) restartProducer() {
 	if d.payments != nil {
@@ -274,8 +236,7 @@ func (d *drill) restartProducer() {
 // wrongly published.
 func (d *drill) heedWarnings(o outcome) {
 	for _, t := range o.Published {
-		offsets := kafka.OffsetRange{From: t.FirstOffset, Until: t.MarkerOffset}
-		d.acceptPublished(t.Topic, state.Range{Partition: t.Partition, OffsetRange: offsets})
+		d.acceptPublished(t)
 	}
 	if d.payments != nil && slices.Contains(o.Stuck, d.payments.id) {
 		d.note("operator", "replaces a transactional ID")
@@ -283,17 +244,16 @@ func (d *drill) heedWarnings(o outcome) {
 	}
 }
 
-// acceptPublished tolerates the aborted records that the incident report names, where no tool could have prevented
-// them.
-func (d *drill) acceptPublished(topic string, published state.Range) {
+// acceptPublished tolerates the aborted records that a command has listed, where no tool could have prevented them.
+func (d *drill) acceptPublished(published txn.Published) {
 	if !d.mayPublish {
 		return
 	}
 
 	d.note("operator", "is told of published records")
-	records, _, _ := d.cluster.ReadCommitted(topic, published.Partition) // without them, a later check fails
+	records, _, _ := d.cluster.ReadCommitted(published.Topic, published.Partition) // on an error, a later check fails
 	for _, r := range records {
-		if d.uncommitted[r.Value] && published.From <= r.Offset && r.Offset < published.Until {
+		if d.uncommitted[r.Value] && published.FirstOffset <= r.Offset && r.Offset < published.MarkerOffset {
 			delete(d.uncommitted, r.Value)
 			d.published = append(d.published, r.Value)
 		}

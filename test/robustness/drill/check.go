@@ -16,7 +16,7 @@ const (
 	CheckExportedOnly    Check = "records: some are only in an export"
 	CheckHealthy         Check = "exit 0: observers replicate"
 	CheckSavedOnly       Check = "records: some are only in a saved file"
-	CheckReturned        Check = "exit 0: lost records are readable again"
+	CheckReturned        Check = "exit 0: lost records are readable again, or exported"
 	CheckLeadershipStays Check = "exit 0: leadership stays at the new site"
 	CheckOneLeader       Check = "applications: one leader acknowledges"
 	CheckLease           Check = "applications: the lease stops a site that is running"
@@ -31,10 +31,10 @@ const (
 	CheckIntactDisks     Check = "forecast: intact disks lose nothing"
 	CheckElection        Check = "forecast: an election loses nothing"
 	CheckRackLoss        Check = "forecast: writes survive a lost rack"
-	CheckExact           Check = "counts: a loss of exactly N records"
-	CheckLowerBound      Check = "counts: a loss of at least N records"
-	CheckCopied          Check = "decisions: copied records are in the side topic only"
-	CheckKept            Check = "decisions: kept records are in the export only"
+	CheckCounts          Check = "export: the report's numbers equal what show prints"
+	CheckShown           Check = "export: each lost record is printed once"
+	CheckCopied          Check = "export: a copy appends exactly the committed records"
+	CheckReplicas        Check = "exit 0: all replicas have the same records"
 	CheckRecreated       Check = "applications: a new topic gets no commit of its predecessor"
 	CheckFailedExport    Check = "a failed export fails its command"
 	CheckUnfinished      Check = "an unfinished failover comes first"
@@ -45,8 +45,8 @@ const (
 var allChecks = []Check{
 	CheckSurvivors, CheckExportedOnly, CheckHealthy, CheckForeignThrottle, CheckWritable, CheckWritesResume,
 	CheckLeadersReturn, CheckLossless, CheckIntactDisks, CheckElection, CheckRackLoss, CheckSavedOnly, CheckReturned,
-	CheckLeadershipStays, CheckOneLeader, CheckLease, CheckGroups, CheckTransactions, CheckFailover, CheckExact,
-	CheckLowerBound, CheckCopied, CheckKept, CheckRecreated, CheckFailedExport, CheckUnfinished, CheckSwitchover,
+	CheckLeadershipStays, CheckOneLeader, CheckLease, CheckGroups, CheckTransactions, CheckFailover, CheckCounts,
+	CheckShown, CheckCopied, CheckReplicas, CheckRecreated, CheckFailedExport, CheckUnfinished, CheckSwitchover,
 	CheckResumption,
 }
 

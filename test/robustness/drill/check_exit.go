@@ -8,7 +8,6 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
-	"observer-patch/internal/cluster/recovery/state"
 )
 
 // situation is what the drill knows about the cluster when a command starts. Nothing in it comes from the tool, and it
@@ -21,8 +20,6 @@ type situation struct {
 	offline []int32
 	// diverged maps each partition to its online replicas that hold records which the leader has lost.
 	diverged map[Partition][]int32
-	// hasOpenTransaction is set if a coordinator has not yet completed one of the producers' transactions.
-	hasOpenTransaction bool
 }
 
 func (d *drill) observe(args []string) situation {
@@ -32,8 +29,6 @@ func (d *drill) observe(args []string) situation {
 		leaderless: d.leaderless(),
 		offline:    lo.Reject(brokers, func(id int32, _ int) bool { return d.isOnline(id) }),
 		diverged:   map[Partition][]int32{},
-
-		hasOpenTransaction: d.hasOpenTransaction(),
 	}
 	for _, p := range now.selected {
 		if lo.Some(args, []string{p.Topic, p.argument()}) {
@@ -108,10 +103,6 @@ func (d *drill) isObstructed(s step, before situation) bool {
 			hasStuckReplica := slices.Contains(replicas, d.stall.broker) || len(before.diverged[p]) > 0
 			return hasStuckReplica && d.mayRejectWrites(p)
 		})
-	case advice.Report:
-		// A replay needs the outcome of each transaction, and a copy needs a side topic that accepts writes.
-		writesRecords := lo.Some(lo.Values(d.decided), []state.Decision{state.Replayed, state.Copied})
-		return writesRecords && (len(before.offline)+len(before.diverged) > 0 || before.hasOpenTransaction)
 	}
 	return false
 }

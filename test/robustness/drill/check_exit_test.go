@@ -12,7 +12,6 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
-	"observer-patch/internal/cluster/recovery/state"
 )
 
 func newStep(kind advice.Kind, targets advice.Targets) step {
@@ -29,12 +28,8 @@ func TestExitCodeNeedsACurrentFault(t *testing.T) {
 		elect           = newStep(advice.Elect, advice.Targets{})
 		electOrders     = newStep(advice.Elect, advice.Targets{Partitions: []string{orders}})
 		salvage         = newStep(advice.Salvage, advice.Targets{})
-		decide          = newStep(advice.Report, advice.Targets{})
 	)
 
-	decided := func(decision state.Decision) func(*drill) {
-		return func(d *drill) { d.decided[orders] = decision }
-	}
 	pause := func(d *drill) {
 		d.stall = stall{broker: observer}
 		d.cluster.Suspend(observer)
@@ -75,9 +70,6 @@ func TestExitCodeNeedsACurrentFault(t *testing.T) {
 		{"a named partition has no replica", history{killAll}, electOrders, exit.Failed, true},
 		{"a named partition has a replica", history{killFull}, electOrders, exit.Failed, false},
 		{"salvage with offline brokers", history{killFull}, salvage, exit.Failed, false},
-		{"a replay with offline brokers", history{killFull, decided(state.Replayed)}, decide, exit.Failed, true},
-		{"keeping an export with offline brokers", history{killFull, decided(state.Kept)}, decide, exit.Failed, false},
-		{"a replay in a healthy cluster", history{decided(state.Replayed)}, decide, exit.Failed, false},
 		{"no replica is electable", history{killAll}, elect, exit.Refused, true},
 		{"a replica is electable", history{killFull}, elect, exit.Refused, false},
 		{"outdated advice meets a sole copy", history{emptyFull, narrow}, salvage, exit.Refused, true},
@@ -95,13 +87,11 @@ func TestExitCodeNeedsACurrentFault(t *testing.T) {
 			o := outcome{
 				Elections: make([]operate.Election, 1),
 				Problems:  make([]recovery.Problem, 1),
-				Replays:   make([]recovery.Replay, 1),
 				Advice:    []procedure{{Goal: advice.KeepSoleCopies}},
 				code:      test.code,
 				before:    d.observe(test.step.Args),
 			}
 			o.Elections[0].Leader = kafka.None
-			o.Replays[0].Blocked = 1
 
 			if err := d.checkExit(test.step, o); test.accepted {
 				assert.NoError(t, err)

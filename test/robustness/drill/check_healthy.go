@@ -6,10 +6,12 @@ import (
 	"strings"
 
 	"github.com/samber/lo"
+
+	"observer-patch/test/framework/segment"
 )
 
 // checkHealthy verifies an exit code of 0: every partition accepts a write and has observers, which then hold the same
-// acknowledged records as the leader; the applications have missed nothing; every survivor is readable.
+// acknowledged records as the leader; the applications have missed nothing; all replicas agree.
 func (d *drill) checkHealthy() error {
 	d.fire(CheckHealthy)
 	if failed := lo.Without(d.partitions, d.write(d.partitions, 1)...); len(failed) > 0 {
@@ -35,12 +37,43 @@ func (d *drill) checkHealthy() error {
 		d.fire(CheckReturned)
 	}
 	checks := []func() error{
-		d.checkRecords, d.checkApplications, d.checkReadable, d.checkProducer, d.checkRestored, d.checkThrottles,
+		d.checkRecords, d.checkApplications, d.checkReplicas, d.checkProducer, d.checkRestored, d.checkThrottles,
 		d.checkRecreated, d.checkSwitchover,
 	}
 	for _, check := range checks {
 		if err := check(); err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// checkReplicas requires the same records on all replicas of each partition. Each replica compacts its own log, so only
+// the latest value of each key counts in a compacted topic. On real brokers, the test compares the files instead.
+func (d *drill) checkReplicas() error {
+	if !d.isSimulated() {
+		return nil
+	}
+
+	d.fire(CheckReplicas)
+	d.cluster.Settle()
+	for _, p := range slices.Concat(d.partitions, d.internal) {
+		isCompacted := strings.Contains(d.cluster.TopicConfigs(p.Topic)["cleanup.policy"], "compact")
+		read := func(broker int32) []segment.Record {
+			records := d.cluster.Records(p.Topic, p.Index, broker)
+			if isCompacted {
+				slices.Reverse(records)
+				return lo.UniqBy(records, func(r segment.Record) string { return r.Key })
+			}
+			return records
+		}
+
+		state := d.cluster.Partition(p.Topic, p.Index)
+		onLeader := read(state.Leader)
+		for _, id := range state.Replicas {
+			if !slices.Equal(read(id), onLeader) {
+				return fmt.Errorf("%w: replica %d of %s differs from leader %d", ErrFalselyGreen, id, p, state.Leader)
+			}
 		}
 	}
 	return nil

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"observer-patch/internal/cluster/recovery/state"
+	"github.com/samber/lo"
 )
 
 // externalReader stores its own offset in one partition, so the tool cannot rewind it. It reads up to each fault.
@@ -52,20 +52,17 @@ func (d *drill) checkElectedOffsets(elected []Partition, o outcome) error {
 }
 
 // checkReportedOffsets does the same for the report. Leaving an elected partition out claims that it reuses no offset.
-func (d *drill) checkReportedOffsets(rows []state.TopicReport) error {
+func (d *drill) checkReportedOffsets() error {
 	offsets := map[Partition]int64{}
 	for p := range d.elected {
 		offsets[p] = math.MaxInt64
 	}
 
-	for _, row := range rows {
-		for _, part := range row.Partitions {
-			p := Partition{Topic: row.Topic, Index: part.Partition}
-			if _, found := offsets[p]; !found {
-				offsets[p] = math.MaxInt64
-			}
-			if part.ResumeFrom.Known {
-				offsets[p] = min(offsets[p], part.ResumeFrom.Value)
+	for _, r := range d.reports() {
+		for topic, partitions := range r.Resume {
+			for index, offset := range partitions {
+				p := Partition{Topic: topic, Index: index}
+				offsets[p] = min(offset, lo.ValueOr(offsets, p, math.MaxInt64))
 			}
 		}
 	}

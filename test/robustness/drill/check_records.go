@@ -115,7 +115,6 @@ func (d *drill) expectLogsKept(s step) (verify func() error) {
 
 // noticeLoss notes whether a leader lacks survivors, so that [CheckReturned] counts only real recoveries.
 func (d *drill) noticeLoss() {
-	d.updateAccount()
 	d.lostByLeaders = d.lostByLeaders || slices.ContainsFunc(d.partitions, func(p Partition) bool {
 		leader := d.cluster.Partition(p.Topic, p.Index).Leader
 		return leader >= 0 && len(d.missingFrom(p, d.survivors[p], leader)) > 0
@@ -172,4 +171,22 @@ func readExports(dir string) (map[string]bool, error) {
 		}
 		return err
 	})
+}
+
+// findMarkers returns the values whose commit marker is on the disk of one of the brokers. It needs the model.
+func (d *drill) findMarkers(ids []int32) map[string]bool {
+	found := map[string]bool{}
+	model, simulated := d.cluster.(Model)
+	if !simulated {
+		return found
+	}
+
+	for _, p := range d.ledger {
+		for _, id := range ids {
+			for _, r := range model.RecordsWithCommitMarker(p.Topic, p.Index, id) {
+				found[r.Value] = true
+			}
+		}
+	}
+	return found
 }

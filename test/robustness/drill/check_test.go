@@ -163,48 +163,65 @@ func TestWrongReportsAreRejected(t *testing.T) {
 	assert.ErrorIs(t, d.checkAvailability(&status.Report{Partitions: 1, Writable: 1}), ErrWrongForecast)
 }
 
-func TestWrongCountsAreRejected(t *testing.T) {
+func TestWrongExportsAreRejected(t *testing.T) {
+	third := shownRecord{Topic: orders, Offset: 2, Value: "3"}
+	fourth := shownRecord{Topic: orders, Offset: 3, Value: "4"}
+	invented := shownRecord{Topic: orders, Offset: 3, Value: "5"}
+	open := fourth
+	open.Transaction = "open"
+
+	type lines = []shownRecord
 	tests := []struct {
 		name  string
-		claim state.Loss
-		want  error
+		shown lines
+		// records and open are the numbers in the report.
+		records, open          int64
+		uncommitted, hasMarker bool
+		want                   error
 	}{
-		{name: "unknown", claim: state.Loss{Certainty: state.Unknown}},
-		{name: "a lower bound", claim: state.Loss{Certainty: state.AtLeast, Records: 1}},
-		{name: "the exact count", claim: state.Loss{Certainty: state.Exactly, Records: 2}},
-		{name: "too high a bound", claim: state.Loss{Certainty: state.AtLeast, Records: 3}, want: ErrWrongCount},
-		{name: "too few", claim: state.Loss{Certainty: state.Exactly, Records: 1}, want: ErrWrongCount},
-		{name: "too many", claim: state.Loss{Certainty: state.Exactly, Records: 3}, want: ErrWrongCount},
+		{name: "correct", shown: lines{third, fourth}, records: 2},
+		{name: "another number", shown: lines{third, fourth}, records: 3, want: ErrWrongCount},
+		{name: "a missing record", shown: lines{fourth}, records: 1, want: ErrUnreadable},
+		{name: "a repeated record", shown: lines{third, fourth, fourth}, records: 3, want: ErrWrongExport},
+		{name: "an invented record", shown: lines{third, fourth, invented}, records: 3, want: ErrWrongExport},
+		{name: "an invented commit", shown: lines{third, fourth}, records: 2, uncommitted: true, want: ErrWrongExport},
+		{name: "a lost marker", shown: lines{third, open}, records: 2, open: 1},
+		{name: "an ignored marker", shown: lines{third, open}, records: 2, open: 1, hasMarker: true, want: ErrUnreadable},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			d, c := newHistory(t, dedicated)
 			diverge(c)
-			d.updateAccount()
+			require.NoError(t, os.WriteFile("2.log", segment.Encode(time.Now(), c.Records(orders, 0, 4)[2:]...), 0o600))
+			d.uncommitted["4"], d.hasMarker["4"] = test.uncommitted, test.hasMarker
 
-			topic := state.TopicLoss{Topic: orders, Since: time.Now()}
-			for place, report := range map[string]state.Report{
-				"total": {Loss: test.claim, Topics: []state.TopicReport{{TopicLoss: topic}}},
-				"topic": {Topics: []state.TopicReport{{TopicLoss: topic, Loss: test.claim}}},
-				"partition": {
-					Topics: []state.TopicReport{{TopicLoss: topic, Partitions: []state.PartitionReport{{Loss: test.claim}}}},
-				},
-			} {
-				d.run = prints(report, exit.Done)
-				assert.ErrorIs(t, d.checkReport(t.Context()), test.want, place)
+			var output Output
+			for _, r := range test.shown {
+				output.Stdout += string(lo.Must(json.Marshal(r))) + "\n"
 			}
+			d.run = func(context.Context, []string) Output { return output }
+			d.reported.Exports = []state.ExportSummary{{Dir: ".", Partitions: []export.Summary{{
+				PartitionID: kafka.PartitionID{Topic: orders},
+				OffsetRange: kafka.OffsetRange{From: test.shown[0].Offset, Until: 4},
+				Counts:      export.Counts{Records: test.records, Open: test.open},
+			}}}}
+
+			assert.ErrorIs(t, d.checkExports(t.Context()), test.want)
+			assert.ErrorIs(t, d.copyBack(t.Context()), ErrWrongCopy, "the command has written nothing")
 		})
 	}
 }
 
-func TestOverlookedLossIsRejected(t *testing.T) {
-	d, c := newHistory(t, dedicated)
-	diverge(c)
-	d.updateAccount()
-	assert.ErrorIs(t, d.checkStatusLoss(t.Context(), &report{Report: status.Report{Loss: &noLoss}}), ErrWrongCount)
+func TestDifferentReplicasAreRejected(t *testing.T) {
+	for _, policy := range []string{"delete", "compact"} {
+		d, c := newHistory(t, dedicated)
+		c.SetTopicConfig(orders, "cleanup.policy", policy)
+		require.NoError(t, d.checkReplicas())
 
-	d.elected[d.active[0]] = true
-	assert.ErrorIs(t, d.checkReport(t.Context()), ErrWrongCount)
+		diverge(c)
+		d.write(d.active, 2)
+		assert.ErrorIs(t, d.checkReplicas(), ErrFalselyGreen, policy)
+	}
 }
 
 func TestEmptiedReplicasAreRejected(t *testing.T) {
@@ -216,118 +233,6 @@ func TestEmptiedReplicasAreRejected(t *testing.T) {
 
 	c.ReplaceDisk(4)
 	assert.ErrorIs(t, verify(), ErrEmptied)
-}
-
-func TestDecisionsMustBeCarriedOut(t *testing.T) {
-	for _, decision := range []state.Decision{state.Kept, state.Copied} {
-		d, c := newHistory(t, dedicated)
-		last := c.Records(orders, 0, 1)[3]
-		c.Kill(brokers...)
-		c.LoseTail(1, brokers...)
-		c.Start(brokers...)
-
-		d.decided[orders] = decision
-		d.decideAbout(state.TopicReport{TopicLoss: state.TopicLoss{Topic: orders}})
-		assert.ErrorIs(t, d.checkReadable(), ErrUnreadable, decision)
-
-		require.NoError(t, c.Produce(orders, 0, last))
-		assert.ErrorIs(t, d.checkReadable(), ErrUnwanted, decision)
-	}
-}
-
-func TestOnlyAReportedTransactionMayStayInTheExport(t *testing.T) {
-	ambiguous := func(partition int32) state.Tail {
-		return state.Tail{Tail: export.Tail{Partition: partition, Ambiguous: true}}
-	}
-	tests := []struct {
-		name string
-		// The report has this tail of this topic.
-		topic string
-		tail  state.Tail
-
-		plain, unexported bool
-		want              error
-	}{
-		{name: "the owner is told", topic: orders, tail: ambiguous(0)},
-		{name: "the report is silent", topic: orders, want: ErrUnreadable},
-		{name: "it names another topic", topic: "other", tail: ambiguous(0), want: ErrUnreadable},
-		{name: "it names another partition", topic: orders, tail: ambiguous(1), want: ErrUnreadable},
-		{name: "the record is not transactional", topic: orders, tail: ambiguous(0), plain: true, want: ErrUnreadable},
-		{name: "the record is in no export", topic: orders, tail: ambiguous(0), unexported: true, want: ErrUnreadable},
-	}
-	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
-			d, c := newHistory(t, dedicated)
-			last := c.Records(orders, 0, 1)[3]
-			c.Kill(brokers...)
-			c.LoseTail(1, brokers...)
-			c.Start(brokers...)
-
-			d.needsMarker[last.Value] = !test.plain
-			if !test.unexported {
-				require.NoError(t, os.WriteFile("3.log", segment.Encode(time.Now(), last), 0o600))
-			}
-			loss := state.TopicLoss{Topic: test.topic, Tails: []state.Tail{test.tail}}
-			d.reported.Topics = []state.TopicReport{{TopicLoss: loss}}
-
-			assert.ErrorIs(t, d.checkReadable(), test.want)
-		})
-	}
-}
-
-func TestProvableCommitMustNotBeCalledUnknown(t *testing.T) {
-	ownEpoch := (*drill).restartProducer
-	sharedEpoch := func(*drill) {}
-	tests := []struct {
-		name string
-		// before runs between the previous transaction and the one that the observers miss.
-		before      func(*drill)
-		keepsMarker bool
-		want        error
-	}{
-		{name: "the decision identifies the transaction", before: ownEpoch, want: ErrUnreadable},
-		{name: "the marker has survived", before: sharedEpoch, keepsMarker: true, want: ErrUnreadable},
-		{name: "the timestamps identify it", before: func(*drill) { time.Sleep(time.Minute) }, want: ErrUnreadable},
-		{name: "it closely follows a transaction of the same epoch", before: sharedEpoch},
-		{
-			name: "the leaders have changed",
-			before: func(d *drill) {
-				for _, id := range d.full {
-					d.stop(id)
-					d.start(id)
-				}
-				d.restartProducer()
-			},
-		},
-	}
-	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				d := newSites(t)
-				topic := d.ledger[0].Topic
-				test.before(d)
-				d.send(d.payments)
-				loseEast(d, topic, func() { d.commit(d.payments) })
-				if !test.keepsMarker {
-					d.wipe(d.full...)
-				}
-				d.findSurvivors()
-				d.send(d.payments)
-				d.abort(d.payments)
-
-				// The tool exports the aborted records, and reports that their outcome is unknown.
-				loss := state.TopicLoss{Topic: topic}
-				for _, p := range d.ledger {
-					exported := segment.Encode(time.Now(), d.cluster.Records(topic, p.Index, 4)...)
-					require.NoError(t, os.WriteFile(p.String()+".log", exported, 0o600))
-					loss.Tails = append(loss.Tails, state.Tail{Tail: export.Tail{Partition: p.Index, Ambiguous: true}})
-				}
-				d.reported.Topics = []state.TopicReport{{TopicLoss: loss}}
-
-				assert.ErrorIs(t, d.checkReadable(), test.want)
-			})
-		})
-	}
 }
 
 func TestMisleadingRecoveryIsRejected(t *testing.T) {
@@ -487,7 +392,7 @@ func TestApplicationsJudgeARecovery(t *testing.T) {
 				d.send(d.payments)
 				d.abort(d.payments)
 			},
-			check: (*drill).checkReadable,
+			check: func(d *drill) error { return d.checkReadable() },
 			want:  ErrUnreadable,
 		},
 		{
@@ -518,7 +423,7 @@ func TestApplicationsJudgeARecovery(t *testing.T) {
 		{
 			name:    "records are only in saved files",
 			history: returnWithSavedFiles,
-			check:   (*drill).checkReadable,
+			check:   func(d *drill) error { return d.checkReadable() },
 			want:    ErrUnreadable,
 		},
 		{
@@ -527,7 +432,7 @@ func TestApplicationsJudgeARecovery(t *testing.T) {
 				returnWithSavedFiles(d)
 				d.writeOff()
 			},
-			check: (*drill).checkReadable,
+			check: func(d *drill) error { return d.checkReadable() },
 		},
 		{
 			name: "a failover leaves too few replicas",
@@ -604,9 +509,12 @@ func TestWrongOffsetsAreRejected(t *testing.T) {
 			diverge(c)
 			d.write(d.active, test.refill)
 
-			row := state.TopicReport{TopicLoss: state.TopicLoss{Topic: orders, Since: time.Now()}}
-			row.Partitions = []state.PartitionReport{{ResumeFrom: test.resume}}
-			d.run = prints(state.Report{Topics: []state.TopicReport{row}}, exit.Done)
+			var reported state.Report
+			if test.resume.Known {
+				reported.Resume = state.Offsets{orders: {0: test.resume.Value}}
+			}
+			d.elected[d.active[0]] = true
+			d.run = prints(reported, exit.Done)
 			assert.ErrorIs(t, d.checkReport(t.Context()), test.want)
 
 			id := kafka.PartitionID{Topic: orders}

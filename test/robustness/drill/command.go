@@ -16,7 +16,6 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
-	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/recovery/txn"
 	"observer-patch/internal/cluster/status"
 )
@@ -62,8 +61,6 @@ type report struct {
 // outcome is the exit code and the data of a step. It is empty for a manual one.
 type outcome struct {
 	Elections  []operate.Election  `json:"elections"`
-	Replays    []recovery.Replay   `json:"replays"`
-	Incident   []state.TopicReport `json:"incident"`
 	Problems   []recovery.Problem  `json:"problems"`
 	Stuck      []string            `json:"stuckTransactionalIds"`
 	Published  []txn.Published     `json:"publishedTransactions"`

@@ -56,7 +56,7 @@ func requireRecoveredLoss(t *testing.T, result drill.Result) {
 
 	summary := drill.Summary{}
 	summary.Add(result)
-	require.NoError(t, summary.Verify([]drill.Check{drill.CheckFailover, drill.CheckExact, drill.CheckReturned}))
+	require.NoError(t, summary.Verify([]drill.Check{drill.CheckFailover, drill.CheckShown, drill.CheckReturned}))
 }
 
 // hiding returns a command to which dir appears empty.

@@ -17,7 +17,6 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/advice"
-	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/test/framework/segment"
 )
 
@@ -67,11 +66,11 @@ type drill struct {
 	root    string
 	applications
 	habits
-	owners
 	account
 	previous account
-	// reported is the last incident report.
-	reported state.Report
+	// postponed is the advice of an export by hand, which someone follows after the recovery.
+	postponed      []procedure
+	exportedByHand bool
 
 	full      []int32
 	observers []int32
@@ -137,7 +136,6 @@ func newDrill(seed uint64, cluster Cluster, run Runner) *drill {
 		run:              run,
 		root:             lo.Must(os.Getwd()),
 		applications:     newApplications(),
-		owners:           newOwners(),
 		account:          newAccount(),
 		full:             fullBrokers,
 		minISR:           map[string]string{},
@@ -196,7 +194,6 @@ func (d *drill) stop(ids ...int32) { d.takeDown("stop", d.cluster.Stop, ids) }
 
 func (d *drill) kill(ids ...int32) {
 	d.takeDown("kill -9", d.cluster.Kill, ids)
-	d.disrupted = true
 }
 
 func (d *drill) takeDown(how string, apply func(...int32), ids []int32) {
@@ -225,7 +222,6 @@ func (d *drill) start(ids ...int32) {
 func (d *drill) wipe(ids ...int32) {
 	ids = lo.Intersect(brokers, ids) // controllers keep theirs
 	d.logf("# replace the disks of %v", ids)
-	d.noticeStored()
 	d.cluster.ReplaceDisk(ids...)
 	d.damaged = true
 }

@@ -100,7 +100,6 @@ func (d *drill) cutLink(kind partitionKind) {
 	d.readExternally()
 	d.logf("# %v: %s", d.layout.Linked, kind.name)
 	d.cut = kind.cut
-	d.disrupted = true
 	d.cluster.SetCut(d.cut)
 	d.stranded = lo.Union(d.stranded, d.layout.Linked)
 	d.unsettled = true

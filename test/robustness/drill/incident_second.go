@@ -23,7 +23,7 @@ func (d *drill) isComplete() bool { return len(d.down) == 0 && d.cut == CutNothi
 
 // strikeBeforeSalvage takes the site away that has just taken over, if that is due.
 func (d *drill) strikeBeforeSalvage() (struck bool) {
-	if d.second != beforeSalvage || !d.failedOver || !d.isComplete() || len(d.decided) > 0 || !d.findRoles() {
+	if d.second != beforeSalvage || !d.failedOver || !d.isComplete() || !d.findRoles() {
 		return false
 	}
 
@@ -150,7 +150,7 @@ func (d *drill) recreateTopic() {
 	if d.second == beforeSalvage {
 		d.second = afterRecovery
 	}
-	for _, records := range []recordSets{d.acknowledged, d.survivors, d.stored, d.lost, d.countable} {
+	for _, records := range []recordSets{d.acknowledged, d.survivors} {
 		delete(records, r.Partition)
 	}
 	d.write([]Partition{r.Partition}, 3)

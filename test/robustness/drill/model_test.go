@@ -108,7 +108,8 @@ func execute(ctx context.Context, env *cli.Env, options observerctl.Options, arg
 }
 
 func withBootstrap(args []string, bootstrap string) []string {
-	if bootstrap == "" || slices.Contains(args, "--bootstrap-server") {
+	readsOnlyFiles := len(args) > 1 && args[1] == "show"
+	if bootstrap == "" || readsOnlyFiles || slices.Contains(args, "--bootstrap-server") {
 		return args
 	}
 	return append(slices.Clone(args), "--bootstrap-server", bootstrap)
@@ -120,31 +121,25 @@ var formerFailures = []struct {
 	name  string
 	seeds []uint64
 }{
-	{name: "a check wants a transaction with an unknown outcome to be copied", seeds: []uint64{672}},
+	{name: "the report omits replicas that are diverged now", seeds: []uint64{28}},
+	{name: "the beginning of a transaction that spans the loss is not exported", seeds: []uint64{92, 333}},
 	{name: "the failback is advised while a controller is offline", seeds: []uint64{1029}},
-	{name: "a topic without a trace of its loss has lost exactly 0", seeds: []uint64{2045}},
 	{name: "the old site returns empty during a failover, and salvage is advised", seeds: []uint64{3099}},
-	{name: "a topic whose export has failed needs no decision", seeds: []uint64{3185}},
-	{name: "a replay turns a count into exactly 0", seeds: []uint64{6044319}},
 	{name: "a diverged winner's committed transaction is not exported", seeds: []uint64{6015271, 6096826}},
 	{name: "a group without commits skips to the end of an emptied log", seeds: []uint64{6048018, 6078493, 6085008}},
 	{name: "a second power loss takes the first offset gap", seeds: []uint64{6067219, 6079450, 6084412}},
 	{name: "a failover of one topic leaves another's transaction to be published", seeds: []uint64{6070192}},
 	{name: "Kafka elects a shorter log during a killed failover", seeds: []uint64{6087243}},
-	{name: "a count is exact after a power loss on all replicas", seeds: []uint64{6034415, 6048485, 6068335}},
 	{name: "a second incident aborts a transaction of the first", seeds: []uint64{6046547}},
 	{name: "a second incident commits a transaction of the first", seeds: []uint64{6039276, 6067304, 6085222, 6085870}},
-	{name: "a record in the leader's open transaction counts as lost", seeds: []uint64{6009773}},
 	{name: "the failback is advised while the other site is offline", seeds: []uint64{6000870, 6004863, 6054264, 6080235}},
 	{name: "a check wants readers to get an aborted record", seeds: []uint64{6086944}},
-	{name: "a check misses a loss that its own commit causes", seeds: []uint64{6020186}},
 	{name: "a check blames a switchover that has changed nothing", seeds: []uint64{6027984, 6037623, 6047025}},
 	{name: "the operator promotes a broker of which no trace is left", seeds: []uint64{6026221, 6069993}},
 	{name: "a check expects writes despite a stopped fetcher", seeds: []uint64{6042088, 6099577}},
 	{name: "a check expects writes despite a failed log directory", seeds: []uint64{6073926, 6075445, 6096722}},
 	{name: "salvage is advised until an idle transaction times out", seeds: []uint64{7000021}},
 	{name: "a check expects a promotion to help an unprotected topic", seeds: []uint64{9100250}},
-	{name: "a check overlooks an open transaction that no leader has records of", seeds: []uint64{9101110}},
 }
 
 func TestFormerFailures(t *testing.T) {

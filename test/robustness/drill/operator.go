@@ -12,11 +12,10 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
-	"observer-patch/internal/cluster/recovery"
 )
 
 // An operator gives up after maxRounds runs of status, or when commands refer to each other maxDepth times. The longest
-// sound chain is a dry run, an election, a salvage on each of the five brokers' hosts, and the report.
+// sound chain is a dry run, an election, a salvage on each of the five brokers' hosts, and the switchover.
 const (
 	maxRounds = 30
 	maxDepth  = 7
@@ -81,9 +80,6 @@ func (d *drill) operate(ctx context.Context) error {
 			d.start(d.inReach(d.down)...)
 			continue
 		}
-		if err := d.checkStatusLoss(ctx, report); err != nil {
-			return err
-		}
 		if code == exit.Done {
 			return d.conclude(ctx, report)
 		}
@@ -126,10 +122,16 @@ func (d *drill) conclude(ctx context.Context, r *report) error {
 	if err := d.checkReport(ctx); err != nil {
 		return err
 	}
+	if err := d.checkExports(ctx); err != nil {
+		return err
+	}
 	d.mayPublish = false
 
 	if d.strikeAfterRecovery() {
 		return d.operate(ctx)
+	}
+	if err := d.copyBack(ctx); err != nil {
+		return err
 	}
 	if r.SurvivesRackLoss && d.random.IntN(4) == 0 {
 		return d.checkRackLoss()
@@ -284,11 +286,6 @@ func (d *drill) performAndCheck(ctx context.Context, s step) (outcome, error) {
 	d.settle()
 	exitErr := d.checkExit(s, o) // before the applications and the drill change the cluster again
 	d.writeBehindLink()
-	if slices.ContainsFunc(o.Replays, func(r recovery.Replay) bool { return r.Blocked > 0 }) {
-		d.note("operator", "waits for a transaction")
-		d.commit(d.payments)
-		time.Sleep(d.timeout)
-	}
 	d.heedWarnings(o)
 	d.unstallIfLeading()
 	switch {
@@ -301,7 +298,7 @@ func (d *drill) performAndCheck(ctx context.Context, s step) (outcome, error) {
 	}
 
 	elected := d.noticeElections(s, o)
-	if err := cmp.Or(d.checkRecords(), verifyLogs(), d.checkOutcome(o), d.checkReport(ctx)); err != nil {
+	if err := cmp.Or(d.checkRecords(), verifyLogs(), d.checkReport(ctx)); err != nil {
 		return outcome{}, err
 	}
 	return o, cmp.Or(d.checkElectedOffsets(elected, o), verify(o))

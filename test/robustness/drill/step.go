@@ -14,7 +14,6 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
-	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/test/framework/segment"
 )
 
@@ -46,12 +45,6 @@ func (d *drill) perform(ctx context.Context, s step) (outcome, error) {
 		s.Targets.Brokers = []int32{4}
 		s.Args = s.Step.Args(advice.Connection{})
 		return d.performCommand(ctx, s)
-	case advice.Report:
-		return d.decide(ctx, s)
-	case advice.AcceptLoss:
-		d.note("step", string(s.Kind))
-		s.Kind = advice.Salvage
-		return d.runDisturbed(ctx, s)
 	case advice.RecoverQuorum:
 		d.recoverQuorum()
 	case advice.CheckServerLog:
@@ -125,7 +118,7 @@ func (d *drill) performCommand(ctx context.Context, s step) (outcome, error) {
 			defer d.returnUnasked()
 		}
 	case advice.Salvage:
-		if d.postponed == nil && len(d.decided) == 0 && d.improvise("exports by hand") {
+		if !d.exportedByHand && d.improvise("exports by hand") {
 			if err := d.exportByHand(ctx); err != nil {
 				return outcome{}, err
 			}
@@ -173,13 +166,6 @@ func (d *drill) runWithFailingExport(ctx context.Context, s step) (outcome, erro
 	d.followed = nil
 	if o.code == exit.Done {
 		return o, fmt.Errorf("%w: it exits with 0, although its export has failed", ErrBadAdvice)
-	}
-
-	for _, problem := range o.Problems {
-		latest, found := lo.Find(o.Incident, func(row state.TopicReport) bool { return row.Topic == problem.Topic })
-		if found && (latest.Decision == state.Needless || latest.Decision == state.Accepted) {
-			return o, fmt.Errorf("%w: %s is not exported, but needs no decision", ErrBadAdvice, problem.Topic)
-		}
 	}
 	return o, nil
 }
@@ -284,4 +270,17 @@ func (d *drill) narrow(selected []string) []string {
 // again would be the operator's endless loop, and not the tool's.
 func (d *drill) repeatsNarrowing(s step) bool {
 	return d.narrowed && d.listing != nil && s.Forecast.Effect == advice.ResumesRecovery
+}
+
+func (d *drill) partitionsOf(topic string) []Partition {
+	return slices.DeleteFunc(slices.Clone(d.partitions), func(p Partition) bool { return p.Topic != topic })
+}
+
+// exportByHand takes a copy before the salvage.
+func (d *drill) exportByHand(ctx context.Context) error {
+	s := advice.Step{Kind: advice.Export, Targets: advice.Targets{Path: d.root + "/by-hand"}}
+	o, err := d.runStep(ctx, step{Step: s, Args: s.Args(advice.Connection{})})
+	d.exportedByHand = true
+	d.postponed = o.Advice
+	return err
 }

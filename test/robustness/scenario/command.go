@@ -26,8 +26,8 @@ func (l *Lab) addrsOf(brokers []int32) []string {
 func (l *Lab) tryCommand(want int, args ...string) error {
 	addrs := l.addrsOf(l.Cluster.LiveBrokers())
 	all := slices.Concat(args, []string{"--bootstrap-server", strings.Join(addrs, ",")})
-	if slices.Contains([]string{"failover", "salvage"}, args[0]) {
-		all = append(all, "--export-dir", filepath.Join(l.Cluster.Dir, "export"))
+	if slices.Contains([]string{"failover", "salvage"}, args[0]) && !slices.Contains(args, "copy") {
+		all = append(all, "--export-dir", l.exportDir())
 	}
 	result := clitest.RunContext(l.ctx, all...)
 	line := strings.ReplaceAll(strings.Join(args, " "), l.Cluster.Dir, ".") // the stored history names no local path
@@ -74,20 +74,16 @@ func (l *Lab) moveTo(site []int32, args ...string) {
 	l.AwaitISRWithout(others...)
 }
 
-// The flags of salvage with which a scenario decides about the lost records of all topics.
-const (
-	replayAll = "--force-replay=*"
-	keepAll   = "--keep=*"
-)
+func (l *Lab) exportDir() string { return filepath.Join(l.Cluster.Dir, "export") }
 
 // Salvage finishes the open recovery once all brokers are back, and waits until status finds nothing wrong.
-func (l *Lab) Salvage(decision string) {
+func (l *Lab) Salvage() {
 	l.must(l.Cluster.AwaitConvergence(l.ctx))
 	for _, id := range l.Cluster.BrokerIDs() {
 		l.AwaitCaughtUp(id)
 	}
 	l.must(l.tryCommand(exit.Failed, "status"))
-	l.must(l.tryCommand(exit.Done, "salvage", decision, "--yes"))
+	l.must(l.tryCommand(exit.Done, "salvage", "--yes"))
 	l.AwaitHealthy()
 }
 

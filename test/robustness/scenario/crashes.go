@@ -42,7 +42,7 @@ func crashScenarios() []Scenario {
 				l.Throttle(0)
 				l.AwaitISRWithout(Observer)
 				if !l.Plan.isMinimal() {
-					l.Salvage(keepAll) // a replay would hide how much the election has lost
+					l.Salvage()
 				}
 				l.Write("after")
 			},

@@ -69,7 +69,7 @@ func (l *Lab) loseRecords(lose func(l *Lab)) {
 	l.ElectObserver()
 	l.Heal(others)
 	l.AwaitISRWithout(Observer)
-	l.Salvage(replayAll)
+	l.Salvage()
 	l.Write("after")
 }
 

@@ -48,7 +48,7 @@ func failoverScenarios() []Scenario {
 		Title:              "lose a site with unreplicated records; a reader resumes at the offsets that it has stored",
 		Expect:             "the offset gap keeps new records beyond the lost offsets, so the reader receives all of them",
 		Setup:              sitesWithoutControllers,
-		ExpectedViolations: replayed,
+		ExpectedViolations: copiedBack,
 		Run:                resumeAtStoredOffsets,
 		Check:              (*Evaluation).checkOffsetGap,
 	}, {
@@ -56,7 +56,7 @@ func failoverScenarios() []Scenario {
 		Title:              "lose a site with unreplicated records; its diverged replicas return",
 		Expect:             "the replicas keep their logs until salvage releases them, and then truncate in place",
 		Setup:              sitesWithoutControllers,
-		ExpectedViolations: replayed,
+		ExpectedViolations: copiedBack,
 		Run:                rejoinDivergedReplicas,
 		Check:              (*Evaluation).checkTruncationInPlace,
 	}, {
@@ -65,7 +65,7 @@ func failoverScenarios() []Scenario {
 		Expect:             "the producer leaves the isolated site by itself, and only one site acknowledges at a time",
 		Setup:              twoLinkedSites(1, leased),
 		SkipReason:         needsThreeControllers,
-		ExpectedViolations: slices.Concat(replayed, []string{check.NoDuplicates}),
+		ExpectedViolations: slices.Concat(copiedBack, []string{check.NoDuplicates}),
 		Run:                failOverUnderRoamingProducer,
 		Check:              (*Evaluation).checkRoamingProducer,
 	}}
@@ -250,7 +250,7 @@ func (e *Evaluation) checkRoamingProducer() {
 	})
 	e.measure(ClientMoved, longestOutage(own, e.Plan.Topic, failedOver.At, math.Inf(1)), clientMoveLimit)
 
-	// A record that east has appended but not acknowledged is both retried in west and replayed.
+	// A record that east has appended but not acknowledged is both retried in west and copied back.
 	_, displaced := check.Recovered(e.History)
 	var lastInEast float64
 	for _, op := range displaced {

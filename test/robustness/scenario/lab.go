@@ -177,10 +177,9 @@ func (l *Lab) AwaitLeader(brokers ...int32) {
 	})
 }
 
-// AwaitOffline waits until the controller has taken every partition offline, which leaves at most one replica in its
-// ISR. In ZooKeeper mode, brokers report no leader before that, while the leader epoch is still rising.
+// AwaitOffline waits until no partition has a leader.
 func (l *Lab) AwaitOffline() {
-	l.Await("the partition is offline", func(p history.Partition) bool { return p.Leader == -1 && len(p.ISR) <= 1 })
+	l.Await("the partition is offline", func(p history.Partition) bool { return p.Leader == -1 })
 }
 
 // AwaitCaughtUp waits until broker has reached the leaders' log end offsets.

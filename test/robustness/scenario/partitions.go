@@ -49,8 +49,8 @@ var (
 	westBrokers = []int32{3, 4}
 
 	leased = map[string]string{"observer.lease.ms": fmt.Sprint(lease.Milliseconds())}
-	// replayed has the rules that a replay violates, because it appends the lost records at new offsets.
-	replayed = []string{check.NoLoss, check.Order, check.HighWatermark}
+	// copiedBack has the rules that 'salvage copy' violates, because it appends the lost records at new offsets.
+	copiedBack = []string{check.NoLoss, check.Order, check.HighWatermark}
 )
 
 // PartitionConditions describes the runs to those who read their figures.
@@ -72,7 +72,7 @@ func partitionScenarios() []Scenario {
 		Title:              "isolate the active site with its producer, under a lease; fail over, and heal the link",
 		Expect:             "the isolated site stops acknowledging before the other begins; salvage brings back all records",
 		Setup:              twoLinkedSites(1, leased),
-		ExpectedViolations: replayed,
+		ExpectedViolations: copiedBack,
 		Run:                isolateActiveSite,
 		Check:              func(e *Evaluation) { e.checkSiteLoss(lease) },
 	}, {
@@ -80,7 +80,7 @@ func partitionScenarios() []Scenario {
 		Title:              "cut the observers off under a bound on the RPO, then lose the active site",
 		Expect:             "the records that the other site lacks span no more than the bound; salvage brings them back",
 		Setup:              twoLinkedSites(1, bounded),
-		ExpectedViolations: replayed,
+		ExpectedViolations: copiedBack,
 		Run:                loseSiteUnderBound,
 		Check:              func(e *Evaluation) { e.checkSiteLoss(rpoBound) },
 	}, {
@@ -88,7 +88,7 @@ func partitionScenarios() []Scenario {
 		Title:              "isolate the active site with most controllers; recover the quorum; the site returns",
 		Expect:             "writes resume in the other site; salvage brings back all that the old one acknowledged",
 		Setup:              twoLinkedSites(2, nil),
-		ExpectedViolations: replayed,
+		ExpectedViolations: copiedBack,
 		Run:                recoverQuorumAndReturn,
 		Check:              func(e *Evaluation) { e.checkSiteLoss(0) },
 	}}
@@ -215,17 +215,19 @@ func (l *Lab) writeInWest() {
 	l.startProducer(l.addrsOf(westBrokers), l.trafficOptions(inWest, Rate, 100)).Wait()
 }
 
-// salvageUntilHealthy repeats the runbook's two commands. The first run may precede a returning broker's first fetch.
+// salvageUntilHealthy repeats the runbook's two commands, and then copies the lost records back.
+// The first run may precede a returning broker's first fetch.
 func (l *Lab) salvageUntilHealthy() {
 	l.must(l.Cluster.AwaitConvergence(l.ctx))
 	l.must(l.tryCommand(exit.Failed, "status"))
 	l.must(l.Cluster.Await(l.ctx, waitTimeout, "status finds nothing wrong", func(context.Context) error {
-		salvageErr := l.tryCommand(exit.Done, "salvage", replayAll, "--yes")
+		salvageErr := l.tryCommand(exit.Done, "salvage", "--yes")
 		if err := l.tryCommand(exit.Done, "status"); err != nil {
 			return errors.Join(salvageErr, err)
 		}
 		return nil
 	}))
+	l.must(l.tryCommand(exit.Done, "salvage", "copy", l.exportDir(), l.Plan.Topic, "--to", l.Plan.Topic, "--yes"))
 	l.Write("after")
 }
 

@@ -89,7 +89,7 @@ func regionScenarios() []Scenario {
 			l.must(next.Stop())
 			l.Write("after")
 			l.Heal(lost)
-			l.Salvage(replayAll)
+			l.Salvage()
 			l.Switchover(1, 2, 3)
 			l.AwaitHealthy()
 		},

@@ -53,7 +53,7 @@ func twoSitesScenario() Scenario {
 			l.Failover(east...)
 			l.Write("after")
 			l.Heal(active)
-			l.Salvage(replayAll)
+			l.Salvage()
 		},
 		Check: func(e *Evaluation) {
 			activeIn := func(site []int32) func(history.Sample) bool {

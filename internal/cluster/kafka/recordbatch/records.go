@@ -12,13 +12,11 @@ import (
 // Record is a decoded record. Nil keys and values are null, which differs from empty.
 type Record struct {
 	Offset int64
-	// CreateTime is the producer's timestamp, and Timestamp the one that consumers see. Both are Unix milliseconds, and
-	// differ only with [LogAppendTime].
-	CreateTime int64
-	Timestamp  int64
-	Key        []byte
-	Value      []byte
-	Headers    []kmsg.Header
+	// Timestamp is the time that consumers see, in Unix milliseconds.
+	Timestamp int64
+	Key       []byte
+	Value     []byte
+	Headers   []kmsg.Header
 }
 
 var decompressor = kgo.DefaultDecompressor()
@@ -52,12 +50,11 @@ func (b Batch) Records() ([]Record, error) {
 		data = data[n+int(length):]
 		created := h.FirstTimestamp + r.TimestampDelta64
 		record := Record{
-			Offset:     b.BaseOffset + int64(r.OffsetDelta),
-			CreateTime: created,
-			Timestamp:  created,
-			Key:        r.Key,
-			Value:      r.Value,
-			Headers:    r.Headers,
+			Offset:    b.BaseOffset + int64(r.OffsetDelta),
+			Timestamp: created,
+			Key:       r.Key,
+			Value:     r.Value,
+			Headers:   r.Headers,
 		}
 
 		if b.Is(LogAppendTime) {
@@ -106,9 +103,9 @@ func Encode(h kmsg.RecordBatch, records []Record) (Batch, error) {
 	return Seal(h), nil
 }
 
-// Detach returns the records of a non-empty batch as a non-idempotent producer would send them, with the same codec and
-// with the timestamps that consumers saw.
-func (b Batch) Detach() (Batch, error) {
+// DetachedHeader returns a header for producing the records again with [Encode]. It keeps only the compression codec,
+// and belongs to no producer or transaction.
+func (b Batch) DetachedHeader() kmsg.RecordBatch {
 	h := b.Header
 	h.FirstOffset = 0
 	h.PartitionLeaderEpoch = -1
@@ -116,13 +113,5 @@ func (b Batch) Detach() (Batch, error) {
 	h.ProducerEpoch = -1
 	h.FirstSequence = -1
 	h.Attributes &= codecMask
-	if h.NumRecords == h.LastOffsetDelta+1 && !b.Is(LogAppendTime) {
-		return Seal(h), nil // recompressing might exceed max.message.bytes
-	}
-
-	records, err := b.Records()
-	if err != nil {
-		return Batch{}, err
-	}
-	return Encode(h, records)
+	return h
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -14,8 +15,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/kafka/recordbatch"
-	"observer-patch/internal/cluster/recovery/txn"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/safefs/outdir"
 )
@@ -48,30 +47,28 @@ func FromBrokers(
 	})
 }
 
-// FromInterrupted is like [FromBrokers], for transactions that a leader has aborted although their coordinators may
-// have committed them. Each group is from one partition, and becomes a segment without markers or other records.
-func FromInterrupted(
-	ctx context.Context, client *kafka.Client, s *kafka.Snapshot, groups [][]txn.Ended, dir string,
-) (Export, error) {
-	return export(ctx, dir, groups, func(ctx context.Context, group []txn.Ended) (Segment, stream) {
-		t := s.Topic(group[0].Topic)
-		p := s.Partition(t.Name, group[0].Partition)
-		from := slices.Min(lo.Map(group, func(e txn.Ended, _ int) int64 { return e.FirstOffset }))
-		until := slices.Max(lo.Map(group, func(e txn.Ended, _ int) int64 { return e.MarkerOffset }))
+// CollectIn copies the segments that are in other directories to dir, and returns all segments as they are in dir.
+func (e Export) CollectIn(ctx context.Context, dir string) (Export, error) {
+	inside, outside := lo.FilterReject(e.Segments, func(s Segment, _ int) bool { return s.Dir() == filepath.Clean(dir) })
+	copied, err := export(ctx, dir, outside, func(ctx context.Context, s Segment) (Segment, stream) {
+		return Segment{Origin: s.Origin, OneTransaction: s.OneTransaction}, s.read(ctx)
+	})
+	return copied.With(Export{Segments: inside}), err
+}
 
-		return Segment{Origin: NewOrigin(s, t, p.ID), Interrupted: true}, func(visit visitor) error {
-			log, err := client.OpenLog(ctx, t, p.ID, p.Leader)
-			if err != nil {
+// MoveTo moves the segments to another directory of the same file system.
+func (e Export) MoveTo(dir string) error {
+	for _, s := range e.Segments {
+		if err := MakeDir(dir); err != nil {
+			return err
+		}
+		for _, path := range []string{s.path, strings.TrimSuffix(s.path, ".log") + ".json"} {
+			if err := os.Rename(path, filepath.Join(dir, filepath.Base(path))); err != nil {
 				return err
 			}
-			return log.Read(ctx, from, until, func(b recordbatch.Batch) error {
-				if !slices.ContainsFunc(group, func(e txn.Ended) bool { return e.Has(b) }) {
-					return nil
-				}
-				return visit(b)
-			})
 		}
-	})
+	}
+	return nil
 }
 
 // FromFiles is like [FromBrokers], for the result of [FindSaved]. Of a damaged file, it exports the valid prefix.
@@ -127,6 +124,9 @@ func (f PartitionsError) Unwrap() error {
 func export[T any](
 	ctx context.Context, dir string, sources []T, open func(context.Context, T) (Segment, stream),
 ) (Export, error) {
+	if len(sources) == 0 {
+		return Export{Dir: dir}, nil
+	}
 	if err := MakeDir(dir); err != nil {
 		return Export{}, err
 	}

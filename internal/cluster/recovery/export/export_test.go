@@ -36,7 +36,7 @@ func TestExportIsPrivateAndAtomic(t *testing.T) {
 	}
 	var view strings.Builder
 	require.NoError(t, e.WriteJSON(t.Context(), &view))
-	require.Regexp(t, `^{"topic":"orders".*"transaction":"open","key":"key","value":"1a"}\n.*{"base64":"AQ=="}}\n$`, &view)
+	require.Regexp(t, `^{"topic":"orders".*"open","key":"key","value":"1a"}\n.*"2b"}\n.*{"base64":"AQ=="}}\n$`, &view)
 }
 
 func TestSavedFiles(t *testing.T) {
@@ -72,7 +72,7 @@ func TestSavedFiles(t *testing.T) {
 	lacking, err = e.Lacks(t.Context(), files)
 	require.NoError(t, err)
 	require.Equal(t, files[4:], lacking)
-	f.requireReplay("1b 1c d e", e, defaults)
+	require.Equal(t, "1b:committed 1c:committed d e", f.show(e))
 }
 
 // endlessLog answers each Fetch with a new batch of 1 MiB and the start of another, and samples the heap.

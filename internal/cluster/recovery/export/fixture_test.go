@@ -1,12 +1,13 @@
 package export_test
 
 import (
-	"cmp"
+	"encoding/json"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -23,9 +24,6 @@ func script(t testing.TB, words string) (batches [][]byte) {
 	for _, word := range strings.Fields(words) {
 		h := kmsg.RecordBatch{ProducerID: -1, FirstSequence: -1}
 		r := recordbatch.Record{Timestamp: 1000, Key: []byte("key"), Value: []byte(word)}
-		if word == "another-key" {
-			r.Key = r.Value
-		}
 		if len(word) == 2 {
 			h.ProducerID = int64(word[0])
 			h.Attributes = recordbatch.Transactional
@@ -61,6 +59,7 @@ func newFixture(t *testing.T, topic, common, lost, later string) *fixture {
 	f.SetDefault("min.insync.replicas", "1")
 	f.CreateTopic(topic, 1, 1, 2)
 	f.CreateTopic("other", 1, 1)
+	f.SetTopicConfig("other", "retention.ms", "-1")
 	f.client = kafka.NewClient(f.Cluster)
 	var err error
 	f.s, err = f.client.Snapshot(t.Context())
@@ -103,28 +102,29 @@ func (f *fixture) export(offsets ...int) export.Export {
 	return e
 }
 
-// replay returns the values that a replay appends, and its result.
-func (f *fixture) replay(e export.Export, o export.ReplayOptions) (string, export.Result) {
-	topic := cmp.Or(o.SideTopic, f.topic)
-	before := len(f.Records(topic, 0, 1))
-	results, err := e.Replay(f.t.Context(), f.client, f.s, o)
+// show returns the printed values, each followed by the state of its transaction. It requires that the summary agrees.
+func (f *fixture) show(e export.Export) string {
+	var out strings.Builder
+	require.NoError(f.t, e.WriteJSON(f.t.Context(), &out))
+
+	var words []string
+	states := map[string]int64{}
+	for line := range strings.Lines(out.String()) {
+		var record struct{ Value, Transaction string }
+		require.NoError(f.t, json.Unmarshal([]byte(line), &record))
+		words = append(words, strings.TrimSuffix(record.Value+":"+record.Transaction, ":"))
+		states[record.Transaction]++
+	}
+
+	summaries, err := e.Summarize(f.t.Context())
 	require.NoError(f.t, err)
-	var values []string
-	for _, r := range f.Records(topic, 0, 1)[before:] {
-		values = append(values, r.Value)
-	}
-	if o.Known != nil {
-		o.Known[results[0].Key()] = results[0].Tails
-	}
-	results[0].Origin = export.Origin{}
-	results[0].Tails = nil
-	results[0].Counted = false
-	return strings.Join(values, " "), results[0]
+	printed := export.Counts{Records: int64(len(words)), Aborted: states["aborted"], Open: states["open"]}
+	require.Equal(f.t, printed, lo.FirstOrEmpty(summaries).Counts)
+	return strings.Join(words, " ")
 }
 
-func (f *fixture) requireReplay(want string, e export.Export, o export.ReplayOptions) {
-	f.t.Helper()
-	got, result := f.replay(e, o)
-	require.NoError(f.t, result.Err)
-	require.Equal(f.t, want, got)
+func (f *fixture) planCopy(e export.Export, destination string) (*export.Copy, error) {
+	s, err := f.client.Snapshot(f.t.Context())
+	require.NoError(f.t, err)
+	return e.PlanCopy(f.t.Context(), f.client, s, destination)
 }

@@ -18,7 +18,7 @@ const (
 	Streams   Kind = "streams"  // a changelog, repartition or join topic of Kafka Streams
 	Connect   Kind = "connect"  // the configuration, offsets or status of Kafka Connect or MirrorMaker 2
 	Schemas   Kind = "schemas"  // the log of a schema registry
-	Internal  Kind = "internal" // the brokers' own state, which is never replayed
+	Internal  Kind = "internal" // the brokers' own state
 )
 
 var (
@@ -45,16 +45,11 @@ func KindOf(t *kafka.Topic) Kind {
 	return Plain
 }
 
-// IsManaged reports whether a framework keeps its state in such a topic. No replay can repair that state.
-func (k Kind) IsManaged() bool { return k != Plain && k != Compacted }
-
-// ReplayHazard explains why a replay into such a topic needs an explicit override. It is empty for a [Plain] topic.
-func (k Kind) ReplayHazard() string {
-	return map[Kind]string{
-		Compacted: "it is compacted, and a replay can bring back values that their source has since changed or deleted",
-		Streams:   "Kafka Streams derives it from other topics, and a replay corrupts the application's state",
-		Connect:   "Kafka Connect keeps its state there, and a replay makes connectors skip or repeat data",
-		Schemas:   "a schema registry may have given the lost IDs to other schemas",
-		Internal:  "the brokers keep their own state there",
-	}[k]
+// copyHazards explains why exported records may only be copied to a [Plain] topic.
+var copyHazards = map[Kind]string{
+	Compacted: "it is compacted, so old records would replace newer values and bring back deleted keys",
+	Streams:   "it is an internal topic of Kafka Streams, and old records would corrupt the application's state",
+	Connect:   "it is an internal topic of Kafka Connect, and old records would make connectors skip or repeat data",
+	Schemas:   "it belongs to a schema registry, which may have given the lost IDs to other schemas",
+	Internal:  "it is an internal topic of the brokers",
 }

@@ -1,4 +1,4 @@
-// Package export exports records that a partition's leader does not have, and produces them again.
+// Package export exports records that a partition's leader does not have, and prints or copies them.
 //
 // An export is a flat directory. Each segment in it is a plain Kafka log segment, NAME.log, with a manifest, NAME.json,
 // that is written last. Names derive from the content, so any number of runs can share a directory.
@@ -6,6 +6,7 @@ package export
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -86,8 +87,8 @@ type Segment struct {
 	Records int64  `json:"records"`
 	Bytes   int64  `json:"bytes"`
 	SHA256  string `json:"sha256"`
-	// Interrupted is set for a segment of [FromInterrupted], which is not contiguous.
-	Interrupted bool `json:"interrupted,omitempty"`
+	// OneTransaction is set for a segment of [FromTransactions], which is not contiguous.
+	OneTransaction bool `json:"oneTransaction,omitempty"`
 
 	path string
 }
@@ -111,7 +112,7 @@ func (s Segment) read(ctx context.Context) stream {
 	return func(visit visitor) error {
 		f, err := openFile(s.path)
 		if err != nil {
-			return errkind.Integrity.Wrap(err)
+			return errkind.Integrity.Errorf("%s cannot be read: %w", s.path, err)
 		}
 		defer f.Close()
 
@@ -211,7 +212,7 @@ type Export struct {
 }
 
 // Open reads the manifests in dir. It returns an [errkind.Invalid] error if there are none, and an [errkind.Integrity]
-// error if a segment has none.
+// error if a manifest is damaged or missing.
 func Open(dir string) (Export, error) {
 	e := Export{Dir: dir}
 	entries, err := os.ReadDir(dir)
@@ -235,15 +236,18 @@ func Open(dir string) (Export, error) {
 			return e, err
 		}
 		if err != nil {
-			return e, errkind.Integrity.Errorf("manifest of %s: %w; export it again, or move it away", s.path, err)
+			return e, errkind.Integrity.Errorf("%s.json is damaged or missing: %w; export the records again, or move "+
+				"the files of that segment away", name, err)
 		}
 		e.Segments = append(e.Segments, s)
 	}
 
 	if len(e.Segments) == 0 {
-		return e, errkind.Invalid.Errorf("%s has no exported records; see 'observerctl salvage export --help'", dir)
+		return e, errkind.Invalid.Errorf(
+			"%s has no exported records; 'observerctl salvage report' shows the directory", dir)
 	}
 
+	e.completeTopicNames()
 	e.normalize()
 	return e, nil
 }
@@ -253,7 +257,26 @@ func (s *Segment) loadManifest(path string) error {
 	if err != nil {
 		return err
 	}
+
+	sum := sha256.Sum256(bytes.TrimSuffix(manifest, []byte("\n")))
+	if !strings.Contains(filepath.Base(path), fmt.Sprintf(".%.8x.", sum)) {
+		return errors.New("its content does not match the checksum in its name")
+	}
 	return json.Unmarshal(manifest, s)
+}
+
+// completeTopicNames replaces the shortened names from saved files, if another segment has the topic's full name.
+func (e *Export) completeTopicNames() {
+	topicKey := func(s Segment) string { return Origin{Topic: s.Topic, TopicID: s.TopicID}.Key() }
+	names := map[string]string{}
+	for _, s := range e.Segments {
+		names[topicKey(s)] = max(names[topicKey(s)], s.Topic)
+	}
+	for i, s := range e.Segments {
+		if len(s.Topic) == maxTopicLength {
+			e.Segments[i].Topic = names[topicKey(s)]
+		}
+	}
 }
 
 // IDs returns the distinct [Segment.ID] values.

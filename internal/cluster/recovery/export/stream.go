@@ -14,7 +14,7 @@ import (
 	"observer-patch/internal/safefs"
 )
 
-// parallelism is the number of partitions that are exported or replayed at once.
+// parallelism is the number of partitions that are exported at once.
 const parallelism = 8
 
 type (

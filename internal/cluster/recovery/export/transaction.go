@@ -1,235 +1,145 @@
 package export
 
 import (
+	"cmp"
 	"context"
-	"slices"
 
 	"github.com/samber/lo"
 
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/kafka/recordbatch"
 	"observer-patch/internal/cluster/recovery/txn"
+	"observer-patch/internal/textutil"
 )
 
-// Outcome is what a log says about the transaction of a batch.
-type Outcome string
-
-// The outcomes.
-const (
-	NoTransaction Outcome = ""
-	Committed     Outcome = "committed"
-	Aborted       Outcome = "aborted"
-	Undecided     Outcome = "open" // the log ends before the marker
-)
-
-// transaction is shared by its batches, which thus learn the outcome when the marker is read.
-type transaction struct {
-	outcome Outcome
-
-	// blocked is set if the target partition has some of the transaction's records uncommitted.
-	blocked bool
-	// revoked is set if the target partition has aborted some of the transaction's records.
-	revoked bool
-	// interrupted is set if it is in a segment of [FromInterrupted].
-	interrupted bool
-
-	// unmarked is set by decide if the export ends before the transaction's marker. The outcome then comes from an
-	// earlier run or from __transaction_state, and stays [Undecided] if neither knows it.
-	unmarked bool
-	// ongoing is set for an unmarked transaction that its coordinator may still commit.
-	ongoing bool
-	// final is set for an unmarked transaction whose outcome no further replica of __transaction_state could change.
-	final bool
-	// abortedLater is set if the export has an abort marker that is in doubt; see mayFollowLoss.
-	abortedLater bool
-	// ambiguous is set if the coordinators' records do not prove whether it was committed.
-	ambiguous bool
-
-	// leftOut is set if an earlier run skipped the transaction as uncommitted. Its offsets may then lie within
-	// [Tail.Restored], although they were never replayed.
-	leftOut bool
-
-	// last is the position of its last exported batch.
-	last position
-	// identity finds the coordinator's decision, if the log ends before the marker. Its partition is not set.
-	identity txn.Transaction
+// Transaction is a transaction whose records a leader has in its log, but may have aborted because of a loss.
+type Transaction struct {
+	txn.Transaction
+	// continuation is the exported segment that contains the rest of the transaction, or nil.
+	continuation *Segment
 }
 
-// transactions tracks the open transaction and the last marker of each producer ID in one log.
-type transactions struct {
-	open    map[int64]*transaction
-	markers map[int64]kafka.Value[txn.Marker]
-}
-
-func newTransactions() transactions {
-	return transactions{open: map[int64]*transaction{}, markers: map[int64]kafka.Value[txn.Marker]{}}
-}
-
-// track takes the next batch of the log, and returns its transaction. A plain batch gets one of its own.
-func (ts transactions) track(b recordbatch.Batch) (*transaction, error) {
-	if !b.Is(recordbatch.Transactional) {
-		return &transaction{}, nil
-	}
-
-	producer := b.Header.ProducerID
-	if ts.open[producer] == nil {
-		ts.open[producer] = &transaction{outcome: Undecided, identity: txn.Transaction{
-			ProducerID:    producer,
-			ProducerEpoch: b.Header.ProducerEpoch,
-			FirstOffset:   b.BaseOffset,
-			LeaderEpoch:   b.Header.PartitionLeaderEpoch,
-			FirstOfEpoch:  b.Header.FirstSequence == 0,
-			Previous:      ts.markers[producer],
-		}}
-	}
-
-	t := ts.open[producer]
-	if !b.Is(recordbatch.Control) {
-		if at := positionOf(b); at.after(t.last) {
-			t.last = at
+// SpanningTransactions returns the transactions that begin in a leader's log and continue in one of the segments. If
+// only some partitions cannot be read, it returns the other transactions and [PartitionsError].
+func (e Export) SpanningTransactions(
+	ctx context.Context, client *kafka.Client, s *kafka.Snapshot,
+) ([]Transaction, error) {
+	var all []Transaction
+	failures := PartitionsError{}
+	for _, segment := range e.Segments {
+		if segment.OneTransaction || textutil.IsInternal(segment.Topic) || segment.Find(s) == nil {
+			continue
 		}
-		return t, nil
-	}
 
-	delete(ts.open, producer)
-	marker, err := txn.MarkerOf(b)
-	ts.markers[producer] = marker
-	switch {
-	case !marker.Known:
-	case marker.Value.Committed:
-		t.outcome = Committed
-	default:
-		t.outcome = Aborted
-	}
-	return t, err
-}
-
-// mayFollowLoss reports whether a batch is the transaction's abort marker, from a later leader than its records. That
-// leader may have lost the commit, so another export or the coordinators' records must decide.
-func (t *transaction) mayFollowLoss(b recordbatch.Batch) bool {
-	return t.outcome == Aborted && b.Header.PartitionLeaderEpoch > t.last.epoch
-}
-
-// OpenProducers returns the producers with a transaction that a segment does not decide. It skips a damaged segment,
-// which a replay then reports for its partition alone.
-func (e Export) OpenProducers(ctx context.Context) []int64 {
-	var producers []int64
-	for _, s := range e.Segments {
-		ts := newTransactions()
-		err := s.read(ctx)(func(b recordbatch.Batch) error {
-			t, err := ts.track(b)
-			if t.mayFollowLoss(b) && !b.IsGapMarker() {
-				producers = append(producers, b.Header.ProducerID)
-			}
-			return err
-		})
+		found, err := segment.spanningTransactions(ctx, client, s)
 		if err != nil {
-			continue
+			failures[segment.Origin] = err
 		}
-		producers = append(producers, lo.Keys(ts.open)...)
+		all = append(all, found...)
 	}
-
-	slices.Sort(producers)
-	return slices.Compact(producers)
+	if len(failures) > 0 && ctx.Err() == nil {
+		return all, failures
+	}
+	return all, ctx.Err()
 }
 
-// decide gives the transactions without a marker the outcome that an earlier run or their coordinator has recorded.
-func (r *partitionReplay) decide(ctx context.Context, x *index) error {
-	for _, e := range x.byID {
-		t := e.transaction
-		t.leftOut = t.leftOut || r.wasLeftOut(e.origin)
-		alreadyVisited := t.unmarked // through another batch of the same transaction
-		if t.outcome != Undecided || alreadyVisited {
-			continue
-		}
-		t.unmarked = true
-
-		if r.recall(t) || r.options.Ledger == nil {
-			continue
-		}
-		if err := r.askLedger(ctx, t); err != nil {
-			return err
-		}
+func (s Segment) spanningTransactions(
+	ctx context.Context, client *kafka.Client, snapshot *kafka.Snapshot,
+) ([]Transaction, error) {
+	producers, err := continuingProducers(s.read(ctx))
+	if err != nil || len(producers) == 0 {
+		return nil, err
 	}
-	return nil
+
+	id := kafka.PartitionID{Topic: s.Find(snapshot).Name, Partition: s.Partition}
+	log, err := openLeader(ctx, client, snapshot, id)
+	if err != nil {
+		return nil, err
+	}
+	if continues, err := precedes(ctx, log, s); err != nil || !continues {
+		return nil, err
+	}
+
+	firstOffsets, err := openAt(ctx, log, s.From, producers)
+	if err != nil {
+		return nil, err
+	}
+	return lo.MapToSlice(firstOffsets, func(producer, offset int64) Transaction {
+		found := txn.Transaction{PartitionID: id, ProducerID: producer, FirstOffset: offset}
+		return Transaction{Transaction: found, continuation: &s}
+	}), nil
 }
 
-// wasLeftOut reports whether an earlier run has found an uncommitted transaction that ended with the given batch.
-func (r *partitionReplay) wasLeftOut(at position) bool {
-	return slices.ContainsFunc(r.known(), func(tail Tail) bool {
-		verdict, found := tail.Verdicts[at.offset]
-		return found && tail.has(at) && verdict != Committed
+// FromTransactions is like [FromBrokers], for transactions in the leaders' logs. Each becomes a segment of its own,
+// without the leader's abort marker. A transaction that the leader has committed is not lost, and is skipped.
+func FromTransactions(
+	ctx context.Context, client *kafka.Client, s *kafka.Snapshot, transactions []Transaction, dir string,
+) (Export, error) {
+	return export(ctx, dir, transactions, func(ctx context.Context, t Transaction) (Segment, stream) {
+		segment := Segment{Origin: NewOrigin(s, s.Topic(t.Topic), t.Partition), OneTransaction: true}
+		return segment, func(visit visitor) error {
+			log, err := openLeader(ctx, client, s, t.PartitionID)
+			if err != nil {
+				return err
+			}
+			return t.read(ctx, log, visit)
+		}
 	})
 }
 
-// recall applies the verdict of an earlier run, and reports whether there is one.
-func (r *partitionReplay) recall(t *transaction) bool {
-	for _, tail := range r.known() {
-		verdict, found := tail.Verdicts[t.last.offset]
-		stands := verdict == Committed || !slices.ContainsFunc(r.options.Reconsider[r.result.Key()], tail.Covers)
-		if found && tail.has(t.last) && stands {
-			t.outcome = verdict
-			t.ambiguous = tail.Ambiguous && verdict == Undecided
-			t.final = true
+// read visits the batches of the transaction, unless the leader has committed it.
+func (t Transaction) read(ctx context.Context, leader *kafka.ReplicaLog, visit visitor) error {
+	until := leader.End
+	var marker kafka.Value[txn.Marker]
+	err := leader.Read(ctx, t.FirstOffset, until, t.filter(func(b recordbatch.Batch) (err error) {
+		if !b.Is(recordbatch.Control) {
+			return nil
 		}
+		until = b.BaseOffset
+		marker, err = txn.MarkerOf(b)
+		return cmp.Or(err, kafka.ErrStopReading)
+	}))
+	if err != nil || marker.Value.Committed {
+		return err
 	}
-	return t.final
+	if t.continuation == nil {
+		return leader.Read(ctx, t.FirstOffset, until, t.filter(visit))
+	}
+
+	if err := leader.Read(ctx, t.FirstOffset, t.continuation.From, t.filter(visit)); err != nil {
+		return err
+	}
+
+	// One batch in common is enough for readOutcomes to connect the two segments.
+	connected := false
+	return t.continuation.read(ctx)(t.filter(func(b recordbatch.Batch) error {
+		if connected {
+			return nil
+		}
+		connected = true
+		return visit(b)
+	}))
 }
 
-func (r *partitionReplay) askLedger(ctx context.Context, t *transaction) (err error) {
-	if r.original == nil {
-		return nil
-	}
-
-	id := t.identity
-	id.PartitionID = r.original.PartitionID
-	if !id.Previous.Known {
-		before, err := r.sharedUntil(ctx, t.last)
-		if err != nil {
-			return err
+// filter returns a visitor that skips the batches of other producers.
+func (t Transaction) filter(visit visitor) visitor {
+	return func(b recordbatch.Batch) error {
+		if b.Header.ProducerID != t.ProducerID {
+			return nil
 		}
-		before = min(before, id.FirstOffset)
-		if id.Previous, err = txn.PreviousMarker(ctx, r.original, id.ProducerID, before); err != nil {
-			return err
-		}
+		return visit(b)
 	}
-
-	outcome := r.options.Ledger.Outcome(id)
-	// Only the brokers' clocks tell the transactions of one producer epoch apart, and they must not overrule a marker.
-	isContradicted := outcome == txn.Committed && t.abortedLater && !id.FirstOfEpoch
-
-	switch {
-	case outcome == txn.Ongoing:
-		t.ongoing = true
-	case isContradicted || !r.options.Ledger.IsCertain(id):
-		t.ambiguous = true
-	case outcome == txn.Committed:
-		t.outcome = Committed
-	case outcome == txn.Aborted:
-		t.outcome = Aborted
-	}
-	t.final = t.outcome == Committed || r.options.LedgerComplete && !t.ongoing
-	return nil
 }
 
-// sharedUntil returns an offset below which the leader has the same log as the replica that had a batch. The segments
-// of an earlier incident begin lower, where a search would find the marker of a much older transaction.
-func (r *partitionReplay) sharedUntil(ctx context.Context, at position) (int64, error) {
-	for _, s := range r.segments {
-		hasBatch := s.From <= at.offset && at.offset < s.Until && s.Epoch <= at.epoch && at.epoch <= s.LastEpoch
-		if !hasBatch {
-			continue
-		}
-
-		continues, err := precedes(ctx, r.original, s)
-		if continues && s.Interrupted { // it lacks the markers between its batches
-			return at.offset, err
-		}
-		if continues || err != nil {
-			return s.From, err
-		}
+func openLeader(
+	ctx context.Context, client *kafka.Client, s *kafka.Snapshot, id kafka.PartitionID,
+) (*kafka.ReplicaLog, error) {
+	p := s.Partition(id.Topic, id.Partition)
+	if p == nil || p.Leader == kafka.None {
+		return nil, advice.Errorf("%s has no leader; %s shows the next steps", id, advice.Step{Kind: advice.Status})
 	}
-	return firstOffset(r.segments), nil
+	return client.OpenLog(ctx, s.Topic(id.Topic), p.ID, p.Leader)
 }
 
 // continuingProducers returns the producers whose first transaction in a segment may have begun before it.
@@ -278,7 +188,7 @@ func openAt(ctx context.Context, r *kafka.ReplicaLog, offset int64, producers ma
 }
 
 // precedes reports whether the segment continues this log: the log has the offset just before the segment, and not from
-// a newer leader epoch. If so, no copy of the segment's records can be below its first offset.
+// a newer leader epoch.
 func precedes(ctx context.Context, r *kafka.ReplicaLog, s Segment) (bool, error) {
 	if s.From > r.End {
 		return false, nil

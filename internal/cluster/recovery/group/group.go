@@ -39,8 +39,6 @@ type Key struct {
 type Commit struct {
 	Offset   int64
 	Metadata string
-	// Transactional is set if a transaction made the commit. It is known only for commits that are read from the log.
-	Transactional bool
 }
 
 // Change is a new committed offset.
@@ -79,8 +77,6 @@ type Result struct {
 	Failed map[string]string `json:"failed,omitempty"`
 	// Repaired names the groups that have not failed, including groups that needed no change.
 	Repaired []string `json:"-"`
-	// Found has the commits of all groups before the repair.
-	Found Commits `json:"-"`
 }
 
 // Groups counts the groups with a change.
@@ -106,7 +102,7 @@ func (r Repair) Apply(ctx context.Context, client *kafka.Client, s *kafka.Snapsh
 }
 
 func (r Repair) run(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, dryRun bool) (Result, error) {
-	result := Result{Failed: map[string]string{}, Found: Commits{}}
+	result := Result{Failed: map[string]string{}}
 	topic := s.Topic(OffsetsTopic)
 	if topic == nil {
 		return result, nil
@@ -150,7 +146,6 @@ func (r Repair) run(ctx context.Context, client *kafka.Client, s *kafka.Snapshot
 			result.Repaired = append(result.Repaired, repair.name)
 		}
 
-		maps.Copy(result.Found, repair.found)
 		result.Changes = append(result.Changes, repair.changes...)
 		result.Evicted += repair.evicted
 	}
@@ -167,7 +162,6 @@ type groupRepair struct {
 
 	changes []Change
 	evicted int
-	found   Commits
 	err     error
 }
 
@@ -227,9 +221,6 @@ func (g *groupRepair) plan(ctx context.Context) (changes []Change, affected bool
 	commits, err := g.offsets(ctx, g.of(g.name), g.name)
 	if err != nil {
 		return nil, false, err
-	}
-	if g.found == nil {
-		g.found = commits
 	}
 
 	for _, key := range lo.Union(slices.Collect(maps.Keys(commits)), g.extra) {

@@ -39,7 +39,7 @@ func (c Commits) Add(b recordbatch.Batch) error {
 		}
 
 		k := Key{Group: key.Group, PartitionID: kafka.PartitionID{Topic: key.Topic, Partition: key.Partition}}
-		c[k] = Commit{Offset: value.Offset, Transactional: b.Is(recordbatch.Transactional)}
+		c[k] = Commit{Offset: value.Offset}
 		if r.Value == nil {
 			delete(c, k)
 		}

@@ -31,7 +31,7 @@ func TestCommitsOfALog(t *testing.T) {
 			name:       "a commit in a transaction",
 			attributes: recordbatch.Transactional,
 			records:    records{commit(9)},
-			want:       []group.Commit{{Offset: 9, Transactional: true}},
+			want:       []group.Commit{{Offset: 9}},
 		},
 		{name: "a tombstone deletes the offset", records: records{commit(9), {Key: key}}},
 		{name: "a group's metadata is no commit", records: records{{Key: groupKey}}},

@@ -148,7 +148,6 @@ func TestApplyWhileTheGroupWorks(t *testing.T) {
 		result := c.apply(group.Repair{})
 
 		assert.Equal(c.t, []group.Change{{Key: billing, From: kafka.Known[int64](8), To: survivors}}, result.Changes)
-		assert.Equal(c.t, group.Commits{billing: {Offset: 3}}, result.Found)
 	})
 
 	run(t, "a member rejoins once", func(c *cluster) {

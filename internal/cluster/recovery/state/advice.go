@@ -86,6 +86,8 @@ func (o *Outstanding) Steps(s *kafka.Snapshot) []advice.Step {
 		return []advice.Step{salvage(advice.Targets{}, advice.CopiesStale)}
 	case o.NeedsRepair():
 		return []advice.Step{salvage(advice.Targets{}, advice.RepairsApplications)}
+	case o.InDoubt: // retention and compaction remove aborted records, so this does not wait for the lost site
+		return []advice.Step{salvage(advice.Targets{}, advice.RecoversRecords)}
 	}
 
 	restorable, short := lo.FilterReject(o.MinISR, func(m MinISR, _ int) bool { return m.Restorable(s) })
@@ -164,6 +166,7 @@ func (o *Outstanding) Findings() []string {
 		"clear those that have not joined it; see %s.", advice.Step{Kind: advice.HelpControllers})
 	add(o.Groups, "Consumer groups may skip records: their offsets have not been rewound yet.")
 	add(o.Transactions, "Transactions may hang, and block read_committed consumers.")
+	add(o.InDoubt, "The records of transactions whose outcome is in doubt are not exported yet.")
 	add(o.TemporaryOverrides, "Observer settings or assignments have temporary values.")
 	add(len(o.Stale) > 0, "Compacted topics on %s may still have keys that were deleted during the outage.",
 		textutil.Brokers(o.Stale))
@@ -173,25 +176,11 @@ func (o *Outstanding) Findings() []string {
 		textutil.Brokers(o.SavingBrokers()))
 
 	for _, e := range o.Exports {
-		add(true, "The export %s on %s is not in the incident report yet.", e.Dir, e.Host)
+		add(true, "The export %s on %s is not in the report yet.", e.Dir, e.Host)
 	}
 
 	topics := lo.Map(o.MinISR, func(m MinISR, _ int) string { return m.Topic })
 	add(len(topics) > 0, "min.insync.replicas is lowered on %s.", textutil.JoinFirst(topics))
 	add(o.MaxLag, "observer.max.lag.ms is lifted, so the RPO has no bound.")
 	return lines
-}
-
-// Steps returns the step that leads to the owners' decisions, if any is open. It advises a decision itself only if
-// there is no choice: nothing was found, and no open recovery can still find anything.
-func (in *Incident) Steps(open *Outstanding) []advice.Step {
-	if len(in.Undecided()) == 0 {
-		return nil
-	}
-
-	hasFindings := func(l *TopicLoss) bool { return l.IsUndecided() && !l.IsUnproven() }
-	if open == nil && !slices.ContainsFunc(in.Sorted(), hasFindings) {
-		return []advice.Step{{Kind: advice.AcceptLoss, Forecast: advice.Forecast{Effect: advice.AcceptsUnknownLoss}}}
-	}
-	return []advice.Step{{Kind: advice.Report, Forecast: advice.Forecast{Effect: advice.ShowsDecisions}}}
 }

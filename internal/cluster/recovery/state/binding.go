@@ -100,7 +100,7 @@ func (bound *boundState) lookUp(reference string) (d digest, valid bool) {
 func (state *State) partitionOffsets() []*Offsets {
 	return []*Offsets{
 		&state.TruncationOffsets, &state.Epochs, &state.Gaps.Ends, &state.Rewinds.Offsets,
-		&state.Transactions.InDoubt, &state.Transactions.Unsearched,
+		&state.Resume, &state.Transactions.Unsearched,
 	}
 }
 
@@ -125,7 +125,7 @@ func (state *State) renamed(rename func(topic string) string) State {
 	renameEach(&out.Copies.Done, rename, ofReplica)
 	renameEach(&out.Copies.Running, rename, ofReplica)
 	renameEach(&out.Transactions.Unmarked, rename, func(t *txn.Transaction) *string { return &t.Topic })
-	renameEach(&out.Transactions.Interrupted, rename, func(t *Interrupted) *string { return &t.Topic })
+	renameEach(&out.Transactions.InDoubt, rename, func(t *txn.Transaction) *string { return &t.Topic })
 	renameEach(&out.MinISR, rename, func(m *MinISR) *string { return &m.Topic })
 	renameEach(&out.TemporaryOverrides.Assignments, rename, func(d *AssignmentOverride) *string {
 		return &d.Key.Topic

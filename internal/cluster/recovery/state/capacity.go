@@ -11,7 +11,7 @@ import (
 // What a salvage adds to the notes is known only after its export. These are estimates, in stored bytes.
 const (
 	// TailBytes is for a partition with exported records.
-	TailBytes = 130
+	TailBytes = 60
 	// ReleaseBytes is for each of at most [Store.MaxReleases] replicas.
 	ReleaseBytes = 40
 )
@@ -25,21 +25,17 @@ func (st *Store) MaxReleases() int {
 }
 
 // Check returns a [kafka.CapacityError] if the cluster cannot hold what a run is about to store. It sends no request.
-// record changes copies of the notes as the run will, config has the run's other changes to the cluster defaults, and
+// record changes a copy of the state as the run will, config has the run's other changes to the cluster defaults, and
 // bytes is an estimate of what record cannot foresee.
-func (st *Store) Check(s *kafka.Snapshot, record func(*State, *Incident), config kafka.ConfigUpdates, bytes int) error {
+func (st *Store) Check(s *kafka.Snapshot, record func(*State), config kafka.ConfigUpdates, bytes int) error {
 	state, err := clone(st.State)
 	if err != nil {
 		return err
 	}
-	incident, err := clone(st.Incident)
-	if err != nil {
-		return err
-	}
 	state.Failovers = s.Observers.Failovers()
-	record(state, incident)
+	record(state)
 
-	updates, err := st.updates(s.Observers, state, incident)
+	updates, err := st.updates(s.Observers, state)
 	if err != nil {
 		return err
 	}

@@ -1,10 +1,8 @@
 package state
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/samber/lo"
 
@@ -25,27 +23,6 @@ type Exports []Export
 // Segments returns the segments of all directories.
 func (all *Exports) Segments() []string {
 	return lo.FlatMap(*all, func(e Export, _ int) []string { return e.Segments })
-}
-
-// Locations returns HOST:DIRECTORY for each segment.
-func (all *Exports) Locations() map[string]string {
-	locations := map[string]string{}
-	for _, e := range *all {
-		for _, id := range e.Segments {
-			locations[id] = e.Host + ":" + e.Dir
-		}
-	}
-	return locations
-}
-
-// ExplainAbsent says what to do about a segment that this run cannot read.
-func (all *Exports) ExplainAbsent(id string) error {
-	e, _ := lo.Find(*all, func(e Export) bool { return slices.Contains(e.Segments, id) })
-	if host, _ := os.Hostname(); host != e.Host {
-		return fmt.Errorf("its export is %s on %s; run the command there, or name a copy with --export-dir", e.Dir, e.Host)
-	}
-	return fmt.Errorf("its files in %s are deleted, damaged or unreadable. Name a copy with --export-dir; if a broker "+
-		"still has its saved files, 'observerctl salvage export --log-dir DIR' makes one. Otherwise use --keep", e.Dir)
 }
 
 // Remember records that segments are on this machine, in place of where they were before.

@@ -1,11 +1,8 @@
 package state_test
 
 import (
-	"cmp"
-
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/state"
 )
 
@@ -43,35 +40,6 @@ func save(s *kafka.Snapshot, broker int32, file kafka.SavedRecords) {
 	reported := s.States[broker]
 	reported.Saved = append(reported.Saved, file)
 	s.States[broker] = reported
-}
-
-// missing returns exported records of leader epoch 1, none of which the leader has.
-func missing(from, until int64) export.Tail {
-	return export.Tail{Epoch: 1, OffsetRange: kafka.OffsetRange{From: from, Until: until}, Missing: until - from}
-}
-
-// present is like missing, after a replay.
-func present(from, until int64) export.Tail {
-	return export.Tail{Epoch: 1, OffsetRange: kafka.OffsetRange{From: from, Until: until}, Present: until - from}
-}
-
-// exported returns savedTail as an incident has it.
-func exported(decision state.Decision) []state.Tail {
-	return []state.Tail{
-		{Tail: missing(100, 105), Segments: []string{"first"}, Decision: decision, Lost: kafka.Known[int64](5)},
-	}
-}
-
-func unrecovered(reason state.Reason) []state.Unrecovered {
-	return []state.Unrecovered{{Epoch: 1, From: 100, Reason: reason}}
-}
-
-// incidentWith returns a first incident with one loss, by default that of orders.
-func incidentWith(loss state.TopicLoss) *state.Incident {
-	loss.Topic = cmp.Or(loss.Topic, "orders")
-	loss.TopicID = noID
-	loss.Incident = 1
-	return &state.Incident{Number: 1, Topics: map[string]state.History{loss.Topic: {&loss}}}
 }
 
 func kindsOf(steps []advice.Step) (kinds []advice.Kind) {

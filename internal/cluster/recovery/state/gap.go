@@ -99,7 +99,7 @@ func (c OffsetCheck) Findings() []string {
 	if len(c.Reused) > 0 {
 		names := lo.Uniq(lo.Map(c.Reused, func(r ReusedOffsets, _ int) string { return r.PartitionID.String() }))
 		lines = append(lines, "New records reuse lost offsets of "+textutil.JoinFirst(names)+
-			". The incident report says where readers with their own offsets must resume.")
+			". 'salvage report' shows where readers with their own offsets must resume.")
 	}
 
 	if len(c.Unchecked) > 0 {

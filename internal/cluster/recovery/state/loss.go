@@ -1,60 +1,88 @@
 package state
 
-import "github.com/dustin/go-humanize"
+import (
+	"cmp"
+	"slices"
 
-// Certainty says how much is known about a [Loss].
-type Certainty string
+	"github.com/samber/lo"
 
-// The certainties. The empty string means the same as Unknown.
-const (
-	Unknown Certainty = "unknown"
-	AtLeast Certainty = "at-least"
-	Exactly Certainty = "exactly"
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
 )
 
-// Loss is the number of records that one incident has taken from a partition, or the sum for several partitions.
-//
-// It counts the distinct records that a former replica had and that the leader lacked when a salvage first compared
-// them. It leaves out transaction markers, uncommitted transactions, and records that their producer's retry has
-// written again. A log does not show what was acknowledged, so a record whose producer gave up waiting counts too. A
-// decision does not change the loss: replayed records were lost all the same. If a later incident takes the replayed
-// copies, they are undecided again in their first incident, and do not count twice while its export is within reach.
-//
-// A loss is exact only after an election, and only if each replica that was offline has returned with its disk. No
-// client can detect records that a power loss has taken from all of these disks.
+// Loss is a range of records that a partition's leader lacks, and that a replica, a saved file or an export contains.
 type Loss struct {
-	Certainty Certainty `json:"certainty"`
-	// Records is 0 if the loss is unknown, and positive for AtLeast.
-	Records int64 `json:"records"`
+	kafka.PartitionID
+	kafka.OffsetRange
+	// Epoch is a leader epoch of the records.
+	Epoch int32 `json:"epoch"`
 }
 
-// Plus returns the sum of two losses, which is exact only if both are.
-func (l Loss) Plus(other Loss) Loss {
-	records := l.Records + other.Records
-	switch {
-	case l.Certainty == Exactly && other.Certainty == Exactly:
-		return Loss{Certainty: Exactly, Records: records}
-	case records > 0:
-		return Loss{Certainty: AtLeast, Records: records}
-	}
-	return Loss{Certainty: Unknown}
+// LossOn returns the records that only a diverged replica has.
+func LossOn(id kafka.PartitionID, replica kafka.Log) Loss {
+	offsets := kafka.OffsetRange{From: replica.Common.Value, Until: replica.End.Value}
+	return Loss{PartitionID: id, OffsetRange: offsets, Epoch: replica.LastEpoch.Value}
 }
 
-// String returns "unknown", "at least 1,200" or "exactly 0".
-func (l Loss) String() string {
-	switch l.Certainty {
-	case Exactly:
-		return "exactly " + humanize.Comma(l.Records)
-	case AtLeast:
-		return "at least " + humanize.Comma(l.Records)
-	}
-	return string(Unknown)
+// Explains reports whether a recorded truncation accounts for lost records. They can begin after the truncation offset,
+// because retention continues at the old site.
+func (state *State) Explains(loss Loss) bool {
+	truncatedAt, truncated := state.TruncationOffsets.Get(loss.PartitionID)
+	return truncated && truncatedAt <= loss.From && !state.truncatedBefore(loss)
 }
 
-// Claim is like [Loss.String], with the condition of an exact count. A disk does not show what never reached it.
-func (l Loss) Claim() string {
-	if l.Certainty == Exactly {
-		return l.String() + ", unless a power loss has erased more"
+// truncatedBefore reports whether the records were written after a recorded truncation of their partition. An old site
+// that has kept a quorum of its own goes on counting epochs, so they tell nothing then.
+func (state *State) truncatedBefore(loss Loss) bool {
+	epoch, truncated := state.Epochs.Get(loss.PartitionID)
+	return truncated && int64(loss.Epoch) > epoch && !state.QuorumRecovered
+}
+
+// Unexported is a loss whose records are still on a broker, in a diverged replica or a saved file.
+type Unexported struct {
+	Loss
+	Broker int32 `json:"broker"`
+}
+
+// findUnexported returns the tails of the diverged replicas and the unsettled saved files, sorted.
+func findUnexported(s *kafka.Snapshot, settled Settled) []Unexported {
+	var all []Unexported
+	for broker, files := range unsettled(s, settled) {
+		for _, f := range files {
+			if t := s.TopicOfFile(f.Topic, f.TopicID); t != nil {
+				f.Topic = t.Name
+				loss := Loss{PartitionID: f.PartitionID, Epoch: f.Epoch}
+				loss.OffsetRange = kafka.OffsetRange{From: f.From, Until: f.Until}
+				all = append(all, Unexported{Loss: loss, Broker: broker})
+			}
+		}
 	}
-	return l.String()
+
+	for p := range health.Partitions(s) {
+		for _, log := range p.Logs {
+			if log.Diverged {
+				all = append(all, Unexported{Loss: LossOn(p.PartitionID(), log), Broker: log.Broker})
+			}
+		}
+	}
+
+	slices.SortFunc(all, func(a, b Unexported) int {
+		return cmp.Or(a.Compare(b.PartitionID), cmp.Compare(a.Broker, b.Broker), cmp.Compare(a.From, b.From))
+	})
+	return lo.Uniq(all)
+}
+
+// UpdateResumeOffsets lowers [State.Resume] to cover the lost records that the brokers have now.
+func (state *State) UpdateResumeOffsets(s *kafka.Snapshot, settled Settled) {
+	check := checkOffsets(s, settled)
+	for _, reused := range check.Reused {
+		state.Resume.Lower(reused.PartitionID, reused.From)
+	}
+
+	unchecked := lo.Keyify(check.Unchecked)
+	for _, u := range findUnexported(s, settled) {
+		if !state.Explains(u.Loss) || lo.HasKey(unchecked, u.PartitionID) {
+			state.Resume.Lower(u.PartitionID, u.From)
+		}
+	}
 }

@@ -49,7 +49,7 @@ func TestNoFieldAppliesToANewTopicOfTheSameName(t *testing.T) {
 	fill(reflect.ValueOf(&state).Elem(), "orders")
 	// The texts in these fields are not topics. A new field belongs here, or in State.renamed.
 	for _, field := range []any{
-		&state.Phase, &state.Owner, &state.Exports, &state.Rewinds.Done,
+		&state.Phase, &state.Owner, &state.Exports, &state.Salvaged, &state.Rewinds.Done,
 		&state.Gaps.Settings, &state.TemporaryOverrides.Config, &state.MaxLag,
 	} {
 		reflect.ValueOf(field).Elem().SetZero()
@@ -66,9 +66,9 @@ func TestNoFieldAppliesToANewTopicOfTheSameName(t *testing.T) {
 
 func FuzzNotes(f *testing.F) {
 	f.Add(`v1:{"truncationOffsets":{"#0":{"0":1}},"topics":"AAAAAAAA"}`)
-	f.Add(`{"topics":{"a":[{"topic":"a","topicId":"none","tails":[{}]}]}}`)
+	f.Add(`{"exports":[{"dir":"/a","partitions":[{"topic":"a"}]}]}`)
 	f.Fuzz(func(t *testing.T, text string) {
-		for _, name := range []string{stateNote, incidentNote, settledNote} {
+		for _, name := range []string{stateNote, reportNote, settledNote} {
 			s := &kafka.Snapshot{Observers: kafka.ParseObservers(map[string]string{kafka.NotePrefix + name + ".0": text}, false)}
 			_, assessErr := Assess(s)
 			_, reportErr := NewReport(s)

@@ -32,17 +32,21 @@ type Outstanding struct {
 	WrittenOff []int32 `json:"writtenOff,omitempty"`
 	// Diverged counts the replicas that keep records which their leaders have lost.
 	Diverged int `json:"diverged,omitempty"`
+	// Stalled is [State.Stalled].
+	Stalled []int32 `json:"-"`
 	// Stale brokers have replicas that may keep deleted keys; see [State.StaleReplicas].
 	Stale []int32 `json:"stale,omitempty"`
 	// Saved has the saved files that are neither exported nor written off, by broker.
 	Saved map[int32][]kafka.SavedRecords `json:"saved,omitempty"`
 	// Offsets tells whether gaps cover the records of Diverged and Saved. It does not keep the recovery open.
 	Offsets OffsetCheck `json:"offsets,omitzero"`
-	// Exports are not in the incident report yet.
+	// Exports are not in the report yet.
 	Exports []Export `json:"exports,omitempty"`
 	// Groups is set while consumer groups may skip records, and Transactions while transactions may hang.
 	Groups       bool `json:"groups,omitempty"`
 	Transactions bool `json:"transactions,omitempty"`
+	// InDoubt is set until the transactions whose outcome is in doubt are exported.
+	InDoubt bool `json:"inDoubt,omitempty"`
 	// TemporaryOverrides is set while observer settings or assignments have temporary values.
 	TemporaryOverrides bool `json:"temporaryOverrides,omitempty"`
 	// MinISR has the topics whose min.insync.replicas is lowered.
@@ -79,6 +83,7 @@ func (state *State) Outstanding(s *kafka.Snapshot, settled Settled) *Outstanding
 	return &Outstanding{
 		Phase:              state.Phase,
 		Stale:              slices.Sorted(slices.Values(stale)),
+		Stalled:            state.Stalled,
 		Began:              kafka.Known(state.Began),
 		Interrupted:        state.Running,
 		Overtaking:         state.Overtaking(s),
@@ -91,7 +96,8 @@ func (state *State) Outstanding(s *kafka.Snapshot, settled Settled) *Outstanding
 		Offsets:            checkOffsets(s, settled),
 		Exports:            state.Exports,
 		Groups:             len(state.Rewinds.Offsets) > 0,
-		Transactions:       state.Transactions.arePending(),
+		Transactions:       state.Transactions.MayHang,
+		InDoubt:            len(state.Transactions.InDoubt) > 0,
 		TemporaryOverrides: !state.TemporaryOverrides.IsZero() || len(state.Gaps.Settings) > 0,
 		MinISR:             state.MinISR,
 		MaxLag:             len(state.MaxLag) > 0,
@@ -168,14 +174,14 @@ func (state *State) LeftBehind(id kafka.PartitionID, replica, leader kafka.Log) 
 		return false
 	}
 
-	seen := Sighting{PartitionID: id, Epoch: replica.LastEpoch.Value, From: replica.Common.Value}
+	loss := LossOn(id, replica)
 	truncatedAt, elected := state.TruncationOffsets.Get(id)
 	epoch, _ := state.Epochs.Get(id)
 	wasOffline := slices.Contains(state.Brokers, replica.Broker) || state.HasWrittenOff(replica.Broker)
 	hasElectedLog := slices.ContainsFunc(leader.Epochs, func(e kafka.EpochEnd) bool {
 		return int64(e.Epoch) <= epoch && e.End >= truncatedAt
 	})
-	return elected && wasOffline && (state.Explains(seen) || hasElectedLog && !state.truncatedBefore(seen))
+	return elected && wasOffline && (state.Explains(loss) || hasElectedLog && !state.truncatedBefore(loss))
 }
 
 // HasWrittenOff reports whether the broker is given up, and no later election waits for its records.
@@ -213,7 +219,7 @@ func (o *Outstanding) NeedsRepair() bool {
 
 // MissesRecords reports whether acknowledged records may exist that the leaders lack.
 func (o *Outstanding) MissesRecords() bool {
-	return len(o.Awaited)+o.Diverged+len(o.Saved)+len(o.Exports) > 0
+	return len(o.Awaited)+o.Diverged+len(o.Saved)+len(o.Exports) > 0 || o.InDoubt
 }
 
 // Relaxed reports whether a guarantee is lowered.

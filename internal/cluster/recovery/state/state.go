@@ -44,8 +44,11 @@ type State struct {
 	Brokers []int32 `json:"brokers,omitempty"`
 	// WrittenOff are brokers that an operator has given up. The recovery stays open until they are replaced.
 	WrittenOff []int32 `json:"writtenOff,omitempty"`
-	// Exports have records that are not in the incident report yet.
-	Exports Exports `json:"exports,omitempty"`
+	// Stalled lists the brokers on which a diverged replica could not be truncated, because it did not fetch.
+	Stalled []int32 `json:"stalled,omitempty"`
+	// Exports lists the exported segments that a salvage has yet to process, and Salvaged those that are in the report.
+	Exports  Exports `json:"exports,omitempty"`
+	Salvaged Exports `json:"salvaged,omitempty"`
 
 	// TruncationOffsets has the first lost offset of each partition that may have lost records. After an election, that is
 	// the new leader's log end offset at the time.
@@ -56,6 +59,9 @@ type State struct {
 	Failovers kafka.Failovers `json:"-"`
 	// Gaps keep new records from taking the lost offsets.
 	Gaps Gaps `json:"gaps,omitzero"`
+	// Resume is the first offset of each partition that may be reused. A reader that stores its own offsets must go back
+	// to it, if it has read further.
+	Resume Offsets `json:"resume,omitempty"`
 
 	Rewinds      Rewinds      `json:"rewinds,omitzero"`
 	Transactions Transactions `json:"transactions,omitzero"`
@@ -83,21 +89,13 @@ type Rewinds struct {
 type Transactions struct {
 	// MayHang is set while transactions may hang, or producers are ahead of their coordinators.
 	MayHang bool `json:"mayHang,omitempty"`
-	// Contested is set until hanging transactions that may have been committed are exported. They are aborted if their
-	// outcome is unknown, or if a surviving coordinator is faster than the tool. Then only an export has their records.
-	Contested bool `json:"contested,omitempty"`
-	// InDoubt has, per partition, the first offset of the open transactions that could be aborted although the lost
-	// site's coordinator may have committed them.
-	InDoubt Offsets `json:"inDoubt,omitempty"`
-	// Interrupted has such transactions where no truncation marks their end, and those that commit offsets.
-	Interrupted []Interrupted `json:"interrupted,omitempty"`
+	// InDoubt lists the transactions of [Findings.InDoubt] whose records are not exported yet.
+	InDoubt []txn.Transaction `json:"inDoubt,omitempty"`
 	// Unsearched has the leader epochs of the partitions that had no leader during a search for hanging transactions.
 	Unsearched Offsets `json:"unsearched,omitempty"`
 	// Unmarked are the transactions that may have lost an abort marker, until a run has seen how they ended.
 	Unmarked []txn.Transaction `json:"unmarked,omitempty"`
 }
-
-func (t Transactions) arePending() bool { return t.MayHang || t.Contested }
 
 // Copies are the replicas that salvages copy in full.
 type Copies struct {
@@ -125,6 +123,7 @@ type Failback struct {
 func (state *State) RequireRewind(id kafka.PartitionID, offset int64) {
 	state.Rewinds.Offsets.Lower(id, offset)
 	state.Rewinds.Done = nil
+	state.Resume.Lower(id, offset)
 }
 
 // TemporaryOverrides are the changes to observer settings and assignments that a run must roll back. The state keeps
@@ -166,12 +165,6 @@ type Offsets map[string]map[int32]int64
 func (o Offsets) Get(id kafka.PartitionID) (int64, bool) {
 	offset, found := o[id.Topic][id.Partition]
 	return offset, found
-}
-
-// IsBefore reports whether a partition has an offset, and that is lower than the given one.
-func (o Offsets) IsBefore(id kafka.PartitionID, offset int64) bool {
-	stored, found := o.Get(id)
-	return found && stored < offset
 }
 
 // Set stores the offset of a partition.

@@ -25,9 +25,9 @@ var ErrTakenOver = errors.New("another run of observerctl has taken over this re
 // Store saves a recovery for one run. Kafka cannot make a change conditional, so it detects a second run only by
 // reading the owner before each write.
 type Store struct {
-	// State, Incident and Settled are what the next [Store.Save] writes.
+	// State, Findings and Settled are what the next [Store.Save] writes.
 	State    *State
-	Incident *Incident
+	Findings *Findings
 	Settled  Settled
 	// Releases replace all stored releases on each write, which also withdraws any that an interrupted run has left.
 	Releases []kafka.Release
@@ -42,8 +42,8 @@ type Store struct {
 	// owner is the run ID that the stored state is expected to have. self is the ID of this run.
 	owner, self string
 	claimed     time.Time
-	// incidentAtOpen is the beginning of the note that Incident was loaded from.
-	incidentAtOpen string
+	// reportAtOpen is the report's note as it was when the run began.
+	reportAtOpen map[string]string
 }
 
 // Open loads the recovery, or begins one that is not stored yet. The snapshot must have the brokers' states.
@@ -53,22 +53,24 @@ func Open(client *kafka.Client, s *kafka.Snapshot) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	if state == nil {
+
+	findings, _ := LoadFindings(s) // a damaged report must not prevent a recovery, and is replaced
+	isNew := state == nil
+	if isNew {
 		state = &State{Phase: Waiting, Began: time.Now().UTC().Truncate(time.Second)}
+	}
+	if isNew || !findings.Began.Equal(state.Began) {
+		findings = findings.next(state)
 	}
 	state.Failovers = s.Observers.Failovers()
 
-	incident, err := LoadIncident(s)
-	if err != nil {
-		return nil, err
-	}
 	settled, err := LoadSettled(s)
 	if err != nil {
 		return nil, err
 	}
 
 	return &Store{
-		Incident:  incident,
+		Findings:  findings,
 		State:     state,
 		Settled:   settled,
 		topics:    topics,
@@ -78,7 +80,7 @@ func Open(client *kafka.Client, s *kafka.Snapshot) (*Store, error) {
 		owner:     state.Owner,
 		self:      rand.Text(),
 
-		incidentAtOpen: s.Observers.Configs[incidentKey],
+		reportAtOpen: s.Observers.NoteConfigs(reportNote),
 	}, nil
 }
 
@@ -95,7 +97,7 @@ func (st *Store) Save(ctx context.Context) error {
 
 // Close is like [Store.Save], but ends the recovery.
 func (st *Store) Close(ctx context.Context) error {
-	st.Incident.Trim()
+	st.Findings = st.Findings.with(st.State)
 	return st.write(ctx, nil)
 }
 
@@ -105,7 +107,7 @@ func (st *Store) write(ctx context.Context, state *State) error {
 		return err
 	}
 
-	updates, err := st.updates(stored, state, st.Incident)
+	updates, err := st.updates(stored, state)
 	if err != nil {
 		return err
 	}
@@ -129,8 +131,8 @@ func (st *Store) write(ctx context.Context, state *State) error {
 }
 
 // updates returns what replaces the stored notes and releases. A nil state ends the recovery.
-func (st *Store) updates(stored kafka.Observers, state *State, incident *Incident) (kafka.ConfigUpdates, error) {
-	notes := map[string]any{stateNote: nil, settledNote: nil, incidentNote: incident.note()}
+func (st *Store) updates(stored kafka.Observers, state *State) (kafka.ConfigUpdates, error) {
+	notes := map[string]any{stateNote: nil, settledNote: nil, reportNote: st.Findings}
 	var failovers kafka.Failovers
 	if state != nil {
 		notes[stateNote] = st.topics.bind(state)
@@ -180,8 +182,8 @@ func (st *Store) read(ctx context.Context) (stored kafka.Observers, err error) {
 	}
 
 	// Another run may have started and finished while this run waited for its confirmation. A finished run leaves no
-	// owner, but its decisions change the incident.
-	if st.claimed.IsZero() && state.Owner == "" && stored.Configs[incidentKey] != st.incidentAtOpen {
+	// owner, but it replaces the report.
+	if st.claimed.IsZero() && state.Owner == "" && !maps.Equal(stored.NoteConfigs(reportNote), st.reportAtOpen) {
 		return stored, ErrTakenOver
 	}
 	return stored, nil

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -39,7 +40,7 @@ func TestStore(t *testing.T) {
 	run("another machine resumes what was saved", func(t *testing.T, c *fakekafka.Cluster) {
 		first := openStore(t, c)
 		first.State.RequireRewind(orders, 100)
-		first.Incident = incidentWith(state.TopicLoss{Tails: exported("")})
+		first.Findings.WrittenOff = true
 		first.Settled.Add(1, savedTail)
 		c.Kill(2)
 		require.NoError(t, first.Save(t.Context()))
@@ -47,19 +48,18 @@ func TestStore(t *testing.T) {
 		second := openStore(t, c)
 
 		assert.Equal(t, first.State, second.State)
-		assert.Equal(t, first.Incident, second.Incident)
+		assert.Equal(t, first.Findings, second.Findings)
 		assert.Equal(t, first.Settled, second.Settled)
 	})
 
-	run("a recovery without a loss leaves nothing behind", func(t *testing.T, c *fakekafka.Cluster) {
+	run("a recovery leaves only its report behind", func(t *testing.T, c *fakekafka.Cluster) {
 		c.SetDefault(state.QuorumRecoveredKey, "2000-01-01T00:00:00Z")
 		store := openStore(t, c)
-		store.Incident.Number = 1
 		require.NoError(t, store.Save(t.Context()))
 
 		require.NoError(t, store.Close(t.Context()))
 
-		assert.Empty(t, c.Defaults())
+		assert.Equal(t, []string{"observer.note.report.0"}, lo.Keys(c.Defaults()))
 	})
 
 	run("a later run takes over", func(t *testing.T, c *fakekafka.Cluster) {
@@ -81,11 +81,9 @@ func TestStore(t *testing.T) {
 		assert.ErrorIs(t, first.Save(t.Context()), state.ErrTakenOver)
 	})
 
-	run("a run at its prompt overwrites no decision", func(t *testing.T, c *fakekafka.Cluster) {
+	run("a run at its prompt notices that another has finished", func(t *testing.T, c *fakekafka.Cluster) {
 		waiting := openStore(t, c)
-		deciding := openStore(t, c)
-		deciding.Incident = incidentWith(state.TopicLoss{Tails: exported(state.Kept)})
-		require.NoError(t, deciding.Close(t.Context()))
+		require.NoError(t, openStore(t, c).Close(t.Context()))
 
 		assert.ErrorIs(t, waiting.Save(t.Context()), state.ErrTakenOver)
 	})
@@ -96,7 +94,7 @@ func TestCheckForeseesTheLimitOfZooKeeper(t *testing.T) {
 	s := kafkatest.Snapshot(t, eastAway+"\n zookeeper")
 	store, err := state.Open(nil, s)
 	require.NoError(t, err)
-	record := func(open *state.State, _ *state.Incident) { open.RequireRewind(orders, 100) }
+	record := func(open *state.State) { open.RequireRewind(orders, 100) }
 
 	assert.NoError(t, store.Check(s, record, nil, 1000))
 	assert.ErrorAs(t, store.Check(s, record, nil, 1<<20), new(*kafka.CapacityError))

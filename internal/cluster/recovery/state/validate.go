@@ -11,8 +11,6 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/recovery/export"
-	"observer-patch/internal/textutil"
 )
 
 // Notes are untrusted. A principal with only ALTER_CONFIGS on the cluster can write a note, and an administrator's run
@@ -45,7 +43,7 @@ func (bound *boundState) Validate() error {
 	oneOf(v, bound.Phase, Electing, Waiting, Salvaging)
 	v.requiref((bound.Phase == Electing) == (bound.Running != nil), "the phase %q contradicts the command", bound.Phase)
 	v.command(lo.FromPtr(bound.Running))
-	v.exports(bound.Exports)
+	v.exports(slices.Concat(bound.Exports, bound.Salvaged))
 	v.positions(&bound.State)
 
 	v.settings(bound.TemporaryOverrides.Config,
@@ -72,42 +70,31 @@ func (bound *boundState) Validate() error {
 }
 
 // Validate is called by [kafka.Observers.ReadNote]. Any text is a legal group ID, so groups are not checked.
-func (in *Incident) Validate() error {
+func (f *Findings) Validate() error {
 	v := &validator{}
-	v.exports(in.Exports)
-	for key, history := range in.Topics {
-		v.requiref(len(history) > 0, "the entry %q has no loss", key)
-		for _, loss := range history {
-			if loss == nil || key != topicKey(loss.Topic, loss.TopicID) {
-				return fmt.Errorf("the entry %q does not describe that topic", key)
-			}
-			v.loss(loss)
+	for _, e := range f.Exports {
+		v.exports(Exports{{Host: e.Host, Dir: e.Dir}})
+		for _, p := range e.Partitions {
+			v.partition(p.PartitionID, p.From, p.Until, p.Until-p.From, p.Records, p.Aborted, p.Open)
+		}
+	}
+	for _, t := range f.InDoubt {
+		v.partition(t.PartitionID, t.FirstOffset)
+	}
+	for _, t := range f.Published {
+		v.partition(t.PartitionID, t.FirstOffset, t.MarkerOffset)
+	}
+	for topic, offsets := range f.Resume {
+		for partition, offset := range offsets {
+			v.partition(kafka.PartitionID{Topic: topic, Partition: partition}, offset)
 		}
 	}
 	return v.err
 }
 
-func (v *validator) loss(loss *TopicLoss) {
-	v.requiref(kafka.IsTopicName(loss.Topic), "%q is not a topic name", loss.Topic)
-	v.texts(loss.TopicID)
-
-	for _, r := range slices.Concat(loss.Gaps, loss.Reused, loss.Published) {
-		v.offsets(r.Partition, r.From, r.Until)
-	}
-	for _, u := range loss.Unrecovered {
-		v.offsets(u.Partition, u.From, u.Until.Value)
-		oneOf(v, u.Reason, Expired, WrittenOff, NoEvidence)
-	}
-
-	for _, t := range loss.Tails {
-		v.requiref(!textutil.IsInternal(loss.Topic), "the internal topic %q is never replayed", loss.Topic)
-		v.offsets(t.Partition, t.From, t.Until, t.Until-t.From, t.Missing, t.Uncertain, t.Restored.Until)
-		v.offsets(t.Partition, t.Lost.Value, t.Present)
-		oneOf(v, t.Decision, "", Replayed, Copied, Kept)
-		for _, outcome := range t.Verdicts {
-			oneOf(v, outcome, export.Committed, export.Aborted, export.Undecided)
-		}
-	}
+func (v *validator) partition(id kafka.PartitionID, offsets ...int64) {
+	v.requiref(kafka.IsTopicName(id.Topic), "%q is not a topic name", id.Topic)
+	v.offsets(id.Partition, offsets...)
 }
 
 func oneOf[T ~string](v *validator, value T, known ...T) {
@@ -136,14 +123,11 @@ func (v *validator) exports(all Exports) {
 }
 
 func (v *validator) positions(state *State) {
-	v.ids(slices.Concat(state.Brokers, state.WrittenOff, state.Failback.Brokers)...)
+	v.ids(slices.Concat(state.Brokers, state.WrittenOff, state.Stalled, state.Failback.Brokers)...)
 	for _, r := range slices.Concat(state.Copies.Done, state.Copies.Running) {
 		v.ids(r.Partition, r.Broker)
 	}
-	for _, t := range state.Transactions.Interrupted {
-		v.offsets(t.Partition, t.FirstOffset)
-	}
-	for _, t := range state.Transactions.Unmarked {
+	for _, t := range slices.Concat(state.Transactions.Unmarked, state.Transactions.InDoubt) {
 		v.offsets(t.Partition, t.FirstOffset)
 	}
 

@@ -20,10 +20,9 @@ func TestUntrustedNotes(t *testing.T) {
 	rollback := func(fields string) map[string]string {
 		return recovery(`"temporaryOverrides":{"assignments":[{"key":{"topic":"#0"},` + fields + `}]}`)
 	}
-	history := func(losses string) map[string]string {
-		return map[string]string{"observer.note.incident.0": `{"topics":{"x":` + losses + `}}`}
+	report := func(fields string) map[string]string {
+		return map[string]string{"observer.note.report.0": "{" + fields + "}"}
 	}
-	loss := func(fields string) map[string]string { return history(`[{"topic":"a","topicId":"x",` + fields + `}]`) }
 
 	tests := []struct {
 		name string
@@ -59,19 +58,13 @@ func TestUntrustedNotes(t *testing.T) {
 		},
 		{name: "a flag in the advice", note: running(`"selection":["--fenced"]`), want: "taken for a flag"},
 		{name: "a gap that no broker accepts", note: running(`"gaps":{"a":2000000001}`), want: "size of an offset gap"},
-		{name: "a null history", note: history(`null`), want: "has no loss"},
-		{name: "a null loss", note: history(`[null]`), want: "does not describe"},
-		{name: "the loss of another topic", note: history(`[{"topic":"a","topicId":"y"}]`), want: "does not describe"},
-		{name: "a path as a topic", note: history(`[{"topic":"../a","topicId":"x"}]`), want: "not a topic name"},
+		{name: "a path as a topic", note: report(`"inDoubt":[{"topic":"../a"}]`), want: "not a topic name"},
+		{name: "a negative resume offset", note: report(`"resumeOffsets":{"a":{"0":-1}}`), want: "not an offset"},
 		{
-			name: "records for an internal topic",
-			note: history(`[{"topic":"__consumer_offsets","topicId":"x","tails":[{}]}]`),
-			want: "never replayed",
+			name: "a range that ends before it begins",
+			note: report(`"exports":[{"dir":"/a","partitions":[{"topic":"a","from":5,"until":4}]}]`),
+			want: "not an offset",
 		},
-		{name: "a tail that ends before it begins", note: loss(`"tails":[{"from":5,"until":4}]`), want: "not an offset"},
-		{name: "a newer decision", note: loss(`"tails":[{"decision":"future"}]`), want: "newer observer-patch"},
-		{name: "a newer verdict", note: loss(`"tails":[{"verdicts":{"1":"future"}}]`), want: "newer observer-patch"},
-		{name: "a newer reason", note: loss(`"unrecovered":[{"reason":"future"}]`), want: "newer observer-patch"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

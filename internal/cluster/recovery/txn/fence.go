@@ -44,33 +44,23 @@ type incarnation struct {
 	epoch int16
 }
 
-// FindOutdated returns the outdated transactional IDs. It also returns those with an ongoing transaction that is
-// [Open.Interrupted], because a recovery would otherwise stay open until that transaction times out. It reads only
-// partitions of [StateTopic] that have a [Search.Source]. open is the result of [Search.Find].
+// FindOutdated returns the outdated transactional IDs. It reads only the partitions of [StateTopic] that have lost
+// records and have a [Search.Source]. open is the result of [Search.Find].
 func (s Search) FindOutdated(ctx context.Context, open []Open) ([]Outdated, error) {
 	epochs := map[int64]int16{}
 	stuck := map[string]bool{}
-	mustEnd := map[transactionKey]bool{}
 	for _, o := range open {
 		stuck[o.Stuck] = true
-		if o.Interrupted && o.Outcome == Ongoing && !o.Hanging {
-			mustEnd[o.active] = true
-		}
 		if o.forgottenEpoch {
 			epochs[o.ProducerID] = max(epochs[o.ProducerID], o.markerEpoch())
 		}
 	}
 
-	reads := func(id kafka.PartitionID) bool { return s.isTruncated(id) || len(mustEnd) > 0 }
-	return s.findIDs(ctx, reads, func(t *Outdated, state lastState) bool {
+	return s.findIDs(ctx, s.isTruncated, func(t *Outdated, state lastState) bool {
 		if !stuck[t.TransactionalID] && epochs[state.ProducerID] > state.ProducerEpoch {
 			t.epoch = epochs[state.ProducerID]
 		}
-
-		// A live producer may have ended the transaction since the search.
-		latest := transactionKey{transactionalID: t.TransactionalID, start: state.StartTimestamp}
-		mustAbort := state.State == kmsg.TransactionStateOngoing && mustEnd[latest]
-		return state.interrupted || mustAbort || t.epoch > 0
+		return state.interrupted || t.epoch > 0
 	})
 }
 

@@ -46,8 +46,6 @@ type Open struct {
 	broker           int32
 	lastSequence     int32
 	coordinatorEpoch int32
-	// active identifies the transaction that its coordinator was going to end, if there was one.
-	active transactionKey
 	// forgottenEpoch is set if the coordinator has lost the producer's epoch, and will hand it out again.
 	forgottenEpoch bool
 	// needsNextEpoch is set if reusing the forgotten epoch would make the leader mistake new batches for retries, and
@@ -157,7 +155,6 @@ func (s Search) isTruncated(id kafka.PartitionID) bool {
 func (s Search) judge(ctx context.Context, ledger *Ledger, complete bool, o *Open) error {
 	h := ledger.producers[o.ProducerID]
 	if h.active != nil {
-		o.active = transactionKey{transactionalID: h.id, start: h.active.start}
 		o.MarkerFollows = h.active.partitions[o.PartitionID]
 	}
 	if o.MarkerFollows && h.markerEpoch < int(o.ProducerEpoch) {
@@ -188,6 +185,19 @@ func (s Search) judge(ctx context.Context, ledger *Ledger, complete bool, o *Ope
 	coordinatorKnown := complete || len(h.attempts) > 0
 	o.Hanging = coordinatorKnown && !h.isActive(o.Transaction)
 	return nil
+}
+
+// isInterrupted returns [Open.Interrupted] for a transaction that has been judged.
+func (s Search) isInterrupted(h *history, o Open) bool {
+	switch {
+	case o.IsEmpty() || h.lostNothing:
+		return false
+	case o.Outcome == Aborted && lo.EveryBy(h.identify(o.Transaction), func(a *attempt) bool { return a.decided != 0 }):
+		return false // the abort was decided before the loss
+	case o.Hanging:
+		return slices.ContainsFunc(s.coordinators(), s.isTruncated)
+	}
+	return h.active != nil && h.active.ongoingAtLoss
 }
 
 // isLive reports whether the coordinator is going to end a transaction, or has done so while its log was read.
@@ -229,7 +239,7 @@ func (s Search) readBeginning(ctx context.Context, t *Transaction) error {
 		return err
 	}
 
-	t.Previous, err = PreviousMarker(ctx, log, t.ProducerID, t.FirstOffset)
+	t.Previous, err = previousMarker(ctx, log, t.ProducerID, t.FirstOffset)
 	return err
 }
 
@@ -262,9 +272,9 @@ func (s Search) Ledger(ctx context.Context, producers []int64) (ledger *Ledger, 
 	return ledger, complete, err
 }
 
-// PreviousMarker returns the producer's last marker before an offset. It is unknown if there is none within about four
+// previousMarker returns the producer's last marker before an offset. It is unknown if there is none within about four
 // million records. Offset gaps do not count.
-func PreviousMarker(
+func previousMarker(
 	ctx context.Context, log *kafka.ReplicaLog, producer, offset int64,
 ) (marker kafka.Value[Marker], err error) {
 	until := min(offset, log.End)

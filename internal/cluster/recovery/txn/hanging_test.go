@@ -155,54 +155,6 @@ func TestNothingToRepair(t *testing.T) {
 	}
 }
 
-func TestAnOngoingTransactionIsAbortedOnlyIfItIsInterrupted(t *testing.T) {
-	for name, prepare := range map[string]func(*cluster){
-		"the coordinator has lost nothing": func(*cluster) {},
-		"it began after the truncation offset": func(c *cluster) {
-			c.truncatedAt[txn.StateTopic] = c.LogEnd(txn.StateTopic, 0, 2)
-		},
-		"the producer has a new epoch": (*cluster).restartProducer,
-	} {
-		run(t, name, func(c *cluster) {
-			c.commit("earlier")
-			prepare(c)
-			c.send("idle")
-			require.Empty(c.t, c.outdated())
-
-			open := c.find()
-			require.Len(c.t, open, 1)
-			open[0].Interrupted = true // as an earlier run has noted
-			outdated, err := c.search().FindOutdated(c.t.Context(), open)
-			require.NoError(c.t, err)
-			c.fence(outdated)
-
-			assert.Empty(c.t, c.find())
-			assert.Error(c.t, c.producer.Commit())
-		})
-	}
-}
-
-func TestAProducerThatEndsItsInterruptedTransactionIsNotFenced(t *testing.T) {
-	for name, next := range map[string]func(*cluster){
-		"it is idle":            func(*cluster) {},
-		"it has begun the next": func(c *cluster) { c.send("next") },
-	} {
-		run(t, name, func(c *cluster) {
-			c.send("interrupted")
-			open := c.find()
-			require.Len(c.t, open, 1)
-			open[0].Interrupted = true // as an earlier run has noted
-			c.commit("the rest")
-			next(c)
-
-			outdated, err := c.search().FindOutdated(c.t.Context(), open)
-
-			require.NoError(c.t, err)
-			assert.Empty(c.t, outdated)
-		})
-	}
-}
-
 func TestWhatCannotBeRepaired(t *testing.T) {
 	run(t, "an offline coordinator may have committed", func(c *cluster) {
 		loseDecision(c)

@@ -304,24 +304,6 @@ func (h *history) outcomeOf(a *attempt, t Transaction) Outcome {
 	return a.outcome
 }
 
-// IsCertain reports whether [Ledger.Outcome] can be trusted to say if a lost transaction was committed: either the
-// coordinator's record is provably its own, or none with which that could be confused has a commit.
-func (l *Ledger) IsCertain(lost Transaction) bool {
-	h := l.producers[lost.ProducerID]
-	possible := h.identify(lost)
-	if slices.Contains(possible, nil) {
-		return false
-	}
-
-	commits := func(a *attempt) bool { return a.fits(lost) && a.outcome == Committed }
-	if !slices.ContainsFunc(lo.Values(h.attempts), commits) {
-		return true
-	}
-
-	committed := l.Outcome(lost) == Committed
-	return lo.EveryBy(possible, func(a *attempt) bool { return h.isSame(a, lost) && commits(a) == committed })
-}
-
 func (a *attempt) fits(t Transaction) bool {
 	return a.epoch == t.ProducerEpoch && a.partitions[t.PartitionID]
 }

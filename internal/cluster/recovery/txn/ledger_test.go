@@ -179,7 +179,6 @@ func TestALostCommitNeedsTheSameLeaders(t *testing.T) {
 			open := Transaction{PartitionID: orders, ProducerID: producer, LeaderEpoch: test.leader}
 			open.Previous = kafka.Known(Marker{Time: 160, Committed: true, CoordinatorEpoch: test.coordinator})
 			require.Equal(t, test.want, ledger.Outcome(open))
-			require.Equal(t, test.want == Committed, ledger.IsCertain(open))
 		})
 	}
 }
@@ -271,7 +270,6 @@ func TestNoTransactionGetsTheOutcomeOfAnother(t *testing.T) {
 			test.open.PartitionID = orders
 			test.open.ProducerID = producer
 			assert.Equal(t, test.want, ledger.Outcome(test.open))
-			assert.Equal(t, test.want != Unknown, ledger.IsCertain(test.open))
 		})
 	}
 }

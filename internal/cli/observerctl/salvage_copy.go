@@ -1,0 +1,88 @@
+package observerctl
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
+)
+
+type copyOptions struct {
+	changer
+	destination string
+}
+
+func newSalvageCopy(env *Env) *cobra.Command {
+	var o copyOptions
+	cmd := &cobra.Command{
+		Use:   "copy DIR TOPIC[:PARTITION] --to TOPIC",
+		Short: "Write one topic's exported records to a topic",
+		Long: `Append the exported records of one topic to the topic that you name with --to. That may be the original topic,
+but no topic that is compacted or internal. The records keep their keys, values, headers and timestamps, and get
+additional headers with their original topic, partition, offset and leader epoch. Records of aborted and open
+transactions are counted and left out.
+
+The command verifies the export and checks the destination before it writes. It never changes the export and keeps no
+state, so a second run writes duplicates. Producers may also have sent some of the records again.
+
+Requires WRITE on the destination, and the ACLs of 'observerctl status'.`,
+		Example: `  observerctl salvage copy incident orders --to orders
+  observerctl salvage copy incident payments --to payments-lost`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) != 2 || o.destination == "" {
+				return errkind.Invalid.Errorf("name an export, one of its topics and the destination, " +
+					"as in 'observerctl salvage copy DIR orders --to orders'")
+			}
+			return o.report(env, func(env *Env) error { return o.run(cmd.Context(), env, args[0], args[1]) })
+		},
+	}
+
+	o.addFlags(cmd)
+	cmd.Flags().StringVar(&o.destination, "to", "", "the existing `TOPIC` that receives the records")
+	return cmd
+}
+
+func (o *copyOptions) run(ctx context.Context, env *Env, dir, source string) error {
+	client, s, err := o.connectToChange(ctx, env)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+
+	exported, err := operate.OpenExport(dir, operate.Selector{source})
+	if err != nil {
+		return err
+	}
+	job, err := exported.PlanCopy(ctx, client, s, o.destination)
+	if err != nil {
+		return err
+	}
+	o.outcome.Copy = job
+
+	records := textutil.Count(job.Records-job.Aborted-job.Open, "record")
+	plan := &operate.Plan{
+		Question: fmt.Sprintf("Write %s to %s?", records, o.destination),
+		Risks:    []string{resentNotice, "This command keeps no state: a second run writes duplicates."},
+		Needs:    kafka.OnTopics([]string{o.destination}, kafka.OpWrite),
+		Show: func() error {
+			fmt.Fprintf(env.Out, "%s of %s will be appended to %s.\n", records, source, o.destination)
+			if job.Aborted+job.Open > 0 {
+				fmt.Fprintf(env.Out, "Left out: %s of aborted transactions, and %s of open transactions.\n",
+					textutil.Count(job.Aborted, "record"), textutil.Count(job.Open, "record"))
+			}
+			return nil
+		},
+	}
+	plan.Add("write the records", job.Run)
+
+	if done, err := o.runner.Run(ctx, client, s, plan); !done {
+		return err
+	}
+	fmt.Fprintf(env.Out, "wrote %s to %s\n", textutil.Count(job.Written, "record"), o.destination)
+	return nil
+}

@@ -1,0 +1,185 @@
+package export
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/samber/lo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/kafka/recordbatch"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
+)
+
+// The headers that say where a copied record comes from. Numbers are decimal text.
+const (
+	TopicHeader     = "observer-patch.topic"
+	PartitionHeader = "observer-patch.partition"
+	OffsetHeader    = "observer-patch.offset"
+	EpochHeader     = "observer-patch.epoch"
+)
+
+// minCopyLifetime is how long the destination's retention must keep the copies, so that consumers can read them.
+const minCopyLifetime = time.Hour
+
+// Copy writes exported records to a topic. It keeps no state, so running it twice writes duplicates.
+type Copy struct {
+	// Counts describes the source. Records of aborted and open transactions are not written.
+	Counts
+	// Written counts the records that the destination has acknowledged.
+	Written int64 `json:"written"`
+
+	source      Export
+	client      *kafka.Client
+	snapshot    *kafka.Snapshot
+	destination *kafka.Topic
+	limits      kafka.Limits
+}
+
+// PlanCopy verifies the export, and checks that the destination would accept and retain every record. It returns an
+// [errkind.Refused] error if not. It needs DESCRIBE_CONFIGS on the destination.
+func (e Export) PlanCopy(
+	ctx context.Context, client *kafka.Client, s *kafka.Snapshot, destination string,
+) (_ *Copy, err error) {
+	if err := e.checkDestination(s, destination); err != nil {
+		return nil, err
+	}
+
+	c := &Copy{source: e, client: client, snapshot: s, destination: s.Topic(destination)}
+	if c.limits, err = client.ReadLimits(ctx, destination); err != nil {
+		return nil, fmt.Errorf("read the configuration of %s: %w", destination, err)
+	}
+
+	err = e.readDistinct(ctx, func(b exportedBatch) error {
+		c.add(b)
+		if !b.outcome.isVisible() {
+			return nil
+		}
+		if err := c.check(b); err != nil {
+			return err
+		}
+		return c.encode(b, func(recordbatch.Batch) error { return nil })
+	})
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+func (e Export) checkDestination(s *kafka.Snapshot, name string) error {
+	t := s.Topic(name)
+	onlySharesName := func(segment Segment) bool { return segment.Topic == name && segment.Find(s) == nil }
+	switch {
+	case t == nil:
+		return errkind.Refused.Errorf("the topic %q does not exist; create it first, with retention.ms=-1, because the "+
+			"copies keep their timestamps", name)
+	case !t.HasConfig():
+		return errkind.Refused.Errorf("the configuration of %s cannot be read: %s", name, textutil.JoinFirst(s.Missing))
+	case KindOf(t) != Plain:
+		return errkind.Refused.Errorf("%s cannot be the destination: %s. Copy the records to a new topic without "+
+			"compaction", name, copyHazards[KindOf(t)])
+	case slices.ContainsFunc(e.Segments, onlySharesName):
+		return errkind.Refused.Errorf("%s contains records of another topic named %s, which was deleted or is not in "+
+			"cluster %s. Check the connection, or copy the records to a topic with another name", e.Dir, name, s.ClusterID)
+	}
+	return nil
+}
+
+// partitionFor keeps the number of the original partition, unless the destination has too few partitions.
+func (c *Copy) partitionFor(b exportedBatch) kafka.PartitionID {
+	count := int32(max(1, len(c.destination.Partitions)))
+	return kafka.PartitionID{Topic: c.destination.Name, Partition: b.origin.Partition % count}
+}
+
+// check returns an error if the batch's partition rejects writes, or if a timestamp is out of range.
+func (c *Copy) check(b exportedBatch) error {
+	id := c.partitionFor(b)
+	if p, exists := health.Find(c.snapshot, id); !exists || p.WritesFail() {
+		return advice.Refusef("%s does not accept writes; %s shows the next steps", id, advice.Step{Kind: advice.Status})
+	}
+
+	timestamps := lo.FilterMap(b.records, func(r recordbatch.Record, _ int) (time.Time, bool) {
+		return time.UnixMilli(r.Timestamp).UTC(), r.Timestamp >= 0
+	})
+	oldest := lo.Earliest(timestamps...)
+	if !oldest.IsZero() && !c.destination.Retains(time.Since(oldest)+minCopyLifetime) {
+		return errkind.Refused.Errorf("the copies keep their timestamps, such as %s, so %s could delete them within an "+
+			"hour; raise its retention.ms, or choose another topic", oldest.Format(time.RFC3339), id.Topic)
+	}
+	return c.checkLimits(0, oldest, lo.Latest(timestamps...))
+}
+
+func (c *Copy) checkLimits(bytes int, oldest, newest time.Time) error {
+	if err := c.limits.Check(bytes, oldest, newest); err != nil {
+		return errkind.Refused.Errorf("%s would reject the records: %w. Raise that setting, or choose another topic",
+			c.destination.Name, err)
+	}
+	return nil
+}
+
+// encode adds the origin headers to the records, and visits the resulting batch. The headers can make a batch too large
+// for the destination, in which case it is split.
+func (c *Copy) encode(b exportedBatch, visit visitor) error {
+	records := slices.Clone(b.records)
+	for i, r := range records {
+		records[i].Headers = append(slices.Clip(r.Headers),
+			kmsg.Header{Key: TopicHeader, Value: []byte(b.origin.Topic)},
+			kmsg.Header{Key: PartitionHeader, Value: fmt.Append(nil, b.origin.Partition)},
+			kmsg.Header{Key: OffsetHeader, Value: fmt.Append(nil, r.Offset)},
+			kmsg.Header{Key: EpochHeader, Value: fmt.Append(nil, b.Header.PartitionLeaderEpoch)},
+		)
+	}
+	encoded, err := recordbatch.Encode(b.DetachedHeader(), records)
+	if err != nil {
+		return err
+	}
+
+	tooLarge := c.checkLimits(len(encoded.Raw), time.Time{}, time.Time{})
+	if tooLarge == nil {
+		return visit(encoded)
+	}
+	if len(records) == 1 {
+		return tooLarge
+	}
+	for half := range slices.Chunk(b.records, (len(records)+1)/2) {
+		b.records = half
+		if err := c.encode(b, visit); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Run produces the records in order, with acks=all and outside any transaction. It needs WRITE on the destination.
+func (c *Copy) Run(ctx context.Context) error {
+	var leader *kafka.ReplicaLog
+	err := c.source.readDistinct(ctx, func(b exportedBatch) (err error) {
+		if !b.outcome.isVisible() {
+			return nil
+		}
+		if id := c.partitionFor(b); leader == nil || leader.PartitionID != id {
+			if leader, err = openLeader(ctx, c.client, c.snapshot, id); err != nil {
+				return err
+			}
+		}
+
+		return c.encode(b, func(encoded recordbatch.Batch) error {
+			if _, err := leader.Append(ctx, encoded); err != nil {
+				return fmt.Errorf("copy offset %d of %s: %w", b.BaseOffset, b.origin, err)
+			}
+			c.Written += encoded.Count()
+			return nil
+		})
+	})
+	if err != nil {
+		return fmt.Errorf("%w. %s has acknowledged %s so far, which a second run would write again",
+			err, c.destination.Name, textutil.Count(c.Written, "record"))
+	}
+	return nil
+}

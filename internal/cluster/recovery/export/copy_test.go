@@ -1,0 +1,97 @@
+package export_test
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/samber/lo"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cluster/kafka/recordbatch"
+	"observer-patch/internal/cluster/recovery/export"
+	"observer-patch/internal/errkind"
+	"observer-patch/test/framework/segment"
+)
+
+func TestCopy(t *testing.T) {
+	f := newFixture(t, "orders", "a", "1b 2c 3d 1+ 2- e", "")
+	e := f.export(1, 7, 1, 3)
+	files := lo.Must(filepath.Glob(filepath.Join(e.Dir, "*")))
+
+	for range 2 {
+		job, err := f.planCopy(e, "other")
+		require.NoError(t, err)
+		require.NoError(t, job.Run(t.Context()))
+		assert.Equal(t, export.Counts{Records: 4, Aborted: 1, Open: 1}, job.Counts)
+		assert.EqualValues(t, 2, job.Written)
+	}
+
+	var copies []string
+	log := lo.Must(f.client.OpenLog(t.Context(), f.s.Topic("other"), 0, 1))
+	require.NoError(t, log.Read(t.Context(), 0, log.End, func(b recordbatch.Batch) error {
+		records, err := b.Records()
+		for _, r := range records {
+			origin := lo.SliceToMap(r.Headers, func(h kmsg.Header) (string, []byte) { return h.Key, h.Value })
+			copies = append(copies, fmt.Sprintf("%s %s-%s@%s",
+				r.Value, origin[export.TopicHeader], origin[export.PartitionHeader], origin[export.OffsetHeader]))
+		}
+		return err
+	}))
+	assert.Equal(t, slices.Repeat([]string{"1b orders-0@1", "e orders-0@6"}, 2), copies)
+	assert.Equal(t, files, lo.Must(filepath.Glob(filepath.Join(e.Dir, "*"))))
+}
+
+func TestCopySplitsABatchThatTheHeadersMakeTooLarge(t *testing.T) {
+	f := newFixture(t, "orders", "", "", "")
+	f.SetTopicConfig("other", "max.message.bytes", "200")
+	batch := batchOf("a", "b", "c", "d", "e")
+
+	job, err := f.planCopy(f.exportBatches(batch), "other")
+	require.NoError(t, err)
+	require.NoError(t, job.Run(t.Context()))
+
+	assert.Equal(t, lo.Must(segment.Decode(batch)), f.Records("other", 0, 1))
+}
+
+func TestCopyChecksTheDestinationFirst(t *testing.T) {
+	set := func(key, value string) func(*fixture, string) {
+		return func(f *fixture, topic string) { f.SetTopicConfig(topic, key, value) }
+	}
+	create := func(f *fixture, topic string) { f.CreateTopic(topic, 1, 1) }
+	recreate := func(f *fixture, topic string) {
+		f.DeleteTopic(topic)
+		create(f, topic)
+	}
+	tests := []struct {
+		topic   string
+		prepare func(f *fixture, topic string)
+		want    string
+	}{
+		{topic: "other", prepare: (*fixture).DeleteTopic, want: "does not exist"},
+		{topic: "orders", prepare: set("cleanup.policy", "compact,delete"), want: "compacted"},
+		{topic: "__consumer_offsets", prepare: create, want: "internal"},
+		{topic: "app-by-user-repartition", prepare: create, want: "Kafka Streams"},
+		{topic: "orders", prepare: recreate, want: "another topic named"},
+		{topic: "other", prepare: set("retention.ms", "1000"), want: "retention.ms"},
+		{topic: "other", prepare: set("message.timestamp.before.max.ms", "10"), want: "before.max.ms is 10"},
+		{topic: "other", prepare: set("max.message.bytes", "300"), want: "max.message.bytes is 300"},
+		{topic: "other", prepare: func(f *fixture, _ string) { f.Kill(1) }, want: "does not accept writes"},
+	}
+	for _, test := range tests {
+		t.Run(test.want, func(t *testing.T) {
+			f := newFixture(t, "orders", "", "a "+strings.Repeat("b", 200), "")
+			e := f.export(0, 2)
+			test.prepare(f, test.topic)
+
+			_, err := f.planCopy(e, test.topic)
+
+			assert.ErrorContains(t, err, test.want)
+			assert.Equal(t, errkind.Refused, errkind.Of(err))
+		})
+	}
+}

@@ -1,0 +1,204 @@
+package export
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+
+	"github.com/samber/lo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/kafka/recordbatch"
+	"observer-patch/internal/cluster/recovery/txn"
+)
+
+// Outcome is what the markers in an export say about the transaction of a record.
+type Outcome string
+
+// The outcomes.
+const (
+	NoTransaction Outcome = ""
+	Committed     Outcome = "committed"
+	Aborted       Outcome = "aborted"
+	Undecided     Outcome = "open" // the export has no marker that proves the outcome
+)
+
+// isVisible reports whether a read_committed consumer would have received the records.
+func (o Outcome) isVisible() bool { return o == NoTransaction || o == Committed }
+
+// batchKey identifies a transactional batch within a partition, even after compaction has removed some of its records.
+type batchKey struct {
+	offset, producer int64
+	epoch            int32
+}
+
+func keyOf(b recordbatch.Batch) batchKey {
+	return batchKey{offset: b.BaseOffset, producer: b.Header.ProducerID, epoch: b.Header.PartitionLeaderEpoch}
+}
+
+// readOutcomes verifies the segments of one partition, and returns the outcome of each transactional batch. A marker
+// also applies to earlier batches in other segments, if the segments overlap.
+func readOutcomes(ctx context.Context, segments []Segment) (map[batchKey]Outcome, error) {
+	outcomes := map[batchKey]Outcome{}
+	markers := map[batchKey]txn.Marker{}
+	previous := map[batchKey]batchKey{} // the preceding batch of the same transaction
+
+	for _, s := range segments {
+		latest := map[int64]batchKey{} // by producer
+		err := s.read(ctx)(func(b recordbatch.Batch) error {
+			if !b.Is(recordbatch.Transactional) {
+				return nil
+			}
+
+			key := keyOf(b)
+			if before, isOpen := latest[key.producer]; isOpen && before.offset < key.offset {
+				previous[key] = before
+			}
+			if !b.Is(recordbatch.Control) {
+				latest[key.producer] = key
+				outcomes[key] = Undecided
+				return nil
+			}
+
+			delete(latest, key.producer)
+			marker, err := txn.MarkerOf(b)
+			if marker.Known {
+				markers[key] = marker.Value
+			}
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+
+	for end, marker := range markers {
+		for key, found := previous[end]; found; key, found = previous[key] {
+			switch {
+			case marker.Committed && outcomes[key] != Aborted:
+				outcomes[key] = Committed
+			case !marker.Committed && end.epoch == key.epoch: // a later leader may have aborted because it lost the commit
+				outcomes[key] = Aborted
+			}
+		}
+	}
+	return outcomes, nil
+}
+
+// exportedBatch is a data batch of an export.
+type exportedBatch struct {
+	recordbatch.Batch
+	origin  Origin
+	outcome Outcome
+	// records omits the records that an earlier segment also contains. It is never empty.
+	records []recordbatch.Record
+}
+
+// readDistinct visits each record of the export once, partition by partition. Printing, counting and copying all use
+// it, so that they agree. Memory grows with the transactional batches and the overlapping records of one partition.
+func (e Export) readDistinct(ctx context.Context, visit func(exportedBatch) error) error {
+	for _, segments := range e.partitions() {
+		outcomes, err := readOutcomes(ctx, segments)
+		if err != nil {
+			return err
+		}
+
+		seen := recordSet{}
+		for _, s := range segments {
+			err := s.read(ctx)(func(b recordbatch.Batch) error {
+				if b.Count() == 0 {
+					return nil
+				}
+
+				records, err := b.Records()
+				overlaps := func(other Segment) bool { return other.From <= b.LastOffset && b.BaseOffset < other.Until }
+				if lo.CountBy(segments, overlaps) > 1 {
+					records = seen.addNew(b.Header.PartitionLeaderEpoch, records)
+				}
+				if err != nil || len(records) == 0 {
+					return err
+				}
+				return visit(exportedBatch{Batch: b, origin: s.Origin, outcome: outcomes[keyOf(b)], records: records})
+			})
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// recordSet identifies records by position and content. Comparing whole batches would not do, because each replica
+// compacts its own log. Nor would the position, because two sites with separate quorums use the same leader epochs.
+type recordSet map[digest]bool
+
+// addNew adds the records, and returns those that were not in the set yet.
+func (set recordSet) addNew(epoch int32, records []recordbatch.Record) (added []recordbatch.Record) {
+	for _, r := range records {
+		content := kmsg.Record{Key: r.Key, Value: r.Value, Headers: r.Headers}
+		sum := sha256.Sum256(content.AppendTo(fmt.Appendln(nil, epoch, r.Offset, r.Timestamp)))
+		if !set[digest(sum[:])] {
+			set[digest(sum[:])] = true
+			added = append(added, r)
+		}
+	}
+	return added
+}
+
+// ReadTopic visits the distinct batches of a topic's partitions in order, except for aborted and open transactions.
+func (e Export) ReadTopic(ctx context.Context, topic string, visit func(recordbatch.Batch) error) error {
+	ofTopic := e.Where(func(s Segment) bool { return s.Topic == topic })
+	return ofTopic.readDistinct(ctx, func(b exportedBatch) error {
+		if !b.outcome.isVisible() {
+			return nil
+		}
+		return visit(b.Batch)
+	})
+}
+
+// Counts are numbers of distinct records.
+type Counts struct {
+	Records int64 `json:"records"`
+	// Aborted and Open are the part of Records that belongs to such transactions.
+	Aborted int64 `json:"aborted,omitempty"`
+	Open    int64 `json:"open,omitempty"`
+}
+
+func (c *Counts) add(b exportedBatch) {
+	n := int64(len(b.records))
+	c.Records += n
+	if b.outcome == Aborted {
+		c.Aborted += n
+	}
+	if b.outcome == Undecided {
+		c.Open += n
+	}
+}
+
+// Summary describes the exported records of one partition.
+type Summary struct {
+	kafka.PartitionID
+	kafka.OffsetRange
+	Counts
+}
+
+// Summarize verifies the export, and counts the records that [Export.WriteJSON] prints.
+func (e Export) Summarize(ctx context.Context) ([]Summary, error) {
+	var all []Summary
+	var partition string
+	err := e.readDistinct(ctx, func(b exportedBatch) error {
+		first, last := b.records[0].Offset, b.records[len(b.records)-1].Offset
+		if b.origin.Key() != partition {
+			partition = b.origin.Key()
+			all = append(all, Summary{PartitionID: b.origin.PartitionID(), OffsetRange: kafka.OffsetRange{From: first}})
+		}
+
+		summary := &all[len(all)-1]
+		summary.From = min(summary.From, first)
+		summary.Until = max(summary.Until, last+1)
+		summary.add(b)
+		return nil
+	})
+	return all, err
+}

@@ -1,0 +1,148 @@
+package recovery_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/export"
+	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/test/fakekafka"
+	"observer-patch/test/framework/segment"
+)
+
+func TestTheReportFollowsARecovery(t *testing.T) {
+	withSites(t, func(c *sites) {
+		lost := kafka.OffsetRange{From: 5, Until: 8}
+		c.failOverLosing(func() { c.write(3) }, orders)
+		assert.Equal(c.t, east, c.report().Awaited)
+
+		c.Start(east...)
+		require.Len(c.t, c.report().Unexported, 2)
+		assert.Equal(c.t, lost, c.report().Unexported[0].OffsetRange)
+
+		result := c.run(salvage)
+		c.requireRecovered()
+		assert.Len(c.t, c.committed(), 5, "a salvage writes no record")
+		want := export.Summary{PartitionID: orders0, OffsetRange: lost, Counts: export.Counts{Records: 3}}
+		assert.Equal(c.t, []export.Summary{want}, result.Report.Exports[0].Partitions)
+		assert.Equal(c.t, state.Offsets{orders: {0: 5}}, result.Report.Resume)
+		assert.Equal(c.t, result.Report, c.report())
+
+		c.loseInWest()
+		assert.Empty(c.t, c.report().Exports, "the next recovery replaces the report")
+	})
+}
+
+func TestTheReportShowsALossBeforeAnyCommand(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.loseTail(2)
+		assert.Equal(c.t, state.Waiting, c.report().Phase)
+		assert.Len(c.t, c.report().Unexported, 2)
+		assert.Equal(c.t, state.Offsets{orders: {0: 3}}, c.report().Resume)
+	})
+}
+
+func TestBrokersThatReturnOneByOneLeaveOneExport(t *testing.T) {
+	for _, returning := range [][]int32{{1, 2}, {2, 1}} {
+		withSites(t, func(c *sites) {
+			c.failOverLosing(func() {
+				c.write(1)
+				c.write(2)
+			}, orders)
+			c.Truncate(orders, 0, 2, 6)
+
+			for _, broker := range returning {
+				c.Start(broker)
+				c.run(salvage)
+			}
+			assert.Len(c.t, c.report().Exports, 1)
+			c.requireRecovered()
+		})
+	}
+}
+
+func TestADamagedReportPreventsNoRecovery(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.failOverLosing(func() { c.write(3) }, orders)
+		c.SetDefault("observer.note.report.0", "damaged")
+		c.Start(east...)
+		assert.True(c.t, c.run(salvage).Report.Partial)
+		c.requireRecovered()
+	})
+}
+
+func TestThePlanWarnsOfAnEarlierRecoveryInTheDirectory(t *testing.T) {
+	withSites(t, func(c *sites) {
+		for i, lose := range []func(...string){c.loseInEast, c.loseInWest} {
+			lose("a=1")
+			c.run(salvageIn("shared"))
+			assert.Equal(c.t, i > 0, c.events[0].(recovery.Proposal).Salvage.ReusesDir)
+			assert.EqualValues(c.t, i+1, c.report().Exports[0].Partitions[0].Records)
+		}
+	})
+}
+
+func TestALostCommitIsNamedAndNotRestored(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.failOverLosing(func() { require.NoError(c.t, c.CommitOffset("billing", orders, 0, 5, -1)) }, fakekafka.OffsetsTopic)
+		c.recreateOrders()
+		c.write(9)
+		c.Start(east...)
+		c.run(salvage)
+
+		assert.Negative(c.t, c.CommittedOffset("billing", orders, 0))
+		assert.Equal(c.t, []string{"billing"}, c.report().LostCommits)
+	})
+}
+
+func TestReadersThatRememberLostRecordsMustRestart(t *testing.T) {
+	for topic, kind := range map[string]state.ActionKind{
+		"connect-offsets": state.RestartConnect,
+		"_schemas":        state.CheckSchemas,
+		"any-other-name":  state.RestartCaches,
+	} {
+		withSites(t, func(c *sites) {
+			c.CreateTopic(topic, 1, 1, 2, 3, 4)
+			c.SetTopicConfig(topic, "cleanup.policy", "compact")
+			result := c.failOverLosing(func() { c.Write(topic, 1) }, topic)
+
+			assert.Contains(c.t, result.ApplicationsAtRisk, state.Action{Kind: kind, Subjects: []string{topic}})
+			c.Start(east...)
+			assert.Equal(c.t, result.ApplicationsAtRisk, c.run(salvage).Report.Applications)
+		})
+	}
+}
+
+func TestATransactionThatIsAbortedInDoubtIsKept(t *testing.T) {
+	withSites(t, func(c *sites) {
+		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "payments"})
+		c.publish(producer, "within the same second")
+		require.NoError(c.t, producer.Send(orders, 0, segment.Record{Value: "committed"}))
+		c.failOverLosing(func() { require.NoError(c.t, producer.Commit()) }, orders)
+
+		c.run(writeOff)
+
+		assert.Len(c.t, c.report().InDoubt, 1)
+		assert.Equal(c.t, []segment.Record{{Value: "committed"}}, c.exported(orders, export.Undecided))
+	})
+}
+
+func TestAnotherExportOfSalvagedRecordsIsNoNewLoss(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.loseInEast("a=1")
+		c.run(salvage)
+
+		files, err := export.FindSaved(c.t.Context(), c.Mount(1, c.t.TempDir()), func(export.Origin) bool { return true })
+		require.NoError(c.t, err)
+		again, err := export.FromFiles(c.t.Context(), files, "again")
+		require.NoError(c.t, err)
+		require.NotEmpty(c.t, again.Segments)
+
+		c.forbidChanges()
+		c.run(salvageIn("again"))
+	})
+}
