@@ -203,8 +203,6 @@ func TestStatusShowsTheWayOutOfAnUnsavedTail(t *testing.T) {
 		c.run(exit.Failed, "status", "Broker 4 could not save records of orders-0", kafka.SavedMaxBytesKey)
 
 		c.SetDefault(kafka.SavedMaxBytesKey, "1000000")
-		c.Stop(4)
-		c.Start(4)
 		c.run(exit.Done, "salvage", "1 replica truncated in place")
 	})
 }

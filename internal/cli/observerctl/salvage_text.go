@@ -138,7 +138,7 @@ var copyReasons = map[operate.CopyReason]string{
 	operate.CopyIncomplete: "the leader's first records are missing there",
 	operate.CopyNoTopicID:  "the topic has no ID",
 	operate.CopyUnsaved: "the broker could not save the records; to avoid the copy, free disk space or raise " +
-		kafka.SavedMaxBytesKey + ", and restart the broker",
+		kafka.SavedMaxBytesKey + " (and restart the broker after an interrupted failover)",
 	operate.CopyCompacted:        "compaction may have dropped older values in favor of the lost records",
 	operate.CopyMissedTombstones: "deleted keys could return after an absence of more than delete.retention.ms",
 	operate.CopyOffloaded:        "its first lost records are only in tiered storage",

@@ -216,7 +216,8 @@ func (rb *builder) addUnsaved() {
 	if ids := slices.Sorted(maps.Keys(rb.unsaved)); len(ids) > 0 {
 		names := lo.Uniq(lo.FlatMap(ids, func(id int32, _ int) []string { return rb.unsaved[id] }))
 		rb.addCause("%s could not save records of %s, so only the logs have them. %s exports them, and then "+
-			"copies each partition in full. To avoid that copy, first free disk space or raise %s, and restart %s.",
+			"copies each partition in full. To avoid that copy, first free disk space or raise %s. "+
+			"Saving is retried, but after an interrupted failover you must also restart %s.",
 			nodes("Broker", ids), textutil.JoinFirst(names), advice.Step{Kind: advice.Salvage}, kafka.SavedMaxBytesKey,
 			plural(len(ids), "the broker", "the brokers"))
 	}
