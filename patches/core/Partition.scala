@@ -158,24 +158,27 @@ truncationGuard.onPartitionState(leaderEpoch, leaderReplicaIdOpt.exists(_ >= 0),
 // endregion
 
 // region failover-offset/declare: where a failover has cut off a log that ends in this epoch, or Long.MaxValue
-def lostFrom(lastEpoch: Int): Long =
-  if (!ObserverReplicas.of(topic).isConfigured) Long.MaxValue
-  else topicId.fold(Long.MaxValue)(id => ObserverFailovers.current.lostFrom(id.toString, partitionId, lastEpoch))
+def lostFrom(lastEpoch: Int): Long = failoverAfter(lastEpoch).fold(Long.MaxValue)(_.getValue.longValue)
 
-/** Whether the log has a batch in this range of offsets. Tiered logs are never compacted, so they have no holes. */
-private def hasBatch(log: UnifiedLog, from: Long, until: Long): Boolean =
-  from < until && (log.remoteLogEnabled() || log.logSegments(from, until).asScala.exists { segment =>
-    Option(segment.read(from, Int.MaxValue)).exists(_.records.batches.iterator.next().baseOffset < until)
+private def failoverAfter(lastEpoch: Int) = topicId.filter(_ => ObserverReplicas.of(topic).isConfigured)
+  .flatMap(id => Option(ObserverFailovers.current.after(id.toString, partitionId, lastEpoch)))
+
+/** The note is written before the election. If this log has a record that it calls lost, the election never happened. */
+private def refutesFailover(log: UnifiedLog, lastEpoch: Int): Boolean = failoverAfter(lastEpoch).forall { failover =>
+  val epoch = failover.getKey.longValue.min(leaderEpoch.toLong).toInt
+  val end = lastOffsetForLeaderEpoch(Optional.empty[Integer], epoch, fetchOnlyFromLeader = false)
+  val from = lostFrom(end.leaderEpoch).max(log.logStartOffset)
+  def isOffloaded = log.remoteLogEnabled() && from < log.localLogStartOffset()
+  from < end.endOffset && (isOffloaded || log.logSegments(from, end.endOffset).asScala.exists { segment =>
+    Option(segment.read(from, Int.MaxValue)).exists(_.records.batches.iterator.next().baseOffset < end.endOffset)
   })
+}
 
 // endregion
 
 // region failover-offset: the failover's note overrides the leader's epochs, which retention and compaction distort
 val failoverOffset = lostFrom(fetchEpoch)
-// The note is written before the election. If this leader has a record that it calls lost, the election never happened.
-def isNoteRefuted =
-  hasBatch(localLog, lostFrom(epochEndOffset.leaderEpoch).max(initialLogStartOffset), epochEndOffset.endOffset)
-val hasLostRecords = failoverOffset < fetchOffset && !isNoteRefuted
+val hasLostRecords = failoverOffset < fetchOffset && !refutesFailover(localLog, fetchEpoch)
 if (hasLostRecords) epochEndOffset.setEndOffset(failoverOffset.min(epochEndOffset.endOffset))
 
 // endregion

@@ -78,9 +78,13 @@ private def guardTruncation(tp: TopicPartition, state: OffsetTruncationState, ma
     case e: Exception =>
       val fetchedEpoch = fetchState(tp).fold(partition.getLeaderEpoch)(_.currentLeaderEpoch)
       val isHeld = guard.isHeld(partition.observerRoles)
-      guard.onStop(fetchedEpoch, from, () => truncateAndFollow(partition, from), stopped =>
-        if (!isHeld && mayTruncate) guard.release(stopped)
-        else if (!isHeld && saved.allowRetry()) save())
+      guard.onStop(fetchedEpoch, from, () => truncateAndFollow(partition, from), stopped => if (!isHeld) {
+        if (mayTruncate) guard.release(stopped)
+        else if (saved.hasFailed) {
+          saved.allowRetry()
+          save()
+        }
+      })
       throw e
   }
 }

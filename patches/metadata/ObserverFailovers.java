@@ -48,10 +48,9 @@ public final class ObserverFailovers {
         return current;
     }
 
-    /** Returns the first offset that failovers have cut off a log which ends in lastEpoch, or Long.MAX_VALUE. */
-    public long lostFrom(String topicId, int partition, int lastEpoch) {
+    /** Returns the leader epoch and the offset of the entry for a log that ends in lastEpoch, or null. */
+    public Map.Entry<Long, Long> after(String topicId, int partition, int lastEpoch) {
         NavigableMap<Long, Long> byEpoch = offsets.get(topicId + ":" + partition);
-        Map.Entry<Long, Long> entry = byEpoch == null ? null : byEpoch.ceilingEntry((long) lastEpoch);
-        return entry == null ? Long.MAX_VALUE : entry.getValue();
+        return byEpoch == null ? null : byEpoch.ceilingEntry((long) lastEpoch);
     }
 }

@@ -25,6 +25,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Executors;
+import java.util.stream.Collectors;
 
 import static java.nio.file.StandardOpenOption.CREATE;
 import static java.nio.file.StandardOpenOption.TRUNCATE_EXISTING;
@@ -113,11 +114,9 @@ public final class ObserverSavedRecords {
         if (!isRepeated || !attempt.links.isEmpty()) work = CompletableFuture.runAsync(attempt::complete, executor);
     }
 
-    /** Returns whether saving has failed. If so, the next call of save starts a new attempt. */
-    public synchronized boolean allowRetry() {
-        if (!hasFailed()) return false;
+    /** Lets the next call of save start a new attempt. */
+    public synchronized void allowRetry() {
         workCut = -1;
-        return true;
     }
 
     public boolean isInProgress() {
@@ -137,9 +136,9 @@ public final class ObserverSavedRecords {
         (leaderEpoch == workEpoch ? work : work.exceptionally(failure -> null)).join();
     }
 
-    /** Returns the saved files in a log directory. */
+    /** Returns the saved files in a log directory, except for links that may yet be abandoned. */
     public static List<File> list(File logDir) {
-        return list(logDir, SUFFIX);
+        return list(logDir, SUFFIX).stream().filter(f -> !UNACCOUNTED.contains(f.toPath())).collect(Collectors.toList());
     }
 
     private static List<File> list(File logDir, String suffix) {
@@ -225,10 +224,8 @@ public final class ObserverSavedRecords {
         /** A link counts like a copy: it keeps its segment on the disk while the log grows back to its usual size. */
         private void requireRoom() throws IOException {
             File dir = logDir.toFile();
-            long total = list(dir).stream()
-                .filter(file -> !UNACCOUNTED.contains(file.toPath()))
-                .mapToLong(File::length)
-                .sum();
+            requireSpace(dir, 0); // on a full disk, a retry fails before it reads any segment
+            long total = list(dir).stream().mapToLong(File::length).sum();
             for (Path link : links.keySet()) {
                 total += modifiable.contains(inode(link)) ? new Extent(link).bytes() : Files.size(link);
             }

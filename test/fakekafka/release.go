@@ -44,14 +44,20 @@ func divergenceOffset(l, leader *log) int64 {
 	}
 }
 
-// lostFrom is ObserverFailovers.lostFrom.
+// lostFrom is Partition.lostFrom.
 func (c *Cluster) lostFrom(p *partition, lastEpoch int32) int64 {
-	from := int64(math.MaxInt64)
+	_, from := c.failoverAfter(p, lastEpoch)
+	return from
+}
+
+// failoverAfter is ObserverFailovers.after. Without an entry, both results are the largest possible.
+func (c *Cluster) failoverAfter(p *partition, lastEpoch int32) (nearest int32, from int64) {
+	nearest = math.MaxInt32
+	from = math.MaxInt64
 	if lastEpoch == none || !p.topic.configured {
-		return from
+		return nearest, from
 	}
 
-	nearest := int32(math.MaxInt32)
 	prefix := fmt.Sprintf("%s:%d:", base64.RawURLEncoding.EncodeToString(p.topic.id[:]), p.index)
 	for key, list := range c.defaults {
 		if !strings.HasPrefix(key, "observer.note.failovers.") {
@@ -67,12 +73,13 @@ func (c *Cluster) lostFrom(p *partition, lastEpoch int32) int64 {
 			}
 		}
 	}
-	return from
+	return nearest, from
 }
 
-// refutesNote reports whether a leader's log has a record up to lastEpoch that the note of a failover calls lost.
+// refutesNote reports whether a leader's log has a record that the note of a failover calls lost.
 func (c *Cluster) refutesNote(p *partition, leader *log, lastEpoch int32) bool {
-	epoch, end := leader.epochEnd(lastEpoch)
+	noted, _ := c.failoverAfter(p, lastEpoch)
+	epoch, end := leader.epochEnd(min(noted, leader.latestEpoch()))
 	beyond := leader.from(c.lostFrom(p, epoch))
 	return epoch == none || len(beyond) > 0 && beyond[0].base < end
 }

@@ -15,7 +15,7 @@ import (
 const maxIDsFileBytes = 1 << 20
 
 var (
-	idsFileIgnored = regexp.MustCompile(`#[^\r\n]*|[\p{Z}\x{feff}]`)
+	idsFileIgnored = regexp.MustCompile(`#[^\n-\r\x{85}\x{2028}\x{2029}\x00]*|[\x{85}\p{Z}\x{feff}]`)
 	idsFileWord    = regexp.MustCompile(`[^\s\v,]+`)
 	brokerID       = regexp.MustCompile(`^\d{1,9}$`)
 )

@@ -749,6 +749,13 @@ public class PartitionTest extends PartitionFixture {
     }
 
     @Test
+    public void aRecordOfAnyEpochBeforeTheElectionRefutesIt() {
+        noteFailovers("104", "2:10");
+        leadCompactedCopy(2);
+        assertEquals(-1, divergenceOf(1, 15));
+    }
+
+    @Test
     public void withoutObserversAFailedSaveStopsNothing() {
         configure(Map.of("observer.broker.ids", "104", "observer.saved.max.bytes", "1"));
         truncateCommittedRecords();

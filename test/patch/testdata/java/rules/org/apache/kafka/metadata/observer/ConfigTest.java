@@ -9,7 +9,6 @@ package org.apache.kafka.metadata.observer;
 import java.io.File;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.attribute.FileTime;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
@@ -126,7 +125,6 @@ class ConfigTest {
         configure(Map.of());
         assertEquals(Set.of(77), observers(), "KAFKA_OBSERVER_BROKER_IDS, until there is a file");
         read(file, "# east\n4, 5\t6 # not 8\n");
-        read(file, null);
         assertEquals(Set.of(4, 5, 6), observers());
         configure(Map.of(IDS, ""));
         assertEquals(Set.of(), observers(), "an empty list is a list");
@@ -139,12 +137,9 @@ class ConfigTest {
         ObserverReplicas cached = ObserverReplicas.of("foo");
 
         read(file, "9");
-        assertEquals(Set.of(4, 5, 6), observers(), "a file that is being written may be cut short");
-        read(file, null);
-        assertEquals(Set.of(9), observers(), "it stayed the same for two reads");
+        assertEquals(Set.of(9), observers());
         assertFalse(cached.isCurrent());
         read(file, "4,".repeat(600_000));
-        read(file, null);
         assertEquals(Set.of(9), observers(), "too large");
         Files.delete(file);
         read(file, null);
@@ -153,21 +148,25 @@ class ConfigTest {
         read(file, null);
         assertEquals(Set.of(9), observers(), "a directory");
         Files.delete(file);
-        checkRewrites(file);
+        synchronized (ObserverIds.class) { // keeps the scheduler from reading too
+            checkRewrites(file);
+        }
         checkSharedFiles(file);
         read(file, "# nobody\n");
-        read(file, null);
         assertEquals(Set.of(), observers(), "a comment is an empty list");
         assertEquals(true, ObserverReplicas.of("foo").isConfigured(), "a promoted observer still saves records");
     }
 
     private void checkRewrites(Path file) throws Exception {
-        read(file, "4 # 12:00:01");
-        read(file, "4 # 12:00:03");
-        assertEquals(Set.of(4), observers(), "a sidecar rewrites the file between any two reads");
-        read(file, "");
-        read(file, "");
-        assertEquals(Set.of(4), observers(), "two reads happen to fall into rewrites");
+        read(file, "4 5 6");
+        for (int rewrite = 0; rewrite < 3; rewrite++) {
+            for (String partial : List.of("", "# generated\n", "# generated\n4\n", "# generated\n4\n5\n")) {
+                Files.writeString(file, partial);
+                readOnce();
+                assertTrue(observers().containsAll(Set.of(4, 5)), "a read falls into a rewrite");
+            }
+        }
+        assertEquals(Set.of(4, 5), observers(), "a file that is rewritten all the time still takes effect");
     }
 
     /** ids is null for a file that must be rejected. */
@@ -176,22 +175,21 @@ class ConfigTest {
     private void checkSharedFiles(Path file) throws Exception {
         for (IdsFile c : new ObjectMapper().readValue(new File(System.getProperty("observer.files")), IdsFile[].class)) {
             read(file, "9");
-            read(file, null);
             Files.write(file, c.text().getBytes(c.charset()));
-            read(file, null);
             read(file, null);
             assertEquals(Objects.requireNonNullElse(c.ids(), Set.of(9)), observers(), c.name());
         }
     }
 
-    private long writes;
-
-    /** Writes the file, unless the text is null, and reads it once, as the scheduler does. */
+    /** Writes the file, unless the text is null, and reads it as often as the scheduler does in three seconds. */
     private void read(Path file, String text) throws Exception {
-        if (text != null) {
-            Files.writeString(file, text);
-            Files.setLastModifiedTime(file, FileTime.fromMillis(++writes * 10_000));
+        if (text != null) Files.writeString(file, text);
+        for (int i = 0; i < 10; i++) {
+            readOnce();
         }
+    }
+
+    private void readOnce() throws Exception {
         var read = ObserverIds.class.getDeclaredMethod("read");
         read.setAccessible(true);
         read.invoke(null);
