@@ -1,4 +1,8 @@
 // Command observerctl inspects, configures and recovers Kafka clusters that have observer replicas.
+//
+// Java accepts certificates with a negative serial number, and some trust stores contain them.
+//
+//go:debug x509negativeserial=1
 package main
 
 import (

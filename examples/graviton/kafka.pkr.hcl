@@ -21,9 +21,9 @@ variable "tarball" {
   description = "Absolute path of the output of 'observer-patch tarball'. Its .sha512 file must be next to it."
 }
 
-variable "binary" {
+variable "binaries" {
   type        = string
-  description = "Absolute path of observer-patch-linux-arm64."
+  description = "Absolute path of the directory with observer-patch-linux-arm64 and observerctl-linux-arm64."
 }
 
 source "amazon-ebs" "graviton" {
@@ -50,6 +50,6 @@ build {
     playbook_file   = "${path.root}/kafka.yml"
     user            = "ec2-user"
     use_proxy       = false
-    extra_arguments = ["--extra-vars", jsonencode({ tarball = var.tarball, binary = var.binary })]
+    extra_arguments = ["--extra-vars", jsonencode({ tarball = var.tarball, binaries = var.binaries })]
   }
 }

@@ -1,4 +1,4 @@
-# Provisions a machine image; see docs/how-to/tarball.md. The variables tarball and binary are absolute local paths.
+# Provisions a machine image; see docs/how-to/tarball.md. The variables tarball and binaries are absolute local paths.
 - name: Install Kafka with observer replicas
   hosts: all
   become: true
@@ -55,11 +55,12 @@
         dest: /opt/kafka
         extra_opts: [--strip-components=1, --no-same-owner, --no-same-permissions]
 
-    - name: Install observer-patch
+    - name: Install observer-patch and observerctl
       ansible.builtin.copy:
-        src: "{{ binary }}"
-        dest: /usr/local/bin/observer-patch
+        src: "{{ binaries }}/{{ item }}-linux-arm64"
+        dest: /usr/local/bin/{{ item }}
         mode: "0755"
+      loop: [observer-patch, observerctl]
 
     - name: Install the systemd unit
       ansible.builtin.copy:

@@ -26,7 +26,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: watch
-          # The brokers' image includes the binary.
+          # The brokers' image must be built with --with-observerctl.
           image: registry.example/strimzi-kafka:4.3.1-observer
           command: [observerctl]
           args:

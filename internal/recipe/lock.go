@@ -28,8 +28,9 @@ const (
 
 // Lock pins what a recipe is built from, and what results. Digests have the form sha256:HEX.
 //
-// A lock is untrusted. It selects a digest of the base image and one of the installed JDKs. Everything else in it is
-// only compared with what this machine has built, so it can stop a release but cannot add to one.
+// A lock is untrusted. It selects a digest of the base image, the creation time of the image, and one of the installed
+// JDKs. Everything else in it is only compared with what this machine has built,
+// so it can stop a release but cannot add to one.
 type Lock struct {
 	// Inputs has the inputs that are known without a network, by key: the tool's version, and each value of the recipe
 	// that affects an output. A value that names a file is followed by the file's digest.
@@ -118,10 +119,6 @@ func (p *Project) inputs() map[string]string {
 		inputs["image.name"] = r.Image.shortName()
 	}
 
-	if epoch := os.Getenv(epochVariable); epoch != "" && r.Image != nil {
-		inputs[epochVariable] = epoch
-	}
-
 	inputs["tool.version"] = p.Pipeline.Tool
 	inputs["tool.patch"] = "sha256:" + p.Pipeline.Catalog.Digest()
 	return inputs
@@ -138,7 +135,7 @@ func changedKeys(before, after map[string]string) []string {
 // checkFresh returns an [*Error] for each input that differs from an existing lock, and for each missing digest.
 func (l Lock) checkFresh(r *Recipe, inputs map[string]string) error {
 	var stale []error
-	for _, key := range changedKeys(l.Inputs, inputs) {
+	for _, key := range lo.Without(changedKeys(l.Inputs, inputs), epochVariable) { // see releaseRun.pinCreationTime
 		change := describeChange(l.Inputs[key], inputs[key])
 		if _, inRecipe := r.file.values[key]; inRecipe {
 			stale = append(stale, r.file.at(key, change))

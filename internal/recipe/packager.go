@@ -115,18 +115,18 @@ func (p *Packager) Image(ctx context.Context, b *bundle.Bundle, want Image, l Li
 	}
 	defer os.RemoveAll(temp)
 
-	built, err := p.buildImage(ctx, b, want, l, temp)
+	built, err := p.buildImage(ctx, b, want, l, os.Getenv(epochVariable), temp)
 	if err != nil {
 		return nil, err
 	}
 	return p.publishImage(ctx, built, want)
 }
 
-// buildImage builds an image in temp, which must outlive the result.
+// buildImage builds an image in temp, which must outlive the result. epoch is a value of SOURCE_DATE_EPOCH.
 func (p *Packager) buildImage(
-	ctx context.Context, b *bundle.Bundle, want Image, l Libraries, temp string,
+	ctx context.Context, b *bundle.Bundle, want Image, l Libraries, epoch, temp string,
 ) (*image.Result, error) {
-	created, err := creationTime()
+	created, err := creationTime(epoch)
 	if err != nil {
 		return nil, err
 	}
@@ -164,15 +164,17 @@ func (p *Packager) buildImage(
 // programDir returns the directory of the running program, in which observerctl is installed too.
 func programDir() (string, error) {
 	self, err := os.Executable()
+	if err == nil {
+		self, err = filepath.EvalSymlinks(self)
+	}
 	return filepath.Dir(self), err
 }
 
 // epochVariable sets the creation time of an image; see https://reproducible-builds.org/specs/source-date-epoch/.
 const epochVariable = "SOURCE_DATE_EPOCH"
 
-// creationTime returns the time in epochVariable, or the zero time if the variable is not set.
-func creationTime() (time.Time, error) {
-	value := os.Getenv(epochVariable)
+// creationTime parses a value of epochVariable. An empty value gives the zero time.
+func creationTime(value string) (time.Time, error) {
 	if value == "" {
 		return time.Time{}, nil
 	}

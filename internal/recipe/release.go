@@ -146,6 +146,7 @@ func (r *releaseRun) check(ctx context.Context) (err error) {
 	}
 	r.next = Lock{Inputs: r.inputs(), Signed: r.locked.Signed || r.KeyFile != ""}
 	r.Update = r.Update || r.locked.file == nil
+	r.pinCreationTime()
 	if !r.Update {
 		if err := r.locked.checkFresh(r.Recipe, r.next.Inputs); err != nil {
 			return err
@@ -162,6 +163,18 @@ func (r *releaseRun) check(ctx context.Context) (err error) {
 		return err
 	}
 	return r.checkKey(ctx)
+}
+
+// pinCreationTime reads SOURCE_DATE_EPOCH only for an update. The variable is often the time of the last commit, so
+// committing the lock would otherwise make it stale.
+func (r *releaseRun) pinCreationTime() {
+	epoch := r.locked.Inputs[epochVariable]
+	if r.Update {
+		epoch = os.Getenv(epochVariable)
+	}
+	if epoch != "" && r.Recipe.Image != nil {
+		r.next.Inputs[epochVariable] = epoch
+	}
 }
 
 // checkTarballs compares upstream's distributions with the recipe, even if no output has to be built from them.
@@ -268,7 +281,8 @@ func (r *releaseRun) buildImage(ctx context.Context) (err error) {
 	}
 
 	fmt.Fprintf(r.Progress, "Building the image from %s\n", want.Base)
-	if r.image, err = r.packager.buildImage(ctx, r.jars, want, r.Recipe.Libraries, r.temp); err != nil {
+	epoch := r.next.Inputs[epochVariable]
+	if r.image, err = r.packager.buildImage(ctx, r.jars, want, r.Recipe.Libraries, epoch, r.temp); err != nil {
 		return r.Recipe.file.at("image", err)
 	}
 	r.result.BuiltImages = r.image.Images

@@ -162,6 +162,7 @@ func TestASecondRelease(t *testing.T) {
 			options: Options{Update: true},
 			touched: "archive image lock tarball vex",
 		},
+		{name: "the lock pins the creation time", change: func(w *workspace) { w.t.Setenv(epochVariable, "86400") }},
 		{name: "the base's tag has moved", change: func(w *workspace) { w.moveTag(w.base) }},
 		{
 			name:    "an update follows that tag",

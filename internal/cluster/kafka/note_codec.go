@@ -41,7 +41,7 @@ type NoteError struct {
 }
 
 // ErrNewerNote is the cause of a [NoteError] if the note has a higher version or an unknown field.
-var ErrNewerNote = errors.New("needs a newer observer-patch")
+var ErrNewerNote = errors.New("needs a newer observerctl")
 
 // Error is short and free of control characters, whatever the note contains.
 func (e *NoteError) Error() string {

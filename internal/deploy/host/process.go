@@ -44,15 +44,16 @@ func (h *Home) Broker(proc, variable string) (*Process, string) {
 
 const newerJVMAdvice = "install a newer Java, or set JAVA_HOME to the JVM that the brokers use"
 
-// FindJVM returns the JVM of the running broker or, if there is none, the JVM that Kafka's scripts would start in this
-// environment. It returns nil if the version is unknown. proc is the mount point of procfs.
+// FindJVM returns the JVM that Kafka's scripts would start in this environment, or nil if its version is unknown. It
+// also returns nil while a broker is running, because its JVM evidently works. proc is the mount point of procfs.
 func (h *Home) FindJVM(proc string) *toolchain.JVM {
+	if running, _ := h.findProcesses(proc, nil); len(running) > 0 {
+		return nil
+	}
+
 	java, _ := exec.LookPath("java")
 	if home := os.Getenv("JAVA_HOME"); home != "" {
 		java = filepath.Join(home, "bin", "java")
-	}
-	if running, _ := h.findProcesses(proc, nil); len(running) > 0 {
-		java = filepath.Join(proc, strconv.Itoa(running[0].PID), "exe")
 	}
 
 	resolved, err := filepath.EvalSymlinks(java)

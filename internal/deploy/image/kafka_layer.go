@@ -105,8 +105,8 @@ func (k *KafkaLayer) onto(
 	config.Entrypoint = nil
 	config.Cmd = []string{"/" + startScript}
 	// The JVM exits if it cannot write its GC log to LOG_DIR, whose default is unwritable if the root is read-only.
-	config.Env = setEnv(config.Env, "LOG_DIR", "/tmp")
-	config.Env = setEnv(config.Env, "KAFKA_HOME", "/"+kafkaHome)
+	config.Env = withDefault(config.Env, "LOG_DIR", "/tmp")
+	config.Env = append(config.Env, "KAFKA_HOME=/"+kafkaHome)
 	config.ExposedPorts = map[string]struct{}{"9092/tcp": {}}
 
 	history := v1.History{
@@ -120,9 +120,12 @@ func (k *KafkaLayer) onto(
 	return mutate.Config(stock, config)
 }
 
-func setEnv(env []string, name, value string) []string {
-	others := slices.DeleteFunc(env, func(variable string) bool { return strings.HasPrefix(variable, name+"=") })
-	return append(others, name+"="+value)
+// withDefault adds a variable to env, unless the base image has set it.
+func withDefault(env []string, name, value string) []string {
+	if slices.ContainsFunc(env, func(variable string) bool { return strings.HasPrefix(variable, name+"=") }) {
+		return env
+	}
+	return append(env, name+"="+value)
 }
 
 func checkJRE(files tartree.Tree, env []string) error {

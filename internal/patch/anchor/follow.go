@@ -134,6 +134,9 @@ func (d fileDiff) successor(from int, fragment string) (at int, ok bool) {
 		if fragment != "" && strings.Contains(candidate, fragment) {
 			score++
 		}
+		if strings.Contains(candidate, `"`) && !strings.Contains(line, `"`) {
+			score-- // a new log message often repeats the words of the call that it describes
+		}
 		if resemblance >= required && score >= best {
 			at, ok, best = to, score > best, score
 		}

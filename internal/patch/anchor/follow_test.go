@@ -36,6 +36,11 @@ func TestFollow(t *testing.T) {
 	}{
 		{name: "edited, with an unchanged twin in another method", methods: wake + sleep("serve(cows, hens)"), line: 9},
 		{name: "a new line resembles the anchor more", methods: wake + sleep("feeds()", "val n = "+feed), line: 10},
+		{
+			name:    "a new log message repeats its words",
+			methods: wake + sleep(`info(s"feed $cows, $hens")`, "feedAll(cows, hens, force = false)"),
+			line:    10,
+		},
 		{name: "wrapped", methods: wake + sleep("feed(", "  cows,", "  hens)"), line: 11},
 		{name: "extracted", methods: method("supper", feed) + wake + sleep("supper()"), line: 3},
 		{name: "the method was renamed and moved", methods: method("rest", "count()", feed, "lock()") + wake, line: 4},

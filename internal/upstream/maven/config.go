@@ -96,7 +96,9 @@ func isPlanted(path string) bool {
 		return false
 	}
 	owner := int(info.Sys().(*syscall.Stat_t).Uid)
-	return parent.Mode()&fs.ModeSticky != 0 && owner != 0 && owner != os.Geteuid()
+	isWorldWritable := parent.Mode()&0o002 != 0
+	isShared := parent.Mode()&fs.ModeSticky != 0 || isWorldWritable && owner != int(parent.Sys().(*syscall.Stat_t).Uid)
+	return isShared && owner != 0 && owner != os.Geteuid()
 }
 
 // linkEntries creates the directory to, with a symbolic link to each entry of from but one.

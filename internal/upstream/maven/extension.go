@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"observer-patch/internal/errkind"
 	"observer-patch/internal/jvm/toolchain"
 )
 
@@ -42,8 +43,11 @@ const (
 
 var homeProperty = regexp.MustCompile(`(?m)^ +(maven|java)\.home = (.+)$`)
 
+var baseDirProperty = regexp.MustCompile(`(?m)^ +maven\.multiModuleProjectDirectory = (.+)$`)
+
 // findHomes returns the installation directories of Maven and of the Java runtime that it uses. It asks the JVM,
-// because mvn may be a wrapper script, and options such as --quiet change what Maven itself prints.
+// because mvn may be a wrapper script, and options such as --quiet change what Maven itself prints. It refuses an
+// mvn that does not use the directory from safeBaseDir, if that would load extensions.
 func findHomes(ctx context.Context, mvn toolchain.Command) (mavenHome, javaHome string, err error) {
 	mvn.Args = []string{"--version"}
 	mvn.Env = slices.Clone(mvn.Env)
@@ -53,8 +57,16 @@ func findHomes(ctx context.Context, mvn toolchain.Command) (mavenHome, javaHome 
 	}
 	result, err := toolchain.Run(ctx, mvn)
 
+	properties := string(result.Stderr) + "\n" + string(result.Stdout)
+	if match := baseDirProperty.FindStringSubmatch(properties); match != nil {
+		if file := filepath.Join(match[1], ".mvn", "extensions.xml"); exists(file) {
+			return "", "", errkind.Refused.Errorf("this mvn would download and run the extensions in %s without "+
+				"verifying them; use another working directory, and do not set MAVEN_BASEDIR in a mavenrc file", file)
+		}
+	}
+
 	homes := map[string]string{}
-	for _, match := range homeProperty.FindAllStringSubmatch(string(result.Stderr)+"\n"+string(result.Stdout), -1) {
+	for _, match := range homeProperty.FindAllStringSubmatch(properties, -1) {
 		homes[match[1]] = match[2]
 	}
 	_, exited := errors.AsType[*toolchain.ExitError](err)
@@ -100,7 +112,8 @@ func compileExtension(ctx context.Context, mvn toolchain.Command, dir string) er
 		"-source", "8", "-target", "8", // Maven silently ignores a class file that is newer than it knows
 		source,
 	}
-	if _, err := toolchain.Run(ctx, toolchain.Command{Path: java, Args: args, Env: os.Environ()}); err != nil {
+	env := append(os.Environ(), "JDK_JAVAC_OPTIONS=") // the user's options can conflict with ours
+	if _, err := toolchain.Run(ctx, toolchain.Command{Path: java, Args: args, Env: env}); err != nil {
 		return fmt.Errorf("compile the extension with which mvn downloads: %w; set JAVA_HOME to a JDK 17", err)
 	}
 	return nil

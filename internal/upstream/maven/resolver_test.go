@@ -255,9 +255,27 @@ func TestPlantedConfigurationIsRefused(t *testing.T) {
 	_, err := safeBaseDir(t.TempDir())
 	require.NoError(t, err, "a checkout may belong to another user")
 
-	require.NoError(t, os.Chmod(".", 0o777|os.ModeSticky))
-	_, err = safeBaseDir(t.TempDir())
-	require.Equal(t, errkind.Refused, errkind.Of(err))
+	for _, mode := range []os.FileMode{0o777, 0o777 | os.ModeSticky} {
+		require.NoError(t, os.Chmod(".", mode))
+		_, err = safeBaseDir(t.TempDir())
+		require.Equal(t, errkind.Refused, errkind.Of(err), mode)
+	}
+}
+
+func TestExtensionsThatCannotBeHiddenAreRefused(t *testing.T) {
+	tier.CI(t)
+	dir := t.TempDir()
+	require.NoError(t, os.CopyFS(dir, fstest.MapFS{
+		".mavenrc":            {Data: []byte("MAVEN_BASEDIR=$HOME\n")},
+		".mvn/extensions.xml": {Data: []byte("<extensions/>")},
+	}))
+	t.Setenv("HOME", dir)
+	mvn, err := command(t.TempDir())
+	require.NoError(t, err)
+
+	_, _, err = findHomes(t.Context(), mvn)
+
+	require.Equal(t, errkind.Refused, errkind.Of(err), "%v", err)
 }
 
 func TestResolveWithoutMvn(t *testing.T) {

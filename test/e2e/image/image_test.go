@@ -130,10 +130,13 @@ func requirePatched(t *testing.T, base, name, home string) {
 
 	dir := framework.Bundle(t, framework.Release)
 	const script = `cd /bundle
-for jar in *.jar; do cmp "$jar" "$0/libs/$jar"; done
-for document in LICENSE NOTICE CHANGES.md; do cmp "$document" "$0/observer-patch/$document"; done
-grep -q 'the observer-patch authors' "$0/NOTICE"`
-	run(t, "podman", "run", "--rm", "--pull=never", "-v", dir+":/bundle:ro", name, "sh", "-ec", script, home)
+same() { [ "$(sha256sum <"$1")" = "$(sha256sum <"$2")" ]; }
+sha256sum --version
+for jar in *.jar; do same "$jar" "$0/libs/$jar"; done
+for document in LICENSE NOTICE CHANGES.md; do same "$document" "$0/observer-patch/$document"; done
+cat "$0/NOTICE"`
+	notice := run(t, "podman", "run", "--rm", "--pull=never", "-v", dir+":/bundle:ro", name, "sh", "-ec", script, home)
+	require.Contains(t, notice, "the observer-patch authors")
 }
 
 // startRegistry runs a registry for the test and returns its host:port.

@@ -53,7 +53,7 @@ const (
 const frameVersion = 1
 
 // errUnknownFormat is wrapped by errors about records that are intact, but newer than this package.
-var errUnknownFormat = errors.New("unknown to this version of observer-patch")
+var errUnknownFormat = errors.New("unknown to this version of observerctl")
 
 // Endpoint is a listener of a node.
 type Endpoint struct {

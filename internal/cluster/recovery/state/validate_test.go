@@ -29,8 +29,8 @@ func TestUntrustedNotes(t *testing.T) {
 		note map[string]string
 		want string
 	}{
-		{name: "a newer field", note: recovery(`"future":1`), want: "newer observer-patch"},
-		{name: "a newer phase", note: recovery(`"phase":"future"`), want: "newer observer-patch"},
+		{name: "a newer field", note: recovery(`"future":1`), want: "newer observerctl"},
+		{name: "a newer phase", note: recovery(`"phase":"future"`), want: "newer observerctl"},
 		{name: "an election without its command", note: recovery(`"phase":"electing"`), want: "contradicts"},
 		{name: "a topic without an ID", note: recovery(`"truncationOffsets":{"orders":{"0":1}}`), want: "no ID"},
 		{name: "a reference beyond the topics", note: recovery(`"truncationOffsets":{"#1":{"0":1}}`), want: "no ID"},

@@ -70,10 +70,12 @@ func parsePKCS12Key(data []byte, password string) (*Store, error) {
 
 	// go-pkcs12 does not return the attributes of certificates, but ToPEM reports the first that it does not know. In a
 	// store from keytool, every certificate outside the key's chain is a trusted entry.
+	// An issuer that occurs only once could be either.
+	isUnambiguous := len(chain) == 1 || slices.ContainsFunc(rest, chain[len(chain)-1].Equal)
 	_, err = pkcs12.ToPEM(data, password) //nolint:staticcheck // deprecated for its output, which is not used
 	switch {
 	case err == nil || len(others) == 0:
-	case strings.Contains(err.Error(), oidJavaTrusted) && len(rest) > 0:
+	case strings.Contains(err.Error(), oidJavaTrusted) && isUnambiguous:
 		store.trusted = rawCertificates(rest)
 	default:
 		store.trustErr = unsupported(errors.New("its trusted certificates cannot be told from the chain of its key"))
