@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
@@ -368,5 +369,33 @@ func TestALiftedBoundWaitsForObservers(t *testing.T) {
 		c.run(toWest(fenced))
 		result := c.run(salvageWith(recovery.SalvageOptions{WriteOff: true}))
 		assert.Equal(c.t, advice.Status, result.Advice[0].Steps[0].Kind, "another salvage would change nothing")
+	})
+}
+
+func TestAKilledElectionAwaitsNoExportThatItHasMoved(t *testing.T) {
+	regain := elect(recovery.ElectionOptions{Fenced: true, Options: recovery.Options{ExportDir: "both"}})
+	withSites(t, func(c *sites) {
+		c.Kill(4)
+		c.loseTail(1)
+		c.write(2)
+		s := c.snapshot()
+		bothSides := lo.Must(operate.DivergedRanges(s, nil, true))
+		lo.Must(export.FromBrokers(c.t.Context(), kafka.NewClient(c.Cluster), s, bothSides, "both"))
+		c.Stop(east...)
+
+		c.Intercept(func(int, int32, kmsg.Request) error {
+			if len(export.Nested("both")) > 0 && len(lo.Must(export.Open("both")).Segments) == 1 {
+				return errors.New("killed")
+			}
+			return nil
+		})
+		_, err := c.try(regain)
+		require.Error(c.t, err)
+		c.Intercept(nil)
+		c.run(regain)
+		c.Start(1, 2, 4)
+
+		assert.Empty(c.t, c.run(salvage).Report.Uncounted)
+		assert.Len(c.t, c.exported(orders, export.NoTransaction), 2)
 	})
 }

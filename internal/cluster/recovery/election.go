@@ -589,7 +589,7 @@ func (e *election) apply(ctx context.Context, plan safety.Plan) error {
 // settleRegained forgets the saved files and the exported segments that the new leaders hold. A diverged observer has
 // saved its tail, and after its election those records are not lost. The segments move to
 // [PrecautionDir], so that 'salvage copy' does not duplicate them.
-func (e *election) settleRegained() error {
+func (e *election) settleRegained(ctx context.Context) error {
 	logOf := func(o export.Origin) kafka.Log {
 		winner, elected := e.winners[o.PartitionID()]
 		if !elected || o.Find(e.snapshot) == nil {
@@ -614,7 +614,15 @@ func (e *election) settleRegained() error {
 	regained := exported.Where(func(s export.Segment) bool {
 		return !s.OneTransaction && !s.Salvaged() && logOf(s.Origin).Holds(s.From, s.Until, s.LastEpoch)
 	})
+	if len(regained.Segments) == 0 {
+		return nil
+	}
+
+	// If the run is killed after the move, the recovery must not wait for these segments.
 	e.state.Exports.Forget(regained.IDs())
+	if err := e.store.Save(ctx); err != nil {
+		return err
+	}
 	return regained.MoveTo(filepath.Join(e.dir, PrecautionDir))
 }
 

@@ -63,7 +63,7 @@ func (e *election) steps(result *Result) []operate.Step {
 		return ctx.Err()
 	})
 	plan.Add("check writes", func(ctx context.Context) error {
-		if err := now.settleRegained(); err != nil {
+		if err := now.settleRegained(ctx); err != nil {
 			return err
 		}
 		elected, err := operate.SnapshotAfterChange(ctx, e.client)
