@@ -29,6 +29,8 @@ var topicDefaults = map[string]string{
 	"retention.bytes":        "-1",
 	"retention.ms":           "604800000",
 	"delete.retention.ms":    "86400000",
+	"compression.type":       "producer",
+	"segment.bytes":          "1073741824",
 	"max.message.bytes":      "1048588",
 	"message.timestamp.type": "CreateTime",
 	"remote.storage.enable":  "false",

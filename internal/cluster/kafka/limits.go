@@ -14,30 +14,39 @@ import (
 // The topic configurations by which a leader rejects a batch. Kafka 4.0 has removed timestampDifferenceKey (KIP-937).
 const (
 	maxMessageBytesKey     = "max.message.bytes"
+	segmentBytesKey        = "segment.bytes"
+	compressionTypeKey     = "compression.type"
 	timestampTypeKey       = "message.timestamp.type"
 	timestampBeforeKey     = "message.timestamp.before.max.ms"
 	timestampAfterKey      = "message.timestamp.after.max.ms"
 	timestampDifferenceKey = "message.timestamp.difference.max.ms"
 )
 
-// Limits has the limits that a topic puts on produced batches, by configuration key.
-type Limits map[string]int64
+var limitKeys = []string{
+	maxMessageBytesKey, segmentBytesKey, timestampBeforeKey, timestampAfterKey, timestampDifferenceKey,
+}
+
+// Limits has the limits that a topic puts on produced batches.
+type Limits struct {
+	// Compression is the topic's compression.type. A leader checks a batch's size again after converting it.
+	Compression string
+
+	byKey map[string]int64
+}
 
 // ReadLimits returns the limits of a topic. It needs DESCRIBE_CONFIGS on the topic.
 func (c *Client) ReadLimits(ctx context.Context, topic string) (Limits, error) {
 	req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeTopic,
 		ResourceName: topic,
-		ConfigNames: []string{
-			maxMessageBytesKey, timestampTypeKey, timestampBeforeKey, timestampAfterKey, timestampDifferenceKey,
-		},
+		ConfigNames:  append([]string{timestampTypeKey, compressionTypeKey}, limitKeys...),
 	}}}
 	resp, err := hedgedRequest(ctx, req, c.anyBroker, noCode[*kmsg.DescribeConfigsResponse])
 	if err != nil {
-		return nil, err
+		return Limits{}, err
 	}
 	if len(resp.Resources) != 1 {
-		return nil, errOmitted
+		return Limits{}, errOmitted
 	}
 
 	values := map[string]string{}
@@ -47,11 +56,11 @@ func (c *Client) ReadLimits(ctx context.Context, topic string) (Limits, error) {
 		}
 	}
 
-	limits := Limits{}
+	limits := Limits{Compression: values[compressionTypeKey], byKey: map[string]int64{}}
 	for key, value := range values {
-		applies := key == maxMessageBytesKey || values[timestampTypeKey] != "LogAppendTime"
+		applies := key == maxMessageBytesKey || key == segmentBytesKey || values[timestampTypeKey] != "LogAppendTime"
 		if n, err := strconv.ParseInt(value, 10, 64); err == nil && applies && n < math.MaxInt64 {
-			limits[key] = n
+			limits.byKey[key] = n
 		}
 	}
 	return limits, kerr.ErrorForCode(resp.Resources[0].ErrorCode)
@@ -59,15 +68,15 @@ func (c *Client) ReadLimits(ctx context.Context, topic string) (Limits, error) {
 
 // Check names the setting that would reject a batch of the given size and timestamps now. The timestamps may be zero.
 func (l Limits) Check(bytes int, oldest, newest time.Time) error {
-	needs := map[string]int64{maxMessageBytesKey: int64(bytes)}
+	needs := map[string]int64{maxMessageBytesKey: int64(bytes), segmentBytesKey: int64(bytes)}
 	if !oldest.IsZero() {
 		needs[timestampBeforeKey] = time.Since(oldest).Milliseconds()
 		needs[timestampAfterKey] = time.Until(newest).Milliseconds()
 		needs[timestampDifferenceKey] = max(needs[timestampBeforeKey], needs[timestampAfterKey])
 	}
 
-	for _, key := range []string{maxMessageBytesKey, timestampBeforeKey, timestampAfterKey, timestampDifferenceKey} {
-		if limit, isSet := l[key]; isSet && needs[key] > limit {
+	for _, key := range limitKeys {
+		if limit, isSet := l.byKey[key]; isSet && needs[key] > limit {
 			return fmt.Errorf("its %s is %d, and they need at least %d", key, limit, needs[key])
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -113,5 +114,13 @@ func (b Batch) DetachedHeader() kmsg.RecordBatch {
 	h.ProducerEpoch = -1
 	h.FirstSequence = -1
 	h.Attributes &= codecMask
+	return h
+}
+
+// WithCompression returns the header with the codec in which a topic with the given compression.type stores the batch.
+func WithCompression(h kmsg.RecordBatch, compressionType string) kmsg.RecordBatch {
+	if codec := slices.Index([]string{"uncompressed", "gzip", "snappy", "lz4", "zstd"}, compressionType); codec >= 0 {
+		h.Attributes = h.Attributes&^codecMask | int16(codec)
+	}
 	return h
 }

@@ -34,6 +34,8 @@ type Copy struct {
 	Counts
 	// Written counts the records that the destination has acknowledged.
 	Written int64 `json:"written"`
+	// ChangesPartitions is set if the destination lacks the original partition number of a record.
+	ChangesPartitions bool `json:"-"`
 
 	source      Export
 	client      *kafka.Client
@@ -61,6 +63,7 @@ func (e Export) PlanCopy(
 		if !b.outcome.isVisible() {
 			return nil
 		}
+		c.ChangesPartitions = c.ChangesPartitions || c.partitionFor(b).Partition != b.origin.Partition
 		if err := c.check(b); err != nil {
 			return err
 		}
@@ -135,7 +138,8 @@ func (c *Copy) encode(b exportedBatch, visit visitor) error {
 			kmsg.Header{Key: EpochHeader, Value: fmt.Append(nil, b.Header.PartitionLeaderEpoch)},
 		)
 	}
-	encoded, err := recordbatch.Encode(b.DetachedHeader(), records)
+	header := recordbatch.WithCompression(b.DetachedHeader(), c.limits.Compression)
+	encoded, err := recordbatch.Encode(header, records)
 	if err != nil {
 		return err
 	}

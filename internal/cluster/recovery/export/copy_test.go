@@ -80,6 +80,7 @@ func TestCopyChecksTheDestinationFirst(t *testing.T) {
 		{topic: "other", prepare: set("retention.ms", "1000"), want: "retention.ms"},
 		{topic: "other", prepare: set("message.timestamp.before.max.ms", "10"), want: "before.max.ms is 10"},
 		{topic: "other", prepare: set("max.message.bytes", "300"), want: "max.message.bytes is 300"},
+		{topic: "other", prepare: set("segment.bytes", "300"), want: "segment.bytes is 300"},
 		{topic: "other", prepare: func(f *fixture, _ string) { f.Kill(1) }, want: "does not accept writes"},
 	}
 	for _, test := range tests {
@@ -94,4 +95,39 @@ func TestCopyChecksTheDestinationFirst(t *testing.T) {
 			assert.Equal(t, errkind.Refused, errkind.Of(err))
 		})
 	}
+}
+
+func TestCopyChecksTheSizeAfterTheDestinationsCompression(t *testing.T) {
+	const gzip = 1
+	f := newFixture(t, "orders", "", "", "")
+	f.SetTopicConfig("other", "max.message.bytes", "1000")
+	batch, err := recordbatch.Encode(kmsg.RecordBatch{Attributes: gzip}, []recordbatch.Record{{Value: make([]byte, 2000)}})
+	require.NoError(t, err)
+	e := f.exportBatches(batch.Raw)
+
+	for compression, fits := range map[string]bool{"producer": true, "zstd": true, "uncompressed": false} {
+		f.SetTopicConfig("other", "compression.type", compression)
+		_, err := f.planCopy(e, "other")
+		assert.Equal(t, fits, err == nil, "%s: %v", compression, err)
+	}
+}
+
+func TestCopyKeepsNullApartFromEmpty(t *testing.T) {
+	f := newFixture(t, "orders", "", "", "")
+	batch, err := recordbatch.Encode(kmsg.RecordBatch{}, []recordbatch.Record{{Key: []byte{}}, {Value: []byte{}}})
+	require.NoError(t, err)
+	job, err := f.planCopy(f.exportBatches(batch.Raw), "other")
+	require.NoError(t, err)
+	require.NoError(t, job.Run(t.Context()))
+
+	var fields [][]byte
+	log := lo.Must(f.client.OpenLog(t.Context(), f.s.Topic("other"), 0, 1))
+	require.NoError(t, log.Read(t.Context(), 0, log.End, func(b recordbatch.Batch) error {
+		records, err := b.Records()
+		for _, r := range records {
+			fields = append(fields, r.Key, r.Value)
+		}
+		return err
+	}))
+	assert.Equal(t, [][]byte{{}, nil, nil, {}}, fields)
 }
