@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
@@ -101,18 +99,22 @@ If a file of the export is damaged, the command prints no record and fails.`,
 		Example: `  observerctl salvage show incident orders:0`,
 		Args:    needsExport,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			e, err := operate.OpenExport(args[0], args[1:])
+			e, err := openExport(env, args[0], args[1:])
 			if err != nil {
 				return err
-			}
-
-			precaution := filepath.Join(args[0], recovery.PrecautionDir)
-			if _, err := os.Stat(precaution); err == nil {
-				fmt.Fprintf(env.Err, "%s is a separate export, of records that were not lost\n", precaution)
 			}
 			return e.WriteJSON(cmd.Context(), env.Out)
 		},
 	}
+}
+
+// openExport opens the selected partitions of an export, and points out the exports in its subdirectories.
+func openExport(env *Env, dir string, selection operate.Selector) (export.Export, error) {
+	for _, nested := range export.Nested(dir) {
+		fmt.Fprintf(env.Err, "%s is a separate export, and is left out; name that directory to read it\n",
+			textutil.Sanitize(nested))
+	}
+	return operate.OpenExport(dir, selection)
 }
 
 func needsExport(_ *cobra.Command, args []string) error {

@@ -54,7 +54,7 @@ func (o *copyOptions) run(ctx context.Context, env *Env, dir, source string) err
 	}
 	defer client.Close()
 
-	exported, err := operate.OpenExport(dir, operate.Selector{source})
+	exported, err := openExport(env, dir, operate.Selector{source})
 	if err != nil {
 		return err
 	}
@@ -77,6 +77,10 @@ func (o *copyOptions) run(ctx context.Context, env *Env, dir, source string) err
 			}
 			return nil
 		},
+	}
+	if job.ChangesPartitions {
+		plan.Risks = append(plan.Risks, o.destination+" has too few partitions to keep the records' partition numbers, "+
+			"so they may not be in the partitions that their keys map to.")
 	}
 	plan.Add("write the records", job.Run)
 

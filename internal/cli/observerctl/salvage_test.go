@@ -60,3 +60,28 @@ func TestAVerboseSalvageCountsTheSavedFilesOfItsHost(t *testing.T) {
 		c.run(exit.Done, "salvage --dry-run --verbose", "1 saved file")
 	})
 }
+
+func TestNoNestedExportIsSkippedSilently(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
+		c.diverge()
+		c.run(exit.Done, "salvage export orders:1 --export-dir x/hosts/b")
+		c.run(exit.Usage, "salvage show x", "x/hosts/b")
+
+		c.run(exit.Done, "salvage export orders:0 --export-dir x")
+		c.run(exit.Done, "salvage show x", "x/hosts/b")
+		c.run(exit.Done, "salvage copy x orders --to orders --dry-run", "x/hosts/b")
+	})
+}
+
+func TestCopyWarnsOfADestinationWithFewerPartitions(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
+		const warning = "too few partitions"
+		c.diverge()
+		c.CreateTopic("small", 1, 1, 2, 3)
+		c.run(exit.Done, "salvage export --export-dir x")
+
+		c.run(exit.Done, "salvage copy x orders --to small --yes", warning)
+		require.Len(c.t, c.Records("small", 0, 1), strings.Count(c.run(exit.Done, "salvage show x"), "\n"))
+		require.NotContains(c.t, c.run(exit.Done, "salvage copy x orders:0 --to small --yes"), warning)
+	})
+}

@@ -21,8 +21,8 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// PrecautionDir is a separate export below an export's directory, for records that are not lost: those of replicas that
-// only lose their truncation guard during an election, and those that an election has brought back.
+// PrecautionDir is a separate export below an export's directory, for safety copies: the records of replicas that only
+// lose their truncation guard during an election, and those that an election has brought back.
 const PrecautionDir = "precaution"
 
 // Options are common to [Elect], [Failover] and [Salvage].

@@ -62,10 +62,17 @@ func (e Export) MoveTo(dir string) error {
 		if err := MakeDir(dir); err != nil {
 			return err
 		}
-		for _, path := range []string{s.path, strings.TrimSuffix(s.path, ".log") + ".json"} {
-			if err := os.Rename(path, filepath.Join(dir, filepath.Base(path))); err != nil {
+
+		from := strings.TrimSuffix(s.path, ".log")
+		to := filepath.Join(dir, filepath.Base(from))
+		move := func() error {
+			if err := os.Rename(from+".log", to+".log"); err != nil {
 				return err
 			}
+			return os.Rename(from+".json", to+".json")
+		}
+		if err := whilePending(from, func() error { return whilePending(to, move) }); err != nil {
+			return err
 		}
 	}
 	return nil

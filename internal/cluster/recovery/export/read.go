@@ -1,9 +1,12 @@
 package export
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"iter"
+	"slices"
 
 	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -11,6 +14,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/kafka/recordbatch"
 	"observer-patch/internal/cluster/recovery/txn"
+	"observer-patch/internal/errkind"
 )
 
 // Outcome is what the markers in an export say about the transaction of a record.
@@ -91,7 +95,7 @@ type exportedBatch struct {
 	recordbatch.Batch
 	origin  Origin
 	outcome Outcome
-	// records omits the records that an earlier segment also contains. It is never empty.
+	// records omits the records that were visited in another segment. It is never empty.
 	records []recordbatch.Record
 }
 
@@ -105,25 +109,72 @@ func (e Export) readDistinct(ctx context.Context, visit func(exportedBatch) erro
 		}
 
 		seen := recordSet{}
-		for _, s := range segments {
-			err := s.read(ctx)(func(b recordbatch.Batch) error {
-				if b.Count() == 0 {
-					return nil
-				}
-
-				records, err := b.Records()
-				overlaps := func(other Segment) bool { return other.From <= b.LastOffset && b.BaseOffset < other.Until }
-				if lo.CountBy(segments, overlaps) > 1 {
-					records = seen.addNew(b.Header.PartitionLeaderEpoch, records)
-				}
-				if err != nil || len(records) == 0 {
-					return err
-				}
-				return visit(exportedBatch{Batch: b, origin: s.Origin, outcome: outcomes[keyOf(b)], records: records})
-			})
-			if err != nil {
-				return err
+		err = readMerged(ctx, segments, func(s Segment, b recordbatch.Batch) error {
+			if b.Count() == 0 {
+				return nil
 			}
+			records, err := b.Records()
+			if err != nil {
+				return errkind.Integrity.Errorf("%s is damaged: %w", s.path, err)
+			}
+
+			overlaps := func(other Segment) bool { return other.From <= b.LastOffset && b.BaseOffset < other.Until }
+			if lo.CountBy(segments, overlaps) > 1 {
+				records = seen.addNew(b.Header.PartitionLeaderEpoch, records)
+			}
+			if len(records) == 0 {
+				return nil
+			}
+			return visit(exportedBatch{Batch: b, origin: s.Origin, outcome: outcomes[keyOf(b)], records: records})
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readMerged visits the batches of a partition's segments in the order in which they were written: by leader epoch and
+// offset. Segments can interleave, because a compacted log and a single transaction both skip offsets.
+func readMerged(ctx context.Context, segments []Segment, visit func(Segment, recordbatch.Batch) error) error {
+	type cursor struct {
+		segment Segment
+		batch   recordbatch.Batch
+		next    func() (recordbatch.Batch, error, bool)
+	}
+	compare := func(a, b cursor) int {
+		return cmp.Or(
+			cmp.Compare(a.batch.Header.PartitionLeaderEpoch, b.batch.Header.PartitionLeaderEpoch),
+			cmp.Compare(a.batch.BaseOffset, b.batch.BaseOffset),
+			cmp.Compare(b.batch.Count(), a.batch.Count()), // the least compacted copy first
+		)
+	}
+
+	var queue []cursor // sorted
+	advance := func(c cursor) (err error) {
+		var found bool
+		if c.batch, err, found = c.next(); found {
+			i, _ := slices.BinarySearchFunc(queue, c, compare)
+			queue = slices.Insert(queue, i, c)
+		}
+		return err
+	}
+
+	for _, s := range segments {
+		next, stop := iter.Pull2(s.read(ctx).all)
+		defer stop()
+		if err := advance(cursor{segment: s, next: next}); err != nil {
+			return err
+		}
+	}
+	for len(queue) > 0 {
+		first := queue[0]
+		queue = queue[1:]
+		if err := visit(first.segment, first.batch); err != nil {
+			return err
+		}
+		if err := advance(first); err != nil {
+			return err
 		}
 	}
 	return nil

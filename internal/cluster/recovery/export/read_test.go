@@ -28,6 +28,8 @@ func TestTransactionsInAnExport(t *testing.T) {
 		{name: "only the marker lost", common: "1a", lost: "1+", later: "1-", want: "1a:committed"},
 		{name: "aborted on both sides", common: "1a", lost: "1- 1b 1+", later: "1-", want: "1a:aborted 1b:committed"},
 		{name: "open on both sides", common: "1a", lost: "1b", want: "1a:open 1b:open"},
+		{name: "order of the tail", common: "1a", lost: "x 1b 1+", want: "1a:committed x 1b:committed"},
+		{name: "order of the beginnings", common: "1a 2b 1c", lost: "2+ 1+", want: "1a:committed 2b:committed 1c:committed"},
 		{name: "beginning far back", common: "1a" + strings.Repeat(" x", 1100), lost: "1+", want: "1a:committed"},
 	}
 	for _, test := range tests {
@@ -113,5 +115,37 @@ func TestADamagedExportIsAnErrorThatGivesTheFile(t *testing.T) {
 				assert.True(t, openErr != nil || out.Len() == 0, "no record is printed")
 			})
 		}
+	}
+}
+
+func TestAnInterruptedWriteDoesNotDamageTheExport(t *testing.T) {
+	for name, write := range map[string]func(export.Export, string) error{
+		"move": export.Export.MoveTo,
+		"copy": func(e export.Export, dir string) error {
+			_, err := e.CollectIn(t.Context(), dir)
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t, "orders", "", "a b", "")
+			source, dir := f.export(1, 2), f.export(0, 1).Dir
+
+			// A directory in place of the manifest stops the write between the segment's two files.
+			manifest := lo.Must(filepath.Glob(filepath.Join(source.Dir, "*.json")))[0]
+			obstacle := filepath.Join(dir, filepath.Base(manifest))
+			require.NoError(t, os.Mkdir(obstacle, 0o700))
+			require.Error(t, write(source, dir))
+			require.NoError(t, os.Remove(obstacle))
+
+			e, err := export.Open(dir)
+			require.NoError(t, err)
+			assert.Equal(t, "a", f.show(e))
+			if _, err := export.Open(source.Dir); err != nil {
+				assert.Equal(t, errkind.Invalid, errkind.Of(err), "the source may be empty, but not damaged")
+			}
+
+			require.NoError(t, write(f.export(1, 2), dir))
+			assert.Equal(t, "a b", f.show(lo.Must(export.Open(dir))))
+		})
 	}
 }

@@ -132,24 +132,13 @@ func (s Segment) read(ctx context.Context) stream {
 func (s Segment) markPath() string { return strings.TrimSuffix(s.path, ".log") + ".salvaged" }
 
 // Salvaged reports whether [Export.MarkSalvaged] has covered the segment.
-func (s Segment) Salvaged() bool {
-	_, err := os.Lstat(s.markPath())
-	return err == nil
-}
+func (s Segment) Salvaged() bool { return exists(s.markPath()) }
 
 // MarkSalvaged records beside each segment that a recovery has reported it, so that it is no new loss when the
 // directory is used again.
 func (e Export) MarkSalvaged() error {
 	for _, s := range e.Segments {
-		// O_EXCL does not follow a symbolic link.
-		mark, err := os.OpenFile(s.markPath(), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-		if errors.Is(err, fs.ErrExist) {
-			continue
-		}
-		if err != nil {
-			return err
-		}
-		if err := mark.Close(); err != nil {
+		if err := touch(s.markPath()); err != nil {
 			return err
 		}
 	}
@@ -198,11 +187,30 @@ func writeSegment(ctx context.Context, dir string, s Segment, batches stream) (S
 	name := filepath.Join(dir, fmt.Sprintf("%d.%d.%.8x.%.*s-%d%s",
 		s.From, s.Until, sha256.Sum256(manifest), maxTopicLength, s.Topic, s.Partition, segmentSuffix))
 	s.path = name + ".log"
-	if err := os.Rename(f.Name(), s.path); err != nil {
-		return s, err
-	}
-	err = renameio.WriteFile(name+".json", append(manifest, '\n'), 0o600, renameio.WithTempDir(dir))
+	err = whilePending(name, func() error {
+		if err := os.Rename(f.Name(), s.path); err != nil {
+			return err
+		}
+		return renameio.WriteFile(name+".json", append(manifest, '\n'), 0o600, renameio.WithTempDir(dir))
+	})
 	return s, cmp.Or(err, s.Verify(ctx))
+}
+
+// whilePending runs a change that adds or removes both files of a segment. The file NAME.pending exists until the
+// change succeeds, so that [Open] can tell an interrupted change from damage.
+func whilePending(name string, change func() error) error {
+	if err := touch(name + ".pending"); err != nil {
+		return err
+	}
+	if err := change(); err != nil {
+		return err
+	}
+	return os.RemoveAll(name + ".pending") // the export of another replica may have removed it
+}
+
+// isHalfWritten reports whether an interrupted change has left a segment without one of its files.
+func isHalfWritten(name string) bool {
+	return exists(name+".pending") && (!exists(name+".log") || !exists(name+".json"))
 }
 
 // Export is a set of segments in one directory, sorted by partition, leader epoch and offset.
@@ -229,7 +237,7 @@ func Open(dir string) (Export, error) {
 		}
 	}
 
-	for _, name := range slices.Compact(names) {
+	for _, name := range slices.DeleteFunc(slices.Compact(names), isHalfWritten) {
 		s := Segment{path: name + ".log"}
 		err := s.loadManifest(name + ".json")
 		if errors.Is(err, fs.ErrPermission) {
@@ -250,6 +258,18 @@ func Open(dir string) (Export, error) {
 	e.completeTopicNames()
 	e.normalize()
 	return e, nil
+}
+
+// Nested returns the exports in the first two levels of subdirectories of dir, which [Open] does not read.
+func Nested(dir string) []string {
+	var dirs []string
+	for _, pattern := range []string{"*/*", "*/*/*"} {
+		files, _ := fs.Glob(os.DirFS(dir), pattern+segmentSuffix+".*") // the pattern is valid
+		for _, file := range files {
+			dirs = append(dirs, filepath.Join(dir, filepath.Dir(file)))
+		}
+	}
+	return slices.Compact(dirs)
 }
 
 func (s *Segment) loadManifest(path string) error {

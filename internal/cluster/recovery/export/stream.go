@@ -24,6 +24,20 @@ type (
 	stream func(visitor) error
 )
 
+// all is the stream as an iterator. If the stream fails, the last element has the error.
+func (s stream) all(yield func(recordbatch.Batch, error) bool) {
+	more := true
+	err := s(func(b recordbatch.Batch) error {
+		if more = yield(b, nil); !more {
+			return kafka.ErrStopReading
+		}
+		return nil
+	})
+	if more && err != nil {
+		yield(recordbatch.Batch{}, err)
+	}
+}
+
 // readBatches is like [kafka.ReplicaLog.Read], for a file.
 func readBatches(ctx context.Context, in io.Reader, visit visitor) error {
 	reader := recordbatch.NewReader(bufio.NewReader(in))
@@ -55,6 +69,23 @@ func openFile(path string) (*os.File, error) {
 	}
 	defer root.Close()
 	return safefs.Open(root, filepath.Base(path))
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+// touch creates an empty file unless the path exists. It does not follow a symbolic link.
+func touch(path string) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if errors.Is(err, os.ErrExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return f.Close()
 }
 
 // readSmallFile reads a manifest or a meta.properties.
