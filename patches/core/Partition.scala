@@ -165,7 +165,8 @@ private def failoverAfter(lastEpoch: Int) = topicId.filter(_ => ObserverReplicas
 
 /** The note is written before the election. If this log has a record that it calls lost, the election never happened. */
 private def refutesFailover(log: UnifiedLog, lastEpoch: Int): Boolean = failoverAfter(lastEpoch).forall { failover =>
-  val epoch = failover.getKey.longValue.min(leaderEpoch.toLong).toInt
+  val latestEpoch: Int = log.latestEpoch.get
+  val epoch = failover.getKey.longValue.min(latestEpoch.toLong).toInt
   val end = lastOffsetForLeaderEpoch(Optional.empty[Integer], epoch, fetchOnlyFromLeader = false)
   val from = lostFrom(end.leaderEpoch).max(log.logStartOffset)
   def isOffloaded = log.remoteLogEnabled() && from < log.localLogStartOffset()

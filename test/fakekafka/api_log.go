@@ -170,7 +170,7 @@ func (c *Cluster) validateFetch(
 	epoch, end := l.epochEnd(q.LastFetchedEpoch)
 	lostFrom := c.lostFrom(p, q.LastFetchedEpoch)
 	switch {
-	case lostFrom < q.FetchOffset && !c.refutesNote(p, l, q.LastFetchedEpoch):
+	case epoch != none && lostFrom < q.FetchOffset && !c.refutesNote(p, l, q.LastFetchedEpoch):
 		out.DivergingEpoch.Epoch = epoch
 		out.DivergingEpoch.EndOffset = min(end, lostFrom)
 	case q.FetchOffset < l.start, q.LastFetchedEpoch != none && epoch == none:

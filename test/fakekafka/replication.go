@@ -324,7 +324,7 @@ func (c *Cluster) truncateTail(p *partition, broker int32, observer bool) bool {
 		if l.missedElection { // parsing the note for every fetch would be slow
 			lostFrom = c.viewOf(broker).lostFrom(p, l.latestEpoch())
 		}
-		hasLostRecords := lostFrom < l.end && !c.viewOf(broker).refutesNote(p, leader, l.latestEpoch())
+		hasLostRecords := epochEnd != none && lostFrom < l.end && !c.viewOf(broker).refutesNote(p, leader, l.latestEpoch())
 		if l.end < leader.start && !hasLostRecords {
 			*l = log{start: leader.start, end: leader.start, highWatermark: leader.start, stoppedIn: none}
 		}

@@ -755,6 +755,15 @@ public class PartitionTest extends PartitionFixture {
         assertEquals(-1, divergenceOf(1, 15));
     }
 
+    /** observerctl reads the epochs of a follower by fetching beyond its log end. */
+    @Test
+    public void aReturningReplicaReportsItsOwnEpochs() {
+        noteFailovers("101", "2:3");
+        lead(List.of(LEADER, 102), List.of(), List.of(), LEADER, 102);
+        follow(3, 102);
+        assertEquals(10, divergenceOf(1, Long.MAX_VALUE));
+    }
+
     @Test
     public void withoutObserversAFailedSaveStopsNothing() {
         configure(Map.of("observer.broker.ids", "104", "observer.saved.max.bytes", "1"));
