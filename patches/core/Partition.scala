@@ -178,9 +178,8 @@ private def refutesFailover(log: UnifiedLog, lastEpoch: Int): Boolean = failover
 // endregion
 
 // region failover-offset: the failover's note overrides the leader's epochs, which retention and compaction distort
-val failoverOffset = lostFrom(fetchEpoch)
-val hasLostRecords = failoverOffset < fetchOffset && !refutesFailover(localLog, fetchEpoch)
-if (hasLostRecords) epochEndOffset.setEndOffset(failoverOffset.min(epochEndOffset.endOffset))
+val hasLostRecords = lostFrom(fetchEpoch) < fetchOffset && !refutesFailover(localLog, fetchEpoch)
+if (hasLostRecords) epochEndOffset.setEndOffset(lostFrom(epochEndOffset.leaderEpoch).min(epochEndOffset.endOffset))
 
 // endregion
 

@@ -172,7 +172,7 @@ func (c *Cluster) validateFetch(
 	switch {
 	case epoch != none && lostFrom < q.FetchOffset && !c.refutesNote(p, l, q.LastFetchedEpoch):
 		out.DivergingEpoch.Epoch = epoch
-		out.DivergingEpoch.EndOffset = min(end, lostFrom)
+		out.DivergingEpoch.EndOffset = min(end, c.lostFrom(p, epoch))
 	case q.FetchOffset < l.start, q.LastFetchedEpoch != none && epoch == none:
 		return kerr.OffsetOutOfRange
 	case q.LastFetchedEpoch != none && (epoch < q.LastFetchedEpoch || end < q.FetchOffset):

@@ -319,7 +319,7 @@ func (c *Cluster) truncateTail(p *partition, broker int32, observer bool) bool {
 	defaults := c.viewOf(broker).defaults
 	recovering := lo.HasKey(defaults, "observer.note.recovery.0") || lo.HasKey(defaults, "observer.note.quorum-recovered")
 	for {
-		_, epochEnd := leader.epochEnd(l.latestEpoch())
+		epoch, epochEnd := leader.epochEnd(l.latestEpoch())
 		lostFrom := int64(math.MaxInt64)
 		if l.missedElection { // parsing the note for every fetch would be slow
 			lostFrom = c.viewOf(broker).lostFrom(p, l.latestEpoch())
@@ -333,7 +333,7 @@ func (c *Cluster) truncateTail(p *partition, broker int32, observer bool) bool {
 			return true
 		}
 		if hasLostRecords {
-			offset = min(offset, lostFrom)
+			offset = min(offset, c.viewOf(broker).lostFrom(p, epoch))
 		}
 
 		committed := offset < l.highWatermark && len(l.batches) > 0

@@ -100,8 +100,8 @@ var mutants = map[string][]mutant{
 		{
 			hook: "failover-offset",
 			test: "PartitionTest#aLeaderKnowsWhereAnExpiredEpochWasCut",
-			from: "failoverOffset < fetchOffset",
-			to:   "failoverOffset < 0",
+			from: "lostFrom(fetchEpoch) < fetchOffset",
+			to:   "lostFrom(fetchEpoch) < 0",
 		},
 		{hook: "restore-epochs", test: "PartitionTest#aLogGetsItsEpochsBackFromItsBatches"},
 		{hook: "guard-state", test: "PartitionTest#clientsLearnOfSavedRecords"},

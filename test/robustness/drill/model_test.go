@@ -121,6 +121,7 @@ var formerFailures = []struct {
 	name  string
 	seeds []uint64
 }{
+	{name: "the note of a reversed failover shortened an epoch of the leader", seeds: []uint64{9100229, 9100342}},
 	{name: "the report omits replicas that are diverged now", seeds: []uint64{28}},
 	{name: "the beginning of a transaction that spans the loss is not exported", seeds: []uint64{92, 333}},
 	{name: "the failback is advised while a controller is offline", seeds: []uint64{1029}},

@@ -765,6 +765,13 @@ public class PartitionTest extends PartitionFixture {
     }
 
     @Test
+    public void afterAReversedFailoverTheLeaderKeepsItsWholeEpoch() {
+        noteFailovers("104", "1:10", "2:3");
+        leadCompactedCopy(3);
+        assertEquals(10, divergenceOf(2, Long.MAX_VALUE));
+    }
+
+    @Test
     public void withoutObserversAFailedSaveStopsNothing() {
         configure(Map.of("observer.broker.ids", "104", "observer.saved.max.bytes", "1"));
         truncateCommittedRecords();
