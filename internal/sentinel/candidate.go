@@ -178,7 +178,7 @@ func (c *Candidate) driftVerdict() string {
 // fetchErrors returns the distinct errors that prevented trying c, or comparing it with a supported version.
 func (c Candidate) fetchErrors() []string {
 	texts := lo.Map(c.Drifts, func(d Drift, _ int) string { return d.BaselineError })
-	return lo.Uniq(lo.Compact(append(texts, c.Error)))
+	return lo.Uniq(lo.Without(append(texts, c.Error), ""))
 }
 
 func (c Candidate) markdown(b *strings.Builder) {

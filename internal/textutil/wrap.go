@@ -27,7 +27,7 @@ var (
 	// label matches what a line's text hangs from: the indentation, and a bullet or a first column.
 	label = regexp.MustCompile(`^ *(- |\S.*?  +)?`)
 	// unbreakable matches a word. A command is one word, so that it can be copied. It ends with its quotes or the line.
-	unbreakable = regexp.MustCompile(`\S*'observer(?:-patch|ctl) [^']*'\S*|(observer-patch|observerctl|kafka-\S+\.sh) .*|\S+`)
+	unbreakable = regexp.MustCompile(`\S*'observer(-patch|ctl) [^']*'\S*|(observer(-patch|ctl)|kafka-\S+\.sh) .*|\S+`)
 )
 
 // Wrap breaks the lines of text between words, so that they have at most width columns. Continuation lines are aligned

@@ -18,7 +18,6 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/stretchr/testify/require"
 
-	observerpatch "observer-patch"
 	"observer-patch/internal/cli"
 	"observer-patch/internal/cli/builder/cmdutil"
 	"observer-patch/internal/pipeline"
@@ -77,7 +76,7 @@ func BenchmarkRelease(b *testing.B) {
 
 // BenchmarkCompilersOnce is the least that a build can take: it compiles the patched files, and proves nothing.
 func BenchmarkCompilersOnce(b *testing.B) {
-	env := cmdutil.NewEnv(&cli.Env{Data: observerpatch.Data(), Err: io.Discard, Log: slog.New(slog.DiscardHandler)})
+	env := cmdutil.NewEnv(&cli.Env{Err: io.Discard, Log: slog.New(slog.DiscardHandler)})
 	for b.Loop() {
 		p, targets, err := new(cmdutil.SourceFlags).Open(env, &cmdutil.TargetFlags{Versions: []string{"4.1.0"}})
 		require.NoError(b, err)

@@ -112,7 +112,10 @@ func checkCounts(reported state.ExportSummary, shown []shownRecord) error {
 	var printed []export.Summary
 	for _, records := range lo.PartitionBy(shown, shownRecord.partition) {
 		offsets := lo.Map(records, func(r shownRecord, _ int) int64 { return r.Offset })
-		states := lo.CountValuesBy(records, func(r shownRecord) string { return r.Transaction })
+		states := map[string]int{}
+		for _, r := range records {
+			states[r.Transaction]++
+		}
 
 		var s export.Summary
 		s.Topic, s.Partition = records[0].Topic, records[0].Partition

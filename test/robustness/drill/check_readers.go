@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-
-	"github.com/samber/lo"
 )
 
 // externalReader stores its own offset in one partition, so the tool cannot rewind it. It reads up to each fault.
@@ -62,7 +60,9 @@ func (d *drill) checkReportedOffsets() error {
 		for topic, partitions := range r.Resume {
 			for index, offset := range partitions {
 				p := Partition{Topic: topic, Index: index}
-				offsets[p] = min(offset, lo.ValueOr(offsets, p, math.MaxInt64))
+				if lowest, found := offsets[p]; !found || offset < lowest {
+					offsets[p] = offset
+				}
 			}
 		}
 	}

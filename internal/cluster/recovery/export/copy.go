@@ -110,12 +110,15 @@ func (c *Copy) check(b exportedBatch) error {
 	timestamps := lo.FilterMap(b.records, func(r recordbatch.Record, _ int) (time.Time, bool) {
 		return time.UnixMilli(r.Timestamp).UTC(), r.Timestamp >= 0
 	})
-	oldest := lo.Earliest(timestamps...)
-	if !oldest.IsZero() && !c.destination.Retains(time.Since(oldest)+minCopyLifetime) {
+	if len(timestamps) == 0 {
+		return c.checkLimits(0, time.Time{}, time.Time{})
+	}
+	oldest := slices.MinFunc(timestamps, time.Time.Compare)
+	if !c.destination.Retains(time.Since(oldest) + minCopyLifetime) {
 		return errkind.Refused.Errorf("the copies keep their timestamps, such as %s, so %s could delete them within an "+
 			"hour; raise its retention.ms, or choose another topic", oldest.Format(time.RFC3339), id.Topic)
 	}
-	return c.checkLimits(0, oldest, lo.Latest(timestamps...))
+	return c.checkLimits(0, oldest, slices.MaxFunc(timestamps, time.Time.Compare))
 }
 
 func (c *Copy) checkLimits(bytes int, oldest, newest time.Time) error {

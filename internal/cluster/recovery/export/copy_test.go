@@ -36,7 +36,10 @@ func TestCopy(t *testing.T) {
 	require.NoError(t, log.Read(t.Context(), 0, log.End, func(b recordbatch.Batch) error {
 		records, err := b.Records()
 		for _, r := range records {
-			origin := lo.SliceToMap(r.Headers, func(h kmsg.Header) (string, []byte) { return h.Key, h.Value })
+			origin := map[string][]byte{}
+			for _, h := range r.Headers {
+				origin[h.Key] = h.Value
+			}
 			copies = append(copies, fmt.Sprintf("%s %s-%s@%s",
 				r.Value, origin[export.TopicHeader], origin[export.PartitionHeader], origin[export.OffsetHeader]))
 		}

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/samber/lo"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -119,7 +118,11 @@ func (f *fixture) show(e export.Export) string {
 	summaries, err := e.Summarize(f.t.Context())
 	require.NoError(f.t, err)
 	printed := export.Counts{Records: int64(len(words)), Aborted: states["aborted"], Open: states["open"]}
-	require.Equal(f.t, printed, lo.FirstOrEmpty(summaries).Counts)
+	var counted export.Counts
+	if len(summaries) > 0 {
+		counted = summaries[0].Counts
+	}
+	require.Equal(f.t, printed, counted)
 	return strings.Join(words, " ")
 }
 

@@ -3,6 +3,8 @@ package export
 import (
 	"cmp"
 	"context"
+	"maps"
+	"slices"
 
 	"github.com/samber/lo"
 
@@ -65,8 +67,8 @@ func (s Segment) spanningTransactions(
 	if err != nil {
 		return nil, err
 	}
-	return lo.MapToSlice(firstOffsets, func(producer, offset int64) Transaction {
-		found := txn.Transaction{PartitionID: id, ProducerID: producer, FirstOffset: offset}
+	return lo.Map(slices.Sorted(maps.Keys(firstOffsets)), func(producer int64, _ int) Transaction {
+		found := txn.Transaction{PartitionID: id, ProducerID: producer, FirstOffset: firstOffsets[producer]}
 		return Transaction{Transaction: found, continuation: &s}
 	}), nil
 }

@@ -1,7 +1,6 @@
 package state_test
 
 import (
-	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery/state"
 )
@@ -40,11 +39,4 @@ func save(s *kafka.Snapshot, broker int32, file kafka.SavedRecords) {
 	reported := s.States[broker]
 	reported.Saved = append(reported.Saved, file)
 	s.States[broker] = reported
-}
-
-func kindsOf(steps []advice.Step) (kinds []advice.Kind) {
-	for _, step := range steps {
-		kinds = append(kinds, step.Kind)
-	}
-	return kinds
 }
