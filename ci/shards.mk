@@ -3,7 +3,8 @@
 # A test joins a shard with tier.Shard. The shards do not depend on each other, and each must stay under 30 minutes on
 # two slow cores. Most of them need root. ARGS passes flags to 'go test': make test-broker ARGS='-run TestKRaft'
 
-## test-pipeline: builds with Gradle, in its sandbox and with extra patches
+## test-pipeline: builds with Gradle and its sandbox, and the comparison with upstream's jars
+## test-backports: builds with extra patches
 ## test-maven: Maven 3.8 and 3.9 behind a mirror with a login, set up as in common CI templates
 ## test-sentinel: the weekly workflow, drifted anchors and their repair
 ## test-deploy: installation, tarballs, signed releases, and builds behind a mirror or without a network
@@ -12,7 +13,8 @@
 ## test-patch: the patch on other Kafka versions, every prefix of the series, and the model of the lease
 ## test-mutants: break each hook of the patch in turn, and require that a test fails
 ## test-upstream: Kafka's own tests on the patched jars
-## test-broker: the patch on real brokers: configuration, saved records, upgrades and offset gaps
+## test-broker: the patch on real brokers: configuration, routine changes and upgrades
+## test-guard: the truncation guard on real brokers: saved records, returning replicas and offset gaps
 ## test-operate: everyday commands on real brokers, and the demo
 ## test-integrations: Prometheus, TLS and SASL including Kerberos, Kafka Streams and Connect
 ## test-failover: the loss of a site on real brokers, as applications see it
@@ -20,10 +22,11 @@
 ## test-fencing: leases while clients reach both sites, and the recovery of the controller quorum
 ## test-exhaustive: the tests that sample their inputs, with more seeds and Kafka versions, and very large clusters on the model
 ## test-fuzz: every fuzz target, for five seconds
-SHARDS = pipeline maven sentinel deploy images emulation patch mutants upstream broker operate integrations failover drills fencing exhaustive fuzz
+SHARDS = pipeline backports maven sentinel deploy images emulation patch mutants upstream broker guard operate integrations failover drills fencing exhaustive fuzz
 
 # The groups of ci/prerequisites that each shard needs.
 test-pipeline:     PREREQUISITES = gradle
+test-backports:    PREREQUISITES = gradle
 test-maven:        PREREQUISITES =
 test-sentinel:     PREREQUISITES = gradle tests
 test-deploy:       PREREQUISITES = gradle sbom
@@ -31,6 +34,7 @@ test-images:       PREREQUISITES = tests containers interop arm64 sbom
 test-emulation:    PREREQUISITES = tests containers arm64
 test-patch:        PREREQUISITES = tests spin
 test-broker:       PREREQUISITES = tests clients
+test-guard:        PREREQUISITES = tests clients
 test-operate:      PREREQUISITES = tests
 test-integrations: PREREQUISITES = kerberos promtool prometheus
 test-failover:     PREREQUISITES = tests

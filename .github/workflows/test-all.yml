@@ -13,6 +13,7 @@ jobs:
       matrix:
         target:
           - test-pipeline
+          - test-backports
           - test-maven
           - test-sentinel
           - test-deploy
@@ -22,6 +23,7 @@ jobs:
           - test-mutants
           - test-upstream
           - test-broker
+          - test-guard
           - test-operate
           - test-integrations
           - test-failover

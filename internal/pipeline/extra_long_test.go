@@ -64,7 +64,7 @@ func (f *fix) buildAndVerify(b *pipeline.Build) {
 }
 
 func TestExtraPatchToManyFiles(t *testing.T) {
-	tier.Shard(t, "pipeline")
+	tier.Shard(t, "backports")
 	for version := range strings.SplitSeq(*releases, ",") {
 		t.Run(version, func(t *testing.T) {
 			f := newFix(t, version, "2.13")
@@ -81,7 +81,7 @@ func TestExtraPatchToManyFiles(t *testing.T) {
 }
 
 func TestExtraPatchToSingleFiles(t *testing.T) {
-	tier.Shard(t, "pipeline")
+	tier.Shard(t, "backports")
 	for version := range strings.SplitSeq(*releases, ",") {
 		for _, file := range newFix(t, version, "2.13").sample(*sampleSize) {
 			t.Run(version+"/"+path.Base(file), func(t *testing.T) {
@@ -94,7 +94,7 @@ func TestExtraPatchToSingleFiles(t *testing.T) {
 }
 
 func TestExtraPatchWithGradle(t *testing.T) {
-	tier.Shard(t, "pipeline")
+	tier.Shard(t, "backports")
 	f := javaFix(t)
 	b := f.start()
 	b.UseGradle(gradle.Options{LogFile: filepath.Join(t.TempDir(), "gradle.log")})
@@ -103,7 +103,7 @@ func TestExtraPatchWithGradle(t *testing.T) {
 }
 
 func TestExtraPatchToScalaSources(t *testing.T) {
-	tier.Shard(t, "pipeline")
+	tier.Shard(t, "backports")
 	const root = "core/src/main/scala/kafka/"
 	f := newFix(t, "3.7.0", "2.12")
 	f.touch(root + "server/KafkaServer.scala")
@@ -116,7 +116,7 @@ func TestExtraPatchToScalaSources(t *testing.T) {
 }
 
 func TestExtraPatchToConstantThatScalaInlines(t *testing.T) {
-	tier.Shard(t, "pipeline")
+	tier.Shard(t, "backports")
 	f := newFix(t, "4.1.0", "2.13")
 	f.replace("clients"+javaRoot+"common/internals/Topic.java", `TRANSACTION_STATE_TOPIC_NAME = "`, "${0}_")
 	b := f.start()
@@ -125,7 +125,7 @@ func TestExtraPatchToConstantThatScalaInlines(t *testing.T) {
 }
 
 func TestExtraPatchMustNotDeleteUsedClass(t *testing.T) {
-	tier.Shard(t, "pipeline")
+	tier.Shard(t, "backports")
 	f := newFix(t, "4.1.0", "2.13")
 	f.remove("connect/runtime" + javaRoot + "connect/util/SinkUtils.java")
 	f.touch("connect/runtime" + javaRoot + "connect/runtime/Worker.java")
@@ -133,7 +133,7 @@ func TestExtraPatchMustNotDeleteUsedClass(t *testing.T) {
 }
 
 func TestExtraPatchToScalaFields(t *testing.T) {
-	tier.Shard(t, "pipeline")
+	tier.Shard(t, "backports")
 	const root = "core/src/main/scala/kafka/server/"
 	f := newFix(t, "4.1.0", "2.13")
 	f.replace(root+"ControllerApis.scala", `val (registrationsPublisher:)`, "${1}")

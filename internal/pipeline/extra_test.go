@@ -116,7 +116,7 @@ func javaFix(t *testing.T) *fix {
 
 // In 'make test', package buildcmd builds and verifies a smaller extra patch.
 func TestExtraPatchToJavaSources(t *testing.T) {
-	tier.Shard(t, "pipeline")
+	tier.Shard(t, "backports")
 	b := javaFix(t).start()
 	require.NoError(t, b.WriteBundle(t.Context(), filepath.Join(t.TempDir(), "bundle"), ""))
 

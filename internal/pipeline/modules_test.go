@@ -17,7 +17,7 @@ import (
 )
 
 func TestExtraPatchWithUnpinnedModule(t *testing.T) {
-	tier.Shard(t, "pipeline")
+	tier.Shard(t, "backports")
 	f := newFix(t, "4.1.0", "2.13")
 	unpinStreams := func(use string) {
 		uses := f.config.Upstream.Lock.Releases["4.1.0"].Uses

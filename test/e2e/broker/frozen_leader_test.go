@@ -20,7 +20,7 @@ import (
 // TestGuardWithFrozenLeader freezes a leader between the fetch response that reveals a divergence and the question that
 // the guard then has about an earlier epoch. The observer must still apply metadata, which needs the fetcher's lock.
 func TestGuardWithFrozenLeader(t *testing.T) {
-	tier.Shard(t, "broker")
+	tier.Shard(t, "guard")
 	const never = "3600000"
 	f := start(t, localkafka.Spec{Brokers: 2, Properties: map[string]string{"request.timeout.ms": never}})
 	f.Set("observer.broker.ids", "2")

@@ -19,7 +19,7 @@ import (
 // TestTruncationOnRequest lets a leader lose records three times. Each subtest continues where the one before
 // has ended.
 func TestTruncationOnRequest(t *testing.T) {
-	tier.Shard(t, "broker")
+	tier.Shard(t, "guard")
 	for _, mode := range []release.Mode{release.KRaft, release.ZK} {
 		t.Run(string(mode), func(t *testing.T) {
 			// With ZooKeeper, a restart needs a running broker to see that the old session has expired.

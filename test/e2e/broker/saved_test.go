@@ -23,7 +23,7 @@ import (
 
 // TestSavedRecordsSurvive lets the leader lose records, then does everything that deletes the observer's replica.
 func TestSavedRecordsSurvive(t *testing.T) {
-	tier.Shard(t, "broker")
+	tier.Shard(t, "guard")
 	f := start(t, localkafka.Spec{
 		Brokers: 2,
 		Properties: map[string]string{
@@ -142,7 +142,7 @@ func testDumpLog(f framework.Fixture, l framework.Ledger) {
 
 // TestSavingUnderFaults lets the leader lose records while observer 2 is offline and the disk of observer 3 is full.
 func TestSavingUnderFaults(t *testing.T) {
-	tier.Shard(t, "broker")
+	tier.Shard(t, "guard")
 	dir := framework.ClusterDir(t)
 	disk := mounttest.Tmpfs(t, "32m")
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "node-3"), 0o755))
@@ -218,7 +218,7 @@ func TestSavingUnderFaults(t *testing.T) {
 }
 
 func TestSavingAcrossEpochs(t *testing.T) {
-	tier.Shard(t, "broker")
+	tier.Shard(t, "guard")
 	f := start(t, localkafka.Spec{Brokers: 2})
 	f.Set("observer.broker.ids", "2")
 	l := divergeAcrossEpochs(f)

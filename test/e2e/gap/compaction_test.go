@@ -19,7 +19,7 @@ import (
 // A replica that copies a compacted log takes an epoch to begin at the first batch that has survived. If it becomes the
 // leader, Kafka takes east's lost records for a part of its log.
 func TestLeaderWithACompactedCopy(t *testing.T) {
-	tier.Shard(t, "broker")
+	tier.Shard(t, "guard")
 	f := start(t, framework.ClusterDir(t), localkafka.Spec{Properties: map[string]string{"log.cleaner.backoff.ms": "200"}})
 	f.Create(compacted, replicas, "cleanup.policy=compact")
 	fallBehind(f, compacted)

@@ -44,7 +44,7 @@ func toWest(more ...string) []string {
 }
 
 func TestReaders(t *testing.T) {
-	tier.Shard(t, "broker")
+	tier.Shard(t, "guard")
 	clients := libraries(t)
 	f := start(t, framework.ClusterDir(t), localkafka.Spec{
 		FormatArgs: []string{"--feature", "share.version=1"},
@@ -90,7 +90,7 @@ func TestReaders(t *testing.T) {
 }
 
 func TestKindsOfTopics(t *testing.T) {
-	tier.Shard(t, "broker")
+	tier.Shard(t, "guard")
 	dir := framework.ClusterDir(t)
 	f := start(t, dir, localkafka.Spec{Properties: lo.Assign(framework.TieredStorage(t, dir), map[string]string{
 		"log.cleaner.backoff.ms":          "200",
@@ -228,7 +228,7 @@ func eastReturns(f framework.Fixture) {
 }
 
 func TestGapWithZooKeeper(t *testing.T) {
-	tier.Shard(t, "broker")
+	tier.Shard(t, "guard")
 	f := start(t, framework.ClusterDir(t), localkafka.Spec{
 		Mode:       release.ZK,
 		First:      bystander, // the controller

@@ -53,7 +53,7 @@ const (
 
 // TestReturningReplica lets east return to logs in which Kafka itself cannot see where they have diverged.
 func TestReturningReplica(t *testing.T) {
-	tier.Shard(t, "broker")
+	tier.Shard(t, "guard")
 	f := start(t, framework.ClusterDir(t), localkafka.Spec{Properties: map[string]string{}})
 
 	topics := []string{emptied}
