@@ -36,7 +36,7 @@ list-targets = sed -n 's/^\#\# //p' $(1) | awk -F ': ' '{ printf "%-18s %s\n", $
 ## kafka: build the patched jars of a release into dist/ (make kafka VERSION=4.1.0)
 kafka: build
 	$(TOOL) apply --version '$(VERSION)' --install-gradle 'ci/prerequisites gradle' $(ARGS)
-	@echo 'Next: docs/tutorial/first-failover.md, or docs/how-to/minimal-profile.md for the minimal profile.' >&2
+	@echo 'The programs are in bin/. Read docs/tutorial/first-failover.md, or docs/how-to/minimal-profile.md for the minimal profile.' >&2
 
 ## build: observer-patch and observerctl, in bin/
 # Programs that 'make binary-ARCH' has built are kept up to date, so that an image never gets an older observerctl.

@@ -41,8 +41,8 @@ func decryptKey(der []byte, password string) (_ crypto.PrivateKey, err error) {
 	}
 	key, _, _, err := pkcs12.DecodeChain(store, password)
 	if err != nil {
-		return nil, fmt.Errorf("cannot decrypt the key (%w); is the password right? If so, convert the key with '%s'",
-			err, ConvertKeyCommand)
+		return nil, fmt.Errorf("cannot read the encrypted key (%w); is the password right? "+
+			"If so, convert the key with '%s'", err, ConvertKeyCommand)
 	}
 	return key, nil
 }
