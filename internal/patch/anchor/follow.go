@@ -53,7 +53,8 @@ func Follow(match Match, oldSrc, newSrc []byte, t release.Target) LineChange {
 	case After:
 		to = d.endOfWrappedLine(from, to)
 	case Replace:
-		if fragment = followFragment(fragment, d.old.lines[from], d.new.lines[to]); fragment == "" {
+		fragment = followFragment(fragment, d.old.lines[from], d.new.lines[to])
+		if fragment == "" {
 			return change
 		}
 	}

@@ -153,7 +153,8 @@ func readMerged(ctx context.Context, segments []Segment, visit func(Segment, rec
 	var queue []cursor // sorted
 	advance := func(c cursor) (err error) {
 		var found bool
-		if c.batch, err, found = c.next(); found {
+		c.batch, err, found = c.next()
+		if found {
 			i, _ := slices.BinarySearchFunc(queue, c, compare)
 			queue = slices.Insert(queue, i, c)
 		}

@@ -28,7 +28,8 @@ type (
 func (s stream) all(yield func(recordbatch.Batch, error) bool) {
 	more := true
 	err := s(func(b recordbatch.Batch) error {
-		if more = yield(b, nil); !more {
+		more = yield(b, nil)
+		if !more {
 			return kafka.ErrStopReading
 		}
 		return nil
