@@ -161,7 +161,7 @@ tests:
   - name: both lag thresholds are 30 seconds
     interval: 1m
     input_series:
-      - series: observer_patch_observer_lag_seconds{cluster="a"}
+      - series: observer_patch_observer_lag_estimated_seconds{cluster="a"}
         values: 31x40
       - series: observer_patch_observer_lag_seconds{cluster="b"}
         values: 30x40

@@ -6,6 +6,7 @@ metadata:
 spec:
   # Alerts on the metrics of 'observerctl watch'.
   # Targets need the job name and the cluster label of prometheus.yaml. See docs/how-to/monitoring.md.
+  # The annotation "findings" lists the IDs under which 'observerctl status' reports the same problem.
   groups:
     - name: observerctl-watch
       rules:
@@ -16,6 +17,7 @@ spec:
           annotations:
             summary: Partitions have no leader
             description: "Reads and writes fail on {{ $value }} partition(s)."
+            findings: no-leader
             runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkapartitionsoffline
 
         - alert: KafkaPartitionsUnderMinIsr
@@ -25,6 +27,7 @@ spec:
           annotations:
             summary: Partitions are below min.insync.replicas
             description: "Writes with acks=all fail on {{ $value }} partition(s)."
+            findings: below-min-isr
             runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkapartitionsunderminisr
 
         - alert: KafkaObserverMaxLagExceeded
@@ -34,6 +37,7 @@ spec:
           annotations:
             summary: Writes are refused because no observer is within the RPO bound
             description: "Writes with acks=all fail on {{ $value }} partition(s)."
+            findings: max-lag-exceeded
             runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkaobservermaxlagexceeded
 
         - alert: KafkaObserverLeaseExpired
@@ -43,6 +47,7 @@ spec:
           annotations:
             summary: Writes are refused because a leader has lost its lease
             description: "Writes with acks=all fail on {{ $value }} partition(s)."
+            findings: lease-expired
             runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkaobserverleaseexpired
 
         - alert: KafkaQuorumLost
@@ -52,6 +57,7 @@ spec:
           annotations:
             summary: There is no active controller
             description: "Leader elections, ISR changes and promotions are impossible."
+            findings: quorum-lost
             runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkaquorumlost
 
         - alert: KafkaObserverDiverged
@@ -61,6 +67,7 @@ spec:
           annotations:
             summary: An observer has records that its leader lacks
             description: "{{ $value }} replica(s) on broker {{ $labels.broker }} may hold lost records."
+            findings: replica-diverged, records-lost
             runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkaobserverdiverged
 
         - alert: KafkaObserverRecordsSaved
@@ -70,6 +77,7 @@ spec:
           annotations:
             summary: An observer has saved records from truncation
             description: "Broker {{ $labels.broker }} holds {{ $value | humanize1024 }}B that a leader may have acknowledged and lost."
+            findings: recovery-open
             runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkaobserverrecordssaved
 
         - alert: KafkaRecoveryOpen
@@ -79,6 +87,7 @@ spec:
           annotations:
             summary: A recovery is not finished
             description: "Acknowledged records may be missing, or durability lowered; 'observerctl status' says what is left."
+            findings: recovery-open
             runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkarecoveryopen
 
         - alert: KafkaBrokerOffline
@@ -88,6 +97,7 @@ spec:
           annotations:
             summary: A broker is offline
             description: "Broker {{ $labels.broker }} is fenced or unresponsive."
+            findings: broker-offline, broker-unresponsive
             runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkabrokeroffline
 
         - alert: KafkaPartitionsUnderReplicated
@@ -97,6 +107,7 @@ spec:
           annotations:
             summary: Partitions are under-replicated
             description: "A full replica is outside the ISR on {{ $value }} partition(s)."
+            findings: under-replicated
             runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkapartitionsunderreplicated
 
         # Conditions are summed, so that alternating between them does not restart the timer.
@@ -110,16 +121,18 @@ spec:
           annotations:
             summary: An observer is offline or behind
             description: "{{ $value }} observer replica(s) on broker {{ $labels.broker }} are not ready for failover."
+            findings: observer-behind, observer-copying, log-directory-failed, broker-offline
             runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkaobserverunhealthy
 
-        # Set the threshold to your RPO.
+        # Set the threshold to your RPO. Wrong record timestamps can silence this alert, but not KafkaObserverUnhealthy.
         - alert: KafkaObserverLagHigh
-          expr: max by (cluster) (observer_patch_observer_lag_seconds) > 30
+          expr: max by (cluster) (observer_patch_observer_lag_seconds or observer_patch_observer_lag_estimated_seconds) > 30
           for: 5m
           labels: {severity: warning, source: watch}
           annotations:
             summary: Observer lag exceeds 30 seconds
-            description: "A partition's best remote copy lags by {{ $value | humanizeDuration }}."
+            description: "A partition's best remote copy lags by about {{ $value | humanizeDuration }}."
+            findings: observer-behind, observer-copying
             runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkaobserverlaghigh
 
         # A broker that watch promotes is no longer listed as an observer.
@@ -133,6 +146,7 @@ spec:
           annotations:
             summary: An observer has been promoted
             description: "Writes with acks=all wait for an observer."
+            findings: observer-in-isr
             runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkaobserverpromoted
 
         - alert: KafkaPartitionsUnprotected
@@ -142,6 +156,7 @@ spec:
           annotations:
             summary: Partitions have no observer
             description: "There is no observer to fail over to on {{ $value }} partition(s)."
+            findings: unprotected
             runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkapartitionsunprotected
 
         - alert: KafkaControllerOffline
@@ -151,6 +166,7 @@ spec:
           annotations:
             summary: A controller is offline
             description: "{{ $value }} voter(s) no longer fetch the metadata log."
+            findings: controller-offline
             runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkacontrolleroffline
 
         # A single controller is not meant to be fault-tolerant.
@@ -163,6 +179,7 @@ spec:
           annotations:
             summary: One rack outage can break the controller quorum
             description: "Observers could not be promoted after that outage."
+            findings: quorum-placement, rack-loss
             runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkaquorumatrisk
 
         # Covers the findings of status that have no alert of their own.
@@ -215,6 +232,7 @@ spec:
           annotations:
             summary: watch cannot read part of the cluster
             description: "{{ $labels.instance }} may miss faults."
+            findings: snapshot-incomplete, replica-unreadable, broker-state-unknown, broker-unresponsive
             runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#observerwatchscanincomplete
 
         - alert: ObserverWatchAuditLogUnwritable

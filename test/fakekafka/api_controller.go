@@ -12,18 +12,26 @@ const detectionTime = time.Minute
 
 func (c *Cluster) describeQuorum() kmsg.Response {
 	p := kmsg.DescribeQuorumResponseTopicPartition{LeaderID: c.activeController()}
-	for _, id := range c.spec.Controllers {
+	state := func(id int32) kmsg.DescribeQuorumResponseTopicPartitionReplicaState {
 		fetched := time.Now()
 		if n := c.nodes[id]; !n.running {
 			fetched = n.stoppedAt.Add(-detectionTime)
 		} else if n.stale != nil {
 			fetched = n.stale.frozenAt.Add(-detectionTime)
 		}
-		p.CurrentVoters = append(p.CurrentVoters, kmsg.DescribeQuorumResponseTopicPartitionReplicaState{
+		return kmsg.DescribeQuorumResponseTopicPartitionReplicaState{
 			ReplicaID:             id,
 			LastFetchTimestamp:    fetched.UnixMilli(),
 			LastCaughtUpTimestamp: fetched.UnixMilli(),
-		})
+		}
+	}
+	for _, id := range c.spec.Controllers {
+		p.CurrentVoters = append(p.CurrentVoters, state(id))
+	}
+	for _, b := range c.brokers {
+		if !slices.Contains(c.spec.Controllers, b.id) {
+			p.Observers = append(p.Observers, state(b.id))
+		}
 	}
 	return &kmsg.DescribeQuorumResponse{Topics: []kmsg.DescribeQuorumResponseTopic{
 		{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumResponseTopicPartition{p}},

@@ -13,7 +13,7 @@ import (
 
 func TestCommandsNameAControllerClockThatIsBehind(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
-		const warning = "clock is up to 6s behind"
+		const warning = "clock is about 6s behind"
 		c.SetControllerClock(-6 * time.Second)
 		c.run(exit.Done, "status --can-restart 4")
 		c.run(exit.Done, "policy --lease 1m")
@@ -34,7 +34,7 @@ func TestCommandsNameAControllerClockThatIsAhead(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
 		c.SetControllerClock(6 * time.Second)
 		for _, line := range []string{"policy --lease 5s", "status", "status --can-restart 4"} {
-			c.run(exit.Done, line, "clock is up to 6s ahead")
+			c.run(exit.Done, line, "clock is about 6s ahead")
 		}
 	})
 }

@@ -1,6 +1,7 @@
 package observerctl
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -16,6 +17,8 @@ import (
 // connection holds the flags that select a cluster.
 type connection struct {
 	settings kafka.Settings
+	// urgent is set by the commands that end an outage. They do not wait long for a node that does not respond.
+	urgent bool
 }
 
 func (c *connection) addFlags(f *pflag.FlagSet) {
@@ -56,6 +59,9 @@ func (c *connection) connector(env *Env) (func() (*kafka.Client, error), error) 
 	}
 
 	s.Timeouts = env.Timeouts
+	if !c.urgent {
+		s.Timeouts = cmp.Or(env.Timeouts, kafka.RoutineTimeouts)
+	}
 	if s.Assumed {
 		fmt.Fprintf(env.Err, "context: %s\n", s.Context)
 	}

@@ -148,6 +148,7 @@ and the ACLs of 'observerctl status'.`,
 		},
 	}
 
+	o.urgent = true
 	o.addFlags(cmd)
 	addFencedFlag(cmd, &request)
 	addOffsetGapFlag(cmd, &request)

@@ -28,6 +28,9 @@ func NewLag(env *Env) *cobra.Command {
 lagging, stalled, diverged, offline or unknown. Without arguments, healthy replicas are omitted. This also works for
 leaderless partitions.
 
+The time is an upper bound if the replica catches up while the command runs. Otherwise it is unknown ("?"), or
+estimated from the timestamps that producers gave the records ("est.").
+
 Requires DESCRIBE and READ on the topics, and DESCRIBE on the cluster.`,
 		Example: "  observerctl lag orders --bootstrap-server kafka-1:9092",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -104,7 +107,11 @@ func lagRow(r status.ReplicaLag) table.Row {
 	}
 	if r.Behind.Known {
 		behind = fmt.Sprint(r.Behind.Value)
+	}
+	if r.BehindMs.Known {
 		delay = status.FormatDelay(r.BehindMs.Value)
+	} else if r.EstimatedMs.Known {
+		delay = "est. " + status.FormatDelay(r.EstimatedMs.Value)
 	}
 	return table.Row{r.Partition, r.Broker, r.Role, end, behind, delay, r.Condition}
 }

@@ -67,7 +67,7 @@ func TestCommandsWithoutTheFullPatch(t *testing.T) {
 		name     string
 		minimal  []int32
 		prepare  func(*incident)
-		verdict  status.Verdict
+		verdict  status.Severity
 		observer health.Condition
 	}{
 		{name: "minimal", minimal: allBrokers, verdict: status.Unknown, observer: health.CaughtUp},

@@ -190,7 +190,7 @@ func TestNextStepWhenTheSecondSiteIsLostBeforeTheSalvage(t *testing.T) {
 
 		c.Kill(3, 4)
 		require.Equal(c.t, []int32{3, 4}, c.status(exit.Failed).Recovery.Holders)
-		outcome := c.advised(exit.Done, "failover --to east --fenced", "3 hours old?")
+		outcome := c.advised(exit.Done, "failover --to east --fenced", "3 hours ago?")
 		require.Equal(c.t, []string{"orders-0"}, outcome.Staleness.Reverted)
 		require.Equal(c.t, []int32{3, 4}, c.status(exit.Failed).Recovery.Holders)
 

@@ -126,6 +126,7 @@ Requires the ACLs of 'observerctl status', and ALTER_CONFIGS on the cluster to c
 		},
 	}
 
+	o.urgent = true
 	o.addFlags(cmd)
 	cmd.Flags().StringSliceVar(&o.topics, "topic", nil, "show or change only this topic; repeatable, requires KRaft")
 	cmd.Flags().StringSliceVar(&o.racks, "rack", nil, "like --topic, for each existing topic that this rack observes")

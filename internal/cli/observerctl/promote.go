@@ -90,6 +90,7 @@ const ignoreFileUsage = "set the first list even if that promotes brokers listed
 
 // newChangeCommand adds the flags and run function that promote and demote share.
 func newChangeCommand(env *Env, o *changeOptions, planChange planner, cmd *cobra.Command) *cobra.Command {
+	o.urgent = true
 	o.addFlags(cmd)
 	cmd.Flags().StringSliceVar(&o.request.Racks, "rack", nil, "all brokers with this broker.rack; repeatable")
 	cmd.Flags().BoolVar(&o.request.IgnoreFile, "ignore-file", false, ignoreFileUsage)

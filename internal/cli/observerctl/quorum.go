@@ -77,6 +77,7 @@ With --bootstrap-server or a context, it also asks the brokers whether the quoru
 		"confirm that the unreachable nodes are powered off, or cut off from all clients and surviving nodes")
 	f.DurationVar(&o.recovery.Timeout, "timeout", time.Minute,
 		"how long running brokers may take to report their metadata")
+	o.urgent = true
 	o.addFlags(cmd)
 	return cmd
 }

@@ -237,7 +237,7 @@ func (s *recoveryScreen) printElectionPlan(p recovery.Proposal) {
 
 	asks := !s.yes && !s.dryRun // the question has the age
 	if !asks && !p.Staleness.Newest.IsZero() {
-		s.printf("The new leaders' last records are %s old; anything newer will be missing.", p.Staleness.Age())
+		s.printf("The new leaders' last records are dated %s; later records will be missing.", p.Staleness.Dates())
 	}
 }
 

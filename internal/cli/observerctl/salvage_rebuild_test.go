@@ -11,6 +11,7 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/status"
 	"observer-patch/test/fakekafka"
 )
 
@@ -126,11 +127,14 @@ func TestRebuildFailureRestoresAssignments(t *testing.T) {
 }
 
 // An observer whose log has expired resumes at its old end offset, although the leader has reused the earlier ones.
+// Only the records that another topic has lost distinguish that from a retention that was lowered for a while.
 func TestIncompleteObserver(t *testing.T) {
 	withConsole(t, "a b c d", func(c console) {
 		c.SetDefault("observer.broker.ids", "4")
 		c.CreateTopic("orders", 1, 1, 2, 3, 4)
+		c.CreateTopic("payments", 1, 1, 2, 3, 4)
 		c.Write("orders", 5)
+		c.Write("payments", 5)
 		c.Expire("orders")
 		c.Kill(1, 2, 3, 4)
 		c.ReplaceDisk(1, 2, 3)
@@ -139,11 +143,11 @@ func TestIncompleteObserver(t *testing.T) {
 		c.Start(4)
 		require.Len(t, c.Records("orders", 0, 4), 3)
 
-		c.SetTopicConfig("orders", "retention.ms", "1000")
-		c.run(exit.Done, "status") // retention explains the gap
+		c.SetTopicConfig("orders", "retention.ms", "1000") // this explains the gap
+		require.NotContains(t, c.status(exit.Failed).Findings.IDs(), status.ID("observer-behind"))
 		c.SetTopicConfig("orders", "retention.ms", "-1")
-		c.run(exit.Failed, "status", "skipped the leader's first records", "observerctl salvage")
-		c.run(exit.Done, "salvage --yes --export-dir "+t.TempDir())
+		require.Contains(t, c.status(exit.Failed).Findings.IDs(), status.ID("observer-behind"))
+		c.run(exit.Done, "salvage --yes --empty-observers --export-dir "+t.TempDir())
 		require.Len(t, c.Records("orders", 0, 4), 8)
 		c.run(exit.Done, "status")
 	})

@@ -58,7 +58,7 @@ epochs. No records are transferred.`,
 
 	f := cmd.Flags()
 	o.connection.addFlags(f)
-	f.BoolVarP(&o.verbose, "verbose", "v", false, "also show risks, brokers, racks and unhealthy partitions")
+	f.BoolVarP(&o.verbose, "verbose", "v", false, "also show risks, finding IDs, brokers, racks and unhealthy partitions")
 	f.Int32Var(&o.restart.Value, "can-restart", 0,
 		"only check whether the broker or controller with this `ID` can restart")
 	addTopologyFlags(f, &o.ignoreTopics, &o.controllerRacks)
@@ -79,7 +79,11 @@ func runStatus(ctx context.Context, env *Env, o *statusOptions) error {
 	}
 	defer client.Close()
 
-	s, err := client.InspectHealth(ctx)
+	inspect := client.InspectHealth
+	if o.restart.Known {
+		inspect = client.InspectForRestart
+	}
+	s, err := inspect(ctx)
 	if err != nil {
 		return err
 	}

@@ -16,30 +16,26 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-var marks = map[status.Verdict]string{status.OK: "✓", status.Unknown: "?", status.Degraded: "!", status.Failing: "✗"}
+var marks = map[status.Severity]string{status.OK: "✓", status.Unknown: "?", status.Degraded: "!", status.Failing: "✗"}
 
 // WriteStatus renders the report as text, with commands for the given connection. If verbose is set, it adds
-// the risks, and tables of brokers, racks and unhealthy partitions.
+// the risks, and tables of findings, brokers, racks and unhealthy partitions.
 func WriteStatus(w io.Writer, r *status.Report, c advice.Connection, verbose bool) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s %s\n", marks[r.Verdict], r.Headline)
 	fmt.Fprintf(&b, "  Availability  %s\n  Protection    %s\n  Observer lag  %s\n  Quorum        %s\n",
 		r.Availability(), r.Protection, r.ObserverLag, r.Quorum)
-	findings := slices.Clone(r.Cause)
-	for _, u := range r.Unknown {
-		findings = append(findings, "unknown: "+u)
-	}
-
-	writeParagraph(&b, findings)
+	writeParagraph(&b, r.Findings.WithoutRisks().Details())
 	for _, line := range advice.Render(r.Advice, c) {
 		fmt.Fprintln(&b, strings.TrimRight("  "+line, " "))
 	}
 
 	warnings := r.DoNot
+	risks := r.Findings.With(status.Risk).Details()
 	switch {
 	case verbose:
-		warnings = slices.Concat(r.DoNot, r.Risks)
-	case r.Verdict == status.OK && len(r.Risks) > 0: // otherwise, there is something more urgent
+		warnings = slices.Concat(r.DoNot, risks)
+	case r.Verdict == status.OK && len(risks) > 0: // otherwise, there is something more urgent
 		warnings = append(slices.Clone(r.DoNot), "-v shows the risks of this setup.")
 	}
 
@@ -61,7 +57,8 @@ func writeRestartCheck(w io.Writer, c *status.RestartCheck) error {
 	if !c.Safe {
 		headline = fmt.Sprintf("✗ NOT SAFE   do not restart node %d now", c.Node)
 	}
-	_, err := fmt.Fprintln(w, strings.Join(slices.Concat([]string{headline}, c.Blockers, c.Risks), "\n  "))
+	lines := slices.Concat([]string{headline}, c.Blockers.Details(), c.Risks.Details())
+	_, err := fmt.Fprintln(w, strings.Join(lines, "\n  "))
 	return err
 }
 
@@ -96,6 +93,7 @@ func writeDetails(w io.Writer, r *status.Report) error {
 
 	brokerHeader := table.Row{"broker", "rack", "state", "replicas", "in sync", "leads", "if it restarts now"}
 	return cmp.Or(
+		writeTable(w, r.Findings, table.Row{"finding", "severity", "nodes"}, findingRow),
 		writeTable(w, r.Brokers, brokerHeader, brokerRow),
 		writeTable(w, r.Racks, table.Row{"rack", "brokers", "if it is lost"}, rackRow),
 		writeTable(w, trouble, table.Row{"partition", "problem", "leader", "replicas", "isr"}, troubleRow),
@@ -110,6 +108,8 @@ func writeTable[T any](w io.Writer, rows []T, header table.Row, row func(T) tabl
 	fmt.Fprintln(w)
 	return cli.PrintRows(w, "table", rows, header, row)
 }
+
+func findingRow(f status.Finding) table.Row { return table.Row{f.ID, f.Severity, cli.Join(f.Nodes)} }
 
 func brokerRow(b status.Broker) table.Row {
 	state := "running"

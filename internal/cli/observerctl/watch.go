@@ -108,6 +108,7 @@ func runWatch(ctx context.Context, env *Env, o *watchOptions) (err error) {
 		return err
 	}
 
+	o.urgent = o.Promote
 	connect, err := o.connector(env)
 	if err != nil {
 		return err

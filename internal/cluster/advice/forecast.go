@@ -58,6 +58,7 @@ const (
 	IfMeantToObserve       Condition = "if-meant-to-observe"
 	IfFileHasList          Condition = "if-file-has-list"
 	AfterDirectoryRepair   Condition = "after-directory-repair"
+	AfterSettingRack       Condition = "after-setting-rack"
 	AfterClearingOldSite   Condition = "after-clearing-old-site"
 	AfterCopyingLogs       Condition = "after-copying-logs"
 	AfterStoppingProducers Condition = "after-stopping-producers"

@@ -296,6 +296,8 @@ func (s Step) Explanation() string {
 		return join("; ", "if this broker is meant to be the observer; then run status again", outcome)
 	case AfterDirectoryRepair:
 		return join("; ", "once its log directory is repaired", outcome)
+	case AfterSettingRack:
+		return join("; ", "after setting its broker.rack", outcome)
 	case AfterClearingOldSite:
 		return join(": ", "only after clearing the old controllers that have not joined the new quorum", outcome)
 	case AfterStoppingProducers:

@@ -69,12 +69,12 @@ func shortestLease(o *kafka.Observers) time.Duration {
 func (c Clocks) Warnings() []string {
 	var warnings []string
 	if len(c.Behind.Brokers) > 0 {
-		warnings = append(warnings, fmt.Sprintf("The active controller's clock is up to %s behind that of %s, or "+
+		warnings = append(warnings, fmt.Sprintf("The active controller's clock is about %s behind that of %s, or "+
 			"metadata takes that long to apply. Under the lease, a replica that starts or fails can then interrupt "+
 			"clients. Synchronize the clocks.", c.Behind.Largest, textutil.Brokers(c.Behind.Brokers)))
 	}
 	if len(c.Ahead.Brokers) > 0 {
-		warnings = append(warnings, fmt.Sprintf("The active controller's clock is up to %s ahead of that of %s. "+
+		warnings = append(warnings, fmt.Sprintf("The active controller's clock is about %s ahead of that of %s. "+
 			"Metadata that arrives late can extend a lease by that much, even past a failover. Synchronize the clocks.",
 			c.Ahead.Largest, textutil.Brokers(c.Ahead.Brokers)))
 	}

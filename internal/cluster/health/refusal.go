@@ -40,7 +40,7 @@ func (p Partition) ExceedsMaxLagAfter(e Event) bool {
 
 	return p.LacksBoundedCopyAfter(e, func(broker int32) bool {
 		recovers := e.CatchUp || e.starts(broker)
-		withinBound := p.RefusedBy != kafka.SettingMaxLag && p.Replica(broker).Delay < bound
+		withinBound := p.RefusedBy != kafka.SettingMaxLag && p.Replica(broker).Delay.Min < bound
 		return e.follows(p, broker) && (recovers || withinBound)
 	})
 }

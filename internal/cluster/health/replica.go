@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"observer-patch/internal/cluster/kafka"
 )
@@ -37,11 +36,11 @@ func (c Condition) Redundant() bool { return c.Healthy() || c == Lagging || c ==
 // Replica is the classification of one replica.
 type Replica struct {
 	Condition Condition
-	// Lag is the number of offsets by which the replica trails its leader, without offset gaps. Under traffic, even a
-	// healthy replica's is rarely 0.
+	// Lag is an upper bound on the number of records that the replica lacked when its leader was sampled. Under
+	// traffic, it is rarely 0 even for a healthy replica.
 	Lag kafka.Value[int64]
-	// Delay is the same in time, and known if Lag is; see [kafka.Log].
-	Delay time.Duration
+	// Delay is the lag in time.
+	Delay kafka.Delay
 	// Cause explains an unhealthy condition, if the cluster reveals why.
 	Cause string
 }
@@ -73,7 +72,7 @@ func (p Partition) Replica(broker int32) Replica {
 	case log.Diverged:
 		return Replica{Condition: Diverged, Cause: "it has records that the leader lost"}
 	case p.holdsBack(broker):
-		return Replica{Condition: Stalled, Lag: kafka.Known(trail), Delay: max(log.Delay, kafka.CatchUpWindow)}
+		return Replica{Condition: Stalled, Lag: kafka.Known(trail), Delay: log.Delay}
 	case p.InISR(broker):
 		lag := kafka.Value[int64]{Value: trail, Known: log.End.Known && leader.End.Known}
 		return Replica{Condition: InSync, Lag: lag, Delay: log.Delay}
@@ -85,7 +84,7 @@ func (p Partition) Replica(broker int32) Replica {
 	return p.outsideISR(broker, trail)
 }
 
-// outsideISR classifies a follower whose log, like the leader's, is known. trail is its lag if it has caught up.
+// outsideISR classifies a follower whose log, like the leader's, is known. trail is its lag in records.
 func (p Partition) outsideISR(broker int32, trail int64) Replica {
 	log := p.Log(broker)
 	leader := p.Log(p.Leader)
@@ -102,13 +101,12 @@ func (p Partition) outsideISR(broker int32, trail int64) Replica {
 		return Replica{Condition: CaughtUp, Lag: kafka.Known(trail), Delay: log.Delay}
 	}
 
-	behind := leader.Records(log.End.Value, leader.End.Value)
 	if log.Incomplete {
 		skipped := leader.Records(leader.Start.Value, log.Start.Value)
-		return Replica{Condition: Lagging, Lag: kafka.Known(skipped + behind), Delay: log.Delay, Cause: CauseIncomplete}
+		return Replica{Condition: Lagging, Lag: kafka.Known(skipped + trail), Cause: CauseIncomplete}
 	}
 
-	r := Replica{Condition: Lagging, Lag: kafka.Known(behind), Delay: log.Delay}
+	r := Replica{Condition: Lagging, Lag: kafka.Known(trail), Delay: log.Delay}
 	if stalled {
 		r.Condition = Stalled
 	}

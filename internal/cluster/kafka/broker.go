@@ -60,7 +60,7 @@ type Disk struct {
 // It needs DESCRIBE on the cluster.
 func (c *Client) Disks(ctx context.Context, s *Snapshot) Disks {
 	disks := Disks{}
-	for _, broker := range s.BrokersWhere(func(b Broker) bool { return b.Alive && !b.Unresponsive }) {
+	for _, broker := range s.responsive() {
 		resp, err := c.Ask(ctx, broker, kmsg.NewPtrDescribeLogDirsRequest())
 		if err != nil {
 			continue

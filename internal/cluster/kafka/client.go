@@ -48,6 +48,10 @@ type Timeouts struct {
 	Straggler time.Duration
 }
 
+// RoutineTimeouts give a busy or throttling node the whole request timeout before it counts as unresponsive. The
+// defaults are shorter, because during an outage every second of waiting prolongs it.
+var RoutineTimeouts = Timeouts{Controller: requestTimeout, Straggler: requestTimeout}
+
 func (t Timeouts) request() time.Duration    { return cmp.Or(t.Request, requestTimeout) }
 func (t Timeouts) controller() time.Duration { return cmp.Or(t.Controller, controllerTimeout) }
 func (t Timeouts) straggler() time.Duration  { return cmp.Or(t.Straggler, hedgeAttempts*hedgeDelay) }

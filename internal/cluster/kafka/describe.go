@@ -292,46 +292,6 @@ func readFeatures(ctx context.Context, broker kmsg.Requestor) (features, error) 
 	return f, nil
 }
 
-// DescribeQuorumRequest returns a DescribeQuorum request for the metadata log (KIP-595).
-func DescribeQuorumRequest() *kmsg.DescribeQuorumRequest {
-	req := kmsg.NewPtrDescribeQuorumRequest()
-	topic := kmsg.NewDescribeQuorumRequestTopic()
-	topic.Topic = "__cluster_metadata"
-	topic.Partitions = append(topic.Partitions, kmsg.NewDescribeQuorumRequestTopicPartition())
-	req.Topics = append(req.Topics, topic)
-	return req
-}
-
-func readQuorum(ctx context.Context, broker kmsg.Requestor) (*Quorum, error) {
-	resp, err := DescribeQuorumRequest().RequestWith(ctx, broker)
-	if err != nil {
-		return nil, err
-	}
-	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return nil, err
-	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, fmt.Errorf("the response has %d topics, expected one with one partition", len(resp.Topics))
-	}
-
-	p := resp.Topics[0].Partitions[0]
-	if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-		return nil, err
-	}
-
-	q := &Quorum{Leader: p.LeaderID}
-	for _, v := range p.CurrentVoters {
-		voter := Voter{ID: v.ReplicaID}
-		if v.LastFetchTimestamp >= 0 {
-			voter.Fetched = Known(time.UnixMilli(v.LastFetchTimestamp))
-		}
-		q.Voters = append(q.Voters, voter)
-	}
-
-	slices.SortFunc(q.Voters, func(a, b Voter) int { return cmp.Compare(a.ID, b.ID) })
-	return q, nil
-}
-
 // reassignments reads ongoing reassignments into s (KIP-455). If filtered is set, it requests only the topics in s.
 func (c *Client) reassignments(ctx context.Context, filtered bool, s *Snapshot, pick func(int) kmsg.Requestor) error {
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()

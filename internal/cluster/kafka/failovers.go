@@ -11,6 +11,8 @@ import (
 )
 
 const (
+	// RecoveryNote is the name of the note that exists while a recovery is open.
+	RecoveryNote = "recovery"
 	// FailoversNote names the note that stores [Failovers]. Brokers read it, so it is a plain list and not JSON.
 	FailoversNote = "failovers"
 	// failoversPerKey keeps a value below the protocol's limit of 32,767 bytes. An entry takes at most 65.

@@ -119,7 +119,7 @@ func (c *Client) readUnsharedGaps(ctx context.Context, s *Snapshot) {
 			extend(leader.Log, r.Common.Value)
 		case r.Incomplete:
 			extend(leader.Log, leader.Start.Value)
-		case r.Trail > 0:
+		case r.Trail > 0 && (r.Delay.Min > 0 || !r.Delay.Max.Known): // under load, every follower trails for a moment
 			extend(leader.Log, leader.End.Value-r.Trail)
 		}
 	}

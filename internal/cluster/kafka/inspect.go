@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -39,22 +40,45 @@ func (c *Client) Inspect(ctx context.Context, topics ...string) (*Snapshot, erro
 	return c.inspect(ctx, topics, false)
 }
 
-// InspectHealth is like [Client.Inspect] for all topics, but faster. It skips the logs of followers that are in-sync
-// full replicas, unless the RPO depends on them. These are usually most logs, and the ISR already shows their health.
+// InspectHealth is like [Client.Inspect] for all topics, and is meant for reports. It skips the logs of followers that
+// are in-sync full replicas, unless the RPO depends on them, because the ISR already shows their health. It takes a
+// second look at what may be temporary: a change that has not reached all brokers, or a voter whose fetch is overdue.
 func (c *Client) InspectHealth(ctx context.Context) (*Snapshot, error) {
-	return c.inspect(ctx, nil, true)
+	s, err := c.inspect(ctx, nil, true)
+	if err != nil {
+		return nil, err
+	}
+	c.recheckVoters(ctx, s)
+	return s, ctx.Err()
 }
 
-func (c *Client) inspect(ctx context.Context, topics []string, skipTrusted bool) (*Snapshot, error) {
+// InspectForRestart is like [Client.InspectHealth], but first waits for proof that each KRaft node still runs, and
+// sets [Snapshot.Unconfirmed]. Without that proof, a node that has just stopped looks alive.
+func (c *Client) InspectForRestart(ctx context.Context) (*Snapshot, error) {
+	before, err := c.Overview(ctx)
+	if err != nil {
+		return nil, err
+	}
+	confirmed := c.confirmNodes(ctx, before)
+
+	s, err := c.inspect(ctx, nil, true)
+	if err == nil && s.Quorum != nil {
+		s.Unconfirmed = lo.Without(lo.Union(s.responsive(), s.Quorum.Alive()), confirmed...)
+	}
+	return s, err
+}
+
+func (c *Client) inspect(ctx context.Context, topics []string, forReport bool) (*Snapshot, error) {
 	for attempt := 1; ; attempt++ {
 		s, err := c.Snapshot(ctx, topics...)
 		if err != nil {
 			return nil, err
 		}
 
-		in := inspection{Client: c, skipTrusted: skipTrusted}
+		in := inspection{Client: c, skipTrusted: forReport}
 		in.readLogs(ctx, s)
-		if !in.changed.Load() || attempt == inspectAttempts || !pause(ctx, retryBackoff) {
+		again := in.changed.Load() || forReport && in.brokersDisagree(s)
+		if !again || attempt == inspectAttempts || !pause(ctx, retryBackoff) {
 			c.ReadStates(ctx, s)
 			c.readUnsharedGaps(ctx, s)
 			return s, ctx.Err()
@@ -68,6 +92,17 @@ type inspection struct {
 	skipTrusted bool
 	// changed is set if a response contradicts the snapshot.
 	changed atomic.Bool
+	// unknownReplica is set if a broker does not know a replica that the snapshot assigns to it.
+	unknownReplica atomic.Bool
+}
+
+// brokersDisagree reports whether some brokers have not applied a new topic, a deletion or a new setting yet. It is
+// false during an outage, when another attempt would take long and would not help.
+func (in *inspection) brokersDisagree(s *Snapshot) bool {
+	if s.NoController || len(s.responsive()) < len(s.alive()) {
+		return false
+	}
+	return in.unknownReplica.Load() || slices.ContainsFunc(s.Brokers, func(b Broker) bool { return b.Outdated })
 }
 
 // replica is a log with its place in the snapshot.
@@ -140,8 +175,9 @@ func (in *inspection) readLogs(ctx context.Context, s *Snapshot) {
 	// Followers go first, so that concurrent writes cannot make one appear longer than its leader.
 	followers := s.replicas(func(r replica) bool { return !r.leads() })
 	in.readOffsets(ctx, followers, latestOffset, setEnd)
+	leadersAsked := time.Now()
 	in.readOffsets(ctx, s.replicas(replica.leads), latestOffset, setEnd)
-	in.watchFollowers(ctx, s)
+	in.watchFollowers(ctx, s, leadersAsked)
 	in.compareEpochs(ctx, s)
 	in.findIncomplete(ctx, s)
 	in.readTimestamps(ctx, s)
@@ -195,26 +231,35 @@ func (p *Partition) ReplicaOffline(broker int32) bool {
 
 // fail excludes a log from further requests.
 func (in *inspection) fail(r replica, err error, acl string) {
-	if errors.Is(err, errChanged) || errors.Is(err, kerr.FencedLeaderEpoch) || errors.Is(err, kerr.UnknownLeaderEpoch) {
+	switch {
+	case errors.Is(err, errChanged), errors.Is(err, kerr.FencedLeaderEpoch), errors.Is(err, kerr.UnknownLeaderEpoch):
 		in.changed.Store(true)
 		err = errChanged
+	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.UnknownTopicID),
+		errors.Is(err, kerr.NotLeaderForPartition):
+		in.unknownReplica.Store(true)
 	}
 	r.Problem = Reason(err, acl)
 }
 
-// watchFollowers samples the followers whose end offset differs from their leader's sample, until they reach it or
-// CatchUpWindow ends. That includes longer logs, which truncate an unacknowledged tail after a leader change. Trusted
-// followers are sampled only once more, and nothing waits for a replica that the truncation guard has stopped.
-func (in *inspection) watchFollowers(ctx context.Context, s *Snapshot) {
-	differs := func(r replica) bool { return r.comparable() && r.End != r.leader().End }
-	pending := s.replicas(differs)
+// watchFollowers sets Trail, Delay and Stalled. It samples each follower whose end offset differs from its leader's,
+// until the two are equal or CatchUpWindow ends. That includes longer logs, which truncate an unacknowledged tail after
+// a leader change. It waits only briefly for trusted followers, and not for those that the truncation guard stopped.
+//
+// Every record beyond a leader's End was appended after leadersAsked. So a follower that has reached this offset
+// lacks nothing older than that, whatever the timestamps of the records are.
+func (in *inspection) watchFollowers(ctx context.Context, s *Snapshot, leadersAsked time.Time) {
 	began := time.Now()
-	for _, r := range pending {
-		r.Stalled = !r.trusted
+	differs := func(r replica) bool { return r.comparable() && r.End != r.leader().End }
+	for _, r := range s.replicas(func(r replica) bool { return r.leads() || r.comparable() }) {
+		r.Trail = max(0, r.leader().End.Value-r.End.Value)
+		r.Stalled = differs(r) && !r.trusted
+		r.Delay.Max.Known = !differs(r)
 	}
 
+	pending := s.replicas(differs)
 	for wait := firstPause; ; wait = min(2*wait, longestPause) {
-		last := time.Since(began) >= CatchUpWindow
+		elapsed := time.Since(began)
 		in.readOffsets(ctx, pending, latestOffset, func(r replica, offset int64) {
 			target := r.leader().End.Value
 			if offset != r.End.Value {
@@ -222,16 +267,19 @@ func (in *inspection) watchFollowers(ctx context.Context, s *Snapshot) {
 				r.Stalled = false
 			}
 			r.Trail = max(r.Trail, target-r.End.Value)
-			if r.Trail > 0 {
-				r.Delay = time.Since(began)
+			switch {
+			case r.End.Value == target:
+				r.Delay.Max = Known(time.Since(leadersAsked))
+			case r.End.Value < target:
+				r.Delay.Min = elapsed
 			}
 		})
 
-		pending = slices.DeleteFunc(pending, func(r replica) bool { return r.trusted || !differs(r) })
+		pending = slices.DeleteFunc(pending, func(r replica) bool { return !differs(r) || r.trusted && wait == longestPause })
 		if wait >= suspectPause { // a broker that has just started stops its replicas one by one
 			pending = in.withoutStopped(ctx, pending)
 		}
-		if len(pending) == 0 || last || !pause(ctx, min(wait, CatchUpWindow-time.Since(began))) {
+		if len(pending) == 0 || elapsed >= CatchUpWindow || !pause(ctx, min(wait, CatchUpWindow-time.Since(began))) {
 			return
 		}
 	}
@@ -284,6 +332,9 @@ func (in *inspection) findUncommitted(ctx context.Context, s *Snapshot) {
 		r.End = Known(min(offset, target))
 		r.Trail = target - r.End.Value
 		r.Stalled = r.Trail > 0
+		if r.Stalled {
+			r.Delay = Delay{Min: CatchUpWindow}
+		}
 	})
 }
 
@@ -328,9 +379,12 @@ func (in *inspection) findDetached(ctx context.Context, s *Snapshot) {
 	}
 }
 
-// findIncomplete sets Incomplete. A follower whose log has expired keeps its end offset, and so skips the records of a
-// leader that lost its log and reused offsets. Each replica applies retention by itself, so a later start counts only
-// if the skipped records are too young for that, and no size limit explains it.
+// findIncomplete sets StartsLate and Incomplete.
+//
+// Each replica applies retention by itself, so a follower usually starts later than its leader because the retention
+// is, or once was, short. But a follower whose log has expired also keeps its end offset, and therefore skips records
+// if a leader loses its log and reuses offsets. The logs look the same in both cases. The second case is assumed only
+// while there is other evidence that records were lost.
 func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot) {
 	failovers := s.Observers.Failovers()
 	startsLater := s.replicas(func(r replica) bool {
@@ -343,6 +397,12 @@ func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot) {
 		return r.topic.retentionBytes < 0 || skipsFailover
 	})
 
+	if len(startsLater) == 0 {
+		return
+	}
+
+	diverged := s.replicas(func(r replica) bool { return r.Diverged })
+	recordsWereLost := len(diverged) > 0 || len(s.Observers.NoteConfigs(RecoveryNote)) > 0
 	retainedSince := func(r replica) int64 {
 		if r.topic.retentionMs < 0 {
 			return 0
@@ -351,14 +411,15 @@ func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot) {
 	}
 
 	in.listOffsets(ctx, startsLater, itsLeader, retainedSince, func(r replica, offset, _ int64, err error) {
-		r.Incomplete = err == nil && offset >= 0 && offset < r.Start.Value
+		r.StartsLate = err == nil && offset >= 0 && offset < r.Start.Value
+		r.Incomplete = r.StartsLate && recordsWereLost
 		if err != nil {
 			in.fail(r, err, describeTopics)
 		}
 	})
 }
 
-// readTimestamps sets LastTime, and extends the Delay of the followers that did not catch up. A follower's oldest
+// readTimestamps sets LastTime, and estimates the Delay of the followers that did not catch up. A follower's oldest
 // missing record is taken to be the leader's first record after the follower's LastTime. Producers choose timestamps,
 // so both values are estimates, and a failure to read them does not set [Log.Problem].
 func (in *inspection) readTimestamps(ctx context.Context, s *Snapshot) {
@@ -374,8 +435,9 @@ func (in *inspection) readTimestamps(ctx context.Context, s *Snapshot) {
 
 	afterLast := func(r replica) int64 { return max(0, r.LastTime.UnixMilli()+1) }
 	in.listOffsets(ctx, s.replicas(behind), itsLeader, afterLast, func(r replica, offset, timestamp int64, err error) {
-		if err == nil && timestamp > 0 && offset >= r.End.Value {
-			r.Delay = max(r.Delay, time.Since(time.UnixMilli(timestamp)))
+		age := time.Since(time.UnixMilli(timestamp))
+		if err == nil && timestamp > 0 && offset >= r.End.Value && age >= r.Delay.Min {
+			r.Delay.Estimate = Known(age)
 		}
 	})
 }

@@ -208,29 +208,35 @@ func TestEveryPartitionIsComparedInBatches(t *testing.T) {
 }
 
 func TestFollowerUnderConcurrentWrites(t *testing.T) {
+	none := Delay{Max: Known[time.Duration](0)} // requests take no time on the test's clock
+	estimated := func(age time.Duration) Delay { return Delay{Min: CatchUpWindow, Estimate: Known(age + CatchUpWindow)} }
 	tests := []struct {
 		name    string
 		samples []int64 // the leader's is 100
 		want    Log
 	}{
-		{name: "caught up", samples: []int64{100}, want: Log{End: Known[int64](100)}},
-		{name: "overtakes", samples: []int64{90, 120}, want: Log{End: Known[int64](100)}},
+		{name: "caught up", samples: []int64{100}, want: Log{End: Known[int64](100), Delay: none}},
+		{name: "overtakes", samples: []int64{90, 120}, want: Log{End: Known[int64](100), Trail: 10, Delay: none}},
 		{
 			name:    "far away",
 			samples: []int64{80, 88, 95, 130},
-			want:    Log{End: Known[int64](100), Trail: 12, Delay: 3 * firstPause},
+			want:    Log{End: Known[int64](100), Trail: 20, Delay: Delay{Min: firstPause, Max: Known(3 * firstPause)}},
 		},
 		{
 			name:    "lagging",
 			samples: []int64{50, 60},
-			want:    Log{End: Known[int64](60), Trail: 40, Delay: 59*time.Minute + CatchUpWindow},
+			want:    Log{End: Known[int64](60), Trail: 50, Delay: estimated(59 * time.Minute)},
 		},
 		{
 			name:    "stalled",
 			samples: []int64{0},
-			want:    Log{End: Known[int64](0), Trail: 100, Delay: time.Hour + CatchUpWindow, Stalled: true},
+			want:    Log{End: Known[int64](0), Trail: 100, Delay: estimated(time.Hour), Stalled: true},
 		},
-		{name: "truncates", samples: []int64{110, 110, 100}, want: Log{End: Known[int64](100)}},
+		{
+			name:    "truncates",
+			samples: []int64{110, 110, 100},
+			want:    Log{End: Known[int64](100), Delay: Delay{Max: Known(firstPause)}},
+		},
 		{name: "diverged", samples: []int64{110}, want: Log{End: Known[int64](110), Stalled: true, Diverged: true}},
 	}
 	for _, test := range tests {

@@ -19,7 +19,10 @@ type Log struct {
 	// Detached reports that an observer's log ends where the leader's does, but that it says it no longer follows: it
 	// has stopped, or has had no answer for replica.lag.time.max.ms.
 	Detached bool
-	// Incomplete reports that the log starts after records that the leader retains. Fetching never fills that gap.
+	// StartsLate reports that the log starts after records that the leader has, and that the current retention keeps.
+	// Fetching never brings these records back.
+	StartsLate bool
+	// Incomplete reports that the log starts late, and that a loss of records is the likely cause.
 	Incomplete bool
 	// trusted caches [Snapshot.trusted].
 	trusted bool
@@ -36,11 +39,9 @@ type Log struct {
 	// Common is the end offset of the prefix shared with the leader, unless the replica is an in-sync full replica.
 	// It can be below Start.
 	Common Value[int64]
-	// Trail is the number of offsets by which a follower trailed when the leader was sampled.
+	// Trail is an upper bound on the number of offsets that a follower lacked when the leader was sampled.
 	Trail int64
-	// Delay is how long the follower took to replicate those offsets. If it did not, Delay is the age of the oldest
-	// missing record by its timestamp, but at least [CatchUpWindow].
-	Delay time.Duration
+	Delay Delay
 
 	// Epochs is the leader epoch history, oldest first (KIP-101). Like LastEpoch and LastTime, it is read for all live
 	// logs of a partition that is leaderless or has a diverged replica.
@@ -58,6 +59,16 @@ type Log struct {
 
 	// Problem describes why something is unknown.
 	Problem string
+}
+
+// Delay is the age of the oldest record that a follower lacks. The bounds are measured on this host's monotonic clock.
+type Delay struct {
+	// Min is how long the follower was seen to lack a record.
+	Min time.Duration
+	// Max is known only if the follower has caught up with a sample of the leader's log end offset.
+	Max Value[time.Duration]
+	// Estimate is set only if Max is unknown. It relies on record timestamps, which producers can choose freely.
+	Estimate Value[time.Duration]
 }
 
 // EpochEnd is the exclusive end offset of a leader epoch in one log.

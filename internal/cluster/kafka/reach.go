@@ -49,9 +49,7 @@ func (c *Client) reach(ctx context.Context) (r reachability, err error) {
 	}
 
 	if r.features.kraft {
-		ctx, cancel := context.WithTimeout(ctx, c.settings.Timeouts.controller())
-		defer cancel()
-		r.quorum, r.quorumErr = askUntilAnswered(ctx, c, brokers, readQuorum)
+		r.quorum, r.quorumErr = c.describeQuorum(ctx, brokers)
 		if r.quorumErr == nil {
 			c.forwarder.Store(c.reached.Load())
 		}

@@ -50,6 +50,9 @@ type Snapshot struct {
 	Topics []Topic
 	// States has what the responsive brokers report about themselves, by broker ID; see [Client.ReadStates].
 	States map[int32]BrokerState
+	// Unconfirmed lists the nodes that look alive, but that [Client.InspectForRestart] has not seen following the active
+	// controller.
+	Unconfirmed []int32
 	// Missing describes what could not be read, and why.
 	Missing []string
 }
@@ -79,42 +82,6 @@ type Broker struct {
 // RackUnknown reports that the cluster does not describe the broker. Before Kafka 4.0 (KIP-1073), that holds for every
 // offline broker, although the patch still knows its rack.
 func (b Broker) RackUnknown() bool { return !b.Alive && b.Host == "" && b.Rack == "" }
-
-// Quorum is the KRaft quorum (DescribeQuorum, KIP-595).
-type Quorum struct {
-	Leader int32
-	// Voters are ordered by ID.
-	Voters []Voter
-}
-
-// Voter is a member of the controller quorum.
-type Voter struct {
-	ID int32
-	// Fetched is when the voter last fetched from the leader, by the leader's clock (KIP-836, Kafka 3.5).
-	Fetched Value[time.Time]
-}
-
-// voterTimeout is how far a live voter's last fetch may trail the newest one. Voters fetch at least every 500 ms.
-const voterTimeout = 5 * time.Second
-
-// Alive returns the IDs of the leader and of the voters that fetched within 5 s of the newest fetch.
-func (q *Quorum) Alive() []int32 {
-	var newest time.Time
-	for _, v := range q.Voters {
-		if v.Fetched.Known && v.Fetched.Value.After(newest) {
-			newest = v.Fetched.Value
-		}
-	}
-
-	var out []int32
-	for _, v := range q.Voters {
-		fetches := v.Fetched.Known && newest.Sub(v.Fetched.Value) <= voterTimeout
-		if v.ID == q.Leader || fetches {
-			out = append(out, v.ID)
-		}
-	}
-	return out
-}
 
 // Topic is a topic with its partitions.
 type Topic struct {
@@ -191,6 +158,10 @@ func (s *Snapshot) broker(id int32) *Broker {
 
 func (s *Snapshot) alive() []int32 {
 	return s.BrokersWhere(func(b Broker) bool { return b.Alive })
+}
+
+func (s *Snapshot) responsive() []int32 {
+	return s.BrokersWhere(func(b Broker) bool { return b.Alive && !b.Unresponsive })
 }
 
 // Racks returns the known racks of the brokers, sorted.

@@ -111,7 +111,7 @@ func (c *Client) State(ctx context.Context, broker int32) BrokerState {
 //
 // It needs DESCRIBE_CONFIGS on the cluster. Failures are recorded in [BrokerState.Problem].
 func (c *Client) ReadStates(ctx context.Context, s *Snapshot) {
-	brokers := s.BrokersWhere(func(b Broker) bool { return b.Alive && !b.Unresponsive })
+	brokers := s.responsive()
 	states := make([]BrokerState, len(brokers))
 	var wg sync.WaitGroup
 	for i, id := range brokers {

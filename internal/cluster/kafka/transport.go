@@ -1,7 +1,9 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -29,12 +31,15 @@ type network struct {
 }
 
 func (n network) Broker(id int32) kmsg.Requestor {
-	return reconnecting{broker: n.Client.Broker(int(id)), timeout: n.requestTimeout}
+	return retrying{broker: n.Client.Broker(int(id)), timeout: n.requestTimeout}
 }
 
 // readAttempts is the number of attempts after which one has used a new connection. kgo reports a failure before it
 // discards the connection, so the second attempt can still be queued on it.
 const readAttempts = 3
+
+// quotaWindow is how long a broker remembers a client's usage, by default (quota.window.num).
+const quotaWindow = 11 * time.Second
 
 // reads are the requests that change nothing, so that repeating them is safe.
 var reads = []kmsg.Key{
@@ -56,20 +61,34 @@ var reads = []kmsg.Key{
 	kmsg.OffsetForLeaderEpoch,
 }
 
-// reconnecting repeats a read whose connection was closed. That says nothing about the broker: requests share a
-// connection, and kgo closes it when any of them is abandoned, for example because the quorum is lost.
-type reconnecting struct {
+// retrying repeats a read that was throttled, or whose connection was closed. Neither says anything about the
+// broker's health: requests share a connection, and kgo closes it when any of them is abandoned.
+type retrying struct {
 	broker kmsg.Requestor
 	// timeout is the time from the first attempt after which repetitions end. When a read of a frozen broker times out,
 	// all that share its connection fail with it, and each would otherwise wait for a new connection in turn.
 	timeout time.Duration
 }
 
-func (r reconnecting) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+func (r retrying) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	if !slices.Contains(reads, kmsg.Key(req.Key())) {
 		return r.broker.Request(ctx, req)
 	}
 
+	// The pauses grow, because each attempt counts against the quota too.
+	for wait := time.Second; ; wait *= 2 {
+		resp, err := r.read(ctx, req)
+		if err != nil || !isThrottledFetch(resp) {
+			return resp, err
+		}
+		announced := time.Duration(resp.(*kmsg.FetchResponse).ThrottleMillis) * time.Millisecond
+		if max(wait, announced) > quotaWindow || !pause(ctx, wait) {
+			return nil, cmp.Or(ctx.Err(), errThrottled)
+		}
+	}
+}
+
+func (r retrying) read(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	bounded, cancel := context.WithTimeout(ctx, r.timeout)
 	defer cancel()
 
@@ -78,4 +97,12 @@ func (r reconnecting) Request(ctx context.Context, req kmsg.Request) (kmsg.Respo
 		resp, err = r.broker.Request(bounded, req)
 	}
 	return resp, err
+}
+
+var errThrottled = errors.New("this client has exceeded its quota; raise the quota, or use another client.id or user")
+
+// isThrottledFetch reports whether a broker has enforced a quota by answering a fetch with no partitions.
+func isThrottledFetch(resp kmsg.Response) bool {
+	fetch, ok := resp.(*kmsg.FetchResponse)
+	return ok && fetch.ThrottleMillis > 0 && len(fetch.Topics) == 0
 }

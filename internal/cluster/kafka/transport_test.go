@@ -7,6 +7,7 @@ import (
 	"os"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -26,7 +27,7 @@ func (b *failingBroker) Request(_ context.Context, req kmsg.Request) (kmsg.Respo
 	return nil, err
 }
 
-func TestReconnecting(t *testing.T) {
+func TestRetrying(t *testing.T) {
 	discarded := &net.OpError{Op: "read", Err: net.ErrClosed}
 	timeout := &net.OpError{Op: "read", Err: os.ErrDeadlineExceeded}
 	refused := &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
@@ -44,7 +45,7 @@ func TestReconnecting(t *testing.T) {
 		"the broker is down":                     {kmsg.ListOffsets, []error{refused}, refused},
 	} {
 		t.Run(name, func(t *testing.T) {
-			broker := reconnecting{broker: &failingBroker{errs: test.errs}, timeout: time.Hour}
+			broker := retrying{broker: &failingBroker{errs: test.errs}, timeout: time.Hour}
 			_, err := broker.Request(t.Context(), test.request.Request())
 			assert.Equal(t, test.want, err)
 		})
@@ -52,7 +53,23 @@ func TestReconnecting(t *testing.T) {
 }
 
 func TestAReadWhoseTimeIsUpIsNotRepeated(t *testing.T) {
-	broker := reconnecting{broker: &failingBroker{errs: []error{io.EOF}}, timeout: 0}
+	broker := retrying{broker: &failingBroker{errs: []error{io.EOF}}, timeout: 0}
 	_, err := broker.Request(t.Context(), kmsg.ListOffsets.Request())
 	assert.Equal(t, io.EOF, err)
+}
+
+func TestThrottledFetchIsRepeated(t *testing.T) {
+	// The second response is throttled too, but complete.
+	responses := []*kmsg.FetchResponse{{ThrottleMillis: 1}, {ThrottleMillis: 1, Topics: []kmsg.FetchResponseTopic{{}}}}
+	requests := 0
+	broker := retrying{timeout: time.Hour, broker: requestorFunc(func() kmsg.Response {
+		requests++
+		return responses[requests-1]
+	})}
+
+	synctest.Test(t, func(t *testing.T) {
+		resp, err := broker.Request(t.Context(), kmsg.Fetch.Request())
+		assert.NoError(t, err)
+		assert.Same(t, responses[1], resp)
+	})
 }

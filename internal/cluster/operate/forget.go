@@ -52,7 +52,7 @@ func PlanToForget(client *kafka.Client, s *kafka.Snapshot, name string, saved fu
 // configsToForget returns the cluster defaults of a note. A recovery includes what it has told the brokers.
 func configsToForget(s *kafka.Snapshot, name string) map[string]string {
 	configs := s.Observers.NoteConfigs(name)
-	if name == "recovery" {
+	if name == kafka.RecoveryNote {
 		maps.Copy(configs, s.Observers.NoteConfigs(kafka.FailoversNote))
 	}
 	return configs

@@ -51,12 +51,13 @@ func StalenessOf(elections []Election, open *state.State) Staleness {
 	return st
 }
 
-// Clause continues a question about the new leaders, as in ", whose data is 3 hours old". It may be empty.
+// Clause continues a question about the new leaders, as in ", whose last records are dated 3 hours ago". It may be
+// empty.
 func (st Staleness) Clause() string {
 	if st.Newest.IsZero() {
 		return ""
 	}
-	return ", whose data is " + st.Age() + " old"
+	return ", whose last records are dated " + st.Dates()
 }
 
 // Risks returns the sentences for [Plan.Risks], which a dry run and --yes print too.
@@ -69,14 +70,20 @@ func (st Staleness) Risks() []string {
 	return risks
 }
 
-// Age formats the age of the last records, as in "3 s to 2 hours". Newest must not be zero.
-func (st Staleness) Age() string {
+// Dates formats the timestamps of the last records, as in "3 s to 2 hours ago". Newest must not be zero. Producers
+// choose timestamps, so they are only an estimate of the records' age.
+func (st Staleness) Dates() string {
 	least := formatAge(time.Since(st.Newest))
 	most := formatAge(time.Since(st.Oldest))
-	if least == most {
-		return least
+	switch {
+	case time.Until(st.Oldest) > time.Second:
+		return "in the future"
+	case time.Until(st.Newest) > time.Second:
+		return "from " + most + " ago into the future"
+	case least == most:
+		return least + " ago"
 	}
-	return least + " to " + most
+	return least + " to " + most + " ago"
 }
 
 func formatAge(age time.Duration) string {

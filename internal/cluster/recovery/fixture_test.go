@@ -211,7 +211,7 @@ func (c *sites) committed() []segment.Record {
 func (c *sites) requireRecovered() {
 	c.t.Helper()
 	report := c.status()
-	require.Equal(c.t, status.OK, report.Verdict, "%s %v", report.Headline, report.Cause)
+	require.Equal(c.t, status.OK, report.Verdict, "%s %v", report.Headline, report.Findings.Details())
 	require.ElementsMatch(c.t, c.acknowledged,
 		append(c.committed(), c.exported(orders, export.NoTransaction, export.Committed)...))
 

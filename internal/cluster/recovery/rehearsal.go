@@ -81,7 +81,8 @@ type Rehearsal struct {
 
 // RPO is what the new leaders lack at this moment. It leaves out stranded partitions.
 type RPO struct {
-	// Records is the sum over all partitions, and MaxMs the delay of the worst. Both are lower bounds if any is Behind.
+	// Records is the sum over all partitions, and MaxMs the delay of the worst. The real loss can be larger if any
+	// partition is Behind.
 	Records int64 `json:"records"`
 	MaxMs   int64 `json:"maxMs"`
 	// Behind are the partitions whose new leader is not known to keep up.
@@ -289,7 +290,7 @@ func (r *rehearsing) checkRPO() Finding {
 		winner := p.Replica(leader)
 
 		r.RPO.Records += winner.Lag.Value
-		r.RPO.MaxMs = max(r.RPO.MaxMs, winner.Delay.Milliseconds())
+		r.RPO.MaxMs = max(r.RPO.MaxMs, max(winner.Delay.Min, winner.Delay.Max.Value).Milliseconds())
 		if !winner.Condition.Healthy() {
 			r.RPO.Behind = append(r.RPO.Behind, p.Name())
 		}
@@ -297,7 +298,7 @@ func (r *rehearsing) checkRPO() Finding {
 
 	loss := fmt.Sprintf("%s (%s)", textutil.Count(r.RPO.Records, "record"), time.Duration(r.RPO.MaxMs)*time.Millisecond)
 	if len(r.RPO.Behind) > 0 {
-		return failed("at least %s: no new leader of %s is known to keep up", loss, textutil.JoinFirst(r.RPO.Behind))
+		return failed("unknown: no new leader of %s is known to keep up", textutil.JoinFirst(r.RPO.Behind))
 	}
-	return passed("%s would be lost at this moment", loss)
+	return passed("at most %s would be lost at this moment", loss)
 }

@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
@@ -43,18 +44,27 @@ func plural(n int, one, more string) string {
 
 func partitions(n int) string { return textutil.Count(n, "partition") }
 
+// countOf begins a sentence about partitions: "2 partitions have".
+func countOf(n int, one, more string) string { return partitions(n) + " " + plural(n, one, more) }
+
+// sentence capitalizes a clause, and adds a period.
+func sentence(clause string) string {
+	first := min(1, len(clause))
+	return strings.ToUpper(clause[:first]) + clause[first:] + "."
+}
+
 func number(n int) string { return humanize.Comma(int64(n)) }
 
 // fraction formats "3 of 26 partitions".
 func fraction(n, total int) string { return number(n) + " of " + partitions(total) }
 
-// FormatDelay formats milliseconds as "40 ms", "2.5 s" or "1h2m3s".
+// FormatDelay formats milliseconds as "40 ms", "2.5 s" or "1h2m3s". Tenths of a second are rounded up.
 func FormatDelay(ms int64) string {
 	switch d := time.Duration(ms) * time.Millisecond; {
 	case d < time.Second:
 		return fmt.Sprintf("%d ms", ms)
 	case d < time.Minute:
-		return fmt.Sprintf("%.1f s", d.Seconds())
+		return fmt.Sprintf("%.1f s", math.Ceil(float64(ms)/100)/10)
 	default:
 		return d.Round(time.Second).String()
 	}

@@ -3,6 +3,7 @@ package status
 import (
 	"cmp"
 	"fmt"
+	"time"
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
@@ -20,9 +21,10 @@ type ReplicaLag struct {
 	LogEnd kafka.Value[int64] `json:"logEnd"`
 	// Behind is the lag in records. It is never negative.
 	Behind kafka.Value[int64] `json:"behind"`
-	// BehindMs is the lag in milliseconds; see [kafka.Log].
-	BehindMs  kafka.Value[int64] `json:"behindMs"`
-	Condition health.Condition   `json:"condition"`
+	// BehindMs is an upper bound on the lag in milliseconds. If it is unknown, EstimatedMs may be set; see [kafka.Delay].
+	BehindMs    kafka.Value[int64] `json:"behindMs"`
+	EstimatedMs kafka.Value[int64] `json:"estimatedMs"`
+	Condition   health.Condition   `json:"condition"`
 	// Problem explains an unhealthy condition or an unknown log, if the cluster reveals why.
 	Problem string `json:"problem"`
 }
@@ -49,24 +51,29 @@ func Lag(s *kafka.Snapshot, selector operate.Selector) []ReplicaLag {
 				continue
 			}
 
-			// A healthy follower is read until it has caught up, but its lag is that of the first reading.
-			if replica.Condition.Healthy() && log.Trail > 0 {
+			// A follower is read until it has caught up, but its lag comes from the first reading.
+			if replica.Lag.Known && log.Trail > 0 {
 				log.End.Value = leaderEnd.Value - log.Trail
 			}
 
 			lags = append(lags, ReplicaLag{
-				Partition: p.Name(),
-				Broker:    log.Broker,
-				Role:      role(p, log.Broker),
-				LogEnd:    log.End,
-				Behind:    replica.Lag,
-				BehindMs:  kafka.Value[int64]{Value: replica.Delay.Milliseconds(), Known: replica.Lag.Known},
-				Condition: replica.Condition,
-				Problem:   cmp.Or(replica.Cause, problem),
+				Partition:   p.Name(),
+				Broker:      log.Broker,
+				Role:        role(p, log.Broker),
+				LogEnd:      log.End,
+				Behind:      replica.Lag,
+				BehindMs:    milliseconds(replica.Delay.Max),
+				EstimatedMs: milliseconds(replica.Delay.Estimate),
+				Condition:   replica.Condition,
+				Problem:     cmp.Or(replica.Cause, problem),
 			})
 		}
 	}
 	return lags
+}
+
+func milliseconds(d kafka.Value[time.Duration]) kafka.Value[int64] {
+	return kafka.Value[int64]{Value: (d.Value + time.Millisecond - 1).Milliseconds(), Known: d.Known} // rounded up
 }
 
 func role(p health.Partition, broker int32) string {
@@ -84,10 +91,13 @@ func role(p health.Partition, broker int32) string {
 // ObserverLag is the recovery point objective that the cluster meets now: the lag of the worst partition's best
 // remote copy; see [health.Partition.RemoteCopies].
 type ObserverLag struct {
-	// MaxRecords and MaxMs cover the Measured partitions, and are unknown if there are none.
+	// MaxRecords is an upper bound for the Measured partitions at the moment when their leaders were read.
 	MaxRecords kafka.Value[int64] `json:"maxRecords"`
-	MaxMs      kafka.Value[int64] `json:"maxMs"`
-	Measured   int                `json:"measured"`
+	// MaxMs is an upper bound on the age of the oldest missing record. It is known only if it holds for all partitions.
+	MaxMs kafka.Value[int64] `json:"maxMs"`
+	// EstimatedMs is that age according to record timestamps, for the partitions that have no such bound.
+	EstimatedMs kafka.Value[int64] `json:"estimatedMs"`
+	Measured    int                `json:"measured"`
 	// Unknown counts the partitions that have observers, but no remote copy whose lag is known.
 	Unknown int `json:"unknown"`
 	// Stretched counts the partitions whose lag stands for the loss of the leader's rack, and not of the whole ISR.
@@ -98,38 +108,61 @@ func (l *ObserverLag) add(p health.Partition) {
 	copies := p.RemoteCopies()
 	var best health.Replica
 	for _, id := range copies {
-		r := p.Replica(id)
-		better := !best.Lag.Known || r.Lag.Value < best.Lag.Value
-		if r.Lag.Known && !p.IsPrimaryCopy(id) && better {
+		if r := p.Replica(id); r.Lag.Known && !p.IsPrimaryCopy(id) && isBetterCopy(r, best) {
 			best = r
 		}
 	}
-
 	if p.IsStretched() {
 		l.Stretched++
 	}
 
-	if best.Lag.Known {
+	allBounded := l.MaxMs.Known || l.Measured+l.Unknown == 0
+	switch {
+	case best.Lag.Known:
 		l.Measured++
-		l.MaxRecords = kafka.Known(max(l.MaxRecords.Value, best.Lag.Value))
-		l.MaxMs = kafka.Known(max(l.MaxMs.Value, best.Delay.Milliseconds()))
-	} else if len(copies) > 0 || p.Snapshot.Observers.Unknown {
+	case len(copies) > 0 || p.Snapshot.Observers.Unknown:
 		l.Unknown++
+	default:
+		return
 	}
+
+	l.MaxRecords = larger(l.MaxRecords, best.Lag)
+	l.EstimatedMs = larger(l.EstimatedMs, milliseconds(best.Delay.Estimate))
+	l.MaxMs = larger(l.MaxMs, milliseconds(best.Delay.Max))
+	l.MaxMs.Known = allBounded && best.Delay.Max.Known
 }
 
-// String summarizes the lag in one line.
+// isBetterCopy prefers a replica that has caught up, and then the one that lacks fewer records.
+func isBetterCopy(r, than health.Replica) bool {
+	if r.Delay.Max.Known != than.Delay.Max.Known {
+		return r.Delay.Max.Known
+	}
+	return !than.Lag.Known || r.Lag.Value < than.Lag.Value
+}
+
+func larger(a, b kafka.Value[int64]) kafka.Value[int64] {
+	return kafka.Value[int64]{Value: max(a.Value, b.Value), Known: a.Known || b.Known}
+}
+
+// String summarizes the lag in one line. It says "at most" only if that is proven for all partitions.
 func (l ObserverLag) String() string {
-	measured := fmt.Sprintf("at most %s, %s", textutil.Count(l.MaxRecords.Value, "record"), FormatDelay(l.MaxMs.Value))
+	records := textutil.Count(l.MaxRecords.Value, "record")
 	switch {
 	case l.Measured+l.Unknown == 0:
 		return "no observers"
 	case l.Measured == 0:
 		return "unknown"
 	case l.Unknown > 0:
-		return fmt.Sprintf("unknown on %s; elsewhere %s", partitions(l.Unknown), measured)
-	case l.Stretched > 0:
-		return measured + " (your RPO if the rack of a leader is lost now)"
+		return fmt.Sprintf("unknown on %s; elsewhere %s", partitions(l.Unknown), records)
+	case l.EstimatedMs.Known:
+		return fmt.Sprintf("%s of unknown age (estimated from timestamps: %s)", records, FormatDelay(l.EstimatedMs.Value))
+	case !l.MaxMs.Known:
+		return records + " of unknown age"
 	}
-	return measured + " (your RPO if all in-sync replicas are lost now)"
+
+	event := "all in-sync replicas are"
+	if l.Stretched > 0 {
+		event = "the rack of a leader is"
+	}
+	return fmt.Sprintf("at most %s, %s (your RPO if %s lost now)", records, FormatDelay(l.MaxMs.Value), event)
 }

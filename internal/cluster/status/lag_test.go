@@ -26,7 +26,7 @@ func TestLaggingObserverGetsItsBuffersNamed(t *testing.T) {
 	causes := func(observer kafka.BrokerState) []string {
 		s := kafkatest.Snapshot(t, behindBy40)
 		s.States = map[int32]kafka.BrokerState{4: observer}
-		return status.NewReport(s, status.Options{}).Cause
+		return status.NewReport(s, status.Options{}).Findings.WithoutRisks().Details()
 	}
 
 	require.Len(t, causes(kafka.BrokerState{ReceiveBuffer: -1, SendBuffer: -1}), 1)
@@ -35,4 +35,27 @@ func TestLaggingObserverGetsItsBuffersNamed(t *testing.T) {
 	require.Len(t, withDefaults, 2)
 	require.Contains(t, withDefaults[1], kafka.ReceiveBufferKey)
 	require.Contains(t, withDefaults[1], kafka.SendBufferKey)
+}
+
+func TestRPOIsBoundedOnlyIfEveryPartitionIs(t *testing.T) {
+	const (
+		bounded    = " replicas=1,2,3,4 isr=1,2,3 ends=1:9,4:9\n"
+		behind     = " replicas=1,2,3,4 isr=1,2,3 ends=1:9,4:2\n"
+		unreadable = " replicas=1,2,3,4 isr=1,2,3 ends=1:9\n"
+	)
+	tests := []struct {
+		name, first, second string
+		want                bool
+	}{
+		{name: "both are bounded", first: bounded, second: bounded, want: true},
+		{name: "the first is behind", first: behind, second: bounded},
+		{name: "the second is behind", first: bounded, second: behind},
+		{name: "the first is unreadable", first: unreadable, second: bounded},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			s := kafkatest.Snapshot(t, brokers+"orders-0"+test.first+"orders-1"+test.second)
+			require.Equal(t, test.want, status.NewReport(s, status.Options{}).ObserverLag.MaxMs.Known)
+		})
+	}
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
@@ -47,11 +49,7 @@ func NewQuorum(s *kafka.Snapshot, racks health.ControllerRacks) Quorum {
 	case s.Quorum != nil:
 		q.State = QuorumAvailable
 		for _, v := range s.Quorum.Voters {
-			q.Controllers = append(q.Controllers, Controller{
-				ID:    v.ID,
-				Rack:  racks.Of(s, v.ID),
-				Alive: slices.Contains(s.Quorum.Alive(), v.ID),
-			})
+			q.Controllers = append(q.Controllers, Controller{ID: v.ID, Rack: racks.Of(s, v.ID), Alive: v.Alive})
 		}
 		if least, most := racks.Tolerance(s); least == most {
 			q.SurvivesRacks = kafka.Known(least)
@@ -62,14 +60,12 @@ func NewQuorum(s *kafka.Snapshot, racks health.ControllerRacks) Quorum {
 	return q
 }
 
-func (q Quorum) where(f func(Controller) bool) []int32 {
-	var ids []int32
-	for _, c := range q.Controllers {
-		if f(c) {
-			ids = append(ids, c.ID)
-		}
-	}
-	return ids
+func (q Quorum) where(match func(Controller) bool) []int32 {
+	return lo.FilterMap(q.Controllers, func(c Controller, _ int) (int32, bool) { return c.ID, match(c) })
+}
+
+func (q Quorum) hasVoter(id int32) bool {
+	return slices.ContainsFunc(q.Controllers, func(c Controller) bool { return c.ID == id })
 }
 
 func (q Quorum) offline() []int32 { return q.where(func(c Controller) bool { return !c.Alive }) }
@@ -132,17 +128,4 @@ func (q Quorum) FailoverRisk() string {
 			needs, plural(n.Value+1, "one lost rack", "two lost racks"), advice.Step{Kind: advice.HelpControllers})
 	}
 	return ""
-}
-
-// suggestQuorumRecovery lists the ways back to a quorum. Nothing else can be done before that.
-func (rb *builder) suggestQuorumRecovery() {
-	rb.suggest(advice.StartControllers, advice.Targets{},
-		advice.Forecast{Condition: advice.AfterCopyingLogs, Effect: advice.RestoresQuorum})
-	rb.suggest(advice.RecoverQuorum, advice.Targets{},
-		advice.Forecast{Condition: advice.IfMajorityLost, Effect: advice.ForcesQuorum})
-}
-
-// offlineControllers returns the dedicated controllers that are offline. Combined ones are reported as brokers.
-func (rb *builder) offlineControllers() []int32 {
-	return slices.DeleteFunc(rb.Quorum.offline(), func(id int32) bool { return rb.byID[id] != nil && !rb.byID[id].Alive })
 }

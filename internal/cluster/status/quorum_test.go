@@ -17,7 +17,7 @@ func TestRecoveredQuorum(t *testing.T) {
 	tests := []struct {
 		name    string
 		cluster string
-		want    status.Verdict
+		want    status.Severity
 	}{
 		{name: "one controller is left", cluster: "controllers 103" + recovered, want: status.Degraded},
 		{name: "two survive no failure either", cluster: "controllers 102 103" + recovered, want: status.Degraded},

@@ -1,207 +1,219 @@
-// Package status derives operator reports from a cluster snapshot: availability, protection, lag and quorum, with the
-// causes of failures and the steps that repair them.
 package status
 
 import (
+	"reflect"
 	"slices"
+	"strings"
+
+	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/layout"
-	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/recovery/state"
-)
-
-// Verdict is the overall health of a cluster.
-type Verdict string
-
-// The verdicts, in order of severity.
-const (
-	OK       Verdict = "ok"       // every partition accepts writes and is protected or exempt; every replica is healthy
-	Unknown  Verdict = "unknown"  // no failure was found, but the snapshot is incomplete
-	Degraded Verdict = "degraded" // writes work, but redundancy is missing
-	Failing  Verdict = "failing"  // writes fail, or records are about to be lost
 )
 
 // Report is the health of a cluster. Its JSON encoding is the output of 'status -o json'.
 type Report struct {
-	Verdict  Verdict `json:"verdict"`
-	Headline string  `json:"headline"`
-	Cluster  string  `json:"cluster"`
-	// Partitions counts all partitions.
-	Partitions int `json:"partitions"`
-	// BelowMinISR counts the partitions that have a leader, but fewer in-sync replicas than min.insync.replicas.
-	BelowMinISR int `json:"belowMinIsr"`
-	// Leaderless counts the partitions without a leader.
-	Leaderless int `json:"leaderless"`
-	// Refused counts the partitions that have enough in-sync replicas, but refuse acks=all because of an observer
-	// setting.
-	Refused Refusals `json:"refused"`
-	// Hanging counts the partitions that accept writes, but wait for an in-sync replica that has stopped fetching.
-	Hanging int `json:"hanging"`
-	// Writable counts the partitions that are known to accept writes with acks=all.
-	Writable int `json:"writable"`
-	// SurvivesRackLoss reports that the cluster is healthy, and that all writes continue after any one rack is lost.
-	SurvivesRackLoss bool `json:"survivesRackLoss"`
-	// UnderReplicated counts the partitions with a full replica outside the ISR.
-	UnderReplicated int         `json:"underReplicated"`
-	Protection      Protection  `json:"protection"`
-	ObserverLag     ObserverLag `json:"observerLag"`
-	Quorum          Quorum      `json:"quorum"`
-	// Drift is the difference from the layout that protect has stored, or null if there is no layout.
-	Drift *layout.Drift `json:"drift"`
-	// Recovery is what a failover, an election or a loss of records has left to do, or null.
-	Recovery *state.Outstanding `json:"recovery"`
-	Cause    []string           `json:"cause"`
-	// Advice says what to do. While writes fail or the quorum is lost, its procedures are alternatives, the safest
-	// first. Otherwise one procedure has all repairs. A write-off is always a separate alternative.
+	// Verdict is the severity of the worst finding, and is one of [Verdicts].
+	Verdict  Severity `json:"verdict"`
+	Headline string   `json:"headline"`
+	Findings Findings `json:"findings"`
+	// Advice says what to do now. While writes fail or the quorum is lost, its procedures are alternatives, the safest
+	// first. Otherwise one procedure contains all repairs. A write-off is always a separate alternative.
 	Advice []advice.Procedure `json:"advice"`
 	DoNot  []string           `json:"doNot"`
-	// Risks are weaknesses of the topology or configuration. They do not affect the verdict, and 'status' prints them
-	// only with -v.
-	Risks []string `json:"risks"`
-	// Unknown describes what could not be read, and why.
-	Unknown   []string         `json:"unknown"`
-	Brokers   []Broker         `json:"brokers"`
-	Racks     []RackImpact     `json:"racks"`
-	Observers ObserverSettings `json:"observers"`
-	// Overrides has the effective settings of each topic that overrides any.
-	Overrides []ObserverSettings `json:"overrides"`
-	// Trouble lists the partitions that reject writes or have diverged observers.
-	Trouble []Partition `json:"trouble"`
+	// SurvivesRackLoss reports that the cluster is healthy, and that all writes continue after any one rack is lost.
+	SurvivesRackLoss bool `json:"survivesRackLoss"`
+	Summary
 }
 
-// Broker is the state of a broker and the predicted impact of restarting it.
-type Broker struct {
-	ID    int32  `json:"id"`
-	Rack  string `json:"rack"`
-	Alive bool   `json:"alive"`
-	// Observer reports whether the broker is listed for a topic that it hosts or, if it hosts none, for any.
-	Observer bool `json:"observer"`
-	// Replicas, InSync and Leads count the partitions that the broker hosts, is in the ISR of, and leads.
-	Replicas int `json:"replicas"`
-	InSync   int `json:"inSync"`
-	Leads    int `json:"leads"`
-	// Behind is an observer's total lag in records, and Lagging the number of partitions on which it lags.
-	Behind  int64 `json:"behind"`
-	Lagging int   `json:"lagging"`
-	// Diverged counts the partitions on which it has records that the leader lost.
-	Diverged int `json:"diverged"`
-	// Stops and Leaderless count the partitions that would refuse writes, or have no leader, without the broker.
-	Stops      int `json:"stops"`
-	Leaderless int `json:"leaderless"`
-	// AtMinISR counts the partitions whose ISR would fall below min.insync.replicas, at least until an observer joins.
-	AtMinISR int `json:"atMinIsr"`
-	// Conditions counts the broker's replicas by their health.
-	Conditions map[health.Condition]int `json:"conditions"`
-	// SavedRecords are those that the broker has saved before a truncation. They are unknown if it cannot report them.
-	SavedRecords kafka.Value[[]kafka.SavedRecords] `json:"savedRecords"`
-	// surplus counts the observer replicas that are still in an ISR which no longer needs them.
-	surplus int
-	// backfilling counts the observer replicas that an ISR needs in place of full replicas.
-	backfilling int
-	// listed counts the replicas of topics that list the broker.
-	listed int
-}
-
-// RackImpact is the predicted impact of a rack outage. Stops counts the partitions that would stop accepting writes.
-type RackImpact struct {
-	Rack    string  `json:"rack"`
-	Brokers []int32 `json:"brokers"`
-	Stops   int     `json:"stops"`
-	// Leaderless counts the partitions that would lose their leader.
-	Leaderless int `json:"leaderless"`
-	// LosesQuorum reports whether the controller quorum would be lost. It can be unknown.
-	LosesQuorum kafka.Value[bool] `json:"losesControllers"`
-}
-
-// Partition is an unhealthy partition. Leader is -1 if it has none.
-type Partition struct {
-	Name     string  `json:"partition"`
-	Problem  string  `json:"problem"`
-	Leader   int32   `json:"leader"`
-	Replicas []int32 `json:"replicas"`
-	ISR      []int32 `json:"isr"`
-}
-
-// Options hold the facts that the operator must supply, because Kafka does not report them.
-type Options struct {
-	// IgnoreTopics are intentionally unprotected. Their availability and their replicas still count.
-	IgnoreTopics    []string
-	ControllerRacks health.ControllerRacks
-}
-
-// NewReport evaluates a snapshot from [kafka.Client.Inspect].
+// NewReport evaluates a snapshot from [kafka.Client.InspectHealth].
 func NewReport(s *kafka.Snapshot, o Options) *Report {
-	rb := newBuilder(s, o)
-	if err := operate.CheckFullPatch(s); err != nil {
-		return rb.withoutRoles(err)
+	f := newFacts(s, o)
+	r := &Report{Summary: f.Summary, Findings: runChecks(f), Advice: []advice.Procedure{}, DoNot: []string{}}
+	r.Verdict, r.Headline = verdict(f, r.Findings)
+	r.Findings = withoutDistractions(f, r.Findings)
+
+	var advised []advice.Step
+	if f.patchErr == nil { // otherwise, a replica outside the ISR may be a healthy observer
+		r.Advice = chooseAdvice(f, r.Findings)
+		advised = lo.FlatMap(r.Advice, func(p advice.Procedure, _ int) []advice.Step { return p.Steps })
+		r.DoNot = warnings(f, advised)
+	}
+	for i, finding := range r.Findings {
+		r.Findings[i].Advice = lo.Filter(finding.Advice, func(s advice.Step, _ int) bool { return containsStep(advised, s) })
 	}
 
-	rb.addCauses()
-	rb.checkLayout()
-	fixes := rb.checkConfig()
-	rb.Verdict, rb.Headline = rb.verdict()
-
-	rb.Advice = rb.advise(fixes)
-	rb.addWarnings()
-	rb.SurvivesRackLoss = rb.survivesRackLoss()
-	return rb.Report
+	harmless := func(r RackImpact) bool { return r.Stops == 0 && r.LosesQuorum == kafka.Known(false) }
+	allHaveRacks := lo.EveryBy(r.Brokers, func(b Broker) bool { return b.Rack != "" })
+	r.SurvivesRackLoss = r.Verdict == OK && len(r.Racks) > 1 && allHaveRacks && lo.EveryBy(r.Racks, harmless)
+	return r
 }
 
-// advise returns the advice for the most urgent situation. fixes repair the configuration.
-func (rb *builder) advise(fixes []advice.Step) []advice.Procedure {
-	rb.steps = rb.Recovery.DueElection(rb.s)
-	if rb.steps == nil {
-		rb.suggestElectingSoleCopies()
+// Availability summarizes in one line which partitions accept writes.
+func (r *Report) Availability() string {
+	text := fraction(r.Writable, r.Partitions) + plural(r.Partitions, " accepts writes", " accept writes")
+	if uncertain := r.Uncertain(); uncertain > 0 {
+		text += "; " + number(uncertain) + " may not"
 	}
-	if rb.steps != nil {
-		return []advice.Procedure{{Goal: advice.Repair, Steps: rb.steps}}
+	if r.SurvivesRackLoss {
+		text += ", also after the loss of any one rack"
 	}
-	if rb.keep.Goal == advice.KeepSoleCopies {
-		return []advice.Procedure{rb.keep}
-	}
-
-	rb.repairLeaders()
-	switch {
-	case rb.Hanging > 0 && rb.rejecting()+rb.diverged == 0 && !rb.s.NoController:
-		rb.addRepairs()
-	case rb.Verdict == Failing || rb.diverged > 0:
-		rb.addRecovery()
-	case rb.switchover != nil:
-		rb.suggestFinishingSwitchover()
-	default:
-		rb.addRepairs()
-		rb.suggestFinishingRecovery()
-		rb.addProtection()
-		rb.steps = append(rb.steps, fixes...)
-		rb.addRisks()
-	}
-
-	if len(rb.keep.Steps) > 0 {
-		return append(rb.procedures(), rb.keep)
-	}
-	return rb.procedures()
+	return text
 }
 
-// suggest adds a step to the advice.
-func (rb *builder) suggest(kind advice.Kind, targets advice.Targets, forecast advice.Forecast) {
-	rb.steps = append(rb.steps, advice.Step{Kind: kind, Targets: targets, Forecast: forecast})
+// A title begins a headline.
+type title string
+
+const (
+	writesFailing     title = "WRITES ARE FAILING"
+	writesHanging     title = "WRITES ARE HANGING"
+	cannotReach       title = "CANNOT REACH"
+	noController      title = "NO CONTROLLER"
+	logsLost          title = "LEADERS LOST THEIR LOGS"
+	recordsLost       title = "RECORDS WERE LOST"
+	writesMayFail     title = "WRITES MAY FAIL"
+	recoveryOpen      title = "RECOVERY IS OPEN"
+	degraded          title = "DEGRADED"
+	protectionUnknown title = "PROTECTION IS UNKNOWN"
+	noPartitions      title = "NO PARTITIONS"
+)
+
+// titles decides between findings of the same severity. The most important title comes first.
+var titles = []title{
+	writesFailing, writesHanging, cannotReach, noController, logsLost, recordsLost,
+	writesMayFail, recoveryOpen, degraded, protectionUnknown, noPartitions,
 }
 
-// procedures groups the suggested steps. During an outage, each step is an alternative way to end it, and becomes its
-// own procedure. Otherwise all steps are needed, and form one procedure.
-func (rb *builder) procedures() []advice.Procedure {
-	all, giveUp := advice.SplitWriteOff(rb.steps)
-	stepsPerProcedure := max(1, len(all))
-	if rb.rejecting() > 0 || rb.s.NoController {
+// verdict returns the worst severity, and a headline for the most important finding with that severity.
+func verdict(f *facts, findings Findings) (Severity, string) {
+	for _, severity := range slices.Backward(Verdicts) {
+		if worst := findings.With(severity); len(worst) > 0 {
+			return severity, headline(f, worst)
+		}
+	}
+	if f.Protection.Protected == 0 {
+		return OK, "HEALTHY   writes work; all topics are intentionally unprotected"
+	}
+	return OK, "HEALTHY   writes work, and all observers are caught up"
+}
+
+func headline(f *facts, worst Findings) string {
+	for _, t := range titles {
+		summaries := lo.FilterMap(worst, func(w Finding, _ int) (string, bool) { return w.Summary, w.title == t })
+		if len(summaries) > 0 {
+			return string(t) + "   " + strings.Join(summaries, ", ")
+		}
+	}
+	if worst[0].Severity == Unknown {
+		return "NO FAILURE FOUND   but not everything could be read"
+	}
+	return strings.ToUpper(string(worst[0].Severity)) + "   " + whileWritesWork(f, worst[0].Summary)
+}
+
+func whileWritesWork(f *facts, problem string) string {
+	if f.Writable < f.Partitions {
+		return problem
+	}
+	return "writes work, but " + problem
+}
+
+// withoutDistractions removes the risks during an incident. It also removes the findings about placement while a broker
+// has no rack, because they would describe the wrong roles.
+func withoutDistractions(f *facts, findings Findings) Findings {
+	inIncident := len(findings.With(Failing)) > 0 || f.hasDiverged() || f.switchover != nil || findings.has(electionDue)
+	return lo.Reject(findings, func(finding Finding, _ int) bool {
+		return finding.Severity == Risk && inIncident || finding.stage == placementStage && findings.has(brokerWithoutRack)
+	})
+}
+
+// chooseAdvice selects and orders the advice of the findings, so that the most urgent problem is solved first.
+func chooseAdvice(f *facts, findings Findings) []advice.Procedure {
+	if election := findings.adviceOf(electionDue); len(election) > 0 {
+		return []advice.Procedure{{Goal: advice.Repair, Steps: election}}
+	}
+	if f.canRescue() {
+		return []advice.Procedure{f.divergence.rescue}
+	}
+
+	// During an outage, each step is another way to end it. Otherwise, all steps are needed.
+	steps, writeOff := advice.SplitWriteOff(withoutRepetitions(chooseSteps(f, findings)))
+	stepsPerProcedure := max(1, len(steps))
+	if f.rejecting() > 0 || f.snapshot.NoController {
 		stepsPerProcedure = 1
 	}
 
 	procedures := []advice.Procedure{}
-	for steps := range slices.Chunk(all, stepsPerProcedure) {
-		procedures = append(procedures, advice.Procedure{Goal: advice.Repair, Steps: steps})
+	for chunk := range slices.Chunk(steps, stepsPerProcedure) {
+		procedures = append(procedures, advice.Procedure{Goal: advice.Repair, Steps: chunk})
 	}
-	return append(procedures, giveUp...)
+	procedures = append(procedures, writeOff...)
+	if len(f.divergence.rescue.Steps) > 0 { // the steps that make a rescue possible
+		procedures = append(procedures, f.divergence.rescue)
+	}
+	return procedures
+}
+
+func chooseSteps(f *facts, findings Findings) []advice.Step {
+	repairs := findings.in(nodeStage, replicaStage, recoveryStage).advice()
+	cleanup := findings.in(configStage).advice()
+	switch {
+	case f.snapshot.NoController: // nothing else can be done without a quorum
+		return findings.adviceOf(quorumLost)
+	case f.rejecting() > 0:
+		return outageSteps(f, findings)
+	case f.hasDiverged():
+		return slices.Concat(findings.in(nodeStage).advice(), findings.adviceOf(replicaDiverged))
+	case f.Hanging > 0:
+		return findings.in(nodeStage, replicaStage).advice()
+	case len(findings.adviceOf(switchoverOpen)) > 0:
+		return findings.adviceOf(leaderNotFetched, leaderIsolated, switchoverOpen)
+	case f.switchover != nil || findings.has(brokerWithoutRack): // the roles are not the intended ones
+		return repairs
+	case len(findings.adviceOf(drainOpen)) > 0: // a drain also waits for the copies, and removes their throttle
+		return slices.Concat(findings.adviceOf(drainOpen), repairs, cleanup)
+	case needsRepair(f):
+		return slices.Concat(repairs, cleanup)
+	}
+
+	// One change of placement usually solves several findings, and changes the advice for the others.
+	placement, _ := lo.Find(findings.in(placementStage), func(finding Finding) bool { return len(finding.Advice) > 0 })
+	return slices.Concat(repairs, placement.Advice, cleanup)
+}
+
+// needsRepair reports whether replicas must be repaired before any are moved. Offline and stalled replicas block
+// reassignments, and a promoted observer may still be needed.
+func needsRepair(f *facts) bool {
+	return f.UnderReplicated > 0 || slices.ContainsFunc(f.Brokers, func(b Broker) bool {
+		return b.Conditions[health.Offline]+b.Conditions[health.Stalled] > 0 || b.InSync > 0 && !f.responds(b.ID)
+	})
+}
+
+// outageSteps lists the ways to make partitions accept writes again. Those that can lose records or drop a guarantee
+// come last.
+func outageSteps(f *facts, findings Findings) []advice.Step {
+	steps := slices.Concat(findings.adviceOf(leaderNotFetched, leaderIsolated), startSteps(f),
+		findings.adviceOf(belowMinISR), findings.adviceOf(brokerWrittenOff))
+	if len(steps) == 0 || findings.has(logDirectoryFailed) || f.Refused.MaxLag+f.Hanging > 0 {
+		steps = append(steps, findings.in(replicaStage).advice()...)
+	}
+
+	switch {
+	case f.Leaderless > 0:
+		steps = append(steps, findings.adviceOf(noLeader)...)
+	case f.hasDiverged():
+		steps = append(steps, findings.adviceOf(replicaDiverged)...)
+	case len(steps) == 0:
+		steps = findings.in(nodeStage).advice()
+	}
+	return append(steps, findings.adviceOf(maxLagExceeded, leaseExpired)...)
+}
+
+// withoutRepetitions keeps the last occurrence of each step.
+func withoutRepetitions(steps []advice.Step) []advice.Step {
+	return lo.Reject(steps, func(step advice.Step, i int) bool { return containsStep(steps[i+1:], step) })
+}
+
+func containsStep(steps []advice.Step, step advice.Step) bool {
+	return slices.ContainsFunc(steps, func(other advice.Step) bool { return reflect.DeepEqual(other, step) })
 }

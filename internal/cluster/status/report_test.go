@@ -1,8 +1,6 @@
 package status_test
 
 import (
-	"slices"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -13,76 +11,85 @@ import (
 )
 
 const (
+	brokers  = "broker 1 a\nbroker 2 b\nbroker 3 c\nbroker 4 d observer\n"
 	caughtUp = "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,2:9,3:9,4:9 "
 	noSpare  = "orders-0 replicas=1,2,4 isr=1,2 ends=1:9,2:9,4:9 "
 )
 
-func TestVerdictCauseAndAdvice(t *testing.T) {
+// Each cluster adds to the four brokers above. [kafkatest.Snapshot] describes the format.
+func TestChecks(t *testing.T) {
 	type kinds = []advice.Kind
+	type ids = []status.ID
 	tests := []struct {
 		name    string
 		cluster string
 		ignored []string
-		verdict status.Verdict
-		// names is what the causes or the unknowns must mention. If it is empty, there are none.
-		names  string
-		advice kinds
+		verdict status.Severity
+		// findings omits the risks.
+		findings ids
+		advice   kinds
 	}{
 		{name: "healthy", cluster: caughtUp, verdict: status.OK},
-		{name: "no topic is visible", verdict: status.Unknown},
+		{name: "no topic is visible", cluster: "", verdict: status.Unknown, findings: ids{"no-partitions"}},
 		{
-			name:    "an unreadable observer",
-			cluster: caughtUp + "ends=1:9",
-			verdict: status.Unknown,
-			names:   "observer 4",
-			advice:  kinds{advice.Lag},
+			name:     "an unreadable observer",
+			cluster:  caughtUp + "ends=1:9",
+			verdict:  status.Unknown,
+			findings: ids{"replica-unreadable"},
+			advice:   kinds{advice.Lag},
 		},
 		{
-			name:    "a lagging observer",
-			cluster: caughtUp + "ends=1:9,4:2",
-			verdict: status.Degraded,
-			names:   "7 records",
-			advice:  kinds{advice.Lag},
+			name:     "a lagging observer",
+			cluster:  caughtUp + "ends=1:9,4:2",
+			verdict:  status.Degraded,
+			findings: ids{"observer-behind"},
+			advice:   kinds{advice.Lag},
 		},
 		{
-			name:    "a failed log directory",
-			cluster: caughtUp + "ends=1:9 offline=4",
-			verdict: status.Degraded,
-			names:   "orders-0",
-			advice:  kinds{advice.RestartBrokers},
+			name:     "a failed log directory",
+			cluster:  caughtUp + "ends=1:9 offline=4",
+			verdict:  status.Degraded,
+			findings: ids{"log-directory-failed"},
+			advice:   kinds{advice.RestartBrokers},
 		},
 		{
-			name:    "an offline broker",
-			cluster: caughtUp + "\n broker 5 e dead",
-			verdict: status.Degraded,
-			names:   "broker 5 (rack e)",
-			advice:  kinds{advice.StartBrokers},
-		},
-		{name: "a silent broker", cluster: caughtUp + "\n broker 5 e silent", verdict: status.Degraded, names: "Broker 5"},
-		{
-			name:    "a broker with old settings",
-			cluster: caughtUp + "\n broker 5 e outdated",
-			verdict: status.Degraded,
-			names:   "Broker 5",
+			name:     "an offline broker",
+			cluster:  caughtUp + "\n broker 5 e dead",
+			verdict:  status.Degraded,
+			findings: ids{"broker-offline"},
+			advice:   kinds{advice.StartBrokers},
 		},
 		{
-			name:    "an offline controller",
-			cluster: caughtUp + "\n controllers 101 102 103!",
-			verdict: status.Degraded,
-			names:   "controller 103",
-			advice:  kinds{advice.StartControllers},
+			name:     "a silent broker",
+			cluster:  caughtUp + "\n broker 5 e silent",
+			verdict:  status.Degraded,
+			findings: ids{"broker-unresponsive"},
 		},
 		{
-			name:    "a leftover throttle",
-			cluster: caughtUp + "throttled=0:04",
-			verdict: status.OK,
-			advice:  kinds{advice.CancelReassignment},
+			name:     "a broker with old settings",
+			cluster:  caughtUp + "\n broker 5 e outdated",
+			verdict:  status.Degraded,
+			findings: ids{"broker-outdated"},
 		},
 		{
-			name:    "removing that throttle would cancel a reassignment",
-			cluster: caughtUp + "throttled=0:04 removing=3",
-			verdict: status.OK,
-			names:   "reassignment of orders-0",
+			name:     "an offline controller",
+			cluster:  caughtUp + "\n controllers 101 102 103!",
+			verdict:  status.Degraded,
+			findings: ids{"controller-offline"},
+			advice:   kinds{advice.StartControllers},
+		},
+		{
+			name:     "a leftover throttle",
+			cluster:  caughtUp + "throttled=0:04",
+			verdict:  status.OK,
+			findings: ids{"own-throttle"},
+			advice:   kinds{advice.CancelReassignment},
+		},
+		{
+			name:     "removing that throttle would cancel a reassignment",
+			cluster:  caughtUp + "throttled=0:04 removing=3",
+			verdict:  status.OK,
+			findings: ids{"replicas-moving"},
 		},
 		{name: "no spare replica", cluster: noSpare, verdict: status.OK, advice: kinds{advice.Protect}},
 		{
@@ -92,71 +99,90 @@ func TestVerdictCauseAndAdvice(t *testing.T) {
 			verdict: status.OK,
 		},
 		{
-			name:    "nor with a damaged layout",
-			cluster: noSpare + "\n config note.layout.0={",
-			verdict: status.Unknown,
-			names:   "layout",
+			name:     "a damaged layout",
+			cluster:  noSpare + "\n config note.layout.0={",
+			verdict:  status.Unknown,
+			findings: ids{"note-unreadable"},
 		},
 		{name: "a damaged report", cluster: caughtUp + "\n config note.report.0={", verdict: status.OK},
 		{
-			name:    "a damaged switchover",
-			cluster: caughtUp + "\n config note.switchover.0={",
-			verdict: status.Unknown,
-			names:   "switchover",
+			name:     "a damaged switchover",
+			cluster:  caughtUp + "\n config note.switchover.0={",
+			verdict:  status.Unknown,
+			findings: ids{"note-unreadable"},
 		},
 		{
-			name:    "maintenance",
-			cluster: caughtUp + "isr=1,2,3,4\n config promotion=always",
+			name:     "maintenance",
+			cluster:  caughtUp + "isr=1,2,3,4\n config promotion=always",
+			verdict:  status.OK,
+			findings: ids{"observer-in-isr"},
+		},
+		{
+			name:     "an observer has yet to leave the ISR",
+			cluster:  caughtUp + "isr=1,2,3,4\n auto-promotion",
+			verdict:  status.OK,
+			findings: ids{"observer-in-isr"},
+		},
+		{
+			name:     "a retired observer",
+			cluster:  caughtUp + "\n listed 9",
+			verdict:  status.OK,
+			findings: ids{"listed-broker-absent"},
+			advice:   kinds{advice.Promote},
+		},
+		{
+			name:     "a misspelled rack in the list",
+			cluster:  caughtUp + "\n orders-1 replicas=3,1,2,4 isr=3,1,2 ends=3:9,4:9\n config racks=wets",
+			verdict:  status.Degraded,
+			findings: ids{"listed-rack-empty"},
+			advice:   kinds{advice.Promote},
+		},
+		{
+			name:     "that rack may be offline",
+			cluster:  caughtUp + "\n config racks=west\n broker 5 ? dead",
+			verdict:  status.Degraded,
+			findings: ids{"broker-offline", "role-unknown"},
+			advice:   kinds{advice.StartBrokers},
+		},
+		{
+			name:     "the observer has lost its rack",
+			cluster:  "broker 5 -\n config racks=west\n orders-0 replicas=1,2,3,5 ends=1:9",
+			verdict:  status.Degraded,
+			findings: ids{"broker-without-rack", "listed-rack-empty"},
+			advice:   kinds{advice.RestartBrokers},
+		},
+		{
+			name:     "the observer has a misspelled rack",
+			cluster:  "broker 5 wets\n config racks=west\n orders-0 replicas=1,2,3,5 ends=1:9",
+			verdict:  status.Degraded,
+			findings: ids{"rack-not-listed", "unprotected", "listed-rack-empty"},
+			advice:   kinds{advice.Protect, advice.Promote},
+		},
+		{
+			name:    "racks do not matter if observers are listed by ID",
+			cluster: caughtUp + "replicas=1,2,5,4 isr=1,2,5\n broker 5 -",
 			verdict: status.OK,
-			names:   "always",
 		},
 		{
-			name:    "an observer has yet to leave the ISR",
-			cluster: caughtUp + "isr=1,2,3,4\n auto-promotion",
-			verdict: status.OK,
-			names:   "Observer 4",
+			name:     "an invalid setting",
+			cluster:  caughtUp + "\n config count=many",
+			verdict:  status.Degraded,
+			findings: ids{"setting-invalid"},
+			advice:   kinds{advice.ResetInvalid},
 		},
 		{
-			name:    "a retired observer",
-			cluster: caughtUp + "\n listed 9",
-			verdict: status.OK,
-			names:   "Broker 9",
-			advice:  kinds{advice.Promote},
+			name:     "an override without a topic",
+			cluster:  caughtUp + "\n config topic.audit.count=0",
+			verdict:  status.OK,
+			findings: ids{"override-without-topic"},
+			advice:   kinds{advice.ResetTopics},
 		},
 		{
-			name:    "a misspelled rack",
-			cluster: caughtUp + "\n config racks=wets",
-			verdict: status.Degraded,
-			names:   "wets",
-			advice:  kinds{advice.Promote},
-		},
-		{
-			name:    "that rack may be offline",
-			cluster: caughtUp + "\n config racks=west\n broker 5 ? dead",
-			verdict: status.Degraded,
-			names:   "role of broker 5",
-			advice:  kinds{advice.StartBrokers},
-		},
-		{
-			name:    "an invalid setting",
-			cluster: caughtUp + "\n config count=many",
-			verdict: status.Degraded,
-			names:   "observer.count=many",
-			advice:  kinds{advice.ResetInvalid},
-		},
-		{
-			name:    "an override without a topic",
-			cluster: caughtUp + "\n config topic.audit.count=0",
-			verdict: status.OK,
-			names:   "audit",
-			advice:  kinds{advice.ResetTopics},
-		},
-		{
-			name:    "observers from a file",
-			cluster: caughtUp + "\n text-file",
-			verdict: status.Unknown,
-			names:   "observer.ids",
-			advice:  kinds{advice.Demote},
+			name:     "observers from a file",
+			cluster:  caughtUp + "\n text-file",
+			verdict:  status.Unknown,
+			findings: ids{"observers-from-file"},
+			advice:   kinds{advice.Demote},
 		},
 	}
 	for _, test := range tests {
@@ -169,11 +195,9 @@ func TestVerdictCauseAndAdvice(t *testing.T) {
 					advised = append(advised, step.Kind)
 				}
 			}
-			findings := strings.Join(slices.Concat(report.Cause, report.Unknown), "\n")
 			assert.Equal(t, test.verdict, report.Verdict, report.Headline)
+			assert.ElementsMatch(t, test.findings, report.Findings.WithoutRisks().IDs())
 			assert.Equal(t, test.advice, advised)
-			assert.Contains(t, findings, test.names)
-			assert.Equal(t, test.names == "", findings == "", findings)
 		})
 	}
 }
@@ -182,17 +206,17 @@ func TestRisksLeaveTheVerdictAlone(t *testing.T) {
 	tests := []struct {
 		name    string
 		cluster string
-		names   string
+		risk    status.ID
 	}{
-		{name: "no spare replica", cluster: noSpare, names: "no spare"},
-		{name: "a bound with one observer", cluster: caughtUp + "\n config max.lag.ms=5000", names: "observer.max.lag.ms"},
-		{name: "another tool's throttle", cluster: caughtUp + "throttled=0:4", names: "throttle on orders"},
-		{name: "a single controller", cluster: caughtUp + "\n controllers 1", names: "rack a"},
-		{name: "controllers in unknown racks", cluster: caughtUp + "\n controllers 101 102 103", names: "--controller-rack"},
+		{name: "no spare replica", cluster: noSpare, risk: "no-spare-replica"},
+		{name: "a bound with one observer", cluster: caughtUp + "\n config max.lag.ms=5000", risk: "max-lag-one-copy"},
+		{name: "another tool's throttle", cluster: caughtUp + "throttled=0:4", risk: "leftover-throttle"},
+		{name: "a single controller", cluster: caughtUp + "\n controllers 1", risk: "rack-loss"},
+		{name: "controllers in unknown racks", cluster: caughtUp + "\n controllers 101 102 103", risk: "quorum-placement"},
 		{
 			name:    "one rack has the ISR",
 			cluster: "broker 5 a\n orders-0 replicas=1,5,4 isr=1,5 ends=1:9,4:9",
-			names:   "--lease",
+			risk:    "no-lease",
 		},
 	}
 	for _, test := range tests {
@@ -200,7 +224,7 @@ func TestRisksLeaveTheVerdictAlone(t *testing.T) {
 			report := status.NewReport(kafkatest.Snapshot(t, brokers+test.cluster), status.Options{})
 
 			assert.Equal(t, status.OK, report.Verdict, report.Headline)
-			assert.Contains(t, strings.Join(report.Risks, "\n"), test.names)
+			assert.Contains(t, report.Findings.IDs(), test.risk)
 		})
 	}
 }

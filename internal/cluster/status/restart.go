@@ -1,9 +1,10 @@
 package status
 
 import (
-	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
@@ -19,176 +20,182 @@ type RestartCheck struct {
 	Node int32 `json:"node"`
 	// Safe reports that there are no Blockers.
 	Safe     bool     `json:"safe"`
-	Blockers []string `json:"blockers"`
-	// Risks are costs of the restart that no amount of waiting avoids.
-	Risks []string `json:"risks"`
+	Blockers Findings `json:"blockers"`
+	// Risks do not block the restart, and waiting does not remove them.
+	Risks Findings `json:"risks"`
 	// Remedies remove the blockers that waiting does not.
 	Remedies []advice.Step `json:"remedies"`
+}
+
+// restartChecks predict what stopping a node would cause. A finding blocks the restart unless it is a [Risk].
+var restartChecks = []struct {
+	id       ID
+	severity Severity
+	run      func(f *facts, node int32) *Finding
+}{
+	{"restart-loses-quorum", Failing, checkRestartLosesQuorum},
+	{"restart-without-leader", Failing, checkRestartWithoutLeader},
+	{"restart-exceeds-max-lag", Failing, checkRestartExceedsMaxLag},
+	{"restart-below-min-isr", Failing, checkRestartBelowMinISR},
+	{"restart-stops-exempt-topic", Risk, checkRestartStopsExemptTopic},
+	{"restart-pauses-protection", Risk, checkRestartPausesProtection},
 }
 
 // CanRestart checks whether a rolling restart may stop a broker or controller now. Without that node, every partition
 // must keep its leader and min.insync.replicas, every RPO bound must keep a remote copy, and the quorum must keep its
 // majority. All other nodes must be online and caught up.
 //
-// An intentionally unprotected topic does not block the restart if it has too few replicas to survive any restart. The
-// snapshot must come from [kafka.Client.Inspect]. An unknown node is an [errkind.Invalid] error.
+// The snapshot must come from [kafka.Client.InspectForRestart]. An unknown node is an [errkind.Invalid] error.
 func CanRestart(s *kafka.Snapshot, node int32, o Options) (*RestartCheck, error) {
-	rb := newBuilder(s, o)
-	voter := slices.ContainsFunc(rb.Quorum.Controllers, func(c Controller) bool { return c.ID == node })
-	if rb.byID[node] == nil && !voter && !s.NoController {
+	f := newFacts(s, o)
+	mayBeVoter := f.Quorum.State == QuorumLost || f.Quorum.State == QuorumUnknown || f.Quorum.hasVoter(node)
+	if f.byID[node] == nil && !mayBeVoter {
 		return nil, errkind.Invalid.Errorf("there is no broker or controller %d; the cluster has %s", node,
-			textutil.Brokers(slices.Sorted(maps.Keys(rb.byID))))
+			textutil.Brokers(slices.Sorted(maps.Keys(f.byID))))
 	}
 
-	c := &RestartCheck{Node: node, Blockers: []string{}, Risks: []string{}, Remedies: []advice.Step{}}
-	if err := operate.CheckFullPatch(s); err != nil {
-		c.block("unknown: %v", err)
-		return c, nil
-	}
-
-	for _, missing := range s.Missing {
-		c.block("unknown: %s", missing)
-	}
-
-	if rb.Partitions == 0 {
-		c.block("There are no topics, or this user may not describe them.")
-	}
-
-	switch {
-	case health.QuorumSurvives(s, []int32{node}):
-	case s.Quorum == nil:
-		c.block("The controller quorum is %s.", rb.Quorum.State)
-	default:
-		c.block("The controller quorum would be lost.")
-	}
-
-	if rb.Refused.Lease > 0 {
-		c.block("The leaders of %s have lost their lease.", textutil.JoinFirst(rb.gates.withoutLease))
-	}
-
-	c.checkClocks(s)
-	c.checkOtherNodes(rb)
-	if s.Broker(node).Alive {
-		c.checkPartitions(rb)
-	}
-
-	c.Safe = len(c.Blockers) == 0
-	return c, nil
-}
-
-func (c *RestartCheck) block(format string, args ...any) {
-	c.Blockers = append(c.Blockers, fmt.Sprintf(format, args...))
-}
-
-// checkClocks blocks the restart of a broker while leases rest on the followers alone. Clients would be turned away
-// after each change of leader, and from the broker's return until it has fetched.
-func (c *RestartCheck) checkClocks(s *kafka.Snapshot) {
-	clocks := health.ClocksOf(s)
-	if len(clocks.Behind.Brokers) > 0 && s.Broker(c.Node).Alive {
-		c.Blockers = append(c.Blockers, clocks.Warnings()...)
-		return
-	}
-	c.Risks = append(c.Risks, clocks.Warnings()...)
-}
-
-// checkOtherNodes requires that whichever node was restarted before has caught up.
-func (c *RestartCheck) checkOtherNodes(rb *builder) {
-	brokers := rb.s.BrokersWhere(func(b kafka.Broker) bool {
-		return b.ID != c.Node && unavailable(b) && rb.byID[b.ID].Replicas > 0
-	})
-	if len(brokers) > 0 {
-		c.block("%s unavailable.", subject("Broker", brokers, "is", "are"))
-	}
-	if down := rb.Quorum.where(func(v Controller) bool { return v.ID != c.Node && !v.Alive }); len(down) > 0 {
-		c.block("%s offline.", subject("Controller", down, "is", "are"))
-	}
-	if len(rb.unfetched) > 0 && !slices.Equal(rb.unfetched, []int32{c.Node}) {
-		c.block("No replica fetches from %s.", textutil.Brokers(rb.unfetched))
-	}
-
-	for _, f := range rb.faults {
-		unrecovered := f.broker != c.Node && !f.adding
-		if unrecovered || f.condition == health.Diverged {
-			c.block("%s", f)
+	result := &RestartCheck{Node: node, Blockers: Findings{}, Risks: Findings{}}
+	for _, finding := range runChecks(f) {
+		finding.Advice = nil // only a report decides whether it is due
+		if len(finding.Details) == 0 {
+			finding.Details = []string{sentence(finding.Summary)}
 		}
-	}
-}
-
-// checkPartitions blocks the restart if a partition would stop accepting writes. It does not count on automatic
-// promotion, because writes fail until an observer has joined. Nor does it count on an observer that may leave the ISR
-// before the node stops.
-func (c *RestartCheck) checkPartitions(rb *builder) {
-	blocked := map[string][]string{} // by the format of the message
-	var unprotected, sacrificed []string
-	for p := range health.Partitions(rb.s) {
-		if !slices.Contains(p.Replicas, c.Node) {
-			continue
-		}
-
-		other := func(id int32) bool { return id != c.Node && p.IsObserver(id) }
-		if p.IsObserver(c.Node) && !slices.ContainsFunc(p.Replicas, other) {
-			unprotected = append(unprotected, p.Name())
-		}
-
-		var format string
-		isr := p.LastingISR()
-		tooFewReplicas := len(p.Replicas) <= p.MinISR()
 		switch {
-		case tooFewReplicas && rb.exempt(p):
-			sacrificed = append(sacrificed, p.Name())
-			continue
-		case !p.HasLeader():
-			format = "There is no leader for %s."
-		case p.BoundRestsOn(c.Node):
-			format = "Writes would fail on %s: no other remote copy satisfies observer.max.lag.ms. Add one, or lift the " +
-				"bound meanwhile with " + c.remedy(operate.LiftMaxLag(p)) + "."
-		case !slices.Contains(isr, c.Node) || len(isr) > p.MinISR():
-			continue
-		case tooFewReplicas:
-			format = "Writes would fail on %s: no replica is spare. Add one, or accept that with --ignore-topic."
-		case p.HasNoSpareReplica():
-			format = "Writes would fail on %s: there is no spare full replica. " + c.remedyNoSpare(rb, p)
-		case len(p.ISR) == 1:
-			format = "It is the only in-sync replica of %s."
-		default:
-			format = "Writes would fail on %s: the ISR would be below min.insync.replicas."
+		case blocksRestart(f, finding, node):
+			result.Blockers = append(result.Blockers, finding)
+		case slices.Contains([]ID{clockAhead, clockBehind, brokerWithoutRack}, finding.ID):
+			result.Risks = append(result.Risks, finding)
 		}
-		blocked[format] = append(blocked[format], p.Name())
 	}
 
-	for _, format := range slices.Sorted(maps.Keys(blocked)) {
-		c.block(format, textutil.JoinFirst(blocked[format]))
+	for _, c := range restartChecks {
+		finding := c.run(f, node)
+		if finding == nil || f.patchErr != nil {
+			continue
+		}
+		finding.ID = c.id
+		finding.Severity = c.severity
+		if c.severity == Risk {
+			result.Risks = append(result.Risks, *finding)
+		} else {
+			result.Blockers = append(result.Blockers, *finding)
+		}
 	}
 
-	if len(sacrificed) > 0 {
-		c.Risks = append(c.Risks, fmt.Sprintf("Writes stop on %s until it is back: intentionally unprotected, "+
-			"and without a spare replica.", textutil.JoinFirst(sacrificed)))
-	}
-	if len(unprotected) > 0 {
-		c.Risks = append(c.Risks,
-			fmt.Sprintf("It is the only observer of %s: protection pauses until it is back.", textutil.JoinFirst(unprotected)))
-	}
+	result.Remedies = result.Blockers.advice()
+	result.Safe = len(result.Blockers) == 0
+	return result, nil
 }
 
-// remedyNoSpare returns the sentence that says how the partition gets through a restart.
-func (c *RestartCheck) remedyNoSpare(rb *builder, p health.Partition) string {
-	if rb.canAddSpareTo(p) {
-		return c.remedy(advice.Step{Kind: advice.Protect, Targets: rb.topicsToProtect()}) + " adds one."
+func blocksRestart(f *facts, finding Finding, node int32) bool {
+	switch finding.blocks {
+	case otherRestarts: // nothing depends on a broker without replicas
+		return slices.ContainsFunc(finding.Nodes, func(id int32) bool {
+			return id != node && (f.Quorum.hasVoter(id) || lo.FromPtr(f.byID[id]).Replicas > 0)
+		})
+	case brokerRestarts:
+		return f.snapshot.Broker(node).Alive
 	}
-
-	var overriding []string
-	if rb.s.Observers.Sets(p.Topic.Name, kafka.SettingPromotion) {
-		overriding = []string{p.Topic.Name}
-	}
-	always := advice.Step{Kind: advice.SetPolicy, Targets: rb.alwaysFor(overriding)}
-	return "Keep the observers in the ISR with " + c.remedy(always) + ", and set the policy back afterwards."
+	return finding.blocks == allRestarts
 }
 
-// remedy records a step once, and returns it in quotes.
-func (c *RestartCheck) remedy(step advice.Step) string {
-	text := step.String()
-	if !slices.ContainsFunc(c.Remedies, func(other advice.Step) bool { return other.String() == text }) {
-		c.Remedies = append(c.Remedies, step)
+func checkRestartLosesQuorum(f *facts, node int32) *Finding {
+	switch {
+	case health.QuorumSurvives(f.snapshot, []int32{node}):
+		return nil
+	case f.snapshot.Quorum == nil:
+		return new(Finding).explain("The controller quorum is %s.", f.Quorum.State)
 	}
-	return text
+	return new(Finding).explain("The controller quorum would be lost.")
+}
+
+func checkRestartWithoutLeader(f *facts, node int32) *Finding {
+	return aboutPartitions(f.partitionsWhere(atStake(f, node, isLeaderless)), "There is no leader for %s.")
+}
+
+func checkRestartExceedsMaxLag(f *facts, node int32) *Finding {
+	exceeds := atStake(f, node, func(p health.Partition) bool { return p.HasLeader() && p.BoundRestsOn(node) })
+	finding := new(Finding).explainPartitions(f.partitionsWhere(exceeds),
+		"Writes would fail on %s: no other remote copy satisfies observer.max.lag.ms.")
+	for _, topic := range f.topicsWhere(exceeds) {
+		first := health.PartitionsOf(f.snapshot, f.snapshot.Topic(topic))[0]
+		addRemedy(finding, "Add a remote copy, or remove the bound during the restart with %s.", operate.LiftMaxLag(first))
+	}
+	return ifExplained(finding)
+}
+
+// checkRestartBelowMinISR does not rely on automatic promotion, because writes fail until an observer has joined. Nor
+// does it rely on an observer that may leave the ISR before the node stops.
+func checkRestartBelowMinISR(f *facts, node int32) *Finding {
+	fails := atStake(f, node, func(p health.Partition) bool {
+		isr := p.LastingISR()
+		return p.HasLeader() && slices.Contains(isr, node) && len(isr) <= p.MinISR()
+	})
+
+	var tooFew, noSpare, noSpareTopics, last, others []string
+	for p := range health.Partitions(f.snapshot) {
+		switch {
+		case !fails(p):
+		case survivesNoRestart(p):
+			tooFew = append(tooFew, p.Name())
+		case p.HasNoSpareReplica():
+			noSpare = append(noSpare, p.Name())
+			noSpareTopics = insert(noSpareTopics, p.Topic.Name)
+		case len(p.ISR) == 1:
+			last = append(last, p.Name())
+		default:
+			others = append(others, p.Name())
+		}
+	}
+
+	finding := new(Finding).
+		explainPartitions(last, "It is the only in-sync replica of %s.").
+		explainPartitions(others, "Writes would fail on %s: the ISR would be below min.insync.replicas.").
+		explainPartitions(tooFew, "Writes would fail on %s: there is no spare replica. Add one, or pass --ignore-topic.").
+		explainPartitions(noSpare, "Writes would fail on %s: there is no spare full replica.")
+	const keepInISR = "Keep the observers in the ISR with %s, and set the policy back afterwards."
+	for _, topic := range noSpareTopics {
+		switch {
+		case f.canAddSpareTo(topic):
+			addRemedy(finding, "%s adds one.", advice.Step{Kind: advice.Protect, Targets: f.topicsToProtect()})
+		case f.snapshot.Observers.Sets(topic, kafka.SettingPromotion):
+			addRemedy(finding, keepInISR, advice.Step{Kind: advice.SetPolicy, Targets: f.alwaysFor([]string{topic})})
+		default:
+			addRemedy(finding, keepInISR, advice.Step{Kind: advice.SetPolicy, Targets: f.alwaysFor(nil)})
+		}
+	}
+	return ifExplained(finding)
+}
+
+func checkRestartStopsExemptTopic(f *facts, node int32) *Finding {
+	names := f.partitionsWhere(func(p health.Partition) bool { return hosts(p, node) && acceptsOutage(f, p) })
+	return aboutPartitions(names, "Writes to %s stop until the broker is back. "+
+		"There is no spare replica, and the topic is intentionally unprotected.")
+}
+
+func checkRestartPausesProtection(f *facts, node int32) *Finding {
+	names := f.partitionsWhere(func(p health.Partition) bool {
+		return hosts(p, node) && p.IsObserver(node) && lo.CountBy(p.Replicas, p.IsObserver) == 1
+	})
+	return aboutPartitions(names, "It is the only observer of %s: protection pauses until it is back.")
+}
+
+// atStake limits match to the node's partitions that must stay writable during its restart.
+func atStake(f *facts, node int32, match func(health.Partition) bool) func(health.Partition) bool {
+	return func(p health.Partition) bool { return hosts(p, node) && !acceptsOutage(f, p) && match(p) }
+}
+
+func hosts(p health.Partition, node int32) bool {
+	return slices.Contains(p.Replicas, node) && p.Snapshot.Broker(node).Alive
+}
+
+func survivesNoRestart(p health.Partition) bool { return len(p.Replicas) <= p.MinISR() }
+
+func acceptsOutage(f *facts, p health.Partition) bool { return survivesNoRestart(p) && f.exempt(p) }
+
+// addRemedy adds a step, and a sentence in which %s stands for it, unless the finding already has that step.
+func addRemedy(finding *Finding, sentence string, step advice.Step) {
+	if !containsStep(finding.Advice, step) {
+		finding.explain(sentence, step).advise(step.Kind, step.Targets, step.Forecast)
+	}
 }

@@ -38,13 +38,15 @@ var (
 // Gauges about the cluster.
 var (
 	verdict         = gauge("verdict", "1 for the verdict of 'observerctl status', 0 for the others.", "verdict")
+	finding         = gauge("finding", "1 for each current finding of 'observerctl status'.", "id", "severity")
 	scanComplete    = gauge("scan_complete", "Whether the last scan could read everything.")
 	partitions      = gauge("partitions", "Partitions by their availability for acks=all.", "state")
 	underReplicated = gauge("under_replicated_partitions", "Partitions with a full replica outside the ISR.")
 	protection      = gauge("protection_partitions", "Partitions by their coverage with observers.", "state")
 	drift           = gauge("drift_partitions", "Partitions that differ from the stored layout.", "state")
 	lagRecords      = gauge("observer_lag_records", "Lag of the best remote copy of the worst partition, in offsets.")
-	lagSeconds      = gauge("observer_lag_seconds", "Lag of the best remote copy of the worst partition.")
+	lagSeconds      = gauge("observer_lag_seconds", "Proven upper bound on the RPO. Absent if there is none.")
+	lagEstimate     = gauge("observer_lag_estimated_seconds", "The RPO by record timestamps, while there is no bound.")
 	brokerUp        = gauge("broker_up", "Whether the broker is unfenced and responds.", "broker", "rack")
 	replicas        = gauge("replicas", "Replicas by role and condition.", "broker", "role", "condition")
 	savedBytes      = gauge("saved_bytes", "Size of the records that the broker has saved before a truncation.", "broker")
@@ -187,12 +189,16 @@ func (all *series) flag(desc *prometheus.Desc, set bool, labels ...string) {
 }
 
 func (all *series) addReport(s *kafka.Snapshot, r *status.Report) {
-	for _, v := range []status.Verdict{status.OK, status.Unknown, status.Degraded, status.Failing} {
+	for _, v := range status.Verdicts {
 		all.flag(verdict, r.Verdict == v, string(v))
 	}
 
+	for _, f := range r.Findings {
+		all.flag(finding, true, string(f.ID), string(f.Severity))
+	}
+
 	unresponsive := slices.ContainsFunc(s.Brokers, func(b kafka.Broker) bool { return b.Unresponsive })
-	all.flag(scanComplete, len(r.Unknown) == 0 && !unresponsive)
+	all.flag(scanComplete, len(r.Findings.With(status.Unknown)) == 0 && !unresponsive)
 	all.count(partitions, r.Writable, "writable")
 	all.count(partitions, r.BelowMinISR, "below_min_isr")
 	all.count(partitions, r.Leaderless, "leaderless")
@@ -211,9 +217,15 @@ func (all *series) addReport(s *kafka.Snapshot, r *status.Report) {
 		all.count(drift, r.Drift.Misplaced, "misplaced")
 	}
 
-	if lag := r.ObserverLag; lag.Measured > 0 {
+	lag := r.ObserverLag
+	if lag.MaxRecords.Known {
 		all.add(lagRecords, float64(lag.MaxRecords.Value))
+	}
+	if lag.MaxMs.Known {
 		all.add(lagSeconds, float64(lag.MaxMs.Value)/1000)
+	}
+	if lag.EstimatedMs.Known {
+		all.add(lagEstimate, float64(lag.EstimatedMs.Value)/1000)
 	}
 }
 

@@ -209,13 +209,14 @@ func (w *Watcher) logState(r *status.Report) {
 		level = slog.LevelError
 	}
 
+	problems := r.Findings.WithoutRisks()
 	attrs := []any{
 		"verdict", r.Verdict, "headline", r.Headline, "partitions", r.Partitions, "writable", r.Writable,
-		"protected", r.Protection.Protected, "brokers", brokers, "quorum", r.Quorum,
+		"protected", r.Protection.Protected, "brokers", brokers, "quorum", r.Quorum, "findings", problems.IDs(),
 	}
 
 	if w.changed("state", attrs) {
-		w.log.Log(context.Background(), level, "state", append(attrs, "cause", r.Cause, "unknown", r.Unknown)...)
+		w.log.Log(context.Background(), level, "state", append(attrs, "details", problems.Details())...)
 	}
 }
 

@@ -88,7 +88,7 @@ func TestInspect(t *testing.T) {
 			_, _, replica := inspect(t, throttled.Topic)
 			require.Equal(t, health.Stalled, replica.Condition)
 			require.Equal(t, health.CauseThrottle, replica.Cause)
-			require.Greater(t, replica.Delay, 2*kafka.CatchUpWindow, "the age of the oldest missing record")
+			require.Greater(t, replica.Delay.Estimate.Value, 2*kafka.CatchUpWindow, "the age of the oldest missing record")
 		})
 	})
 }

@@ -48,7 +48,7 @@ func operateMinimal(t *testing.T, mode release.Mode) {
 	requireOnlyLagWorks(f, status.Failing, health.Unknown)
 }
 
-func requireOnlyLagWorks(f framework.Fixture, verdict status.Verdict, observer health.Condition) {
+func requireOnlyLagWorks(f framework.Fixture, verdict status.Severity, observer health.Condition) {
 	defaults := f.Defaults(f, 2)
 	partitions := f.Describe(f, 2, "orders").Partitions
 	for _, line := range []string{

@@ -102,7 +102,7 @@ func (o operator) awaitStatus(what string, check func(*assert.CollectT, status.R
 }
 
 // awaitVerdict waits for a verdict, with this many protected partitions.
-func (o operator) awaitVerdict(verdict status.Verdict, protected int) status.Report {
+func (o operator) awaitVerdict(verdict status.Severity, protected int) status.Report {
 	o.Helper()
 	return o.awaitStatus(string(verdict), func(t *assert.CollectT, r status.Report) {
 		require.Equal(t, verdict, r.Verdict)

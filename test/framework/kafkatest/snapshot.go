@@ -19,7 +19,7 @@ import (
 //
 //	broker 2 b dead
 //	broker 4 d observer
-//	broker 5 ? dead                                   (its rack is unknown)
+//	broker 5 ? dead                                   (its rack is unknown; "-" means that it has none)
 //	broker 6 e cordoned                               (or unregistered, unpatched, outdated, silent)
 //	saved 4 orders 1200                               (bytes of orders-0 on broker 4)
 //	config topic.orders.racks=c,d count=1             (keys below observer.)
@@ -27,6 +27,7 @@ import (
 //	listed 9                                          (an observer that is not in the cluster)
 //	controllers 101 102 103!                          (! is dead)
 //	no-controller
+//	unconfirmed 2,103
 //	auto-promotion
 //	text-file                                         (observer.broker.ids is not set)
 //	missing reassignments: you need DESCRIBE
@@ -51,7 +52,7 @@ func Snapshot(t testing.TB, text string) *kafka.Snapshot {
 		case "broker":
 			b := kafka.Broker{
 				ID:           ids(t, words[1])[0],
-				Rack:         words[2],
+				Rack:         strings.TrimPrefix(words[2], "-"),
 				Host:         "kafka",
 				Port:         9092,
 				Alive:        !slices.Contains(words, "dead"),
@@ -82,15 +83,13 @@ func Snapshot(t testing.TB, text string) *kafka.Snapshot {
 		case "listed":
 			listed = append(listed, words[1])
 		case "controllers":
-			now := time.Unix(1000, 0)
 			s.Quorum = &kafka.Quorum{Leader: ids(t, strings.Trim(words[1], "!"))[0]}
 			for _, w := range words[1:] {
-				v := kafka.Voter{ID: ids(t, strings.Trim(w, "!"))[0], Fetched: kafka.Known(now)}
-				if strings.HasSuffix(w, "!") {
-					v.Fetched = kafka.Known(now.Add(-time.Minute))
-				}
+				v := kafka.Voter{ID: ids(t, strings.Trim(w, "!"))[0], Alive: !strings.HasSuffix(w, "!")}
 				s.Quorum.Voters = append(s.Quorum.Voters, v)
 			}
+		case "unconfirmed":
+			s.Unconfirmed = ids(t, words[1])
 		case "no-controller":
 			s.NoController = true
 		case "auto-promotion":
@@ -188,9 +187,10 @@ func logs(t testing.TB, p *kafka.Partition, values map[string]string) {
 	diverged := ids(t, strings.ReplaceAll(values["diverged"], ":", ","))
 	for i := range p.Logs {
 		l := &p.Logs[i]
+		l.Delay.Max.Known = true
 		if trail := p.Log(p.Leader).End.Value - l.End.Value; trail > 0 {
 			l.Trail = trail
-			l.Delay = delay
+			l.Delay = kafka.Delay{Min: min(delay, kafka.CatchUpWindow), Estimate: kafka.Known(delay)}
 		}
 		for pair := range slices.Chunk(diverged, 2) {
 			if l.Broker == pair[0] {

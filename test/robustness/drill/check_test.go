@@ -39,7 +39,7 @@ func newHistory(t *testing.T, seed uint64) (*drill, *fakekafka.Cluster) {
 	model := NewModel(seed)
 	c := model.Cluster
 	c.SetDefault("observer.broker.ids", "4")
-	d := newDrill(seed, model, prints(status.Report{Partitions: 1, Writable: 1}, exit.Done))
+	d := newDrill(seed, model, prints(status.Report{Summary: status.Summary{Partitions: 1, Writable: 1}}, exit.Done))
 	d.active = d.createTopic("orders", 1, fullBrokers, []int32{4})
 	d.write(d.active, 4)
 	return d, c
@@ -55,7 +55,7 @@ func prints(data any, code int) Runner {
 func advises(code int, kind advice.Kind, brokers ...int32) Runner {
 	step := advice.Step{Kind: kind, Targets: advice.Targets{Brokers: brokers}}
 	procedure := advice.Procedure{Goal: advice.Repair, Steps: []advice.Step{step}}
-	return prints(status.Report{Partitions: 1, Writable: 1, Advice: []advice.Procedure{procedure}}, code)
+	return prints(status.Report{Summary: status.Summary{Partitions: 1, Writable: 1}, Advice: []advice.Procedure{procedure}}, code)
 }
 
 // succeeds lets all commands but status exit with 0.
@@ -146,8 +146,8 @@ func TestWrongForecastsAreRejected(t *testing.T) {
 func TestWrongReportsAreRejected(t *testing.T) {
 	d, c := newHistory(t, dedicated)
 	d.traffic = true
-	assert.ErrorIs(t, d.checkAvailability(&status.Report{Partitions: 1, BelowMinISR: 1}), ErrWrongForecast)
-	uncertain := &status.Report{Partitions: 1}
+	assert.ErrorIs(t, d.checkAvailability(&status.Report{Summary: status.Summary{Partitions: 1, BelowMinISR: 1}}), ErrWrongForecast)
+	uncertain := &status.Report{Summary: status.Summary{Partitions: 1}}
 	assert.ErrorIs(t, d.checkAvailability(uncertain), ErrWrongForecast, "no fault explains the uncertainty")
 	d.stall.broker = 4
 	assert.NoError(t, d.checkAvailability(uncertain))
@@ -160,7 +160,7 @@ func TestWrongReportsAreRejected(t *testing.T) {
 
 	c.SetTopicConfig(orders, "min.insync.replicas", "3")
 	assert.ErrorIs(t, d.checkRackLoss(), ErrWrongForecast)
-	assert.ErrorIs(t, d.checkAvailability(&status.Report{Partitions: 1, Writable: 1}), ErrWrongForecast)
+	assert.ErrorIs(t, d.checkAvailability(&status.Report{Summary: status.Summary{Partitions: 1, Writable: 1}}), ErrWrongForecast)
 }
 
 func TestWrongExportsAreRejected(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 // The names of the notes, which are documents that this tool stores in the cluster's default broker configuration.
 // Brokers also look for stateNote; see ObserverConfig.java.
 const (
-	stateNote   = "recovery"
+	stateNote   = kafka.RecoveryNote
 	settledNote = "settled"
 	// QuorumRecoveredKey is the cluster default that a quorum recovery adds. Its value is the time, in RFC 3339.
 	QuorumRecoveredKey = kafka.NotePrefix + "quorum-recovered"

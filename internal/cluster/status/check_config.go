@@ -1,0 +1,149 @@
+package status
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/textutil"
+)
+
+const ineffectiveConfig = "part of the observer configuration has no effect"
+
+func checkListedBrokerAbsent(f *facts) *Finding {
+	finding := &Finding{Nodes: lo.Without(f.snapshot.Observers.Union().IDs, lo.Keys(f.byID)...)}
+	for _, id := range finding.Nodes {
+		finding.explain("Broker %d is listed as an observer, but is not in the cluster.", id)
+	}
+	finding.advise(advice.Promote, onBrokers(finding.Nodes...), advice.Forecast{Effect: advice.Unlists})
+	return ifExplained(finding)
+}
+
+func checkListedRackEmpty(f *facts) *Finding {
+	racks := lo.Without(f.snapshot.Observers.Union().Racks, f.snapshot.Racks()...)
+	if len(racks) == 0 || slices.ContainsFunc(f.snapshot.Brokers, kafka.Broker.RackUnknown) {
+		return nil
+	}
+
+	finding := &Finding{Summary: ineffectiveConfig}
+	for _, rack := range racks {
+		finding.explain("Rack %q is listed for observers, but no broker is in it.", rack)
+	}
+	return finding.advise(advice.Promote, advice.Targets{Racks: racks}, advice.Forecast{Effect: advice.Unlists})
+}
+
+func checkRoleUnknown(f *facts) *Finding {
+	brokers := f.snapshot.BrokersWhere(kafka.Broker.RackUnknown)
+	racks := f.snapshot.Observers.Union().Racks
+	if len(brokers) == 0 || len(racks) == 0 {
+		return nil
+	}
+
+	finding := &Finding{Nodes: brokers}
+	for _, rack := range lo.Without(racks, f.snapshot.Racks()...) {
+		finding.explain("Rack %q is listed for observers, but has no online broker.", rack)
+	}
+	return finding.explain("The role of %s is unknown: observers are listed by rack, and the cluster does not report "+
+		"the racks of offline brokers.", textutil.Brokers(brokers))
+}
+
+// checkOverrideWithoutTopic is only a note, because an override may precede its topic, and ACLs may hide the topic.
+func checkOverrideWithoutTopic(f *facts) *Finding {
+	topics := slices.DeleteFunc(f.snapshot.Observers.Overrides(), func(t string) bool { return f.snapshot.Topic(t) != nil })
+	if len(topics) == 0 {
+		return nil
+	}
+	return aboutTopics(topics, "There are settings for topics that do not exist, or that this user may not describe: %s.").
+		advise(advice.ResetTopics, advice.Targets{Topics: topics}, advice.Forecast{Condition: advice.IfTopicsDeleted})
+}
+
+func checkSettingInvalid(f *facts) *Finding {
+	o := &f.snapshot.Observers
+	finding := &Finding{Summary: ineffectiveConfig}
+	for _, key := range slices.Sorted(maps.Keys(o.Invalid)) {
+		finding.explain("Brokers ignore %q: %s.", key+"="+o.Configs[key], o.Invalid[key])
+	}
+	finding.advise(advice.ResetInvalid, advice.Targets{}, advice.Forecast{Effect: advice.DeletesInvalidKeys})
+	return ifExplained(finding)
+}
+
+func checkMaxLagIneffective(f *facts) *Finding {
+	return aboutPartitions(f.partitionsWhere(health.Partition.BoundMissesRemoteCopies), "observer.max.lag.ms does not "+
+		"bound the RPO of %s: with ZooKeeper, an observer in the rack of a full replica satisfies it too.")
+}
+
+func checkRackLoss(f *facts) *Finding {
+	// With one rack, the risk is obvious. While replicas are behind, the predictions describe that fault, and not the
+	// layout.
+	if len(f.Racks) == 1 || f.UnderReplicated > 0 || len(f.topicsWhere(isNearMaxLag)) > 0 {
+		return nil
+	}
+
+	finding := &Finding{}
+	for _, r := range f.Racks {
+		if r.LosesQuorum.Value {
+			finding.explain("The loss of rack %s would break the controller quorum.", r.Rack)
+		} else if r.Stops > 0 {
+			finding.explain("The loss of rack %s would stop writes on %s.", r.Rack, partitions(r.Stops))
+		}
+	}
+	return ifExplained(finding)
+}
+
+func checkQuorumPlacement(f *facts) *Finding {
+	risk := f.Quorum.FailoverRisk()
+	if risk == "" || f.Quorum.State != QuorumAvailable || f.ObserverLag.Measured == 0 {
+		return nil
+	}
+	return &Finding{Details: []string{risk}}
+}
+
+func checkSocketBuffers(f *facts) *Finding {
+	if f.ObserverLag.Measured == 0 {
+		return nil
+	}
+	return ifExplained(&Finding{Details: health.BufferWarnings(f.snapshot)})
+}
+
+func checkMaxLagOneCopy(f *facts) *Finding {
+	names := f.partitionsWhere(func(p health.Partition) bool {
+		return p.Settings().MaxLag.Value > 0 && slices.ContainsFunc(p.Replicas, p.BoundRestsOn)
+	})
+	return aboutPartitions(names, "One restart can stop writes on %s: only one remote copy satisfies observer.max.lag.ms.")
+}
+
+func checkNoLease(f *facts) *Finding {
+	topics := f.topicsWhere(func(p health.Partition) bool {
+		return !f.snapshot.Observers.ZooKeeper && p.Settings().Lease.Value == 0 && p.RackHoldsISR()
+	})
+	return aboutTopics(topics, "All in-sync replicas of %s are in one rack, which would keep acknowledging writes if it "+
+		"were cut off. A lease stops that, unless the rack also has the controller quorum: 'observerctl policy --lease 9s'.")
+}
+
+func checkUncleanElection(f *facts) *Finding {
+	topics := f.topicsWhere(func(p health.Partition) bool { return p.Topic.UncleanElection && usesObservers(f, p.Topic) })
+	return aboutTopics(topics,
+		"Unclean leader election disables the truncation guard of %s: observers follow a leader that lost records.")
+}
+
+func checkTieredStorage(f *facts) *Finding {
+	topics := f.topicsWhere(func(p health.Partition) bool { return p.Topic.Tiered && usesObservers(f, p.Topic) })
+	return aboutTopics(topics, advice.TieredRisk("%s"))
+}
+
+func usesObservers(f *facts, t *kafka.Topic) bool {
+	return f.listsBroker(t.Name) && !f.snapshot.Observers.Exempt(t.Name)
+}
+
+func checkLeftoverThrottle(f *facts) *Finding {
+	throttled := f.topicsWhere(func(p health.Partition) bool {
+		return p.Topic.Throttled != "" || p.Topic.LeaderThrottled != ""
+	})
+	moving := f.topicsWhere(func(p health.Partition) bool { return p.IsReassigning() || hasThrottledCopy(p) })
+	return aboutTopics(lo.Without(throttled, moving...),
+		"A leftover throttle on %s can slow replicas outside the ISR; no reassignment needs it.")
+}

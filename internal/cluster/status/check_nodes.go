@@ -1,0 +1,287 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/textutil"
+)
+
+// checkBrokerWithoutRack finds brokers that have lost their broker.rack. If observers are listed by rack, such a broker
+// silently becomes a full replica. A cluster in which only the observers have racks is left alone.
+func checkBrokerWithoutRack(f *facts) *Finding {
+	rackless := f.snapshot.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && b.Rack == "" })
+	brokers, names := f.replicasWhere(func(p health.Partition, id int32) bool {
+		if !slices.Contains(rackless, id) || p.Lists(id) || len(p.Settings().List.Value.Racks) == 0 {
+			return false
+		}
+		return slices.ContainsFunc(f.Brokers, func(other Broker) bool { return other.Rack != "" && !p.Lists(other.ID) })
+	})
+	if len(brokers) == 0 {
+		return nil
+	}
+
+	finding := &Finding{
+		Nodes:      brokers,
+		Partitions: names,
+		Summary:    subject("broker", brokers, "has", "have") + " no rack",
+		Advice:     f.restartSteps(brokers, advice.AfterSettingRack),
+	}
+	for _, id := range brokers {
+		finding.explain("Broker %d has no rack, so it is not an observer, and writes now wait for it.", id)
+	}
+	return finding
+}
+
+func checkPatchMissing(f *facts) *Finding {
+	with, without := f.snapshot.FullPatchBrokers()
+	if len(with) == 0 || len(without) == 0 {
+		return nil
+	}
+	return &Finding{Nodes: without, Summary: "the full patch is missing on " + textutil.Brokers(without)}
+}
+
+func checkObserversHidden(f *facts) *Finding {
+	if f.patchErr == nil {
+		return nil
+	}
+	finding := &Finding{title: protectionUnknown, Summary: "the brokers do not report their observers"}
+	return finding.explain("%s", sentence(f.patchErr.Error()))
+}
+
+func checkSnapshotIncomplete(f *facts) *Finding {
+	finding := &Finding{}
+	for _, missing := range f.snapshot.Missing {
+		finding.explain("Could not read %s", missing)
+	}
+	return ifExplained(finding)
+}
+
+func checkNoPartitions(f *facts) *Finding {
+	if f.Partitions > 0 {
+		return nil
+	}
+	return &Finding{title: noPartitions, Summary: "there are no topics, or this user may not describe them"}
+}
+
+// checkLeaderNotFetched finds leaders from which no follower fetches. Restarting the followers would not help.
+func checkLeaderNotFetched(f *facts) *Finding {
+	leaders, names := f.leadersWhere(health.Partition.NobodyFetches)
+	if len(leaders) == 0 {
+		return nil
+	}
+
+	finding := &Finding{Nodes: leaders, Partitions: names, Summary: "no replica fetches from " + textutil.Brokers(leaders)}
+	finding.explain("No replica is seen to fetch from %s, the %s of %s.",
+		textutil.Brokers(leaders), plural(len(leaders), "leader", "leaders"), textutil.JoinFirst(names))
+	finding.advise(advice.CheckServerLog, onBrokers(leaders...), advice.Forecast{Effect: advice.ExplainsUnfetched})
+	for _, id := range leaders {
+		if b := f.byID[id]; b.Leaderless == 0 && !f.quorumNeeds(id) {
+			finding.advise(advice.RestartBrokers, onBrokers(id),
+				advice.Forecast{Condition: advice.IfStillStalled, Effect: advice.MovesLeadership, WritesPause: b.Stops})
+		}
+	}
+	return finding
+}
+
+// checkLeaderIsolated finds unresponsive leaders that have shrunk an ISR. They may still reach the controller, which
+// then does not replace them.
+func checkLeaderIsolated(f *facts) *Finding {
+	leaders, names := f.leadersWhere(func(p health.Partition) bool {
+		return len(p.ISR) == 1 && f.snapshot.Broker(p.Leader).Unresponsive && slices.ContainsFunc(p.Replicas, f.responds)
+	})
+	if len(leaders) == 0 {
+		return nil
+	}
+	finding := &Finding{Nodes: leaders, Partitions: names, Summary: "an unresponsive leader is alone in its ISR"}
+	return finding.advise(advice.CheckServerLog, onBrokers(leaders...), advice.Forecast{Effect: advice.ExplainsUnfetched})
+}
+
+// checkBrokerWrittenOff gives the next step in replacing brokers that will not return: start new brokers, drain the
+// lost ones, and unregister them.
+func checkBrokerWrittenOff(f *facts) *Finding {
+	brokers := lo.FromPtr(f.Recovery).WrittenOff
+	if len(brokers) == 0 {
+		return nil
+	}
+
+	finding := &Finding{Nodes: brokers, Summary: subject("broker", brokers, "is", "are") + " written off"}
+	lost, empty := lo.FilterReject(brokers, func(id int32, _ int) bool { return f.byID[id].Replicas > 0 })
+	for _, id := range empty {
+		finding.advise(advice.Unregister, onBrokers(id), advice.Forecast{Effect: advice.RetiresBroker})
+	}
+	if lo.Every(lo.FromPtr(f.Drift).Undrained, lost) { // the drain has already begun
+		return finding
+	}
+
+	drain := operate.DrainRequest{Brokers: lost, To: successorsOf(f, lost)}
+	_, err := operate.PlanDrain(f.snapshot, drain)
+	if err == nil {
+		return finding.advise(advice.Drain, drain.Step().Targets, advice.Forecast{Effect: advice.ReplacesLostBrokers})
+	}
+	if len(drain.To) > 0 {
+		finding.explain("%s would be refused: %s.", drain.Step(), err)
+	}
+	return finding.advise(advice.ReplaceBrokers, onBrokers(lost...),
+		advice.Forecast{Condition: f.Recovery.StartCondition(), Effect: advice.EnablesDrain})
+}
+
+// successorsOf returns an empty broker for each lost one, or nil if there are too few. It prefers the brokers outside
+// the surviving racks, so that the cluster gets a second site again.
+func successorsOf(f *facts, lost []int32) []int32 {
+	var surviving []string
+	var spare []int32
+	for _, b := range f.Brokers {
+		switch {
+		case !b.Alive || f.planner == nil || slices.Contains(f.planner.Drained, b.ID):
+		case b.Replicas > 0:
+			surviving = append(surviving, b.Rack)
+		default:
+			spare = append(spare, b.ID)
+		}
+	}
+	if len(spare) < len(lost) {
+		return nil
+	}
+
+	isNear := func(id int32, _ int) bool { return slices.Contains(surviving, f.byID[id].Rack) }
+	near, apart := lo.FilterReject(spare, isNear)
+	return slices.Concat(apart, near)[:len(lost)]
+}
+
+func checkBrokerOffline(f *facts) *Finding {
+	offline := f.offline()
+	if len(offline) == 0 {
+		return nil
+	}
+
+	finding := &Finding{Nodes: offline, Summary: subject("broker", offline, "is", "are") + " offline"}
+	finding.explain("Offline: %s.", describeBrokers(f, offline))
+
+	hasReplicas := func(id int32) bool { return f.byID[id].Replicas > 0 }
+	retired, needed := lo.FilterReject(f.startable(), func(id int32, _ int) bool {
+		return f.planner != nil && slices.Contains(f.planner.Drained, id) && !hasReplicas(id)
+	})
+	for _, id := range retired {
+		finding.advise(advice.Unregister, onBrokers(id), advice.Forecast{Effect: advice.RetiresBroker})
+	}
+	if len(needed) > 0 {
+		forecast := advice.Forecast{Condition: f.Recovery.StartCondition(), Effect: advice.HasNoReplicas}
+		if slices.ContainsFunc(needed, hasReplicas) {
+			forecast.Effect = advice.Replicates
+		}
+		finding.advise(advice.StartBrokers, onBrokers(needed...), forecast)
+	}
+	return finding
+}
+
+// describeBrokers groups brokers by role and rack: "brokers 1 and 2 (rack a), observer 4 (rack b)".
+func describeBrokers(f *facts, brokers []int32) string {
+	type place struct{ role, rack string }
+	placeOf := func(id int32) place {
+		b := f.byID[id]
+		return place{role: roleName[b.Observer && b.listed == b.Replicas], rack: b.Rack}
+	}
+
+	return joinTruncated(lo.Map(lo.PartitionBy(brokers, placeOf), func(ids []int32, _ int) string {
+		shared := placeOf(ids[0])
+		if shared.rack == "" {
+			return nodes(shared.role, ids)
+		}
+		return fmt.Sprintf("%s (rack %s)", nodes(shared.role, ids), shared.rack)
+	}))
+}
+
+func checkControllerOffline(f *facts) *Finding {
+	ids := lo.Without(f.Quorum.offline(), f.offline()...) // combined nodes are reported as brokers
+	if len(ids) == 0 {
+		return nil
+	}
+	finding := &Finding{Nodes: ids, Summary: subject("controller", ids, "is", "are") + " offline"}
+	finding.explain("Offline: %s.", nodes("controller", ids))
+	return finding.advise(advice.StartControllers, advice.Targets{Controllers: ids},
+		advice.Forecast{Condition: f.Recovery.StartCondition(), Lossless: true})
+}
+
+func checkNodeUnconfirmed(f *facts) *Finding {
+	ids := f.snapshot.Unconfirmed
+	if len(ids) == 0 {
+		return nil
+	}
+	return (&Finding{Nodes: ids}).explain("%s not caught up with the active controller since this command began, "+
+		"and may have just stopped or started.", subject("Node", ids, "has", "have"))
+}
+
+func checkBrokerUnresponsive(f *facts) *Finding {
+	ids := f.unresponsive()
+	if len(ids) == 0 {
+		return nil
+	}
+
+	waiting := f.partitionsWhere(health.Partition.WaitsForUnresponsive)
+	finding := &Finding{Nodes: ids, Partitions: waiting, Summary: subject("broker", ids, "does", "do") + " not respond"}
+	if len(waiting) > 0 {
+		finding.title = writesMayFail
+		finding.Summary = countOf(len(waiting), "waits", "wait") + " for an unresponsive broker"
+	}
+	if f.snapshot.NoController {
+		return finding.explain("%s down, or this is a network partition, and writes may continue on its other side. "+
+			"Run this command there too.", subject("Broker", ids, "is", "are"))
+	}
+	return finding.explain("%s not respond. Kafka detects broker failures within seconds, so run this command again. "+
+		"If this persists, it is a network partition that the controllers do not see.", subject("Broker", ids, "does", "do"))
+}
+
+func checkQuorumLost(f *facts) *Finding {
+	if !f.snapshot.NoController {
+		return nil
+	}
+
+	finding := &Finding{title: noController, Summary: "writes work until the next broker fails"}
+	if ids := f.unresponsive(); len(ids) > 0 {
+		finding = &Finding{title: cannotReach, Summary: "any controller, or " + textutil.Brokers(ids)}
+	}
+	finding.explain("Until the quorum is restored, no leader can be elected, no broker can start, " +
+		"and no configuration can change.")
+	finding.advise(advice.StartControllers, advice.Targets{},
+		advice.Forecast{Condition: advice.AfterCopyingLogs, Effect: advice.RestoresQuorum})
+	return finding.advise(advice.RecoverQuorum, advice.Targets{},
+		advice.Forecast{Condition: advice.IfMajorityLost, Effect: advice.ForcesQuorum})
+}
+
+func checkBrokerOutdated(f *facts) *Finding {
+	ids := f.snapshot.BrokersWhere(func(b kafka.Broker) bool { return b.Outdated })
+	if len(ids) == 0 {
+		return nil
+	}
+	finding := &Finding{Nodes: ids, Summary: subject("broker", ids, "has", "have") + " an old observer configuration"}
+	return finding.explain("%s not applied the latest observer configuration.", subject("Broker", ids, "has", "have"))
+}
+
+func checkBrokerStateUnknown(f *facts) *Finding {
+	reason := func(id int32) string { return f.snapshot.States[id].Problem }
+	finding := &Finding{Nodes: f.snapshot.BrokersWhere(func(b kafka.Broker) bool { return reason(b.ID) != "" })}
+	for _, alike := range lo.PartitionBy(finding.Nodes, reason) {
+		finding.explain("Could not ask %s for saved records and rejected writes: %s",
+			textutil.Brokers(alike), reason(alike[0]))
+	}
+	return ifExplained(finding)
+}
+
+// checkClockBehind finds brokers whose leases only the followers' fetches can renew. Restarting any broker would then
+// interrupt clients after each change of leader.
+func checkClockBehind(f *facts) *Finding {
+	clocks := health.Clocks{Behind: health.ClocksOf(f.snapshot).Behind}
+	return ifExplained(&Finding{Nodes: clocks.Behind.Brokers, Details: clocks.Warnings()})
+}
+
+func checkClockAhead(f *facts) *Finding {
+	clocks := health.Clocks{Ahead: health.ClocksOf(f.snapshot).Ahead}
+	return ifExplained(&Finding{Nodes: clocks.Ahead.Brokers, Details: clocks.Warnings()})
+}

@@ -1,0 +1,232 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/textutil"
+)
+
+// failingWrites begins a finding about partitions that reject writes. one and more are the two forms of the verb.
+func failingWrites(f *facts, names []string, one, more, problem string) *Finding {
+	summary := fmt.Sprintf("%s %s %s", fraction(len(names), f.Partitions), plural(len(names), one, more), problem)
+	return &Finding{title: writesFailing, Partitions: names, Summary: summary}
+}
+
+func checkBelowMinISR(f *facts) *Finding {
+	if f.BelowMinISR == 0 {
+		return nil
+	}
+
+	finding := failingWrites(f, f.partitionsWhere(isBelowMinISR), "is", "are", "below min.insync.replicas")
+	if joining, forecast := bestPromotion(f, onlyBelowMinISR(f, true), true); len(joining) > 0 && f.patchErr == nil {
+		finding.explain("Observers join automatically: %s.", forecast.WritesText())
+	}
+	finding.Advice = promotionSteps(f)
+
+	// Kafka 3.6 enforces a min.insync.replicas that exceeds the replication factor.
+	if topics := f.topicsWhere(func(p health.Partition) bool { return p.MinISR() > len(p.Replicas) }); len(topics) > 0 {
+		finding.advise(advice.AddReplicas, advice.Targets{Topics: topics}, advice.Forecast{Effect: advice.ReachesMinISR})
+	}
+	if targets, found := missedByFailover(f); found {
+		finding.advise(advice.Failover, targets, advice.Forecast{Effect: advice.LowersMinISR})
+	}
+	return finding
+}
+
+// missedByFailover finds the topics that were created after a failover to a site with fewer brokers than
+// min.insync.replicas. A failover lowers that setting per topic, so a new topic inherits the higher default and rejects
+// writes until the failover is repeated.
+func missedByFailover(f *facts) (targets advice.Targets, found bool) {
+	failoverLoweredMinISR := f.Recovery != nil && f.Recovery.Interrupted == nil && len(f.Recovery.MinISR) > 0
+	if !failoverLoweredMinISR || f.Leaderless > 0 {
+		return targets, false
+	}
+
+	for p := range health.Partitions(f.snapshot) {
+		if !isBelowMinISR(p) {
+			continue
+		}
+
+		observers, full := lo.FilterReject(p.Replicas, func(id int32, _ int) bool { return p.IsObserver(id) })
+		if !lo.EveryBy(observers, p.IsOffline) || !lo.EveryBy(full, p.InISR) {
+			continue
+		}
+
+		targets.Topics = insert(targets.Topics, p.Topic.Name)
+		for _, id := range full {
+			targets.Racks = insert(targets.Racks, f.snapshot.Broker(id).Rack)
+		}
+	}
+	if len(targets.Topics) == 0 || slices.Contains(targets.Racks, "") {
+		return targets, false
+	}
+
+	if f.snapshot.Observers.ZooKeeper { // all topics move together
+		targets.Topics = nil
+	}
+	return targets, true
+}
+
+func checkNoLeader(f *facts) *Finding {
+	if f.Leaderless == 0 {
+		return nil
+	}
+
+	finding := failingWrites(f, f.partitionsWhere(isLeaderless), "has", "have", "no leader")
+	ineligible, _ := f.replicasWhere(func(p health.Partition, id int32) bool {
+		return !p.HasLeader() && slices.Contains(p.LastInSync(), id) && !p.IsOffline(id)
+	})
+	if len(ineligible) > 0 {
+		finding.explain("%s running, but Kafka elects no leader there: records may have been lost in a crash.",
+			subject("Broker", ineligible, "is", "are"))
+	}
+	if len(f.lastInSync) == 0 {
+		return finding.advise(advice.Elect, advice.Targets{}, advice.Forecast{Effect: advice.ComparesRemainingLogs})
+	}
+
+	// The other offline replicas should start first. One that returns after an unclean election truncates its log,
+	// which may have been the best.
+	replicas, _ := f.replicasWhere(func(p health.Partition, _ int32) bool { return !p.HasLeader() })
+	others := lo.Without(lo.Intersect(replicas, f.startable()), f.lastInSync...)
+	if len(others) > 0 && f.Recovery.StartCondition() == "" { // a step has only one condition
+		finding.advise(advice.StartBrokers, onBrokers(others...),
+			advice.Forecast{Condition: advice.IfDisksLost, LostDisks: f.lastInSync, Effect: advice.OffersMoreLogs})
+	}
+
+	atRisk := f.ofLeaderless(f.Leaderless)
+	if racks := health.ObserverSite(f.snapshot); len(racks) > 0 {
+		return finding.advise(advice.Failover, advice.Targets{Racks: racks},
+			advice.Forecast{Condition: advice.IfSiteLost, MayLoseRecords: atRisk})
+	}
+	return finding.advise(advice.Elect, advice.Targets{},
+		advice.Forecast{Condition: advice.IfDisksLost, LostDisks: sortedUnion(f.lastInSync, others), MayLoseRecords: atRisk})
+}
+
+func checkMaxLagExceeded(f *facts) *Finding {
+	if f.Refused.MaxLag == 0 {
+		return nil
+	}
+	names := f.partitionsWhere(refusedBy(kafka.SettingMaxLag))
+	finding := failingWrites(f, names, "has", "have", "no remote copy within observer.max.lag.ms")
+	finding.Advice = disableSteps(f, kafka.SettingMaxLag, advice.LiftMaxLag, advice.UnboundsRPO)
+	return finding.explain("acks=all is refused on %s: no remote copy has caught up within observer.max.lag.ms.",
+		textutil.JoinFirst(names))
+}
+
+func checkLeaseExpired(f *facts) *Finding {
+	if f.Refused.Lease == 0 {
+		return nil
+	}
+
+	leaders, names := f.leadersWhere(refusedBy(kafka.SettingLease))
+	finding := failingWrites(f, names, "has", "have", "a leader whose observer.lease.ms has expired")
+	finding.Nodes = leaders
+	finding.explain("Client requests to %s are rejected: %s lost contact with the controllers and with a replica for "+
+		"longer than observer.lease.ms.", textutil.JoinFirst(names), subject("broker", leaders, "has", "have"))
+
+	effect := advice.ExplainsLostLease
+	if lo.Every(health.ClocksOf(f.snapshot).Behind.Brokers, leaders) {
+		effect = advice.ExplainsLateMetadata
+	}
+	finding.advise(advice.CheckServerLog, onBrokers(leaders...), advice.Forecast{Effect: effect})
+	disable := disableSteps(f, kafka.SettingLease, advice.LiftLease, advice.UnfencesLeaders)
+	finding.Advice = append(finding.Advice, disable...)
+	return finding
+}
+
+func refusedBy(setting kafka.Setting) func(health.Partition) bool {
+	return func(p health.Partition) bool { return p.State() == health.Refused && p.RefusedBy == setting }
+}
+
+// disableSteps turns off a setting that stops writes, with one step for the cluster default and one for overrides.
+func disableSteps(f *facts, setting kafka.Setting, kind advice.Kind, effect advice.Effect) (steps []advice.Step) {
+	for _, override := range []bool{false, true} {
+		helps := func(p health.Partition) bool {
+			wouldHang := setting == kafka.SettingMaxLag && p.HasStalledISRMember()
+			return refusedBy(setting)(p) && !wouldHang && f.snapshot.Observers.Sets(p.Topic.Name, setting) == override
+		}
+		topics := f.topicsWhere(helps)
+		if len(topics) == 0 {
+			continue
+		}
+
+		step := advice.Step{Kind: kind, Forecast: advice.Forecast{Effect: effect}}
+		if override {
+			step.Targets.Topics = topics
+		}
+		// Nothing is promised for a lease, because the leader may not learn of the change. Nor is it for an ISR with a
+		// lagging observer, for which writes would wait.
+		if setting == kafka.SettingMaxLag {
+			resumes := func(p health.Partition) bool { return helps(p) && p.FullInSync() == len(p.ISR) }
+			step.Forecast.WritesResume = len(f.partitionsWhere(resumes))
+		}
+		steps = append(steps, step)
+	}
+	return steps
+}
+
+func checkWritesHanging(f *facts) *Finding {
+	if f.Hanging == 0 {
+		return nil
+	}
+	names := f.partitionsWhere(health.Partition.Hangs)
+	finding := failingWrites(f, names, "waits", "wait", "for in-sync replicas that do not fetch")
+	finding.title = writesHanging
+	return finding
+}
+
+func checkRecordsLost(f *facts) *Finding {
+	d := f.divergence
+	switch n := len(d.partitions); {
+	case len(d.soleCopies) > 0:
+		summary := "only observers have the records of " + partitions(len(d.soleCopies))
+		return &Finding{title: logsLost, Partitions: d.partitions, Summary: summary, Advice: d.rescue.Steps}
+	case n > 0 && !d.expected:
+		summary := fmt.Sprintf("the %s of %s lost records that another replica still has",
+			plural(n, "leader", "leaders"), countOf(n, "has", "have"))
+		return &Finding{title: recordsLost, Partitions: d.partitions, Summary: summary}
+	}
+	return nil
+}
+
+func checkReplicaDiverged(f *facts) *Finding {
+	if !f.hasDiverged() {
+		return nil
+	}
+
+	finding := describeFaults(f.faultsWhere(isDiverged))
+	finding.Summary = countOf(len(f.divergence.partitions), "has", "have") + " a diverged replica"
+	// Until a recovery has begun, exporting the records is more urgent than any restart.
+	if f.Recovery != nil && f.Recovery.Began.Known {
+		finding.Advice = f.restartSteps(salvageBlockers(f), advice.IfStillStalled)
+	}
+	if len(f.divergence.soleCopies) == 0 { // otherwise, salvage would refuse
+		finding.Advice = append(finding.Advice, f.Recovery.DivergenceStep(f.snapshot))
+	}
+	return finding
+}
+
+// salvageBlockers returns the brokers to restart, because salvage can truncate a replica only while it fetches.
+func salvageBlockers(f *facts) []int32 {
+	brokers := f.stalledBrokers(f.faults)
+	for _, d := range f.divergence.replicas {
+		id := d.Observer.Broker
+		p, _ := health.Find(f.snapshot, d.PartitionID)
+		stopped, hasNoticed := p.Stopped(id)
+		// A replica that has not noticed its divergence during an entire salvage does not fetch.
+		isStalled := !hasNoticed && slices.Contains(f.Recovery.Stalled, id)
+		// Stopped full replicas block each other's copies. After a restart, they try to save their records again.
+		isUnsaved := stopped.Tail == kafka.TailUnsaved && !p.IsObserver(id)
+		if isStalled || isUnsaved && len(operate.BlockingBrokers(f.snapshot, []operate.DivergedReplica{d})) > 0 {
+			brokers = insert(brokers, id)
+		}
+	}
+	return brokers
+}

@@ -1,0 +1,252 @@
+package status
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/layout"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/textutil"
+)
+
+func checkDrainOpen(f *facts) *Finding {
+	undrained := lo.FromPtr(f.Drift).Undrained
+	if len(undrained) == 0 {
+		return nil
+	}
+
+	finding := (&Finding{Nodes: undrained}).explain("%s replicas. To keep them there, run drain with --cancel.",
+		subject("Drained broker", undrained, "still has", "still have"))
+	runs := lo.Filter(lo.FromPtr(f.planner.Drain).Runs, func(r layout.Run, _ int) bool {
+		return lo.Some(r.Brokers, undrained)
+	})
+	var refusal error
+	for _, run := range append(runs, layout.Run{Brokers: undrained}) {
+		request := operate.DrainRequest{Brokers: run.Brokers, To: run.To}
+		_, refusal = operate.PlanDrain(f.snapshot, request)
+		if refusal == nil {
+			return finding.advise(advice.Drain, request.Step().Targets, advice.Forecast{Effect: advice.FinishesDrain})
+		}
+	}
+
+	if f.planner.Default != nil {
+		targets := f.topicsToProtect()
+		request := operate.ProtectRequest{Topics: operate.TopicSelection{Ignored: targets.IgnoredTopics}}
+		plan, err := operate.PlanProtection(f.snapshot, request)
+		if err == nil && slices.ContainsFunc(plan.Moves, func(m operate.Move) bool { return lo.Some(m.From, undrained) }) {
+			return finding.advise(advice.Protect, targets, advice.Forecast{Effect: advice.RestoresLayout})
+		}
+	}
+	return finding.explain("The drain cannot finish: %s.", refusal)
+}
+
+// checkRackNotListed looks for a mistyped broker.rack when observers are missing. The suspect is alone in its rack, and
+// is assigned like an observer: never among the first min.insync.replicas replicas, and never before a full replica.
+func checkRackNotListed(f *facts) *Finding {
+	listed := f.snapshot.Observers.Union().Racks
+	observersAreMissing := lo.FromPtr(f.Drift).Unmet != "" || !lo.Every(f.snapshot.Racks(), listed)
+	if len(listed) == 0 || !observersAreMissing || len(f.offline()) > 0 {
+		return nil
+	}
+
+	ordinary, _ := f.replicasWhere(func(p health.Partition, id int32) bool {
+		i := slices.Index(p.Replicas, id)
+		return !f.exempt(p) && (p.Lists(id) || i < p.MinISR() || !lo.EveryBy(p.Replicas[i+1:], p.Lists))
+	})
+	finding := &Finding{}
+	for _, rack := range f.Racks {
+		if id := rack.Brokers[0]; len(rack.Brokers) == 1 && f.byID[id].InSync > 0 && !slices.Contains(ordinary, id) {
+			finding.Nodes = append(finding.Nodes, id)
+			finding.explain("Broker %d is in rack %q, so it is not an observer, and writes wait for it. "+
+				"If it should be one, correct its broker.rack.", id, rack.Rack)
+		}
+	}
+	return ifExplained(finding)
+}
+
+func checkObserversFromFile(f *facts) *Finding {
+	if len(f.fromFile) == 0 {
+		return nil
+	}
+
+	request := operate.Request{Brokers: f.fromFile}
+	_, err := operate.PlanDemotion(f.snapshot, request)
+	request.IgnoreFile = err != nil // under automatic promotion, any member of an ISR may be in the file too
+	finding := (&Finding{Nodes: f.fromFile}).explain("The cluster stores no observer list, but %s outside the ISR as if "+
+		"listed in observer.ids.", subject("broker", f.fromFile, "stays", "stay"))
+	return finding.advise(advice.Demote, request.Targets(),
+		advice.Forecast{Condition: advice.IfFileHasList, Effect: advice.StoresList})
+}
+
+func checkUnprotected(f *facts) *Finding {
+	n := f.Protection.Unprotected
+	if n == 0 {
+		return nil
+	}
+
+	topics := f.Protection.UnprotectedTopics
+	finding := &Finding{Topics: topics, Summary: fraction(n, f.Partitions) + plural(n, " has", " have") + " no observer"}
+	cordoned := cordonedObservers(f)
+	if len(cordoned) > 0 {
+		finding.explain("%s cordoned (%s), so new partitions get no observer.",
+			subject("Observer", cordoned, "is", "are"), kafka.CordonedKey)
+	}
+
+	switch unlisted := slices.DeleteFunc(slices.Clone(topics), f.listsBroker); {
+	case len(unlisted) > 0:
+		return finding.advise(chooseObservers(f, unlisted))
+	case len(cordoned) > 0: // protect could not add a replica there
+		return finding.advise(advice.Uncordon, onBrokers(cordoned...), advice.Forecast{Effect: advice.AcceptsReplicas})
+	}
+	return finding.advise(advice.Protect, f.topicsToProtect(), advice.Forecast{GainObserver: n})
+}
+
+// cordonedObservers finds the unprotected topics whose online observer brokers are all cordoned, and returns these
+// brokers.
+func cordonedObservers(f *facts) []int32 {
+	var cordoned []int32
+	for _, topic := range f.Protection.UnprotectedTopics {
+		listed := f.snapshot.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && f.snapshot.Listed(topic, b.ID) })
+		if lo.EveryBy(listed, func(id int32) bool { return f.snapshot.States[id].Cordoned }) {
+			cordoned = sortedUnion(cordoned, listed)
+		}
+	}
+	return cordoned
+}
+
+// chooseObservers advises on topics whose observer list includes no broker, because they never had an observer or a
+// promotion was not undone.
+func chooseObservers(f *facts, topics []string) (advice.Kind, advice.Targets, advice.Forecast) {
+	if f.listsBroker(kafka.ClusterDefault) {
+		defaults := f.snapshot.Observers.Of(kafka.ClusterDefault).List.Value
+		targets := advice.Targets{Brokers: defaults.IDs, Racks: defaults.Racks, Topics: topics}
+		return advice.Demote, targets, advice.Forecast{Effect: advice.RelistsObservers}
+	}
+
+	candidates := observerCandidates(f)
+	protects := advice.Forecast{GainObserver: f.Protection.Unprotected}
+	// Prefer the observers of other topics. They may have no replica of these topics yet, so demote would not suffice.
+	if observing := lo.Filter(candidates, func(id int32, _ int) bool { return f.byID[id].Observer }); len(observing) > 0 {
+		targets := f.topicsToProtect()
+		targets.Brokers = slices.Sorted(slices.Values(observing))
+		return advice.Protect, targets, protects
+	}
+	if rack, found := standbyRack(f); found {
+		return advice.Protect, observersIn(f, rack), protects
+	}
+	if len(candidates) > 0 {
+		return advice.Demote, onBrokers(candidates[len(candidates)-1]), advice.Forecast{Condition: advice.IfMeantToObserve}
+	}
+	return advice.ChooseObserver, f.topicsToProtect(), advice.Forecast{}
+}
+
+// observerCandidates returns the live brokers that are placed like observers: last in each of their assignments,
+// after more than min.insync.replicas others. The one with the most replicas comes last.
+func observerCandidates(f *facts) []int32 {
+	needed, _ := f.replicasWhere(func(p health.Partition, id int32) bool {
+		last := len(p.Replicas) - 1
+		return id != p.Replicas[last] || last <= p.MinISR()
+	})
+	candidates := f.snapshot.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && !slices.Contains(needed, b.ID) })
+	slices.SortStableFunc(candidates, func(a, b int32) int { return cmp.Compare(f.byID[a].Replicas, f.byID[b].Replicas) })
+	return candidates
+}
+
+// standbyRack returns the only rack without replicas or, of two racks, the one without preferred leaders.
+func standbyRack(f *facts) (rack string, found bool) {
+	racks := f.snapshot.Racks()
+	active, _ := f.replicasWhere(func(p health.Partition, id int32) bool { return id == p.Replicas[0] || len(racks) > 2 })
+	standby := lo.Without(racks, lo.Map(active, func(id int32, _ int) string { return f.byID[id].Rack })...)
+	if len(standby) != 1 || len(f.offline()) > 0 {
+		return "", false
+	}
+
+	// The other racks must be able to accept writes without it.
+	others := lo.CountBy(f.Brokers, func(b Broker) bool { return b.Rack != standby[0] })
+	needsMore := func(t kafka.Topic) bool { return int(t.MinISR.Value) > others }
+	return standby[0], others > 1 && !slices.ContainsFunc(f.snapshot.Topics, needsMore)
+}
+
+// observersIn returns the targets that protect all topics in a rack, with enough observers to take writes there.
+func observersIn(f *facts, rack string) advice.Targets {
+	brokers := f.snapshot.BrokersWhere(func(b kafka.Broker) bool { return b.Rack == rack })
+	targets := f.topicsToProtect()
+	for _, t := range f.snapshot.Topics {
+		targets.Observers = max(targets.Observers, min(len(brokers), int(t.MinISR.Value)))
+	}
+
+	if f.snapshot.Observers.ZooKeeper { // listing a rack requires KRaft
+		targets.Brokers = brokers
+	} else {
+		targets.Racks = []string{rack}
+	}
+	return targets
+}
+
+func checkReplicasMissing(f *facts) *Finding {
+	if f.Drift == nil || f.Drift.Short == 0 {
+		return nil
+	}
+	return &Finding{Summary: countOf(f.Drift.Short, "has", "have") + " fewer replicas than the layout"}
+}
+
+func checkLayoutDrift(f *facts) *Finding {
+	drift := lo.FromPtr(f.Drift)
+	if len(drift.Topics) == 0 {
+		return nil
+	}
+
+	var kinds []string
+	if drift.Short > 0 {
+		kinds = append(kinds, number(drift.Short)+" with too few replicas")
+	}
+	if drift.Misplaced > 0 {
+		kinds = append(kinds, number(drift.Misplaced)+" with too many, or in the wrong racks")
+	}
+	finding := &Finding{Topics: drift.Topics, Partitions: drift.Partitions}
+	finding.explain("Drift from the layout in %s: %s.", textutil.JoinFirst(drift.Partitions), strings.Join(kinds, "; "))
+	if drift.Unmet != "" {
+		return finding.explain("The layout cannot be restored: %s. 'protect --replicas N --count N' changes it.", drift.Unmet)
+	}
+
+	targets := advice.Targets{Topics: drift.Topics}
+	if f.planner.Default != nil { // the operator has used --all before
+		targets = f.topicsToProtect()
+	}
+	return finding.advise(advice.Protect, targets, advice.Forecast{Effect: advice.RestoresLayout})
+}
+
+func checkNoSpareReplica(f *facts) *Finding {
+	finding := aboutPartitions(f.partitionsWhere(health.Partition.HasNoSpareReplica),
+		"A restart makes writes to %s fail, because there is no spare full replica.")
+	switch {
+	case finding == nil:
+		return nil
+	case slices.ContainsFunc(f.topicsWhere(health.Partition.HasNoSpareReplica), f.canAddSpareTo):
+		return finding.advise(advice.Protect, f.topicsToProtect(), advice.Forecast{Effect: advice.AddsSpareReplicas})
+	}
+	return finding.explain("Add a broker and run %s, or use %s during maintenance.",
+		advice.Step{Kind: advice.Protect}, advice.Step{Kind: advice.SetPolicy, Targets: f.alwaysFor(nil)})
+}
+
+func checkOneFullReplica(f *facts) *Finding {
+	match := func(p health.Partition) bool { return p.HasOneFullReplica() && !f.exempt(p) }
+	finding := aboutPartitions(f.partitionsWhere(match),
+		"Only one broker acknowledges the writes to %s. If it fails, an unclean election is needed.")
+	if finding == nil {
+		return nil
+	}
+
+	finding.Summary = countOf(len(finding.Partitions), "has", "have") + " only one full replica"
+	if len(lo.FromPtr(f.Recovery).MinISR) > 0 { // the recovery restores min.insync.replicas, which has the same effect
+		return finding
+	}
+	return finding.advise(advice.SetPolicy, f.alwaysFor(f.topicsWhere(match)),
+		advice.Forecast{Effect: advice.ObserversStayInSync})
+}

@@ -1,0 +1,157 @@
+package status
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/internal/textutil"
+)
+
+func checkRecoveryOpen(f *facts) *Finding {
+	if f.Recovery == nil {
+		return nil
+	}
+	finding := &Finding{title: recoveryOpen, Summary: summarizeRecovery(f), Advice: f.Recovery.Steps(f.snapshot)}
+	if !f.canRescue() { // a rescue undoes the loss
+		finding.Details = slices.Concat(f.Recovery.Findings(), f.Recovery.Offsets.Findings())
+	}
+	return finding
+}
+
+func summarizeRecovery(f *facts) string {
+	left := "the recovery is not finished"
+	switch open := f.Recovery; {
+	case open.Phase == state.Electing:
+		left = "a failover is not finished"
+	case open.Phase == state.Salvaging:
+		left = "a salvage is not finished"
+	case f.divergence.expected:
+		return "lost records are back, and wait for a salvage"
+	case open.Groups || open.Transactions:
+		left = "consumers may skip records, or hang"
+	case open.MissesRecords():
+		left = "acknowledged records may be missing"
+	case len(open.WrittenOff) > 0:
+		left = "lost brokers are not replaced yet"
+	case open.Relaxed():
+		left = "durability is lowered"
+	}
+	return whileWritesWork(f, left)
+}
+
+// checkElectionDue finds an election that an interrupted command or a half-finished procedure still needs.
+func checkElectionDue(f *facts) *Finding {
+	finding := &Finding{Summary: "an election is not finished", Advice: f.Recovery.DueElection(f.snapshot)}
+	if f.isOvertaken() {
+		finding.Nodes = f.Recovery.Overtaking
+		finding.explain("%s returned before the failover had elected its leaders.", nodes("Broker", finding.Nodes))
+	}
+	if finding.Advice != nil {
+		return finding
+	}
+
+	if sole := leaderlessSoleCopies(f); len(sole) > 0 {
+		finding.explain("The offline leaders had lost their logs: only observers have the records of %s.",
+			partitions(len(sole)))
+		finding.advise(advice.Elect, advice.Targets{Path: bothSidesDir}, advice.Forecast{Effect: advice.ElectsObservers})
+	}
+	return ifExplained(finding)
+}
+
+// leaderlessSoleCopies returns the partitions in which [operate.KeepSoleCopies] has stopped the empty leaders. There is
+// no leader to compare with then. The evidence is an observer that has saved its entire log, and still has that log.
+func leaderlessSoleCopies(f *facts) []string {
+	if f.Recovery == nil || f.Leaderless == 0 || f.snapshot.NoController {
+		return nil
+	}
+
+	var diverged []operate.DivergedReplica
+	for broker, files := range f.Recovery.Saved {
+		for _, file := range files {
+			p, exists := health.Find(f.snapshot, file.PartitionID)
+			if !exists || p.HasLeader() || p.Topic.EncodedID() != file.TopicID {
+				continue
+			}
+			if log := p.Log(broker); log.LastEpoch == kafka.Known(file.Epoch) {
+				log.Common = kafka.Known(file.From)
+				diverged = append(diverged, operate.DivergedReplica{PartitionID: file.PartitionID, Observer: log})
+			}
+		}
+	}
+	open, _ := state.Load(f.snapshot) // the error is in noteErrors
+	return lo.Uniq(operate.SoleCopies(diverged, open))
+}
+
+func checkRecordsUnsaved(f *facts) *Finding {
+	stopping := f.snapshot.BrokersWhere(func(b kafka.Broker) bool { return len(f.snapshot.States[b.ID].Stopped) > 0 })
+	brokers, names := f.replicasWhere(func(p health.Partition, id int32) bool {
+		if !slices.Contains(stopping, id) {
+			return false
+		}
+		stopped, _ := p.Stopped(id)
+		return stopped.Tail == kafka.TailUnsaved
+	})
+	if len(brokers) == 0 || f.isOvertaken() { // the failover itself keeps overtaking brokers from saving
+		return nil
+	}
+
+	finding := &Finding{Nodes: brokers, Partitions: names, Summary: "a replica could not save records, and has stopped"}
+	return finding.explain("%s could not save records of %s, so only the logs have them. %s exports them, and then "+
+		"copies each partition in full. To avoid that copy, first free disk space or raise %s. "+
+		"Saving is retried, but after an interrupted failover you must also restart %s.",
+		nodes("Broker", brokers), textutil.JoinFirst(names), advice.Step{Kind: advice.Salvage}, kafka.SavedMaxBytesKey,
+		plural(len(brokers), "the broker", "the brokers"))
+}
+
+func checkSwitchoverOpen(f *facts) *Finding {
+	if f.switchover == nil {
+		return nil
+	}
+
+	racks := textutil.JoinAnd(f.switchover.Racks)
+	finding := &Finding{title: degraded, Summary: "the switchover to " + racks + " is not finished"}
+	step, refusal := f.switchover.Step(f.snapshot)
+	if refusal != nil {
+		return finding.explain("%s would be refused: %s.", step, refusal)
+	}
+	return finding.advise(step.Kind, step.Targets, step.Forecast)
+}
+
+func checkQuorumReduced(f *facts) *Finding {
+	if !state.LacksVoters(f.snapshot) {
+		return nil
+	}
+	finding := &Finding{Summary: "the recovered quorum has only " + textutil.Count(len(f.Quorum.Controllers), "controller")}
+	return finding.advise(advice.HelpControllers, advice.Targets{}, advice.Forecast{Effect: advice.AddsControllers})
+}
+
+// checkStandbySiteLeads reports that the site which was lost in the latest failover is back, but does not lead.
+func checkStandbySiteLeads(f *facts) *Finding {
+	if f.Recovery != nil || f.switchover != nil {
+		return nil
+	}
+
+	stored, _ := state.LoadFindings(f.snapshot) // a damaged report does not affect the cluster's health
+	step, possible := operate.FailbackStep(f.snapshot, stored.Failback)
+	isInTarget := func(id int32) bool { return slices.Contains(step.Targets.Racks, f.snapshot.Broker(id).Rack) }
+	if !possible || !slices.ContainsFunc(stored.Failback.Brokers, isInTarget) {
+		return nil
+	}
+	return new(Finding).explain(
+		"The standby site leads. %s moves the leaders back to where they were before the last failover.", step)
+}
+
+func checkNoteUnreadable(f *facts) *Finding {
+	finding := &Finding{}
+	for _, note := range slices.Sorted(maps.Keys(f.noteErrors)) {
+		finding.explain("Could not read %s: %v", note, f.noteErrors[note])
+	}
+	return ifExplained(finding)
+}

@@ -1,0 +1,217 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/textutil"
+)
+
+// checkOwnThrottle finds a throttle that this tool has set, and that no reassignment needs.
+func checkOwnThrottle(f *facts) *Finding {
+	// 'reassign --cancel' would also cancel any reassignment, including one that could not be read.
+	if !slices.ContainsFunc(f.snapshot.Topics, kafka.Topic.HasOwnThrottle) ||
+		len(f.snapshot.Missing) > 0 || len(f.topicsWhere(health.Partition.IsReassigning)) > 0 {
+		return nil
+	}
+
+	finding := &Finding{Summary: "a replication throttle from observerctl is still set"}
+	if len(f.topicsWhere(hasThrottledCopy)) > 0 {
+		return finding.advise(advice.CancelReassignment, advice.Targets{Unthrottled: true},
+			advice.Forecast{Condition: advice.IfCopyTooSlow})
+	}
+	return finding.advise(advice.CancelReassignment, advice.Targets{}, advice.Forecast{Effect: advice.RemovesOwnThrottle})
+}
+
+func checkLogDirectoryFailed(f *facts) *Finding {
+	finding := describeFaults(f.faultsWhere(hasFailedDirectory))
+	finding.Summary = "a log directory has failed"
+	finding.Advice = f.restartSteps(finding.Nodes, advice.AfterDirectoryRepair)
+	return ifExplained(finding)
+}
+
+func checkUnderReplicated(f *facts) *Finding {
+	if f.UnderReplicated == 0 {
+		return nil
+	}
+	summary := countOf(f.UnderReplicated, "is", "are") + " under-replicated"
+	return &Finding{Partitions: f.partitionsWhere(isUnderReplicated), Summary: summary}
+}
+
+func checkFollowerBehind(f *facts) *Finding {
+	return replicasBehind(f, func(r fault) bool { return !r.observer && !r.copying })
+}
+
+func checkFollowerCopying(f *facts) *Finding {
+	return replicasBehind(f, func(r fault) bool { return !r.observer && r.copying })
+}
+
+func checkObserverBehind(f *facts) *Finding {
+	return replicasBehind(f, func(r fault) bool { return r.observer && !r.copying })
+}
+
+func checkObserverCopying(f *facts) *Finding {
+	return replicasBehind(f, func(r fault) bool { return r.observer && r.copying })
+}
+
+// replicasBehind reports the matching replicas that lag, have stalled, or have yet to join the ISR.
+func replicasBehind(f *facts, match func(fault) bool) *Finding {
+	faults := f.faultsWhere(func(r fault) bool { return r.Condition.Redundant() && match(r) })
+	if len(faults) == 0 {
+		return nil
+	}
+
+	finding := describeFaults(faults)
+	finding.Summary = subject(roleName[faults[0].observer], finding.Nodes, "is", "are") + " not caught up"
+	isSlowObserver := func(r fault) bool { return r.observer && r.Condition == health.Lagging && r.Cause == "" }
+	if slices.ContainsFunc(faults, isSlowObserver) {
+		finding.Details = append(finding.Details, health.BufferWarnings(f.snapshot)...)
+	}
+
+	var throttled []string
+	for _, r := range faults {
+		if r.Cause == health.CauseThrottle && !r.copying && r.partition.Topic.HasForeignThrottle() {
+			throttled = insert(throttled, r.partition.Topic.Name)
+		}
+	}
+	if len(throttled) > 0 {
+		finding.advise(advice.LiftThrottle, advice.Targets{Topics: throttled},
+			advice.Forecast{Effect: advice.RemovesForeignThrottle})
+	}
+	if slices.ContainsFunc(faults, func(r fault) bool { return r.Cause == health.CauseIncomplete }) {
+		finding.advise(advice.Salvage, advice.Targets{}, advice.Forecast{Effect: advice.RebuildsIncomplete})
+	}
+	stalled := lo.Without(f.stalledBrokers(faults), brokersOf(f.faultsWhere(hasFailedDirectory))...)
+	finding.Advice = append(finding.Advice, f.restartSteps(stalled, advice.IfStillStalled)...)
+	return finding.advise(advice.Lag, advice.Targets{}, advice.Forecast{Effect: advice.ShowsProgress})
+}
+
+func checkObserverStartsLate(f *facts) *Finding {
+	brokers, names := f.replicasWhere(func(p health.Partition, id int32) bool {
+		return p.Lists(id) && p.Log(id).StartsLate && !p.Log(id).Incomplete
+	})
+	if len(brokers) == 0 {
+		return nil
+	}
+	return (&Finding{Nodes: brokers, Partitions: names}).explain("%s the oldest records of %s, which the leader still "+
+		"has. This is normal after the retention was lowered for a while. The observer lag does not include them.",
+		subject("Observer", brokers, "lacks", "lack"), textutil.JoinFirst(names))
+}
+
+func checkReplicaUnreadable(f *facts) *Finding {
+	finding := describeFaults(f.faultsWhere(func(r fault) bool { return r.Condition == health.Unknown }))
+	return ifExplained(finding.advise(advice.Lag, advice.Targets{}, advice.Forecast{Effect: advice.ShowsProgress}))
+}
+
+func checkMaxLagNear(f *facts) *Finding {
+	names := f.partitionsWhere(isNearMaxLag)
+	finding := &Finding{Summary: "no remote copy keeps up with observer.max.lag.ms"}
+	finding.explainPartitions(names, "Writes will stop on %s, unless a remote copy catches up within observer.max.lag.ms.")
+	return ifExplained(finding)
+}
+
+// checkObserverInISR explains why writes wait for observers.
+func checkObserverInISR(f *facts) *Finding {
+	needed, incomplete := f.replicasWhere(func(p health.Partition, id int32) bool {
+		return p.InISR(id) && p.IsObserver(id) && f.byID[id].Alive && !p.AlwaysPromotes() && p.NeedsObservers()
+	})
+	surplus, complete := f.replicasWhere(health.Partition.IsSurplus)
+	finding := &Finding{Nodes: sortedUnion(needed, surplus), Partitions: slices.Concat(incomplete, complete)}
+	if len(needed) > 0 {
+		finding.explain("%s missing in-sync replicas of %s.",
+			subject("Observer", needed, "replaces", "replace"), partitions(len(incomplete)))
+	}
+	if len(surplus) > 0 && !f.hasDiverged() { // this is harmless, and would distract from a loss of records
+		finding.explain("%s no longer needed in the ISR, and will leave it within replica.lag.time.max.ms.",
+			subject("Observer", surplus, "is", "are"))
+	}
+
+	byPolicy := func(p health.Partition) bool {
+		return p.AlwaysPromotes() && p.HasObserver() && !p.HasTooFewFullReplicas()
+	}
+	finding.explainPartitions(f.partitionsWhere(byPolicy),
+		"acks=all waits for the observers of %s: the promotion policy is always.")
+	tooFewFull := func(p health.Partition) bool { return p.HasTooFewFullReplicas() && p.HasObserver() }
+	finding.explainPartitions(f.partitionsWhere(tooFewFull),
+		"acks=all waits for the observers of %s: there are fewer full replicas than min.insync.replicas.")
+	onlyObservers := func(p health.Partition) bool { return p.HasLeader() && p.IsPrimaryCopy(p.Leader) }
+	finding.explainPartitions(f.partitionsWhere(onlyObservers),
+		"Only observers are in the ISR of %s, so there is no replica to fail over to.")
+	return ifExplained(finding)
+}
+
+// checkProtectionUnknown keeps the verdict from being OK if no fault explains why a partition has no healthy observer.
+func checkProtectionUnknown(f *facts) *Finding {
+	isExplained := slices.ContainsFunc(f.faults, func(r fault) bool { return r.observer }) ||
+		len(f.offline())+len(f.unresponsive()) > 0 || f.UnderReplicated > 0 || f.Writable < f.Partitions
+	if f.Protection.Impaired == 0 || isExplained {
+		return nil
+	}
+	names := f.partitionsWhere(func(p health.Partition) bool { return p.Protection() == health.Impaired })
+	return aboutPartitions(names, "No observer of %s is known to be healthy.")
+}
+
+func checkReplicasMoving(f *facts) *Finding {
+	finding := &Finding{}
+	finding.explainPartitions(f.partitionsWhere(health.Partition.IsReassigning), "A reassignment of %s is in progress.")
+	finding.explainPartitions(f.partitionsWhere(hasThrottledCopy), "A throttled copy of %s is in progress.")
+	return ifExplained(finding)
+}
+
+func hasFailedDirectory(r fault) bool { return r.Cause == health.CauseLogDirectory }
+
+func isDiverged(r fault) bool { return r.Condition == health.Diverged }
+
+// describeFaults returns a finding with one sentence for each kind of fault, however many brokers have it.
+func describeFaults(faults []fault) *Finding {
+	kindOf := func(r fault) fault {
+		return fault{observer: r.observer, Replica: health.Replica{Condition: r.Condition, Cause: r.Cause}}
+	}
+	finding := &Finding{Nodes: brokersOf(faults), Partitions: partitionsOf(faults)}
+	for _, alike := range lo.PartitionBy(faults, kindOf) {
+		finding.Details = append(finding.Details, describeAlike(alike))
+	}
+	return finding
+}
+
+// describeAlike describes faults with the same role, condition and cause.
+func describeAlike(faults []fault) string {
+	lags := map[int32]int64{}
+	for _, r := range faults {
+		lags[r.broker] += r.Lag.Value
+	}
+	verb := func(one, more string) string { return plural(len(lags), one, more) }
+	lag := verb("", "up to ") + textutil.Count(slices.Max(lo.Values(lags)), "record")
+	affected := partitionsOf(faults)
+	names := textutil.JoinFirst(affected)
+
+	var text string
+	cause := faults[0].Cause
+	switch faults[0].Condition {
+	case health.Diverged:
+		text = verb("has", "have") + " stopped replicating " + names
+		cause = verb("it keeps", "they keep") + " records that the " + plural(len(affected), "leader lacks", "leaders lack")
+	case health.Stalled:
+		text = fmt.Sprintf("%s stalled on %s, %s behind", verb("is", "are"), names, lag)
+		cause = cmp.Or(cause, verb("it", "they")+" fetched nothing within "+FormatDelay(kafka.CatchUpWindow.Milliseconds()))
+	case health.Lagging:
+		text = fmt.Sprintf("%s by %s on %s", verb("lags", "lag"), lag, names)
+	case health.Offline:
+		text = verb("does", "do") + " not replicate " + names
+	case health.Unknown:
+		text = "could not be checked on " + names
+	default:
+		text = fmt.Sprintf("%[1]s caught up, but %[1]s not joined the ISR of %[2]s", verb("has", "have"), names)
+	}
+
+	if cause != "" {
+		text += ": " + cause
+	}
+	return sentence(nodes(roleName[faults[0].observer], brokersOf(faults)) + " " + text)
+}

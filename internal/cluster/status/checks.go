@@ -1,0 +1,168 @@
+// Package status turns a snapshot of a cluster into a report for operators, in three steps:
+//
+//  1. facts.go derives the facts that several checks need. They never change afterwards.
+//  2. Each function in check_*.go looks for one problem, and returns a [Finding]. checks.go lists them.
+//  3. report.go takes the verdict from the worst finding, and chooses the advice to give now. restart.go decides from
+//     the same findings whether a node may be restarted.
+//
+// To add a check, write a function like checkBrokerWithoutRack, and add one row each to the list in checks.go, to
+// TestChecks, and to the table of findings in docs/reference/status.md.
+package status
+
+import (
+	"slices"
+)
+
+// A check looks for one kind of problem. It reads only the facts, and knows nothing of other checks.
+type check struct {
+	id       ID
+	severity Severity
+	// run returns nil if the cluster does not have the problem. It need not set the finding's ID and severity.
+	run    func(*facts) *Finding
+	blocks restarts
+}
+
+// restarts selects the restarts that a finding blocks.
+type restarts int
+
+const (
+	noRestart restarts = iota
+	// otherRestarts blocks a restart unless the finding concerns only that node, which a restart may repair.
+	otherRestarts
+	brokerRestarts
+	allRestarts
+)
+
+// A stage groups the checks whose advice is equally urgent. [chooseAdvice] decides which stages apply now.
+type stage int
+
+const (
+	nodeStage      stage = iota // brokers and controllers
+	outageStage                 // rejected writes and lost records
+	replicaStage                // replicas on running brokers
+	recoveryStage               // unfinished commands
+	placementStage              // where the replicas are; only the first advice of this stage is given
+	configStage                 // settings
+)
+
+// checks lists all checks by stage. Findings are printed in this order, so a cause must precede its symptoms.
+var checks = [][]check{
+	nodeStage: {
+		{"patch-missing", Degraded, checkPatchMissing, noRestart},
+		{"observers-hidden", Unknown, checkObserversHidden, allRestarts},
+		{"snapshot-incomplete", Unknown, checkSnapshotIncomplete, allRestarts},
+		{"no-partitions", Unknown, checkNoPartitions, allRestarts},
+		{leaderNotFetched, Degraded, checkLeaderNotFetched, otherRestarts},
+		{leaderIsolated, Note, checkLeaderIsolated, noRestart},
+		{brokerWrittenOff, Note, checkBrokerWrittenOff, noRestart},
+		{"broker-offline", Degraded, checkBrokerOffline, otherRestarts},
+		{brokerWithoutRack, Degraded, checkBrokerWithoutRack, noRestart},
+		{"controller-offline", Degraded, checkControllerOffline, otherRestarts},
+		{"node-unconfirmed", Unknown, checkNodeUnconfirmed, otherRestarts},
+		{"broker-unresponsive", Degraded, checkBrokerUnresponsive, otherRestarts},
+		{quorumLost, Failing, checkQuorumLost, allRestarts},
+		{"broker-outdated", Degraded, checkBrokerOutdated, noRestart},
+		{"broker-state-unknown", Unknown, checkBrokerStateUnknown, otherRestarts},
+		{clockBehind, Note, checkClockBehind, brokerRestarts},
+		{clockAhead, Note, checkClockAhead, noRestart},
+	},
+	outageStage: {
+		{belowMinISR, Failing, checkBelowMinISR, noRestart},
+		{noLeader, Failing, checkNoLeader, noRestart},
+		{maxLagExceeded, Failing, checkMaxLagExceeded, noRestart},
+		{leaseExpired, Failing, checkLeaseExpired, allRestarts},
+		{"writes-hanging", Failing, checkWritesHanging, noRestart},
+		{"records-lost", Failing, checkRecordsLost, noRestart},
+		{replicaDiverged, Degraded, checkReplicaDiverged, allRestarts},
+	},
+	replicaStage: {
+		{"own-throttle", Note, checkOwnThrottle, noRestart},
+		{logDirectoryFailed, Degraded, checkLogDirectoryFailed, otherRestarts},
+		{"under-replicated", Degraded, checkUnderReplicated, noRestart},
+		{"follower-behind", Degraded, checkFollowerBehind, otherRestarts},
+		{"follower-copying", Note, checkFollowerCopying, noRestart},
+		{"observer-behind", Degraded, checkObserverBehind, otherRestarts},
+		{"observer-copying", Degraded, checkObserverCopying, noRestart},
+		{"observer-starts-late", Note, checkObserverStartsLate, noRestart},
+		{"replica-unreadable", Unknown, checkReplicaUnreadable, otherRestarts},
+		{"max-lag-near", Degraded, checkMaxLagNear, noRestart},
+		{"observer-in-isr", Note, checkObserverInISR, noRestart},
+		{"protection-unknown", Unknown, checkProtectionUnknown, noRestart},
+		{"replicas-moving", Note, checkReplicasMoving, noRestart},
+	},
+	recoveryStage: {
+		{"recovery-open", Degraded, checkRecoveryOpen, noRestart},
+		{electionDue, Note, checkElectionDue, noRestart},
+		{"records-unsaved", Degraded, checkRecordsUnsaved, noRestart},
+		{switchoverOpen, Degraded, checkSwitchoverOpen, noRestart},
+		{"quorum-reduced", Degraded, checkQuorumReduced, noRestart},
+		{"standby-site-leads", Note, checkStandbySiteLeads, noRestart},
+		{"note-unreadable", Unknown, checkNoteUnreadable, noRestart},
+	},
+	placementStage: {
+		{drainOpen, Note, checkDrainOpen, noRestart},
+		{"rack-not-listed", Note, checkRackNotListed, noRestart},
+		{"observers-from-file", Unknown, checkObserversFromFile, noRestart},
+		{"unprotected", Degraded, checkUnprotected, noRestart},
+		{"replicas-missing", Degraded, checkReplicasMissing, noRestart},
+		{"layout-drift", Note, checkLayoutDrift, noRestart},
+		{"no-spare-replica", Risk, checkNoSpareReplica, noRestart},
+		{"one-full-replica", Degraded, checkOneFullReplica, noRestart},
+	},
+	configStage: {
+		{"listed-broker-absent", Note, checkListedBrokerAbsent, noRestart},
+		{"listed-rack-empty", Degraded, checkListedRackEmpty, noRestart},
+		{"role-unknown", Unknown, checkRoleUnknown, noRestart},
+		{"override-without-topic", Note, checkOverrideWithoutTopic, noRestart},
+		{"setting-invalid", Degraded, checkSettingInvalid, noRestart},
+		{"max-lag-ineffective", Note, checkMaxLagIneffective, noRestart},
+		{"rack-loss", Risk, checkRackLoss, noRestart},
+		{"quorum-placement", Risk, checkQuorumPlacement, noRestart},
+		{"small-socket-buffers", Risk, checkSocketBuffers, noRestart},
+		{"max-lag-one-copy", Risk, checkMaxLagOneCopy, noRestart},
+		{"no-lease", Risk, checkNoLease, noRestart},
+		{"unclean-election", Risk, checkUncleanElection, noRestart},
+		{"tiered-storage", Risk, checkTieredStorage, noRestart},
+		{"leftover-throttle", Risk, checkLeftoverThrottle, noRestart},
+	},
+}
+
+// The findings to which the report or the restart gate refers. Other findings need no constant.
+const (
+	belowMinISR        ID = "below-min-isr"
+	brokerWithoutRack  ID = "broker-without-rack"
+	brokerWrittenOff   ID = "broker-written-off"
+	clockAhead         ID = "controller-clock-ahead"
+	clockBehind        ID = "controller-clock-behind"
+	drainOpen          ID = "drain-open"
+	electionDue        ID = "election-due"
+	leaderIsolated     ID = "leader-isolated"
+	leaderNotFetched   ID = "leader-not-fetched"
+	leaseExpired       ID = "lease-expired"
+	logDirectoryFailed ID = "log-directory-failed"
+	maxLagExceeded     ID = "max-lag-exceeded"
+	noLeader           ID = "no-leader"
+	quorumLost         ID = "quorum-lost"
+	replicaDiverged    ID = "replica-diverged"
+	switchoverOpen     ID = "switchover-open"
+)
+
+// runChecks runs all checks. If the brokers hide their observers, it skips the stages that depend on them.
+func runChecks(f *facts) Findings {
+	findings := Findings{}
+	for i, group := range checks {
+		if f.patchErr != nil && slices.Contains([]stage{replicaStage, placementStage, configStage}, stage(i)) {
+			continue
+		}
+		for _, c := range group {
+			if finding := c.run(f); finding != nil {
+				finding.ID = c.id
+				finding.Severity = c.severity
+				finding.stage = stage(i)
+				finding.blocks = c.blocks
+				findings = append(findings, *finding)
+			}
+		}
+	}
+	return findings
+}

@@ -1,0 +1,290 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/layout"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery/state"
+)
+
+// Options hold the facts that the operator must supply, because Kafka does not report them.
+type Options struct {
+	// IgnoreTopics are intentionally unprotected. Their availability and their replicas still count.
+	IgnoreTopics    []string
+	ControllerRacks health.ControllerRacks
+}
+
+// facts is the input of all checks, which must not modify it. Anything that only one check needs belongs in that check.
+type facts struct {
+	Summary
+	snapshot *kafka.Snapshot
+	options  Options
+	byID     map[int32]*Broker
+	// patchErr is set if a broker lacks the full patch, so that the observers are unknown.
+	patchErr error
+	// faults is sorted by broker.
+	faults []fault
+	// fromFile lists the brokers that behave as observers of topics for which the cluster stores no list.
+	fromFile []int32
+	// lastInSync lists the offline brokers that could win a clean election of a leaderless partition.
+	lastInSync []int32
+	divergence divergence
+	// switchover is nil unless one is unfinished, and planner is nil if the stored layout is damaged.
+	switchover *operate.PendingSwitchover
+	planner    *layout.Planner
+	// noteErrors maps each damaged note to its error.
+	noteErrors map[string]error
+}
+
+// A fault is a replica on a running broker that is unhealthy, or missing from its ISR.
+type fault struct {
+	health.Replica
+	partition health.Partition
+	broker    int32
+	observer  bool
+	copying   bool
+}
+
+// divergence describes the replicas that have records which their leaders have lost.
+type divergence struct {
+	partitions []string
+	replicas   []operate.DivergedReplica
+	// expected is set if the election of an open recovery explains all of them, so that they are not a new loss.
+	expected bool
+	// soleCopies is the result of [operate.SoleCopies], and rescue is the procedure that preserves those copies.
+	soleCopies []string
+	rescue     advice.Procedure
+}
+
+// bothSidesDir is the export directory that two steps of [operate.ElectDiverged] share.
+const bothSidesDir = "both-sides"
+
+func newFacts(s *kafka.Snapshot, o Options) *facts {
+	f := &facts{snapshot: s, options: o, byID: map[int32]*Broker{}, patchErr: operate.CheckFullPatch(s)}
+	f.Summary = Summary{
+		Cluster:   s.ClusterID,
+		Quorum:    NewQuorum(s, o.ControllerRacks),
+		Observers: settingsOf(s, kafka.ClusterDefault),
+		Overrides: lo.Map(s.Observers.Overrides(), func(t string, _ int) ObserverSettings { return settingsOf(s, t) }),
+		Brokers:   make([]Broker, len(s.Brokers)),
+		// Empty lists encode as [], not as null.
+		Racks:      []RackImpact{},
+		Trouble:    []Partition{},
+		Protection: Protection{UnprotectedTopics: []string{}},
+	}
+	for i, b := range s.Brokers {
+		f.Brokers[i] = Broker{ID: b.ID, Rack: b.Rack, Alive: b.Alive, Conditions: map[health.Condition]int{}}
+		if reported := s.States[b.ID]; reported.Reported() {
+			f.Brokers[i].SavedRecords = kafka.Known(append([]kafka.SavedRecords{}, reported.Saved...))
+		}
+		f.byID[b.ID] = &f.Brokers[i]
+	}
+
+	// The predictions take a pass over all partitions for each broker and rack. They can run concurrently with the
+	// counting, because the two write different fields.
+	var predictions sync.WaitGroup
+	predictions.Go(f.predictOutages)
+	for p := range health.Partitions(s) {
+		f.countAvailability(p)
+		f.countProtection(p)
+		f.ObserverLag.add(p)
+		for _, id := range p.Replicas {
+			f.countReplica(p, f.byID[id])
+		}
+	}
+	predictions.Wait()
+
+	listed := s.Observers.Union()
+	for id, b := range f.byID {
+		b.Observer = b.listed > 0 || b.Replicas == 0 && listed.Contains(s.Broker(id))
+		b.Diverged = b.Conditions[health.Diverged]
+	}
+	slices.SortStableFunc(f.faults, func(a, b fault) int { return cmp.Compare(a.broker, b.broker) })
+	f.loadNotes()
+	f.analyzeDivergence()
+	if f.patchErr != nil {
+		f.forgetRoles()
+	}
+	return f
+}
+
+func (f *facts) countAvailability(p health.Partition) {
+	f.Partitions++
+	problem := ""
+	switch {
+	case !p.HasLeader():
+		problem = "no leader"
+		f.Leaderless++
+		offline := lo.Filter(p.LastInSync(), func(id int32, _ int) bool { return p.IsOffline(id) })
+		f.lastInSync = sortedUnion(f.lastInSync, offline)
+	case isBelowMinISR(p):
+		problem = "below min.insync.replicas"
+		f.BelowMinISR++
+	case p.RefusedBy == kafka.SettingLease:
+		problem = "refused by observer.lease.ms"
+		f.Refused.Lease++
+	case p.RefusedBy != "":
+		problem = "refused by observer.max.lag.ms"
+		f.Refused.MaxLag++
+	case !p.WritesFail() && !p.WritesUnknown():
+		f.Writable++
+	case p.Hangs():
+		problem = "an in-sync replica does not fetch"
+		f.Hanging++
+	}
+
+	if log, found := lo.Find(p.Logs, func(l kafka.Log) bool { return l.Diverged }); found {
+		problem = cmp.Or(problem, fmt.Sprintf("broker %d keeps records that the leader has lost", log.Broker))
+		f.divergence.partitions = append(f.divergence.partitions, p.Name())
+	}
+	if problem != "" {
+		unhealthy := Partition{Name: p.Name(), Problem: problem, Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR}
+		f.Trouble = append(f.Trouble, unhealthy)
+	}
+	if isUnderReplicated(p) {
+		f.UnderReplicated++
+	}
+}
+
+func (f *facts) countProtection(p health.Partition) {
+	unknown := f.snapshot.Observers.Unknown
+	for _, id := range p.Replicas {
+		if !f.snapshot.Observers.Unknown && p.PresumedObserver(id) {
+			unknown = true
+			f.fromFile = insert(f.fromFile, id)
+		}
+	}
+
+	protection := p.Protection()
+	total := &f.Protection
+	switch {
+	case unknown:
+		total.Unknown++
+	case protection == health.Protected:
+		total.Protected++
+	case protection == health.Impaired:
+		total.Impaired++
+	case f.exempt(p):
+		total.Exempt++
+	default:
+		total.Unprotected++
+		total.UnprotectedTopics = insert(total.UnprotectedTopics, p.Topic.Name)
+	}
+}
+
+func (f *facts) countReplica(p health.Partition, b *Broker) {
+	r := p.Replica(b.ID)
+	b.Replicas++
+	b.Conditions[r.Condition]++
+	if p.Lists(b.ID) {
+		b.listed++
+	}
+	if b.ID == p.Leader {
+		b.Leads++
+	}
+	if p.InISR(b.ID) {
+		b.InSync++
+		if isr := p.LastingISR(); len(isr) == p.MinISR() && slices.Contains(isr, b.ID) {
+			b.AtMinISR++
+		}
+	}
+	if r.Condition.Healthy() && !missingFromISR(p, b.ID) {
+		return
+	}
+
+	observer := p.IsObserver(b.ID)
+	if observer && r.Lag.Known {
+		b.Behind += r.Lag.Value
+		b.Lagging++
+	}
+	switch {
+	case !f.responds(b.ID):
+	case r.Condition == health.Unknown && !f.responds(p.Leader):
+	case r.Condition == health.Stalled && p.NobodyFetches():
+	default: // No failure of its broker or its leader explains the replica's condition.
+		found := fault{Replica: r, partition: p, broker: b.ID, observer: observer, copying: p.IsCopying(b.ID)}
+		f.faults = append(f.faults, found)
+	}
+}
+
+// predictOutages computes the impact of losing each broker and each rack.
+func (f *facts) predictOutages() {
+	for id, b := range f.byID {
+		if b.Alive {
+			impact := health.ImpactOf(f.snapshot, health.Event{Lost: []int32{id}})
+			b.Stops = impact.Stops
+			b.Leaderless = impact.Leaderless
+		}
+	}
+
+	controllers := f.options.ControllerRacks
+	for _, rack := range f.snapshot.Racks() {
+		brokers := f.snapshot.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && b.Rack == rack })
+		if len(brokers) > 0 {
+			impact := health.ImpactOf(f.snapshot, health.Event{Lost: slices.Concat(brokers, controllers.In(f.snapshot, rack))})
+			f.Racks = append(f.Racks, RackImpact{
+				Rack:        rack,
+				Brokers:     brokers,
+				Stops:       impact.Stops,
+				Leaderless:  impact.Leaderless,
+				LosesQuorum: controllers.LosesQuorum(f.snapshot, rack),
+			})
+		}
+	}
+}
+
+// loadNotes reads the state that other commands have stored in the cluster's configuration.
+func (f *facts) loadNotes() {
+	errs := map[string]error{}
+	f.Recovery, errs["the open recovery"] = state.Assess(f.snapshot)
+	f.switchover, errs["the unfinished switchover"] = operate.LoadSwitchover(f.snapshot)
+	planner, err := layout.NewPlanner(f.snapshot)
+	errs["the layout"] = err
+	f.noteErrors = lo.PickBy(errs, func(_ string, err error) bool { return err != nil })
+	if err != nil {
+		return
+	}
+
+	f.planner = planner
+	rolesAreChanging := f.switchover != nil || f.Recovery.DueElection(f.snapshot) != nil
+	if !planner.IsEmpty() && !rolesAreChanging && f.patchErr == nil {
+		f.Drift = new(planner.Drift(f.options.IgnoreTopics))
+	}
+}
+
+func (f *facts) analyzeDivergence() {
+	if !f.hasDiverged() {
+		return
+	}
+
+	d := &f.divergence
+	open, _ := state.Load(f.snapshot) // the error is in noteErrors
+	d.replicas, _ = operate.DivergedReplicas(f.snapshot, nil)
+	d.expected = f.Recovery != nil && lo.EveryBy(d.replicas, func(r operate.DivergedReplica) bool {
+		return open.LeftBehind(r.PartitionID, r.Observer, r.Leader)
+	})
+	d.soleCopies = operate.SoleCopies(d.replicas, open)
+	if len(d.soleCopies) > 0 && f.Leaderless == 0 && !f.snapshot.NoController {
+		d.rescue = operate.KeepSoleCopies(f.snapshot, d.replicas, advice.Targets{Path: bothSidesDir})
+	}
+}
+
+// forgetRoles discards the figures that depend on which replicas are observers.
+func (f *facts) forgetRoles() {
+	f.Protection = Protection{Unknown: f.Partitions, UnprotectedTopics: []string{}}
+	f.ObserverLag = ObserverLag{Unknown: f.Partitions}
+	// The predictions assume that a replica outside the ISR can join it, which an observer does not.
+	f.Racks = []RackImpact{}
+	for _, b := range f.byID {
+		b.Stops = max(b.Stops, b.AtMinISR)
+	}
+}

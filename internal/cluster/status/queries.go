@@ -1,0 +1,185 @@
+package status
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+)
+
+// partitionsWhere returns the names of the matching partitions.
+func (f *facts) partitionsWhere(match func(health.Partition) bool) (names []string) {
+	for p := range health.Partitions(f.snapshot) {
+		if match(p) {
+			names = append(names, p.Name())
+		}
+	}
+	return names
+}
+
+// topicsWhere returns the sorted topics that have a matching partition.
+func (f *facts) topicsWhere(match func(health.Partition) bool) (topics []string) {
+	for p := range health.Partitions(f.snapshot) {
+		if match(p) {
+			topics = insert(topics, p.Topic.Name)
+		}
+	}
+	return topics
+}
+
+// replicasWhere returns the sorted brokers of the matching replicas, and the names of their partitions.
+func (f *facts) replicasWhere(match func(p health.Partition, broker int32) bool) (brokers []int32, names []string) {
+	for p := range health.Partitions(f.snapshot) {
+		for _, id := range p.Replicas {
+			if match(p, id) {
+				brokers = insert(brokers, id)
+				names = append(names, p.Name())
+			}
+		}
+	}
+	return brokers, slices.Compact(names)
+}
+
+// leadersWhere returns the sorted leaders of the matching partitions, and the names of these partitions.
+func (f *facts) leadersWhere(match func(health.Partition) bool) (leaders []int32, names []string) {
+	return f.replicasWhere(func(p health.Partition, id int32) bool { return id == p.Leader && match(p) })
+}
+
+func (f *facts) faultsWhere(match func(fault) bool) []fault {
+	return lo.Filter(f.faults, func(r fault, _ int) bool { return match(r) })
+}
+
+func brokersOf(faults []fault) []int32 {
+	return slices.Compact(lo.Map(faults, func(r fault, _ int) int32 { return r.broker }))
+}
+
+func partitionsOf(faults []fault) []string {
+	return lo.Uniq(lo.Map(faults, func(r fault, _ int) string { return r.partition.Name() }))
+}
+
+// stalledBrokers returns the brokers among the faults that do not fetch, for no known reason.
+func (f *facts) stalledBrokers(faults []fault) []int32 {
+	return brokersOf(lo.Filter(faults, func(r fault, _ int) bool {
+		// A broker that is catching up may not get to each of its partitions while it is watched.
+		return r.Condition == health.Stalled && r.Cause == "" && f.byID[r.broker].Conditions[health.Lagging] == 0
+	}))
+}
+
+func (f *facts) responds(broker int32) bool {
+	b := f.snapshot.Broker(broker)
+	return b.Alive && !b.Unresponsive
+}
+
+func (f *facts) unresponsive() []int32 {
+	return f.snapshot.BrokersWhere(func(b kafka.Broker) bool { return b.Unresponsive })
+}
+
+func (f *facts) offline() []int32 {
+	return f.snapshot.BrokersWhere(func(b kafka.Broker) bool { return !b.Alive })
+}
+
+// startable returns the offline brokers that the operator has not written off.
+func (f *facts) startable() []int32 {
+	return lo.Without(f.offline(), lo.FromPtr(f.Recovery).WrittenOff...)
+}
+
+func (f *facts) hasDiverged() bool { return len(f.divergence.partitions) > 0 }
+
+// canRescue reports whether observers have the only copy of some logs, and can be made the leaders now.
+func (f *facts) canRescue() bool { return f.divergence.rescue.Goal == advice.KeepSoleCopies }
+
+// isOvertaken reports whether the advice is to stop the old site again; see [state.State.Overtaking].
+func (f *facts) isOvertaken() bool { return f.Recovery != nil && len(f.Recovery.Overtaking) > 0 }
+
+// quorumNeeds reports whether the controller quorum is known to be lost without the node.
+func (f *facts) quorumNeeds(id int32) bool {
+	return f.snapshot.Quorum != nil && !health.QuorumSurvives(f.snapshot, []int32{id})
+}
+
+// exempt reports whether the partition's topic is intentionally unprotected.
+func (f *facts) exempt(p health.Partition) bool {
+	return slices.Contains(f.options.IgnoreTopics, p.Topic.Name) || f.snapshot.Observers.Exempt(p.Topic.Name)
+}
+
+// listsBroker reports whether the topic's observer list may include a broker of the cluster.
+func (f *facts) listsBroker(topic string) bool {
+	return slices.ContainsFunc(f.snapshot.Brokers, f.snapshot.Observers.Of(topic).List.Value.MayContain)
+}
+
+// topicsToProtect selects all topics but the ignored ones. Unlike status, protect rejects names that do not exist.
+func (f *facts) topicsToProtect() advice.Targets {
+	exists := func(topic string, _ int) bool { return f.snapshot.Topic(topic) != nil }
+	return advice.Targets{IgnoredTopics: lo.Filter(f.options.IgnoreTopics, exists)}
+}
+
+// alwaysFor returns the targets that keep the observers of the topics in the ISR. ZooKeeper has no overrides.
+func (f *facts) alwaysFor(topics []string) advice.Targets {
+	if f.snapshot.Observers.ZooKeeper {
+		topics = nil
+	}
+	return advice.Targets{Policy: string(kafka.Always), Topics: topics}
+}
+
+// canAddSpareTo reports whether 'protect --all' would add a spare full replica to a topic that has none.
+func (f *facts) canAddSpareTo(topic string) bool {
+	t := f.snapshot.Topic(topic)
+	p := health.PartitionsOf(f.snapshot, t)[0]
+	return !f.exempt(p) && f.planner != nil && f.planner.ShapeOf(t).Counts().Full > p.MinISR()
+}
+
+// ofLeaderless refers to n of the leaderless partitions, by name if there is only one.
+func (f *facts) ofLeaderless(n int) advice.Partitions {
+	if f.Leaderless == 1 {
+		return advice.Partitions{Count: n, Name: f.partitionsWhere(isLeaderless)[0]}
+	}
+	return advice.Partitions{Count: n}
+}
+
+// restartSteps returns a restart of each broker with its cost, except where that would lose the controller quorum.
+func (f *facts) restartSteps(brokers []int32, condition advice.Condition) []advice.Step {
+	return lo.Map(brokers, func(id int32, _ int) advice.Step {
+		if f.quorumNeeds(id) {
+			forecast := advice.Forecast{Effect: advice.AvoidsQuorumLoss}
+			return advice.Step{Kind: advice.CheckServerLog, Targets: onBrokers(id), Forecast: forecast}
+		}
+		forecast := advice.Forecast{Condition: condition, WritesPause: max(f.byID[id].Stops, f.byID[id].Leaderless)}
+		return advice.Step{Kind: advice.RestartBrokers, Targets: onBrokers(id), Forecast: forecast}
+	})
+}
+
+func isLeaderless(p health.Partition) bool { return !p.HasLeader() }
+
+func isBelowMinISR(p health.Partition) bool { return p.State() == health.BelowMinISR }
+
+func isUnderReplicated(p health.Partition) bool {
+	return slices.ContainsFunc(p.Replicas, func(id int32) bool { return missingFromISR(p, id) })
+}
+
+// isNearMaxLag reports whether the partition still accepts writes, but will soon exceed observer.max.lag.ms.
+func isNearMaxLag(p health.Partition) bool {
+	return p.State() == health.Writable && p.ExceedsMaxLagAfter(health.Event{})
+}
+
+// hasThrottledCopy reports whether this tool is copying a replica for which Kafka reports no reassignment.
+func hasThrottledCopy(p health.Partition) bool {
+	return p.Topic.Throttled != "" && !p.IsReassigning() && slices.ContainsFunc(p.Replicas, p.IsCopying)
+}
+
+// missingFromISR reports whether an established full replica is outside the ISR.
+func missingFromISR(p health.Partition, id int32) bool {
+	return !p.InISR(id) && !p.IsAdding(id) && !p.IsObserver(id) && !p.PresumedObserver(id)
+}
+
+// insert adds v to a sorted set.
+func insert[T cmp.Ordered](set []T, v T) []T {
+	if i, found := slices.BinarySearch(set, v); !found {
+		return slices.Insert(set, i, v)
+	}
+	return set
+}
+
+func sortedUnion(a, b []int32) []int32 { return slices.Sorted(slices.Values(lo.Union(a, b))) }
