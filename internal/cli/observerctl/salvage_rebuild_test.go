@@ -152,3 +152,21 @@ func TestIncompleteObserver(t *testing.T) {
 		c.run(exit.Done, "status")
 	})
 }
+
+// Without other evidence, the same history looks like a retention that was lowered for a while.
+func TestObserverThatStartsLateIsRebuiltOnlyOnRequest(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.Expire("orders")
+		c.Kill(1, 2, 3, 4)
+		c.ReplaceDisk(1, 2, 3)
+		c.Start(1, 2, 3)
+		c.Write("orders", 8)
+		c.Start(4)
+
+		require.Contains(c.t, c.status(exit.Done).Findings.IDs(), status.ID("observer-starts-late"))
+		c.run(exit.Done, "salvage --yes")
+		require.Len(c.t, c.Records("orders", 0, 4), 3)
+		c.run(exit.Done, "salvage --yes orders")
+		require.Len(c.t, c.Records("orders", 0, 4), 8)
+	})
+}

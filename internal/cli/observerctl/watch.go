@@ -27,6 +27,8 @@ type watchOptions struct {
 	accept          []string
 }
 
+const defaultScanTimeout = 30 * time.Second
+
 // NewWatch returns the watch command.
 func NewWatch(env *Env) *cobra.Command {
 	var o watchOptions
@@ -56,7 +58,7 @@ of 'observerctl protect'.`,
 	o.connection.addFlags(f)
 	f.StringVar(&o.listen, "listen", "127.0.0.1:9476", "`HOST:PORT` of the metrics endpoint")
 	f.DurationVar(&o.Interval, "interval", 5*time.Second, "pause between scans")
-	f.DurationVar(&o.Timeout, "timeout", 30*time.Second, "how long a scan or an action may take")
+	f.DurationVar(&o.Timeout, "timeout", defaultScanTimeout, "how long a scan or an action may take")
 	f.BoolVar(&o.PartitionMetrics, "partition-metrics", false, "also export series for each partition")
 	addTopologyFlags(f, &o.Status.IgnoreTopics, &o.controllerRacks)
 	f.StringSliceVar(&o.Rehearse, "rehearse", nil, "export whether a failover to these `RACKS` would succeed")
@@ -108,7 +110,7 @@ func runWatch(ctx context.Context, env *Env, o *watchOptions) (err error) {
 		return err
 	}
 
-	o.urgent = o.Promote
+	o.urgent = o.Promote || o.Timeout < defaultScanTimeout // a short scan could not outlast a node that hangs
 	connect, err := o.connector(env)
 	if err != nil {
 		return err

@@ -117,8 +117,14 @@ func (c *Client) recheckVoters(ctx context.Context, s *Snapshot) {
 	last := c.watchQuorum(ctx, s, func(q *Quorum) bool {
 		return lo.EveryBy(first.Voters, func(v Voter) bool { return !first.isUndecided(v) || hasFetched(q, v) })
 	})
-	for i, v := range first.Voters {
-		first.Voters[i].Alive = hasFetched(last, v)
+	switch {
+	case last.Leader != first.Leader:
+		s.Quorum = last
+		c.recheckVoters(ctx, s)
+	case last != first:
+		for i, v := range first.Voters {
+			first.Voters[i].Alive = hasFetched(last, v)
+		}
 	}
 }
 
@@ -135,19 +141,24 @@ func (c *Client) confirmNodes(ctx context.Context, s *Snapshot) []int32 {
 	nodes := lo.Union(s.alive(), lo.Map(s.Quorum.Voters, func(v Voter, _ int) int32 { return v.ID }))
 	confirmed := func(q *Quorum) []int32 {
 		return lo.Filter(nodes, func(id int32, _ int) bool {
-			return q.caughtUp[id].Sub(s.Quorum.now) > metadataFetchInterval
+			// If the leader's clock was set back, the time of an old fetch lies in the future.
+			progress := min(q.caughtUp[id].Sub(s.Quorum.now), q.caughtUp[id].Sub(s.Quorum.fetched[id]))
+			return q.Leader == s.Quorum.Leader && progress > metadataFetchInterval
 		})
 	}
 	return confirmed(c.watchQuorum(ctx, s, func(q *Quorum) bool { return len(confirmed(q)) == len(nodes) }))
 }
 
 // watchQuorum describes the quorum until done returns true or [CatchUpWindow] has passed, and returns the last answer.
-// It ignores answers from another leader than that of s, which has another clock.
+// It also returns when the leader changes, because the new one has another clock.
 func (c *Client) watchQuorum(ctx context.Context, s *Snapshot, done func(*Quorum) bool) *Quorum {
 	last := s.Quorum
 	for began := time.Now(); time.Since(began) < CatchUpWindow && !done(last) && pause(ctx, quorumPause); {
-		if q, err := c.describeQuorum(ctx, s.alive()); err == nil && q.Leader == last.Leader {
+		if q, err := c.describeQuorum(ctx, s.alive()); err == nil {
 			last = q
+		}
+		if last.Leader != s.Quorum.Leader {
+			break
 		}
 	}
 	return last

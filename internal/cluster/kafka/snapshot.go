@@ -148,7 +148,13 @@ func (s *Snapshot) Broker(id int32) Broker {
 }
 
 func (s *Snapshot) broker(id int32) *Broker {
-	// By index, because copying each broker to compare it would dominate the time of a report.
+	// This lookup dominates the time of a large report. Most clusters number their brokers consecutively.
+	if len(s.Brokers) > 0 {
+		if i := int(id - s.Brokers[0].ID); 0 <= i && i < len(s.Brokers) && s.Brokers[i].ID == id {
+			return &s.Brokers[i]
+		}
+	}
+
 	i := sort.Search(len(s.Brokers), func(i int) bool { return s.Brokers[i].ID >= id })
 	if i == len(s.Brokers) || s.Brokers[i].ID != id {
 		return nil

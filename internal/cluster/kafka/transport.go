@@ -82,7 +82,9 @@ func (r retrying) Request(ctx context.Context, req kmsg.Request) (kmsg.Response,
 			return resp, err
 		}
 		announced := time.Duration(resp.(*kmsg.FetchResponse).ThrottleMillis) * time.Millisecond
-		if max(wait, announced) > quotaWindow || !pause(ctx, wait) {
+		deadline, hasDeadline := ctx.Deadline()
+		leavesNoTime := hasDeadline && time.Until(deadline) < max(wait, announced)+r.timeout
+		if leavesNoTime || max(wait, announced) > quotaWindow || !pause(ctx, wait) {
 			return nil, cmp.Or(ctx.Err(), errThrottled)
 		}
 	}

@@ -67,11 +67,16 @@ func DivergedReplicas(s *kafka.Snapshot, sel Selector) (diverged []DivergedRepli
 }
 
 // WithIncomplete adds the selected replicas that only a rebuild can complete, and groups the result by partition.
+// A replica whose late start may be due to retention is added only if sel selects it explicitly.
 func WithIncomplete(s *kafka.Snapshot, sel Selector, replicas []DivergedReplica) []DivergedReplica {
 	for p := range health.Partitions(s) {
 		for _, l := range p.Logs {
-			if p.Replica(l.Broker).Cause == health.CauseIncomplete && sel.Selects(p) {
-				replicas = append(replicas, NewDivergedReplica(p, l.Broker))
+			r := p.Replica(l.Broker)
+			isRequested := len(sel) > 0 && l.StartsLate && r.Condition == health.CaughtUp
+			if (r.Cause == health.CauseIncomplete || isRequested) && sel.Selects(p) {
+				incomplete := NewDivergedReplica(p, l.Broker)
+				incomplete.Observer.Incomplete = true
+				replicas = append(replicas, incomplete)
 			}
 		}
 	}

@@ -81,10 +81,10 @@ type Rehearsal struct {
 
 // RPO is what the new leaders lack at this moment. It leaves out stranded partitions.
 type RPO struct {
-	// Records is the sum over all partitions, and MaxMs the delay of the worst. The real loss can be larger if any
-	// partition is Behind.
-	Records int64 `json:"records"`
-	MaxMs   int64 `json:"maxMs"`
+	// Records is the sum over all partitions, and MaxMs the delay of the worst. If any partition is Behind, the
+	// real loss can be larger, and MaxMs is unknown.
+	Records int64              `json:"records"`
+	MaxMs   kafka.Value[int64] `json:"maxMs"`
 	// Behind are the partitions whose new leader is not known to keep up.
 	Behind []string `json:"behind,omitempty"`
 }
@@ -290,15 +290,16 @@ func (r *rehearsing) checkRPO() Finding {
 		winner := p.Replica(leader)
 
 		r.RPO.Records += winner.Lag.Value
-		r.RPO.MaxMs = max(r.RPO.MaxMs, max(winner.Delay.Min, winner.Delay.Max.Value).Milliseconds())
+		r.RPO.MaxMs.Value = max(r.RPO.MaxMs.Value, winner.Delay.Max.Value.Milliseconds())
 		if !winner.Condition.Healthy() {
 			r.RPO.Behind = append(r.RPO.Behind, p.Name())
 		}
 	}
 
-	loss := fmt.Sprintf("%s (%s)", textutil.Count(r.RPO.Records, "record"), time.Duration(r.RPO.MaxMs)*time.Millisecond)
 	if len(r.RPO.Behind) > 0 {
 		return failed("unknown: no new leader of %s is known to keep up", textutil.JoinFirst(r.RPO.Behind))
 	}
-	return passed("at most %s would be lost at this moment", loss)
+	r.RPO.MaxMs.Known = true
+	return passed("at most %s (%s) would be lost at this moment",
+		textutil.Count(r.RPO.Records, "record"), time.Duration(r.RPO.MaxMs.Value)*time.Millisecond)
 }

@@ -13,25 +13,26 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// checkBrokerWithoutRack finds brokers that have lost their broker.rack. If observers are listed by rack, such a broker
-// silently becomes a full replica. A cluster in which only the observers have racks is left alone.
+// checkBrokerWithoutRack finds observers that have lost their broker.rack, and have thereby become full replicas.
+// A full replica needs no rack, so the check requires two of three signs.
 func checkBrokerWithoutRack(f *facts) *Finding {
-	rackless := f.snapshot.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && b.Rack == "" })
-	brokers, names := f.replicasWhere(func(p health.Partition, id int32) bool {
-		if !slices.Contains(rackless, id) || p.Lists(id) || len(p.Settings().List.Value.Racks) == 0 {
+	listed := f.snapshot.Observers.Union()
+	othersHaveRacks := len(lo.Without(f.snapshot.Racks(), listed.Racks...)) > 0
+	brokers := f.snapshot.BrokersWhere(func(b kafka.Broker) bool {
+		if !b.Alive || b.Rack != "" || len(listed.Racks) == 0 || listed.Contains(b) || f.byID[b.ID].Replicas == 0 {
 			return false
 		}
-		return slices.ContainsFunc(f.Brokers, func(other Broker) bool { return other.Rack != "" && !p.Lists(other.ID) })
+		signs := []bool{othersHaveRacks, f.isPlacedLikeObserver(b.ID), f.lacksObserversBeside(b.ID)}
+		return len(lo.Without(signs, false)) >= 2
 	})
 	if len(brokers) == 0 {
 		return nil
 	}
 
 	finding := &Finding{
-		Nodes:      brokers,
-		Partitions: names,
-		Summary:    subject("broker", brokers, "has", "have") + " no rack",
-		Advice:     f.restartSteps(brokers, advice.AfterSettingRack),
+		Nodes:   brokers,
+		Summary: subject("broker", brokers, "has", "have") + " no rack",
+		Advice:  f.restartSteps(brokers, advice.AfterSettingRack),
 	}
 	for _, id := range brokers {
 		finding.explain("Broker %d has no rack, so it is not an observer, and writes now wait for it.", id)
@@ -120,7 +121,7 @@ func checkBrokerWrittenOff(f *facts) *Finding {
 		return finding
 	}
 
-	drain := operate.DrainRequest{Brokers: lost, To: successorsOf(f, lost)}
+	drain := operate.DrainRequest{Brokers: lost, To: operate.Successors(f.snapshot, lost)}
 	_, err := operate.PlanDrain(f.snapshot, drain)
 	if err == nil {
 		return finding.advise(advice.Drain, drain.Step().Targets, advice.Forecast{Effect: advice.ReplacesLostBrokers})
@@ -130,29 +131,6 @@ func checkBrokerWrittenOff(f *facts) *Finding {
 	}
 	return finding.advise(advice.ReplaceBrokers, onBrokers(lost...),
 		advice.Forecast{Condition: f.Recovery.StartCondition(), Effect: advice.EnablesDrain})
-}
-
-// successorsOf returns an empty broker for each lost one, or nil if there are too few. It prefers the brokers outside
-// the surviving racks, so that the cluster gets a second site again.
-func successorsOf(f *facts, lost []int32) []int32 {
-	var surviving []string
-	var spare []int32
-	for _, b := range f.Brokers {
-		switch {
-		case !b.Alive || f.planner == nil || slices.Contains(f.planner.Drained, b.ID):
-		case b.Replicas > 0:
-			surviving = append(surviving, b.Rack)
-		default:
-			spare = append(spare, b.ID)
-		}
-	}
-	if len(spare) < len(lost) {
-		return nil
-	}
-
-	isNear := func(id int32, _ int) bool { return slices.Contains(surviving, f.byID[id].Rack) }
-	near, apart := lo.FilterReject(spare, isNear)
-	return slices.Concat(apart, near)[:len(lost)]
 }
 
 func checkBrokerOffline(f *facts) *Finding {

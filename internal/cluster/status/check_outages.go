@@ -25,53 +25,19 @@ func checkBelowMinISR(f *facts) *Finding {
 	}
 
 	finding := failingWrites(f, f.partitionsWhere(isBelowMinISR), "is", "are", "below min.insync.replicas")
-	if joining, forecast := bestPromotion(f, onlyBelowMinISR(f, true), true); len(joining) > 0 && f.patchErr == nil {
+	if forecast, happens := f.outage().AutomaticPromotion(); happens && f.patchErr == nil {
 		finding.explain("Observers join automatically: %s.", forecast.WritesText())
 	}
-	finding.Advice = promotionSteps(f)
+	finding.Advice = f.outage().PromotionSteps()
 
 	// Kafka 3.6 enforces a min.insync.replicas that exceeds the replication factor.
 	if topics := f.topicsWhere(func(p health.Partition) bool { return p.MinISR() > len(p.Replicas) }); len(topics) > 0 {
 		finding.advise(advice.AddReplicas, advice.Targets{Topics: topics}, advice.Forecast{Effect: advice.ReachesMinISR})
 	}
-	if targets, found := missedByFailover(f); found {
+	if targets, found := f.outage().MissedByFailover(); found {
 		finding.advise(advice.Failover, targets, advice.Forecast{Effect: advice.LowersMinISR})
 	}
 	return finding
-}
-
-// missedByFailover finds the topics that were created after a failover to a site with fewer brokers than
-// min.insync.replicas. A failover lowers that setting per topic, so a new topic inherits the higher default and rejects
-// writes until the failover is repeated.
-func missedByFailover(f *facts) (targets advice.Targets, found bool) {
-	failoverLoweredMinISR := f.Recovery != nil && f.Recovery.Interrupted == nil && len(f.Recovery.MinISR) > 0
-	if !failoverLoweredMinISR || f.Leaderless > 0 {
-		return targets, false
-	}
-
-	for p := range health.Partitions(f.snapshot) {
-		if !isBelowMinISR(p) {
-			continue
-		}
-
-		observers, full := lo.FilterReject(p.Replicas, func(id int32, _ int) bool { return p.IsObserver(id) })
-		if !lo.EveryBy(observers, p.IsOffline) || !lo.EveryBy(full, p.InISR) {
-			continue
-		}
-
-		targets.Topics = insert(targets.Topics, p.Topic.Name)
-		for _, id := range full {
-			targets.Racks = insert(targets.Racks, f.snapshot.Broker(id).Rack)
-		}
-	}
-	if len(targets.Topics) == 0 || slices.Contains(targets.Racks, "") {
-		return targets, false
-	}
-
-	if f.snapshot.Observers.ZooKeeper { // all topics move together
-		targets.Topics = nil
-	}
-	return targets, true
 }
 
 func checkNoLeader(f *facts) *Finding {
@@ -100,7 +66,7 @@ func checkNoLeader(f *facts) *Finding {
 			advice.Forecast{Condition: advice.IfDisksLost, LostDisks: f.lastInSync, Effect: advice.OffersMoreLogs})
 	}
 
-	atRisk := f.ofLeaderless(f.Leaderless)
+	atRisk := f.leaderless()
 	if racks := health.ObserverSite(f.snapshot); len(racks) > 0 {
 		return finding.advise(advice.Failover, advice.Targets{Racks: racks},
 			advice.Forecast{Condition: advice.IfSiteLost, MayLoseRecords: atRisk})
@@ -115,7 +81,7 @@ func checkMaxLagExceeded(f *facts) *Finding {
 	}
 	names := f.partitionsWhere(refusedBy(kafka.SettingMaxLag))
 	finding := failingWrites(f, names, "has", "have", "no remote copy within observer.max.lag.ms")
-	finding.Advice = disableSteps(f, kafka.SettingMaxLag, advice.LiftMaxLag, advice.UnboundsRPO)
+	finding.Advice = f.outage().DisableSteps(kafka.SettingMaxLag, advice.LiftMaxLag, advice.UnboundsRPO)
 	return finding.explain("acks=all is refused on %s: no remote copy has caught up within observer.max.lag.ms.",
 		textutil.JoinFirst(names))
 }
@@ -136,40 +102,13 @@ func checkLeaseExpired(f *facts) *Finding {
 		effect = advice.ExplainsLateMetadata
 	}
 	finding.advise(advice.CheckServerLog, onBrokers(leaders...), advice.Forecast{Effect: effect})
-	disable := disableSteps(f, kafka.SettingLease, advice.LiftLease, advice.UnfencesLeaders)
+	disable := f.outage().DisableSteps(kafka.SettingLease, advice.LiftLease, advice.UnfencesLeaders)
 	finding.Advice = append(finding.Advice, disable...)
 	return finding
 }
 
 func refusedBy(setting kafka.Setting) func(health.Partition) bool {
 	return func(p health.Partition) bool { return p.State() == health.Refused && p.RefusedBy == setting }
-}
-
-// disableSteps turns off a setting that stops writes, with one step for the cluster default and one for overrides.
-func disableSteps(f *facts, setting kafka.Setting, kind advice.Kind, effect advice.Effect) (steps []advice.Step) {
-	for _, override := range []bool{false, true} {
-		helps := func(p health.Partition) bool {
-			wouldHang := setting == kafka.SettingMaxLag && p.HasStalledISRMember()
-			return refusedBy(setting)(p) && !wouldHang && f.snapshot.Observers.Sets(p.Topic.Name, setting) == override
-		}
-		topics := f.topicsWhere(helps)
-		if len(topics) == 0 {
-			continue
-		}
-
-		step := advice.Step{Kind: kind, Forecast: advice.Forecast{Effect: effect}}
-		if override {
-			step.Targets.Topics = topics
-		}
-		// Nothing is promised for a lease, because the leader may not learn of the change. Nor is it for an ISR with a
-		// lagging observer, for which writes would wait.
-		if setting == kafka.SettingMaxLag {
-			resumes := func(p health.Partition) bool { return helps(p) && p.FullInSync() == len(p.ISR) }
-			step.Forecast.WritesResume = len(f.partitionsWhere(resumes))
-		}
-		steps = append(steps, step)
-	}
-	return steps
 }
 
 func checkWritesHanging(f *facts) *Finding {
@@ -179,6 +118,7 @@ func checkWritesHanging(f *facts) *Finding {
 	names := f.partitionsWhere(health.Partition.Hangs)
 	finding := failingWrites(f, names, "waits", "wait", "for in-sync replicas that do not fetch")
 	finding.title = writesHanging
+	finding.Nodes = brokersOf(f.faultsWhere(func(r fault) bool { return r.partition.InISR(r.broker) && isStalled(r) }))
 	return finding
 }
 
@@ -221,10 +161,10 @@ func salvageBlockers(f *facts) []int32 {
 		p, _ := health.Find(f.snapshot, d.PartitionID)
 		stopped, hasNoticed := p.Stopped(id)
 		// A replica that has not noticed its divergence during an entire salvage does not fetch.
-		isStalled := !hasNoticed && slices.Contains(f.Recovery.Stalled, id)
+		isStuck := !hasNoticed && slices.Contains(f.Recovery.Stalled, id)
 		// Stopped full replicas block each other's copies. After a restart, they try to save their records again.
 		isUnsaved := stopped.Tail == kafka.TailUnsaved && !p.IsObserver(id)
-		if isStalled || isUnsaved && len(operate.BlockingBrokers(f.snapshot, []operate.DivergedReplica{d})) > 0 {
+		if isStuck || isUnsaved && len(operate.BlockingBrokers(f.snapshot, []operate.DivergedReplica{d})) > 0 {
 			brokers = insert(brokers, id)
 		}
 	}

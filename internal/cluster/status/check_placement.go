@@ -1,7 +1,6 @@
 package status
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -47,7 +46,7 @@ func checkDrainOpen(f *facts) *Finding {
 }
 
 // checkRackNotListed looks for a mistyped broker.rack when observers are missing. The suspect is alone in its rack, and
-// is assigned like an observer: never among the first min.insync.replicas replicas, and never before a full replica.
+// is assigned like an observer.
 func checkRackNotListed(f *facts) *Finding {
 	listed := f.snapshot.Observers.Union().Racks
 	observersAreMissing := lo.FromPtr(f.Drift).Unmet != "" || !lo.Every(f.snapshot.Racks(), listed)
@@ -55,13 +54,10 @@ func checkRackNotListed(f *facts) *Finding {
 		return nil
 	}
 
-	ordinary, _ := f.replicasWhere(func(p health.Partition, id int32) bool {
-		i := slices.Index(p.Replicas, id)
-		return !f.exempt(p) && (p.Lists(id) || i < p.MinISR() || !lo.EveryBy(p.Replicas[i+1:], p.Lists))
-	})
 	finding := &Finding{}
 	for _, rack := range f.Racks {
-		if id := rack.Brokers[0]; len(rack.Brokers) == 1 && f.byID[id].InSync > 0 && !slices.Contains(ordinary, id) {
+		id := rack.Brokers[0]
+		if len(rack.Brokers) == 1 && f.byID[id].InSync > 0 && !f.byID[id].Observer && f.isPlacedLikeObserver(id) {
 			finding.Nodes = append(finding.Nodes, id)
 			finding.explain("Broker %d is in rack %q, so it is not an observer, and writes wait for it. "+
 				"If it should be one, correct its broker.rack.", id, rack.Rack)
@@ -129,7 +125,7 @@ func chooseObservers(f *facts, topics []string) (advice.Kind, advice.Targets, ad
 		return advice.Demote, targets, advice.Forecast{Effect: advice.RelistsObservers}
 	}
 
-	candidates := observerCandidates(f)
+	candidates := operate.ObserverCandidates(f.snapshot)
 	protects := advice.Forecast{GainObserver: f.Protection.Unprotected}
 	// Prefer the observers of other topics. They may have no replica of these topics yet, so demote would not suffice.
 	if observing := lo.Filter(candidates, func(id int32, _ int) bool { return f.byID[id].Observer }); len(observing) > 0 {
@@ -137,56 +133,14 @@ func chooseObservers(f *facts, topics []string) (advice.Kind, advice.Targets, ad
 		targets.Brokers = slices.Sorted(slices.Values(observing))
 		return advice.Protect, targets, protects
 	}
-	if rack, found := standbyRack(f); found {
-		return advice.Protect, observersIn(f, rack), protects
+	if targets, found := operate.StandbyRack(f.snapshot); found {
+		targets.IgnoredTopics = f.topicsToProtect().IgnoredTopics
+		return advice.Protect, targets, protects
 	}
 	if len(candidates) > 0 {
 		return advice.Demote, onBrokers(candidates[len(candidates)-1]), advice.Forecast{Condition: advice.IfMeantToObserve}
 	}
 	return advice.ChooseObserver, f.topicsToProtect(), advice.Forecast{}
-}
-
-// observerCandidates returns the live brokers that are placed like observers: last in each of their assignments,
-// after more than min.insync.replicas others. The one with the most replicas comes last.
-func observerCandidates(f *facts) []int32 {
-	needed, _ := f.replicasWhere(func(p health.Partition, id int32) bool {
-		last := len(p.Replicas) - 1
-		return id != p.Replicas[last] || last <= p.MinISR()
-	})
-	candidates := f.snapshot.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && !slices.Contains(needed, b.ID) })
-	slices.SortStableFunc(candidates, func(a, b int32) int { return cmp.Compare(f.byID[a].Replicas, f.byID[b].Replicas) })
-	return candidates
-}
-
-// standbyRack returns the only rack without replicas or, of two racks, the one without preferred leaders.
-func standbyRack(f *facts) (rack string, found bool) {
-	racks := f.snapshot.Racks()
-	active, _ := f.replicasWhere(func(p health.Partition, id int32) bool { return id == p.Replicas[0] || len(racks) > 2 })
-	standby := lo.Without(racks, lo.Map(active, func(id int32, _ int) string { return f.byID[id].Rack })...)
-	if len(standby) != 1 || len(f.offline()) > 0 {
-		return "", false
-	}
-
-	// The other racks must be able to accept writes without it.
-	others := lo.CountBy(f.Brokers, func(b Broker) bool { return b.Rack != standby[0] })
-	needsMore := func(t kafka.Topic) bool { return int(t.MinISR.Value) > others }
-	return standby[0], others > 1 && !slices.ContainsFunc(f.snapshot.Topics, needsMore)
-}
-
-// observersIn returns the targets that protect all topics in a rack, with enough observers to take writes there.
-func observersIn(f *facts, rack string) advice.Targets {
-	brokers := f.snapshot.BrokersWhere(func(b kafka.Broker) bool { return b.Rack == rack })
-	targets := f.topicsToProtect()
-	for _, t := range f.snapshot.Topics {
-		targets.Observers = max(targets.Observers, min(len(brokers), int(t.MinISR.Value)))
-	}
-
-	if f.snapshot.Observers.ZooKeeper { // listing a rack requires KRaft
-		targets.Brokers = brokers
-	} else {
-		targets.Racks = []string{rack}
-	}
-	return targets
 }
 
 func checkReplicasMissing(f *facts) *Finding {

@@ -100,7 +100,8 @@ func checkObserverStartsLate(f *facts) *Finding {
 		return nil
 	}
 	return (&Finding{Nodes: brokers, Partitions: names}).explain("%s the oldest records of %s, which the leader still "+
-		"has. This is normal after the retention was lowered for a while. The observer lag does not include them.",
+		"has. This is normal after the retention was lowered for a while. "+
+		"A failover would lose them, in addition to the observer lag.",
 		subject("Observer", brokers, "lacks", "lack"), textutil.JoinFirst(names))
 }
 
@@ -165,6 +166,8 @@ func checkReplicasMoving(f *facts) *Finding {
 }
 
 func hasFailedDirectory(r fault) bool { return r.Cause == health.CauseLogDirectory }
+
+func isStalled(r fault) bool { return r.Condition == health.Stalled }
 
 func isDiverged(r fault) bool { return r.Condition == health.Diverged }
 

@@ -5,7 +5,7 @@
 //  3. report.go takes the verdict from the worst finding, and chooses the advice to give now. restart.go decides from
 //     the same findings whether a node may be restarted.
 //
-// To add a check, write a function like checkBrokerWithoutRack, and add one row each to the list in checks.go, to
+// To add a check, write a function like checkControllerOffline, and add one row each to the list in checks.go, to
 // TestChecks, and to the table of findings in docs/reference/status.md.
 package status
 
@@ -27,7 +27,7 @@ type restarts int
 
 const (
 	noRestart restarts = iota
-	// otherRestarts blocks a restart unless the finding concerns only that node, which a restart may repair.
+	// otherRestarts blocks the restart of a node unless [Finding.Nodes] lists no other, or the advice is to restart it.
 	otherRestarts
 	brokerRestarts
 	allRestarts
@@ -56,7 +56,7 @@ var checks = [][]check{
 		{leaderIsolated, Note, checkLeaderIsolated, noRestart},
 		{brokerWrittenOff, Note, checkBrokerWrittenOff, noRestart},
 		{"broker-offline", Degraded, checkBrokerOffline, otherRestarts},
-		{brokerWithoutRack, Degraded, checkBrokerWithoutRack, noRestart},
+		{brokerWithoutRack, Degraded, checkBrokerWithoutRack, otherRestarts},
 		{"controller-offline", Degraded, checkControllerOffline, otherRestarts},
 		{"node-unconfirmed", Unknown, checkNodeUnconfirmed, otherRestarts},
 		{"broker-unresponsive", Degraded, checkBrokerUnresponsive, otherRestarts},
@@ -71,7 +71,7 @@ var checks = [][]check{
 		{noLeader, Failing, checkNoLeader, noRestart},
 		{maxLagExceeded, Failing, checkMaxLagExceeded, noRestart},
 		{leaseExpired, Failing, checkLeaseExpired, allRestarts},
-		{"writes-hanging", Failing, checkWritesHanging, noRestart},
+		{"writes-hanging", Failing, checkWritesHanging, otherRestarts},
 		{"records-lost", Failing, checkRecordsLost, noRestart},
 		{replicaDiverged, Degraded, checkReplicaDiverged, allRestarts},
 	},

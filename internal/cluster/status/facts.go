@@ -211,8 +211,8 @@ func (f *facts) countReplica(p health.Partition, b *Broker) {
 	case r.Condition == health.Unknown && !f.responds(p.Leader):
 	case r.Condition == health.Stalled && p.NobodyFetches():
 	default: // No failure of its broker or its leader explains the replica's condition.
-		found := fault{Replica: r, partition: p, broker: b.ID, observer: observer, copying: p.IsCopying(b.ID)}
-		f.faults = append(f.faults, found)
+		copying := p.IsCopying(b.ID) && !p.InISR(b.ID)
+		f.faults = append(f.faults, fault{Replica: r, partition: p, broker: b.ID, observer: observer, copying: copying})
 	}
 }
 

@@ -14,10 +14,11 @@ import (
 // roleName is keyed by whether a broker only observes.
 var roleName = map[bool]string{false: "broker", true: "observer"}
 
-// joinTruncated joins up to maxUnits names, and counts the rest.
+// joinTruncated joins the first names, and counts the rest.
 func joinTruncated(names []string) string {
-	if len(names) > maxUnits {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxUnits], ", "), len(names)-maxUnits)
+	const most = 8
+	if len(names) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
 	}
 	return strings.Join(names, ", ")
 }

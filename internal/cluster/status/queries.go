@@ -9,6 +9,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
 )
 
 // partitionsWhere returns the names of the matching partitions.
@@ -131,12 +132,25 @@ func (f *facts) canAddSpareTo(topic string) bool {
 	return !f.exempt(p) && f.planner != nil && f.planner.ShapeOf(t).Counts().Full > p.MinISR()
 }
 
-// ofLeaderless refers to n of the leaderless partitions, by name if there is only one.
-func (f *facts) ofLeaderless(n int) advice.Partitions {
+// leaderless refers to the partitions without a leader, by name if there is only one.
+func (f *facts) leaderless() advice.Partitions {
 	if f.Leaderless == 1 {
-		return advice.Partitions{Count: n, Name: f.partitionsWhere(isLeaderless)[0]}
+		return advice.Partitions{Count: 1, Name: f.partitionsWhere(isLeaderless)[0]}
 	}
-	return advice.Partitions{Count: n}
+	return advice.Partitions{Count: f.Leaderless}
+}
+
+func (f *facts) outage() operate.Outage {
+	isPromotable := func(b Broker, _ int) (int32, bool) { return b.ID, b.Alive && b.Observer && b.Diverged == 0 }
+	return operate.Outage{
+		Snapshot:   f.snapshot,
+		Recovery:   f.Recovery,
+		Leaderless: f.leaderless(),
+		Startable:  f.startable(),
+		Promotable: lo.FilterMap(f.Brokers, isPromotable),
+		Stalled:    brokersOf(f.faultsWhere(isStalled)),
+		UsesFile:   len(f.fromFile) > 0,
+	}
 }
 
 // restartSteps returns a restart of each broker with its cost, except where that would lose the controller quorum.
@@ -149,6 +163,25 @@ func (f *facts) restartSteps(brokers []int32, condition advice.Condition) []advi
 		forecast := advice.Forecast{Condition: condition, WritesPause: max(f.byID[id].Stops, f.byID[id].Leaderless)}
 		return advice.Step{Kind: advice.RestartBrokers, Targets: onBrokers(id), Forecast: forecast}
 	})
+}
+
+// isPlacedLikeObserver reports whether the broker follows all full replicas in each assignment of a protected topic.
+func (f *facts) isPlacedLikeObserver(broker int32) bool {
+	exceptions := f.topicsWhere(func(p health.Partition) bool {
+		i := slices.Index(p.Replicas, broker)
+		return i >= 0 && !f.exempt(p) && (i < p.MinISR() || !lo.EveryBy(p.Replicas[i+1:], p.Lists))
+	})
+	return len(exceptions) == 0
+}
+
+// lacksObserversBeside reports whether the layout can no longer be met, or all of the broker's partitions have too few
+// observers.
+func (f *facts) lacksObserversBeside(broker int32) bool {
+	protected := f.topicsWhere(func(p health.Partition) bool {
+		wanted := max(1, p.Settings().Count.Value)
+		return slices.Contains(p.Replicas, broker) && lo.CountBy(p.Replicas, p.IsObserver) >= wanted
+	})
+	return len(protected) == 0 || lo.FromPtr(f.Drift).Unmet != ""
 }
 
 func isLeaderless(p health.Partition) bool { return !p.HasLeader() }

@@ -192,7 +192,7 @@ func needsRepair(f *facts) bool {
 // outageSteps lists the ways to make partitions accept writes again. Those that can lose records or drop a guarantee
 // come last.
 func outageSteps(f *facts, findings Findings) []advice.Step {
-	steps := slices.Concat(findings.adviceOf(leaderNotFetched, leaderIsolated), startSteps(f),
+	steps := slices.Concat(findings.adviceOf(leaderNotFetched, leaderIsolated), f.outage().StartSteps(),
 		findings.adviceOf(belowMinISR), findings.adviceOf(brokerWrittenOff))
 	if len(steps) == 0 || findings.has(logDirectoryFailed) || f.Refused.MaxLag+f.Hanging > 0 {
 		steps = append(steps, findings.in(replicaStage).advice()...)

@@ -152,6 +152,11 @@ func TestChecks(t *testing.T) {
 			advice:   kinds{advice.RestartBrokers},
 		},
 		{
+			name:    "a full replica needs no rack",
+			cluster: caughtUp + "replicas=1,5,2,4 isr=1,2,5\n broker 5 -\n config racks=d",
+			verdict: status.OK,
+		},
+		{
 			name:     "the observer has a misspelled rack",
 			cluster:  "broker 5 wets\n config racks=west\n orders-0 replicas=1,2,3,5 ends=1:9",
 			verdict:  status.Degraded,

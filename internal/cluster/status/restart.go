@@ -56,14 +56,15 @@ func CanRestart(s *kafka.Snapshot, node int32, o Options) (*RestartCheck, error)
 
 	result := &RestartCheck{Node: node, Blockers: Findings{}, Risks: Findings{}}
 	for _, finding := range runChecks(f) {
+		blocks := blocksRestart(f, finding, node)
 		finding.Advice = nil // only a report decides whether it is due
 		if len(finding.Details) == 0 {
 			finding.Details = []string{sentence(finding.Summary)}
 		}
 		switch {
-		case blocksRestart(f, finding, node):
+		case blocks:
 			result.Blockers = append(result.Blockers, finding)
-		case slices.Contains([]ID{clockAhead, clockBehind, brokerWithoutRack}, finding.ID):
+		case finding.ID == clockAhead || finding.ID == clockBehind:
 			result.Risks = append(result.Risks, finding)
 		}
 	}
@@ -90,7 +91,7 @@ func CanRestart(s *kafka.Snapshot, node int32, o Options) (*RestartCheck, error)
 func blocksRestart(f *facts, finding Finding, node int32) bool {
 	switch finding.blocks {
 	case otherRestarts: // nothing depends on a broker without replicas
-		return slices.ContainsFunc(finding.Nodes, func(id int32) bool {
+		return !advisesRestart(finding.Advice, node) && slices.ContainsFunc(finding.Nodes, func(id int32) bool {
 			return id != node && (f.Quorum.hasVoter(id) || lo.FromPtr(f.byID[id]).Replicas > 0)
 		})
 	case brokerRestarts:
@@ -114,7 +115,15 @@ func checkRestartWithoutLeader(f *facts, node int32) *Finding {
 }
 
 func checkRestartExceedsMaxLag(f *facts, node int32) *Finding {
-	exceeds := atStake(f, node, func(p health.Partition) bool { return p.HasLeader() && p.BoundRestsOn(node) })
+	exceeds := atStake(f, node, func(p health.Partition) bool {
+		// A remote copy that lags still satisfies the bound for as long as the leader accepts writes.
+		if isNearMaxLag(p) {
+			r := p.Replica(node)
+			stillFetches := r.Condition.Healthy() || r.Condition == health.Lagging || r.Cause == health.CauseThrottle
+			return stillFetches && slices.Contains(p.RemoteCopies(), node)
+		}
+		return p.HasLeader() && p.BoundRestsOn(node)
+	})
 	finding := new(Finding).explainPartitions(f.partitionsWhere(exceeds),
 		"Writes would fail on %s: no other remote copy satisfies observer.max.lag.ms.")
 	for _, topic := range f.topicsWhere(exceeds) {

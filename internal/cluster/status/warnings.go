@@ -22,7 +22,7 @@ func warnings(f *facts, advised []advice.Step) []string {
 	}
 	if len(f.lastInSync) > 0 {
 		warn("Do not start %s with %s: %s would lose all records.", textutil.Brokers(f.lastInSync),
-			plural(len(f.lastInSync), "an empty disk", "empty disks"), f.ofLeaderless(f.Leaderless))
+			plural(len(f.lastInSync), "an empty disk", "empty disks"), f.leaderless())
 	}
 	if ids := brokersOf(f.faultsWhere(isDiverged)); len(ids) > 0 {
 		warn("Do not promote observer %s: it would truncate the records that the leaders lack.", anyOf(ids))

@@ -1,0 +1,87 @@
+package operate
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/layout"
+)
+
+// ObserverCandidates returns the live brokers that are placed like observers: last in each of their assignments,
+// after more than min.insync.replicas others. The one with the most replicas comes last.
+func ObserverCandidates(s *kafka.Snapshot) []int32 {
+	needed := map[int32]bool{}
+	replicas := map[int32]int{}
+	for p := range health.Partitions(s) {
+		for i, id := range p.Replicas {
+			needed[id] = needed[id] || i < len(p.Replicas)-1 || i <= p.MinISR()
+			replicas[id]++
+		}
+	}
+
+	candidates := s.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && !needed[b.ID] })
+	slices.SortStableFunc(candidates, func(a, b int32) int { return cmp.Compare(replicas[a], replicas[b]) })
+	return candidates
+}
+
+// StandbyRack looks for the only rack without replicas or, of two racks, the one without preferred leaders. It returns
+// the targets of a protect step that places enough observers there to accept writes after a failover.
+func StandbyRack(s *kafka.Snapshot) (targets advice.Targets, found bool) {
+	racks := s.Racks()
+	active := map[string]bool{}
+	minISR := 0
+	for t, p := range s.Partitions() {
+		minISR = max(minISR, int(t.MinISR.Value))
+		for i, id := range p.Replicas {
+			if i == 0 || len(racks) > 2 {
+				active[s.Broker(id).Rack] = true
+			}
+		}
+	}
+
+	standby := lo.Without(racks, lo.Keys(active)...)
+	if len(standby) != 1 || slices.ContainsFunc(s.Brokers, func(b kafka.Broker) bool { return !b.Alive }) {
+		return targets, false
+	}
+
+	brokers := s.BrokersWhere(func(b kafka.Broker) bool { return b.Rack == standby[0] })
+	targets.Observers = min(len(brokers), minISR)
+	if s.Observers.ZooKeeper { // listing a rack requires KRaft
+		targets.Brokers = brokers
+	} else {
+		targets.Racks = standby
+	}
+	// The other racks must be able to accept writes without it.
+	return targets, len(s.Brokers)-len(brokers) >= max(2, minISR)
+}
+
+// Successors returns an empty broker for each lost one, or nil if there are too few or the layout is damaged. It
+// prefers the brokers outside the surviving racks, so that the cluster gets a second site again.
+func Successors(s *kafka.Snapshot, lost []int32) []int32 {
+	stored, err := layout.Load(s)
+	if err != nil {
+		return nil
+	}
+
+	hasReplicas := map[int32]bool{}
+	for _, p := range s.Partitions() {
+		for _, id := range p.Replicas {
+			hasReplicas[id] = true
+		}
+	}
+	usable := s.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && !slices.Contains(stored.Drained, b.ID) })
+	surviving, spare := lo.FilterReject(usable, func(id int32, _ int) bool { return hasReplicas[id] })
+	if len(spare) < len(lost) {
+		return nil
+	}
+
+	near, apart := lo.FilterReject(spare, func(id int32, _ int) bool {
+		return slices.ContainsFunc(surviving, func(other int32) bool { return s.Broker(other).Rack == s.Broker(id).Rack })
+	})
+	return slices.Concat(apart, near)[:len(lost)]
+}

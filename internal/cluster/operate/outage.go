@@ -1,0 +1,274 @@
+package operate
+
+import (
+	"slices"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery/state"
+)
+
+// Outage finds the smallest changes that make partitions accept writes again.
+type Outage struct {
+	Snapshot *kafka.Snapshot
+	// Recovery is nil unless one is open.
+	Recovery   *state.Outstanding
+	Leaderless advice.Partitions
+	// Startable lists the offline brokers that may return, Promotable the running observers without a diverged replica,
+	// and Stalled the brokers with a replica that does not fetch.
+	Startable, Promotable, Stalled []int32
+	// UsesFile reports that some observers seem to be listed only in observer.ids.
+	UsesFile bool
+}
+
+// AutomaticPromotion predicts the effect of the observers that will join an ISR by themselves, if there are any.
+func (o Outage) AutomaticPromotion() (forecast advice.Forecast, happens bool) {
+	joining, forecast := o.bestPromotion(o.onlyBelowMinISR(true), true)
+	return forecast, len(joining) > 0
+}
+
+// StartSteps picks the offline brokers whose return recovers the most partitions. It promises nothing about the
+// records of partitions that have a leader: after an unclean election, a returning replica truncates what only it has.
+func (o Outage) StartSteps() []advice.Step {
+	offline := o.Startable
+	start, impact := minimalSet(o.Snapshot, offline, func(b []int32) health.Event { return health.Event{Started: b} })
+	if len(start) == 0 {
+		// The prediction does not count on brokers that may be in a listed rack.
+		unknown := lo.Intersect(offline, o.Snapshot.BrokersWhere(kafka.Broker.RackUnknown))
+		if len(unknown) > 0 && len(o.Snapshot.Observers.Union().Racks) > 0 {
+			forecast := advice.Forecast{Effect: advice.FullReplicasRejoin}
+			return []advice.Step{{Kind: advice.StartBrokers, Targets: advice.Targets{Brokers: unknown}, Forecast: forecast}}
+		}
+		return nil
+	}
+
+	forecast := advice.Forecast{Condition: o.Recovery.StartCondition(), WritesResume: impact.Resumes}
+	// Nothing shows how far an offline observer is behind, or whether it has diverged.
+	for p := range health.Partitions(o.Snapshot) {
+		needsObserver := p.Settings().MaxLag.Value > 0 && (p.RefusedBy != "" || p.Protection() == health.Impaired)
+		if needsObserver && p.State() != health.Writable && p.StateAfter(health.Event{Started: start}) == health.Writable {
+			forecast.WritesResume--
+			forecast.WritesAwaitCatchUp++
+		}
+	}
+
+	if impact.Led > 0 {
+		forecast.LeadersReturn = advice.Partitions{Count: impact.Led, Name: o.Leaderless.Name}
+		for p := range health.Partitions(o.Snapshot) {
+			forecast.UncleanElection = forecast.UncleanElection || !p.HasLeader() && p.Topic.UncleanElection
+		}
+		forecast.LosslessIfDisksIntact = !forecast.UncleanElection
+	}
+	return []advice.Step{{Kind: advice.StartBrokers, Targets: advice.Targets{Brokers: start}, Forecast: forecast}}
+}
+
+// PromotionSteps picks the observers to promote. While a partition is leaderless it suggests automatic promotion
+// instead, which keeps the truncation guard in force.
+func (o Outage) PromotionSteps() []advice.Step {
+	manual := o.onlyBelowMinISR(false)
+	promote, unlisting := o.bestPromotion(manual, false)
+	joining, automatic := o.bestPromotion(manual, true)
+	if len(joining) == 0 && len(manual.Topics) > 0 && o.UsesFile {
+		forecast := advice.Forecast{Lossless: true, Effect: advice.FileObserversJoin}
+		return []advice.Step{{Kind: advice.SetPolicy, Targets: advice.Targets{Policy: "on"}, Forecast: forecast}}
+	}
+
+	// A broker that is no longer listed cannot satisfy observer.max.lag.ms.
+	stopsOthers := health.ImpactOf(o.Snapshot, health.Event{Promoted: promote}).Stops > 0
+	byPolicy := o.Leaderless.Count > 0 || stopsOthers || automatic.WritesResume > unlisting.WritesResume
+	overrides := func(topic string) bool {
+		if byPolicy {
+			return o.Snapshot.Observers.Sets(topic, kafka.SettingPromotion)
+		}
+		return o.Snapshot.Observers.Own(topic).List.Known
+	}
+
+	inheriting := *manual
+	overriding := *manual
+	overriding.Topics, inheriting.Topics = lo.FilterReject(manual.Topics, func(t kafka.Topic, _ int) bool {
+		return overrides(t.Name)
+	})
+
+	// If the cluster already uses per-topic settings, change only the failing topics. Change the default instead if
+	// most of the topics that inherit it are failing.
+	allInheriting := lo.CountBy(o.Snapshot.Topics, func(t kafka.Topic) bool { return !overrides(t.Name) })
+	most := len(inheriting.Topics) > max(1, allInheriting/2)
+	if !most && len(o.Snapshot.Observers.Overrides()) > 0 {
+		return o.promotionOf(manual, byPolicy, true)
+	}
+	return slices.Concat(o.promotionOf(&inheriting, byPolicy, false), o.promotionOf(&overriding, byPolicy, true))
+}
+
+// promotionOf returns the step, if any, that restores writes to the partitions of s. byPolicy turns on automatic
+// promotion instead of changing the observer list. byTopic changes the topics' overrides instead of the default.
+func (o Outage) promotionOf(s *kafka.Snapshot, byPolicy, byTopic bool) []advice.Step {
+	promote, forecast := o.bestPromotion(s, byPolicy)
+	if len(promote) == 0 {
+		return nil
+	}
+
+	forecast.Lossless = true
+	var targets advice.Targets
+	for _, t := range s.Topics {
+		if byTopic && slices.ContainsFunc(promote, func(b int32) bool { return o.Snapshot.Listed(t.Name, b) }) {
+			targets.Topics = append(targets.Topics, t.Name)
+		}
+	}
+
+	if byPolicy {
+		targets.Policy = "on"
+		return []advice.Step{{Kind: advice.SetPolicy, Targets: targets, Forecast: forecast}}
+	}
+
+	targets.DefaultOnly = !byTopic && len(o.Snapshot.Observers.Overrides()) > 0
+	// A listed rack cannot be split while any broker's rack is unknown.
+	indivisible := slices.ContainsFunc(o.Snapshot.Brokers, kafka.Broker.RackUnknown)
+	listedRacks := o.Snapshot.Observers.Union().Racks
+	for _, broker := range promote {
+		rack := o.Snapshot.Broker(broker).Rack
+		if !indivisible || !slices.Contains(listedRacks, rack) {
+			targets.Brokers = append(targets.Brokers, broker)
+		} else if !slices.Contains(targets.Racks, rack) {
+			targets.Racks = append(targets.Racks, rack)
+		}
+	}
+	return []advice.Step{{Kind: advice.Promote, Targets: targets, Forecast: forecast}}
+}
+
+// onlyBelowMinISR narrows the snapshot to the partitions below min.insync.replicas whose observers join automatically,
+// or to those whose observers do not.
+func (o Outage) onlyBelowMinISR(automatic bool) *kafka.Snapshot {
+	narrowed := *o.Snapshot
+	narrowed.Topics = nil
+	for _, t := range o.Snapshot.Topics {
+		var kept []kafka.Partition
+		for _, p := range health.PartitionsOf(o.Snapshot, &t) {
+			if p.State() == health.BelowMinISR && p.AutoPromotes() == automatic {
+				kept = append(kept, *p.Partition)
+			}
+		}
+		if len(kept) > 0 {
+			t.Partitions = kept
+			narrowed.Topics = append(narrowed.Topics, t)
+		}
+	}
+	return &narrowed
+}
+
+// bestPromotion returns the fewest observers that recover the most partitions of s, and the effect on writes. Lagging
+// observers are chosen only if they add to the healthy ones, and the forecast does not count on them.
+func (o Outage) bestPromotion(s *kafka.Snapshot, keepRoles bool) ([]int32, advice.Forecast) {
+	healthy, now := minimalSet(s, o.Promotable, func(b []int32) health.Event {
+		return health.Event{Promoted: b, KeepRoles: keepRoles}
+	})
+
+	lagging, later := minimalSet(s, o.Promotable, func(b []int32) health.Event {
+		return health.Event{Promoted: slices.Concat(healthy, b), KeepRoles: keepRoles, CatchUp: true}
+	})
+
+	forecast := advice.Forecast{WritesAwaitCatchUp: max(0, later.Resumes-now.Resumes)}
+	// On an idle partition, a stalled observer looks caught up for replica.lag.time.max.ms.
+	forecast.StalledObservers = lo.Intersect(o.Stalled, healthy)
+
+	if len(forecast.StalledObservers) > 0 {
+		forecast.WritesMayResume = now.Resumes
+	} else {
+		forecast.WritesResume = now.Resumes
+	}
+	return slices.Sorted(slices.Values(lo.Union(healthy, lagging))), forecast
+}
+
+// maxUnits is the number of brokers above which advice groups them by rack.
+const maxUnits = 8
+
+// minimalSet returns a minimal subset of brokers that recovers as many partitions as all of them together. event builds
+// the hypothetical change, such as a start or a promotion, for a subset.
+func minimalSet(s *kafka.Snapshot, brokers []int32, event func([]int32) health.Event) ([]int32, health.Impact) {
+	units := slices.Collect(slices.Chunk(brokers, 1))
+	if len(brokers) > maxUnits {
+		units = lo.PartitionBy(brokers, func(id int32) string { return s.Broker(id).Rack })
+	}
+
+	gain := func(i health.Impact) int { return i.Resumes + i.Led }
+	chosen := slices.Clone(brokers)
+	impact := health.ImpactOf(s, event(brokers))
+	if gain(impact) == 0 {
+		return nil, impact
+	}
+
+	for _, unit := range slices.Backward(units) { // by elimination, because some help only in combination
+		fewer := slices.DeleteFunc(slices.Clone(chosen), func(b int32) bool { return slices.Contains(unit, b) })
+		if i := health.ImpactOf(s, event(fewer)); gain(i) == gain(impact) {
+			chosen = fewer
+			impact = i
+		}
+	}
+
+	slices.Sort(chosen)
+	return chosen, impact
+}
+
+// MissedByFailover finds the topics that were created after a failover to a site with fewer brokers than
+// min.insync.replicas. A failover lowers that setting per topic, so a new topic inherits the higher default and rejects
+// writes until the failover is repeated.
+func (o Outage) MissedByFailover() (targets advice.Targets, found bool) {
+	failoverLoweredMinISR := o.Recovery != nil && o.Recovery.Interrupted == nil && len(o.Recovery.MinISR) > 0
+	if !failoverLoweredMinISR || o.Leaderless.Count > 0 {
+		return targets, false
+	}
+
+	for p := range health.Partitions(o.Snapshot) {
+		if p.State() != health.BelowMinISR {
+			continue
+		}
+
+		observers, full := lo.FilterReject(p.Replicas, func(id int32, _ int) bool { return p.IsObserver(id) })
+		if !lo.EveryBy(observers, p.IsOffline) || !lo.EveryBy(full, p.InISR) {
+			continue
+		}
+
+		targets.Topics = append(targets.Topics, p.Topic.Name)
+		for _, id := range full {
+			targets.Racks = append(targets.Racks, o.Snapshot.Broker(id).Rack)
+		}
+	}
+	if len(targets.Topics) == 0 || slices.Contains(targets.Racks, "") {
+		return targets, false
+	}
+
+	targets.Topics = slices.Compact(targets.Topics)
+	targets.Racks = slices.Sorted(slices.Values(lo.Uniq(targets.Racks)))
+	if o.Snapshot.Observers.ZooKeeper { // all topics move together
+		targets.Topics = nil
+	}
+	return targets, true
+}
+
+// DisableSteps turns off a setting that stops writes, with one step for the cluster default and one for overrides.
+func (o Outage) DisableSteps(setting kafka.Setting, kind advice.Kind, effect advice.Effect) (steps []advice.Step) {
+	var helped []health.Partition
+	for p := range health.Partitions(o.Snapshot) {
+		wouldHang := setting == kafka.SettingMaxLag && p.HasStalledISRMember()
+		if p.State() == health.Refused && p.RefusedBy == setting && !wouldHang {
+			helped = append(helped, p)
+		}
+	}
+
+	overrides := func(p health.Partition) bool { return o.Snapshot.Observers.Sets(p.Topic.Name, setting) }
+	for _, group := range lo.PartitionBy(helped, overrides) {
+		step := advice.Step{Kind: kind, Forecast: advice.Forecast{Effect: effect}}
+		if overrides(group[0]) {
+			step.Targets.Topics = lo.Uniq(lo.Map(group, func(p health.Partition, _ int) string { return p.Topic.Name }))
+		}
+		// Nothing is promised for a lease, because the leader may not learn of the change. Nor is it for an ISR with a
+		// lagging observer, for which writes would wait.
+		if setting == kafka.SettingMaxLag {
+			step.Forecast.WritesResume = lo.CountBy(group, func(p health.Partition) bool { return p.FullInSync() == len(p.ISR) })
+		}
+		steps = append(steps, step)
+	}
+	return steps
+}
