@@ -176,6 +176,7 @@ func describeBrokers(f *facts, brokers []int32) string {
 	}))
 }
 
+// checkControllerOffline shows all parts of a finding: a summary for the headline, a sentence, and advice.
 func checkControllerOffline(f *facts) *Finding {
 	ids := lo.Without(f.Quorum.offline(), f.offline()...) // combined nodes are reported as brokers
 	if len(ids) == 0 {

@@ -5,8 +5,8 @@
 //  3. report.go takes the verdict from the worst finding, and chooses the advice to give now. restart.go decides from
 //     the same findings whether a node may be restarted.
 //
-// To add a check, write a function like checkControllerOffline, and add one row each to the list in checks.go, to
-// TestChecks, and to the table of findings in docs/reference/status.md.
+// To add a check, copy checkControllerOffline into the file of its stage. Then add a row to checks.go, checks_test.go
+// and docs/reference/status.md. A check can use the counts in [Summary], and the searches in queries.go.
 package status
 
 import (

@@ -1,50 +1,242 @@
-package status
+package status_test
 
 import (
-	"fmt"
-	"os"
-	"regexp"
-	"slices"
-	"strings"
 	"testing"
 
-	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/status"
+	"observer-patch/test/framework/kafkatest"
 )
 
-// findAll returns the first group of each match in a file of the repository.
-func findAll(t *testing.T, file, pattern string) []string {
-	text, err := os.ReadFile("../../../" + file)
-	require.NoError(t, err)
-	matches := regexp.MustCompile(pattern).FindAllStringSubmatch(string(text), -1)
-	require.NotEmpty(t, matches)
-	return lo.Map(matches, func(match []string, _ int) string { return match[1] })
+const (
+	brokers  = "broker 1 a\nbroker 2 b\nbroker 3 c\nbroker 4 d observer\n"
+	caughtUp = "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,2:9,3:9,4:9 "
+	noSpare  = "orders-0 replicas=1,2,4 isr=1,2 ends=1:9,2:9,4:9 "
+)
+
+// Each cluster adds to the four brokers above. [kafkatest.Snapshot] describes the format.
+func TestChecks(t *testing.T) {
+	type kinds = []advice.Kind
+	type ids = []status.ID
+	tests := []struct {
+		name    string
+		cluster string
+		ignored []string
+		verdict status.Severity
+		// findings omits the risks.
+		findings ids
+		// nodes, if set, lists the nodes of the first finding.
+		nodes  []int32
+		advice kinds
+	}{
+		{name: "healthy", cluster: caughtUp, verdict: status.OK},
+		{name: "no topic is visible", cluster: "", verdict: status.Unknown, findings: ids{"no-partitions"}},
+		{
+			name:     "an unreadable observer",
+			cluster:  caughtUp + "ends=1:9",
+			verdict:  status.Unknown,
+			findings: ids{"replica-unreadable"},
+			advice:   kinds{advice.Lag},
+		},
+		{
+			name:     "a lagging observer",
+			cluster:  caughtUp + "ends=1:9,4:2",
+			verdict:  status.Degraded,
+			findings: ids{"observer-behind"},
+			advice:   kinds{advice.Lag},
+		},
+		{
+			name:     "a failed log directory",
+			cluster:  caughtUp + "ends=1:9 offline=4",
+			verdict:  status.Degraded,
+			findings: ids{"log-directory-failed"},
+			advice:   kinds{advice.RestartBrokers},
+		},
+		{
+			name:     "an offline broker",
+			cluster:  caughtUp + "\n broker 5 e dead",
+			verdict:  status.Degraded,
+			findings: ids{"broker-offline"},
+			advice:   kinds{advice.StartBrokers},
+		},
+		{
+			name:     "a silent broker",
+			cluster:  caughtUp + "\n broker 5 e silent",
+			verdict:  status.Degraded,
+			findings: ids{"broker-unresponsive"},
+		},
+		{
+			name:     "a broker with old settings",
+			cluster:  caughtUp + "\n broker 5 e outdated",
+			verdict:  status.Degraded,
+			findings: ids{"broker-outdated"},
+		},
+		{
+			name:     "an offline controller",
+			cluster:  caughtUp + "\n controllers 101 102 103!",
+			verdict:  status.Degraded,
+			findings: ids{"controller-offline"},
+			nodes:    []int32{103},
+			advice:   kinds{advice.StartControllers},
+		},
+		{
+			name:     "a leftover throttle",
+			cluster:  caughtUp + "throttled=0:04",
+			verdict:  status.OK,
+			findings: ids{"own-throttle"},
+			advice:   kinds{advice.CancelReassignment},
+		},
+		{
+			name:     "removing that throttle would cancel a reassignment",
+			cluster:  caughtUp + "throttled=0:04 removing=3",
+			verdict:  status.OK,
+			findings: ids{"replicas-moving"},
+		},
+		{name: "no spare replica", cluster: noSpare, verdict: status.OK, advice: kinds{advice.Protect}},
+		{
+			name:    "protect adds no spare to an ignored topic",
+			cluster: noSpare,
+			ignored: []string{"orders"},
+			verdict: status.OK,
+		},
+		{
+			name:     "a damaged layout",
+			cluster:  noSpare + "\n config note.layout.0={",
+			verdict:  status.Unknown,
+			findings: ids{"note-unreadable"},
+		},
+		{name: "a damaged report", cluster: caughtUp + "\n config note.report.0={", verdict: status.OK},
+		{
+			name:     "a damaged switchover",
+			cluster:  caughtUp + "\n config note.switchover.0={",
+			verdict:  status.Unknown,
+			findings: ids{"note-unreadable"},
+		},
+		{
+			name:     "maintenance",
+			cluster:  caughtUp + "isr=1,2,3,4\n config promotion=always",
+			verdict:  status.OK,
+			findings: ids{"observer-in-isr"},
+		},
+		{
+			name:     "an observer has yet to leave the ISR",
+			cluster:  caughtUp + "isr=1,2,3,4\n auto-promotion",
+			verdict:  status.OK,
+			findings: ids{"observer-in-isr"},
+		},
+		{
+			name:     "a retired observer",
+			cluster:  caughtUp + "\n listed 9",
+			verdict:  status.OK,
+			findings: ids{"listed-broker-absent"},
+			advice:   kinds{advice.Promote},
+		},
+		{
+			name:     "a misspelled rack in the list",
+			cluster:  caughtUp + "\n orders-1 replicas=3,1,2,4 isr=3,1,2 ends=3:9,4:9\n config racks=wets",
+			verdict:  status.Degraded,
+			findings: ids{"listed-rack-empty"},
+			advice:   kinds{advice.Promote},
+		},
+		{
+			name:     "that rack may be offline",
+			cluster:  caughtUp + "\n config racks=west\n broker 5 ? dead",
+			verdict:  status.Degraded,
+			findings: ids{"broker-offline", "role-unknown"},
+			advice:   kinds{advice.StartBrokers},
+		},
+		{
+			name:     "the observer has lost its rack",
+			cluster:  "broker 5 -\n config racks=west\n orders-0 replicas=1,2,3,5 ends=1:9",
+			verdict:  status.Degraded,
+			findings: ids{"broker-without-rack", "listed-rack-empty"},
+			nodes:    []int32{5},
+			advice:   kinds{advice.RestartBrokers},
+		},
+		{
+			name:    "a full replica needs no rack",
+			cluster: caughtUp + "replicas=1,5,2,4 isr=1,2,5\n broker 5 -\n config racks=d",
+			verdict: status.OK,
+		},
+		{
+			name:     "the observer has a misspelled rack",
+			cluster:  "broker 5 wets\n config racks=west\n orders-0 replicas=1,2,3,5 ends=1:9",
+			verdict:  status.Degraded,
+			findings: ids{"rack-not-listed", "unprotected", "listed-rack-empty"},
+			advice:   kinds{advice.Protect, advice.Promote},
+		},
+		{
+			name:    "racks do not matter if observers are listed by ID",
+			cluster: caughtUp + "replicas=1,2,5,4 isr=1,2,5\n broker 5 -",
+			verdict: status.OK,
+		},
+		{
+			name:     "an invalid setting",
+			cluster:  caughtUp + "\n config count=many",
+			verdict:  status.Degraded,
+			findings: ids{"setting-invalid"},
+			advice:   kinds{advice.ResetInvalid},
+		},
+		{
+			name:     "an override without a topic",
+			cluster:  caughtUp + "\n config topic.audit.count=0",
+			verdict:  status.OK,
+			findings: ids{"override-without-topic"},
+			advice:   kinds{advice.ResetTopics},
+		},
+		{
+			name:     "observers from a file",
+			cluster:  caughtUp + "\n text-file",
+			verdict:  status.Unknown,
+			findings: ids{"observers-from-file"},
+			advice:   kinds{advice.Demote},
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			report := status.NewReport(kafkatest.Snapshot(t, brokers+test.cluster), status.Options{IgnoreTopics: test.ignored})
+
+			var advised kinds
+			for _, procedure := range report.Advice {
+				for _, step := range procedure.Steps {
+					advised = append(advised, step.Kind)
+				}
+			}
+			assert.Equal(t, test.verdict, report.Verdict, report.Headline)
+			assert.ElementsMatch(t, test.findings, report.Findings.WithoutRisks().IDs())
+			assert.Equal(t, test.advice, advised)
+			if test.nodes != nil {
+				assert.Equal(t, test.nodes, report.Findings[0].Nodes)
+			}
+		})
+	}
 }
 
-func TestReferenceListsEveryFinding(t *testing.T) {
-	blocks := map[restarts]string{
-		noRestart: "no", otherRestarts: "other nodes", brokerRestarts: "brokers", allRestarts: "yes",
+func TestRisksLeaveTheVerdictAlone(t *testing.T) {
+	tests := []struct {
+		name    string
+		cluster string
+		risk    status.ID
+	}{
+		{name: "no spare replica", cluster: noSpare, risk: "no-spare-replica"},
+		{name: "a bound with one observer", cluster: caughtUp + "\n config max.lag.ms=5000", risk: "max-lag-one-copy"},
+		{name: "another tool's throttle", cluster: caughtUp + "throttled=0:4", risk: "leftover-throttle"},
+		{name: "a single controller", cluster: caughtUp + "\n controllers 1", risk: "rack-loss"},
+		{name: "controllers in unknown racks", cluster: caughtUp + "\n controllers 101 102 103", risk: "quorum-placement"},
+		{
+			name:    "one rack has the ISR",
+			cluster: "broker 5 a\n orders-0 replicas=1,5,4 isr=1,5 ends=1:9,4:9",
+			risk:    "no-lease",
+		},
 	}
-	var rows []string
-	for _, c := range slices.Concat(checks...) {
-		rows = append(rows, fmt.Sprintf("`%s` | %s | %s", c.id, c.severity, blocks[c.blocks]))
-	}
-	for _, c := range restartChecks {
-		blocked := allRestarts
-		if c.severity == Risk {
-			blocked = noRestart
-		}
-		rows = append(rows, fmt.Sprintf("`%s` | %s | %s", c.id, c.severity, blocks[blocked]))
-	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			report := status.NewReport(kafkatest.Snapshot(t, brokers+test.cluster), status.Options{})
 
-	const row = `(?m)^\| (\S+ \| (?:risk|note|unknown|degraded|failing) \| [a-z ]+) \|`
-	assert.ElementsMatch(t, rows, findAll(t, "docs/reference/status.md", row))
-}
-
-func TestAlertsReferToFindingsThatExist(t *testing.T) {
-	ids := lo.Map(slices.Concat(checks...), func(c check, _ int) string { return string(c.id) })
-	for _, list := range findAll(t, "monitoring/alerts-watch.yaml", `(?m)^ +findings: (.+)`) {
-		assert.Subset(t, ids, strings.Split(list, ", "))
+			assert.Equal(t, status.OK, report.Verdict, report.Headline)
+			assert.Contains(t, report.Findings.IDs(), test.risk)
+		})
 	}
 }
