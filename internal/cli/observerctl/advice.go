@@ -22,6 +22,8 @@ type Outcome struct {
 	// Moves are set by protect, drain and reassign. Warnings are set by reassign.
 	Moves    []operate.Move   `json:"moves,omitempty"`
 	Warnings operate.Warnings `json:"warnings,omitzero"`
+	// Progress is the last measurement of a copy that was interrupted or has failed.
+	Progress *operate.Progress `json:"progress,omitempty"`
 	// Policies are the settings that policy shows.
 	Policies []Policy `json:"policies,omitempty"`
 	// KeepGapMarkers is the warning of policy: the compacted or never-expiring topics that have an offset gap.

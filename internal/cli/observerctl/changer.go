@@ -28,6 +28,7 @@ type changer struct {
 
 	runner   operate.Runner
 	progress textutil.Progress
+	copies   copyScreen
 	outcome  Outcome
 }
 
@@ -81,6 +82,7 @@ func (c *changer) perform(env *Env, run func(*Env) error) error {
 	err := run(textEnv)
 	c.outcome.Record = c.runner.Record
 	if err != nil {
+		c.outcome.Progress = c.copies.latest
 		c.outcome.Error = &Failure{Kind: errkind.Of(err), Message: err.Error(), Suggested: advice.Suggested(err)}
 	}
 	return err

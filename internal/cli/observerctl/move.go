@@ -65,6 +65,7 @@ func (o *moveOptions) newPlanner(
 
 func (s moveScreen) Planned(p operate.MovePreview) {
 	s.outcome.Moves = append(s.outcome.Moves, p.Moves...)
+	s.copies.foreignLimit = p.ForeignRates != ""
 	s.introduce(p.Reassignment)
 	s.printMoves(s.env, p.Snapshot, p.Moves, p.Disks)
 	s.printWarnings(s.env, p.Warnings)
@@ -73,9 +74,15 @@ func (s moveScreen) Planned(p operate.MovePreview) {
 
 func (s moveScreen) BackedUp(undo []advice.Step) { s.adviseSteps(s.env, advice.Undo, undo...) }
 
-func (s moveScreen) Progressed(p operate.Progress) { s.progress.Show(formatProgress(p)) }
+func (s moveScreen) Progressed(p operate.Progress) {
+	s.copies.show(s.env.Out, &s.progress, p, func(megabytes int64) string {
+		return fmt.Sprintf("Interrupt this command, and run it again with --throttle %d or more. It resumes the copy.",
+			megabytes)
+	})
+}
 
 func (s moveScreen) Moved(partitions int) {
+	s.copies.latest = nil
 	fmt.Fprintf(s.env.Out, "%s moved\n", textutil.Count(partitions, "partition"))
 }
 
@@ -168,19 +175,6 @@ func (o *moveOptions) printWarnings(env *Env, w operate.Warnings) {
 		fmt.Fprintf(env.Out, "Warning: the layout differs for %s. %s would restore it.\n",
 			names(w.Drift), advice.Step{Kind: advice.Protect})
 	}
-}
-
-// formatProgress returns the progress line of a reassignment. It names no size, because the logs have grown since the
-// plan.
-func formatProgress(p operate.Progress) string {
-	text := textutil.Count(p.Left, "partition") + " left"
-	if p.Total > 0 {
-		text = fmt.Sprintf("%d%% copied, %s", 100*p.Copied/p.Total, text)
-	}
-	if p.Waiting != "" {
-		text += "; waiting: " + p.Waiting
-	}
-	return text
 }
 
 // formatSize formats a number of bytes in SI units, such as "1.5 GB".

@@ -10,6 +10,7 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/tier"
 )
@@ -103,10 +104,10 @@ func TestProtectResumesTheCopyOfAnObserver(t *testing.T) {
 	for _, line := range []string{"protect --all", "protect --all --throttle 0"} {
 		withIncident(t, fakekafka.Spec{}, 1, []int32{1, 2, 3}, func(c *incident) {
 			c.Pause(4)
-			c.run(exit.Failed, line, "0% copied")
+			c.run(exit.Failed, line, "not catching up")
 			assert.Empty(t, c.Partition("orders", 0).Adding)
 			throttle := c.TopicConfigs("orders")
-			c.run(exit.Failed, line, "0% copied")
+			assert.Equal(t, []operate.StuckCopy{{Broker: 4}}, c.advised(exit.Failed, line).Progress.Stuck)
 			assert.Equal(t, throttle, c.TopicConfigs("orders"))
 
 			time.AfterFunc(time.Minute, func() { c.Resume(4) })

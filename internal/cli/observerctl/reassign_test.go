@@ -64,7 +64,7 @@ func TestReassignRemovesObserverOnlyOnceItsSuccessorHasCaughtUp(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		line := "reassign " + c.file(`{"partitions":[{"topic":"orders","replicas":[1,2,3,5]}]}`)
 		c.Pause(5)
-		c.run(exit.Failed, line, "0% copied")
+		c.run(exit.Failed, line, "not catching up")
 		c.requireReplicas("orders", 1, 2, 3, 5, 4)
 		assert.Empty(t, c.Partition("orders", 0).Adding, "writes would wait for it")
 		c.Resume(5)

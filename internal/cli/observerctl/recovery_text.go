@@ -44,8 +44,12 @@ func (s *recoveryScreen) Notify(event recovery.Event) {
 	case recovery.AwaitingISRs:
 		s.progress.Show("waiting for the ISRs of " + textutil.Count(e.Partitions, "partition"))
 	case recovery.Copying:
-		s.progress.Show(formatProgress(e.Progress))
+		s.copies.show(s.env.Out, &s.progress, e.Progress, func(int64) string {
+			return fmt.Sprintf("To remove the limit, run %s with --throttle 0 in another terminal.",
+				advice.Step{Kind: advice.CancelReassignment})
+		})
 	default:
+		s.copies.latest = nil
 		s.progress.Clear()
 		s.printPlanning(event)
 		s.printOutcome(event)
@@ -101,6 +105,8 @@ func (s *recoveryScreen) printOutcome(event recovery.Event) {
 		printActions(s.env, e.AtRisk, s.verbose)
 	case recovery.Released:
 		s.printStep(true, "replicas", "%s truncated in place", textutil.Count(e.Replicas, "replica"))
+	case recovery.BalanceFailed:
+		s.printStep(false, "leaders", "not balanced: %s. The next switchover balances them", e.Reason)
 	case recovery.RebuildDeferred:
 		s.printStep(false, "replicas", "%s", e.Reason)
 	case recovery.Rebuilding:

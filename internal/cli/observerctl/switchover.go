@@ -74,6 +74,10 @@ func runSwitchover(ctx context.Context, env *Env, o *switchoverOptions) error {
 		printEdits(env, s, sw.Change)
 		fmt.Fprintf(env.Out, "leadership moves on %d of %s; all their replicas in %s are caught up\n",
 			sw.Moving, textutil.Count(sw.Partitions, "partition"), target)
+		if n := len(sw.Promote.Assignments); n > 0 {
+			fmt.Fprintf(env.Out, "To balance the leaders, the replicas of %s are reordered. No data is copied.\n",
+				textutil.Count(n, "partition"))
+		}
 		if !sw.SiteHasQuorum {
 			fmt.Fprintf(env.Out, "The quorum does not move, and is not known to survive in %s alone. "+
 				"Check that before you shut down the other racks.\n", target)

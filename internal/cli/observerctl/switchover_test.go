@@ -41,7 +41,8 @@ func TestSwitchover(t *testing.T) {
 
 				undo := c.steps(c.advised(exit.Done, back), advice.Undo)
 				assert.Equal(t, strings.Fields(there), undo[0].Args(advice.Connection{}))
-				assert.EqualValues(t, 1, c.Partition("orders", 0).Leader)
+				leaders := []int32{c.Partition("orders", 0).Leader, c.Partition("payments", 0).Leader}
+				assert.ElementsMatch(t, []int32{1, 2}, leaders)
 				assert.Equal(t, map[string]string{"observer.racks": "west"}, c.settings())
 			})
 		}

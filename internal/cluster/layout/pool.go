@@ -242,7 +242,7 @@ func (c *choice) commit() []int32 {
 		return cmp.Or(penalty(a.Observer)-penalty(b.Observer), c.position(a)-c.position(b))
 	})
 
-	losesPreferredLeader := len(c.chosen) > 0 && c.position(c.chosen[0]) > 0
+	losesPreferredLeader := len(c.chosen) > 0 && c.position(c.chosen[0]) > 0 && !c.keepsFullReplicas()
 	if losesPreferredLeader || len(c.current) == 0 {
 		c.chooseLeader()
 	}
@@ -259,6 +259,13 @@ func (c *choice) commit() []int32 {
 	count(c.current, -1)
 	count(c.chosen, +1)
 	return lo.Map(c.chosen, func(b *Broker, _ int) int32 { return b.ID })
+}
+
+// keepsFullReplicas reports whether only observers change. The first full replica is then still the preferred leader,
+// even if observers were ahead of it, as they are after a switchover.
+func (c *choice) keepsFullReplicas() bool {
+	isFull := func(b *Broker, _ int) bool { return !b.Observer }
+	return slices.Equal(lo.Filter(c.current, isFull), lo.Filter(c.chosen, isFull))
 }
 
 func (c *choice) chooseLeader() {

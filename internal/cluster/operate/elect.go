@@ -68,7 +68,7 @@ func planElection(p health.Partition) Election {
 		return e
 	}
 
-	rankLogs(p, e.Logs)
+	slices.SortStableFunc(e.Logs, func(a, b kafka.Log) int { return CompareLogs(p, a, b) })
 	best := e.Logs[0]
 	online := lo.Without(p.Replicas, e.Offline...)
 	ahead := online[:slices.Index(online, best.Broker)]
@@ -97,8 +97,8 @@ func planElection(p health.Partition) Election {
 	return e
 }
 
-// rankLogs sorts the best log first. Ties go to the replica that Kafka would elect.
-func rankLogs(p health.Partition, logs []kafka.Log) {
+// CompareLogs orders the better candidate for an election first. Ties go to the kind of replica that Kafka would elect.
+func CompareLogs(p health.Partition, a, b kafka.Log) int {
 	rank := func(l kafka.Log) int {
 		switch {
 		case slices.Contains(p.Favored(), l.Broker):
@@ -108,13 +108,11 @@ func rankLogs(p health.Partition, logs []kafka.Log) {
 		}
 		return 1
 	}
-	slices.SortStableFunc(logs, func(a, b kafka.Log) int {
-		return cmp.Or(
-			cmp.Compare(b.LastEpoch.Value, a.LastEpoch.Value),
-			cmp.Compare(b.End.Value, a.End.Value),
-			cmp.Compare(rank(a), rank(b)),
-		)
-	})
+	return cmp.Or(
+		cmp.Compare(b.LastEpoch.Value, a.LastEpoch.Value),
+		cmp.Compare(b.End.Value, a.End.Value),
+		cmp.Compare(rank(a), rank(b)),
+	)
 }
 
 // PlanUnclean returns the plan for elections that have a candidate.

@@ -22,16 +22,6 @@ import (
 // limit of 32,767 characters.
 const WaveSize = 500
 
-// Progress is the state of ongoing moves.
-type Progress struct {
-	// Left is the number of unfinished partitions.
-	Left int
-	// Copied and Total are bytes.
-	Copied, Total int64
-	// Waiting is the reason why one of the moves is blocked, or empty.
-	Waiting string
-}
-
 // Mover carries out reassignments.
 type Mover struct {
 	Client *kafka.Client
@@ -102,12 +92,13 @@ func (m *Mover) Throttle(ctx context.Context, moves []Move) error {
 // runWave polls until the moves of a wave are complete. queued is the number of moves in later waves.
 func (m *Mover) runWave(ctx context.Context, wave, all []Move, queued int) error {
 	pause := pollInterval // short at first, because a replica with little to copy catches up at once
+	meter := &copyMeter{limit: m.Rate}
 	for round := 0; len(m.Topics) > 0; round++ {
 		start := time.Now()
-		progress, err := m.advance(ctx, wave, all)
+		progress, err := m.advance(ctx, wave, all, meter)
 		// A move can take hours, and must survive the failure of a controller. Most errors after the first round are
 		// therefore only shown as progress.
-		isFatal := round == 0 || ctx.Err() != nil || errors.Is(err, errOvertaken)
+		isFatal := round == 0 || errors.Is(err, errOvertaken)
 
 		var gone *kafka.NoTopicError
 		switch {
@@ -116,7 +107,7 @@ func (m *Mover) runWave(ctx context.Context, wave, all []Move, queued int) error
 			continue
 		case err == nil && progress.Left == 0:
 			return nil
-		case err != nil && isFatal:
+		case ctx.Err() != nil || err != nil && isFatal:
 			return cmp.Or(ctx.Err(), err)
 		case err != nil:
 			progress.Waiting = err.Error()
@@ -135,7 +126,7 @@ func (m *Mover) runWave(ctx context.Context, wave, all []Move, queued int) error
 }
 
 // advance submits the next assignment of each partition of the wave that is ready, and measures all moves.
-func (m *Mover) advance(ctx context.Context, wave, all []Move) (Progress, error) {
+func (m *Mover) advance(ctx context.Context, wave, all []Move, meter *copyMeter) (Progress, error) {
 	s, err := m.Client.Inspect(ctx, m.Topics...)
 	if err != nil {
 		return Progress{Left: len(wave)}, err
@@ -151,18 +142,8 @@ func (m *Mover) advance(ctx context.Context, wave, all []Move) (Progress, error)
 		}
 	}
 
-	disks := m.Client.Disks(ctx, s)
-	for _, move := range all {
-		p, exists := health.Find(s, move.PartitionID)
-		if !exists {
-			continue
-		}
-		size := disks[p.Leader].Logs[move.PartitionID]
-		progress.Total += size * int64(len(move.Copies))
-		progress.Copied += size * int64(len(move.Copies))
-		for _, b := range lagging(p, move.Copies) {
-			progress.Copied -= max(0, size-disks[b].Logs[move.PartitionID])
-		}
+	if sizes, known := measureCopies(s, m.Client.Disks(ctx, s), all); known {
+		meter.update(&progress, time.Now(), sizes)
 	}
 	return progress, nil
 }

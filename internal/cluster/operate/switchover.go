@@ -27,7 +27,7 @@ type Switchover struct {
 	Promote, Demote safety.Plan
 	// Change has the observer lists before the first step and after the second.
 	Change Change
-	// Partitions counts the selected partitions, and Moving those that are led from outside the site.
+	// Partitions counts the selected partitions, and Moving those that get another leader.
 	Partitions, Moving int
 	// Undo switches back to the racks of the full replicas that become observers. It is empty if there are none.
 	Undo []advice.Step
@@ -38,6 +38,8 @@ type Switchover struct {
 	site   []int32
 	from   []string
 	topics []string
+	// withinSite are the leaders that take over from another broker of the site.
+	withinSite Leaders
 }
 
 // PlanSwitchover plans a switchover of the topics to the site that consists of the given racks. It refuses unless each
@@ -86,6 +88,7 @@ func PlanSwitchover(s *kafka.Snapshot, racks []string, sel TopicSelection) (Swit
 	}
 
 	sw.SiteHasQuorum = s.Quorum != nil && health.QuorumSurvives(s, lo.Without(s.Quorum.Alive(), sw.site...))
+	sw.balance(s)
 	sw.planLists(s, racks, sel)
 	if err := sw.pinSkipped(s); err != nil {
 		return Switchover{}, err
@@ -186,6 +189,23 @@ func (sw *Switchover) add(p health.Partition) {
 	if !p.Snapshot.Observers.ZooKeeper {
 		sw.Demote.Preferred = append(sw.Demote.Preferred, p.PartitionID())
 	}
+}
+
+// balance spreads the leaders over the site. The first step reorders the replicas, so that the second elects them.
+func (sw *Switchover) balance(s *kafka.Snapshot) {
+	leaders := BalancedLeaders(s, func(p health.Partition) []int32 {
+		if _, selected := slices.BinarySearch(sw.topics, p.Topic.Name); !selected {
+			return nil
+		}
+		return sw.replicasInSite(p)
+	})
+
+	sw.Promote.Assignments = leaders.Assignments(s, sw.site)
+	sw.withinSite = lo.PickBy(leaders, func(id kafka.PartitionID, leader int32) bool {
+		current := s.Partition(id.Topic, id.Partition).Leader
+		return sw.inSite(current) && current != leader
+	})
+	sw.Moving += len(sw.withinSite)
 }
 
 // planLists plans both updates of the observer lists. Without named topics the cluster default changes too, so that new
@@ -295,7 +315,7 @@ func (sw *Switchover) Run(
 	}
 
 	for _, step := range steps {
-		if err := safety.Apply(ctx, client, step.plan, accepted); err != nil {
+		if err := safety.ApplyIf(ctx, client, step.plan, accepted, OnlyReorders(step.plan.Assignments)); err != nil {
 			return err
 		}
 		err := sw.await(ctx, client, step.done, func(left int) {
@@ -305,7 +325,11 @@ func (sw *Switchover) Run(
 			return err
 		}
 	}
-	return awaitAgreement(ctx, client, sw.topics, alone)
+
+	if err := awaitAgreement(ctx, client, sw.topics, alone); err != nil {
+		return err
+	}
+	return sw.withinSite.Elect(ctx, client)
 }
 
 // await polls until all selected partitions are done, and calls progress with the number of the others.

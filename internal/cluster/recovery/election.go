@@ -45,7 +45,9 @@ type election struct {
 	possible, blocked []operate.Election
 	// winners maps each partition in possible to its planned leader.
 	winners map[kafka.PartitionID]int32
-	gaps    GapPlan
+	// keepsOrder is set for the partitions whose new order of replicas is not rolled back after the elections.
+	keepsOrder map[kafka.PartitionID]bool
+	gaps       GapPlan
 	// resuming is set if a failover continues an interrupted failover, or an election an interrupted election.
 	resuming bool
 
@@ -170,7 +172,10 @@ func (e *election) plan(racks []string) (needed bool, err error) {
 		return false, err
 	}
 	e.changes.Config = lo.Assign(e.changes.Config, operate.SuspendBounds(&moved, e.possible))
-	e.overrides = newOverrides(&moved, e.changes)
+	temporary := lo.Reject(e.changes.Assignments, func(a kafka.Assignment, _ int) bool {
+		return e.keepsOrder[a.PartitionID]
+	})
+	e.overrides = newOverrides(&moved, safety.Plan{Config: e.changes.Config, Assignments: temporary})
 	e.changes.Config = lo.Assign(e.site.Config, e.changes.Config)
 
 	if e.losses, err = safety.Review(e.snapshot, e.changes, true); err != nil {
@@ -191,6 +196,9 @@ func (e *election) compareLogs(s *kafka.Snapshot) {
 		}
 	}
 
+	if e.isFailover() {
+		e.balanceWinners(s)
+	}
 	e.winners = leadersOf(e.possible)
 	if all := slices.Concat(e.blocked, e.possible); len(all) > 0 {
 		e.operator.Notify(LogsCompared{Elections: all})

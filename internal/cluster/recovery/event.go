@@ -163,6 +163,9 @@ type Reported struct {
 	Problems []Problem
 }
 
+// BalanceFailed reports that a failover may have left the leaders unevenly spread.
+type BalanceFailed struct{ Reason error }
+
 // Released reports that diverged replicas have truncated their tails, and follow their leaders again.
 type Released struct{ Replicas int }
 

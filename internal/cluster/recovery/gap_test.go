@@ -440,6 +440,7 @@ func TestAGapHasNoRecords(t *testing.T) {
 			withSites(t, func(c *sites) {
 				c.SetTopicConfig(orders, "min.insync.replicas", "1")
 				c.loseEastWith(4)
+				c.PauseTopics(3, orders) // either may become the follower
 				c.PauseTopics(4, orders)
 				c.run(toWest(estimated))
 				c.write(written)
@@ -448,7 +449,8 @@ func TestAGapHasNoRecords(t *testing.T) {
 				s, err := kafka.NewClient(c.Cluster).Inspect(c.t.Context())
 				require.NoError(c.t, err)
 				want := kafka.Known(int64(written))
-				assert.Equal(c.t, want, status.Lag(s, []string{orders})[3].Behind)
+				follower := map[int32]int{3: 4, 4: 3}[c.Partition(orders, 0).Leader]
+				assert.Equal(c.t, want, status.Lag(s, []string{orders})[follower-1].Behind)
 
 				diverged := c.run(planSalvage).Diverged
 				require.Len(c.t, diverged, 1)

@@ -62,6 +62,15 @@ func (e *election) steps(result *Result) []operate.Step {
 		result.Groups, result.FailedGroups = now.repairGroupsAfterElection(ctx, writable, gaps, found.open)
 		return ctx.Err()
 	})
+	if e.isFailover() {
+		plan.Add("balance the preferred leaders", func(ctx context.Context) error {
+			// Writes do not depend on the balance, so a failure here must not fail the failover.
+			if err := now.balancePreferred(ctx); err != nil && ctx.Err() == nil {
+				e.operator.Notify(BalanceFailed{Reason: err})
+			}
+			return ctx.Err()
+		})
+	}
 	plan.Add("check writes", func(ctx context.Context) error {
 		if err := now.settleRegained(ctx); err != nil {
 			return err

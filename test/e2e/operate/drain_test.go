@@ -58,7 +58,7 @@ func replaceEveryBroker(t *testing.T, mode release.Mode) {
 	for old := int32(1); old <= 4; old++ {
 		drain := []string{"drain", fmt.Sprint(old), "--to", fmt.Sprint(old + 4), "--yes"}
 		if old%2 == 0 {
-			o.interrupt("% copied", append(drain, "--throttle", "1")...)
+			o.interrupt(" left, ", append(drain, "--throttle", "1")...)
 		}
 		o.Command(exit.Done, append(drain, "--throttle", "2")...)
 		if old == 4 {

@@ -16,6 +16,7 @@ import (
 	"observer-patch/internal/cli/observerctl"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
 )
 
@@ -30,13 +31,13 @@ func (o operator) reassign() {
 	require.Contains(o, o.Command(exit.Done, "reassign", placement, "orders", "--dry-run"), "20 MB to copy")
 	o.awaitAssignments([]int32{1, 2, 3}, []int32{2, 1, 3})
 	require.Contains(o,
-		o.interrupt("% copied", "reassign", placement, "orders", "--throttle", "1", "--backup", before, "--yes"),
+		o.interrupt(" left, ", "reassign", placement, "orders", "--throttle", "1", "--backup", before, "--yes"),
 		"Run the same command again")
 	o.stallMove(4)
 	require.Contains(o, o.Command(exit.Done, "reassign", placement, "orders", "--throttle", "0", "--yes"),
 		"2 partitions moved")
 	o.awaitAssignments([]int32{1, 2, 4}, []int32{2, 1, 4})
-	o.interrupt("% copied", "reassign", before, "--throttle", "1", "--yes")
+	o.interrupt(" left, ", "reassign", before, "--throttle", "1", "--yes")
 	o.stallMove(3)
 	require.Contains(o, o.Command(exit.Done, "reassign", "--cancel", "--yes"), "orders-0 on broker 3")
 	require.Regexp(o, `orders-0 +1 2 3 4 +1 2 4`, o.Command(exit.Done, "reassign", placement, "orders", "--yes"),
@@ -82,12 +83,13 @@ func (o operator) awaitAssignments(assignments ...[]int32) {
 func (o operator) interrupt(text string, args ...string) string {
 	o.Helper()
 	o.Converge()
-	ctx, stop := context.WithCancel(o.Context())
+	ctx, stop := context.WithTimeout(o.Context(), framework.Patience)
 	defer stop()
 	out := &watcher{text: text, found: stop}
 	code := observerctl.Run(ctx, clitest.Env(out, out), append(args, o.Connection...))
 	o.Logf("%v:\n%s", args, out.String())
 	require.NotZero(o, code)
+	require.Contains(o, out.String(), text)
 	return out.String()
 }
 

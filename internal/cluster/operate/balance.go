@@ -1,0 +1,110 @@
+package operate
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/layout"
+	"observer-patch/internal/cluster/safety"
+)
+
+// Leaders maps partitions to the brokers that should lead them.
+type Leaders map[kafka.PartitionID]int32
+
+// BalancedLeaders chooses a leader for each partition that has candidates, as [layout.BalanceLeaders] does. The other
+// partitions count toward the load of their current leaders.
+func BalancedLeaders(s *kafka.Snapshot, candidates func(health.Partition) []int32) Leaders {
+	var ids []kafka.PartitionID
+	var open, fixed []layout.Leadership
+	for p := range health.Partitions(s) {
+		if brokers := candidates(p); len(brokers) > 0 {
+			ids = append(ids, p.PartitionID())
+			open = append(open, layout.Leadership{Topic: p.Topic.Name, Candidates: brokers})
+		} else if p.HasLeader() {
+			fixed = append(fixed, layout.Leadership{Topic: p.Topic.Name, Candidates: []int32{p.Leader}})
+		}
+	}
+
+	chosen := layout.BalanceLeaders(append(open, fixed...))
+	leaders := Leaders{}
+	for i, id := range ids {
+		leaders[id] = chosen[i]
+	}
+	return leaders
+}
+
+// PreferInSite returns the replicas with the leader as the first of its site. Kafka prefers the first full replica,
+// so the other site can keep its positions, and has its old preferred leader again after a switchover back.
+func PreferInSite(replicas, site []int32, leader int32) []int32 {
+	first := slices.IndexFunc(replicas, func(broker int32) bool { return slices.Contains(site, broker) })
+	reordered := slices.Clone(replicas)
+	reordered[slices.Index(replicas, leader)] = replicas[first]
+	reordered[first] = leader
+	return reordered
+}
+
+// Assignments returns the changes of order that make the leaders, which must be in the site, its preferred leaders.
+func (l Leaders) Assignments(s *kafka.Snapshot, site []int32) (changed []kafka.Assignment) {
+	for p := range health.Partitions(s) {
+		leader, chosen := l[p.PartitionID()]
+		if !chosen {
+			continue
+		}
+		if to := PreferInSite(p.Replicas, site, leader); !slices.Equal(to, p.Replicas) {
+			changed = append(changed, kafka.Assignment{PartitionID: p.PartitionID(), Replicas: to})
+		}
+	}
+	return changed
+}
+
+// Elect holds preferred elections where the leaders are in sync but do not lead yet, and waits for the results.
+func (l Leaders) Elect(ctx context.Context, client *kafka.Client) error {
+	if len(l) == 0 {
+		return nil
+	}
+
+	s, err := client.Snapshot(ctx)
+	if err != nil {
+		return err
+	}
+
+	var plan safety.Plan
+	elected := Leaders{}
+	for p := range health.Partitions(s) {
+		if leader, chosen := l[p.PartitionID()]; chosen && p.Leader != leader && p.InISR(leader) {
+			plan.Preferred = append(plan.Preferred, p.PartitionID())
+			elected[p.PartitionID()] = leader
+		}
+	}
+
+	if err := safety.Apply(ctx, client, plan, nil); err != nil {
+		return err
+	}
+	return awaitAgreement(ctx, client, nil, func(p health.Partition) bool {
+		leader, chosen := elected[p.PartitionID()]
+		return !chosen || p.Leader == leader
+	})
+}
+
+// OnlyReorders returns the precondition that the assignments neither add nor remove a replica, which they would if
+// another client has reassigned a partition since they were planned. It is nil if there are no assignments.
+func OnlyReorders(assignments []kafka.Assignment) safety.Precondition {
+	if len(assignments) == 0 {
+		return nil
+	}
+
+	return func(s *kafka.Snapshot) error {
+		for _, a := range assignments {
+			p, exists := health.Find(s, a.PartitionID)
+			if exists && (p.IsReassigning() || !lo.ElementsMatch(p.Replicas, a.Replicas)) {
+				return fmt.Errorf("%s %w", a.PartitionID, errOvertaken)
+			}
+		}
+		return nil
+	}
+}

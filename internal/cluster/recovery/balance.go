@@ -1,0 +1,90 @@
+package recovery
+
+import (
+	"context"
+	"slices"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/internal/cluster/safety"
+)
+
+// alternatives returns the site's replicas that could lead instead of a leader once they have caught up, including
+// that leader. It returns nil if the partition must be left alone.
+func (e *election) alternatives(p health.Partition, leader int32, stale map[state.Replica]struct{}) []int32 {
+	before := e.snapshot.Partition(p.Topic.Name, p.ID)
+	if before == nil || !e.selects(p) || p.IsReassigning() || !slices.Contains(e.site.brokers, leader) {
+		return nil
+	}
+
+	return lo.Filter(p.Replicas, func(broker int32, _ int) bool {
+		// Catching up brings back neither older records nor missed tombstones.
+		isComplete := before.Log(broker).Start.Value <= before.Log(leader).Start.Value &&
+			!lo.HasKey(stale, state.Replica{PartitionID: p.PartitionID(), Broker: broker})
+		return broker == leader || slices.Contains(e.site.brokers, broker) && e.follows(p, broker) && isComplete
+	})
+}
+
+// balanceWinners spreads the planned leaders of a failover over the replicas whose logs are as good as the best.
+func (e *election) balanceWinners(s *kafka.Snapshot) {
+	stale := lo.Keyify(e.state.StaleReplicas(e.snapshot))
+	best := leadersOf(e.possible)
+	leaders := operate.BalancedLeaders(s, func(p health.Partition) []int32 {
+		winner, elected := best[p.PartitionID()]
+		if !elected {
+			return e.alternatives(p, p.Leader, stale)
+		}
+		return lo.Filter(e.alternatives(p, winner, stale), func(broker int32, _ int) bool {
+			return operate.CompareLogs(p, p.Log(broker), p.Log(winner)) == 0
+		})
+	})
+
+	e.keepsOrder = map[kafka.PartitionID]bool{}
+	for i := range e.possible {
+		planned := &e.possible[i]
+		leader, chosen := leaders[planned.PartitionID]
+		if !chosen {
+			continue
+		}
+
+		position := slices.IndexFunc(planned.Logs, func(l kafka.Log) bool { return l.Broker == leader })
+		planned.Logs[0], planned.Logs[position] = planned.Logs[position], planned.Logs[0]
+		planned.Leader = leader
+
+		// The replicas outside the site become observers, so they cannot win, wherever they are in the assignment.
+		replicas := s.Partition(planned.Topic, planned.Partition).Replicas
+		planned.Replicas = operate.PreferInSite(replicas, lo.Without(e.site.brokers, planned.Offline...), leader)
+		e.keepsOrder[planned.PartitionID] = true
+	}
+}
+
+// balancePreferred balances the preferred leaders where the elections could not: the logs have differed, or a partition
+// already had a leader in the site. The winners of this run keep leading until Kafka's next preferred election, so that
+// their clients are not interrupted again.
+func (e *election) balancePreferred(ctx context.Context) error {
+	s, err := operate.SnapshotAfterChange(ctx, e.client)
+	if err != nil {
+		return err
+	}
+
+	stale := lo.Keyify(e.state.StaleReplicas(e.snapshot))
+	leaders := operate.BalancedLeaders(s, func(p health.Partition) []int32 { return e.alternatives(p, p.Leader, stale) })
+
+	// An offline broker keeps its position, and takes its share of the leaders when it returns.
+	online := lo.Filter(e.site.brokers, func(broker int32, _ int) bool { return s.Broker(broker).Alive })
+	leaders = lo.PickByValues(leaders, online)
+	plan := safety.Plan{Assignments: leaders.Assignments(s, online)}
+	if err := safety.ApplyIf(ctx, e.client, plan, e.losses, operate.OnlyReorders(plan.Assignments)); err != nil {
+		return err
+	}
+
+	return lo.PickBy(leaders, func(id kafka.PartitionID, leader int32) bool {
+		p := s.Partition(id.Topic, id.Partition)
+		first, _ := lo.Find(p.Replicas, func(broker int32) bool { return slices.Contains(e.site.brokers, broker) })
+		return p.Leader != leader && !lo.HasKey(e.winners, id) && slices.Contains(online, first)
+	}).Elect(ctx, e.client)
+}
