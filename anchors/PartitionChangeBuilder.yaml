@@ -23,7 +23,7 @@ anchors:
   after: "Optional<Integer> uncleanLeader = targetReplicas.stream()"
 - hunk: leader
   after: "private boolean isValidNewLeader("
-# Upstream's own defect. Before 4.0 no released feature level turns the ELR on.
+# Fixes a Kafka defect in eligible leader replicas (ELR), which cannot be enabled in production before 4.0.
 - hunk: elr-assignment
   releases: ">=4.0 <4.5"
   in: "private void maybePopulateTargetElr("

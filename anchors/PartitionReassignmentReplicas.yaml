@@ -1,4 +1,4 @@
-# Before 3.8 upstream waits only for the replicas that are added.
+# These hooks are not needed before Kafka 3.8, where a reassignment waits only for the replicas that it adds.
 file: metadata/src/main/java/org/apache/kafka/controller/PartitionReassignmentReplicas.java
 releases: ">=3.8"
 modes: [kraft]

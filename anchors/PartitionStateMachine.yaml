@@ -1,4 +1,4 @@
-# Every election of the ZooKeeper controller ends in PartitionLeaderElectionAlgorithms.
+# The ZooKeeper controller chooses every leader through PartitionLeaderElectionAlgorithms, which is in this file.
 file: core/src/main/scala/kafka/controller/PartitionStateMachine.scala
 import: org.apache.kafka.metadata.observer.ObserverReplicas
 releases: "<4"

@@ -54,7 +54,8 @@ anchors:
   before: "PartitionChangeBuilder builder ="
 - hunk: reassignment-cancel
   after: "PartitionReassignmentRevert revert ="
-# Upstream's own defect. The hunk comes last in the method, because a fix by upstream would throw if it came second.
+# Fixes a Kafka defect. The hunk goes at the end of the method, because a future fix in Kafka would throw an exception
+# if this hunk had already removed the entries.
 - hunk: elr-index
   releases: ">=4.0 <4.5"
   in: "int removeTopicElrs("

@@ -1,4 +1,4 @@
-# Upstream's own defect, which it has fixed in 4.2.0.
+# Fixes a defect that Kafka itself fixed in 4.2.0.
 file: metadata/src/main/java/org/apache/kafka/image/TopicsDelta.java
 releases: ">=4.0.1 <4.2"
 modes: [kraft]

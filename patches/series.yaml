@@ -1,6 +1,6 @@
-# The patch as a series: 'observer-patch generate --series' writes one commit per layer, in this order.
-# Every hook and every class belongs to exactly one layer, and every prefix of the series builds. A hunk or class that
-# earlier layers need has a simpler version in stand-ins/, which is used until its own layer replaces it.
+# Divides the patch into layers, one per feature. 'observer-patch generate --series' writes one commit per layer, in
+# this order. Every hook (a named change to Kafka's files) and every new class belongs to exactly one layer, and Kafka
+# compiles after each commit. If earlier layers need code from a later layer, they use a simpler version in stand-ins/.
 
 # The last layer of the minimal profile. The full profile has all layers.
 minimal: upstream-fixes
@@ -11,24 +11,26 @@ layers:
   message: |
     A replica in a distant zone adds its round trip to every acks=all write,
     because it joins the ISR as soon as it has caught up. Add a third kind
-    of replica, the observer, which fetches like any follower but which
-    nothing waits for.
+    of replica, the observer, which fetches like any follower but stays out
+    of the ISR, so that writes do not wait for it.
 
-    A replica is an observer if its broker is listed, and if its partition
-    keeps at least one replica on a broker that is not. The leader does not
-    add observers to the ISR, and removes them once min.insync.replicas is
-    met without them. The high watermark, DeleteRecords and reassignments
-    do not wait for them. The controller leaves them out of the initial ISR
-    and of unclean elections, and elects one from the ISR only as the last
-    choice. Taking a broker off the list promotes its replicas.
+    A replica is an observer if its broker is on the observer list, and if
+    its partition keeps at least one full (non-observer) replica. The leader
+    does not add observers to the ISR, and removes them once
+    min.insync.replicas is met without them. The high watermark,
+    DeleteRecords and reassignments do not wait for them. The controller
+    leaves them out of the initial ISR and of unclean elections, and elects
+    one from the ISR only as the last choice. Taking a broker off the list
+    promotes its replicas.
 
     The meaning of the ISR is unchanged: each member has all committed
     records. With an empty list, every decision is the same as before.
 
     Each node reads the list from its file observer.ids. The leader admits
-    an observer only if the other replicas are fewer than min.insync.replicas.
-    A reassignment that only adds observers completes at once. They would
-    otherwise pass through the ISR, where writes wait for them.
+    an observer only if the other replicas are fewer than
+    min.insync.replicas. A reassignment that only adds observers completes
+    immediately. The new observers would otherwise pass through the ISR,
+    where writes wait for them.
   classes: [ObserverIds, ObserverList, ObserverRoles, ObserverIsr]
   hooks:
   - isr
@@ -63,7 +65,7 @@ layers:
     elected with an empty log. Clearing the ELR leaves an index entry that
     later keeps a broker from registering. Replaying that record after a
     topic was deleted keeps a node from starting. Each fix is applied only
-    to the releases that need it.
+    to the Kafka versions that need it.
   hooks: [elr-assignment, elr-index, elr-deleted-topic]
 
 - name: configuration
@@ -97,7 +99,7 @@ layers:
 - name: promotion
   subject: Promote observers while the ISR is too small
   message: |
-    Promoting an observer by hand takes minutes, during which acks=all
+    Promoting an observer manually takes minutes, during which acks=all
     writes fail. With observer.promotion, the leader admits a caught-up
     observer as soon as the ISR is smaller than min.insync.replicas, or than
     the number of full replicas. This is an ordinary ISR expansion, so it
@@ -142,20 +144,22 @@ layers:
     now saves them as files in its log directory. An observer that would
     truncate below its high watermark also keeps its log and stops fetching,
     so that an operator can still elect it. Alternatively, the operator
-    releases it with observer.release.N. It then truncates only the saved
-    tail, and follows the leader again. An observer that does not follow
-    sends its consumers back to the leader.
+    approves the truncation with observer.release.N. The observer then
+    truncates the saved records and resumes fetching. An observer that has
+    stopped fetching redirects its consumers to the leader.
 
-    A failover notes where it has cut each log. An observer with records
-    beyond that offset stops whatever its high watermark, and whatever
-    retention or compaction have done to the leader's log. A log that has lost
-    its leader epochs in a crash gets them back from its batches.
+    A failover records the offset at which each surviving log ends. An
+    observer with older records beyond that offset always stops, regardless
+    of its high watermark and of retention or compaction on the leader. If a
+    log has lost its leader epochs in a crash, the broker rebuilds them from
+    the record batches.
 
     observer.saved.max.bytes and the free space limit the saved files. A
-    replica that cannot save keeps its log and tries again, unless it has
-    neither observers nor an open recovery. Leadership changes need the
-    fetcher's lock, so the guard sends no request under it, and waits there
-    for a copy only if a delay could hide the divergence.
+    replica that cannot save keeps its log and tries again, provided that
+    its partition has observers or a recovery is in progress. Leadership
+    changes need the fetcher's lock, so the guard sends no requests while
+    holding it. It waits for a file copy under the lock only if postponing
+    the truncation could hide the divergence.
   classes: [ObserverTruncationGuard, ObserverSavedRecords, ObserverFailovers]
   hooks: [truncation-guard, succession, divergence, salvage, salvage-wait, release, guard-state, read-stopped,
     failover-offset, restore-epochs]
@@ -163,14 +167,15 @@ layers:
 - name: offset-gap
   subject: Skip offsets after an unclean election
   message: |
-    After an unclean election, new records take the offsets of the lost
+    After an unclean election, new records reuse the offsets of the lost
     ones. A reader that stores offsets without leader epochs cannot notice
     this, and silently skips as many new records as it had read lost ones.
 
     With observer.offset.gap, the new leader skips that many offsets before
-    it serves a request. The gap is an abort marker at each of its ends, so
-    it needs no new record format, and survives a rollback. Followers join
-    the ISR only once they have both markers. The setting is off by default.
+    it serves a request. It writes an abort marker at each end of the gap,
+    so the gap needs no new record format, and survives a rollback.
+    Followers join the ISR only once they have both markers. The setting is
+    off by default.
   classes: [ObserverOffsetGap]
   hooks: [offset-gap]
 
@@ -181,23 +186,24 @@ layers:
     that is only cut off goes on acknowledging writes. Add two settings that
     trade availability for a limit on that loss. Both are off by default.
 
-    With observer.max.lag.ms, a leader refuses acks=all while no replica
-    that would survive its site is within that time of its log end. With
-    observer.lease.ms, it accepts and commits nothing once it has lost both
-    the controllers and at least one replica on an unfenced broker. An
-    outage of only the controllers therefore stops no write.
+    With observer.max.lag.ms, a leader rejects acks=all writes while all
+    replicas that would survive the loss of its site lag by more than that
+    time. With observer.lease.ms, it stops accepting and committing writes
+    once it has lost contact with both the controllers and at least one
+    replica on an unfenced broker. An outage of only the controllers
+    therefore does not stop writes.
 
     The surviving site cannot rely on a lease unless it knows that the lost
-    brokers had applied it. While a lease or a bound is set, brokers now
+    brokers had applied it. While either setting is enabled, brokers now
     exchange the metadata offsets that they have applied, in a tagged field
     of replica fetches. A replica of a leaderless partition reports when the
     lease ends, and which brokers have not confirmed it. The same field
-    hands the state of the bound to a leader's successors.
+    passes the lag of remote replicas on to future leaders.
 
-    An isolated broker would go on naming itself as the leader, so clients
-    that reach it would never find the new one. It now names no leader of a
-    topic with a lease and no coordinator, and disconnects a client that
-    asks twice.
+    An isolated broker would keep advertising itself as the leader, so
+    clients that reach it would never find the new one. It now reports
+    coordinators and the leaders of topics with a lease as unavailable, and
+    disconnects a client that asks twice.
   classes:
   - ObserverWriteGate
   - ObserverFollowers

@@ -6,30 +6,30 @@ protected def isReadyToTruncate(topicPartition: TopicPartition, state: OffsetTru
 
 // endregion
 
-// region salvage-wait: the fetcher retries later, so that it does not block leader changes while saving
+// region salvage-wait: postpone the truncation while records are being saved, instead of blocking leader changes
 if (!isReadyToTruncate(topicPartition, truncationState)) {
   delayPartitions(List(topicPartition), fetchBackOffMs)
   return false
 }
 // endregion
 
-// region read-stopped/declare: reports the partitions of a fetch session, and for which of them the fetch succeeded
+// region read-stopped/declare: receives the partitions of a fetch session, and whether each fetch succeeded
 protected def onFetchResponse(partitions: util.Set[TopicPartition], succeeded: TopicPartition => Boolean): Unit = {}
 
 // endregion
 
-// region read-stopped/call: the absence of an error is no success if the fetcher has stopped or lost the partition
+// region read-stopped/call: a fetch succeeded only if this fetcher is still running and still owns the partition
 def succeeded(tp: TopicPartition): Boolean =
   !partitionsWithError(tp) && !divergingEndOffsets.contains(tp) && fetchState(tp).isDefined
 if (isRunning) onFetchResponse(sessionPartitions.keySet, succeeded)
 // endregion
 
-// region divergence/declare: a subclass may query the leader here (no lock held); it returns partitions to retry
+// region divergence/declare: lets a subclass query the leader without the lock; returns the partitions to retry
 protected def examineDivergence(answers: Map[TopicPartition, EpochEndOffset]): Iterable[TopicPartition] = Nil
 
 // endregion
 
-// region divergence: the fetcher queries the leader before locking, so a hung leader blocks no leader change
+// region divergence: query the leader before taking the lock, so that a hung leader cannot block leader changes
 if (divergingEndOffsets.nonEmpty) {
   val postponed = examineDivergence(divergingEndOffsets)
   divergingEndOffsets --= postponed
@@ -37,6 +37,6 @@ if (divergingEndOffsets.nonEmpty) {
 }
 // endregion
 
-// region divergence/legacy: before inter-broker protocol 2.7, OffsetsForLeaderEpoch finds a divergence, and not Fetch
+// region divergence/legacy: before inter-broker protocol 2.7, a divergence is detected by OffsetsForLeaderEpoch
 examineDivergence(endOffsets)
 // endregion

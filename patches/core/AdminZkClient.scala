@@ -1,7 +1,7 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 // Hunks for upstream's AdminZkClient.scala; see anchors/AdminZkClient.yaml.
 
-// region zk-placement/helper: leaves out the observer brokers; if too few brokers remain, all of them are eligible
+// region zk-placement/helper: returns the non-observer brokers, or all brokers if there are too few non-observers
 def placeable(brokers: Seq[BrokerMetadata], replicationFactor: Int): Seq[BrokerMetadata] = {
   val fullBrokers = brokers.filterNot(broker => ObserverReplicas.ofCluster.contains(broker.id))
   if (fullBrokers.size < replicationFactor) brokers else fullBrokers

@@ -1,14 +1,14 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 // Hunks for upstream's ConfigHelper.scala; see anchors/ConfigHelper.yaml.
 
-// region state: a broker's own configs include what only it knows; see ObserverState
+// region state: add this broker's read-only observer.state.* entries to the response; see ObserverState
 ObserverState.describe(resource, configResult)
 // endregion
 
-// region config-describe: do not copy all cluster defaults, which include the overrides per topic, for every entry
+// region config-describe: avoid copying all cluster defaults for each entry, as there may be many topic overrides
 dynamicConfig.dynamicDefaultConfigsNamed(synonyms)
 // endregion
 
-// region config-type: DescribeConfigs hides the values of configs without a type
+// region config-type: give observer configs a type, because DescribeConfigs hides the values of untyped configs
 if (ObserverConfig.isObserverKey(name)) Some(ConfigDef.Type.STRING) else UPSTREAM
 // endregion

@@ -1,7 +1,7 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 // Hunks for upstream's KafkaApis.scala; see anchors/KafkaApis.yaml.
 
-// region isolation: clients must ask another broker for leaders and coordinators; see ObserverIsolation
+// region isolation: a broker that is cut off from the cluster sends clients elsewhere; see ObserverIsolation
 case _ if ObserverIsolation.isPossible &&
   replicaManager.observerIsolation.disconnects(request.context, request.body()) =>
   requestChannel.closeConnection(request, java.util.Collections.emptyMap())
@@ -9,13 +9,13 @@ case _ if ObserverIsolation.isPossible && replicaManager.observerIsolation.hides
   requestHelper.sendErrorResponseMaybeThrottle(request, Errors.COORDINATOR_NOT_AVAILABLE.exception)
 // endregion
 
-// region isolation-metadata: an isolated broker names no leader that may have been replaced
+// region isolation-metadata: a broker that is cut off from the cluster hides leaders that may have been replaced
 if (ObserverIsolation.isPossible)
   completeTopicMetadata.foreach(replicaManager.observerIsolation.hideLeaders(request.context, _))
 
 // endregion
 
-// region gossip/answer: a failover relies on what brokers report, so gossip from any other client is ignored
+// region gossip/answer: accept lease and lag data (see ObserverGossip) only from brokers, as failovers rely on it
 def withGossip(response: FetchResponse): FetchResponse = {
   def isFromBroker = authHelper.authorize(request.context, CLUSTER_ACTION, CLUSTER, CLUSTER_NAME)
   if (ObserverGossip.isAsked(fetchRequest) && isFromBroker) {
@@ -26,6 +26,6 @@ def withGossip(response: FetchResponse): FetchResponse = {
 }
 // endregion
 
-// region gossip: a leader adds its gossip to the fetch response
+// region gossip: the leader adds its lease and lag data to the fetch response
 withGossip(UPSTREAM)
 // endregion

@@ -15,13 +15,13 @@ private def awaitedReplicas(assignment: ReplicaAssignment): Set[Int] = {
 awaitedReplicas(assignment)
 // endregion
 
-// region zk-reassignment-add: a reassignment that completes at once must still start the observers that it adds
+// region zk-reassignment-add: start the added observers even if the reassignment completes immediately
 startNewReplicasForReassignedPartition(topicPartition, addingReplicas.filter { id =>
   controllerContext.replicaStates.get(PartitionAndReplica(topicPartition, id)).forall(_ == NonExistentReplica)
 })
 // endregion
 
-// region zk-handover: an observer that leads hands over as soon as another in-sync replica can lead
+// region zk-handover: if the leader is an observer, elect an in-sync replica that is not an observer
 val ledByObserver = partitionResponses.toSeq.collect {
   case (tp, Right(state))
     if !PartitionLeaderElectionAlgorithms.fullReplicasOrAll(state.isr).contains(state.leader) => tp

@@ -3,7 +3,7 @@
 
 // Layer: observers
 
-// region isr/roles: who is an observer, resolved again when the assignment or the configuration changes
+// region isr/roles: caches which replicas are observers, until the assignment or the configuration changes
 @volatile private var cachedRoles: Option[(AssignmentState, ObserverRoles)] = None
 
 def observerRoles: ObserverRoles = cachedRoles match {
@@ -25,7 +25,7 @@ def isObserver(replicaId: Int): Boolean = observerRoles.isObserver(replicaId)
 
 // endregion
 
-// region isr: ObserverIsr sees the partition through IsrView
+// region isr: gives ObserverIsr, which decides who may be in the ISR, access to this partition's state
 private class IsrView extends ObserverIsr.Leader {
   override def minIsr: Int = log.fold(1)(_.config.minInSyncReplicas)
   override def isrSize: Int = partitionState.isr.size
@@ -41,7 +41,7 @@ private def isFollowerCaughtUp(replicaId: Int): Boolean = leaderLogIfLocal.exist
 
 // endregion
 
-// region isr/demotion: observers leave the ISR when they are no longer needed, and give up the leadership when they can
+// region isr/demotion: removes unneeded observers from the ISR; with handOver, a leading observer also steps down
 def maybeDemoteObservers(handOver: Boolean): Unit = {
   def surplus = observerIsr.surplus(observerRoles).toSet
   def isDue = isLeader && (surplus.nonEmpty || handOver && observerIsr.shouldHandOver(observerRoles))
@@ -60,15 +60,15 @@ def maybeDemoteObservers(handOver: Boolean): Unit = {
 
 // endregion
 
-// region isr-admission: an observer joins only when it is promoted
+// region isr-admission: an observer joins the ISR only when it is promoted
 mayJoinIsr(followerReplicaId) &&
 // endregion
 
-// region hw-wait: the high watermark waits only for replicas that may join
+// region hw-wait: the high watermark waits only for replicas that may join the ISR
 mayJoinIsr(replica.brokerId) &&
 // endregion
 
-// region isr-prompt-eviction: acks=all does not wait for a surplus observer until the next periodic ISR check
+// region isr-prompt-eviction: remove an unneeded observer from the ISR now, so that acks=all stops waiting for it
 if (isObserver(replica.brokerId) && partitionState.isr.contains(replica.brokerId))
   maybeDemoteObservers(handOver = false)
 // endregion
@@ -85,7 +85,7 @@ private val observerIsr =
 
 // endregion
 
-// region isr-hold: promoted observers stay for a while after a full replica has returned
+// region isr-hold: keep promoted observers in the ISR for a while after a full replica rejoins
 observerIsr.onJoin(observerRoles, newInSyncReplicaId)
 // endregion
 
@@ -113,14 +113,14 @@ def isCaughtUpObserver(replicaId: Int): Boolean =
 epochStartMs = currentTimeMs
 // endregion
 
-// region under-replicated: a caught-up observer is not missing
+// region under-replicated: a caught-up observer does not make the partition under-replicated
 UPSTREAM -
   observerRoles.observers.count(id => !partitionState.isr.contains(id) && isCaughtUpObserver(id))
 // endregion
 
 // Layer: truncation-guard
 
-// region read-stopped: on an observer that no longer follows, a consumer would wait forever, or read lost records
+// region read-stopped: redirect consumers if this observer stops replicating; they would stall or read lost records
 @volatile private var leaderAnsweredMs = 0L
 
 def onFetched(): Unit = {
@@ -135,7 +135,7 @@ def sendsConsumersToLeader: Boolean = {
 
 // endregion
 
-// region read-stopped/epoch: a new leader has replica.lag.time.max.ms for its first answer
+// region read-stopped/epoch: give a new leader replica.lag.time.max.ms to respond before redirecting consumers
 if (isNewLeaderEpoch) leaderAnsweredMs = time.hiResClockMs
 
 // endregion
@@ -157,13 +157,13 @@ truncationGuard.onPartitionState(leaderEpoch, leaderReplicaIdOpt.exists(_ >= 0),
 
 // endregion
 
-// region failover-offset/declare: where a failover has cut off a log that ends in this epoch, or Long.MaxValue
+// region failover-offset/declare: returns the first offset that a failover lost from a log that ends in lastEpoch
 def lostFrom(lastEpoch: Int): Long = failoverAfter(lastEpoch).fold(Long.MaxValue)(_.getValue.longValue)
 
 private def failoverAfter(lastEpoch: Int) = topicId.filter(_ => ObserverReplicas.of(topic).isConfigured)
   .flatMap(id => Option(ObserverFailovers.current.after(id.toString, partitionId, lastEpoch)))
 
-/** The note is written before the election. If this log has a record that it calls lost, the election never happened. */
+/** Whether this log contains a supposedly lost record, which means that the recorded failover never took place. */
 private def refutesFailover(log: UnifiedLog, lastEpoch: Int): Boolean = failoverAfter(lastEpoch).forall { failover =>
   val latestEpoch: Int = log.latestEpoch.get
   val epoch = failover.getKey.longValue.min(latestEpoch.toLong).toInt
@@ -177,17 +177,17 @@ private def refutesFailover(log: UnifiedLog, lastEpoch: Int): Boolean = failover
 
 // endregion
 
-// region failover-offset: the failover's note overrides the leader's epochs, which retention and compaction distort
+// region failover-offset: prefer the failover's recorded offset, as retention and compaction distort leader epochs
 val hasLostRecords = lostFrom(fetchEpoch) < fetchOffset && !refutesFailover(localLog, fetchEpoch)
 if (hasLostRecords) epochEndOffset.setEndOffset(lostFrom(epochEndOffset.leaderEpoch).min(epochEndOffset.endOffset))
 
 // endregion
 
-// region failover-offset/range: a follower that is out of range deletes its log, so it must see the divergence first
+// region failover-offset/range: report the divergence first, because an out-of-range follower deletes its log
 UPSTREAM && !hasLostRecords
 // endregion
 
-// region restore-epochs/declare: a crash can undo DeleteRecords, and Kafka then has the records without their epochs
+// region restore-epochs/declare: rebuilds the epochs of records that reappear when a crash undoes DeleteRecords
 private def restoreEpochs(log: UnifiedLog): Unit = Option(log.leaderEpochCache).foreach { cache =>
   import org.apache.kafka.storage.internals.log.EpochEntry
   val known = cache.epochEntries.asScala.toList
@@ -208,7 +208,7 @@ private def restoreEpochs(log: UnifiedLog): Unit = Option(log.leaderEpochCache).
 
 // endregion
 
-// region restore-epochs: without its epochs, a diverged log would pass for a prefix of the leader's
+// region restore-epochs: Kafka cannot detect that a log has diverged if its leader epochs are missing
 try {
   if (ObserverReplicas.of(topic).isConfigured) restoreEpochs(log)
 } catch {
@@ -218,7 +218,7 @@ try {
 }
 // endregion
 
-// region release: a stopped replica drops its tail when an operator releases it, provided that this loses nothing
+// region release: truncates the diverged records (the tail) if an operator approved (released) it and it is safe
 def tailOf(stop: ObserverTruncationGuard.Stop): ObserverTruncationGuard.Tail = {
   import ObserverTruncationGuard.Tail
   // The cleaner never reads the active segment.
@@ -239,14 +239,14 @@ def maybeRelease(releases: ObserverReleases): Unit = Option(truncationGuard.stop
 
 // Layer: offset-gap
 
-// region offset-gap: after an unclean election, new records must not take the offsets of lost ones
+// region offset-gap: after an unclean election, skip offsets so that those of lost records are not reused
 if (isUncleanElection) {
   val markers = ObserverOffsetGap.markers(topic, leaderEpochStartOffset, leaderEpoch, currentTimeMs)
   // A log in message format v0 or v1 has neither epochs nor markers.
   if (markers != null && !leaderLog.latestEpoch.isEmpty) {
     leaderLog.appendAsFollower(markers, leaderEpoch)
     warn(s"Skipped offsets $leaderEpochStartOffset to ${leaderLog.logEndOffset - 1} after an unclean election")
-    // A follower joins the ISR from this offset on. One without the gap could take over, and reuse the offsets.
+    // Followers must fetch the gap before joining the ISR, or a later leader could reuse the offsets.
     leaderEpochStartOffsetOpt = Some(leaderLog.logEndOffset)
   }
 }
@@ -254,7 +254,7 @@ if (isUncleanElection) {
 
 // Layer: lease
 
-// region write-gate/declare: ObserverWriteGate decides whether the leader accepts writes, and sees it through GateView
+// region write-gate/declare: ObserverWriteGate enforces observer.max.lag.ms and observer.lease.ms on the leader
 private class GateView(clock: Time) extends ObserverWriteGate.Replica {
   override def roles: ObserverRoles = observerRoles
   override def leaderId: Int = leaderReplicaIdOpt.getOrElse(-1)
@@ -266,32 +266,32 @@ val observerWriteGate = new ObserverWriteGate(topicPartition, localBrokerId, new
 
 // endregion
 
-// region write-gate-epoch: after a clean election, the new leader keeps what it knew of the followers' lag
+// region write-gate-epoch: the known lag of the followers remains valid after a clean election only
 if (isNewLeaderEpoch) observerWriteGate.onNewLeaderEpoch(truncationGuard.isCleanSuccession)
 // endregion
 
-// region write-gate-fetch: fetches show how far the followers are
+// region write-gate-fetch: record the follower's progress, for observer.max.lag.ms
 observerWriteGate.onFetch(replica.brokerId, followerFetchOffsetMetadata.messageOffset)
 
 // endregion
 
-// region write-gate: the leader may refuse writes, except transaction markers, which are retried without backoff
+// region write-gate: enforce the lag limit and lease, except on transaction markers (retried without backoff)
 val isMarker = origin == AppendOrigin.COORDINATOR && Option(records.firstBatch).exists(_.isControlBatch)
 if (!isMarker) observerWriteGate.checkAppend(requiredAcks == -1)
 
 // endregion
 
-// region lease-commit: a leader without a lease does not commit what it has already appended, either
-// The result true only wakes the writes that wait for a commit, so that they fail.
+// region lease-commit: do not advance the high watermark while the leader's lease is expired
+// Returning true wakes up the pending produce requests, so that they fail.
 if (observerWriteGate.isLeaseExpired) return leaderLog.highWatermark < leaderLog.logEndOffset
 // endregion
 
-// region lease-pending: a producer would otherwise wait for its request timeout before it looks for another leader
+// region lease-pending: fail pending writes when the lease expires, so that producers look for a new leader
 case Some(leaderLog) if leaderLog.highWatermark < requiredOffset && observerWriteGate.isLeaseExpired =>
   (false, Errors.NOT_LEADER_OR_FOLLOWER)
 // endregion
 
-// region lease-commit/resume: once the lease is renewed, the leader commits what it has held back
+// region lease-commit/resume: advances the high watermark after an expired lease has been renewed
 def maybeResumeCommits(): Unit = if (observerWriteGate.hasBeenUsed) {
   def increment(): Boolean = leaderLogIfLocal.exists(maybeIncrementLeaderHW(_, time.milliseconds()))
   val incremented: Boolean = inReadLock(leaderIsrUpdateLock, () => increment())
@@ -300,16 +300,16 @@ def maybeResumeCommits(): Unit = if (observerWriteGate.hasBeenUsed) {
 
 // endregion
 
-// region fencing/declare: a replica can prove that the former leaders of a leaderless partition have stopped
+// region fencing/declare: tracks when the leases of a leaderless partition's former leaders expire
 val observerFencing = new ObserverFencing(observerWriteGate)
 
 // endregion
 
-// region fencing/leader: the partition has a leader again, which ends the proof of fencing
+// region fencing/leader: the partition has a leader again, so stop counting down the former leader's lease
 observerFencing.onNewLeaderEpoch(leaderEpoch, true)
 // endregion
 
-// region fencing/follower: the wait for the old leader's lease starts when the partition has no leader
+// region fencing/follower: start counting down the former leader's lease when the partition loses its leader
 if (isNewLeaderEpoch) observerFencing.onNewLeaderEpoch(leaderEpoch, leaderReplicaIdOpt.exists(_ >= 0))
 
 // endregion

@@ -5,7 +5,7 @@
 PartitionLeaderElectionAlgorithms.fullReplicasOrAll(UPSTREAM)
 // endregion
 
-// region zk-notify: tell observers about the new partition, too
+// region zk-notify: notify observers of the new partition, although they are not in its ISR
 (UPSTREAM ++
   controllerContext.partitionReplicaAssignment(partition).filter(ObserverReplicas.ofCluster.contains)).distinct
 // endregion

@@ -1,7 +1,7 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 // Hunks for upstream's RemoteLeaderEndPoint.scala; see anchors/RemoteLeaderEndPoint.yaml.
 
-// region gossip/declare: while a lease or an RPO bound is set, fetches carry a tagged field; see ObserverGossip
+// region gossip/declare: replica fetches carry lease and lag data ("gossip") in a tagged field; see ObserverGossip
 private var gossipFetcher: ObserverGossip#Fetcher = _
 
 private def gossip: ObserverGossip#Fetcher = {

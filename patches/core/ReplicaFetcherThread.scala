@@ -1,7 +1,7 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 // Hunks for upstream's ReplicaFetcherThread.scala; see anchors/ReplicaFetcherThread.yaml.
 
-// region divergence: asks the leader what the guard needs to know, before the fetcher takes its lock
+// region divergence: asks the leader where an observer's log diverges, before the fetcher takes its lock
 private var leaderEpochEnds = Map.empty[TopicPartition, Long]
 private var divergenceOffsets = Map.empty[TopicPartition, Long]
 
@@ -21,7 +21,7 @@ override protected def examineDivergence(
   }
 }
 
-/** Returns where all rounds of truncation would end (KIP-279). None if a request fails, or the log is gone. */
+/** Returns the log end offset after all rounds of truncation (KIP-279), or None if it cannot be determined. */
 private def divergenceOffset(tp: TopicPartition, remote: EpochEndOffset): Option[Long] =
   scala.util.Try(endOffsetForEpoch(tp, remote.leaderEpoch)).toOption.flatMap { local =>
     if (remote.errorCode != 0) None
@@ -43,7 +43,7 @@ private def guardTruncation(tp: TopicPartition, state: OffsetTruncationState, ma
   val lastEpoch: Int = latestEpoch(tp).orElse(-1)
   val removesRecords = state.offset.max(log.logStartOffset) < log.logEndOffset && log.size > 0
   val committed = state.offset < log.highWatermark
-  // After a crash, the high watermark is seconds old, and so tells nothing about the records that a failover has lost.
+  // Check the failover's recorded offset, because the local high watermark can be seconds old after a crash.
   val awaitsSalvage = partition.isObserver(brokerConfig.brokerId) && partition.lostFrom(lastEpoch) < log.logEndOffset
   // A leader that replicated a compacted log can lack whole epochs without having lost an offset.
   val explainedByCompaction = log.config.compact && leaderEpochEnds.get(tp).exists(_ >= log.highWatermark)
@@ -53,12 +53,12 @@ private def guardTruncation(tp: TopicPartition, state: OffsetTruncationState, ma
     else guard.onDivergence(partition.observerRoles, brokerConfig.brokerId, committed, lastEpoch,
       log.config.uncleanLeaderElectionEnable, explainedByCompaction)
 
-  // A replica that stops sees no further round of truncation, so it saves what all rounds would remove.
+  // A replica that stops fetching skips the later rounds of truncation, so save what all rounds would remove.
   val stop = action == Truncation.SAVE_AND_STOP
   val from =
     if (stop && !state.truncationCompleted) divergenceOffsets.getOrElse(tp, 0L).min(state.offset) else state.offset
 
-  // Retention and the cleaner spare the records above the high watermark.
+  // Lower the high watermark, because retention and the log cleaner never remove records above it.
   if (stop && awaitsSalvage) log.updateHighWatermark(from.min(log.highWatermark))
 
   val saved = partition.savedRecords
@@ -91,7 +91,7 @@ private def guardTruncation(tp: TopicPartition, state: OffsetTruncationState, ma
 
 // endregion
 
-// region release: by the time of a release this thread may have ended, so the manager finds or starts a fetcher
+// region release: truncates and resumes a stopped replica through the manager, as this thread may have exited
 private def truncateAndFollow(partition: kafka.cluster.Partition, offset: Long): Unit = {
   val tp = partition.topicPartition
   warn(s"Truncating $tp to offset $offset, because it was released")
@@ -104,7 +104,7 @@ private def truncateAndFollow(partition: kafka.cluster.Partition, offset: Long):
 
 // endregion
 
-// region truncation-guard/call: this may be the last copy of acknowledged records
+// region truncation-guard/call: check first whether this would truncate the last copy of acknowledged records
 if (ObserverReplicas.of(tp.topic).isConfigured) guardTruncation(tp, offsetTruncationState, mayDelay = false)
 // endregion
 
@@ -114,7 +114,7 @@ override protected def isReadyToTruncate(tp: TopicPartition, state: OffsetTrunca
 
 // endregion
 
-// region salvage: hands the segments from an offset on to ObserverSavedRecords
+// region salvage: starts saving the records at and after the offset "from"; see ObserverSavedRecords
 private def saveRecords(partition: kafka.cluster.Partition, from: Long, cut: Long, lastEpoch: Int): Unit = {
   val segments = new java.util.ArrayList[ObserverSavedRecords.Segment]
   partition.localLogOrException.logSegments(from, Long.MaxValue).forEach { segment =>
@@ -132,7 +132,7 @@ private var lastReportMs = Option.empty[Long]
 override protected def onFetchResponse(partitions: java.util.Set[TopicPartition],
                                        succeeded: TopicPartition => Boolean): Unit = {
   val nowMs = org.apache.kafka.common.utils.Time.SYSTEM.hiResClockMs
-  // A busy fetcher gets thousands of responses in this time.
+  // Report at most every 250 ms, because a busy fetcher receives thousands of responses in that time.
   if (lastReportMs.forall(nowMs - _ >= 250)) {
     lastReportMs = Some(nowMs)
     partitions.forEach { tp =>

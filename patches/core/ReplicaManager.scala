@@ -3,11 +3,11 @@
 
 // Layer: observers
 
-// region isr/list: a node reads observer.ids from its start, so that it keeps a list if the file is damaged later
+// region isr/list: read observer.ids at startup, so that the broker has a valid list if the file is damaged later
 ObserverReplicas.ofCluster()
 // endregion
 
-// region isr-eviction: the periodic ISR check removes unneeded observers, and makes leading ones hand over
+// region isr-eviction: periodically remove unneeded observers from the ISR, and make leading observers step down
 onlinePartition(topicPartition).foreach(_.maybeDemoteObservers(handOver = true))
 // endregion
 
@@ -55,7 +55,7 @@ ObserverState.unregister(config.brokerId)
 
 // Layer: truncation-guard
 
-// region read-stopped: an observer that no longer follows sends consumers to the leader; some clients ignore an error
+// region read-stopped: a stalled observer redirects consumers to the leader, as some clients would ignore an error
 if (replicaId == FetchRequest.CONSUMER_REPLICA_ID && partition.sendsConsumersToLeader)
   return partition.leaderReplicaIdOpt
 // endregion
@@ -81,7 +81,7 @@ ObserverState.register(config.brokerId, "diverged", entries => onlinePartitionsI
 
 // endregion
 
-// region release: the lock keeps the leader from changing while a released replica truncates its log
+// region release: truncates replicas that an operator approved ("released"); the lock prevents leader changes
 private def forEachStoppedReplica(action: Partition => Unit): Unit =
   onlinePartitionsIterator.filter(_.truncationGuard.isStopped).foreach { stopped =>
     replicaStateChangeLock.synchronized(onlinePartition(stopped.topicPartition).foreach(action))
@@ -94,7 +94,7 @@ private def releaseDivergedReplicas(): Unit = {
 
 // endregion
 
-// region release/schedule: a release can arrive before the replica has stopped, or has saved its tail
+// region release/schedule: poll, because an approval can arrive before the replica has stopped or saved its records
 scheduler.schedule("observer-release", () => releaseDivergedReplicas(), 500L, 500L)
 scheduler.schedule("observer-retry", () => forEachStoppedReplica(_.truncationGuard.retry()), 5000L, 5000L)
 // endregion
@@ -109,7 +109,7 @@ onlinePartition(topicPartition).foreach(_.maybeResumeCommits())
 "ObserverMaxLagRefusedCount", "ObserverLeaseRefusedCount",
 // endregion
 
-// region write-gate-state: a leader reports the setting for which it refuses writes, and the age of its metadata
+// region write-gate-state: report which setting makes a leader reject writes, and the age of the broker's metadata
 metricsGroup.newGauge("ObserverMaxLagRefusedCount", () => ObserverWriteGate.Refusal.MAX_LAG.count())
 metricsGroup.newGauge("ObserverLeaseRefusedCount", () => ObserverWriteGate.Refusal.LEASE.count())
 ObserverState.register(config.brokerId, "metadata", entries => ObserverLeaseClock.describe(time, entries))
@@ -120,7 +120,7 @@ ObserverState.register(config.brokerId, "refused", entries => leaderPartitionsIt
 
 // endregion
 
-// region gossip: brokers tell each other what they know of leases and bounds; see ObserverGossip
+// region gossip: brokers exchange lease and lag data in replica fetches; see ObserverGossip
 private class GossipView(clock: Time) extends ObserverGossip.Broker {
   override def partition(tp: TopicPartition): ObserverWriteGate = onlinePartition(tp).map(_.observerWriteGate).orNull
   override def nowMs: Long = clock.hiResClockMs
@@ -130,20 +130,20 @@ val observerGossip = new ObserverGossip(config.brokerId, new GossipView(time))
 
 // endregion
 
-// region fencing: a failover asks the replicas whether the former leaders have stopped
+// region fencing: report when the leases of former leaders expire, which a failover waits for
 ObserverState.register(config.brokerId, "fencing", entries => onlinePartitionsIterator.foreach { partition =>
   Option(partition.observerFencing.describe(observerGossip)).foreach(entries.add(partition.topicPartition, _))
 })
 
 // endregion
 
-// region isolation: decides which clients must leave this broker
+// region isolation: sends clients to other brokers while this broker is cut off from the cluster
 val observerIsolation =
   new ObserverIsolation(observerGossip, () => onlinePartitionsIterator.map(_.observerWriteGate).asJava)
 
 // endregion
 
-// region isolation-read: consumers leave a replica whose leader may have been replaced
+// region isolation-read: reject consumer fetches if this broker is cut off and the leader may have been replaced
 if (params.replicaId == FetchRequest.CONSUMER_REPLICA_ID && ObserverIsolation.isPossible) {
   val clientId = if (params.clientMetadata.isPresent) params.clientMetadata.get.clientId else ""
   observerIsolation.checkRead(partition.observerWriteGate, clientId)

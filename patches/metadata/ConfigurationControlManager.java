@@ -8,7 +8,7 @@ ObserverConfig.validateRetained(getConfigs(configResource).keySet(), allConfigs.
 // endregion
 
 // region config-cache: the controller parses the observer configs once
-// The cache is a timeline object, so that it is reverted with all other uncommitted state when the controller resigns.
+// The cache is a timeline object, so it is reverted with all other uncommitted state when the controller resigns.
 private final TimelineObject<Optional<ObserverConfig>> observerConfig;
 
 ObserverConfig observerConfig(ClusterControlManager cluster) {

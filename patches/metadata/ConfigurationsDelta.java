@@ -1,6 +1,6 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 // Hunks for upstream's ConfigurationsDelta.java; see anchors/ConfigurationsDelta.yaml.
 
-// region lease-terms-config: a failover may rely on a changed lease only once the brokers have confirmed it
+// region lease-terms-config: track changes to observer.lease.ms, as a failover must know that brokers applied them
 ObserverLeaseTerms.onConfig(record, configImage.data());
 // endregion

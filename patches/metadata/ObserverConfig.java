@@ -21,7 +21,10 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 
-/** The observer.* cluster defaults. For one topic, observer.topic.NAME.SETTING overrides observer.SETTING. */
+/**
+ * Parses and validates the observer.* configs, which are dynamic cluster defaults. Each setting has a scope:
+ * observer.SETTING applies to all topics, and observer.topic.NAME.SETTING overrides it for one topic.
+ */
 public final class ObserverConfig {
     public static final String PREFIX = "observer.";
     static final Logger LOG = LoggerFactory.getLogger("kafka.observers");
@@ -33,12 +36,12 @@ public final class ObserverConfig {
     private static final Pattern KEY =
         Pattern.compile("observer\\.(?:topic\\.([\\w.-]{1,249})\\.)?(" + SETTINGS.replace(".", "\\.") + ")");
 
-    /** What this node has applied. The KRaft controller uses its own state instead, which can be ahead. */
+    /** The configuration that this node has applied. The KRaft controller uses its own copy, which can be newer. */
     private static volatile ObserverConfig current = new ObserverConfig(Collections.emptyMap(), null);
 
     /** The valid settings, by topic or DEFAULTS. */
     private final Map<String, Map<Setting, String>> scopes;
-    /** The settings that are not turned off in some scope. */
+    /** The settings that are enabled in at least one scope. */
     private final Set<Setting> used;
     private final Map<String, ObserverReplicas> resolved = new ConcurrentHashMap<>();
     /** Null in ZooKeeper mode. */
@@ -47,7 +50,7 @@ public final class ObserverConfig {
     final Map<String, String> configs;
 
     /**
-     * An invalid key or value, which only an unpatched controller accepts, counts as unset.
+     * Ignores invalid keys and values, which an unpatched controller may have accepted.
      *
      * @param configs all cluster defaults
      * @param brokers the registrations by id, which are looked up when needed; null in ZooKeeper mode
@@ -78,7 +81,7 @@ public final class ObserverConfig {
         return current;
     }
 
-    /** Makes immutable snapshots of the cluster defaults and the broker registrations this node's current ones. */
+    /** Replaces this node's current configuration. Both arguments must be immutable snapshots. */
     public static synchronized void update(Map<String, String> configs, Map<Integer, BrokerRegistration> brokers) {
         boolean kraft = brokers != null;
         boolean changed = kraft != current.isKRaft() || !configs.equals(current.configs);
@@ -116,7 +119,7 @@ public final class ObserverConfig {
         return scopes.keySet();
     }
 
-    /** Returns the topic, or DEFAULTS, for which a key holds the setting. Returns null for any other key. */
+    /** Returns the scope of a config key (a topic or DEFAULTS), or null if the key is not for the given setting. */
     static String scopeOf(String key, Setting setting) {
         Matcher parts = KEY.matcher(key);
         return parts.matches() && parts.group(2).equals(setting.key) ? scopeOf(parts) : null;
@@ -159,7 +162,7 @@ public final class ObserverConfig {
         });
     }
 
-    /** Legacy AlterConfigs deletes every key that it omits. Rejects that from clients unaware of observers. */
+    /** Rejects a legacy AlterConfigs request that would delete all observer configs, or a note, by omitting them. */
     public static void validateRetained(Set<String> before, Set<String> after, Set<String> altered) {
         if (hasObserverKey(before) && !hasObserverKey(after) && !hasObserverKey(altered)) {
             throw new ConfigException("This request omits, and would delete, all observer.* configs. " +
@@ -172,7 +175,7 @@ public final class ObserverConfig {
         return keys.stream().anyMatch(ObserverConfig::isObserverKey);
     }
 
-    /** Whether this patch defines a key. Any other key with the prefix may be the secret of a plugin. */
+    /** Whether this patch defines the key. Other observer.* keys may hold a plugin's secrets, and must stay hidden. */
     public static boolean isObserverKey(String key) {
         return KEY.matcher(key).matches() || ObserverNotes.isNote(key) || ObserverReleases.isRelease(key);
     }

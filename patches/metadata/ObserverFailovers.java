@@ -9,12 +9,14 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * The cluster defaults observer.note.failovers.N, which say where the failovers of an open recovery have cut the logs.
- * The logs themselves do not always tell: a leader does not know where an epoch began if those records were deleted or
- * compacted, and a replica that has crashed returns with an old high watermark.
+ * The offsets from which recent failovers lost records. observerctl stores them in the cluster defaults
+ * observer.note.failovers.N until the recovery is finished. A long list is split across several values of N.
  *
- * <p>A value lists TOPIC_ID:PARTITION:LEADER_EPOCH:OFFSET. A log that ends in that epoch, or in an earlier one after the
- * partition's previous entry, differs from the leader's from that offset on. N only divides a long list.
+ * <p>Brokers cannot always derive these offsets from their logs. A leader does not know where an epoch began if those
+ * records were deleted or compacted, and a replica restarts with an outdated high watermark after a crash.
+ *
+ * <p>Each entry is TOPIC_ID:PARTITION:LEADER_EPOCH:OFFSET. A log diverges from the leader's at the OFFSET of the first
+ * entry whose LEADER_EPOCH is greater than or equal to the log's last epoch.
  */
 public final class ObserverFailovers {
     private static final String PREFIX = "observer.note.failovers.";

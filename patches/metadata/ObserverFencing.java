@@ -11,20 +11,21 @@ import static org.apache.kafka.metadata.observer.ObserverLeaseClock.NEVER;
 import static org.apache.kafka.metadata.observer.ObserverSettings.OFF;
 
 /**
- * Reports when all former leaders of a leaderless partition have stopped committing writes. A failover waits for that.
+ * Reports when all former leaders of a leaderless partition have stopped committing writes. A failover waits for this
+ * before it elects a new leader.
  *
  * <p>A former leader stops observer.lease.ms after this replica has stopped fetching, provided that it knows the same
- * lease length and assignment (the "terms") as this broker. Any replica may be a former leader, so each must have
- * confirmed the terms: it has reported, through {@link ObserverGossip}, a metadata offset at or after their last
- * change. That offset must also cover its latest broker registration, because it may have restarted without this patch.
+ * lease length and assignment (the "terms") as this broker. Any replica may be a former leader, so each must confirm
+ * the terms. A broker confirms them by reporting, through {@link ObserverGossip}, that it has applied the metadata up
+ * to their last change. It must also have applied its latest registration, as it may have restarted without this patch.
  *
- * <p>A leader does not stop for a broker that it knows to be inactive. So this broker must be active, and the others
- * must have confirmed that too.
+ * <p>Leaders ignore followers on inactive (fenced or shutting down) brokers. This broker must therefore be active, and
+ * the other replicas must have applied the metadata that says so.
  */
 public final class ObserverFencing {
     private final ObserverWriteGate gate;
     private int leaderEpoch = -1;
-    /** When the metadata that removed the leader had taken effect, which stops the fetcher. Null if there is a leader. */
+    /** When this broker applied the removal of the leader, and stopped fetching. Null if there is a leader. */
     private AtomicLong leaderlessSinceMs;
 
     public ObserverFencing(ObserverWriteGate gate) {
@@ -32,7 +33,7 @@ public final class ObserverFencing {
     }
 
     public synchronized void onNewLeaderEpoch(int newEpoch, boolean hasLeader) {
-        // Epochs that this broker has skipped may have had a leader, whose metadata was fresh until just now.
+        // Restart the countdown if this broker skipped an epoch, because that epoch may have had a leader.
         boolean staysLeaderless = leaderlessSinceMs != null && newEpoch == leaderEpoch + 1;
         if (hasLeader) {
             leaderlessSinceMs = null;
@@ -43,8 +44,9 @@ public final class ObserverFencing {
     }
 
     /**
-     * Returns the value of observer.state.fencing.TOPIC-PARTITION: LEADER_EPOCH:REMAINING_MS:UNCONFIRMED. The time is -1
-     * while there is a leader. Returns null without a lease, and if there is a leader and all replicas have confirmed.
+     * Returns the value of observer.state.fencing.TOPIC-PARTITION, which is LEADER_EPOCH:REMAINING_MS:UNCONFIRMED.
+     * REMAINING_MS is -1 while there is a leader. UNCONFIRMED lists the brokers that have not confirmed the terms.
+     * Returns null if the topic has no lease, or if there is a leader and all replicas have confirmed.
      */
     public synchronized String describe(ObserverGossip gossip) {
         ObserverRoles roles = gate.replica.roles();
@@ -62,7 +64,7 @@ public final class ObserverFencing {
 
         long sinceMs = leaderlessSinceMs.get();
         long elapsedMs = sinceMs == NEVER ? 0 : gate.replica.nowMs() - sinceMs;
-        // A lease includes its last millisecond.
+        // Add 1, because a lease is still valid in its last millisecond.
         return leaderEpoch + ":" + Math.max(0, leaseMs + 1 - elapsedMs) + ":" + unconfirmed;
     }
 

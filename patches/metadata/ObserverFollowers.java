@@ -6,19 +6,20 @@ import java.util.Arrays;
 import static org.apache.kafka.metadata.observer.ObserverLeaseClock.NEVER;
 
 /**
- * What the local replica of a partition knows about the progress of the others, under one assignment and configuration.
+ * Tracks the progress of a partition's other replicas, so that {@link ObserverWriteGate} can enforce the lag limit
+ * (observer.max.lag.ms) and the lease. An instance is valid for one assignment and configuration.
  *
- * <p>Kafka's own record of a follower does not serve here. It uses the wall clock, and a new leader assumes that the
- * ISR has just caught up.
+ * <p>Kafka's own follower state is unsuitable, because it uses the wall clock, and because a new leader assumes that
+ * all ISR members have just caught up.
  */
 final class ObserverFollowers {
     static final class Follower {
         final int brokerId;
         /** The follower has every record that was appended until this time. */
         volatile long caughtUpMs = NEVER;
-        /** The follower still followed this leader after this time. */
+        /** The follower is known to have fetched from this leader after this time. */
         volatile long followedMs = NEVER;
-        // Only the follower's next fetch reads these two.
+        // The leader's time and log end offset at the follower's previous fetch.
         private long lastFetchMs = NEVER;
         private long logEndAtLastFetch = Long.MAX_VALUE;
 
@@ -40,7 +41,7 @@ final class ObserverFollowers {
             if (timeMs > caughtUpMs) caughtUpMs = timeMs;
         }
 
-        /** A clean election preserves the committed records, so what the follower has of them still counts. */
+        /** Keeps caughtUpMs only after a clean election, because an unclean one may lose committed records. */
         void onNewLeaderEpoch(boolean isClean) {
             if (!isClean) caughtUpMs = NEVER;
             lastFetchMs = NEVER;
@@ -51,12 +52,12 @@ final class ObserverFollowers {
     final ObserverRoles roles;
     /** Every replica but the local one. */
     final Follower[] all;
-    /** Those on active brokers. Together, they renew the lease of a leader without recent metadata. */
+    /** The followers on active brokers. Without recent metadata, a leader keeps its lease only while all fetch. */
     final Follower[] active;
-    /** One of these must be within observer.max.lag.ms while the local replica leads. Empty if no bound applies. */
+    /** The leader requires one of these replicas to be within the lag limit. Empty if the limit does not apply. */
     private final Follower[] remoteCopies;
 
-    /** @param previous has what is known so far, or is null */
+    /** @param previous the instance whose follower state is carried over, or null */
     ObserverFollowers(ObserverRoles roles, int localId, ObserverFollowers previous) {
         this.roles = roles;
         all = Arrays.stream(roles.replicas)
@@ -82,7 +83,7 @@ final class ObserverFollowers {
             .toArray();
         if (inStandbyRacks.length > 0 || observers.length == 0) return inStandbyRacks;
 
-        // In a stretched cluster every rack has a full replica, and an observer beside the leader is lost with it.
+        // Every observer shares a rack with a full replica (a stretched cluster). Exclude the leader's own rack.
         int[] inOtherRacks = Arrays.stream(roles.replicas)
             .filter(id -> id != leaderId && !roles.topic.shareRack(id, leaderId))
             .toArray();
@@ -109,7 +110,7 @@ final class ObserverFollowers {
         return true;
     }
 
-    /** Returns the remote copy that has caught up most recently, or null if no bound applies. */
+    /** Returns the remote copy that has caught up most recently, or null if the lag limit does not apply. */
     Follower bestRemoteCopy() {
         Follower best = null;
         for (Follower follower : remoteCopies) {

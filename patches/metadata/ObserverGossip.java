@@ -28,11 +28,16 @@ import static org.apache.kafka.metadata.observer.ObserverLeaseClock.NEVER;
 import static org.apache.kafka.metadata.observer.ObserverSettings.OFF;
 
 /**
- * What brokers tell each other while a lease or a bound is set. A few times a second, a follower adds a tagged field
- * (KIP-482) to a fetch request, and the leader adds one to its response. Brokers without this patch ignore the field.
+ * Exchanges data between brokers while observer.lease.ms or observer.max.lag.ms is set; see {@link ObserverWriteGate}.
+ * A few times a second, a follower adds a tagged field (KIP-482) to a fetch request, and the leader adds one to its
+ * response. Brokers without this patch ignore the field.
+ *
+ * <p>The field carries the leader's clock, which the follower echoes to renew the lease, and the metadata offset that
+ * each broker has applied. It also carries the lag of remote copies (the replicas that would survive the loss of the
+ * leader's site), so that the next leader can enforce the lag limit immediately.
  */
 public final class ObserverGossip {
-    /** What the broker knows. */
+    /** Provides access to the local broker. */
     public interface Broker {
         /** Returns null if the partition has no online replica here. */
         ObserverWriteGate partition(TopicPartition partition);
@@ -41,11 +46,11 @@ public final class ObserverGossip {
         long nowMs();
     }
 
-    /** Upstream numbers its tags from 0. A change of the schemas needs a new tag. */
+    /** Far above Kafka's own tags, which start at 0. Use a new tag whenever the schemas below change. */
     private static final int TAG = 0x0B5E;
     private static final short FIRST_FLEXIBLE_FETCH_VERSION = 12;
     private static final long INTERVAL_MS = 250;
-    /** The list of remote copies grows with the number of partitions, and is not urgent. */
+    /** The lag of remote copies is sent less often, because the list grows with the number of partitions. */
     private static final long REMOTE_COPIES_INTERVAL_MS = 1000;
 
     private static final Schema APPLIED = new Schema(
@@ -74,7 +79,7 @@ public final class ObserverGossip {
     /** By leader: when it last answered, and when it last reported being cut off. */
     private final Map<Integer, Long> answeredMs = new ConcurrentHashMap<>();
     private final Map<Integer, Long> cutOffMs = new ConcurrentHashMap<>();
-    /** By follower: a time after which it still fetched something from this broker. */
+    /** Maps each follower to a time after which it is known to have fetched from this broker. */
     private final Map<Integer, Long> fetchingMs = new ConcurrentHashMap<>();
 
     public ObserverGossip(int brokerId, Broker broker) {
@@ -98,7 +103,7 @@ public final class ObserverGossip {
             this.leaderId = leaderId;
         }
 
-        /** Returns the request to send in place of a fetch. */
+        /** Returns the fetch request to send, with the tagged field added at most once per INTERVAL_MS. */
         public AbstractRequest.Builder<FetchRequest> ask(AbstractRequest.Builder<FetchRequest> fetch) {
             long nowMs = broker.nowMs();
             if (nowMs - askedMs < INTERVAL_MS) return fetch;
@@ -111,7 +116,7 @@ public final class ObserverGossip {
                 .set("leader_clock_ms", leaderClockMs)
                 .set("wants_remote_copies", wantsRemoteCopies);
 
-            // If no answer comes, the leader may be restarting, with another clock.
+            // Echo each clock value only once, because a leader that restarts has a different monotonic clock.
             leaderClockMs = NEVER;
             return new TaggedFetch(fetch, question);
         }
@@ -130,7 +135,7 @@ public final class ObserverGossip {
             }
         }
 
-        /** The leader measured each lag after askedMs, so counting back from there errs on the safe side. */
+        /** Subtracts each lag from askedMs. The leader measured it later, so the lag is never underestimated. */
         private void mergeRemoteCopies(Struct topic) {
             for (Object element : topic.getArray("remote_copies")) {
                 Struct copy = (Struct) element;
@@ -171,7 +176,7 @@ public final class ObserverGossip {
     }
 
     /**
-     * The leader's side. The request must be {@link #isAsked}, and come from a broker.
+     * Handles a follower's gossip on the leader. The request must satisfy {@link #isAsked}, and come from a broker.
      *
      * @param fetched the partitions of the fetch session that have no error
      */
@@ -212,8 +217,9 @@ public final class ObserverGossip {
     }
 
     /**
-     * Whether a leader has lost its lease to a broker that fetches nothing from it. One stopped replica among others
-     * also ends a lease, but is no sign of a failover: a broker that is fenced loses its followers on all partitions.
+     * Whether the lease has expired and one of the followers has stopped fetching all partitions from this broker. A
+     * single stalled replica can also make a lease expire, but does not indicate a failover, because a fenced broker
+     * loses its followers on all partitions.
      */
     boolean isCutOff(ObserverWriteGate gate) {
         if (!gate.isLeaseExpired()) return false;
@@ -229,7 +235,7 @@ public final class ObserverGossip {
         return answeredMs.getOrDefault(leaderId, NEVER) >= timeMs && cutOffMs.getOrDefault(leaderId, NEVER) < timeMs;
     }
 
-    /** Describes the best remote copy, or returns null if no lag bound would apply with this follower as leader. */
+    /** Describes the remote copy with the least lag, or returns null if the follower would not need it as leader. */
     private Struct describeRemoteCopy(ObserverWriteGate gate, int followerId) {
         ObserverRoles roles = gate.replica.roles();
         boolean isStandby = roles.isObserver(followerId) && !roles.topic.isBesideFullReplica(roles, followerId);
@@ -243,7 +249,7 @@ public final class ObserverGossip {
             .set("lag_ms", broker.nowMs() - best.caughtUpMs);
     }
 
-    /** A request can name any number of ids, so only registered ones are remembered. Only leases need them. */
+    /** Only registered brokers are tracked, so that requests with arbitrary ids cannot exhaust the memory. */
     private static boolean isRegistered(int id) {
         ObserverConfig config = ObserverConfig.current();
         return config.isKRaft() && config.brokers.containsKey(id);
@@ -254,7 +260,7 @@ public final class ObserverGossip {
             Struct applied = (Struct) element;
             if (!isRegistered(applied.getInt("broker"))) continue;
 
-            // After a quorum recovery, a higher offset can be from the old log, and must not confirm future changes.
+            // Cap the offset at our own. After a quorum recovery, a higher offset may refer to the old metadata log.
             long offset = Math.min(applied.getLong("offset"), ObserverLeaseClock.offset);
             appliedOffsets.merge(applied.getInt("broker"), offset, Math::max);
         }

@@ -16,7 +16,7 @@ import java.util.Deque;
 import java.util.Set;
 import java.util.stream.Collectors;
 
-/** The broker ids in the observer.ids file, which each node polls. A failed read keeps the previous ids. */
+/** Polls the observer.ids file, which lists the observer brokers. A failed read keeps the previous ids. */
 final class ObserverIds {
     private static final Logger LOG = LoggerFactory.getLogger("kafka.observers");
     private static final String FILE_VARIABLE = "KAFKA_OBSERVER_IDS_FILE";
@@ -24,7 +24,7 @@ final class ObserverIds {
     private static final int READS = 8;
     private static final long MAX_BYTES = 1 << 20;
 
-    /** Replaced when the ids change, and only then. */
+    /** The current ids. The set is replaced only when they change, so callers can compare it by identity. */
     static volatile Set<Integer> last =
         ObserverList.parseIds(System.getenv().getOrDefault("KAFKA_OBSERVER_BROKER_IDS", ""));
     private static volatile boolean hasReadFile;
@@ -49,7 +49,7 @@ final class ObserverIds {
         try {
             if (!Files.isRegularFile(file) || Files.size(file) > MAX_BYTES) throw new IOException("no file or over 1 MB");
             Set<Integer> ids = parse(Files.readAllBytes(file));
-            // A file that is being written may be cut short, so a broker stays listed until no recent read has found it.
+            // A read may see a partly written file, so remove a broker only when all recent reads have omitted it.
             if (RECENT.isEmpty() && ids.isEmpty()) RECENT.add(last);
             RECENT.add(ids);
             if (RECENT.size() > READS) RECENT.remove();

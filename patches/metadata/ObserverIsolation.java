@@ -21,20 +21,20 @@ import static org.apache.kafka.metadata.observer.ObserverLeaseClock.NEVER;
 import static org.apache.kafka.metadata.observer.ObserverSettings.OFF;
 
 /**
- * Makes clients leave a broker whose site may have been failed over.
+ * Makes clients switch to other brokers while this broker is isolated, because a failover may have replaced it.
  *
- * <p>Refusing writes is not enough. A client then asks for metadata on a connection that it already has, and hears that
- * the same broker still leads. So an isolated broker answers the first such question with "no leader", and the second
- * by closing the connection. Both steps are needed: without the first, librdkafka reconnects to its leader at once, and
- * without the second, clients go on asking the same broker.
+ * <p>Rejecting writes is not enough, because a client then refreshes its metadata over an existing connection, and
+ * learns that the same broker is still the leader. An isolated broker therefore answers the first such request with "no
+ * leader", and closes the connection on the second. Without the first step, librdkafka immediately reconnects to the
+ * old leader. Without the second step, clients keep asking the same broker.
  *
- * <p>A broker is isolated if its metadata is older than the lease, unless replication shows that only the controllers
- * are down. Topics without a lease are served as usual.
+ * <p>A broker is isolated if its metadata is older than observer.lease.ms, unless replication still works, which shows
+ * that only the controllers are down. Topics without a lease are served as usual.
  */
 public final class ObserverIsolation {
     /** A client with this id or software name (KIP-511) is always served, so that it can diagnose the broker. */
     private static final String DIAGNOSTIC_CLIENT = "observer-patch";
-    /** The requests that keep a client with its coordinator. They are names, because older releases lack some. */
+    /** The requests that find or contact a coordinator. These are strings because older Kafka versions lack some. */
     private static final Set<String> COORDINATOR_APIS = new HashSet<>(Arrays.asList("FIND_COORDINATOR", "HEARTBEAT",
         "JOIN_GROUP", "CONSUMER_GROUP_HEARTBEAT", "SHARE_GROUP_HEARTBEAT", "STREAMS_GROUP_HEARTBEAT"));
     private static final String OFFSETS_TOPIC = "__consumer_offsets";
@@ -64,7 +64,7 @@ public final class ObserverIsolation {
         if (!mayTurnAway(context) || topicsOf(request).stream().noneMatch(this::isIsolatedFor)) return false;
         if (answeredConnections.remove(context.connectionId)) return true;
 
-        // Clients that leave by themselves stay in the set. Forgetting the others costs each one more answer.
+        // Connections closed by clients stay in the set. Clearing it only delays each disconnect by one request.
         if (answeredConnections.size() >= MAX_REMEMBERED_CONNECTIONS) answeredConnections.clear();
         answeredConnections.add(context.connectionId);
         return false;
@@ -84,7 +84,7 @@ public final class ObserverIsolation {
             partition.setLeaderId(MetadataResponse.NO_LEADER_ID).setErrorCode(Errors.LEADER_NOT_AVAILABLE.code()));
     }
 
-    /** Throws if a consumer must look for another replica. It would otherwise wait here for records that never come. */
+    /** Rejects a consumer's fetch if the leader may have been replaced, as no new records would arrive here. */
     public void checkRead(ObserverWriteGate gate, String clientId) {
         if (!DIAGNOSTIC_CLIENT.equals(clientId) && isInDoubt(gate, gossip.broker.nowMs())) {
             throw new NotLeaderOrFollowerException("The lease of partition " + gate.partition + " has expired");
@@ -102,7 +102,7 @@ public final class ObserverIsolation {
         return isStale(ObserverReplicas.of(topic), nowMs) && isIsolated(nowMs);
     }
 
-    /** Returns the topics whose leaders a client would take from the answer. */
+    /** Returns the topics whose leaders the response to this request would reveal. */
     private static Collection<String> topicsOf(AbstractRequest request) {
         if (COORDINATOR_APIS.contains(request.apiKey().name())) return Collections.singleton(OFFSETS_TOPIC);
         if (!(request instanceof MetadataRequest)) return Collections.emptySet();
@@ -126,7 +126,7 @@ public final class ObserverIsolation {
         return isolated;
     }
 
-    /** A broker that replicates nothing under a lease cannot tell, and leaves the answer to the other brokers. */
+    /** Whether replication works for all partitions with a lease. False if this broker replicates none of them. */
     private boolean isReplicationIntact(long nowMs) {
         boolean replicates = false;
         for (ObserverWriteGate gate : partitions) {
@@ -137,12 +137,12 @@ public final class ObserverIsolation {
         return replicates;
     }
 
-    /** Whether the partition may have another leader than this broker believes. */
+    /** Whether the partition's leader may have changed without this broker's knowledge. */
     private boolean isInDoubt(ObserverWriteGate gate, long nowMs) {
         ObserverReplicas topic = gate.replica.roles().topic;
         if (!isStale(topic, nowMs) || gate.replica.leaderId() < 0) return false;
 
-        // Replication under a new leader needs time to start, above all when many partitions are created at once.
+        // Give replication time to start under a new leader, especially when many partitions are created together.
         long leaseStartMs = nowMs - topic.settings.leaseMs;
         if (!gate.isEpochOlderThan(leaseStartMs)) return false;
 

@@ -4,9 +4,9 @@ package org.apache.kafka.metadata.observer;
 import java.util.Arrays;
 import java.util.function.IntPredicate;
 
-/** How the leader of a partition keeps observers out of the ISR. */
+/** Decides, on a partition's leader, which replicas may be in the ISR. A "full replica" is any non-observer. */
 public class ObserverIsr {
-    /** What the leader knows. */
+    /** Provides the leader's state of the partition. */
     public interface Leader {
         int minIsr();
 
@@ -32,7 +32,7 @@ public class ObserverIsr {
     public boolean mayJoin(ObserverRoles roles, int follower) {
         if (roles.isObserver(follower)) return admits(roles, follower);
 
-        // While an observer leads, the first full replica to join takes over, so it must not lag on acks=1 records.
+        // If the leader is an observer, this follower will replace it, so it must not lag behind on acks=1 records.
         return !roles.topic.contains(leaderId) || leader.isCaughtUp(follower);
     }
 
@@ -44,7 +44,7 @@ public class ObserverIsr {
         return Arrays.stream(roles.observers()).filter(id -> id != leaderId && leader.isInIsr(id)).toArray();
     }
 
-    /** Whether this leader is an observer that the controller should replace, as it does on any AlterPartition. */
+    /** Whether this leader is an observer that should step down. Any AlterPartition request triggers the election. */
     public boolean shouldHandOver(ObserverRoles roles) {
         return roles.isObserver(leaderId) &&
             countFullInIsr(roles, id -> !roles.topic.contains(id) && leader.isCaughtUp(id)) > 0;

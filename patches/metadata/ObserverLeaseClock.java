@@ -5,27 +5,30 @@ import org.apache.kafka.common.utils.Time;
 
 import java.util.concurrent.atomic.AtomicLong;
 
-/** How recent the metadata is that has taken effect on this node. Times are those of a monotonic clock. */
+/**
+ * Tracks the age of the metadata that this node has applied. Recent metadata shows that the node can reach the
+ * controllers, and renews its leader lease (observer.lease.ms). All stored times come from a monotonic clock.
+ */
 public final class ObserverLeaseClock {
-    /** Long ago, without an overflow in differences. */
+    /** A time in the distant past that can be subtracted without overflow. */
     static final long NEVER = Long.MIN_VALUE / 2;
 
     /** When the controllers wrote the newest published metadata, and its offset. */
     static volatile long writtenMs = NEVER;
     static volatile long offset = -1;
-    /** Receives the time at which the metadata that is being published has taken effect. NEVER until then. */
+    /** Holds NEVER until the next metadata image has been published, and then the time at which that happened. */
     static volatile AtomicLong nextPublicationMs = new AtomicLong(NEVER);
     private static volatile ObserverConfig publishedConfig;
-    /** How old that metadata looked when it took effect. This includes the difference between two wall clocks. */
+    /** The age of the newest metadata when it was published, including any clock skew against the controller. */
     private static volatile long delayMs;
 
     private ObserverLeaseClock() { }
 
     /**
-     * Call once metadata has taken effect. An idle quorum writes some every metadata.max.idle.interval.ms.
+     * Call after publishing a metadata image. Even idle controllers write a record every metadata.max.idle.interval.ms.
      *
-     * @param lastTimestamp the controller's wall clock at its last record. A backlog that arrives when a network
-     *                      partition heals must not renew a lease, because the rest of it may depose the leader.
+     * @param lastTimestamp the controller's wall clock time of the last record. The lease counts from this time,
+     *     because old records that arrive after a network partition may be followed by a leader change.
      */
     public static void onPublished(Time time, long lastOffset, long lastTimestamp) {
         long nowMs = time.hiResClockMs();
@@ -37,7 +40,7 @@ public final class ObserverLeaseClock {
         nextPublicationMs = new AtomicLong(NEVER);
     }
 
-    /** Reports observer.state.metadata.* while a lease is set. The delay tells a wrong clock from a broken link. */
+    /** Reports observer.state.metadata.* if a lease is set. The delay distinguishes clock skew from an outage. */
     public static void describe(Time time, ObserverState.Entries entries) {
         if (writtenMs == NEVER || !ObserverConfig.current().uses(ObserverSettings.Setting.LEASE_MS)) return;
 

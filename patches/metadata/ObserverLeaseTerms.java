@@ -17,22 +17,23 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 
 /**
- * Where in the metadata log the terms of each topic's leases last changed. The terms are the length of the lease, and
- * the replicas that a leader must hear from: those on active brokers.
+ * Tracks the metadata offset at which each topic's lease terms last changed. The terms determine when an isolated
+ * leader stops accepting writes. They consist of observer.lease.ms and the set of replicas on active brokers.
+ * {@link ObserverFencing} relies on a leader's lease only if that leader has applied the current terms.
  *
- * <p>This class looks at single records, not at images. A change that is undone within one batch leaves no trace in an
- * image, but a leader that was cut off in between still has it.
+ * <p>This class inspects individual records. A change that is reverted within one batch is not visible in the metadata
+ * image, but a leader that was cut off between the two records still uses the changed terms.
  */
 public final class ObserverLeaseTerms {
-    /** The next metadata image changes the terms of these topics. DEFAULTS stands for all topics. */
+    /** The topics whose terms change in the next metadata image. DEFAULTS means all topics. */
     private static final Set<String> CHANGING = ConcurrentHashMap.newKeySet();
     private static final Map<String, Long> CHANGED_AT = new ConcurrentHashMap<>();
-    /** By broker: the offset of the last image with a record that may have changed whether it is active. */
+    /** Maps each broker to the offset of the last image that changed its registration. */
     private static final Map<Integer, Long> BROKER_CHANGED_AT = new ConcurrentHashMap<>();
 
     private ObserverLeaseTerms() { }
 
-    /** Whether leaders expect a broker to follow them. Only then does its silence end a lease, or prove anything. */
+    /** Whether leaders expect this broker to fetch. Only an active broker's missing fetches make a lease expire. */
     static boolean isActive(ObserverConfig config, int brokerId) {
         BrokerRegistration broker = config.isKRaft() ? config.brokers.get(brokerId) : null;
         return broker != null && !broker.fenced() && !broker.inControlledShutdown();
@@ -46,12 +47,12 @@ public final class ObserverLeaseTerms {
         if (scope != null && !Objects.equals(record.value(), before.get(record.name()))) CHANGING.add(scope);
     }
 
-    /** @param after null if the record leaves the assignment alone */
+    /** @param after the new replicas, or null if the record does not change the assignment */
     public static void onAssignment(String topic, int[] before, List<Integer> after) {
         if (after != null && !Replicas.toSet(before).equals(new HashSet<>(after))) CHANGING.add(topic);
     }
 
-    /** Call before anything else sees the image. A snapshot hides its history, so it counts as a change. */
+    /** Call before publishing the image. A snapshot counts as a change, because it omits the individual records. */
     public static void onImage(MetadataDelta delta, MetadataImage image, boolean isSnapshot) {
         if (delta.clusterDelta() != null) {
             delta.clusterDelta().changedBrokers().keySet().forEach(id -> BROKER_CHANGED_AT.put(id, image.offset()));
@@ -66,7 +67,7 @@ public final class ObserverLeaseTerms {
             !scope.equals(ObserverConfig.DEFAULTS) && image.topics().getTopic(scope) == null);
     }
 
-    /** Returns an offset since which the terms of a topic have not changed, as far as they concern one follower. */
+    /** Returns the offset of the last change to the topic's terms or to the given follower's registration. */
     static long unchangedSince(String topic, int followerId) {
         long ofDefaults = CHANGED_AT.getOrDefault(ObserverConfig.DEFAULTS, 0L);
         long ofTopic = CHANGED_AT.getOrDefault(topic, 0L);

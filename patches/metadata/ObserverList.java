@@ -14,8 +14,8 @@ public abstract class ObserverList {
     public abstract boolean contains(int brokerId);
 
     /**
-     * Returns the replicas on brokers that are not listed, in order. If all are listed, none of them is an observer,
-     * and all are returned: elections rely on getting a candidate.
+     * Returns the replicas whose brokers are not on this list, in their original order. If every replica is on the
+     * list, returns all of them, so that an election always has a candidate.
      */
     public List<Integer> fullReplicasOrAll(List<Integer> replicas) {
         List<Integer> full = replicas.stream().filter(id -> !contains(id)).collect(Collectors.toList());

@@ -7,8 +7,8 @@ import java.util.Set;
 import java.util.regex.Pattern;
 
 /**
- * The cluster defaults named observer.note.*, which may have any value. Tools keep their state in notes, because
- * cluster metadata is available when no topic is.
+ * Recognizes and protects notes, which are cluster defaults named observer.note.* with arbitrary values. observerctl
+ * stores its state in notes, because the cluster metadata remains available even when all topics are offline.
  */
 final class ObserverNotes {
     private static final Pattern KEY = Pattern.compile("observer\\.note\\.[\\w.-]+");
@@ -20,8 +20,8 @@ final class ObserverNotes {
     }
 
     /**
-     * Throws a ConfigException if a request would delete a note without naming it, as legacy AlterConfigs does. Without
-     * the notes of an open recovery, brokers that return would truncate acknowledged records unsaved.
+     * Throws a ConfigException if a request would delete a note by omitting it, as legacy AlterConfigs does. If the
+     * notes were deleted during a recovery, returning brokers would truncate acknowledged records without saving them.
      */
     static void validateRetained(Set<String> before, Set<String> after, Set<String> altered) {
         for (String key : before) {

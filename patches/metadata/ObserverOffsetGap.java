@@ -12,22 +12,22 @@ import java.util.Arrays;
 import java.util.List;
 
 /**
- * The offsets that an uncleanly elected leader skips, so that new records do not take the offsets of lost ones.
+ * Lets an uncleanly elected leader skip offsets, so that new records do not reuse the offsets of lost records.
  *
- * <p>A gap is two abort markers, which consumers pass over. The second marker moves the log end. The first starts the
- * leader epoch at the point of the loss, also in the log of every follower. Without it, a follower that leads later
- * would count the gap to the previous epoch, and the old leader would never notice that its log has diverged.
+ * <p>A gap consists of two abort markers, which consumers ignore. The second marker advances the log end offset. The
+ * first makes the new leader epoch start at the beginning of the gap on every replica. Without it, a follower that
+ * later becomes leader would assign the gap to the previous epoch, and the old leader would not detect its divergence.
  */
 public final class ObserverOffsetGap {
-    /** No producer gets this id, so the markers end no transaction. Tools recognize a gap by it. */
+    /** This id is never assigned to a producer, so the markers abort nothing. Tools use it to recognize a gap. */
     private static final long PRODUCER_ID = Long.MAX_VALUE;
-    /** Only brokers read these topics, and not all of their readers can pass over a marker. */
+    /** These topics get no gap, because some of the broker components that read them cannot handle the markers. */
     private static final List<String> EXEMPT_TOPICS =
         Arrays.asList("__consumer_offsets", "__transaction_state", "__share_group_state", "__remote_log_metadata");
 
-    /** The cleaner keeps a marker until its delete horizon (KIP-534). This one still fits in 64 bits of nanoseconds. */
+    /** The cleaner keeps the markers until this date (KIP-534), which still fits in a 64-bit nanosecond timestamp. */
     private static final long DELETE_HORIZON_MS = Instant.parse("2200-01-01T00:00:00Z").toEpochMilli();
-    // The header of a record batch. With this flag, its base timestamp is the delete horizon.
+    // This flag in the attributes of a batch header marks the base timestamp as the delete horizon.
     private static final int ATTRIBUTES_POSITION = 21;
     private static final int DELETE_HORIZON_FLAG = 0x40;
 
@@ -50,7 +50,7 @@ public final class ObserverOffsetGap {
         ByteBuffer bytes = marker.buffer();
         bytes.putShort(ATTRIBUTES_POSITION, (short) (bytes.getShort(ATTRIBUTES_POSITION) | DELETE_HORIZON_FLAG));
 
-        // Retention and readers then see the present time. This also updates the checksum.
+        // Make retention and consumers see the current time instead of the horizon. This also updates the checksum.
         marker.batches().forEach(batch -> batch.setMaxTimestamp(TimestampType.LOG_APPEND_TIME, nowMs));
         return bytes;
     }

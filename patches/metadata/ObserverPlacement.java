@@ -8,7 +8,7 @@ import java.util.Comparator;
 import java.util.Iterator;
 import java.util.List;
 
-/** Places new partitions: full replicas first, then observers. Kafka's own placer picks the brokers of either kind. */
+/** Assigns the replicas of new partitions by running Kafka's placer twice: for full replicas, then for observers. */
 public final class ObserverPlacement {
     public interface Placer {
         /** Returns the replicas of each new partition. */
@@ -17,7 +17,7 @@ public final class ObserverPlacement {
 
     /** The number of full replicas unless observer.count is set. */
     private static final int DEFAULT_FULL_REPLICAS = 3;
-    /** With fewer, stopping one broker leaves no leader. */
+    /** With a single full replica, stopping one broker would leave the partition without a leader. */
     private static final int MIN_FULL_REPLICAS = 2;
 
     private final ObserverReplicas topic;
@@ -32,10 +32,10 @@ public final class ObserverPlacement {
         usable.forEachRemaining(broker -> (topic.contains(broker.id()) ? listed : others).add(broker));
     }
 
-    /** Whether Kafka's placer is to treat all brokers alike, or to reject the replication factor in its own words. */
+    /** Whether to use Kafka's placement unchanged, which also rejects a replication factor that is too large. */
     public boolean isLeftToKafka() {
         if (listed.isEmpty() || replicationFactor > listed.size() + others.size()) return true;
-        // Observers lead while all other brokers are down. They do not take the place of brokers that are cordoned.
+        // Observer brokers may lead a new partition if all other brokers are down, but not if those are only cordoned.
         if (others.isEmpty()) return topic.config.brokers.keySet().stream().allMatch(topic::contains);
         return others.stream().allMatch(UsableBroker::fenced);
     }
@@ -58,12 +58,12 @@ public final class ObserverPlacement {
         return assignments;
     }
 
-    /** Returns the live listed brokers, and as many fenced ones as it takes to have count. */
+    /** Returns the unfenced observer brokers, plus fenced ones if needed to reach count. */
     private List<UsableBroker> observerBrokers(int count) {
         listed.sort(Comparator.comparing(UsableBroker::fenced));
         List<UsableBroker> brokers = new ArrayList<>();
         for (UsableBroker broker : listed) {
-            // Kafka's placer refuses to start on a fenced broker, because it expects the first replica to lead.
+            // Present each broker as unfenced, because Kafka's placer never puts the first replica on a fenced broker.
             if (!broker.fenced() || brokers.size() < count) {
                 brokers.add(new UsableBroker(broker.id(), broker.rack(), false));
             }

@@ -4,7 +4,7 @@ package org.apache.kafka.metadata.observer;
 import java.util.Arrays;
 import java.util.function.LongSupplier;
 
-/** When the leader of a partition needs observers in the ISR, according to observer.promotion. */
+/** Applies the observer.promotion policy, which lets observers join the ISR while too few other replicas are in it. */
 public final class ObserverPromotion extends ObserverIsr {
     /** The result of {@link #wantedIsrSize} if all observers belong in the ISR. */
     private static final int ALL = Integer.MAX_VALUE;
@@ -37,7 +37,7 @@ public final class ObserverPromotion extends ObserverIsr {
         return isHeld || fullReplicas < wantedIsrSize(roles) || super.keepsObservers(roles, fullReplicas);
     }
 
-    /** Call before a follower joins. A full replica that returns may drop out again, so its stand-ins stay a while. */
+    /** Call before a follower joins the ISR. Keeps promoted observers for holdMs, in case it drops out again. */
     public void onJoin(ObserverRoles roles, int follower) {
         int wanted = wantedIsrSize(roles);
         if (roles.isObserver(follower) || wanted == ALL || !lacksFullReplicas(roles, wanted)) return;
@@ -58,13 +58,13 @@ public final class ObserverPromotion extends ObserverIsr {
         }
     }
 
-    /** An observer stands in for the full replica that its rack has lost, even if one in another rack was faster. */
+    /** Whether the observer's rack contains a full replica of the partition, but currently no ISR member. */
     private boolean restoresRack(ObserverRoles roles, int observer) {
         return roles.topic.isBesideFullReplica(roles, observer) &&
             Arrays.stream(roles.replicas).noneMatch(id -> leader.isInIsr(id) && roles.topic.shareRack(id, observer));
     }
 
-    /** Every fetch of an observer asks this, so it looks up only the observers, which are few. */
+    /** Whether the ISR has fewer full replicas than wanted. This runs on every observer fetch, so it must be cheap. */
     private boolean lacksFullReplicas(ObserverRoles roles, int wanted) {
         int fullReplicas = leader.isrSize();
         for (int observer : roles.observers()) {

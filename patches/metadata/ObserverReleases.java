@@ -7,10 +7,12 @@ import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 
 /**
- * The cluster defaults observer.release.N, with which an operator lets diverged replicas truncate their saved tails.
+ * Parses truncation approvals, which the code and the config key call "releases". An approval allows a replica that
+ * {@link ObserverTruncationGuard} has stopped to truncate its diverged records and resume fetching.
  *
- * <p>A value lists BROKER:TOPIC_ID:PARTITION:LEADER_EPOCH. The epoch is the partition's current one, so a release that
- * is left behind applies neither to a later loss nor to a new topic of the same name. N only divides a long list.
+ * <p>Each cluster default observer.release.N lists entries of the form BROKER:TOPIC_ID:PARTITION:LEADER_EPOCH. A long
+ * list is split across several values of N. The epoch must be the partition's current one, so a leftover approval
+ * cannot apply to a later loss. The topic id prevents it from applying to a new topic with the same name.
  */
 public final class ObserverReleases {
     private static final Pattern KEY = Pattern.compile("observer\\.release\\.\\d+");

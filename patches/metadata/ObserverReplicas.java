@@ -26,7 +26,7 @@ public final class ObserverReplicas extends ObserverList {
         racks = settings.racks;
     }
 
-    /** Returns a topic's list as this node has applied it. Keep the result while {@link #isCurrent}. */
+    /** Returns a topic's observer list on this node. The result may be cached while {@link #isCurrent} is true. */
     public static ObserverReplicas of(String topic) {
         return ObserverConfig.current().forTopic(topic);
     }
@@ -56,7 +56,7 @@ public final class ObserverReplicas extends ObserverList {
         return !racks.isEmpty() && racks.contains(rackOf(brokerId));
     }
 
-    /** An unregistered broker may have been an observer by its rack, so it does not count as a missing full replica. */
+    /** If observers are selected by rack, an unregistered broker does not count, because its rack is unknown. */
     @Override
     boolean countsAsFullReplica(int brokerId) {
         boolean hasLostRack = !racks.isEmpty() && !config.brokers.containsKey(brokerId);

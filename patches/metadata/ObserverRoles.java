@@ -8,10 +8,10 @@ import java.util.Collections;
 import java.util.List;
 
 /**
- * Which replicas of one partition are observers. Leaders and controllers share this rule.
+ * Determines which replicas of a partition are observers, for both leaders and controllers. The rest are full replicas.
  *
- * <p>A replica on a listed broker is an observer, unless a reassignment is still adding it or the partition keeps no
- * replica on any other broker.
+ * <p>A replica is an observer if its broker is on the observer list and no reassignment is still adding it. If all of a
+ * partition's target replicas are on the list, the partition has no observers.
  */
 public final class ObserverRoles {
     public final ObserverReplicas topic;
@@ -59,7 +59,7 @@ public final class ObserverRoles {
         return Math.min(fullBefore, fullAfter);
     }
 
-    /** Returns the observers that the reassignment does not wait for: all, unless writes will depend on them. */
+    /** Returns the observers that a reassignment need not wait for. Empty if they are needed to reach minIsr. */
     public List<Integer> observersNotAwaited(int minIsr) {
         return fullAfter < minIsr ? Collections.emptyList() : Replicas.toList(observers);
     }

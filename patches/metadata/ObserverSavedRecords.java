@@ -74,7 +74,7 @@ public final class ObserverSavedRecords {
 
     private final TopicPartition partition;
     private final Executor executor;
-    /** The latest background work, and what it was started for. */
+    /** The latest background task, and the leader epoch and truncation offset for which it was started. */
     private volatile CompletableFuture<Void> work = CompletableFuture.completedFuture(null);
     private int workEpoch = -1;
     private long workCut = -1;
@@ -89,12 +89,12 @@ public final class ObserverSavedRecords {
     }
 
     /**
-     * Starts to save the records from an offset on. Idempotent.
+     * Starts saving the records at and after the offset "from". This method is idempotent.
      *
-     * @param segments those with records at or after from, in order
-     * @param cut where Kafka will truncate first; not below from
+     * @param segments the segments that contain those records, in order
+     * @param cut the offset of Kafka's first truncation, which is at least "from"
      * @param lastEpoch the leader epoch at the end of the log
-     * @param leaderEpoch the current one. A new one starts a new attempt
+     * @param leaderEpoch the current leader epoch; a new epoch starts a new attempt
      */
     public synchronized void save(String topicId, List<Segment> segments, long from, long cut, int lastEpoch,
                                   int leaderEpoch) {
@@ -136,7 +136,7 @@ public final class ObserverSavedRecords {
         (leaderEpoch == workEpoch ? work : work.exceptionally(failure -> null)).join();
     }
 
-    /** Returns the saved files in a log directory, except for links that may yet be abandoned. */
+    /** Returns the saved files in a log directory, excluding the links of attempts that are still in progress. */
     public static List<File> list(File logDir) {
         return list(logDir, SUFFIX).stream().filter(f -> !UNACCOUNTED.contains(f.toPath())).collect(Collectors.toList());
     }
@@ -157,9 +157,9 @@ public final class ObserverSavedRecords {
         private final List<Segment> segments;
         private final long from;
         private final Path logDir;
-        /** How the names of the partition's files end. */
+        /** The common suffix of the names of this partition's saved files. */
         private final String name;
-        /** The files that hold the records. An earlier attempt may have created some, and may yet abandon them. */
+        /** The files that hold the records. Some may belong to an earlier attempt, which deletes them if it fails. */
         private final List<Path> files = new ArrayList<>();
         /** The links that this attempt has created, and their segments. */
         private final Map<Path, Path> links = new HashMap<>();
@@ -186,13 +186,13 @@ public final class ObserverSavedRecords {
                     Files.createLink(link, segment.file);
                 }
 
-                // Kafka truncates in place, at the cut and below, and appends to the last segment.
+                // Kafka may truncate any segment up to the cut in place, and appends to the last segment.
                 boolean isOuter = segment == segments.get(0) || segment == segments.get(segments.size() - 1);
                 if (isOuter || segment.baseOffset <= cut) modifiable.add(inode(segment.file));
             }
         }
 
-        /** Flushes the links, and copies the segments that Kafka may modify, including those left by a crash. */
+        /** Flushes the links, and replaces links to modifiable segments with copies, even if a crash left them. */
         void complete() {
             try {
                 for (File partialCopy : list(logDir.toFile(), SUFFIX + TEMP_SUFFIX)) {
@@ -221,7 +221,7 @@ public final class ObserverSavedRecords {
             ObserverConfig.LOG.warn("Saved offsets {} of {}, which the leader lacks, in {}", range(), partition, logDir);
         }
 
-        /** A link counts like a copy: it keeps its segment on the disk while the log grows back to its usual size. */
+        /** Checks the size limit and the free space. Links count in full, as they keep deleted segments on disk. */
         private void requireRoom() throws IOException {
             File dir = logDir.toFile();
             requireSpace(dir, 0); // on a full disk, a retry fails before it reads any segment
@@ -239,7 +239,7 @@ public final class ObserverSavedRecords {
             requireSpace(dir, total);
         }
 
-        /** Removes the links to segments that the log still has. The replica keeps its log, so nothing is lost. */
+        /** Cleans up after a failure by deleting the links whose segments are still part of the log. */
         UncheckedIOException abandon(IOException cause) {
             links.forEach((link, segment) -> {
                 try {
@@ -258,7 +258,7 @@ public final class ObserverSavedRecords {
         }
     }
 
-    /** The bytes of a linked segment that hold the offsets in the link's name. */
+    /** The byte range of a linked segment that contains the offsets FROM to UNTIL in the link's file name. */
     private static final class Extent {
         final long start;
         final long end;
@@ -303,7 +303,7 @@ public final class ObserverSavedRecords {
         }
     }
 
-    /** A full disk would take the log directory offline. */
+    /** Throws unless the bytes fit with a reserve, because a full disk would take the log directory offline. */
     private static void requireSpace(File file, long bytes) throws IOException {
         long reserve = Math.min(file.getTotalSpace() / 20, (1L << 30) + 100 * bytes);
         if (file.getUsableSpace() < bytes + reserve) {

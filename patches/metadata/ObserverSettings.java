@@ -58,9 +58,9 @@ public final class ObserverSettings {
     final Set<Integer> brokerIds;
     final Set<String> racks;
     final Promotion promotion;
-    /** How many replicas of a new partition are observers. If OFF, those beyond three; see ObserverPlacement. */
+    /** The number of observers in a new partition. If OFF, every replica after the third; see ObserverPlacement. */
     final int count;
-    /** The RPO bound; see ObserverWriteGate. */
+    /** The lag of remote replicas above which the leader rejects acks=all writes; see ObserverWriteGate. */
     final int maxLagMs;
     /** How long an isolated leader goes on committing; see ObserverWriteGate. */
     final int leaseMs;
@@ -69,7 +69,7 @@ public final class ObserverSettings {
     /** How many offsets an uncleanly elected leader skips; see ObserverOffsetGap. */
     final int offsetGap;
 
-    /** @param values the settings that are present, each without a {@link Setting#problem} */
+    /** @param values the configured settings, already validated with {@link Setting#problem} */
     ObserverSettings(Map<Setting, String> values) {
         hasList = values.containsKey(Setting.BROKER_IDS) || values.containsKey(Setting.RACKS);
         brokerIds = ObserverList.parseIds(values.getOrDefault(Setting.BROKER_IDS, ""));

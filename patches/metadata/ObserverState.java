@@ -15,16 +15,16 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
 
 /**
- * What only a broker knows, as read-only entries in its own DescribeConfigs answer. That needs no new request type.
+ * Exposes a broker's local state as read-only entries in its DescribeConfigs response, which avoids a new request type.
  * There is one entry per partition or file, because the protocol limits the length of a value.
  *
- * <p>Entries are named observer.state.KIND.SUBJECT, and the key observer.state selects all of them. With that key, the
- * answer also has observer.state.generation, which tells "nothing to report" from a broker without this patch.
+ * <p>Entries are named observer.state.KIND.SUBJECT. A request for the key observer.state returns all of them, plus
+ * observer.state.generation (the revision of this patch), so that clients can recognize a patched broker.
  */
 public final class ObserverState {
     public static final int GENERATION = 4;
     private static final String KEY = "observer.state";
-    /** By broker id and kind. Kafka's tests run several brokers in one JVM. */
+    /** The reporters by broker id and kind. The id is needed because Kafka's tests run several brokers in one JVM. */
     private static final Map<String, Map<String, Consumer<Entries>>> REPORTERS = new ConcurrentHashMap<>();
 
     /** Receives the entries of one kind. */

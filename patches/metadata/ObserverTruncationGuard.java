@@ -9,7 +9,8 @@ import java.util.function.Consumer;
  * Decides what the local replica of a partition does with records that its leader lacks.
  *
  * <p>After a power loss or a disk replacement, a leader can return with fewer records than it acknowledged. An observer
- * may then hold the last copy.
+ * may then hold the last copy, so it saves the diverged records (its "tail") and stops fetching. An operator can then
+ * elect the observer, or approve the truncation, which the code calls a "release".
  */
 public final class ObserverTruncationGuard {
     public enum Truncation {
@@ -21,7 +22,7 @@ public final class ObserverTruncationGuard {
         SAVE_AND_STOP
     }
 
-    /** The state of a stopped replica's tail, the records that its leader lacks. Only a SAVED tail can be released. */
+    /** The state of a stopped replica's diverged records. An approval takes effect only in the state SAVED. */
     public enum Tail {
         SAVING,
         SAVED,
@@ -31,7 +32,7 @@ public final class ObserverTruncationGuard {
         COMPACTED
     }
 
-    /** Where a replica has stopped. */
+    /** The leader epoch in which a replica stopped fetching, and the offset at which its log diverges. */
     public static final class Stop {
         public final int leaderEpoch;
         public final long from;
@@ -62,7 +63,7 @@ public final class ObserverTruncationGuard {
     private volatile Stop stop;
 
     /**
-     * Call with every state of the partition, also while the local replica leads, under the partition's write lock.
+     * Call on every partition state change, on both leaders and followers, under the partition's write lock.
      *
      * @param recovering whether the controller has marked the election as unclean (KIP-704)
      */
@@ -80,9 +81,9 @@ public final class ObserverTruncationGuard {
     }
 
     /**
-     * Decides about records that the leader lacks.
+     * Decides what to do with local records that the leader lacks.
      *
-     * @param committed whether some are below the local high watermark
+     * @param committed whether any of those records are below the local high watermark
      * @param lastEpoch the leader epoch at the end of the local log
      * @param uncleanElection the topic's unclean.leader.election.enable
      * @param explainedByCompaction whether the leader lacks whole epochs, but no offset
@@ -92,8 +93,9 @@ public final class ObserverTruncationGuard {
         // If Kafka has restarted the fetcher, this decision replaces the last one.
         stop = null;
 
-        // A follower's high watermark trails the leader's, so records above it may have been acknowledged. They were not
-        // if every leader since came straight from the ISR. With ZooKeeper, a broker can stay there across a power loss.
+        // A follower's high watermark trails the leader's, so records above it may have been acknowledged. This is
+        // ruled out if all later leaders were elected cleanly, except with ZooKeeper, where a broker can lose records
+        // in a power failure and still remain in the ISR.
         boolean routine = lastEpoch >= cleanSinceEpoch && lastEpoch < leaderEpoch && !uncleanElection
             && roles.topic.config.isKRaft();
         if (!roles.isObserver(brokerId)) {
@@ -108,19 +110,19 @@ public final class ObserverTruncationGuard {
     }
 
     /**
-     * Whether the fetcher may go on with other partitions while the records are saved. It may not if the logs diverge
-     * at the leader's log end: once that has passed this replica's, nothing would reveal the divergence any more.
+     * Whether the truncation may be postponed while the records are saved. This requires a newer leader epoch. Within
+     * one epoch, the divergence becomes undetectable as soon as the leader's log grows past the end of the local log.
      */
     public boolean mayDelayTruncation(int lastEpoch) {
         return lastEpoch != NO_EPOCH && lastEpoch < leaderEpoch;
     }
 
     /**
-     * The replica stops fetching to keep its log. A release, or the next leader epoch, starts the fetcher again.
+     * Records that the replica has stopped fetching. It resumes after {@link #release}, or in the next leader epoch.
      *
      * @param from the offset from which the log differs from the leader's
      * @param resume truncates the log to that offset, and starts the fetcher
-     * @param retry repeats a failed save, and releases a replica that was only waiting for it
+     * @param retry repeats a failed save, and resumes the replica if it stopped only because of that failure
      */
     public void onStop(int stoppedInEpoch, long from, Runnable resume, Consumer<Stop> retry) {
         stop = new Stop(stoppedInEpoch, from, resume, retry);
@@ -136,13 +138,13 @@ public final class ObserverTruncationGuard {
         return stop() != null;
     }
 
-    /** Drops the tail of a stopped replica. The caller must keep the leader from changing. */
+    /** Truncates a stopped replica and resumes fetching. The caller must prevent concurrent leader changes. */
     public void release(Stop released) {
         stop = null;
         released.resume.run();
     }
 
-    /** Call periodically. The caller must keep the leader from changing. */
+    /** Retries a failed save. Call periodically, while preventing concurrent leader changes. */
     public void retry() {
         Stop stopped = stop();
         if (stopped != null) stopped.retry.accept(stopped);
@@ -153,12 +155,12 @@ public final class ObserverTruncationGuard {
         return roles.observers().length > 0 || isRecoveryOpen(roles.topic.config);
     }
 
-    /** Whether a failover makes saving fail on purpose, so that replicas keep their logs for this leader epoch. */
+    /** Whether a failover has set observer.saved.max.bytes to 0, so that saving fails and replicas keep their logs. */
     public boolean isHeld(ObserverRoles roles) {
         return roles.topic.settings.savedMaxBytes == 0 && isRecoveryOpen(roles.topic.config);
     }
 
-    /** The leader has answered a fetch without an error. */
+    /** Call when the leader has answered a fetch without an error. */
     public void onFetched() {
         stop = null;
     }

@@ -12,19 +12,19 @@ import java.util.concurrent.atomic.LongAdder;
 import static org.apache.kafka.metadata.observer.ObserverSettings.OFF;
 
 /**
- * The two reasons for which the leader of a partition refuses writes. Both are off by default.
+ * Decides whether a partition's leader must reject writes because of one of two settings. Both are off by default.
  *
- * <p>observer.max.lag.ms bounds the data loss in a failover (RPO): the leader appends an acks=all write only if a
- * remote copy has all records older than that. A remote copy is a replica that would take over if the leader's site
- * were lost. It is usually an observer, but can be a full replica in another rack; see {@link ObserverFollowers}.
+ * <p>observer.max.lag.ms limits the data loss in a failover (RPO). The leader accepts an acks=all write only if a
+ * remote copy lags by at most that time. A remote copy is a replica that would take over if the leader's site were
+ * lost. It is usually an observer, but can be a full replica in another rack; see {@link ObserverFollowers}.
  *
- * <p>observer.lease.ms fences an isolated leader. The leader appends no client records and commits nothing once its
- * newest metadata is that old, and at least one follower has not provably fetched for that long. That follower may lead
- * by then. Observers count like any follower, because an isolated leader cannot know who is an observer now.
- * Brokers that the metadata shows as inactive do not count; {@link ObserverFencing} makes that safe.
+ * <p>observer.lease.ms stops an isolated leader. The lease expires when the leader's newest metadata is that old, and
+ * at least one follower, which may be the new leader, has not fetched for that long. The leader then stops appending
+ * client records and committing. Observers count as followers, because an isolated leader cannot know the current
+ * roles. Followers on fenced or stopping brokers are ignored, which {@link ObserverFencing} takes into account.
  */
 public final class ObserverWriteGate {
-    /** What the local replica knows. */
+    /** Provides the state of the local replica. */
     public interface Replica {
         ObserverRoles roles();
 
@@ -58,7 +58,7 @@ public final class ObserverWriteGate {
             this.config = config;
         }
 
-        /** How many appends this broker has refused since it started. */
+        /** Returns how many appends this broker has rejected for this reason since it started. */
         public long count() {
             return count.sum();
         }
@@ -77,7 +77,7 @@ public final class ObserverWriteGate {
         this.replica = replica;
     }
 
-    /** Call on followers too, because they learn from their leader how far the remote copies are. */
+    /** Call on both leaders and followers, because followers also track the lag of the remote copies. */
     public void onNewLeaderEpoch(boolean isClean) {
         epochPublishedMs = ObserverLeaseClock.nextPublicationMs;
         if (followers == null) return;
@@ -91,7 +91,7 @@ public final class ObserverWriteGate {
         Follower follower = roles.topic.settings.maxLagMs == OFF ? null : followers(roles).get(brokerId);
         if (follower == null) return;
 
-        // The clock is read first, so that the log had no more than this end at that time.
+        // Read the clock before the log end offset, so that the offset covers every record appended until nowMs.
         long nowMs = replica.nowMs();
         follower.onFetch(fetchOffset, nowMs, replica.logEndOffset());
     }
@@ -122,15 +122,15 @@ public final class ObserverWriteGate {
         }
     }
 
-    /** Returns why an acks=all write would be refused now, or null. */
+    /** Returns the reason why an acks=all write would be rejected now, or null if it would be accepted. */
     public Refusal refusal() {
         ObserverRoles roles = replica.roles();
         Refusal refusal = isOff(roles.topic) ? null : refusalUnder(followers(roles));
         ObserverConfig superseded = replica.supersededConfig();
         if (refusal == Refusal.LEASE || superseded == null) return refusal;
 
-        // A broker applies configs before partition states. After a failover, the same metadata can both relax the
-        // settings and depose this leader, which must not resume in between.
+        // Also check the previous settings. After a failover, one metadata batch can both relax the settings and
+        // replace this leader. Configs are applied first, and the leader must not accept writes in between.
         ObserverReplicas before = superseded.forTopic(partition.topic());
         if (isOff(before)) return refusal;
         ObserverRoles rolesBefore = new ObserverRoles(before, roles.replicas, roles.adding, roles.removing);
@@ -138,18 +138,18 @@ public final class ObserverWriteGate {
         return refusalBefore != null ? refusalBefore : refusal;
     }
 
-    /** While this holds, the high watermark must not advance. */
+    /** Whether the lease has expired, in which case the high watermark must not advance. */
     public boolean isLeaseExpired() {
         boolean mayHaveLease = replica.roles().topic.settings.leaseMs != OFF || replica.supersededConfig() != null;
         return mayHaveLease && refusal() == Refusal.LEASE;
     }
 
-    /** Whether the partition has had a bound or a lease since the broker started. */
+    /** Whether a lag limit or a lease has applied to the partition since the broker started. */
     public boolean hasBeenUsed() {
         return followers != null;
     }
 
-    /** Whether the metadata with the current leader epoch had taken effect before a time. */
+    /** Whether this broker applied the current leader epoch before timeMs. */
     boolean isEpochOlderThan(long timeMs) {
         long publishedMs = epochPublishedMs.get();
         return publishedMs != ObserverLeaseClock.NEVER && publishedMs < timeMs;

@@ -35,6 +35,6 @@ if (observers.contains(replica) && targetReplicas.stream().anyMatch(other ->
     !observers.contains(other) && isValidNewLeader(other))) return false;
 // endregion
 
-// region elr-assignment: a replica that has left the assignment, and may be empty when it returns, is not eligible
+// region elr-assignment: drop unassigned replicas from the ELR, as they may come back with an empty log
 .filter(replica -> targetReplicas.contains(replica) || !observers.isConfigured())
 // endregion

@@ -1,7 +1,7 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 // Hunks for upstream's PartitionReassignmentReplicas.java; see anchors/PartitionReassignmentReplicas.yaml.
 
-// region reassignment: PartitionChangeBuilder names the existing observers that need not join the ISR
+// region reassignment: the observers that need not join the ISR for the reassignment to complete
 private List<Integer> notAwaited = new ArrayList<>();
 
 void setNotAwaited(List<Integer> notAwaited) {

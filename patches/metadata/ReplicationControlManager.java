@@ -1,7 +1,7 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 // Hunks for upstream's ReplicationControlManager.java; see anchors/ReplicationControlManager.yaml.
 
-// region controller-config: the controller resolves observers from its own state, never from the published image
+// region controller-config: look up observers in the controller's own state, because the published image can lag
 private ObserverReplicas observers(String topic) {
     return configurationControl.observerConfig(clusterControl).forTopic(topic);
 }
@@ -26,7 +26,7 @@ builder.setObservers(observers(topics.get(tp.topicId()).name));
 .setObservers(observers(topic.name))UPSTREAM
 // endregion
 
-// region isr/list: a standby controller reads observer.ids too, in case the file is damaged later
+// region isr/list: read observer.ids at startup, even on a standby, in case the file is damaged later
 ObserverReplicas.ofCluster();
 // endregion
 

@@ -7,7 +7,7 @@ import java.util.Set;
 public final class ObserverReplicas extends ObserverList {
     private final Set<Integer> brokerIds = ObserverIds.last;
 
-    /** Keep the result while {@link #isCurrent}. */
+    /** Returns the current observer list. The result may be cached while {@link #isCurrent} is true. */
     public static ObserverReplicas of(String topic) {
         return ofCluster();
     }

@@ -1,5 +1,5 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
-// Stand-ins for hunks of patches/metadata/ReplicationControlManager.java; see patches/series.yaml.
+// Minimal-profile versions of hunks in patches/metadata/ReplicationControlManager.java; see patches/series.yaml.
 
 // region controller-config: the controller reads the observers from its own observer.ids file
 private ObserverReplicas observers(String topic) {
