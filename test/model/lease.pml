@@ -1,9 +1,12 @@
 /*
- * The lease, and the proof of fencing that 'failover' derives from it, for one partition.
+ * A Spin model of one partition. It checks that an old leader's lease has expired before 'observerctl failover' (the
+ * "tool") elects a new leader. The tool asks a "witness", a surviving replica that has not fetched for a full lease.
+ * The "terms" are the lease length, the assignment, and whether the witness is fenced. A broker is "confirmed" if it is
+ * known to have applied the current terms.
  * docs/internals/lease.md explains the protocol, and what this model leaves out. lease_test.go runs it.
  *
- * No process ever has to take a step. A cut link, a frozen broker and delayed metadata are therefore all the same
- * thing here: the steps that would deliver the news do not happen, or happen late. The search covers every such delay.
+ * Any process may pause indefinitely. This models a broken link, a frozen broker and delayed metadata alike: the steps
+ * that deliver new metadata happen late or never. The search covers every such delay.
  *
  * Each step prints one line, "EVENT name" or "EVENT name broker", when Spin replays a history.
  */
@@ -18,7 +21,7 @@
 #define RECORDS 3
 #endif
 
-/* CHANGES is the sum of what may happen, besides the loss of the leader and the failover. */
+/* CHANGES is a bit mask of the events that may happen, besides the loss of the leader and the failover. */
 #define ROLES      1
 #define LEASES     2
 #define ASSIGNMENT 4
@@ -30,25 +33,25 @@
 #endif
 #define may(change) (((CHANGES) & change) != 0)
 
-/* WITHOUT drops one ingredient of the protocol, to show that the proof needs it. */
-#define ANY_REPLICA     1  /* The silence of any replica counts, whatever its role. */
+/* WITHOUT disables one of these safeguards, so that a test can show that the protocol needs it. */
+#define ANY_REPLICA     1  /* Missing fetches from any replica can end the lease, regardless of its role. */
 #define METADATA_AGE    2  /* Metadata renews the lease as of when it was written, not when it arrives. */
 #define FETCH_AGE       3  /* A fetch renews the lease as of the time that it echoes, not when it arrives. */
 #define BOTH_LEASES     4  /* The old lease applies until new metadata is published in full. */
 #define LEASE_TERMS     5  /* A change of the lease changes the terms. */
 #define MEMBER_TERMS    6  /* A change of the assignment changes the terms. */
-#define EVERY_RECORD    7  /* So does a change that the same batch takes back. */
+#define EVERY_RECORD    7  /* A change counts even if the same batch reverts it. */
 #define RESTART_TERMS   8  /* A broker that starts assumes that the terms have just changed. */
-#define REGISTRATION    9  /* What a broker announced before its last registration confirms nothing. */
+#define REGISTRATION    9  /* Offsets that a broker announced before its last registration are ignored. */
 #define WAITING         10 /* The tool waits until the witness has not fetched for a lease. */
 #define ASKING          11 /* The tool asks each unconfirmed replica. */
-#define WITNESS_EPOCH   12 /* The witness must speak of the current leader epoch. */
-#define ANSWER_EPOCH    13 /* So must the unconfirmed replicas. */
-#define SKIPPED_EPOCHS  14 /* The witness waits anew after an epoch that it has not seen. */
-#define PROMPT_ELECTION 15 /* An assumption: no leader comes and goes between the proof and the election. */
-#define ACTIVE_WITNESS  16 /* To a witness that is fenced, every other replica is unconfirmed. */
-#define FENCING_TERMS   17 /* Its own fencing and unfencing change the terms for a witness. */
-#define EXCUSING        18 /* For availability, not for the proof: a leader expects no fetch from a fenced broker. */
+#define WITNESS_EPOCH   12 /* The witness's report must be for the current leader epoch. */
+#define ANSWER_EPOCH    13 /* The answers of unconfirmed replicas must be for that epoch too. */
+#define SKIPPED_EPOCHS  14 /* The witness restarts its wait if it has skipped an epoch. */
+#define PROMPT_ELECTION 15 /* An assumption: no leader is elected between the witness's report and the failover. */
+#define ACTIVE_WITNESS  16 /* A fenced witness reports every other replica as unconfirmed. */
+#define FENCING_TERMS   17 /* Fencing or unfencing the witness changes the terms. */
+#define EXCUSING        18 /* A leader expects no fetches from a fenced broker. This is only for availability. */
 #ifndef WITHOUT
 #define WITHOUT 0
 #endif
@@ -86,14 +89,14 @@ typedef Image {
 }
 
 typedef Broker {
-	bool stock;             /* It runs jars without the lease, and tells nobody anything. */
+	bool stock;             /* The broker runs unpatched jars, so it has no lease and reports nothing. */
 	byte applied;           /* the offset of its partition state */
 	byte configured;        /* the offset of its configs, which is ahead while it publishes a batch */
 	byte sinceApplied;      /* only without METADATA_AGE */
 	byte followed[BROKERS]; /* as a leader: the time since each replica is known to have followed */
 	byte leaderless;        /* the time for which it has known that the partition has no leader */
 	byte terms;             /* the offset of the last change of the terms */
-	byte announced          /* its entry in the gossiped table, which every broker may know at once */
+	byte announced          /* the applied offset that it has reported, which all brokers see immediately */
 }
 
 Image metadata[RECORDS + 2];
@@ -162,7 +165,7 @@ proctype Controller() {
 	od
 }
 
-/* What the controller does about broker b. */
+/* The controller's actions that affect broker b. */
 proctype Membership(byte b) {
 	do
 	:: d_step {
@@ -256,7 +259,7 @@ inline apply(b, offset) {
 	fetch()
 }
 
-/* Followers fetch all the time, and without delay. No leader can keep its lease for longer than it does then. */
+/* Followers fetch continuously and without delay. This is the worst case, because leases then last longest. */
 inline fetch() {
 	for (each : 0 .. BROKERS - 1) {
 		for (other : 0 .. BROKERS - 1) {
@@ -312,7 +315,7 @@ proctype Replica(byte b) {
 	:: d_step { restart(b, false); printf("EVENT restart %d\n", b) }
 	:: d_step { restart(b, true); printf("EVENT restart-without-lease %d\n", b) }
 	:: d_step {
-		/* The network has held a fetch. With FETCH_AGE, it proves no more than fetch() has already credited. */
+		/* The network delivers a fetch late. With FETCH_AGE, such a fetch does not renew the lease. */
 		!uses(FETCH_AGE) && leads(EAST) && b == WEST;
 		broker[EAST].followed[b] = 0;
 		printf("EVENT deliver-late-fetch %d\n", b)
@@ -369,7 +372,7 @@ inline listUnconfirmed(witness) {
 	}
 }
 
-/* What the tool does with broker b. Anything can happen between two of its requests. */
+/* The tool's requests that concern broker b. Any other step can happen between two requests. */
 proctype Tool(byte b) {
 	do
 	:: d_step {
@@ -388,7 +391,7 @@ proctype Tool(byte b) {
 		failoverEpoch == 0 && provenEpoch != 0 && unconfirmed == 0 && (!ledSinceProof || !uses(PROMPT_ELECTION)) &&
 			current.leader == NOBODY && has(current.replicas, b) && !has(current.isr, b);
 
-		/* The new leader learns of its election at once, which is the worst case. */
+		/* The new leader learns of its election immediately, which is the worst case. */
 		append();
 		setLeader(b);
 		current.isr = only(b);
@@ -438,7 +441,7 @@ proctype Property() {
 		failoverEpoch != 0;
 		countCommitters();
 #ifdef FIND_FAILOVER
-		/* The history that violates this is the wanted one: only the lease stops EAST, which believes that it leads. */
+		/* The test expects a violation here: a failover in which EAST still acts as leader, and only its lease stops it. */
 		assert(!(leads(EAST) && view(EAST).isr == only(EAST) && leads(WEST) && committers == 1))
 #else
 		assert(committers == 1)

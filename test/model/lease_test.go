@@ -1,4 +1,6 @@
-// Package model_test checks the design of the lease with the Spin model checker; see docs/internals/lease.md.
+// Package model_test uses the Spin model checker to verify the design of the lease, which stops a leader that is cut
+// off from its cluster. The model is lease.pml, and docs/internals/lease.md explains the protocol. An "ingredient" is a
+// safeguard of the protocol that a test can disable.
 package model_test
 
 import (
@@ -33,7 +35,7 @@ func TestThereAreNeverTwoLeaders(t *testing.T) {
 	}
 }
 
-// A tool that always refuses would be safe, too.
+// The model must allow a failover. Otherwise it would satisfy the safety property trivially.
 func TestTheToolFailsOverByLease(t *testing.T) {
 	tier.Shard(t, "patch")
 	assert.Equal(t, []string{
@@ -52,7 +54,7 @@ func TestAFencedFollowerStopsNoLeader(t *testing.T) {
 	assert.Contains(t, shortestViolation(t, "FIND_OUTAGE CHANGES=FENCING WITHOUT=EXCUSING"), "fence west")
 }
 
-// A leader that does not wait for fenced followers is safe only with each of these.
+// A leader keeps its lease when a fenced follower stops fetching. That is safe only with all of these safeguards.
 func TestExcusingFencedFollowersNeedsEveryIngredient(t *testing.T) {
 	tier.Shard(t, "patch")
 	for _, ingredient := range []string{"ACTIVE_WITNESS", "FENCING_TERMS", "EVERY_RECORD", "BOTH_LEASES"} {
@@ -62,7 +64,8 @@ func TestExcusingFencedFollowersNeedsEveryIngredient(t *testing.T) {
 	}
 }
 
-// Each search is a part of one in TestThereAreNeverTwoLeaders, so the missing ingredient causes the violation.
+// Disabling any one safeguard must lead to two leaders. Each search covers a subset of the changes that
+// TestThereAreNeverTwoLeaders covers, so the disabled safeguard is the only possible cause.
 func TestEveryIngredientIsNeeded(t *testing.T) {
 	tier.Shard(t, "patch")
 	for ingredient, parameters := range map[string]string{
@@ -120,7 +123,7 @@ func (v verifier) run(t *testing.T, program string, args ...string) string {
 	return string(out)
 }
 
-// Spin has no structured output, and its verifier exits with 0 whatever it finds.
+// The tests parse Spin's text, because Spin has no structured output and exits with 0 even if it finds a violation.
 var (
 	storedStates = regexp.MustCompile(`\S+ states, stored`)
 	event        = regexp.MustCompile(`(?m)^EVENT (.*)$`)
@@ -130,7 +133,7 @@ var (
 // search returns the events of a history that violates the property. It returns nil only after a complete search.
 func (v verifier) search(t *testing.T, flags ...string) []string {
 	t.Helper()
-	// With -E, a history may end anywhere.
+	// -E disables the deadlock check, because a history may end in any state.
 	report := v.run(t, "./pan", append(flags, "-E", "-n")...)
 	require.Contains(t, report, "Full statespace search")
 	t.Log(storedStates.FindString(report))

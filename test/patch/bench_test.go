@@ -18,7 +18,7 @@ import (
 	"observer-patch/test/framework/report"
 )
 
-// jmh pins JMH and the dependency that Kafka's class path lacks.
+// jmh pins the artifacts of JMH, the Java benchmark harness, and a dependency that Kafka's class path lacks.
 var jmh = []release.LockedArtifact{
 	pinned("org.openjdk.jmh", "jmh-core", "1.37",
 		"dc0eaf2bbf0036a70b60798c785d6e03a9daf06b68b8edb0f1ba9eb3421baeb3", 552986),
@@ -93,7 +93,7 @@ func BenchmarkFencing(t *testing.B) {
 		require.NoError(t, json.Unmarshal(out, &c), "%s", out)
 		return c
 	}
-	// JVMs differ from each other by more than their own rounds do.
+	// Measure in several JVMs, because results vary more between JVMs than between the rounds in one JVM.
 	var stockRuns, patchedRuns []cost
 	for range 5 {
 		stockRuns = append(stockRuns, measure(&stock))

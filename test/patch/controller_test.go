@@ -18,14 +18,15 @@ func TestController(t *testing.T) {
 	t.Run("Histories", func(t *testing.T) { randomHistories(t, *h, shortRun) })
 }
 
-// TestControllerVariants covers every variant of upstream's KRaft controller, and plays more histories.
+// TestControllerVariants runs the controller tests, and more random histories, on Kafka versions whose KRaft
+// controllers differ from each other.
 func TestControllerVariants(t *testing.T) {
 	tier.Shard(t, "patch")
 	t.Parallel()
 	newest := newMetadataHarness(t, "4.3.1", "")
 	newest.compileTests(t, "rules", "controller")
 	newest.compileHistories(t)
-	ourTests := newest.classPath[:2:2] // binary compatible with all releases
+	ourTests := newest.classPath[:2:2] // these classes work with all Kafka versions
 	tests := []struct {
 		version   string
 		histories bool

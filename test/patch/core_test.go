@@ -17,13 +17,13 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// The releases that the Java tests of the core module are written for.
+// The Java tests of the core module are written for these Kafka versions.
 const (
 	brokerRelease    = "4.1.0"
 	zooKeeperRelease = "3.9.2"
 )
 
-// newCoreHarness returns a harness for the jars of a release's bundle, which the other suites share.
+// newCoreHarness returns a harness for the patched jars of a Kafka version. Other test suites share the same build.
 func newCoreHarness(t testing.TB, version string) *harness {
 	t.Helper()
 	h, _, _ := compileInputs(t, version)
@@ -50,14 +50,14 @@ func TestZooKeeperController(t *testing.T) {
 	h.requirePass(t, "ZooKeeperTest")
 }
 
-// The leader's hooks are the same in every release; this one's test jar provides the fixtures.
+// TestLeader tests only one Kafka version, because the patch changes the leader in the same way in all versions.
 func TestLeader(t *testing.T) {
 	h := newCoreHarness(t, brokerRelease)
 	h.compileTests(t, "rules", "controller", "partition")
 	h.requirePass(t, "PartitionTest", "WriteGateTest", "OffsetGapTest", "FencingTest", "IsolationTest", "NodeTest")
 }
 
-// compileInputs returns the compiler inputs and patch plan of a release.
+// compileInputs returns the compiler inputs and patch plan of a Kafka version.
 func compileInputs(t testing.TB, version string) (*harness, compile.Inputs, *patch.Plan) {
 	t.Helper()
 	jdk := maventest.JDK(t)
@@ -79,7 +79,7 @@ func compileInputs(t testing.TB, version string) (*harness, compile.Inputs, *pat
 	for _, a := range maventest.Resolve(t.Context(), t, version, "test", nil) {
 		h.classPath = append(h.classPath, a.Path)
 	}
-	// Some tests capture logs. The test jars do not declare a logging backend.
+	// Add a logging backend, because some tests capture logs and Kafka's test jars do not declare one.
 	for _, a := range maventest.Resolve(t.Context(), t, version, "lab/2.13", func(c maven.Coordinates) bool {
 		return strings.HasSuffix(c.Artifact, "reload4j") || c.Artifact == "log4j-slf4j-impl"
 	}) {

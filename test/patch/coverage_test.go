@@ -16,7 +16,8 @@ import (
 	"observer-patch/test/framework/maventest"
 )
 
-// A builder without the topic's observers could elect one. This fails when a release adds a call site.
+// A PartitionChangeBuilder that is not given the topic's observers could elect an observer. This test fails when a new
+// Kafka version creates a builder in a place that the patch does not cover.
 func TestEveryPartitionChangeGetsTheObservers(t *testing.T) {
 	for version := range maventest.Lock(t).Releases {
 		t.Run(version, func(t *testing.T) {

@@ -27,18 +27,18 @@ import (
 	"observer-patch/test/framework/maventest"
 )
 
-// withTestJars lists the releases whose test jars are pinned.
+// withTestJars lists the Kafka versions whose test jars are pinned.
 var withTestJars = []string{"3.7.1", "3.9.2", "4.1.0", "4.3.1"}
 
 const metadataSources = "metadata/src/main/java/"
 
-// sharedCases is the table that tests both the Java and the Go code that decide who is an observer.
+// sharedCases contains test cases for which replicas are observers. Both the Java and the Go tests use it.
 const sharedCases = "../../internal/cluster/kafka/testdata/observers.json"
 
-// sharedIDsFiles is the table that tests how both the nodes and doctor read the observer.ids file.
+// sharedIDsFiles contains test cases for parsing observer.ids. The tests of the patch and of 'doctor' both use it.
 const sharedIDsFiles = "../../internal/deploy/host/testdata/ids-files.json"
 
-// harness runs Java tests against the patched classes of one release.
+// harness runs Java tests against the patched classes of one Kafka version.
 type harness struct {
 	version string
 	jdk     toolchain.JDK
@@ -89,7 +89,7 @@ func newMetadataHarness(t testing.TB, version, without string) *harness {
 	return h
 }
 
-// planOf returns the patch plan for a release's first mode, and the upstream sources.
+// planOf returns the patch plan for the first controller mode of a Kafka version, and the upstream sources.
 func planOf(t testing.TB, version string) (*patch.Plan, fs.FS) {
 	t.Helper()
 	sources, err := source.Maven(maventest.Resolve(t.Context(), t, version, "source", nil))

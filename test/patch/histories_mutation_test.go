@@ -8,7 +8,9 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// Omitting a controller hook, or the model of a broker hook, must violate the invariant that the hook enforces.
+// This test checks that the simulator of random cluster histories can find defects. It omits one hook (a change that
+// the patch makes to Kafka) at a time, and expects a violation of the invariant that the hook enforces. The simulator
+// runs the real controller, but only a model of the broker.
 func TestRandomHistoriesKillMutants(t *testing.T) {
 	tier.Shard(t, "mutants")
 	t.Parallel()

@@ -18,10 +18,12 @@ var (
 	count = flag.Int("histories", 100_000, "number of random histories for each Kafka version in TestControllerVariants")
 )
 
-// shortRun is the number of random histories in 'make test'.
+// shortRun is the number of random histories in 'make test'. A history is a sequence of failures and requests that a
+// Java simulator applies to the real controller and to modeled brokers, while it checks invariants.
 const shortRun = 4_000
 
-// compileHistories compiles the simulator and adds it to the class path. It needs the patch to compile, but not to run.
+// compileHistories compiles the simulator and adds it to the class path. Compiling requires the patched classes, but
+// the result also runs on unpatched Kafka.
 func (h *harness) compileHistories(t testing.TB) {
 	t.Helper()
 	classes := filepath.Join(h.dir, "histories")
@@ -31,9 +33,9 @@ func (h *harness) compileHistories(t testing.TB) {
 
 // historiesResult is what histories.Main prints.
 type historiesResult struct {
-	// Defects are the release's own, which random histories avoid.
+	// Defects lists the known defects of this Kafka version, which the random histories avoid.
 	Defects []string
-	// Violated has the names of the broken rules.
+	// Violated lists the names of the invariants that were violated.
 	Violated []string
 }
 
@@ -62,7 +64,7 @@ func randomHistories(t *testing.T, h harness, count int) {
 		"the patch has a defect that the release does not have")
 }
 
-// upstreamDefects returns the defects of a release that docs/internals/upstream-defects.md describes.
+// upstreamDefects returns the defects that docs/internals/upstream-defects.md documents for a Kafka version.
 func upstreamDefects(t *testing.T, version string) []string {
 	var defects []string
 	for name, releases := range map[string]string{

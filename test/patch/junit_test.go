@@ -21,7 +21,7 @@ import (
 
 // junitResult is the outcome of one run of JUnit's console launcher.
 type junitResult struct {
-	// output is for people.
+	// output is the launcher's console output, for failure messages.
 	output string
 	passed bool
 	cases  []testCase
@@ -96,7 +96,7 @@ func (h *harness) junit(t testing.TB, classes ...string) junitResult {
 			args = append(args, "--select-class", class)
 		}
 	}
-	// This ends a JVM that hangs. The timeout of 'go test' would leave it running.
+	// Kill the JVM if it hangs. The timeout of 'go test' would leave it running.
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, h.jdk.Tool("java"), args...)

@@ -20,16 +20,18 @@ import (
 	"observer-patch/test/framework/maventest"
 )
 
-// mutant is a defect in one hook. By default, the hook is omitted.
+// mutant is a deliberate defect in one hook (a named change that the patch makes to Kafka), which a test must detect.
+// By default, the defect is that the hook is omitted.
 type mutant struct {
 	hook string
 	// test is the Java test that must fail, as Class#method.
 	test string
-	// from is replaced with to, in a hook without which the patch does not compile.
+	// If from is set, the mutant replaces it with to in the hook's code. This is for hooks that cannot be omitted because
+	// the patch would not compile.
 	from, to string
 }
 
-// mutants lists the mutants of each release. 'make mutation' runs them.
+// mutants lists the mutants for each Kafka version. 'make mutation' runs them.
 var mutants = map[string][]mutant{
 	zooKeeperRelease: {
 		{hook: "zk-config", test: "ZooKeeperTest#clusterDefaultsSelectTheObservers"},
@@ -218,12 +220,13 @@ func (m mutant) apply(t testing.TB, plan *patch.Plan) []patch.File {
 	return files
 }
 
-// on returns the mutant as a stored result names it.
+// on returns the key under which the mutant's result for a Kafka version is stored.
 func (m mutant) on(version string) evidence.Mutant {
 	return evidence.Mutant{Hook: m.hook, Release: version, From: m.from, To: m.to, Test: m.test}
 }
 
-// everyMutant returns a result for each mutant, by hook and release: the one in known, or else that it has not run.
+// everyMutant returns a result for each mutant, sorted by hook and Kafka version. A mutant that is missing from known
+// gets the outcome NotRun.
 func everyMutant(known []evidence.MutantResult) []evidence.MutantResult {
 	var results []evidence.MutantResult
 	for version, list := range mutants {
@@ -241,7 +244,8 @@ func everyMutant(known []evidence.MutantResult) []evidence.MutantResult {
 	return results
 }
 
-// 'make update' adds a new mutant to the stored result as not run, which the pages show and a release refuses.
+// 'make update' stores a new mutant as not run. That appears in the documentation, and blocks a release of this
+// project.
 func TestStoredResultListsEveryMutant(t *testing.T) {
 	var stored evidence.Mutation
 	require.NoError(t, evidence.LoadSuite(evidenceDir, &stored))

@@ -19,8 +19,8 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// TestHookMutants runs every mutant. With -update, it stores the results in evidence/, and skips the mutants that are
-// already recorded there as killed with the present patch and tests.
+// TestHookMutants checks that a Java test fails for every [mutant]. With -update, it stores the results in evidence/,
+// and skips the mutants that are already recorded there as killed with the current patch and tests.
 func TestHookMutants(t *testing.T) {
 	tier.Shard(t, "mutants")
 	t.Parallel()
@@ -46,7 +46,7 @@ func TestHookMutants(t *testing.T) {
 	}
 }
 
-// mutantRunner keeps the compilers of one release running, and recompiles only the files that a mutant changes.
+// mutantRunner keeps the compilers for one Kafka version running, and recompiles only the files that a mutant changes.
 type mutantRunner struct {
 	harness  *harness
 	inputs   compile.Inputs
@@ -85,7 +85,7 @@ func (r *mutantRunner) compile(t *testing.T, files []patch.File) map[string][]by
 			Classpath:   r.inputs.ClasspathOf(module),
 			Options:     r.inputs.Options(module),
 		}
-		// The optimizer would inline unmutated code into other files.
+		// Disable the optimizer, which would inline unmutated code into other files.
 		unit.Options.ScalaFlags = slices.DeleteFunc(slices.Clone(unit.Options.ScalaFlags), func(option string) bool {
 			return strings.HasPrefix(option, "-opt")
 		})
@@ -121,14 +121,14 @@ func (r *mutantRunner) run(t *testing.T, m mutant) evidence.MutantOutcome {
 	for _, failure := range result.failures() {
 		thrown := failure.exception()
 		require.Equal(t, "org.opentest4j.AssertionFailedError", thrown.Type, result.output)
-		// An assertion about exceptions would also fail if the mutant did not link.
+		// Rule out linkage errors, which can also fail an assertion about exceptions but do not detect the defect.
 		require.NotRegexp(t, `java\.lang\.(NoSuch\w+|NoClassDefFound|AbstractMethod|IllegalAccess|Verify)Error`, thrown.Trace)
 		t.Log(thrown.Message)
 	}
 	return evidence.Killed
 }
 
-// mutationResults has the outcome of each mutant.
+// mutationResults holds the outcome of each mutant.
 type mutationResults struct {
 	evidence.Mutation
 	commit worktree.Commit

@@ -12,7 +12,8 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// As in upstream's build, a warning in our code is an error: for example, an import that only a later layer uses.
+// Kafka must compile after each layer (commit) of the patch series. As in upstream's build, warnings are errors, so an
+// import that only a later layer uses fails this test.
 func TestEveryPrefixOfTheSeriesCompiles(t *testing.T) {
 	tier.Shard(t, "patch")
 	t.Parallel()

@@ -13,12 +13,13 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// Also fails when a new release fixes or reintroduces a defect.
+// Each unpatched Kafka version must have exactly the documented defects, so this test fails when a new version fixes or
+// reintroduces one.
 func TestDocumentedUpstreamDefects(t *testing.T) {
 	tier.Shard(t, "patch")
 	t.Parallel()
 	newest := newMetadataHarness(t, "4.3.1", "")
-	newest.compileHistories(t) // binary compatible with all releases
+	newest.compileHistories(t) // these classes work with all Kafka versions
 	for version := range maventest.Lock(t).Releases {
 		t.Run(version, func(t *testing.T) {
 			h := newStockHarness(t, version)
@@ -28,7 +29,7 @@ func TestDocumentedUpstreamDefects(t *testing.T) {
 	}
 }
 
-// newStockHarness returns a harness for the unpatched release.
+// newStockHarness returns a harness for the unpatched jars of a Kafka version.
 func newStockHarness(t testing.TB, version string) *harness {
 	t.Helper()
 	jdk := maventest.JDK(t)
@@ -39,7 +40,7 @@ func newStockHarness(t testing.TB, version string) *harness {
 	return h
 }
 
-// Reproduces two of the defects on the real controller, independently of the model.
+// This test reproduces two of the defects directly on Kafka's controller, without the simulator.
 func TestUpstreamDefectsOnController(t *testing.T) {
 	tier.Shard(t, "patch")
 	for version, failing := range map[string][]string{

@@ -27,7 +27,8 @@ var fixedBy = map[string]string{
 	"theElrIsClearedAfterATopicWasCreatedAndDeleted()": "elr-deleted-topic",
 }
 
-// newFixesHarness returns a patched harness with the tests of fixedBy, and the class path that they need elsewhere.
+// newFixesHarness returns a patched harness with the tests of fixedBy. It also returns the class path entries that
+// another harness needs to run those tests.
 func newFixesHarness(t *testing.T) (h *harness, tests []string) {
 	h = newMetadataHarness(t, "4.1.0", "")
 	var files []string
@@ -43,7 +44,7 @@ func newFixesHarness(t *testing.T) (h *harness, tests []string) {
 	return h, append(junit, classes)
 }
 
-// neededFixes returns the hooks whose defects the classes of the harness have.
+// neededFixes runs the tests of fixedBy, and returns the hooks that correspond to the failing tests.
 func (h *harness) neededFixes(t *testing.T) []string {
 	t.Helper()
 	result := h.junit(t, "ImageTest", "UpstreamFixesTest")
@@ -67,7 +68,8 @@ func TestFixesForUpstreamDefects(t *testing.T) {
 	catalog, err := anchor.ReadCatalog(observerpatch.Data())
 	require.NoError(t, err)
 
-	// A new release is the newest of its line, so the pull request that adds it fails here until the ranges are right.
+	// By default, test the newest patch version of each minor version. A pull request that adds a Kafka version therefore
+	// fails here until the version ranges of the fixes are correct.
 	targets := maventest.Targets(t, ">=4")
 	if !tier.All() {
 		targets = newestOfEachLine(targets)
@@ -104,7 +106,8 @@ func testRangesOfFixes(t *testing.T, catalog *anchor.Catalog, targets []release.
 	}
 }
 
-// The index throws when an entry is removed twice. The other two fixes only filter, and so change no state.
+// testIndexFixIsIdempotent checks that elr-index is harmless if Kafka fixes the same defect, because the index throws
+// when an entry is removed twice. The other two fixes change no state, and need no such test.
 func testIndexFixIsIdempotent(t *testing.T, catalog *anchor.Catalog, patched *harness) {
 	const (
 		manager = metadataSources + "org/apache/kafka/controller/ReplicationControlManager.java"

@@ -27,8 +27,9 @@ import (
 
 var everyRelease = flag.Bool("every-release", false, "run upstream's tests of all releases with pinned test jars")
 
-// Without observers, the patch breaks none of upstream's tests. With -update, this runs the releases that the release
-// gate requires, stores the result of each module in evidence/, and skips the modules that have already passed.
+// Kafka's own tests must pass on the patched jars when no observers are configured. With -update, this test runs all
+// Kafka versions that a release of this project requires, stores the result of each module in evidence/, and skips the
+// modules that have already passed.
 func TestUpstreamSuite(t *testing.T) {
 	tier.Shard(t, "upstream")
 	t.Parallel()
@@ -108,8 +109,8 @@ func runModule(t *testing.T, stock, patched harness, plan *patch.Plan, module st
 
 type outcome = evidence.UpstreamOutcome
 
-// compareWithStock requires a passing test in each class, and the same outcomes on stock jars where one failed or
-// was aborted.
+// compareWithStock requires at least one passing test in each class. Tests that failed or were aborted must have the
+// same outcome on the unpatched jars.
 func compareWithStock(t *testing.T, stock harness, classes []string, patched []outcome) {
 	t.Helper()
 	for _, class := range classes {
@@ -159,7 +160,7 @@ func runUpstream(t *testing.T, h harness, classes []string) []outcome {
 		t.Log(result.output)
 	}
 	require.NotEmpty(t, result.cases, result.output)
-	// A test that lacks a class fails on stock jars too, and would count as unaffected without having run.
+	// A missing class makes a test fail on the unpatched jars too, which would hide that the test never ran.
 	for _, c := range result.failures() {
 		assert.NotEqual(t, "java.lang.NoClassDefFoundError", c.exception().Type,
 			"%s %s: %s; add its jar to the release's test class path", c.Class, c.Name, c.exception().Message)
