@@ -292,7 +292,7 @@ func (c *Cluster) fetching(p *partition, broker int32) bool {
 // follow is ReplicaFetcherThread, with the truncation guard (rule 14). It reports whether the replica has caught up.
 func (c *Cluster) follow(p *partition, broker int32, observer bool) bool {
 	c.retrySave(p, broker)
-	c.applyRelease(p, broker)
+	c.applyApproval(p, broker)
 	if !c.fetching(p, broker) {
 		return false
 	}

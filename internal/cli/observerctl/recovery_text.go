@@ -103,7 +103,7 @@ func (s *recoveryScreen) printOutcome(event recovery.Event) {
 		s.printStep(e.Writable == e.Partitions, "writes", "work on %s of %s, after %s",
 			humanize.Comma(int64(e.Writable)), textutil.Count(e.Partitions, "partition"), seconds(e.Took))
 		printActions(s.env, e.AtRisk, s.verbose)
-	case recovery.Released:
+	case recovery.Truncated:
 		s.printStep(true, "replicas", "%s truncated in place", textutil.Count(e.Replicas, "replica"))
 	case recovery.BalanceFailed:
 		s.printStep(false, "leaders", "not balanced: %s. The next switchover balances them", e.Reason)

@@ -28,10 +28,10 @@ var noteKey = regexp.MustCompile(`^observer\.note\.[\w.-]+$`)
 
 func chunkKey(name string, chunk int) string { return NotePrefix + name + "." + strconv.Itoa(chunk) }
 
-// isToolState reports whether a key is a note or a release. Neither changes the role of a replica.
-func isToolState(key string) bool { return noteKey.MatchString(key) || releaseKey.MatchString(key) }
+// isToolState reports whether a key is a note or an approval. Neither changes the role of a replica.
+func isToolState(key string) bool { return noteKey.MatchString(key) || approvalKey.MatchString(key) }
 
-// SameSettings reports whether two versions of [Observers.Configs] differ at most in their notes and releases.
+// SameSettings reports whether two versions of [Observers.Configs] differ at most in their notes and approvals.
 func SameSettings(a, b map[string]string) bool {
 	isSetting := func(key, _ string) bool { return !isToolState(key) }
 	return maps.Equal(lo.PickBy(a, isSetting), lo.PickBy(b, isSetting))

@@ -37,10 +37,10 @@ func (d *Drain) Brokers() []int32 {
 	return lo.FlatMap(lo.FromPtr(d).Runs, func(r Run, _ int) []int32 { return r.Brokers })
 }
 
-// Release removes the brokers from the runs. A receiver inherits the role of the broker that it is paired with, so the
+// Remove removes the brokers from the runs. A receiver inherits the role of the broker that it is paired with, so the
 // pairs must not shift. A removed broker therefore takes its receiver along, and a run with unpaired receivers loses
 // them all.
-func (d *Drain) Release(brokers []int32) {
+func (d *Drain) Remove(brokers []int32) {
 	if d == nil {
 		return
 	}
@@ -104,7 +104,7 @@ func (pl *Planner) CountsOf(p health.Partition) Counts {
 func (pl *Planner) BeginDrain(brokers, to []int32) {
 	pl.Drained = slices.Sorted(slices.Values(lo.Without(lo.Union(pl.Drained, brokers), to...)))
 	drain := &Drain{Runs: lo.FromPtr(pl.Drain).Runs, Topics: map[topicKey]topicCounts{}}
-	drain.Release(slices.Concat(brokers, to))
+	drain.Remove(slices.Concat(brokers, to))
 	drain.Runs = slices.Insert(drain.Runs, 0, Run{Brokers: brokers, To: to})
 	leaving := drain.Brokers()
 	moves := func(p health.Partition) bool { return lo.Some(p.Replicas, leaving) || pl.Drain.Owes(p) }

@@ -57,23 +57,23 @@ func TestAShortageNamesTheClosedBrokers(t *testing.T) {
 	}
 }
 
-func TestReleaseShiftsNoPair(t *testing.T) {
+func TestRemoveShiftsNoPair(t *testing.T) {
 	type ids = []int32
 	tests := []struct {
-		name         string
-		to, released ids
-		want         []Run
+		name        string
+		to, removed ids
+		want        []Run
 	}{
-		{name: "another broker", to: ids{11}, released: ids{3}, want: []Run{{Brokers: ids{1, 2}, To: ids{11}}}},
-		{name: "one of two pairs", to: ids{11, 12}, released: ids{1}, want: []Run{{Brokers: ids{2}, To: ids{12}}}},
-		{name: "an unpaired receiver would become paired", to: ids{11}, released: ids{1}, want: []Run{{Brokers: ids{2}}}},
-		{name: "all brokers", to: ids{11, 12}, released: ids{1, 2}},
+		{name: "another broker", to: ids{11}, removed: ids{3}, want: []Run{{Brokers: ids{1, 2}, To: ids{11}}}},
+		{name: "one of two pairs", to: ids{11, 12}, removed: ids{1}, want: []Run{{Brokers: ids{2}, To: ids{12}}}},
+		{name: "an unpaired receiver would become paired", to: ids{11}, removed: ids{1}, want: []Run{{Brokers: ids{2}}}},
+		{name: "all brokers", to: ids{11, 12}, removed: ids{1, 2}},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			drain := Drain{Runs: []Run{{Brokers: ids{1, 2}, To: test.to}}}
 
-			drain.Release(test.released)
+			drain.Remove(test.removed)
 
 			assert.ElementsMatch(t, test.want, drain.Runs)
 		})

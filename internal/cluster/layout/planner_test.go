@@ -10,7 +10,7 @@ import (
 	"observer-patch/test/framework/kafkatest"
 )
 
-// The rules of these tests are in docs/how-to/layout.md.
+// The rules of these tests are in docs/operate/operations.md.
 
 // sites has full replicas in the racks a, b and c, and observers in rack r.
 const sites = `

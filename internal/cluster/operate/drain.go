@@ -236,7 +236,7 @@ func PlanUndrain(s *kafka.Snapshot, brokers []int32) (Reassignment, error) {
 	}
 
 	l.Drained = lo.Without(l.Drained, brokers...)
-	l.Drain.Release(brokers)
+	l.Drain.Remove(brokers)
 	l.Prune(s)
 	return plan, plan.store(s, l)
 }

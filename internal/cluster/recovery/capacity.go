@@ -31,7 +31,7 @@ func (e *election) checkCapacity() error {
 // checkCapacity refuses a salvage whose notes are not expected to fit.
 func (s *salvaging) checkCapacity() error {
 	partitions := lo.UniqBy(s.sources.tails, func(tail state.Loss) kafka.PartitionID { return tail.PartitionID })
-	bytes := len(partitions)*state.TailBytes + min(len(s.sources.inPlace), s.store.MaxReleases())*state.ReleaseBytes
+	bytes := len(partitions)*state.TailBytes + min(len(s.sources.inPlace), s.store.MaxApprovals())*state.ApprovalBytes
 
 	err := s.store.Check(s.snapshot, func(*state.State) {}, nil, bytes)
 	if _, full := errors.AsType[*kafka.CapacityError](err); !full {

@@ -166,8 +166,8 @@ type Reported struct {
 // BalanceFailed reports that a failover may have left the leaders unevenly spread.
 type BalanceFailed struct{ Reason error }
 
-// Released reports that diverged replicas have truncated their tails, and follow their leaders again.
-type Released struct{ Replicas int }
+// Truncated reports that diverged replicas have truncated their tails, and follow their leaders again.
+type Truncated struct{ Replicas int }
 
 // RebuildDeferred reports that some diverged replicas cannot be truncated or deleted now.
 type RebuildDeferred struct{ Reason error }

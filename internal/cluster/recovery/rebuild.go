@@ -60,7 +60,7 @@ func (s *salvaging) truncate(ctx context.Context, sec *secured) ([]operate.Diver
 		return nil, nil, err
 	}
 
-	following, problems, err := s.release(ctx, replicas)
+	following, problems, err := s.truncateInPlace(ctx, replicas)
 	if err != nil || !slices.ContainsFunc(following, s.blocksWrites) {
 		return following, problems, err
 	}

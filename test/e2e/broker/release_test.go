@@ -26,10 +26,10 @@ func TestTruncationOnRequest(t *testing.T) {
 			f := start(t, localkafka.Spec{Mode: mode, Brokers: 3})
 			f.Set("observer.broker.ids", "2")
 			l := divergeAcrossEpochs(f)
-			first := currentRelease(f, l)
+			first := currentApproval(f, l)
 
 			f.Subtest("TailOverSeveralEpochs", func(f framework.Fixture) { testTruncationInPlace(f, l) })
-			f.Subtest("StaleRelease", func(f framework.Fixture) { testStaleRelease(f, l, first) })
+			f.Subtest("StaleApproval", func(f framework.Fixture) { testStaleRelease(f, l, first) })
 			f.Subtest("LimitOfSavedFiles", testSavedLimit)
 			f.AwaitSameLogs()
 		})
@@ -67,8 +67,8 @@ func testTruncationInPlace(f framework.Fixture, l framework.Ledger) {
 	assert.NotContains(f, f.Defaults(f, 1), "observer.release.0")
 }
 
-// testStaleRelease leaves the release of an earlier loss in the cluster, as a run does that is killed.
-func testStaleRelease(f framework.Fixture, l framework.Ledger, stale kafka.Release) {
+// testStaleApproval leaves the release of an earlier loss in the cluster, as a run does that is killed.
+func testStaleApproval(f framework.Fixture, l framework.Ledger, stale kafka.TruncationApproval) {
 	const key = "observer.release.7"
 	f.Set(key, stale.String())
 	witness := f.NewLedger("witness", l.Observer)
@@ -81,11 +81,11 @@ func testStaleRelease(f framework.Fixture, l framework.Ledger, stale kafka.Relea
 	awaitTail(f, witness, kafka.TailSaved)
 
 	// Once the witness has truncated, the broker has also looked at the stale release.
-	f.Set(key, fmt.Sprintf("%s,%s", stale, currentRelease(f, witness)))
+	f.Set(key, fmt.Sprintf("%s,%s", stale, currentApproval(f, witness)))
 	f.AwaitOverwritten(witness, framework.Kept)
 	require.Equal(f, intact, f.Replica(f, l.Observer, l.Topic))
 
-	f.Set(key, currentRelease(f, l).String())
+	f.Set(key, currentApproval(f, l).String())
 	f.AwaitReplicated(l.Observer, l.Topic, 0)
 }
 
@@ -111,10 +111,10 @@ func testSavedLimit(f framework.Fixture) {
 	testTruncationInPlace(f, l)
 }
 
-// currentRelease returns the release of a ledger's observer for the current leader epoch.
-func currentRelease(f framework.Fixture, l framework.Ledger) kafka.Release {
+// currentApproval returns the release of a ledger's observer for the current leader epoch.
+func currentApproval(f framework.Fixture, l framework.Ledger) kafka.TruncationApproval {
 	topic := f.Describe(f, 1, l.Topic)
-	return kafka.Release{Broker: l.Observer, TopicID: topic.TopicID, LeaderEpoch: topic.Partitions[0].LeaderEpoch}
+	return kafka.TruncationApproval{Broker: l.Observer, TopicID: topic.TopicID, LeaderEpoch: topic.Partitions[0].LeaderEpoch}
 }
 
 // awaitTail waits until the observer reports that it has stopped at framework.Kept in the current leader epoch.
@@ -122,7 +122,7 @@ func awaitTail(f framework.Fixture, l framework.Ledger, tail kafka.Tail) (entry 
 	f.Helper()
 	f.AwaitLeader(l.Topic, 1)
 	f.Await(fmt.Sprintf("the tail of %s is %s", l.Topic, tail), func(t *assert.CollectT) {
-		entry = fmt.Sprintf("%d:%d:%s", currentRelease(f, l).LeaderEpoch, framework.Kept, tail)
+		entry = fmt.Sprintf("%d:%d:%s", currentApproval(f, l).LeaderEpoch, framework.Kept, tail)
 		require.Equal(t, entry, f.ObserverState(l.Observer)["diverged."+l.Topic+"-0"])
 	})
 	return entry

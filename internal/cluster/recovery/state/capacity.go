@@ -12,12 +12,12 @@ import (
 const (
 	// TailBytes is for a partition with exported records.
 	TailBytes = 60
-	// ReleaseBytes is for each of at most [Store.MaxReleases] replicas.
-	ReleaseBytes = 40
+	// ApprovalBytes is for each of at most [Store.MaxApprovals] replicas.
+	ApprovalBytes = 40
 )
 
-// MaxReleases returns how many releases may be stored at a time.
-func (st *Store) MaxReleases() int {
+// MaxApprovals returns how many approvals may be stored at a time.
+func (st *Store) MaxApprovals() int {
 	if st.zooKeeper {
 		return 2000
 	}

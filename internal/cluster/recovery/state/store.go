@@ -29,8 +29,8 @@ type Store struct {
 	State    *State
 	Findings *Findings
 	Settled  Settled
-	// Releases replace all stored releases on each write, which also withdraws any that an interrupted run has left.
-	Releases []kafka.Release
+	// Approvals replace all stored approvals on each write, which also withdraws any that an interrupted run has left.
+	Approvals []kafka.TruncationApproval
 
 	client *kafka.Client
 	topics digests
@@ -130,7 +130,7 @@ func (st *Store) write(ctx context.Context, state *State) error {
 	return st.await(ctx, updates)
 }
 
-// updates returns what replaces the stored notes and releases. A nil state ends the recovery.
+// updates returns what replaces the stored notes and approvals. A nil state ends the recovery.
 func (st *Store) updates(stored kafka.Observers, state *State) (kafka.ConfigUpdates, error) {
 	notes := map[string]any{stateNote: nil, settledNote: nil, reportNote: st.Findings}
 	var failovers kafka.Failovers
@@ -142,7 +142,7 @@ func (st *Store) updates(stored kafka.Observers, state *State) (kafka.ConfigUpda
 		notes[settledNote] = slices.Sorted(maps.Keys(st.Settled))
 	}
 
-	updates := stored.ReleaseUpdates(st.Releases)
+	updates := stored.ApprovalUpdates(st.Approvals)
 	maps.Copy(updates, stored.FailoverUpdates(failovers))
 	for name, content := range notes {
 		chunks, err := stored.NoteUpdates(name, content)

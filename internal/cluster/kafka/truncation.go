@@ -15,20 +15,20 @@ import (
 const SavedMaxBytesKey = observerPrefix + "saved.max.bytes"
 
 const (
-	releasePrefix = observerPrefix + "release."
-	// releasesPerKey keeps a value below the protocol's limit of 32,767 bytes. A release takes at most 56.
-	releasesPerKey = 500
+	approvalPrefix = observerPrefix + "release."
+	// approvalsPerKey keeps a value below the protocol's limit of 32,767 bytes. An approval takes at most 56.
+	approvalsPerKey = 500
 )
 
 var (
-	releaseKey   = regexp.MustCompile(`^observer\.release\.\d+$`)
+	approvalKey  = regexp.MustCompile(`^observer\.release\.\d+$`)
 	bytesPattern = regexp.MustCompile(`^\d{1,18}$`)
 )
 
 // Tail is the state of the records that a stopped replica has and its leader lacks.
 type Tail string
 
-// The states of a tail. A broker acts on a [Release] only if the tail is saved.
+// The states of a tail. A broker acts on a [TruncationApproval] only if the tail is saved.
 const (
 	TailSaved  Tail = "saved"
 	TailSaving Tail = "saving"
@@ -42,7 +42,7 @@ const (
 type StoppedReplica struct {
 	// LeaderEpoch is the leader epoch of the partition in which the replica has stopped.
 	LeaderEpoch int32
-	// From is the offset to which a [Release] truncates the log.
+	// From is the offset to which a [TruncationApproval] truncates the log.
 	From int64
 	Tail Tail
 }
@@ -54,9 +54,9 @@ func parseStopped(value string) (StoppedReplica, bool) {
 	return r, err == nil
 }
 
-// Release lets a stopped replica truncate its saved tail and follow the leader again. It names the topic ID and the
+// TruncationApproval lets a stopped replica truncate its saved tail and follow the leader again. It names the topic ID and the
 // leader epoch, so that it cannot apply to a later loss.
-type Release struct {
+type TruncationApproval struct {
 	Broker      int32
 	TopicID     [16]byte
 	Partition   int32
@@ -64,23 +64,23 @@ type Release struct {
 }
 
 // String returns the form that brokers read, BROKER:TOPIC_ID:PARTITION:LEADER_EPOCH.
-func (r Release) String() string {
+func (r TruncationApproval) String() string {
 	topicID := base64.RawURLEncoding.EncodeToString(r.TopicID[:])
 	return fmt.Sprintf("%d:%s:%d:%d", r.Broker, topicID, r.Partition, r.LeaderEpoch)
 }
 
-// ReleaseUpdates returns the updates that replace all stored releases with the given ones, which may be none.
-func (o *Observers) ReleaseUpdates(releases []Release) ConfigUpdates {
+// ApprovalUpdates returns the updates that replace all stored approvals with the given ones, which may be none.
+func (o *Observers) ApprovalUpdates(approvals []TruncationApproval) ConfigUpdates {
 	updates := ConfigUpdates{}
 	for key := range o.Configs {
-		if releaseKey.MatchString(key) {
+		if approvalKey.MatchString(key) {
 			updates[key] = nil
 		}
 	}
 
-	entries := lo.Map(releases, func(r Release, _ int) string { return r.String() })
-	for i, chunk := range slices.Collect(slices.Chunk(entries, releasesPerKey)) {
-		updates[releasePrefix+strconv.Itoa(i)] = new(strings.Join(chunk, ","))
+	entries := lo.Map(approvals, func(r TruncationApproval, _ int) string { return r.String() })
+	for i, chunk := range slices.Collect(slices.Chunk(entries, approvalsPerKey)) {
+		updates[approvalPrefix+strconv.Itoa(i)] = new(strings.Join(chunk, ","))
 	}
 	return updates
 }

@@ -16,18 +16,18 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
-// beforeRelease calls fault just before the first release is stored, and fails the test if an assignment changes.
-func (c *incident) beforeRelease(fault func()) {
-	isRelease := func(op kafka.ConfigOp) bool { return strings.HasPrefix(op.Name, "observer.release.") }
+// beforeApproval calls fault just before the first approval is stored, and fails the test if an assignment changes.
+func (c *incident) beforeApproval(fault func()) {
+	isApproval := func(op kafka.ConfigOp) bool { return strings.HasPrefix(op.Name, "observer.release.") }
 	injected := false
-	c.t.Cleanup(func() { require.True(c.t, injected, "no release was stored") })
+	c.t.Cleanup(func() { require.True(c.t, injected, "no approval was stored") })
 
 	c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
 		switch req := req.(type) {
 		case *kmsg.AlterPartitionAssignmentsRequest:
 			c.t.Error("an assignment was changed")
 		case *kmsg.IncrementalAlterConfigsRequest:
-			if !injected && !req.ValidateOnly && slices.ContainsFunc(req.Resources[0].Configs, isRelease) {
+			if !injected && !req.ValidateOnly && slices.ContainsFunc(req.Resources[0].Configs, isApproval) {
 				injected = true
 				fault()
 			}
@@ -36,11 +36,11 @@ func (c *incident) beforeRelease(fault func()) {
 	})
 }
 
-func TestReleaseNeedsNoCompleteISR(t *testing.T) {
+func TestApprovalNeedsNoCompleteISR(t *testing.T) {
 	onEachCluster(t, twoObservers, func(c *incident) {
 		c.diverge()
 		c.Kill(3)
-		c.beforeRelease(func() {})
+		c.beforeApproval(func() {})
 
 		c.run(exit.Done, "salvage", "4 replicas truncated in place")
 
@@ -50,11 +50,11 @@ func TestReleaseNeedsNoCompleteISR(t *testing.T) {
 	})
 }
 
-func TestReleaseSurvivesLeaderChange(t *testing.T) {
+func TestApprovalSurvivesLeaderChange(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.diverge()
 		leader := c.Partition("orders", 0).Leader
-		c.beforeRelease(func() {
+		c.beforeApproval(func() {
 			c.Stop(leader)
 			c.Start(leader)
 		})
@@ -66,11 +66,11 @@ func TestReleaseSurvivesLeaderChange(t *testing.T) {
 	})
 }
 
-func TestReleaseSparesRecordsThatWereNotExported(t *testing.T) {
+func TestApprovalSparesRecordsThatWereNotExported(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.diverge()
 		kept := c.Records("orders", 0, 4)
-		c.beforeRelease(func() {
+		c.beforeApproval(func() {
 			c.Kill(1, 2, 3)
 			c.LoseTail(c.LogEnd("orders", 0, 1)-1, 1, 2, 3)
 			c.Start(1, 2, 3)
@@ -87,10 +87,10 @@ func TestReleaseSparesRecordsThatWereNotExported(t *testing.T) {
 	})
 }
 
-func TestReleaseIsWithdrawnFromOfflineObserver(t *testing.T) {
+func TestApprovalIsWithdrawnFromOfflineObserver(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.diverge()
-		c.beforeRelease(func() { c.Kill(4) })
+		c.beforeApproval(func() { c.Kill(4) })
 
 		c.run(exit.Done, "salvage", "orders-0 on broker 4 is not truncated yet")
 		require.NotContains(c.t, c.Defaults(), "observer.release.0")
@@ -101,20 +101,20 @@ func TestReleaseIsWithdrawnFromOfflineObserver(t *testing.T) {
 	})
 }
 
-func TestReleaseResumesAfterEachChange(t *testing.T) {
-	leftRelease := false
+func TestApprovalResumesAfterEachChange(t *testing.T) {
+	leftApproval := false
 	for n, crashed := int32(1), true; crashed; n++ {
 		withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 			c.diverge()
 			crashed = c.crash("salvage", n)
-			leftRelease = leftRelease || c.Defaults()["observer.release.0"] != ""
+			leftApproval = leftApproval || c.Defaults()["observer.release.0"] != ""
 			require.Empty(c.t, kafka.ParseObservers(c.Defaults(), false).Invalid)
 
 			c.run(exit.Done, "salvage")
 			c.requireRecovered()
 		})
 	}
-	require.True(t, leftRelease)
+	require.True(t, leftApproval)
 }
 
 func TestFullCopyResumesAfterEachChange(t *testing.T) {
@@ -132,11 +132,11 @@ func TestFullCopyResumesAfterEachChange(t *testing.T) {
 	require.True(t, leftRemoved)
 }
 
-func TestReleaseIsThrottled(t *testing.T) {
+func TestApprovalIsThrottled(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
 		c.diverge()
 		var throttled string
-		c.beforeRelease(func() { throttled = c.TopicConfigs("orders")[kafka.ThrottledReplicas] })
+		c.beforeApproval(func() { throttled = c.TopicConfigs("orders")[kafka.ThrottledReplicas] })
 
 		c.run(exit.Done, "salvage --throttle 7")
 

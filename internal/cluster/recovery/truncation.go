@@ -17,13 +17,13 @@ import (
 	"observer-patch/internal/cluster/safety"
 )
 
-// releaseRound is what one snapshot shows about the replicas that a run truncates in place.
-type releaseRound struct {
+// approvalRound is what one snapshot shows about the replicas that a run truncates in place.
+type approvalRound struct {
 	// following replicas have truncated their tails.
 	following []operate.DivergedReplica
-	// releases has an entry for each replica that can truncate now. A release permits a diverged replica to drop its
+	// approvals has an entry for each replica that can truncate now. An approval permits a diverged replica to drop its
 	// tail.
-	releases []kafka.Release
+	approvals []kafka.TruncationApproval
 	// awaited describes one of the replicas that have yet to truncate, or is empty.
 	awaited string
 	// silent replicas have diverged, but their brokers do not report that.
@@ -32,12 +32,12 @@ type releaseRound struct {
 	refusal error
 }
 
-// release truncates diverged replicas in place, and returns those that follow their leaders again. The replicas come
+// truncateInPlace truncates diverged replicas in place, and returns those that follow their leaders again. The replicas come
 // from the run's snapshot, so their tails are the ranges that the run has exported or written off.
 //
-// A release is valid for one leader epoch. Each round therefore compares the logs anew, and releases a replica only if
+// An approval is valid for one leader epoch. Each round therefore compares the logs anew, and approves a replica only if
 // the leader of that epoch lacks nothing but the exported records.
-func (s *salvaging) release(
+func (s *salvaging) truncateInPlace(
 	ctx context.Context, replicas []operate.DivergedReplica,
 ) (following []operate.DivergedReplica, problems []Problem, err error) {
 	if len(replicas) == 0 {
@@ -45,19 +45,19 @@ func (s *salvaging) release(
 	}
 
 	topics := lo.Uniq(lo.Map(replicas, func(d operate.DivergedReplica, _ int) string { return d.Topic }))
-	var round releaseRound
+	var round approvalRound
 	err = safety.Await(ctx, func() (string, error) {
 		current, err := s.client.Inspect(ctx, topics...)
 		if err != nil {
 			return "", err
 		}
 
-		round = releaseRound{}
+		round = approvalRound{}
 		for _, exported := range replicas {
 			s.examine(&round, current, exported)
 		}
-		batch := round.releases[:min(len(round.releases), s.store.MaxReleases())]
-		return round.awaited, s.storeReleases(ctx, batch)
+		batch := round.approvals[:min(len(round.approvals), s.store.MaxApprovals())]
+		return round.awaited, s.storeApprovals(ctx, batch)
 	})
 
 	s.state.Stalled = nil
@@ -73,12 +73,12 @@ func (s *salvaging) release(
 		err = nil
 	}
 
-	if err := errors.Join(err, s.storeReleases(context.WithoutCancel(ctx), nil)); err != nil {
+	if err := errors.Join(err, s.storeApprovals(context.WithoutCancel(ctx), nil)); err != nil {
 		return nil, nil, fmt.Errorf("truncate the diverged replicas: %w; run the same command again to finish", err)
 	}
 
 	if len(round.following) > 0 {
-		s.operator.Notify(Released{Replicas: len(round.following)})
+		s.operator.Notify(Truncated{Replicas: len(round.following)})
 	}
 	if round.refusal != nil {
 		s.operator.Notify(RebuildDeferred{Reason: round.refusal})
@@ -87,7 +87,7 @@ func (s *salvaging) release(
 }
 
 // examine adds one replica to a round.
-func (s *salvaging) examine(round *releaseRound, current *kafka.Snapshot, exported operate.DivergedReplica) {
+func (s *salvaging) examine(round *approvalRound, current *kafka.Snapshot, exported operate.DivergedReplica) {
 	broker := exported.Observer.Broker
 	p, exists := health.Find(current, exported.PartitionID)
 	if !exists || p.Topic.ID != s.snapshot.Topic(exported.Topic).ID || !slices.Contains(p.Replicas, broker) {
@@ -119,7 +119,7 @@ func (s *salvaging) examine(round *releaseRound, current *kafka.Snapshot, export
 		round.refusal = fmt.Errorf("%s or its leader has changed since the plan was made; run the command again", name)
 	default:
 		round.awaited = name + " to truncate its log"
-		round.releases = append(round.releases, kafka.Release{
+		round.approvals = append(round.approvals, kafka.TruncationApproval{
 			Broker:      broker,
 			TopicID:     p.Topic.ID,
 			Partition:   p.ID,
@@ -128,11 +128,11 @@ func (s *salvaging) examine(round *releaseRound, current *kafka.Snapshot, export
 	}
 }
 
-func (s *salvaging) storeReleases(ctx context.Context, releases []kafka.Release) error {
-	if slices.Equal(releases, s.store.Releases) {
+func (s *salvaging) storeApprovals(ctx context.Context, approvals []kafka.TruncationApproval) error {
+	if slices.Equal(approvals, s.store.Approvals) {
 		return nil
 	}
 
-	s.store.Releases = releases
+	s.store.Approvals = approvals
 	return s.store.Save(ctx)
 }

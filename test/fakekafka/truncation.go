@@ -84,17 +84,17 @@ func (c *Cluster) refutesNote(p *partition, leader *log, lastEpoch int32) bool {
 	return epoch == none || len(beyond) > 0 && beyond[0].base < end
 }
 
-// applyRelease truncates a stopped replica if its broker knows a matching release.
-func (c *Cluster) applyRelease(p *partition, broker int32) {
+// applyApproval truncates a stopped replica if its broker knows a matching release.
+func (c *Cluster) applyApproval(p *partition, broker int32) {
 	if !c.reportsStop(p, broker) || p.logs[broker].tail != "saved" {
 		return
 	}
 
 	l := p.logs[broker]
 	topicID := base64.RawURLEncoding.EncodeToString(p.topic.id[:])
-	release := fmt.Sprintf("%d:%s:%d:%d", broker, topicID, p.index, p.LeaderEpoch)
+	approval := fmt.Sprintf("%d:%s:%d:%d", broker, topicID, p.index, p.LeaderEpoch)
 	for key, value := range c.viewOf(broker).defaults {
-		if strings.HasPrefix(key, "observer.release.") && slices.Contains(splitList(value), release) {
+		if strings.HasPrefix(key, "observer.release.") && slices.Contains(splitList(value), approval) {
 			l.truncate(l.tailFrom)
 			l.stoppedIn = none
 		}
