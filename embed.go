@@ -1,5 +1,5 @@
-// Package observerpatch embeds the release matrix, the lock files and the broker patch, so that
-// each binary carries exactly one generation of the patch.
+// Package observerpatch embeds the list of supported Kafka versions, the lock files and the broker patch, so that each
+// binary contains exactly one revision of the patch.
 package observerpatch
 
 import (

@@ -1,10 +1,11 @@
-# The upstream releases that the tool builds, oldest first. Read by people and by the tool;
-# digests of the inputs are in versions.lock.
+# The Kafka versions that observer-patch supports, oldest first. The file is embedded in the binary. versions.lock
+# contains the digests of the files that each version is built from.
 #
-# modes, scala    the first is the default
-# class-release   Java release of core's and metadata's class files
-# sources         maven: sources jars of core and metadata are published; git: upstream's tag
-# status          supported: checked, generated and built by the matrix
+# modes           the controller modes that can be patched; the first is the default
+# scala           the Scala versions that upstream publishes jars for; the first is the default
+# class-release   the Java version that the class files of the core and metadata modules target
+# sources         where the source code is available: maven (sources jars) or git (upstream's tag)
+# status          "supported" means that the tests patch and build this version
 releases:
 - version: 3.6.2
   tag: 3.6.2

@@ -1,6 +1,7 @@
 // Command observerctl inspects, configures and recovers Kafka clusters that have observer replicas.
 //
-// Java accepts certificates with a negative serial number, and some trust stores contain them.
+// The go:debug setting below makes Go accept certificates with a negative serial number. Java accepts them, so some
+// Kafka trust stores contain them.
 //
 //go:debug x509negativeserial=1
 package main

@@ -16,7 +16,7 @@ var errEmpty = errors.New("is empty (an unset shell variable?): give a value or 
 // rejectEmpty returns a usage error if a flag value, an element of a list or a positional argument is empty or blank.
 // Commands treat "" as "not given", so --sign "$UNSET" would otherwise succeed without a signature.
 //
-// It sets no flag, and leaves all other mistakes to cobra.
+// rejectEmpty does not set any flag values. All other usage errors are left for cobra to report.
 func rejectEmpty(root *cobra.Command, args []string) error {
 	if IsCompletionRequest(args) {
 		return nil // the shell passes the word to complete, which may be empty

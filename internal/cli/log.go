@@ -9,8 +9,8 @@ import (
 	"sync"
 )
 
-// newLogger returns a logger whose lines read like the tool's other messages: "warning: TEXT (key=value)". At the
-// debug level, where times matter, it has slog's own format.
+// newLogger returns a logger that writes lines of the form "warning: TEXT (key=value)". At the debug level it uses
+// slog's standard text format instead, which includes timestamps.
 func newLogger(w io.Writer, level slog.Level) *slog.Logger {
 	if level <= slog.LevelDebug {
 		return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: level}))

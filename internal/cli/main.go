@@ -15,7 +15,7 @@ import (
 func Main(run func(context.Context, *Env, []string) int, version string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), stopSignals()...)
 	defer stop()
-	context.AfterFunc(ctx, stop) // a second signal ends the process at once
+	context.AfterFunc(ctx, stop) // a second signal terminates the process immediately
 	env := &Env{Out: os.Stdout, Err: os.Stderr, Version: cmp.Or(version, "devel")}
 	env.Width = textutil.Width(os.Stdout)
 	return run(ctx, env, os.Args[1:])
@@ -24,7 +24,7 @@ func Main(run func(context.Context, *Env, []string) int, version string) int {
 // stopSignals returns the signals on which a command cleans up and exits.
 func stopSignals() []os.Signal {
 	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
-	if !signal.Ignored(syscall.SIGHUP) { // a handler would defeat nohup
+	if !signal.Ignored(syscall.SIGHUP) { // under nohup, SIGHUP must stay ignored
 		signals = append(signals, syscall.SIGHUP)
 	}
 	return signals

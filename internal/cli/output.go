@@ -35,7 +35,7 @@ func (f *Format) String() string { return string(*f) }
 // Type implements pflag.Value.
 func (f *Format) Type() string { return "string" }
 
-// EncodeJSON writes value as indented JSON if the format is json, and reports whether it is.
+// EncodeJSON writes value as indented JSON and returns true if the format is json. Otherwise it does nothing.
 func (f Format) EncodeJSON(w io.Writer, value any) (done bool, err error) {
 	if f != "json" {
 		return false, nil

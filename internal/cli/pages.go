@@ -10,13 +10,13 @@ import (
 	"observer-patch/docs"
 )
 
-// blockMarker matches the comments around the generated parts of a page, which a browser would not show either.
+// blockMarker matches the HTML comments that delimit the generated parts of a documentation page.
 var blockMarker = regexp.MustCompile(`(?m)^<!-- (generated: \S+|end) -->\n\n?|<!-- (generated: \S+|end) -->`)
 
-// warningMarker is the line that makes a quotation a warning box, on GitHub and on the site.
+// warningMarker is the Markdown line that turns a block quote into a warning box.
 const warningMarker = "> [!WARNING]"
 
-// documentationPages returns the path of each embedded page by the page's name.
+// documentationPages maps the name of each embedded page to its path.
 func documentationPages() (map[string]string, error) {
 	files, err := fs.Glob(docs.Pages, "*/*.md")
 	if err != nil {
@@ -30,7 +30,7 @@ func documentationPages() (map[string]string, error) {
 	return pages, nil
 }
 
-// pageName returns "runbook" for "runbook.md" and for "../how-to/runbook.md#no-leader", so that a reader can pass
+// pageName returns "runbook" for "runbook.md" and for "../operate/runbook.md#no-leader", so that a reader can pass
 // the target of any link to the help command.
 func pageName(link string) string {
 	file, _, _ := strings.Cut(link, "#")

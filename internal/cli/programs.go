@@ -14,8 +14,8 @@ const (
 	Observerctl = "observerctl"
 )
 
-// commandsOf lists the top-level commands of each program. Neither program links the other's commands, so this is how
-// it recognizes them. A test compares the lists with the command trees.
+// commandsOf lists the top-level commands of each program, so that each program can recognize the other's commands
+// without importing them. A test checks that the lists match the command trees.
 var commandsOf = map[string][]string{
 	Builder: {
 		"versions", "apply", "generate", "verify", "image", "tarball", "release",
@@ -37,8 +37,8 @@ func ProgramOf(command string) string {
 	return ""
 }
 
-// addRedirects adds a hidden command for each command of another program. It accepts any flags and arguments, and
-// fails with the name of the right program.
+// addRedirects adds a hidden placeholder for each command of the other program. A placeholder accepts any flags and
+// arguments, and returns an error that says which program to run.
 func addRedirects(root *cobra.Command) {
 	for _, program := range []string{Builder, Observerctl} {
 		if program == root.Name() {
@@ -55,7 +55,7 @@ func addRedirects(root *cobra.Command) {
 	}
 }
 
-// CheckProgram returns a usage error if cmd only stands in for a command of another program.
+// CheckProgram returns a usage error if cmd is a placeholder for a command of the other program.
 func CheckProgram(cmd *cobra.Command) error {
 	program := ProgramOf(cmd.Name())
 	if program == "" || cmd.Parent() != cmd.Root() || program == cmd.Root().Name() {

@@ -23,12 +23,12 @@ import (
 
 // Env is the process environment of a command.
 type Env struct {
-	// In answers confirmation prompts; nil means standard input.
+	// In supplies the answers to confirmation prompts; nil means standard input.
 	In io.Reader
 	// Out receives results, and Err receives progress and logs.
 	Out io.Writer
 	Err io.Writer
-	// Width is the number of columns at which text for people is wrapped, or 0.
+	// Width is the column at which human-readable output is wrapped, or 0 for no wrapping.
 	Width int
 	// Log writes to Err at the level of --log-level.
 	Log *slog.Logger
@@ -63,7 +63,8 @@ func Execute(ctx context.Context, env *Env, commands func(*Env) *cobra.Command, 
 	return exit.Code(err)
 }
 
-// errorText wraps only the errors of commands for a cluster. The others can quote source code and compilers.
+// errorText formats err for the terminal. It wraps lines only for commands that connect to a cluster, because the
+// errors of other commands may quote source code or compiler output.
 func errorText(cmd *cobra.Command, err error, width int) string {
 	text := cmd.Root().Name() + ": " + textutil.Sanitize(err.Error())
 	if cmd.Flag("bootstrap-server") == nil {
@@ -98,7 +99,7 @@ func NewRoot(env *Env, p Program) *cobra.Command {
 		SilenceUsage:      true,
 		CompletionOptions: cobra.CompletionOptions{HiddenDefaultCmd: true},
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if version { // cobra's own flag would hide a misspelled command
+			if version { // handled here because cobra's built-in --version would ignore a misspelled command
 				return printVersion(env, p)
 			}
 			return cmd.Help()
@@ -148,7 +149,7 @@ func IsCompletionRequest(args []string) bool {
 	return len(args) > 0 && (args[0] == cobra.ShellCompRequestCmd || args[0] == cobra.ShellCompNoDescRequestCmd)
 }
 
-// ExactlyOneArg requires exactly one argument, which the error describes as what.
+// ExactlyOneArg requires exactly one argument. The parameter what describes that argument in the error message.
 func ExactlyOneArg(what string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
 		if len(args) != 1 {
@@ -195,7 +196,7 @@ func usageError(cmd *cobra.Command, err error) error {
 // for an unknown subcommand.
 func wrapArgErrors(cmd *cobra.Command) {
 	check := cmd.Args
-	if cmd.HasSubCommands() && cmd.Use == cmd.Name() { // 'image' takes an argument, too
+	if cmd.HasSubCommands() && cmd.Use == cmd.Name() { // cmd takes subcommands but no arguments
 		check = func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return nil
@@ -209,7 +210,7 @@ func wrapArgErrors(cmd *cobra.Command) {
 			if err == nil {
 				return nil
 			}
-			if !cmd.HasSubCommands() && strings.HasPrefix(err.Error(), "unknown command") { // by cobra.NoArgs
+			if !cmd.HasSubCommands() && strings.HasPrefix(err.Error(), "unknown command") { // from cobra.NoArgs
 				err = fmt.Errorf("unexpected argument %q", args[0])
 			}
 			return usageError(cmd, err)
@@ -224,7 +225,7 @@ func didYouMeanCommand(parent *cobra.Command, args []string) string {
 	if parent == nil || len(args) == 0 {
 		return ""
 	}
-	if args[0] == "version" && !parent.HasParent() { // the closest command, versions, lists Kafka's versions
+	if args[0] == "version" && !parent.HasParent() { // do not suggest "versions", which lists Kafka versions
 		return `; did you mean "--version"?`
 	}
 

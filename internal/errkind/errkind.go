@@ -1,5 +1,5 @@
-// Package errkind classifies errors, so that callers can tell drift from a failed integrity check or a refusal
-// without parsing messages. The command line maps kinds to exit codes, and the sentinel to report statuses.
+// Package errkind classifies errors, so that callers can distinguish them without parsing messages. The commands map
+// each kind to an exit code, and package sentinel maps it to a status in its report.
 package errkind
 
 import (
@@ -15,8 +15,8 @@ const (
 	None      Kind = ""
 	Other     Kind = "other"
 	Invalid   Kind = "invalid"   // the caller's input is malformed or contradictory
-	Drift     Kind = "drift"     // an anchor or hunk does not match the sources exactly once
-	Integrity Kind = "integrity" // a proof, digest or signature does not hold
+	Drift     Kind = "drift"     // the patch does not apply to Kafka's sources
+	Integrity Kind = "integrity" // a build verification, digest check or signature check failed
 	Refused   Kind = "refused"   // a safety check rejected the operation
 )
 

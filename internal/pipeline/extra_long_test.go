@@ -18,17 +18,17 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// The full rehearsal takes about an hour:
+// The exhaustive run takes about an hour:
 //
 //	TIER=all go test ./internal/pipeline -run ExtraPatch -timeout 6h -releases 3.7.1,3.9.2,4.1.0 -files 10 -every-file
 var (
 	releases   = flag.String("releases", "4.1.0", "comma-separated releases whose files are patched")
 	seed       = flag.Uint64("seed", 1, "seed of the samples of files")
 	sampleSize = flag.Int("files", 1, "files per release that are patched one at a time")
-	everyFile  = flag.Bool("every-file", false, "patch every file of a release at once, instead of a sample")
+	everyFile  = flag.Bool("every-file", false, "patch every file of a Kafka version together, instead of a sample")
 )
 
-// filesAtOnce is the size of the sample that replaces every file.
+// filesAtOnce is the number of files to patch together if -every-file is not set.
 const filesAtOnce = 20
 
 // sample returns n of the patchable files, chosen by the seed.

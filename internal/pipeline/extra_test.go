@@ -23,7 +23,7 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// fix is an extra patch that is generated from the release's sources, so that the repository has none of their text.
+// fix is a user's patch (--with-patch). It is generated at run time, so that this repository contains no Kafka code.
 type fix struct {
 	t       *testing.T
 	config  pipeline.Pipeline
@@ -105,7 +105,7 @@ func javaFix(t *testing.T) *fix {
 	f.replace("clients"+javaRoot+"clients/CommonClientConfigs.java", `\bSEND_BUFFER_DOC = "`, "${0}Fixed. ")
 	f.replace("connect/runtime"+javaRoot+"connect/util/SinkUtils.java", `String( consumerGroupId\()String`,
 		"String${1}CharSequence")
-	// storage depends on metadata in this release, unlike in older and newer ones.
+	// storage depends on metadata in this Kafka version, unlike in older and newer ones.
 	f.replace("metadata"+javaRoot+"metadata/LeaderConstants.java", endOfType, "    public static final int FIX = 7;\n}\n")
 	f.replace("storage"+javaRoot+"storage/internals/log/LogManager.java", endOfType,
 		"    static int fixed = org.apache.kafka.metadata.LeaderConstants.FIX;\n}\n")

@@ -12,8 +12,9 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// requireModuleSources refuses a patch to an unpinned module that the source tree lacks. A tree from git has all
-// modules, so such a patch can be applied to it, though not compiled.
+// requireModuleSources refuses a patch to an unpinned module if the source tree lacks that module. A module is unpinned
+// if versions.lock has no digests for its jars. A git checkout contains all modules, so it passes this check, and the
+// patch can be applied but not compiled.
 func (b *Build) requireModuleSources() error {
 	if b.scope() != upstream.AllModules {
 		return nil
@@ -33,7 +34,8 @@ func (b *Build) requireModuleSources() error {
 	return nil
 }
 
-// requireModuleJars refuses a patch to an unpinned module, and warns that dependents in such modules are not found.
+// requireModuleJars refuses a patch to an unpinned module. It also warns that unpinned modules are not checked for code
+// that depends on what the user's patches change.
 func (b *Build) requireModuleJars() error {
 	var unpinned []string
 	for _, m := range b.config.Upstream.Lock.UnpinnedModules(b.Target.Release.String()) {
@@ -51,13 +53,14 @@ func (b *Build) requireModuleJars() error {
 }
 
 func unpinnedError(r release.Release, m release.Module) error {
-	reason := "its jar, its sources or a dependency was unavailable from Maven when the release was locked"
+	reason := "its jar, its sources or a dependency was unavailable from Maven when versions.lock was written"
 	command := "sentinel --data . --add --until check --version " + r.String()
 	if r.Status == release.Untested {
-		reason = "the release is untested"
+		reason = "this Kafka version is untested"
 		command = "sentinel discover --data . --add --until proof"
 	}
 	return errkind.Refused.Errorf("the patch changes %s, but versions.lock does not pin %s for Kafka %s: %s\n"+
 		"To pin it, run 'observer-patch %s' in a clone of observer-patch, then 'make build'.\n"+
-		"Brokers do not need this module: for them, remove its files from the patch", m.Dir, m.Artifact, r, reason, command)
+		"Brokers do not need this module. If you only run brokers, remove its files from the patch",
+		m.Dir, m.Artifact, r, reason, command)
 }

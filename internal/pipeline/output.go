@@ -28,12 +28,12 @@ func (b *Build) WriteBundle(ctx context.Context, dir, signingKey string) error {
 	return bundle.Write(ctx, dir, b.Files, signingKey)
 }
 
-// treeSumFile holds a digest of a tree as it was written. People edit these trees, so only an unmodified one may
-// be replaced.
+// treeSumFile holds the digest of a source tree at the time it was written. Users edit these trees, so a tree is
+// overwritten only if it still matches the digest.
 const treeSumFile = ".observer-patch.sum"
 
 // WriteTree writes a patched tree that Gradle can build to dir/source, and its diff to dir/observer-patch.diff.
-// It refuses what [CheckTreeDir] refuses. On error, dir is left unchanged.
+// dir must pass [CheckTreeDir]. On error, dir is left unchanged.
 func (b *Build) WriteTree(ctx context.Context, dir string) (err error) {
 	if err := b.Run(ctx, Apply); err != nil {
 		return err
@@ -55,7 +55,7 @@ func (b *Build) WriteTree(ctx context.Context, dir string) (err error) {
 		return err
 	}
 	if b.direct != nil && !b.Source.HasBuild {
-		in.Tree = treeOf(b.direct) // the generated build has to include the modules of dependents
+		in.Tree = treeOf(b.direct) // also build the modules that the user's patches affect indirectly
 	}
 
 	in.Tree = b.withResources(in.Tree)
@@ -79,8 +79,8 @@ func (b *Build) WriteTree(ctx context.Context, dir string) (err error) {
 	})
 }
 
-// SourceDiff returns the diff for those who build Kafka themselves. Unlike that of the bundle, it adds the resources
-// that identify the patch in their jars. The Apply stage must have run.
+// SourceDiff returns the diff for users who build Kafka themselves. Unlike the diff in the bundle, it also adds
+// resource files that identify the patch in the resulting jars. The Apply stage must have run.
 func (b *Build) SourceDiff() ([]byte, error) { return b.sourceDiff(b.Tree) }
 
 func (b *Build) sourceDiff(tree patch.Tree) ([]byte, error) {
@@ -145,7 +145,7 @@ func hashTree(dir string) (string, error) {
 }
 
 // LockOutputs records the digests of the jars in file, an outputs.lock. Builds with a user's patch are not recorded.
-// It is an [errkind.Integrity] error if the file has other jars for the same diff and JDK.
+// It returns an [errkind.Integrity] error if the file already lists different digests for the same diff and JDK.
 func (b *Build) LockOutputs(file string) error {
 	if b.CustomPatch || len(b.ExtraPatches) > 0 {
 		return nil
@@ -156,8 +156,8 @@ func (b *Build) LockOutputs(file string) error {
 		return err
 	}
 
-	// If the same diff yields different jars, a change to the tool is the cause, and it affects every target. Relocking
-	// only this target would leave the other entries looking current.
+	// If the same diff now produces different jars, the tool itself has changed, which affects every target. Fail instead
+	// of updating this entry alone, because the other entries would be wrong without being marked as stale.
 	if _, err := outputs.Check(b.Target.String(), b.Locked()); err != nil {
 		return err
 	}
@@ -168,7 +168,7 @@ func (b *Build) LockOutputs(file string) error {
 
 // GradleCommand returns the shell command that builds the jars in the tree of [Build.WriteTree].
 func (b *Build) GradleCommand() string {
-	cacheDir, _ := cache.Dir() // without a cache, there is no Gradle in it
+	cacheDir, _ := cache.Dir() // on error, the cache is not searched for Gradle
 	compiler := gradle.Compiler{Tree: b.Source, CacheDir: cacheDir}
 	command := textutil.ShellQuote(compiler.Launcher())
 	if b.Source.HasBuild {

@@ -50,13 +50,14 @@ func TestOutputsLockHasEveryTarget(t *testing.T) {
 	for _, target := range f.targets {
 		assert.NotEmpty(t, f.outputs.Targets[target.String()], "outputs.lock lacks %s; run 'make relock'", target)
 	}
-	// The other targets may be stale until a release.
+	// Only these two targets must always be current. The others may be stale between releases of this project.
 	for _, target := range []string{"4.1.0-kraft", "3.9.2-both"} {
 		assert.NotEmpty(t, f.current.Targets[target], "the patch has changed since %s was locked; run 'make update'", target)
 	}
 }
 
-// Evidence counts as fresh if it matches an entry that is not stale, so such an entry must have the right diff.
+// Recorded test results count as current if they match a non-stale entry of outputs.lock, so every such entry must have
+// the digest of the current diff.
 func TestOutputsLockDescribesCurrentPatch(t *testing.T) {
 	tier.Full(t)
 	f := newLockFixture(t)

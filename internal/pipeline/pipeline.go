@@ -2,6 +2,10 @@
 //
 //	source → check anchors → apply hunks → compile → verify → bundle
 //
+// An anchor is a pattern that locates a place in Kafka's sources, and a hunk is the code inserted there. A target is a
+// Kafka version with its build variant, such as 4.1.0-kraft. A bundle is the output directory with the jars and their
+// compliance documents.
+//
 // Start reading at [Build.Run]. The commands check, generate, apply, release, verify and sentinel differ only in how
 // they configure a [Pipeline], how far they run it, and what they do with the result.
 package pipeline
@@ -27,7 +31,7 @@ import (
 // Stage is a step of the pipeline.
 type Stage int
 
-// The stages, in order. Each comment names the fields of [Build] that the stage sets.
+// The stages, in order. Each comment lists the fields of [Build] that the stage sets.
 const (
 	Source  Stage = iota // Source
 	Check                // Plan, even if an anchor does not match
@@ -39,15 +43,15 @@ const (
 )
 
 // Run runs the stages that have not run yet, up to and including last. It writes only to the cache, temporary
-// directories and Gradle's log; [Build.WriteBundle] and [Build.WriteTree] publish the results.
+// directories and Gradle's log; [Build.WriteBundle] and [Build.WriteTree] write the results.
 func (b *Build) Run(ctx context.Context, last Stage) error {
 	stages := [...]func(context.Context) error{
 		Source:  b.fetchSources,  // clone the tag, or unpack Maven's sources jars
 		Check:   b.checkAnchors,  // each anchor must match exactly once
 		Apply:   b.applyHunks,    // insert the Scala and Java hunks
 		Resolve: b.resolveInputs, // the JDK, and the libraries that versions.lock pins
-		Compile: b.compile,       // Gradle and the direct compile; repack the release's jars
-		Verify:  b.verify,        // only the patch differs from the release, and both compilers agree
+		Compile: b.compile,       // run javac, scalac and Gradle; repack the published jars
+		Verify:  b.verify,        // compare with the published jars and with Gradle's output
 		Bundle:  b.bundle,        // arm64 check, NOTICE, SBOM, provenance, checksums
 	}
 
@@ -71,22 +75,23 @@ type Pipeline struct {
 	// ExtraPatches are applied before the observer patch; CustomPatch is applied instead of it. At most one is set.
 	ExtraPatches patch.Series
 	CustomPatch  *patch.ExtraPatch
-	// Repair is for maintainers. The sources have all of the broker's modules, and a hunk whose anchor does not match
-	// becomes a conflict in the tree. A build with such a conflict fails at Resolve, and so never yields jars.
+	// Repair is for maintainers who are fixing the patch. It fetches the sources of all broker modules, and writes a hunk
+	// whose anchor does not match as a conflict in the tree. A build with conflicts fails at Resolve, so it never produces
+	// jars.
 	Repair bool
-	// JDK has the user's choice of a JDK. The release's requirements are added to it.
+	// JDK is the user's choice of JDK. The Kafka version's requirements are added to it.
 	JDK toolchain.JDKRequirement
-	// Outputs has the expected digests of the jars. The zero value expects none.
+	// Outputs holds the expected digests of the jars. The zero value disables the comparison.
 	Outputs bundle.Outputs
-	// CacheUnpatched reuses what the unpatched sources compiled to in an earlier build.
+	// CacheUnpatched reuses the compiled unpatched classes from an earlier build.
 	CacheUnpatched bool
 	Log            *slog.Logger
 }
 
-// Build is one target on its way through the pipeline. It is not safe for concurrent use.
+// Build holds the state of building one target. It is not safe for concurrent use.
 type Build struct {
 	bundle.Contents
-	// Source may be set before the first call of Run, to share a tree between the targets of a release.
+	// Source may be set before the first call of Run, to share a tree between the targets of a Kafka version.
 	Source *source.Tree
 	// Plan is nil for a custom patch, which has no anchors.
 	Plan *patch.Plan
@@ -97,7 +102,7 @@ type Build struct {
 	InliningUnchecked bool
 	// MatchesLock is false if [Pipeline.Outputs] has nothing to compare the jars with.
 	MatchesLock bool
-	// Files has the content of every file of the bundle, by name.
+	// Files maps the name of each file in the bundle to its content.
 	Files map[string][]byte
 
 	config        *Pipeline
@@ -145,7 +150,7 @@ func (p *Pipeline) ForEach(ctx context.Context, targets []release.Target, fn fun
 	first := targets[0].Release.String()
 	last := targets[len(targets)-1].Release.String()
 	if p.Upstream.Dir != "" && first != last {
-		return errkind.Invalid.Errorf("--dir is the tree of one release, but --version selects those from %s to %s",
+		return errkind.Invalid.Errorf("--dir holds the sources of one Kafka version, but --version selects %s to %s",
 			first, last)
 	}
 

@@ -10,7 +10,8 @@ import (
 	"observer-patch/internal/upstream/cache"
 )
 
-// Request identifies what the build is asked for. It is known before any stage has run.
+// Request returns a cache key for the build's parameters: the target, tool, patches and options. It may be called
+// before any stage has run.
 func (b *Build) Request() cache.Record {
 	p := b.config
 	usesGradle := b.gradleOptions != nil
@@ -21,10 +22,10 @@ func (b *Build) Request() cache.Record {
 	return request
 }
 
-// toolDigest tells apart builds of the tool that have the same version, such as those of a modified checkout. If the
-// binary is unreadable, the result matches no other process.
+// toolDigest returns the digest of the running binary, to distinguish binaries that report the same version. If the
+// binary is unreadable, it returns a random value, so that no record from another run matches.
 var toolDigest = sync.OnceValue(func() string {
-	self, _ := os.Executable() // opening it reports the error
+	self, _ := os.Executable() // on error, safefs.Digest fails below
 	digest, _, err := safefs.Digest(self)
 	if err != nil {
 		return rand.Text()
@@ -32,10 +33,13 @@ var toolDigest = sync.OnceValue(func() string {
 	return digest
 })
 
-// HasYielded reports whether the same request has yielded these files on this machine. A bundle's own checksums cannot
-// show that, because whoever changes a jar can change them too.
-func (b *Build) HasYielded(files map[string][]byte) bool { return b.yield(files).IsStored() }
+// WasBuiltLocally reports whether an earlier build with the same [Build.Request] produced exactly these files on this
+// machine, according to the local cache. The bundle's own checksums cannot show this, because anyone who modifies a jar
+// can also update the checksums.
+func (b *Build) WasBuiltLocally(files map[string][]byte) bool {
+	return b.outputRecord(files).IsStored()
+}
 
-func (b *Build) yield(files map[string][]byte) cache.Record {
+func (b *Build) outputRecord(files map[string][]byte) cache.Record {
 	return cache.Record{b.Request(), bundle.Sums(files)}
 }

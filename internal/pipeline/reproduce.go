@@ -16,10 +16,11 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// Reproduce builds and proves a bundle again and compares every file. The caller closes the returned build.
+// Reproduce rebuilds and verifies a bundle, and compares every file with the original. The caller closes the returned
+// build.
 //
-// The pipeline's configuration decides which patch the jars must have. The bundle is untrusted: it names its
-// release and describes the machine that built it, nothing more. No build script runs and no cached class is used.
+// The bundle is untrusted, so the expected patches come from p. Only the target and the description of the build
+// machine are taken from the bundle. Reproduce runs no build script and uses no cached classes.
 func (p *Pipeline) Reproduce(ctx context.Context, claimed *bundle.Bundle) (*Build, error) {
 	definition := claimed.Statement.Predicate.BuildDefinition
 	external := definition.External
@@ -40,7 +41,7 @@ func (p *Pipeline) Reproduce(ctx context.Context, claimed *bundle.Bundle) (*Buil
 	config.Tool = claimed.Statement.Tool()
 	config.JDK.Recorded = definition.Internal.JDK.Version
 	config.ExtraPatches = slices.Clone(p.ExtraPatches)
-	for i, declared := range external.With { // the files may have been renamed since
+	for i, declared := range external.With { // use the patch file names that the bundle recorded
 		config.ExtraPatches[i].Name = declared.Name
 	}
 	b := config.Start(target)
@@ -54,7 +55,7 @@ func (p *Pipeline) Reproduce(ctx context.Context, claimed *bundle.Bundle) (*Buil
 	return b, nil
 }
 
-// checkPatches requires that the user named exactly the patches that the bundle declares.
+// checkPatches requires that the user passed exactly the patches that the bundle declares.
 func (p *Pipeline) checkPatches(claimed *bundle.Bundle) error {
 	declared := claimed.Statement.Predicate.BuildDefinition.External
 	extra := declared.With
@@ -67,7 +68,7 @@ func (p *Pipeline) checkPatches(claimed *bundle.Bundle) error {
 	case p.CustomPatch != nil && !bytes.Equal(p.CustomPatch.Text, claimed.Files[bundle.DiffFile]):
 		return fmt.Errorf("%s differs from %s", p.CustomPatch.Name, diffFile)
 	case p.CustomPatch == nil && custom:
-		return fmt.Errorf("%s has a custom patch; review %s, and then prove that the jars have this patch "+
+		return fmt.Errorf("%s has a custom patch; review %s, and then verify that the jars contain this patch "+
 			"and nothing else with --only-patch %[2]s", dir, diffFile)
 	case len(p.ExtraPatches) > 0 && len(extra) == 0:
 		return fmt.Errorf("%s declares no extra patch; omit --with-patch", dir)
@@ -103,21 +104,21 @@ func (b *Build) reproduce(ctx context.Context, claimed *bundle.Bundle) error {
 		return err
 	}
 
-	b.AdoptMachine(claimed.Statement)
+	b.CopyBuildEnvironment(claimed.Statement)
 	if err := b.Run(ctx, Bundle); err != nil {
 		return err
 	}
 	return bundle.Compare(b.Files, claimed.Files)
 }
 
-// adoptOrigin lets a bundle that was built from git be verified with Maven's sources, and the reverse, provided
-// that the origin it declares is the locked one.
+// adoptOrigin copies the origin of the sources (a git commit or sources jars) from the claimed provenance, after
+// checking it against versions.lock. A bundle built from git can then be verified with Maven's sources, and vice versa.
 func (b *Build) adoptOrigin(claimed bundle.Statement) error {
 	client := b.config.Upstream
 	r := b.Target.Release
 	b.Commit = claimed.Predicate.BuildDefinition.Internal.Commit
 	if locked := client.LockedCommit(r); b.Commit != "" && b.Commit != locked && r.Status != release.Untested {
-		return errkind.Integrity.Errorf("%s names commit %s, but tag %s is locked at %s",
+		return errkind.Integrity.Errorf("%s records commit %s, but tag %s is locked at %s",
 			bundle.ProvenanceFile, b.Commit, r.Tag, cmp.Or(locked, "no commit"))
 	}
 	if !claimed.HasSourcesJars() {

@@ -30,7 +30,8 @@ func (b *Build) WriteSeries(ctx context.Context, dir string) ([]SeriesPatch, err
 		return nil, err
 	}
 
-	// The marker comes last, so that jars built from a part of the series do not claim to have the patch.
+	// The commit that marks the jars as patched comes last, so that jars built from only part of the series are not
+	// marked.
 	commits = append(commits, patch.Commit{
 		Name:    "notice",
 		Subject: "Mark the jars as modified",

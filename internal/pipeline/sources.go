@@ -9,12 +9,12 @@ import (
 	"observer-patch/internal/upstream/source"
 )
 
-// Sources returns the tree of a release, with every module that the configured patches affect.
+// Sources returns the source tree of a Kafka version, with every module that the configured patches affect.
 func (p *Pipeline) Sources(ctx context.Context, r release.Release) (*source.Tree, error) {
 	return p.Upstream.Sources(ctx, r, p.Scope(r))
 }
 
-// Scope returns the modules that the configured patches can affect in a release.
+// Scope returns the modules that the configured patches can affect in a Kafka version.
 func (p *Pipeline) Scope(r release.Release) upstream.Scope {
 	switch {
 	case len(p.ExtraPatches) > 0:

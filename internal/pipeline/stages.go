@@ -33,8 +33,8 @@ func (b *Build) fetchSources(ctx context.Context) (err error) {
 			return err
 		}
 		if r.Status == release.Untested {
-			b.Log.Warn("the patch is untested on this release",
-				"release", r.String(), "with the hooks of", b.config.Upstream.Matrix.Before(r.Version).String())
+			b.Log.Warn("the patch is untested on this Kafka version",
+				"version", r.String(), "using the patch for", b.config.Upstream.Matrix.Before(r.Version).String())
 		}
 	}
 
@@ -70,7 +70,8 @@ func (b *Build) checkAnchors(context.Context) (err error) {
 	return plan.Err()
 }
 
-// Conflicts returns the error about the anchors that do not match, if [Pipeline.Repair] has let them pass.
+// Conflicts returns an error if any anchor does not match. With [Pipeline.Repair], the Check stage does not return that
+// error itself.
 func (b *Build) Conflicts() error {
 	if b.Plan == nil {
 		return nil
@@ -132,7 +133,7 @@ func (b *Build) resolveInputs(ctx context.Context) error {
 		return fmt.Errorf("%s: %w", b.Target, err)
 	}
 	if !b.JDK.Supported {
-		b.Log.Warn("compiling with a JDK that is not supported for this release", "jdk", b.JDK.Version)
+		b.Log.Warn("compiling with a JDK that is not supported for this Kafka version", "jdk", b.JDK.Version)
 	}
 	if err := b.resolveLibraries(ctx); err != nil {
 		return err
@@ -191,9 +192,9 @@ func (b *Build) resolveLibraries(ctx context.Context) (err error) {
 	return err
 }
 
-// checkUnlockedTree makes sure that only locked sources reach the jars when the tree is a directory, or a tag that
-// versions.lock does not pin. The proof is not enough: a source file can be crafted to compile to the release's classes
-// until a hunk is inserted.
+// checkUnlockedTree compares the files to be patched with the sources that versions.lock pins, if the tree is a local
+// directory or an unpinned tag. The Verify stage cannot replace this check, because a malicious source file could
+// compile to the published classes and still change its meaning once a hunk is inserted.
 func (b *Build) checkUnlockedTree(ctx context.Context) error {
 	client := b.config.Upstream
 	r := b.Target.Release
@@ -235,9 +236,9 @@ func (b *Build) compile(ctx context.Context) error {
 		compilers = append(compilers, b.gradleCompiler(cacheDir))
 	}
 
-	run := compileAll
-	if len(b.ExtraPatches) > 0 { // Gradle needs the dependents that the direct compile finds
-		run = compileInTurn
+	run := compileConcurrently
+	if len(b.ExtraPatches) > 0 { // Gradle must also build the affected files that compile.Direct finds
+		run = compileSequentially
 	}
 
 	results, err := run(ctx, compilers, b.Inputs)
@@ -262,9 +263,11 @@ func (b *Build) compile(ctx context.Context) error {
 	return b.RepackJars(b.direct.Modules, b.jarDir)
 }
 
-// compileAll runs the compilers concurrently. An error cancels the others, except for a failed Gradle build: if a
-// compile error is its cause, the direct compile can name the hunk.
-func compileAll(ctx context.Context, compilers []compile.Compiler, in compile.Inputs) ([]*compile.Result, error) {
+// compileConcurrently runs the compilers concurrently. An error cancels the other compilers, unless it is a failed
+// Gradle build. In that case [compile.Direct] continues, because it reports which hunk caused a compile error.
+func compileConcurrently(
+	ctx context.Context, compilers []compile.Compiler, in compile.Inputs,
+) ([]*compile.Result, error) {
 	results := make([]*compile.Result, len(compilers))
 	var gradleErr error
 	group, ctx := errgroup.WithContext(ctx)
@@ -283,8 +286,11 @@ func compileAll(ctx context.Context, compilers []compile.Compiler, in compile.In
 	return results, cmp.Or(err, gradleErr)
 }
 
-// compileInTurn is like compileAll, but adds the dependents that one compiler finds to the tree of the next.
-func compileInTurn(ctx context.Context, compilers []compile.Compiler, in compile.Inputs) ([]*compile.Result, error) {
+// compileSequentially runs the compilers in order. Each compiler also receives the unpatched files that the previous
+// compiler found to be affected by the patches.
+func compileSequentially(
+	ctx context.Context, compilers []compile.Compiler, in compile.Inputs,
+) ([]*compile.Result, error) {
 	var results []*compile.Result
 	for _, compiler := range compilers {
 		result, err := compiler.Compile(ctx, in)
@@ -297,7 +303,7 @@ func compileInTurn(ctx context.Context, compilers []compile.Compiler, in compile
 	return results, nil
 }
 
-// treeOf returns the files whose classes a result has: the patched ones and their dependents.
+// treeOf returns the source files of a result: the patched files and the other files that they affect.
 func treeOf(result *compile.Result) (tree patch.Tree) {
 	for _, m := range result.Modules {
 		tree.Files = append(tree.Files, m.Files...)
@@ -335,7 +341,8 @@ func (b *Build) prove(ctx context.Context) (err error) {
 	return err
 }
 
-// checkLevel accepts the weaker level of the proof only for pinned sources, and records what the full one needs.
+// checkLevel accepts the weaker [proof.SameCompiler] verification only if versions.lock pins the sources. It also
+// records which JDK a full verification would need.
 func (b *Build) checkLevel() error {
 	classes := b.Verdict.Unreproduced()
 	r := b.Target.Release
@@ -359,8 +366,8 @@ func (b *Build) checkLevel() error {
 	}
 
 	if r.Status == release.Untested {
-		return errkind.Integrity.Errorf("the proof failed: without the patch, the sources of %s do not reproduce the "+
-			"release, and versions.lock does not pin them; %s", strings.Join(classes, ", "), b.Verdict.FullLevel)
+		return errkind.Integrity.Errorf("verification failed: without the patch, the sources of %s do not reproduce the "+
+			"published classes, and versions.lock does not pin them; %s", strings.Join(classes, ", "), b.Verdict.FullLevel)
 	}
 	return nil
 }
@@ -372,5 +379,5 @@ func (b *Build) bundle(context.Context) (err error) {
 	if b.Files, err = b.Render(); err != nil {
 		return err
 	}
-	return b.yield(b.Files).Store()
+	return b.outputRecord(b.Files).Store()
 }

@@ -45,7 +45,7 @@ func (r *releaseRun) provideJars(ctx context.Context) error {
 // reusableJars returns the files of the bundle in dir, or nil if they cannot stand in for build.
 func (r *releaseRun) reusableJars(build *pipeline.Build, dir string) map[string][]byte {
 	files, err := bundle.ReadVerified(dir)
-	if err != nil || !build.HasYielded(files) {
+	if err != nil || !build.WasBuiltLocally(files) {
 		return nil
 	}
 

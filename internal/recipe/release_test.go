@@ -74,7 +74,7 @@ func (w *workspace) cacheJars() {
 	require.NoError(w.t, os.CopyFS(dir, os.DirFS(w.bundle.Dir)))
 
 	require.NoError(w.t, cache.Record{build.Request(), bundle.Sums(w.bundle.Files)}.Store())
-	require.True(w.t, build.HasYielded(w.bundle.Files))
+	require.True(w.t, build.WasBuiltLocally(w.bundle.Files))
 }
 
 func (w *workspace) project() *Project {
@@ -137,7 +137,7 @@ func touched(r *Result) string {
 	return strings.Join(slices.Sorted(maps.Keys(outputs)), " ")
 }
 
-// The rules are in "The lock" of docs/reference/recipe-file.md.
+// The rules are in "The lock" of docs/ship/recipe.md.
 func TestASecondRelease(t *testing.T) {
 	const everything = "archive image jars lock tarball vex"
 	stock := newSmallRelease(t)

@@ -13,12 +13,12 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// Candidate is an upstream release, release candidate or branch outside the matrix, with the results of patching
-// it.
+// Candidate is a Kafka version, release candidate or branch that versions.yaml does not list, with the results of
+// trying the patch on it.
 type Candidate struct {
 	// Name is the version, or the branch's name.
 	Name string `json:"name"`
-	// Version is the version in the sources, such as "4.4.0". For a branch it is the upcoming release.
+	// Version is the version in the sources, such as "4.4.0". For a branch it is the upcoming version.
 	Version string `json:"version"`
 	// Tag, Branch and Commit locate the candidate in git. Published is set if Maven has it.
 	Tag       string `json:"tag,omitempty"`
@@ -33,7 +33,7 @@ type Candidate struct {
 	Status  Status `json:"status"`
 	// Error is the complete error, with its remedy, if the candidate could not be tried.
 	Error string `json:"error,omitempty"`
-	// Against is the supported release that served as the baseline.
+	// Against is the supported Kafka version that served as the baseline.
 	Against string   `json:"against,omitempty"`
 	Targets []Result `json:"targets,omitempty"`
 	// Drifts lists the distinct anchor mismatches.
@@ -42,11 +42,11 @@ type Candidate struct {
 	Entry string `json:"entry,omitempty"`
 }
 
-// Drift is an anchor mismatch, compared with the latest release in which the anchor matches.
+// Drift describes an anchor (a pattern that locates a change of the patch) that no longer matches Kafka's sources.
 type Drift struct {
 	anchor.Mismatch
 	anchor.LineChange
-	// LastGood is that release, empty when there is none.
+	// LastGood is the latest Kafka version in which the anchor matches, or empty if there is none.
 	LastGood string `json:"lastGood,omitempty"`
 	// BaselineError explains why a version could not be fetched for the comparison.
 	BaselineError string `json:"baselineError,omitempty"`
@@ -76,8 +76,8 @@ func (d Drift) Suggestion() string {
 	return b.String()
 }
 
-// NewVersions returns the published versions that are missing from the matrix, oldest first. It ignores prereleases
-// and versions older than the matrix.
+// NewVersions returns the published versions that are missing from m, oldest first. It ignores prereleases and versions
+// older than the oldest supported one.
 func NewVersions(m *release.Matrix, published []string) []Candidate {
 	var found []*semver.Version
 	for _, text := range published {
@@ -99,7 +99,7 @@ func NewVersions(m *release.Matrix, published []string) []Candidate {
 	return out
 }
 
-// Release returns c as an untested release. It fails if c.Version is malformed or older than the matrix.
+// Release returns c as an untested Kafka version. It fails if c.Version is malformed or older than all versions in m.
 func (c Candidate) Release(m *release.Matrix) (release.Release, error) {
 	v, err := semver.StrictNewVersion(c.Version)
 	if err != nil {
@@ -110,7 +110,7 @@ func (c Candidate) Release(m *release.Matrix) (release.Release, error) {
 	return r, err
 }
 
-// isPrerelease reports whether c is a tag other than that of its version, such as 4.4.0-rc1.
+// isPrerelease reports whether c's tag differs from its version, as the tag 4.4.0-rc1 does.
 func (c Candidate) isPrerelease() bool {
 	return c.Tag != "" && c.Version != "" && strings.TrimPrefix(c.Tag, "v") != c.Version
 }
@@ -122,7 +122,7 @@ func (c *Candidate) fail(err error) {
 	c.Verdict = "not tried: " + firstLine(c.Error)
 }
 
-// Evaluate derives Verdict and Status from Targets and Drifts. Drift on a branch counts the same as in a release.
+// Evaluate derives Verdict and Status from Targets and Drifts.
 func (c *Candidate) Evaluate() {
 	c.Status = Passed
 	var failure string
@@ -134,7 +134,7 @@ func (c *Candidate) Evaluate() {
 	}
 
 	built := slices.ContainsFunc(c.Targets, func(t Result) bool { return t.passed(Build) })
-	proven := slices.ContainsFunc(c.Targets, func(t Result) bool { return t.passed(Proof) })
+	verified := slices.ContainsFunc(c.Targets, func(t Result) bool { return t.passed(Proof) })
 	switch {
 	case len(c.Targets) == 0:
 		c.Status = Failed
@@ -142,19 +142,19 @@ func (c *Candidate) Evaluate() {
 		c.Verdict = c.driftVerdict()
 	case c.Status != Passed && c.Status != Skipped:
 		c.Verdict = "needs work: " + failure
-	case proven:
-		c.Verdict = "would work as is: every anchor matches once, and it builds and is proven"
+	case verified:
+		c.Verdict = "would work as is: every anchor matches once, and it builds and is verified"
 	case built:
-		c.Verdict = "would work as is: every anchor matches once, and it builds; not proven"
+		c.Verdict = "would work as is: every anchor matches once, and it builds; not verified"
 	default:
 		c.Verdict = "would work as is: every anchor matches once; not built"
 	}
 }
 
-// Proven reports whether every target was built and proven.
-func (c Candidate) Proven() bool {
-	allProven := lo.EveryBy(c.Targets, func(t Result) bool { return t.passed(Proof) })
-	return c.Status == Passed && len(c.Targets) > 0 && allProven
+// Verified reports whether every target was built and verified.
+func (c Candidate) Verified() bool {
+	allVerified := lo.EveryBy(c.Targets, func(t Result) bool { return t.passed(Proof) })
+	return c.Status == Passed && len(c.Targets) > 0 && allVerified
 }
 
 // driftVerdict distinguishes anchors that only need updating from hooks that need a redesign, because upstream

@@ -15,7 +15,7 @@ import (
 	"observer-patch/internal/upstream/source"
 )
 
-// SourceFunc returns the source tree of a release.
+// SourceFunc returns the source tree of a Kafka version.
 type SourceFunc func(context.Context, release.Release) (*source.Tree, error)
 
 // Checker runs the selected steps on targets.
@@ -23,18 +23,18 @@ type Checker struct {
 	Pipeline *pipeline.Pipeline
 	Outputs  bundle.Outputs
 	Steps    []Step
-	// Open returns a release's sources, checked against the lock.
+	// Open returns the sources of a Kafka version, checked against versions.lock.
 	Open SourceFunc
-	// RequireLocked makes the Outputs step fail for a target that it would otherwise skip: one that
-	// outputs.lock lacks, or has only for an earlier patch.
+	// RequireLocked makes the Outputs step fail, instead of being skipped, if the target's entry in outputs.lock is
+	// missing or stale.
 	RequireLocked bool
 }
 
 func (c *Checker) wants(s Step) bool { return slices.Contains(c.Steps, s) }
 
-// Release checks one or more targets of the same release, and calls done with each result. Failed steps are
-// recorded in the results; the only error is that of ctx.
-func (c *Checker) Release(ctx context.Context, targets []release.Target, done func(Result)) error {
+// CheckTargets checks one or more targets of the same Kafka version, and calls done with each result. Failed steps are
+// recorded in the results. It returns an error only if ctx is done.
+func (c *Checker) CheckTargets(ctx context.Context, targets []release.Target, done func(Result)) error {
 	begin := time.Now()
 	tree, err := c.Open(ctx, targets[0].Release)
 	opened := StepResult{Step: Source, Status: statusOf(err), Seconds: time.Since(begin).Seconds()}
@@ -44,7 +44,8 @@ func (c *Checker) Release(ctx context.Context, targets []release.Target, done fu
 	return c.check(ctx, targets, tree, opened, done)
 }
 
-// check runs the steps that follow the Source step, whose result is opened. tree is nil if that step failed.
+// check runs the steps that follow the Source step. The parameter opened is the result of the Source step, and tree is
+// nil if that step failed.
 func (c *Checker) check(
 	ctx context.Context, targets []release.Target, tree *source.Tree, opened StepResult, done func(Result),
 ) error {
@@ -76,7 +77,7 @@ func (c *Checker) check(
 			}
 		}
 
-		opened.Seconds = 0 // counted once
+		opened.Seconds = 0 // charge the download time to the first target only
 		done(r)
 	}
 	return nil
@@ -110,7 +111,7 @@ type skipError struct{ reason string }
 
 func (s *skipError) Error() string { return s.reason }
 
-// checkTarget runs the pipeline on one target, as far as the steps ask, and records each step in r.
+// checkTarget runs the selected steps on one target, and records their results in r.
 func (c *Checker) checkTarget(ctx context.Context, t release.Target, tree *source.Tree, r *Result) {
 	b := c.Pipeline.Start(t)
 	defer b.Close()
@@ -173,7 +174,7 @@ func (c *Checker) checkOutputs(target string, got bundle.LockedOutput) error {
 		return c.unlocked(fmt.Sprintf("%s is stale in %s: the patch has changed since it was locked",
 			target, bundle.OutputsFile))
 	default:
-		return errkind.Integrity.Errorf("%s: %s has the diff %s, but the same patches/ and anchors/ now yield %s; "+
+		return errkind.Integrity.Errorf("%s: %s records the diff %s, but the same patches/ and anchors/ now yield %s; "+
 			"find out whether upstream's files or this tool changed, then run 'make relock'",
 			target, bundle.OutputsFile, short(want.Diff), short(got.Diff))
 	}
@@ -182,7 +183,7 @@ func (c *Checker) checkOutputs(target string, got bundle.LockedOutput) error {
 	return err
 }
 
-// unlocked returns the outcome for a target that outputs.lock has no comparable entry for.
+// unlocked returns the error that fails or skips the Outputs step when outputs.lock has no usable entry.
 func (c *Checker) unlocked(reason string) error {
 	if c.RequireLocked {
 		return errkind.Integrity.Errorf("%s; select a locked JDK with --jdk, or run 'make relock'", reason)

@@ -15,11 +15,11 @@ import (
 	"observer-patch/internal/upstream/source"
 )
 
-// Discoverer tests the patch against releases and branches outside the matrix.
+// Discoverer tests the patch against Kafka versions and branches that versions.yaml does not list.
 type Discoverer struct {
 	Matrix  *release.Matrix
 	Catalog *anchor.Catalog
-	// Known returns the sources of a supported release.
+	// Known returns the sources of a supported Kafka version.
 	Known SourceFunc
 	// New returns a candidate's sources; it may correct the candidate's version and commit.
 	New func(context.Context, *Candidate) (*source.Tree, error)
@@ -27,8 +27,8 @@ type Discoverer struct {
 	Checker func(Candidate) *Checker
 }
 
-// Try checks c in every mode and Scala version, and records the results, any drift and any failure in c. The only
-// error is that of ctx.
+// Try checks c in every mode and Scala version, and records the results and any failure in c. It returns an error only
+// if ctx is done.
 func (d *Discoverer) Try(ctx context.Context, c *Candidate) error {
 	if err := d.try(ctx, c); err != nil {
 		c.fail(err)
@@ -100,14 +100,15 @@ type Explanation struct {
 	anchor.LineChange
 	// BaselineError explains why a version could not be fetched for the comparison, or is empty.
 	BaselineError string
-	// LastGood is the latest release in which the anchor matches, or empty.
+	// LastGood is the latest Kafka version in which the anchor matches, or empty.
 	LastGood string
 	// Elsewhere lists the files that the code may have moved to; see [drift.Elsewhere].
 	Elsewhere []string
 }
 
-// Explain compares tree with the latest version, up to that of t, in which the anchor matches, and proposes a new
-// anchor. known supplies the sources of supported versions. If it fails, the result records why.
+// Explain analyzes an anchor that does not match in tree, and proposes a new anchor. It compares tree with the
+// baseline, which is the latest Kafka version no newer than t in which the anchor matches. known fetches the sources of
+// supported versions. An error from known is recorded in BaselineError instead of being returned.
 func Explain(
 	ctx context.Context, m *release.Matrix, c *anchor.Catalog, known SourceFunc,
 	tree fs.FS, t release.Target, mismatch anchor.Mismatch,
@@ -161,12 +162,12 @@ func Explain(
 	return out, err
 }
 
-// findBaseline returns the file and the match in the latest available version, up to that of t, in which the anchor
-// matches. The match is nil if there is none. It sets e.LastGood and e.BaselineError.
+// findBaseline returns the source file and the anchor's match in the baseline version; see [Explain]. The match is nil
+// if there is no baseline. It sets e.LastGood and e.BaselineError.
 func (e *Explanation) findBaseline(
 	ctx context.Context, m *release.Matrix, c *anchor.Catalog, known SourceFunc, t release.Target,
 ) (drift.Source, *anchor.Match) {
-	// A mirror may lack a few versions. If it is down, trying all of them would take minutes.
+	// Tolerate a few versions missing from a mirror, but do not spend minutes on a mirror that is down.
 	const maxFailures = 4
 	failures := 0
 	for _, r := range slices.Backward(m.Releases) {

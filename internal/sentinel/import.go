@@ -11,8 +11,11 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// CheckMovedHunks returns an [errkind.Refused] error if the changed catalog gives a hunk of p's catalog an anchor that
-// does not match in a supported version other than imported. It fetches only versions whose anchors have changed.
+// CheckMovedHunks checks that 'anchors import' does not break the patch for other Kafka versions. p.Catalog is the
+// patch before the import, changed is the patch after it, and imported is the version whose sources were edited.
+//
+// If a hunk has moved, its new anchor (the pattern that locates it) must match in every other supported version that
+// uses the anchor. Otherwise the result is an [errkind.Refused] error.
 func CheckMovedHunks(
 	ctx context.Context, p *pipeline.Pipeline, changed *anchor.Catalog, imported release.Release,
 ) error {
@@ -47,7 +50,7 @@ func CheckMovedHunks(
 	return nil
 }
 
-// hasMoved reports whether before contains the hunk of h, but only at other anchors.
+// hasMoved reports whether h's hunk appears in before, but not at h's anchor.
 func hasMoved(h anchor.Hook, before []anchor.Hook, t release.Target) bool {
 	sameHunk := func(old anchor.Hook) bool { return old.Hunk == h.Hunk }
 	samePlace := func(old anchor.Hook) bool { return sameHunk(old) && old.PlaceIn(t).String() == h.PlaceIn(t).String() }

@@ -61,8 +61,8 @@ func (r Report) Text() string {
 var passedText = map[Step]string{
 	Check:   "the patch applies",
 	Build:   "built",
-	Proof:   "proven",
-	Outputs: "as in outputs.lock",
+	Proof:   "verified",
+	Outputs: "matches outputs.lock",
 	Whole:   "whole modules agree",
 }
 
@@ -118,7 +118,7 @@ func (r Report) Markdown() []byte {
 	}
 
 	if names := r.notCompared(); len(names) > 0 {
-		fmt.Fprintf(&b, "\n## Not compared with outputs.lock\n\nThe lock has no jars for this patch and JDK: %s. "+
+		fmt.Fprintf(&b, "\n## Not compared with outputs.lock\n\nThe lock has no digests for this patch and JDK: %s. "+
 			"That is normal between releases; `make relock` adds them.\n", strings.Join(names, ", "))
 	}
 	if len(r.Targets) > 0 {
@@ -136,7 +136,7 @@ func (r Report) sourceErrors() []string {
 	}))
 }
 
-// notCompared returns the targets that passed, but whose jars outputs.lock could not confirm.
+// notCompared returns the targets that passed, but have no usable entry in outputs.lock.
 func (r Report) notCompared() []string {
 	var names []string
 	for _, t := range r.Targets {
@@ -218,7 +218,7 @@ func headline(worst Status) string {
 	case Drifted:
 		return "upstream drift detected"
 	case IntegrityFailed:
-		return "a proof or digest check failed"
+		return "a verification or digest check failed"
 	case Failed:
 		return "a step failed"
 	}

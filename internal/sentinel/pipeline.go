@@ -18,7 +18,7 @@ func NewChecker(p *pipeline.Pipeline, steps []Step) *Checker {
 	return &Checker{Pipeline: p, Steps: steps, Open: p.Sources}
 }
 
-// DefaultJobs returns how many releases to check concurrently: one per CPU, or half as many if the steps compile.
+// DefaultJobs returns how many Kafka versions to check concurrently: one per CPU, or half as many if the steps compile.
 func DefaultJobs(steps []Step) int {
 	if slices.Contains(steps, Build) {
 		return max(1, runtime.NumCPU()/2)
@@ -26,9 +26,9 @@ func DefaultJobs(steps []Step) int {
 	return runtime.NumCPU()
 }
 
-// Discover runs the steps on the given git refs or, without refs, on the published releases that versions.yaml
-// lacks. Failures of a candidate are recorded in the report, not returned. The report is never nil: if the candidates
-// cannot be listed or ctx ends, it records the error that is returned.
+// Discover runs the steps on the given git refs or, without refs, on the published Kafka versions that versions.yaml
+// does not list. A candidate's failure is recorded in the report. Discover returns an error only if the candidates
+// cannot be listed or ctx is done. Even then it returns a report, which includes that error.
 func Discover(ctx context.Context, p *pipeline.Pipeline, steps []Step, refs []string) (*Report, error) {
 	report := NewReport(p.Tool, steps)
 	var err error

@@ -12,13 +12,13 @@ import (
 	"observer-patch/internal/upstream/source"
 )
 
-// ProposeRepairs explains each anchor that does not match in some of the targets. Targets of several releases are an
-// [errkind.Invalid] error.
+// ProposeRepairs returns an [Explanation] for each anchor that fails to match in any of the targets. All targets must
+// have the same Kafka version; otherwise it returns an [errkind.Invalid] error.
 func ProposeRepairs(ctx context.Context, p *pipeline.Pipeline, targets []release.Target) ([]Explanation, error) {
 	first := targets[0].Release
 	last := targets[len(targets)-1].Release
 	if !first.Version.Equal(last.Version) {
-		return nil, errkind.Invalid.Errorf("expected one release, but the selection runs from %s to %s", first, last)
+		return nil, errkind.Invalid.Errorf("expected one Kafka version, but the selection runs from %s to %s", first, last)
 	}
 
 	repairing := *p

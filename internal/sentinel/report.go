@@ -1,5 +1,9 @@
-// Package sentinel detects upstream drift. It runs the pipeline on the supported targets and on new releases and
-// branches, and reports the results as text, Markdown, JSON or JUnit XML.
+// Package sentinel implements the scheduled check that the patch still works with Kafka. It runs the build pipeline on
+// every supported target (a Kafka version with its build variant) and on new Kafka versions and branches, and reports
+// the results as text, Markdown, JSON or JUnit XML.
+//
+// The patch locates each of its changes with a pattern called an anchor. Drift means that upstream has changed the code
+// so that an anchor no longer matches exactly once.
 package sentinel
 
 import (
@@ -28,11 +32,11 @@ const (
 	Generate Step = "generate"
 	// Build compiles the patched files and repacks the jars.
 	Build Step = "build"
-	// Proof verifies that the jars differ from the release only by the patch.
+	// Proof verifies that the jars differ from the published jars only by the patch.
 	Proof Step = "proof"
 	// Outputs compares diff and jars with outputs.lock.
 	Outputs Step = "outputs"
-	// Whole compiles whole modules and compares every class (minutes).
+	// Whole compiles whole modules and compares every class. It takes minutes.
 	Whole Step = "whole"
 )
 
@@ -56,7 +60,7 @@ const (
 	Skipped Status = "skipped"
 	// Drifted means that the patch does not apply ([errkind.Drift]).
 	Drifted Status = "drift"
-	// IntegrityFailed means that a proof or digest check failed ([errkind.Integrity]).
+	// IntegrityFailed means that a verification or digest check failed ([errkind.Integrity]).
 	IntegrityFailed Status = "integrity"
 	// Failed covers all other errors.
 	Failed Status = "failed"
@@ -79,7 +83,7 @@ func statusOf(err error) Status {
 type StepResult struct {
 	Step   Step   `json:"step"`
 	Status Status `json:"status"`
-	// Detail is the error, the reason for skipping, or a short result such as the proof level.
+	// Detail is the error, the reason for skipping, or a short result such as the verification level.
 	Detail  string  `json:"detail,omitempty"`
 	Seconds float64 `json:"seconds"`
 }
@@ -96,12 +100,12 @@ type Result struct {
 	Steps   []StepResult    `json:"steps"`
 	// Mismatches lists the anchors that did not match exactly once.
 	Mismatches []anchor.Mismatch `json:"misses,omitempty"`
-	// Diff is the SHA-256 of the diff without its header, Jars those of the jars by name.
+	// Diff is the SHA-256 of the diff without its header. Jars maps the name of each jar to its SHA-256.
 	Diff string            `json:"diff,omitempty"`
 	Jars map[string]string `json:"jars,omitempty"`
 	// JDK is the major version of the JDK that built Jars.
 	JDK int `json:"jdk,omitempty"`
-	// Level is the proof's equivalence level, such as "identical". It is empty without a proof.
+	// Level is the verification level, such as "identical". It is empty if the jars were not verified.
 	Level string `json:"level,omitempty"`
 }
 
@@ -139,7 +143,7 @@ func worse(a, b Status) Status {
 
 // Report is one run of the sentinel.
 type Report struct {
-	// Tool is the version of observer-patch, Generation that of the patch.
+	// Tool is the version of observer-patch. Generation is the revision number of the patch.
 	Tool       string `json:"tool"`
 	Generation int    `json:"generation"`
 	// Started is the time in UTC, RFC 3339.
@@ -147,9 +151,9 @@ type Report struct {
 	Steps   []Step `json:"steps"`
 	// Shard is "i/n", or empty for an unsharded run.
 	Shard string `json:"shard,omitempty"`
-	// Targets are in the order of the matrix.
+	// Targets are in the order of versions.yaml.
 	Targets []Result `json:"targets"`
-	// Candidates are upstream's releases and branches that the matrix does not have.
+	// Candidates are the Kafka versions and branches that versions.yaml does not list.
 	Candidates []Candidate `json:"candidates,omitempty"`
 	// Worst is the most severe status of any target or candidate.
 	Worst Status `json:"worst"`
@@ -186,7 +190,7 @@ func (r Report) Err() error {
 	}
 
 	describe(Drifted, "the patch does not apply to %d")
-	describe(IntegrityFailed, "%d failed a proof or digest check")
+	describe(IntegrityFailed, "%d failed a verification or digest check")
 	describe(Failed, "%d could not be tried or built")
 	err := fmt.Errorf("of %d targets, %s", len(r.Targets)+len(r.Candidates), strings.Join(failed, ", "))
 	switch r.Worst {

@@ -12,18 +12,18 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// Run checks up to jobs releases concurrently and returns the results in target order. It calls done with each
-// result, never concurrently. The only error is that of ctx.
+// Run checks the targets, working on up to jobs Kafka versions concurrently, and returns the results in target order.
+// It calls done with each result, never concurrently. It returns an error only if ctx is done.
 func Run(ctx context.Context, c *Checker, targets []release.Target, jobs int, done func(Result)) ([]Result, error) {
 	results := map[string]Result{}
-	// The targets of a release share its sources.
+	// Group the targets by Kafka version, so that each version's sources are fetched once.
 	groups := lo.PartitionBy(targets, func(t release.Target) string { return t.Release.String() })
 	var mu sync.Mutex
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(max(1, jobs))
 	for _, group := range groups {
 		g.Go(func() error {
-			return c.Release(ctx, group, func(r Result) {
+			return c.CheckTargets(ctx, group, func(r Result) {
 				mu.Lock()
 				defer mu.Unlock()
 				results[r.Target] = r

@@ -19,7 +19,8 @@ import (
 	"observer-patch/internal/upstream/source"
 )
 
-// farm serves three synthetic releases. The last has drifted, and the second is unavailable while broken is set.
+// farm serves the sources of three fake Kafka versions. The patch does not apply to the last one, and the second is
+// unavailable while broken is set.
 type farm struct {
 	broken bool
 }
@@ -102,7 +103,7 @@ func TestRunContinuesAfterSourceError(t *testing.T) {
 func TestRunSkipsStepsAfterMismatch(t *testing.T) {
 	f := &farm{}
 	var got []sentinel.Result
-	err := f.checker(t, sentinel.Source, sentinel.Check, sentinel.Generate, sentinel.Build, sentinel.Proof).Release(
+	err := f.checker(t, sentinel.Source, sentinel.Check, sentinel.Generate, sentinel.Build, sentinel.Proof).CheckTargets(
 		t.Context(), all(t, matrix("4.2.0")), func(r sentinel.Result) { got = append(got, r) })
 	require.NoError(t, err)
 	require.Len(t, got, 1)
@@ -191,7 +192,7 @@ func TestDiscovererExplainsDrift(t *testing.T) {
 	assert.Equal(t, sentinel.Passed, same.Status)
 	assert.Contains(t, same.Entry, "version: 4.1.1")
 	assert.Contains(t, same.Entry, "sources: [git]", "the tree is from no sources jars")
-	assert.False(t, same.Proven(), "it was only checked")
+	assert.False(t, same.Verified(), "it was only checked")
 
 	moved := try("4.2.0")
 	assert.Equal(t, "anchors moved: fox renamed", moved.Verdict)
@@ -205,7 +206,7 @@ func TestDiscovererExplainsDrift(t *testing.T) {
 
 	out := try("4.3.0")
 	assert.Equal(t, sentinel.Failed, out.Status, "without sources, it neither passes nor has drifted")
-	assert.False(t, out.Proven())
+	assert.False(t, out.Verified())
 	report := sentinel.Report{Candidates: []sentinel.Candidate{out}}
 	asXML, err := report.JUnit()
 	require.NoError(t, err)

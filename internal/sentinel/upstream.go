@@ -18,8 +18,8 @@ import (
 	"observer-patch/internal/upstream/source"
 )
 
-// FindCandidates returns the named git refs or, without any, the Maven releases that are missing from the matrix.
-// An unknown ref is an [errkind.Invalid] error.
+// FindCandidates returns a candidate for each git ref or, if refs is empty, for each Kafka version on Maven that
+// versions.yaml does not list. An unknown ref is an [errkind.Invalid] error.
 func FindCandidates(ctx context.Context, client *upstream.Client, refs []string) ([]Candidate, error) {
 	if len(refs) > 0 {
 		return findRefs(ctx, client, refs)
@@ -91,7 +91,7 @@ func (c *Candidate) Sources(ctx context.Context, p *pipeline.Pipeline) (*source.
 	return tree, nil
 }
 
-// AddReleases adds the proven candidates to versions.yaml, versions.lock and outputs.lock in dir. Each file is
+// AddReleases adds the verified candidates to versions.yaml, versions.lock and outputs.lock in dir. Each file is
 // replaced atomically.
 func AddReleases(ctx context.Context, p *pipeline.Pipeline, dir string, candidates []Candidate) error {
 	client := p.Upstream
@@ -112,7 +112,7 @@ func AddReleases(ctx context.Context, p *pipeline.Pipeline, dir string, candidat
 
 	var added []string
 	for _, c := range candidates {
-		if !c.Proven() {
+		if !c.Verified() {
 			continue
 		}
 		rel, err := c.Release(client.Matrix)
@@ -154,6 +154,6 @@ func AddReleases(ctx context.Context, p *pipeline.Pipeline, dir string, candidat
 		}
 	}
 
-	client.Log.Info("added to versions.yaml, versions.lock and "+bundle.OutputsFile, "releases", strings.Join(added, ", "))
+	client.Log.Info("added to versions.yaml, versions.lock and "+bundle.OutputsFile, "versions", strings.Join(added, ", "))
 	return outputs.Write(filepath.Join(dir, bundle.OutputsFile))
 }

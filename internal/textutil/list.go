@@ -38,8 +38,8 @@ var InternalTopics = []string{
 	"__consumer_offsets", "__transaction_state", "__share_group_state", "__remote_log_metadata",
 }
 
-// IsInternal reports whether the brokers keep their own state in the topic. The name of an application's topic may
-// begin with two underscores too.
+// IsInternal reports whether topic is one of [InternalTopics]. It does not test for the prefix "__", because
+// applications may use that prefix too.
 func IsInternal(topic string) bool { return slices.Contains(InternalTopics, topic) }
 
 var partitionName = regexp.MustCompile(`^(.+)-\d+$`)
@@ -50,8 +50,8 @@ func IsInternalPartition(name string) bool {
 	return match != nil && IsInternal(match[1])
 }
 
-// ApplicationsFirst compares the names of topics or partitions for a stable sort. It puts those of infrastructure, such
-// as _schemas, after those of applications, and Kafka's own last.
+// ApplicationsFirst orders topic or partition names by their number of leading underscores. Application topics come
+// first, then infrastructure topics such as _schemas, and then Kafka's internal topics. Use it with a stable sort.
 func ApplicationsFirst(a, b string) int {
 	underscores := func(name string) int { return len(name) - len(strings.TrimLeft(name, "_")) }
 	return underscores(a) - underscores(b)
@@ -85,8 +85,8 @@ func JoinFirst(names []string) string {
 	return fmt.Sprintf("%s and %s more", strings.Join(shown, ", "), humanize.Comma(int64(len(names)-len(shown))))
 }
 
-// Shorten replaces the middle of a name by "…", so that it has at most width columns. Topics often differ only at one
-// end. The width must be positive.
+// Shorten replaces the middle of a name with "…", so that the name is at most width columns wide. It keeps both ends,
+// because topic names often differ only in a prefix or suffix. The width must be positive.
 func Shorten(name string, width int) string {
 	letters := []rune(name)
 	if len(letters) <= width {

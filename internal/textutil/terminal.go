@@ -61,7 +61,7 @@ func (p *Progress) Show(text string) {
 	}
 	p.last = text
 	if IsTerminal(p.Out) {
-		first, _, _ := strings.Cut(Wrap(text, Width(p.Out)), "\n") // only one line can be erased again
+		first, _, _ := strings.Cut(Wrap(text, Width(p.Out)), "\n") // eraseLine can erase only one line
 		fmt.Fprint(p.Out, eraseLine, first)
 	} else {
 		fmt.Fprintln(p.Out, text)

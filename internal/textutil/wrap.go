@@ -24,14 +24,15 @@ func Width(w io.Writer) int {
 }
 
 var (
-	// label matches what a line's text hangs from: the indentation, and a bullet or a first column.
+	// label matches the prefix that determines a line's hanging indent: spaces, and then a bullet or a first column.
 	label = regexp.MustCompile(`^ *(- |\S.*?  +)?`)
-	// unbreakable matches a word. A command is one word, so that it can be copied. It ends with its quotes or the line.
+	// unbreakable matches a word or a shell command. Commands are never broken, so that users can copy them. A command
+	// ends at its closing quote or at the end of the line.
 	unbreakable = regexp.MustCompile(`\S*'observer(-patch|ctl) [^']*'\S*|(observer(-patch|ctl)|kafka-\S+\.sh) .*|\S+`)
 )
 
 // Wrap breaks the lines of text between words, so that they have at most width columns. Continuation lines are aligned
-// with the text that they continue. Commands, and rows of a table, stay whole. A width of 0 changes nothing.
+// with the text that they continue. Commands and table rows are not broken. A width of 0 changes nothing.
 func Wrap(text string, width int) string {
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {

@@ -19,7 +19,7 @@ func DecodeYAMLNode(node ast.Node, into any) (err error) {
 	return yaml.NodeToValue(node, into, yaml.Strict())
 }
 
-// recoverFromDecoder is needed because go-yaml 1.19 dereferences nil on a tagged value where a list belongs.
+// recoverFromDecoder converts a panic into an error. go-yaml 1.19 panics if it expects a list and finds a tagged value.
 func recoverFromDecoder(err *error) {
 	if cause := recover(); cause != nil {
 		*err = fmt.Errorf("cannot decode this YAML (%v); look for a tag, such as !name, in place of a list", cause)

@@ -20,12 +20,12 @@ type Scope int
 
 // The scopes. Each includes those before it.
 const (
-	DefaultModules Scope = iota // those of [maven.SourcesOf], which every build fetches
-	BrokerModules               // all that a broker runs
-	AllModules                  // all that a patch can affect
+	DefaultModules Scope = iota // core and metadata, which every build fetches
+	BrokerModules               // all modules that a broker runs
+	AllModules                  // all patchable modules, including Connect and Streams
 )
 
-// ScopeOf returns the smallest scope that has the modules in the given directories.
+// ScopeOf returns the smallest scope that includes the modules in the given directories.
 func ScopeOf(r release.Release, modules ...string) Scope {
 	scope := DefaultModules
 	for _, dir := range modules {
@@ -43,7 +43,8 @@ func ScopeOf(r release.Release, modules ...string) Scope {
 	return scope
 }
 
-// Sources returns the source tree of a release. It opens [Options.Dir] if set, and otherwise calls [Client.Fetch].
+// Sources returns the source tree of a Kafka version. It opens [Options.Dir] if set, and otherwise calls
+// [Client.Fetch].
 func (c *Client) Sources(ctx context.Context, r release.Release, scope Scope) (*source.Tree, error) {
 	if c.Dir == "" {
 		return c.Fetch(ctx, r, scope)
@@ -54,7 +55,7 @@ func (c *Client) Sources(ctx context.Context, r release.Release, scope Scope) (*
 		return nil, err
 	}
 	if version, err := source.VersionOf(tree.FS); err == nil && version != r.String() {
-		c.Log.Warn("--dir contains the sources of a different release", "expected", r.String(), "found", version)
+		c.Log.Warn("--dir contains the sources of a different Kafka version", "expected", r.String(), "found", version)
 	}
 	return tree, nil
 }
@@ -67,11 +68,11 @@ func OpenDir(dir string) (*source.Tree, error) {
 	return source.Dir(dir)
 }
 
-// Fetch returns the source tree of a release from git or Maven, following the policy. A tree from Maven has the
-// modules in scope. If both were tried, the error is an [*UnavailableError].
+// Fetch returns the source tree of a Kafka version from git or Maven, according to [Options.Policy]. A tree from Maven
+// contains only the modules in scope. If both git and Maven fail, the error is an [*UnavailableError].
 func (c *Client) Fetch(ctx context.Context, r release.Release, scope Scope) (*source.Tree, error) {
-	// Only an unclassified failure leads to the other origin. Success, an interruption and a classified error, such as
-	// a wrong digest, are final.
+	// Fall back from git to Maven, or vice versa, only after an unclassified error such as a network failure. Never fall
+	// back after an interruption or a classified error such as a wrong digest.
 	isFinal := func(err error) bool { return ctx.Err() != nil || errkind.Of(err) != errkind.Other }
 	var gitErr error
 	if c.Policy == PreferGit || c.Policy == OnlyGit {
@@ -95,7 +96,7 @@ func (c *Client) Fetch(ctx context.Context, r release.Release, scope Scope) (*so
 		tree, gitErr = c.fromTag(ctx, r)
 		if gitErr == nil {
 			c.Log.Info("sources are unavailable from Maven; using the git tag",
-				"release", r.String(), "repository", source.Redacted(c.Repository()))
+				"version", r.String(), "repository", source.Redacted(c.Repository()))
 		}
 		if isFinal(gitErr) {
 			return tree, gitErr
@@ -137,7 +138,7 @@ func (c *Client) fromMaven(ctx context.Context, r release.Release, scope Scope) 
 	return source.Maven(jars)
 }
 
-// LockedSources returns the sources jars that versions.lock pins for a release. It is an error if it has none.
+// LockedSources returns the sources jars that versions.lock pins for a Kafka version, or an error if there are none.
 func (c *Client) LockedSources(r release.Release, scope Scope) ([]release.LockedArtifact, error) {
 	locked, err := c.Lock.Artifacts(r.String(), "source")
 	if err != nil || scope == DefaultModules {
@@ -150,14 +151,14 @@ func (c *Client) LockedSources(r release.Release, scope Scope) ([]release.Locked
 	return append(locked, extra...), err
 }
 
-// fromUnlockedJars returns the sources of an untested release. They are limited to the broker's modules.
+// fromUnlockedJars returns the sources of an untested Kafka version. They are limited to the broker's modules.
 func (c *Client) fromUnlockedJars(
 	ctx context.Context, resolver *maven.Resolver, r release.Release, scope Scope,
 ) (*source.Tree, error) {
 	jars, err := resolver.ResolveUnlocked(ctx, maven.SourcesOf(r))
 	if maven.IsNotPublished(err) {
-		// Some releases have jars but no sources jars. Report that the release does not exist only if its core jar is
-		// missing too.
+		// Some Kafka versions have jars but no sources jars. Report that the Kafka version does not exist only if its core
+		// jar is missing too.
 		core := []maven.Coordinates{maven.ModuleJar(r, "kafka_2.13")}
 		if _, err := resolver.ResolveUnlocked(ctx, core); maven.IsNotPublished(err) {
 			return nil, errkind.Invalid.Errorf(
@@ -197,7 +198,7 @@ func (c *Client) fromTag(ctx context.Context, r release.Release) (*source.Tree, 
 	return tree, nil
 }
 
-// LockedCommit returns the commit id of a release's tag. It is empty if none is locked.
+// LockedCommit returns the commit id of a Kafka version's tag. It is empty if none is locked.
 func (c *Client) LockedCommit(r release.Release) string {
 	if locked := c.Lock.Releases[r.String()]; locked != nil {
 		return locked.Commit
@@ -225,7 +226,7 @@ func (c *Client) Clone(ctx context.Context, ref source.GitSpec) (*source.Tree, e
 	return tree, err
 }
 
-// UnavailableError reports that neither Maven nor git provided the sources of a release.
+// UnavailableError reports that neither Maven nor git provided the sources of a Kafka version.
 type UnavailableError struct {
 	Release release.Release
 	Maven   error
@@ -238,8 +239,8 @@ func (e *UnavailableError) Error() string {
 	fmt.Fprintf(&b, "the sources of Kafka %s could not be fetched\n", e.Release)
 	fmt.Fprintf(&b, "  from Maven: %v\n  from git: %v\n", e.Maven, e.Git)
 
-	b.WriteString("Fix either cause, or get the sources and name them:\n")
-	fmt.Fprintf(&b, "  --dir TREE      the unpacked source release, kafka-%s-src.tgz\n", e.Release)
+	b.WriteString("Fix either cause, or provide the sources with one of these flags:\n")
+	fmt.Fprintf(&b, "  --dir TREE      the unpacked source archive, kafka-%s-src.tgz\n", e.Release)
 	fmt.Fprintf(&b, "  --git-url URL   a copy of upstream's repository with the tag %s", e.Release.Tag)
 	return b.String()
 }

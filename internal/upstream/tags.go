@@ -9,9 +9,9 @@ import (
 	"observer-patch/internal/upstream/source"
 )
 
-// LockTags compares the tag of every supported release with c.Lock, without cloning. It adds the commits that c.Lock
-// lacks, and returns the versions of their releases. Moved and missing tags are joined in an [errkind.Integrity] error.
-// It must not run concurrently with other methods of c.
+// LockTags compares the git tag of every supported Kafka version with the commit in c.Lock, without cloning. It adds
+// any missing commits to c.Lock, and returns the versions that it added. Moved and missing tags are joined in an
+// [errkind.Integrity] error. It must not run concurrently with other methods of c.
 func (c *Client) LockTags(ctx context.Context) (added []string, err error) {
 	refs, err := source.ListRefs(ctx, c.Repository())
 	if err != nil {

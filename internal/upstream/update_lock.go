@@ -10,8 +10,8 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// UpdateLock adds the digests of the releases' inputs to c.Lock, and writes it atomically to versions.lock in dir.
-// Existing entries never change: a differing digest is an integrity error. It must not run concurrently with other
+// UpdateLock adds the digests of the Kafka versions' inputs to c.Lock, and writes it atomically to versions.lock in
+// dir. Existing entries never change: a differing digest is an integrity error. It must not run concurrently with other
 // methods of c.
 func (c *Client) UpdateLock(ctx context.Context, dir string, releases []release.Release) error {
 	resolver, err := c.Maven()

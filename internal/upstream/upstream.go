@@ -1,5 +1,5 @@
-// Package upstream obtains the sources and libraries of Kafka releases from git, Maven or a directory, and checks
-// them against versions.lock.
+// Package upstream obtains the sources and libraries of Kafka versions from git, Maven or a directory, and checks them
+// against versions.lock.
 package upstream
 
 import (
@@ -33,7 +33,8 @@ const (
 	OnlyGit
 )
 
-// DefaultPolicy returns the policy of a build whose user has chosen none. Only Gradle needs upstream's whole tree.
+// DefaultPolicy returns the policy to use if the user has not chosen one. Only a Gradle build benefits from a git
+// checkout.
 func DefaultPolicy(runsGradle bool) Policy {
 	if runsGradle {
 		return PreferGit
@@ -66,12 +67,12 @@ type Client struct {
 	Lock   *release.Lock
 
 	resolver func() (*maven.Resolver, error)
-	// unreachable remembers that git could not be reached, so that a build of several releases waits for the timeout
+	// unreachable remembers that git could not be reached, so that a build of several Kafka versions waits for the timeout
 	// only once.
 	unreachable atomic.Pointer[source.UnreachableError]
 }
 
-// New returns a client for the releases in data's versions.yaml and versions.lock. It does not use the network.
+// New returns a client for the Kafka versions in data's versions.yaml and versions.lock. It does not use the network.
 func New(data fs.FS, opts Options) (*Client, error) {
 	if opts.Dir != "" && opts.GitURL != "" {
 		return nil, errkind.Invalid.Errorf("--dir and --git-url are mutually exclusive")
@@ -128,20 +129,20 @@ func (c *Client) Maven() (*maven.Resolver, error) { return c.resolver() }
 // Repository returns the URL or path of the git repository. It may contain credentials; see [source.Redacted].
 func (c *Client) Repository() string { return cmp.Or(c.GitURL, DefaultGitURL) }
 
-// Pins returns the compiler versions and artifacts of a release. An untested release, which versions.lock does not
-// have, is pinned in the cache on first use.
+// Pins returns the compiler versions and artifacts of a Kafka version. An untested Kafka version, which versions.lock
+// does not have, is pinned in the cache on first use.
 func (c *Client) Pins(ctx context.Context, r release.Release) (*release.LockedRelease, error) {
 	lock, err := c.LockFor(ctx, r)
 	if err != nil {
 		return nil, err
 	}
 	if lock.Releases[r.String()] == nil {
-		return nil, fmt.Errorf("versions.lock does not have release %s; add it with 'observer-patch sentinel --add'", r)
+		return nil, fmt.Errorf("versions.lock does not list Kafka %s; add it with 'observer-patch sentinel --add'", r)
 	}
 	return lock.Releases[r.String()], nil
 }
 
-// Artifacts fetches the files of one use of a release, such as "classpath/2.13", in their locked order.
+// Artifacts fetches the files of a list in versions.lock, in order. use is the list's name, such as "classpath/2.13".
 func (c *Client) Artifacts(ctx context.Context, r release.Release, use string) ([]maven.Artifact, error) {
 	lock, err := c.LockFor(ctx, r)
 	if err != nil {
@@ -160,8 +161,9 @@ func (c *Client) Artifacts(ctx context.Context, r release.Release, use string) (
 	return resolver.Resolve(ctx, locked)
 }
 
-// CheckPinned keeps an artifact from choosing what is trusted on first use. Otherwise, whoever controls a mirror could
-// invent a release, and have it verified. The error is [errkind.Refused].
+// CheckPinned returns an [errkind.Refused] error unless r is supported or was already pinned by a build on this
+// machine. Call it when r comes from an untrusted artifact. Otherwise, someone who controls a mirror could invent a
+// Kafka version, whose files would be trusted on first use and pass verification.
 func (c *Client) CheckPinned(r release.Release) error {
 	if r.Status != release.Untested {
 		return nil
@@ -171,13 +173,13 @@ func (c *Client) CheckPinned(r release.Release) error {
 		return err
 	}
 	if !resolver.HasFirstUse(r) {
-		return errkind.Refused.Errorf("it claims to have Kafka %s, which is not in versions.lock; if you expect that "+
-			"release and trust your Maven repository, run 'observer-patch apply --version %[1]s' first", r)
+		return errkind.Refused.Errorf("it claims to contain Kafka %s, which is not in versions.lock; if you expect that "+
+			"version and trust your Maven repository, run 'observer-patch apply --version %[1]s' first", r)
 	}
 	return nil
 }
 
-// LockFor returns versions.lock or, for an untested release, the lock of [maven.Resolver.FirstUse].
+// LockFor returns versions.lock or, for an untested Kafka version, the lock of [maven.Resolver.FirstUse].
 func (c *Client) LockFor(ctx context.Context, r release.Release) (*release.Lock, error) {
 	if r.Status != release.Untested {
 		return c.Lock, nil

@@ -44,7 +44,7 @@ var formats = map[string]string{
 	"output-tarball":             "deploycmd: archive.Result",
 	"output-verify-artifact":     "buildcmd: buildcmd.artifactResult",
 	"output-verify-bundle":       "buildcmd: []buildcmd.passedCheck",
-	"output-versions":            "buildcmd: []buildcmd.listedRelease",
+	"output-versions":            "buildcmd: []buildcmd.versionInfo",
 
 	"watch-events":        "watch: log attributes",
 	"watch-events-broker": "watch: map[string]any",

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// addCompletions offers Kafka versions wherever cmd or one of its descendants takes them.
+// addCompletions adds shell completion of Kafka versions to cmd and all its subcommands.
 func addCompletions(env *cmdutil.Env, cmd *cobra.Command) {
 	versions := completeVersions(env)
 	if strings.Contains(cmd.Use, "VERSION") {

@@ -3,13 +3,13 @@ package exit
 
 import "observer-patch/internal/errkind"
 
-// The exit codes of every command. From Drift on, each is named after its [errkind.Kind].
+// The exit codes of every command. Drift, Integrity and Refused correspond to the [errkind.Kind] of the same name.
 const (
 	Done      = 0
 	Failed    = 1
 	Usage     = 2
-	Drift     = 3 // an anchor does not match exactly once
-	Integrity = 4 // a proof, digest or signature does not hold
+	Drift     = 3 // the patch does not apply to Kafka's sources
+	Integrity = 4 // a build verification, digest check or signature check failed
 	Refused   = 5 // a safety check rejected the operation
 )
 

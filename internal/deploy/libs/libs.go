@@ -296,7 +296,7 @@ func (p *Plan) CheckAMD64() error {
 
 // Inventory identifies every jar of the result, sorted by path.
 func (p *Plan) Inventory() ([]bundle.Library, error) {
-	statements, err := p.statements()
+	hints, err := p.hints()
 	if err != nil {
 		return nil, err
 	}
@@ -317,7 +317,7 @@ func (p *Plan) Inventory() ([]bundle.Library, error) {
 		}
 
 		_ = jar.Inspect(p.files[name], func(j jar.Reader) error { // an unreadable jar is reported as unidentified
-			statements.Complete(&l, j)
+			hints.Complete(&l, j)
 			return nil
 		})
 
@@ -335,10 +335,10 @@ const MaxTextBytes = 16 << 20
 // LicenseFile returns the path of the LICENSE that belongs to a directory of jars.
 func LicenseFile(dir string) string { return path.Join(path.Dir(dir), "LICENSE") }
 
-func (p *Plan) statements() (bundle.Statements, error) {
-	statements := bundle.NewStatements()
+func (p *Plan) hints() (bundle.MetadataHints, error) {
+	hints := bundle.NewMetadataHints()
 	for _, file := range p.files {
-		_ = jar.Inspect(file, statements.AddDependencies) // an unreadable jar states nothing
+		_ = jar.Inspect(file, hints.AddDependencies) // an unreadable jar states nothing
 	}
 
 	for _, dir := range p.base.Dirs {
@@ -349,11 +349,11 @@ func (p *Plan) statements() (bundle.Statements, error) {
 
 		text, err := os.ReadFile(file)
 		if err != nil {
-			return statements, err
+			return hints, err
 		}
-		statements.AddLicenseFile(string(text))
+		hints.AddLicenseFile(string(text))
 	}
-	return statements, nil
+	return hints, nil
 }
 
 // identify describes the local jar file, whose path in the result is name. An invalid jar gets only a digest.

@@ -1,5 +1,8 @@
-// Package bundle reads and writes the output of a build: a directory with the patched jars, the diff, license
-// notices, SBOM, provenance, proof and checksums. Bundles are reproducible byte for byte.
+// Package bundle reads and writes bundles. A bundle is the output directory of a build, and contains the patched jars,
+// the diff, license notices, SBOM, provenance, verification report and checksums. Bundles are reproducible byte for
+// byte.
+//
+// The package also generates these documents for a distribution, which is an image or tarball with a bundle's jars.
 package bundle
 
 import (
@@ -52,7 +55,7 @@ type Contents struct {
 	compile.Inputs
 	// Tool is the version of observer-patch.
 	Tool string
-	// Sources are the sources jars that the tree was read from, and Commit its git commit. At most one is set.
+	// Sources lists the sources jars if the code came from Maven. Commit is set instead if it came from git.
 	Sources []maven.Artifact
 	Commit  string
 
@@ -67,10 +70,10 @@ type Contents struct {
 	CatalogDigest string
 
 	Jars []Jar
-	// Notice and License are upstream's own texts, from the release's core jar.
+	// Notice and License are upstream's NOTICE and LICENSE files, read from the published core jar.
 	Notice  []byte
 	License []byte
-	// Unconfined names the privileges that the sandbox of javac and scalac could not drop on this system.
+	// Unconfined lists the privileges that the sandbox of javac and scalac could not drop on this system.
 	Unconfined []string
 	// Gradle is nil if Gradle did not run.
 	Gradle  *compile.GradleRun

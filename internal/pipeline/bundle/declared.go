@@ -15,7 +15,8 @@ import (
 func (l *Library) readLicenses(j jar.Reader) {
 	l.Licenses = pomLicenses(j, l.Coordinates)
 	if len(l.Licenses) == 0 {
-		// Most POMs inherit their licenses from a parent that is not in the jar. The build copies those to the manifest.
+		// Most POMs inherit their licenses from a parent POM that is not in the jar, but the library's build often copies the
+		// inherited licenses to the manifest.
 		l.Licenses = manifestLicenses(j)
 	}
 	l.EmbeddedLicenses = map[Coordinates][]string{}
@@ -41,7 +42,7 @@ var (
 
 // manifestLicenses returns the names, usually URLs, in the Bundle-License header (OSGi Core, "Bundle-License").
 func manifestLicenses(j jar.Reader) []string {
-	manifest, _ := j.Read(jar.ManifestEntry) // a missing manifest states nothing
+	manifest, _ := j.Read(jar.ManifestEntry) // a missing manifest is treated as empty
 	mainSection, _, _ := strings.Cut(strings.ReplaceAll(string(manifest), "\r\n", "\n"), "\n\n")
 	header := bundleLicense.FindStringSubmatch(strings.ReplaceAll(mainSection, "\n ", ""))
 	if header == nil {
@@ -60,7 +61,7 @@ func manifestLicenses(j jar.Reader) []string {
 	return licenseNames(names)
 }
 
-// licenseNames drops duplicates, and placeholders that name no license.
+// licenseNames removes duplicates, empty strings and placeholders such as "${license}".
 func licenseNames(texts []string) []string {
 	return lo.Uniq(lo.FilterMap(texts, func(text string, _ int) (string, bool) {
 		text = strings.TrimSpace(text)

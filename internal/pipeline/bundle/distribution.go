@@ -23,18 +23,18 @@ type Distribution struct {
 	Base string
 	// Scope tells readers what the SBOM covers and omits.
 	Scope string
-	// Jars are those of the result.
+	// Jars lists the jars in the patched image or tarball.
 	Jars         []Library
 	Replacements []Replacement
 }
 
-// Replacement records that a library of the base gave way to another or, without Old, that one was added.
+// Replacement records that the library Old was replaced with New. If Old is zero, New was added.
 type Replacement struct {
 	Old Resource `json:"old,omitzero"`
 	New Resource `json:"new"`
 }
 
-// IsAddition reports whether New replaces nothing.
+// IsAddition reports whether New was added instead of replacing a library.
 func (r Replacement) IsAddition() bool { return r.Old.Name == "" }
 
 // Resource describes l by its path, digest and, if it is identified, package URL.
@@ -46,18 +46,20 @@ func (l Library) Resource() Resource {
 	return r
 }
 
-// PatchedURL returns the package URL that a patched jar has in the SBOM of a distribution. Scanners find upstream's
-// advisories by its coordinates. Its checksum lets a VEX statement name this jar without naming the stock jar.
+// PatchedURL returns the package URL of a patched jar for a distribution's SBOM. The URL keeps upstream's coordinates,
+// so that scanners find upstream's advisories. It includes a checksum, so that a VEX statement can apply to the patched
+// jar only.
 func (l Library) PatchedURL() string {
 	return purl(l.Coordinates) + "?checksum=sha256:" + l.SHA256
 }
 
-// undeclaredScope is what the SBOM of every distribution omits. Nothing in such a jar states the library's version.
+// undeclaredScope describes a limitation of every distribution's SBOM: without a pom.properties, the version of a
+// shaded library cannot be determined.
 const undeclaredScope = "Libraries that are shaded into a third-party jar without a pom.properties are not listed."
 
-// DistributionSBOM returns a reproducible CycloneDX document with a component for each of d's jars, and for each
-// artifact that is embedded in one. It states d's scope, and declares the composition incomplete. unlicensed has the
-// bom-ref of each component whose license is neither reviewed nor declared.
+// DistributionSBOM returns a reproducible CycloneDX document with a component for each of d's jars and for each
+// artifact shaded into them. The document includes d.Scope and marks its composition as incomplete. unlicensed lists
+// the bom-ref of each component with no known license.
 func (b *Bundle) DistributionSBOM(d Distribution) (document []byte, unlicensed []string, err error) {
 	bom := cdx.NewBOM()
 	if err := cdx.NewBOMDecoder(bytes.NewReader(b.Files[SBOMFile]), cdx.BOMFileFormatJSON).Decode(bom); err != nil {
@@ -108,7 +110,8 @@ func (b *Bundle) DistributionSBOM(d Distribution) (document []byte, unlicensed [
 	return document, unlicensed, err
 }
 
-// component describes l. built are the bundle's components, which have the pedigree of the patched jars.
+// component returns the SBOM component for l. It reuses the matching entry of built, the components of the bundle's
+// SBOM, because those entries record the pedigree of the patched jars.
 func (l Library) component(built []cdx.Component) cdx.Component {
 	hash := cdx.Hash{Algorithm: cdx.HashAlgoSHA256, Value: l.SHA256}
 	part, found := lo.Find(built, func(c cdx.Component) bool { return slices.Contains(lo.FromPtr(c.Hashes), hash) })
@@ -123,8 +126,9 @@ func (l Library) component(built []cdx.Component) cdx.Component {
 	}
 
 	part.BOMRef = l.Path
-	// The table of reviewed licenses covers whole groups, but was checked only against the jars that Kafka ships. For
-	// any other jar, prefer the license that it declares: org.slf4j is MIT, except for a plugin's jcl-over-slf4j.
+	// The table of reviewed licenses covers entire Maven groups, but was checked only against the jars that Kafka ships.
+	// For any other jar, prefer the license that the jar declares. For example, the table lists org.slf4j as MIT, but a
+	// plugin may bring jcl-over-slf4j, which uses a different license.
 	if part.Licenses == nil || l.Evidence != "digest" {
 		part.Licenses = cmp.Or(quotedLicenses(l.Licenses), part.Licenses)
 	}
@@ -143,7 +147,7 @@ func licensedComponent(c Coordinates, sha256 string) cdx.Component {
 	return part
 }
 
-// replacementNotice returns the paragraph that a NOTICE gets for replaced libraries, or nil if there are none.
+// replacementNotice returns the NOTICE paragraph that lists replaced and added libraries, or nil if there are none.
 func replacementNotice(replacements []Replacement) []byte {
 	if len(replacements) == 0 {
 		return nil

@@ -30,9 +30,9 @@ import (
 	"observer-patch/test/framework/mounttest"
 )
 
-// fixture builds bundles of a tiny release with a fake JDK. All processes of a test share its directory.
+// fixture builds bundles of a tiny fake Kafka with a fake JDK. All processes of a test share its directory.
 type fixture struct {
-	dir string // holds release, JDK and cache
+	dir string // holds the fake Kafka jars, the JDK and the cache
 }
 
 // Environment variables that configure a build subprocess.

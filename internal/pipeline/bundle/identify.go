@@ -26,28 +26,28 @@ type Library struct {
 	// Path is slash-separated, and SHA256 lowercase hex.
 	Path   string
 	SHA256 string
-	// Coordinates is zero if the jar could not be identified. Otherwise Evidence says how it was: "digest",
-	// "pom.properties" or "file-name".
+	// Coordinates is zero if the jar could not be identified. Otherwise Evidence is the method that identified it:
+	// "digest", "pom.properties" or "file-name".
 	Coordinates Coordinates
 	Evidence    string
-	// Embedded lists the artifacts that are shaded into the jar: those whose pom.properties it has, and Kafka's known
-	// ones.
+	// Embedded lists the artifacts that are shaded into the jar. They are found from pom.properties entries and, for
+	// Kafka's own jars, from shadedLibraries.
 	Embedded []Coordinates
-	// Licenses are the names or URLs that the jar declares for itself, verbatim, and EmbeddedLicenses those in the POMs
-	// of Embedded.
+	// Licenses lists the license names or URLs that the jar declares, verbatim. EmbeddedLicenses maps each embedded
+	// artifact to the licenses in its POM.
 	Licenses         []string
 	EmbeddedLicenses map[Coordinates][]string
-	// Natives are its native libraries, as far as they can be read.
+	// Natives lists the jar's readable native libraries.
 	Natives []jar.Native
 }
 
 // Catalog maps the hex SHA-256 of published artifacts to their coordinates.
 type Catalog map[string]Coordinates
 
-// NewCatalog returns the artifacts of a lock.
+// NewCatalog returns a catalog of the artifacts in versions.lock.
 func NewCatalog(lock *release.Lock) Catalog {
 	c := Catalog{}
-	// Sorted, because two artifacts may have the same content.
+	// Two artifacts may have the same digest. Sort them so that the result is deterministic.
 	byName := func(a, b Coordinates) int { return strings.Compare(a.String(), b.String()) }
 	for _, coordinates := range slices.SortedFunc(maps.Keys(lock.Digests), byName) {
 		c[lock.Digests[coordinates].SHA256] = coordinates
@@ -55,7 +55,8 @@ func NewCatalog(lock *release.Lock) Catalog {
 	return c
 }
 
-// With returns a copy of c with the jars that b was built from, and its patched jars under upstream's coordinates.
+// With returns a copy of c that also contains b's input jars and patched jars. A patched jar gets the coordinates of
+// the upstream jar that it replaces.
 func (c Catalog) With(b *Bundle) Catalog {
 	all := lo.Assign(c)
 	for _, dependency := range b.Statement.Predicate.BuildDefinition.ResolvedDependencies {
@@ -77,9 +78,9 @@ func jarCoordinates(group, artifact, version string) Coordinates {
 	return Coordinates{Group: group, Artifact: artifact, Version: version, Extension: "jar"}
 }
 
-// Identify sets the coordinates of l, whose content is j, from the strongest evidence: the digest, then the jar's own
-// pom.properties, then a file name of a known artifact that the manifest does not contradict. It also sets the
-// licenses. An unreadable pom.properties is an error.
+// Identify sets the coordinates and licenses of l from the jar j. It tries the digest, then the jar's own
+// pom.properties, and then the file name. The file name is used only if it belongs to a known artifact and is
+// consistent with the version in the manifest. An unreadable pom.properties is an error.
 func (c Catalog) Identify(l *Library, j jar.Reader) error {
 	declared, err := declaredArtifacts(j)
 	if err != nil {
@@ -88,8 +89,8 @@ func (c Catalog) Identify(l *Library, j jar.Reader) error {
 	name := path.Base(l.Path)
 	artifact, version := SplitJarName(name)
 	own := lo.Filter(declared, func(d Coordinates, _ int) bool { return d.Artifact == artifact })
-	// A jar with one pom.properties under another name is either that library renamed, or a plugin that shades it. Only
-	// a matching version in the manifest shows that it is the library.
+	// If the jar's only pom.properties does not match the file name, the jar is either a renamed copy of that library or a
+	// plugin that shades it. Treat the jar as the library only if its manifest has the same version.
 	mayBeRenamed := len(own) == 0 && len(declared) == 1 && version == ""
 	if mayBeRenamed && len(statedVersions(j)) > 0 && manifestAllows(j, declared[0].Version) {
 		own = declared
@@ -139,11 +140,11 @@ var (
 	// apiForVersion matches artifact ids that contain a version themselves, such as log4j-1.2-api.
 	apiForVersion = regexp.MustCompile(`^(.+-\d[\d.]*-[a-z]+)-(\d+\..*)$`)
 	plainVersion  = regexp.MustCompile(`^\d+(\.\w+)*(-\d+)?$`)
-	// kafkaArtifact matches Kafka's modules. Other projects use such names too, but with versions of their own.
+	// kafkaArtifact matches the names of Kafka's modules. Other projects use similar names, so check the version too.
 	kafkaArtifact = regexp.MustCompile(`^(kafka[-_]|connect-|trogdor$)`)
 )
 
-// byName returns the coordinates that a file name stands for, if the catalog leaves no doubt about the group.
+// byName derives coordinates from a jar's file name. It returns false if the Maven group is unknown or ambiguous.
 func (c Catalog) byName(name string) (Coordinates, bool) {
 	artifact, version := SplitJarName(name)
 	var exact []Coordinates
@@ -158,7 +159,8 @@ func (c Catalog) byName(name string) (Coordinates, bool) {
 		}
 	}
 
-	// Upstream also ships its shaded libraries as jars, but its POMs do not name them, so no lock has them.
+	// Kafka's distribution also contains its shaded libraries as separate jars. Kafka's POMs omit them, so they are not in
+	// versions.lock.
 	for _, library := range shadedLibraries {
 		if library.artifact == artifact {
 			groups[library.group] = true
@@ -190,7 +192,7 @@ func manifestAllows(j jar.Reader, version string) bool {
 }
 
 func statedVersions(j jar.Reader) []string {
-	manifest, _ := j.Read(jar.ManifestEntry) // a missing manifest states nothing
+	manifest, _ := j.Read(jar.ManifestEntry) // a missing manifest is treated as empty
 	matches := manifestVersion.FindAllStringSubmatch(string(manifest), -1)
 	return lo.Map(matches, func(m []string, _ int) string { return m[1] })
 }

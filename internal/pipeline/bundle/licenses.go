@@ -71,8 +71,8 @@ func reviewedLicense(a maven.Coordinates) string {
 	return licenses[best]
 }
 
-// ResolveLicenses reads the POMs of the libraries in Classpath whose license has not been reviewed, such as a new
-// dependency of a new release. It fails if a POM cannot be read.
+// ResolveLicenses reads the POM of each library in Classpath that is missing from the licenses table, such as a
+// dependency added by a new Kafka version. It fails if a POM cannot be read.
 func (c *Contents) ResolveLicenses(ctx context.Context, resolver *maven.Resolver) error {
 	c.declaredLicenses = map[maven.Coordinates][]string{}
 	for _, a := range c.Classpath {
@@ -96,13 +96,13 @@ func (c Contents) licensesOf(a maven.Coordinates) (*cdx.Licenses, error) {
 	}
 	quoted := quotedLicenses(c.declaredLicenses[a])
 	if quoted == nil {
-		return nil, fmt.Errorf("%s:%s: unknown license: its POM names none; "+
+		return nil, fmt.Errorf("%s:%s: unknown license: its POM declares none; "+
 			"look it up and add it to internal/pipeline/bundle/licenses.go", a.Group, a.Artifact)
 	}
 	return quoted, nil
 }
 
-// quotedLicenses returns licenses that are named in free text, or nil if there are none.
+// quotedLicenses converts free-text license names to CycloneDX licenses. It returns nil if names is empty.
 func quotedLicenses(names []string) *cdx.Licenses {
 	if len(names) == 0 {
 		return nil

@@ -9,11 +9,11 @@ import (
 	"observer-patch/internal/upstream/maven"
 )
 
-// MaxGlibc is the highest glibc version that a native library may require. It is that of Amazon Linux 2, the
-// oldest arm64 distribution that brokers run on.
+// MaxGlibc is the highest glibc version that a native library may require. Amazon Linux 2, the oldest supported arm64
+// system, ships this version.
 const MaxGlibc = "2.26"
 
-// Natives lists the native libraries of each jar that has any, by Maven coordinates.
+// Natives maps the Maven coordinates of a jar to its native libraries. Jars without any are omitted.
 type Natives map[string][]jar.Native
 
 // Artifacts returns the artifact ids of the jars, such as "zstd-jni", sorted.

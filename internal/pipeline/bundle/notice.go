@@ -31,9 +31,9 @@ func (b *Bundle) DistributionNotice(replacements []Replacement) []byte {
 	return slices.Concat(b.Files[NoticeFile], replacementNotice(replacements))
 }
 
-// ExtendNotice returns the NOTICE at the top of a patched Kafka home: the base's NOTICE, which also covers Kafka's
-// dependencies, followed by our part of [Bundle.DistributionNotice]. If base is empty, the NOTICE of upstream's core
-// jar takes its place.
+// ExtendNotice returns the top-level NOTICE of a patched Kafka installation. It consists of base, which is the NOTICE
+// of the original image or tarball, followed by this project's part of [Bundle.DistributionNotice]. If base is empty,
+// the NOTICE from upstream's core jar is used instead.
 func (b *Bundle) ExtendNotice(base []byte, replacements []Replacement) []byte {
 	notice := b.DistributionNotice(replacements)
 	if ours := bytes.LastIndex(notice, []byte(noticeSeparator)); ours >= 0 && len(base) > 0 {

@@ -12,8 +12,8 @@ import (
 	"observer-patch/internal/safefs"
 )
 
-// Size limits in bytes for a bundle (typically 10 MB), and for each file other than a jar. Decoding JSON can take
-// fifty times the size of the input.
+// maxSize limits the total bytes in a bundle (typically 10 MB). maxDocument limits each file other than a jar, because
+// decoding JSON can use fifty times the size of the input in memory.
 const (
 	maxSize     = 256 << 20
 	maxDocument = 8 << 20
@@ -61,7 +61,7 @@ func readDirectory(dir string) (map[string][]byte, error) {
 	remaining := int64(maxSize)
 	for _, e := range entries {
 		if !e.Type().IsRegular() {
-			return nil, errkind.Integrity.Errorf("%s: expected a regular file; a bundle has nothing else",
+			return nil, errkind.Integrity.Errorf("%s: expected a regular file; a bundle cannot contain directories or links",
 				filepath.Join(dir, e.Name()))
 		}
 
@@ -104,8 +104,8 @@ func ReadVerified(dir string) (map[string][]byte, error) {
 	return files, nil
 }
 
-// notABundle returns the error for a directory without SHA256SUMS. If exactly one subdirectory is a bundle, it
-// suggests that.
+// notABundle returns the error for a directory without SHA256SUMS. If exactly one subdirectory is a bundle, the error
+// suggests that subdirectory.
 func notABundle(dir string) error {
 	reason := "it has no " + SumsFile
 	if found, _ := filepath.Glob(filepath.Join(dir, "*", SumsFile)); len(found) == 1 {

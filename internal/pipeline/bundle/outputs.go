@@ -21,19 +21,19 @@ const OutputsFile = "outputs.lock"
 
 // Outputs is the content of outputs.lock: the expected digests of each target.
 type Outputs struct {
-	// Targets has one result per JDK major version, in ascending order, by target name.
+	// Targets maps a target name, such as "4.1.0-kraft", to one entry per JDK major version, in ascending order.
 	Targets map[string][]LockedOutput `yaml:"targets"`
 }
 
-// LockedOutput is one target's result with one JDK.
+// LockedOutput holds the expected digests of one target when it is built with one JDK major version.
 type LockedOutput struct {
 	// JDK is the major version, e.g. 17.
 	JDK        int `yaml:"jdk"`
 	Generation int `yaml:"generation"`
-	// Catalog is the digest of the patches/ and anchors/ that were built. It shows, without upstream's sources, whether
-	// the entry is stale, meaning that it was made for an earlier version of the patch.
+	// Catalog is the digest of the patches/ and anchors/ directories at the time of the build. If it differs from their
+	// current digest, the entry is stale. Unlike Diff, it can be checked without Kafka's sources.
 	Catalog string `yaml:"catalog"`
-	// Diff is the SHA-256 of the diff without its header, which names the tool.
+	// Diff is the SHA-256 of the diff, excluding the header, which contains the tool's version.
 	Diff string `yaml:"diff"`
 	// Jars maps the file name of each patched jar to its SHA-256.
 	Jars map[string]string `yaml:"jars"`
@@ -99,13 +99,13 @@ func (o Outputs) Get(target string, jdk int) (LockedOutput, bool) {
 	return LockedOutput{}, false
 }
 
-// SamePatch reports whether two results of one target have the same input, so that one JDK yields the same jars. Their
-// catalogs may differ, in hunks for other targets.
+// SamePatch reports whether two entries of one target were built from the same patch, in which case the same JDK must
+// produce the same jars. Catalog is ignored, because it also changes when the patch for another target changes.
 func (l LockedOutput) SamePatch(other LockedOutput) bool {
 	return l.Generation == other.Generation && l.Diff == other.Diff
 }
 
-// ForCatalog returns the entries that are not stale, given the digest of the present patches/ and anchors/.
+// ForCatalog returns the entries that are not stale. digest is the current digest of patches/ and anchors/.
 func (o Outputs) ForCatalog(digest string) Outputs {
 	current := Outputs{Targets: map[string][]LockedOutput{}}
 	for target, results := range o.Targets {

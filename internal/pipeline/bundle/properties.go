@@ -9,13 +9,14 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// NoticeEntry is the jar entry that lists the modifications in jars that others build from a patched tree. It is
-// separate from the entry NOTICE, which upstream's build copies from a file that not every source tree has.
+// NoticeEntry is the jar entry that lists the modified files when a user builds the jars from a patched source tree.
+// The list cannot go in the NOTICE entry, because upstream's build copies that entry from a file that some source trees
+// lack.
 const NoticeEntry = "META-INF/NOTICE-observer-patch"
 
 const resourceDir = "/src/main/resources/"
 
-// properties returns [PropertiesEntry] for a jar of the bundle.
+// properties returns the content of [PropertiesEntry] for the bundle's jars.
 func (c Contents) properties() []byte {
 	// Rewording this line changes the bytes of every jar, and so every digest in outputs.lock.
 	const comment = "# observer-patch for Apache Kafka: this jar was changed, see NOTICE and CHANGES.md of its bundle\n"
@@ -47,8 +48,9 @@ func (c Contents) describePatch(build string) string {
 	return b.String()
 }
 
-// TreeResources returns the files, by path in upstream's tree, that put [PropertiesEntry] and [NoticeEntry] into the
-// jar of each patched module, whoever builds it. They say that nothing about these jars is proven.
+// TreeResources returns resource files to add to a patched source tree, keyed by path. They make any build of that tree
+// include [PropertiesEntry] and [NoticeEntry] in the jar of each patched module. The line "built=elsewhere" marks such
+// jars as not verified by this tool.
 func (c Contents) TreeResources() map[string][]byte {
 	properties := "# observer-patch for Apache Kafka: this jar was built from patched sources, see " +
 		path.Base(NoticeEntry) + "\n" + c.describePatch("built=elsewhere")

@@ -183,7 +183,7 @@ func readProvenance(data []byte) (Statement, error) {
 		return Statement{}, err
 	}
 
-	// These are copied into other documents, so they must be plain words.
+	// These values are copied into other documents, so restrict them to characters that need no escaping.
 	words := map[string]string{
 		"the version of the builder": statement.Tool(),
 		"the version of the jdk":     definition.Internal.JDK.Version,

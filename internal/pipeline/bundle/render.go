@@ -12,8 +12,8 @@ import (
 	"observer-patch/internal/upstream/maven"
 )
 
-// RepackJars writes the release's jar of each module to dir, with the compiled classes replacing the originals.
-// It sets Jars, Notice and License.
+// RepackJars copies the published jar of each module to dir, replacing the original classes with the compiled ones. It
+// sets Jars, Notice and License.
 func (c *Contents) RepackJars(modules []compile.Module, dir string) error {
 	for _, module := range modules {
 		j, err := writeJar(&module, c.Jar(module.Name), c.properties(), dir)
@@ -85,7 +85,7 @@ func writeJar(m *compile.Module, from maven.Artifact, properties []byte, dir str
 	return j, err
 }
 
-// documents renders the diff, notices, SBOM, provenance and proof.
+// documents renders the diff, notices, SBOM, provenance and verification report.
 func (c Contents) documents(verdict *proof.Verdict) (map[string][]byte, error) {
 	files := map[string][]byte{
 		DiffFile:    c.Diff,

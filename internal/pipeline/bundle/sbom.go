@@ -71,7 +71,7 @@ func (c Contents) sbom() ([]byte, error) {
 		part := component(a)
 		part.Licenses = license
 		if j, ok := changed[a.Coordinates.File()]; ok {
-			// The package URL stays upstream's: scanners skip components without one, and its advisories still apply.
+			// Keep upstream's package URL. Scanners skip components without a URL, and upstream's advisories still apply.
 			part.BOMRef += "#modified"
 			part.Description = "modified by observer-patch"
 			part.Hashes = &[]cdx.Hash{{Algorithm: cdx.HashAlgoSHA256, Value: j.SHA256}}

@@ -165,7 +165,7 @@ func run(t *testing.T, dir string, name string, args ...string) string {
 	return out.String()
 }
 
-// Every file that the patch adds to upstream's tree says whose it is and under which license.
+// Every file that the patch adds to upstream's tree must have a copyright and license header.
 func TestOurFilesHaveALicenseHeader(t *testing.T) {
 	count := 0
 	require.NoError(t,

@@ -6,15 +6,16 @@ import (
 	"github.com/samber/lo"
 )
 
-// shadedLibrary is a library that upstream relocates into kafka-clients, without a pom.properties that says so.
+// shadedLibrary is a library that upstream shades into kafka-clients. The jar contains no pom.properties for it, so it
+// must be listed here to appear in the SBOM.
 type shadedLibrary struct {
 	group, artifact string
-	// versions has the library's version by a range of Kafka's releases. They come from upstream's LICENSE-binary, or
-	// from a release with the same relocated classes. In other releases, the version is unknown.
+	// versions maps a range of Kafka versions to the library's version. The values come from upstream's LICENSE-binary, or
+	// from another Kafka version with identical shaded classes. Outside these ranges, the version is unknown.
 	versions map[string]string
 }
 
-const firstShadedRelease = ">=3.7.0"
+const shadingKafkaVersions = ">=3.7.0"
 
 var shadedLibraries = []shadedLibrary{
 	{
@@ -29,7 +30,7 @@ var shadedLibraries = []shadedLibrary{
 	},
 }
 
-// shadedIn returns the libraries that one of Kafka's jars has without declaring them. A version may be empty.
+// shadedIn returns the undeclared libraries that are shaded into the Kafka jar c. Unknown versions are empty.
 func shadedIn(c Coordinates) []Coordinates {
 	kafka, err := semver.NewVersion(c.Version)
 	isClientsJar := c.Group == KafkaGroup && c.Artifact == "kafka-clients" && c.Classifier == ""
@@ -37,17 +38,17 @@ func shadedIn(c Coordinates) []Coordinates {
 		return nil
 	}
 
-	within := func(releases string) bool {
-		constraint, err := semver.NewConstraint(releases)
+	within := func(versionRange string) bool {
+		constraint, err := semver.NewConstraint(versionRange)
 		return err == nil && constraint.Check(kafka)
 	}
-	if !within(firstShadedRelease) {
+	if !within(shadingKafkaVersions) {
 		return nil
 	}
 
 	return lo.Map(shadedLibraries, func(library shadedLibrary, _ int) Coordinates {
-		releases, _ := lo.Find(lo.Keys(library.versions), within)
-		return jarCoordinates(library.group, library.artifact, library.versions[releases])
+		versionRange, _ := lo.Find(lo.Keys(library.versions), within)
+		return jarCoordinates(library.group, library.artifact, library.versions[versionRange])
 	})
 }
 

@@ -16,13 +16,13 @@ import (
 // namespace prevents reuse of signatures made for other purposes (OpenSSH PROTOCOL.sshsig).
 const namespace = "observer-patch"
 
-// SignatureSuffix names the signature next to a file.
+// SignatureSuffix is appended to a file's name to form the name of its signature file.
 const SignatureSuffix = ".sig"
 
 // SignFile writes or replaces the signature of a file. key is the path of an SSH private key, or of the public half of
 // a key in ssh-agent.
 func SignFile(ctx context.Context, file, key string) error {
-	// ssh-keygen would ask before it overwrites a signature.
+	// Remove any old signature, because ssh-keygen would prompt before overwriting it.
 	if err := os.Remove(file + SignatureSuffix); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
@@ -34,8 +34,8 @@ func SignFile(ctx context.Context, file, key string) error {
 	return nil
 }
 
-// CheckKey makes a signature, so that a command fails before its work if [SignFile] would fail after it. An unusable
-// key is an [errkind.Invalid] error.
+// CheckKey makes a test signature with key, so that a command can detect an unusable key before it starts a long build.
+// An unusable key is an [errkind.Invalid] error.
 func CheckKey(ctx context.Context, key string) error {
 	if _, err := os.Stat(key); err != nil {
 		return errkind.Invalid.Errorf("--sign %s: there is no such key file", key)
@@ -50,7 +50,7 @@ func CheckKey(ctx context.Context, key string) error {
 	return nil
 }
 
-// CheckFileSignature is like [Bundle.CheckSignature], for a result of [SignFile].
+// CheckFileSignature is like [Bundle.CheckSignature], but checks a file that was signed by [SignFile].
 func CheckFileSignature(ctx context.Context, file, allowed, signer string) error {
 	content, err := os.Open(file)
 	if err != nil {

@@ -10,18 +10,18 @@ import (
 	"observer-patch/internal/jvm/jar"
 )
 
-// Statements holds licenses and Maven groups collected from a distribution's LICENSE file and from the POMs in its
+// MetadataHints holds licenses and Maven groups collected from a distribution's LICENSE file and from the POMs in its
 // jars. They fill the gaps for jars that have no such metadata of their own.
-type Statements struct {
+type MetadataHints struct {
 	// licenses maps the name of a jar, without the extension, to the name of its license.
 	licenses map[string]string
 	// groups maps an artifact ID to the Maven groups under which other jars' POMs depend on it.
 	groups map[string][]string
 }
 
-// NewStatements returns an empty [Statements].
-func NewStatements() Statements {
-	return Statements{licenses: map[string]string{}, groups: map[string][]string{}}
+// NewMetadataHints returns an empty [MetadataHints].
+func NewMetadataHints() MetadataHints {
+	return MetadataHints{licenses: map[string]string{}, groups: map[string][]string{}}
 }
 
 var (
@@ -29,9 +29,9 @@ var (
 	licensedJar    = regexp.MustCompile(`(?m)^(?:- )?([\w.-]+-\d[\w.-]*)`)
 )
 
-// AddLicenseFile reads the LICENSE of upstream's distribution. Each of its sections follows a line of dashes, names a
-// license, and lists jars, one on each line.
-func (s Statements) AddLicenseFile(text string) {
+// AddLicenseFile parses the LICENSE file of upstream's distribution. Each section consists of a line of dashes, the
+// name of a license, and one line for each jar under that license.
+func (s MetadataHints) AddLicenseFile(text string) {
 	for _, section := range licenseSection.Split(text, -1)[1:] {
 		license, jars, _ := strings.Cut(strings.TrimSpace(section), "\n")
 		if strings.HasSuffix(license, "under the Apache") { // the first section has a sentence instead of a name
@@ -47,8 +47,8 @@ func (s Statements) AddLicenseFile(text string) {
 var pomDependency = regexp.MustCompile(
 	`<dependency>\s*<groupId>([\w.-]+)</groupId>\s*<artifactId>([\w.-]+)</artifactId>`)
 
-// AddDependencies reads the dependencies in a jar's POMs.
-func (s Statements) AddDependencies(j jar.Reader) error {
+// AddDependencies records the Maven group of each dependency in a jar's POMs.
+func (s MetadataHints) AddDependencies(j jar.Reader) error {
 	for _, entry := range jar.Files(j) {
 		if isPOM, _ := path.Match("META-INF/maven/*/*/pom.xml", entry); !isPOM {
 			continue
@@ -65,7 +65,8 @@ func (s Statements) AddDependencies(j jar.Reader) error {
 	return nil
 }
 
-// gradleProjects has the groups of libraries that are common in Kafka images, and whose jars have no POM.
+// gradleProjects maps a Maven group to a pattern for its artifact IDs. It covers libraries that are common in Kafka
+// images but contain no POM, because they are built with Gradle.
 var gradleProjects = map[string]*regexp.Regexp{
 	"io.opentelemetry":                 regexp.MustCompile(`^opentelemetry-(api|common|context|exporter|sdk)(-|$)`),
 	"io.opentelemetry.instrumentation": regexp.MustCompile(`^opentelemetry-(instrumentation-api|kafka-clients)(-|$)`),
@@ -75,8 +76,8 @@ var gradleProjects = map[string]*regexp.Regexp{
 	"com.squareup.okio":                regexp.MustCompile(`^okio(-jvm)?$`),
 }
 
-// Complete fills in the missing license and coordinates of l, whose content is j, if the statements are unambiguous.
-func (s Statements) Complete(l *Library, j jar.Reader) {
+// Complete fills in the missing license and coordinates of l if the hints are unambiguous. j is the content of l.
+func (s MetadataHints) Complete(l *Library, j jar.Reader) {
 	name := path.Base(l.Path)
 	if license := s.licenses[strings.TrimSuffix(name, ".jar")]; license != "" && len(l.Licenses) == 0 {
 		l.Licenses = []string{license}

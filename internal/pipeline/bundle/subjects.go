@@ -12,7 +12,7 @@ func (s Statement) verifySubjects(files map[string][]byte) error {
 	for _, r := range s.Subject {
 		content, ok := files[r.Name]
 		if !ok {
-			return errkind.Integrity.Errorf("%s names %q, which is not a file of the bundle", ProvenanceFile, r.Name)
+			return errkind.Integrity.Errorf("%s lists %q, which is not a file of the bundle", ProvenanceFile, r.Name)
 		}
 		want := r.Digest["sha256"]
 		sum := digest(content)
@@ -27,7 +27,8 @@ func (s Statement) verifySubjects(files map[string][]byte) error {
 	}
 
 	d := s.Predicate.BuildDefinition
-	// A custom patch is pinned as the user wrote it. Ours is pinned without its header, which names the tool.
+	// The digest of a custom patch (--only-patch) covers the entire file. The digest of the observer patch excludes the
+	// header, which contains the tool's version.
 	want := d.External.Patch
 	found := digest(text)
 	if want == "" {

@@ -12,9 +12,10 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-// AdoptMachine copies from a provenance the facts that cannot be reproduced: the exact JDK, the Gradle run, and the
-// compilers' privileges. None of them affects the jars.
-func (c *Contents) AdoptMachine(claimed Statement) {
+// CopyBuildEnvironment copies the details of the original build machine from a provenance statement: the exact JDK, the
+// Gradle run and the compilers' privileges. They do not affect the jars, but a rebuilt bundle needs them for its
+// documents to match the original's.
+func (c *Contents) CopyBuildEnvironment(claimed Statement) {
 	d := claimed.Predicate.BuildDefinition
 	c.JDK.Version = d.Internal.JDK.Version
 	c.JDK.Vendor = d.Internal.JDK.Vendor
@@ -43,7 +44,7 @@ func Compare(want, have map[string][]byte) error {
 			problems = append(problems, name+" does not belong to a bundle")
 		case bytes.Equal(expected, found):
 		case path.Ext(name) == ".jar":
-			problems = append(problems, fmt.Sprintf("%s is not the release's jar with this patch: "+
+			problems = append(problems, fmt.Sprintf("%s is not the published jar with this patch: "+
 				"expected SHA-256 %s, found %s", name, digest(expected), digest(found)))
 		default:
 			problems = append(problems, name+": "+firstDifference(expected, found))

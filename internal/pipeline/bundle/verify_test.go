@@ -70,20 +70,20 @@ func TestCompareDetectsForgedFiles(t *testing.T) {
 	assert.NoError(t, forged(SignatureFile, []byte("x")), "a signature is checked elsewhere")
 }
 
-// Verification always runs the proof, but the documents must still describe the original build and its JDK.
-func TestAdoptMachine(t *testing.T) {
+// When a bundle is rebuilt for verification, its documents must still describe the original build and its JDK.
+func TestCopyBuildEnvironment(t *testing.T) {
 	c := contents()
 	c.Verdict = &proof.Verdict{Toolchain: []compile.Toolchain{{Javac: "javac 17.0.99"}}}
 	var claimed Statement
 	d := &claimed.Predicate.BuildDefinition
 	d.Internal.JDK.Version = "17.0.1"
-	c.AdoptMachine(claimed)
+	c.CopyBuildEnvironment(claimed)
 	assert.Equal(t, "javac 17.0.1", c.Verdict.Toolchain[0].Javac)
 }
 
 func reproduce(t *testing.T, c Contents, b *Bundle) error {
 	t.Helper()
-	c.AdoptMachine(b.Statement)
+	c.CopyBuildEnvironment(b.Statement)
 	want, err := render(t.Context(), c)
 	require.NoError(t, err)
 	return Compare(want, b.Files)

@@ -10,8 +10,8 @@ import (
 	"observer-patch/internal/safefs/outdir"
 )
 
-// Write writes rendered files to dir, and signs SHA256SUMS if signingKey names an SSH private key. It refuses
-// what [CheckDir] refuses. On error, dir is left unchanged.
+// Write writes rendered files to dir, which must pass [CheckDir]. If signingKey is not empty, it is the path of an SSH
+// key with which to sign SHA256SUMS. On error, dir is left unchanged.
 func Write(ctx context.Context, dir string, files map[string][]byte, signingKey string) error {
 	return outdir.Write(ctx, dir, requireBundle(dir), func(tmp string) error {
 		for name, content := range files {
@@ -39,7 +39,7 @@ func requireBundle(dir string) func() error {
 			return err
 		}
 
-		// Without readable checksums, no file is known to be ours.
+		// If SHA256SUMS is unreadable, listed is empty, so the loop below refuses to overwrite any file.
 		text, _ := os.ReadFile(filepath.Join(dir, SumsFile))
 		listed, _ := readSums(text)
 		for _, e := range entries {

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// {} takes two bytes as JSON, and a hundred in memory.
+// The limit is needed because "{}" takes two bytes as JSON, but about a hundred once decoded.
 func TestOpenLimitsDocumentSize(t *testing.T) {
 	dir := t.TempDir()
 	text := `{"subject":[` + strings.Repeat("{},", 3<<20) + `{}]}`

@@ -10,9 +10,11 @@ import java.util.Arrays;
 import java.util.Base64;
 
 /**
- * Runs compilers in threads of one JVM. Each line of the standard input is one run, its parts separated by NUL: a number,
- * javac or scalac, and the arguments. The answer is one line, too: the number, whether the run succeeded, and what it
- * printed in Base64.
+ * Runs javac and scalac on request, each in its own thread of one JVM.
+ *
+ * <p>Each line of standard input is a request with NUL-separated fields: a request ID, "javac" or "scalac", and the
+ * compiler's arguments. Each response is a line with the request ID, a success flag, and the compiler's output in
+ * Base64.
  */
 class Compilers {
     private static final ThreadLocal<OutputStream> PRINTED = new InheritableThreadLocal<>();
@@ -47,7 +49,7 @@ class Compilers {
                 }
                 answers.println(parts[0] + " " + succeeded + " " + Base64.getEncoder().encodeToString(printed.toByteArray()));
             });
-            thread.setDaemon(true); // the end of the input ends all runs
+            thread.setDaemon(true); // so that the JVM exits when standard input is closed
             thread.start();
         }
     }
@@ -57,7 +59,7 @@ class Compilers {
         if (compiler.equals("javac")) {
             return com.sun.tools.javac.Main.compile(args) == 0;
         }
-        // Java files alone are compiled without Scala on the class path, hence the reflection.
+        // Use reflection, because Scala is not on the class path when only Java files are compiled.
         Class.forName("StableHashes");
         Class<?> type = Class.forName("scala.tools.nsc.MainClass");
         Object scalac = type.getConstructor().newInstance();

@@ -70,7 +70,8 @@ func (s *Server) Compile(ctx context.Context, u Unit) (out Output, err error) {
 	return out, err
 }
 
-// compilation is a unit being compiled. dir holds its inputs, in src and ahead; out receives the classes.
+// compilation is a unit being compiled. The sources are in dir/src and the precompiled classes in dir/ahead. The
+// compilers write their classes to out.
 type compilation struct {
 	server *Server
 	unit   Unit
@@ -87,7 +88,7 @@ func (c *compilation) source(s Source) string {
 func (c *compilation) precompiledDir() string { return filepath.Join(c.dir, "ahead") }
 
 func (c *compilation) write() error {
-	// Even if it stays empty: javac warns about missing class path entries.
+	// Create the directory even if it stays empty, because javac warns about missing class path entries.
 	if err := os.Mkdir(c.precompiledDir(), 0o755); err != nil {
 		return err
 	}
@@ -117,8 +118,8 @@ func (c *compilation) write() error {
 	return makeReadable(c.dir)
 }
 
-// makeReadable makes dir world-readable regardless of the umask. It is needed only for root, whose compilers run as
-// another user.
+// makeReadable makes dir world-readable regardless of the umask. This is needed only when running as root, because the
+// compilers then run as an unprivileged user.
 func makeReadable(dir string) error {
 	if os.Geteuid() != 0 {
 		return nil

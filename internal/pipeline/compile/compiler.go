@@ -18,12 +18,12 @@ type Compiler interface {
 type Result struct {
 	// Modules are those that the patch affects, in dependency order. Gradle sets only Name and Patched.Classes.
 	Modules []Module
-	// Unconfined names the privileges that this system could not remove from the direct compile.
+	// Unconfined lists the privileges that the sandbox of [Direct] could not drop on this system.
 	Unconfined []string
-	// InliningUnchecked is set if an extra patch changes a Java method that scalac could inline, and only the Scala
-	// files that name the method and its class were checked for copies.
+	// InliningUnchecked is set if a user's patch changes a Java method that scalac could inline, and the search for
+	// inlined copies covered only the Scala files that mention both the method and its class.
 	InliningUnchecked bool
-	// Gradle is nil for the direct compile.
+	// Gradle is nil if the compiler was [Direct].
 	Gradle *GradleRun
 }
 
@@ -33,14 +33,14 @@ type GradleRun struct {
 	Version string `json:"version"`
 	// Build is TreeBuild or GeneratedBuild.
 	Build string `json:"build"`
-	// Unconfined names the privileges that this system could not remove from Gradle.
+	// Unconfined lists the privileges that Gradle's sandbox could not drop on this system.
 	Unconfined []string `json:"unconfined,omitempty"`
 }
 
 // The two Gradle builds.
 const (
 	TreeBuild      = "source-tree" // the build scripts that came with the sources
-	GeneratedBuild = "generated"   // ours, for sources without build scripts
+	GeneratedBuild = "generated"   // written by this tool for sources without build scripts
 )
 
 // Options returns the compiler options of a module.
@@ -56,7 +56,7 @@ func (in Inputs) ClasspathOf(module string) []maven.Artifact {
 	return slices.Concat(in.Classpath, in.ExtraClasspath)
 }
 
-// Jar returns a module's upstream jar, or the zero Artifact if the release has none.
+// Jar returns a module's upstream jar, or the zero Artifact if this Kafka version has no such jar.
 func (in Inputs) Jar(module string) maven.Artifact {
 	return JarOf(in.ClasspathOf(module), module, in.Target.Scala)
 }

@@ -13,7 +13,7 @@ var diagnosticLine = regexp.MustCompile(`^((?:[^\s:]+/)*[^\s:/]+\.(?:java|scala)
 var summaryLine = regexp.MustCompile(`^(?:\d+ (?:warnings?|errors?)|(?:one|two|three|four|five|\d+) ` +
 	`(?:warnings?|errors?) found|Note: .*|warning: \[options\] .*)$`)
 
-// parseDiagnostics parses javac and scalac output. rest has the unrecognized lines before the first diagnostic,
+// parseDiagnostics parses javac and scalac output. rest holds the unrecognized lines before the first diagnostic,
 // which is where a compiler reports other failures.
 func parseDiagnostics(text string) (list []Diagnostic, rest []string) {
 	var detail []string

@@ -166,7 +166,7 @@ func TestNewDiagnostics(t *testing.T) {
 	}
 }
 
-// A contributor's editor must open the line that is wrong.
+// A compile error must point to the line in patches/, so that a contributor's editor can jump to it.
 func TestDiagnosticNamesTheLineInPatches(t *testing.T) {
 	const path = "core/src/main/scala/B.scala"
 	const hunks = "// a comment\n\n// region in: why\nright()\nwrong()\n// endregion\n"

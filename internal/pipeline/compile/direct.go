@@ -28,11 +28,12 @@ type Inputs struct {
 	Tree patch.Tree
 	// Upstream is the unpatched source tree. It supplies the Java sources for joint compilation with Scala.
 	Upstream fs.FS
-	// Classpath lists the release's jars and their transitive dependencies, in order.
+	// Classpath lists Kafka's published jars and their transitive dependencies, in order.
 	Classpath []maven.Artifact
-	// ExtraClasspath lists the further jars of Connect, Streams and the tools. Only a user's patch needs them.
+	// ExtraClasspath lists the additional jars of Connect, Streams and the tools. Only extra patches need them.
 	ExtraClasspath []maven.Artifact
-	// ExtraNames names the extra patches in Tree. If there are any, Upstream must have the sources of all modules.
+	// ExtraNames lists the extra patches (the user's --with-patch files) in Tree. If there are any, Upstream must contain
+	// the sources of all modules.
 	ExtraNames []string
 	// Order is the result of [ModuleOrder]. If it is nil, the order is that of [release.Modules].
 	Order []string
@@ -40,11 +41,11 @@ type Inputs struct {
 	Scalac []maven.Artifact
 	Scala  string
 	JDK    toolchain.JDK
-	// SkipUnpatched omits the baseline compile. The proof cannot run without it, and only warnings within hunks count
-	// as new.
+	// SkipUnpatched skips compiling the unpatched files. The build then cannot be verified, and only warnings on patched
+	// lines count as new.
 	SkipUnpatched bool
-	// CacheDir caches the unpatched output; empty disables caching. It must be trusted: a forged entry can hide that
-	// the sources differ from the release.
+	// CacheDir caches the unpatched output; empty disables caching. The directory must be trusted, because a forged entry
+	// can hide a difference between the sources and the published jars.
 	CacheDir string
 	// Log receives debug messages. It may be nil.
 	Log *slog.Logger
@@ -55,7 +56,7 @@ type Module struct {
 	Name string
 	// Jar is the upstream jar.
 	Jar maven.Artifact
-	// Files are the patched files of this module and, without edits, the dependents that extra patches affect.
+	// Files lists the patched files of this module, and the unmodified files whose bytecode an extra patch changes.
 	Files []patch.File
 	// Extra maps the path of a file to the names of the extra patches that touch it or may affect it.
 	Extra map[string][]string
@@ -64,13 +65,13 @@ type Module struct {
 	// Unpatched is nil if [Inputs.SkipUnpatched] is set.
 	Unpatched *Output
 	Patched   Output
-	// Changes turn the release's jar into the patched one.
+	// Changes turn the published jar into the patched one.
 	Changes jar.Changes
 	// Removed lists the upstream entries that the patched files no longer produce.
 	Removed []string
 }
 
-// Direct is the [Compiler] that runs javac and scalac on the patched files, against the release's jars.
+// Direct is the [Compiler] that runs javac and scalac on the patched files, against the published jars.
 type Direct struct{}
 
 // Compile implements [Compiler]. It compiles the touched files with and without the patch, and computes the changes
@@ -187,7 +188,7 @@ func groupByModule(in Inputs) ([]Module, error) {
 		}
 		lib := in.Jar(name)
 		if lib.Path == "" {
-			return nil, errkind.Refused.Errorf("release %s has no jar of module %s on its class path in versions.lock; "+
+			return nil, errkind.Refused.Errorf("version %s has no jar of module %s on its class path in versions.lock; "+
 				"build that module with upstream's Gradle build", in.Target.Release, name)
 		}
 		modules = append(modules, Module{Name: name, Jar: lib, Files: files})
@@ -204,7 +205,8 @@ const (
 	patched   = true
 )
 
-// unit returns the patched or unpatched unit of a module. The unpatched one is empty if all files are new.
+// unit returns the compilation unit of a module, with or without the patch. The unpatched unit is empty if the patch
+// only adds files.
 func (in Inputs) unit(m *Module, withPatch bool, precompiled map[string][]byte) (u Unit, err error) {
 	u = Unit{Module: m.Name, Precompiled: precompiled, Classpath: in.ClasspathOf(m.Name), ModuleJar: m.Jar}
 	scala := false

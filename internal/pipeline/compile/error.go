@@ -14,11 +14,12 @@ import (
 // HunkDiagnostic is a compile error or a new warning, attributed to the hunk that contains it.
 type HunkDiagnostic struct {
 	Diagnostic
-	// Owner names the hook, or the hunk of a user's patch. It is empty outside all hunks.
+	// Owner identifies the hunk: a hook name for the observer patch, or a hunk of a user's patch. It is empty if the
+	// diagnostic is outside all hunks.
 	Owner string
 	// BodyLine is the 1-based line within the hunk; 0 is the marker comment above it.
 	BodyLine int
-	// Origin is the line in patches/ that the compiler objects to. It is zero for a new class and a user's patch.
+	// Origin is the corresponding line in patches/. It is zero in a new class or a user's patch.
 	Origin anchor.Position
 }
 
@@ -69,7 +70,7 @@ func newDiagnostics(m Module) []HunkDiagnostic {
 	}
 
 	var added []HunkDiagnostic
-	for _, inHunk := range []bool{false, true} { // among duplicates, blame those within hunks
+	for _, inHunk := range []bool{false, true} { // hunks come last, so that surplus duplicates are attributed to them
 		for _, d := range m.Patched.Diagnostics {
 			attributed := attribute(fileAt(m.Files, d.Path), d)
 			if (attributed.Owner != "") != inHunk {
@@ -78,8 +79,8 @@ func newDiagnostics(m Module) []HunkDiagnostic {
 
 			k := key{path: d.Path, severity: d.Severity, message: d.Message}
 			switch {
-			case !inHunk && m.Unpatched == nil: // it may be upstream's
-			case m.Extra[d.Path] != nil && attributed.Origin.File == "": // our lint options do not bind an extra patch
+			case !inHunk && m.Unpatched == nil: // the unpatched file may have the same warning
+			case m.Extra[d.Path] != nil && attributed.Origin.File == "": // warnings in a user's patch are allowed
 			case known[k] > 0:
 				known[k]--
 			default:
@@ -107,7 +108,7 @@ func attribute(f patch.File, d Diagnostic) HunkDiagnostic {
 				attributed.BodyLine++ // a new file has no marker comment
 			}
 			if e.HunkPos.File != "" {
-				// The marker comment stands where the region has its header.
+				// HunkPos is the hunk's header line in patches/, which corresponds to the marker comment (BodyLine 0).
 				attributed.Origin = anchor.Position{File: e.HunkPos.File, Line: e.HunkPos.Line + attributed.BodyLine}
 			}
 		}

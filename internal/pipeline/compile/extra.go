@@ -13,9 +13,10 @@ import (
 	"observer-patch/internal/patch"
 )
 
-// extraBuild compiles a tree with extra patches. Unlike the hooks, these may affect files that they do not touch:
-// through a constant, a signature, or a method that scalac inlines. Such dependents are compiled with and without
-// the patches, and replace the release's classes only if the results differ.
+// extraBuild compiles a tree that includes extra patches, which are the user's --with-patch files. Unlike the observer
+// patch, they may change the bytecode of files that they do not edit, through a constant, a signature, or a method that
+// scalac inlines. Such files are called dependents. Each possible dependent is compiled with and without the patches,
+// and its published classes are replaced only if the results differ.
 type extraBuild struct {
 	Inputs
 	server *Server
@@ -25,7 +26,7 @@ type extraBuild struct {
 	impact      impact
 }
 
-// compileExtra returns the touched modules and those with affected dependents, in dependency order.
+// compileExtra compiles and returns the modules that contain patched files or dependents, in dependency order.
 func (in Inputs) compileExtra(ctx context.Context, server *Server, touched []Module) (*Result, error) {
 	b := extraBuild{Inputs: in, server: server, precompiled: map[string][]byte{}, impact: newImpact()}
 	result := &Result{}
@@ -143,8 +144,8 @@ func (b *extraBuild) addDependents(m *Module, sources []Source) (added bool) {
 	return added
 }
 
-// affectsScala reports whether a Scala file of the module compiles differently against the patched modules before
-// it. Trying the few files that name a changed member is much faster than compiling the whole module.
+// affectsScala reports whether the patches to previously compiled modules change the bytecode of a Scala file in this
+// module. It compiles only the files that mention a changed member, which is much faster than compiling the module.
 func (b *extraBuild) affectsScala(ctx context.Context, probe Module, sources []Source) (bool, error) {
 	probe.Files = nil
 	for _, s := range sources {
@@ -159,7 +160,7 @@ func (b *extraBuild) affectsScala(ctx context.Context, probe Module, sources []S
 
 	err := b.compileBoth(ctx, &probe)
 	if _, ok := errors.AsType[*Error](err); ok {
-		return true, nil // the compile of the whole module reports it, unless it is due to the selection of files
+		return true, nil // if the error is real, compiling the whole module will report it
 	}
 	if err != nil {
 		return false, err
@@ -169,7 +170,7 @@ func (b *extraBuild) affectsScala(ctx context.Context, probe Module, sources []S
 	return len(changed) > 0, err
 }
 
-// compileBoth compiles m without and then with the patch. Compiling all of core twice at once would double the heap.
+// compileBoth compiles m without and then with the patch. Doing both concurrently would double the heap usage.
 func (b *extraBuild) compileBoth(ctx context.Context, m *Module) error {
 	if m.Whole && b.Log != nil {
 		b.Log.Info("an extra patch affects Scala code; compiling the whole module, which takes minutes", "module", m.Name)
@@ -180,7 +181,7 @@ func (b *extraBuild) compileBoth(ctx context.Context, m *Module) error {
 	return b.compilePatched(ctx, b.server, m, b.precompiled)
 }
 
-// dropUnaffected removes the dependents whose classes did not change, so that the jar keeps the release's.
+// dropUnaffected removes the dependents whose classes did not change, so that the jar keeps the published classes.
 func (m *Module) dropUnaffected() error {
 	changed, err := m.changedClasses()
 	if err != nil {

@@ -15,16 +15,17 @@ import (
 	"observer-patch/internal/patch"
 )
 
-// impact holds the identifiers through which changed classes can affect other source files. Dependents are found
-// by name, as in Zinc's name hashing, because an inlined constant or method leaves no reference in the bytecode.
+// impact holds the identifiers through which changed classes can affect other source files. Affected files are found by
+// searching their source for these identifiers, as Scala's incremental compiler Zinc does, because an inlined constant
+// or method leaves no reference in the bytecode.
 type impact struct {
-	// api has the names of the constants, members and classes whose declaration changed.
+	// api holds the names of the constants, members and classes whose declaration changed.
 	api map[string]bool
-	// inlinable has the static, private and final methods whose code changed.
+	// inlinable holds the static, private and final methods whose code changed.
 	inlinable map[methodName]bool
 }
 
-// methodName names a method and its class as source code does.
+// methodName identifies a method by its unqualified class name and method name.
 type methodName struct {
 	class  string
 	method string
@@ -37,7 +38,7 @@ func (i impact) add(other impact) {
 	maps.Copy(i.inlinable, other.inlinable)
 }
 
-// impactOf compares the two builds of the files in m.Extra.
+// impactOf compares the patched and unpatched classes of the files in m.Extra.
 func impactOf(m *Module) (impact, error) {
 	result := newImpact()
 	changed, err := m.changedClasses()
@@ -87,7 +88,7 @@ func (i impact) addDeclarations(class string, old, now classfile.Outline) {
 
 		name, _, _ := strings.Cut(member, " ")
 		i.api[name] = true
-		// Constructor calls, subclasses and lambdas do not name the member.
+		// Constructor calls, subclasses and lambdas can depend on a member without mentioning its name.
 		if name == "<init>" || (was|is)&classfile.Abstract != 0 {
 			i.api[class] = true
 		}
@@ -112,12 +113,12 @@ func changedMethods(old, now classfile.Outline) []classfile.Method {
 	})
 }
 
-// usedBy reports whether s names a changed declaration.
+// usedBy reports whether s mentions a changed declaration.
 func (i impact) usedBy(s Source) bool {
 	return len(i.api) > 0 && slices.ContainsFunc(identifiers(s), func(name string) bool { return i.api[name] })
 }
 
-// inlinedBy reports whether s names a changed method that scalac can inline, and its class.
+// inlinedBy reports whether s mentions both a changed inlinable method and that method's class.
 func (i impact) inlinedBy(s Source) bool {
 	names := identifiers(s)
 	for m := range i.inlinable {

@@ -25,8 +25,8 @@ var (
 	scala213 = []string{"-Xlint:strict-unsealed-patmat"}
 )
 
-// optionsFor returns the options for a module of a release. scalac and version are the
-// pinned compiler, used by the modules that have Scala.
+// optionsFor returns the compiler options for a module of Kafka version r. scalac and version are the class path and
+// full version of the Scala compiler, which only modules with Scala code use.
 func optionsFor(module string, r release.Release, scala string, scalac []maven.Artifact, version string) Options {
 	java := r.ClassRelease
 	isLibrary := module == "clients" || module == "streams"

@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// ModuleOrder returns the directories of all patchable modules, each after the modules that its sources in fsys
-// import from. It is derived from the sources because upstream reverses dependencies between releases: storage
-// depends on metadata in 4.1 and 4.2 only. Independent modules keep the order of [release.Modules].
+// ModuleOrder returns the directories of all patchable modules in dependency order. It derives the order from the
+// import statements in fsys, because the dependencies vary between Kafka versions. For example, storage depends on
+// metadata only in 4.1 and 4.2. Independent modules keep the order of [release.Modules].
 func ModuleOrder(fsys fs.FS) ([]string, error) {
 	moduleOf := map[string]string{}
 	imports := map[string][]string{}
@@ -35,7 +35,7 @@ func ModuleOrder(fsys fs.FS) ([]string, error) {
 		}
 		visited[module] = true
 		for _, name := range imports[module] {
-			for ; strings.LastIndexByte(name, '/') > 0; name = path.Dir(name) { // a member, or a nested class
+			for ; strings.LastIndexByte(name, '/') > 0; name = path.Dir(name) { // the import may be a member or nested class
 				visit(moduleOf[name])
 			}
 		}

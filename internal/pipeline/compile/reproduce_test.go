@@ -34,7 +34,7 @@ func unit(t *testing.T, version, path string) compile.Unit {
 	return u
 }
 
-// Each failing case misconfigures the rebuild in one way. Unlike most files, these are sensitive to it.
+// Each failing case misconfigures the compiler in one way, and uses a file whose bytecode depends on that setting.
 func TestProofDetectsMisconfiguredCompiler(t *testing.T) {
 	tier.Shard(t, "pipeline")
 	const alterPartition = "core/src/main/scala/kafka/server/AlterPartitionManager.scala"

@@ -10,8 +10,9 @@ import (
 	"observer-patch/internal/jvm/jar"
 )
 
-// needsWholeModule reports whether the Scala files that extra patches touch cannot be compiled on their own: either
-// they do not reproduce the release, as scalac inlines differently, or other files may have copies of changed code.
+// needsWholeModule reports whether a user's patch to Scala files requires compiling the entire module. That is the case
+// if compiling only those files does not reproduce the published classes, because scalac inlines differently. It is
+// also the case if other classes may contain copies of the changed code.
 func (m *Module) needsWholeModule() (bool, error) {
 	upstream, err := jar.Open(m.Jar.Path)
 	if err != nil {
@@ -33,11 +34,11 @@ func (m *Module) needsWholeModule() (bool, error) {
 			return true, nil
 		}
 
-		released, err := upstream.Read(entry)
+		published, err := upstream.Read(entry)
 		if err != nil {
 			return false, err
 		}
-		if result, err := classfile.Compare(released, class); err != nil || result.Level == classfile.Different {
+		if result, err := classfile.Compare(published, class); err != nil || result.Level == classfile.Different {
 			return true, err
 		}
 
@@ -52,8 +53,9 @@ func (m *Module) needsWholeModule() (bool, error) {
 
 var sealedClass = regexp.MustCompile(`\bsealed\s+(case\s+)?class\b`)
 
-// mayBeCopied reports whether a change to a Scala class can reach other files without their naming it. scalac mixes
-// traits into subclasses and inlines methods that cannot be overridden, so only ordinary classes are exempt.
+// mayBeCopied reports whether scalac may have copied changed code of a class into other classes. scalac mixes traits
+// into subclasses and inlines methods that cannot be overridden, so only the overridable methods of ordinary classes
+// are safe.
 func mayBeCopied(source, before, after []byte) (bool, error) {
 	if after == nil || sealedClass.Match(source) {
 		return true, nil

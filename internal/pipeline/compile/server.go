@@ -19,8 +19,8 @@ import (
 	"observer-patch/internal/upstream/maven"
 )
 
-// serverTimeout stops a hung compiler. All of core takes two minutes on a busy machine, and much longer under
-// emulation.
+// serverTimeout stops a hung compiler. Compiling the core module takes two minutes on a busy machine, and much longer
+// under emulation.
 const serverTimeout = time.Hour
 
 // JVMFlags returns the flags of the compiler JVM. Only the C1 JIT is enabled, which halves the CPU time of short
@@ -155,8 +155,8 @@ func (s *Server) dispatch(line string) {
 	}
 }
 
-// paths returns the jars' paths in the sandbox. Under root they are linked into the server's directory, because the
-// sandbox user may not have access to the cache.
+// paths returns the jars' paths in the sandbox. When running as root, it links the jars into the server's directory,
+// because the unprivileged sandbox user may not have access to the cache.
 func (s *Server) paths(jars []maven.Artifact) ([]string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

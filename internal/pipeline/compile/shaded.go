@@ -11,8 +11,9 @@ func Shaded(module string) bool { return module == "clients" }
 
 var shadedPackage = regexp.MustCompile(`([^\w.])(io\.opentelemetry\.proto|com\.google\.protobuf)\.`)
 
-// Relocate returns the text of a source file with the package names that the release's jar has. Upstream's build
-// relocates two libraries of clients after compiling; doing so before gives equivalent classes.
+// Relocate rewrites references to shaded libraries in a source file to the package names used in the published jar.
+// Upstream's build relocates these libraries after compiling the clients module. Rewriting the source before compiling
+// produces equivalent classes.
 func Relocate(path string, text []byte) []byte {
 	if module, _, _ := strings.Cut(path, "/"); !Shaded(module) || !shadedPackage.Match(text) {
 		return text

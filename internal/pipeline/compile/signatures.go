@@ -12,9 +12,9 @@ import (
 
 // signatureSources returns the Java sources of a module that are not in files.
 //
-// Upstream compiles core's Java and Scala jointly, so scalac has no bytecode for the Java classes and does not
-// inline code that refers to them. Given the jar instead, it inlines more and the output differs from the release.
-// An example is ReplicaManager.fetchMessages in 3.6 to 3.9, which calls RemoteLogManager.
+// Upstream compiles core's Java and Scala jointly, so scalac has no bytecode for the Java classes and does not inline
+// code that refers to them. If scalac reads those classes from the jar instead, it inlines more, and its output differs
+// from the published classes. An example is ReplicaManager.fetchMessages in 3.6 to 3.9, which calls RemoteLogManager.
 func signatureSources(fsys fs.FS, module string, files []Source) ([]Source, error) {
 	if fsys == nil {
 		return nil, nil

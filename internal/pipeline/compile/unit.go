@@ -23,7 +23,7 @@ type Unit struct {
 	Options   Options
 	// Signatures are Java sources that scalac parses but that are not compiled; see signatureSources.
 	Signatures []Source
-	// ModuleJar is the module's upstream jar. The classes of Signatures in it are hidden from scalac.
+	// ModuleJar is the module's published jar. Its classes that correspond to Signatures are hidden from scalac.
 	ModuleJar maven.Artifact
 }
 

@@ -1,5 +1,9 @@
-// Package drift explains why an anchor no longer matches, by comparing the new source with the last release in
-// which it did. It never stores upstream code.
+// Package drift explains why the patch no longer applies to a new Kafka version.
+//
+// Each change in the patch (a hook) is located by an anchor, which is a sequence of source lines that must match
+// exactly once. Headers, such as the first line of a class or method, can narrow the search. When an anchor stops
+// matching, this package compares the new source with the last Kafka version in which it matched. The package never
+// stores upstream code.
 package drift
 
 import (
@@ -20,9 +24,9 @@ type Source struct {
 	Text   []byte
 }
 
-// Change describes how the code around an anchor changed between two releases.
+// Change describes how the code around an anchor changed between two Kafka versions.
 type Change struct {
-	// Miss has the cause, refined by comparing both sources.
+	// Miss is the mismatch, with its cause refined by comparing the old and new source.
 	Miss anchor.Mismatch
 	// Member is the trimmed first line of the enclosing method or field in the old source. It is empty if the anchor
 	// does not match there either.
@@ -98,12 +102,13 @@ func joinLines(lines []string) []byte {
 	return []byte(strings.Join(lines, "\n") + "\n")
 }
 
-// classify refines the cause. A line that already existed in the old source cannot be the moved or renamed anchor.
+// classify refines the cause of the mismatch. It ignores candidate lines that already existed in the old source,
+// because they cannot be the result of moving or renaming the anchor.
 func (c *Change) classify(renamed bool) anchor.Mismatch {
 	m := c.Miss
 	wanted, header := c.wanted()
 	if wanted == nil {
-		return m // a fragment: the line itself was found
+		return m // the anchor matched, but the text to replace within it did not
 	}
 
 	switch m.Cause {
@@ -111,7 +116,7 @@ func (c *Change) classify(renamed bool) anchor.Mismatch {
 		before := len(wanted.In(trimLines(c.old), 0, len(c.old)))
 		now := len(wanted.In(trimLines(c.new), 0, len(c.new)))
 		if now == 0 || now >= before {
-			return m // 0: the lines exist, but are no longer adjacent
+			return m // now == 0 means that the lines exist but are no longer adjacent
 		}
 		m.Lines = nil
 	case anchor.Renamed, anchor.Deleted:
@@ -164,12 +169,12 @@ func (c *Change) addedLines(wanted anchor.Lines, header bool) []anchor.Candidate
 	})
 }
 
-// renameThreshold is the similarity at which a new line counts as the renamed anchor. Package anchor needs a higher
-// one, because it cannot tell which lines are new.
+// renameThreshold is the minimum similarity at which a new line counts as the renamed anchor. Package anchor uses a
+// higher threshold, because it does not know which lines are new.
 const renameThreshold = 0.5
 
-// wanted returns the anchor or header that was not found, and whether it is a header; nil for a
-// replacement's fragment.
+// wanted returns the anchor or header that was not found, and whether it is a header. It returns nil if only the text
+// to replace within the anchor was not found.
 func (c *Change) wanted() (lines anchor.Lines, header bool) {
 	for _, in := range c.place.In {
 		if in.String() == c.Miss.Wanted {

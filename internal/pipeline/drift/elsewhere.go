@@ -11,8 +11,9 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// Elsewhere suggests where upstream moved the code of a hook. It returns "path:line" for other files in which the
-// anchor matches exactly once, and "path" for Java or Scala files with the same base name.
+// Elsewhere searches tree for code that hook used to patch in file, and that upstream may have moved. It returns
+// "path:line" for each other file in which the hook's anchor matches exactly once, and "path" for each Java or Scala
+// file with the same base name.
 func Elsewhere(tree fs.FS, file string, hook anchor.Hook, target release.Target) ([]string, error) {
 	place := hook.PlaceIn(target)
 	name := baseName(file)

@@ -13,7 +13,7 @@ var (
 	methodName      = regexp.MustCompile(`(\w+)\s*\(`)
 )
 
-// nameOf returns the name that a header declares, empty when it declares none.
+// nameOf returns the name declared in the first line of a class, method or field, or "" if there is none.
 func nameOf(header string) string {
 	if m := declarationName.FindStringSubmatch(header); m != nil {
 		return m[1]
@@ -24,8 +24,9 @@ func nameOf(header string) string {
 	return ""
 }
 
-// findMember sets newSpan to the most similar member of the same name or, failing that, to a new member that shares
-// at least half of the lines. It reports whether the name or signature changed.
+// findMember looks in the new source for the member (method or field) that enclosed the anchor in the old source, and
+// sets newSpan. It picks the most similar member with the same name or, if there is none, a newly added member that
+// shares at least half of the lines. It reports whether the name or signature changed.
 func (c *Change) findMember() (renamed bool) {
 	const half = 0.5
 	name := nameOf(c.Member)
@@ -41,7 +42,7 @@ func (c *Change) findMember() (renamed bool) {
 		span
 		score float64
 	}
-	namesake := candidate{score: -1}
+	sameName := candidate{score: -1}
 	successor := candidate{score: half}
 	for _, member := range members(c.new, indent) {
 		if slices.ContainsFunc(oldMembers, func(other span) bool { return c.descendsFrom(member, other) }) {
@@ -50,24 +51,24 @@ func (c *Change) findMember() (renamed bool) {
 
 		memberName := nameOf(c.new[member.first-1])
 		this := candidate{span: member, score: similarity(before, member.of(c.new))}
-		if memberName == name && this.score > namesake.score {
-			namesake = this
+		if memberName == name && this.score > sameName.score {
+			sameName = this
 		}
 		isNew := memberName != "" && memberName != name && !oldNames[memberName]
 		if isNew && this.score >= successor.score {
 			successor = this
 		}
 	}
-	if namesake.first > 0 {
-		c.newSpan = namesake.span
-		return namesake.score >= half && strings.TrimSpace(c.new[namesake.first-1]) != c.Member
+	if sameName.first > 0 {
+		c.newSpan = sameName.span
+		return sameName.score >= half && strings.TrimSpace(c.new[sameName.first-1]) != c.Member
 	}
 	c.newSpan = successor.span
 	return successor.first > 0
 }
 
-// descendsFrom reports whether a member of the new file continues another old member than the one that is sought. The
-// first line alone cannot tell, because overloads with wrapped parameters share it.
+// descendsFrom reports whether member, in the new source, corresponds to the old member other rather than to c.oldSpan.
+// It compares the bodies, because overloads with wrapped parameter lists have the same first line.
 func (c *Change) descendsFrom(member, other span) bool {
 	lines := member.of(c.new)
 	otherLines := other.of(c.old)

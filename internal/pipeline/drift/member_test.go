@@ -17,7 +17,7 @@ func TestFindMemberAmongOverloads(t *testing.T) {
 		wrappedLong = "  void f(\n    long b\n  ) {\n" + body
 	)
 
-	// The first member of before is sought. The line is 0 if it is gone.
+	// Each case searches after for the first member of before. An expected line of 0 means that it was removed.
 	for name, test := range map[string]struct {
 		before, after string
 		line          int

@@ -443,7 +443,7 @@ func headerOf(s *subject) (header, end int) {
 	return header, end
 }
 
-// Applies every mutation to every anchor of a release. The sources come from the published jars.
+// Applies every mutation to every anchor of a Kafka version. The sources come from the published jars.
 func TestUpstreamMutations(t *testing.T) {
 	tier.Shard(t, "sentinel")
 	require.GreaterOrEqual(t, len(mutations), 20)
@@ -467,7 +467,7 @@ func TestUpstreamMutations(t *testing.T) {
 						continue
 					}
 					tried++
-					judge(t, m, s, c, all, byPath[s.path], target)
+					checkMutation(t, m, s, c, all, byPath[s.path], target)
 				}
 				t.Logf("%-55s %d places", m.name, tried)
 			}
@@ -475,8 +475,8 @@ func TestUpstreamMutations(t *testing.T) {
 	}
 }
 
-// judge requires that a mutation is reported with the right cause and misplaces no hunk.
-func judge(t *testing.T, m mutation, s, c *subject, all []*subject, f anchor.FileHooks, target release.Target) {
+// checkMutation requires that a mutation is reported with the right cause and misplaces no hunk.
+func checkMutation(t *testing.T, m mutation, s, c *subject, all []*subject, f anchor.FileHooks, target release.Target) {
 	t.Helper()
 	what := fmt.Sprintf("%s: %s (%s) in %s", m.name, s.found.Hook, s.found.Pos, path.Base(s.path))
 	text := c.text()

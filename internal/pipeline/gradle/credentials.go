@@ -12,12 +12,12 @@ var (
 	// loginError matches a rejected login, a missing credential, and a failure in an init script.
 	loginError = regexp.MustCompile(
 		`(status code|response code:) 40[13]\b|(Username|Password) (may|must) not be null|Initialization script '`)
-	// possibleVariable matches the name in getenv("NAME") and env.NAME, and in calls of a script's own functions.
+	// possibleVariable matches text that may be an environment variable's name: env.NAME or a quoted word.
 	possibleVariable = regexp.MustCompile(`(?:["']|env(?:\(\))?\.)([A-Za-z]\w*)`)
 )
 
-// sandboxAdvice returns one line that explains how to pass a credential to Gradle. It returns "" if neither the output
-// of the failed build nor the user's init scripts suggest that the sandbox has withheld one.
+// sandboxAdvice returns one line that explains how to pass a credential to Gradle, if the failed build's output or the
+// user's init scripts suggest that the sandbox withheld a credential. Otherwise it returns "".
 func (w *workspace) sandboxAdvice(output string) string {
 	withheld := "most environment variables"
 	if names := w.withheldVariables(); len(names) > 0 {

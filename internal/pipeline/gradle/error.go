@@ -17,10 +17,11 @@ type BuildError struct {
 	Reason string
 	// Advice is the next step for the user.
 	Advice string
-	// LogFile has the complete output.
+	// LogFile is the path of the file with Gradle's complete output.
 	LogFile string
 
-	// unavailable says why the tree's own build cannot run on this machine. It is empty for other failures.
+	// unavailable is the reason why the build scripts that came with the sources cannot run on this machine, such as a
+	// failed download. It is empty for other failures.
 	unavailable string
 }
 
@@ -38,8 +39,8 @@ type unavailableError struct {
 
 func (e *unavailableError) Error() string { return e.reason + "\n" + e.advice }
 
-// unavailableReason returns one line if err means that the tree's own build cannot run here, as opposed to having
-// found a fault in the tree. Otherwise it returns "".
+// unavailableReason returns a one-line reason if err means that the source tree's build scripts cannot run on this
+// machine. It returns "" for other errors, such as compile errors.
 func unavailableReason(err error) string {
 	if e, ok := errors.AsType[*unavailableError](err); ok {
 		return e.reason
@@ -50,7 +51,8 @@ func unavailableReason(err error) string {
 	return ""
 }
 
-// fallbackError returns the error of the generated build, if any, with the reason why that build was needed.
+// fallbackError combines the error of the source tree's own build with the error of the generated fallback build. It
+// returns nil if the fallback succeeded.
 func fallbackError(treeErr, generatedErr error) error {
 	if generatedErr == nil {
 		return nil
@@ -64,7 +66,7 @@ var (
 	downloadError = regexp.MustCompile(`Plugin \[id: .* was not found|Could not (resolve|GET|HEAD|download|install)|` +
 		`No cached version|java\.net\.\w+Exception|SSLHandshakeException|GradleWrapperMain|gradle-wrapper\.jar|` +
 		`org\.gradle\.wrapper\.Download|Received status code \d+ from server`)
-	// missingProgram matches what dash and bash say about the programs that upstream's wrapper runs.
+	// missingProgram matches the shell's error when a program that upstream's wrapper needs is not installed.
 	missingProgram = regexp.MustCompile(`\b(curl|xargs)(: (command )?not found| is not available)`)
 	memoryError    = regexp.MustCompile(`OutOfMemoryError|Java heap space|daemon disappeared|exit value 137`)
 )

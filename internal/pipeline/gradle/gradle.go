@@ -1,8 +1,8 @@
 // Package gradle compiles whole modules of a patched source tree with Gradle.
 //
-// A tree with its own build, such as upstream's tag, is built by that build, unchanged. A tree made from Maven's
-// sources jars gets a small generated build that works offline. A build script is arbitrary code, so Gradle runs
-// on a temporary copy of the tree, in the sandbox that docs/reference/security.md describes.
+// A git checkout of Kafka is built with its own, unmodified build scripts. A tree made from Maven's sources jars has no
+// build scripts, so it gets a small generated build that works offline. A build script can run arbitrary code, so
+// Gradle runs on a temporary copy of the tree, in the sandbox that docs/ship/security.md describes.
 package gradle
 
 import (
@@ -24,13 +24,13 @@ import (
 
 // Options configure a run of Gradle.
 type Options struct {
-	// Path names a Gradle launcher or installation directory. If it is empty, the tree's wrapper is used. For a
-	// tree without one it is the Gradle on PATH or, failing that, the one that ci/prerequisites installed.
+	// Path is a Gradle executable or installation directory. If it is empty, the tree's wrapper is used. Without a
+	// wrapper, the Gradle on PATH is tried first, and then the Gradle that ci/prerequisites installed.
 	Path string
-	// Install, if not nil, installs Gradle on PATH or in the cache. It is called only when a build is about to need
-	// one, and none is usable.
+	// Install, if not nil, installs Gradle on PATH or in the cache. It is called only if the build needs an installed
+	// Gradle and finds no usable one.
 	Install func(context.Context) error
-	// OnFallback, if not nil, is called with one line that says why the generated build replaces the tree's own.
+	// OnFallback, if not nil, is called with a one-line reason before falling back to the generated build.
 	OnFallback func(reason string)
 	// SigningKey is the path of a key that Gradle must not read. If it is set and this system cannot confine Gradle,
 	// the build fails with an [errkind.Refused] error before Gradle starts.
@@ -44,21 +44,21 @@ type Options struct {
 // Compiler is the [compile.Compiler] that runs Gradle.
 type Compiler struct {
 	Options
-	// Tree has the unpatched sources.
+	// Tree holds the unpatched sources.
 	Tree *source.Tree
 	// CacheDir is the tool's cache. It holds Gradle's downloads between runs.
 	CacheDir string
-	// Offline denies network access to a tree's own build. The generated build never has any.
+	// Offline denies network access to a tree's own build. The generated build is always offline.
 	Offline bool
-	// NoFallback forbids the generated build for a tree that has its own.
+	// NoFallback disables falling back to the generated build when the tree's own build cannot run.
 	NoFallback bool
 }
 
 // Compile builds the modules that the patch touches and returns all their classes. No process outlives the call,
 // even if ctx is canceled. If Gradle runs and fails, the error is a [*BuildError].
 //
-// If the tree's own build lacks a download, or its wrapper is too old for the JDK, the generated build compiles the
-// same sources.
+// If the tree's own build cannot download a dependency, or its wrapper is too old for the JDK, Compile falls back to
+// the generated build.
 func (c *Compiler) Compile(ctx context.Context, in compile.Inputs) (_ *compile.Result, err error) {
 	log, err := createLog(c.LogFile)
 	if err != nil {
@@ -89,7 +89,7 @@ func (c *Compiler) mayFallBack(err error) bool {
 	return c.Tree.HasBuild && !c.NoFallback && unavailableReason(err) != ""
 }
 
-// sourcesOf returns a tree like the one from the modules' sources jars: without build scripts, resources and tests.
+// sourcesOf returns a copy of tree that contains only the main Java and Scala sources of the given modules.
 func sourcesOf(tree *source.Tree, modules []string) (*source.Tree, error) {
 	files := fstest.MapFS{}
 	for _, module := range modules {
@@ -166,7 +166,7 @@ func (c *Compiler) arguments(in compile.Inputs) []string {
 	for _, name := range projectPaths(in.Modules()) {
 		if name == "storage:api" && c.Tree.HasBuild {
 			settings, _ := fs.ReadFile(c.Tree.FS, "settings.gradle") // Gradle reports it if the file is unreadable
-			if bytes.Contains(settings, []byte("storage-api")) {     // newer releases rename the project
+			if bytes.Contains(settings, []byte("storage-api")) {     // the project's name in newer Kafka versions
 				name = "storage:storage-api"
 			}
 		}

@@ -79,7 +79,7 @@ func fakeJDK(t *testing.T, major int) string {
 func TestFindJDK(t *testing.T) {
 	tests := []struct {
 		name       string
-		wrapper    string // its version; without one, the tree has no build
+		wrapper    string // the wrapper's Gradle version; empty for a tree without build scripts
 		installed  string
 		locked     int
 		only21     bool

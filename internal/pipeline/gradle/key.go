@@ -11,14 +11,14 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-// hideKey finds the file that Gradle must not read. It refuses a populated workspace that has a copy of that file,
-// as it does if the key lies in the source tree.
+// hideKey adds the signing key to the files that the sandbox hides from Gradle. It returns an error if the workspace
+// contains a copy of the key, which happens if the key is inside the source tree. Call it after populate.
 func (w *workspace) hideKey() error {
 	if w.SigningKey == "" {
 		return nil
 	}
 
-	// For a public key, ssh-keygen asks the agent, and then tries the private key next to it.
+	// Given a public key, ssh-keygen may use the private key next to it, so hide the private key if it exists.
 	key := strings.TrimSuffix(w.SigningKey, ".pub")
 	if _, err := os.Stat(key); err != nil {
 		key = w.SigningKey
@@ -40,13 +40,13 @@ func (w *workspace) hideKey() error {
 			return err
 		}
 		if found, _ := fs.ReadFile(project, name); bytes.Equal(found, content) {
-			return keyExposed(fmt.Errorf("the source tree has it as %s", name))
+			return keyExposed(fmt.Errorf("the source tree contains the key as %s", name))
 		}
 		return nil
 	})
 }
 
-// realPath is like realpath(3). It does not use [filepath.Abs], which takes ".." after a link for the link's parent.
+// realPath is like realpath(3). It avoids [filepath.Abs], which removes ".." before symbolic links are resolved.
 func realPath(name string) (string, error) {
 	if filepath.IsAbs(name) {
 		return filepath.EvalSymlinks(name)
@@ -60,6 +60,6 @@ func realPath(name string) (string, error) {
 }
 
 func keyExposed(cause error) error {
-	return errkind.Refused.Errorf("a Gradle plugin could read the signing key: %w\nRemove that cause, or %s",
+	return errkind.Refused.Errorf("a Gradle plugin could read the signing key: %w\nFix this, or %s",
 		cause, withoutGradle)
 }

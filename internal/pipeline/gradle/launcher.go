@@ -24,7 +24,7 @@ import (
 const (
 	wrapper           = "./gradlew"
 	wrapperProperties = "gradle/wrapper/gradle-wrapper.properties"
-	howToInstall      = "install Gradle 9 (see 'observer-patch help install-tool'), name one with --gradle, " +
+	howToInstall      = "install Gradle 9 (see 'observer-patch help build'), pass its path with --gradle, " +
 		"or " + withoutGradle
 	withoutGradle = "get the same jars without Gradle: --no-gradle, or 'gradle: false' in a recipe"
 )
@@ -32,7 +32,7 @@ const (
 // launcher is a command that starts Gradle.
 type launcher struct {
 	path string
-	// version is empty if only running the command can tell, as for the shim of a version manager.
+	// version is empty if it cannot be determined without running the command, as with a version manager's shim.
 	version string
 }
 
@@ -42,7 +42,7 @@ func (c *Compiler) Launcher() string {
 	if len(launchers) == 0 {
 		return "gradle"
 	}
-	return launchers[len(launchers)-1].path // ours is installed only if the one on PATH is too old
+	return launchers[len(launchers)-1].path // a Gradle in the cache means that the one on PATH was too old
 }
 
 // launchers returns the candidates in order of preference. There may be none.
@@ -83,8 +83,8 @@ func installed(names ...string) (found []launcher) {
 	return found
 }
 
-// distributionOf returns the directory and version of the Gradle distribution that has a launcher in its bin
-// directory. Both are empty for any other program.
+// distributionOf returns the directory and version of the Gradle distribution whose bin directory contains file. Both
+// are empty if file is not part of a distribution.
 func distributionOf(file string) (home, version string) {
 	resolved, err := filepath.EvalSymlinks(file)
 	if err != nil {
@@ -141,8 +141,8 @@ func oldestFor(jdk int) string {
 	return "8.0"
 }
 
-// FindJDK is like [toolchain.FindJDK], but passes over JDKs that are too new for the Gradle that would run, as long as
-// another one is installed. It runs nothing, and fails if it can tell that [Compiler.Compile] would find no Gradle.
+// FindJDK is like [toolchain.FindJDK], but prefers a JDK that the available Gradle version supports. It does not run
+// Gradle. It returns an error if it can already determine that [Compiler.Compile] would find no usable Gradle.
 func (c *Compiler) FindJDK(want toolchain.JDKRequirement) (toolchain.JDK, error) {
 	launchers, err := c.launchers()
 	if err != nil {
@@ -153,7 +153,7 @@ func (c *Compiler) FindJDK(want toolchain.JDKRequirement) (toolchain.JDK, error)
 		return slices.ContainsFunc(launchers, func(l launcher) bool { return l.checkJDK(jdk) == nil })
 	}
 
-	// The caller may have a preference of its own, such as the JDK in a recipe's lock.
+	// Try the caller's preference first, such as the JDK that observer-patch.lock records.
 	if jdk, err := toolchain.FindJDK(want); err == nil && runsGradle(jdk.Major) {
 		return jdk, nil
 	}
@@ -181,8 +181,8 @@ var errNoGradle = errors.New("no Gradle on PATH, and no wrapper to use; " + howT
 
 func (c *Compiler) mayInstall() bool { return c.Install != nil && c.Path == "" && !c.usesWrapper() }
 
-// findLauncher returns the first launcher that suits the JDK, with its version. If there is none and the options allow
-// it, findLauncher installs Gradle and looks again.
+// findLauncher returns the first launcher that supports the JDK. If there is none and the options allow it,
+// findLauncher installs Gradle and looks again.
 func (w *workspace) findLauncher(ctx context.Context) (launcher, error) {
 	found, err := w.firstUsable(ctx)
 	if err == nil || ctx.Err() != nil || !w.mayInstall() {
@@ -194,7 +194,7 @@ func (w *workspace) findLauncher(ctx context.Context) (launcher, error) {
 	return w.firstUsable(ctx)
 }
 
-// firstUsable returns the first launcher that suits the JDK. If none does, it returns the first launcher's error.
+// firstUsable returns the first launcher that supports the JDK. If none does, it returns the first launcher's error.
 func (w *workspace) firstUsable(ctx context.Context) (launcher, error) {
 	launchers, err := w.launchers()
 	if err != nil {

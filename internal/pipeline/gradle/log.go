@@ -12,7 +12,7 @@ import (
 )
 
 // curlUnreachable matches curl's errors for an unknown proxy or host, a refused connection and a timeout. Upstream's
-// wrapper script fetches its jar with curl, and would try up to twelve times.
+// wrapper script downloads its jar with curl and makes up to twelve attempts, so the run is aborted on the first error.
 var curlUnreachable = regexp.MustCompile(`(?m)^(curl: \((?:5|6|7|28)\) .*)\n`)
 
 // maxPartialLine bounds the memory for output without line breaks, in bytes.
@@ -47,7 +47,7 @@ func (l *watchedLog) Write(p []byte) (int, error) {
 	if m := curlUnreachable.FindSubmatch(l.partial); m != nil {
 		l.abort(&unavailableError{
 			reason: "the Gradle wrapper could not be downloaded: " + string(m[1]),
-			advice: "Set https_proxy, name an installed Gradle with --gradle, or add --source maven",
+			advice: "Set https_proxy, specify an installed Gradle with --gradle, or add --source maven",
 		})
 	}
 

@@ -36,8 +36,8 @@ type module struct {
 	JVMOptions    []string `json:"jvmOptions,omitempty"`
 }
 
-// WriteProject writes the patched sources to dir, which must be empty or missing. A tree that has its own Gradle
-// build keeps it unchanged. Any other gets the generated build, with copies of in.Classpath and in.Scalac.
+// WriteProject writes the patched sources to dir, which must be empty or missing. If the tree has no build scripts,
+// WriteProject also writes the generated build and copies the jars of in.Classpath and in.Scalac into it.
 func WriteProject(ctx context.Context, tree *source.Tree, in compile.Inputs, dir string) error {
 	if !tree.HasBuild {
 		in.Tree.Files = slices.Clone(in.Tree.Files)
@@ -56,7 +56,7 @@ func WriteProject(ctx context.Context, tree *source.Tree, in compile.Inputs, dir
 	names := in.Modules()
 	libraries := in.Classpath
 	if len(names) > 0 {
-		libraries = in.ClasspathOf(names[len(names)-1]) // includes those of the modules before it
+		libraries = in.ClasspathOf(names[len(names)-1]) // the last module's class path includes all the others
 	}
 
 	for _, jar := range slices.Concat(libraries, in.Scalac) {
@@ -112,7 +112,7 @@ func describeModules(in compile.Inputs) []module {
 			m.Classpath = lo.Without(m.Classpath, m.Jar)
 		}
 
-		if compile.Shaded(name) { // only the patched files are relocated
+		if compile.Shaded(name) { // compile only the patched files, since only they went through compile.Relocate
 			for _, f := range in.Tree.Files {
 				if file, ok := strings.CutPrefix(f.Path, name+"/src/main/java/"); ok {
 					m.Include = append(m.Include, file)

@@ -17,9 +17,9 @@ import (
 	"unicode/utf16"
 )
 
-// proxyProperties translates the proxy variables of curl, which Java ignores, into lines of gradle.properties. Both
-// the wrapper and Gradle read them there, and unlike JVM options they reach neither the log nor the process list.
-// getenv reads a variable; a value that is no URL is an error.
+// proxyProperties translates http_proxy and related environment variables, which Java ignores, into lines for
+// gradle.properties. Both the wrapper and Gradle read that file. JVM options would work too, but would expose passwords
+// in the log and the process list. A variable that is not a valid URL is an error.
 func proxyProperties(getenv func(string) string) (string, error) {
 	variable := func(name string) string { return cmp.Or(getenv(name), getenv(strings.ToUpper(name))) }
 	properties := map[string]string{}
@@ -81,16 +81,17 @@ func addProxy(properties map[string]string, scheme string, proxy *url.URL) {
 
 	properties[scheme+".proxyUser"] = proxy.User.Username()
 	properties[scheme+".proxyPassword"] = password
-	properties["jdk.http.auth.tunneling.disabledSchemes"] = "" // the default rules out Basic for HTTPS
+	properties["jdk.http.auth.tunneling.disabledSchemes"] = "" // by default, Java disables Basic auth for HTTPS tunnels
 
-	// Older wrappers know only the credentials for HTTP.
+	// Older wrappers read only the http.* credentials, even for HTTPS.
 	if properties["http.proxyHost"] == "" {
 		properties["http.proxyUser"] = proxy.User.Username()
 		properties["http.proxyPassword"] = password
 	}
 }
 
-// nonProxyHosts translates no_proxy. Java has only wildcards, so a network is kept only if it is IPv4.
+// nonProxyHosts translates no_proxy into Java's format. Java does not support CIDR notation, so IPv4 networks are
+// converted to wildcards and IPv6 networks are dropped.
 func nonProxyHosts(noProxy string) string {
 	patterns := []string{"localhost", "127.*", "[::1]"} // Java's default
 	for _, host := range strings.Fields(strings.ReplaceAll(noProxy, ",", " ")) {

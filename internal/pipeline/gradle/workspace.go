@@ -36,7 +36,8 @@ var (
 	userSettings = []string{"gradle.properties", "init.gradle", "init.gradle.kts", "init.d"}
 	// downloads are the relocatable parts of a Gradle user home. They are kept between runs.
 	downloads = []string{"caches/modules-2", "wrapper/dists"}
-	// userVariable matches the environment that a tree's own build inherits: no CI tokens or cloud credentials.
+	// userVariable matches the environment variables that are passed to the source tree's own build. All others are
+	// withheld, because they may contain CI tokens or cloud credentials.
 	userVariable = regexp.MustCompile(
 		`^((?i:(https?|all|no)_proxy)|GRADLE_\w+|ORG_GRADLE_\w+|JAVA_OPTS|SSL_CERT_\w+|CURL_CA_BUNDLE)=`)
 )
@@ -115,7 +116,7 @@ func (w *workspace) populate(ctx context.Context, in compile.Inputs) error {
 	return w.configureProxy()
 }
 
-// close returns Gradle's downloads to the cache, as far as possible, and removes the workspace.
+// close moves Gradle's downloads back to the cache on a best-effort basis, and removes the workspace.
 func (w *workspace) close() error {
 	if root, err := os.OpenRoot(w.dir); err == nil {
 		defer root.Close()

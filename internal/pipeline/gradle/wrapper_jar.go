@@ -16,7 +16,7 @@ import (
 // wrapperJar is not in upstream's repository: its wrapper script downloads the file if it is missing.
 const wrapperJar = "gradle/wrapper/gradle-wrapper.jar"
 
-// cachedWrapperJar returns where the download of the tree's wrapper script is kept, or "" if there is none to keep.
+// cachedWrapperJar returns the cache path of the wrapper jar, or "" if this build does not download the jar.
 func (w *workspace) cachedWrapperJar() string {
 	if _, err := fs.Stat(w.Tree.FS, wrapperJar); err == nil || !w.usesWrapper() {
 		return ""
@@ -57,7 +57,7 @@ func (w *workspace) saveWrapperJar(root *os.Root) {
 		return
 	}
 
-	// The script saves whatever it receives, also an error page or half of the file.
+	// Check that the file is a valid zip, because the script also saves error pages and partial downloads.
 	if _, err := zip.NewReader(bytes.NewReader(content), int64(len(content))); err != nil {
 		return
 	}

@@ -7,7 +7,8 @@ import (
 	"observer-patch/internal/patch"
 )
 
-// strayLines reports the first changed line that lies outside every edit.
+// strayLines checks that f.Before and f.After differ only within the line ranges of f.Edits. It returns a message for
+// the first difference outside those ranges, or nil if there is none.
 func strayLines(f patch.File) []string {
 	if f.Before == nil {
 		return nil
@@ -16,7 +17,7 @@ func strayLines(f patch.File) []string {
 	after := strings.SplitAfter(string(f.After), "\n")
 	oldLine := 1
 	newLine := 1
-	// advanceTo passes over the lines before an old line, and stops at the first that differs.
+	// advanceTo advances both texts until oldLine reaches end. It returns false at the first line that differs.
 	advanceTo := func(end int) (same bool) {
 		for oldLine < end {
 			if oldLine > len(before) || newLine > len(after) || before[oldLine-1] != after[newLine-1] {

@@ -14,13 +14,13 @@ import (
 // compareEntries compares the patched jar with the upstream jar, and returns a message for each difference that the
 // compiler output does not explain.
 func compareEntries(m compile.Module, patched, properties string) (Entries, []string, error) {
-	release, err := jar.Open(m.Jar.Path)
+	published, err := jar.Open(m.Jar.Path)
 	if err != nil {
 		return Entries{}, nil, err
 	}
-	defer release.Close()
+	defer published.Close()
 
-	before, err := release.Digests()
+	before, err := published.Digests()
 	if err != nil {
 		return Entries{}, nil, err
 	}
@@ -33,7 +33,7 @@ func compareEntries(m compile.Module, patched, properties string) (Entries, []st
 	comparison := jar.Compare(before, after)
 	stock := map[string]string{}
 	for _, name := range slices.Concat(comparison.Replaced, comparison.Removed) {
-		content, err := release.Read(name)
+		content, err := published.Read(name)
 		if err != nil {
 			return Entries{}, nil, err
 		}

@@ -31,7 +31,7 @@ class Gull extends Swimmer
 	hookLine = "  def greet(times: Long, whom: String): String = name + times + whom\n"
 )
 
-// scala compiles one Scala file with the release's compiler.
+// scala compiles one Scala file with the compiler that versions.lock pins.
 func (b fixture) scala(text string) compile.Output {
 	b.t.Helper()
 	u := compile.Unit{
@@ -94,7 +94,7 @@ func TestMixinForwarderOwnership(t *testing.T) {
 		assert.Contains(t, strings.Join(o.problems, "\n"),
 			"a/"+class+".class: method greet(JLjava/lang/String;)Ljava/lang/String; is added, but no hook is in its source")
 	}
-	// Neither has a forwarder to a method that no hook adds.
+	// A forwarder also has no owner if no hook added the method that it forwards to.
 	bad = m
 	bad.Unpatched = &compile.Output{Classes: maps.Clone(m.Patched.Classes)}
 	bad.Unpatched.Classes["a/Duck.class"] = m.Unpatched.Classes["a/Duck.class"]

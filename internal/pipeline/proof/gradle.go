@@ -12,19 +12,21 @@ import (
 	"observer-patch/internal/pipeline/compile"
 )
 
-// maxListed limits how many differing classes an error names.
+// maxListed limits how many differing classes an error lists.
 const maxListed = 20
 
 // CompareGradle compares Gradle's output with the patched jars (paths by module), and returns how many classes it
 // compared. direct and gradle list the same modules in the same order.
 //
-// Classes of patched files must be byte-identical. All other Scala classes, into which scalac may have inlined
-// patched code, must be equivalent to the release's: its optimizer does not number local variables reproducibly.
-// Equivalence also suffices for patched files on scalac 2.12, whose debug tables for inlined code depend on
-// whether the callee was read from a jar, and for the Scala files that extra patches touch or affect.
+// Classes of patched files must be byte-identical, with two exceptions for which equivalent bytecode is enough: Scala
+// files that a user's patch affects, and files compiled by scalac 2.12, whose debug tables for inlined code depend on
+// whether the callee was read from a jar.
 //
-// Classes of unpatched Java files are not compared: their bytes depend on the version of javac, and the jars keep
-// the release's.
+// All other Scala classes are compared too, because scalac may have inlined patched code into them. They need only be
+// equivalent, because scalac's optimizer does not number local variables reproducibly.
+//
+// Classes of unpatched Java files are not compared. Their bytes depend on the version of javac, and the patched jars
+// keep the published classes.
 func CompareGradle(direct, gradle []compile.Module, jars map[string]string) (compared int, err error) {
 	var problems []string
 	for i, module := range direct {

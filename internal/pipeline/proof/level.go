@@ -12,13 +12,14 @@ import (
 	"observer-patch/internal/pipeline/compile"
 )
 
-// SameCompiler names the weaker level of the proof. It applies to a class whose unpatched source does not compile to
-// the release's bytecode. The proof then compares the unpatched with the patched output of the same compiler, and
-// relies on the pinned digests to show that the sources are the release's.
+// SameCompiler is the weaker of two verification levels. At the full level, the unpatched source of a class compiles to
+// the published bytecode. If it does not, usually because upstream used another JDK, only the unpatched and patched
+// output of the local compiler are compared. The digests in versions.lock are then the only evidence that the sources
+// are genuine.
 const SameCompiler = "same-compiler"
 
-// sameCompilerClasses returns the top-level classes for which the weaker level suffices: those of files that only
-// extra patches affect. A file with a hook always has to reproduce the release.
+// sameCompilerClasses returns the top-level classes that may be verified at the [SameCompiler] level. These are the
+// classes of files that only the user's patches affect. Files that the observer patch changes require the full level.
 func sameCompilerClasses(m compile.Module) map[string]bool {
 	classes := map[string]bool{}
 	for entry, class := range m.Unpatched.Classes {
@@ -49,7 +50,7 @@ func (v *Verdict) LevelName() string {
 	return v.Level.String()
 }
 
-// DescribeLevel states the level of the proof on one line.
+// DescribeLevel describes the verification level in one line.
 func (v *Verdict) DescribeLevel() string {
 	names := v.Unreproduced()
 	if len(names) == 0 {

@@ -14,7 +14,7 @@ import (
 
 // CheckLinkage verifies that the patched classes are binary compatible with the Kafka classes that are not
 // recompiled. Otherwise a changed signature would compile, and then cause a LinkageError in the broker. An
-// incompatibility is an [errkind.Drift] error. classpath must have the jars of the modules.
+// incompatibility is an [errkind.Drift] error. classpath must include the jars of the modules.
 func CheckLinkage(ctx context.Context, modules []compile.Module, classpath []maven.Artifact) error {
 	patch := linkage.Patch{Changes: map[string]jar.Changes{}}
 	for _, m := range modules {

@@ -15,18 +15,19 @@ type span struct {
 
 func (s span) has(line int) bool { return s.first <= line && line <= s.last }
 
-// editScope describes the source lines whose bytecode an edit may change.
+// editScope describes the source lines whose bytecode an edit may change. It is used to attribute each changed method
+// to the edit that caused the change.
 type editScope struct {
 	owner string
 	// edit covers the edited lines.
 	edit span
 	// member covers the enclosing method, field or initializer, or equals edit if there is none.
 	member span
-	// method is false when that member is run by a constructor or class initializer.
+	// method is false if the member is a field or initializer, whose code is compiled into <init> or <clinit>.
 	method bool
 	// replaces is set if the edit removes upstream lines.
 	replaces bool
-	// text has the new lines. The proof searches them for the names of changed fields and methods.
+	// text holds the new lines, which are searched for the names of changed fields and methods.
 	text string
 }
 
@@ -79,8 +80,9 @@ var (
 
 func indentOf(line string) int { return len(line) - len(strings.TrimLeft(line, " \t")) }
 
-// memberAt finds the enclosing member by indentation: the outermost header that does not declare a type. An edit
-// directly in a type is its own member, including any lines indented below it.
+// memberAt uses indentation to find the method, field or initializer that encloses the lines at. The member starts at
+// the outermost enclosing line that does not declare a type. An edit directly in a type's body counts as a member
+// itself, together with any lines indented below it.
 func memberAt(lines []string, at span) (member span, method bool) {
 	first := at.first
 	for first < at.last && (blank(lines, first) || strings.HasPrefix(strings.TrimSpace(line(lines, first)), "//")) {
@@ -115,7 +117,7 @@ func memberAt(lines []string, at span) (member span, method bool) {
 	return span{first: start, last: blockEnd(lines, start, indentOf(line(lines, start)))}, isMethod(line(lines, start))
 }
 
-// Member returns the first and last line of the method, field or initializer that encloses line at, judging by
+// Member returns the first and last line of the method, field or initializer that encloses line at, based on
 // indentation. Lines are 1-based.
 func Member(lines []string, at int) (first, last int) {
 	m, _ := memberAt(lines, span{first: at, last: at})

@@ -7,7 +7,7 @@ import (
 	"observer-patch/internal/jvm/classfile"
 )
 
-// methodDiff is a method that differs between two builds.
+// methodDiff is a method that differs between the unpatched and the patched build of a class.
 type methodDiff struct {
 	kind   string // changed, added or removed
 	method classfile.Method
@@ -70,8 +70,9 @@ func isSynthetic(m classfile.Method) bool {
 	return m.Enclosing != "" || strings.HasPrefix(m.Name, "access$") || strings.HasPrefix(m.Name, "lambda$")
 }
 
-// owners returns the hooks in the method's source. An initializer spans many members, so only edited lines and
-// field initializers count for it.
+// owners returns the names of the edits that lie within the method's source. The line numbers of a constructor or
+// static initializer are spread over the class, so it is attributed to an edit only if it includes the edited lines or
+// the edited field's initializer.
 func (d methodDiff) owners() []string {
 	if d.build.newFile != "" {
 		return []string{d.build.newFile}
@@ -104,7 +105,7 @@ func inheritedOwners(d methodDiff, changes []Method) []string {
 				out = append(out, c.Owners...)
 			}
 		}
-		// Callers misses a removed lambda, and one that is reached through an $adapted method, which is not synthetic.
+		// Callers omits removed lambdas and lambdas called through an $adapted method, so accept any changed lambda.
 		if d.method.Name == "$deserializeLambda$" && strings.HasPrefix(c.Name, "$anonfun$") {
 			out = append(out, c.Owners...)
 		}

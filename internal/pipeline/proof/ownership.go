@@ -15,21 +15,22 @@ import (
 	"observer-patch/internal/pipeline/compile"
 )
 
-// ownership attributes the bytecode changes in a module to edits. problems describes those that no edit explains.
+// ownership attributes each bytecode change in a module to its owners, which are the source edits that caused it.
+// problems describes the changes that have no owner.
 type ownership struct {
 	methods  []Method
 	owners   map[string][]string // by entry
 	problems []string
 }
 
-// classBuild is one of the two builds of a class.
+// classBuild is a class compiled either with or without the patch.
 type classBuild struct {
 	outline classfile.Outline
 	scopes  []editScope
 	// newFile is the hook that adds the source file, if any. It owns everything in the class, even code without line
 	// numbers.
 	newFile string
-	// extra names the extra patches that affect the source file. They own the changes that no single hunk explains.
+	// extra lists the user's patches that affect the source file. They own any change that no single hunk explains.
 	extra []string
 }
 
@@ -57,7 +58,7 @@ func attribute(m compile.Module) (ownership, error) {
 	return o, nil
 }
 
-// readBuilds returns the unpatched and the patched build of a class. One that does not exist is nil.
+// readBuilds returns the unpatched and the patched build of a class. A result is nil if that build lacks the class.
 func readBuilds(m compile.Module, entry string) (before, after *classBuild, err error) {
 	if class, ok := m.Unpatched.Classes[entry]; ok {
 		if before, err = readBuild(m, entry, class, false); err != nil {
@@ -140,7 +141,7 @@ func (o *ownership) attributeClass(m compile.Module, entry string, before, after
 	}
 
 	o.attributeFields(entry, before, after, owners)
-	if before != nil && extra == nil { // the dependents of an extra patch are recompiled
+	if before != nil && extra == nil { // a user's patch may change constants, because their users are recompiled
 		o.requireSameConstants(entry, before, after)
 	}
 

@@ -11,7 +11,7 @@ import (
 	"observer-patch/internal/jvm/classfile"
 )
 
-// Page renders the verdict as PROOF.md.
+// Page renders the verification result as PROOF.md, the human-readable report in a bundle.
 func (v *Verdict) Page(target string) []byte {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Proof of %s\n\n", target)
@@ -43,7 +43,7 @@ func (v *Verdict) Page(target string) []byte {
 	return []byte(b.String())
 }
 
-// describeLevel describes how a class that was compiled without the patch differs from the release's.
+// describeLevel describes how a class that was compiled without the patch differs from the published class.
 func describeLevel(l classfile.Level) string {
 	if l == classfile.Idioms {
 		return "equivalent but for known differences between compilers"

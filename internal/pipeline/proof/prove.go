@@ -14,18 +14,18 @@ import (
 	"observer-patch/internal/pipeline/compile"
 )
 
-// Prove verifies that the unpatched sources compile to the release's classes, that the patched jars differ from the
-// release only by the compiler's output, and that every changed method belongs to an edit. Files that only extra
-// patches affect may have the level [SameCompiler] instead of reproducing the release.
+// Prove verifies that the unpatched sources compile to the published classes, that the patched jars differ from the
+// published jars only by the compiler's output, and that every changed method is caused by an edit. Files that only the
+// user's patches affect are exempt from the first check; see [SameCompiler].
 //
-// jars maps module names to the paths of the patched jars. properties names the one other entry that may be added.
-// All violations are joined in one [errkind.Integrity] error.
+// jars maps module names to the paths of the patched jars. properties is the name of the only non-class entry that may
+// be added. All violations are joined in one [errkind.Integrity] error.
 func Prove(modules []compile.Module, jars map[string]string, properties string) (*Verdict, error) {
 	verdict := &Verdict{}
 	var problems []error
 	for _, m := range modules {
 		if m.Unpatched == nil {
-			return nil, fmt.Errorf("module %s was not compiled unpatched: nothing can be proven", m.Name)
+			return nil, fmt.Errorf("module %s cannot be verified, because it was not compiled without the patch", m.Name)
 		}
 
 		out, found, err := proveModule(m, jars[m.Name], properties)
@@ -51,7 +51,7 @@ func Prove(modules []compile.Module, jars map[string]string, properties string) 
 
 	verdict.Toolchain = slices.Compact(verdict.Toolchain)
 	if len(problems) > 0 {
-		return nil, errkind.Integrity.Errorf("the proof failed:\n%w", errors.Join(problems...))
+		return nil, errkind.Integrity.Errorf("verification failed:\n%w", errors.Join(problems...))
 	}
 	return verdict, nil
 }
@@ -60,7 +60,7 @@ func Prove(modules []compile.Module, jars map[string]string, properties string) 
 func proveModule(m compile.Module, patchedJar, properties string) (_ Module, problems []string, err error) {
 	out := Module{Module: m.Name, Jar: path.Base(patchedJar)}
 
-	// Without the patch, the sources compile to the release's classes.
+	// Check that the unpatched sources compile to the published classes.
 	classes, different, err := Compare(m.Jar.Path, m.Unpatched)
 	if err != nil {
 		return Module{}, nil, err
@@ -75,14 +75,14 @@ func proveModule(m compile.Module, patchedJar, properties string) (_ Module, pro
 		}
 	}
 
-	// Every changed method belongs to an edit.
+	// Check that every changed method is caused by an edit.
 	owned, err := attribute(m)
 	if err != nil {
 		return Module{}, nil, err
 	}
 	out.Methods = owned.methods
 
-	// The jar differs from the release's only by the compiler's output.
+	// Check that the patched jar differs from the published jar only by the compiler's output.
 	entries, unexplained, err := compareEntries(m, patchedJar, properties)
 	if err != nil {
 		return Module{}, nil, err
@@ -96,7 +96,7 @@ func proveModule(m compile.Module, patchedJar, properties string) (_ Module, pro
 	return out, slices.Concat(problems, owned.problems, unexplained), nil
 }
 
-// Compare compares compiled classes with those in a jar. problems has a message, by entry name, for each class that
+// Compare compares compiled classes with those in a jar. problems holds a message, by entry name, for each class that
 // is [classfile.Different] or exists on one side only. err reports unreadable or malformed input.
 func Compare(jarPath string, compiled *compile.Output) (classes []Class, problems map[string]string, err error) {
 	j, err := jar.Open(jarPath)
@@ -112,19 +112,19 @@ func Compare(jarPath string, compiled *compile.Output) (classes []Class, problem
 			continue
 		}
 
-		released, err := j.Read(entry)
+		published, err := j.Read(entry)
 		if err != nil {
 			return nil, nil, err
 		}
 
-		result, err := classfile.Compare(released, compiled.Classes[entry])
+		result, err := classfile.Compare(published, compiled.Classes[entry])
 		if err != nil {
 			return nil, nil, fmt.Errorf("%s: %w", entry, err)
 		}
 
 		classes = append(classes, Class{Entry: entry, Level: result.Level, Idioms: result.Idioms, Debug: result.DebugDiffers})
 		if result.Level > classfile.Idioms {
-			problems[entry] = "is different from the jar's: other sources, another compiler, option or dependency?\n" +
+			problems[entry] = "is different from the jar's class; check the sources, compiler, options and dependencies\n" +
 				strings.Join(result.Diff, "\n")
 		}
 	}

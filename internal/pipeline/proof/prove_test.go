@@ -85,7 +85,7 @@ type fixture struct {
 	dir       string
 }
 
-// at returns the bench for a subtest, with a directory of its own.
+// at returns the fixture for a subtest, with a directory of its own.
 func (b fixture) at(t *testing.T) fixture {
 	b.t = t
 	b.dir = t.TempDir()
@@ -141,8 +141,8 @@ func (b fixture) jar(name string, entries map[string][]byte) string {
 	return path
 }
 
-// module builds a module of one patched file (and new ones) against a release made by the
-// same compiler, and its patched jar.
+// module compiles the files with and without the patch, and returns the module and the path of its patched jar. The
+// unpatched classes serve as the published jar.
 func (b fixture) module(files ...patch.File) (compile.Module, string) {
 	before := map[string]string{}
 	after := map[string]string{}
@@ -401,7 +401,7 @@ func TestProveDetectsTampering(t *testing.T) {
 
 func TestProofNeedsTheUnpatchedClasses(t *testing.T) {
 	_, err := Prove([]compile.Module{{Name: "core"}}, nil, properties)
-	assert.ErrorContains(t, err, "nothing can be proven")
+	assert.ErrorContains(t, err, "cannot be verified")
 }
 
 func TestSameCompilerLevelIsOnlyForExtraPatches(t *testing.T) {

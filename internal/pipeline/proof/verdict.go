@@ -1,5 +1,6 @@
-// Package proof shows that only the hooks changed: it rebuilds the unpatched files, compares
-// the result with the release's own classes, and maps every changed method to a hook.
+// Package proof verifies that patched jars differ from Kafka's published jars only by the patch. It checks that the
+// unpatched files compile to the published classes, and attributes every changed method to a hook, which is one named
+// change of the patch. It does not show that the patch is correct.
 package proof
 
 import (
@@ -7,30 +8,31 @@ import (
 	"observer-patch/internal/pipeline/compile"
 )
 
-// Verdict is the result of a successful proof, and the content of proof.json.
+// Verdict is the result of a successful verification, and the content of proof.json.
 type Verdict struct {
-	// Level is the weakest match between an unpatched rebuilt class and the release.
+	// Level is the weakest match between a class compiled without the patch and the published class.
 	Level     classfile.Level     `json:"level"`
 	Modules   []Module            `json:"modules"`
 	Toolchain []compile.Toolchain `json:"toolchain"`
-	// FullLevel says which JDK the full level needs. The caller of [Prove] sets it if a class lacks that level.
+	// FullLevel is a message that says which JDK would reproduce the published classes. The caller of [Prove] sets it if a
+	// class was verified only at the [SameCompiler] level.
 	FullLevel string `json:"fullLevel,omitempty"`
 }
 
-// Module is the proof of one jar.
+// Module is the verification result for one jar.
 type Module struct {
 	Module string `json:"module"`
 	Jar    string `json:"jar"`
-	// Unpatched compares the touched files, rebuilt without the patch, with the release.
+	// Unpatched compares the touched files, compiled without the patch, with the published classes.
 	Unpatched []Class `json:"unpatched"`
 	Entries   Entries `json:"entries"`
-	// SameCompiler lists the entries that do not reproduce the release; see [SameCompiler].
+	// SameCompiler lists the entries that do not reproduce the published classes; see [SameCompiler].
 	SameCompiler []string `json:"sameCompiler,omitempty"`
 	// Methods lists the methods that differ between the unpatched and the patched build.
 	Methods []Method `json:"methods"`
 }
 
-// Class is the verdict on one unpatched class.
+// Class is the result of comparing one class, compiled without the patch, with the published class.
 type Class struct {
 	Entry string          `json:"entry"`
 	Level classfile.Level `json:"level"`
@@ -50,7 +52,7 @@ type Entries struct {
 	Removed   []Change `json:"removed"`
 }
 
-// Change is an entry and the hooks that account for it.
+// Change is a changed jar entry, with the hooks that caused the change.
 type Change struct {
 	Entry string `json:"entry"`
 	// Owners is empty for the properties entry, and for a class that was only recompiled to equivalent bytecode.

@@ -16,5 +16,6 @@ func exchange(tmp, dir string) error {
 	return renameAside(tmp, dir)
 }
 
-// isMountRoot reports false: without bind mounts, the device number identifies every mount point.
+// isMountRoot always returns false. These systems have no bind mounts, so the caller's comparison of device numbers
+// already detects every mount point.
 func isMountRoot(string) bool { return false }

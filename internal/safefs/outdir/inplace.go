@@ -10,7 +10,8 @@ import (
 	"syscall"
 )
 
-// needsInPlace reports whether dir exists and must keep its identity, rather than be replaced by a rename.
+// needsInPlace reports whether dir exists and must be filled in place instead of being replaced by a rename; see
+// [Write].
 func needsInPlace(dir string) (bool, error) {
 	info, err := os.Lstat(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -35,7 +36,7 @@ func needsInPlace(dir string) (bool, error) {
 	}
 
 	mounted := info.Sys().(*syscall.Stat_t).Dev != parent.Sys().(*syscall.Stat_t).Dev || isMountRoot(dir)
-	inUse := slices.ContainsFunc(entries, IsTemp) // by another run that writes in place
+	inUse := slices.ContainsFunc(entries, IsTemp) // another run is writing to dir in place
 	return len(entries) == 0 || link || mounted || inUse || containsWorkingDir(dir), nil
 }
 

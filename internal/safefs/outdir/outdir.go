@@ -18,7 +18,7 @@ import (
 // tempPrefix starts the name of every temporary directory of this package.
 const tempPrefix = ".observer-patch-build-"
 
-// Write runs fill on an empty temporary directory and publishes the result as dir. If dir is not empty and mayReplace
+// Write runs fill on an empty temporary directory and moves the result to dir. If dir is not empty and mayReplace
 // returns an error, Write returns that error. On error, dir is left unchanged. fill must not call Write on tmp or on
 // one of its entries: tmp is locked.
 //
@@ -40,7 +40,7 @@ func Write(ctx context.Context, dir string, mayReplace func() error, fill func(t
 		return fmt.Errorf("output %s: %w", dir, err)
 	}
 
-	parent := filepath.Dir(dir) // of the temporary directory
+	parent := filepath.Dir(dir) // where the temporary directory is created
 	publish := exchange
 	if inPlace {
 		parent = dir

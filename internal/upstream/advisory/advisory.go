@@ -1,5 +1,5 @@
-// Package advisory knows Kafka's own CVEs: which releases they affect, and which releases or backports fix them.
-// Vulnerabilities of libraries are left to scanners.
+// Package advisory tracks the CVEs in Kafka itself: which Kafka versions they affect, and which versions or backports
+// fix them. It does not cover third-party libraries, for which users need a vulnerability scanner.
 package advisory
 
 import (
@@ -24,11 +24,11 @@ var cveID = regexp.MustCompile(`^CVE-\d{4}-\d{4,}$`)
 // IsID reports whether text has the form of a CVE identifier.
 func IsID(text string) bool { return cveID.MatchString(text) }
 
-// List is advisories.yaml.
+// List is the content of advisories.yaml.
 type List struct {
 	// Date is the day up to which the list covers announcements, as YYYY-MM-DD.
 	Date string `yaml:"date"`
-	// Advisories begin with those that matter most.
+	// Advisories is ordered by importance, most important first.
 	Advisories []Advisory `yaml:"advisories"`
 }
 
@@ -37,13 +37,13 @@ type Advisory struct {
 	ID       string              `yaml:"id" json:"id"`
 	Summary  string              `yaml:"summary" json:"summary"`
 	Affected *semver.Constraints `yaml:"affected" json:"affected"`
-	// Fixed has the first fixed release of each line. It is empty if no change to the code fixes the CVE.
+	// Fixed lists the first fixed version in each minor series. It is empty if no code change fixes the CVE.
 	Fixed []*semver.Version `yaml:"fixed,flow" json:"fixed"`
 	// Source is the URL of the public record.
 	Source string `yaml:"source" json:"source"`
 }
 
-// Read parses and validates the list. Errors name the file, and the line or the advisory.
+// Read parses and validates the list. Errors include the file name, and the line or the advisory.
 func Read(text []byte) (*List, error) {
 	var list List
 	if err := textutil.DecodeYAML(text, &list); err != nil {
@@ -73,11 +73,11 @@ func (a Advisory) check() error {
 	case !IsID(a.ID):
 		return errors.New("expected an ID such as CVE-2026-33557")
 	case a.Affected == nil:
-		return errors.New("expected the affected releases, as a semver range")
+		return errors.New("expected the affected versions, as a semver range")
 	case !strings.HasPrefix(a.Source, "https://"):
 		return errors.New("expected the URL of a public source")
 	case slices.Contains(a.Fixed, nil) || slices.ContainsFunc(a.Fixed, a.Affects):
-		return fmt.Errorf("expected fixed releases outside of %s", a.Affected)
+		return fmt.Errorf("expected fixed versions outside of %s", a.Affected)
 	}
 	return nil
 }
@@ -86,7 +86,7 @@ func idsOf(all []Advisory) []string {
 	return lo.Map(all, func(a Advisory, _ int) string { return a.ID })
 }
 
-// Affects reports whether a release has the CVE. A vendor's suffix, as in 4.1.0-acme, makes no difference.
+// Affects reports whether the CVE affects Kafka version v. A vendor suffix, as in 4.1.0-acme, is ignored.
 func (a Advisory) Affects(v *semver.Version) bool {
 	return a.Affected.Check(semver.New(v.Major(), v.Minor(), v.Patch(), "", ""))
 }
@@ -96,7 +96,8 @@ func (l *List) Find(id string) (Advisory, bool) {
 	return lo.Find(l.Advisories, func(a Advisory) bool { return a.ID == id })
 }
 
-// Covers reports whether the list names a release as a fix, and so was written with its announcements at hand.
+// Covers reports whether any advisory lists v as a fixed version. If so, the list was updated after v was published and
+// should include the CVEs that were announced with v.
 func (l *List) Covers(v *semver.Version) bool {
 	return slices.ContainsFunc(l.Advisories, func(a Advisory) bool { return slices.ContainsFunc(a.Fixed, v.Equal) })
 }
@@ -108,18 +109,19 @@ type Assessment struct {
 	// Date is [List.Date].
 	Date string     `json:"date"`
 	Open []Advisory `json:"open"`
-	// Upgrades are the nearest newer releases, each of which leaves fewer advisories open than the one before.
+	// Upgrades lists newer Kafka versions in ascending order. Each fixes more open advisories than the previous one.
 	Upgrades []Upgrade `json:"upgrades,omitempty"`
 }
 
-// Upgrade is a release with fixes.
+// Upgrade is a newer Kafka version that fixes open advisories.
 type Upgrade struct {
 	Release *semver.Version `json:"release"`
 	// Fixes counts the open advisories that Release fixes.
 	Fixes int `json:"fixes"`
 }
 
-// Assess returns the advisories of a release, except those with the IDs that backports fix.
+// Assess returns the advisories that affect Kafka version v. It omits the IDs in fixed, which the user has backported
+// fixes for.
 func (l *List) Assess(v *semver.Version, fixed []string) Assessment {
 	open := lo.Filter(l.Advisories, func(a Advisory, _ int) bool { return a.Affects(v) && !slices.Contains(fixed, a.ID) })
 	assessment := Assessment{Release: v, Date: l.Date, Open: open}
@@ -138,12 +140,13 @@ func (l *List) Assess(v *semver.Version, fixed []string) Assessment {
 	return assessment
 }
 
-// FixedBy counts the open advisories that do not affect another release.
+// FixedBy counts the open advisories that do not affect Kafka version v.
 func (a Assessment) FixedBy(v *semver.Version) int {
 	return lo.CountBy(a.Open, func(open Advisory) bool { return !open.Affects(v) })
 }
 
-// Brief names the first open advisories, the nearest release that fixes any, and the nearest that fixes the most.
+// Brief lists the first few open advisories, the nearest version that fixes any of them, and the nearest version that
+// fixes the most.
 func (a Assessment) Brief() string {
 	if len(a.Open) == 0 {
 		return "none listed"
@@ -151,7 +154,7 @@ func (a Assessment) Brief() string {
 
 	text := textutil.JoinFirst(idsOf(a.Open))
 	if len(a.Upgrades) == 0 {
-		return text + "; no release has a fix"
+		return text + "; no Kafka version has a fix"
 	}
 
 	for _, u := range lo.Uniq([]Upgrade{a.Upgrades[0], a.Upgrades[len(a.Upgrades)-1]}) {
@@ -163,7 +166,7 @@ func (a Assessment) Brief() string {
 // String is [Assessment.Brief] with the date of the list, and where to read more.
 func (a Assessment) String() string {
 	if len(a.Open) == 0 {
-		return fmt.Sprintf("none is open in the list of %s, which covers neither newer CVEs nor libraries", a.Date)
+		return fmt.Sprintf("none known as of %s; newer CVEs and those of libraries are not covered", a.Date)
 	}
 	return fmt.Sprintf("%s (as of %s; see 'observer-patch versions --version %s')", a.Brief(), a.Date, a.Release)
 }

@@ -60,16 +60,16 @@ type osvRange struct {
 	} `json:"events"`
 }
 
-// Proposal holds the advisories that OSV reports for some releases, and that the list lacks or covers incompletely.
+// Proposal holds suggested updates to advisories.yaml, based on OSV's records.
 type Proposal struct {
 	// New are the advisories that the list lacks.
 	New []Advisory `json:"new"`
-	// Wider are the listed advisories for which OSV names more affected releases. Each has OSV's range.
+	// Wider are the known advisories for which OSV reports more affected Kafka versions. Each carries OSV's range.
 	Wider []Advisory `json:"wider"`
 }
 
-// Propose compares the list with the OSV server at a base URL. It leaves out withdrawn records, and those without a
-// CVE.
+// Propose compares the list with the records that the OSV server has for the given Kafka versions. server is a base
+// URL. Withdrawn records and records without a CVE ID are ignored.
 func (l *List) Propose(ctx context.Context, server string, releases []*semver.Version) (Proposal, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
@@ -88,7 +88,7 @@ func (l *List) Propose(ctx context.Context, server string, releases []*semver.Ve
 		}
 	}
 	if len(byCVE) == 0 {
-		return Proposal{}, fmt.Errorf("%s knows no CVE of Kafka at all; check that it is an OSV server", server)
+		return Proposal{}, fmt.Errorf("%s returned no CVEs for Kafka; check that it is an OSV server", server)
 	}
 
 	proposal := Proposal{New: []Advisory{}, Wider: []Advisory{}}
@@ -153,7 +153,7 @@ func queryPage(ctx context.Context, server string, request map[string]any) (page
 	return page, err
 }
 
-// fromOSV joins the records of one CVE. All artifacts of a release have the same version.
+// fromOSV merges the records of one CVE. Their ranges can be combined because all Kafka artifacts share one version.
 func fromOSV(id string, records []osvRecord) (a Advisory, err error) {
 	var ranges, fixed []string
 	for _, record := range records {
@@ -177,7 +177,7 @@ func fromOSV(id string, records []osvRecord) (a Advisory, err error) {
 		Source:  "https://osv.dev/vulnerability/" + url.PathEscape(records[0].ID),
 	}
 	if a.Affected, err = semver.NewConstraint(strings.Join(ranges, " || ")); err != nil {
-		return a, fmt.Errorf("the affected releases in %s: %w", a.Source, err)
+		return a, fmt.Errorf("invalid affected versions in %s: %w", a.Source, err)
 	}
 
 	for _, text := range fixed {
@@ -211,7 +211,8 @@ func intervalsOf(ranges []osvRange) (intervals, fixed []string) {
 	return intervals, fixed
 }
 
-// AppendTo adds the new advisories to the text of the list. The date stays, because OSV can lag behind upstream.
+// AppendTo appends the new advisories to the text of advisories.yaml. It leaves the date unchanged, because OSV can lag
+// behind Kafka's announcements.
 func (p Proposal) AppendTo(text []byte) ([]byte, error) {
 	if len(p.New) == 0 {
 		return text, nil
@@ -227,7 +228,7 @@ func (p Proposal) AppendTo(text []byte) ([]byte, error) {
 	return text, err
 }
 
-// With returns a copy of the list that has the proposal's new advisories, and its ranges where they are wider.
+// With returns a copy of the list with the proposal applied.
 func (l *List) With(p Proposal) *List {
 	kept := slices.DeleteFunc(slices.Clone(l.Advisories), func(a Advisory) bool {
 		return slices.Contains(idsOf(p.Wider), a.ID)

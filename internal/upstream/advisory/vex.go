@@ -8,9 +8,9 @@ import (
 	"github.com/openvex/go-vex/pkg/vex"
 )
 
-// Product is an image or a jar that a VEX document is about.
+// Product is an image or jar that a VEX (Vulnerability Exploitability eXchange) document describes.
 type Product struct {
-	// ID is its package URL. It must contain a digest, or the statement would also clear a stock build.
+	// ID is the package URL. It must contain a digest, or scanners would treat unpatched builds as fixed too.
 	ID string
 	// Subcomponents are the package URLs of the fixed jars in an image, under which scanners report the CVEs.
 	Subcomponents []string
@@ -22,8 +22,8 @@ type Backport struct {
 	Fixes        []string
 }
 
-// VEX returns an OpenVEX document with the status "fixed" for each CVE of the backports, or nil if they name none.
-// The date must come from the inputs, so that the same build gives the same bytes.
+// VEX returns an OpenVEX document with the status "fixed" for each CVE of the backports, or nil if there are none.
+// For reproducible output, derive date from the build's inputs and not from the clock.
 func VEX(products []Product, backports []Backport, date time.Time) ([]byte, error) {
 	var subjects []vex.Product
 	for _, product := range products {

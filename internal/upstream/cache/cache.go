@@ -19,7 +19,7 @@ import (
 	"github.com/google/renameio/v2"
 )
 
-// Variable is the environment variable that names the cache directory.
+// Variable is the environment variable that sets the cache directory.
 const Variable = "OBSERVER_PATCH_CACHE"
 
 // Key identifies a file by its content.
@@ -177,8 +177,8 @@ func (c *Cache) Put(k Key, src string) (string, error) {
 	return path, out.CloseAtomicallyReplace()
 }
 
-// Stage calls f with an empty staging directory and removes it afterwards. It holds a cache-wide file lock
-// meanwhile, for which it waits until ctx is done.
+// Stage calls f with an empty staging directory and removes the directory afterwards. It holds a cache-wide file lock
+// during the call, and waits for that lock until ctx is done.
 func (c *Cache) Stage(ctx context.Context, f func(dir string) error) (err error) {
 	lock := flock.New(filepath.Join(c.root, "lock", "staging"))
 	if _, err := lock.TryLockContext(ctx, 50*time.Millisecond); err != nil {

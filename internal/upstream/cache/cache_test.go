@@ -19,7 +19,6 @@ import (
 	"observer-patch/internal/upstream/cache"
 )
 
-// TestMain lets a test start this program again as another process with the cache open.
 func open(t *testing.T) *cache.Cache {
 	t.Helper()
 	c, err := cache.Open(filepath.Join(t.TempDir(), "cache"))
@@ -212,7 +211,7 @@ func TestDirFromEnvironment(t *testing.T) {
 	require.Equal(t, "observer-patch", filepath.Base(dir))
 }
 
-// A Maven repository may have anything in the place of an artifact.
+// A Maven repository may contain a special or oversized file where an artifact is expected.
 func TestUnboundedFileIsNotRead(t *testing.T) {
 	c := open(t)
 	dir := t.TempDir()

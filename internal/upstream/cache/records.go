@@ -8,11 +8,12 @@ import (
 	"path/filepath"
 )
 
-// Record is a fact that this machine has established itself, such as "the bundle with this digest was proven". Its
-// values are compared as JSON. Losing a record is harmless: the work is then done again.
+// Record identifies work that was completed on this machine, such as verifying the bundle with a given digest. It is
+// stored as a directory in the cache, named after the SHA-256 of the record's JSON encoding. If a record is lost, the
+// work is simply repeated.
 type Record []any
 
-// Path returns the place in the cache that belongs to the record alone.
+// Path returns the record's directory in the cache.
 func (r Record) Path() (string, error) {
 	root, err := Dir()
 	if err != nil {

@@ -39,7 +39,8 @@ import org.eclipse.aether.transfer.RepositoryOfflineException;
 
 /**
  * A Maven extension that downloads the artifacts in a project's wanted.txt, and then the project's dependencies. It
- * lists them in resolved.txt, in that order. extension.go has the formats, and says why this is not a plugin.
+ * lists them in resolved.txt, in that order. extension.go describes the file formats and explains why a plugin is not
+ * used.
  */
 @Named("observer-patch")
 public class Download extends AbstractMavenLifecycleParticipant {

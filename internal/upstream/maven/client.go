@@ -20,10 +20,11 @@ const timeout = 30 * time.Minute
 // quickJIT disables the optimizing JIT compiler, which saves a short run of mvn about a quarter of its CPU time.
 const quickJIT = "-XX:TieredStopAtLevel=1"
 
-// run downloads what the projects in dir/pom.xml ask for; see [readResolved].
+// run runs mvn with the extension in Download.java, which downloads the artifacts of the projects in dir/pom.xml. Use
+// [readResolved] to read the result.
 //
-// mvn runs in the user's working directory and without -f, so that .mvn and relative paths mean the same as they do
-// for the user. The extension then selects our project.
+// mvn runs in the user's working directory and without -f, so that .mvn and relative paths resolve as they do when the
+// user runs mvn. The extension then switches to dir/pom.xml.
 func run(ctx context.Context, dir string, line func(string), args ...string) error {
 	mvn, err := command(dir)
 	if err != nil {
@@ -77,12 +78,12 @@ func command(dir string) (toolchain.Command, error) {
 	return toolchain.Command{Path: path, Env: env, Timeout: timeout}, nil
 }
 
-// environment returns the environment of mvn. The user's own JVM options take precedence over those that it adds.
+// environment returns the environment for mvn. The user's JVM options take precedence over the options added here.
 func environment() []string {
 	env := append(os.Environ(), "MAVEN_OPTS="+quickJIT+" "+os.Getenv("MAVEN_OPTS"))
 
-	// mvn has to read the settings in $HOME, if there are any. Java takes the home directory from the passwd entry,
-	// which a user in a CI container often lacks.
+	// Set user.home so that mvn finds the settings in $HOME. By default Java takes the home directory from the passwd
+	// entry, which a user in a CI container often lacks.
 	home := os.Getenv("HOME")
 	if _, err := os.Stat(filepath.Join(home, ".m2", "settings.xml")); err != nil || !filepath.IsAbs(home) {
 		return env
@@ -93,7 +94,7 @@ func environment() []string {
 }
 
 // fetchFiles downloads files without their dependencies, and returns the paths in the same order. fresh selects an
-// empty local repository in dir, to bypass corrupt files in the user's.
+// empty local repository in dir, to bypass corrupt files in the user's local repository.
 func fetchFiles(ctx context.Context, dir string, files []Coordinates, fresh bool, line func(string)) ([]string, error) {
 	if err := errors.Join(writePOM(dir, newProject("inputs")), writeWanted(dir, files)); err != nil {
 		return nil, err

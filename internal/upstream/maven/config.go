@@ -87,8 +87,8 @@ func safeBaseDir(scratch string) (string, error) {
 	)
 }
 
-// isPlanted reports whether another user, except root, has created path in a shared directory such as /tmp. The owner
-// alone says little, because a checkout that is mounted into a container often belongs to another user.
+// isPlanted reports whether path belongs to another non-root user and is in a shared directory such as /tmp. Checking
+// only the owner would be too strict, because a checkout mounted into a container often belongs to another user.
 func isPlanted(path string) bool {
 	parent, parentErr := os.Stat(filepath.Dir(path))
 	info, err := os.Lstat(path)
@@ -101,7 +101,7 @@ func isPlanted(path string) bool {
 	return isShared && owner != 0 && owner != os.Geteuid()
 }
 
-// linkEntries creates the directory to, with a symbolic link to each entry of from but one.
+// linkEntries creates the directory to, and fills it with symbolic links to the entries of from, skipping except.
 func linkEntries(from, to, except string) error {
 	entries, err := os.ReadDir(from)
 	err = errors.Join(err, os.MkdirAll(to, 0o755))
@@ -113,7 +113,7 @@ func linkEntries(from, to, except string) error {
 	return err
 }
 
-// ignoredFiles returns the files that the user's own mvn would read, and that we keep from it.
+// ignoredFiles returns the existing files that mvn would normally read, but that this tool hides from it for security.
 func ignoredFiles() []string {
 	files := []string{configFile("extensions.xml"), "pom.xml"}
 	return slices.DeleteFunc(files, func(file string) bool { return !exists(file) })

@@ -15,18 +15,19 @@ import (
 	"observer-patch/internal/jvm/toolchain"
 )
 
-// extensionSource does what Maven's dependency plugin would do. mvn would take that plugin from the mirror and run it
-// unchecked, so whoever controls the mirror could read the signing key. With the extension, it runs no downloaded code.
+// extensionSource is a Maven extension that downloads artifacts. Maven's dependency plugin could do the same, but mvn
+// would download that plugin and run it unverified, so a malicious mirror could read the user's signing key. With the
+// extension, mvn runs no downloaded code.
 //
 //go:embed Download.java
 var extensionSource []byte
 
-// The files of the extension, next to a pom.xml.
+// The files through which this package communicates with the extension. They are in the directory of the pom.xml.
 const (
 	extensionDir = "extension"
 	// wantedFile has one line of the form GROUP:ARTIFACT:CLASSIFIER:EXTENSION:VERSION for each artifact.
 	wantedFile = "wanted.txt"
-	// resolvedFile has such lines too, each followed by a colon and a path in the local repository.
+	// resolvedFile uses the format of wantedFile, with a colon and the file's local path appended to each line.
 	resolvedFile = "resolved.txt"
 	// failureFile has "missing" or "failed" on its first line, and Maven's message on the second. Unlike mvn's output,
 	// it does not depend on the user's logging options.
@@ -45,13 +46,13 @@ var homeProperty = regexp.MustCompile(`(?m)^ +(maven|java)\.home = (.+)$`)
 
 var baseDirProperty = regexp.MustCompile(`(?m)^ +maven\.multiModuleProjectDirectory = (.+)$`)
 
-// findHomes returns the installation directories of Maven and of the Java runtime that it uses. It asks the JVM,
-// because mvn may be a wrapper script, and options such as --quiet change what Maven itself prints. It refuses an
-// mvn that does not use the directory from safeBaseDir, if that would load extensions.
+// findHomes returns the installation directories of Maven and of the Java runtime that Maven uses. It reads them from
+// the JVM's properties, because mvn may be a wrapper script, and options such as --quiet change what Maven prints. It
+// returns an error if mvn ignores the directory from safeBaseDir and would load .mvn/extensions.xml.
 func findHomes(ctx context.Context, mvn toolchain.Command) (mavenHome, javaHome string, err error) {
 	mvn.Args = []string{"--version"}
 	mvn.Env = slices.Clone(mvn.Env)
-	// A mavenrc file may overwrite the first variable, and Java 8 ignores the second.
+	// Set both variables, because a mavenrc file may overwrite MAVEN_OPTS, and Java 8 ignores JDK_JAVA_OPTIONS.
 	for _, name := range []string{"MAVEN_OPTS", "JDK_JAVA_OPTIONS"} {
 		mvn.Env = append(mvn.Env, name+"="+quickJIT+" "+os.Getenv(name)+" -XshowSettings:properties")
 	}
@@ -75,7 +76,7 @@ func findHomes(ctx context.Context, mvn toolchain.Command) (mavenHome, javaHome 
 		return "", "", err
 	case homes["maven"] != "": // if mvn failed, the next run reports why
 		return homes["maven"], homes["java"], nil
-	case exited && len(homes) == 0: // a list of properties may include passwords, so it is never quoted
+	case exited && len(homes) == 0: // quote the output only if it has no properties, which may hold passwords
 		return "", "", startupError(result)
 	}
 	return "", "", fmt.Errorf("%s did not start a JVM with the property maven.home; "+
@@ -109,12 +110,12 @@ func compileExtension(ctx context.Context, mvn toolchain.Command, dir string) er
 	libraries := filepath.Join(mavenHome, "lib", "*")
 	args := []string{
 		quickJIT, "-cp", libraries, "com.sun.tools.javac.Main", "-proc:none",
-		"-source", "8", "-target", "8", // Maven silently ignores a class file that is newer than it knows
+		"-source", "8", "-target", "8", // Maven silently ignores class files with a version that it does not support
 		source,
 	}
 	env := append(os.Environ(), "JDK_JAVAC_OPTIONS=") // the user's options can conflict with ours
 	if _, err := toolchain.Run(ctx, toolchain.Command{Path: java, Args: args, Env: env}); err != nil {
-		return fmt.Errorf("compile the extension with which mvn downloads: %w; set JAVA_HOME to a JDK 17", err)
+		return fmt.Errorf("compile the Maven download extension: %w; set JAVA_HOME to a JDK 17", err)
 	}
 	return nil
 }

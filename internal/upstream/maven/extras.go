@@ -8,9 +8,11 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// lockExtras extends [release.ExtraClasspath] and [release.ExtraSources] of a release that lock already has. It omits
-// a module if the repository lacks its jar, its sources or a dependency; a later call tries that module again. Without
-// the sources of the broker's modules it pins nothing.
+// lockExtras pins the "extras" of a Kafka version that is already in lock. These are the jars and sources that only a
+// user's own patches need: [release.ExtraClasspath] and [release.ExtraSources].
+//
+// A module is skipped if the repository lacks its jar, its sources or a dependency; a later call tries it again.
+// Nothing is pinned if the sources of the broker's modules are unavailable.
 func (r *Resolver) lockExtras(ctx context.Context, rel release.Release, lock *release.Lock) error {
 	if !slices.Contains(rel.Sources, "maven") {
 		return nil
@@ -65,7 +67,7 @@ func (r *Resolver) pinModules(
 }
 
 // pinExtras appends jars to the extra class path, and pins the sources of every module on either class path. A jar is
-// never pinned without its sources, which a build needs to find the dependents of a change.
+// never pinned without its sources, which a build needs to find the code that a patch affects.
 func (r *Resolver) pinExtras(
 	ctx context.Context, dir string, rel release.Release, jars []Coordinates, lock *release.Lock,
 ) error {

@@ -21,7 +21,7 @@ const (
 // log4j is the Log4j version of 4.0. From 4.1 on, core declares it as a dependency.
 const log4j = "2.24.3"
 
-// runsUpstreamTests reports whether upstream's tests are run against the patched jars of a release.
+// runsUpstreamTests reports whether upstream's tests are run against the patched jars of a Kafka version.
 func runsUpstreamTests(version string) bool {
 	switch version {
 	case "3.7.1", "3.9.2", "4.1.0", "4.3.1":
@@ -44,7 +44,7 @@ func classified(artifact, version, classifier string) Coordinates {
 // dependencies, and not all of them were published for 4.0.1.
 var withoutConnect = []string{kafka + ":connect-runtime"}
 
-// releaseProjects returns the projects that the release version alone determines.
+// releaseProjects returns the Maven projects that resolve the class paths of the broker and the tools.
 func releaseProjects(r release.Release) []Project {
 	v := r.String()
 	var out []Project
@@ -133,7 +133,7 @@ func versionOf(list []Coordinates, artifact string) string {
 	return ""
 }
 
-// lockedLists returns a release's artifact lists for versions.lock, by use.
+// lockedLists returns the artifact lists that versions.lock stores for a Kafka version; see [release.LockedRelease].
 func lockedLists(r release.Release, classpaths map[string][]Coordinates) map[string][]Coordinates {
 	v := r.String()
 	out := map[string][]Coordinates{}

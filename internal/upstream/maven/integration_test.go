@@ -50,7 +50,7 @@ func TestClasspathIsTheLockedOne(t *testing.T) {
 	require.Equal(t, locked, found["scalac"])
 }
 
-// The lock must pin each release's jars, the compiler for its Scala library, and an SLF4J binding.
+// The lock must pin each Kafka version's jars, the compiler for its Scala library, and an SLF4J binding.
 func TestLockCoversEveryRelease(t *testing.T) {
 	text, err := os.ReadFile("../../../versions.yaml")
 	require.NoError(t, err)
@@ -99,7 +99,7 @@ func TestLockCoversEveryRelease(t *testing.T) {
 	}
 }
 
-// neededUses are the lists that a build of the release may ask for.
+// neededUses are the lists that a build of the Kafka version may ask for.
 func neededUses(r release.Release) []string {
 	var out []string
 	if slices.Contains(r.Sources, "maven") {

@@ -36,7 +36,7 @@ func parsePOM(text []byte) (p pom, err error) {
 }
 
 // licenseNames returns the names of the POM's licenses. If a name is missing or is an unresolved property, the URL
-// stands in for it, because dropping the license would make the remaining list look complete.
+// is used instead, because dropping the license would make the remaining list look complete.
 func (p pom) licenseNames() (names []string) {
 	for _, l := range p.Licenses {
 		name := strings.Join(strings.Fields(l.Name), " ")

@@ -76,7 +76,7 @@ type job struct {
 	dir string
 }
 
-// start sets up the job and a mirror that needs a login. The mirror answers 404 while the result is set to true.
+// start sets up the job and a mirror that needs a login. The mirror answers 404 while empty is true.
 func (j job) start(t *testing.T) (empty *atomic.Bool) {
 	t.Helper()
 	empty = new(atomic.Bool)

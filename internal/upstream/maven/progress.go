@@ -24,7 +24,7 @@ func (r *Resolver) fetchWithProgress(
 	progress := textutil.Progress{Out: r.Progress}
 	fetched := 0
 	paths, err := fetchFiles(ctx, dir, files, fresh, func(line string) {
-		// mvn prints "Downloaded from REPOSITORY: URL" for each file. In a log, the count would be clutter.
+		// mvn prints "Downloaded from REPOSITORY: URL" for each file. Show the running count only on a terminal.
 		if strings.Contains(line, "Downloaded from ") && textutil.IsTerminal(r.Progress) {
 			fetched++
 			progress.Show(fmt.Sprintf("%d of %d files", fetched, len(files)))

@@ -13,8 +13,8 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// Published returns all published versions of kafka_2.13, in repository order. above must be an existing version:
-// resolving the range that starts there makes mvn refresh its metadata. It fails in offline mode.
+// Published returns all published versions of kafka_2.13, in repository order. To make mvn refresh its metadata, it
+// resolves the version range that starts at above, which must be an existing version. It fails in offline mode.
 func (r *Resolver) Published(ctx context.Context, above string) (versions []string, err error) {
 	if r.Offline {
 		return nil, errors.New("--offline: cannot list published versions")

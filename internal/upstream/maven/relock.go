@@ -22,10 +22,10 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// oldestJavac is the major version of the oldest JDK that a newly locked release is compiled with.
+// oldestJavac is the major version of the oldest JDK that a newly locked Kafka version is compiled with.
 const oldestJavac = 17
 
-// Relock resolves the dependencies of the releases and adds them to lock. It never changes an existing entry: a
+// Relock resolves the dependencies of the Kafka versions and adds them to lock. It never changes an existing entry: a
 // different digest or artifact list is an [errkind.Integrity] error.
 func (r *Resolver) Relock(ctx context.Context, releases []release.Release, lock *release.Lock) error {
 	if err := r.lockBrokers(ctx, releases, lock); err != nil {
@@ -71,11 +71,11 @@ func (r *Resolver) lockBrokers(ctx context.Context, releases []release.Release, 
 }
 
 // firstUseDirectory holds the trust-on-first-use locks in the cache. Different builds of the tool share a cache, so
-// the number changes with the format of a lock.
+// increment the number whenever the lock format changes.
 const firstUseDirectory = "untested/2"
 
-// FirstUse returns a trust-on-first-use lock for a release that is not in versions.lock. The lock is stored in the
-// cache and reused by later builds. The first call fails in offline mode.
+// FirstUse returns a trust-on-first-use lock for a Kafka version that is not in versions.lock. The lock is stored in
+// the cache and reused by later builds. The first call fails in offline mode.
 func (r *Resolver) FirstUse(ctx context.Context, rel release.Release) (*release.Lock, error) {
 	path := r.firstUsePath(rel)
 	text, err := os.ReadFile(path)
@@ -101,7 +101,7 @@ func (r *Resolver) FirstUse(ctx context.Context, rel release.Release) (*release.
 	return lock, renameio.WriteFile(path, lock.Format(), 0o644)
 }
 
-// HasFirstUse reports whether an earlier call of [Resolver.FirstUse] has pinned a release on this machine.
+// HasFirstUse reports whether an earlier call of [Resolver.FirstUse] has pinned a Kafka version on this machine.
 func (r *Resolver) HasFirstUse(rel release.Release) bool {
 	_, err := os.Stat(r.firstUsePath(rel))
 	return err == nil

@@ -38,9 +38,9 @@ func LocalRepositories() []string {
 	return out
 }
 
-// lockRepository serializes this tool's mvn processes on the local repository, which they share even if their caches
-// differ: Maven 3 does not coordinate concurrent downloads by default. A repository that cannot be locked is used
-// without the lock, so the only error is that of ctx.
+// lockRepository locks the local Maven repository, because Maven 3 does not coordinate concurrent downloads by default.
+// The cache's lock is not enough, since processes with different caches share the repository. If the repository cannot
+// be locked, it is used without a lock, so an error is returned only if ctx is done.
 func lockRepository(ctx context.Context) (unlock func(), err error) {
 	dirs := LocalRepositories()
 	if len(dirs) == 0 || os.MkdirAll(dirs[0], 0o755) != nil {
@@ -55,8 +55,8 @@ func lockRepository(ctx context.Context) (unlock func(), err error) {
 
 var placeholder = regexp.MustCompile(`\$\{[^}]*\}`)
 
-// settingsRepository returns localRepository of a settings.xml, empty when there is none or
-// when it has a property other than user.home and env.*.
+// settingsRepository returns the localRepository value of a settings.xml. It returns "" if the value is missing or uses
+// a property other than user.home and env.*.
 func settingsRepository(text []byte) string {
 	var settings struct {
 		LocalRepository string `xml:"localRepository"`

@@ -87,7 +87,8 @@ func (r *Resolver) findLocal(artifact release.LockedArtifact) (string, error) {
 	return "", fs.ErrNotExist
 }
 
-// ignoreMismatch logs a mismatch. It returns err only if that is neither a mismatch nor a missing file.
+// ignoreMismatch returns nil for a missing file or a digest mismatch, and logs the mismatch. It returns other errors
+// unchanged.
 func (r *Resolver) ignoreMismatch(err error, what string) error {
 	if mismatch, ok := errors.AsType[*cache.MismatchError](err); ok {
 		if r.Log != nil {
@@ -102,7 +103,7 @@ func (r *Resolver) ignoreMismatch(err error, what string) error {
 }
 
 // fetch downloads the artifacts that no other process has cached meanwhile. Mismatches are retried once with an
-// empty local repository, in case the user's has a corrupt copy.
+// empty local repository, in case the user's repository has a corrupt copy.
 func (r *Resolver) fetch(
 	ctx context.Context, dir string, locked []release.LockedArtifact, missing []int, out []Artifact,
 ) error {
@@ -140,7 +141,7 @@ func (r *Resolver) fetch(
 	}
 
 	if mismatch != nil {
-		mismatch = fmt.Errorf("%w\nA second download did not help. Find out who changed it, a mirror or upstream. "+
+		mismatch = fmt.Errorf("%w\nA second download did not help. Check whether a mirror or upstream changed it. "+
 			"The lock is never updated automatically", mismatch)
 	}
 	return errkind.Integrity.Wrap(mismatch)

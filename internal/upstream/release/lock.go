@@ -27,22 +27,23 @@ type Digest struct {
 	SHA256 string
 	// Size is in bytes.
 	Size int64
-	// Classes is a SHA-256 over the class files, which doctor compares installed jars with. It is empty unless
-	// [Coordinates.IsKafkaJar].
+	// Classes is a SHA-256 over the class files. The doctor command uses it to recognize installed jars. It is set only
+	// for Kafka's own jars; see [Coordinates.IsKafkaJar].
 	Classes string
 }
 
-// LockedRelease holds the pins of one release.
+// LockedRelease holds the pinned inputs of one Kafka version.
 type LockedRelease struct {
-	// Commit is the git commit of the tag, 40 hexadecimal digits, or empty if it is not confirmed. The commit ID in
-	// Maven's jars says nothing about it: the tag, those jars and the distribution can be three different commits.
+	// Commit is the git commit of the tag, 40 hexadecimal digits, or empty if it is not confirmed. It cannot be taken from
+	// the jars on Maven, because upstream may build those from a different commit than the tag.
 	Commit string
-	// Javac is the major version of the oldest JDK that compiles the release.
+	// Javac is the major version of the oldest JDK that compiles the Kafka version.
 	Javac int
 	// Scalac is the full compiler version by Scala binary version.
 	Scalac map[string]string
-	// Uses holds ordered artifact lists by purpose: source, module/<scala>, classpath/<scala>, scalac/<scala>,
-	// lab/<scala>, [ExtraSources], [ExtraClasspath] and, for some releases, test.
+	// Uses maps each purpose (a "use") to an ordered list of artifacts. The keys are source, module/<scala>,
+	// classpath/<scala>, scalac/<scala>, lab/<scala> (for running local clusters), [ExtraSources], [ExtraClasspath] and,
+	// for some versions, test.
 	Uses map[string][]Coordinates
 }
 
@@ -101,7 +102,7 @@ func ReadLock(data []byte, name string) (*Lock, error) {
 		e := file.Releases[version]
 		r, err := lock.parseRelease(version, e)
 		if err != nil {
-			return nil, fmt.Errorf("%s: release %s: %w", name, version, err)
+			return nil, fmt.Errorf("%s: version %s: %w", name, version, err)
 		}
 		lock.Releases[version] = r
 	}
@@ -180,7 +181,7 @@ func (l *Lock) parseUse(uses map[string][]string, use string) ([]Coordinates, er
 		entries = entries[1:]
 		included, known := uses[include[1:]]
 		if !known {
-			return nil, fmt.Errorf("%s: no such use in this release", include)
+			return nil, fmt.Errorf("%s: no such use in this version", include)
 		}
 
 		for _, text := range included {
@@ -202,13 +203,13 @@ func (l *Lock) parseUse(uses map[string][]string, use string) ([]Coordinates, er
 func (l *Lock) Artifacts(version, use string) ([]LockedArtifact, error) {
 	r, ok := l.Releases[version]
 	if !ok {
-		return nil, fmt.Errorf("release %s is not in versions.lock; 'observer-patch sentinel --add --version %s' adds it",
+		return nil, fmt.Errorf("version %s is not in versions.lock; 'observer-patch sentinel --add --version %s' adds it",
 			version, version)
 	}
 
 	list, ok := r.Uses[use]
 	if !ok {
-		return nil, fmt.Errorf("release %s has no use %q in versions.lock; it has %s",
+		return nil, fmt.Errorf("version %s has no use %q in versions.lock; it has %s",
 			version, use, strings.Join(r.useNames(), ", "))
 	}
 
@@ -230,8 +231,8 @@ func (l *Lock) ClassDigests() map[string]Digest {
 	return digests
 }
 
-// UnpinnedModules returns the modules outside the broker whose jars are not pinned for a release, so that no patch to
-// them can be compiled. For an unknown version it returns all of them.
+// UnpinnedModules returns the non-broker modules whose jars are not pinned for a Kafka version. Patches to these
+// modules cannot be compiled. For an unknown version it returns all non-broker modules.
 func (l *Lock) UnpinnedModules(version string) []Module {
 	var jars []Coordinates
 	if r := l.Releases[version]; r != nil {

@@ -60,7 +60,7 @@ func TestLockArtifactsUnknown(t *testing.T) {
 	l, err := release.ReadLock([]byte(smallLock()), "versions.lock")
 	require.NoError(t, err)
 	_, err = l.Artifacts("4.1.0", "source")
-	require.ErrorContains(t, err, "release 4.1.0 is not in versions.lock")
+	require.ErrorContains(t, err, "version 4.1.0 is not in versions.lock")
 	_, err = l.Artifacts("3.7.1", "scalac/2.12")
 	require.ErrorContains(t, err, `no use "scalac/2.12" in versions.lock; it has classpath/2.13, lab/2.13, source`)
 }
@@ -89,7 +89,7 @@ func TestReadLockErrors(t *testing.T) {
 			want: "[5:5] unknown field",
 		},
 		{name: "no javac", old: "javac: 17", new: "javac: 0", want: "javac 0"},
-		{name: "an incomplete version", old: "  3.7.1:", new: "  3.7:", want: "release 3.7: expected a version"},
+		{name: "an incomplete version", old: "  3.7.1:", new: "  3.7:", want: "version 3.7: expected a version"},
 		{
 			name: "a commit that is not hexadecimal",
 			old:  "1234567890123456",

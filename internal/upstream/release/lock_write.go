@@ -36,15 +36,15 @@ func (l *Lock) Add(c Coordinates, d Digest) error {
 	return nil
 }
 
-// Put pins an artifact list of a release, which must be in Releases. A conflict with an existing list is an
-// [errkind.Integrity] error.
+// Put pins the artifact list for one purpose (use) of a Kafka version, which must already be in l.Releases. A conflict
+// with an existing list is an [errkind.Integrity] error.
 func (l *Lock) Put(version, use string, list []Coordinates) error {
 	r := l.Releases[version]
 	if known, ok := r.Uses[use]; ok && !slices.Equal(known, list) {
 		removed := lo.Without(known, list...)
 		added := lo.Without(list, known...)
 		return errkind.Integrity.Errorf(
-			"release %s, use %s: the lock has %d files, Maven now resolves %d: removed %v, added %v",
+			"version %s, use %s: the lock has %d files, Maven now resolves %d: removed %v, added %v",
 			version, use, len(known), len(list), removed, added)
 	}
 	r.Uses[use] = list
@@ -91,8 +91,8 @@ type quoted string
 // MarshalYAML implements [yaml.BytesMarshaler].
 func (q quoted) MarshalYAML() ([]byte, error) { return strconv.AppendQuote(nil, string(q)), nil }
 
-// classpathPrefix returns the name of the class path that is a prefix of use, or "". Class paths are never abbreviated
-// themselves, so includes do not nest.
+// classpathPrefix returns the name of the "classpath/" list that is a prefix of r.Uses[use], or "". Format abbreviates
+// that prefix as "+NAME". The "classpath/" lists themselves are never abbreviated, so these references do not nest.
 func (r *LockedRelease) classpathPrefix(use string) string {
 	if strings.HasPrefix(use, "classpath/") {
 		return ""

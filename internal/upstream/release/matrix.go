@@ -15,7 +15,7 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// Matrix is versions.yaml: the supported releases, oldest first.
+// Matrix is the content of versions.yaml, which lists the supported Kafka versions, oldest first.
 type Matrix struct {
 	Releases []Release `yaml:"releases"`
 }

@@ -123,10 +123,14 @@ func TestSelectNoMatch(t *testing.T) {
 		{
 			name: "an older minor release",
 			expr: "3.5.0",
-			want: "the patch does not work on Kafka 3.5.0; the oldest release is 3.6.2",
+			want: "the patch does not work on Kafka 3.5.0; the oldest supported version is 3.6.2",
 		},
-		{name: "an older major release", expr: "2.8.1", want: "the oldest release is 3.6.2"},
-		{name: "an empty range", expr: ">=5", want: `no release is in the range ">=5"; supported releases are 3.6.2, `},
+		{name: "an older major release", expr: "2.8.1", want: "the oldest supported version is 3.6.2"},
+		{
+			name: "an empty range",
+			expr: ">=5",
+			want: `no supported version is in the range ">=5"; supported versions are 3.6.2, `,
+		},
 		{name: "four numbers", expr: "4.1.0.1", want: "not a version, a range"},
 		{name: "an unknown word", expr: "newest", want: "not a version, a range"},
 		{name: "nothing", expr: "", want: "not a version, a range"},
@@ -139,7 +143,7 @@ func TestSelectNoMatch(t *testing.T) {
 		})
 	}
 	_, err := matrix(t).Select()
-	require.ErrorContains(t, err, "no release named")
+	require.ErrorContains(t, err, "no Kafka version given")
 	require.Equal(t, errkind.Invalid, errkind.Of(err))
 }
 
@@ -211,7 +215,7 @@ func TestTargetErrors(t *testing.T) {
 			want:    `Scala version "2.12" is not available; expected 2.13`,
 		},
 		{name: "an unknown Scala version", version: "3.7.1", scala: "3", want: `expected 2.13, 2.12`},
-		{name: "too old a release", version: "3.6.1", want: `the oldest release is 3.6.2`},
+		{name: "too old a release", version: "3.6.1", want: `the oldest supported version is 3.6.2`},
 		{name: "several releases", version: "3.7", want: `match 3 targets; expected one`},
 	}
 	for _, test := range tests {

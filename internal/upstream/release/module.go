@@ -18,7 +18,8 @@ type Module struct {
 	Scala bool
 }
 
-// Modules lists the patchable modules in the dependency order of the newest release. Not every release has all.
+// Modules lists the patchable modules in the dependency order of the newest Kafka version. Older versions lack some of
+// them.
 var Modules = []Module{
 	{Dir: "clients", Artifact: "kafka-clients", Broker: true},
 	{Dir: "server-common", Artifact: "kafka-server-common", Broker: true},
@@ -47,9 +48,9 @@ var Modules = []Module{
 	{Dir: "shell", Artifact: "kafka-shell"},
 }
 
-// The lists of versions.lock that only some patches need.
+// Names of the artifact lists in versions.lock that are needed only by patches to additional modules.
 const (
-	ExtraSources   = "extra-source"    // the sources jars that the list "source" lacks
+	ExtraSources   = "extra-source"    // the sources jars of modules other than core and metadata
 	ExtraClasspath = "extra-classpath" // Connect, Streams, the tools, and their dependencies beyond the broker's
 )
 
@@ -69,8 +70,8 @@ func findModule(matches func(Module) bool) Module {
 	return module
 }
 
-// UpstreamJDK returns the major version of the JDK that compiled the published jars. It was established for 3.7.1
-// and 4.1.0 by reproducing their classes, and is assumed for the other releases of the same major version.
+// UpstreamJDK returns the major version of the JDK that compiled the published jars. It was established for 3.7.1 and
+// 4.1.0 by reproducing their classes, and is assumed for the other Kafka versions of the same major version.
 func (r Release) UpstreamJDK() int {
 	if r.Version.Major() < 4 {
 		return 8

@@ -13,7 +13,7 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-// Keywords that select releases. All also selects every mode, Scala version or profile.
+// Keywords that select Kafka versions. All also selects every mode, Scala version or profile.
 const (
 	All    = "all"
 	Latest = "latest"
@@ -21,14 +21,14 @@ const (
 
 var exactVersion = regexp.MustCompile(`^v?[0-9]+\.[0-9]+\.[0-9]+$`)
 
-// Select returns the releases that match any expression, oldest first and without duplicates. An expression is a
+// Select returns the Kafka versions that match any expression, oldest first and without duplicates. An expression is a
 // version ("4.1.0"), a semver range (">=3.6.2 <4.2", "3.9", "~4.1"), "latest" or "all".
 //
 // An exact version outside the matrix is resolved by [Matrix.Untested]. An expression that matches nothing is an
 // [errkind.Invalid] error.
 func (m *Matrix) Select(exprs ...string) ([]Release, error) {
 	if len(exprs) == 0 {
-		return nil, errkind.Invalid.Errorf("no release named; expected a version such as %s, a range, %s or %s",
+		return nil, errkind.Invalid.Errorf("no Kafka version given; expected a version such as %s, a range, %s or %s",
 			m.newest(), Latest, All)
 	}
 
@@ -45,7 +45,7 @@ func (m *Matrix) Select(exprs ...string) ([]Release, error) {
 	return slices.CompactFunc(out, func(a, b Release) bool { return a.Version.Equal(b.Version) }), nil
 }
 
-// matching returns the releases that one expression selects, at least one.
+// matching returns the Kafka versions that one expression selects, at least one.
 func (m *Matrix) matching(expr string) ([]Release, error) {
 	switch {
 	case expr == All:
@@ -55,7 +55,7 @@ func (m *Matrix) matching(expr string) ([]Release, error) {
 	case exactVersion.MatchString(expr):
 		v, err := semver.NewVersion(expr)
 		if err != nil {
-			return nil, fmt.Errorf("release %q: %w", expr, err)
+			return nil, fmt.Errorf("version %q: %w", expr, err)
 		}
 		if i := slices.IndexFunc(m.Releases, func(r Release) bool { return r.Version.Equal(v) }); i >= 0 {
 			return m.Releases[i : i+1], nil
@@ -66,26 +66,27 @@ func (m *Matrix) matching(expr string) ([]Release, error) {
 
 	constraint, err := semver.NewConstraint(expr)
 	if err != nil {
-		return nil, fmt.Errorf("release %q is not a version, a range, %q or %q; for example %s or \">=3.6.2 <4.2\"",
+		return nil, fmt.Errorf("%q is not a version, a range, %q or %q; for example %s or \">=3.6.2 <4.2\"",
 			expr, Latest, All, m.newest())
 	}
 
 	out := lo.Filter(m.Releases, func(r Release, _ int) bool { return constraint.Check(r.Version) })
 	if len(out) == 0 && strings.Contains(expr, ",") {
 		return nil, fmt.Errorf(
-			"no release is in the range %q; to name several releases, separate them with spaces or repeat --version", expr)
+			"no supported version is in the range %q; to select several, separate them with spaces or repeat --version", expr)
 	}
 	if len(out) == 0 {
-		return nil, fmt.Errorf("no release is in the range %q; supported releases are %s", expr, m.versions())
+		return nil, fmt.Errorf("no supported version is in the range %q; supported versions are %s", expr, m.versions())
 	}
 	return out, nil
 }
 
-// Untested describes a release outside the matrix. It inherits the modes, Scala versions and Java target of its
-// predecessor. A version older than the whole matrix is an error.
+// Untested describes a Kafka version that versions.yaml does not list. The result inherits the modes, Scala versions
+// and Java target of the preceding supported version. A version older than all supported versions is an error.
 func (m *Matrix) Untested(v *semver.Version) (Release, error) {
 	if v.LessThan(m.Releases[0].Version) {
-		return Release{}, fmt.Errorf("the patch does not work on Kafka %s; the oldest release is %s", v, m.Releases[0])
+		return Release{}, fmt.Errorf("the patch does not work on Kafka %s; the oldest supported version is %s",
+			v, m.Releases[0])
 	}
 	r := m.Before(v)
 	r.Version = v
@@ -94,7 +95,7 @@ func (m *Matrix) Untested(v *semver.Version) (Release, error) {
 	return r, nil
 }
 
-// Before returns the newest release of the matrix that is not newer than a version, or the oldest one.
+// Before returns the newest supported version that is not newer than v. If there is none, it returns the oldest.
 func (m *Matrix) Before(v *semver.Version) Release {
 	out := m.Releases[0]
 	for _, r := range m.Releases {
@@ -121,15 +122,15 @@ func (m *Matrix) versions() string {
 	return join(lo.Map(m.Releases, func(r Release, _ int) string { return r.String() }))
 }
 
-// Variant selects among the targets of a release, in a user's words. An empty field selects the release's default,
-// and [All] every value.
+// Variant holds the user's --mode, --scala and --profile values, which select among the targets of a Kafka version. An
+// empty field selects the default, and [All] selects every value.
 type Variant struct {
 	Mode    string
 	Scala   string
 	Profile string
 }
 
-// AllVariants selects every target of a release.
+// AllVariants selects every target of a Kafka version.
 var AllVariants = Variant{Mode: All, Scala: All, Profile: All}
 
 // Target is like [Matrix.Targets], but returns an [errkind.Invalid] error unless exactly one target matches.
@@ -139,14 +140,14 @@ func (m *Matrix) Target(version string, variant Variant) (Target, error) {
 		return Target{}, err
 	}
 	if len(list) != 1 {
-		return Target{}, errkind.Invalid.Errorf("release %q, mode %q, scala %q, profile %q match %d targets; expected one",
+		return Target{}, errkind.Invalid.Errorf("version %q, mode %q, scala %q, profile %q match %d targets; expected one",
 			version, variant.Mode, variant.Scala, variant.Profile, len(list))
 	}
 	return list[0], nil
 }
 
-// Targets returns the targets of the selected releases, ordered by release, mode, Scala version and profile. A value
-// that one of the releases does not support is an [errkind.Invalid] error.
+// Targets returns the targets of the selected Kafka versions, ordered by Kafka version, mode, Scala version and
+// profile. A value that one of the Kafka versions does not support is an [errkind.Invalid] error.
 func (m *Matrix) Targets(exprs []string, variant Variant) ([]Target, error) {
 	profiles, err := choose("profile", variant.Profile, Profiles)
 	if err != nil {
@@ -167,7 +168,7 @@ func (m *Matrix) Targets(exprs []string, variant Variant) ([]Target, error) {
 		modes, modeErr := choose("mode", variant.Mode, r.Modes)
 		scalas, scalaErr := choose("Scala version", variant.Scala, r.Scala)
 		if err := errors.Join(modeErr, scalaErr); err != nil {
-			return nil, errkind.Invalid.Errorf("release %s: %w", r, err)
+			return nil, errkind.Invalid.Errorf("version %s: %w", r, err)
 		}
 
 		for _, mode := range modes {

@@ -1,5 +1,5 @@
-// Package release holds the matrix of supported upstream Kafka releases, the lock of
-// their inputs and the targets that can be built from them.
+// Package release describes the supported Kafka versions ([Matrix], from versions.yaml), the digests of their build
+// inputs ([Lock], from versions.lock), and the variants that can be built from each version ([Target]).
 package release
 
 import (
@@ -21,17 +21,18 @@ const (
 // Includes reports whether jars of mode m run on clusters of mode want (zk or kraft).
 func (m Mode) Includes(want Mode) bool { return m == want || m == Both }
 
-// Profile selects how much of the broker patch a build has. patches/series.yaml says where the minimal profile ends.
+// Profile selects which features of the broker patch a build includes, as defined in patches/series.yaml.
 type Profile string
 
 const (
 	// Full is the whole patch, and the default.
 	Full Profile = "full"
-	// Minimal has only the observers of the observer.ids file, and the fixes for upstream's defects.
+	// Minimal supports only observers that are configured in the observer.ids file, and includes the fixes for upstream's
+	// defects.
 	Minimal Profile = "minimal"
 )
 
-// Profiles lists the profiles, the default first. Every release has both.
+// Profiles lists the profiles, the default first. Both are available for every Kafka version.
 var Profiles = []Profile{Full, Minimal}
 
 // Suffix returns what the profile adds to the name of an output: "-minimal", or nothing for the default.
@@ -42,7 +43,7 @@ func (p Profile) Suffix() string {
 	return ""
 }
 
-// Release is one upstream release as versions.yaml describes it.
+// Release is one Kafka version, as described in versions.yaml.
 type Release struct {
 	// Version is upstream's version, e.g. 4.1.0.
 	Version *semver.Version `yaml:"version" json:"version"`
@@ -57,17 +58,17 @@ type Release struct {
 	ClassRelease int `yaml:"class-release" json:"class-release"`
 	// Sources lists where the source code is available: "maven" (sources jars) or "git" (the tag).
 	Sources []string `yaml:"sources,flow" json:"sources"`
-	// Status is supported, or Untested for a release that versions.yaml does not have.
+	// Status is supported, or Untested for a Kafka version that versions.yaml does not have.
 	Status string `yaml:"status" json:"status"`
 }
 
-// Untested is the status of a release that is not in versions.yaml.
+// Untested is the status of a Kafka version that is not in versions.yaml.
 const Untested = "untested"
 
 // String returns the version, e.g. "4.1.0".
 func (r Release) String() string { return r.Version.String() }
 
-// Target is a buildable combination of release, mode, Scala binary version (such as "2.13") and profile.
+// Target is a buildable combination of Kafka version, mode, Scala binary version (such as "2.13") and profile.
 type Target struct {
 	Release Release
 	Mode    Mode

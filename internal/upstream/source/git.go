@@ -37,7 +37,7 @@ type GitSpec struct {
 	Cache string
 	// Offline allows only cached clones.
 	Offline bool
-	// Required means that there is no other source. A silent repository then gets as much time as git gives it.
+	// Required means that the caller has no fallback, so an unresponsive server is not abandoned after responseTimeout.
 	Required bool
 	// Progress receives the server's progress messages. It may be nil.
 	Progress io.Writer
@@ -93,8 +93,8 @@ func Git(ctx context.Context, spec GitSpec) (*Tree, error) {
 				what, Redacted(spec.URL), hash, spec.Commit), os.RemoveAll(dir))
 		}
 		err := fmt.Errorf("tag %s of %s is commit %s, expected %s; the tag was moved, or this is not upstream. "+
-			"Name another repository with --git-url, or use --source maven", spec.Tag, Redacted(spec.URL), hash, spec.Commit)
-		return nil, errkind.Integrity.Wrap(errors.Join(err, os.RemoveAll(dir))) // the tag may be repaired later
+			"Pass another repository with --git-url, or use --source maven", spec.Tag, Redacted(spec.URL), hash, spec.Commit)
+		return nil, errkind.Integrity.Wrap(errors.Join(err, os.RemoveAll(dir))) // so that a corrected tag is cloned again
 	}
 
 	commit, err := repo.CommitObject(*hash)
@@ -170,10 +170,10 @@ func clone(ctx context.Context, spec GitSpec, ref plumbing.ReferenceName, dir st
 	return nil
 }
 
-var errMissingRef = errors.New("that repository does not have it; if it is a copy, run 'git fetch --tags' there")
+var errMissingRef = errors.New("not found in the repository; if the repository is a copy, run 'git fetch --tags' there")
 
-// fetch clones ref into dir. It does not tell the causes of a failure apart, because each transport reports them in its
-// own way, and the git program only as text.
+// fetch clones ref into dir. Every failure except a missing ref or cancellation becomes an [*UnreachableError], because
+// go-git's transports and the git program do not report causes in a consistent way.
 func fetch(ctx context.Context, spec GitSpec, ref plumbing.ReferenceName, dir string) error {
 	err := cloneWithLibrary(ctx, spec, ref, dir)
 	if err != nil {
@@ -286,7 +286,7 @@ func Redacted(address string) string {
 // userInfo matches the credentials of a URL: a user with a password, or any user of HTTP, which may be a token.
 var userInfo = regexp.MustCompile(`(https?://)[^/\s]+@|(://)[^/\s]*:[^/\s]*@`)
 
-// redact removes the credentials of address from a message. A user name goes only where it is part of a URL, because it
+// redact removes the credentials of address from a message. It removes a user name only inside URLs, because the name
 // may be an ordinary word, such as "git".
 func redact(text, address string) string {
 	text = userInfo.ReplaceAllString(text, "${1}${2}xxxxx@")

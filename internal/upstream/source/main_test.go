@@ -9,7 +9,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	// A slow resolver or a busy machine would turn a host without an address into one that does not respond.
+	// Extend the timeout, so that a slow DNS failure on a busy machine is not reported as an unresponsive host.
 	responseTimeout = 5 * time.Minute
 	os.Exit(mounttest.Main(m))
 }

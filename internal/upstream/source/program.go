@@ -46,7 +46,7 @@ func cloneWithProgram(
 	ctx context.Context, spec GitSpec, ref plumbing.ReferenceName, dir string, libraryErr error,
 ) error {
 	if errors.Is(libraryErr, errSilent) && !spec.Required {
-		// Behind a firewall that drops packets, git would wait for minutes.
+		// Probe with a short timeout first, because git would wait for minutes behind a firewall that drops packets.
 		args := []string{"ls-remote", "--heads", "--tags", "--", spec.URL}
 		if _, err := toolchain.Run(ctx, toolchain.Command{Path: "git", Args: args, Timeout: responseTimeout}); err != nil {
 			return cmp.Or(ctx.Err(), fmt.Errorf("%w; --source git waits longer", libraryErr))
@@ -61,7 +61,7 @@ func cloneWithProgram(
 		return errMissingRef
 	}
 
-	// 'git init' might choose a format that go-git cannot read.
+	// Create the repository with go-git, because 'git init' might choose a format that go-git cannot read.
 	if err := os.RemoveAll(dir); err != nil {
 		return err
 	}
@@ -80,8 +80,8 @@ func cloneWithProgram(
 	return cmp.Or(ctx.Err(), err)
 }
 
-// runProgram returns the output of git. An error does not have the credentials of url. Unlike [toolchain.Run], it
-// leaves git in the terminal's process group, so that git and ssh can ask for a password.
+// runProgram runs git and returns its output. The credentials in url are removed from any error. Unlike
+// [toolchain.Run], it leaves git in the terminal's process group, so that git and ssh can ask for a password.
 func runProgram(ctx context.Context, url string, args ...string) (string, error) {
 	var stderr strings.Builder
 	cmd := exec.CommandContext(ctx, "git", args...)

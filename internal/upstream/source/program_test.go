@@ -161,7 +161,7 @@ func TestGitSettingsApply(t *testing.T) {
 
 			spec.Tag = "9.9.8"
 			_, err = source.Git(t.Context(), spec)
-			assert.ErrorContains(t, err, "does not have it")
+			assert.ErrorContains(t, err, "not found in the repository")
 		})
 	}
 }

@@ -32,7 +32,7 @@ func ListRefs(ctx context.Context, url string) (Refs, error) {
 	}
 
 	out := Refs{Tags: map[string]string{}, Branches: map[string]string{}}
-	// A peeled name sorts right after its tag, and so replaces it.
+	// After sorting, "TAG^{}" (the commit of an annotated tag) follows "TAG" (the tag object) and overwrites it below.
 	slices.SortFunc(list, func(a, b *plumbing.Reference) int { return cmp.Compare(a.Name(), b.Name()) })
 	for _, ref := range list {
 		name := ref.Name().Short()

@@ -18,8 +18,8 @@ import (
 // responseTimeout is how long a remote repository may take to send its first byte. Tests extend it.
 var responseTimeout = 5 * time.Second
 
-// UnreachableError reports that neither go-git nor the git program could fetch from a repository, for whatever
-// reason. A repository that answers, but lacks a tag or has moved it, is not unreachable.
+// UnreachableError reports that neither go-git nor the git program could fetch from a repository. A missing or moved
+// tag is reported with a different error.
 type UnreachableError struct {
 	// Reason contains no credentials.
 	Reason string

@@ -224,7 +224,7 @@ func TestFailedCloneLeavesCacheEmpty(t *testing.T) {
 	url, _ := repository(t, "9.9.9")
 	cache := t.TempDir()
 	_, err := source.Git(t.Context(), source.GitSpec{URL: url, Tag: "9.9.8", Cache: cache})
-	assert.ErrorContains(t, err, "clone tag 9.9.8 of "+url+": that repository does not have it")
+	assert.ErrorContains(t, err, "clone tag 9.9.8 of "+url+": not found in the repository")
 	_, err = source.Git(t.Context(), source.GitSpec{URL: filepath.Join(url, "none"), Tag: "9.9.9", Cache: cache})
 	assert.ErrorContains(t, err, "clone tag 9.9.9")
 	_, err = source.Git(t.Context(), source.GitSpec{URL: "https://git.invalid/kafka.git", Tag: "9.9.9", Cache: cache})

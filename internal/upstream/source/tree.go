@@ -18,8 +18,8 @@ type Tree struct {
 	Jars []maven.Artifact
 	// Commit is the git commit; empty for jars and directories.
 	Commit string
-	// HasBuild is false for a tree made from sources jars: it can be patched and compiled
-	// against the release's jars, but upstream's Gradle build cannot run in it.
+	// HasBuild reports whether the tree includes upstream's Gradle build scripts. It is false for a tree made from sources
+	// jars, which can still be patched and compiled against the published jars.
 	HasBuild bool
 	// Skipped lists the paths omitted from FS because they are not regular files.
 	Skipped []string

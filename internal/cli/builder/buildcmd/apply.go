@@ -21,25 +21,25 @@ func NewApply(env *cmdutil.Env) *cobra.Command {
 	var o buildOptions
 	cmd := &cobra.Command{
 		Use:   "apply VERSION",
-		Short: "Clone, patch and build a release with Gradle, and verify the jars",
-		Long: `Clone the tag of a release, check that each anchor matches exactly once, apply the hunks, run Gradle, verify
-that only the patch differs from the release, and check the native libraries for arm64. The outputs are:
+		Short: "Clone, patch and build Kafka with Gradle, and verify the jars",
+		Long: `Download the sources of a Kafka version, apply the observer patch, and build the jars with Gradle. Then verify
+that they differ from the published jars only by the patch, and that the native libraries support arm64.
 
-  OUT/<target>             the bundle: jars, NOTICE, SBOM, provenance, proof
+The outputs are named after the target, such as 4.1.0-kraft:
+
+  OUT/<target>             the bundle: jars, NOTICE, SBOM, provenance and verification report
   OUT/<target>-source      the patched tree and its diff
   OUT/<target>-gradle.log  Gradle's output
 
-If git is unreachable, the sources come from Maven, with a generated Gradle build that needs no plugins. That build
-also replaces upstream's if a download fails, or if no installed JDK runs its wrapper. --source git forbids both.
+If git is unreachable, the sources are downloaded from Maven. If Kafka's own Gradle build cannot run, a generated
+build is used. --source git disables both fallbacks.
 
---no-gradle gives the same jars in a fraction of the time. It compiles only the patched files, so it prefers Maven's
-sources to a clone, and writes only the bundle.
+--no-gradle builds the same jars much faster by compiling only the patched files. It writes only the bundle.
 
-With --with-patch, the jars also have your own patch, such as a security fix. The proof assigns each changed method to
-your patch or to this tool's. That bundle is OUT/<target>-with-patches.
+--with-patch adds your own patch, such as a security fix. The bundle is then written to OUT/<target>-with-patches.
 
-The exit code is 3 if an anchor does not match. It is 4 if the tag was moved, the verification fails, or the jars
-differ from outputs.lock.`,
+The exit code is 3 if the patch does not apply. It is 4 if the git tag was moved, the verification fails, or the
+jars differ from outputs.lock.`,
 		Example: `  observer-patch apply --version 4.1.0
   observer-patch apply --version '>=3.6.2 <=4.1.0'
   observer-patch apply --version 3.9.1 --mode zk --source maven
@@ -74,13 +74,13 @@ differ from outputs.lock.`,
 	f.StringVar(&o.installGradle, "install-gradle", "",
 		"run this shell `command` if the build needs an installed Gradle and finds none")
 	f.BoolVar(&o.noBuild, "no-build", false,
-		"stop at a tree that Gradle can build; a single tree goes directly into --out")
+		"only write the patched source tree; for a single target, write it directly to --out")
 	f.BoolVar(&o.partial, "partial", false,
 		"for maintainers, with --no-build: write all broker modules, and mark hunks that do not apply as conflicts")
 	return cmd
 }
 
-// checkFlags refuses a flag that would be ignored.
+// checkFlags rejects combinations of flags in which one flag would have no effect.
 func (o *buildOptions) checkFlags(f *pflag.FlagSet) error {
 	for _, flag := range []string{"sign", "gradle", "no-gradle", "jdk", "any-jdk", "update-outputs-lock"} {
 		if o.noBuild && f.Changed(flag) {
@@ -93,8 +93,8 @@ func (o *buildOptions) checkFlags(f *pflag.FlagSet) error {
 
 	hasUserPatch := len(o.src.ExtraPatches) > 0 || o.src.CustomPatch != ""
 	if o.partial && (!o.noBuild || hasUserPatch) {
-		return errkind.Invalid.Errorf("--partial writes a tree in which to repair this tool's patch; " +
-			"expected it with --no-build, and without --with-patch and --only-patch")
+		return errkind.Invalid.Errorf("--partial writes a source tree for repairing the observer patch; " +
+			"use it with --no-build, and without --with-patch and --only-patch")
 	}
 	if o.partial && o.sel.Profile != "" && o.sel.Profile != string(release.Full) {
 		return errkind.Invalid.Errorf("--partial writes a tree for 'anchors import', which needs the full profile; " +
@@ -103,17 +103,17 @@ func (o *buildOptions) checkFlags(f *pflag.FlagSet) error {
 	return nil
 }
 
-func (o *buildOptions) gradleOptions(paths outputPaths, screen *buildScreen) gradle.Options {
+func (o *buildOptions) gradleOptions(paths outputPaths, printer *buildPrinter) gradle.Options {
 	note := func(text string) {
-		screen.progress.Clear()
-		fmt.Fprintln(screen.progress.Out, textutil.Sanitize(text))
+		printer.progress.Clear()
+		fmt.Fprintln(printer.progress.Out, textutil.Sanitize(text))
 	}
 
 	options := gradle.Options{
 		Path:       o.gradle,
 		SigningKey: o.sign,
 		LogFile:    paths.GradleLog,
-		Progress:   screen.showTask,
+		Progress:   printer.showTask,
 		OnFallback: func(reason string) {
 			note("the tree's own Gradle build cannot run (" + reason + "); using the generated build")
 		},

@@ -95,7 +95,7 @@ try { java.nio.channels.SocketChannel.open(StandardProtocolFamily.UNIX); println
 	assert.Contains(t, log, "token=null")
 	assert.NoDirExists(t, filepath.Join(tree.dir, "metadata", "build"))
 
-	// Not every machine can take every privilege away, but the provenance must admit those that were left.
+	// The sandbox cannot drop every privilege on every machine, but the provenance must list the remaining ones.
 	applied, err := bundle.Open(dir)
 	require.NoError(t, err)
 	admitted := applied.Statement.Predicate.BuildDefinition.Internal.Gradle.Unconfined
@@ -114,7 +114,7 @@ try { java.nio.channels.SocketChannel.open(StandardProtocolFamily.UNIX); println
 	clitest.MustRun(t, "verify", dir, "--dir", tree.dir, "--only-patch", tree.patch)
 }
 
-// In 'make test', package gradle shows this with a script in place of Gradle.
+// This test uses real Gradle. Package gradle has a faster version that runs in 'make test'.
 func TestApplyHidesTheKeyFromGradle(t *testing.T) {
 	tier.Shard(t, "pipeline")
 	t.Parallel()
@@ -124,7 +124,8 @@ func TestApplyHidesTheKeyFromGradle(t *testing.T) {
 	key := filepath.Join(dir, "key")
 	require.NoError(t, exec.CommandContext(t.Context(), "ssh-keygen", "-t", "ecdsa", "-N", "", "-f", key).Run())
 	if os.Geteuid() == 0 {
-		// Gradle runs as another user, who must not be stopped by the mode. ssh-keygen accepts that for a foreign key.
+		// Gradle runs as another user, so make the key world-readable: the sandbox must hide it, not the file mode.
+		// ssh-keygen accepts this mode if another user owns the key.
 		require.NoError(t, errors.Join(os.Chown(key, 1234, 1234), os.Chmod(key, 0o644)))
 	}
 	tree := newSmallTree(t, javaBuild+`
@@ -241,7 +242,7 @@ func TestApplyFallsBackToGeneratedBuild(t *testing.T) {
 	assert.Regexp(t, `(?s)Failed to connect.*BUILD SUCCESSFUL`, clitest.ReadFile(t, dir+"-gradle.log"))
 }
 
-// In 'make test', package gradle shows this with a script in place of Gradle.
+// This test uses real Gradle. Package gradle has a faster version that runs in 'make test'.
 func TestApplyFallsBackWithoutPlugin(t *testing.T) {
 	tier.Shard(t, "pipeline")
 	t.Parallel()
@@ -273,7 +274,7 @@ func processesWith(marker string) []string {
 	})
 }
 
-// In 'make test', package toolchain shows this for a daemon that is not Gradle's.
+// This test uses a real Gradle daemon. Package toolchain has a faster version that runs in 'make test'.
 func TestInterruptedApplyLeavesNoDaemon(t *testing.T) {
 	tier.Shard(t, "pipeline")
 	marker := rand.Text()

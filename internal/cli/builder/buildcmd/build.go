@@ -1,4 +1,5 @@
-// Package buildcmd implements the commands that build and verify patched jars.
+// Package buildcmd implements the commands that build and verify patched jars. A target is a Kafka version with its
+// build variant, such as 4.1.0-kraft. A bundle is the output directory with a target's jars and compliance documents.
 package buildcmd
 
 import (
@@ -53,32 +54,32 @@ func (o *buildOptions) run(ctx context.Context, env *cmdutil.Env) error {
 			return err
 		}
 	}
-	screen := &buildScreen{w: env.Out, progress: textutil.Progress{Out: env.Err}, flags: o, several: len(targets) > 1}
+	printer := &buildPrinter{w: env.Out, progress: textutil.Progress{Out: env.Err}, flags: o, several: len(targets) > 1}
 	if o.format != "table" {
-		screen.w = io.Discard
+		printer.w = io.Discard
 	}
 
-	if screen.advisories, err = env.Advisories(); err != nil {
+	if printer.advisories, err = env.Advisories(); err != nil {
 		return err
 	}
 
 	var results []buildResult
 	err = p.ForEach(ctx, targets, func(b *pipeline.Build) error {
 		paths := o.outputPaths(b.Name(), len(targets))
-		if err := o.runStages(ctx, b, paths, screen); err != nil {
+		if err := o.runStages(ctx, b, paths, printer); err != nil {
 			return err
 		}
 		if o.dryRun {
 			paths = outputPaths{}
 		}
-		if err := o.publish(ctx, b, paths); err != nil {
+		if err := o.writeOutputs(ctx, b, paths); err != nil {
 			return err
 		}
 
 		result := newBuildResult(b, paths, o.src.ExtraPatches)
-		result.Advisories = screen.advisories.Assess(b.Target.Release.Version, nil)
+		result.Advisories = printer.advisories.Assess(b.Target.Release.Version, nil)
 		results = append(results, result)
-		return errors.Join(screen.printOutputs(b, paths), b.Conflicts())
+		return errors.Join(printer.printOutputs(b, paths), b.Conflicts())
 	})
 	if len(results) == 0 {
 		if ctx.Err() != nil {
@@ -90,7 +91,7 @@ func (o *buildOptions) run(ctx context.Context, env *cmdutil.Env) error {
 	return errors.Join(err, printErr)
 }
 
-// outputPaths names the outputs of one target. Those that the command does not write are empty.
+// outputPaths holds the output paths of one target. A path is empty if the command does not write that output.
 type outputPaths struct {
 	Bundle    string `json:"out,omitempty"`
 	Tree      string `json:"tree,omitempty"`
@@ -110,8 +111,10 @@ func (o *buildOptions) outputPaths(name string, targets int) outputPaths {
 	return outputPaths{Tree: base + "-source"}
 }
 
-// runStages runs the pipeline and prints each stage when it is done. Unusable outputs are refused first.
-func (o *buildOptions) runStages(ctx context.Context, b *pipeline.Build, paths outputPaths, screen *buildScreen) error {
+// runStages checks that the output directories are usable, then runs the pipeline and prints the result of each stage.
+func (o *buildOptions) runStages(
+	ctx context.Context, b *pipeline.Build, paths outputPaths, printer *buildPrinter,
+) error {
 	if paths.Tree != "" {
 		if err := pipeline.CheckTreeDir(paths.Tree); err != nil {
 			return err
@@ -125,7 +128,7 @@ func (o *buildOptions) runStages(ctx context.Context, b *pipeline.Build, paths o
 	}
 
 	if !o.noGradle {
-		b.UseGradle(o.gradleOptions(paths, screen))
+		b.UseGradle(o.gradleOptions(paths, printer))
 	}
 
 	last := pipeline.Bundle
@@ -137,17 +140,17 @@ func (o *buildOptions) runStages(ctx context.Context, b *pipeline.Build, paths o
 
 	for stage := pipeline.Source; stage <= last; stage++ {
 		err := b.Run(ctx, stage)
-		screen.progress.Clear()
+		printer.progress.Clear()
 		if err != nil {
 			return err
 		}
-		screen.printStage(b, stage)
+		printer.printStage(b, stage)
 	}
 	return nil
 }
 
-// publish writes the bundle last, so that its presence means success.
-func (o *buildOptions) publish(ctx context.Context, b *pipeline.Build, paths outputPaths) error {
+// writeOutputs writes the source tree and the bundle. The bundle comes last, so it exists only if the build succeeded.
+func (o *buildOptions) writeOutputs(ctx context.Context, b *pipeline.Build, paths outputPaths) error {
 	if paths.Tree != "" {
 		if err := b.WriteTree(ctx, paths.Tree); err != nil {
 			return err
@@ -166,7 +169,7 @@ func (o *buildOptions) publish(ctx context.Context, b *pipeline.Build, paths out
 	return b.LockOutputs(o.lockTo)
 }
 
-// Build runs 'apply --no-gradle' without printing its stages, and writes the bundle of a release under dir.
+// Build runs 'apply --no-gradle' for a Kafka version without printing the stages, and writes the bundle under dir.
 func Build(ctx context.Context, env *cmdutil.Env, version, dir string) error {
 	o := buildOptions{sel: cmdutil.TargetFlags{Versions: []string{version}}, out: dir, noGradle: true}
 	return o.run(ctx, env)

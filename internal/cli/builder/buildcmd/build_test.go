@@ -24,7 +24,7 @@ import (
 
 const partitionFile = "core/src/main/scala/kafka/cluster/Partition.scala"
 
-// insertIntoPartition adds a line to a method that our patch leaves alone, in a file that it changes.
+// insertIntoPartition adds a line to Partition.scala, in a method that the observer patch does not change.
 func insertIntoPartition(line string) clitest.Insertion {
 	return clitest.Insertion{File: partitionFile, After: "  def logStartOffset: Long = {\n", Text: line + "\n"}
 }
@@ -37,7 +37,7 @@ func TestBuildInterrupted(t *testing.T) {
 	assert.Equal(t, "No bundle was written.\nobserver-patch: interrupted\n", result.Stderr)
 }
 
-// Unpatched, this tree compiles to the release's classes, because a branch guarded by an empty string constant is
+// Unpatched, this tree compiles to the published classes, because a branch guarded by an empty string constant is
 // eliminated. The hunk lands inside that constant and activates the branch.
 func TestBuildRejectsHostileSources(t *testing.T) {
 	t.Parallel()
@@ -107,8 +107,8 @@ func TestExtraPatchFailureWritesNothing(t *testing.T) {
 	}
 }
 
-// A release that is not in versions.yaml yet is built with an extra patch that overlaps ours. Verification must
-// reproduce every file under a different umask, time zone, locale and home directory.
+// A Kafka version that is not in versions.yaml is built with an extra patch that overlaps the observer patch.
+// Verification must reproduce every file under a different umask, time zone, locale and home directory.
 func TestUntestedReleaseIsReproducible(t *testing.T) {
 	tier.Shard(t, "pipeline")
 	const version = "4.3.0"
@@ -128,9 +128,9 @@ func TestUntestedReleaseIsReproducible(t *testing.T) {
 		useUnusualEnvironment(t)
 		result := clitest.Run(t, "apply", "--no-gradle", version, "--data", data, "--with-patch", fix, "--out", out)
 		require.Equal(t, exit.Done, result.Code, result.Stderr)
-		assert.Contains(t, result.Stderr, "the patch is untested on this release")
+		assert.Contains(t, result.Stderr, "the patch is untested on this Kafka version")
 		assert.Contains(t, result.Stdout, "! untested")
-		assert.Contains(t, result.Stdout, "only the patch and fix.diff differ from the release")
+		assert.Contains(t, result.Stdout, "only the patch and fix.diff differ from the published jars")
 		assert.Contains(t, result.Stdout, "install '"+dir+"' --kafka-home", "the command can be copied into a shell")
 	})
 	require.True(t, built)
@@ -149,7 +149,7 @@ func TestUntestedReleaseIsReproducible(t *testing.T) {
 		stdout := clitest.MustRun(t, "verify", dir, "--data", data, "--with-patch", renamed)
 		assert.Contains(t, stdout, "every file is the same")
 		assert.Contains(t, stdout,
-			"this tool's patch (full profile) and the patch in "+renamed+", if its sources and libraries are genuine")
+			"this tool's patch (full profile) and the patch in "+renamed+", provided that the downloaded inputs are genuine")
 	})
 	t.Run("the checksum alone detects a modified jar", func(t *testing.T) {
 		require.NoError(t, os.Truncate(filepath.Join(dir, "kafka_2.13-4.3.0.jar"), 1000))
@@ -159,14 +159,14 @@ func TestUntestedReleaseIsReproducible(t *testing.T) {
 	})
 }
 
-// useUnusualEnvironment changes what must not affect a build, until the test ends.
+// useUnusualEnvironment changes environment settings that must not affect a build, until the test ends.
 func useUnusualEnvironment(t *testing.T) {
 	t.Helper()
 	// The cache must not move with HOME.
 	cacheDir, err := cache.Dir()
 	require.NoError(t, err)
 	t.Setenv(cache.Variable, cacheDir)
-	// mvn ignores HOME, so it must still take the lock of the repository that other tests download into.
+	// Keep using the original local repository and its lock, because other tests download into it concurrently.
 	t.Setenv("MAVEN_OPTS", os.Getenv("MAVEN_OPTS")+" -Dmaven.repo.local="+maven.LocalRepositories()[0])
 
 	t.Setenv("HOME", t.TempDir())
@@ -200,7 +200,7 @@ func assertBundleFiles(t *testing.T, dir string) {
 	}, names)
 }
 
-// assertMethodOwners checks that the proof assigns every changed method either to the fix or to our patch.
+// assertMethodOwners checks that proof.json assigns every changed method either to the fix or to our patch.
 func assertMethodOwners(t *testing.T, dir string) {
 	t.Helper()
 	var verdict proof.Verdict
@@ -214,7 +214,7 @@ func assertMethodOwners(t *testing.T, dir string) {
 			case !slices.Contains(method.Owners, fixHunk):
 				ofOurPatch++
 			case method.Name == "$deserializeLambda$":
-				// It lists all lambdas of a class, so it may have several owners.
+				// This method refers to all lambdas of the class, so it may have several owners.
 			default:
 				require.Equal(t, []string{fixHunk}, method.Owners, "%s %s", method.Entry, method.Name)
 				stem, _, _ := strings.Cut(method.Name, "$")

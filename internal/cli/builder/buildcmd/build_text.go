@@ -41,24 +41,24 @@ func countInputs(lists ...[]maven.Artifact) (n inputs) {
 	return n
 }
 
-// proofSummary describes what a proof has shown.
-func proofSummary(extra patch.Series) string {
+// verificationSummary describes a successful verification of jars that were built with the given extra patches.
+func verificationSummary(extra patch.Series) string {
 	if len(extra) > 0 {
-		return "only the patch and " + textutil.JoinAnd(extra.Names()) + " differ from the release"
+		return "only the patch and " + textutil.JoinAnd(extra.Names()) + " differ from the published jars"
 	}
-	return "only the patch differs from the release"
+	return "only the patch differs from the published jars"
 }
 
 // buildResult is the JSON output of apply for one target.
 type buildResult struct {
 	Target string `json:"target"`
 	outputPaths
-	// Source describes the origin of the tree, and Commit is set if that is git.
+	// Source describes where the sources came from. Commit is set if they came from git.
 	Source string       `json:"source"`
 	Commit string       `json:"commit,omitempty"`
 	Jars   []bundle.Jar `json:"jars"`
-	// Proof is the lowest similarity between an unpatched class and the release's, or "same-compiler". It is "skipped"
-	// if nothing was compiled.
+	// Proof is the verification level: the lowest similarity between a recompiled unpatched class and the published class,
+	// or "same-compiler". It is "skipped" if nothing was compiled.
 	Proof string `json:"proof"`
 	// Locked reports whether the jars were compared with outputs.lock.
 	Locked bool               `json:"locked"`
@@ -67,11 +67,11 @@ type buildResult struct {
 	// ARM64 lists the dependencies whose native libraries passed the arm64 check.
 	ARM64  []string `json:"arm64,omitempty"`
 	Inputs inputs   `json:"inputs"`
-	// Untested means that versions.yaml does not have the release.
+	// Untested is true if versions.yaml does not list the Kafka version.
 	Untested bool `json:"untested,omitempty"`
-	// Advisories lists the CVEs of the stock release, including any that the extra patches fix.
+	// Advisories lists the CVEs of the unpatched Kafka version, including any that the extra patches fix.
 	Advisories advisory.Assessment `json:"advisories"`
-	// With lists the files of --with-patch, and Skipped the paths in them that cannot affect the jars.
+	// With lists the --with-patch files. Skipped lists the paths in those patches that cannot affect the jars.
 	With    []string `json:"with,omitempty"`
 	Skipped []string `json:"skipped,omitempty"`
 	patch.Summary
@@ -104,8 +104,8 @@ func newBuildResult(b *pipeline.Build, paths outputPaths, extraPatches []string)
 	return r
 }
 
-// buildScreen prints the text output of apply.
-type buildScreen struct {
+// buildPrinter prints the text output of apply.
+type buildPrinter struct {
 	w          io.Writer
 	progress   textutil.Progress
 	flags      *buildOptions
@@ -113,17 +113,17 @@ type buildScreen struct {
 	several    bool // more than one target
 }
 
-func (s *buildScreen) passf(step, format string, args ...any) {
+func (s *buildPrinter) passf(step, format string, args ...any) {
 	fmt.Fprintf(s.w, "  ✓ %-9s %s\n", step, fmt.Sprintf(format, args...))
 }
 
-func (s *buildScreen) warnf(step, format string, args ...any) {
+func (s *buildPrinter) warnf(step, format string, args ...any) {
 	fmt.Fprintf(s.w, "  ! %-9s %s\n", step, fmt.Sprintf(format, args...))
 }
 
-func (s *buildScreen) showTask(task string) { s.progress.Show("  … gradle    " + task) }
+func (s *buildPrinter) showTask(task string) { s.progress.Show("  … gradle    " + task) }
 
-func (s *buildScreen) printStage(b *pipeline.Build, stage pipeline.Stage) {
+func (s *buildPrinter) printStage(b *pipeline.Build, stage pipeline.Stage) {
 	switch stage {
 	case pipeline.Source:
 		fmt.Fprintf(s.w, "Kafka %s (%s, Scala %s)\n", b.Target.Release, modeNames[b.Target.Mode], b.Target.Scala)
@@ -138,7 +138,7 @@ func (s *buildScreen) printStage(b *pipeline.Build, stage pipeline.Stage) {
 		s.warnf("CVEs", "%s", s.advisories.Assess(b.Target.Release.Version, nil))
 	case pipeline.Check:
 		if b.CustomPatch {
-			s.warnf("custom", "%s replaces this tool's patch: brokers have observers only if it adds them",
+			s.warnf("custom", "%s replaces the observer patch, so the brokers may not support observers",
 				s.flags.src.CustomPatch)
 		} else if failed := len(b.Plan.Mismatches); failed > 0 {
 			s.warnf("anchors", "%d of %d do not match, and are marked as conflicts", failed, failed+len(b.Plan.Matches))
@@ -165,7 +165,7 @@ func (s *buildScreen) printStage(b *pipeline.Build, stage pipeline.Stage) {
 	}
 }
 
-func (s *buildScreen) printCompiled(b *pipeline.Build) {
+func (s *buildPrinter) printCompiled(b *pipeline.Build) {
 	modules := strings.Join(slices.Sorted(maps.Keys(b.JarPaths())), ", ")
 	if b.Gradle == nil {
 		s.passf("compiled", "%s (javac %s, scalac %s)", modules, b.JDK.Version, b.Scala)
@@ -177,12 +177,12 @@ func (s *buildScreen) printCompiled(b *pipeline.Build) {
 	}
 }
 
-func (s *buildScreen) printVerified(b *pipeline.Build) {
+func (s *buildPrinter) printVerified(b *pipeline.Build) {
 	extraPatch := textutil.JoinAnd(s.flags.src.ExtraPatches)
 	if b.Gradle != nil {
-		s.passf("verified", "%s; Gradle agrees on %d classes", proofSummary(b.ExtraPatches), b.GradleClasses)
+		s.passf("verified", "%s; Gradle agrees on %d classes", verificationSummary(b.ExtraPatches), b.GradleClasses)
 	} else {
-		s.passf("verified", "%s", proofSummary(b.ExtraPatches))
+		s.passf("verified", "%s", verificationSummary(b.ExtraPatches))
 	}
 
 	if len(b.Verdict.Unreproduced()) > 0 {
@@ -192,20 +192,20 @@ func (s *buildScreen) printVerified(b *pipeline.Build) {
 	}
 
 	if b.InliningUnchecked {
-		s.warnf("inlining", "checked only in Scala files that name a class and method that %s changes", extraPatch)
+		s.warnf("inlining", "checked only in Scala files that mention a class and method that %s changes", extraPatch)
 	}
 
 	lockable := !b.CustomPatch && extraPatch == ""
 	if b.Target.Release.Status == release.Untested {
-		s.warnf("untested", "the patch has not been tested on this release: start with a test cluster")
+		s.warnf("untested", "the patch has not been tested on this Kafka version; start with a test cluster")
 	} else if lockable && !b.MatchesLock && s.flags.lockTo == "" {
-		s.warnf("unlocked", "%s has no digests for this target and patch on JDK %d; the proof does not depend on them",
+		s.warnf("unlocked", "%s has no digests for this target and patch on JDK %d; the jars were still verified",
 			bundle.OutputsFile, b.JDK.Major)
 	}
 }
 
 // printOutputs lists what was written and, for a single target, the next step.
-func (s *buildScreen) printOutputs(b *pipeline.Build, paths outputPaths) error {
+func (s *buildPrinter) printOutputs(b *pipeline.Build, paths outputPaths) error {
 	var out strings.Builder
 	out.WriteString("\n")
 	if s.flags.dryRun {
@@ -236,7 +236,7 @@ func (s *buildScreen) printOutputs(b *pipeline.Build, paths outputPaths) error {
 	return err
 }
 
-func (s *buildScreen) nextSteps(b *pipeline.Build, paths outputPaths) string {
+func (s *buildPrinter) nextSteps(b *pipeline.Build, paths outputPaths) string {
 	if s.flags.partial {
 		return fmt.Sprintf("edit the tree, then run:\n"+
 			"  observer-patch --data . anchors import %s --mode %s --from %s%s",

@@ -42,9 +42,9 @@ func NewGenerate(env *cmdutil.Env) *cobra.Command {
 		Example: `  observer-patch generate 4.1.0 --out 4.1.0.diff
   observer-patch generate 4.1.0 --series`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			namesFile := filepath.Ext(out) == ".diff"
-			if series && namesFile {
-				return errkind.Invalid.Errorf("--out %s names one diff, but --series writes several files; name a directory", out)
+			outIsFile := filepath.Ext(out) == ".diff"
+			if series && outIsFile {
+				return errkind.Invalid.Errorf("--out %s is a file name, but --series writes several files; pass a directory", out)
 			}
 
 			p, targets, err := src.Open(env, &sel)
@@ -63,7 +63,7 @@ func NewGenerate(env *cmdutil.Env) *cobra.Command {
 				case series:
 					row.Out = filepath.Join(out, b.Name()+"-series")
 					row.Patches, err = b.WriteSeries(cmd.Context(), row.Out)
-				case namesFile && len(targets) == 1:
+				case outIsFile && len(targets) == 1:
 					row.Out = out
 					err = writeDiff(b, row.Out)
 				default:
@@ -86,9 +86,9 @@ func NewGenerate(env *cmdutil.Env) *cobra.Command {
 	src.AddExtraPatchFlag(cmd.Flags())
 	format.AddFlag(cmd)
 	cmd.Flags().StringVar(&out, "out", "dist",
-		"directory for the diffs, <target>.diff each; or, for one release, a file that ends in .diff")
+		"directory to write <target>.diff to; for a single Kafka version, this may be a .diff file instead")
 	cmd.Flags().BoolVar(&series, "series", false,
-		"write one patch per layer, for reading and for git am, into the directory <target>-series")
+		"write one patch per feature, in the format of git am, to the directory <target>-series")
 	return cmd
 }
 
@@ -103,7 +103,7 @@ func writeDiff(b *pipeline.Build, file string) error {
 	return outdir.WriteFile(file, diff)
 }
 
-// printGenerated prints a line about the patch and the output of each target.
+// printGenerated prints the size of the patch and the output path for each target.
 func printGenerated(env *cmdutil.Env, f cli.Format, rows []generateResult) error {
 	if len(rows) == 0 {
 		return nil

@@ -71,7 +71,8 @@ func TestSeriesEqualsTheDiff(t *testing.T) {
 	})
 }
 
-// assertSeriesEqualsDiff lets git apply both forms of each target, and returns the repository with the last series.
+// assertSeriesEqualsDiff checks that applying the series with git gives the same tree as applying the single diff, for
+// each target. It returns the repository to which the last series was applied.
 func assertSeriesEqualsDiff(t *testing.T, version string, flags ...string) string {
 	t.Helper()
 	repository := clitest.Unpatched(t, version)

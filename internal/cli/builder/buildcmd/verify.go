@@ -50,20 +50,18 @@ func NewVerify(env *cmdutil.Env) *cobra.Command {
 	var v verifyOptions
 	cmd := &cobra.Command{
 		Use:   "verify BUNDLE | IMAGE | TARBALL",
-		Short: "Prove that jars differ from the release by the patch alone",
-		Long: `Prove that the jars of a bundle are the release's jars plus this tool's own patch, and nothing else. To do so,
-build and prove the bundle again, and compare every file.
+		Short: "Verify that jars differ from Kafka's published jars only by the patch",
+		Long: `Verify that the jars in a bundle (the output of apply) differ from Kafka's published jars only by the observer
+patch. The command rebuilds the bundle and compares every file.
 
-A bundle with another patch fails. Read that patch first. Then name it: with --with-patch if it was added to this tool's
-patch, and with --only-patch if it replaces this tool's patch.
+Verification fails if the bundle contains any other patch. To accept such a patch, review it and pass it with
+--with-patch, or with --only-patch if it replaces the observer patch.
 
-With --kafka-home, also check that a Kafka installation has these jars. With --whole, compile whole modules and
-compare every class. With --signer, check the signature of SHA256SUMS.
+For an image (a registry reference, an archive or an OCI layout) or a .tgz file, the command rebuilds the patched
+jars with the JDK version that built them, and compares all other jars with versions.lock. It lists the files that
+it cannot verify. Scripts, the JVM, the operating system and the image's signature are not checked.
 
-For an image (a name with its registry, an archive or an OCI layout) or a .tgz file, it compares the jars that brokers
-run with those that it builds with the recorded JDK, and all other jars with versions.lock. It names what it cannot
-judge, and does not cover scripts, the JVM, the operating system or the image's signature. Exit code 4 means that
-something differs. Any other failure means that it could not check, for example without that JDK.`,
+Exit code 4 means that something differs. Any other failure means that the check could not be completed.`,
 		Example: `  observer-patch verify dist/4.1.0-kraft
   observer-patch verify dist/4.1.0-kraft --signer release@example.org --allowed-signers signers --kafka-home /opt/kafka
   observer-patch verify registry.example/kafka:4.1.0-observer --with-patch fix.diff
@@ -80,8 +78,8 @@ something differs. Any other failure means that it could not check, for example 
 	v.compiler.AddFlags(f)
 	v.format.AddFlag(cmd)
 	f.StringVar(&v.src.CustomPatch, "only-patch", "",
-		"the unified diff that the jars should have, instead of this tool's own patch")
-	f.StringVar(&v.home, "kafka-home", "", "also check that this Kafka home has the jars of the bundle")
+		"expect the jars to contain this unified diff instead of the observer patch")
+	f.StringVar(&v.home, "kafka-home", "", "also check that the bundle's jars are installed in this Kafka home")
 	f.BoolVar(&v.whole, "whole", false, "compile whole modules and compare class by class (takes minutes)")
 	f.BoolVar(&v.registry.Insecure, "insecure", false, "connect to the image's registry by plain HTTP")
 	v.sig.AddFlags(f)
@@ -125,7 +123,7 @@ func (v *verifyOptions) run(ctx context.Context, env *cmdutil.Env, dir string) e
 	}
 	scope := "and nothing else"
 	if target.Release.Status == release.Untested {
-		scope = "if its sources and libraries are genuine: versions.lock does not have this release"
+		scope = "provided that the downloaded inputs are genuine (versions.lock has no digests for this Kafka version)"
 	}
 	_, err = fmt.Fprintf(env.Out, "\nVerified: these are the jars of Kafka %s with %s, %s.\n",
 		target.Release, v.patches(target.Profile), scope)
@@ -148,7 +146,7 @@ func (v *verifyOptions) runOnArtifact(ctx context.Context, env *cmdutil.Env, p *
 	steps := []passedCheck{
 		{Check: "patch", Result: v.patches(found.Profile)},
 		{Check: "built again", Result: "the same jars in " + cmp.Or(textutil.JoinAnd(found.Platforms), "the tarball")},
-		{Check: "proof", Result: proofSummary(p.ExtraPatches)},
+		{Check: "proof", Result: verificationSummary(p.ExtraPatches)},
 	}
 	if found.Digest != "" {
 		steps = append(steps, passedCheck{Check: "digest", Result: found.Digest})
@@ -169,11 +167,11 @@ func (v *verifyOptions) runOnArtifact(ctx context.Context, env *cmdutil.Env, p *
 		}
 	}
 	if found.Release.Status == release.Untested {
-		notCovered("releases whose inputs were trusted on first use", []string{found.Release.String()})
+		notCovered("Kafka versions whose inputs were trusted on first use", []string{found.Release.String()})
 	}
 	notCovered("files that are not in versions.lock", found.Unverified)
-	notCovered("the resources of other builds of Kafka's jars", found.Rebuilt)
-	notCovered("variables that load code", found.Variables)
+	notCovered("non-class files in Kafka jars that were rebuilt by others", found.Rebuilt)
+	notCovered("environment variables that load code", found.Variables)
 	notCovered("class data archives", found.Archives)
 	notCovered("other copies of Kafka", found.Copies)
 	notCovered("the image's command", found.Commands)
@@ -197,7 +195,7 @@ func (v *verifyOptions) verify(
 
 	done("patch", v.patches(b.Target.Profile))
 	done("built again", "every file is the same")
-	done("proof", proofSummary(p.ExtraPatches))
+	done("proof", verificationSummary(p.ExtraPatches))
 	if len(p.ExtraPatches) > 0 {
 		done("proof level", b.Verdict.DescribeLevel())
 	}

@@ -49,7 +49,7 @@ func TestVerifyRejectsForgedBundle(t *testing.T) {
 	out := t.TempDir()
 	custom := clitest.TempFile(t, "theirs.diff", customDiff)
 	stdout := clitest.MustRun(t, "apply", "--no-gradle", "--version", "4.1.0", "--only-patch", custom, "--out", out)
-	assert.Contains(t, stdout, "theirs.diff replaces this tool's patch")
+	assert.Contains(t, stdout, "theirs.diff replaces the observer patch")
 	genuine := filepath.Join(out, "4.1.0-kraft-patch")
 	assert.NotContains(t, clitest.ReadFile(t, genuine, bundle.NoticeFile), "observer replica")
 	stdout = clitest.MustRun(t, "verify", genuine, "--only-patch", custom)
@@ -87,7 +87,7 @@ func TestVerifyRejectsForgedBundle(t *testing.T) {
 			file:       jar,
 			edit:       embedArchive,
 			args:       withCustomPatch,
-			wantStderr: jar + " is not the release's jar with this patch",
+			wantStderr: jar + " is not the published jar with this patch",
 		},
 		{
 			name:       "a jar with another description of itself",
@@ -112,7 +112,8 @@ func TestVerifyRejectsForgedBundle(t *testing.T) {
 	}
 }
 
-// forge edits a file of a bundle, and its digest in the checksums and the provenance, so that only the proof can tell.
+// forge edits a file of a bundle and updates its digest in the checksums and the provenance, so that only rebuilding
+// the bundle can detect the change.
 func forge(t *testing.T, dir, name string, edit func([]byte) []byte) {
 	t.Helper()
 	before := []byte(clitest.ReadFile(t, dir, name))
@@ -133,7 +134,7 @@ func replacing(old, replacement string) func([]byte) []byte {
 	return func(text []byte) []byte { return bytes.ReplaceAll(text, []byte(old), []byte(replacement)) }
 }
 
-// dropCustomPatch makes a provenance claim the hooks of this tool.
+// dropCustomPatch edits a provenance statement to claim that the jars contain the observer patch.
 func dropCustomPatch(provenance []byte) []byte {
 	return regexp.MustCompile(`.*"patch": ".*\n`).ReplaceAll(provenance, nil)
 }

@@ -14,8 +14,8 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// listedRelease is a row of the versions command.
-type listedRelease struct {
+// versionInfo is a row of the versions command.
+type versionInfo struct {
 	release.Release
 	Advisories advisory.Assessment `json:"advisories"`
 }
@@ -27,10 +27,10 @@ func NewVersions(env *cmdutil.Env) *cobra.Command {
 
 	cmd := &cobra.Command{
 		Use:   "versions",
-		Short: "List the supported releases, and their known CVEs",
-		Long: `List the releases that the patch is tested on, with Kafka's own CVEs that are open in each. For a single
-release, each CVE is shown with its source. The list has a date, and does not cover libraries, so it can never show
-that a release has no vulnerability.`,
+		Short: "List the supported Kafka versions and their known CVEs",
+		Long: `List the Kafka versions that the patch is tested on, and the known CVEs that affect each. Select a single
+version to see the details of its CVEs. The list omits CVEs in third-party libraries and CVEs published after the
+date shown, so a version without listed CVEs may still be vulnerable.`,
 		Example: `  observer-patch versions --version 4.1.0
   observer-patch versions --version '>=3.7,<4' -o json`,
 		Args: cobra.NoArgs,
@@ -56,18 +56,18 @@ func listVersions(env *cmdutil.Env, format cli.Format, exprs []string) error {
 		return err
 	}
 
-	rows := lo.Map(releases, func(r release.Release, _ int) listedRelease {
-		return listedRelease{Release: r, Advisories: advisories.Assess(r.Version, nil)}
+	rows := lo.Map(releases, func(r release.Release, _ int) versionInfo {
+		return versionInfo{Release: r, Advisories: advisories.Assess(r.Version, nil)}
 	})
 	header := table.Row{"version", "modes", "scala", "class files", "sources", "status", "open CVEs"}
-	if err := cli.PrintRows(env.Out, format, rows, header, releaseRow); err != nil || format != "table" {
+	if err := cli.PrintRows(env.Out, format, rows, header, versionRow); err != nil || format != "table" {
 		return err
 	}
 
 	fmt.Fprintf(env.Out, "\nThese are Kafka's own CVEs as of %s. Newer ones, and those of libraries, are not listed.\n",
 		advisories.Date)
 	if len(rows) > 1 {
-		fmt.Fprintln(env.Out, "--version with one release explains each.")
+		fmt.Fprintln(env.Out, "For details of the CVEs, select a single version with --version.")
 		return nil
 	}
 
@@ -78,7 +78,7 @@ func listVersions(env *cmdutil.Env, format cli.Format, exprs []string) error {
 	return nil
 }
 
-func releaseRow(r listedRelease) table.Row {
+func versionRow(r versionInfo) table.Row {
 	return table.Row{
 		r.Version, cli.Join(r.Modes), cli.Join(r.Scala), r.ClassRelease, cli.Join(r.Sources), r.Status,
 		r.Advisories.Brief(),

@@ -69,7 +69,7 @@ func (e *Env) catalog() (*anchor.Catalog, error) {
 	return c, nil
 }
 
-// hasOtherPatch reports whether dir is a checkout of this project whose hooks are not those of c.
+// hasOtherPatch reports whether dir is a checkout of this project whose patch differs from c.
 func hasOtherPatch(dir fs.FS, c *anchor.Catalog) bool {
 	for _, name := range []string{"anchors", "patches"} {
 		if _, err := fs.Stat(dir, name); err != nil {
@@ -80,7 +80,7 @@ func hasOtherPatch(dir fs.FS, c *anchor.Catalog) bool {
 	return err != nil || local.Digest() != c.Digest()
 }
 
-// Advisories returns the list of Kafka's CVEs. A --data directory without one gets the embedded list.
+// Advisories returns the list of Kafka's CVEs. It uses the embedded list if the --data directory contains none.
 func (e *Env) Advisories() (*advisory.List, error) {
 	text, err := fs.ReadFile(e.Data, advisory.FileName)
 	if errors.Is(err, fs.ErrNotExist) {

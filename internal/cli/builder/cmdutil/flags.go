@@ -23,7 +23,7 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// TargetFlags select targets with --version, --mode, --scala and --profile.
+// TargetFlags select the build targets (see [release.Target]) with --version, --mode, --scala and --profile.
 type TargetFlags struct {
 	Versions []string
 	release.Variant
@@ -41,26 +41,27 @@ func (s *TargetFlags) AddFlagsAndArgs(cmd *cobra.Command) {
 // AddFlags registers --version, --mode, --scala and --profile.
 func (s *TargetFlags) AddFlags(f *pflag.FlagSet) {
 	f.StringArrayVar(&s.Versions, "version", nil, VersionsHelp)
-	f.StringVar(&s.Mode, "mode", "", "zk, kraft, both or all; default: both for 3.x, otherwise kraft")
-	f.StringVar(&s.Scala, "scala", "", "2.12, 2.13 or all; default: 2.13")
-	f.StringVar(&s.Profile, "profile", "", "how much of the patch: minimal, full or all; default: full")
+	f.StringVar(&s.Mode, "mode", "", "controller mode: zk, kraft, both or all; default: both for 3.x, otherwise kraft")
+	f.StringVar(&s.Scala, "scala", "", "Scala version: 2.12, 2.13 or all; default: 2.13")
+	f.StringVar(&s.Profile, "profile", "", "variant of the patch: minimal, full or all; default: full")
 }
 
 // VersionsHelp is the usage text of --version.
-const VersionsHelp = "release (4.1.0), range (\">=3.6.2 <4.2\"), latest or all (repeatable)"
+const VersionsHelp = "Kafka version (4.1.0), range (\">=3.6.2 <4.2\"), latest or all (repeatable)"
 
-// Targets returns the selected targets in matrix order. An ambiguous version such as "4.1" is a usage error.
+// Targets returns the selected targets in the order of versions.yaml. An ambiguous version such as "4.1" is a usage
+// error.
 func (s *TargetFlags) Targets(m *release.Matrix) ([]release.Target, error) {
 	for _, expr := range s.Versions {
 		if r, err := m.Select(expr); err == nil && len(r) > 1 && shortVersion.MatchString(expr) {
-			return nil, errkind.Invalid.Errorf("which %s? There are %s; '~%[1]s' selects all of them",
+			return nil, errkind.Invalid.Errorf("version %s is ambiguous; choose one of %s, or use '~%[1]s' for all of them",
 				expr, strings.ReplaceAll(cli.Join(r), " ", ", "))
 		}
 	}
 	return m.Targets(s.Versions, s.Variant)
 }
 
-// shortVersion is a range that looks like one release.
+// shortVersion matches an incomplete version such as "4.1", which is parsed as a range.
 var shortVersion = regexp.MustCompile(`^[0-9]+(\.[0-9]+)?$`)
 
 // SourceFlags select where upstream's files come from, and which patches are applied to them.
@@ -75,7 +76,8 @@ type SourceFlags struct {
 	CustomPatch  string
 }
 
-// OriginFlags returns the shell-quoted flags that make another command read the same sources, each after a space.
+// OriginFlags returns the shell-quoted flags that make another command read the same sources. Each flag is preceded by
+// a space.
 func (s *SourceFlags) OriginFlags() string {
 	switch {
 	case s.Dir != "":
@@ -101,7 +103,7 @@ func (s *SourceFlags) AddFlags(f *pflag.FlagSet) {
 	f.StringVar(&s.Dir, "dir", "", "take upstream's sources from this directory")
 }
 
-// AddDownloadFlags is like AddFlags without --dir, which can hold only one release.
+// AddDownloadFlags is like AddFlags but omits --dir, for commands that need the sources of several Kafka versions.
 func (s *SourceFlags) AddDownloadFlags(f *pflag.FlagSet) {
 	f.Func("source", "take upstream's sources only from this `origin`: git or maven", func(value string) error {
 		policy, ok := map[string]upstream.Policy{"git": upstream.OnlyGit, "maven": upstream.OnlyMaven}[value]
@@ -112,7 +114,7 @@ func (s *SourceFlags) AddDownloadFlags(f *pflag.FlagSet) {
 		return nil
 	})
 
-	f.StringVar(&s.GitURL, "git-url", "", "clone the release's tag from this repository: a URL or a path")
+	f.StringVar(&s.GitURL, "git-url", "", "clone Kafka's tag from this repository: a URL or a path")
 	f.BoolVar(&s.Offline, "offline", false, "use only what is in the cache and the local Maven repository")
 }
 
@@ -126,7 +128,7 @@ func (s *SourceFlags) AddExtraPatchFlag(f *pflag.FlagSet) {
 func (s *SourceFlags) Open(env *Env, sel *TargetFlags) (*pipeline.Pipeline, []release.Target, error) {
 	if s.CustomPatch != "" && sel.Profile != "" {
 		return nil, nil, errkind.Invalid.Errorf(
-			"--only-patch replaces this tool's patch, and --profile selects a part of it; expected one of them")
+			"--only-patch replaces the observer patch, and --profile selects a part of it; use only one of these flags")
 	}
 
 	p, err := s.NewPipeline(env)
@@ -141,7 +143,7 @@ func (s *SourceFlags) Open(env *Env, sel *TargetFlags) (*pipeline.Pipeline, []re
 func (s *SourceFlags) NewPipeline(env *Env) (p *pipeline.Pipeline, err error) {
 	if len(s.ExtraPatches) > 0 && s.CustomPatch != "" {
 		return nil, errkind.Invalid.Errorf(
-			"--only-patch replaces this tool's patch, and --with-patch adds to it; expected one of them")
+			"--only-patch replaces the observer patch, and --with-patch adds to it; use only one of these flags")
 	}
 
 	p = &pipeline.Pipeline{Tool: env.Version, Log: env.Log}
@@ -154,7 +156,7 @@ func (s *SourceFlags) NewPipeline(env *Env) (p *pipeline.Pipeline, err error) {
 		if err != nil {
 			return nil, err
 		}
-		extra.Name = unsafeNameChars.ReplaceAllString(filepath.Base(file), "-") // it becomes part of file names
+		extra.Name = unsafeNameChars.ReplaceAllString(filepath.Base(file), "-") // the name is used in file names
 		p.ExtraPatches = append(p.ExtraPatches, *extra)
 	}
 
@@ -191,7 +193,7 @@ func (s *SourceFlags) NewClient(env *Env) (*upstream.Client, error) {
 
 var unsafeNameChars = regexp.MustCompile(`[^\w.+-]+`)
 
-// readPatch reads the diff that a flag names. It returns nil if the flag is not set.
+// readPatch reads the diff in file, which is the value of the given flag. It returns nil if file is empty.
 func readPatch(flag, file string) (*patch.ExtraPatch, error) {
 	if file == "" {
 		return nil, nil
@@ -214,6 +216,6 @@ type CompilerFlags struct{ toolchain.JDKRequirement }
 
 // AddFlags registers --jdk and --any-jdk.
 func (c *CompilerFlags) AddFlags(f *pflag.FlagSet) {
-	f.StringVar(&c.Home, "jdk", "", "JDK directory; default: the first usable of JAVA_HOME, PATH, usual directories")
+	f.StringVar(&c.Home, "jdk", "", "JDK directory; default: search JAVA_HOME, PATH and the standard locations")
 	f.BoolVar(&c.AnyVersion, "any-jdk", false, "accept an unsupported JDK version; recorded in the provenance")
 }

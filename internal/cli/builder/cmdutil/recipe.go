@@ -7,7 +7,7 @@ import (
 	"observer-patch/internal/recipe"
 )
 
-// RecipeFlags select a recipe, and say how this machine reaches upstream.
+// RecipeFlags select a recipe (the YAML file that describes a build) and configure how Kafka's sources are downloaded.
 type RecipeFlags struct {
 	File   string
 	source SourceFlags
@@ -15,13 +15,13 @@ type RecipeFlags struct {
 
 // AddFlags registers --file, --git-url and --offline.
 func (r *RecipeFlags) AddFlags(f *pflag.FlagSet) {
-	f.StringVarP(&r.File, "file", "f", recipe.DefaultFile, "the recipe")
-	f.StringVar(&r.source.GitURL, "git-url", "", "clone the release's tag from this repository: a URL or a path")
+	f.StringVarP(&r.File, "file", "f", recipe.DefaultFile, "path of the recipe file")
+	f.StringVar(&r.source.GitURL, "git-url", "", "clone Kafka's tag from this repository: a URL or a path")
 	f.BoolVar(&r.source.Offline, "offline", false,
 		"take sources and libraries only from the cache and the local Maven repository")
 }
 
-// Open reads the recipe, and configures the pipeline as the flags of apply would.
+// Open reads the recipe and returns it with a build pipeline that uses the recipe's sources and patches.
 func (r *RecipeFlags) Open(env *Env) (*recipe.Project, error) {
 	matrix, err := env.Matrix()
 	if err != nil {

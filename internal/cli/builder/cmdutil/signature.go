@@ -19,13 +19,13 @@ type SignatureFlags struct {
 // AddFlags registers --signer and --allowed-signers.
 func (s *SignatureFlags) AddFlags(f *pflag.FlagSet) {
 	f.StringVar(&s.Signer, "signer", "", "principal in the allowed signers file that must have signed the bundle")
-	f.StringVar(&s.allowed, "allowed-signers", "", "allowed signers file of ssh-keygen; with --signer")
+	f.StringVar(&s.allowed, "allowed-signers", "", "allowed signers file in ssh-keygen's format; required with --signer")
 }
 
 // Validate returns a usage error if only one of the flags is set.
 func (s *SignatureFlags) Validate() error {
 	if (s.Signer == "") != (s.allowed == "") {
-		return errkind.Invalid.Errorf("--signer and --allowed-signers go together")
+		return errkind.Invalid.Errorf("--signer and --allowed-signers must be used together")
 	}
 	return nil
 }

@@ -65,7 +65,7 @@ func versionOf(args []string) string {
 	return args[0]
 }
 
-// noMisspelledSubcommand keeps a typo from being taken for a version.
+// noMisspelledSubcommand rejects a misspelled subcommand, which would otherwise be parsed as a Kafka version.
 func noMisspelledSubcommand(cmd *cobra.Command, _ []string) error {
 	word := cmd.Flags().Arg(0)
 	if word == "" || unicode.IsDigit(rune(word[0])) {
@@ -96,7 +96,7 @@ func run(ctx context.Context, env *cmdutil.Env, version, eventsFile string) erro
 		opt.Events = &events
 	}
 	err = demo.Run(ctx, opt)
-	if events.Len() > 0 { // also after a failure, which they help to explain
+	if events.Len() > 0 { // Write the events even after a failure, because they help to diagnose it.
 		err = errors.Join(err, os.WriteFile(eventsFile, events.Bytes(), 0o644))
 	}
 	if errors.Is(err, context.Canceled) {
@@ -105,7 +105,7 @@ func run(ctx context.Context, env *cmdutil.Env, version, eventsFile string) erro
 	return err
 }
 
-// prepare finds the jars of a release, after building them if necessary.
+// prepare returns the demo options for a Kafka version. It builds the patched jars if they are missing.
 func prepare(ctx context.Context, env *cmdutil.Env, version string) (demo.Options, error) {
 	p, targets, err := new(cmdutil.SourceFlags).Open(env, &cmdutil.TargetFlags{Versions: []string{version}})
 	if err != nil {

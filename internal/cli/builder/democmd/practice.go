@@ -19,7 +19,8 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// withHome turns a function that works on the user's practice cluster into the body of a command.
+// withHome adapts run to cobra's RunE, and passes it the state directory of the practice cluster, which is the local
+// cluster that 'demo up' starts.
 func withHome(run func(context.Context, demo.Home, []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		if err := checkLinux(); err != nil {
@@ -50,11 +51,12 @@ func newUp(env *cmdutil.Env) *cobra.Command {
 memory, and listen only on 127.0.0.1, without authentication. A producer writes to the topic orders, and the group
 billing reads it. No topic has an observer until you run 'observerctl protect'.
 
-  two-sites   brokers 1 and 2 in rack east have the topics; 3 and 4 are in west
-  3+1         brokers 1 to 3 in racks a, b and c have the topics; 4 is in d
+  two-sites   brokers 1 and 2 in rack east host the topics; 3 and 4 are in west
+  3+1         brokers 1 to 3 in racks a, b and c host the topics; 4 is in d
 
-The cluster gets the context demo, which becomes the current context only if you have no other. Its files are in
-observer-patch-demo below $XDG_STATE_HOME or ~/.local/state. What a crash or a reboot has left there is removed first.
+The command creates an observerctl context named demo, and makes it the current context if no other exists.
+The cluster's files are in observer-patch-demo under $XDG_STATE_HOME or ~/.local/state. Files left there by a crash
+or a reboot are removed first.
 
 The jars are taken from dist/, and built first if they are missing.`,
 		Example: "  observer-patch demo up\n  observer-patch demo up --topology 3+1",
@@ -170,8 +172,8 @@ func newWait(env *cmdutil.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "wait",
 		Short: "Wait until the practice cluster has settled",
-		Long: `Wait until the brokers have finished what they do by themselves: catching up, and moving replicas into and
-out of the ISR. A settled cluster need not be healthy; 'observerctl status' shows what is left for you to do. The
+		Long: `Wait until the brokers have finished catching up and moving replicas into and out of the ISR.
+A settled cluster need not be healthy; 'observerctl status' shows what is left for you to do. The
 command fails if the replicas have not settled after four minutes.`,
 		Example: "  observer-patch demo wait",
 		Args:    cobra.NoArgs,
@@ -198,7 +200,7 @@ func newDown(env *cmdutil.Env) *cobra.Command {
 				return err
 			}
 
-			_, err := fmt.Fprintln(env.Out, "No process, file or context of the practice cluster is left.")
+			_, err := fmt.Fprintln(env.Out, "The practice cluster's processes, files and context are removed.")
 			return err
 		}),
 	}

@@ -26,7 +26,7 @@ func NewDoctor(env *cmdutil.Env) *cobra.Command {
 		Use:   "doctor [KAFKA_HOME]",
 		Short: "Diagnose the jars and configuration of a Kafka home",
 		Long: `Inspect the jars and configuration of a Kafka home, by default $KAFKA_HOME or /opt/kafka. The command is
-read-only. The exit code is 1 on any error or warning; 'observer-patch help hosts' explains each
+read-only. The exit code is 1 on any error or warning; 'observer-patch help deploy' explains each
 finding.
 
 When run as root, it drops privileges to the owner of the Kafka home or, if that is root, to the user of the
@@ -77,8 +77,8 @@ running broker.`,
 // diagnosis is what doctor prints.
 type diagnosis struct {
 	*host.Report
-	// Advisories lists the CVEs of the stock release, including any that backports fix. They do not affect the exit
-	// code.
+	// Advisories lists the CVEs of the unpatched Kafka version, including any that the user's own patches fix. CVEs do not
+	// affect the exit code.
 	Advisories *advisory.Assessment `json:"advisories,omitempty"`
 }
 
@@ -99,12 +99,12 @@ func printReport(w io.Writer, format cli.Format, report diagnosis) error {
 	if report.Patch != nil {
 		patch = report.Patch.String()
 	} else if len(report.Modified) > 0 {
-		patch = "unknown: the jars are not the release's"
+		patch = "unknown: the jars differ from the published jars"
 	}
 
 	facts := []table.Row{
 		{"home", report.Home},
-		{"release", cmp.Or(report.Release, "none")},
+		{"kafka", cmp.Or(report.Release, "none")},
 		{"scala", cmp.Or(report.Scala, "none")},
 		{"patch", patch},
 		{"installation", report.Installation},

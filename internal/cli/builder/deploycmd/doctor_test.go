@@ -16,7 +16,7 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// The attacker's broker names a root-only file as its observer file.
+// The attacker configures a root-only file as the broker's observer file, hoping that doctor will print it.
 func TestDoctorDoesNotLeakRootFiles(t *testing.T) {
 	tier.CI(t)
 	h := newHostileHome(t)
@@ -24,7 +24,7 @@ func TestDoctorDoesNotLeakRootFiles(t *testing.T) {
 		h.plantFile("libs/"+jar, clitest.ReadFile(t, h.bundle, jar), 0o644)
 	}
 	h.handOver(h.home)
-	// The shell has a broker's command line, and lives until its input ends.
+	// Imitate a broker with a shell that has a broker's command line and runs until its input is closed.
 	classPath := filepath.Join(h.libs, hosttest.Core)
 	broker := exec.CommandContext(t.Context(), "sh", "-c", "read x", "-cp", classPath, "kafka.Kafka")
 	broker.Env = []string{"KAFKA_OBSERVER_IDS_FILE=" + h.secret}
@@ -40,7 +40,7 @@ func TestDoctorDoesNotLeakRootFiles(t *testing.T) {
 	_ = broker.Wait() // read ends with an error at the end of its input
 }
 
-// Root asks whether the broker's user can read what the broker needs.
+// When run as root, doctor checks whether the broker's user can read the broker's files.
 func TestDoctorAsBrokerUser(t *testing.T) {
 	tier.CI(t)
 	h := newHostileHome(t)

@@ -16,7 +16,7 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// makeHomeAndBundle returns a stock Kafka home with the given name, and a bundle that fits it. They share a directory.
+// makeHomeAndBundle returns a stock Kafka home with the given name, and a matching bundle. They share a directory.
 func makeHomeAndBundle(t *testing.T, homeName string) (home, bundleDir string) {
 	t.Helper()
 	dir := t.TempDir()
@@ -36,7 +36,7 @@ const (
 
 var asAttacker = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: attackerID, Gid: attackerID}}
 
-// hostileHome is an attacker's Kafka home, and the files of root that the attacker is after.
+// hostileHome is a Kafka home owned by an attacker, together with root-owned files that the attacker wants to access.
 type hostileHome struct {
 	t      *testing.T
 	home   string
@@ -75,7 +75,7 @@ func (h *hostileHome) handOver(dir string) {
 	}))
 }
 
-// vacate removes a name from the home, creates its directory, and returns its path.
+// vacate removes the named file from the home, creates its parent directory, and returns its path.
 func (h *hostileHome) vacate(name string) string {
 	h.t.Helper()
 	path := filepath.Join(h.home, name)

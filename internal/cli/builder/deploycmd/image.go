@@ -39,7 +39,7 @@ func NewImage(env *cmdutil.Env) *cobra.Command {
 file. No container engine is needed. File ownership, modes, user, entrypoint and environment are preserved.
 
 IMAGE is a registry reference, an archive from 'podman save' or 'docker save', or an OCI layout. If BUNDLE
-was not built for its jars, nothing is written (exit code 5).
+was not built for the Kafka jars in IMAGE, nothing is written (exit code 5).
 
 With --tarball, IMAGE needs only a JRE and a shell. Kafka goes into /opt/kafka, and runs as user 1000.
 
@@ -62,14 +62,14 @@ For a signed image, use 'observer-patch release'.
 
 	f := cmd.Flags()
 	f.StringVar(&o.Base, "base", "", "the Kafka image to patch: a name with its registry, an archive or an OCI layout")
-	f.StringVar(&o.Tarball, "tarball", "", "upstream's distribution, for a base that has only a JRE")
+	f.StringVar(&o.Tarball, "tarball", "", "Kafka's binary distribution (.tgz), for a base image with only a JRE")
 	f.StringVar(&o.SHA512, "sha512", "", "the expected SHA-512 of --tarball: the digest, or upstream's .sha512 file")
 	f.StringVar(&o.Push, "push", "", "push the image to a registry under this name")
 	f.StringVar(&o.Out, "out", "", "write the image to this file, for 'podman load' or 'docker load'")
 	f.StringSliceVar(&o.Platforms, "platform", nil,
-		"make the image for these platforms only, e.g. linux/arm64 (default: all of the base)")
+		"make the image for these platforms only, e.g. linux/arm64 (default: all platforms of the base image)")
 	f.StringArrayVar(&o.Libs, "libs", nil,
-		"directory with the jars to replace; repeat it for several (default: the one that brokers run)")
+		"directory with the jars to replace; repeatable (default: the directory that the broker loads)")
 	f.BoolVar(&o.WithObserverctl, "with-observerctl", false, "add observerctl to the image")
 	f.BoolVar(&o.dryRun, "dry-run", false, "check everything and print the result, but write and push nothing")
 	f.BoolVar(&o.Insecure, "insecure", false,
@@ -85,10 +85,10 @@ func (o *imageOptions) validate() error {
 	switch {
 	case o.Base == "":
 		return errkind.Invalid.Errorf(
-			"--base is missing; name the Kafka image to patch, for example --base docker.io/apache/kafka:4.1.0")
+			"--base is missing; specify the Kafka image to patch, for example --base docker.io/apache/kafka:4.1.0")
 	case o.Out == "" && o.Push == "" && !o.dryRun:
 		return errkind.Invalid.Errorf(
-			"where should the image go? --push NAME sends it to a registry, --out FILE writes a file")
+			"no destination for the image; use --push NAME to push it to a registry, or --out FILE to write a file")
 	case statErr == nil && out.IsDir():
 		return errkind.Invalid.Errorf("--out %s is a directory; expected a file, for example %s",
 			o.Out, filepath.Join(o.Out, "kafka.tar"))
@@ -136,13 +136,13 @@ type imageResult struct {
 	plainHTTP  bool
 }
 
-// printDocuments says how to get the documents of each platform as files.
+// printDocuments prints where to find the SBOM, NOTICE and provenance of each platform's image.
 func (r imageResult) printDocuments(b *strings.Builder) {
 	b.WriteString("\nSBOM, NOTICE and provenance of the image (those in the bundle describe only the bundle):\n")
 	repository, _, _ := strings.Cut(r.Pushed, "@")
 	pull := "oras pull"
 	if r.plainHTTP {
-		pull += " --plain-http" // oras does not fall back to it
+		pull += " --plain-http" // oras does not fall back to HTTP automatically
 	}
 
 	for _, img := range r.Images {
@@ -171,7 +171,7 @@ func (r imageResult) print(env *cmdutil.Env, o *imageOptions) error {
 
 	fmt.Fprintf(&b, "  CVEs: %s\n", r.advisories)
 	if !o.dryRun {
-		r.printDocuments(&b) // before the image's digest, which people take from the last line to sign it
+		r.printDocuments(&b) // printed first so that the image's digest, which users need for signing, comes last
 	}
 
 	switch {
@@ -202,7 +202,7 @@ func printPlatform(w io.Writer, img image.PlatformImage) {
 	}
 
 	for _, name := range img.Unchanged {
-		fmt.Fprintf(w, "    unchanged  %s (not a broker's)\n", name)
+		fmt.Fprintf(w, "    unchanged  %s (not used by the broker)\n", name)
 	}
 
 	printLibraries(w, "    %-10s %s\n", img.Report)

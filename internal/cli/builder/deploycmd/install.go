@@ -1,4 +1,5 @@
-// Package deploycmd implements the commands that deploy a bundle to hosts and container images.
+// Package deploycmd implements the commands that deploy a bundle (the directory of patched jars that apply writes) to
+// hosts and container images.
 package deploycmd
 
 import (
@@ -29,8 +30,8 @@ type homeFlags struct {
 func (h *homeFlags) addFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&h.home, "kafka-home", "", "the Kafka home: the directory with bin, config and libs")
-	f.BoolVar(&h.WhileRunning, "while-running", false, "continue although a process runs from that home; it keeps the "+
-		"jars that it opened until it is restarted")
+	f.BoolVar(&h.WhileRunning, "while-running", false, "continue even if a process is running from the Kafka home; "+
+		"the process keeps using the old jars until it is restarted")
 	f.BoolVar(&h.DryRun, "dry-run", false, "check everything, change nothing")
 	h.format.AddFlag(cmd)
 }

@@ -26,14 +26,14 @@ type libraryFlags struct {
 
 func (l *libraryFlags) addFlags(f *pflag.FlagSet) {
 	f.StringArrayVar((*[]string)(&l.Replace), "replace-library", nil,
-		"replace a library by this one: GROUP:ARTIFACT:VERSION or "+
-			"a .jar file, optionally followed by @sha256:DIGEST; GROUP=VERSION raises a whole family; repeatable")
+		"replace a library with this one: GROUP:ARTIFACT:VERSION or "+
+			"a .jar file, optionally followed by @sha256:DIGEST; GROUP=VERSION upgrades every artifact in GROUP; repeatable")
 	f.StringArrayVar(&l.Add, "add-library", nil,
 		"add this jar to libs: GROUP:ARTIFACT:VERSION or a .jar file, optionally followed by @sha256:DIGEST; repeatable")
-	f.BoolVar(&l.AllowDowngrade, "allow-downgrade", false, "accept a library that is older than the one of the base")
+	f.BoolVar(&l.AllowDowngrade, "allow-downgrade", false, "accept a library that is older than the one it replaces")
 	f.StringArrayVar(&l.ARM64Exceptions, "arm64-exception", nil,
 		"accept this jar although its native code does not load "+
-			"on arm64: a file name, or a pattern such as 'bc-fips-*'; repeat it for several")
+			"on arm64: a file name, or a pattern such as 'bc-fips-*'; repeatable")
 	f.BoolVar(&l.offline, "offline", false, "take libraries only from the local Maven repository")
 }
 
@@ -44,7 +44,7 @@ func (l *libraryFlags) newPackager(env *cmdutil.Env) (*recipe.Packager, error) {
 	return &recipe.Packager{Upstream: client, Tool: env.Version}, err
 }
 
-// printLibraries writes the lines of a report. format takes a label and a text.
+// printLibraries prints the library changes and warnings in r. format must contain two verbs, for a label and a text.
 func printLibraries(w io.Writer, format string, r libs.Report) {
 	for _, replaced := range r.Replacements {
 		change := replaced.New.Name + " added"

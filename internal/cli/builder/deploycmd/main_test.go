@@ -50,12 +50,12 @@ func startRegistry(ts *testscript.TestScript, negated bool, args []string) {
 	ts.Setenv("REGISTRY", server.Listener.Addr().String())
 }
 
-// kafkaHome makes a small Kafka home and a bundle that fits it:
+// kafkaHome makes a small Kafka home and a matching bundle:
 //
 //	kafka-home HOME BUNDLE
 //
-// It sets HOME_DIR to the home's path, and HOOKS and SHORT_HOOKS to the digest of the bundle's hooks. The directory
-// stock, for --data, declares the home's jars to be the published ones.
+// It sets HOME_DIR to the home's path, and HOOKS and SHORT_HOOKS to the digest of the bundle's patch. It also creates
+// the directory "stock" for --data, whose versions.lock lists the home's jars as the published ones.
 func kafkaHome(ts *testscript.TestScript, negated bool, args []string) {
 	if negated || len(args) != 2 {
 		ts.Fatalf("usage: kafka-home HOME BUNDLE")
@@ -73,7 +73,7 @@ func kafkaHome(ts *testscript.TestScript, negated bool, args []string) {
 	ts.Setenv("SHORT_HOOKS", hooks[:12])
 }
 
-// kafkaBase writes what 'docker save' makes of an image with the release that kafka-home's bundle is for:
+// kafkaBase writes a base image, in the format of 'docker save', that matches the bundle from kafka-home:
 //
 //	kafka-base FILE
 func kafkaBase(ts *testscript.TestScript, negated bool, args []string) {

@@ -37,9 +37,9 @@ func NewRelease(env *cmdutil.Env) *cobra.Command {
 		Long: `Build the jars, the image and the tarball that a recipe describes, sign them, and push the image.
 'observer-patch help recipe' describes the file.
 
-The first run writes observer-patch.lock, which pins every input. Later runs give the same bytes, and make only what
-is missing. After a change to the recipe, or to take a newer base image, pass --update, which prints each change.
-Only what this machine has built is signed.
+The first run writes observer-patch.lock, which pins every input. Later runs produce identical outputs, and
+build only the outputs that are missing. Pass --update after changing the recipe, or to use a newer base image.
+Only outputs that were built on this machine are signed.
 
 The exit code is 2 for a mistake in the recipe or a stale lock, 4 if an output differs from the lock, and 5 for an
 advisory that the recipe forbids. Nothing is published in these cases.`,
@@ -62,7 +62,7 @@ advisory that the recipe forbids. Nothing is published in these cases.`,
 	cmd.AddCommand(&cobra.Command{
 		Use:     "schema",
 		Short:   "Print the JSON Schema of observer-patch.yaml",
-		Long:    "Print the JSON Schema of a recipe, with which an editor completes and checks its keys.",
+		Long:    "Print the JSON Schema of the recipe file. Editors can use it for completion and validation.",
 		Example: "  observer-patch release schema > observer-patch.schema.json",
 		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
@@ -83,7 +83,7 @@ func (o *releaseOptions) run(ctx context.Context, env *cmdutil.Env) error {
 	if o.push != "" {
 		want := project.Recipe.Image
 		if want == nil {
-			return errkind.Invalid.Errorf("--push needs an image, but %s has none; add the key image", o.file.File)
+			return errkind.Invalid.Errorf("--push needs an image, but %s defines none; add an 'image' section", o.file.File)
 		}
 		if err := want.Registry().Check(o.push); err != nil {
 			return fmt.Errorf("--push: %w", err)
@@ -149,7 +149,8 @@ func printChanges(w io.Writer, changes []recipe.Change) {
 	}
 }
 
-// assess returns the advisories of a release. Only a recipe can say which of them a backport fixes.
+// assess returns the CVEs of the bundle's Kafka version. It includes CVEs that the user's own patches fix, because such
+// fixes are declared only in a recipe.
 func assess(env *cmdutil.Env, b *bundle.Bundle) (advisory.Assessment, error) {
 	list, err := env.Advisories()
 	if err != nil {
@@ -158,7 +159,7 @@ func assess(env *cmdutil.Env, b *bundle.Bundle) (advisory.Assessment, error) {
 
 	version, err := semver.NewVersion(b.Statement.Predicate.BuildDefinition.External.Release)
 	if err != nil {
-		return advisory.Assessment{}, fmt.Errorf("the release of %s: %w", b.Dir, err)
+		return advisory.Assessment{}, fmt.Errorf("invalid Kafka version in %s: %w", b.Dir, err)
 	}
 	return list.Assess(version, nil), nil
 }

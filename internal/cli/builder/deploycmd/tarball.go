@@ -29,11 +29,12 @@ func NewTarball(env *cmdutil.Env) *cobra.Command {
 		Use:   "tarball BUNDLE --base FILE --out FILE",
 		Short: "Put patched jars into a Kafka tarball",
 		Long: `Replace Kafka's jars in upstream's binary distribution with those of BUNDLE, and write a reproducible .tgz
-file and its .sha512 file. The result serves arm64 and amd64. NOTICE, provenance, proof and the SBOM,
-sbom.cdx.json, are added in the directory observer-patch.
+file and its .sha512 file. The result runs on arm64 and amd64. The NOTICE, provenance, verification report
+and SBOM are added in the directory observer-patch.
 
-Nothing is written if the base is corrupt or fails --sha512 (exit code 4), or if it has other jars than BUNDLE
-was built for, a native library that does not load on arm64, or a path or link that escapes it (exit code 5).
+Nothing is written if the base is corrupt or fails --sha512 (exit code 4). The command also refuses a base
+(exit code 5) if BUNDLE was not built for its jars, if a native library does not load on arm64, or if a path or link
+points outside the archive.
 
 ` + replaceLibraryHelp,
 		Example: "  observer-patch tarball dist/4.1.0-kraft --base kafka_2.13-4.1.0.tgz " +
@@ -60,9 +61,9 @@ was built for, a native library that does not load on arm64, or a path or link t
 func (o *tarballOptions) validate() error {
 	switch {
 	case o.Base == "":
-		return errkind.Invalid.Errorf("--base is missing; name upstream's tarball, for example kafka_2.13-4.1.0.tgz")
+		return errkind.Invalid.Errorf("--base is missing; specify upstream's tarball, for example kafka_2.13-4.1.0.tgz")
 	case o.Out == "":
-		return errkind.Invalid.Errorf("--out is missing; name the file to write, for example kafka-observer.tgz")
+		return errkind.Invalid.Errorf("--out is missing; specify the file to write, for example kafka-observer.tgz")
 	}
 	return o.signature.Validate()
 }

@@ -21,11 +21,12 @@ import (
 	"observer-patch/internal/upstream"
 )
 
-// NewAnchors returns the anchors command.
+// NewAnchors returns the anchors command, which helps a maintainer repair the patch after Kafka's sources change. An
+// anchor is a pattern that locates the place in a source file where the patch makes a change.
 func NewAnchors(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "anchors",
-		Short: "Explain anchors that no longer match, and copy edits of a patched tree into the hooks",
+		Short: "Diagnose and repair the patch after Kafka's sources have changed",
 		Args:  cobra.NoArgs,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -43,12 +44,12 @@ func newExplainCommand(env *cmdutil.Env) *cobra.Command {
 	var o explainOptions
 	cmd := &cobra.Command{
 		Use:   "explain VERSION",
-		Short: "Show, for each broken anchor, what upstream changed around it",
-		Long: `For each anchor that does not match exactly once, show what happened to it since the last release in which it
-matched, how upstream changed the enclosing method, and the likely new anchor, in any broker module.
-Nothing is written.
+		Short: "Show the upstream change that broke each anchor",
+		Long: `An anchor is a pattern that locates the place in Kafka's sources where the patch makes a change. For each
+anchor that does not match exactly once, show how the enclosing method changed since the last Kafka version in
+which the anchor matched, and suggest a new anchor. Nothing is written.
 
-The release does not have to be in versions.yaml. For a branch, name its checkout with --dir.`,
+VERSION does not have to be in versions.yaml. For a branch, pass its checkout with --dir.`,
 		Example: `  observer-patch anchors explain 4.4.0
   observer-patch anchors explain 4.3.1 --dir TREE`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context(), env) },
@@ -62,10 +63,11 @@ The release does not have to be in versions.yaml. For a branch, name its checkou
 
 func (o *explainOptions) run(ctx context.Context, env *cmdutil.Env) error {
 	if len(o.sel.Versions) == 0 {
-		return errkind.Invalid.Errorf("expected one release, such as 4.1.0")
+		return errkind.Invalid.Errorf("expected one Kafka version, such as 4.1.0")
 	}
 
-	// Other commands reject --dir with --git-url. Here, the repository supplies the versions to compare with.
+	// Open rejects --dir together with --git-url, so set the directory afterwards. This command needs both: the directory
+	// holds the sources to explain, and the repository holds the earlier versions to compare them with.
 	published := o.src
 	published.Dir = ""
 	p, targets, err := published.Open(env, &o.sel)
@@ -93,7 +95,7 @@ func (o *explainOptions) run(ctx context.Context, env *cmdutil.Env) error {
 	if len(drifts) == 0 {
 		fmt.Fprintf(&text, "every anchor of %s matches exactly once\n", targets[0].Release)
 	} else {
-		text.WriteString("To repair them in a tree, see 'observer-patch anchors import --help'.\n")
+		text.WriteString("To repair these anchors, see 'observer-patch anchors import --help'.\n")
 	}
 
 	_, err = io.WriteString(env.Out, text.String())
@@ -114,7 +116,7 @@ func writeExplanation(b *strings.Builder, e sentinel.Explanation) {
 	switch {
 	case e.LastGood == "" && e.BaselineError != "":
 	case e.LastGood == "":
-		b.WriteString("no release of the matrix has it: the anchor is new, or wrong\n")
+		b.WriteString("the anchor matches in no supported Kafka version, so it is either new or wrong\n")
 	case e.Member != "":
 		fmt.Fprintf(b, "last found in %s, in: %s\n", e.LastGood, e.Member)
 	default:
@@ -125,7 +127,7 @@ func writeExplanation(b *strings.Builder, e sentinel.Explanation) {
 	if len(e.Diff) > 0 {
 		fmt.Fprintf(b, "\n%s", e.Diff)
 	} else if e.Member != "" {
-		b.WriteString("nothing in it changed\n")
+		b.WriteString("that declaration is unchanged\n")
 	}
 	b.WriteString("\n")
 }
@@ -137,12 +139,13 @@ func newImportCommand(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "import VERSION --from TREE",
 		Short: "Copy your edits of a patched tree into anchors/ and patches/",
-		Long: `Copy what you changed in a tree of 'apply' into anchors/ and patches/ in the --data directory. You can
-edit and add files of this patch, and edit or move any hunk with its OBSERVER PATCH comment. For a new hook, in any
-broker module, write '// OBSERVER PATCH: NAME: REASON' above the lines that you insert, or the line that you change.
+		Long: `After editing a source tree that 'apply' wrote, copy your edits into anchors/ and patches/ in the --data
+directory. You can add files, edit the files that the patch adds, and edit or move any hunk together with its
+OBSERVER PATCH comment. To add a hunk to any broker module,
+write '// OBSERVER PATCH: NAME: REASON' above the lines that you insert, or the line that you change.
 
-A hunk that is new or has moved gets the shortest unique anchor. If its old anchor does not match, as with the
-conflicts of 'apply --partial', the other supported versions keep their anchor and their code.
+A hunk that is new or has moved gets the shortest unique anchor. When you resolve a conflict marked by
+'apply --partial', the other supported Kafka versions keep their existing anchor and code.
 
 Any other edit is refused with its file and line, and nothing is written. If the tree was made with --with-patch,
 undo that patch first: 'patch -R -p1 <fix.diff' in the tree.`,
@@ -158,7 +161,7 @@ undo that patch first: 'patch -R -p1 <fix.diff' in the tree.`,
 				return err
 			}
 			if len(targets) != 1 {
-				return errkind.Invalid.Errorf("--from is the tree of one release and mode")
+				return errkind.Invalid.Errorf("--from holds a single source tree; select exactly one Kafka version and mode")
 			}
 
 			p.Repair = true
@@ -197,7 +200,7 @@ undo that patch first: 'patch -R -p1 <fix.diff' in the tree.`,
 	return cmd
 }
 
-// writeChanges writes files into the directory of --data, and prints their paths.
+// writeChanges writes the changed files to the --data directory, and prints their paths.
 func writeChanges(env *cmdutil.Env, changes patch.Tree) error {
 	for _, f := range changes.Files {
 		file := filepath.Join(env.DataDir, filepath.FromSlash(f.Path))
@@ -212,7 +215,8 @@ func writeChanges(env *cmdutil.Env, changes patch.Tree) error {
 	return nil
 }
 
-// warnAboutLayers names the new hooks and classes, whose layer only the maintainer can choose.
+// warnAboutLayers logs a warning if a hook or class is not assigned to a layer (a feature of the patch) in
+// patches/series.yaml. The maintainer must assign new hooks and classes manually.
 func warnAboutLayers(env *cmdutil.Env) error {
 	catalog, err := anchor.ReadCatalog(env.Data)
 	if err != nil {

@@ -284,7 +284,7 @@ func TestHooksInOtherModules(t *testing.T) {
 	assert.Contains(t, codes, "half-patched")
 }
 
-// Jars that somebody else builds from the tree identify the patch, and claim no proof.
+// Jars that a user builds from the patched tree identify the patch, but do not claim to be verified.
 func TestJarsBuiltFromTheTree(t *testing.T) {
 	tier.Shard(t, "sentinel")
 	tree := patchedTree(t, importHooksOfOtherModules(t, false), "4.1.0")

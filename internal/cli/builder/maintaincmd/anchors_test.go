@@ -25,7 +25,7 @@ const (
 	replicasFile  = "metadata/src/main/java/org/apache/kafka/controller/ObserverReplicas.java"
 )
 
-// patchedTree returns the sources of a release with the patch that the directory data has.
+// patchedTree returns the sources of a Kafka version, patched with the patch in the directory data.
 func patchedTree(t *testing.T, data, version string) string {
 	t.Helper()
 	out := t.TempDir()
@@ -122,7 +122,7 @@ func TestImportOfTheRealPatch(t *testing.T) {
 	requireReproduced(t, data, version, tree)
 }
 
-// What hooks cannot express is refused with its line, and nothing is written.
+// An edit that cannot be stored as a hook is refused with its line number, and nothing is written.
 func TestImportRefusesEditsOutsideHunks(t *testing.T) {
 	tier.Full(t)
 	t.Parallel()
@@ -136,7 +136,7 @@ func TestImportRefusesEditsOutsideHunks(t *testing.T) {
 		file        string
 		pattern     string
 		replacement string
-		linesBelow  int // from the edit to the line that is named
+		linesBelow  int // distance from the edit to the reported line
 		wantStderr  string
 	}{
 		{
@@ -187,7 +187,7 @@ func TestImportRefusesEditsOutsideHunks(t *testing.T) {
 	}
 }
 
-// For an anchor that fails on 4.3.1, explain shows the last matching release and the change.
+// For an anchor that fails on 4.3.1, explain shows the last matching Kafka version and the change.
 func TestExplainShowsUpstreamsChange(t *testing.T) {
 	tier.Full(t)
 	t.Parallel()

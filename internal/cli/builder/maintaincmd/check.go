@@ -1,4 +1,7 @@
-// Package maintaincmd implements the commands that keep the patch in step with upstream.
+// Package maintaincmd implements the commands that maintainers use to keep the patch working as Kafka changes.
+//
+// The patch consists of hooks. Each hook inserts code (a hunk) at a place in Kafka's sources that is located by a
+// pattern (an anchor). The sentinel is the scheduled job that checks the patch against every Kafka version.
 package maintaincmd
 
 import (
@@ -43,8 +46,9 @@ func NewCheck(env *cmdutil.Env) *cobra.Command {
 	var verbose bool
 	cmd := &cobra.Command{
 		Use:   "check VERSION",
-		Short: "Check that the patch applies to the sources of a release",
-		Long: `Match every anchor against upstream's sources. If one does not match exactly once, print the cause and the
+		Short: "Check that the patch applies to the sources of a Kafka version",
+		Long: `Search Kafka's sources for each anchor, the pattern that locates one change of the patch.
+If an anchor does not match exactly once, print the cause and the
 most similar lines, and exit with code 3.
 
 If the sources cannot be fetched, nothing is checked, and the exit code is 1.`,
@@ -90,7 +94,7 @@ type checker struct {
 
 	rows    []anchorRow
 	summary strings.Builder
-	// explain is the command that explains the first target with drift, if there is one.
+	// explain is the suggested 'anchors explain' command for the first target with a mismatched anchor, if any.
 	explain string
 	// applies counts the targets whose anchors all match.
 	applies int
@@ -136,14 +140,14 @@ func (c *checker) addPlan(plan *patch.Plan) {
 		textutil.Count(summary.Files-summary.Added, "file"), textutil.Count(summary.Added, "new file"))
 }
 
-// writeSummary writes one line for each target, and a verdict if there are several.
+// writeSummary writes one line for each target, followed by a total if there are several targets.
 func (c *checker) writeSummary(w io.Writer, targets int) error {
 	text := c.summary.String()
 	if targets > 1 {
 		text += fmt.Sprintf("\nThe patch applies to %d of %d targets.\n", c.applies, targets)
 	}
 	if c.explain != "" {
-		text += "\nNext: compare with the last release that matched, which tells more about each change:\n  " +
+		text += "\nNext: see what changed since the last Kafka version that matched:\n  " +
 			c.explain + "\n"
 	}
 

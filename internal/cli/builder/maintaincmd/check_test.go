@@ -65,9 +65,10 @@ func TestCheckWarnsOfTreeOfAnotherRelease(t *testing.T) {
 	}))
 
 	result := clitest.Run(t, "check", "4.3.0", "--dir", tree)
-	assert.Contains(t, result.Stderr, `--dir contains the sources of a different release (expected=4.3.0 found=4.3.1)`)
+	assert.Contains(t, result.Stderr,
+		`--dir contains the sources of a different Kafka version (expected=4.3.0 found=4.3.1)`)
 	result = clitest.Run(t, "check", "4.3.1", "--dir", tree)
-	assert.NotContains(t, result.Stderr, "different release")
+	assert.NotContains(t, result.Stderr, "different Kafka version")
 }
 
 func BenchmarkCheckOfAllReleasesCached(b *testing.B) {

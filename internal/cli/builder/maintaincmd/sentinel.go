@@ -27,7 +27,7 @@ type sentinelOptions struct {
 	out      string
 	format   cli.Format
 
-	requireLocked bool // not a flag of discover
+	requireLocked bool // always false for discover
 }
 
 func (s *sentinelOptions) addFlags(cmd *cobra.Command, until sentinel.Step) {
@@ -39,7 +39,8 @@ func (s *sentinelOptions) addFlags(cmd *cobra.Command, until sentinel.Step) {
 	s.compiler.AddFlags(f)
 }
 
-// NewSentinel returns the sentinel command.
+// NewSentinel returns the sentinel command, which CI runs on a schedule to check that the patch still applies, builds
+// and passes verification on every supported Kafka version.
 func NewSentinel(env *cmdutil.Env) *cobra.Command {
 	var s sentinelOptions
 	sel := cmdutil.TargetFlags{}
@@ -48,17 +49,17 @@ func NewSentinel(env *cmdutil.Env) *cobra.Command {
 	var jobs int
 	cmd := &cobra.Command{
 		Use:   "sentinel",
-		Short: "Check, build and prove every target, and report what fails",
-		Long: `Check the patch on every release, mode, Scala version and profile: fetch the sources, match every anchor,
-build, prove, and compare the results with outputs.lock. Reports are written to --out: report.md (a summary),
+		Short: "Check, build and verify every target, and report what fails",
+		Long: `Check the patch on every Kafka version, mode, Scala version and profile: fetch the sources, match every anchor,
+build, verify, and compare the results with outputs.lock. Reports are written to --out: report.md (a summary),
 report.json and junit.xml.
 
-The exit code is 4 if a proof or digest is wrong, otherwise 3 if an anchor does not match, otherwise 1 if something
-else failed.`,
+The exit code is 4 if a verification or digest check fails, 3 if an anchor does not match, and 1 for any other
+failure. If several apply, the highest code is used.`,
 		Example: `  observer-patch sentinel --until generate            # takes seconds
   observer-patch sentinel --jobs 2 --until whole
   observer-patch sentinel --shard 2/6
-  observer-patch sentinel discover --ref trunk        # the next release`,
+  observer-patch sentinel discover --ref trunk        # the next Kafka version`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			steps, err := sentinel.StepsUntil(s.until)
@@ -87,19 +88,19 @@ else failed.`,
 	f.StringVar(&sel.Scala, "scala", release.All, "2.12, 2.13 or all")
 	f.StringVar(&sel.Profile, "profile", release.All, "minimal, full or all")
 	f.StringVar(&shard, "shard", "", "run only shard i of n (\"2/6\"), for parallel CI jobs")
-	f.IntVar(&jobs, "jobs", 0, "releases to check concurrently; default: the number of CPUs, halved when building")
+	f.IntVar(&jobs, "jobs", 0, "Kafka versions to check concurrently; default: the number of CPUs, halved when building")
 	f.BoolVar(&s.requireLocked, "require-locked", false, "fail if outputs.lock lacks a target for this patch and JDK")
-	f.BoolVar(&add, "add", false, "first write the missing digests into versions.lock in the directory of --data")
+	f.BoolVar(&add, "add", false, "first write the missing digests into versions.lock in the --data directory")
 	s.src.AddDownloadFlags(f)
 	s.addFlags(cmd, sentinel.Outputs)
 	cmd.AddCommand(newRecipeCommand(env), newDiscoverCommand(env), newAdvisoriesCommand(env), newTagsCommand(env))
 	return cmd
 }
 
-// addInputs completes versions.lock for the selected releases.
+// addInputs adds the missing digests of the selected Kafka versions to versions.lock.
 func (s *sentinelOptions) addInputs(ctx context.Context, env *cmdutil.Env, versions []string) error {
 	if env.DataDir == "" {
-		return errkind.Invalid.Errorf("--add writes versions.lock into a directory; name it with --data")
+		return errkind.Invalid.Errorf("--add writes versions.lock into a directory; specify it with --data")
 	}
 
 	client, err := s.src.NewClient(env)
@@ -150,7 +151,7 @@ func (s *sentinelOptions) runMatrix(
 	n := 0
 	r.Targets, err = sentinel.Run(ctx, c, targets, jobs, func(t sentinel.Result) {
 		n++
-		if slices.Contains(steps, sentinel.Build) { // the others take seconds
+		if slices.Contains(steps, sentinel.Build) { // runs that build nothing are too short to need progress
 			progress.Show(fmt.Sprintf("%d of %d: %s %s", n, len(targets), t.Target, t.Status()))
 		}
 	})
@@ -165,10 +166,10 @@ func (s *sentinelOptions) runMatrix(
 	return r.Err()
 }
 
-// createOut creates the directory of the report in advance, because a run can take hours.
+// createOut creates the report directory before the run, so that a bad --out is not discovered hours later.
 func (s *sentinelOptions) createOut() error {
 	if err := os.MkdirAll(s.out, 0o755); err != nil {
-		return errkind.Invalid.Errorf("--out: %w; name another directory", err)
+		return errkind.Invalid.Errorf("--out: %w; choose another directory", err)
 	}
 	return nil
 }

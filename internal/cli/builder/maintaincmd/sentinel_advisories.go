@@ -30,23 +30,23 @@ func newAdvisoriesCommand(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "advisories",
 		Short: "Propose updates to the list of Kafka's CVEs, from OSV",
-		Long: `Ask OSV for the CVEs of Kafka's own artifacts. Print, as Markdown, those that affect a supported release and
-that advisories.yaml lacks, or lists for fewer releases. OSV can lag behind upstream's announcements by weeks, so a
-maintainer confirms each entry, and raises the date of the list.`,
+		Long: `Query the OSV vulnerability database for CVEs in the supported Kafka versions. Print a Markdown list of the
+CVEs that are missing from advisories.yaml, or that affect more versions than it says. OSV can lag behind Kafka's
+announcements by weeks, so a maintainer must confirm each entry and then update the date in advisories.yaml.`,
 		Example: `  observer-patch sentinel advisories --data . --add`,
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context(), env) },
 	}
 
 	cmd.Flags().StringVar(&o.server, "osv-url", advisory.OSV, "the OSV server, or a mirror of it")
-	cmd.Flags().BoolVar(&o.add, "add", false, "append the new entries to advisories.yaml in the directory of --data")
+	cmd.Flags().BoolVar(&o.add, "add", false, "append the new entries to advisories.yaml in the --data directory")
 	o.format.AddFlag(cmd)
 	return cmd
 }
 
 func (o *advisoriesOptions) run(ctx context.Context, env *cmdutil.Env) error {
 	if o.add && env.DataDir == "" {
-		return errkind.Invalid.Errorf("--add writes to the directory of --data; add it, for example with the root of a clone")
+		return errkind.Invalid.Errorf("--add writes advisories.yaml into a directory; specify it with --data")
 	}
 
 	list, err := env.Advisories()
@@ -73,13 +73,13 @@ func (o *advisoriesOptions) run(ctx context.Context, env *cmdutil.Env) error {
 		return err
 	}
 
-	fmt.Fprintf(env.Out, "\n## Advisories\n\nOSV has %s that the list of %s lacks.\n\n",
+	fmt.Fprintf(env.Out, "\n## Advisories\n\nOSV reports %s missing from the list dated %s.\n\n",
 		textutil.Count(len(proposal.New), "CVE"), list.Date)
 	for _, a := range proposal.New {
 		fmt.Fprintf(env.Out, "- [%s](%s) affects `%s`: %s\n", a.ID, a.Source, a.Affected, a.Summary)
 	}
 	for _, a := range proposal.Wider {
-		fmt.Fprintf(env.Out, "- [%s](%s) is listed, but OSV has the wider range `%s`.\n", a.ID, a.Source, a.Affected)
+		fmt.Fprintf(env.Out, "- [%s](%s) is listed, but OSV reports the wider range `%s`.\n", a.ID, a.Source, a.Affected)
 	}
 	return nil
 }

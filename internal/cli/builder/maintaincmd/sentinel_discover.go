@@ -22,13 +22,13 @@ func newDiscoverCommand(env *cmdutil.Env) *cobra.Command {
 	var d discoverOptions
 	cmd := &cobra.Command{
 		Use:   "discover",
-		Short: "Check whether the patch applies to new releases and branches of upstream",
-		Long: `Find releases on Maven that are not in versions.yaml, and try the newest hooks on each. The report shows
-whether the patch applies, which anchors drifted, and the entry for versions.yaml. With
+		Short: "Check whether the patch applies to new Kafka versions and branches",
+		Long: `Find Kafka versions on Maven that are not in versions.yaml, and try the patch on each. The report shows
+whether the patch applies, which anchors no longer match, and the entry to add to versions.yaml. With
 --ref, try an unreleased branch or tag.
 
 A --ref is checked but not built, because there are no published jars to compile against. The exit codes
-are those of 'sentinel', and 1 if a release cannot be tried.`,
+are those of 'sentinel', and 1 if a version cannot be tried.`,
 		Example: `  observer-patch sentinel discover
   observer-patch sentinel discover --until proof
   observer-patch sentinel discover --ref trunk --ref 4.3`,
@@ -38,10 +38,10 @@ are those of 'sentinel', and 1 if a release cannot be tried.`,
 
 	f := cmd.Flags()
 	f.StringArrayVar(&d.refs, "ref", nil,
-		"try this branch (trunk, 4.3) or tag, instead of looking for new releases (repeatable)")
+		"try this branch (trunk, 4.3) or tag, instead of looking for new Kafka versions (repeatable)")
 	f.StringVar(&d.src.GitURL, "git-url", "", "upstream's repository: a URL or a path")
-	f.BoolVar(&d.add, "add", false, "write the releases that were built and proven into versions.yaml, "+
-		"versions.lock and outputs.lock in the directory of --data")
+	f.BoolVar(&d.add, "add", false, "write the Kafka versions that were built and verified into versions.yaml, "+
+		"versions.lock and outputs.lock in the --data directory")
 	d.addFlags(cmd, sentinel.Generate)
 	return cmd
 }
@@ -55,7 +55,7 @@ func (d *discoverOptions) run(ctx context.Context, env *cmdutil.Env) error {
 	canAdd := env.DataDir != "" && slices.Contains(steps, sentinel.Proof)
 	if d.add && !canAdd {
 		return errkind.Invalid.Errorf(
-			"--add writes releases that were proven into the directory of --data: it needs --data . and --until proof")
+			"--add writes verified Kafka versions to the --data directory, so it needs --data . and --until proof")
 	}
 	if d.add && len(d.refs) > 0 {
 		return errkind.Invalid.Errorf("--add has no effect with --ref, which is never built; remove one of them")
@@ -75,7 +75,7 @@ func (d *discoverOptions) run(ctx context.Context, env *cmdutil.Env) error {
 		return err
 	}
 	if len(r.Candidates) == 0 {
-		env.Log.Info("upstream has nothing that versions.yaml does not have")
+		env.Log.Info("no new Kafka versions were found")
 	}
 
 	if d.add {

@@ -22,11 +22,12 @@ func newRecipeCommand(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "recipe",
 		Short: "Report what has become outdated in your observer-patch.yaml",
-		Long: `Report a newer release or base image, open advisories, and backports or library versions that are no longer
-needed. The patches are also tried on the sources of newer releases. Nothing is compiled or written.
+		Long: `Report a newer Kafka version or base image, open advisories, and backports or library versions that are no
+longer needed. The patches are also tried on the sources of newer versions. Nothing is compiled or written.
 
 The exit code is 1 if a finding needs action, or if a check could not be made. A CVE needs no action while the recipe
-accepts it. A newer release is only a note, unless it is a bug-fix release whose CVEs the tool does not know.`,
+accepts it. A newer Kafka version needs action only if it is a bug-fix version that the built-in CVE list does not
+cover yet.`,
 		Example: "  observer-patch sentinel recipe --osv-url " + advisory.OSV,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -50,7 +51,7 @@ accepts it. A newer release is only a note, unless it is a bug-fix release whose
 		},
 	}
 
-	cmd.Flags().StringVar(&osvURL, "osv-url", "", "also ask this OSV server, for CVEs that are newer than the tool")
+	cmd.Flags().StringVar(&osvURL, "osv-url", "", "also query this OSV server for CVEs newer than the built-in list")
 	file.AddFlags(cmd.Flags())
 	format.AddFlag(cmd)
 	return cmd

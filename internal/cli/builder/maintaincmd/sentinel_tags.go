@@ -22,21 +22,21 @@ func newTagsCommand(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "tags",
 		Short: "Compare upstream's tags with versions.lock",
-		Long: `Compare the tag of every supported release with the commit in versions.lock, and list the tags that are
-not locked yet. Nothing is cloned. The exit code is 4 if a tag was moved or is missing.`,
+		Long: `Compare the tag of every supported Kafka version with the commit in versions.lock, and list the tags
+that are not locked yet. Nothing is cloned. The exit code is 4 if a tag was moved or is missing.`,
 		Example: "  observer-patch sentinel tags --data . --add",
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context(), env) },
 	}
 
 	cmd.Flags().StringVar(&o.src.GitURL, "git-url", "", "upstream's repository: a URL or a path")
-	cmd.Flags().BoolVar(&o.add, "add", false, "write the missing commits into versions.lock in the directory of --data")
+	cmd.Flags().BoolVar(&o.add, "add", false, "write the missing commits into versions.lock in the --data directory")
 	return cmd
 }
 
 func (o *tagsOptions) run(ctx context.Context, env *cmdutil.Env) error {
 	if o.add && env.DataDir == "" {
-		return errkind.Invalid.Errorf("--add writes versions.lock into a directory; name it with --data")
+		return errkind.Invalid.Errorf("--add writes versions.lock into a directory; specify it with --data")
 	}
 
 	client, err := o.src.NewClient(env)

@@ -27,7 +27,7 @@ func readReport(t *testing.T, dir string) sentinel.Report {
 	return report
 }
 
-// The whole matrix through check and generate; each shard has its part of it.
+// Runs the check and generate steps on every supported target, and checks that --shard selects a subset.
 func TestSentinelFullMatrix(t *testing.T) {
 	tier.Shard(t, "sentinel")
 	t.Parallel()
@@ -50,7 +50,7 @@ func TestSentinelFullMatrix(t *testing.T) {
 	}
 }
 
-// The lock says that the same diff gave other jars.
+// The sentinel must fail if outputs.lock records different jars for the same diff.
 func TestSentinelOutputsLockMismatch(t *testing.T) {
 	tier.Shard(t, "sentinel")
 	t.Parallel()
@@ -61,7 +61,7 @@ func TestSentinelOutputsLockMismatch(t *testing.T) {
 		"--update-outputs-lock", lockFile)
 	lock, err := bundle.ReadOutputs(os.DirFS(data))
 	require.NoError(t, err)
-	// The results of other JDKs are still those of the whole patch, which changes two jars.
+	// Find the entry for this build, which patches one jar. Entries for the complete patch list two jars.
 	built, found := lo.Find(lock.Targets["4.1.0-kraft"], func(l bundle.LockedOutput) bool { return len(l.Jars) == 1 })
 	require.True(t, found)
 	for name := range built.Jars {
