@@ -54,8 +54,8 @@ func parseStopped(value string) (StoppedReplica, bool) {
 	return r, err == nil
 }
 
-// TruncationApproval lets a stopped replica truncate its saved tail and follow the leader again. It names the topic ID and the
-// leader epoch, so that it cannot apply to a later loss.
+// TruncationApproval lets a stopped replica truncate its saved tail and follow the leader again. It includes the
+// topic ID and the leader epoch, so that it cannot apply to a later loss.
 type TruncationApproval struct {
 	Broker      int32
 	TopicID     [16]byte

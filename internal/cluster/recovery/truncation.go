@@ -32,10 +32,10 @@ type approvalRound struct {
 	refusal error
 }
 
-// truncateInPlace truncates diverged replicas in place, and returns those that follow their leaders again. The replicas come
+// truncateInPlace truncates diverged replicas, and returns those that follow their leaders again. The replicas come
 // from the run's snapshot, so their tails are the ranges that the run has exported or written off.
 //
-// An approval is valid for one leader epoch. Each round therefore compares the logs anew, and approves a replica only if
+// An approval is valid for one leader epoch. Each round therefore compares the logs, and approves a replica only if
 // the leader of that epoch lacks nothing but the exported records.
 func (s *salvaging) truncateInPlace(
 	ctx context.Context, replicas []operate.DivergedReplica,

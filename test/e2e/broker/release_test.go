@@ -29,7 +29,7 @@ func TestTruncationOnRequest(t *testing.T) {
 			first := currentApproval(f, l)
 
 			f.Subtest("TailOverSeveralEpochs", func(f framework.Fixture) { testTruncationInPlace(f, l) })
-			f.Subtest("StaleApproval", func(f framework.Fixture) { testStaleRelease(f, l, first) })
+			f.Subtest("StaleApproval", func(f framework.Fixture) { testStaleApproval(f, l, first) })
 			f.Subtest("LimitOfSavedFiles", testSavedLimit)
 			f.AwaitSameLogs()
 		})
@@ -114,7 +114,8 @@ func testSavedLimit(f framework.Fixture) {
 // currentApproval returns the release of a ledger's observer for the current leader epoch.
 func currentApproval(f framework.Fixture, l framework.Ledger) kafka.TruncationApproval {
 	topic := f.Describe(f, 1, l.Topic)
-	return kafka.TruncationApproval{Broker: l.Observer, TopicID: topic.TopicID, LeaderEpoch: topic.Partitions[0].LeaderEpoch}
+	epoch := topic.Partitions[0].LeaderEpoch
+	return kafka.TruncationApproval{Broker: l.Observer, TopicID: topic.TopicID, LeaderEpoch: epoch}
 }
 
 // awaitTail waits until the observer reports that it has stopped at framework.Kept in the current leader epoch.
