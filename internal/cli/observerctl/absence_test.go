@@ -16,8 +16,8 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// absence is a random history of the partition orders-0 while the east site, brokers 1 and 2, is away after a failover.
-// Each step can distort what the leader in west knows about its epochs.
+// absence generates random events on orders-0 while the east site, brokers 1 and 2, is offline after a failover. Each
+// event can change the leader epoch history in west, from which the point of divergence is later computed.
 type absence struct {
 	console
 	random *rand.Rand

@@ -22,13 +22,14 @@ type Outcome struct {
 	// Moves are set by protect, drain and reassign. Warnings are set by reassign.
 	Moves    []operate.Move   `json:"moves,omitempty"`
 	Warnings operate.Warnings `json:"warnings,omitzero"`
-	// Progress is the last measurement of a copy that was interrupted or has failed.
+	// Progress is the last measured progress of a replica copy. It is set only if the copy was interrupted or failed.
 	Progress *operate.Progress `json:"progress,omitempty"`
-	// Policies are the settings that policy shows.
+	// Policies are the settings that the policy command prints.
 	Policies []Policy `json:"policies,omitempty"`
-	// KeepGapMarkers is the warning of policy: the compacted or never-expiring topics that have an offset gap.
+	// KeepGapMarkers lists the topics that the policy command warns about: they are configured with an offset gap, and are
+	// compacted or never expire, so the gap would stay in their logs.
 	KeepGapMarkers []string `json:"keepGapMarkers,omitempty"`
-	// Advice has alternative procedures.
+	// Advice lists what the operator can do next. The procedures are alternatives to each other.
 	Advice []advice.Procedure `json:"advice"`
 	Error  *Failure           `json:"error,omitempty"`
 }
@@ -47,7 +48,7 @@ func (c *changer) advise(env *Env, alternatives ...advice.Procedure) {
 	printLines(env, advice.Render(alternatives, c.flags()))
 }
 
-// adviseSteps is like advise, for one procedure that may have no steps.
+// adviseSteps is like advise for a single procedure. It does nothing if there are no steps.
 func (c *changer) adviseSteps(env *Env, goal advice.Goal, steps ...advice.Step) {
 	if len(steps) > 0 {
 		c.advise(env, advice.Procedure{Goal: goal, Steps: steps})

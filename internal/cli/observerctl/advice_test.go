@@ -12,7 +12,7 @@ import (
 	"observer-patch/test/framework/clitest"
 )
 
-// Package advice cannot import the commands, so only this test keeps its flags in step with theirs.
+// Package advice cannot import the commands, so this test checks that the flags it suggests really exist.
 func TestSuggestedCommandLinesAreValid(t *testing.T) {
 	topics := []string{"orders", "payments"}
 	roleChange := advice.Targets{Brokers: []int32{4}, Racks: []string{"d"}, Topics: topics, IgnoreFile: true}

@@ -42,7 +42,8 @@ func TestStatusMakesATopicWritableThatIsNewerThanTheFailover(t *testing.T) {
 	})
 }
 
-// permanentLoss is a cluster of brokers 1 to 4, whose full replicas are lost. The further brokers are not bought yet.
+// permanentLoss describes a cluster of brokers 1 to 4 that permanently loses its full replicas. Any further brokers are
+// replacements, which join later.
 type permanentLoss struct {
 	racks      string
 	lost       []int32
@@ -98,10 +99,10 @@ func TestStatusLeadsFromAPermanentLossToFullRedundancy(t *testing.T) {
 		"3+1, same IDs":   {racks: "a b c west", lost: []int32{1, 2, 3}, successors: []int32{1, 2, 3}},
 		"2+2, new site":   {racks: "east east west west north north", lost: []int32{1, 2}, successors: []int32{5, 6}},
 	} {
-		for _, release := range []string{"3.9", "4.1"} {
-			t.Run(name+" on "+release, func(t *testing.T) {
+		for _, version := range []string{"3.9", "4.1"} {
+			t.Run(name+" on "+version, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					spec := fakekafka.Spec{Racks: strings.Fields(loss.racks), Release: release}
+					spec := fakekafka.Spec{Racks: strings.Fields(loss.racks), Release: version}
 					c := console{Cluster: fakekafka.New(spec), t: t, input: "yes\n"}
 					loss.strike(c)
 

@@ -18,8 +18,8 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// changer is the part that all commands that change a cluster share: the flags, the [operate.Runner] at a terminal,
-// and the outcome for -o json.
+// changer is embedded by every command that changes a cluster. It holds the common flags, the [operate.Runner] that
+// prints and confirms the plan, and the outcome that is printed with -o json.
 type changer struct {
 	connection
 	dryRun bool
@@ -43,8 +43,8 @@ func (c *changer) addRunnerFlags(cmd *cobra.Command) {
 	c.format.AddFlag(cmd)
 }
 
-// report sets up the runner, and runs a command. With -o json, the command's text goes to standard error, because a
-// confirmation still needs the plan, and standard output gets only the [Outcome].
+// report sets up the runner and calls run. With -o json, standard output receives only the [Outcome]. The command's
+// text then goes to standard error, because the user still has to see the plan in order to confirm it.
 func (c *changer) report(env *Env, run func(*Env) error) error {
 	err := c.perform(env, run)
 	_, encodeErr := c.format.EncodeJSON(env.Out, c.outcome)

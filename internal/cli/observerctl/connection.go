@@ -83,8 +83,8 @@ func (c *connection) connector(env *Env) (func() (*kafka.Client, error), error) 
 	}, nil
 }
 
-// connectToChange is like connect, but also takes a snapshot. It refuses without the full patch or an active
-// controller.
+// connectToChange is like connect, but also takes a snapshot. It fails unless the running brokers have the full patch
+// and a controller responds.
 func (c *changer) connectToChange(
 	ctx context.Context, env *Env, topics ...string,
 ) (*kafka.Client, *kafka.Snapshot, error) {
@@ -112,7 +112,7 @@ func (c *changer) connectToChange(
 	return client, s, nil
 }
 
-// flags returns what a suggested command needs to reach the same cluster.
+// flags returns the connection flags to append to a suggested command, so that it reaches the same cluster.
 func (c *connection) flags() advice.Connection {
 	return advice.Connection{
 		Bootstrap:     c.settings.Bootstrap,
@@ -121,5 +121,5 @@ func (c *connection) flags() advice.Connection {
 	}
 }
 
-// quote returns a command without arguments for the same cluster, for use within a sentence.
+// quote formats a suggested command with the connection flags, in quotes, for use within a sentence.
 func (c *connection) quote(kind advice.Kind) string { return advice.Step{Kind: kind}.Quoted(c.flags()) }

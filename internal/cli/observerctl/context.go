@@ -58,7 +58,7 @@ becomes the current one. After that, only 'observerctl context use' selects anot
 	return cmd
 }
 
-// discover asks the cluster for what a context stores.
+// discover builds a context from the cluster's ID and the addresses of its brokers.
 func (c *connection) discover(ctx context.Context, env *Env) (kafka.Context, error) {
 	if len(c.settings.Bootstrap) == 0 {
 		return kafka.Context{}, errkind.Invalid.Errorf("--bootstrap-server is missing")
@@ -94,7 +94,7 @@ func newContextUse(env *Env) *cobra.Command {
 func newContextDelete(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:               "delete NAME",
-		Short:             "Forget a context, without changing its cluster",
+		Short:             "Delete a context, without changing its cluster",
 		Example:           "  observerctl context delete staging",
 		Args:              cli.ExactlyOneArg("the name of a context"),
 		ValidArgsFunction: completeContexts,
@@ -154,8 +154,8 @@ func readContexts() (contexts *kafka.Contexts, path string, err error) {
 	return contexts, path, err
 }
 
-// editContexts changes the contexts file, and then prints done and the file's current context. It warns if
-// the environment selects another one.
+// editContexts applies edit to the contexts file, and then prints the message done and the current context. It warns if
+// the environment variable overrides the current context.
 func editContexts(env *Env, done string, edit func(*kafka.Contexts) error) error {
 	contexts, path, err := readContexts()
 	if err != nil {

@@ -31,7 +31,8 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// contract is a command line that changes a cluster, with a situation in which it has work to do.
+// contract is a test case for the rules that every command that changes a cluster must follow, such as asking for
+// confirmation first. It consists of a command line, and a situation in which that command has work to do.
 type contract struct {
 	line  string
 	setup func(*incident)
@@ -43,7 +44,8 @@ type contract struct {
 	duplicates bool
 }
 
-// notChanging are the cluster commands that change no cluster. watch cannot ask, and has its own tests.
+// notChanging lists the commands that need no contract because they do not change a cluster. It includes watch, which
+// never prompts and has its own tests.
 var notChanging = []string{
 	"status", "lag", "watch", "quorum", "context", "context add", "context use", "context list", "context delete",
 	"salvage export", "salvage show", "salvage report",
@@ -170,7 +172,7 @@ func TestContract(t *testing.T) {
 func TestInterruptedCommandIsFinishedByASecondRun(t *testing.T) {
 	tier.CI(t)
 	for _, k := range contracts() {
-		// Package quorum interrupts its own file operations.
+		// Interruptions of file operations are tested in package quorum.
 		if k.removes == "" && !k.duplicates {
 			t.Run(k.line, k.checkInterruptions)
 		}
@@ -195,7 +197,7 @@ type trial struct {
 	prompts  int
 }
 
-// readFunc is a standard input that acts when it is read.
+// readFunc adapts a function to io.Reader, so that a test can act when the command reads its confirmation.
 type readFunc func([]byte) (int, error)
 
 func (f readFunc) Read(p []byte) (int, error) { return f(p) }
@@ -284,8 +286,8 @@ func (k contract) checkPermissions(c *incident) {
 	}
 }
 
-// checkInterruptions stops the command at each of its requests, so that not even a rollback gets through. A second
-// run must then leave what an undisturbed run leaves.
+// checkInterruptions interrupts the command at each of its requests in turn, and blocks any rollback. A second run must
+// then produce the same state as an uninterrupted run.
 func (k contract) checkInterruptions(t *testing.T) {
 	var want map[string]any
 	var requests int
@@ -326,7 +328,8 @@ func (k contract) interrupt(c *incident, request int) trial {
 	return tr
 }
 
-// endState has everything that a command can change, except for the content of notes, which includes times.
+// endState returns everything that a command can change. It omits the content of the tool's own stored state, which
+// includes timestamps.
 func (c *incident) endState() map[string]any {
 	partition := c.Partition("orders", 0)
 	state := map[string]any{

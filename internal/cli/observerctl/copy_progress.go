@@ -15,7 +15,7 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// logInterval limits how often new estimates are printed to a file or a pipe, where each takes a line.
+// logInterval limits how often progress is printed to a file or a pipe, where every update adds a line.
 const logInterval = 5 * time.Second
 
 // copyScreen shows the progress of any command that copies replicas.
@@ -28,8 +28,8 @@ type copyScreen struct {
 	foreignLimit bool
 }
 
-// show updates the progress line, and warns once about each broker that cannot finish. raise returns the command's
-// instructions for raising its throttle to a number of MB/s.
+// show updates the progress line, and warns once about each broker that copies too slowly to catch up. raise returns
+// the instructions for raising the current command's throttle to the given number of MB/s.
 func (c *copyScreen) show(out io.Writer, line *textutil.Progress, p operate.Progress, raise func(int64) string) {
 	for _, stuck := range p.Stuck {
 		if slices.Contains(c.warned, stuck.Broker) {

@@ -16,7 +16,8 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
-// These are recoveries that leave the straight path. Drills have found each of them.
+// These tests cover "detours": recoveries with a second failure, an interruption or an unusual order of commands. Each
+// case was first found by the randomized drills in test/robustness/drill.
 
 func TestDetourOldSiteReturnsDamagedDuringAFailover(t *testing.T) {
 	const failover = "failover --to west --fenced"
@@ -214,7 +215,7 @@ func TestDetourStalledSoleCopyIsRestarted(t *testing.T) {
 	})
 }
 
-// killBeforeElections leaves a failover with its roles changed, and no leader elected.
+// killBeforeElections kills a failover after it has changed the observer lists, but before it has elected any leader.
 func (c console) killBeforeElections(line string) {
 	require.True(c.t, c.crash(line, 3))
 	require.Equal(c.t, "0", c.Defaults()[kafka.SavedMaxBytesKey])

@@ -31,11 +31,11 @@ func NewDrain(env *Env) *cobra.Command {
 full replicas and of observers, and its spread over racks. An old replica is removed once its replacement has
 caught up. If a partition would end up in fewer racks, or a broker lacks the disk space, nothing is moved.
 
-With --to, only the named brokers receive replicas, and a broker that replaces an observer becomes an observer. To
-replace several brokers at once, name one replacement for each, in the same order.
+With --to, only the given brokers receive replicas, and a broker that replaces an observer becomes an observer. To
+replace several brokers in one run, specify one replacement for each, in the same order.
 
 Replication is throttled during the move. If the command is interrupted, run it again, on any machine. Afterwards,
-this tool places no replicas on the drained brokers until you run drain with --cancel, or name them in --to.
+this tool places no replicas on the drained brokers until you run drain with --cancel, or pass them to --to.
 
 Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, and the ACLs of
 'observerctl status'.`,
@@ -51,7 +51,7 @@ Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, an
 	o.addFlags(cmd)
 	f := cmd.Flags()
 	f.Int32SliceVar(&o.request.To, "to", nil, "move the replicas only to this broker; repeatable")
-	f.BoolVar(&o.cancel, "cancel", false, "let the brokers have replicas again; nothing moves back")
+	f.BoolVar(&o.cancel, "cancel", false, "allow replicas on the brokers again, without moving any back")
 	return cmd
 }
 
@@ -65,16 +65,16 @@ func (o *drainOptions) parse(args []string) (err error) {
 	for _, ids := range [][]int32{o.request.Brokers, o.request.To} {
 		for i, id := range ids {
 			if slices.Contains(ids[:i], id) {
-				return fmt.Errorf("broker %d is named twice; leave one out", id)
+				return fmt.Errorf("broker %d is specified twice; remove the duplicate", id)
 			}
 		}
 	}
 
 	switch {
 	case len(args) == 0:
-		return errors.New("which brokers? Name their ids")
+		return errors.New("specify the IDs of the brokers to drain")
 	case o.cancel && len(o.request.To) > 0:
-		return errors.New("--cancel moves nothing; leave --to out")
+		return errors.New("--cancel cannot be combined with --to")
 	}
 	return nil
 }
@@ -94,7 +94,8 @@ func runDrain(ctx context.Context, env *Env, o *drainOptions) error {
 		return undrain(ctx, env, o, client, s)
 	}
 
-	// The confirmation covers the later rounds, but only --yes covers their risks.
+	// Later rounds move the partitions that were created during the drain. They run without another prompt, so a round
+	// that has risks is refused unless --yes was given.
 	later := operate.Runner{Out: env.Out, Confirm: operate.DeclineRisks, Log: env.Log}
 	if o.yes {
 		later.Confirm = o.runner.Confirm
@@ -127,11 +128,11 @@ func undrain(ctx context.Context, env *Env, o *drainOptions, client *kafka.Clien
 		return err
 	}
 
-	plan.Question = fmt.Sprintf("Let %s have replicas again?", textutil.Brokers(o.request.Brokers))
+	plan.Question = fmt.Sprintf("Allow replicas on %s again?", textutil.Brokers(o.request.Brokers))
 	if done, err := o.runner.Run(ctx, client, s, plan); !done {
 		return err
 	}
-	fmt.Fprintf(env.Out, "%s may have replicas again. Moves that are under way continue; %s tidies up after them.\n",
+	fmt.Fprintf(env.Out, "%s may have replicas again. Moves in progress continue; run %s afterwards to clean up.\n",
 		textutil.Brokers(o.request.Brokers), advice.Step{Kind: advice.Protect})
 	return nil
 }
@@ -144,7 +145,7 @@ func printDrained(env *Env, s *kafka.Snapshot, brokers []int32) {
 	}
 	fmt.Fprintf(env.Out, "Kafka places new partitions on a broker until you %s.\n", retire)
 	if listed := lo.Intersect(brokers, s.Observers.Union().IDs); len(listed) > 0 {
-		fmt.Fprintf(env.Out, "After that, %s takes it off the observer lists.\n",
+		fmt.Fprintf(env.Out, "After that, %s removes it from the observer lists.\n",
 			operate.Request{Brokers: listed}.Step(advice.Promote))
 	}
 

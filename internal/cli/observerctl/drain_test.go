@@ -18,7 +18,7 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
-// withSuccessors has brokers 1 to 3 and observer 4, and in the same racks the empty brokers 5 to 8.
+// withSuccessors runs test on brokers 1 to 3 and observer 4, with the empty brokers 5 to 8 in the same four racks.
 func withSuccessors(t *testing.T, test func(c console)) {
 	withConsole(t, "a b c d a b c d", func(c console) {
 		c.SetDefault("observer.broker.ids", "4")
@@ -107,7 +107,7 @@ func TestDrainRefuses(t *testing.T) {
 		{name: "an observer in the rack of a full replica", line: "drain 4 --to 5", want: "too few racks"},
 		{name: "a successor that has the partition", line: "drain 3 --to 2", want: "needs 1 more online broker"},
 		{name: "a successor of an observer with full replicas", line: "drain 4 --to 1", want: "it has full replicas"},
-		{name: "an observer for a full broker", line: "drain 3 --to 4", want: "--to names only observers"},
+		{name: "an observer for a full broker", line: "drain 3 --to 4", want: "--to lists only observers"},
 		{name: "an unknown broker", line: "drain 9", want: "there is no broker 9"},
 		{name: "an offline successor", prepare: func(c console) { c.Stop(7) }, line: "drain 3 --to 7", want: "not running"},
 		{
@@ -195,7 +195,7 @@ func TestDrainCorrectsAClientThatMissedItsMark(t *testing.T) {
 				c.SetDefault("observer.broker.ids", "4,8")
 				var once sync.Once
 				c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
-					// A drain that moves nothing reads the rates only once all brokers have its mark.
+					// A drain without moves reads the throttle rates only after all brokers know that the broker is drained.
 					r, ok := req.(*kmsg.DescribeConfigsRequest)
 					if ok && len(r.Resources) > 0 && slices.Contains(r.Resources[0].ConfigNames, kafka.FollowerRateKey) {
 						once.Do(func() { test.late(c) })
@@ -213,7 +213,7 @@ func TestDrainCorrectsAClientThatMissedItsMark(t *testing.T) {
 func TestDrainALostBroker(t *testing.T) {
 	onEachCluster(t, oneObserver, func(c *incident) {
 		c.Kill(4)
-		c.run(exit.Done, "drain 4", "gives up any records that only offline replicas have")
+		c.run(exit.Done, "drain 4", "discards any records that only offline replicas have")
 		c.requireAssignments("orders", []int32{1, 2, 3, 5}, []int32{1, 2, 3, 5})
 		assert.Len(t, c.Records("orders", 0, 5), 5)
 	})

@@ -50,7 +50,7 @@ func TestElectAdviceOnManyPartitionsFitsAScreen(t *testing.T) {
 	})
 }
 
-// Each file is all that a command prints.
+// Each golden file contains the complete output of one command.
 func TestElectScreens(t *testing.T) {
 	dir, err := filepath.Abs("testdata/elect")
 	require.NoError(t, err)
@@ -95,7 +95,7 @@ func TestElectLastObserver(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
 		c.Kill(1, 2, 3)
 		c.forbidChanges()
-		require.Contains(c.t, c.run(exit.Refused, "promote 4"), "lift its truncation guard")
+		require.Contains(c.t, c.run(exit.Refused, "promote 4"), "disable its truncation guard")
 		c.answer = strings.NewReader("y\n")
 		require.Regexp(c.t, `(?m)^orders-0 +4 +5 +2000-01-01 00:00:00 +1 2 3$`,
 			c.run(exit.Refused, "failover --elect-only --fenced -v"))
@@ -164,7 +164,7 @@ func TestElectStatesConditionOfNoLoss(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.Kill(1, 2, 3)
 		c.Start(1, 2)
-		outcome := c.advised(exit.Done, "failover --elect-only --fenced --dry-run", "unless a live replica lost its tail")
+		outcome := c.advised(exit.Done, "failover --elect-only --fenced --dry-run", "if the live logs are intact")
 		require.True(c.t, outcome.Elections[0].Safe)
 	})
 }
@@ -239,7 +239,6 @@ func TestRecoveryResumesAfterAnyRequest(t *testing.T) {
 	}
 }
 
-// The export then has newer values than the leader, unlike after a failover.
 func TestFailoverOfOneTopicLeavesInterruptedOneToResume(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.CreateTopic("clicks", 1, oneObserver...)
@@ -253,7 +252,7 @@ func TestFailoverOfOneTopicLeavesInterruptedOneToResume(t *testing.T) {
 	})
 }
 
-// Salvage elects no leader, so it would advise itself forever.
+// Salvage elects no leaders, so suggesting another salvage would send the operator into an endless loop.
 func TestSalvageRefersToStatusWhileWritesFail(t *testing.T) {
 	withIncident(t, fakekafka.Spec{LogDirs: 2}, 1, oneObserver, func(c *incident) {
 		c.Kill(1, 2, 3)
@@ -291,7 +290,8 @@ func TestElectBestLogOfEachPartition(t *testing.T) {
 	})
 }
 
-// A reassignment fixes the order of the replicas, so that the controller prefers broker 4 to the best log.
+// During a reassignment the replicas cannot be reordered, so the controller would elect broker 4 instead of the best
+// log.
 func TestTheAdviceUnblocksAnElection(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
 		c.DeleteTopic("orders")

@@ -15,13 +15,15 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// electionGroup is one row of the summary: a topic, all further topics, or Kafka's internal topics.
+// electionGroup is one row of the table of planned elections. It covers one topic, all topics that did not get their
+// own row, or Kafka's internal topics.
 type electionGroup struct {
 	name      string
 	elections []operate.Election
 }
 
-// printElections prints a summary that leaves room for the question on one screen or, with -v, each partition.
+// printElections prints the planned elections. The default summary is short enough to share one screen with the
+// confirmation prompt. With -v, it prints a row for each partition.
 func (s *recoveryScreen) printElections(elections []operate.Election) {
 	var applications, internal, impossible []operate.Election
 	for _, e := range elections {
@@ -50,7 +52,7 @@ func (s *recoveryScreen) printElections(elections []operate.Election) {
 	}
 
 	if safe := lo.CountBy(elections, func(e operate.Election) bool { return e.Safe }); safe > 0 {
-		s.printf("No loss with acks=all on %s, unless a live replica lost its tail.", textutil.Count(safe, "partition"))
+		s.printf("No acks=all records are lost on %s, if the live logs are intact.", textutil.Count(safe, "partition"))
 	}
 	for _, alike := range lo.PartitionBy(impossible, func(e operate.Election) string { return e.Problem }) {
 		names := lo.Map(alike, func(e operate.Election, _ int) string { return e.String() })
@@ -95,7 +97,8 @@ func (g electionGroup) row() table.Row {
 		names = textutil.Count(len(leaders), "broker")
 	}
 
-	// Without the old leader, an unused partition cannot be told from one that was never replicated.
+	// Point out empty logs. While the old leader is offline, there is no way to distinguish an unused partition from a
+	// partition whose records were never replicated.
 	var partitions any = len(g.elections)
 	empty := lo.CountBy(g.elections, func(e operate.Election) bool { return e.Logs[0].End.Value == 0 })
 	if empty > 0 && g.name != internalTopics {

@@ -21,7 +21,7 @@ type recoveryOptions struct {
 	verbose bool
 }
 
-// recoveryCommand is one of the runs of package recovery.
+// recoveryCommand calls [recovery.Failover], [recovery.Elect] or [recovery.Salvage].
 type recoveryCommand func(*kafka.Client, *kafka.Snapshot, recovery.Operator) (recovery.Result, error)
 
 func (o *recoveryOptions) addFlags(cmd *cobra.Command) {
@@ -31,7 +31,7 @@ func (o *recoveryOptions) addFlags(cmd *cobra.Command) {
 	f.BoolVar(&o.request.SkipExport, "skip-export", false,
 		"do not export the records that replicas lose (risks data loss)")
 	f.StringArrayVar(&o.request.SkipGroups, "skip-group", nil,
-		"leave this consumer `GROUP` alone, although it may skip records; repeatable")
+		"do not rewind this consumer `GROUP`, even though it may skip records; repeatable")
 	f.BoolVarP(&o.verbose, "verbose", "v", false, "list every partition and group")
 }
 
@@ -52,7 +52,8 @@ func (o *recoveryOptions) run(
 		}
 		defer client.Close()
 
-		// Most steps have nothing to do in a given recovery, so a log gets only the checklist of what was done.
+		// Most steps have nothing to do in a given recovery. Do not fill a log file with their progress lines, because the
+		// checklist already reports what was done.
 		if !textutil.IsTerminal(env.Err) {
 			o.runner.Progress = nil
 		}
@@ -80,22 +81,23 @@ func NewFailover(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "failover (--to RACK | --elect-only) [TOPIC]...",
 		Short: "Restore writes in other racks after the loss of a site",
-		Long: `Restore writes after the loss of a site, by electing leaders in the racks that you name with --to. This
-applies to all affected topics, or only to the topics that you name. The command shows its plan, and waits for the old
-leaders' leases to expire, unless you add --fenced. It asks once, and then:
+		Long: `Restore writes after the loss of a site, by electing leaders in the racks given with --to. Without
+TOPIC arguments, all affected topics fail over. If the old site still works, use 'observerctl switchover' instead,
+which loses no data.
+
+The old leaders must no longer be able to acknowledge writes. Either stop them and pass --fenced, or let the command
+wait for their leases to expire (see 'observerctl policy'). After you confirm the plan, the command:
 
   1. makes all other brokers observers, until you switch back;
   2. relaxes min.insync.replicas and observer.max.lag.ms where necessary;
   3. elects the most up-to-date replicas, and ends hanging transactions;
   4. rewinds the consumer groups of the topics that get no offset gap.
 
-New records reuse the offsets of lost ones, so a reader that stores its own offsets may skip records. A topic's owner
-can prevent that with an offset gap: beforehand with 'observerctl policy', or now with --offset-gap. A gap stops some
-applications; see 'observerctl help offset-gap'.
+New records reuse the offsets of lost ones, so a reader that stores its own offsets may skip records. An offset gap
+prevents that, but breaks some applications; see 'observerctl help offset-gap'.
 
-Records that only the old site has are missing until it returns. The cluster stores this as an open recovery:
-'observerctl status' reports it, and 'observerctl salvage' finishes it. After an interruption, run the same
-command again, on any machine. While the old site works, use 'observerctl switchover', which loses nothing.
+Records that were not yet replicated will be missing. When the old site returns, run 'observerctl salvage' to export
+them. If the failover is interrupted, run it again, on any machine.
 
 On a healthy cluster, --dry-run is a rehearsal: it reports what would happen if all other racks were lost now, and
 exits with 1 unless the cluster is ready. In a CI job, use --rehearse, which also rehearses on an unhealthy cluster.
@@ -113,14 +115,14 @@ and the ACLs of 'observerctl status'.`,
   observerctl failover --elect-only orders:0 payments --fenced`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if electOnly && len(racks) > 0 {
-				return errkind.Invalid.Errorf("--elect-only changes no site; leave --to out")
+				return errkind.Invalid.Errorf("--elect-only cannot be combined with --to")
 			}
 			if electOnly && rehearsal.always {
 				return errkind.Invalid.Errorf("--elect-only has no rehearsal; use --dry-run to see its plan")
 			}
 			if len(racks) == 0 && !electOnly {
 				return errkind.Invalid.Wrap(
-					advice.Errorf("which racks? Name them with --to; %s lists them", advice.Step{Kind: advice.StatusDetails}))
+					advice.Errorf("specify the racks with --to; %s lists them", advice.Step{Kind: advice.StatusDetails}))
 			}
 
 			o.dryRun = o.dryRun || rehearsal.always

@@ -45,7 +45,7 @@ func withConsole(t *testing.T, racks string, test func(c console)) {
 	})
 }
 
-// try interrupts the command after ten minutes.
+// try runs a command and returns its result. It interrupts the command after ten minutes on the fake clock.
 func (c console) try(ctx context.Context, args ...string) clitest.Result {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
 	defer cancel()
@@ -73,7 +73,7 @@ func (c console) run(code int, line string, texts ...string) string {
 	return c.expect(code, strings.Fields(line), texts...).Output()
 }
 
-// advised is like run, but returns what the command prints with -o json. Of a status report, that is only the advice.
+// advised is like run, but returns the decoded output of -o json. For status, only the advice is decoded.
 func (c console) advised(code int, line string, texts ...string) observerctl.Outcome {
 	c.t.Helper()
 	result := c.expect(code, strings.Fields(line+" -o json"), texts...)
@@ -215,7 +215,7 @@ func (c *incident) diverge() {
 	c.write(3)
 }
 
-// settings returns the cluster defaults without the notes.
+// settings returns the cluster defaults, without the state that observerctl stores there (observer.note.*).
 func (c console) settings() map[string]string {
 	settings := maps.Clone(c.Defaults())
 	maps.DeleteFunc(settings, func(key, _ string) bool { return strings.HasPrefix(key, "observer.note.") })
@@ -281,7 +281,7 @@ func crossLogs(c *incident) {
 	c.Start(4, 5)
 }
 
-// onEachCluster runs test on releases with different election rules.
+// onEachCluster runs test on Kafka versions with different election rules.
 func onEachCluster(t *testing.T, replicas []int32, test func(*incident)) {
 	for _, spec := range []fakekafka.Spec{{Release: "3.6"}, {Release: "3.9", LogDirs: 2}, {Release: "4.1", ELR: true}} {
 		t.Run(spec.Release, func(t *testing.T) { withIncident(t, spec, 2, replicas, test) })

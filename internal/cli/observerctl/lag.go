@@ -70,7 +70,8 @@ func runLag(
 	return printLag(env.Wrapping(), rows, len(names) > 0)
 }
 
-// printLag names each problem once, below the table. Internal topics take one line, unless they were named.
+// printLag prints the table of replicas, followed by each distinct problem. Internal topics are summarized in one line,
+// unless named is set, which means that the user selected topics by name.
 func printLag(env *Env, rows []status.ReplicaLag, named bool) error {
 	internal, listed := lo.FilterReject(rows, func(r status.ReplicaLag, _ int) bool {
 		return !named && textutil.IsInternalPartition(r.Partition)
@@ -91,7 +92,7 @@ func printLag(env *Env, rows []status.ReplicaLag, named bool) error {
 		counts = append(counts, fmt.Sprintf("%s %s", textutil.Count(len(alike), "replica"), alike[0].Condition))
 	}
 	if len(counts) > 0 {
-		fmt.Fprintf(env.Out, "%s: %s; name a topic to list them\n", internalTopics, textutil.JoinAnd(counts))
+		fmt.Fprintf(env.Out, "%s: %s; specify a topic to list them\n", internalTopics, textutil.JoinAnd(counts))
 	}
 
 	printLagProblems(env, rows)
@@ -123,7 +124,7 @@ func printLagProblems(env *Env, rows []status.ReplicaLag) {
 
 	for _, alike := range lo.PartitionBy(rows, problemOf) {
 		first := alike[0]
-		if first.Problem == "" || first.Problem == health.CauseBrokerOffline { // the condition says it all
+		if first.Problem == "" || first.Problem == health.CauseBrokerOffline { // the table already shows "offline"
 			continue
 		}
 

@@ -13,11 +13,11 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
-// A lost observer that Kafka does not know is removed in one step, and its successor is added in the next.
+// A lost, unregistered observer is removed in one reassignment, and its replacement is added in the next.
 func TestAnInterruptedDrainStillReplacesALostObserver(t *testing.T) {
-	for _, release := range []string{"3.9", "4.1"} {
+	for _, version := range []string{"3.9", "4.1"} {
 		for n, crashed := int32(1), true; crashed; n++ {
-			withIncident(t, fakekafka.Spec{Release: release}, 1, oneObserver, func(c *incident) {
+			withIncident(t, fakekafka.Spec{Release: version}, 1, oneObserver, func(c *incident) {
 				c.CreateAssigned("mixed", []int32{1, 2, 3, 4}, []int32{1, 2})
 				c.Kill(4)
 				c.Unregister(4)
@@ -135,7 +135,7 @@ func TestProtectRemovesTheSurplusReplicaThatIsOffline(t *testing.T) {
 	}
 }
 
-// meanwhile is an empty input that runs while a command waits at its prompt.
+// meanwhile is an empty io.Reader that calls the function while a command waits at its prompt.
 type meanwhile func()
 
 func (f meanwhile) Read([]byte) (int, error) {

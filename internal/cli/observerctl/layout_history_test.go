@@ -72,7 +72,7 @@ func (h *layoutHistory) shuffle() {
 	require.NoError(h.t, h.Reassign("orders", h.random.Int32N(historyPartitions), replicas...))
 }
 
-// finish runs a command to its end, after an interruption, which may find the successors slow.
+// finish runs a command to completion. A first attempt may be interrupted, while a random broker replicates slowly.
 func (h *layoutHistory) finish(line string) {
 	slow := 1 + h.random.Int32N(10)
 	if h.random.IntN(2) == 0 && !slices.Contains(slices.Concat(h.assignments()...), slow) {

@@ -152,7 +152,7 @@ func TestAPlacementBecomesTheLayout(t *testing.T) {
 		c.runReadOnly(exit.Done, "protect orders")
 
 		foreign := c.file(`{"partitions": [{"topic": "orders", "partition": 0, "replicas": [1, 2, 5, 3]}]}`)
-		warnings := c.advised(exit.Done, "reassign "+foreign, "Warning: this takes observers from orders-0").Warnings
+		warnings := c.advised(exit.Done, "reassign "+foreign, "Warning: this removes observers from orders-0").Warnings
 		assert.Equal(t, []kafka.PartitionID{{Topic: "orders"}}, warnings.LoseObservers)
 		assert.Equal(t, warnings.LoseObservers, warnings.Drift)
 		c.run(exit.Done, "protect orders --yes")

@@ -20,7 +20,8 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// TestMain gives subprocesses patient timeouts. Tests against kfake use the real clock, and so run the command as one.
+// TestMain lets tests run observerctl as a subprocess with long timeouts. Tests against kfake need that, because they
+// use the real clock.
 func TestMain(m *testing.M) {
 	run := observerctl.Options{Timeouts: kafkatest.Patient}.Run
 	clitest.Main(m, clitest.Programs{cli.Observerctl: func() { os.Exit(cli.Main(run, "test")) }})
@@ -31,7 +32,8 @@ func TestScripts(t *testing.T) {
 	clitest.Scripts(t, clitest.ScriptCommands{"kafka": fakeKafka, "kraft": fakeKRaft})
 }
 
-// fakeKafka starts a cluster of three brokers with the topic orders: kafka. It sets KAFKA to its address.
+// fakeKafka implements the script command "kafka". It starts three brokers with the topic orders, and sets $KAFKA to
+// their address.
 func fakeKafka(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 0 {
 		ts.Fatalf("usage: kafka")
@@ -56,7 +58,8 @@ func reportGeneration(c *kfake.Cluster) {
 	})
 }
 
-// fakeKRaft is like fakeKafka, but with racks, a controller quorum and cluster defaults: kraft [KEY=VALUE]...
+// fakeKRaft implements the script command "kraft [KEY=VALUE]...". It is like fakeKafka, but adds racks, a controller
+// quorum and the given cluster defaults.
 func fakeKRaft(ts *testscript.TestScript, _ bool, args []string) {
 	configs := map[string]string{}
 	for _, arg := range args {

@@ -25,7 +25,7 @@ const (
 	recoverQuorum = "quorum recover --config controller.properties --fenced"
 )
 
-// needFullPatch are the command lines that refuse where a broker lacks the full patch.
+// needFullPatch lists the command lines that must refuse to run if a broker has stock jars or only the minimal patch.
 var needFullPatch = []string{
 	"promote 4", "demote 3", "policy", "policy on", "policy --lease 9s", "policy --offset-gap auto --topic orders",
 	"policy reset --topic orders", "protect --all", "protect --all --dry-run", "drain 4", "drain 4 --cancel",
@@ -164,7 +164,7 @@ func TestVisibleSettingsProveTheFullPatch(t *testing.T) {
 	})
 }
 
-// Stock and minimal controllers store any key, and it outlives the upgrade.
+// Controllers without the full patch accept any observer.* key, which is still stored after the upgrade.
 func TestAForeignKeyDoesNotHideTheFullPatch(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.SetDefault("observer.ids", "4")

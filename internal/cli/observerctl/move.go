@@ -30,7 +30,7 @@ func (o *moveOptions) addFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.Int64Var(&o.throttle, "throttle", defaultThrottle, "replication rate limit per broker in MB/s; 0 for no limit")
 	f.StringVar(&o.backup, "backup", "",
-		"write the current assignments to this file first; 'reassign' with it undoes the move")
+		"first write the current assignments to this file; pass it to 'reassign' to undo the move")
 	f.BoolVarP(&o.verbose, "verbose", "v", false, "list all moves")
 }
 
@@ -38,7 +38,7 @@ func (o *moveOptions) addFlags(cmd *cobra.Command) {
 const defaultThrottle = 50
 
 func checkThrottle(megabytes int64) error {
-	if megabytes < 0 || megabytes > 100_000 { // more is probably meant as bytes, which kafka-reassign-partitions takes
+	if megabytes < 0 || megabytes > 100_000 { // a larger value was probably meant as bytes per second
 		return errkind.Invalid.Errorf("--throttle %d: expected MB per second, or 0", megabytes)
 	}
 	return nil
@@ -48,7 +48,7 @@ func checkThrottle(megabytes int64) error {
 type moveScreen struct {
 	*moveOptions
 	env *Env
-	// introduce prints what precedes the moves.
+	// introduce prints the command's own part of the plan, above the table of moves.
 	introduce func(operate.Reassignment)
 }
 
@@ -96,13 +96,15 @@ func (o *moveOptions) printLimits(env *Env, unchecked []int32, foreignRates stri
 	}
 }
 
-// moveGroup is one row of a plan: a partition, all further partitions, or Kafka's internal topics.
+// moveGroup is one row of the table of moves. It covers one partition, all partitions that did not get their own row,
+// or Kafka's internal topics.
 type moveGroup struct {
 	name  string
 	moves []operate.Move
 }
 
-// groupMoves leaves room for the question on one screen, unless -v asks for each partition.
+// groupMoves groups the moves into few enough rows to share one screen with the confirmation prompt. With -v, each
+// partition gets a row.
 func (o *moveOptions) groupMoves(moves []operate.Move) []moveGroup {
 	const mostRows = 8
 
@@ -125,7 +127,7 @@ func (o *moveOptions) groupMoves(moves []operate.Move) []moveGroup {
 	return groups
 }
 
-// shared formats a list of brokers, if it is the same in all moves.
+// shared formats the list that brokers returns if it is the same for all moves, and returns "various" otherwise.
 func (g moveGroup) shared(brokers func(operate.Move) []int32) string {
 	first := brokers(g.moves[0])
 	if slices.ContainsFunc(g.moves, func(m operate.Move) bool { return !slices.Equal(brokers(m), first) }) {
@@ -158,7 +160,7 @@ func (o *moveOptions) printMoves(env *Env, s *kafka.Snapshot, moves []operate.Mo
 
 	changesLeader := func(m operate.Move) bool { return !slices.Contains(m.To, s.Partition(m.Topic, m.Partition).Leader) }
 	if n := lo.CountBy(moves, changesLeader); n > 0 {
-		fmt.Fprintf(env.Out, "The leader of %s will change, which producers retry.\n", textutil.Count(n, "partition"))
+		fmt.Fprintf(env.Out, "The leader of %s will change; producers will retry.\n", textutil.Count(n, "partition"))
 	}
 }
 
@@ -169,10 +171,10 @@ func (o *moveOptions) printWarnings(env *Env, w operate.Warnings) {
 	}
 
 	if len(w.LoseObservers) > 0 {
-		fmt.Fprintf(env.Out, "Warning: this takes observers from %s.\n", names(w.LoseObservers))
+		fmt.Fprintf(env.Out, "Warning: this removes observers from %s.\n", names(w.LoseObservers))
 	}
 	if len(w.Drift) > 0 {
-		fmt.Fprintf(env.Out, "Warning: the layout differs for %s. %s would restore it.\n",
+		fmt.Fprintf(env.Out, "Warning: %s will no longer match the stored layout. %s would restore it.\n",
 			names(w.Drift), advice.Step{Kind: advice.Protect})
 	}
 }

@@ -15,7 +15,8 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
-// TestUntrustedNotes in package state has what makes a note bad.
+// A note is state that observerctl stores in the cluster's dynamic configuration. TestUntrustedNotes in package state
+// covers the ways in which a note can be invalid.
 func TestABadNoteChangesNothingAndHasAWayOut(t *testing.T) {
 	for name, note := range map[string]string{
 		"a newer version":     `recovery v2:{}`,

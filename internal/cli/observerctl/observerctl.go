@@ -1,5 +1,6 @@
-// Package observerctl implements the commands of observerctl, which inspects, configures and recovers a cluster that
-// has observers.
+// Package observerctl implements the commands of observerctl, which inspects, configures and recovers a Kafka cluster
+// with observers (replicas that stay out of the ISR). The commands parse flags and print results. The logic is in the
+// packages below internal/cluster.
 package observerctl
 
 import (
@@ -27,7 +28,7 @@ type Env struct {
 	Options
 }
 
-// Wrapping returns a copy of e that wraps its results at e.Width. It must not be used for JSON.
+// Wrapping returns a copy of e that wraps output lines at e.Width. It must not be used for JSON.
 func (e *Env) Wrapping() *Env {
 	return e.withOutput(textutil.WrappingWriter{Writer: e.Out, Width: e.Width})
 }
@@ -48,7 +49,8 @@ func Run(ctx context.Context, env *cli.Env, args []string) int {
 func (o Options) Run(ctx context.Context, env *cli.Env, args []string) int {
 	commands := func(process *cli.Env) *cobra.Command {
 		root := newRoot(&Env{Env: process, Options: o})
-		// cobra never frees a command tree with flag completions, and the drills run millions of commands in one process.
+		// Register completions only when the shell asks for them. cobra never frees a command tree that has flag completions,
+		// and some tests run millions of commands in one process.
 		if cli.IsCompletionRequest(args) {
 			addCompletions(root)
 		}

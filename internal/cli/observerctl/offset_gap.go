@@ -17,6 +17,8 @@ import (
 	"observer-patch/internal/textutil"
 )
 
+// addOffsetGapFlag registers --offset-gap. An offset gap is a range of offsets that a new leader skips after an unclean
+// election, so that new records do not reuse the offsets of lost records.
 func addOffsetGapFlag(cmd *cobra.Command, request *recovery.ElectionOptions) {
 	const usage = "let new leaders skip `[TOPIC=]SIZE` offsets: a number, auto or off; repeatable " +
 		"(default: the topic's policy, else off)"
@@ -49,8 +51,8 @@ func parseGapSize(text string) (int64, error) {
 	return size, nil
 }
 
-// setOffsetGap parses the flag of policy. A failover enlarges a stored size where the traffic needs more, so "auto" is
-// stored as the smallest estimate.
+// setOffsetGap parses the --offset-gap flag of the policy command. The stored size is a minimum, which a failover
+// increases if the topic's traffic requires it. "auto" is therefore stored as the smallest estimated size.
 func (o *policyOptions) setOffsetGap(text string) error {
 	size, err := parseGapSize(text)
 	if err != nil {
@@ -88,7 +90,8 @@ var gapSources = map[recovery.GapSource]string{
 	recovery.GapEstimated: "--offset-gap auto",
 }
 
-// printGapPlan has a line for each source of gaps. If verbose is set, it names every topic with its size.
+// printGapPlan prints the planned gaps, grouped by where their size comes from (a flag, the stored policy or an
+// estimate). If verbose is set, it lists every topic with its size.
 func printGapPlan(w io.Writer, plan recovery.GapPlan, verbose bool) {
 	var withGap []recovery.TopicGap
 	var keepingMarkers []string
@@ -149,7 +152,7 @@ func (s *recoveryScreen) printGapOutcome(outcome recovery.GapOutcome) {
 
 	var offsets []string
 	for _, r := range slices.Concat(outcome.Reusing, outcome.Unchecked) {
-		offsets = append(offsets, fmt.Sprintf("%s at %d", r.PartitionID, r.ResumeFrom))
+		offsets = append(offsets, fmt.Sprintf("%s to %d", r.PartitionID, r.ResumeFrom))
 	}
 	if len(offsets) == 0 {
 		return
@@ -159,7 +162,7 @@ func (s *recoveryScreen) printGapOutcome(outcome recovery.GapOutcome) {
 	if shown != joinNames(offsets, true) {
 		shown += "; 'observerctl salvage report -v' lists all"
 	}
-	s.printStep(false, "offsets", "if records were lost, readers with their own offsets resume %s", shown)
+	s.printStep(false, "offsets", "if records were lost, rewind offsets stored outside Kafka: %s", shown)
 }
 
 func (s *recoveryScreen) join(names []string) string { return joinNames(names, s.verbose) }

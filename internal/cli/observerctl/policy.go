@@ -32,7 +32,7 @@ var policies = map[string]kafka.Policy{
 }
 
 var policyText = map[kafka.Policy]string{
-	kafka.Manual:          "off: promote them manually with " + advice.Step{Kind: advice.Promote}.String(),
+	kafka.Manual:          "off: promote observers manually with " + advice.Step{Kind: advice.Promote}.String(),
 	kafka.UnderMinISR:     "on: observers join when an ISR is smaller than min.insync.replicas",
 	kafka.UnderReplicated: "on: observers join when an ISR is smaller than the number of full replicas",
 	kafka.Always:          "always: observers stay in the ISRs, and acks=all waits for them",
@@ -72,34 +72,33 @@ func NewPolicy(env *Env) *cobra.Command {
 	var o policyOptions
 	cmd := &cobra.Command{
 		Use:   "policy [on | off | POLICY] [--topic TOPIC]",
-		Short: "Show or set promotion, the RPO bound, the lease and offset gaps",
-		Long: `Show or change the settings that brokers enforce without this tool: automatic promotion, a bound on the
-recovery point objective (RPO), the leader lease, and offset gaps. A setting that you do not name keeps its value.
+		Short: "Show or set promotion, the lag limit, the lease and offset gaps",
+		Long: `Show or change the settings that brokers enforce without this tool: automatic promotion, the lag limit,
+the leader lease, and offset gaps. A setting that you do not specify keeps its value.
 
-The policy (observer.promotion) decides when caught-up observers join an ISR. They leave replica.lag.time.max.ms
-after enough full replicas are back in sync.
+The policy (observer.promotion) decides when caught-up observers join an ISR. When enough full replicas are back in
+sync, the observers leave it again after replica.lag.time.max.ms.
 
-  none (off)           failover is manual, with 'observerctl promote'
+  none (off)           never; promote them manually with 'observerctl promote'
   under-min-isr (on)   when the ISR is smaller than min.insync.replicas
   under-replicated     when the ISR is smaller than the number of full replicas
   always               for maintenance, with tools that wait for a full ISR
 
 Under any policy, all observers join a partition that has fewer full replicas than min.insync.replicas.
 
---max-lag (observer.max.lag.ms) bounds the RPO: leaders refuse acks=all while no remote copy has caught up within that
-time. Remote copies are the observers in racks without a full replica or, in a stretched cluster, all replicas outside
-the leader's rack. Choose more than replica.fetch.wait.max.ms plus two round trips. If there is only one remote copy,
-restarting it stops writes.
+--max-lag (observer.max.lag.ms) limits how much a failover can lose. Leaders reject acks=all writes while all remote
+copies (usually the observers in other racks) are further behind than this. Choose more than replica.fetch.wait.max.ms
+plus two round trips. If there is only one remote copy, restarting it stops writes.
 
---lease (observer.lease.ms, requires KRaft) fences an isolated leader: it turns its clients away once it has heard from
-neither the controllers nor all other replicas for that long. Losing the quorum and one broker then stops reads and
-writes. With metadata.max.idle.interval.ms=0 on the controllers, losing the broker is enough. The command waits until
-the brokers have confirmed the lease to each other; from then on, a failover needs no fencing by hand.
+--lease (observer.lease.ms, requires KRaft) lets you fail over without stopping the old leaders yourself. A leader
+rejects client requests once it has lost contact with the controllers and with at least one replica for this long.
+The cost is that losing the quorum and one broker stops reads and writes. With metadata.max.idle.interval.ms=0 on the
+controllers, losing one broker is enough to stop them.
 
 --offset-gap (observer.offset.gap, requires --topic) makes an uncleanly elected leader skip offsets, so that new records
-do not reuse those of lost ones. Choose it for a busy topic whose readers store their own offsets. The size is a
-minimum, which a failover enlarges to suit the topic's traffic; auto is 100000. A gap stops some applications, above all
-on compacted or never-expiring topics; see 'observerctl help offset-gap'.
+do not reuse lost offsets. Choose it for a busy topic whose readers store their own offsets. The size is a
+minimum, which a failover enlarges to suit the topic's traffic; auto is 100000. A gap breaks some applications,
+especially on compacted or never-expiring topics; see 'observerctl help offset-gap'.
 
 A topic's own setting overrides the cluster default until 'observerctl policy reset' removes it.
 
@@ -129,8 +128,8 @@ Requires the ACLs of 'observerctl status', and ALTER_CONFIGS on the cluster to c
 	o.urgent = true
 	o.addFlags(cmd)
 	cmd.Flags().StringSliceVar(&o.topics, "topic", nil, "show or change only this topic; repeatable, requires KRaft")
-	cmd.Flags().StringSliceVar(&o.racks, "rack", nil, "like --topic, for each existing topic that this rack observes")
-	cmd.Flags().Var((*limitFlag)(&o.request.MaxLag), "max-lag", "bound the RPO to this `DURATION`, or off")
+	cmd.Flags().StringSliceVar(&o.racks, "rack", nil, "like --topic, for each existing topic with observers in this rack")
+	cmd.Flags().Var((*limitFlag)(&o.request.MaxLag), "max-lag", "set the lag limit to this `DURATION`, or off")
 	cmd.Flags().Var((*limitFlag)(&o.request.Lease), "lease", "fence an isolated leader after this `DURATION`, or off")
 	cmd.Flags().Func("offset-gap", "skip at least `SIZE` offsets in a failover: a number, auto or off", o.setOffsetGap)
 	cmd.AddCommand(newPolicyReset(env))
@@ -168,8 +167,8 @@ func runPolicy(ctx context.Context, env *Env, o *policyOptions) error {
 			return err
 		}
 	}
-	wouldShowPart := !changes && len(s.Missing) > 0
-	if s.Observers.Unknown || wouldShowPart {
+	isIncomplete := !changes && len(s.Missing) > 0
+	if s.Observers.Unknown || isIncomplete {
 		return errors.New(strings.Join(s.Missing, "; "))
 	}
 
@@ -183,7 +182,7 @@ func runPolicy(ctx context.Context, env *Env, o *policyOptions) error {
 	}
 
 	printLines(env, slices.Concat(lines, health.ClocksOf(s).Warnings()))
-	if !changes { // A plan has shown the costs already.
+	if !changes { // For a change, the plan has already printed these warnings.
 		printLines(env, operate.SettingCosts(s, topics))
 		o.warnOfGaps(env, s, topics)
 	}
@@ -195,7 +194,7 @@ func (o *policyOptions) warnOfGaps(env *Env, s *kafka.Snapshot, topics []string)
 	warnOfGapMarkers(env.Out, textutil.JoinAnd(o.outcome.KeepGapMarkers))
 }
 
-// Policy has the effective settings of a topic. A number of 0 is off.
+// Policy contains the effective settings of a topic. A value of 0 means that the setting is off.
 type Policy struct {
 	// Topic is empty for the cluster's defaults.
 	Topic     string       `json:"topic,omitempty"`
@@ -223,8 +222,9 @@ func policiesOf(o *kafka.Observers, topics []string) []Policy {
 	})
 }
 
-// describeSettings has a line for each setting of the topics or, if there are none, for the defaults and all overrides.
-// After a change, it has only the changed settings. promotes reports whether a described policy is on.
+// describeSettings returns a line for each setting of the topics. Without topics, it describes the cluster defaults and
+// all overrides. If r requests changes, only the changed settings are described. promotes reports whether any of the
+// described policies enables automatic promotion.
 func describeSettings(o *kafka.Observers, topics []string, r operate.SettingsRequest) (lines []string, promotes bool) {
 	showsAll := r == operate.SettingsRequest{}
 	changed := map[kafka.Setting]bool{
@@ -259,12 +259,12 @@ func describeSettings(o *kafka.Observers, topics []string, r operate.SettingsReq
 		return policyText[s.Promotion]
 	})
 
-	add(kafka.SettingMaxLag, "the RPO bound", func(s kafka.ObserverSettings) string {
-		return describeLimit(s.MaxLag.Value, "acks=all is refused while no remote copy has caught up within that time")
+	add(kafka.SettingMaxLag, "the lag limit", func(s kafka.ObserverSettings) string {
+		return describeLimit(s.MaxLag.Value, "acks=all writes are rejected while all remote copies are further behind")
 	})
 
 	add(kafka.SettingLease, "the lease", func(s kafka.ObserverSettings) string {
-		return describeLimit(s.Lease.Value, "an isolated leader turns its clients away after that time")
+		return describeLimit(s.Lease.Value, "an isolated leader rejects client requests after that time")
 	})
 
 	add(kafka.SettingOffsetGap, "the offset gap", describeGap)
@@ -278,7 +278,8 @@ func describeLimit(limit time.Duration, effect string) string {
 	return limit.String() + ": " + effect
 }
 
-// apply returns the snapshot with the configuration that the brokers have applied, unless this is a dry run.
+// apply stores the requested settings. Unless this is a dry run, the returned snapshot contains the configuration that
+// the brokers have applied.
 func (o *policyOptions) apply(
 	ctx context.Context, env *Env, client *kafka.Client, s *kafka.Snapshot, topics []string,
 ) (*kafka.Snapshot, error) {
@@ -299,7 +300,7 @@ func (o *policyOptions) apply(
 
 	_, err = o.runner.Run(ctx, client, s, plan.Plan)
 	if len(plan.Unconfirmed) > 0 {
-		fmt.Fprintf(env.Out, "The lease is not confirmed by %s. Until all replicas are running and replicate, "+
+		fmt.Fprintf(env.Out, "The lease is not confirmed by %s. Until all replicas are running and fetching, "+
 			"a failover can still require --fenced.\n", textutil.Brokers(plan.Unconfirmed))
 	}
 	return &plan.After, err

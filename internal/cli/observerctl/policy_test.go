@@ -12,7 +12,7 @@ import (
 
 func TestPolicySetsAndShows(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
-		c.runReadOnly(exit.Done, "policy", "the RPO bound is off", "the lease is off")
+		c.runReadOnly(exit.Done, "policy", "the lag limit is off", "the lease is off")
 		c.runReadOnly(exit.Done, "policy --max-lag 10s --dry-run", "not set -> 10000", "one remote copy: orders")
 		c.run(exit.Done, "policy always --max-lag 10s --lease 9s",
 			"one remote copy: orders", "metadata.max.idle.interval.ms=0")

@@ -51,7 +51,7 @@ func NewPromote(env *Env) *cobra.Command {
 		Use:   "promote [BROKER]... [--rack RACK] [--topic TOPIC]",
 		Short: "Promote observers into the ISR",
 		Long: `Remove brokers from the observer lists and wait until they have joined the ISRs. A caught-up broker joins
-at its next fetch, and no records are lost. For leaderless partitions, use
+at its next fetch, and no records are lost. For partitions without a leader, use
 'observerctl failover --elect-only' instead.
 
 Without --topic, the cluster default and all overrides change. With --topic, a topic that inherits the default
@@ -86,7 +86,7 @@ Requires ALTER_CONFIGS on the cluster, and the ACLs of 'observerctl status'.`,
 	})
 }
 
-const ignoreFileUsage = "set the first list even if that promotes brokers listed in observer.ids"
+const ignoreFileUsage = "store the cluster's first observer list even if that promotes brokers listed in observer.ids"
 
 // newChangeCommand adds the flags and run function that promote and demote share.
 func newChangeCommand(env *Env, o *changeOptions, planChange planner, cmd *cobra.Command) *cobra.Command {
@@ -96,10 +96,10 @@ func newChangeCommand(env *Env, o *changeOptions, planChange planner, cmd *cobra
 	cmd.Flags().BoolVar(&o.request.IgnoreFile, "ignore-file", false, ignoreFileUsage)
 	cmd.Args = func(_ *cobra.Command, args []string) error {
 		if len(args)+len(o.request.Racks) == 0 {
-			return errors.New("which broker? Name its id, for example 4, or use --rack")
+			return errors.New("specify a broker ID, for example 4, or use --rack")
 		}
 		if o.request.DefaultOnly && len(o.request.Topics) > 0 {
-			return errors.New("--default-only and --topic exclude each other")
+			return errors.New("--default-only and --topic cannot be combined")
 		}
 		return nil
 	}
@@ -162,7 +162,7 @@ func printEdits(env *Env, s *kafka.Snapshot, c operate.Change) {
 		case !e.Before.Equal(e.After):
 			fmt.Fprintf(env.Out, "%s: %s -> %s\n", label, e.Before, e.After)
 		case !s.Observers.Of(e.Topic).List.Known && c.After.Of(e.Topic).List.Known:
-			fmt.Fprintf(env.Out, "%s: those of the observer.ids file -> %s\n", label, e.After)
+			fmt.Fprintf(env.Out, "%s: the list in the observer.ids file -> %s\n", label, e.After)
 		default:
 			fmt.Fprintf(env.Out, "%s: %s, as before\n", label, e.Before)
 		}
@@ -212,9 +212,9 @@ func printCost(env *Env, c operate.Cost) {
 	}
 
 	line(c.Shrunk, "the ISR shrinks on %s")
-	line(c.AtMinISR, "writes stop on %s if another one fails")
+	line(c.AtMinISR, "writes stop on %s if one more replica fails")
 	line(c.LeaderChanges, "leadership moves on %s")
-	line(c.NoObserver, "no observer on %s: all brokers that hold a replica are on the list")
+	line(c.NoObserver, "no observer on %s: all brokers that hold a replica are on the observer list")
 	line(c.Deferred, "nothing changes yet on %s: too few full replicas are in sync")
 	line(c.Maintenance, "observers stay in the ISR of %s: the promotion policy is always")
 	line(c.Permanent, "observers stay in the ISR of %s: there are fewer full replicas than min.insync.replicas")

@@ -145,8 +145,8 @@ func TestPromoteRejectsItsArguments(t *testing.T) {
 		name       string
 		line, want string
 	}{
-		{name: "no broker", line: "promote", want: "which broker"},
-		{name: "two scopes", line: "promote 4 --topic orders --default-only", want: "exclude each other"},
+		{name: "no broker", line: "promote", want: "specify a broker ID"},
+		{name: "two scopes", line: "promote 4 --topic orders --default-only", want: "cannot be combined"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -66,13 +66,13 @@ Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, an
 
 // selectTopics makes cmd take either topic names or --all, and store them in sel.
 func selectTopics(cmd *cobra.Command, sel *operate.TopicSelection) {
-	all := cmd.Flags().Bool("all", false, "all topics, including internal ones, unless intentionally unprotected")
+	all := cmd.Flags().Bool("all", false, "all topics, including internal ones, except those intentionally unprotected")
 	cmd.Flags().StringSliceVar(&sel.Ignored, "ignore-topic", nil,
 		"with --all, treat this topic as intentionally unprotected; repeatable")
 	cmd.Args = func(_ *cobra.Command, args []string) error {
 		sel.Named = args
 		if *all == (len(args) > 0) {
-			return errors.New("which topics? Either name them, or use --all")
+			return errors.New("specify either topic names or --all")
 		}
 		if !*all && len(sel.Ignored) > 0 {
 			return errors.New("--ignore-topic requires --all")
@@ -136,10 +136,10 @@ func runProtect(ctx context.Context, env *Env, o *protectOptions) error {
 		return err
 	}
 
-	fmt.Fprintf(env.Out, "%s protected: every partition has an observer that keeps up\n",
+	fmt.Fprintf(env.Out, "%s protected: every partition has an observer that is caught up\n",
 		textutil.Count(len(protection.Topics), "topic"))
 	if len(o.request.Topics.Named) == 0 {
-		fmt.Fprintln(env.Out, "New topics need this command again, unless 'observerctl watch --protect' is running.")
+		fmt.Fprintln(env.Out, "Repeat this command for new topics, or keep 'observerctl watch --protect' running.")
 	}
 	return nil
 }

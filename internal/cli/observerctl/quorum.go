@@ -31,12 +31,12 @@ func NewQuorum(env *Env) *cobra.Command {
 // QuorumOutcome is what 'quorum recover' prints with -o json, whether it succeeds or fails.
 type QuorumOutcome struct {
 	Outcome
-	// Plan is absent if a check has failed, and Result unless the recovery was applied.
+	// Plan is nil if a check has failed. Result is nil unless the recovery was applied.
 	Plan   *quorum.Plan   `json:"plan,omitempty"`
 	Result *quorum.Result `json:"result,omitempty"`
-	// Next has the steps that restore writes.
+	// Next lists the steps that restore writes.
 	Next []advice.Step `json:"next,omitempty"`
-	// Newer is the log of a running node that the command needs a copy of.
+	// Newer is set if a running node has a newer metadata log than this host. The user must pass a copy with --from.
 	Newer *quorum.Log `json:"newer,omitempty"`
 }
 
@@ -61,7 +61,7 @@ a running node has newer metadata than this host can read. In a static quorum it
 controller.quorum.voters in FILE. It can be repeated after any failure.
 
 With --bootstrap-server or a context, it also asks the brokers whether the quorum has a leader.
-'observerctl help controllers' describes the whole procedure.`,
+'observerctl help lost-site' describes the whole procedure.`,
 		Example: `  observerctl quorum recover --config controller.properties --dry-run
   observerctl quorum recover --config controller.properties --fenced
   observerctl quorum recover --config controller.properties --fenced --from copy-of-broker-4`,
@@ -95,7 +95,7 @@ func (o *quorumOptions) report(ctx context.Context, env *Env) error {
 
 func (o *quorumOptions) run(ctx context.Context, env *Env) error {
 	if o.recovery.Config == "" {
-		return errkind.Invalid.Errorf("--config is required; name the properties file of this host's controller")
+		return errkind.Invalid.Errorf("--config is required; specify the properties file of this host's controller")
 	}
 	if o.recovery.Timeout <= 0 {
 		return errkind.Invalid.Errorf("--timeout %v: expected a positive duration", o.recovery.Timeout)
@@ -150,7 +150,7 @@ func (o *quorumOptions) checkFenced() error {
 }
 
 func stepsAfterRecovery(plan quorum.Plan) []advice.Step {
-	// Without racks, status says what to do.
+	// If the surviving racks are unknown, suggest status, which prints the next steps.
 	restoreWrites := advice.Step{Kind: advice.Status}
 	if len(plan.Racks) > 0 {
 		restoreWrites = advice.Step{Kind: advice.Failover, Targets: advice.Targets{Racks: plan.Racks, Fenced: true}}

@@ -34,7 +34,7 @@ func printQuorumPlan(env *Env, p quorum.Plan, config string) error {
 	})
 
 	if len(p.Unreachable) > 0 {
-		fmt.Fprintf(env.Out, "unreachable: %s. If one of them survives, name a copy of its metadata with --from.\n",
+		fmt.Fprintf(env.Out, "unreachable: %s. If one of them survives, pass a copy of its metadata with --from.\n",
 			textutil.JoinIDs(p.Unreachable))
 	}
 	for _, warning := range p.Warnings {
@@ -65,7 +65,7 @@ func (o *quorumOptions) printResult(env *Env) {
 		fmt.Fprintf(env.Out, "  set %s yourself; %s could not be changed: %s\n",
 			setting, o.recovery.Config, result.ConfigError)
 	} else if !p.Dynamic {
-		fmt.Fprintf(env.Out, "  if something generates %s, set %s there too\n", o.recovery.Config, setting)
+		fmt.Fprintf(env.Out, "  if a tool generates %s, set %s there too\n", o.recovery.Config, setting)
 	}
 	if p.Combined && len(p.Logs) > 1 {
 		fmt.Fprintln(env.Out, "  if other combined nodes survive, add them as described below before any failover")

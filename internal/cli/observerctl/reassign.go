@@ -27,7 +27,7 @@ func NewReassign(env *Env) *cobra.Command {
 		Use:   "reassign FILE [TOPIC]... | --cancel [TOPIC]...",
 		Short: "Move replicas and observers to other brokers",
 		Long: `Reassign partitions according to FILE, which contains either assignments in the JSON format of
-kafka-reassign-partitions, or the placement constraints of multi-region clusters for the topics that you name:
+kafka-reassign-partitions, or the placement constraints of multi-region clusters for the topics that you specify:
 
   {"version": 2, "replicas": [{"count": 1, "constraints": {"rack": "a"}},
                               {"count": 1, "constraints": {"rack": "b"}}],
@@ -39,8 +39,9 @@ Observers always come last in an assignment, and an old observer is removed only
 
 Replication is throttled until the end. Throttles that others have set are never changed. If this command is
 interrupted, the reassignment continues in Kafka: run the same command again to finish it, or use --cancel.
-Interrupt a running reassign or protect before you cancel, or it submits its moves again. Kafka adds an observer
-at once, so --cancel cannot take it back: its copy continues, under the throttle unless you pass --throttle 0.
+Interrupt a running reassign or protect before you cancel, or it submits its moves again. --cancel does not remove
+a new observer, because Kafka completes that reassignment immediately. The observer keeps copying, and stays
+throttled unless you pass --throttle 0.
 
 Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, and the ACLs of
 'observerctl status'.`,
@@ -123,7 +124,7 @@ func runCancel(ctx context.Context, env *Env, o *reassignOptions, topics []strin
 // readPlacement parses the file in args[0] and returns it with the topics that it applies to.
 func readPlacement(args []string) (*layout.File, []string, error) {
 	if len(args) == 0 {
-		return nil, nil, errors.New("name the file with assignments or a placement; see 'observerctl reassign --help'")
+		return nil, nil, errors.New("specify a file with assignments or constraints; see 'observerctl reassign --help'")
 	}
 
 	text, err := os.ReadFile(args[0])
@@ -139,9 +140,9 @@ func readPlacement(args []string) (*layout.File, []string, error) {
 	topics := args[1:]
 	switch {
 	case len(f.Partitions) == 0 && len(topics) == 0:
-		return nil, nil, fmt.Errorf("which topics should follow %s? Name them after the file", args[0])
+		return nil, nil, fmt.Errorf("%s contains placement constraints; specify the topics after the file name", args[0])
 	case len(f.Partitions) > 0 && len(topics) > 0:
-		return nil, nil, fmt.Errorf("%s already names its partitions; leave %q out", args[0], topics)
+		return nil, nil, fmt.Errorf("%s already lists its partitions; remove the arguments %q", args[0], topics)
 	}
 
 	for _, a := range f.Partitions {

@@ -106,7 +106,7 @@ func TestReassignFiles(t *testing.T) {
 		assert.Equal(t, "under-min-isr", c.Defaults()["observer.topic.orders.promotion"])
 		c.runReadOnly(exit.Done, placement("under-min-isr"))
 
-		c.run(exit.Done, "reassign "+c.file(`{"partitions":[{"topic":"orders","replicas":[4,2,1,3]}]}`), "observers go last")
+		c.run(exit.Done, "reassign "+c.file(`{"partitions":[{"topic":"orders","replicas":[4,2,1,3]}]}`), "moved to the end")
 		c.requireReplicas("orders", 2, 1, 3, 4)
 	})
 }

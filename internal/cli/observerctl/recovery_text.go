@@ -24,7 +24,7 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// recoveryScreen is the [recovery.Operator] at a terminal.
+// recoveryScreen implements [recovery.Operator]. It prints the events of a failover or salvage as text.
 type recoveryScreen struct {
 	*recoveryOptions
 	env      *Env
@@ -60,16 +60,16 @@ func (s *recoveryScreen) Notify(event recovery.Event) {
 func (s *recoveryScreen) printPlanning(event recovery.Event) {
 	switch e := event.(type) {
 	case recovery.ExportUnreadable:
-		s.printf("An export is left out: %s.", e.Err)
+		s.printf("Skipped an unreadable export: %s.", e.Err)
 	case recovery.TooManyToNote:
-		s.printf("The cluster can note the truncation offsets of only %d partitions. In the others, a returning "+
-			"replica deletes its lost records if the new leader's retention has passed them: copy its disks first.", e.Limit)
+		s.printf("The cluster can store the truncation offsets of only %d partitions. In the others, a returning "+
+			"replica deletes its lost records if the new leader's log starts after them. Copy its disks first.", e.Limit)
 	case recovery.NothingToElect:
 		s.printNothingToElect(e)
 	case recovery.NothingToSalvage:
 		s.printf("no recovery is open, and no online replica has records that its leader lacks")
 	case recovery.Unreadable:
-		s.printf("Saved files on this host may be left out: %s. Run this command as the broker's user.", e.Err)
+		s.printf("Saved files on this host could not all be read: %s. Run this command as the broker's user.", e.Err)
 	case recovery.LogsCompared:
 		s.runner.Introduce()
 		s.printElections(e.Elections)
@@ -145,10 +145,10 @@ func seconds(d time.Duration) string { return fmt.Sprintf("%.1f s", d.Seconds())
 func (s *recoveryScreen) printNothingToElect(e recovery.NothingToElect) {
 	switch {
 	case len(e.Racks) > 0:
-		s.printf("%s is the active site already; %s shows what is left to do",
+		s.printf("%s is already the active site; %s shows what is left to do",
 			textutil.JoinAnd(e.Racks), s.quote(advice.Status))
 	case e.Narrowed:
-		s.printf("every partition that you named has a leader")
+		s.printf("every selected partition has a leader")
 	default:
 		s.printf("every partition has a leader")
 	}
@@ -175,14 +175,14 @@ func (s *recoveryScreen) printProposal(p recovery.Proposal) {
 	}
 }
 
-// printUndo lists every change, because the values come from a note in the cluster's dynamic configs,
-// which other clients can write.
+// printUndo prints the changes that revert an earlier run's temporary settings. It lists every change for the user to
+// review, because the values are read from the cluster's dynamic configuration, which other clients can write.
 func (s *recoveryScreen) printUndo(undo safety.Plan) {
 	if len(undo.Config)+len(undo.Assignments) == 0 {
 		return
 	}
 
-	s.printf("An earlier run has left temporary values. These are restored, as its note in the cluster says:")
+	s.printf("An earlier run left temporary values. The original values that it stored in the cluster will be restored:")
 	s.printUpdates(undo.Config)
 	for _, a := range undo.Assignments {
 		s.printf("  replicas of %s: %s", a.PartitionID, cmp.Or(cli.Join(a.Replicas), "as before the reassignment"))
@@ -209,7 +209,7 @@ func (s *recoveryScreen) printElectionPlan(p recovery.Proposal) {
 			textutil.Brokers(p.Offline), remark)
 	}
 
-	// The offline replicas of an election are covered above.
+	// Skip the truncation of offline replicas, which the previous message already describes.
 	printLines(s.env, safety.Describe(lo.Reject(p.Losses, func(l safety.Loss, _ int) bool {
 		return l.Reason == safety.Offline && l.Effect == safety.Truncated
 	})))
@@ -241,7 +241,7 @@ func (s *recoveryScreen) printElectionPlan(p recovery.Proposal) {
 		s.printSite(p.Site)
 	}
 
-	asks := !s.yes && !s.dryRun // the question has the age
+	asks := !s.yes && !s.dryRun // the confirmation prompt includes the same dates
 	if !asks && !p.Staleness.Newest.IsZero() {
 		s.printf("The new leaders' last records are dated %s; later records will be missing.", p.Staleness.Dates())
 	}
@@ -257,13 +257,13 @@ func (s *recoveryScreen) printSite(site *recovery.Site) {
 	}
 
 	if slices.ContainsFunc(site.MinISR, func(m state.MinISR) bool { return m.Inherited }) {
-		s.printf("The default stays, so a topic that is created later rejects acks=all until you run this command again.")
+		s.printf("The cluster default is unchanged, so new topics reject acks=all writes until you run this command again.")
 	}
 	if len(site.MaxLag) > 0 {
-		s.printf("observer.max.lag.ms is lifted, until an observer is back.")
+		s.printf("observer.max.lag.ms is disabled until an observer is back.")
 	}
 	if len(site.Stranded) > 0 {
-		s.printf("Not restored, because %s has no replica: %s.", racks, s.join(site.Stranded))
+		s.printf("These topics have no replica in %s, and are not restored: %s.", racks, s.join(site.Stranded))
 	}
 }
 
@@ -283,7 +283,7 @@ func (s *recoveryScreen) printGroups(r group.Result) {
 		text = fmt.Sprintf("%s of %s set", textutil.Count(len(r.Changes), "offset"), textutil.Count(r.Groups(), "group"))
 	}
 	if r.Evicted > 0 {
-		text += "; " + textutil.Count(r.Evicted, "member") + " made to rejoin"
+		text += "; " + textutil.Count(r.Evicted, "member") + " forced to rejoin"
 	}
 	if r.Unavailable > 0 {
 		text = fmt.Sprintf("not all repaired yet: writes fail on %s of %s",
@@ -322,8 +322,8 @@ func (s *recoveryScreen) printTransactions(e recovery.TransactionsEnded) {
 		s.printStep(!e.Left, "transactions", "%s", strings.Join(parts, "; "))
 	}
 	for _, t := range e.Published {
-		s.printStep(false, "transactions", "check offsets %d to %d of %s: producer %d has committed records that were to "+
-			"be aborted", t.FirstOffset, t.MarkerOffset-1, t.PartitionID, t.ProducerID)
+		s.printStep(false, "transactions", "check offsets %d to %d of %s: producer %d has committed records that should "+
+			"have been aborted", t.FirstOffset, t.MarkerOffset-1, t.PartitionID, t.ProducerID)
 	}
 
 	if len(e.Fenced) > 0 {
@@ -340,7 +340,7 @@ func (s *recoveryScreen) printTransactions(e recovery.TransactionsEnded) {
 }
 
 func (s *recoveryScreen) printLeftOpen(e recovery.LeftOpen) {
-	s.printf("\nThe recovery is open; %s tracks it.", s.quote(advice.Status))
+	s.printf("\nThe recovery is open; %s shows its progress.", s.quote(advice.Status))
 	for _, finding := range e.Outstanding.Findings() {
 		s.printf("  %s", finding)
 	}
@@ -349,7 +349,7 @@ func (s *recoveryScreen) printLeftOpen(e recovery.LeftOpen) {
 func (s *recoveryScreen) printClosed(e recovery.Closed) {
 	s.printf("\nThe recovery is finished.")
 	if e.LacksVoters {
-		s.printf("The quorum still survives no failure. Restore its redundancy now; see %s.",
+		s.printf("The quorum still cannot survive a failure. Restore its redundancy now; see %s.",
 			advice.Step{Kind: advice.HelpControllers})
 	}
 	if len(e.Saving) > 0 {

@@ -16,7 +16,8 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// rehearsalFlags are the flags of failover that only a rehearsal uses.
+// rehearsalFlags are the flags of the failover command that apply only to a rehearsal. A rehearsal checks, without
+// changing anything, whether a failover would succeed if the other racks were lost now.
 type rehearsalFlags struct {
 	always          bool
 	accept          []string
@@ -32,7 +33,7 @@ func (r *rehearsalFlags) addFlags(cmd *cobra.Command) {
 
 func addAcceptFlag(cmd *cobra.Command, names *[]string) {
 	cmd.Flags().StringSliceVar(names, "accept", nil,
-		"a `CHECK` that a rehearsal may fail: quorum, fencing, permissions, stranded or rpo")
+		"let the rehearsal pass even if this `CHECK` fails: quorum, fencing, permissions, stranded or rpo")
 }
 
 // validate rejects the rehearsal flags outside a rehearsal, where they would be silently ignored.
@@ -40,7 +41,7 @@ func (r *rehearsalFlags) validate(mayRehearse bool) error {
 	used := len(r.accept)+len(r.ignoreTopics)+len(r.controllerRacks) > 0
 	if used && !mayRehearse {
 		return errkind.Invalid.Errorf("--accept, --ignore-topic and --controller-rack are only for a rehearsal, " +
-			"which takes --to and --rehearse")
+			"which requires --to and --rehearse")
 	}
 	return nil
 }
@@ -109,7 +110,7 @@ func printRehearsal(w io.Writer, r *recovery.Rehearsal, verbose bool) {
 	}
 
 	if len(r.ApplicationsAtRisk) > 0 {
-		fmt.Fprintln(w, "If records are lost, the owners of applications must act:")
+		fmt.Fprintln(w, "If records are lost, application owners must:")
 	}
 	for _, action := range r.ApplicationsAtRisk {
 		fmt.Fprintln(w, formatAction(action, verbose))

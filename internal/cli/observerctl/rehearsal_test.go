@@ -126,7 +126,7 @@ func newRandomSites(t *testing.T, random *rand.Rand) randomSites {
 	return c
 }
 
-// failOverAsRehearsed loses east, and compares the failover and the model's logs with the forecast.
+// failOverAsRehearsed kills the east site, fails over, and compares the result with the rehearsal's prediction.
 func (c randomSites) failOverAsRehearsed(r *recovery.Rehearsal) {
 	c.Kill(c.east...)
 	c.Resume(lo.Without(c.Partition("orders", 0).Replicas, c.east...)...)

@@ -31,8 +31,8 @@ func NewSalvage(env *Env) *cobra.Command {
 		Use:   "salvage [TOPIC[:PARTITION]]...",
 		Short: "Export lost records, and finish the recovery after a failover",
 		Long: `Finish the recovery after a failover, or after a leader has lost records. The lost records survive on diverged
-replicas, and in the files that brokers save before they truncate a log. The command shows its plan, asks once, and
-then:
+replicas, and in the files that brokers save before they truncate a log. After you confirm the plan, the
+command:
 
   1. exports the lost records to a directory, and verifies the export;
   2. lets the diverged replicas truncate, and follow their leaders again;
@@ -42,16 +42,19 @@ then:
 
 A replica that cannot be truncated in place is deleted and copied again, one replica of a partition at a time.
 
-It writes no record to a topic, because only the owner of a topic knows whether an old record may follow newer ones.
+The records are not written back, because only a topic's owner knows whether old records may follow newer ones.
 'salvage report' summarizes the export, 'salvage show' prints its records, and 'salvage copy' writes them to a topic.
 
 The command can be repeated or interrupted. A later run copies the earlier exports of the same recovery into its own
 directory, if they are on this machine. Saved files are readable only on their broker's host, and
 'observerctl status' says where to run the command.
 
+Warning: --write-off accepts the permanent loss of every record that cannot be exported now, including the records
+on offline brokers. Use it only if those brokers or their disks will never return.
+
 Requires the ACLs of 'observerctl failover'.`,
 		Example: `  observerctl salvage --export-dir incident
-  observerctl salvage --write-off`,
+  observerctl salvage orders --dry-run`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := checkThrottle(throttle); err != nil {
@@ -76,7 +79,7 @@ Requires the ACLs of 'observerctl failover'.`,
 	f.StringSliceVar(&request.LogDirs, "log-dir", nil,
 		"also read the saved files in this log `directory`, such as a copy of a broker's disk; repeatable")
 	f.BoolVar(&request.WriteOff, "write-off", false,
-		"give up the lost records that cannot be exported; without a topic, also stop waiting for offline brokers")
+		"discard records that cannot be exported (data loss); without a topic, also stop waiting for offline brokers")
 	f.BoolVar(&request.EmptyObservers, "empty-observers", false,
 		"also truncate observers whose leaders have none of their records, so that only the export has them")
 	f.Int64Var(&throttle, "throttle", 0, fmt.Sprintf("let replicas catch up at this many MB/s per broker, and wait "+
@@ -108,10 +111,10 @@ If a file of the export is damaged, the command prints no record and fails.`,
 	}
 }
 
-// openExport opens the selected partitions of an export, and points out the exports in its subdirectories.
+// openExport opens the selected partitions of an export. It warns about exports in subdirectories, which it skips.
 func openExport(env *Env, dir string, selection operate.Selector) (export.Export, error) {
 	for _, nested := range export.Nested(dir) {
-		fmt.Fprintf(env.Err, "%s is a separate export, and is left out; name that directory to read it\n",
+		fmt.Fprintf(env.Err, "%s is a separate export, and is skipped; specify that directory to read it\n",
 			textutil.Sanitize(nested))
 	}
 	return operate.OpenExport(dir, selection)
@@ -119,7 +122,7 @@ func openExport(env *Env, dir string, selection operate.Selector) (export.Export
 
 func needsExport(_ *cobra.Command, args []string) error {
 	if len(args) == 0 {
-		return errors.New("which export? Name the directory that 'salvage' or 'failover' has printed")
+		return errors.New("specify the export directory that 'salvage' or 'failover' printed")
 	}
 	return nil
 }
@@ -135,7 +138,7 @@ func findSaved(ctx context.Context, logDirs []string, names operate.Selector) ([
 	}
 
 	if name, hint, found := names.FindUnknown(partitions); found {
-		hint = cmp.Or(hint, "; leave it out to select all saved files")
+		hint = cmp.Or(hint, "; omit it to select all saved files")
 		return nil, errkind.Invalid.Errorf("no saved file belongs to %s%s", name, hint)
 	}
 	return files, nil

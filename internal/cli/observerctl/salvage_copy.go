@@ -22,10 +22,10 @@ func newSalvageCopy(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "copy DIR TOPIC[:PARTITION] --to TOPIC",
 		Short: "Write one topic's exported records to a topic",
-		Long: `Append the exported records of one topic to the topic that you name with --to. That may be the original topic,
-but no topic that is compacted or internal. The records keep their keys, values, headers and timestamps, and get
+		Long: `Append the exported records of one topic to the topic given with --to. The destination may be the original
+topic, but not compacted or internal. The records keep their keys, values, headers and timestamps, and get
 additional headers with their original topic, partition, offset and leader epoch. Records of aborted and open
-transactions are counted and left out.
+transactions are counted and skipped.
 
 The command verifies the export and checks the destination before it writes. It never changes the export and keeps no
 state, so a second run writes duplicates. Producers may also have sent some of the records again.
@@ -35,7 +35,7 @@ Requires WRITE on the destination, and the ACLs of 'observerctl status'.`,
   observerctl salvage copy incident payments --to payments-lost`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 2 || o.destination == "" {
-				return errkind.Invalid.Errorf("name an export, one of its topics and the destination, " +
+				return errkind.Invalid.Errorf("specify an export, one of its topics and the destination, " +
 					"as in 'observerctl salvage copy DIR orders --to orders'")
 			}
 			return o.report(env, func(env *Env) error { return o.run(cmd.Context(), env, args[0], args[1]) })
@@ -72,7 +72,7 @@ func (o *copyOptions) run(ctx context.Context, env *Env, dir, source string) err
 		Show: func() error {
 			fmt.Fprintf(env.Out, "%s of %s will be appended to %s.\n", records, source, o.destination)
 			if job.Aborted+job.Open > 0 {
-				fmt.Fprintf(env.Out, "Left out: %s of aborted transactions, and %s of open transactions.\n",
+				fmt.Fprintf(env.Out, "Skipped: %s of aborted transactions, and %s of open transactions.\n",
 					textutil.Count(job.Aborted, "record"), textutil.Count(job.Open, "record"))
 			}
 			return nil

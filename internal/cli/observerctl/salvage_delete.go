@@ -30,8 +30,9 @@ func newSalvageDelete(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete [TOPIC[:PARTITION]]... --log-dir DIR",
 		Short: "Delete saved files that have been exported",
-		Long: `Delete *.saved.log files, which retention never removes, after verifying that an export has each of their
-batches. The broker may be running. With --dry-run, it only lists and verifies the files.
+		Long: `Delete the *.saved.log files in which a broker has saved records before truncating a log. Retention never
+removes these files. The command first verifies that the export contains all of their records. The broker may be
+running. With --dry-run, the files are only listed and verified.
 
 Requires write permission on the log directories.`,
 		Example: `  observerctl salvage delete --log-dir /var/lib/kafka/data --export-dir incident`,
@@ -43,7 +44,7 @@ Requires write permission on the log directories.`,
 	f := cmd.Flags()
 	o.addRunnerFlags(cmd)
 	f.StringSliceVar(&o.logDirs, "log-dir", nil, logDirUsage)
-	f.StringVar(&o.dir, "export-dir", "", "the `directory` of the export that has the records")
+	f.StringVar(&o.dir, "export-dir", "", "the `directory` of the export that contains the records")
 	f.BoolVar(&o.force, "force", false, "also delete files that are damaged or not exported")
 	return cmd
 }
@@ -93,7 +94,7 @@ func (o *deleteOptions) checkExported(ctx context.Context, env *Env, files []exp
 	finding := fmt.Sprintf("%s may hold the last copy of records, such as %s",
 		textutil.Count(len(lacking), "file"), lacking[0].Path)
 	if !o.force {
-		return advice.Refusef("%s; run %s with the same --log-dir, and name its directory with --export-dir, or add --force",
+		return advice.Refusef("%s; run %s with the same --log-dir, and pass its output as --export-dir, or add --force",
 			finding, advice.Step{Kind: advice.Export})
 	}
 

@@ -23,7 +23,7 @@ type exportOptions struct {
 	bothSides bool
 }
 
-// addFlags leaves out --yes: exporting prints the same JSON as other commands, but changes no cluster.
+// addFlags omits --yes and --dry-run, because an export does not change the cluster.
 func (o *exportOptions) addFlags(cmd *cobra.Command) {
 	o.connection.addFlags(cmd.Flags())
 	o.format.AddFlag(cmd)
@@ -36,14 +36,14 @@ func newSalvageExport(env *Env) *cobra.Command {
 		Short: "Copy diverged or saved records to a directory",
 		Long: `Export the records that online replicas have and their leaders lack, without changing the cluster. With
 --log-dir, export the saved files in that directory instead, which needs no connection to the cluster.
-Several runs can share a directory, and may overlap.
+Several runs can write to the same directory, even if they export some of the same records.
 
 Requires the ACLs of 'observerctl status', or read permission on the log directories.`,
 		Example: `  observerctl salvage export --export-dir incident
   observerctl salvage export orders --log-dir /var/lib/kafka/data --export-dir incident`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if o.bothSides && len(o.logDirs) > 0 {
-				return errkind.Invalid.Errorf("--both-sides and --log-dir exclude each other")
+				return errkind.Invalid.Errorf("--both-sides and --log-dir cannot be combined")
 			}
 
 			o.dir = cmp.Or(o.dir, export.NewDirName())
@@ -80,7 +80,8 @@ func (o *exportOptions) run(ctx context.Context, env *Env, names operate.Selecto
 
 	ranges, incomplete := operate.DivergedRanges(s, names, o.bothSides)
 	if err := operate.CheckFullPatch(s); err != nil {
-		// Such a broker truncates without a trace. What the others have kept is still worth a copy.
+		// A broker without the full patch truncates records without saving them, so the export may be incomplete. Still
+		// export what the other brokers have kept.
 		if len(ranges) == 0 {
 			return err
 		}
@@ -134,7 +135,7 @@ func (o *exportOptions) fromFiles(ctx context.Context, env *Env, names operate.S
 	return errkind.Integrity.Wrap(errors.Join(damage...))
 }
 
-// salvageStep returns the step that enters the export in the report.
+// salvageStep returns the suggestion to run salvage, which adds this export to the recovery report.
 func (o *exportOptions) salvageStep() advice.Step {
 	return advice.Step{
 		Kind:     advice.Salvage,

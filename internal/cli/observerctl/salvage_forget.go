@@ -19,11 +19,18 @@ func newSalvageForget(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "forget NOTE",
 		Short: "Back up and delete state that this tool has stored in the cluster",
-		Long: `Delete one of the notes in which this tool keeps its state in the cluster: recovery, report, settled,
-switchover or layout.
+		Long: `Delete state that observerctl has stored in the cluster's dynamic configuration. You normally need this command
+only if another command reports that the state is damaged. Each piece of state is called a note. NOTE is one of:
 
-The note is first saved to a new file in the current directory, and nothing that it says is carried out. If a
-newer observerctl has written the note, use that version instead.
+  recovery     an open recovery, and the settings that it has to restore
+  report       the output of 'salvage report'
+  settled      which saved files were already exported or written off
+  switchover   an interrupted switchover
+  layout       the replica counts of the topics, and the drained brokers
+
+The note is first saved to a new file in the current directory. Deleting a note neither finishes nor undoes the
+operation that it describes. For example, settings that a failover has lowered stay lowered. If a newer version of
+observerctl wrote the note, use that version instead of deleting the note.
 
 Requires DESCRIBE_CONFIGS and ALTER_CONFIGS on the cluster.`,
 		Example:   `  observerctl salvage forget recovery`,
@@ -56,9 +63,9 @@ func (o *forgetOptions) run(ctx context.Context, env *Env, name string) error {
 		return nil
 	}
 
-	plan.Question = fmt.Sprintf("Forget the note %q?", name)
+	plan.Question = fmt.Sprintf("Delete the note %q?", name)
 	plan.Show = func() error {
-		_, err := fmt.Fprintf(env.Out, "save %s%s.* to a file, and delete it\n", kafka.NotePrefix, name)
+		_, err := fmt.Fprintf(env.Out, "save %s%s.* to a file, and delete it from the cluster\n", kafka.NotePrefix, name)
 		return err
 	}
 

@@ -15,7 +15,8 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
-// divergeUnsaved is like diverge, but the observer cannot save its tail, so that salvage copies its replicas in full.
+// divergeUnsaved is like diverge, but the observer cannot save its diverged records to a file. Salvage must then delete
+// its replicas and copy them again.
 func (c *incident) divergeUnsaved() {
 	c.SetDefault(kafka.SavedMaxBytesKey, "1")
 	c.diverge()
@@ -126,8 +127,9 @@ func TestRebuildFailureRestoresAssignments(t *testing.T) {
 	}
 }
 
-// An observer whose log has expired resumes at its old end offset, although the leader has reused the earlier ones.
-// Only the records that another topic has lost distinguish that from a retention that was lowered for a while.
+// An observer whose log has expired resumes at its old end offset, and misses the new records that the leader has
+// written at earlier offsets. Temporarily lowering the retention has the same effect. Here, the loss of records in
+// another topic shows that the observer really is incomplete.
 func TestIncompleteObserver(t *testing.T) {
 	withConsole(t, "a b c d", func(c console) {
 		c.SetDefault("observer.broker.ids", "4")

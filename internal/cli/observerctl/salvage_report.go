@@ -72,7 +72,8 @@ func readReport(ctx context.Context, env *Env, c *connection) (*state.Report, er
 	if err := operate.CheckFullPatch(s); err != nil {
 		return nil, err
 	}
-	// Without this check, notes that cannot be read would produce an empty report.
+	// The report is stored in the cluster's dynamic configuration. Fail if that could not be read, rather than print an
+	// empty report.
 	if err := operate.CheckTopics(s, nil); err != nil {
 		return nil, err
 	}
@@ -80,9 +81,9 @@ func readReport(ctx context.Context, env *Env, c *connection) (*state.Report, er
 	return state.NewReport(s)
 }
 
-// The limits of every export.
+// Caveats that are printed with the report.
 const (
-	lostDiskNotice = "A broker that lost its disk has nothing to export."
+	lostDiskNotice = "If a disk was lost, records that existed only there cannot be found or counted."
 	resentNotice   = "Producers may already have sent some of these records again."
 )
 
@@ -96,7 +97,7 @@ func printReport(env *Env, r *state.Report, verbose bool) error {
 		return nil
 	}
 	if r.Phase != state.Finished {
-		fmt.Fprintln(env.Out, "This report is incomplete, because a salvage is still due; see 'observerctl status'.")
+		fmt.Fprintln(env.Out, "This report is incomplete, because the salvage is not finished; see 'observerctl status'.")
 	}
 	if len(r.Awaited) > 0 {
 		fmt.Fprintf(env.Out, "Not compared with the leaders yet: %s.\n", textutil.Brokers(r.Awaited))
@@ -126,7 +127,7 @@ func summarizeReport(r *state.Report, verbose bool) []string {
 	foundNothing := r.Phase == state.Finished && len(r.Exports) == 0 && !r.WrittenOff && !r.Partial
 	add(foundNothing, "No returning replica had records that the leaders lack.")
 	add(r.Partial, "The findings of earlier runs are missing, because the stored report was damaged or deleted.")
-	add(r.WrittenOff, "Any lost records that are not exported were written off.")
+	add(r.WrittenOff, "Any lost records that were not exported have been written off.")
 	add(true, lostDiskNotice)
 	add(len(r.Exports) > 0, resentNotice)
 
@@ -169,7 +170,7 @@ func printReportTables(env *Env, r *state.Report, verbose bool) (err error) {
 				return table.Row{p.PartitionID, offsets(p.From, p.Until), p.Records, p.Aborted, p.Open}
 			}))
 	}
-	section("Diverged replicas and saved files that wait for a salvage:", table.Row{"partition", "offsets", "broker"},
+	section("Diverged replicas and saved files that still need a salvage:", table.Row{"partition", "offsets", "broker"},
 		lo.Map(r.Unexported, func(u state.Unexported, _ int) table.Row {
 			return table.Row{u.PartitionID, offsets(u.From, u.Until), u.Broker}
 		}))
@@ -188,12 +189,12 @@ func printReportTables(env *Env, r *state.Report, verbose bool) (err error) {
 			resume = append(resume, table.Row{kafka.PartitionID{Topic: topic, Partition: partition}, offset})
 		}
 	}
-	section("For readers that store their own offsets, and had read further before the loss:",
+	section("Rewind offsets stored outside Kafka if they had passed these before the loss:",
 		table.Row{"partition", "resume offset"}, resume)
 	return err
 }
 
-// actionTexts describes each action in a few words that lead up to its subjects.
+// actionTexts maps each action to its instruction, which is followed by the affected topics or applications.
 var actionTexts = map[state.ActionKind]string{
 	state.ResetStreams:   "reset Kafka Streams:",
 	state.RestartConnect: "restart all Connect workers that use",
@@ -204,14 +205,14 @@ var actionTexts = map[state.ActionKind]string{
 
 func printActions(env *Env, actions []state.Action, verbose bool) {
 	if len(actions) > 0 {
-		fmt.Fprintln(env.Out, "\nIf records were lost, the owners of applications must act:")
+		fmt.Fprintln(env.Out, "\nIf records were lost, application owners must:")
 	}
 	for _, action := range actions {
 		fmt.Fprintln(env.Out, formatAction(action, verbose))
 	}
 }
 
-// formatAction returns one line of a standard terminal or, if verbose is set, lists all subjects.
+// formatAction formats an action within 80 columns. If verbose is set, it lists all subjects regardless of width.
 func formatAction(action state.Action, verbose bool) string {
 	const columns = 80
 

@@ -32,7 +32,7 @@ func (s *recoveryScreen) printSalvagePlan(p *recovery.SalvagePlan, dir string) {
 			"Choose another --export-dir to keep them apart.", dir)
 	}
 	if p.WriteOff {
-		s.printf("The lost records that are not exported are given up.")
+		s.printf("The lost records that are not exported will be written off permanently.")
 	}
 	if p.InPlace > 0 {
 		s.printf("Then %s will truncate only those records, and follow the leaders again.",
@@ -48,18 +48,19 @@ func (s *recoveryScreen) printSalvagePlan(p *recovery.SalvagePlan, dir string) {
 
 	if len(p.Groups.Changes) > 0 {
 		groups := lo.Uniq(lo.Map(p.Groups.Changes, func(c group.Change, _ int) string { return textutil.Sanitize(c.Group) }))
-		s.printf("These groups may have skipped records at reused offsets. They rebalance and go back: %s.", s.join(groups))
+		s.printf("These groups may have skipped records at reused offsets. They rebalance and rewind: %s.", s.join(groups))
 		if s.verbose {
 			printTable(s, p.Groups.Changes, groupHeader, groupRow)
 		}
 	}
 	if len(p.ReadFromStart) > 0 {
-		s.printf("Groups that have lost their commits go to the start of the emptied logs of %s; --skip-group exempts one.",
+		s.printf("Groups that lost their commits are reset to the start of the emptied logs of %s (see --skip-group).",
 			s.join(p.ReadFromStart))
 	}
 }
 
-// printSources leaves counts to the report: sources overlap, and include markers.
+// printSources prints where lost records were found. It prints no record counts, because replicas and saved files can
+// contain the same records, and their offset ranges include transaction markers.
 func (s *recoveryScreen) printSources(p *recovery.SalvagePlan) {
 	internal, topics := lo.FilterReject(p.Topics, func(topic string, _ int) bool { return textutil.IsInternal(topic) })
 	if len(p.Topics) == 0 {
@@ -80,7 +81,8 @@ func (s *recoveryScreen) printSources(p *recovery.SalvagePlan) {
 		s.printf("The lost offsets of %s are not known: %s", d, d.Problem)
 	}
 
-	// A diverged replica saves its records in advance, so its file is no news.
+	// Every diverged replica also saves its records to a file, so by default, files are mentioned only if there are no
+	// diverged replicas.
 	mentionsFiles := s.verbose || len(p.Diverged) == 0
 	if len(p.Files) > 0 && mentionsFiles {
 		s.printf("This host has records in %s; some may never have been acknowledged.",
@@ -115,7 +117,8 @@ func (s *recoveryScreen) printRestores(p *recovery.SalvagePlan) {
 	s.printUpdates(p.MaxLag)
 }
 
-// printSummary leaves the reason for the first unfinished partition to the run's error.
+// printSummary prints the unfinished partitions and a summary of the report. Without -v, it omits why partitions are
+// unfinished, because the command's error includes the first reason.
 func (s *recoveryScreen) printSummary(e recovery.Reported) {
 	if s.verbose {
 		for _, p := range e.Problems {
@@ -129,13 +132,13 @@ func (s *recoveryScreen) printSummary(e recovery.Reported) {
 	s.printf("")
 	printLines(s.env, summarizeReport(e.Report, s.verbose))
 	if len(e.Report.Exports)+len(e.Report.InDoubt)+len(e.Report.Published) > 0 {
-		s.printf("'salvage report' has the details, and 'salvage copy' writes records to a topic.")
+		s.printf("Run 'salvage report' for details, or 'salvage copy' to write records to a topic.")
 		printActions(s.env, e.Report.Applications, s.verbose)
 	}
 }
 
 var copyReasons = map[operate.CopyReason]string{
-	operate.CopyIncomplete: "the leader's first records are missing there",
+	operate.CopyIncomplete: "the replica lacks the leader's first records",
 	operate.CopyNoTopicID:  "the topic has no ID",
 	operate.CopyUnsaved: "the broker could not save the records; to avoid the copy, free disk space or raise " +
 		kafka.SavedMaxBytesKey + " (and restart the broker after an interrupted failover)",
@@ -161,7 +164,7 @@ func (s *recoveryScreen) printFullCopies(copies []recovery.FullCopy, rate int64)
 	if rate == 0 {
 		speed = "without a throttle"
 	}
-	s.printf("Each partition lacks one replica at a time. The copies run %s, and the command waits for them.", speed)
+	s.printf("One replica per partition is copied at a time, %s. The command waits for the copies.", speed)
 }
 
 var divergenceHeader = table.Row{"partition", "observer", "only the observer has", "leader", "only the leader has"}

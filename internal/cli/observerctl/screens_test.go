@@ -18,13 +18,13 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// The size of a terminal that nobody has resized.
+// The default size of a terminal.
 const (
 	screenColumns = 80
 	screenLines   = 24
 )
 
-// screen is a terminal that freezes when a command asks its question.
+// screen is a fake terminal that records the output up to the confirmation prompt, and answers yes.
 type screen struct {
 	text     strings.Builder
 	answered bool

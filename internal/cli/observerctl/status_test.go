@@ -222,7 +222,7 @@ func (c console) status(code int) status.Report {
 	return report
 }
 
-// Each alternative that promises writes must bring them back by itself.
+// Each alternative that predicts that writes resume must achieve that without the other alternatives.
 func TestStatusAdviceEndsRefusals(t *testing.T) {
 	tests := []struct {
 		name  string
@@ -234,19 +234,19 @@ func TestStatusAdviceEndsRefusals(t *testing.T) {
 			name:  "an offline observer",
 			key:   "observer.max.lag.ms",
 			fault: func(c *incident) { c.Stop(4) },
-			want:  []advice.Kind{advice.StartBrokers, advice.LiftMaxLag},
+			want:  []advice.Kind{advice.StartBrokers, advice.DisableMaxLag},
 		},
 		{
 			name:  "the bound is an override",
 			key:   "observer.topic.orders.max.lag.ms",
 			fault: func(c *incident) { c.Stop(4) },
-			want:  []advice.Kind{advice.StartBrokers, advice.LiftMaxLag},
+			want:  []advice.Kind{advice.StartBrokers, advice.DisableMaxLag},
 		},
 		{
 			name:  "a stopped fetcher with a complete log",
 			key:   "observer.max.lag.ms",
 			fault: func(c *incident) { c.Pause(4) },
-			want:  []advice.Kind{advice.RestartBrokers, advice.Lag, advice.LiftMaxLag},
+			want:  []advice.Kind{advice.RestartBrokers, advice.Lag, advice.DisableMaxLag},
 		},
 	}
 	for _, test := range tests {
@@ -272,7 +272,7 @@ func TestStatusAdviceEndsRefusals(t *testing.T) {
 	}
 }
 
-// Promoting observer 4 would leave only the offline observer 5 to satisfy the bound.
+// Promoting observer 4 would leave only the offline observer 5 to satisfy the lag limit.
 func TestStatusKeepsTheLastObserverOfABoundListed(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
 		c.SetDefault("observer.max.lag.ms", "5000")
@@ -340,7 +340,7 @@ func TestCanRestartDoesNotCountOnHeldObserver(t *testing.T) {
 	})
 }
 
-// Promoting observer 4 would help orders, and leave payments with only the offline observer 5 to satisfy its bound.
+// Promoting observer 4 would help orders, but leave only the offline observer 5 to satisfy the lag limit of payments.
 func TestStatusAdviceStopsNoOtherTopic(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, []int32{1, 2, 4}, func(c *incident) {
 		c.CreateTopic("payments", 1, 1, 3, 4, 5)
@@ -421,7 +421,8 @@ func TestStatusExtendsTheObserverOfOtherTopics(t *testing.T) {
 	})
 }
 
-// Brokers that have just died are still in the metadata. Those that remain must be found, however many are not.
+// Brokers that have just died are still in the metadata. Status must find the surviving brokers, however many have
+// died.
 func TestStatusFindsTheBrokersThatRespond(t *testing.T) {
 	withConsole(t, "a a a a b b b", func(c console) {
 		c.CreateTopic("orders", 1, 5, 6, 7)

@@ -35,8 +35,8 @@ func WriteStatus(w io.Writer, r *status.Report, c advice.Connection, verbose boo
 	switch {
 	case verbose:
 		warnings = slices.Concat(r.DoNot, risks)
-	case r.Verdict == status.OK && len(risks) > 0: // otherwise, there is something more urgent
-		warnings = append(slices.Clone(r.DoNot), "-v shows the risks of this setup.")
+	case r.Verdict == status.OK && len(risks) > 0: // during a failure, this hint would only distract
+		warnings = append(slices.Clone(r.DoNot), "Run with -v to see the risks of this setup.")
 	}
 
 	writeParagraph(&b, warnings)
@@ -100,7 +100,7 @@ func writeDetails(w io.Writer, r *status.Report) error {
 	)
 }
 
-// writeTable writes an empty line and a table, unless that has no rows.
+// writeTable writes an empty line and a table. It writes nothing if there are no rows.
 func writeTable[T any](w io.Writer, rows []T, header table.Row, row func(T) table.Row) error {
 	if len(rows) == 0 {
 		return nil

@@ -33,7 +33,7 @@ same command with the other racks.
 Every partition needs min.insync.replicas replicas in these racks, all of them caught up. If controllers are
 offline, the quorum must survive one more failure. A second run finishes an interrupted switchover.
 
---all also changes the cluster default, which new topics follow. Named topics require KRaft.
+--all also changes the cluster default, which new topics follow. Selecting individual topics requires KRaft.
 
 Requires ALTER and ALTER_CONFIGS on the cluster, and the ACLs of 'observerctl status'.`,
 		Example: `  observerctl switchover --to west --all --dry-run
@@ -53,7 +53,7 @@ Requires ALTER and ALTER_CONFIGS on the cluster, and the ACLs of 'observerctl st
 func runSwitchover(ctx context.Context, env *Env, o *switchoverOptions) error {
 	if len(o.racks) == 0 {
 		return errkind.Invalid.Wrap(
-			advice.Errorf("which racks? Name them with --to; %s lists them", advice.Step{Kind: advice.StatusDetails}))
+			advice.Errorf("specify the racks with --to; %s lists them", advice.Step{Kind: advice.StatusDetails}))
 	}
 
 	client, s, err := o.connectToChange(ctx, env)
@@ -79,7 +79,7 @@ func runSwitchover(ctx context.Context, env *Env, o *switchoverOptions) error {
 				textutil.Count(n, "partition"))
 		}
 		if !sw.SiteHasQuorum {
-			fmt.Fprintf(env.Out, "The quorum does not move, and is not known to survive in %s alone. "+
+			fmt.Fprintf(env.Out, "The controllers do not move, and %s alone may not have a majority of them. "+
 				"Check that before you shut down the other racks.\n", target)
 		}
 		return nil

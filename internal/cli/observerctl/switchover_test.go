@@ -118,7 +118,7 @@ func TestSiteChangesNeedNoOverridePerTopic(t *testing.T) {
 	tests := []struct {
 		name string
 		act  func(console)
-		// overrides are the topics that may get one.
+		// overrides lists the topics that may get their own observer list.
 		overrides []string
 	}{
 		{name: "switchover", act: func(c console) { c.run(exit.Done, "switchover --to west --all") }},

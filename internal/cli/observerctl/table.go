@@ -11,7 +11,7 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// internalTopics names the one row that stands for all of Kafka's own topics.
+// internalTopics is the label of the table row that summarizes all of Kafka's internal topics.
 const internalTopics = "Kafka's internal topics"
 
 // printFitted prints a table, and shortens the names in its first column as far as the terminal's width requires.
@@ -35,7 +35,7 @@ func printFitted[T any](env *Env, rows []T, header table.Row, row func(T) table.
 	})
 }
 
-// printRows is like printFitted, but keeps the names whole if verbose is set.
+// printRows is like printFitted, but does not shorten the names if verbose is set.
 func printRows[T any](env *Env, verbose bool, rows []T, header table.Row, row func(T) table.Row) error {
 	if verbose {
 		return cli.PrintRows(env.Out, "table", rows, header, row)

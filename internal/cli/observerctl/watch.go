@@ -40,9 +40,9 @@ logged as a JSON line. Prometheus metrics are served at /metrics. By default the
 
 With --promote, a caught-up observer is promoted when partitions fall below min.insync.replicas, and demoted once
 enough full replicas are in sync again. Every action is first written to the audit log. The command reverts only
-its own promotions, yields to an operator's changes, and skips topics whose brokers promote by themselves.
+its own promotions, never overrides an operator's changes, and skips topics that have automatic promotion.
 
-With --protect, each topic that the stored layout does not know gets the replicas that 'observerctl protect'
+With --protect, each topic that is not yet in the stored layout gets the replicas that 'observerctl protect'
 would add. No replica is removed, and later changes to a topic are only reported as drift.
 
 Requires the ACLs of 'observerctl status'; for --promote, ALTER_CONFIGS on the cluster; and for --protect, those
@@ -64,7 +64,7 @@ of 'observerctl protect'.`,
 	f.StringSliceVar(&o.Rehearse, "rehearse", nil, "export whether a failover to these `RACKS` would succeed")
 	addAcceptFlag(cmd, &o.accept)
 	f.BoolVar(&o.Promote, "promote", false, "promote and demote observers; requires --state-dir")
-	f.BoolVar(&o.Protect, "protect", false, "give new topics their observers; requires --state-dir")
+	f.BoolVar(&o.Protect, "protect", false, "add observers to new topics; requires --state-dir")
 	f.Int64Var(&o.throttle, "throttle", defaultThrottle, "rate limit of --protect per broker in MB/s; 0 for no limit")
 	f.BoolVar(&o.dryRun, "dry-run", false, "only log what --promote and --protect would do")
 	f.DurationVar(&o.Cooldown, "cooldown", 5*time.Minute, "minimum time between two actions on the same broker")
@@ -78,7 +78,7 @@ func (o *watchOptions) validate() error {
 	case o.Interval <= 0:
 		return fmt.Errorf("--interval %s: expected a positive duration, such as 5s", o.Interval)
 	case o.Timeout <= kafka.CatchUpWindow:
-		return fmt.Errorf("--timeout %s: a scan may wait %s for an observer; allow more", o.Timeout, kafka.CatchUpWindow)
+		return fmt.Errorf("--timeout %s: a scan may wait %s for an observer; increase it", o.Timeout, kafka.CatchUpWindow)
 	case len(o.accept) > 0 && len(o.Rehearse) == 0:
 		return errors.New("--accept needs --rehearse")
 	case o.Cooldown < 0:
@@ -110,7 +110,7 @@ func runWatch(ctx context.Context, env *Env, o *watchOptions) (err error) {
 		return err
 	}
 
-	o.urgent = o.Promote || o.Timeout < defaultScanTimeout // a short scan could not outlast a node that hangs
+	o.urgent = o.Promote || o.Timeout < defaultScanTimeout // otherwise, a hanging node would use up a short timeout
 	connect, err := o.connector(env)
 	if err != nil {
 		return err

@@ -1,28 +1,31 @@
-// Package advice describes what an operator should do next, as data. A [Step] has a kind, its targets and a [Forecast].
-// Commands, JSON output and the drills all read these; only render.go turns them into command lines and sentences.
+// Package advice represents the next steps that observerctl suggests to an operator. A [Step] consists of a kind of
+// action, its targets, and a [Forecast] of the outcome. A [Procedure] is a sequence of steps.
+//
+// Advice is structured data, so that JSON consumers and tests can follow it without parsing text. render.go turns it
+// into command lines and sentences.
 package advice
 
 // Kind is what a step does.
 type Kind string
 
-// The steps that an operator performs by hand.
+// The steps that an operator performs manually.
 const (
 	StartBrokers Kind = "start-brokers"
 	StopBrokers  Kind = "stop-brokers"
-	// StartControllers without targets means all offline ones. Without a quorum, nothing tells which they are.
+	// StartControllers without targets means all offline controllers, whose IDs cannot be read without a quorum.
 	StartControllers Kind = "start-controllers"
 	RestartBrokers   Kind = "restart-brokers"
 	CheckServerLog   Kind = "check-server-log"
 	AddReplicas      Kind = "add-replicas"
-	// LiftThrottle removes or raises a replication throttle that another tool has set on the topics.
-	LiftThrottle Kind = "lift-throttle"
+	// RemoveThrottle removes or raises a replication throttle that another tool has set on the topics.
+	RemoveThrottle Kind = "lift-throttle"
 	// Uncordon removes cordoned.log.dirs from the brokers (KIP-1066).
 	Uncordon Kind = "uncordon"
-	// ReplaceBrokers starts new brokers with empty disks, in place of the named ones.
+	// ReplaceBrokers starts new brokers with empty disks, in place of the target brokers.
 	ReplaceBrokers Kind = "replace-brokers"
 	// Unregister removes one broker with kafka-cluster.sh.
 	Unregister Kind = "unregister"
-	// ChooseObserver picks a broker, and passes it to [Protect] with the same targets.
+	// ChooseObserver asks the operator to pick a broker as the observer, and then to run [Protect] with it.
 	ChooseObserver Kind = "choose-observer"
 )
 
@@ -35,8 +38,8 @@ const (
 	Promote            Kind = "promote"
 	Demote             Kind = "demote"
 	SetPolicy          Kind = "set-policy"
-	LiftMaxLag         Kind = "lift-max-lag"
-	LiftLease          Kind = "lift-lease"
+	DisableMaxLag      Kind = "lift-max-lag"
+	DisableLease       Kind = "lift-lease"
 	ResetTopics        Kind = "reset-topics"
 	ResetLists         Kind = "reset-lists"
 	ResetInvalid       Kind = "reset-invalid"
@@ -58,7 +61,7 @@ const (
 // RecoverQuorum is a command of this tool that runs on the host of a surviving controller, not against a broker.
 const RecoverQuorum Kind = "recover-quorum"
 
-// Step is one thing to do.
+// Step is one action that the operator should take.
 type Step struct {
 	Kind     Kind     `json:"kind"`
 	Targets  Targets  `json:"targets,omitzero"`
@@ -72,7 +75,7 @@ type Targets struct {
 	Racks       []string `json:"racks,omitempty"`
 	// Successors receive the replicas of Brokers.
 	Successors []int32 `json:"successors,omitempty"`
-	// Topics limits the step to these topics. If it is empty, the step names no topic, which usually means all.
+	// Topics limits the step to these topics. For most kinds of step, an empty list means all topics.
 	Topics []string `json:"topics,omitempty"`
 	// IgnoredTopics are left out when the step applies to all topics.
 	IgnoredTopics []string `json:"ignoredTopics,omitempty"`
@@ -80,11 +83,12 @@ type Targets struct {
 	Partitions []string `json:"partitions,omitempty"`
 	// Path is the directory of an export, or the file of a reassignment.
 	Path string `json:"path,omitempty"`
-	// Note is the NAME of the cluster defaults observer.note.NAME.*.
+	// Note selects state that this tool has stored in the dynamic configuration, under observer.note.NAME.*.
 	Note string `json:"note,omitempty"`
-	// Via is the HOST:PORT of a broker to connect to, because an earlier step stops others.
+	// Via is the HOST:PORT of the broker to connect to. It is set if an earlier step may stop the bootstrap brokers.
 	Via string `json:"via,omitempty"`
-	// Host is the machine to run the command on. With Brokers instead, [Salvage] runs on the host of each.
+	// Host is the machine to run the command on. If a [Salvage] step sets Brokers instead, it must be run on the host of
+	// each of those brokers.
 	Host string `json:"host,omitempty"`
 
 	// Fenced confirms that the offline brokers have stopped, because an earlier step stops them.
@@ -97,7 +101,7 @@ type Targets struct {
 	IgnoreFile bool `json:"ignoreFile,omitempty"`
 	// Policy is the argument of 'policy'.
 	Policy string `json:"policy,omitempty"`
-	// Unthrottled also lifts this tool's throttle from the copies that cannot be canceled.
+	// Unthrottled also removes this tool's throttle from the copies that cannot be canceled.
 	Unthrottled bool `json:"unthrottled,omitempty"`
 	// Observers is the number of observers per partition, or 0 for the default.
 	Observers int `json:"observers,omitempty"`
@@ -108,9 +112,9 @@ type Goal string
 
 // The goals.
 const (
-	// Repair resolves the findings of a status report. Its steps do not build on each other.
+	// Repair resolves the findings of a status report. Its steps are independent of each other.
 	Repair Goal = "repair"
-	// Unblock lets a command do what it has just refused.
+	// Unblock removes the reason why a command has just refused to run.
 	Unblock Goal = "unblock"
 	// Continue completes what a command has begun.
 	Continue Goal = "continue"
@@ -118,10 +122,10 @@ const (
 	RecoverAtNewOffsets Goal = "recover-at-new-offsets"
 	// RestoreOffsets elects diverged observers, and appends the records of the former leaders.
 	RestoreOffsets Goal = "restore-offsets"
-	// KeepSoleCopies is [RestoreOffsets] where the leaders have none of the observers' records.
+	// KeepSoleCopies is like [RestoreOffsets], for the case that the leaders have none of the observers' records.
 	KeepSoleCopies Goal = "keep-sole-copies"
-	// GiveUp ends a recovery without the records of brokers that will not return.
-	GiveUp Goal = "give-up"
+	// AcceptLoss ends a recovery without the records of brokers that will not return.
+	AcceptLoss Goal = "give-up"
 	// Undo reverts a command.
 	Undo Goal = "undo"
 	// UndoAfterOutage reverts a failover, once the offline brokers are back.
@@ -134,18 +138,18 @@ type Procedure struct {
 	Steps []Step `json:"steps"`
 }
 
-// SplitWriteOff moves a [WriteOff] step into a procedure of its own. Giving up records is an alternative to the other
-// steps, and must not look like the step that follows them.
-func SplitWriteOff(steps []Step) (others []Step, giveUp []Procedure) {
+// SplitWriteOff moves a [WriteOff] step into a separate procedure. A write-off discards records, so it must be shown as
+// an alternative to the other steps, and not as the step that follows them.
+func SplitWriteOff(steps []Step) (others []Step, writeOff []Procedure) {
 	for _, step := range steps {
 		if step.Kind == WriteOff {
-			giveUp = []Procedure{{Goal: GiveUp, Steps: []Step{step}}}
+			writeOff = []Procedure{{Goal: AcceptLoss, Steps: []Step{step}}}
 		} else {
 			others = append(others, step)
 		}
 	}
-	return others, giveUp
+	return others, writeOff
 }
 
-// ForgetStep returns the step that deletes a note.
+// ForgetStep returns the step that deletes stored state; see [Targets.Note].
 func ForgetStep(note string) Step { return Step{Kind: Forget, Targets: Targets{Note: note}} }

@@ -1,32 +1,32 @@
 package advice
 
-// Forecast predicts the outcome of a step. A zero field promises nothing. Counts are partitions, and writes are those
-// with acks=all.
+// Forecast predicts the outcome of a step. A field with its zero value makes no prediction. All counts are numbers of
+// partitions, and "writes" are writes with acks=all.
 type Forecast struct {
 	// Condition must hold, or be established, before the step. The tool cannot check it.
 	Condition Condition `json:"condition,omitempty"`
 	// LostDisks are the brokers that the condition [IfDisksLost] refers to.
 	LostDisks []int32 `json:"lostDisks,omitempty"`
 
-	// Effect is what the step is for, unless the figures below say that.
+	// Effect is the purpose of the step. It is empty if the fields below already describe the purpose.
 	Effect Effect `json:"effect,omitempty"`
 
-	// Lossless promises that every acknowledged record which any broker has is kept.
+	// Lossless means that the step keeps every acknowledged record that still exists on any broker.
 	Lossless bool `json:"lossless,omitempty"`
-	// LosslessIfDisksIntact promises that the partitions of LeadersReturn keep all their acknowledged records, unless a
-	// broker has lost some from its disk.
+	// LosslessIfDisksIntact means that the partitions in LeadersReturn keep all their acknowledged records, provided that
+	// no broker has lost data on disk.
 	LosslessIfDisksIntact bool `json:"losslessIfDisksIntact,omitempty"`
 	// UncleanElection warns that the partitions of LeadersReturn may lose records, because
 	// unclean.leader.election.enable is set.
 	UncleanElection bool `json:"uncleanElection,omitempty"`
-	// MayLoseRecords are the partitions that give up what only offline replicas have.
+	// MayLoseRecords are the partitions that lose any records that exist only on offline replicas.
 	MayLoseRecords Partitions `json:"mayLoseRecords,omitzero"`
 
 	// LeadersReturn are the partitions that regain a leader.
 	LeadersReturn Partitions `json:"leadersReturn,omitzero"`
-	// WritesResume is a lower bound of the partitions that accept writes again.
+	// WritesResume is the minimum number of partitions that accept writes again.
 	WritesResume int `json:"writesResume,omitempty"`
-	// WritesMayResume replaces WritesResume if it would count on StalledObservers.
+	// WritesMayResume is set instead of WritesResume if the outcome depends on StalledObservers.
 	WritesMayResume  int     `json:"writesMayResume,omitempty"`
 	StalledObservers []int32 `json:"stalledObservers,omitempty"`
 	// WritesAwaitCatchUp counts further partitions, which accept writes once a lagging observer has caught up.
@@ -40,11 +40,11 @@ type Forecast struct {
 // Partitions is a number of partitions.
 type Partitions struct {
 	Count int `json:"count"`
-	// Name, such as "orders-0", is set if only one partition is in question.
+	// Name, such as "orders-0", is set only for a single partition.
 	Name string `json:"name,omitempty"`
 }
 
-// Condition is what a step assumes.
+// Condition is a precondition of a step. [Step.Explanation] contains the text for each condition.
 type Condition string
 
 // The conditions.
@@ -64,7 +64,7 @@ const (
 	AfterStoppingProducers Condition = "after-stopping-producers"
 )
 
-// Effect is the qualitative outcome of a step.
+// Effect is the outcome of a step. effectTexts in render.go contains the text for each effect.
 type Effect string
 
 // The effects on replicas and on the quorum.
@@ -98,7 +98,7 @@ const (
 	ObserversStayInSync    Effect = "observers-stay-in-sync"
 	FileObserversJoin      Effect = "file-observers-join"
 	DeletesInvalidKeys     Effect = "deletes-invalid-keys"
-	UnboundsRPO            Effect = "unbounds-rpo"
+	RemovesLagLimit        Effect = "unbounds-rpo"
 	UnfencesLeaders        Effect = "unfences-leaders"
 	AcceptsReplicas        Effect = "accepts-replicas"
 	RemovesOwnThrottle     Effect = "removes-own-throttle"
@@ -115,13 +115,13 @@ const (
 	FinishesRecovery    Effect = "finishes-recovery"
 	RepairsApplications Effect = "repairs-applications"
 	ResumesRecovery     Effect = "resumes-recovery"
-	GivesUpRecords      Effect = "gives-up-records"
+	DiscardsRecords     Effect = "gives-up-records"
 	CopiesStale         Effect = "copies-stale"
 	FailsBack           Effect = "fails-back"
 	RestoresMinISR      Effect = "restores-min-isr"
 )
 
-// The effects of steps that inform.
+// The effects of steps that only provide information.
 const (
 	ShowsReplacement      Effect = "shows-replacement"
 	ShowsProgress         Effect = "shows-progress"

@@ -21,7 +21,7 @@ type Connection struct {
 	Context       string
 }
 
-// arguments is a command line. Its methods leave out flags whose value is empty.
+// arguments builds a command line. Its methods omit flags whose value is empty.
 type arguments []string
 
 func command(words ...string) arguments { return words }
@@ -60,7 +60,7 @@ func digits(ids []int32) []string {
 	return lo.Map(ids, func(id int32, _ int) string { return strconv.Itoa(int(id)) })
 }
 
-// Args returns the arguments of observerctl that perform the step, or nil if it is performed by hand.
+// Args returns the arguments of observerctl that perform the step, or nil for a manual step.
 func (s Step) Args(c Connection) []string {
 	args := s.arguments()
 	if args == nil || s.Kind == HelpControllers || s.Kind == RecoverQuorum {
@@ -87,7 +87,7 @@ func (s Step) arguments() arguments {
 	case Lag:
 		return command("lag")
 	case HelpControllers:
-		return command("help", "controllers")
+		return command("help", "lost-site")
 	case RecoverQuorum:
 		return command("quorum", "recover", "--config", "controller.properties")
 	case Promote:
@@ -96,9 +96,9 @@ func (s Step) arguments() arguments {
 		return command("demote").roleChange(t)
 	case SetPolicy:
 		return command("policy", t.Policy).flag("--topic", t.Topics...)
-	case LiftMaxLag:
+	case DisableMaxLag:
 		return command("policy", "--max-lag", "off").flag("--topic", t.Topics...)
-	case LiftLease:
+	case DisableLease:
 		return command("policy", "--lease", "off").flag("--topic", t.Topics...)
 	case ResetTopics:
 		return command("policy", "reset").flag("--topic", t.Topics...)
@@ -146,7 +146,7 @@ func (s Step) arguments() arguments {
 	return nil
 }
 
-// Instruction returns the step's command line, quoted for a POSIX shell, or says what to do by hand.
+// Instruction returns the step's command line, quoted for a POSIX shell, or the description of a manual step.
 func (s Step) Instruction(c Connection) string {
 	if args := s.Args(c); args != nil {
 		quoted := lo.Map(args, func(arg string, _ int) string { return textutil.ShellQuote(arg) })
@@ -172,7 +172,7 @@ func (s Step) Instruction(c Connection) string {
 		return "start " + nodes("controller", t.Controllers)
 	case AddReplicas:
 		return "add replicas to " + textutil.JoinFirst(t.Topics)
-	case LiftThrottle:
+	case RemoveThrottle:
 		return "remove or raise the replication throttle of " + textutil.JoinFirst(t.Topics)
 	case Uncordon:
 		return "clear cordoned.log.dirs on " + textutil.Brokers(t.Brokers)
@@ -190,10 +190,10 @@ func (s Step) Quoted(c Connection) string { return "'" + s.Instruction(c) + "'" 
 // String is [Step.Quoted] without connection flags.
 func (s Step) String() string { return s.Quoted(Connection{}) }
 
-// MarshalJSON adds two fields to the data: "args" has the result of [Step.Args] without connection flags, and "text"
-// has the instruction and its explanation, for people.
+// MarshalJSON encodes the step with two additional fields. "args" is the result of [Step.Args] without connection
+// flags, and "text" is the human-readable instruction and explanation.
 func (s Step) MarshalJSON() ([]byte, error) {
-	type data Step // without this method
+	type data Step // drops MarshalJSON, to avoid infinite recursion
 	return json.Marshal(struct {
 		data
 		Args []string `json:"args,omitempty"`
@@ -214,25 +214,25 @@ var effectTexts = map[Effect]string{
 	RebuildsIncomplete:   "rebuilds its incomplete replicas",
 	AddsSpareReplicas:    "adds full replicas, so that a broker can restart without failed writes",
 	RestoresLayout:       "restores the layout, and asks before it removes replicas",
-	RetiresBroker:        "with --bootstrap-server; it is drained",
-	EnablesDrain:         "with empty disks; the same IDs refill by themselves, and for new IDs status shows a drain",
+	RetiresBroker:        "removes the drained broker; add --bootstrap-server",
+	EnablesDrain:         "with empty disks; reused IDs catch up automatically; for new IDs, run status again",
 	ReplacesLostBrokers:  "rebuilds the replicas of the lost brokers",
 	FinishesDrain:        "finishes the drain, unless it is still running",
 	LowersMinISR:         "lowers min.insync.replicas of new topics too, until salvage restores it",
 	ReachesMinISR:        "or lower min.insync.replicas, which exceeds the replication factor",
 	AvoidsQuorumLoss:     "a restart would break the controller quorum",
-	ForcesQuorum:         "fence the others, stop a surviving controller, and run it on that host with --fenced",
+	ForcesQuorum:         "fence the lost nodes, stop a surviving controller, and run this on its host with --fenced",
 	MovesLeadership:      "an in-sync replica takes over",
 	RestoresQuorum:       "a quorum needs a majority",
 	AddsControllers:      "see 'Restore redundancy'; until then, one failure loses the quorum again",
 
-	Unlists:                "removes it from the list",
+	Unlists:                "removes it from the observer list",
 	StoresList:             "stores it in the cluster",
-	RelistsObservers:       "lists the cluster's observers again, as after a failover",
+	RelistsObservers:       "makes the cluster's observers apply to these topics again",
 	ObserversStayInSync:    "writes then wait for the observers; or add a broker, and run status again",
 	FileObserversJoin:      "lets the observers of the observer.ids file join the ISRs",
 	DeletesInvalidKeys:     "deletes the keys that brokers ignore",
-	UnboundsRPO:            "the RPO has no bound until you set it again",
+	RemovesLagLimit:        "a failover can then lose any amount of data",
 	UnfencesLeaders:        "an isolated leader then acknowledges writes that a failover loses",
 	AcceptsReplicas:        "or add another observer broker; then run status again",
 	RemovesOwnThrottle:     "removes the leftover throttle of this tool; no replica changes",
@@ -246,20 +246,20 @@ var effectTexts = map[Effect]string{
 	FinishesRecovery:    "closes the recovery",
 	RepairsApplications: "repairs groups and transactions, as soon as writes work",
 	ResumesRecovery:     "resumes where it stopped, unless it is still running",
-	GivesUpRecords:      "gives up the missing records",
+	DiscardsRecords:     "discards the missing records permanently",
 	CopiesStale:         "copies the replicas that may keep deleted keys, one at a time",
-	FailsBack:           "whenever you want the leaders back",
+	FailsBack:           "moves the leaders back, when you are ready",
 	RestoresMinISR:      "in place of the lost ones; the recovery stays open until the relaxed settings can be restored",
 
-	ShowsReplacement:      "leads through replacing the lost brokers with drain",
+	ShowsReplacement:      "shows how to replace the lost brokers with drain",
 	ShowsProgress:         "shows the progress of each replica",
 	ExplainsLostLease:     "it gets no metadata: check its link to the quorum, and metadata.max.idle.interval.ms",
-	ExplainsLateMetadata:  "new metadata looks old to it: compare its clock with the active controller's",
+	ExplainsLateMetadata:  "its metadata appears delayed: compare its clock with the active controller's",
 	ComparesRemainingLogs: "compares the remaining logs, and asks for confirmation",
 	ExplainsUnfetched:     "and whether the other brokers can connect to its inter-broker listener",
 }
 
-// Explanation puts the step's forecast into words. It is empty if there is none.
+// Explanation describes the step's forecast. It returns "" if the step has no forecast.
 func (s Step) Explanation() string {
 	if s.Kind == ChooseObserver {
 		protect := Step{Kind: Protect, Targets: s.Targets}
@@ -287,7 +287,7 @@ func (s Step) Explanation() string {
 	case IfFileHasList:
 		return join(": ", "if observer.ids has that list", outcome)
 	case IfStillStalled:
-		return join("; ", "if it stays stalled; its server log has the cause", outcome)
+		return join("; ", "if it stays stalled; see its server log for the cause", outcome)
 	case IfCopyTooSlow:
 		return join("; ", "if the copy is too slow: lets it continue without a throttle", outcome)
 	case IfTopicsDeleted:
@@ -308,7 +308,7 @@ func (s Step) Explanation() string {
 	return outcome
 }
 
-// recordsText says what becomes of leaders and records.
+// recordsText describes which partitions regain a leader, and whether records may be lost.
 func (s Step) recordsText() string {
 	f := s.Forecast
 	var returning, loss string
@@ -330,7 +330,7 @@ func (s Step) recordsText() string {
 	return join(", ", returning, loss)
 }
 
-// WritesText says what becomes of writes and of their protection.
+// WritesText describes where writes resume or pause, and how many partitions gain an observer.
 func (f Forecast) WritesText() string {
 	var parts []string
 	if len(f.StalledObservers) > 0 {
@@ -341,7 +341,7 @@ func (f Forecast) WritesText() string {
 		parts = append(parts, "writes resume on "+partitions(f.WritesResume))
 	}
 	if f.WritesAwaitCatchUp > 0 {
-		parts = append(parts, partitions(f.WritesAwaitCatchUp)+" can take writes once an observer has caught up")
+		parts = append(parts, partitions(f.WritesAwaitCatchUp)+" can accept writes once an observer has caught up")
 	}
 	if f.WritesPause > 0 {
 		parts = append(parts, "meanwhile, writes stop on "+partitions(f.WritesPause))
@@ -385,7 +385,8 @@ func Render(alternatives []Procedure, c Connection) []string {
 	return lines
 }
 
-// render keeps the explanations in one column. A longer instruction gets a line of its own, which is also easy to copy.
+// render formats the instruction and its explanation in two columns. An instruction that is too wide for its column
+// gets a separate line.
 func (s Step) render(c Connection) []string {
 	const width = 33
 	row := func(left, right string) string {
@@ -402,7 +403,7 @@ func (p Procedure) heading() string {
 	switch p.Goal {
 	case Continue:
 		return "Next:"
-	case GiveUp:
+	case AcceptLoss:
 		return "As a last resort:"
 	case RecoverAtNewOffsets:
 		return "To recover them at new offsets, without downtime:"
@@ -419,7 +420,7 @@ func (p Procedure) heading() string {
 func (p Procedure) renderUndo(c Connection) []string {
 	label := "undo"
 	if p.Goal == UndoAfterOutage {
-		label = "undo, when the others are back"
+		label = "undo, when the offline brokers are back"
 	}
 	var lines []string
 	for _, s := range p.Steps {

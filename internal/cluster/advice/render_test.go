@@ -64,7 +64,7 @@ func TestInstruction(t *testing.T) {
 			name:       "help takes no connection flags",
 			kind:       advice.HelpControllers,
 			connection: bootstrap,
-			want:       "observerctl help controllers",
+			want:       "observerctl help lost-site",
 		},
 		{
 			name:       "neither does a manual step",

@@ -1,11 +1,12 @@
 package advice
 
-// TieredRemedy is what a tiered topic needs after a failover. A broker that has consumed a lost part of
-// __remote_log_metadata ignores new records at those offsets until it restarts (ConsumerTask.shouldProcess).
+// TieredRemedy tells the operator how to repair a topic with tiered storage after a failover. A failover can lose
+// records of __remote_log_metadata, whose offsets are then reused. A broker that had consumed the lost records ignores
+// the new records at those offsets until it restarts (see ConsumerTask.shouldProcess in Kafka).
 const TieredRemedy = "restart the brokers that kept running, one at a time, and then read the topic from its start " +
 	"to check that no remote segment is missing"
 
-// TieredRisk warns that observers cannot fully protect tiered topics, given as a formatted list.
+// TieredRisk returns the warning that a failover is not safe for tiered topics. topics is a formatted list of names.
 func TieredRisk(topics string) string {
 	return "A failover that loses records is not safe for tiered topics: " + topics + ". " +
 		"Remote segments can become unreadable. After such a failover, " + TieredRemedy + "."

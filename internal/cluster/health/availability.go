@@ -64,7 +64,7 @@ func (e Event) leavesOnline(p Partition, broker int32) bool {
 // replicates reports whether a replica outside the ISR, on a live broker, can be expected to follow the leader after e.
 func (e Event) replicates(p Partition, broker int32) bool {
 	if !p.HasLeader() {
-		// Without a leader, nothing shows whether an observer still fetches.
+		// Without a leader, there is no way to check whether an observer's fetcher still works.
 		return p.Log(broker).Problem == "" && !p.TreatsAsObserver(broker)
 	}
 	condition := p.Replica(broker).Condition
@@ -87,11 +87,11 @@ func (p Partition) State() State {
 // StateAfter predicts the partition's state once the elections and ISR changes caused by e have completed.
 func (p Partition) StateAfter(e Event) State { return p.stateAfter(e, e.withoutQuorum(p.Snapshot)) }
 
-// stateAfter takes withoutQuorum from its caller, because it is the same for all partitions.
+// stateAfter implements [Partition.StateAfter]. The caller computes withoutQuorum once for all partitions.
 func (p Partition) stateAfter(e Event, withoutQuorum bool) State {
 	switch {
 	case withoutQuorum:
-		return p.frozenState(e)
+		return p.stateWithoutQuorum(e)
 	case !slices.ContainsFunc(p.Replicas, e.touches):
 		return p.State()
 	case !p.hasLeaderAfter(e):
@@ -106,9 +106,9 @@ func (p Partition) stateAfter(e Event, withoutQuorum bool) State {
 	return Writable
 }
 
-// frozenState predicts the state after e when there is no controller. No leader is elected and no ISR shrinks, so
-// writes with acks=all wait for the lost members of the ISR.
-func (p Partition) frozenState(e Event) State {
+// stateWithoutQuorum predicts the state after e when there is no controller. No leader is elected and no ISR shrinks,
+// so writes with acks=all wait for the lost members of the ISR.
+func (p Partition) stateWithoutQuorum(e Event) State {
 	switch {
 	case !p.HasLeader() || e.loses(p.Leader):
 		return Leaderless
@@ -137,12 +137,14 @@ func (p Partition) hasLeaderAfter(e Event) bool {
 		return false
 	}
 
-	// An unclean shutdown removes a broker from the ELR. The last known leader is elected only once the ELR is empty.
+	// An unclean shutdown removes a broker from the eligible leader replicas (ELR), and Kafka elects the last known leader
+	// only once the ELR is empty. A leader is therefore certain only if all candidates are online.
 	usesELR := len(p.ELR) > 0 || len(p.LastLeader) > 0
 	return !usesELR || online == len(candidates)
 }
 
-// keepsMinISR is a shortcut for the common case of [Partition.inSyncAfter]: enough full replicas stay in the ISR.
+// keepsMinISR reports whether enough full replicas stay in the ISR after e. It is a fast path that avoids calling
+// [Partition.inSyncAfter] in the common case.
 func (p Partition) keepsMinISR(e Event) bool {
 	stays := func(broker int32) bool {
 		return e.leavesOnline(p, broker) && !p.Log(broker).Diverged && !p.Lists(broker)
@@ -158,7 +160,7 @@ func (p Partition) inSyncAfter(e Event) int {
 		switch {
 		case !e.leavesOnline(p, broker) || p.Log(broker).Diverged:
 		// The replica cannot be in the ISR.
-		case p.holdsBack(broker) && !e.starts(broker):
+		case p.isStalledInISR(broker) && !e.starts(broker):
 		// The replica has stalled, and leaves the ISR after the next write.
 		case p.InISR(broker) && !p.IsSurplus(broker):
 			inSync++
@@ -215,18 +217,18 @@ func ImpactOf(s *kafka.Snapshot, e Event) Impact {
 	return impact
 }
 
-// WaitsForUnresponsive reports whether the ISR has a member that does not respond, which acks=all waits for.
+// WaitsForUnresponsive reports whether acks=all writes wait for an ISR member that does not respond.
 func (p Partition) WaitsForUnresponsive() bool {
 	return slices.ContainsFunc(p.ISR, func(broker int32) bool { return p.Snapshot.Broker(broker).Unresponsive })
 }
 
-// WritesFail reports whether acks=all writes are known to be rejected, or to wait for an ISR member in vain.
+// WritesFail reports whether acks=all writes are known to be rejected or to hang.
 func (p Partition) WritesFail() bool {
 	return p.State() != Writable || p.WaitsForUnresponsive() || p.Hangs()
 }
 
-// WritesUnknown reports whether min.insync.replicas could not be read, or the leader may refuse writes and could not
-// be asked.
+// WritesUnknown reports whether it is unknown if writes work. That is the case if min.insync.replicas could not be
+// read, or if the topic has a lag limit or a lease and the leader's state could not be read.
 func (p Partition) WritesUnknown() bool {
 	settings := p.Settings()
 	mayRefuse := settings.MaxLag.Value > 0 || settings.Lease.Value > 0
@@ -238,7 +240,7 @@ type Availability struct {
 	Partitions int
 	// Failing counts the partitions for which [Partition.WritesFail] holds.
 	Failing int
-	// Unknown counts the others for which [Partition.WritesUnknown] holds.
+	// Unknown counts the remaining partitions for which [Partition.WritesUnknown] is true.
 	Unknown int
 }
 

@@ -313,7 +313,7 @@ func TestRulesOnRandomClusters(t *testing.T) {
 			}
 			for _, b := range alive {
 				require.LessOrEqual(t, p.StateAfter(health.Event{Promoted: []int32{b}}), now, at...)
-				if !p.AutoPromotes() { // it may be about to help
+				if !p.AutoPromotes() { // a pending automatic promotion could improve the state
 					require.GreaterOrEqual(t, p.StateAfter(health.Event{Lost: []int32{b}}), now, at...)
 				}
 			}

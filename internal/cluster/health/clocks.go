@@ -10,11 +10,14 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// Clocks compares the brokers' wall clocks with the active controller's, by which they judge the age of metadata.
+// Clocks describes the clock skew between the brokers and the active controller. Skew matters for the lease
+// (observer.lease.ms): recent metadata renews a leader's lease, and the broker computes the age of that metadata from
+// the controller's timestamp and its own clock.
 type Clocks struct {
-	// Behind has the brokers to which new metadata looks too old to renew a lease reliably.
+	// Behind lists the brokers whose clock the controller is behind. To them, new metadata appears too old to renew a
+	// lease reliably.
 	Behind Skew
-	// Ahead has the brokers to which it seems to come from the future.
+	// Ahead lists the brokers whose clock the controller is ahead of. To them, new metadata is dated in the future.
 	Ahead Skew
 }
 
@@ -25,7 +28,7 @@ type Skew struct {
 	Largest time.Duration
 }
 
-// ClocksOf finds the differences that exceed half of the shortest lease. Without a lease there are none.
+// ClocksOf returns the skews that exceed half of the shortest lease. The result is empty if no lease is set.
 func ClocksOf(s *kafka.Snapshot) Clocks {
 	var clocks Clocks
 	lease := shortestLease(&s.Observers)
@@ -37,7 +40,7 @@ func ClocksOf(s *kafka.Snapshot) Clocks {
 		state := s.States[broker]
 		sinceApplied := state.MetadataAge - max(0, state.MetadataDelay)
 		switch {
-		case sinceApplied > lease: // No metadata arrives, so the broker knows nothing of the present controller.
+		case sinceApplied > lease: // The broker receives no metadata, so its measurement is outdated.
 		case state.MetadataDelay > lease/2:
 			clocks.Behind.add(broker, state.MetadataDelay)
 		case state.MetadataDelay < -lease/2:
@@ -70,7 +73,7 @@ func (c Clocks) Warnings() []string {
 	var warnings []string
 	if len(c.Behind.Brokers) > 0 {
 		warnings = append(warnings, fmt.Sprintf("The active controller's clock is about %s behind that of %s, or "+
-			"metadata takes that long to apply. Under the lease, a replica that starts or fails can then interrupt "+
+			"metadata takes that long to apply. With a lease, a replica that starts or fails can then interrupt "+
 			"clients. Synchronize the clocks.", c.Behind.Largest, textutil.Brokers(c.Behind.Brokers)))
 	}
 	if len(c.Ahead.Brokers) > 0 {

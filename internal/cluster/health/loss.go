@@ -8,8 +8,9 @@ import (
 	"observer-patch/internal/cluster/kafka"
 )
 
-// AfterLoss predicts the snapshot after the brokers have failed at once, and a controller has fenced them. The result
-// lacks the epoch histories of the partitions that lose their leader; see [kafka.Client.ReadLeaderless].
+// AfterLoss predicts the snapshot after the given brokers have failed simultaneously and a controller has fenced them.
+// The result lacks the leader epoch histories of the partitions that lose their leader; see
+// [kafka.Client.ReadLeaderless].
 func AfterLoss(s *kafka.Snapshot, lost []int32) *kafka.Snapshot {
 	after := s.Clone()
 	after.Brokers = slices.Clone(s.Brokers)
@@ -64,8 +65,9 @@ func (p Partition) lose(lost []int32) {
 	}
 }
 
-// startLeases adds what the surviving replicas report once the leader is gone. While there is a leader, a broker
-// reports the partition only if a replica has not confirmed the lease.
+// startLeases simulates the lease reports that the surviving replicas would send once the leader is gone. They are
+// usually missing from the original snapshot: while a partition has a leader, a broker reports on it only if a replica
+// has not confirmed the lease setting.
 func (p Partition) startLeases() {
 	lease := p.Settings().Lease.Value
 	for _, broker := range p.Replicas {

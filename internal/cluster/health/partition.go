@@ -10,7 +10,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 )
 
-// Partition is a view of one partition that knows its topic and its snapshot. Brokers are given by ID.
+// Partition combines a partition with its topic and its snapshot. Its methods identify brokers by ID.
 type Partition struct {
 	*kafka.Partition
 	Topic    *kafka.Topic
@@ -43,7 +43,7 @@ func Find(s *kafka.Snapshot, id kafka.PartitionID) (Partition, bool) {
 	return Partition{Partition: p, Topic: s.Topic(id.Topic), Snapshot: s}, p != nil
 }
 
-// Under returns the view that the partition would have under another observer configuration.
+// Under returns a copy of p that uses another observer configuration.
 func (p Partition) Under(observers kafka.Observers) Partition {
 	s := *p.Snapshot
 	s.Observers = observers
@@ -51,7 +51,7 @@ func (p Partition) Under(observers kafka.Observers) Partition {
 	return p
 }
 
-// AssignedTo returns the view that the partition would have with these replicas, and no ongoing reassignment.
+// AssignedTo returns a copy of p with the given replicas and no ongoing reassignment.
 func (p Partition) AssignedTo(replicas []int32) Partition {
 	after := *p.Partition
 	after.Replicas = replicas
@@ -110,8 +110,9 @@ func (p Partition) LastInSync() []int32 {
 	return slices.Compact(candidates)
 }
 
-// Favored returns the replicas that win even an unclean election if they are online, whatever their logs: the ISR, else
-// the ELR, else the last known leader (PartitionChangeBuilder.electAnyLeader).
+// Favored returns the replicas that Kafka prefers even in an unclean election, regardless of their logs, if they are
+// online. They are the first non-empty set among the ISR, the ELR and the last known leader (see
+// PartitionChangeBuilder.electAnyLeader).
 func (p Partition) Favored() []int32 {
 	switch {
 	case len(p.ISR) > 0:

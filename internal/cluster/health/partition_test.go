@@ -10,7 +10,7 @@ import (
 	"observer-patch/test/framework/kafkatest"
 )
 
-// fourReplicas ends within the line of orders-0, whose keys can be overridden. Observer 4 is caught up.
+// fourReplicas has no final newline, so tests can append keys that override those of orders-0. Observer 4 is caught up.
 const fourReplicas = racks + "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,4:9 "
 
 func TestPromotionRules(t *testing.T) {

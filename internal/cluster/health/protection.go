@@ -6,14 +6,14 @@ import (
 	"github.com/samber/lo"
 )
 
-// Protection is the degree to which observers cover a partition.
+// Protection describes whether a partition has a healthy observer.
 type Protection int
 
 // The degrees of protection.
 const (
 	Unprotected Protection = iota // no replica is known to be an observer
-	Exempt                        // the same, on purpose: the topic's own observer count is 0
-	Impaired                      // it has observers, but each is unhealthy or a primary copy
+	Exempt                        // intentionally unprotected: the topic's own observer count is 0
+	Impaired                      // every observer is unhealthy, or is in an ISR without full replicas
 	Protected                     // it has a healthy observer
 )
 
@@ -36,14 +36,16 @@ func (p Partition) Protection() Protection {
 	return protection
 }
 
-// IsPrimaryCopy reports whether the broker is in an ISR that has only observers. Such an observer backs up nothing.
+// IsPrimaryCopy reports whether the broker is in an ISR that consists only of observers. Such an observer holds the
+// primary data, so it does not count as a backup.
 func (p Partition) IsPrimaryCopy(broker int32) bool { return p.InISR(broker) && p.FullInSync() == 0 }
 
-// HasOneFullReplica reports whether the partition has observers, and acknowledges records that only one broker has.
+// HasOneFullReplica reports whether the partition has observers but only one full replica, so that it acknowledges
+// records that exist on a single broker.
 func (p Partition) HasOneFullReplica() bool { return p.MinISR() == 1 && p.HasNoSpareReplica() }
 
-// RackHoldsISR reports whether all full replicas are in one rack, and an observer is in another. Cut off from the rest
-// of the cluster, that rack goes on acknowledging writes unless it has a lease.
+// RackHoldsISR reports whether all full replicas are in one rack, and an observer is in another. If the first rack is
+// cut off from the rest of the cluster, it keeps acknowledging writes unless observer.lease.ms is set.
 func (p Partition) RackHoldsISR() bool {
 	var home string
 	for _, broker := range p.Replicas {

@@ -55,8 +55,8 @@ func (r ControllerRacks) LosesQuorum(s *kafka.Snapshot, rack string) kafka.Value
 	return kafka.Known(!survivesAtBest)
 }
 
-// Tolerance returns how many racks, whichever they are, the quorum can lose. The bounds differ if that depends on
-// controllers whose rack is unknown. The snapshot must have a quorum.
+// Tolerance returns how many arbitrary racks can fail without breaking the quorum. least and most differ if the answer
+// depends on controllers whose rack is unknown. s.Quorum must not be nil.
 func (r ControllerRacks) Tolerance(s *kafka.Snapshot) (least, most int) {
 	voters := map[string]int{}
 	for _, id := range s.Quorum.Alive() {
@@ -75,7 +75,8 @@ func (r ControllerRacks) Tolerance(s *kafka.Snapshot) (least, most int) {
 	return least, most
 }
 
-// racksWithin counts how many of the largest racks have at most spare voters together. The sizes are ascending.
+// racksWithin returns how many racks can fail, the largest first, without losing more than spare voters. sizes lists
+// the number of voters in each rack, in ascending order.
 func racksWithin(spare int, sizes []int) int {
 	racks := 0
 	for _, size := range slices.Backward(sizes) {

@@ -8,15 +8,15 @@ import (
 	"observer-patch/internal/cluster/kafka"
 )
 
-// RemoteCopies returns the replicas that are meant to survive the loss of the leader's site. The best of them
-// determines the RPO. They are the first of these sets that is not empty:
+// RemoteCopies returns the replicas that are meant to survive the loss of the leader's site. The most up-to-date of
+// them determines how much a failover would lose (the RPO). They are the first of these sets that is not empty:
 //
 //  1. the observers whose rack has no full replica of the partition;
-//  2. all replicas in the racks with an observer, except the leader's, as in a stretched cluster;
+//  2. all replicas in the racks with an observer, except the leader's rack, as in a stretched cluster;
 //  3. all replicas outside the leader's rack;
 //  4. the observers.
 //
-// A partition without observers has none. A broker without a known rack shares a rack with nobody.
+// A partition without observers has no remote copies. A broker with an unknown rack counts as alone in its rack.
 func (p Partition) RemoteCopies() []int32 { return p.remoteCopies(p.possibleObservers(), p.Leader) }
 
 // IsStretched reports whether [Partition.RemoteCopies] include full replicas. The RPO then describes the loss of
@@ -27,9 +27,9 @@ func (p Partition) IsStretched() bool {
 	return slices.ContainsFunc(p.remoteCopies(observers, p.Leader), isFull)
 }
 
-// BoundMissesRemoteCopies reports whether the partition has observer.max.lag.ms, but an observer in the leader's site
+// MaxLagIgnoresRacks reports whether the partition has observer.max.lag.ms, but an observer in the leader's site
 // can satisfy it while the remote copies fall behind. That happens with ZooKeeper, where brokers ignore racks.
-func (p Partition) BoundMissesRemoteCopies() bool {
+func (p Partition) MaxLagIgnoresRacks() bool {
 	bounded := p.Settings().MaxLag.Value > 0
 	return bounded && p.Snapshot.Observers.ZooKeeper && !lo.Every(p.RemoteCopies(), p.possibleObservers())
 }
@@ -40,7 +40,7 @@ func (p Partition) possibleObservers() []int32 {
 	})
 }
 
-// remoteCopies is the rule of [Partition.RemoteCopies] for the given observers and leader.
+// remoteCopies implements [Partition.RemoteCopies] for the given observers and leader.
 func (p Partition) remoteCopies(observers []int32, leader int32) []int32 {
 	if len(observers) == 0 {
 		return nil
@@ -77,9 +77,9 @@ func (p Partition) sameRack(a, b int32) bool {
 	return rack != "" && rack == p.Snapshot.Broker(b).Rack
 }
 
-// boundedCopiesAfter returns the replicas of which one must be within observer.max.lag.ms after e. These are the remote
-// copies, except with ZooKeeper, where the leader ignores racks and accepts any observer.
-func (p Partition) boundedCopiesAfter(e Event) []int32 {
+// maxLagCopiesAfter returns the replicas that can satisfy observer.max.lag.ms after e. With KRaft, these are the
+// remote copies. With ZooKeeper, the leader ignores racks and accepts any observer.
+func (p Partition) maxLagCopiesAfter(e Event) []int32 {
 	observers := p.observersAfter(e)
 	if p.Snapshot.Observers.ZooKeeper {
 		return observers
@@ -87,7 +87,7 @@ func (p Partition) boundedCopiesAfter(e Event) []int32 {
 	return p.remoteCopies(observers, p.leaderAfter(e))
 }
 
-// leaderAfter predicts the leader after e, if need be from an unclean election.
+// leaderAfter predicts the leader after e. If no clean election is possible, it assumes an unclean election.
 func (p Partition) leaderAfter(e Event) int32 {
 	if p.HasLeader() && !e.loses(p.Leader) {
 		return p.Leader

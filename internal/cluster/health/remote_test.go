@@ -23,7 +23,7 @@ func TestRemoteCopies(t *testing.T) {
 		name      string
 		partition string
 		want      []int32
-		// stops is whether the bound stops writes once those copies are lost.
+		// stops is whether observer.max.lag.ms stops writes once the remote copies are lost.
 		stops bool
 	}{
 		{name: "no observer", partition: "replicas=1,2"},

@@ -1,5 +1,7 @@
 // Package health classifies the replicas and partitions of a [kafka.Snapshot], and predicts the effect of failures.
-// Reports and safety checks both rely on it. All its functions are pure, and none treats the unknown as healthy.
+// Status reports and safety checks both use it. Its functions do no I/O, and never treat unknown state as healthy.
+//
+// An observer is a replica that normally stays out of the ISR. All other replicas are full replicas.
 package health
 
 import (
@@ -20,7 +22,7 @@ const (
 	Lagging  Condition = "lagging"   // fetching, but further behind
 	Stalled  Condition = "stalled"   // not fetching
 	Diverged Condition = "diverged"  // holds records that the leader does not
-	Offline  Condition = "offline"   // its broker or its log directory is
+	Offline  Condition = "offline"   // its broker or its log directory is offline
 	Unknown  Condition = "unknown"   // its log could not be compared with a leader's
 )
 
@@ -45,7 +47,7 @@ type Replica struct {
 	Cause string
 }
 
-// Causes that have a remedy of their own.
+// Values of [Replica.Cause] for which callers suggest a specific remedy.
 const (
 	CauseBrokerOffline = "the broker is offline"
 	CauseLogDirectory  = "its log directory has failed"
@@ -71,7 +73,7 @@ func (p Partition) Replica(broker int32) Replica {
 		return Replica{Condition: Unknown, Cause: "no leader"}
 	case log.Diverged:
 		return Replica{Condition: Diverged, Cause: "it has records that the leader lost"}
-	case p.holdsBack(broker):
+	case p.isStalledInISR(broker):
 		return Replica{Condition: Stalled, Lag: kafka.Known(trail), Delay: log.Delay}
 	case p.InISR(broker):
 		lag := kafka.Value[int64]{Value: trail, Known: log.End.Known && leader.End.Known}
@@ -90,7 +92,8 @@ func (p Partition) outsideISR(broker int32, trail int64) Replica {
 	leader := p.Log(p.Leader)
 	atLogEnd := log.End == leader.End
 
-	// The replica has just caught up with writes that need no acks=all, and the leader does not count it yet.
+	// The replica has just reached the log end, which writes without acks=all can still advance, but the leader does not
+	// count it as caught up yet.
 	awaitsLeader := atLogEnd && p.exceedsMaxLag(broker)
 	standsStill := log.Stalled && !awaitsLeader
 	stalled := standsStill || p.stoppedAtLogEnd(broker)
@@ -116,15 +119,15 @@ func (p Partition) outsideISR(broker int32, trail int64) Replica {
 	return r
 }
 
-// holdsBack reports whether the replica is a member of the ISR that has stopped fetching, so that acks=all hangs.
-func (p Partition) holdsBack(broker int32) bool {
+// isStalledInISR reports whether the replica is a member of the ISR that has stopped fetching, so that acks=all hangs.
+func (p Partition) isStalledInISR(broker int32) bool {
 	blocksCommit := p.Uncommitted && p.Log(broker).Stalled
 	return p.InISR(broker) && (blocksCommit || p.stoppedAtLogEnd(broker))
 }
 
 // stoppedAtLogEnd reports whether an observer has all records, but does not fetch. On an idle partition, neither the
-// offsets nor the ISR reveal that. The evidence is the observer's own report, or a leader that refuses writes because
-// of observer.max.lag.ms.
+// offsets nor the ISR reveal that. It is detected from the observer's own report, or from the leader rejecting writes
+// because of observer.max.lag.ms.
 func (p Partition) stoppedAtLogEnd(broker int32) bool {
 	log := p.Log(broker)
 	if log.Detached {
@@ -135,22 +138,23 @@ func (p Partition) stoppedAtLogEnd(broker int32) bool {
 
 // exceedsMaxLag reports whether the leader says that this remote copy has not caught up within observer.max.lag.ms.
 func (p Partition) exceedsMaxLag(broker int32) bool {
-	return p.RefusedBy == kafka.SettingMaxLag && broker != p.Leader && p.isBoundedCopy(broker)
+	return p.RefusedBy == kafka.SettingMaxLag && broker != p.Leader && p.countsForMaxLag(broker)
 }
 
-func (p Partition) isBoundedCopy(broker int32) bool {
-	return slices.Contains(p.boundedCopiesAfter(Event{}), broker)
+func (p Partition) countsForMaxLag(broker int32) bool {
+	return slices.Contains(p.maxLagCopiesAfter(Event{}), broker)
 }
 
-// Stopped returns the broker's report that the truncation guard has stopped its replica in the current leader epoch.
+// Stopped returns the broker's report that its replica has stopped fetching in the current leader epoch, to avoid
+// truncating records that the leader lacks.
 func (p Partition) Stopped(broker int32) (kafka.StoppedReplica, bool) {
 	return p.Snapshot.States[broker].StoppedIn(p.PartitionID(), p.LeaderEpoch)
 }
 
-// HasStalledISRMember reports whether a write with acks=all would wait in vain for a running member of the ISR.
-func (p Partition) HasStalledISRMember() bool { return slices.ContainsFunc(p.ISR, p.holdsBack) }
+// HasStalledISRMember reports whether a member of the ISR is running but does not fetch.
+func (p Partition) HasStalledISRMember() bool { return slices.ContainsFunc(p.ISR, p.isStalledInISR) }
 
-// Hangs reports whether the leader accepts writes with acks=all, but waits in vain for a running member of the ISR.
+// Hangs reports whether the leader accepts acks=all writes, but cannot commit them because an ISR member has stalled.
 func (p Partition) Hangs() bool {
 	return p.State() == Writable && p.HasStalledISRMember()
 }
@@ -158,8 +162,9 @@ func (p Partition) Hangs() bool {
 // NobodyFetches reports whether the leader is the likely cause of stalled followers. That is the case if all online
 // followers have stalled without a known cause, there are at least two, and at least one is a full replica.
 //
-// A follower that has the leader's last record shows nothing either way while writes hang. By the time that the ISR
-// has shrunk, an observer tells whether it still fetches; see [kafka.Log.Detached].
+// While writes hang, a follower that has the leader's last record is ignored, because its offset would not advance even
+// if it were fetching. By the time the ISR has shrunk, an observer reports whether it still fetches; see
+// [kafka.Log.Detached].
 func (p Partition) NobodyFetches() bool {
 	var stalled, full int
 	for _, broker := range p.Replicas {
@@ -184,26 +189,27 @@ func (p Partition) NobodyFetches() bool {
 // IsOffline reports whether the replica's broker or its log directory is offline.
 func (p Partition) IsOffline(broker int32) bool { return p.Replica(broker).Condition == Offline }
 
-// IsCatchingUp reports whether the replica is behind, and needs nothing but its fetcher to catch up.
+// IsCatchingUp reports whether the replica is behind, and can catch up by fetching, without being rebuilt.
 func (p Partition) IsCatchingUp(broker int32) bool {
 	r := p.Replica(broker)
 	return (r.Condition == Lagging || r.Condition == Stalled) && r.Cause != CauseIncomplete
 }
 
-// IsCopying reports whether a move has added the replica, and it has yet to catch up. Kafka reports no reassignment for
-// an observer that is added at once. Only this tool's throttle distinguishes such an observer from an observer that has
-// fallen behind.
+// IsCopying reports whether the replica was recently added and has not caught up yet. A reassignment that adds an
+// observer can complete immediately, before any data is copied. Only this tool's throttle then distinguishes the new
+// observer from an old observer that has fallen behind.
 func (p Partition) IsCopying(broker int32) bool {
 	return p.IsAdding(broker) || p.Topic.HasOwnThrottleOn(p.ID, broker) && p.IsCatchingUp(broker)
 }
 
-// throttles reports whether a replication throttle names the follower or its leader (KIP-73).
+// throttles reports whether a replication throttle applies to the follower or its leader (KIP-73).
 func (p Partition) throttles(follower int32) bool {
-	return throttleNames(p.Topic.Throttled, p.ID, follower) || throttleNames(p.Topic.LeaderThrottled, p.ID, p.Leader)
+	return throttleIncludes(p.Topic.Throttled, p.ID, follower) || throttleIncludes(p.Topic.LeaderThrottled, p.ID, p.Leader)
 }
 
-// throttleNames compares numbers, not text, because the entries of this tool have leading zeros.
-func throttleNames(list string, partition, broker int32) bool {
+// throttleIncludes reports whether a list of throttled replicas includes the given replica. It compares numbers rather
+// than text, because this tool writes its entries with leading zeros.
+func throttleIncludes(list string, partition, broker int32) bool {
 	equals := func(digits string, id int32) bool {
 		n, err := strconv.Atoi(digits)
 		return err == nil && n == int(id)
@@ -211,8 +217,8 @@ func throttleNames(list string, partition, broker int32) bool {
 
 	for entry := range strings.SplitSeq(list, ",") {
 		p, b, ok := strings.Cut(strings.TrimSpace(entry), ":")
-		namesReplica := ok && equals(p, partition) && equals(b, broker)
-		if p == "*" || namesReplica {
+		matches := ok && equals(p, partition) && equals(b, broker)
+		if p == "*" || matches {
 			return true
 		}
 	}

@@ -6,9 +6,9 @@ import (
 	"observer-patch/internal/cluster/kafka"
 )
 
-// ObserverSite returns the sorted racks to fail over to: those of the surviving observers of the partitions whose
-// leader is missing or does not respond. It returns nil if a full replica of such a partition survives, or a replica
-// without a rack.
+// ObserverSite returns the sorted racks to fail over to. It considers the partitions whose leader is missing or does
+// not respond, and collects the racks of their surviving observers. It returns nil if any surviving replica of these
+// partitions is a full replica or has no rack.
 func ObserverSite(s *kafka.Snapshot) []string {
 	var racks []string
 	for p := range Partitions(s) {

@@ -8,15 +8,15 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// Kafka's defaults. docs/how-to/tuning.md has the measurements of their cost.
+// Kafka's default settings. See docs/operate/tuning.md for measurements of their effect.
 const (
 	defaultReceiveBuffer = 64 << 10
 	defaultSendBuffer    = 100 << 10
 	defaultSession       = 9 * time.Second
 )
 
-// BufferWarnings returns a sentence if socket buffers are no larger than Kafka's defaults. A fetcher transfers at most
-// one buffer per round trip.
+// BufferWarnings returns a warning if socket buffers are no larger than Kafka's defaults. Small buffers limit the
+// throughput of a distant observer, because a fetcher transfers at most one buffer per round trip.
 func BufferWarnings(s *kafka.Snapshot) []string {
 	isSmall := func(size, limit int) bool { return 0 < size && size <= limit }
 	brokers := s.BrokersWhere(func(b kafka.Broker) bool {
@@ -31,8 +31,8 @@ func BufferWarnings(s *kafka.Snapshot) []string {
 		textutil.Count(len(brokers), "broker"), kafka.ReceiveBufferKey, kafka.SendBufferKey)}
 }
 
-// TimeoutWarnings returns a sentence if failure detection is no faster than by Kafka's defaults. Dedicated controllers
-// cannot be asked, so it goes by the brokers, which the failover profile configures alike.
+// TimeoutWarnings returns a warning if broker.session.timeout.ms is at least Kafka's default. The setting cannot be
+// read from dedicated controllers, so this function assumes that they have the same value as the brokers.
 func TimeoutWarnings(s *kafka.Snapshot) []string {
 	var longest time.Duration
 	for _, state := range s.States {
@@ -43,5 +43,5 @@ func TimeoutWarnings(s *kafka.Snapshot) []string {
 	}
 
 	return []string{fmt.Sprintf("%s=%d and the producers' default timeouts prolong an outage; "+
-		"the tuning guide has shorter ones.", kafka.SessionTimeoutKey, longest.Milliseconds())}
+		"see 'observerctl help tuning'.", kafka.SessionTimeoutKey, longest.Milliseconds())}
 }

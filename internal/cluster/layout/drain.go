@@ -10,17 +10,18 @@ import (
 	"observer-patch/internal/cluster/kafka"
 )
 
-// Drain remembers how many replicas each partition had before the unfinished drains began. The counts cannot be read
-// from a moving partition: it has both the old and the new replica, or neither if the old replica was a lost observer.
-// All methods accept a nil receiver.
+// Drain is the stored state of the unfinished drain commands, which move all replicas off some brokers. It records how
+// many replicas each partition had before the drains began. These counts cannot be derived from a partition during its
+// move: it has both the old and the new replica, or neither if the old replica was a lost observer. All methods accept
+// a nil receiver.
 type Drain struct {
 	// Runs are the unfinished drain commands, the latest first. No two have a broker in common.
 	Runs []Run `json:"runs"`
-	// Topics has the counts of the topics that the drains move.
+	// Topics maps each topic that is being moved to its original replica counts.
 	Topics map[topicKey]topicCounts `json:"topics"`
 }
 
-// Run has the arguments that resume a drain.
+// Run contains the arguments of one drain command, which are needed to resume it.
 type Run struct {
 	Brokers []int32 `json:"brokers"`
 	To      []int32 `json:"to,omitempty"`
@@ -28,7 +29,7 @@ type Run struct {
 
 type topicCounts struct {
 	Usual Counts `json:"usual"`
-	// Others has the exceptions, by partition.
+	// Others contains the counts that differ from Usual, by partition number.
 	Others map[int32]Counts `json:"others,omitempty"`
 }
 
@@ -37,9 +38,11 @@ func (d *Drain) Brokers() []int32 {
 	return lo.FlatMap(lo.FromPtr(d).Runs, func(r Run, _ int) []int32 { return r.Brokers })
 }
 
-// Remove removes the brokers from the runs. A receiver inherits the role of the broker that it is paired with, so the
-// pairs must not shift. A removed broker therefore takes its receiver along, and a run with unpaired receivers loses
-// them all.
+// Remove removes the brokers from the runs.
+//
+// If Brokers and To have the same length, To[i] inherits the role of Brokers[i]. To keep these pairs aligned, Remove
+// also removes the matching entries of To. If the lengths differ, it clears To in the affected run, so that the shorter
+// list cannot form pairs by accident.
 func (d *Drain) Remove(brokers []int32) {
 	if d == nil {
 		return
@@ -59,15 +62,15 @@ func (d *Drain) Remove(brokers []int32) {
 // Forget drops the remembered counts of a topic, after the operator has chosen new counts.
 func (d *Drain) Forget(t *kafka.Topic) { delete(lo.FromPtr(d).Topics, keyOf(t)) }
 
-// Owes reports whether the partition has fewer replicas than before the drain.
-func (d *Drain) Owes(p health.Partition) bool {
+// IsShort reports whether the partition has fewer replicas than before the drain.
+func (d *Drain) IsShort(p health.Partition) bool {
 	counts, known := d.countsOf(p)
 	return known && len(p.Target()) < counts.Total()
 }
 
-// moves reports whether the drain has yet to finish with the partition.
+// moves reports whether the drain still has to move or add a replica of the partition.
 func (d *Drain) moves(p health.Partition) bool {
-	return d != nil && (lo.Some(p.Replicas, d.Brokers()) || d.Owes(p))
+	return d != nil && (lo.Some(p.Replicas, d.Brokers()) || d.IsShort(p))
 }
 
 func (d *Drain) countsOf(p health.Partition) (Counts, bool) {
@@ -89,25 +92,26 @@ func (pl *Planner) CountsOf(p health.Partition) Counts {
 	}
 
 	staying := lo.Without(target, pl.Drain.Brokers()...)
-	rolesUnchanged := before.Covers(pool.Count(staying)) && (now.Covers(before) || pl.Drain.Owes(p))
+	rolesUnchanged := before.Covers(pool.Count(staying)) && (now.Covers(before) || pl.Drain.IsShort(p))
 	if rolesUnchanged {
 		return before
 	}
 
-	// Roles have changed since, as in a promotion or a switchover, so only the sum still holds.
+	// A promotion or switchover has changed the roles since the drain began, so only the total count is still valid.
 	replicas := lo.Union(staying, target)
 	total := max(len(staying), before.Total())
 	return pool.Count(replicas[:min(total, len(replicas))])
 }
 
-// BeginDrain marks the brokers as drained, and remembers their partitions' counts. It must precede [Planner.Pool].
+// BeginDrain marks the brokers as drained, and records the replica counts of their partitions. It must be called before
+// [Planner.Pool].
 func (pl *Planner) BeginDrain(brokers, to []int32) {
 	pl.Drained = slices.Sorted(slices.Values(lo.Without(lo.Union(pl.Drained, brokers), to...)))
 	drain := &Drain{Runs: lo.FromPtr(pl.Drain).Runs, Topics: map[topicKey]topicCounts{}}
 	drain.Remove(slices.Concat(brokers, to))
 	drain.Runs = slices.Insert(drain.Runs, 0, Run{Brokers: brokers, To: to})
 	leaving := drain.Brokers()
-	moves := func(p health.Partition) bool { return lo.Some(p.Replicas, leaving) || pl.Drain.Owes(p) }
+	moves := func(p health.Partition) bool { return lo.Some(p.Replicas, leaving) || pl.Drain.IsShort(p) }
 	for i := range pl.snapshot.Topics {
 		t := &pl.snapshot.Topics[i]
 		partitions := health.PartitionsOf(pl.snapshot, t)
@@ -119,7 +123,7 @@ func (pl *Planner) BeginDrain(brokers, to []int32) {
 		counts := topicCounts{Usual: pl.CountsOf(first), Others: map[int32]Counts{}}
 		for _, p := range partitions {
 			// A partition that does not move needs an entry only if it has fewer replicas than usual. Without the
-			// entry, [Drain.Owes] would take it for a partition that has lost a replica.
+			// entry, [Drain.IsShort] would take it for a partition that has lost a replica.
 			own := pl.CountsOf(p)
 			movesUnusually := own != counts.Usual && moves(p)
 			if movesUnusually || own.Total() < counts.Usual.Total() {

@@ -14,7 +14,7 @@ func TestADrainKeepsTheNumbersAndTheRacks(t *testing.T) {
 	tests := []struct {
 		name    string
 		drained int32
-		// resumed has the replicas of orders-0 when the drain is run again. They were 1, 2, 3 and 4.
+		// resumed lists the replicas of orders-0 when the drain is run again. Originally, they were 1, 2, 3 and 4.
 		resumed  string
 		want     []int32
 		finished bool

@@ -10,19 +10,19 @@ import (
 	"observer-patch/internal/cluster/kafka"
 )
 
-// Drift is how a cluster differs from its layout. It leaves out partitions that are being reassigned or have a replica
-// on an offline broker.
+// Drift describes how a cluster differs from its stored [Layout]. It ignores partitions that are being reassigned or
+// have a replica on an offline broker.
 type Drift struct {
-	// Short counts the partitions with fewer full replicas or fewer observers than their shape.
+	// Short counts the partitions with fewer full replicas or fewer observers than their [Shape] requires.
 	Short int `json:"short"`
 	// Misplaced counts the partitions that are not short, but have surplus replicas or replicas in the wrong racks.
 	Misplaced int `json:"misplaced"`
-	// Partitions and Topics name what is short or misplaced, sorted.
+	// Partitions and Topics list the short or misplaced partitions and their topics, sorted.
 	Partitions []string `json:"partitions"`
 	Topics     []string `json:"topics"`
-	// Unmet explains to people why protect cannot restore one of the topics. It is empty if it can restore all.
+	// Unmet explains why the protect command cannot repair one of the topics. It is empty if all can be repaired.
 	Unmet string `json:"unmet,omitempty"`
-	// Undrained are the drained brokers that have replicas, whether these are moving or not.
+	// Undrained lists the brokers that are marked as drained but still have replicas, including moving replicas.
 	Undrained []int32 `json:"undrained"`
 }
 
@@ -45,7 +45,7 @@ func (pl *Planner) Drift(ignored []string) Drift {
 			if lo.Some(p.Replicas, pl.Drained) {
 				d.Undrained = lo.Union(d.Undrained, lo.Intersect(p.Replicas, pl.Drained))
 			} else if governed && isSettled(s, p) {
-				d.add(p, pool, pl.owedShape(p, pool, shape))
+				d.add(p, pool, pl.requiredShape(p, pool, shape))
 			}
 		}
 
@@ -58,9 +58,10 @@ func (pl *Planner) Drift(ignored []string) Drift {
 	return d
 }
 
-// owedShape returns the shape against which drift is measured. Once a broker is free, wanted can include a spare full
-// replica that the stored shape lacks. That replica is left out, so that starting a new broker does not cause drift.
-func (pl *Planner) owedShape(p health.Partition, pool Pool, wanted Shape) Shape {
+// requiredShape returns the shape against which drift is measured. When a broker is added to the cluster, wanted can
+// include a spare full replica that the stored shape lacks. requiredShape omits that replica, so that starting a new
+// broker does not cause drift.
+func (pl *Planner) requiredShape(p health.Partition, pool Pool, wanted Shape) Shape {
 	full := pool.Count(p.Replicas).Full
 	if full >= wanted.Counts().Full || !pl.Has(p.Topic) {
 		return wanted
@@ -70,9 +71,9 @@ func (pl *Planner) owedShape(p health.Partition, pool Pool, wanted Shape) Shape 
 
 // PromotedFrom returns the observer lists from which a broker seems to have been promoted.
 //
-// Kafka does not record promotions. The sign of a promotion is a partition with a full replica in place of an observer.
-// A reassignment by another tool can leave the same sign, but only on some partitions. A broker that is a full replica
-// in any partition with the right counts is therefore not considered promoted.
+// Kafka does not record promotions, so they are inferred from partitions that have a full replica in place of an
+// observer. A reassignment by another tool can have the same effect, but only on some partitions. A broker is therefore
+// not considered promoted if it is a full replica of any partition that has the correct counts.
 func (pl *Planner) PromotedFrom() []kafka.ObserverList {
 	type member struct {
 		list   string

@@ -1,7 +1,9 @@
-// Package layout describes the intended state of a cluster: the shape of each topic, which is its number of full
-// replicas and observers, and the brokers that should stay empty. The cluster stores the layout, so that protect,
-// drain, status and watch agree on it from any machine. The package also parses reassignment files, and solves rack
-// constraints.
+// Package layout describes the intended placement of replicas. The shape of a topic is its number of full replicas and
+// observers. The layout of a cluster consists of the shapes of its topics and the brokers that should stay empty.
+//
+// The layout is stored in a note, which is state that this tool keeps in the cluster's dynamic configuration. The
+// protect, drain, status and watch commands therefore see the same layout on any machine. The package also parses
+// reassignment files, and chooses brokers that satisfy rack constraints.
 package layout
 
 import (
@@ -22,12 +24,12 @@ import (
 
 const note = "layout"
 
-// Layout is the content of the note. Use [Load].
+// Layout is the stored layout of a cluster. Create one with [Load].
 type Layout struct {
 	// Default applies to topics without a shape of their own. It is nil before the first 'protect --all'. Zero counts
 	// are derived from each topic; see [Planner.ShapeOf].
 	Default *Counts `json:"default,omitempty"`
-	// Home has the racks of the full replicas when Default was stored; see [Shape.Home].
+	// Home lists the racks that held the full replicas when Default was stored; see [Shape.Home].
 	Home   []string `json:"home,omitempty"`
 	Shapes shapes   `json:"shapes,omitempty"`
 	// Drained brokers get no replicas.
@@ -96,7 +98,7 @@ func (l *Layout) IsEmpty() bool {
 	return l.Default == nil && l.Drain == nil && len(l.Shapes)+len(l.Drained) == 0
 }
 
-// Updates returns what it takes to store the layout, which is nothing if the cluster already has it.
+// Updates returns the configuration updates that store the layout, or nil if it is already stored.
 func (l *Layout) Updates(s *kafka.Snapshot) (kafka.ConfigUpdates, error) {
 	var content any
 	if !l.IsEmpty() {
@@ -109,7 +111,7 @@ func (l *Layout) Updates(s *kafka.Snapshot) (kafka.ConfigUpdates, error) {
 	}
 	if err := s.Observers.CheckCapacity(updates); err != nil {
 		return nil, advice.Refusef("the cluster cannot store the layout of this many topics: %w; "+
-			"name fewer topics, or use %s", err, advice.Step{Kind: advice.Reassign})
+			"specify fewer topics, or use %s", err, advice.Step{Kind: advice.Reassign})
 	}
 	return updates, nil
 }
@@ -117,7 +119,7 @@ func (l *Layout) Updates(s *kafka.Snapshot) (kafka.ConfigUpdates, error) {
 // Has reports whether the topic has a shape of its own. A topic that was deleted and created again has none.
 func (l *Layout) Has(t *kafka.Topic) bool { return lo.HasKey(l.Shapes, keyOf(t)) }
 
-// Governs reports whether the layout has a shape for the topic, if only by default.
+// Governs reports whether the layout applies to the topic, through the topic's own shape or through the default.
 func (l *Layout) Governs(s *kafka.Snapshot, t *kafka.Topic) bool {
 	return (l.Default != nil || l.Has(t)) && !s.Observers.Exempt(t.Name)
 }
@@ -128,7 +130,8 @@ func (l *Layout) Set(t *kafka.Topic, shape Shape) {
 	l.Shapes[keyOf(t)] = shape
 }
 
-// Shaped returns how many of the topic's partitions have been given its shape. Those with higher numbers are new.
+// Shaped returns the number of partitions to which the topic's shape has been applied. Partitions with higher numbers
+// were added later.
 func (l *Layout) Shaped(t *kafka.Topic) int {
 	if !l.Has(t) {
 		return 0
@@ -136,18 +139,18 @@ func (l *Layout) Shaped(t *kafka.Topic) int {
 	return min(l.Shapes[keyOf(t)].Partitions, len(t.Partitions))
 }
 
-// MarkShaped records that all partitions have been given the topic's own shape, which it must have.
+// MarkShaped records that the topic's shape has been applied to all its partitions. The topic must have its own shape.
 func (l *Layout) MarkShaped(t *kafka.Topic) { l.Set(t, l.Shapes[keyOf(t)]) }
 
-// Forget is the opposite of [Layout.Set].
+// Forget removes the topic's own shape.
 func (l *Layout) Forget(t *kafka.Topic) { delete(l.Shapes, keyOf(t)) }
 
-// maxUnseen is how many shapes of unseen topics are kept: Kafka hides a topic from a user without DESCRIBE on it, so it
-// may still exist.
+// maxUnseen is the number of shapes that are kept for topics that are missing from the snapshot. Such topics may still
+// exist, because Kafka hides a topic from a user who lacks DESCRIBE on it.
 const maxUnseen = 1000
 
-// Prune forgets removed brokers, a finished drain, and deleted topics once there are many.
-// The snapshot must have all topics.
+// Prune deletes the entries for removed brokers and for a finished drain. It deletes the shapes of missing topics once
+// there are more than maxUnseen. The snapshot must contain all topics.
 func (l *Layout) Prune(s *kafka.Snapshot) {
 	existing := shapes{}
 	for i := range s.Topics {

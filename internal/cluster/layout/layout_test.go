@@ -31,7 +31,7 @@ func TestDamagedNotes(t *testing.T) {
 	}
 }
 
-// A client cannot tell a deleted topic from one that an ACL hides.
+// A client cannot distinguish a deleted topic from a topic that an ACL hides.
 func TestUnseenTopicsKeepTheirShapesUntilThereAreMany(t *testing.T) {
 	tests := []struct {
 		name         string

@@ -24,35 +24,35 @@ func BalanceLeaders(partitions []Leadership) []int32 {
 	}
 	for b.balanceBrokers() {
 	}
-	return lo.Map(b.seats, func(s *seat, _ int) int32 { return s.leader.broker.id })
+	return lo.Map(b.partitions, func(s *partitionNode, _ int) int32 { return s.leader.broker.id })
 }
 
 // balancer is a graph that connects each partition to its candidates. Each of its passes reports whether it has moved
 // a leader. Every move improves the balance, so repeating a pass terminates.
 type balancer struct {
-	seats   []*seat
-	brokers []*leaderCount
+	partitions []*partitionNode
+	brokers    []*brokerLoad
 }
 
-// seat is the leadership of one partition.
-type seat struct {
-	leader     *share
-	candidates []*share
+// partitionNode is a partition's node in the graph. It points to the currently chosen leader and to all candidates.
+type partitionNode struct {
+	leader     *topicLoad
+	candidates []*topicLoad
 }
 
-// share counts the partitions of one topic that one broker leads.
-type share struct {
-	broker  *leaderCount
+// topicLoad counts the partitions of one topic that one broker leads.
+type topicLoad struct {
+	broker  *brokerLoad
 	leaders int
-	// seats are the partitions for which the broker is one of several candidates.
-	seats []*seat
+	// partitions are the partitions for which the broker is one of several candidates.
+	partitions []*partitionNode
 }
 
-// leaderCount counts the partitions of all topics that a broker leads.
-type leaderCount struct {
+// brokerLoad counts the partitions of all topics that a broker leads.
+type brokerLoad struct {
 	id      int32
 	leaders int
-	shares  []*share
+	topics  []*topicLoad
 }
 
 func newBalancer(partitions []Leadership) *balancer {
@@ -62,34 +62,34 @@ func newBalancer(partitions []Leadership) *balancer {
 	}
 
 	b := &balancer{}
-	brokers := map[int32]*leaderCount{}
-	shares := map[key]*share{}
+	brokers := map[int32]*brokerLoad{}
+	topics := map[key]*topicLoad{}
 	for _, p := range partitions {
-		s := &seat{}
+		s := &partitionNode{}
 		for _, id := range p.Candidates {
 			if brokers[id] == nil {
-				brokers[id] = &leaderCount{id: id}
+				brokers[id] = &brokerLoad{id: id}
 				b.brokers = append(b.brokers, brokers[id])
 			}
 
 			k := key{topic: p.Topic, broker: id}
-			if shares[k] == nil {
-				shares[k] = &share{broker: brokers[id]}
-				brokers[id].shares = append(brokers[id].shares, shares[k])
+			if topics[k] == nil {
+				topics[k] = &topicLoad{broker: brokers[id]}
+				brokers[id].topics = append(brokers[id].topics, topics[k])
 			}
 			if len(p.Candidates) > 1 {
-				shares[k].seats = append(shares[k].seats, s)
+				topics[k].partitions = append(topics[k].partitions, s)
 			}
-			s.candidates = append(s.candidates, shares[k])
+			s.candidates = append(s.candidates, topics[k])
 		}
 
 		s.moveTo(s.candidates[0])
-		b.seats = append(b.seats, s)
+		b.partitions = append(b.partitions, s)
 	}
 	return b
 }
 
-func (s *seat) moveTo(leader *share) {
+func (s *partitionNode) moveTo(leader *topicLoad) {
 	if s.leader != nil {
 		s.leader.leaders--
 		s.leader.broker.leaders--
@@ -101,7 +101,7 @@ func (s *seat) moveTo(leader *share) {
 
 // moveDirectly makes the moves that improve the balance on their own. It does most of the work, in linear time.
 func (b *balancer) moveDirectly() (moved bool) {
-	for _, s := range slices.Backward(b.seats) {
+	for _, s := range slices.Backward(b.partitions) {
 		for _, to := range s.candidates {
 			inTopic := s.leader.leaders - to.leaders
 			overall := s.leader.broker.leaders - to.broker.leaders
@@ -114,12 +114,13 @@ func (b *balancer) moveDirectly() (moved bool) {
 	return moved
 }
 
-// balanceTopics evens out brokers that have no partition of a topic in common, by moving leaders through other brokers.
+// balanceTopics balances the leaders within each topic by using chains of moves. A chain is needed if a busy broker and
+// an idle broker are not both candidates for any one partition.
 func (b *balancer) balanceTopics() (moved bool) {
 	for _, broker := range b.brokers {
-		for _, from := range broker.shares {
-			hasFewer := func(to *share) bool { return from.leaders-to.leaders > 1 }
-			if from.leaders > 1 && handOver(from, map[*share]bool{}, hasFewer) {
+		for _, from := range broker.topics {
+			hasFewer := func(to *topicLoad) bool { return from.leaders-to.leaders > 1 }
+			if from.leaders > 1 && moveAlongChain(from, map[*topicLoad]bool{}, hasFewer) {
 				moved = true
 			}
 		}
@@ -127,30 +128,33 @@ func (b *balancer) balanceTopics() (moved bool) {
 	return moved
 }
 
-// balanceBrokers is like balanceTopics, for the totals. The topics must be balanced, and they remain so: within a
-// topic, a broker hands over only to one with fewer leaders, so the two exchange their counts.
+// balanceBrokers is like balanceTopics, for each broker's total over all topics. The topics must already be balanced.
+// They stay balanced, because a leadership moves only to a broker with fewer leaders in the same topic, which swaps the
+// two brokers' counts.
 func (b *balancer) balanceBrokers() (moved bool) {
-	// The busiest broker goes first. What its search has visited in vain is then of no use to the others either.
-	slices.SortStableFunc(b.brokers, func(x, y *leaderCount) int { return y.leaders - x.leaders })
-	seenBrokers := map[*leaderCount]bool{}
-	// Whether a share can end a chain depends on the count with which the chain began.
-	seenByCount := map[int]map[*share]bool{}
+	// Start with the busiest broker. If its search fails, the nodes that it visited cannot help a less busy broker either,
+	// so the visited sets are shared by all searches.
+	slices.SortStableFunc(b.brokers, func(x, y *brokerLoad) int { return y.leaders - x.leaders })
+	seenBrokers := map[*brokerLoad]bool{}
+	// Whether a chain may end at a node depends on the leader count at its start, so keep a visited set per count.
+	seenByCount := map[int]map[*topicLoad]bool{}
 
 	for _, source := range b.brokers {
-		// makeRoom reports whether a broker can take a leader, if necessary after it has passed on another.
-		var makeRoom func(*leaderCount) bool
-		makeRoom = func(broker *leaderCount) bool {
+		// makeRoom reports whether a broker can lead one more partition. If necessary, it first moves one of the broker's
+		// leaderships elsewhere.
+		var makeRoom func(*brokerLoad) bool
+		makeRoom = func(broker *brokerLoad) bool {
 			if seenBrokers[broker] {
 				return false
 			}
 			seenBrokers[broker] = true
 
-			return source.leaders-broker.leaders > 1 || slices.ContainsFunc(broker.shares, func(from *share) bool {
+			return source.leaders-broker.leaders > 1 || slices.ContainsFunc(broker.topics, func(from *topicLoad) bool {
 				if seenByCount[from.leaders] == nil {
-					seenByCount[from.leaders] = map[*share]bool{}
+					seenByCount[from.leaders] = map[*topicLoad]bool{}
 				}
-				accepts := func(to *share) bool { return to.leaders < from.leaders && makeRoom(to.broker) }
-				return handOver(from, seenByCount[from.leaders], accepts)
+				accepts := func(to *topicLoad) bool { return to.leaders < from.leaders && makeRoom(to.broker) }
+				return moveAlongChain(from, seenByCount[from.leaders], accepts)
 			})
 		}
 		if makeRoom(source) {
@@ -160,9 +164,10 @@ func (b *balancer) balanceBrokers() (moved bool) {
 	return false
 }
 
-// handOver searches one topic for a chain of moves that takes a leader from a share, and gives one to a share that
-// accepts it. The shares in between keep their counts. If there is such a chain, it makes the moves and returns true.
-func handOver(from *share, seen map[*share]bool, accepts func(*share) bool) bool {
+// moveAlongChain searches one topic, depth first, for a chain of leadership moves. The chain takes one leader away at
+// the node from, and adds one at a node for which accepts returns true. The nodes in between keep their counts. If
+// there is such a chain, it makes the moves and returns true.
+func moveAlongChain(from *topicLoad, seen map[*topicLoad]bool, accepts func(*topicLoad) bool) bool {
 	if seen[from] {
 		return false
 	}
@@ -171,9 +176,9 @@ func handOver(from *share, seen map[*share]bool, accepts func(*share) bool) bool
 		return true
 	}
 
-	for _, s := range from.seats {
+	for _, s := range from.partitions {
 		for _, to := range s.candidates {
-			if s.leader == from && handOver(to, seen, accepts) {
+			if s.leader == from && moveAlongChain(to, seen, accepts) {
 				s.moveTo(to)
 				return true
 			}

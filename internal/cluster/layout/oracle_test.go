@@ -18,7 +18,7 @@ func cost(pool Pool, from, to []int32) []int {
 	return []int{lo.SumBy(lo.Values(perRack), func(n int) int { return n * n }), len(lo.Without(to, from...))}
 }
 
-// The oracle tries every set of brokers.
+// TestAssignIsOptimal compares Assign with a brute-force search over all sets of brokers.
 func TestAssignIsOptimal(t *testing.T) {
 	const brokers = 8
 	random := rand.New(rand.NewPCG(4, 9))

@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// File is one of two documents: the JSON of kafka-reassign-partitions, which has Partitions, or the placement
-// constraints of multi-region clusters, which have Replicas and Observers.
+// File is the input of the reassign command, in one of two JSON formats. The format of kafka-reassign-partitions sets
+// Partitions. The placement constraints of multi-region clusters set Replicas and Observers.
 type File struct {
 	Version    int          `json:"version"`
 	Partitions []Assignment `json:"partitions,omitempty"`

@@ -13,11 +13,12 @@ import (
 // usualFull is the replication factor that Kafka's documentation recommends.
 const usualFull = 3
 
-// Planner applies a layout to a snapshot. Its pools share the brokers' loads, so it serves only one plan.
+// Planner computes replica assignments from a [Layout] and a snapshot. It updates the brokers' loads as it places
+// replicas, so use a new Planner for each plan.
 type Planner struct {
 	*Layout
-	// Adjust, unless it is nil, changes each broker before it joins a pool. Offline and cordoned brokers are closed, and
-	// drained ones are also leaving.
+	// Adjust, if set, can modify each broker before it is added to a pool. When it is called, Closed is already set for
+	// offline, cordoned and drained brokers, and Leaving is set for drained brokers.
 	Adjust func(*Broker)
 
 	snapshot *kafka.Snapshot
@@ -26,7 +27,7 @@ type Planner struct {
 	pools map[string]Pool
 }
 
-// NewPlanner loads the layout of a snapshot. It fails if that is damaged.
+// NewPlanner returns a planner for the layout stored in s. It fails if the stored layout is damaged.
 func NewPlanner(s *kafka.Snapshot) (*Planner, error) {
 	l, err := Load(s)
 	return &Planner{Layout: l, snapshot: s, pools: map[string]Pool{}}, err
@@ -89,8 +90,9 @@ func countLoads(s *kafka.Snapshot) map[int32]*Usage {
 
 // ShapeOf returns the shape that a topic should have under its present observer list.
 //
-// If none is stored, each count is the topic's own observer.count or the layout's default. Failing that, it is what
-// every partition already has, but at least the cluster's observer.count, or one observer.
+// If the topic has no stored shape, the counts come from the topic's own observer.count, then from the layout's
+// default, and finally from the replicas that all its partitions already have. In the last case, the number of
+// observers is at least the cluster's observer.count, and at least 1.
 func (pl *Planner) ShapeOf(t *kafka.Topic) Shape {
 	return pl.shapeWithin(t, pl.Pool(t.Name).FullBrokers())
 }
@@ -107,7 +109,7 @@ func (pl *Planner) shapeWithin(t *kafka.Topic, fullBrokers int) Shape {
 	}
 
 	shape.Home = fullRacks(pool)
-	// A restart needs a spare full replica.
+	// Add a spare full replica, so that a broker can restart without interrupting writes.
 	if spare := min(int(t.MinISR.Value)+1, fullBrokers); !shape.Exact && shape.Counts().Full < spare {
 		shape.Replicas = AnyRack(spare)
 	}
@@ -118,7 +120,8 @@ func (pl *Planner) shapeWithin(t *kafka.Topic, fullBrokers int) Shape {
 }
 
 func (pl *Planner) derive(t *kafka.Topic) Shape {
-	// Kafka places new partitions on a drained broker as well as on its successor, which then replaces both.
+	// Limit the counts to the number of brokers that are not drained. Kafka can place a new partition on both a drained
+	// broker and its replacement, and only one of these two replicas will remain.
 	pool := pl.Pool(t.Name)
 	common := pool.Count(lo.Without(lo.Map(pool, func(b Broker, _ int) int32 { return b.ID }), pl.Drained...))
 	brokers := common.Full
@@ -130,7 +133,8 @@ func (pl *Planner) derive(t *kafka.Topic) Shape {
 		common.Observers = min(common.Observers, counts.Observers)
 	}
 
-	// A demotion turns some partitions of 3+0 into 2+1, which is no reason to take a full replica from the others.
+	// Demoting a broker turns some partitions from three full replicas into two full replicas and one observer. Do not
+	// reduce the topic's other partitions to two full replicas because of that.
 	common.Full = max(common.Full, min(mostFull, usualFull, brokers))
 	if len(t.Partitions) == 0 {
 		common = Counts{}
@@ -160,7 +164,7 @@ func (pl *Planner) defaults(pool Pool) Counts {
 	return counts
 }
 
-// SetDefault makes the layout govern all topics. The counts that are not zero replace the default ones.
+// SetDefault makes the layout apply to all topics. Non-zero fields of counts replace the stored defaults.
 func (pl *Planner) SetDefault(counts Counts) {
 	if pl.Default != nil && counts == (Counts{}) {
 		return
@@ -218,7 +222,8 @@ func switchedOver(home []string, pool Pool) bool {
 	return len(atHome) > 0 && lo.EveryBy(atHome, func(b Broker) bool { return b.Observer })
 }
 
-// isLostAfterFailover is [switchedOver] for a home whose brokers are being drained, and have no known rack any more.
+// isLostAfterFailover is like [switchedOver], for the case that the home racks were lost. It reports whether no broker
+// is known to be in a home rack, and every broker being drained is an observer with an unknown rack.
 func isLostAfterFailover(home []string, pool Pool) bool {
 	return !slices.ContainsFunc(pool, func(b Broker) bool {
 		isLostObserver := b.Observer && b.Rack == ""

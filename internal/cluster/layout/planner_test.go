@@ -25,8 +25,8 @@ const sites = `
 
 const protected = "orders-0 replicas=1,2,3,4\n"
 
-// planFor returns a planner for sites and further lines of a snapshot. The cluster has stored the layout of earlier,
-// unless that is nil.
+// planFor returns a planner for the snapshot sites, extended by lines. If earlier is not nil, its layout is stored in
+// the snapshot.
 func planFor(t *testing.T, earlier *Planner, lines string) *Planner {
 	s := kafkatest.Snapshot(t, sites+lines)
 	if earlier != nil {
@@ -116,7 +116,7 @@ func TestASwitchoverSwapsTheNumbers(t *testing.T) {
 func TestDrift(t *testing.T) {
 	tests := []struct {
 		name string
-		// cluster is what has become of a topic with the shape 3+1.
+		// cluster describes the current state of a topic that was stored with three full replicas and one observer.
 		cluster          string
 		ignored          []string
 		short, misplaced int

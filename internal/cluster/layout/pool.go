@@ -19,33 +19,34 @@ type Broker struct {
 	Rack     string
 	Observer bool
 	// Closed says why the broker gets no new replicas. It is empty if the broker accepts them.
-	Closed Closure
-	// Leaving is set if the broker must also give up the replicas that it has.
+	Closed ClosedReason
+	// Leaving is set if the broker's existing replicas must also be moved away.
 	Leaving bool
 	// Load is shared with the pools of other topics. Placing a partition updates it.
 	Load *Usage
 }
 
-// Closure is a reason why a broker gets no new replicas. Each is an adjective.
-type Closure string
+// ClosedReason is a reason why a broker gets no new replicas. The values are used as adjectives in error messages.
+type ClosedReason string
 
-// The closures.
+// The reasons why a broker gets no new replicas.
 const (
-	Offline  Closure = "offline"
-	Cordoned Closure = "cordoned"
-	Drained  Closure = "drained"
-	// Unselected brokers are not among those that the operator has named as targets.
-	Unselected Closure = "unselected"
+	Offline  ClosedReason = "offline"
+	Cordoned ClosedReason = "cordoned"
+	Drained  ClosedReason = "drained"
+	// Unselected means that the operator has specified other brokers as the targets.
+	Unselected ClosedReason = "unselected"
 )
 
-// Usage counts the partitions of which a broker is a replica, and the preferred leader.
+// Usage counts a broker's replicas, and the partitions for which it is the preferred leader.
 type Usage struct{ Replicas, Leaders int }
 
-// Pool has the brokers on which a topic is placed, sorted by ID.
+// Pool lists the brokers on which a topic can be placed, sorted by ID.
 //
-// It spreads the replicas of each role over racks, then keeps the current ones, and then takes the least loaded
-// brokers. That moves the fewest replicas that such a spread allows. Results keep the order of the current replicas,
-// with observers last. If the preferred leader has to change, it goes to the replica that is preferred least often.
+// Its methods choose brokers with these priorities: spread the replicas of each role over racks, keep the current
+// replicas, and use the least loaded brokers. This moves as few replicas as the spread allows. Results keep the order
+// of the current replicas, with observers last. If the preferred leader has to change, the full replica whose broker
+// has the fewest preferred leaderships is chosen.
 type Pool []Broker
 
 // Find returns a broker, or nil.
@@ -74,13 +75,14 @@ func (p Pool) Count(replicas []int32) (c Counts) {
 	return c
 }
 
-// Assign returns an assignment with exactly the shape. Of surplus replicas, it drops the unhealthy ones first. It fails
-// if a rack has too few brokers.
+// Assign returns an assignment that matches the shape exactly. If there are too many replicas, it drops unhealthy
+// replicas first. It fails if a rack has too few brokers.
 func (p Pool) Assign(current []int32, shape Shape, unhealthy ...int32) ([]int32, error) {
 	c := p.newChoice(current)
 	c.unhealthy = unhealthy
 	for role, constraints := range [][]Constraint{shape.Replicas, shape.Observers} {
-		// A constraint without a rack could otherwise take the only broker that another one accepts.
+		// Handle the constraints with a rack first. Otherwise, a constraint without a rack could use up the only broker in a
+		// required rack.
 		for _, anyRack := range []bool{false, true} {
 			for _, constraint := range constraints {
 				if (constraint.Constraints.Rack == "") != anyRack {
@@ -95,8 +97,8 @@ func (p Pool) Assign(current []int32, shape Shape, unhealthy ...int32) ([]int32,
 	return c.commit(), nil
 }
 
-// Extend keeps all replicas that are not leaving, and adds as many as it takes to reach the counts: in the racks of the
-// leaving ones, where that is possible. It fails if there are too few brokers.
+// Extend keeps all replicas that are not leaving, and adds replicas until the counts reach want. It prefers the racks
+// of the leaving replicas. It fails if there are too few brokers.
 func (p Pool) Extend(current []int32, want Counts) ([]int32, error) {
 	c := p.newChoice(current)
 	c.chosen = lo.Reject(c.current, func(b *Broker, _ int) bool { return b.Leaving })
@@ -110,7 +112,7 @@ func (p Pool) Extend(current []int32, want Counts) ([]int32, error) {
 
 	for _, b := range c.current {
 		if b.Leaving && b.Rack != "" && missing(b.Observer) > 0 {
-			_ = c.add(1, b.Rack, b.Observer) // otherwise, any rack will do
+			_ = c.add(1, b.Rack, b.Observer) // if this fails, the loop below uses any rack
 		}
 	}
 
@@ -175,7 +177,8 @@ func (c *choice) add(n int, rack string, observer bool) error {
 			consider(b)
 		}
 
-		// Nothing beats a current replica in a rack of its own, which spares most partitions the search.
+		// A current replica in a rack that its role does not use yet outranks every new broker. Most partitions can therefore
+		// skip searching the pool.
 		if best == nil || bestRank[0] > 0 {
 			for i := range c.pool {
 				if c.pool[i].Closed == "" {
@@ -220,7 +223,7 @@ func (c *choice) rank(b *Broker) rank {
 	}
 }
 
-// penalty sorts a broker with a drawback after one without.
+// penalty converts a drawback into an element of a [rank], where lower is better.
 func penalty(drawback bool) int {
 	if drawback {
 		return 1
@@ -228,7 +231,7 @@ func penalty(drawback bool) int {
 	return 0
 }
 
-// position returns the index of a broker among the current replicas, or their number if it is not one of them.
+// position returns the index of b in c.current, or len(c.current) if b is not a current replica.
 func (c *choice) position(b *Broker) int {
 	if i := slices.Index(c.current, b); i >= 0 {
 		return i
@@ -286,7 +289,7 @@ func (p Pool) shortage(rack string, missing int, observers bool) error {
 		where = fmt.Sprintf("rack %q", rack)
 	}
 
-	closed := map[Closure][]int32{}
+	closed := map[ClosedReason][]int32{}
 	for _, b := range p {
 		wouldFit := b.Observer == observers && (rack == "" || b.Rack == rack)
 		if b.Closed != "" && wouldFit {
@@ -295,7 +298,7 @@ func (p Pool) shortage(rack string, missing int, observers bool) error {
 	}
 
 	if len(closed) > 0 {
-		reasons := lo.Map(slices.Sorted(maps.Keys(closed)), func(why Closure, _ int) string {
+		reasons := lo.Map(slices.Sorted(maps.Keys(closed)), func(why ClosedReason, _ int) string {
 			return fmt.Sprintf("%s %s", why, textutil.Brokers(closed[why]))
 		})
 		where += ", apart from " + strings.Join(reasons, " and ") + ","

@@ -10,10 +10,11 @@ import (
 	"observer-patch/internal/cluster/kafka"
 )
 
-// Rebase is a three-way merge of the layout. plan was made from the snapshot before. Since then, another client may
-// have stored shapes, as watch does for every new topic. Rebase returns the updates that keep both changes.
+// Rebase performs a three-way merge of the stored [Layout]. plan contains updates that were computed from the snapshot
+// before. Another client may have stored topic shapes since then, as the watch command does for every new topic. Rebase
+// returns updates that combine plan with the changes in latest, which must contain all topics.
 //
-// It returns nil if either side has left the layout alone, or if the changes conflict. latest must have all topics.
+// It returns nil if only one side has changed the layout, or if the changes conflict.
 func Rebase(before, latest *kafka.Snapshot, plan kafka.ConfigUpdates) kafka.ConfigUpdates {
 	planned := *before
 	planned.Observers = before.Observers.With(plan)
@@ -39,11 +40,11 @@ func Rebase(before, latest *kafka.Snapshot, plan kafka.ConfigUpdates) kafka.Conf
 		isNewTopic := earlier == nil || earlier.ID != t.ID
 		switch {
 		case agree(base, theirs):
-		case lo.HasKey(lo.FromPtr(ours.Drain).Topics, key): // the counts that the drain remembers are outdated
+		case lo.HasKey(lo.FromPtr(ours.Drain).Topics, key): // the replica counts recorded by our drain are outdated
 			return nil
 		case !agree(ours, base) && !agree(ours, theirs):
 			return nil
-		case newDefault && isNewTopic: // the plan's default is meant for it too
+		case newDefault && isNewTopic: // drop their shape, so that our new default applies to the topic
 		case theirs.Has(t):
 			ours.Shapes[key] = theirs.Shapes[key]
 		default:
@@ -56,7 +57,7 @@ func Rebase(before, latest *kafka.Snapshot, plan kafka.ConfigUpdates) kafka.Conf
 		return nil
 	}
 
-	// The planned note may have had more chunks.
+	// The layout is stored in chunks, under several keys. Delete any planned chunks that the merged layout does not use.
 	for key := range plan {
 		if isChunk(key) && !lo.HasKey(updates, key) && updates != nil {
 			updates[key] = nil

@@ -11,10 +11,11 @@ type Shape struct {
 	// Replicas describes the full replicas.
 	Replicas  []Constraint `json:"replicas,omitempty"`
 	Observers []Constraint `json:"observers,omitempty"`
-	// Exact is set if a person has chosen the full replicas. Otherwise they are at least min.insync.replicas + 1.
+	// Exact is set if the operator has chosen the number of full replicas. Otherwise, the planner raises that number to
+	// min.insync.replicas + 1 if there are enough brokers.
 	Exact bool `json:"exact,omitempty"`
-	// Home are the racks of the full replicas when the shape was stored. Once these have only observers, as after a
-	// switchover or a failover, the two roles of the shape are swapped.
+	// Home lists the racks that held the full replicas when the shape was stored. If these racks contain only observers,
+	// as after a switchover or a failover, the planner swaps Replicas and Observers.
 	Home []string `json:"home,omitempty"`
 	// Partitions is the topic's partition count when the shape was last applied. Kafka places partitions that are added
 	// later by its own rules.
@@ -38,10 +39,10 @@ func (s Shape) Counts() Counts {
 	return Counts{Full: lo.SumBy(s.Replicas, count), Observers: lo.SumBy(s.Observers, count)}
 }
 
-// Counts has a number for each role. As text and in JSON, three full replicas and one observer are "3+1".
+// Counts is a number of full replicas and of observers. In text and JSON, three and one are written as "3+1".
 type Counts struct{ Full, Observers int }
 
-// Covers reports whether c has at least the numbers of other.
+// Covers reports whether c has at least as many full replicas and observers as other.
 func (c Counts) Covers(other Counts) bool {
 	return c.Full >= other.Full && c.Observers >= other.Observers
 }

@@ -10,8 +10,8 @@ import (
 	"observer-patch/internal/cluster/safety"
 )
 
-// Start throttles and submits moves that only add replicas, which take a single step. It does not wait for the copies;
-// call [Unthrottle] once they are no longer among the [Ongoing] moves.
+// Start throttles and submits moves without waiting for the data to be copied. The moves must only add replicas, so
+// that each needs a single reassignment. Call [Unthrottle] once [Ongoing] no longer returns them.
 func (m *Mover) Start(ctx context.Context, moves []Move, precondition safety.Precondition) error {
 	if len(moves) == 0 {
 		return nil
@@ -27,8 +27,8 @@ func (m *Mover) Start(ctx context.Context, moves []Move, precondition safety.Pre
 	return m.verify(ctx, moves)
 }
 
-// Ongoing returns the reassignments that Kafka reports, and the copies that this tool has throttled and that have yet
-// to catch up. Only their PartitionID and Copies are set.
+// Ongoing returns the moves in progress. These are the reassignments that Kafka reports, and the partitions in which a
+// replica throttled by this tool is still catching up. Only PartitionID and Copies are set in the results.
 func Ongoing(s *kafka.Snapshot) (moves []Move) {
 	for p := range health.Partitions(s) {
 		added := func(b int32, _ int) bool { return p.IsAdding(b) || p.Topic.HasOwnThrottleOn(p.ID, b) }

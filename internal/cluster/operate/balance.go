@@ -38,8 +38,9 @@ func BalancedLeaders(s *kafka.Snapshot, candidates func(health.Partition) []int3
 	return leaders
 }
 
-// PreferInSite returns the replicas with the leader as the first of its site. Kafka prefers the first full replica,
-// so the other site can keep its positions, and has its old preferred leader again after a switchover back.
+// PreferInSite returns the replicas reordered so that leader comes first among the brokers of site. The patched
+// controller prefers the first replica that is not an observer. The other site's replicas can therefore keep their
+// positions, and a switchover back restores their previous preferred leader.
 func PreferInSite(replicas, site []int32, leader int32) []int32 {
 	first := slices.IndexFunc(replicas, func(broker int32) bool { return slices.Contains(site, broker) })
 	reordered := slices.Clone(replicas)
@@ -48,7 +49,8 @@ func PreferInSite(replicas, site []int32, leader int32) []int32 {
 	return reordered
 }
 
-// Assignments returns the changes of order that make the leaders, which must be in the site, its preferred leaders.
+// Assignments returns the reordered assignments that make the brokers in l the preferred leaders within site. All
+// brokers in l must belong to site.
 func (l Leaders) Assignments(s *kafka.Snapshot, site []int32) (changed []kafka.Assignment) {
 	for p := range health.Partitions(s) {
 		leader, chosen := l[p.PartitionID()]
@@ -62,7 +64,8 @@ func (l Leaders) Assignments(s *kafka.Snapshot, site []int32) (changed []kafka.A
 	return changed
 }
 
-// Elect holds preferred elections where the leaders are in sync but do not lead yet, and waits for the results.
+// Elect runs a preferred election for each partition whose chosen broker is in sync but not yet the leader, and waits
+// for the results.
 func (l Leaders) Elect(ctx context.Context, client *kafka.Client) error {
 	if len(l) == 0 {
 		return nil
@@ -91,8 +94,8 @@ func (l Leaders) Elect(ctx context.Context, client *kafka.Client) error {
 	})
 }
 
-// OnlyReorders returns the precondition that the assignments neither add nor remove a replica, which they would if
-// another client has reassigned a partition since they were planned. It is nil if there are no assignments.
+// OnlyReorders returns a precondition that fails if the assignments would add or remove a replica. That happens if
+// another client has reassigned a partition since they were planned. It returns nil if there are no assignments.
 func OnlyReorders(assignments []kafka.Assignment) safety.Precondition {
 	if len(assignments) == 0 {
 		return nil
@@ -102,7 +105,7 @@ func OnlyReorders(assignments []kafka.Assignment) safety.Precondition {
 		for _, a := range assignments {
 			p, exists := health.Find(s, a.PartitionID)
 			if exists && (p.IsReassigning() || !lo.ElementsMatch(p.Replicas, a.Replicas)) {
-				return fmt.Errorf("%s %w", a.PartitionID, errOvertaken)
+				return fmt.Errorf("%s %w", a.PartitionID, errReassigned)
 			}
 		}
 		return nil

@@ -12,8 +12,9 @@ import (
 	"observer-patch/internal/cluster/layout"
 )
 
-// ObserverCandidates returns the live brokers that are placed like observers: last in each of their assignments,
-// after more than min.insync.replicas others. The one with the most replicas comes last.
+// ObserverCandidates returns the live brokers that could be suggested as observers. A broker qualifies if it is the
+// last replica in each of its assignments, after more than min.insync.replicas other replicas. The result is sorted by
+// ascending number of replicas.
 func ObserverCandidates(s *kafka.Snapshot) []int32 {
 	needed := map[int32]bool{}
 	replicas := map[int32]int{}
@@ -29,8 +30,9 @@ func ObserverCandidates(s *kafka.Snapshot) []int32 {
 	return candidates
 }
 
-// StandbyRack looks for the only rack without replicas or, of two racks, the one without preferred leaders. It returns
-// the targets of a protect step that places enough observers there to accept writes after a failover.
+// StandbyRack guesses which rack is meant to hold the observers. That is the only rack without replicas or, in a
+// cluster with two racks, the rack without preferred leaders. It returns the arguments for a protect command that
+// places enough observers there to accept writes after a failover.
 func StandbyRack(s *kafka.Snapshot) (targets advice.Targets, found bool) {
 	racks := s.Racks()
 	active := map[string]bool{}
@@ -56,12 +58,13 @@ func StandbyRack(s *kafka.Snapshot) (targets advice.Targets, found bool) {
 	} else {
 		targets.Racks = standby
 	}
-	// The other racks must be able to accept writes without it.
+	// The other racks must have enough brokers to accept writes without the standby rack.
 	return targets, len(s.Brokers)-len(brokers) >= max(2, minISR)
 }
 
-// Successors returns an empty broker for each lost one, or nil if there are too few or the layout is damaged. It
-// prefers the brokers outside the surviving racks, so that the cluster gets a second site again.
+// Successors returns a broker without replicas to replace each lost broker. It prefers brokers outside the surviving
+// racks, so that the cluster gets a second site again. It returns nil if there are too few such brokers, or if the
+// stored layout is damaged.
 func Successors(s *kafka.Snapshot, lost []int32) []int32 {
 	stored, err := layout.Load(s)
 	if err != nil {

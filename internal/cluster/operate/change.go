@@ -1,5 +1,6 @@
-// Package operate plans and executes promotions, demotions, unclean elections and reassignments. Planning functions are
-// pure functions of a [kafka.Snapshot], and reject unsafe operations with errors of kind errkind.Refused.
+// Package operate plans and executes changes to a cluster: promotions (admitting observers to the ISR), demotions (the
+// reverse), switchovers between sites, unclean elections and reassignments. Planning functions depend only on a
+// [kafka.Snapshot], and refuse unsafe operations with errors of kind errkind.Refused.
 package operate
 
 import (
@@ -21,7 +22,7 @@ type Change struct {
 	// Updates is empty if the configuration is already as requested. After is the resulting configuration.
 	Updates kafka.ConfigUpdates
 	After   kafka.Observers
-	// Edits has an entry for each list that the request addresses.
+	// Edits contains an entry for each observer list that the request applies to.
 	Edits []Edit
 	// Notes describe side effects and limits of the change, one line each.
 	Notes []string
@@ -35,7 +36,7 @@ type Change struct {
 	topics []string
 }
 
-// Edit is the effective list of a topic, or of [kafka.ClusterDefault], before and after a change.
+// Edit is the effective observer list of a topic, or of [kafka.ClusterDefault], before and after a change.
 type Edit struct {
 	Topic         string
 	Before, After kafka.ObserverList
@@ -51,8 +52,9 @@ func (c *Change) note(format string, args ...any) {
 	}
 }
 
-// resolve derives the resulting configuration and ISR changes from c.Updates. Brokers that r selects in the given
-// scopes count even if their role stays, so that repeating an interrupted command resumes the wait.
+// resolve derives the resulting configuration and the expected ISR changes from c.Updates. A scope is a topic name or
+// [kafka.ClusterDefault]. Brokers that r selects in the scopes are included even if their role does not change, so that
+// repeating an interrupted command waits for them again.
 func (c *Change) resolve(s *kafka.Snapshot, scopes []string, r Request) {
 	c.After = s.Observers.With(c.Updates)
 	c.Brokers = s.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && r.selects(b) })
@@ -93,7 +95,7 @@ type Cost struct {
 	Maintenance int
 	// LeaderChanges counts the partitions whose leadership moves.
 	LeaderChanges int
-	// NoObserver counts the partitions that get no observer because all their replicas would be listed.
+	// NoObserver counts the partitions that get no observer because all their replicas would be on the observer list.
 	NoObserver int
 }
 
@@ -210,8 +212,8 @@ func Wait(ctx context.Context, client *kafka.Client, c Change, progress func(lef
 	}
 }
 
-// Interruption replaces a cancellation with a plain error, for a message that says how to resume. The command line
-// prints only "interrupted" for an error that wraps [context.Canceled].
+// Interruption replaces [context.Canceled] with a plain error, so that the caller can wrap it in a message that
+// explains how to resume. For an error that wraps context.Canceled, the CLI would print only "interrupted".
 func Interruption(err error) error {
 	if errors.Is(err, context.Canceled) {
 		return errors.New("interrupted")

@@ -107,7 +107,7 @@ func TestDemotionCost(t *testing.T) {
 	}
 	_, err := operate.PlanDemotion(kafkatest.Snapshot(t, "broker 1 a\nbroker 2 b dead\nbroker 4 d observer"),
 		operate.Request{Brokers: []int32{1}})
-	assert.ErrorContains(t, err, "no other broker is running that is not an observer")
+	assert.ErrorContains(t, err, "this would make every running broker an observer")
 }
 
 func TestPendingOfflineBroker(t *testing.T) {
@@ -170,7 +170,7 @@ func TestUncovered(t *testing.T) {
 }
 
 func TestSettingCostsNameTopicsWithoutObservers(t *testing.T) {
-	const warning = "No bound applies to partitions without an observer, as in: orders"
+	const warning = "The lag limit has no effect on partitions without an observer, in: orders"
 	tests := []struct {
 		name    string
 		cluster string

@@ -18,8 +18,9 @@ import (
 const propagationTimeout = 5 * time.Second
 
 // SnapshotAfterChange returns a snapshot for reporting the result of a change that one broker has confirmed. Other
-// brokers may still serve the old metadata, so partitions that appear to reject writes are read again once all
-// responsive brokers agree on them, or after 5 s. It includes the writes that leaders refuse.
+// brokers may still serve the old metadata. If some partitions appear to reject writes, it therefore waits up to
+// propagationTimeout for all responsive brokers to agree, and reads the metadata again. The snapshot includes the
+// brokers' states, which show where a lag limit or lease blocks writes.
 func SnapshotAfterChange(ctx context.Context, client *kafka.Client) (*kafka.Snapshot, error) {
 	s, err := agreedSnapshot(ctx, client)
 	if err != nil {
@@ -55,8 +56,8 @@ func agreedSnapshot(ctx context.Context, client *kafka.Client) (*kafka.Snapshot,
 	return client.Snapshot(ctx)
 }
 
-// AvailabilityAfterChange counts the writable partitions in a [SnapshotAfterChange]. It returns an error if no
-// partition is known to reject writes, but that is unknown for some.
+// AvailabilityAfterChange counts the writable partitions in a [SnapshotAfterChange]. It returns an error if the result
+// is inconclusive: no partition is known to fail, but the state of some partitions could not be read.
 func AvailabilityAfterChange(ctx context.Context, client *kafka.Client) (health.Availability, error) {
 	s, err := SnapshotAfterChange(ctx, client)
 	if err != nil {
@@ -66,7 +67,7 @@ func AvailabilityAfterChange(ctx context.Context, client *kafka.Client) (health.
 	a := health.AvailabilityOf(s)
 	if a.Failing == 0 && a.Unknown > 0 {
 		return a, fmt.Errorf("it is not known whether writes work on %s: %s",
-			textutil.Count(a.Unknown, "partition"), cmp.Or(strings.Join(s.Missing, "; "), "a leader cannot be asked"))
+			textutil.Count(a.Unknown, "partition"), cmp.Or(strings.Join(s.Missing, "; "), "a leader could not be queried"))
 	}
 	return a, nil
 }
@@ -123,8 +124,8 @@ func awaitAgreement(
 	})
 }
 
-// AwaitReplaced waits until no responsive broker reports any of these former assignments. A snapshot comes from any
-// broker, so the next one could otherwise predate a reassignment that the controller has accepted.
+// AwaitReplaced waits until every responsive broker has stopped reporting the former assignments. A snapshot can come
+// from any broker, so without this wait, the next snapshot could miss a reassignment that the controller has accepted.
 func AwaitReplaced(ctx context.Context, client *kafka.Client, former map[kafka.PartitionID][]int32) error {
 	if len(former) == 0 {
 		return nil

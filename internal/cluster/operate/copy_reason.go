@@ -7,18 +7,18 @@ import (
 	"observer-patch/internal/cluster/kafka"
 )
 
-// CopyReason says why a replica cannot be truncated in place, so that it has to be deleted and copied again.
+// CopyReason says why a [DivergedReplica] cannot be truncated in place, and has to be deleted and copied again.
 type CopyReason string
 
 // The reasons for a full copy.
 const (
-	// CopyIncomplete replicas lack the leader's first records, which no truncation brings back.
+	// CopyIncomplete means that the replica lacks the leader's first records. Truncating would not restore them.
 	CopyIncomplete CopyReason = "incomplete"
-	// CopyNoTopicID means that a release cannot name the topic.
+	// CopyNoTopicID means that the topic has no ID, which a [kafka.TruncationApproval] requires.
 	CopyNoTopicID CopyReason = "no-topic-id"
-	// CopyUnsaved stands for [kafka.TailUnsaved].
+	// CopyUnsaved means that the broker could not save the diverged records to a file.
 	CopyUnsaved CopyReason = "unsaved"
-	// CopyCompacted stands for [kafka.TailCompacted].
+	// CopyCompacted means that compaction may have dropped older values of keys in favor of the diverged records.
 	CopyCompacted CopyReason = "compacted"
 	// CopyMissedTombstones replicas would keep keys whose tombstones the leader may already have removed.
 	CopyMissedTombstones CopyReason = "missed-tombstones"
@@ -54,18 +54,19 @@ func (d DivergedReplica) CopyReason(s *kafka.Snapshot, recoveryBegan time.Time) 
 	return ""
 }
 
-// awayLessThan reports whether the replica is known to have followed its leader within the given time. Its newest
-// record alone does not show that, because a site that is cut off can go on writing after a failover.
+// awayLessThan reports whether the replica is known to have been following its leader less than limit ago. The age of
+// its newest record is not sufficient, because an isolated site can keep writing after a failover. The age of the
+// recovery is therefore checked as well.
 func (d DivergedReplica) awayLessThan(limit time.Duration, recoveryBegan time.Time) bool {
 	age := time.Since(d.Observer.LastTime)
 	if age < -kafka.ClockSkew {
-		return false // Producers choose timestamps, and one in the future proves nothing.
+		return false // Producers choose the timestamps, so a timestamp in the future is unreliable.
 	}
 	return max(age, time.Since(recoveryBegan)) < limit
 }
 
-// In returns the same replica as the later view p shows it. covered reports whether all records that are diverged in p
-// were already diverged in d, so that an export of d has them.
+// In returns the state of the same replica in p, which comes from a later snapshot. covered reports whether all records
+// that are diverged in p were already diverged in d, so that an export of d contains them.
 func (d DivergedReplica) In(p health.Partition) (later DivergedReplica, covered bool) {
 	later = NewDivergedReplica(p, d.Observer.Broker)
 	before := d.Unshared(d.Observer)

@@ -17,10 +17,11 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// DivergedReplica is an observer with records that its leader has lost. The truncation guard has stopped its fetcher.
+// DivergedReplica is an observer with records that its leader has lost. The patched broker has stopped the replica's
+// fetcher instead of truncating these records.
 type DivergedReplica struct {
 	kafka.PartitionID
-	// The logs differ from Observer.Common on, which is unknown without READ on the topic.
+	// The two logs differ from the offset Observer.Common on. That offset is unknown without READ on the topic.
 	Observer, Leader kafka.Log
 }
 
@@ -29,8 +30,9 @@ func NewDivergedReplica(p health.Partition, broker int32) DivergedReplica {
 	return DivergedReplica{PartitionID: p.PartitionID(), Observer: p.Log(broker), Leader: p.Log(p.Leader)}
 }
 
-// Unshared returns the offsets of d.Observer or d.Leader that the other log lacks. They are meaningful only if
-// d.Observer.Common is known. Offsets that have expired, or that the observer has offloaded, are left out.
+// Unshared returns the range of offsets in log that the other log lacks. log must be d.Observer or d.Leader. The result
+// is meaningful only if d.Observer.Common is known. It excludes offsets that have expired or that exist only in tiered
+// storage.
 func (d DivergedReplica) Unshared(log kafka.Log) export.Range {
 	return export.Range{
 		PartitionID: d.PartitionID,
@@ -41,7 +43,7 @@ func (d DivergedReplica) Unshared(log kafka.Log) export.Range {
 }
 
 // DivergedReplicas returns the diverged replicas of the selected partitions. If some online replicas could not be
-// compared with their leaders, it also returns an error that names them.
+// compared with their leaders, it also returns an error that lists them.
 func DivergedReplicas(s *kafka.Snapshot, sel Selector) (diverged []DivergedReplica, incomplete error) {
 	var unknown []string
 	var cause string
@@ -66,8 +68,9 @@ func DivergedReplicas(s *kafka.Snapshot, sel Selector) (diverged []DivergedRepli
 	return diverged, incomplete
 }
 
-// WithIncomplete adds the selected replicas that only a rebuild can complete, and groups the result by partition.
-// A replica whose late start may be due to retention is added only if sel selects it explicitly.
+// WithIncomplete adds the selected replicas that lack the leader's first records and must be copied again, and groups
+// the result by partition. If retention could explain why a replica's log starts later than the leader's, the replica
+// is added only if sel selects it explicitly.
 func WithIncomplete(s *kafka.Snapshot, sel Selector, replicas []DivergedReplica) []DivergedReplica {
 	for p := range health.Partitions(s) {
 		for _, l := range p.Logs {
@@ -103,7 +106,8 @@ func removals(s *kafka.Snapshot, diverged []DivergedReplica) []kafka.Assignment 
 	return out
 }
 
-// remainingWhere returns the sorted brokers of the other replicas of the diverged partitions that satisfy f.
+// remainingWhere calls f for the non-diverged replicas of the diverged partitions, and returns the sorted brokers for
+// which f is true.
 func remainingWhere(s *kafka.Snapshot, diverged []DivergedReplica, f func(health.Partition, int32) bool) []int32 {
 	var brokers []int32
 	for _, a := range removals(s, diverged) {
@@ -146,8 +150,9 @@ func PlanDiscard(s *kafka.Snapshot, diverged []DivergedReplica) (safety.Plan, er
 	return safety.Plan{Assignments: removals(s, diverged)}, nil
 }
 
-// PlanCatchUp returns the moves with which a [Mover] throttles and awaits replicas that follow their leaders again.
-// They end in the assignments of s, so partitions that are being reassigned are left out.
+// PlanCatchUp returns moves for replicas that follow their leaders again, so that a [Mover] can throttle them and wait
+// for them to catch up. The target of each move is the current assignment, so partitions that are being reassigned are
+// skipped.
 func PlanCatchUp(s *kafka.Snapshot, replicas []DivergedReplica) Reassignment {
 	var r Reassignment
 	for _, a := range removals(s, byPartition(replicas)) {

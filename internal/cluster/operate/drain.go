@@ -19,21 +19,21 @@ import (
 // DrainRequest asks to move all replicas off some brokers.
 type DrainRequest struct {
 	Brokers []int32
-	// To has the brokers that receive the replicas. If it is empty, any broker may.
+	// To lists the brokers that receive the replicas. If it is empty, any broker can receive them.
 	//
-	// A receiver can become an observer. If To is as long as Brokers, each receiver does so if the broker at the same
-	// position is an observer. Otherwise, the receivers do so only if all of Brokers are observers.
+	// If To and Brokers have the same length, To[i] becomes an observer if Brokers[i] is an observer. Otherwise, the
+	// brokers in To become observers only if all of Brokers are observers.
 	To []int32
 	// Unthrottled has the same meaning as in [ProtectRequest].
 	Unthrottled bool
 }
 
-// PlanDrain replaces each replica on the brokers with one of the same role, in the same rack if that is possible. No
-// other replica moves. It refuses if a partition would be left with fewer replicas or in fewer racks, if the role of a
-// broker is unknown, and whatever [Moves] refuses. The snapshot must have all topics.
+// PlanDrain plans to replace each replica on the brokers with a replica of the same role, in the same rack if possible.
+// No other replica moves. It refuses if a partition would be left with fewer replicas or in fewer racks, if the role of
+// a broker is unknown, or if [Moves] refuses. The snapshot must contain all topics.
 //
-// A plan without moves ends the drain. Until then, plan again after the moves: Kafka may have placed new partitions.
-// Confirm the end with [DrainRequest.IsDone].
+// Kafka may place new partitions on the brokers during the moves. Repeat PlanDrain until it returns no moves, and then
+// confirm the result with [DrainRequest.IsDone].
 func PlanDrain(s *kafka.Snapshot, r DrainRequest) (Reassignment, error) {
 	plan := newReassignment(s)
 	if err := cmp.Or(CheckComplete(s), r.check(s), r.checkRoles(s)); err != nil {
@@ -63,11 +63,11 @@ func PlanDrain(s *kafka.Snapshot, r DrainRequest) (Reassignment, error) {
 	var assignments []layout.Assignment
 	for p := range health.Partitions(s) {
 		to := p.Target()
-		needsReplacement := lo.Some(p.Replicas, r.Brokers) || resumed && planner.Drain.Owes(p)
+		needsReplacement := lo.Some(p.Replicas, r.Brokers) || resumed && planner.Drain.IsShort(p)
 		if needsReplacement {
 			if to, err = replaceLeaving(p, planner); err != nil {
-				return plan, advice.Refusef("nothing was moved, because %s cannot keep its shape: %w. %s", p.Name(), err,
-					r.wayOut(&after, p.Topic.Name))
+				return plan, advice.Refusef("nothing was moved, because %s cannot keep its layout: %w. %s", p.Name(), err,
+					r.remedy(&after, p.Topic.Name))
 			}
 			planner.ExtendHome(p.Topic, to)
 		} else if !slices.ContainsFunc(p.Replicas, func(b int32) bool { return r.awaits(p, b) }) {
@@ -84,9 +84,9 @@ func PlanDrain(s *kafka.Snapshot, r DrainRequest) (Reassignment, error) {
 	return plan, plan.store(s, planner.Layout)
 }
 
-// IsDone reports whether the brokers have no replicas, and are marked as drained unless they are gone. The snapshot
-// must be newer than the drain's last change: a client that had not seen the mark may have added a replica in the
-// meantime, or stored a layout without the mark.
+// IsDone reports whether each of the brokers has either left the cluster, or is empty and marked as drained. The
+// snapshot must be newer than the drain's last change, because a client that had not seen the mark may have added a
+// replica in the meantime, or stored a layout without the mark.
 func (r DrainRequest) IsDone(s *kafka.Snapshot) bool {
 	l, err := layout.Load(s)
 	if err != nil {
@@ -99,13 +99,13 @@ func (r DrainRequest) IsDone(s *kafka.Snapshot) bool {
 	return !slices.ContainsFunc(s.Brokers, unfinished)
 }
 
-// wayOut returns advice for a drain that was refused because the topic's replicas have nowhere to go.
-func (r DrainRequest) wayOut(s *kafka.Snapshot, topic string) string {
+// remedy returns advice for a drain that was refused because the topic's replicas have nowhere to go.
+func (r DrainRequest) remedy(s *kafka.Snapshot, topic string) string {
 	isObserver := func(id int32) bool { return s.Listed(topic, id) }
 	if len(r.To) > 0 && lo.EveryBy(r.To, isObserver) && !lo.EveryBy(r.Brokers, isObserver) {
-		return "--to names only observers, which take no full replicas; name another broker"
+		return "--to lists only observers, which cannot hold full replicas; specify another broker"
 	}
-	return "Start a new broker and name it with --to, or first lower --replicas or --count of protect"
+	return "Start a new broker and pass it to --to, or first lower --replicas or --count of protect"
 }
 
 // awaits reports whether a resumed drain must wait for the replica. An interrupted drain may have removed an offline
@@ -130,14 +130,14 @@ func replaceLeaving(p health.Partition, planner *layout.Planner) ([]int32, error
 	byRoleBefore, before := pool.Racks(from)
 	byRoleAfter, after := pool.Racks(to)
 	if !byRoleAfter.Covers(byRoleBefore) || after < before {
-		return nil, fmt.Errorf("too few racks: %v is spread over fewer than %v", to, from)
+		return nil, fmt.Errorf("too few racks: %v would span fewer racks than %v", to, from)
 	}
 	return to, nil
 }
 
 func (r DrainRequest) check(s *kafka.Snapshot) error {
 	if both := lo.Intersect(r.Brokers, r.To); len(both) > 0 {
-		return errkind.Invalid.Errorf("%s cannot be drained and receive the replicas; leave it out of --to",
+		return errkind.Invalid.Errorf("%s cannot be drained and receive the replicas; remove it from --to",
 			textutil.Brokers(both))
 	}
 
@@ -147,8 +147,8 @@ func (r DrainRequest) check(s *kafka.Snapshot) error {
 	}
 
 	known := s.BrokersWhere(func(kafka.Broker) bool { return true })
-	// An offline broker can disappear from the metadata with its last replica. Accept the brokers that the layout knows
-	// as drained or draining, so that the drain can finish.
+	// An offline broker can disappear from the metadata when its last replica is removed. Accept the brokers that the
+	// layout lists as drained or draining, so that the drain can finish.
 	if unknown := lo.Without(r.Brokers, slices.Concat(known, l.Drained, l.Drain.Brokers())...); len(unknown) > 0 {
 		return advice.Refusef("there is no %s; the cluster has %s", textutil.Brokers(unknown), textutil.Brokers(known))
 	}
@@ -161,7 +161,7 @@ func (r DrainRequest) check(s *kafka.Snapshot) error {
 	return nil
 }
 
-// checkRoles refuses where an observer could be mistaken for a full replica, and be replaced by one.
+// checkRoles refuses the drain if an observer could be mistaken for a full replica and be replaced by a full replica.
 func (r DrainRequest) checkRoles(s *kafka.Snapshot) error {
 	for p := range health.Partitions(s) {
 		if !lo.Some(p.Replicas, r.Brokers) {
@@ -176,14 +176,14 @@ func (r DrainRequest) checkRoles(s *kafka.Snapshot) error {
 			}
 			if !list.Known && !p.InISR(id) && !p.IsAdding(id) {
 				return advice.Refusef("no observer list is set, so broker %d may be in the brokers' observer.ids file, which "+
-					"clients cannot read; first name all observers in %s", id, Request{IgnoreFile: true}.Step(advice.Demote))
+					"clients cannot read; first pass all observers to %s", id, Request{IgnoreFile: true}.Step(advice.Demote))
 			}
 		}
 	}
 	return nil
 }
 
-// inheritRoles adds the successors of observers to the observer lists.
+// inheritRoles adds the brokers that replace observers to the observer lists.
 func (r DrainRequest) inheritRoles(s *kafka.Snapshot, plan *Reassignment) error {
 	ownList := func(kafka.ObserverList) bool { return true }
 	for _, scope := range append([]string{kafka.ClusterDefault}, overridesWhere(s, ownList)...) {
@@ -201,7 +201,7 @@ func (r DrainRequest) inheritRoles(s *kafka.Snapshot, plan *Reassignment) error 
 
 		for p := range health.Partitions(s) {
 			if held := lo.Intersect(successors, p.Replicas); len(held) > 0 && governs(s, scope, p.Topic.Name) {
-				return advice.Refusef("broker %d cannot succeed an observer: it has full replicas, such as of %s. "+
+				return advice.Refusef("broker %d cannot replace an observer: it has full replicas, for example of %s. "+
 					"First empty it with %s", held[0], p.Name(), DrainRequest{Brokers: held}.Step())
 			}
 		}
@@ -217,7 +217,7 @@ func (r DrainRequest) inheritRoles(s *kafka.Snapshot, plan *Reassignment) error 
 	return nil
 }
 
-// Step returns the step that submits the request.
+// Step returns the request as a suggested command.
 func (r DrainRequest) Step() advice.Step {
 	return advice.Step{Kind: advice.Drain, Targets: advice.Targets{Brokers: r.Brokers, Successors: r.To}}
 }

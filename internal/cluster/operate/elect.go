@@ -18,19 +18,20 @@ import (
 
 // Election is a planned unclean leader election for one partition.
 type Election struct {
-	// Leader is the live replica with the best log, or [kafka.None] with the reason in Problem.
+	// The embedded Leader is the live replica with the best log. If it is [kafka.None], Problem explains why.
 	safety.Election
 	Problem string `json:"problem,omitempty"`
-	// Stop lists the brokers that Kafka would elect instead of the best log, whatever this tool requests.
+	// Stop lists the brokers that must be stopped first, because Kafka would elect them instead of the best log.
 	Stop []int32 `json:"-"`
-	// Logs has the logs of the live replicas, the best first.
+	// Logs lists the logs of the live replicas, the best first.
 	Logs []kafka.Log `json:"-"`
 	// Offline lists the offline replicas. Records held only by them are lost.
 	Offline []int32 `json:"offline,omitempty"`
-	// Safe reports that fewer than min.insync.replicas replicas are offline or empty. Some live log then has each record
-	// acknowledged with acks=all, provided that none has lost its tail in a power loss, which clients cannot detect.
+	// Safe is set if fewer than min.insync.replicas replicas are offline or empty. Every record acknowledged with acks=all
+	// is then in some live log, unless a power failure has destroyed unflushed records, which clients cannot detect.
 	Safe bool `json:"losslessIfDisksIntact"`
-	// Replicas is the assignment that makes the controller choose Leader: it takes the first live replica.
+	// Replicas is the assignment, reordered if necessary so that Leader is the first live replica. The controller elects
+	// the first live replica.
 	Replicas []int32 `json:"-"`
 }
 
@@ -117,12 +118,13 @@ func CompareLogs(p health.Partition, a, b kafka.Log) int {
 
 // PlanUnclean returns the plan for elections that have a candidate.
 //
-// The controller does not pick an observer in an unclean election, so the plan takes winning observers off the observer
-// list. The caller restores the list afterwards. With KRaft, the plan overrides the list per topic, or changes the
-// cluster default if that takes fewer keys. With ZooKeeper, it always changes the default. If no list is stored, it
-// stores an empty list, because the brokers' observer.ids file may name the winner.
+// The controller does not pick an observer in an unclean election, so the plan removes the winning observers from the
+// observer list. The caller restores the list afterwards. With KRaft, the plan overrides the list per topic, or changes
+// the cluster default if that needs fewer keys. With ZooKeeper, it always changes the default. If no list is stored, it
+// stores an empty list, because the brokers' observer.ids file may include the winner.
 //
-// It unlists a winner's whole rack if an offline broker's unknown rack prevents splitting it.
+// If the winner is listed through its rack, the rack is normally replaced by the IDs of its other brokers. While any
+// broker's rack is unknown, those IDs cannot be determined, and the plan removes the whole rack instead.
 func PlanUnclean(s *kafka.Snapshot, elections []Election) (safety.Plan, error) {
 	var p safety.Plan
 	if err := CheckTopics(s, nil); err != nil {
@@ -170,12 +172,13 @@ func PlanUnclean(s *kafka.Snapshot, elections []Election) (safety.Plan, error) {
 	return p, nil
 }
 
-// SuspendBounds turns observer.max.lag.ms off where an observer wins. While it is off the list, the bound could reject
-// the writes that repair transactions. That gives up nothing: an observer that leads satisfies the bound itself.
-func SuspendBounds(s *kafka.Snapshot, elections []Election) kafka.ConfigUpdates {
+// SuspendMaxLag returns the updates that disable observer.max.lag.ms on the topics where an observer wins. While the
+// winner is temporarily off the observer list, the limit could reject the writes that repair transactions. Disabling it
+// costs no protection, because an observer that leads would satisfy the limit anyway.
+func SuspendMaxLag(s *kafka.Snapshot, elections []Election) kafka.ConfigUpdates {
 	updates := kafka.ConfigUpdates{}
 	for _, e := range elections {
-		// With ZooKeeper, any other observer satisfies the bound, and there are no overrides.
+		// With ZooKeeper, any other observer satisfies the limit, and topics cannot override it.
 		if s.Listed(e.Topic, e.Leader) && s.Observers.Of(e.Topic).MaxLag.Value > 0 && !s.Observers.ZooKeeper {
 			updates[kafka.SettingMaxLag.Key(e.Topic)] = new("-1")
 		}

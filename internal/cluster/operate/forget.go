@@ -16,7 +16,7 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-// forgettingRisks says what is lost with each note.
+// forgettingRisks maps each of the [Notes] to the warning that is shown before it is deleted.
 var forgettingRisks = map[string]string{
 	"recovery": "Nothing will restore what a failover has changed, or wait for the records of offline brokers. " +
 		"Replicas that hold lost records may save and truncate them. " +
@@ -25,10 +25,10 @@ var forgettingRisks = map[string]string{
 	"report":     "The report of the latest recovery is deleted. The exports are not affected.",
 	"settled":    "Saved files that were exported or written off will be reported again.",
 	"switchover": "Status will no longer advise finishing the interrupted switchover.",
-	"layout":     "The shapes of all topics and the drained brokers are forgotten; run protect again.",
+	"layout":     "The stored replica counts and the list of drained brokers are deleted; run protect again.",
 }
 
-// Notes returns the names of the notes in which this tool keeps its state in a cluster.
+// Notes returns the names of the notes. A note is state that this tool stores in the cluster's dynamic configuration.
 func Notes() []string { return slices.Sorted(maps.Keys(forgettingRisks)) }
 
 // PlanToForget returns a plan that saves one of the [Notes] to a new file in the current directory, calls saved, and
@@ -49,7 +49,8 @@ func PlanToForget(client *kafka.Client, s *kafka.Snapshot, name string, saved fu
 	return plan, nil
 }
 
-// configsToForget returns the cluster defaults of a note. A recovery includes what it has told the brokers.
+// configsToForget returns the configuration entries that make up a note. For the recovery note, it includes
+// [kafka.FailoversNote], which a failover writes for the brokers to read.
 func configsToForget(s *kafka.Snapshot, name string) map[string]string {
 	configs := s.Observers.NoteConfigs(name)
 	if name == kafka.RecoveryNote {

@@ -14,10 +14,11 @@ import (
 // confirmationTimeout allows for several rounds of replica fetches, which carry the confirmations.
 const confirmationTimeout = 10 * time.Second
 
-// AwaitLeaseConfirmed waits until the live replicas of the selected topics have confirmed the lease to each other. Only
-// after that can a failover do without manual fencing. The brokers must have applied the setting already.
+// AwaitLeaseConfirmed waits until the live replicas of the selected topics have confirmed to each other that they
+// enforce observer.lease.ms. Only then can a failover rely on isolated leaders stopping by themselves. The brokers must
+// already have applied the setting.
 //
-// It returns the sorted brokers that some replica has not heard from in time, including those that are offline.
+// It returns the sorted brokers whose confirmation is still missing, including offline brokers.
 func AwaitLeaseConfirmed(
 	ctx context.Context, client *kafka.Client, s *kafka.Snapshot, topics Selector,
 ) (unconfirmed []int32, err error) {

@@ -18,8 +18,8 @@ import (
 	"observer-patch/internal/cluster/safety"
 )
 
-// WaveSize is the number of partitions that move at once. It keeps a topic's list of throttled replicas below Kafka's
-// limit of 32,767 characters.
+// WaveSize is the maximum number of partitions that move concurrently, in one "wave". It keeps a topic's list of
+// throttled replicas below Kafka's limit of 32,767 characters.
 const WaveSize = 500
 
 // Mover carries out reassignments.
@@ -36,9 +36,9 @@ type Mover struct {
 	Progress func(Progress)
 }
 
-// Configure applies the updates that precede the moves. It refuses to overwrite what another client has stored since
-// m.Before, unless [layout.Rebase] can keep both, and fails if brokers then turn out to be unpatched, which
-// is detectable only once an observer.* key is stored.
+// Configure applies the configuration updates that precede the moves, and waits for the brokers to apply them. It
+// refuses to overwrite keys that another client has changed since m.Before, unless [layout.Rebase] can merge both
+// changes.
 func (m *Mover) Configure(ctx context.Context, updates kafka.ConfigUpdates) error {
 	if len(updates) == 0 {
 		return nil
@@ -47,7 +47,7 @@ func (m *Mover) Configure(ctx context.Context, updates kafka.ConfigUpdates) erro
 	updates = maps.Clone(updates)
 	unchanged := func(s *kafka.Snapshot) error {
 		rebased := layout.Rebase(m.Before, s, updates)
-		maps.Copy(updates, rebased) // the plan shares the map, and is submitted next
+		maps.Copy(updates, rebased) // ApplyIf submits this same map after the check
 		for _, key := range slices.Sorted(maps.Keys(updates)) {
 			if !lo.HasKey(rebased, key) && s.Observers.Configs[key] != m.Before.Observers.Configs[key] {
 				return advice.Refusef("another client has changed %s since the plan was made; run the command again", key)
@@ -84,21 +84,21 @@ func (m *Mover) Run(ctx context.Context, moves []Move) (moved int, err error) {
 	return moved, setThrottle(ctx, m.Client, m.Topics, moves, 0)
 }
 
-// Throttle limits the copies of the moves to m.Rate. [Mover.Run] does so itself, and removes the limit.
+// Throttle limits the replication rate of the moves to m.Rate. [Mover.Run] calls it, and removes the limit afterwards.
 func (m *Mover) Throttle(ctx context.Context, moves []Move) error {
 	return setThrottle(ctx, m.Client, m.Topics, moves, m.Rate)
 }
 
 // runWave polls until the moves of a wave are complete. queued is the number of moves in later waves.
 func (m *Mover) runWave(ctx context.Context, wave, all []Move, queued int) error {
-	pause := pollInterval // short at first, because a replica with little to copy catches up at once
+	pause := pollInterval // start short, because a small replica catches up almost immediately
 	meter := &copyMeter{limit: m.Rate}
 	for round := 0; len(m.Topics) > 0; round++ {
 		start := time.Now()
 		progress, err := m.advance(ctx, wave, all, meter)
 		// A move can take hours, and must survive the failure of a controller. Most errors after the first round are
 		// therefore only shown as progress.
-		isFatal := round == 0 || errors.Is(err, errOvertaken)
+		isFatal := round == 0 || errors.Is(err, errReassigned)
 
 		var gone *kafka.NoTopicError
 		switch {
@@ -131,7 +131,7 @@ func (m *Mover) advance(ctx context.Context, wave, all []Move, meter *copyMeter)
 	if err != nil {
 		return Progress{Left: len(wave)}, err
 	}
-	if err := cmp.Or(CheckComplete(s), m.checkOvertaken(s, wave)); err != nil {
+	if err := cmp.Or(CheckComplete(s), m.checkNotReassigned(s, wave)); err != nil {
 		return Progress{Left: len(wave)}, err
 	}
 
@@ -148,14 +148,14 @@ func (m *Mover) advance(ctx context.Context, wave, all []Move, meter *copyMeter)
 	return progress, nil
 }
 
-var errOvertaken = errors.New("was reassigned by another client since the plan was made")
+var errReassigned = errors.New("was reassigned by another client since the plan was made")
 
-// checkOvertaken fails if a partition has gained a replica that the plan does not know, and would therefore delete.
-func (m *Mover) checkOvertaken(s *kafka.Snapshot, moves []Move) error {
+// checkNotReassigned fails if another client has added a replica since the plan was made. The move would delete it.
+func (m *Mover) checkNotReassigned(s *kafka.Snapshot, moves []Move) error {
 	for _, move := range moves {
 		known := slices.Concat(m.Before.Partition(move.Topic, move.Partition).Replicas, move.To)
 		if p := s.Partition(move.Topic, move.Partition); p != nil && !lo.Every(known, p.Replicas) {
-			return fmt.Errorf("%s %w", move, errOvertaken)
+			return fmt.Errorf("%s %w", move, errReassigned)
 		}
 	}
 	return nil
@@ -197,13 +197,13 @@ func (m *Mover) Cancel(ctx context.Context, r Reassignment) error {
 	}
 
 	// setThrottle keeps the throttle of a running copy, unless its partition is among the moves that it is given.
-	var lifted []Move
+	var unthrottled []Move
 	for p := range health.Partitions(m.Before) {
 		if m.Rate == 0 && p.Topic.Throttled != "" {
-			lifted = append(lifted, Move{PartitionID: p.PartitionID()})
+			unthrottled = append(unthrottled, Move{PartitionID: p.PartitionID()})
 		}
 	}
-	return setThrottle(ctx, m.Client, m.Topics, lifted, 0)
+	return setThrottle(ctx, m.Client, m.Topics, unthrottled, 0)
 }
 
 // verify waits until all brokers report the assignments.

@@ -14,14 +14,15 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// MovePlanner turns the reassignments of one command into plans for a [Runner]. The caller adds the question.
+// MovePlanner turns the reassignments of one command into plans for a [Runner]. The caller sets [Plan.Question].
 type MovePlanner struct {
 	Client *kafka.Client
 	// Rate is in bytes per second per receiving broker; 0 is unlimited.
 	Rate int64
-	// Backup is a new file for the assignments before the first move, or empty.
+	// Backup, if set, is the path of a new file to which the original assignments are written before the first move.
 	Backup string
-	// ChoosesRemovals is set if the operator has not named the replicas that are removed, which makes that a risk.
+	// ChoosesRemovals is set if the tool, rather than the operator, has chosen which replicas to remove. The removals are
+	// then listed among the plan's risks.
 	ChoosesRemovals bool
 	Reporter        MoveReporter
 }
@@ -41,12 +42,12 @@ type MovePreview struct {
 	Disks    kafka.Disks
 	// Unchecked are the receiving brokers whose free space is unknown.
 	Unchecked []int32
-	// ForeignRates describes the limits of others that apply instead of ours, if there are any.
+	// ForeignRates describes any rate limits set by other tools, which apply instead of [MovePlanner.Rate].
 	ForeignRates string
 }
 
-// Plan returns the plan of a reassignment, and refuses moves that do not fit on the disks. named are the topics that
-// the operator has named; none stands for all.
+// Plan returns the plan for a reassignment. It refuses moves for which a broker lacks the disk space. named lists the
+// topics that the operator has specified, and is empty for all topics.
 func (mp *MovePlanner) Plan(ctx context.Context, s *kafka.Snapshot, r Reassignment, named []string) (*Plan, error) {
 	preview := MovePreview{Reassignment: r, Snapshot: s}
 	if len(r.Moves) > 0 {
@@ -153,16 +154,17 @@ func (mp *MovePlanner) risks(s *kafka.Snapshot, r Reassignment, needSeparateDisk
 
 	if n := r.Removals(); n > 0 && mp.ChoosesRemovals {
 		risks = append(risks,
-			fmt.Sprintf("This removes %s, each once the remaining ones have caught up.", textutil.Count(n, "replica")))
+			fmt.Sprintf("This removes %s after the remaining replicas have caught up.", textutil.Count(n, "replica")))
 	}
 	return risks
 }
 
-// writeBackup never overwrites a file, which may hold the original assignments of a resumed move.
+// writeBackup saves the current assignments. It never overwrites a file, because when a move is resumed, the existing
+// file contains the original assignments.
 func writeBackup(path string, moves []Move) error {
 	if _, err := os.Lstat(path); err == nil {
-		return errkind.Refused.Errorf("--backup: %s exists, and may be what undoes an unfinished move; "+
-			"leave --backup out to finish that, or name another file", path)
+		return errkind.Refused.Errorf("--backup: %s exists, and may be the backup of an unfinished move; "+
+			"omit --backup to finish that move, or specify another file", path)
 	}
 
 	text, err := json.MarshalIndent(RollbackPlan(moves), "", " ")
@@ -173,7 +175,8 @@ func writeBackup(path string, moves []Move) error {
 }
 
 // Drain returns a plan that moves replicas until the brokers are empty, and then calls drained. Kafka keeps placing new
-// partitions on them, so there can be further rounds, which the runner later checks and confirms.
+// partitions on the brokers, so further rounds of moves may be needed. Those rounds are checked, confirmed and run by
+// the Runner passed as later.
 func (mp *MovePlanner) Drain(
 	ctx context.Context, s *kafka.Snapshot, request DrainRequest, later Runner, drained func(*kafka.Snapshot),
 ) (*Plan, error) {

@@ -14,11 +14,11 @@ import (
 // Outage finds the smallest changes that make partitions accept writes again.
 type Outage struct {
 	Snapshot *kafka.Snapshot
-	// Recovery is nil unless one is open.
+	// Recovery is the unfinished recovery after a failover or a loss of records, or nil.
 	Recovery   *state.Outstanding
 	Leaderless advice.Partitions
-	// Startable lists the offline brokers that may return, Promotable the running observers without a diverged replica,
-	// and Stalled the brokers with a replica that does not fetch.
+	// Startable lists the offline brokers that may return. Promotable lists the running observers without a diverged
+	// replica. Stalled lists the brokers with a replica that does not fetch.
 	Startable, Promotable, Stalled []int32
 	// UsesFile reports that some observers seem to be listed only in observer.ids.
 	UsesFile bool
@@ -30,13 +30,15 @@ func (o Outage) AutomaticPromotion() (forecast advice.Forecast, happens bool) {
 	return forecast, len(joining) > 0
 }
 
-// StartSteps picks the offline brokers whose return recovers the most partitions. It promises nothing about the
-// records of partitions that have a leader: after an unclean election, a returning replica truncates what only it has.
+// StartSteps suggests starting the offline brokers whose return recovers the most partitions. The forecast covers data
+// loss only for leaderless partitions. A partition that has a leader may have had an unclean election, after which a
+// returning replica truncates the records that the leader lacks.
 func (o Outage) StartSteps() []advice.Step {
 	offline := o.Startable
 	start, impact := minimalSet(o.Snapshot, offline, func(b []int32) health.Event { return health.Event{Started: b} })
 	if len(start) == 0 {
-		// The prediction does not count on brokers that may be in a listed rack.
+		// The prediction assumes that a broker with an unknown rack is an observer. It may be a full replica, so suggest
+		// starting it anyway.
 		unknown := lo.Intersect(offline, o.Snapshot.BrokersWhere(kafka.Broker.RackUnknown))
 		if len(unknown) > 0 && len(o.Snapshot.Observers.Union().Racks) > 0 {
 			forecast := advice.Forecast{Effect: advice.FullReplicasRejoin}
@@ -46,7 +48,8 @@ func (o Outage) StartSteps() []advice.Step {
 	}
 
 	forecast := advice.Forecast{Condition: o.Recovery.StartCondition(), WritesResume: impact.Resumes}
-	// Nothing shows how far an offline observer is behind, or whether it has diverged.
+	// An offline observer may be far behind, or diverged. Where the lag limit depends on it, writes resume only after it
+	// has caught up.
 	for p := range health.Partitions(o.Snapshot) {
 		needsObserver := p.Settings().MaxLag.Value > 0 && (p.RefusedBy != "" || p.Protection() == health.Impaired)
 		if needsObserver && p.State() != health.Writable && p.StateAfter(health.Event{Started: start}) == health.Writable {
@@ -65,8 +68,9 @@ func (o Outage) StartSteps() []advice.Step {
 	return []advice.Step{{Kind: advice.StartBrokers, Targets: advice.Targets{Brokers: start}, Forecast: forecast}}
 }
 
-// PromotionSteps picks the observers to promote. While a partition is leaderless it suggests automatic promotion
-// instead, which keeps the truncation guard in force.
+// PromotionSteps suggests which observers to promote. While any partition is leaderless, it suggests automatic
+// promotion instead. That leaves the brokers on the observer list, which prevents them from truncating records that a
+// new leader lacks.
 func (o Outage) PromotionSteps() []advice.Step {
 	manual := o.onlyBelowMinISR(false)
 	promote, unlisting := o.bestPromotion(manual, false)
@@ -76,7 +80,7 @@ func (o Outage) PromotionSteps() []advice.Step {
 		return []advice.Step{{Kind: advice.SetPolicy, Targets: advice.Targets{Policy: "on"}, Forecast: forecast}}
 	}
 
-	// A broker that is no longer listed cannot satisfy observer.max.lag.ms.
+	// A broker that is removed from the observer list no longer satisfies observer.max.lag.ms, which can stop writes.
 	stopsOthers := health.ImpactOf(o.Snapshot, health.Event{Promoted: promote}).Stops > 0
 	byPolicy := o.Leaderless.Count > 0 || stopsOthers || automatic.WritesResume > unlisting.WritesResume
 	overrides := func(topic string) bool {
@@ -124,7 +128,7 @@ func (o Outage) promotionOf(s *kafka.Snapshot, byPolicy, byTopic bool) []advice.
 	}
 
 	targets.DefaultOnly = !byTopic && len(o.Snapshot.Observers.Overrides()) > 0
-	// A listed rack cannot be split while any broker's rack is unknown.
+	// While any broker's rack is unknown, a rack on the observer list can only be promoted as a whole.
 	indivisible := slices.ContainsFunc(o.Snapshot.Brokers, kafka.Broker.RackUnknown)
 	listedRacks := o.Snapshot.Observers.Union().Racks
 	for _, broker := range promote {
@@ -138,8 +142,8 @@ func (o Outage) promotionOf(s *kafka.Snapshot, byPolicy, byTopic bool) []advice.
 	return []advice.Step{{Kind: advice.Promote, Targets: targets, Forecast: forecast}}
 }
 
-// onlyBelowMinISR narrows the snapshot to the partitions below min.insync.replicas whose observers join automatically,
-// or to those whose observers do not.
+// onlyBelowMinISR returns a copy of the snapshot with only the partitions that are below min.insync.replicas and for
+// which [health.Partition.AutoPromotes] equals automatic.
 func (o Outage) onlyBelowMinISR(automatic bool) *kafka.Snapshot {
 	narrowed := *o.Snapshot
 	narrowed.Topics = nil
@@ -158,8 +162,8 @@ func (o Outage) onlyBelowMinISR(automatic bool) *kafka.Snapshot {
 	return &narrowed
 }
 
-// bestPromotion returns the fewest observers that recover the most partitions of s, and the effect on writes. Lagging
-// observers are chosen only if they add to the healthy ones, and the forecast does not count on them.
+// bestPromotion returns the fewest observers that recover the most partitions of s, and the effect on writes. A lagging
+// observer is chosen only if it recovers additional partitions. The forecast counts those partitions separately.
 func (o Outage) bestPromotion(s *kafka.Snapshot, keepRoles bool) ([]int32, advice.Forecast) {
 	healthy, now := minimalSet(s, o.Promotable, func(b []int32) health.Event {
 		return health.Event{Promoted: b, KeepRoles: keepRoles}
@@ -181,7 +185,7 @@ func (o Outage) bestPromotion(s *kafka.Snapshot, keepRoles bool) ([]int32, advic
 	return slices.Sorted(slices.Values(lo.Union(healthy, lagging))), forecast
 }
 
-// maxUnits is the number of brokers above which advice groups them by rack.
+// maxUnits is the number of brokers above which minimalSet considers whole racks instead of single brokers.
 const maxUnits = 8
 
 // minimalSet returns a minimal subset of brokers that recovers as many partitions as all of them together. event builds
@@ -199,7 +203,7 @@ func minimalSet(s *kafka.Snapshot, brokers []int32, event func([]int32) health.E
 		return nil, impact
 	}
 
-	for _, unit := range slices.Backward(units) { // by elimination, because some help only in combination
+	for _, unit := range slices.Backward(units) { // remove rather than add: some brokers help only together
 		fewer := slices.DeleteFunc(slices.Clone(chosen), func(b int32) bool { return slices.Contains(unit, b) })
 		if i := health.ImpactOf(s, event(fewer)); gain(i) == gain(impact) {
 			chosen = fewer
@@ -247,7 +251,8 @@ func (o Outage) MissedByFailover() (targets advice.Targets, found bool) {
 	return targets, true
 }
 
-// DisableSteps turns off a setting that stops writes, with one step for the cluster default and one for overrides.
+// DisableSteps suggests disabling a setting that stops writes. It returns up to two steps: one for the cluster default,
+// and one for the topics that override it.
 func (o Outage) DisableSteps(setting kafka.Setting, kind advice.Kind, effect advice.Effect) (steps []advice.Step) {
 	var helped []health.Partition
 	for p := range health.Partitions(o.Snapshot) {
@@ -263,8 +268,8 @@ func (o Outage) DisableSteps(setting kafka.Setting, kind advice.Kind, effect adv
 		if overrides(group[0]) {
 			step.Targets.Topics = lo.Uniq(lo.Map(group, func(p health.Partition, _ int) string { return p.Topic.Name }))
 		}
-		// Nothing is promised for a lease, because the leader may not learn of the change. Nor is it for an ISR with a
-		// lagging observer, for which writes would wait.
+		// Do not predict that writes resume after disabling a lease, because the isolated leader may not receive the change.
+		// Also exclude ISRs that contain an observer, because writes would wait for it while it lags.
 		if setting == kafka.SettingMaxLag {
 			step.Forecast.WritesResume = lo.CountBy(group, func(p health.Partition) bool { return p.FullInSync() == len(p.ISR) })
 		}

@@ -13,7 +13,7 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// CheckPermissions returns an [errkind.Refused] error that names the missing permissions, and records all of them.
+// CheckPermissions returns an [errkind.Refused] error if permissions are missing, and stores them in r.Record.
 func (r *Runner) CheckPermissions(ctx context.Context, client *kafka.Client, needs []kafka.Permission) error {
 	missing, err := client.MissingPermissions(ctx, needs)
 	if err != nil {
@@ -25,7 +25,7 @@ func (r *Runner) CheckPermissions(ctx context.Context, client *kafka.Client, nee
 		return nil
 	}
 	return errkind.Refused.Errorf("nothing was changed, because you need %s. Grant that with kafka-acls.sh, "+
-		"or name another principal with --command-config", DescribePermissions(missing))
+		"or use another principal with --command-config", DescribePermissions(missing))
 }
 
 // DescribePermissions returns a phrase such as "ALTER on the cluster; READ on the topics orders and payments".
@@ -54,8 +54,8 @@ func describeResources(alike []kafka.Permission) string {
 	return fmt.Sprintf("the %ss %s", kind, textutil.JoinFirst(names))
 }
 
-// NeedsToConfigure returns the permissions to change the observer settings of the named topics. Without a name, the
-// change concerns all topics, so none may be hidden from the plan.
+// NeedsToConfigure returns the permissions needed to change the observer settings of the named topics. If named is
+// empty, the change affects all topics, so the principal must be able to see every topic.
 func NeedsToConfigure(named []string) []kafka.Permission {
 	needs := kafka.OnCluster(kafka.OpDescribe, kafka.OpDescribeConfigs, kafka.OpAlterConfigs)
 	if len(named) == 0 {
@@ -64,10 +64,10 @@ func NeedsToConfigure(named []string) []kafka.Permission {
 	return append(needs, kafka.OnTopics(named, kafka.OpDescribe)...)
 }
 
-// Needs returns the permissions to carry out the reassignment at a rate in bytes per second, where 0 is unlimited.
-// named are the topics that the operator has named; see [NeedsToConfigure].
+// Needs returns the permissions needed to run the reassignment at rate bytes per second, where 0 is unlimited. For
+// named, see [NeedsToConfigure].
 func (r *Reassignment) Needs(s *kafka.Snapshot, named []string, rate int64) []kafka.Permission {
-	// The throttles of earlier runs are removed, whatever the rate.
+	// Throttles left by earlier runs are removed even if rate is 0, which also needs ALTER_CONFIGS.
 	throttled := lo.Filter(r.Topics, func(name string, _ int) bool {
 		return lo.FromPtr(s.Topic(name)).HasOwnThrottle()
 	})

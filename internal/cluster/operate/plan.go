@@ -31,7 +31,7 @@ type Request struct {
 	IgnoreFile bool
 }
 
-// Step returns the step that submits the request, as an [advice.Promote] or an [advice.Demote].
+// Step returns the request as a suggested command. kind is [advice.Promote] or [advice.Demote].
 func (r Request) Step(kind advice.Kind) advice.Step {
 	return advice.Step{Kind: kind, Targets: r.Targets()}
 }
@@ -51,7 +51,8 @@ func (r Request) selects(b kafka.Broker) bool {
 	return kafka.ObserverList{IDs: r.Brokers, Racks: r.Racks}.Contains(b)
 }
 
-// scopes returns the distinct topics in order, or only [kafka.ClusterDefault] if there are none.
+// scopes returns the sorted, distinct topics, or only [kafka.ClusterDefault] if there are none. A scope is the level at
+// which an observer list is stored: a topic or the cluster default.
 func scopes(topics []string) []string {
 	if len(topics) == 0 {
 		return []string{kafka.ClusterDefault}
@@ -69,7 +70,7 @@ func inherits(s *kafka.Snapshot, topic string) bool {
 	return topic != kafka.ClusterDefault && !s.Observers.Own(topic).List.Known
 }
 
-// overridesWhere returns the topics that have their own list, if it satisfies f.
+// overridesWhere returns the topics that have their own observer list and whose list satisfies f.
 func overridesWhere(s *kafka.Snapshot, f func(kafka.ObserverList) bool) []string {
 	return lo.Filter(s.Observers.Overrides(), func(topic string, _ int) bool {
 		own := s.Observers.Own(topic).List
@@ -102,7 +103,7 @@ func PlanPromotion(s *kafka.Snapshot, r Request) (Change, error) {
 			if ids := possibleFileObservers(s, topic, r.selects); len(ids) > 0 {
 				return Change{}, advice.Refusef(
 					"no observer list is set, so %s may be listed in the brokers' observer.ids file, which clients cannot read. "+
-						"Edit that file; or first replace it by naming all of its brokers in %s; "+
+						"Edit that file; or first replace it by passing all of its brokers to %s; "+
 						"or add --ignore-file to promote all of them",
 					textutil.Brokers(ids), Request{IgnoreFile: true}.Step(advice.Demote))
 			}
@@ -147,7 +148,7 @@ func (c *Change) unlist(s *kafka.Snapshot, topic string, r Request) error {
 	ids = slices.DeleteFunc(ids, func(b int32) bool { return r.selects(s.Broker(b)) })
 	kept := lo.Filter(ids, func(b int32, _ int) bool { return s.Broker(b).RackUnknown() })
 	if len(r.Racks) > 0 && len(kept) > 0 {
-		c.note("Still listed, because the rack is unknown: offline %s.", textutil.Brokers(kept))
+		c.note("Still on the observer list, because the rack is unknown: offline %s.", textutil.Brokers(kept))
 	}
 
 	after := kafka.NewObserverList(ids, racks)
@@ -160,8 +161,8 @@ func (c *Change) unlist(s *kafka.Snapshot, topic string, r Request) error {
 }
 
 // PlanDemotion plans the addition of brokers to observer lists. It returns an [errkind.Refused] error if a broker, a
-// rack or the configuration is unknown, if only observers would remain online, or if a first list might promote
-// observers of the observer.ids file.
+// rack or the configuration is unknown, or if only observers would remain online. It also refuses if the change might
+// promote the observers in the brokers' observer.ids file; see [Request.IgnoreFile].
 func PlanDemotion(s *kafka.Snapshot, r Request) (Change, error) {
 	if err := checkRequest(s, r, kafka.ObserverList{}); err != nil {
 		return Change{}, err
@@ -169,7 +170,7 @@ func PlanDemotion(s *kafka.Snapshot, r Request) (Change, error) {
 
 	if len(r.Racks) > 0 && s.Observers.ZooKeeper {
 		return Change{}, advice.Refusef(
-			"listing a rack requires KRaft; name its brokers instead, including any offline ones: %s",
+			"listing a rack requires KRaft; specify its brokers instead, including any offline ones: %s",
 			Request{Brokers: s.BrokersWhere(r.selects)}.Step(advice.Demote))
 	}
 
@@ -190,20 +191,20 @@ func PlanDemotion(s *kafka.Snapshot, r Request) (Change, error) {
 	c.resolve(s, scopes(r.Topics), r)
 	for _, e := range c.Edits {
 		if !c.After.Of(e.Topic).List.Value.Equal(e.After) {
-			return Change{}, advice.Refusef("%q cannot be stored: rack names must not have commas, brackets or "+
-				"outer blanks; name the brokers by id", e.After)
+			return Change{}, advice.Refusef("%q cannot be stored: rack names must not contain commas, brackets or "+
+				"surrounding spaces; specify the brokers by ID", e.After)
 		}
 	}
 	return c, nil
 }
 
-// list adds the selected brokers to the topic's list. A new rack subsumes the IDs of its brokers.
+// list adds the selected brokers to the topic's observer list. Adding a rack removes the IDs of its brokers.
 func (c *Change) list(s *kafka.Snapshot, topic string, r Request) error {
 	stored := s.Observers.Of(topic).List
 	if !stored.Known && !r.IgnoreFile {
 		if ids := possibleFileObservers(s, topic, func(b kafka.Broker) bool { return !r.selects(b) }); len(ids) > 0 {
 			return advice.Refusef("the first observer list supersedes the brokers' observer.ids file, which clients "+
-				"cannot read, and the ISRs suggest that it may list %s. Name all brokers of that file too, if there is one, "+
+				"cannot read, and the ISRs suggest that it may list %s. If that file exists, specify all of its brokers too, "+
 				"and add --ignore-file", textutil.Brokers(ids))
 		}
 	}
@@ -215,7 +216,7 @@ func (c *Change) list(s *kafka.Snapshot, topic string, r Request) error {
 	ids = slices.DeleteFunc(ids, func(b int32) bool { return slices.Contains(newRacks, s.Broker(b).Rack) })
 	after := kafka.NewObserverList(ids, slices.Concat(before.Racks, newRacks))
 	if !slices.ContainsFunc(s.Brokers, func(b kafka.Broker) bool { return b.Alive && !after.Contains(b) }) {
-		return advice.Refusef("no other broker is running that is not an observer")
+		return advice.Refusef("this would make every running broker an observer")
 	}
 	c.store(s, topic, after)
 
@@ -253,7 +254,7 @@ func (c *Change) store(s *kafka.Snapshot, topic string, list kafka.ObserverList)
 	}
 }
 
-// addReset records that undoing the change removes the topic's list. One step does so for all topics.
+// addReset adds the topic to the undo step that removes per-topic lists. All topics share one such step.
 func (c *Change) addReset(topic string) {
 	i := slices.IndexFunc(c.Undo, func(step advice.Step) bool { return step.Kind == advice.ResetLists })
 	if i < 0 {

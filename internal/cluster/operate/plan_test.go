@@ -321,7 +321,7 @@ func TestPlanRefusals(t *testing.T) {
 			name:    "only observers would remain",
 			config:  "racks=c",
 			command: "demote --rack a --topic x",
-			refusal: "no other broker is running",
+			refusal: "this would make every running broker an observer",
 		},
 		{
 			name:    "an unknown rack",

@@ -29,7 +29,7 @@ type Progress struct {
 	Left           int    `json:"partitionsLeft"`
 	BytesLeft      *int64 `json:"bytesLeft,omitempty"`
 	BytesPerSecond *int64 `json:"bytesPerSecond,omitempty"`
-	// SecondsLeft allows for new writes. It is also nil if the backlog of any broker is not shrinking.
+	// SecondsLeft takes new writes into account. It is nil if the backlog of any broker is not shrinking.
 	SecondsLeft *int64      `json:"secondsLeft,omitempty"`
 	Stuck       []StuckCopy `json:"stuck,omitempty"`
 	// Waiting is the reason why one of the moves is blocked, or empty.
@@ -100,7 +100,8 @@ type copyMeter struct {
 	history map[int32][]copyTotals
 }
 
-// copyTotals are the bytes that a broker has copied, and that producers have written to its sources, up to a time.
+// copyTotals contains the cumulative bytes that a broker has copied, and that producers have written to the same
+// partitions, at one point in time.
 type copyTotals struct {
 	at              time.Time
 	copied, written int64

@@ -14,7 +14,8 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// TopicSelection is the named topics or, if there are none, all except ignored and intentionally unprotected ones.
+// TopicSelection selects the topics in Named. If Named is empty, it selects all topics except those in Ignored and
+// those that are intentionally unprotected.
 type TopicSelection struct {
 	Named, Ignored []string
 }
@@ -38,7 +39,8 @@ func (sel TopicSelection) resolve(s *kafka.Snapshot) ([]*kafka.Topic, error) {
 	return topics, CheckComplete(s)
 }
 
-// ProtectRequest asks that every partition of some topics has the shape of the layout.
+// ProtectRequest asks to give every partition of some topics its intended number of full replicas and observers, which
+// is the topic's [layout.Shape].
 type ProtectRequest struct {
 	Topics TopicSelection
 	// Demote selects the brokers that become observers first, if any.
@@ -50,14 +52,14 @@ type ProtectRequest struct {
 	Replicas int
 	// AddOnly removes no replica, so that the plan needs no confirmation.
 	AddOnly bool
-	// NewOnly leaves alone the partitions that have been given their shape before.
+	// NewOnly skips the partitions to which the shape has been applied before.
 	NewOnly bool
-	// Unthrottled is set if the copies run without a throttle. The throttle is how a resumed run recognizes its copies,
-	// so without it the run waits for every observer that is behind.
+	// Unthrottled is set if the copies run without a throttle. A resumed run normally recognizes its unfinished copies by
+	// their throttle. Without one, it waits for every observer that is behind.
 	Unthrottled bool
 }
 
-// Protection is the plan for a [ProtectRequest]. Its Config has the demotion and the layout.
+// Protection is the plan for a [ProtectRequest]. Its Config contains the demotion and the updated layout.
 type Protection struct {
 	Reassignment
 	Change Change
@@ -65,8 +67,9 @@ type Protection struct {
 	Shapes map[layout.Counts]int
 }
 
-// PlanProtection stores the shape of each selected topic, and moves the fewest replicas that give every partition that
-// shape. It refuses if too few brokers are online, and whatever [Moves] refuses. The snapshot must have all topics.
+// PlanProtection plans to store the shape of each selected topic, and to give every partition that shape with as few
+// moves as possible. It refuses if too few brokers are online, or if [Moves] refuses. The snapshot must contain all
+// topics.
 func PlanProtection(s *kafka.Snapshot, r ProtectRequest) (Protection, error) {
 	out := Protection{Shapes: map[layout.Counts]int{}}
 	topics, err := r.Topics.resolve(s)
@@ -132,7 +135,7 @@ func PlanProtection(s *kafka.Snapshot, r ProtectRequest) (Protection, error) {
 	}
 
 	if len(fragile) > 0 {
-		out.Change.note("min.insync.replicas needs every full replica, so a restart interrupts writes to %s.",
+		out.Change.note("There is no spare full replica, so a restart interrupts writes to %s.",
 			textutil.JoinFirst(fragile))
 	}
 	if len(tiered) > 0 {
@@ -144,7 +147,7 @@ func PlanProtection(s *kafka.Snapshot, r ProtectRequest) (Protection, error) {
 	return out, out.store(s, planner.Layout)
 }
 
-// checkRolesKnown refuses where an observer could be counted as a full replica.
+// checkRolesKnown refuses if a replica's role is unknown, because an observer could be counted as a full replica.
 func checkRolesKnown(partitions []health.Partition) error {
 	for _, p := range partitions {
 		if id, found := lo.Find(p.Replicas, p.RoleUnknown); found {
@@ -155,7 +158,7 @@ func checkRolesKnown(partitions []health.Partition) error {
 	return nil
 }
 
-// updateShape applies the request to the topic's shape in the layout, and returns that.
+// updateShape applies the request to the topic's shape in the layout, and returns the new shape.
 func (r ProtectRequest) updateShape(planner *layout.Planner, t *kafka.Topic) layout.Shape {
 	shape := planner.ShapeOf(t)
 	before := shape.Counts()
@@ -170,7 +173,7 @@ func (r ProtectRequest) updateShape(planner *layout.Planner, t *kafka.Topic) lay
 	// Surplus full replicas are removed only after their number was given explicitly.
 	shape.Exact = shape.Exact || r.Replicas > 0
 
-	// The assignments from before a drain do not fit another shape.
+	// The replica counts that an unfinished drain has recorded do not apply to the new shape.
 	if shape.Counts() != before {
 		planner.Drain.Forget(t)
 	}
@@ -204,7 +207,7 @@ func (r ProtectRequest) assign(
 			return nil, err
 		}
 
-		// The order of the followers does not matter, and a new preferred leader can wait for offline brokers.
+		// Skip a move that only reorders followers. If it changes the preferred leader, skip it while replicas are offline.
 		onlyReordered := len(to) == len(from) && lo.Every(to, from)
 		if onlyReordered && (to[0] == from[0] || slices.ContainsFunc(from, p.IsOffline)) {
 			to = from
@@ -266,7 +269,7 @@ func (pr Protection) Verify(s *kafka.Snapshot) error {
 	}
 
 	if len(unprotected) > 0 {
-		return advice.Errorf("no observer keeps up with %s; %s shows why. If one is lost for good, replace it with %s",
+		return advice.Errorf("no observer keeps up with %s; %s shows why. If one is permanently lost, replace it with %s",
 			textutil.JoinFirst(unprotected), advice.Step{Kind: advice.Status}, advice.Step{Kind: advice.Drain})
 	}
 	return CheckFullPatch(s)

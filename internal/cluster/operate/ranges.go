@@ -16,14 +16,15 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// DivergedRanges returns the offsets that only the diverged replicas have and, with bothSides, those that only their
-// leaders have, which may be none. An error means that some replicas could not be compared, and are left out.
+// DivergedRanges returns the offset ranges that exist only on diverged replicas. With bothSides, it also returns the
+// possibly empty ranges that exist only on their leaders. If some replicas could not be compared, it returns the ranges
+// of the other replicas together with an error.
 func DivergedRanges(s *kafka.Snapshot, sel Selector, bothSides bool) ([]export.Range, error) {
 	ranges := []export.Range{}
 	diverged, incomplete := DivergedReplicas(s, sel)
 	for _, d := range diverged {
 		if !d.Observer.Common.Known {
-			incomplete = fmt.Errorf("cannot tell where %s has diverged: %s", d, cmp.Or(d.Observer.Problem, d.Leader.Problem))
+			incomplete = fmt.Errorf("cannot find where %s has diverged: %s", d, cmp.Or(d.Observer.Problem, d.Leader.Problem))
 			continue
 		}
 		ranges = append(ranges, d.Unshared(d.Observer))
@@ -34,7 +35,8 @@ func DivergedRanges(s *kafka.Snapshot, sel Selector, bothSides bool) ([]export.R
 	return ranges, incomplete
 }
 
-// UncomparedObservers names the selected partitions with an observer that is offline or has no leader.
+// UncomparedObservers returns the names of the selected partitions in which an observer cannot be compared with the
+// leader, because the observer is offline or there is no leader.
 func UncomparedObservers(s *kafka.Snapshot, sel Selector) []string {
 	var names []string
 	for p := range health.Partitions(s) {
@@ -46,8 +48,8 @@ func UncomparedObservers(s *kafka.Snapshot, sel Selector) []string {
 	return names
 }
 
-// CheckIdle returns an [errkind.Refused] error if a log no longer ends where its range does. It ignores internal
-// topics, to which brokers write on their own.
+// CheckIdle returns an [errkind.Refused] error if a log's end offset has changed since its range was computed, which
+// means that producers are still writing. It ignores internal topics, to which the brokers themselves write.
 func CheckIdle(ctx context.Context, client *kafka.Client, ranges []export.Range) error {
 	var active []string
 	for _, r := range ranges {
@@ -67,7 +69,8 @@ func CheckIdle(ctx context.Context, client *kafka.Client, ranges []export.Range)
 	return nil
 }
 
-// OpenExport opens the selected partitions of an export. It returns an [errkind.Invalid] error if the export lacks one.
+// OpenExport opens the selected partitions of the export in dir. It returns an [errkind.Invalid] error if a selected
+// topic or partition is not in the export.
 func OpenExport(dir string, sel Selector) (export.Export, error) {
 	exported, err := export.Open(dir)
 	if err != nil {

@@ -170,7 +170,7 @@ func TestMoves(t *testing.T) {
 			name:    "too few that are not observers",
 			state:   "orders-0 replicas=1,2,3 ends=1:9,2:9,3:9",
 			to:      []int32{1, 4, 5},
-			refused: "only 1 of its replicas would not be observers, and min.insync.replicas is 2",
+			refused: "only 1 of its replicas would be full replicas, and min.insync.replicas is 2",
 		},
 		{
 			name:    "records that only the observer has",
@@ -238,7 +238,7 @@ func TestMoveWaitsForNewObserver(t *testing.T) {
 	assert.Equal(t, operate.Progress{
 		Left: 1,
 		Waiting: "orders-0: broker 5 is not running, and the move would wait for it; " +
-			"start it, or name all lost brokers in one 'observerctl drain'",
+			"start it, or pass all lost brokers to one 'observerctl drain'",
 	}, left)
 }
 
@@ -321,7 +321,7 @@ func (m *model) reassign(to []int32) {
 	m.complete()
 }
 
-// mayJoin reports whether the broker is admitted to the ISR: observers are if there is only one full replica.
+// mayJoin reports whether the broker may join the ISR. Observers may join if there is only one full replica.
 func (m *model) mayJoin(b int32) bool {
 	full := slices.DeleteFunc(slices.Clone(m.replicas), observer)
 	return !observer(b) || min(len(lo.Without(full, m.adding...)), len(lo.Without(full, m.removing...))) < 2
@@ -346,7 +346,7 @@ func (m *model) complete() {
 		m.isr = inSync
 		if !slices.Contains(m.isr, m.leader) {
 			m.leader = m.isr[0]
-			for b := range m.end { // nobody keeps what was not committed
+			for b := range m.end { // all replicas truncate to the new leader's log end
 				m.end[b] = min(m.end[b], m.end[m.leader])
 			}
 		}
@@ -406,7 +406,7 @@ func TestRandomMovesTerminateSafely(t *testing.T) {
 		for step := 0; ; step++ {
 			require.Less(t, step, 200, "the move does not end: %v", history)
 			s := m.snapshot(t)
-			if m.random.IntN(5) == 0 { // started again: it refuses or goes on, and forgets nothing
+			if m.random.IntN(5) == 0 { // simulate restarting the command
 				if again, err := operate.Moves(s, assign(to...)); err == nil && len(again) > 0 {
 					moves = again
 				}

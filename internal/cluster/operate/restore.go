@@ -11,9 +11,9 @@ import (
 	"observer-patch/internal/cluster/recovery/state"
 )
 
-// SoleCopies returns the names of the partitions whose leader has none of a diverged observer's records, as after a
-// restart with an empty disk. Truncating that observer would empty it. Records that an election has knowingly left
-// behind do not count. open may be nil.
+// SoleCopies returns the names of the partitions whose leader has none of a diverged observer's records, for example
+// after a restart with an empty disk. Truncating that observer would delete its entire log. A partition is omitted if a
+// failover deliberately continued without those records. open is the unfinished recovery, or nil.
 func SoleCopies(diverged []DivergedReplica, open *state.State) []string {
 	var names []string
 	for _, d := range diverged {
@@ -26,8 +26,8 @@ func SoleCopies(diverged []DivergedReplica, open *state.State) []string {
 	return slices.Compact(names)
 }
 
-// KeepSoleCopies returns the way out of [SoleCopies]: electing the observers or, where that is impossible, an export of
-// their whole logs. scope is as in [ElectDiverged].
+// KeepSoleCopies returns the procedure that preserves the records found by [SoleCopies]. It elects the observers if
+// possible, and otherwise exports their entire logs. For scope, see [ElectDiverged].
 func KeepSoleCopies(s *kafka.Snapshot, diverged []DivergedReplica, scope advice.Targets) advice.Procedure {
 	if steps := ElectDiverged(s, diverged, scope); steps != nil {
 		return advice.Procedure{Goal: advice.KeepSoleCopies, Steps: steps}
@@ -40,7 +40,7 @@ func KeepSoleCopies(s *kafka.Snapshot, diverged []DivergedReplica, scope advice.
 }
 
 // ElectDiverged returns the steps that make diverged observers the leaders, and export the present leaders' records.
-// scope has the selected partitions and the export's directory. It returns nil if the [CompetingBrokers] cannot stop,
+// scope holds the selected partitions and the export's directory. It returns nil if the [CompetingBrokers] cannot stop,
 // because the quorum needs them or because they have diverged replicas themselves.
 func ElectDiverged(s *kafka.Snapshot, diverged []DivergedReplica, scope advice.Targets) []advice.Step {
 	outage := CompetingBrokers(s, diverged)
@@ -60,7 +60,7 @@ func ElectDiverged(s *kafka.Snapshot, diverged []DivergedReplica, scope advice.T
 	return append(steps, advice.Step{Kind: advice.Salvage, Forecast: advice.Forecast{Effect: advice.FinishesRecovery}})
 }
 
-// DuringOutage returns the steps that run a command against the survivor while the brokers are stopped.
+// DuringOutage returns three steps: stop the brokers, run command against survivor, and start the brokers again.
 func DuringOutage(brokers []int32, survivor kafka.Broker, command advice.Step) []advice.Step {
 	command.Targets.Via = net.JoinHostPort(survivor.Host, strconv.Itoa(int(survivor.Port)))
 	return []advice.Step{

@@ -11,13 +11,13 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// ErrISRTimeout means that [ISRWait.Timeout] has passed. What was stored until then stays in effect.
+// ErrISRTimeout means that [ISRWait.Timeout] has passed. Settings that were already stored stay in effect.
 var ErrISRTimeout = errors.New("timed out waiting for ISR changes")
 
-// ISRWait says how a plan waits for the leaders to change their ISRs.
+// ISRWait configures how a plan waits for the leaders to change their ISRs.
 type ISRWait struct {
 	Timeout time.Duration
-	// Progress receives a line that says what is still awaited.
+	// Progress is called with a description of what the plan is waiting for.
 	Progress func(string)
 }
 
@@ -32,8 +32,8 @@ func (w ISRWait) limit(ctx context.Context, wait func(context.Context) error) er
 	return err
 }
 
-// Plan returns a plan whose first step stores the change, and whose second waits for the ISRs. named are the topics
-// that the operator has named; none stands for all.
+// Plan returns a plan that stores the change and then waits for the ISRs. named lists the topics that the operator has
+// specified, and is empty for all topics.
 func (c Change) Plan(client *kafka.Client, named []string, wait ISRWait) *Plan {
 	progress := func(left int) { wait.Progress("waiting for the ISRs of " + textutil.Count(left, "partition")) }
 

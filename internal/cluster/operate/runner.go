@@ -26,11 +26,11 @@ const (
 type Plan struct {
 	// Show prints the details, below the cluster's name. An error stops the plan. It may be nil.
 	Show func() error
-	// Question asks for the whole plan, such as "Promote broker 4?".
+	// Question is the confirmation prompt, such as "Promote broker 4?".
 	Question string
 	// Risks are full sentences about the harm that the plan may do. They are printed last, above the prompt.
 	Risks []string
-	// Needs are the permissions of all steps.
+	// Needs lists the permissions that the steps require.
 	Needs []kafka.Permission
 	// Safety is the change to the metadata. The runner refuses it if it endangers the records of an online replica, or
 	// stops writes through observer.max.lag.ms. It is nil if the planner has done its own review.
@@ -52,7 +52,8 @@ func (p *Plan) Add(name string, run func(context.Context) error) {
 	p.Steps = append(p.Steps, Step{Name: name, Run: run})
 }
 
-// Runner is the one way in which commands change a cluster: it checks a plan, shows it, asks once, and runs its steps.
+// Runner checks a plan, prints it, asks for confirmation, and runs its steps. All commands that change a cluster use
+// it.
 type Runner struct {
 	// Out receives the plan. Nil discards it.
 	Out io.Writer
@@ -65,7 +66,7 @@ type Runner struct {
 	// Record is filled in by the runner, except for DryRun, which the caller sets.
 	Record
 
-	// introduced is set if the next plan has its heading already.
+	// introduced is set if the cluster's name has already been printed for the next plan.
 	introduced bool
 }
 
@@ -81,7 +82,7 @@ func (p Prompt) String() string {
 	return fmt.Sprintf("[%s] %s", cmp.Or(p.Cluster.Name, p.Cluster.ID), p.Question)
 }
 
-// DeclineRisks is the [Runner.Confirm] of a caller that cannot ask. It accepts only plans without risks.
+// DeclineRisks is a [Runner.Confirm] function for non-interactive callers. It accepts only plans without risks.
 func DeclineRisks(_ context.Context, prompt Prompt) error {
 	if len(prompt.Risks) == 0 {
 		return nil
@@ -110,7 +111,7 @@ func (c Cluster) describe() string {
 	return fmt.Sprintf("%s (ID %s)", c.Name, c.ID)
 }
 
-// Record is what a [Runner] has done. Every changing command has these fields in its JSON.
+// Record describes what a [Runner] has done. It is part of the JSON output of every command that changes a cluster.
 type Record struct {
 	Cluster
 	// DryRun stops before the confirmation.
@@ -127,7 +128,7 @@ func (r Record) Seconds() float64 {
 	return lo.SumBy(r.Steps, func(step StepOutcome) float64 { return step.Seconds })
 }
 
-// StepOutcome is how far a step has come.
+// StepOutcome is the result of one step.
 type StepOutcome struct {
 	Name    string    `json:"name"`
 	State   StepState `json:"state"`
@@ -144,8 +145,8 @@ const (
 	StepFailed  StepState = "failed"
 )
 
-// Run takes a plan that was made from the snapshot through all stages, and stops at the first step that fails. done is
-// false after an error or a dry run.
+// Run checks, prints, confirms and runs a plan that was made from the snapshot s. It stops at the first step that
+// fails. done is false after an error or a dry run.
 func (r *Runner) Run(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, p *Plan) (done bool, err error) {
 	return r.RunLocal(ctx, ClusterOf(client, s), p, func() error {
 		if err := r.CheckPermissions(ctx, client, p.Needs); err != nil {
@@ -199,7 +200,7 @@ func (r *Runner) RunLocal(ctx context.Context, cluster Cluster, p *Plan, check f
 	return true, nil
 }
 
-// Introduce prints the cluster's name, once for each plan. A command calls it if it prints while it is still planning.
+// Introduce prints the cluster's name, at most once per plan. A command calls it if it prints output before Run.
 func (r *Runner) Introduce() {
 	if !r.introduced {
 		r.println("cluster: " + r.describe())
@@ -224,7 +225,7 @@ func (r *Runner) review(s *kafka.Snapshot, p *Plan) error {
 		r.println(line)
 	}
 	if len(losses) > 0 {
-		p.Risks = append(p.Risks, "This gives up any records that only offline replicas have.")
+		p.Risks = append(p.Risks, "This discards any records that only offline replicas have.")
 	}
 	p.Accepted = losses
 	return nil

@@ -19,8 +19,8 @@ import (
 // ErrNoTopics indicates that the principal sees no partitions.
 var ErrNoTopics = errors.New("there are no topics, or you need DESCRIBE on them")
 
-// Selector selects whole topics ("orders") and single partitions ("orders:0"), as Kafka's own tools do. It cannot use
-// the name under which a partition is shown, because "orders-0" may be another topic. An empty selector selects all.
+// Selector selects whole topics ("orders") and single partitions ("orders:0"), as Kafka's own tools do. The usual form
+// "orders-0" is not used for partitions, because it is also a valid topic name. An empty selector selects everything.
 type Selector []string
 
 // PartitionArgument returns the element of a [Selector] that selects only this partition.
@@ -56,8 +56,8 @@ func (sel Selector) Validate(s *kafka.Snapshot) error {
 	return nil
 }
 
-// FindUnknown returns the first element that selects none of the partitions. The hint continues an error message with
-// what may have been meant, or is empty.
+// FindUnknown returns the first element of sel that matches none of the partitions. hint is a suggested correction to
+// append to an error message, or empty.
 func (sel Selector) FindUnknown(partitions []kafka.PartitionID) (name, hint string, found bool) {
 	known := map[string]bool{}
 	for _, id := range partitions {
@@ -70,7 +70,7 @@ func (sel Selector) FindUnknown(partitions []kafka.PartitionID) (name, hint stri
 		return "", "", false
 	}
 
-	if id, isShownSo := lo.Find(partitions, func(id kafka.PartitionID) bool { return id.String() == name }); isShownSo {
+	if id, ok := lo.Find(partitions, func(id kafka.PartitionID) bool { return id.String() == name }); ok {
 		return name, "; as an argument, that partition is written " + PartitionArgument(id), true
 	}
 	return name, textutil.DidYouMean(name, "", slices.Sorted(maps.Keys(known))), true
@@ -90,7 +90,7 @@ func ObservedBy(s *kafka.Snapshot, rack string) ([]string, error) {
 	}
 
 	if len(topics) == 0 {
-		return nil, advice.Refusef("rack %q observes no topic; %s shows the observers",
+		return nil, advice.Refusef("no topic has observers in rack %q; %s shows the observers",
 			rack, advice.Step{Kind: advice.StatusDetails})
 	}
 	return topics, nil

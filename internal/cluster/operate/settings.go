@@ -16,11 +16,12 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// SettingsRequest changes what brokers do by themselves. An empty policy and an unknown duration change nothing, and a
-// duration of 0 turns its setting off.
+// SettingsRequest asks to change the observer settings that brokers enforce. Fields that are empty or unknown leave
+// their setting unchanged. A duration of 0 disables the setting.
 //
-// MaxLag, "the bound", is observer.max.lag.ms: a leader refuses acks=all while all remote copies lag by more than that.
-// Lease is observer.lease.ms, after which an isolated leader stops serving clients.
+// MaxLag is the lag limit, observer.max.lag.ms. A leader rejects acks=all writes while all remote copies (usually the
+// observers) are further behind than this. Lease is observer.lease.ms, after which an isolated leader stops serving
+// clients.
 type SettingsRequest struct {
 	Promotion kafka.Policy
 	MaxLag    kafka.Value[time.Duration]
@@ -29,8 +30,9 @@ type SettingsRequest struct {
 	OffsetGap kafka.Value[int64]
 }
 
-// PlanSettings plans to change the settings of the topics, or the cluster defaults. It returns an [errkind.Refused]
-// error for a setting that a broker would ignore, or that cannot hold on a healthy cluster. See also [CheckMaxLag].
+// PlanSettings plans to change the settings of the topics, or the cluster defaults if topics is empty. It returns an
+// [errkind.Refused] error for a setting that a broker would ignore, or that even a healthy cluster could not satisfy.
+// See also [CheckMaxLag].
 func PlanSettings(s *kafka.Snapshot, topics []string, r SettingsRequest) (safety.Plan, error) {
 	if s.Observers.Unknown {
 		return safety.Plan{}, errors.New(strings.Join(s.Missing, "; "))
@@ -68,31 +70,32 @@ func PlanSettings(s *kafka.Snapshot, topics []string, r SettingsRequest) (safety
 	return safety.Plan{Config: updates}, nil
 }
 
-// checkGapTopics rejects a gap as the cluster default, which would reach topics whose owners have not asked for it.
+// checkGapTopics checks that the topics can have an offset gap. A gap is not allowed as the cluster default, because it
+// would then apply to topics whose owners have not asked for it.
 func checkGapTopics(s *kafka.Snapshot, topics []string) error {
 	if s.Observers.ZooKeeper {
 		return advice.Refusef("with ZooKeeper, a topic cannot store an offset gap; pass --offset-gap to the failover")
 	}
 	if len(topics) == 0 {
-		return errkind.Invalid.Errorf("an offset gap stops some applications, so name its topics with --topic; " +
+		return errkind.Invalid.Errorf("an offset gap breaks some applications, so specify its topics with --topic; " +
 			"see 'observerctl help offset-gap'")
 	}
 
 	for _, topic := range topics {
 		if !kafka.TakesGap(topic) {
-			return errkind.Invalid.Errorf("--offset-gap: the internal topic %s never gets a gap; leave it out", topic)
+			return errkind.Invalid.Errorf("--offset-gap: the internal topic %s never gets a gap; omit it", topic)
 		}
 	}
 	return nil
 }
 
 func (r SettingsRequest) check(s *kafka.Snapshot) error {
-	bound := r.MaxLag.Value
+	maxLag := r.MaxLag.Value
 	lease := r.Lease.Value
 	if lease > 0 && s.Observers.ZooKeeper {
-		return advice.Refusef("a lease requires KRaft; with ZooKeeper, fence a lost site by hand")
+		return advice.Refusef("a lease requires KRaft; with ZooKeeper, fence a lost site manually")
 	}
-	if bound == 0 && lease == 0 && r.Promotion != kafka.Always {
+	if maxLag == 0 && lease == 0 && r.Promotion != kafka.Always {
 		return nil
 	}
 
@@ -105,9 +108,9 @@ func (r SettingsRequest) check(s *kafka.Snapshot) error {
 		case !asked || state.Problem != "":
 			return advice.Refusef("broker %d cannot be asked whether it supports this setting: %s; %s shows the next steps",
 				id, cmp.Or(state.Problem, "it does not respond"), advice.Step{Kind: advice.Status})
-		case bound > 0 && bound <= state.FetchWait:
-			return advice.Refusef("a bound of %s would stop writes to idle partitions: %s is %s on broker %d. "+
-				"Choose more than that plus two round trips", bound, kafka.FetchWaitKey, state.FetchWait, id)
+		case maxLag > 0 && maxLag <= state.FetchWait:
+			return advice.Refusef("a lag limit of %s would stop writes to idle partitions: %s is %s on broker %d. "+
+				"Choose more than that plus two round trips", maxLag, kafka.FetchWaitKey, state.FetchWait, id)
 		case lease > 0 && lease <= 4*state.FetchWait: // a renewal takes up to four idle fetches
 			return advice.Refusef("healthy followers cannot renew a lease of %s: %s is %s on broker %d. "+
 				"Choose more than four times that plus four round trips", lease, kafka.FetchWaitKey, state.FetchWait, id)
@@ -125,7 +128,7 @@ func CheckMaxLag(s *kafka.Snapshot, after kafka.Observers) error {
 	changed := *s
 	changed.Observers = after
 	var stopped []string
-	var lift advice.Step
+	var disable advice.Step
 	for then := range health.Partitions(&changed) {
 		now := then
 		now.Snapshot = s
@@ -134,12 +137,12 @@ func CheckMaxLag(s *kafka.Snapshot, after kafka.Observers) error {
 			continue
 		}
 
-		// If the observers already exceed the bound, refuse only a change that tightens it. The operator must still be
-		// able to relax the bound.
+		// If the observers already exceed the lag limit, refuse only a change that tightens it. The operator must still be
+		// able to relax the limit.
 		tightened := then.Settings().MaxLag.Value < now.Settings().MaxLag.Value
 		if tightened || !now.ExceedsMaxLagAfter(health.Event{}) {
 			stopped = append(stopped, now.Name())
-			lift = LiftMaxLag(then)
+			disable = DisableMaxLag(then)
 		}
 	}
 
@@ -148,22 +151,24 @@ func CheckMaxLag(s *kafka.Snapshot, after kafka.Observers) error {
 	}
 
 	return advice.Refusef("this would stop writes to %s: no remote copy would be within observer.max.lag.ms. "+
-		"Wait until %s shows one that has caught up, or do without the bound: %s",
-		textutil.JoinFirst(stopped), advice.Step{Kind: advice.Lag}, lift)
+		"Wait until %s shows one that has caught up, or disable the lag limit: %s",
+		textutil.JoinFirst(stopped), advice.Step{Kind: advice.Lag}, disable)
 }
 
-// LiftMaxLag returns the step that turns the partition's observer.max.lag.ms off where it is stored.
-func LiftMaxLag(p health.Partition) advice.Step {
-	step := advice.Step{Kind: advice.LiftMaxLag}
+// DisableMaxLag returns the step that disables observer.max.lag.ms for the partition. The step changes the topic's
+// override if there is one, and otherwise the cluster default.
+func DisableMaxLag(p health.Partition) advice.Step {
+	step := advice.Step{Kind: advice.DisableMaxLag}
 	if p.Snapshot.Observers.Sets(p.Topic.Name, kafka.SettingMaxLag) {
 		step.Targets.Topics = []string{p.Topic.Name}
 	}
 	return step
 }
 
-// SettingCosts describes what the bound and the lease of the selected topics cost, and where they have no effect.
+// SettingCosts returns warnings about the lag limit and the lease of the selected topics: when they stop writes, and
+// where they have no effect.
 func SettingCosts(s *kafka.Snapshot, topics Selector) []string {
-	var bounded, leased bool
+	var hasMaxLag, leased bool
 	var oneObserver, unobserved, stretched, local []string
 	for p := range health.Partitions(s) {
 		settings := p.Settings()
@@ -171,13 +176,13 @@ func SettingCosts(s *kafka.Snapshot, topics Selector) []string {
 			continue
 		}
 
-		bounded = bounded || settings.MaxLag.Value > 0
+		hasMaxLag = hasMaxLag || settings.MaxLag.Value > 0
 		leased = leased || settings.Lease.Value > 0
-		if slices.ContainsFunc(p.Replicas, p.BoundRestsOn) {
+		if slices.ContainsFunc(p.Replicas, p.MaxLagDependsOn) {
 			oneObserver = append(oneObserver, p.Topic.Name)
 		}
 
-		if p.BoundMissesRemoteCopies() {
+		if p.MaxLagIgnoresRacks() {
 			local = append(local, p.Topic.Name)
 		} else if settings.MaxLag.Value > 0 && p.IsStretched() {
 			stretched = append(stretched, p.Topic.Name)
@@ -189,8 +194,8 @@ func SettingCosts(s *kafka.Snapshot, topics Selector) []string {
 	}
 
 	var lines []string
-	if bounded {
-		lines = append(lines, "The bound must exceed "+kafka.FetchWaitKey+" plus two round trips. acks=1 bypasses it.")
+	if hasMaxLag {
+		lines = append(lines, "The lag limit must exceed "+kafka.FetchWaitKey+" plus two round trips. acks=1 bypasses it.")
 	}
 	if len(oneObserver) > 0 {
 		lines = append(lines, "One restart can stop writes to topics that have only one remote copy: "+
@@ -201,15 +206,15 @@ func SettingCosts(s *kafka.Snapshot, topics Selector) []string {
 			textutil.JoinFirst(slices.Compact(stretched)))
 	}
 	if len(local) > 0 {
-		lines = append(lines, "With ZooKeeper, an observer in the rack of a full replica satisfies the bound too. "+
-			"It therefore does not limit what the loss of a site costs: "+textutil.JoinFirst(slices.Compact(local)))
+		lines = append(lines, "With ZooKeeper, an observer in the rack of a full replica satisfies the lag limit too. "+
+			"The loss of a site can therefore lose more than the limit on: "+textutil.JoinFirst(slices.Compact(local)))
 	}
 	if leased {
-		lines = append(lines, "The cost of a lease: a leader also stops if it loses the controllers and one other "+
+		lines = append(lines, "With a lease, a leader also stops if it loses the controllers and one other "+
 			"broker. If the controllers have "+kafka.MetadataIdleKey+"=0, losing the broker is enough.")
 	}
 	if len(unobserved) > 0 {
-		lines = append(lines, "No bound applies to partitions without an observer, as in: "+
+		lines = append(lines, "The lag limit has no effect on partitions without an observer, in: "+
 			textutil.JoinFirst(slices.Compact(unobserved)))
 	}
 	return lines

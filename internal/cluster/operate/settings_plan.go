@@ -7,16 +7,16 @@ import (
 	"observer-patch/internal/cluster/safety"
 )
 
-// SettingsPlan stores the settings of a [SettingsRequest], and waits until they are in force.
+// SettingsPlan is a plan that stores the settings of a [SettingsRequest], and waits until they take effect.
 type SettingsPlan struct {
 	*Plan
-	// After is the cluster with the new settings: as planned at first, and as the brokers report them after the run.
+	// After is a snapshot with the new settings. Running the plan replaces the planned values with the applied values.
 	After kafka.Snapshot
-	// Unconfirmed has, after the run, the brokers that have not confirmed a new lease.
+	// Unconfirmed lists the brokers that have not confirmed a new lease. It is set when the plan runs.
 	Unconfirmed []int32
 }
 
-// NewSettingsPlan has the arguments and the refusals of [PlanSettings].
+// NewSettingsPlan calls [PlanSettings], and returns a plan that applies the result.
 func NewSettingsPlan(
 	client *kafka.Client, s *kafka.Snapshot, topics []string, r SettingsRequest,
 ) (*SettingsPlan, error) {
@@ -42,7 +42,7 @@ func NewSettingsPlan(
 	if r.Lease.Value > 0 {
 		plan.Add("wait for the lease to be confirmed", func(ctx context.Context) (err error) {
 			plan.Unconfirmed, err = AwaitLeaseConfirmed(ctx, client, &plan.After, topics)
-			client.ReadStates(ctx, &plan.After) // brokers report on the clocks only while a lease is set
+			client.ReadStates(ctx, &plan.After) // brokers report clock skew only while a lease is set
 			return err
 		})
 	}
@@ -57,7 +57,8 @@ func planToStore(client *kafka.Client, change safety.Plan, topics []string) *Pla
 	return plan
 }
 
-// KeepingGapMarkers returns the selected topics that have a stored gap, and would keep its markers.
+// KeepingGapMarkers returns the selected topics that are configured to skip offsets in a failover, and in whose logs
+// such a gap would stay indefinitely; see [kafka.Topic.KeepsGapMarkers].
 func KeepingGapMarkers(s *kafka.Snapshot, selected Selector) (topics []string) {
 	for _, t := range s.Topics {
 		getsGap := kafka.TakesGap(t.Name) && s.Observers.Of(t.Name).OffsetGap.Value > 0

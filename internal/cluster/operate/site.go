@@ -14,15 +14,15 @@ import (
 	"observer-patch/internal/cluster/safety"
 )
 
-// CheckSite returns an error unless the racks and the topics exist, and the topics can move on their own.
+// CheckSite checks that the racks and topics of a failover exist. Selecting individual topics requires KRaft.
 func CheckSite(s *kafka.Snapshot, racks, topics []string) error {
 	if len(topics) > 0 && s.Observers.ZooKeeper {
-		return advice.Refusef("with ZooKeeper all topics share one observer list, and move together; name none")
+		return advice.Refusef("with ZooKeeper all topics share one observer list, and move together; omit the topics")
 	}
 	return checkRequest(s, Request{Racks: racks, Topics: topics}, kafka.ObserverList{})
 }
 
-// outsideOf returns the list of all brokers that are not in the racks.
+// outsideOf returns an observer list that contains all brokers outside the racks.
 func outsideOf(s *kafka.Snapshot, racks []string) kafka.ObserverList {
 	outside := kafka.ObserverList{Racks: lo.Without(s.Racks(), racks...)}
 	if s.Observers.ZooKeeper {
@@ -37,8 +37,8 @@ func outsideOf(s *kafka.Snapshot, racks []string) kafka.ObserverList {
 // PlanSiteLists returns the updates that make the topics' replicas in the racks full replicas, and all their other
 // replicas observers. topics must be sorted. A list that already has that effect is left alone.
 //
-// With all, the cluster default changes too, so that new topics start in the racks. A topic that does not move, but
-// that the new default would affect, gets the old default as its own list.
+// If all is set, the cluster default changes too, so that new topics start in the racks. If the new default would
+// affect a topic that is not in topics, that topic gets the old default as its own list.
 func PlanSiteLists(s *kafka.Snapshot, racks, topics []string, all bool) (kafka.ConfigUpdates, error) {
 	outside := outsideOf(s, racks)
 	onSite := func(broker int32) bool { return slices.Contains(racks, s.Broker(broker).Rack) }
@@ -65,7 +65,7 @@ func PlanSiteLists(s *kafka.Snapshot, racks, topics []string, all bool) (kafka.C
 			maps.Copy(updates, s.Observers.ListUpdates(t.Name, outside))
 		case !changesByAccident:
 		case s.Observers.ZooKeeper:
-			return nil, advice.Refusef("%s still has its site, and with ZooKeeper all topics move together; "+
+			return nil, advice.Refusef("%s has not lost its site, but with ZooKeeper all topics move together; "+
 				"%s elects leaders for the others", t.Name, advice.Step{Kind: advice.Elect})
 		default:
 			maps.Copy(updates, s.Observers.ListUpdates(t.Name, defaults.Value))
@@ -74,8 +74,8 @@ func PlanSiteLists(s *kafka.Snapshot, racks, topics []string, all bool) (kafka.C
 	return updates, nil
 }
 
-// SetMinISR sets the min.insync.replicas of topics, or removes it where the value is unknown, and waits until a broker
-// reports that.
+// SetMinISR sets min.insync.replicas for each topic in values, and waits until a broker reports the change. A value
+// that is not Known removes the topic's override.
 //
 // It needs ALTER_CONFIGS on the topics.
 func SetMinISR(ctx context.Context, client *kafka.Client, values map[string]kafka.Value[int32]) error {

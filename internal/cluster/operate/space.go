@@ -10,21 +10,21 @@ import (
 	"observer-patch/internal/cluster/kafka"
 )
 
-// usableShare is the part of a broker's free space that copies may take. The logs grow meanwhile.
+// usableShare is the fraction of a broker's free space that new replicas may use. The rest allows for log growth.
 const usableShare = 0.9
 
-// Space names the receiving brokers whose free space [CheckSpace] could not fully check.
+// Space lists the receiving brokers whose free space [CheckSpace] could not fully check.
 type Space struct {
-	// Unchecked has the brokers for which the size of a log or the free space is unknown.
+	// Unchecked lists the brokers for which the size of a log or the free space is unknown.
 	Unchecked []int32
-	// NeedSeparateDisks has the brokers that have room only if their log directories are on separate file systems.
+	// NeedSeparateDisks lists the brokers that have room only if their log directories are on separate file systems.
 	// Kafka reports the free space of a shared file system once per directory, which looks the same as separate, equal
 	// disks.
 	NeedSeparateDisks []int32
 }
 
-// CheckSpace refuses moves that a broker has no room for. It does not count on the space that they free, because
-// replicas are deleted last.
+// CheckSpace refuses moves for which a broker lacks the disk space. It ignores the space that the moves will free,
+// because old replicas are deleted last.
 func CheckSpace(s *kafka.Snapshot, moves []Move, disks kafka.Disks) (space Space, err error) {
 	type demand struct {
 		total, largest int64

@@ -11,7 +11,7 @@ import (
 	"observer-patch/test/framework/kafkatest"
 )
 
-// The rules are in "Interruptions and refusals" of docs/operate/operations.md. Broker 4 receives two logs of 100 bytes.
+// In each case, broker 4 receives two logs of 100 bytes.
 func TestCheckSpace(t *testing.T) {
 	first := kafka.PartitionID{Topic: "orders"}
 	second := kafka.PartitionID{Topic: "orders", Partition: 1}

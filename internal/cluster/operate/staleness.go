@@ -9,20 +9,22 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// Staleness is how old the winning logs of application topics are. The records that an election gives up are on
-// offline brokers and cannot be counted, so this is the only measure of them.
+// Staleness describes how old the logs of the new leaders in unclean elections are, ignoring internal topics. The
+// records that the elections lose are on offline brokers and cannot be counted, so this age is the only indication of
+// how much is lost.
 type Staleness struct {
-	// Newest and Oldest bound the timestamps of the logs' last records. They are zero if no log has one. An idle
-	// partition looks like one that was behind.
+	// Newest and Oldest are the latest and earliest timestamps among the logs' last records, or zero if there are no
+	// timestamps. An old timestamp can mean that the replica was behind, or only that the partition was idle.
 	Newest time.Time `json:"newest,omitzero"`
 	Oldest time.Time `json:"oldest,omitzero"`
-	// Empty names the partitions whose winner has never had a record.
+	// Empty lists the partitions whose new leader has never had a record.
 	Empty []string `json:"empty,omitempty"`
-	// Reverted names the partitions whose winner was offline in an earlier election, and has no record from after it.
+	// Reverted lists the partitions whose new leader was offline during an earlier failover, and lacks everything that was
+	// written since.
 	Reverted []string `json:"reverted,omitempty"`
 }
 
-// StalenessOf measures the elections that may lose records. Each must have a winner.
+// StalenessOf returns the staleness of the elections that may lose records. Each election must have a winner.
 func StalenessOf(elections []Election, open *state.State) Staleness {
 	var st Staleness
 	for _, e := range elections {
@@ -51,8 +53,8 @@ func StalenessOf(elections []Election, open *state.State) Staleness {
 	return st
 }
 
-// Clause continues a question about the new leaders, as in ", whose last records are dated 3 hours ago". It may be
-// empty.
+// Clause returns text to append to the confirmation prompt, such as ", whose last records are dated 3 hours ago". It
+// returns "" if there are no timestamps.
 func (st Staleness) Clause() string {
 	if st.Newest.IsZero() {
 		return ""
@@ -60,11 +62,11 @@ func (st Staleness) Clause() string {
 	return ", whose last records are dated " + st.Dates()
 }
 
-// Risks returns the sentences for [Plan.Risks], which a dry run and --yes print too.
+// Risks returns warnings for [Plan.Risks]. Unlike the prompt, they are also printed with --dry-run and --yes.
 func (st Staleness) Risks() []string {
 	var risks []string
 	if len(st.Reverted) > 0 {
-		risks = append(risks, "This gives up EVERYTHING that was written to "+textutil.JoinFirst(st.Reverted)+
+		risks = append(risks, "This discards EVERYTHING that was written to "+textutil.JoinFirst(st.Reverted)+
 			" since the previous failover: the new leaders have none of it.")
 	}
 	return risks

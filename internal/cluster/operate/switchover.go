@@ -19,13 +19,13 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// Switchover is a planned move of leadership to another site, which is a set of racks. The site's replicas first join
-// the ISRs, and only then do all others become observers, so every election is clean. Both steps follow from the site
-// alone, which lets a repeated command finish an interrupted one.
+// Switchover is a planned move of leadership to another site, which is a set of racks. First, the site's replicas join
+// the ISRs. Then all other replicas become observers, so every election is clean. Both steps depend only on the target
+// site, so repeating the command finishes an interrupted switchover.
 type Switchover struct {
 	// Promote and Demote are the two steps.
 	Promote, Demote safety.Plan
-	// Change has the observer lists before the first step and after the second.
+	// Change describes the observer lists before the first step and after the second.
 	Change Change
 	// Partitions counts the selected partitions, and Moving those that get another leader.
 	Partitions, Moving int
@@ -34,11 +34,11 @@ type Switchover struct {
 	// SiteHasQuorum reports that the site is known to hold a majority of the controllers.
 	SiteHasQuorum bool
 
-	// site has the brokers of the target racks. from has the racks that Undo switches back to.
+	// site lists the brokers in the target racks. from lists the racks that Undo switches back to.
 	site   []int32
 	from   []string
 	topics []string
-	// withinSite are the leaders that take over from another broker of the site.
+	// withinSite contains the new leaders of the partitions that are already led from the site, and move for balance.
 	withinSite Leaders
 }
 
@@ -112,7 +112,7 @@ func (sw *Switchover) checkNotStale(s *kafka.Snapshot) error {
 
 	for _, r := range open.StaleReplicas(s) {
 		if sw.inSite(r.Broker) && slices.Contains(sw.topics, r.Topic) {
-			return advice.Refusef("broker %d may have missed tombstones of %s, because the outage has outlasted "+
+			return advice.Refusef("broker %d may have missed tombstones of %s, because the outage lasted longer than "+
 				"delete.retention.ms; first run %s, which copies that replica again",
 				r.Broker, r, advice.Step{Kind: advice.Salvage})
 		}
@@ -185,13 +185,15 @@ func (sw *Switchover) add(p health.Partition) {
 	}
 
 	sw.Moving++
-	// ZooKeeper's controller prefers the first replica even if it is listed. There, the old leader hands over by itself.
+	// With ZooKeeper, a preferred election picks the first replica even if it is an observer. Skip the election there. The
+	// old leader hands over leadership by itself once it is an observer.
 	if !p.Snapshot.Observers.ZooKeeper {
 		sw.Demote.Preferred = append(sw.Demote.Preferred, p.PartitionID())
 	}
 }
 
-// balance spreads the leaders over the site. The first step reorders the replicas, so that the second elects them.
+// balance spreads the leaders over the site's brokers. The Promote step reorders the replicas, so that the Demote step
+// elects the chosen leaders.
 func (sw *Switchover) balance(s *kafka.Snapshot) {
 	leaders := BalancedLeaders(s, func(p health.Partition) []int32 {
 		if _, selected := slices.BinarySearch(sw.topics, p.Topic.Name); !selected {
@@ -208,8 +210,8 @@ func (sw *Switchover) balance(s *kafka.Snapshot) {
 	sw.Moving += len(sw.withinSite)
 }
 
-// planLists plans both updates of the observer lists. Without named topics the cluster default changes too, so that new
-// topics start on the site. A topic that ends up with the default's observers inherits them again.
+// planLists plans the observer lists of both steps. If all topics are selected, the cluster default changes too, so
+// that new topics start on the site. If a topic's own list ends up equal to the default, it is deleted.
 func (sw *Switchover) planLists(s *kafka.Snapshot, racks []string, sel TopicSelection) {
 	outside := outsideOf(s, racks)
 	lists := sw.topics
@@ -220,7 +222,7 @@ func (sw *Switchover) planLists(s *kafka.Snapshot, racks []string, sel TopicSele
 		fallback = kafka.Known(outside)
 	}
 
-	// The lists can name the same brokers in different ways, by ID or by rack.
+	// Compare brokers rather than lists, because a list can specify the same brokers by ID or by rack.
 	sameBrokers := slices.Equal(s.BrokersWhere(fallback.Value.Contains), s.BrokersWhere(outside.Contains))
 	inherit := fallback.Known && sameBrokers
 
@@ -255,8 +257,8 @@ func (sw *Switchover) planLists(s *kafka.Snapshot, racks []string, sel TopicSele
 	sw.Change.After = between.With(sw.Demote.Config)
 }
 
-// pinSkipped keeps a change of the cluster default away from the topics that are not selected, and hence not checked.
-// They get the old default as their own list, and inherit again once the default returns to it.
+// pinSkipped prevents a change of the cluster default from affecting unselected topics, which have not been checked.
+// They get the old default as their own list. That list is deleted when a later switchover restores the default.
 func (sw *Switchover) pinSkipped(s *kafka.Snapshot) error {
 	before := s.Observers.Of(kafka.ClusterDefault).List
 	after := sw.Change.After.Of(kafka.ClusterDefault).List
@@ -293,9 +295,9 @@ func (sw *Switchover) inherit(topic string) {
 	sw.Demote.Config[kafka.SettingRacks.Key(topic)] = nil
 }
 
-// Run carries out both steps, and returns once the site leads and, unless the policy is always, alone forms every ISR.
-// progress receives what it is waiting for. If ctx ends first, writes continue, possibly with both sites in the
-// ISRs.
+// Run performs both steps. It returns once the site has all leaders and the other replicas have left the ISRs. With the
+// promotion policy "always", those replicas stay. progress is called with a description of what Run is waiting for. If
+// ctx ends first, writes continue, possibly with both sites in the ISRs.
 func (sw *Switchover) Run(
 	ctx context.Context, client *kafka.Client, accepted []safety.Loss, progress func(string),
 ) error {
@@ -332,7 +334,7 @@ func (sw *Switchover) Run(
 	return sw.withinSite.Elect(ctx, client)
 }
 
-// await polls until all selected partitions are done, and calls progress with the number of the others.
+// await polls until all selected partitions are done, and calls progress with the number of remaining partitions.
 func (sw *Switchover) await(
 	ctx context.Context, client *kafka.Client, done func(health.Partition) bool, progress func(left int),
 ) error {
@@ -376,9 +378,9 @@ func FailbackStep(s *kafka.Snapshot, back state.Failback) (step advice.Step, pos
 	}, len(racks) > 0
 }
 
-// failbackRacks returns the racks of the switchover that undoes a failover: those of the brokers that it has left or,
-// if any was replaced, those of all observers. It returns nil while a switchover would refuse for an offline broker,
-// or for too few replicas.
+// failbackRacks returns the target racks for the switchover that undoes a failover. These are the racks of the brokers
+// that were active before the failover. If any of those brokers was replaced, they are the racks of all observers. It
+// returns nil if a switchover would be refused because a broker is offline or there are too few replicas.
 func failbackRacks(s *kafka.Snapshot, back state.Failback) []string {
 	assigned := map[int32]bool{}
 	observes := map[int32]bool{}

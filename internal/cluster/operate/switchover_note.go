@@ -14,15 +14,17 @@ import (
 
 const switchoverNote = "switchover"
 
-// PendingSwitchover has the arguments of a [Switchover] between its two steps. Without it, that state would look like a
-// cluster that lacks its observers.
+// PendingSwitchover contains the arguments of a [Switchover] that has completed only its first step. It is stored as a
+// note, which is state that this tool keeps in the cluster's dynamic configuration. Without the note, an interrupted
+// switchover would look like a cluster that has no observers.
 type PendingSwitchover struct {
 	Racks         []string `json:"racks"`
 	Topics        []string `json:"topics,omitempty"`
 	IgnoredTopics []string `json:"ignoredTopics,omitempty"`
 }
 
-// Validate is called by [kafka.Observers.ReadNote]. The note is untrusted, and becomes a suggested command line.
+// Validate is called by [kafka.Observers.ReadNote]. Other clients can write the note, and its values end up in a
+// suggested command line, so they must be checked.
 func (n *PendingSwitchover) Validate() error {
 	for _, topic := range slices.Concat(n.Topics, n.IgnoredTopics) {
 		if !kafka.IsTopicName(topic) || strings.HasPrefix(topic, "--") {
@@ -35,8 +37,8 @@ func (n *PendingSwitchover) Validate() error {
 	return nil
 }
 
-// LoadSwitchover returns the unfinished switchover. It returns nil if there is none, or if another command has given
-// the roles to one site since. It fails if the note is damaged.
+// LoadSwitchover returns the unfinished switchover. It returns nil if there is none, or if another command has since
+// put all full replicas on one site. It fails if the note is damaged.
 func LoadSwitchover(s *kafka.Snapshot) (*PendingSwitchover, error) {
 	n := &PendingSwitchover{}
 	if stored, err := s.Observers.ReadNote(switchoverNote, n); err != nil || !stored {
@@ -67,7 +69,7 @@ func (n *PendingSwitchover) isHalfway(p health.Partition) bool {
 	return inside && outside
 }
 
-// Step returns the command that finishes the switchover, and why it would be refused now.
+// Step returns the command that finishes the switchover. The error is set if that command would currently be refused.
 func (n *PendingSwitchover) Step(s *kafka.Snapshot) (advice.Step, error) {
 	_, refusal := PlanSwitchover(s, n.Racks, TopicSelection{Named: n.Topics, Ignored: n.IgnoredTopics})
 	return advice.Step{
@@ -77,7 +79,8 @@ func (n *PendingSwitchover) Step(s *kafka.Snapshot) (advice.Step, error) {
 	}, refusal
 }
 
-// planNote makes the first step store the note, and the second delete it, each in one request with its lists.
+// planNote makes the first step store the note, and the second step delete it. Each does so in the same request that
+// changes the observer lists.
 func (sw *Switchover) planNote(s *kafka.Snapshot, n *PendingSwitchover) error {
 	if len(sw.Promote.Config) > 0 {
 		updates, err := s.Observers.NoteUpdates(switchoverNote, n)

@@ -42,8 +42,8 @@ func throttledReplicas(s *kafka.Snapshot, t *kafka.Topic, moves []Move, limited 
 	return strings.Join(entries, ",")
 }
 
-// setThrottle limits the moves to rate bytes per second per receiving broker, or not at all if rate is 0, and removes
-// what finished moves of the topics have left behind. It never changes another tool's entries or rates, and throttles
+// setThrottle limits the moves to rate bytes per second per receiving broker, where 0 is unlimited. It also removes the
+// throttles that finished moves have left on the topics. It never changes another tool's entries or rates. It throttles
 // only followers, because a leader throttle would also slow down existing observers.
 func setThrottle(ctx context.Context, client *kafka.Client, topics []string, moves []Move, rate int64) error {
 	s, err := client.Snapshot(ctx)
@@ -51,7 +51,7 @@ func setThrottle(ctx context.Context, client *kafka.Client, topics []string, mov
 		return err
 	}
 
-	// Only its log shows whether a throttled observer is still being copied.
+	// The metadata does not show whether a throttled observer is still catching up, so read the log offsets too.
 	if slices.ContainsFunc(s.Topics, kafka.Topic.HasOwnThrottle) {
 		if s, err = client.InspectHealth(ctx); err != nil {
 			return err
@@ -109,7 +109,7 @@ func setThrottle(ctx context.Context, client *kafka.Client, topics []string, mov
 	return client.AlterConfigs(ctx, lists...)
 }
 
-// ForeignRates describes the rate limits that others have set on the receiving brokers, and that apply instead of ours.
+// ForeignRates describes the rate limits that other tools have set on the receiving brokers. They take precedence.
 func ForeignRates(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, moves []Move) (string, error) {
 	var found []string
 	for _, b := range s.BrokersWhere(func(b kafka.Broker) bool { return receives(moves, b.ID) }) {

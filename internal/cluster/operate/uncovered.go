@@ -11,8 +11,9 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// Uncovered describes the selected topics that their promotion policy cannot help: those with a partition that has no
-// observer and, for under-min-isr, those with min.insync.replicas=1, which no ISR with a leader falls below.
+// Uncovered returns warnings about the selected topics on which automatic promotion is enabled but can have no effect.
+// That is the case if a partition has no observer. With the policy under-min-isr, it is also the case if
+// min.insync.replicas is 1, because an ISR with a leader is never smaller than that.
 func Uncovered(s *kafka.Snapshot, topics Selector) []string {
 	if s.Observers.Unknown {
 		return nil

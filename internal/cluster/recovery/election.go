@@ -171,7 +171,7 @@ func (e *election) plan(racks []string) (needed bool, err error) {
 	if e.changes, err = operate.PlanUnclean(&moved, e.possible); err != nil {
 		return false, err
 	}
-	e.changes.Config = lo.Assign(e.changes.Config, operate.SuspendBounds(&moved, e.possible))
+	e.changes.Config = lo.Assign(e.changes.Config, operate.SuspendMaxLag(&moved, e.possible))
 	temporary := lo.Reject(e.changes.Assignments, func(a kafka.Assignment, _ int) bool {
 		return e.keepsOrder[a.PartitionID]
 	})

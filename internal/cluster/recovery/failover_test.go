@@ -115,7 +115,7 @@ func TestLeadershipStaysAndTheRecoveryIsOpenUntilSalvage(t *testing.T) {
 		assert.NotNil(c.t, c.run(salvage).Recovery, "east has not returned")
 		alternatives := c.status().Advice
 		require.Len(c.t, alternatives, 2)
-		assert.Equal(c.t, advice.GiveUp, alternatives[1].Goal, "a write-off is no sequel to starting east")
+		assert.Equal(c.t, advice.AcceptLoss, alternatives[1].Goal, "a write-off is no sequel to starting east")
 		c.Heal()
 		assert.NotEqual(c.t, status.OK, c.status().Verdict)
 		result := c.run(salvage)

@@ -289,7 +289,7 @@ func (e *election) relax(s *kafka.Snapshot, t *kafka.Topic) error {
 			lowered.add(t, left)
 		}
 		follows := func(broker int32) bool { return e.follows(p, broker) }
-		unobserved = unobserved || p.LacksBoundedCopyAfter(health.Event{}, follows)
+		unobserved = unobserved || p.MaxLagUnmetAfter(health.Event{}, follows)
 	}
 
 	e.site.MinISR = append(e.site.MinISR, sortedValues(lowered)...)

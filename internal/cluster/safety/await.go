@@ -16,11 +16,11 @@ const (
 	pollInterval  = 100 * time.Millisecond
 )
 
-// ErrTimeout is wrapped by the error that [Await] returns when its time is up.
+// ErrTimeout is wrapped by the error that [Await] returns when it times out.
 var ErrTimeout = errors.New("timed out")
 
-// Await polls pending, which describes what has yet to happen, until it returns "" or an error. It fails after a
-// minute.
+// Await calls pending repeatedly until it returns "" or an error. Any other result describes what is still being waited
+// for, and is included in the error if Await times out after a minute.
 func Await(ctx context.Context, pending func() (string, error)) error {
 	start := time.Now()
 	for {

@@ -19,13 +19,14 @@ type change struct {
 	reassigned bool
 	// remaining is the resulting assignment.
 	remaining []int32
-	// reverts is set if Kafka drops the replicas being added at once, without waiting for others to be in sync.
+	// reverts is set if Kafka immediately drops replicas that an ongoing reassignment is adding, without waiting for other
+	// replicas to be in sync.
 	reverts bool
 	// elected is the planned winner of an unclean election.
 	elected kafka.Value[int32]
 }
 
-// changes iterates over all partitions of s, including those that the plan does not name.
+// changes iterates over all partitions of s, including those that the plan does not mention.
 func changes(s *kafka.Snapshot, plan Plan) iter.Seq[change] {
 	after := s.Observers.With(plan.Config)
 	assignments := map[kafka.PartitionID][]int32{}
@@ -69,12 +70,13 @@ func changes(s *kafka.Snapshot, plan Plan) iter.Seq[change] {
 
 func (c change) deletes(broker int32) bool { return !slices.Contains(c.remaining, broker) }
 
-// unlisted reports whether the broker is not known to be on the observer list afterwards.
+// unlisted reports whether the broker is, or may be, off the observer list after the plan.
 func (c change) unlisted(broker int32) bool {
 	return !c.after.Value.Contains(c.Snapshot.Broker(broker))
 }
 
-// fullAfter reports whether the replica may be a full one afterwards. If all replicas are listed, none is an observer.
+// fullAfter reports whether the replica may be a full replica after the plan. If all replicas of a partition are on the
+// observer list, brokers treat all of them as full replicas.
 func (c change) fullAfter(broker int32) bool {
 	staysFull := func(id int32) bool {
 		leaving := !c.reassigned && slices.Contains(c.Removing, id)
@@ -83,9 +85,9 @@ func (c change) fullAfter(broker int32) bool {
 	return c.unlisted(broker) || !slices.ContainsFunc(c.remaining, staysFull)
 }
 
-// unguards reports whether the plan may turn an observer into a full replica. The replica then loses its truncation
-// guard, and drops any records that its leader lacks.
-func (c change) unguards(broker int32) bool {
+// removesGuard reports whether the plan may turn an observer into a full replica. Unlike an observer, a full replica
+// truncates any records that its leader lacks.
+func (c change) removesGuard(broker int32) bool {
 	host := c.Snapshot.Broker(broker)
 	switch {
 	case !c.fullAfter(broker):
@@ -96,7 +98,7 @@ func (c change) unguards(broker int32) bool {
 		return c.after.Known && host.Alive
 	}
 
-	// A broker whose rack is unknown may be in any rack that the plan unlists.
+	// A broker whose rack is unknown may be in any rack that the plan removes from the observer list.
 	return host.RackUnknown() && !lo.Every(c.after.Value.Racks, c.before.Value.Racks)
 }
 

@@ -16,17 +16,18 @@ import (
 // Effect is how a plan endangers a replica's records.
 type Effect string
 
-// The effects, which complete the phrase "this would".
+// The effects. Their values are used in messages, after "this would". The truncation guard is the part of the patch
+// that keeps an observer from truncating records that its leader lacks.
 const (
 	Deleted   Effect = "delete the replica"
 	Truncated Effect = "truncate its log"
-	Unguarded Effect = "lift its truncation guard"
+	Unguarded Effect = "disable its truncation guard"
 )
 
 // Reason is why a replica may hold the last copy of a record.
 type Reason int
 
-// The reasons. Only the first two can be exported.
+// The reasons. Only the records of Diverged and Leaderless replicas can be exported.
 const (
 	// Diverged replicas have records that the present or planned leader does not.
 	Diverged Reason = iota
@@ -47,7 +48,7 @@ type Loss struct {
 	// [From, Until) are the offsets at risk, and Epoch is the log's last leader epoch, if the loss is exportable.
 	From, Until int64
 	Epoch       int32
-	// Skipped counts the offsets at risk that are in offset gaps.
+	// Skipped counts the offsets in that range that hold no records, because a failover skipped them (an offset gap).
 	Skipped int64
 	// Problem is why an unreadable replica could not be compared.
 	Problem string
@@ -56,8 +57,8 @@ type Loss struct {
 // Exportable reports whether the records at risk can be read from the broker.
 func (l Loss) Exportable() bool { return l.Reason == Diverged || l.Reason == Leaderless }
 
-// RecordCount returns the number of offsets at risk outside of gaps. Compaction and transaction markers leave fewer
-// records.
+// RecordCount returns an upper bound on the number of records at risk. Because of compaction and transaction markers,
+// the actual number can be lower.
 func (l Loss) RecordCount() int64 { return l.Until - l.From - l.Skipped }
 
 // covers reports whether accepting l implies accepting other, a loss of the same partition.
@@ -91,10 +92,10 @@ func (c change) effect(broker int32) (effect Effect, endangered bool) {
 	case c.elects():
 		return Truncated, broker != c.elected.Value
 	}
-	return Unguarded, c.unguards(broker)
+	return Unguarded, c.removesGuard(broker)
 }
 
-// loss returns what the plan may destroy on the replica, and whether there is anything.
+// loss returns the records that the plan may destroy on the replica. The boolean is false if nothing is at risk.
 func (c change) loss(broker int32) (Loss, bool) {
 	effect, endangered := c.effect(broker)
 	if !endangered {

@@ -33,7 +33,7 @@ func elect(leader int32) safety.Plan {
 	return safety.Plan{Unclean: []safety.Election{{PartitionID: orders, Leader: leader}}}
 }
 
-// threeReplicas ends within the line of orders-0, whose keys can be overridden.
+// threeReplicas has no final newline, so tests can append keys that override those of orders-0.
 const threeReplicas = "broker 1 a\nbroker 2 b\nbroker 4 d observer\norders-0 replicas=1,2,4 isr=1,2 "
 
 func TestLosses(t *testing.T) {
@@ -115,7 +115,8 @@ func survivors(c *fakekafka.Cluster) (records []segment.Record) {
 	return records
 }
 
-// The oracle is a twin cluster without the plan: each record that only the twin retains must be in a reported loss.
+// The test builds two identical clusters, and applies the plan to one. Every record that survives only in the other
+// cluster must be part of a reported loss.
 func TestLossesCoverRandomPlans(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		destroyed := 0
@@ -157,7 +158,7 @@ func unlistRacks() safety.Plan {
 	return safety.Plan{Config: kafka.ConfigUpdates{"observer.racks": new("")}}
 }
 
-// Each case differs from one that loses records in a single respect.
+// Each case changes one detail of a scenario that loses records.
 func TestLossesOfUncertainRolesAndReassignments(t *testing.T) {
 	const (
 		brokers     = "broker 1 a\nbroker 2 b\nbroker 4 d observer\n"
@@ -229,7 +230,7 @@ func TestReview(t *testing.T) {
 		name      string
 		partition string
 		exports   bool
-		// suggests is the step that the refusal names, or empty if the loss is acceptable.
+		// suggests is the step that the refusal suggests, or empty if the loss is acceptable.
 		suggests advice.Kind
 	}{
 		{name: "an offline replica", partition: "offline=4"},

@@ -1,5 +1,6 @@
-// Package safety is the only way in which commands change observers, assignments and leaders. [Losses] computes which
-// logs a plan deletes or truncates, and [Apply] refuses a plan that may destroy the last copy of a record.
+// Package safety checks changes to a cluster for data loss. All commands use it to change observer lists, assignments
+// and leaders. [Losses] computes which logs a plan deletes or truncates, and [Apply] refuses a plan that may destroy
+// the last copy of a record.
 package safety
 
 import (
@@ -13,19 +14,21 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-// Plan is a change to a cluster. Its parts are applied in the order of the fields, and list partitions by topic.
+// Plan is a change to a cluster. Its parts are applied in the order of the fields. In each list, partitions are grouped
+// by topic.
 type Plan struct {
 	Config      kafka.ConfigUpdates
 	Assignments []kafka.Assignment
 	Unclean     []Election
-	// Deferred are unclean elections that the caller submits later. The plan prepares them, so it is checked with them.
+	// Deferred lists unclean elections that this plan prepares, and that the caller submits later. They are included in
+	// the safety check, but not applied.
 	Deferred []Election
 	// Preferred lists the partitions that get a preferred leader election.
 	Preferred []kafka.PartitionID
 }
 
-// Election is an unclean leader election. A request cannot name the leader, so the rest of the plan must make the
-// controller choose it.
+// Election is an unclean leader election. Kafka's ElectLeaders request cannot specify the leader, so the rest of the
+// plan must ensure that the controller chooses Leader.
 type Election struct {
 	kafka.PartitionID
 	Leader int32 `json:"leader"`
@@ -97,7 +100,8 @@ func recheck(ctx context.Context, client *kafka.Client, p Plan, accepted []Loss,
 	return nil
 }
 
-// scope returns the topics whose logs p can affect, or none if it can affect all. A harmless plan affects no log.
+// scope returns the topics whose logs p can affect, or nil if it can affect all topics. harmless is true if p cannot
+// affect any log.
 func (p Plan) scope() (topics []string, harmless bool) {
 	for key := range p.Config {
 		if strings.HasSuffix(key, string(kafka.SettingIDs)) || strings.HasSuffix(key, string(kafka.SettingRacks)) {

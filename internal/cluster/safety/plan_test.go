@@ -31,7 +31,7 @@ func withDivergedObserver(t *testing.T, test func(*testing.T, *fakekafka.Cluster
 	})
 }
 
-// What the operator has accepted, and elect has exported, must include all that is at risk when the plan is applied.
+// The losses that the operator has accepted must include every record that is at risk when the plan is applied.
 func TestApplyRequiresThatAcceptedLossesCoverTheActualOnes(t *testing.T) {
 	tests := []struct {
 		name    string

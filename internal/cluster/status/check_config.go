@@ -51,9 +51,11 @@ func checkRoleUnknown(f *facts) *Finding {
 		"the racks of offline brokers.", textutil.Brokers(brokers))
 }
 
-// checkOverrideWithoutTopic is only a note, because an override may precede its topic, and ACLs may hide the topic.
+// checkOverrideWithoutTopic finds settings for unknown topics. Its severity is only [Note], because the topic may be
+// created later, or be hidden by ACLs.
 func checkOverrideWithoutTopic(f *facts) *Finding {
-	topics := slices.DeleteFunc(f.snapshot.Observers.Overrides(), func(t string) bool { return f.snapshot.Topic(t) != nil })
+	exists := func(topic string) bool { return f.snapshot.Topic(topic) != nil }
+	topics := slices.DeleteFunc(f.snapshot.Observers.Overrides(), exists)
 	if len(topics) == 0 {
 		return nil
 	}
@@ -72,13 +74,13 @@ func checkSettingInvalid(f *facts) *Finding {
 }
 
 func checkMaxLagIneffective(f *facts) *Finding {
-	return aboutPartitions(f.partitionsWhere(health.Partition.BoundMissesRemoteCopies), "observer.max.lag.ms does not "+
-		"bound the RPO of %s: with ZooKeeper, an observer in the rack of a full replica satisfies it too.")
+	return aboutPartitions(f.partitionsWhere(health.Partition.MaxLagIgnoresRacks), "observer.max.lag.ms does not "+
+		"limit the RPO of %s: with ZooKeeper, an observer in the rack of a full replica satisfies it too.")
 }
 
 func checkRackLoss(f *facts) *Finding {
-	// With one rack, the risk is obvious. While replicas are behind, the predictions describe that fault, and not the
-	// layout.
+	// With one rack, the risk is obvious. While replicas are behind, the predictions would reflect that temporary fault
+	// rather than the placement of the replicas.
 	if len(f.Racks) == 1 || f.UnderReplicated > 0 || len(f.topicsWhere(isNearMaxLag)) > 0 {
 		return nil
 	}
@@ -111,7 +113,7 @@ func checkSocketBuffers(f *facts) *Finding {
 
 func checkMaxLagOneCopy(f *facts) *Finding {
 	names := f.partitionsWhere(func(p health.Partition) bool {
-		return p.Settings().MaxLag.Value > 0 && slices.ContainsFunc(p.Replicas, p.BoundRestsOn)
+		return p.Settings().MaxLag.Value > 0 && slices.ContainsFunc(p.Replicas, p.MaxLagDependsOn)
 	})
 	return aboutPartitions(names, "One restart can stop writes on %s: only one remote copy satisfies observer.max.lag.ms.")
 }

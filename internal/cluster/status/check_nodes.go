@@ -13,8 +13,8 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// checkBrokerWithoutRack finds observers that have lost their broker.rack, and have thereby become full replicas.
-// A full replica needs no rack, so the check requires two of three signs.
+// checkBrokerWithoutRack finds observers that have lost their broker.rack, and have thereby become full replicas. A
+// broker may legitimately have no rack, so at least two of three signs must suggest that it was an observer.
 func checkBrokerWithoutRack(f *facts) *Finding {
 	listed := f.snapshot.Observers.Union()
 	othersHaveRacks := len(lo.Without(f.snapshot.Racks(), listed.Racks...)) > 0
@@ -79,7 +79,7 @@ func checkLeaderNotFetched(f *facts) *Finding {
 	}
 
 	finding := &Finding{Nodes: leaders, Partitions: names, Summary: "no replica fetches from " + textutil.Brokers(leaders)}
-	finding.explain("No replica is seen to fetch from %s, the %s of %s.",
+	finding.explain("No replica appears to fetch from %s, the %s of %s.",
 		textutil.Brokers(leaders), plural(len(leaders), "leader", "leaders"), textutil.JoinFirst(names))
 	finding.advise(advice.CheckServerLog, onBrokers(leaders...), advice.Forecast{Effect: advice.ExplainsUnfetched})
 	for _, id := range leaders {
@@ -104,8 +104,8 @@ func checkLeaderIsolated(f *facts) *Finding {
 	return finding.advise(advice.CheckServerLog, onBrokers(leaders...), advice.Forecast{Effect: advice.ExplainsUnfetched})
 }
 
-// checkBrokerWrittenOff gives the next step in replacing brokers that will not return: start new brokers, drain the
-// lost ones, and unregister them.
+// checkBrokerWrittenOff finds brokers that the operator has declared permanently lost with 'salvage --write-off'. It
+// advises the next step in replacing them: start new brokers, drain the lost brokers, or unregister them.
 func checkBrokerWrittenOff(f *facts) *Finding {
 	brokers := lo.FromPtr(f.Recovery).WrittenOff
 	if len(brokers) == 0 {
@@ -176,7 +176,7 @@ func describeBrokers(f *facts, brokers []int32) string {
 	}))
 }
 
-// checkControllerOffline shows all parts of a finding: a summary for the headline, a sentence, and advice.
+// checkControllerOffline is a good template for a new check. It sets a summary, a detail sentence and advice.
 func checkControllerOffline(f *facts) *Finding {
 	ids := lo.Without(f.Quorum.offline(), f.offline()...) // combined nodes are reported as brokers
 	if len(ids) == 0 {
@@ -253,8 +253,8 @@ func checkBrokerStateUnknown(f *facts) *Finding {
 	return ifExplained(finding)
 }
 
-// checkClockBehind finds brokers whose leases only the followers' fetches can renew. Restarting any broker would then
-// interrupt clients after each change of leader.
+// checkClockBehind finds brokers on which clock skew prevents metadata from renewing the leader lease; see
+// [health.Clocks]. Only follower fetches renew it there, so the leader changes of any restart would interrupt clients.
 func checkClockBehind(f *facts) *Finding {
 	clocks := health.Clocks{Behind: health.ClocksOf(f.snapshot).Behind}
 	return ifExplained(&Finding{Nodes: clocks.Behind.Brokers, Details: clocks.Warnings()})

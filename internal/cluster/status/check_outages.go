@@ -13,7 +13,8 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// failingWrites begins a finding about partitions that reject writes. one and more are the two forms of the verb.
+// failingWrites returns a finding about partitions that reject writes. one and more are the singular and plural forms
+// of the verb in its summary.
 func failingWrites(f *facts, names []string, one, more, problem string) *Finding {
 	summary := fmt.Sprintf("%s %s %s", fraction(len(names), f.Partitions), plural(len(names), one, more), problem)
 	return &Finding{title: writesFailing, Partitions: names, Summary: summary}
@@ -57,8 +58,8 @@ func checkNoLeader(f *facts) *Finding {
 		return finding.advise(advice.Elect, advice.Targets{}, advice.Forecast{Effect: advice.ComparesRemainingLogs})
 	}
 
-	// The other offline replicas should start first. One that returns after an unclean election truncates its log,
-	// which may have been the best.
+	// Advise starting the other offline replicas first. A replica that returns after an unclean election truncates its
+	// log, even if that log was the most complete.
 	replicas, _ := f.replicasWhere(func(p health.Partition, _ int32) bool { return !p.HasLeader() })
 	others := lo.Without(lo.Intersect(replicas, f.startable()), f.lastInSync...)
 	if len(others) > 0 && f.Recovery.StartCondition() == "" { // a step has only one condition
@@ -81,8 +82,8 @@ func checkMaxLagExceeded(f *facts) *Finding {
 	}
 	names := f.partitionsWhere(refusedBy(kafka.SettingMaxLag))
 	finding := failingWrites(f, names, "has", "have", "no remote copy within observer.max.lag.ms")
-	finding.Advice = f.outage().DisableSteps(kafka.SettingMaxLag, advice.LiftMaxLag, advice.UnboundsRPO)
-	return finding.explain("acks=all is refused on %s: no remote copy has caught up within observer.max.lag.ms.",
+	finding.Advice = f.outage().DisableSteps(kafka.SettingMaxLag, advice.DisableMaxLag, advice.RemovesLagLimit)
+	return finding.explain("acks=all is rejected on %s: no remote copy has caught up within observer.max.lag.ms.",
 		textutil.JoinFirst(names))
 }
 
@@ -102,7 +103,7 @@ func checkLeaseExpired(f *facts) *Finding {
 		effect = advice.ExplainsLateMetadata
 	}
 	finding.advise(advice.CheckServerLog, onBrokers(leaders...), advice.Forecast{Effect: effect})
-	disable := f.outage().DisableSteps(kafka.SettingLease, advice.LiftLease, advice.UnfencesLeaders)
+	disable := f.outage().DisableSteps(kafka.SettingLease, advice.DisableLease, advice.UnfencesLeaders)
 	finding.Advice = append(finding.Advice, disable...)
 	return finding
 }
@@ -160,9 +161,10 @@ func salvageBlockers(f *facts) []int32 {
 		id := d.Observer.Broker
 		p, _ := health.Find(f.snapshot, d.PartitionID)
 		stopped, hasNoticed := p.Stopped(id)
-		// A replica that has not noticed its divergence during an entire salvage does not fetch.
+		// If a replica has not detected its divergence during an entire salvage, it is not fetching.
 		isStuck := !hasNoticed && slices.Contains(f.Recovery.Stalled, id)
-		// Stopped full replicas block each other's copies. After a restart, they try to save their records again.
+		// Full replicas that stopped because they could not save their diverged records prevent each other from being
+		// rebuilt. After a restart, they try to save the records again.
 		isUnsaved := stopped.Tail == kafka.TailUnsaved && !p.IsObserver(id)
 		if isStuck || isUnsaved && len(operate.BlockingBrokers(f.snapshot, []operate.DivergedReplica{d})) > 0 {
 			brokers = insert(brokers, id)

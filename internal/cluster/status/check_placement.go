@@ -45,8 +45,8 @@ func checkDrainOpen(f *facts) *Finding {
 	return finding.explain("The drain cannot finish: %s.", refusal)
 }
 
-// checkRackNotListed looks for a mistyped broker.rack when observers are missing. The suspect is alone in its rack, and
-// is assigned like an observer.
+// checkRackNotListed looks for a mistyped broker.rack when observers are missing. It reports a broker that is alone in
+// its rack, and that has an observer's position at the end of its assignments.
 func checkRackNotListed(f *facts) *Finding {
 	listed := f.snapshot.Observers.Union().Racks
 	observersAreMissing := lo.FromPtr(f.Drift).Unmet != "" || !lo.Every(f.snapshot.Racks(), listed)

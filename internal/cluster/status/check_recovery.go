@@ -19,7 +19,7 @@ func checkRecoveryOpen(f *facts) *Finding {
 		return nil
 	}
 	finding := &Finding{title: recoveryOpen, Summary: summarizeRecovery(f), Advice: f.Recovery.Steps(f.snapshot)}
-	if !f.canRescue() { // a rescue undoes the loss
+	if !f.canRescue() { // otherwise, electing the observers restores the records, and these details do not apply
 		finding.Details = slices.Concat(f.Recovery.Findings(), f.Recovery.Offsets.Findings())
 	}
 	return finding
@@ -33,7 +33,7 @@ func summarizeRecovery(f *facts) string {
 	case open.Phase == state.Salvaging:
 		left = "a salvage is not finished"
 	case f.divergence.expected:
-		return "lost records are back, and wait for a salvage"
+		return "the lost records can now be exported with salvage"
 	case open.Groups || open.Transactions:
 		left = "consumers may skip records, or hang"
 	case open.MissesRecords():
@@ -65,8 +65,9 @@ func checkElectionDue(f *facts) *Finding {
 	return ifExplained(finding)
 }
 
-// leaderlessSoleCopies returns the partitions in which [operate.KeepSoleCopies] has stopped the empty leaders. There is
-// no leader to compare with then. The evidence is an observer that has saved its entire log, and still has that log.
+// leaderlessSoleCopies returns the partitions that are halfway through [operate.KeepSoleCopies]: their leaders had lost
+// their logs, and the operator has stopped them. Without a leader, the logs cannot be compared. Instead, it looks for
+// an observer that has saved its entire log to a file as diverged, and still has that log.
 func leaderlessSoleCopies(f *facts) []string {
 	if f.Recovery == nil || f.Leaderless == 0 || f.snapshot.NoController {
 		return nil
@@ -98,7 +99,7 @@ func checkRecordsUnsaved(f *facts) *Finding {
 		stopped, _ := p.Stopped(id)
 		return stopped.Tail == kafka.TailUnsaved
 	})
-	if len(brokers) == 0 || f.isOvertaken() { // the failover itself keeps overtaking brokers from saving
+	if len(brokers) == 0 || f.isOvertaken() { // an unfinished failover disables saving on purpose
 		return nil
 	}
 
@@ -128,7 +129,8 @@ func checkQuorumReduced(f *facts) *Finding {
 	if !state.LacksVoters(f.snapshot) {
 		return nil
 	}
-	finding := &Finding{Summary: "the recovered quorum has only " + textutil.Count(len(f.Quorum.Controllers), "controller")}
+	controllers := textutil.Count(len(f.Quorum.Controllers), "controller")
+	finding := &Finding{Summary: "the recovered quorum has only " + controllers}
 	return finding.advise(advice.HelpControllers, advice.Targets{}, advice.Forecast{Effect: advice.AddsControllers})
 }
 

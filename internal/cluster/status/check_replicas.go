@@ -81,7 +81,7 @@ func replicasBehind(f *facts, match func(fault) bool) *Finding {
 		}
 	}
 	if len(throttled) > 0 {
-		finding.advise(advice.LiftThrottle, advice.Targets{Topics: throttled},
+		finding.advise(advice.RemoveThrottle, advice.Targets{Topics: throttled},
 			advice.Forecast{Effect: advice.RemovesForeignThrottle})
 	}
 	if slices.ContainsFunc(faults, func(r fault) bool { return r.Cause == health.CauseIncomplete }) {

@@ -27,7 +27,8 @@ type restarts int
 
 const (
 	noRestart restarts = iota
-	// otherRestarts blocks the restart of a node unless [Finding.Nodes] lists no other, or the advice is to restart it.
+	// otherRestarts blocks a node's restart if [Finding.Nodes] contains any other node. It does not block a restart that
+	// the finding itself advises.
 	otherRestarts
 	brokerRestarts
 	allRestarts
@@ -127,7 +128,7 @@ var checks = [][]check{
 	},
 }
 
-// The findings to which the report or the restart gate refers. Other findings need no constant.
+// The IDs that report.go and restart.go refer to. Other findings need no constant.
 const (
 	belowMinISR        ID = "below-min-isr"
 	brokerWithoutRack  ID = "broker-without-rack"
@@ -147,7 +148,8 @@ const (
 	switchoverOpen     ID = "switchover-open"
 )
 
-// runChecks runs all checks. If the brokers hide their observers, it skips the stages that depend on them.
+// runChecks runs all checks. If a broker lacks the full patch, the observers are unknown, and the stages that depend on
+// them are skipped.
 func runChecks(f *facts) Findings {
 	findings := Findings{}
 	for i, group := range checks {

@@ -38,10 +38,10 @@ type facts struct {
 	// lastInSync lists the offline brokers that could win a clean election of a leaderless partition.
 	lastInSync []int32
 	divergence divergence
-	// switchover is nil unless one is unfinished, and planner is nil if the stored layout is damaged.
+	// switchover is the unfinished switchover, or nil. planner is nil if the stored layout is damaged.
 	switchover *operate.PendingSwitchover
 	planner    *layout.Planner
-	// noteErrors maps each damaged note to its error.
+	// noteErrors maps each damaged note (state that this tool stores in the cluster's configuration) to its error.
 	noteErrors map[string]error
 }
 
@@ -58,7 +58,7 @@ type fault struct {
 type divergence struct {
 	partitions []string
 	replicas   []operate.DivergedReplica
-	// expected is set if the election of an open recovery explains all of them, so that they are not a new loss.
+	// expected is set if all these replicas diverged because of a known failover, so that they are not a new loss.
 	expected bool
 	// soleCopies is the result of [operate.SoleCopies], and rescue is the procedure that preserves those copies.
 	soleCopies []string

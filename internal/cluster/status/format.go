@@ -11,7 +11,7 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// roleName is keyed by whether a broker only observes.
+// roleName maps whether a broker is an observer to the word used for it in messages.
 var roleName = map[bool]string{false: "broker", true: "observer"}
 
 // joinTruncated joins the first names, and counts the rest.

@@ -51,7 +51,8 @@ func Lag(s *kafka.Snapshot, selector operate.Selector) []ReplicaLag {
 				continue
 			}
 
-			// A follower is read until it has caught up, but its lag comes from the first reading.
+			// A follower's log end is polled until it has caught up, but its lag comes from the first poll. Report the log end
+			// from that poll too, so that the two values are consistent.
 			if replica.Lag.Known && log.Trail > 0 {
 				log.End.Value = leaderEnd.Value - log.Trail
 			}
@@ -88,8 +89,8 @@ func role(p health.Partition, broker int32) string {
 	return "follower"
 }
 
-// ObserverLag is the recovery point objective that the cluster meets now: the lag of the worst partition's best
-// remote copy; see [health.Partition.RemoteCopies].
+// ObserverLag describes how much data a failover would lose now (the RPO). A partition's lag is the lag of its most
+// up-to-date remote copy; see [health.Partition.RemoteCopies]. The fields report the maximum over all partitions.
 type ObserverLag struct {
 	// MaxRecords is an upper bound for the Measured partitions at the moment when their leaders were read.
 	MaxRecords kafka.Value[int64] `json:"maxRecords"`
@@ -100,7 +101,7 @@ type ObserverLag struct {
 	Measured    int                `json:"measured"`
 	// Unknown counts the partitions that have observers, but no remote copy whose lag is known.
 	Unknown int `json:"unknown"`
-	// Stretched counts the partitions whose lag stands for the loss of the leader's rack, and not of the whole ISR.
+	// Stretched counts the partitions whose lag describes the loss of the leader's rack, rather than of the whole ISR.
 	Stretched int `json:"stretched,omitempty"`
 }
 

@@ -65,7 +65,8 @@ func partitionsOf(faults []fault) []string {
 // stalledBrokers returns the brokers among the faults that do not fetch, for no known reason.
 func (f *facts) stalledBrokers(faults []fault) []int32 {
 	return brokersOf(lo.Filter(faults, func(r fault, _ int) bool {
-		// A broker that is catching up may not get to each of its partitions while it is watched.
+		// Skip a broker that also has lagging replicas. It is fetching, but may not have reached every partition during the
+		// short measurement.
 		return r.Condition == health.Stalled && r.Cause == "" && f.byID[r.broker].Conditions[health.Lagging] == 0
 	}))
 }
@@ -93,7 +94,8 @@ func (f *facts) hasDiverged() bool { return len(f.divergence.partitions) > 0 }
 // canRescue reports whether observers have the only copy of some logs, and can be made the leaders now.
 func (f *facts) canRescue() bool { return f.divergence.rescue.Goal == advice.KeepSoleCopies }
 
-// isOvertaken reports whether the advice is to stop the old site again; see [state.State.Overtaking].
+// isOvertaken reports whether brokers of the old site returned during an unfinished failover, and must be stopped
+// again; see [state.State.Overtaking].
 func (f *facts) isOvertaken() bool { return f.Recovery != nil && len(f.Recovery.Overtaking) > 0 }
 
 // quorumNeeds reports whether the controller quorum is known to be lost without the node.
@@ -117,7 +119,8 @@ func (f *facts) topicsToProtect() advice.Targets {
 	return advice.Targets{IgnoredTopics: lo.Filter(f.options.IgnoreTopics, exists)}
 }
 
-// alwaysFor returns the targets that keep the observers of the topics in the ISR. ZooKeeper has no overrides.
+// alwaysFor returns the arguments that set the promotion policy "always" on the topics. With ZooKeeper, the policy can
+// only be set for the whole cluster.
 func (f *facts) alwaysFor(topics []string) advice.Targets {
 	if f.snapshot.Observers.ZooKeeper {
 		topics = nil
@@ -153,7 +156,8 @@ func (f *facts) outage() operate.Outage {
 	}
 }
 
-// restartSteps returns a restart of each broker with its cost, except where that would lose the controller quorum.
+// restartSteps returns a step to restart each broker. If a restart would lose the controller quorum, the step is to
+// check the broker's server log instead.
 func (f *facts) restartSteps(brokers []int32, condition advice.Condition) []advice.Step {
 	return lo.Map(brokers, func(id int32, _ int) advice.Step {
 		if f.quorumNeeds(id) {
@@ -165,7 +169,8 @@ func (f *facts) restartSteps(brokers []int32, condition advice.Condition) []advi
 	})
 }
 
-// isPlacedLikeObserver reports whether the broker follows all full replicas in each assignment of a protected topic.
+// isPlacedLikeObserver reports whether the broker comes after all other full replicas in each of its assignments. It
+// ignores intentionally unprotected topics.
 func (f *facts) isPlacedLikeObserver(broker int32) bool {
 	exceptions := f.topicsWhere(func(p health.Partition) bool {
 		i := slices.Index(p.Replicas, broker)

@@ -14,7 +14,7 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// QuorumState tells whether the cluster has an active controller.
+// QuorumState says whether the cluster has an active controller.
 type QuorumState string
 
 // The states of the quorum.
@@ -29,7 +29,7 @@ const (
 type Quorum struct {
 	State       QuorumState  `json:"state"`
 	Controllers []Controller `json:"controllers"`
-	// SurvivesRacks is how many racks can be lost, whichever they are. It is unknown if it depends on an unknown rack.
+	// SurvivesRacks is how many arbitrary racks can be lost. It is unknown if it depends on a controller's unknown rack.
 	SurvivesRacks kafka.Value[int] `json:"survivesRacks"`
 }
 
@@ -121,7 +121,7 @@ func (q Quorum) FailoverRisk() string {
 	case q.State != QuorumAvailable:
 		return needs + ", which could not be read."
 	case !n.Known:
-		return fmt.Sprintf("%s, whose racks are unknown: pass each to status, as --controller-rack %d=RACK.",
+		return fmt.Sprintf("%s, whose racks are unknown. To check them, run status --controller-rack %d=RACK.",
 			needs, unplaced[0])
 	case n.Value < 2:
 		return fmt.Sprintf("%s, which %s can break; see %s.",

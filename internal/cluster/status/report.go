@@ -79,7 +79,7 @@ const (
 	noPartitions      title = "NO PARTITIONS"
 )
 
-// titles decides between findings of the same severity. The most important title comes first.
+// titles ranks the titles, the most important first. It selects the headline among findings of the same severity.
 var titles = []title{
 	writesFailing, writesHanging, cannotReach, noController, logsLost, recordsLost,
 	writesMayFail, recoveryOpen, degraded, protectionUnknown, noPartitions,

@@ -14,7 +14,7 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// RestartCheck tells whether a node can be restarted now. Its JSON encoding is the output of
+// RestartCheck reports whether a node can be restarted now. Its JSON encoding is the output of
 // 'status --can-restart -o json'.
 type RestartCheck struct {
 	Node int32 `json:"node"`
@@ -23,7 +23,7 @@ type RestartCheck struct {
 	Blockers Findings `json:"blockers"`
 	// Risks do not block the restart, and waiting does not remove them.
 	Risks Findings `json:"risks"`
-	// Remedies remove the blockers that waiting does not.
+	// Remedies lists steps that resolve the blockers that will not go away by themselves.
 	Remedies []advice.Step `json:"remedies"`
 }
 
@@ -42,7 +42,7 @@ var restartChecks = []struct {
 }
 
 // CanRestart checks whether a rolling restart may stop a broker or controller now. Without that node, every partition
-// must keep its leader and min.insync.replicas, every RPO bound must keep a remote copy, and the quorum must keep its
+// must keep its leader and min.insync.replicas, every lag limit must keep a remote copy, and the quorum must keep its
 // majority. All other nodes must be online and caught up.
 //
 // The snapshot must come from [kafka.Client.InspectForRestart]. An unknown node is an [errkind.Invalid] error.
@@ -57,7 +57,7 @@ func CanRestart(s *kafka.Snapshot, node int32, o Options) (*RestartCheck, error)
 	result := &RestartCheck{Node: node, Blockers: Findings{}, Risks: Findings{}}
 	for _, finding := range runChecks(f) {
 		blocks := blocksRestart(f, finding, node)
-		finding.Advice = nil // only a report decides whether it is due
+		finding.Advice = nil // it may be premature, because [chooseAdvice] has not filtered it
 		if len(finding.Details) == 0 {
 			finding.Details = []string{sentence(finding.Summary)}
 		}
@@ -116,25 +116,25 @@ func checkRestartWithoutLeader(f *facts, node int32) *Finding {
 
 func checkRestartExceedsMaxLag(f *facts, node int32) *Finding {
 	exceeds := atStake(f, node, func(p health.Partition) bool {
-		// A remote copy that lags still satisfies the bound for as long as the leader accepts writes.
+		// A remote copy that lags still satisfies the lag limit for as long as the leader accepts writes.
 		if isNearMaxLag(p) {
 			r := p.Replica(node)
 			stillFetches := r.Condition.Healthy() || r.Condition == health.Lagging || r.Cause == health.CauseThrottle
 			return stillFetches && slices.Contains(p.RemoteCopies(), node)
 		}
-		return p.HasLeader() && p.BoundRestsOn(node)
+		return p.HasLeader() && p.MaxLagDependsOn(node)
 	})
 	finding := new(Finding).explainPartitions(f.partitionsWhere(exceeds),
 		"Writes would fail on %s: no other remote copy satisfies observer.max.lag.ms.")
 	for _, topic := range f.topicsWhere(exceeds) {
 		first := health.PartitionsOf(f.snapshot, f.snapshot.Topic(topic))[0]
-		addRemedy(finding, "Add a remote copy, or remove the bound during the restart with %s.", operate.LiftMaxLag(first))
+		addRemedy(finding, "Add a remote copy, or temporarily disable the lag limit with %s.", operate.DisableMaxLag(first))
 	}
 	return ifExplained(finding)
 }
 
-// checkRestartBelowMinISR does not rely on automatic promotion, because writes fail until an observer has joined. Nor
-// does it rely on an observer that may leave the ISR before the node stops.
+// checkRestartBelowMinISR finds partitions whose ISR would become too small. It ignores automatic promotion, because
+// writes fail until an observer has joined. It also ignores observers that may leave the ISR before the node stops.
 func checkRestartBelowMinISR(f *facts, node int32) *Finding {
 	fails := atStake(f, node, func(p health.Partition) bool {
 		isr := p.LastingISR()
@@ -202,7 +202,7 @@ func survivesNoRestart(p health.Partition) bool { return len(p.Replicas) <= p.Mi
 
 func acceptsOutage(f *facts, p health.Partition) bool { return survivesNoRestart(p) && f.exempt(p) }
 
-// addRemedy adds a step, and a sentence in which %s stands for it, unless the finding already has that step.
+// addRemedy adds a step, and a sentence in which %s is replaced by the step. It skips a step that was already added.
 func addRemedy(finding *Finding, sentence string, step advice.Step) {
 	if !containsStep(finding.Advice, step) {
 		finding.explain(sentence, step).advise(step.Kind, step.Targets, step.Forecast)

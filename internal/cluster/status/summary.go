@@ -10,7 +10,7 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// Summary holds the figures of a [Report].
+// Summary contains the counts and per-broker data of a [Report].
 type Summary struct {
 	Cluster string `json:"cluster"`
 	// Partitions counts all partitions.
@@ -19,7 +19,7 @@ type Summary struct {
 	BelowMinISR int `json:"belowMinIsr"`
 	// Leaderless counts the partitions without a leader.
 	Leaderless int `json:"leaderless"`
-	// Refused counts the partitions that have enough in-sync replicas, but refuse acks=all because of an observer
+	// Refused counts the partitions that have enough in-sync replicas, but reject acks=all because of an observer
 	// setting.
 	Refused Refusals `json:"refused"`
 	// Hanging counts the partitions that accept writes, but wait for an in-sync replica that has stopped fetching.
@@ -47,14 +47,14 @@ type Summary struct {
 // rejecting counts the partitions that are known to reject writes with acks=all.
 func (s *Summary) rejecting() int { return s.BelowMinISR + s.Leaderless + s.Refused.Total() }
 
-// Uncertain counts the partitions that are known neither to accept writes nor to reject them.
+// Uncertain counts the partitions for which it is unknown whether they accept writes.
 func (s *Summary) Uncertain() int { return s.Partitions - s.Writable - s.rejecting() - s.Hanging }
 
-// Refusals counts partitions by the setting for which their leader refuses acks=all.
+// Refusals counts partitions by the setting that makes their leader reject acks=all writes.
 type Refusals struct {
 	// MaxLag is observer.max.lag.ms: no remote copy has caught up within that time.
 	MaxLag int `json:"maxLag"`
-	// Lease is observer.lease.ms: the leader has heard from neither the controllers nor all replicas.
+	// Lease is observer.lease.ms: the leader has lost contact with the controllers and with at least one replica.
 	Lease int `json:"lease"`
 }
 
@@ -66,7 +66,8 @@ type Broker struct {
 	ID    int32  `json:"id"`
 	Rack  string `json:"rack"`
 	Alive bool   `json:"alive"`
-	// Observer reports whether the broker is listed for a topic that it hosts or, if it hosts none, for any.
+	// Observer reports whether the broker is on the observer list of a topic that it hosts. For a broker without replicas,
+	// any observer list counts.
 	Observer bool `json:"observer"`
 	// Replicas, InSync and Leads count the partitions that the broker hosts, is in the ISR of, and leads.
 	Replicas int `json:"replicas"`
@@ -77,7 +78,7 @@ type Broker struct {
 	Lagging int   `json:"lagging"`
 	// Diverged counts the partitions on which it has records that the leader lost.
 	Diverged int `json:"diverged"`
-	// Stops and Leaderless count the partitions that would refuse writes, or have no leader, without the broker.
+	// Stops and Leaderless count the partitions that would reject writes, or have no leader, without the broker.
 	Stops      int `json:"stops"`
 	Leaderless int `json:"leaderless"`
 	// AtMinISR counts the partitions whose ISR would fall below min.insync.replicas, at least until an observer joins.
@@ -86,7 +87,7 @@ type Broker struct {
 	Conditions map[health.Condition]int `json:"conditions"`
 	// SavedRecords are those that the broker has saved before a truncation. They are unknown if it cannot report them.
 	SavedRecords kafka.Value[[]kafka.SavedRecords] `json:"savedRecords"`
-	// listed counts the replicas of topics that list the broker.
+	// listed counts the broker's replicas in topics whose observer list includes the broker.
 	listed int
 }
 

@@ -21,8 +21,8 @@ const recheckDelay = 5 * time.Second
 // errObsolete reports that the second check of an action disagrees with the first.
 var errObsolete = errors.New("the cluster has changed since the scan")
 
-// act takes the next action, or logs what it would be or what prevents it. It reports whether the journal matches the
-// cluster.
+// act performs the next promotion or demotion. If the watcher is read-only or the action is blocked, it only logs that.
+// It reports whether the [Journal] could be reconciled with the cluster.
 func (w *Watcher) act(ctx context.Context, s *kafka.Snapshot) (reconciled bool) {
 	const subject = "action"
 	if err := operate.CheckFullPatch(s); err != nil {
@@ -108,7 +108,8 @@ func (w *Watcher) execute(ctx context.Context, s *kafka.Snapshot, a action) erro
 	return runUnattended(ctx, w.client, s, plan)
 }
 
-// submit checks the action against a second snapshot, accepting no loss, records the intent, and then sends it.
+// submit checks against a second snapshot that the action is still needed and loses no records. It then writes the
+// action to the journal, and sends it to the cluster.
 func (w *Watcher) submit(ctx context.Context, s *kafka.Snapshot, a action) error {
 	err := safety.ApplyIf(ctx, w.client, safety.Plan{Config: a.Updates}, nil, func(second *kafka.Snapshot) error {
 		again, _ := decide(w.policy(second))
@@ -139,8 +140,8 @@ func (w *Watcher) submit(ctx context.Context, s *kafka.Snapshot, a action) error
 	return err
 }
 
-// checkSettings returns errObsolete if the observer settings have changed since s. Reading the logs can take seconds,
-// and Kafka has no compare-and-set.
+// checkSettings returns errObsolete if the observer settings have changed since s. Kafka has no compare-and-set, and
+// the preceding safety check can take seconds, so this check runs immediately before the write.
 func (w *Watcher) checkSettings(ctx context.Context, s *kafka.Snapshot) error {
 	latest, err := w.client.Snapshot(ctx)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"observer-patch/internal/cluster/watch"
 )
 
-// Scripts rely on the names of events. test/compat holds their fields, and other tests have the remaining names.
+// Scripts rely on the names of events. test/compat checks their fields, and other tests cover the remaining names.
 func TestEventNames(t *testing.T) {
 	causes := map[string]func(f *fixture){
 		"blocked": func(f *fixture) {

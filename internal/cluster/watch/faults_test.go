@@ -134,8 +134,8 @@ var faults = map[string]func(f *fixture){
 
 func TestFaults(t *testing.T) {
 	for name, test := range faults {
-		for _, release := range []string{"3.6", "4.1"} {
-			t.Run(name+"/"+release, func(t *testing.T) { withFixture(t, release, test) })
+		for _, version := range []string{"3.6", "4.1"} {
+			t.Run(name+"/"+version, func(t *testing.T) { withFixture(t, version, test) })
 		}
 	}
 }

@@ -9,9 +9,9 @@ import (
 	"observer-patch/internal/cluster/kafka"
 )
 
-// joinTimeout is how long a caught-up full replica is expected to join the ISR; it is the default of
-// replica.lag.time.max.ms. A partition that rejects writes does not grow, so a replica that has stopped fetching can
-// appear caught up indefinitely.
+// joinTimeout is how long the watcher waits for a caught-up full replica to join the ISR before it promotes an observer
+// instead. It equals the default of replica.lag.time.max.ms. A timeout is needed because a partition that rejects
+// writes does not grow, so a replica that has stopped fetching can appear caught up indefinitely.
 const joinTimeout = 30 * time.Second
 
 type replicaID struct {
@@ -19,8 +19,8 @@ type replicaID struct {
 	broker    int32
 }
 
-// joins tracks the caught-up full replicas that have yet to join an ISR below min.insync.replicas. since has the time
-// at which a scan first saw each replica in that state, and now is the time of the latest scan.
+// joins tracks the full replicas that are caught up but not yet in the ISR, in partitions below min.insync.replicas.
+// since maps each replica to the time when a scan first saw it in that state. now is the time of the latest scan.
 type joins struct {
 	now   time.Time
 	since map[replicaID]time.Time

@@ -32,13 +32,13 @@ type Journal struct {
 	auditLog string
 	lock     *flock.Flock // nil if read-only
 
-	// mu guards the files and the fields below. Only scans change state, and only the protector changes copying, so
-	// each reads its own field without the lock.
+	// mu guards the files and the fields below. The scan goroutine is the only writer of state, and the [protector] is the
+	// only writer of copying, so each may read its own field without the lock.
 	mu    sync.Mutex
 	state state
 	// copying lists the topics that the protector may have throttled.
 	copying []string
-	// failed is set while the last write has failed.
+	// failed is set if the most recent write failed.
 	failed bool
 }
 
@@ -69,7 +69,7 @@ func ReadJournal(dir string) (*Journal, error) {
 		err = errors.New("the pending demotion has no promotion")
 	}
 	if err != nil {
-		return nil, errkind.Refused.Errorf("%s is corrupt: %w; remove it, and demote by hand what the audit log shows "+
+		return nil, errkind.Refused.Errorf("%s is corrupt: %w; remove it, and manually demote what the audit log shows "+
 			"as promoted", path, err)
 	}
 	return j, nil
@@ -82,10 +82,10 @@ func OpenJournal(dir, auditLog string) (*Journal, error) {
 	mkdirErr := os.MkdirAll(dir, 0o750)
 	locked, err := lock.TryLock()
 	if err := cmp.Or(mkdirErr, err); err != nil {
-		return nil, errkind.Refused.Errorf("cannot use the state directory: %w; name a writable one", err)
+		return nil, errkind.Refused.Errorf("cannot use the state directory: %w; specify a writable one", err)
 	}
 	if !locked {
-		return nil, errkind.Refused.Errorf("another watch is using %s; run only one that acts per cluster", dir)
+		return nil, errkind.Refused.Errorf("another watch is using %s; only one may change a cluster", dir)
 	}
 
 	j, err := ReadJournal(dir)
@@ -147,7 +147,7 @@ func (j *Journal) write(next storedState, events ...event) (err error) {
 	return j.save(next)
 }
 
-// probe reports whether the audit log can be opened or, after a failed write, written.
+// probe checks that the audit log can be opened. After a failed write, it checks that writing works again.
 func (j *Journal) probe() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()

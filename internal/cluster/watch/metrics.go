@@ -255,7 +255,7 @@ func (all *series) addBrokers(s *kafka.Snapshot) {
 	}
 }
 
-// addRoles adds the series that tell observers from full replicas.
+// addRoles adds the series that distinguish observers from full replicas.
 func (all *series) addRoles(s *kafka.Snapshot, r *status.Report) {
 	type group struct {
 		broker    int32
@@ -281,7 +281,7 @@ func (all *series) addRoles(s *kafka.Snapshot, r *status.Report) {
 }
 
 func (all *series) addRecovery(s *kafka.Snapshot) {
-	// Brokers without the full patch hide the notes.
+	// The recovery state is stored in the dynamic configuration, whose values brokers without the full patch hide.
 	if with, _ := s.FullPatchBrokers(); len(with) == 0 || s.Observers.Unknown {
 		return
 	}

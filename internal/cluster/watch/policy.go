@@ -46,8 +46,8 @@ func decide(p policy) (*action, error) {
 	return a, nil
 }
 
-// configUnsettled returns an error unless all responsive brokers report the same observer settings. Notes may
-// differ, so that a promotion does not wait for a layout to reach all brokers.
+// configUnsettled returns an error unless all responsive brokers report the same observer settings. It ignores the
+// state that this tool stores in the configuration, so that a promotion does not wait for a new layout to propagate.
 func configUnsettled(s *kafka.Snapshot) error {
 	if s.Observers.Unknown {
 		return errors.New("the observer configuration cannot be read: " + strings.Join(s.Missing, "; "))
@@ -58,10 +58,11 @@ func configUnsettled(s *kafka.Snapshot) error {
 	return operate.CheckFullPatch(s)
 }
 
+// policy contains the inputs of [decide].
 type policy struct {
 	s *kafka.Snapshot
 	state
-	// Brokers with an action after cooldownStart are left alone.
+	// Brokers that were promoted or demoted after cooldownStart are skipped.
 	cooldownStart time.Time
 	joins         joins
 }
@@ -227,10 +228,11 @@ func (pol policy) checkBroker(b int32) error {
 	return nil
 }
 
-// nextDemotion reverts the newest promotion that is no longer needed, and whose lists no later one has changed.
+// nextDemotion returns the action that reverts the newest unneeded promotion. It skips a promotion if a later promotion
+// has changed the same observer lists.
 func (pol policy) nextDemotion() (a *action, blocked error) {
 	for i, promotion := range slices.Backward(pol.Promotions) {
-		if !pol.s.Observers.Reflects(promotion.Updates) || !dispensable(pol.s, promotion) {
+		if !pol.s.Observers.Reflects(promotion.Updates) || !canRevert(pol.s, promotion) {
 			continue
 		}
 
@@ -251,8 +253,8 @@ func (pol policy) nextDemotion() (a *action, blocked error) {
 	return nil, blocked
 }
 
-// checkUnlisted checks that a demotion does not promote an unfit observer as a side effect. That can happen when it
-// removes a topic's own list, and the default list has shrunk in the meantime.
+// checkUnlisted checks that a demotion does not, as a side effect, promote an observer that fails [checkTopic]. That
+// can happen when it removes a topic's own list, and the default list has shrunk in the meantime.
 func checkUnlisted(s *kafka.Snapshot, updates kafka.ConfigUpdates) error {
 	after := *s
 	after.Observers = s.Observers.With(updates)
@@ -269,9 +271,9 @@ func checkUnlisted(s *kafka.Snapshot, updates kafka.ConfigUpdates) error {
 	return nil
 }
 
-// dispensable reports whether each partition that a promotion affects is known to keep min.insync.replicas responsive
-// full replicas without it.
-func dispensable(s *kafka.Snapshot, promotion action) bool {
+// canRevert reports whether the promotion can be reverted. Every affected partition must be known to keep
+// min.insync.replicas responsive full replicas afterwards.
+func canRevert(s *kafka.Snapshot, promotion action) bool {
 	reverted := s.Observers.With(promotion.Previous)
 	for p := range health.Partitions(s) {
 		after := p.Under(reverted)

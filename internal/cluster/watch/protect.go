@@ -25,22 +25,24 @@ import (
 const (
 	// planningTime is how long a step looks for further topics to protect. The next step continues from there.
 	planningTime = time.Second
-	// retryDelay follows a failed attempt to protect a topic.
+	// retryDelay is the time to wait after a failed attempt to protect a topic.
 	retryDelay = time.Minute
 )
 
-// newTopics is what a watcher remembers about the topics with partitions that the layout does not know. None of it
-// needs to survive a restart: the shape is stored last, so a topic stays new until all its moves are submitted.
+// newTopics tracks the topics that have partitions to which the stored [layout.Layout] has not been applied yet. It
+// does not need to survive a restart: the layout is updated last, so a topic counts as new until all its moves are
+// submitted.
 type newTopics struct {
 	// cursor is the last topic that was considered.
 	cursor string
-	// logged has the last record on each topic, to suppress repetitions.
+	// logged maps each topic to its last log entry, to suppress repetitions.
 	logged map[string]string
-	// failed has the time of each topic's last failed attempt. It is retried alone, so that it cannot fail others.
+	// failed maps each topic to the time of its last failed attempt. Such a topic is retried in its own batch, so that it
+	// cannot make other topics fail.
 	failed map[string]time.Time
 }
 
-// protector gives new topics their observers. It runs beside the scans, so that no promotion waits for it.
+// protector adds observers to new topics. It runs concurrently with the scans, so that it never delays a promotion.
 type protector struct {
 	options Options
 	metrics *Metrics
@@ -48,7 +50,7 @@ type protector struct {
 	// client is separate from the client of the scans. A broker serves the requests of a connection in order, so a
 	// shared connection would delay the scans.
 	client *kafka.Client
-	// promoting is set while the watcher has promoted an observer, or may have.
+	// promoting is set while one of the watcher's promotions is pending or in effect.
 	promoting bool
 	newTopics newTopics
 	changeLog
@@ -119,7 +121,7 @@ func (p *protector) protectNewTopics(ctx context.Context, s *kafka.Snapshot, ong
 	if len(topics) == 0 {
 		return nil
 	}
-	if err := p.checkCalm(s); err != nil {
+	if err := p.checkNoIncident(s); err != nil {
 		return err
 	}
 
@@ -136,10 +138,10 @@ func (p *protector) protectNewTopics(ctx context.Context, s *kafka.Snapshot, ong
 	}
 
 	r, err := pl.plan(lo.FlatMap(plans, func(r operate.Reassignment, _ int) []string { return r.Topics })...)
-	if err != nil { // each fits on the disks, but not all together
+	if err != nil { // there is disk space for each topic, but not for all of them together
 		r = plans[0]
 	}
-	if len(r.Moves) > operate.WaveSize { // the topic stays new, and gets its next wave when this one has caught up
+	if len(r.Moves) > operate.WaveSize { // submit one wave now; the topic stays new, so a later step continues
 		r.Moves = r.Moves[:operate.WaveSize]
 		r.Config = nil
 	}
@@ -168,8 +170,8 @@ func isDeletion(err error) bool {
 	return unlisted || errors.Is(err, kerr.UnknownTopicOrPartition)
 }
 
-// findNewTopics returns the topics with partitions that the layout does not know, starting after the cursor. It also
-// drops all other topics from p.newTopics.
+// findNewTopics returns the topics with partitions to which the layout has not been applied, starting after the cursor.
+// It also drops all other topics from p.newTopics.
 func (p *protector) findNewTopics(s *kafka.Snapshot, l *layout.Layout) []string {
 	var names []string
 	for i, t := range s.Topics {
@@ -188,9 +190,9 @@ func (p *protector) findNewTopics(s *kafka.Snapshot, l *layout.Layout) []string 
 	return slices.Concat(after, before)
 }
 
-// checkCalm returns an error during an incident, or if the snapshot is incomplete. Roles can be temporary then, and a
-// topic's stored shape must not be derived from them.
-func (p *protector) checkCalm(s *kafka.Snapshot) error {
+// checkNoIncident returns an error during an incident, or if the snapshot is incomplete. Roles can be temporary then,
+// and a topic's stored shape must not be derived from them.
+func (p *protector) checkNoIncident(s *kafka.Snapshot) error {
 	open, err := recoverystate.Assess(s)
 	switch {
 	case s.NoController:
@@ -203,7 +205,7 @@ func (p *protector) checkCalm(s *kafka.Snapshot) error {
 	return cmp.Or(err, operate.CheckComplete(s), layoutUnsettled(s))
 }
 
-// layoutUnsettled is like configUnsettled, but includes the notes.
+// layoutUnsettled is like configUnsettled, but also requires the brokers to agree on the stored layout.
 func layoutUnsettled(s *kafka.Snapshot) error {
 	if err := configUnsettled(s); err != nil {
 		return err
@@ -214,8 +216,8 @@ func layoutUnsettled(s *kafka.Snapshot) error {
 	return nil
 }
 
-// chooseBatch returns the plans of topics that fit in one wave, and logs why others cannot be protected. In a dry run,
-// it logs the plans instead.
+// chooseBatch returns plans for as many topics as [operate.WaveSize] allows, and logs the topics that cannot be
+// protected. In a dry run, it logs the plans instead of returning them.
 func (p *protector) chooseBatch(pl topicPlanner, topics []string) (plans []operate.Reassignment) {
 	deadline := time.Now().Add(planningTime)
 	moving := topicsOf(pl.ongoing)
@@ -236,7 +238,7 @@ func (p *protector) chooseBatch(pl topicPlanner, topics []string) (plans []opera
 
 		p.newTopics.cursor = topic
 		switch {
-		case errors.Is(err, errNoRoom): // its figures change with every scan
+		case errors.Is(err, errNoRoom): // use a fixed key, because the sizes in the message keep changing
 			p.logTopic(topic, errNoRoom.Error(), "blocked", "reason", err.Error())
 		case err != nil:
 			p.logTopic(topic, err.Error(), "blocked", "reason", err.Error())
@@ -268,13 +270,13 @@ var errNoRoom = errors.New("cannot copy it")
 type topicPlanner struct {
 	s        *kafka.Snapshot
 	draining []int32
-	// promoted are the lists that lack a promoted observer.
+	// promoted contains the observer lists from which a broker seems to have been promoted.
 	promoted []kafka.ObserverList
 	ongoing  []operate.Move
 	disks    func() kafka.Disks
 }
 
-// plan refuses whatever the protect command would refuse, or ask about.
+// plan plans the protection of the topics. It fails where the protect command would refuse or warn of a risk.
 func (pl topicPlanner) plan(topics ...string) (r operate.Reassignment, err error) {
 	if lo.Some(topicsOf(pl.ongoing), topics) {
 		return r, errors.New("another client is reassigning it")
@@ -319,7 +321,7 @@ func (pl topicPlanner) plan(topics ...string) (r operate.Reassignment, err error
 	return r, safety.Refuse(safety.Losses(pl.s, r.Plan()))
 }
 
-// submit records the intent, starts the moves, and then stores the shapes.
+// submit writes the action to the journal, starts the moves, and then updates the stored layout.
 func (p *protector) submit(ctx context.Context, s *kafka.Snapshot, r operate.Reassignment) error {
 	copying := p.journal.copying
 	if len(r.Moves) > 0 && p.options.Throttle > 0 {
@@ -359,8 +361,8 @@ func (p *protector) moveAndStore(ctx context.Context, s *kafka.Snapshot, r opera
 	return err
 }
 
-// checkUnchanged returns errObsolete if the observer configuration, which includes the layout, or one of the moves'
-// partitions has changed since s. Reading the logs can take seconds, and Kafka has no compare-and-set.
+// checkUnchanged returns errObsolete if the observer configuration, the layout or one of the moves' partitions has
+// changed since s. Kafka has no compare-and-set, and planning can take seconds, so it is called just before each write.
 func (p *protector) checkUnchanged(ctx context.Context, s *kafka.Snapshot, moves []operate.Move) error {
 	latest, err := p.client.Snapshot(ctx)
 	if err != nil {

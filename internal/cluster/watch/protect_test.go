@@ -22,7 +22,7 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// withProtection adds --protect. The layout knows orders, and the topic "new" is on brokers 1 to 3.
+// withProtection enables --protect. The stored layout includes orders, but not the topic "new" on brokers 1 to 3.
 func withProtection(t *testing.T, test func(f *fixture)) {
 	withFixture(t, "4.1", func(f *fixture) {
 		f.options.Protect = true
@@ -62,7 +62,7 @@ func (f *fixture) requireBlocked(reason string) {
 	require.Equal(f, 1, strings.Count(f.log.String(), reason))
 }
 
-// mover stands for a command that has just read the cluster.
+// mover simulates another command that has just read the cluster.
 func (f *fixture) mover() *operate.Mover {
 	client := kafka.NewClient(f.Cluster)
 	s, err := client.Inspect(f.Context())

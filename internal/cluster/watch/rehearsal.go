@@ -16,7 +16,8 @@ var (
 	failoverCheck = gauge("failover_check_passed", "Whether a check of the rehearsal has passed.", "check")
 )
 
-// rehearseRegularly runs beside the scans and on its own connections, so that no promotion waits for it.
+// rehearseRegularly periodically checks whether a failover would succeed, and exports the result as metrics. It runs
+// concurrently with the scans and on its own connections, so that it never delays a promotion.
 func (w *Watcher) rehearseRegularly(ctx context.Context) {
 	log := newChangeLog(w.log)
 	for {

@@ -10,7 +10,7 @@ import (
 	"observer-patch/internal/cluster/operate"
 )
 
-// pendingTimeout is how long a request with an unknown outcome is given to show in the cluster's configuration.
+// pendingTimeout is how long to wait for a request with an unknown outcome to appear in the cluster's configuration.
 const pendingTimeout = 15 * time.Second
 
 type verb string
@@ -26,7 +26,7 @@ type action struct {
 	Verb   verb   `json:"verb"`
 	Broker int32  `json:"broker"`
 	Reason string `json:"reason"`
-	// Updates and Previous hold both keys of each changed list, after and before the action.
+	// Updates and Previous contain the broker IDs and racks of each changed list, after and before the action.
 	Updates  kafka.ConfigUpdates `json:"updates"`
 	Previous kafka.ConfigUpdates `json:"previous"`
 	// Reverts is the index in state.Promotions of the promotion that a demotion reverts.
@@ -41,7 +41,7 @@ func (a action) attrs() []any {
 type event struct {
 	name string
 	action
-	// topics and moves take the place of the action in the events of new topics.
+	// topics and moves are set instead of action in events about protecting new topics.
 	topics []string
 	moves  []operate.Move
 }
@@ -66,7 +66,7 @@ const (
 // state is what a watcher remembers across restarts. Its methods return modified copies.
 type state struct {
 	Cluster string `json:"cluster"`
-	// Racks has each broker's last known rack. Before Kafka 4.0, the cluster omits those of offline brokers.
+	// Racks maps each broker to its last known rack. Before Kafka 4.0, the cluster omits the racks of offline brokers.
 	Racks map[int32]string `json:"racks"`
 	// Promotions are those that the watcher made and may revert, oldest first.
 	Promotions []action `json:"promotions"`
@@ -112,7 +112,8 @@ func (st state) complete(now time.Time) (state, event) {
 	return st, event{name: string(a.Verb) + "d", action: a}
 }
 
-// reconcile compares the state with the cluster. It fails if they cannot be compared.
+// reconcile resolves the pending action, and drops the promotions that someone else has changed. It fails if the state
+// belongs to another cluster.
 func (st state) reconcile(s *kafka.Snapshot, now time.Time) (_ state, events []event, err error) {
 	if st.Cluster != "" && st.Cluster != s.ClusterID {
 		return st, nil, fmt.Errorf("the state directory belongs to cluster %s, but this is %s; use one per cluster",
@@ -146,8 +147,8 @@ func (st state) reconcile(s *kafka.Snapshot, now time.Time) (_ state, events []e
 		}
 	}
 
-	// Undo the promotions on a copy of the configuration, newest first. If the copy does not match a promotion,
-	// somebody else has changed that list, and the watcher gives the promotion up.
+	// Undo the promotions on a copy of the configuration, newest first. If the copy does not match a promotion, somebody
+	// else has changed that list, and the watcher will no longer revert that promotion.
 	config := s.Observers
 	for i, a := range slices.Backward(st.Promotions) {
 		if config.Reflects(a.Updates) {

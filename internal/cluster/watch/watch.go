@@ -1,6 +1,6 @@
-// Package watch scans a cluster periodically. It logs each change of state, exports Prometheus metrics and, on request,
-// promotes and demotes observers from outside the brokers, and protects new topics.
-// docs/how-to/watch.md states the rules.
+// Package watch scans a cluster periodically, logs each change of state, and exports Prometheus metrics. Optionally, it
+// promotes observers into the ISR during an outage and demotes them afterwards, and it protects new topics by adding
+// observers to them. See docs/operate/monitoring.md for the rules.
 package watch
 
 import (
@@ -34,7 +34,7 @@ type Options struct {
 	// PartitionMetrics adds series for each partition.
 	PartitionMetrics bool
 	Status           status.Options
-	// Rehearse has the racks to which a failover is rehearsed, if any, and Accept the checks that may fail.
+	// Rehearse lists the target racks of a periodic failover dry run, if any. Accept lists its checks that may fail.
 	Rehearse []string
 	Accept   []recovery.Check
 }
@@ -49,7 +49,7 @@ type Watcher struct {
 	joins   joins
 	changeLog
 
-	// protector belongs to a goroutine of background while protecting is set.
+	// While protecting is set, only the background goroutine may access protector.
 	protector  *protector
 	protecting atomic.Bool
 	background sync.WaitGroup
@@ -119,8 +119,8 @@ func (w *Watcher) Run(ctx context.Context) {
 	}
 }
 
-// Scan reads the cluster, updates the metrics, and promotes or demotes at most one broker. It then starts the work on
-// new topics, which ends with ctx, and for which no scan waits. Failures are logged.
+// Scan reads the cluster, updates the metrics, and promotes or demotes at most one broker. It then starts protecting
+// new topics in the background. Canceling ctx stops that work. Failures are logged.
 func (w *Watcher) Scan(ctx context.Context) {
 	start := time.Now()
 	// The protector needs a snapshot that shows all its earlier changes.
@@ -142,7 +142,8 @@ func (w *Watcher) Scan(ctx context.Context) {
 			w.startProtector(ctx, s)
 		}
 		if s.NoController {
-			// A broker still holds the quorum request, and would seem unresponsive on that connection.
+			// A broker is still processing the unanswered quorum request, which blocks that connection. Reconnect, so that the
+			// broker does not appear unresponsive in the next scan.
 			w.disconnect()
 		}
 	}
@@ -194,7 +195,7 @@ func (w *Watcher) startProtector(ctx context.Context, s *kafka.Snapshot) {
 	})
 }
 
-// logState logs the report if it differs from the last one in more than its lag.
+// logState logs the report if anything other than the lag has changed since the last report.
 func (w *Watcher) logState(r *status.Report) {
 	brokers := map[int32]any{}
 	for _, b := range r.Brokers {

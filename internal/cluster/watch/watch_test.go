@@ -49,8 +49,8 @@ type fixture struct {
 	watcher *watch.Watcher
 }
 
-func withFixture(t *testing.T, release string, test func(f *fixture)) {
-	withSpec(t, fakekafka.Spec{Release: release}, test)
+func withFixture(t *testing.T, version string, test func(f *fixture)) {
+	withSpec(t, fakekafka.Spec{Release: version}, test)
 }
 
 func withSpec(t *testing.T, spec fakekafka.Spec, test func(f *fixture)) {

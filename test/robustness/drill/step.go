@@ -38,7 +38,7 @@ func (d *drill) perform(ctx context.Context, s step) (outcome, error) {
 		d.replace(s.Targets.Brokers)
 	case advice.Unregister:
 		d.cluster.Unregister(s.Targets.Brokers[0])
-	case advice.LiftThrottle:
+	case advice.RemoveThrottle:
 		d.liftThrottles(s.Targets.Topics)
 	case advice.ChooseObserver:
 		s.Kind = advice.Protect

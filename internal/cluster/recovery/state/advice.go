@@ -104,7 +104,7 @@ func (o *Outstanding) Steps(s *kafka.Snapshot) []advice.Step {
 	case len(o.Awaited) > 0:
 		return []advice.Step{{
 			Kind:     advice.WriteOff,
-			Forecast: advice.Forecast{Condition: advice.IfDisksLost, LostDisks: o.Awaited, Effect: advice.GivesUpRecords},
+			Forecast: advice.Forecast{Condition: advice.IfDisksLost, LostDisks: o.Awaited, Effect: advice.DiscardsRecords},
 		}}
 	case len(o.WrittenOff) > 0 && !canRestore: // status leads through their replacement
 		return nil
@@ -145,7 +145,7 @@ func (o *Outstanding) DivergenceStep(s *kafka.Snapshot) advice.Step {
 func unobservedTopics(s *kafka.Snapshot) (topics []string) {
 	for p := range health.Partitions(s) {
 		online := func(broker int32) bool { return !p.IsOffline(broker) }
-		if p.LacksBoundedCopyAfter(health.Event{}, online) {
+		if p.MaxLagUnmetAfter(health.Event{}, online) {
 			topics = append(topics, p.Topic.Name)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"observer-patch/test/framework/kafkatest"
 )
 
-// The rules are in "Phases" of docs/explanation/recovery.md.
+// The rules are in "Phases" of docs/maintain/recovery.md.
 func TestWhatKeepsARecoveryOpen(t *testing.T) {
 	const westIsShort = eastOnline + "broker 4 west dead\n" +
 		"orders-0 min=1 replicas=3,4,1,2 isr=3 ends=1:120/2,2:120/2,3:120/2"
@@ -35,12 +35,12 @@ func TestWhatKeepsARecoveryOpen(t *testing.T) {
 		finished bool
 	}{
 		{name: "nothing", cluster: eastFollows, next: advice.Salvage, effect: advice.FinishesRecovery, finished: true},
-		{name: "offline brokers", cluster: eastAway, next: advice.WriteOff, effect: advice.GivesUpRecords},
+		{name: "offline brokers", cluster: eastAway, next: advice.WriteOff, effect: advice.DiscardsRecords},
 		{
 			name:    "logs that cannot be compared",
 			cluster: eastOnline + "orders-0 min=1 replicas=3,1,2 isr=3 ends=3:120/2",
 			next:    advice.WriteOff,
-			effect:  advice.GivesUpRecords,
+			effect:  advice.DiscardsRecords,
 		},
 		{name: "a broker that is not fenced yet", cluster: "broker 1 east silent", next: advice.Status},
 		{name: "a diverged replica", cluster: eastDiverged, next: advice.Salvage, effect: advice.RecoversRecords},
