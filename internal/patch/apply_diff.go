@@ -18,11 +18,11 @@ import (
 )
 
 // ApplyDiff applies a unified diff from git diff, git format-patch or diff -ruN, which may change a file repeatedly. A
-// hunk must match without fuzz, at its stated line or at exactly one other. The owner of each edit is
+// hunk must match without fuzz, either at its stated line or at exactly one other line. [Edit.Owner] is set to
 // "<path>#<hunk number>".
 //
-// Path traversal, symbolic links, binary hunks and mode changes are [errkind.Refused]. Hunks that do not apply are
-// [errkind.Drift]; the error says how close each comes.
+// Path traversal, symbolic links, binary hunks and mode changes are [errkind.Refused] errors. A hunk that does not
+// apply is an [errkind.Drift] error, which describes the closest match.
 func ApplyDiff(fsys fs.FS, text []byte) (Tree, error) {
 	files, err := parseDiff(text)
 	if err != nil {
@@ -48,7 +48,7 @@ func (d fileDiff) moves() bool { return d.from != "" && d.to != "" && d.from != 
 
 func (d fileDiff) hasHeader(line string) bool { return slices.Contains(d.Extended, line) }
 
-// applyFiles applies diffs on top of the changes in t. If owner is set, it replaces the path in the owners of edits.
+// applyFiles applies diffs on top of the changes in t. If owner is set, it is used instead of the path in [Edit.Owner].
 func (t *Tree) applyFiles(fsys fs.FS, files []*diff.FileDiff, owner string) error {
 	var mismatches []error
 	for _, file := range files {
@@ -71,7 +71,7 @@ func (t *Tree) applyFiles(fsys fs.FS, files []*diff.FileDiff, owner string) erro
 		case len(errs) > 0:
 			mismatches = append(mismatches, errs...)
 		case d.to == "" && len(f.After) > 0:
-			mismatches = append(mismatches, fmt.Errorf("  %s: is deleted, but has lines that the patch does not", name))
+			mismatches = append(mismatches, fmt.Errorf("  %s: is deleted, but has lines that are not in the patch", name))
 		case d.moves():
 			t.add(wholeFile(d.to, cmp.Or(owner, d.to), nil, f.After))
 			if !d.hasHeader("copy from " + d.from) {
@@ -84,7 +84,7 @@ func (t *Tree) applyFiles(fsys fs.FS, files []*diff.FileDiff, owner string) erro
 
 	if len(mismatches) > 0 {
 		return errkind.Drift.Errorf("the patch does not match the sources:\n%w\n"+
-			"Make it against the tag of this release, without this tool's changes", errors.Join(mismatches...))
+			"Create the patch against the unmodified tag of this Kafka version", errors.Join(mismatches...))
 	}
 
 	sortFiles(t.Files)
@@ -96,7 +96,7 @@ func (d fileDiff) preimage(fsys fs.FS) ([]byte, error) {
 	inPlace := d.from == d.to
 	if d.to != "" && !inPlace {
 		if _, err := fs.ReadFile(fsys, d.to); !errors.Is(err, fs.ErrNotExist) {
-			return nil, errkind.Drift.Errorf("the patch adds %s, which the tree already has", d.to)
+			return nil, errkind.Drift.Errorf("the patch adds %s, which already exists", d.to)
 		}
 	}
 
@@ -104,7 +104,7 @@ func (d fileDiff) preimage(fsys fs.FS) ([]byte, error) {
 		return nil, nil
 	}
 	if inPlace && len(d.Hunks) == 0 {
-		return nil, fmt.Errorf("the patch is damaged: it names %s and has no hunk for it", d.from)
+		return nil, fmt.Errorf("the patch is damaged: it lists %s but has no hunk for it", d.from)
 	}
 
 	text, err := fs.ReadFile(fsys, d.from)
@@ -118,7 +118,7 @@ func (d fileDiff) preimage(fsys fs.FS) ([]byte, error) {
 	}
 
 	return nil, errkind.Drift.Errorf(
-		"the patch changes %s, which the sources do not have; use a backport of the fix to this release", d.from)
+		"the patch changes %s, which is not in the sources; backport the fix to this Kafka version", d.from)
 }
 
 // wholeFile returns the change that replaces all lines of a file.
@@ -165,7 +165,7 @@ func parseDiff(text []byte) (files []*diff.FileDiff, err error) {
 	}
 
 	text = mailFooter.ReplaceAll(text, nil)
-	// The text has no NUL byte, so one can mark the start of each section.
+	// The text contains no NUL byte, so NUL can be used to separate the sections.
 	text = sectionStart.ReplaceAll(text, []byte("\x00$1"))
 	sections := bytes.Split(text, []byte{0})
 	for _, section := range sections {
@@ -183,7 +183,7 @@ func parseDiff(text []byte) (files []*diff.FileDiff, err error) {
 				return nil, err
 			}
 			if len(parsed) == 0 && header != nil {
-				return nil, fmt.Errorf("the patch is damaged: it names %s and has no hunk for it", header[2])
+				return nil, fmt.Errorf("the patch is damaged: it lists %s but has no hunk for it", header[2])
 			}
 			files = append(files, parsed...)
 		}
@@ -196,7 +196,7 @@ func parseDiff(text []byte) (files []*diff.FileDiff, err error) {
 }
 
 func parseSection(text []byte) ([]*diff.FileDiff, error) {
-	if !textHunk.Match(text) { // the parser takes the blank line before the next mail for a header
+	if !textHunk.Match(text) { // the parser would mistake the blank line before the next mail for a header
 		text = slices.Concat(bytes.TrimRight(text, "\n"), []byte("\n"))
 	}
 
@@ -241,9 +241,9 @@ var newMode = regexp.MustCompile(`^new (?:file )?mode ([0-7]{6})`)
 
 // resolvePaths converts the names in a diff to paths in the tree.
 func resolvePaths(file *diff.FileDiff) (d fileDiff, err error) {
-	namesNoFile := file.OrigName == devNull && file.NewName == devNull
-	if file.NewName == "" || namesNoFile {
-		return fileDiff{}, fmt.Errorf("the patch has only the name of %s; make it with diff -ruN", file.OrigName)
+	bothDevNull := file.OrigName == devNull && file.NewName == devNull
+	if file.NewName == "" || bothDevNull {
+		return fileDiff{}, fmt.Errorf("the patch lists %s without its content; create it with diff -ruN", file.OrigName)
 	}
 
 	d.FileDiff = file
@@ -309,12 +309,12 @@ func treePath(name string, bare bool) (string, error) {
 	case path.IsAbs(name) || strings.ContainsAny(name, "\\:"):
 		return "", fmt.Errorf("%q is an absolute path; expected a/<path below the tree>", name)
 	case !ok || first == ".." || !fs.ValidPath(rest) || rest == ".":
-		return "", fmt.Errorf("%q leaves the tree; expected a/<path below the tree>", name)
+		return "", fmt.Errorf("%q is outside the tree; expected a/<path below the tree>", name)
 	}
 
 	for _, part := range strings.Split(rest, "/") {
 		if strings.EqualFold(part, ".git") {
-			return "", fmt.Errorf("%q is git's own; expected a source file", name)
+			return "", fmt.Errorf("%q is inside .git; expected a source file", name)
 		}
 	}
 	return rest, nil

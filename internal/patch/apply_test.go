@@ -68,10 +68,10 @@ func TestApplyRejectsOverlappingReplacements(t *testing.T) {
 	matches, mismatches := anchor.Locate("F", []byte(meadow), hooks, zk)
 	require.Empty(t, mismatches)
 	_, _, err := patch.Apply([]byte(meadow), matches)
-	assert.ErrorContains(t, err, "hooks r1 and r2 replace in the same line 3")
+	assert.ErrorContains(t, err, "hooks r1 and r2 both replace text in line 3")
 }
 
 func TestApplyRejectsMatchOutOfRange(t *testing.T) {
 	_, _, err := patch.Apply([]byte("a\n"), []anchor.Match{{Hook: "h", Path: "F", Op: anchor.Before, Start: 3, End: 3}})
-	assert.ErrorContains(t, err, "F has 1 lines, the place is lines 3 to 3")
+	assert.ErrorContains(t, err, "F has 1 lines, but the match is at lines 3 to 3")
 }

@@ -9,13 +9,13 @@ import (
 	"observer-patch/internal/patch/anchor"
 )
 
-// editedFile is a patched source file that a maintainer has edited, split into upstream's lines and the patch's blocks.
+// editedFile is a patched Kafka source file that a maintainer has edited. To import the edits back into patches/, the
+// file is split into upstream's original lines and the blocks that the patch added.
 type editedFile struct {
 	path     string
 	src      []byte
 	upstream []string
-	// lines is the edited text without the added import statements. imports has those statements, such as "import
-	// a.B;".
+	// lines is the edited text without the added import statements, which are stored in imports.
 	lines   []string
 	imports []string
 	// numbers[i] is the 1-based line number of lines[i] in the edited file.
@@ -35,10 +35,10 @@ type block struct {
 	// it.
 	at       int
 	replaces bool
-	// guessed is set if the block directly follows another block, so that no upstream line confirms at. A short match
-	// after such a block may be accidental, and is not used as the position of an error.
+	// guessed is set if the block directly follows another block, so that no upstream line confirms its position. A short
+	// match after such a block may be accidental, and is not used as the position of an error.
 	guessed bool
-	// hook is the hook of the catalog that the block belongs to; nil for a new one.
+	// hook is the existing hook that the block belongs to, or nil if the block is new.
 	hook *knownHook
 }
 
@@ -48,7 +48,7 @@ func (b *block) errorf(format string, args ...any) error {
 
 var namedReason = regexp.MustCompile(`^(` + anchor.HunkName + `): (\S.*)$`)
 
-// named splits a label of the form "HOOK[/PART]: REASON". For any other, name is empty.
+// named splits a label of the form "HOOK[/PART]: REASON". For any other label, name is empty.
 func (b *block) named() (name, why string) {
 	isNewLabel := b.hook == nil || b.hook.Why != b.label
 	if m := namedReason.FindStringSubmatch(b.label); m != nil && isNewLabel {
@@ -57,7 +57,7 @@ func (b *block) named() (name, why string) {
 	return "", b.label
 }
 
-// isAt reports whether a match puts its hunk where the block is.
+// isAt reports whether m refers to the same position as the block.
 func (b *block) isAt(m *anchor.Match) bool {
 	if m == nil || m.Path != b.file.path || b.replaces != (m.Op == anchor.Replace) {
 		return false
@@ -68,7 +68,8 @@ func (b *block) isAt(m *anchor.Match) bool {
 	return b.at == m.Start-1
 }
 
-// splitImports returns the file with its added imports set apart, and without blocks.
+// splitImports returns an editedFile in which the added imports are separated from the other lines. It does not set
+// blocks.
 func splitImports(path string, src, text []byte) *editedFile {
 	f := &editedFile{path: path, src: src, upstream: anchor.SplitLines(src)}
 	inHeader := true
@@ -90,7 +91,7 @@ func splitImports(path string, src, text []byte) *editedFile {
 	return f
 }
 
-// lineAt returns "" beyond the end of the file.
+// lineAt returns lines[index], or "" if index is beyond the end.
 func lineAt(lines []string, index int) string {
 	if index >= len(lines) {
 		return ""
@@ -141,10 +142,10 @@ func (a *aligner) startOf(n int) int {
 	return a.blocks[n].index
 }
 
-// upstreamFrom reports whether the rest of the file aligns, assuming that the edited lines from index line up to block
-// n are upstream's lines from index at.
+// upstreamFrom reports whether the rest of the file aligns, assuming that a.lines[line:] matches a.upstream[at:] up to
+// the start of block n.
 func (a *aligner) upstreamFrom(line, at, n int) bool {
-	const tooManyForChance = 3
+	const minReliableMatch = 3
 	first := line
 	end := a.startOf(n)
 	for line < end && at < len(a.upstream) && a.lines[line] == a.upstream[at] {
@@ -152,7 +153,7 @@ func (a *aligner) upstreamFrom(line, at, n int) bool {
 		at++
 	}
 
-	isCertain := n == 0 || !a.blocks[n-1].guessed || line-first >= tooManyForChance
+	isCertain := n == 0 || !a.blocks[n-1].guessed || line-first >= minReliableMatch
 	if at > a.furthest && isCertain {
 		a.furthest = at
 		a.stuck = line
@@ -227,8 +228,8 @@ func (b *block) text() string {
 	return strings.ReplaceAll(strings.TrimPrefix(code, b.indent), "\n"+b.indent, "\n")
 }
 
-// replacementOf returns the text that a replacing block has in place of fragment. ok is false unless upstream's line
-// contains the fragment exactly once, and the block leaves the rest of that line unchanged.
+// replacementOf returns the text with which the block replaces fragment. ok is false unless upstream's line contains
+// the fragment exactly once, and the block leaves the rest of that line unchanged.
 func (b *block) replacementOf(fragment string) (replacement string, ok bool) {
 	line := strings.TrimPrefix(strings.TrimSuffix(b.file.upstream[b.at], "\n"), b.indent)
 	if strings.TrimSpace(fragment) == "" || strings.Count(line, fragment) != 1 {
@@ -240,7 +241,8 @@ func (b *block) replacementOf(fragment string) (replacement string, ok bool) {
 	return replacement, hasBefore && hasAfter && strings.TrimSpace(replacement) != ""
 }
 
-// fragments returns the parts of upstream's line that cover what a replacing block changes, shortest first.
+// fragments returns the candidates for [anchor.Place.Fragment], shortest first. Each is a part of upstream's line that
+// includes everything that the block changes.
 func (b *block) fragments() []string {
 	tokens := anchor.Tokens(strings.TrimSpace(b.file.upstream[b.at]))
 	var all []string

@@ -11,7 +11,7 @@ import (
 	"observer-patch/internal/patch/anchor"
 )
 
-// suppressions lists the exceptions of upstream's checkstyle.
+// suppressions is the path of the checkstyle suppressions file in Kafka's source tree.
 const suppressions = "checkstyle/suppressions.xml"
 
 // WithoutHeaderCheck adds a checkstyle suppression for the new classes, which cannot carry the ASF license header. If

@@ -11,7 +11,7 @@ import (
 	"observer-patch/internal/patch/anchor"
 )
 
-// Commit is one step of the patch as a series.
+// Commit is one commit of the patch, when the patch is exported as a series for git am.
 type Commit struct {
 	// Name, Subject and Message are as in [anchor.Layer].
 	Name    string
@@ -21,9 +21,9 @@ type Commit struct {
 	Tree Tree
 }
 
-// Commits divides the plan's tree into one commit for each layer that changes something in the target. Applied in
-// order, the commits give the same files as the tree. The extra patches, if any, share a first commit, because the
-// hooks were located on top of them.
+// Commits splits the planned changes into one commit for each [anchor.Layer] (feature) that changes something in the
+// target. Applied in order, the commits produce the same files as p.Tree. The user's extra patches, if any, are
+// combined in the first commit, because the observer patch is applied on top of them.
 //
 // The arguments are those of [NewPlan]. It fails if the plan has mismatches, or if [anchor.Catalog.Layers] fails.
 func (p *Plan) Commits(fsys fs.FS, catalog *anchor.Catalog) ([]Commit, error) {
@@ -67,7 +67,7 @@ func (s Series) emptyCommit() Commit {
 	return Commit{Name: "extra-patches", Subject: "Apply the extra patches", Message: message}
 }
 
-// since returns what t changes after previous, which is an earlier prefix of the same series.
+// since returns the changes from previous to t. previous must be the result of applying fewer layers of the same patch.
 func (t Tree) since(previous Tree) Tree {
 	var change Tree
 	for _, file := range t.Files {
@@ -81,7 +81,8 @@ func (t Tree) since(previous Tree) Tree {
 	return change
 }
 
-// since relies on f having each edit of previous in the same order, with the same text unless that was a stand-in.
+// since returns the changes from previous to f. It assumes that f contains every edit of previous, in the same order.
+// The text of an edit differs only if previous used a stand-in, which is a simplified version of a later layer's code.
 func (f File) since(previous File) File {
 	change := File{Path: f.Path, Before: previous.After, After: f.After}
 	before := anchor.SplitLines(change.Before)
@@ -96,7 +97,8 @@ func (f File) since(previous File) File {
 				earlier = earlier[1:]
 				continue
 			}
-			// All imports of a file have the same Pos, and none is a stand-in.
+			// An edit with the same Pos but different text replaces a stand-in. Imports are the exception, because all imports
+			// of a file share one Pos.
 			if edit.Owner != anchor.ImportID {
 				edit.OldLines = old
 				earlier = earlier[1:]
@@ -118,7 +120,8 @@ const MailPrefix = "From 0000000000000000000000000000000000000000 Mon Sep 17 00:
 	"From: observer-patch <observer-patch@example.invalid>\n"
 
 // Mail returns the commit as a message in mbox format, for git am. number is its 1-based position among total commits.
-// Readers see the note, but git leaves it out of the commit. The message has no date, so that it is deterministic.
+// note is placed after the "---" line, so git omits it from the commit. The message has no date, so that it is
+// deterministic.
 func (c Commit) Mail(number, total int, note string) ([]byte, error) {
 	diff, err := c.Tree.Diff()
 	if err != nil {

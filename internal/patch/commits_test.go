@@ -11,7 +11,7 @@ import (
 	"observer-patch/internal/patch/anchor"
 )
 
-// The order of the layers is the reverse of that of their hunks in the file.
+// farmSeries lists the layers in the opposite order to their hunks in the source file.
 const farmSeries = `minimal: night
 layers:
 - {name: night, subject: Lock up, message: It is late., hooks: [lock]}
@@ -46,7 +46,7 @@ func applyCommits(t *testing.T, commits []patch.Commit) texts {
 func TestCommitsHaveTheirOwnLayerAndAddUp(t *testing.T) {
 	for version, want := range map[string][][]string{
 		"4.1.0": {{"lock"}, {"fox"}, {"Fox"}},
-		"3.9.0": {{"lock"}, {"fox"}}, // the class is not for this release, which leaves its layer empty
+		"3.9.0": {{"lock"}, {"fox"}}, // the class does not apply to this version, so its layer is empty
 	} {
 		t.Run(version, func(t *testing.T) {
 			commits, err := farmCommits(t, version)
@@ -90,7 +90,7 @@ func TestImportGoesWithItsFirstUser(t *testing.T) {
 	}
 }
 
-// farmCommits also requires that none of these mistakes, except for bad syntax, keeps the full patch from applying.
+// Except for bad syntax, these mistakes must not prevent the full patch from applying. farmCommits checks that.
 func TestInvalidLayers(t *testing.T) {
 	for _, test := range []struct{ name, old, new, want string }{
 		{name: "no file", want: "is missing"},

@@ -10,15 +10,16 @@ import (
 	"observer-patch/internal/patch/anchor"
 )
 
-// The markers of a conflict are git's, which editors recognize and compilers reject.
+// Conflicts use git's markers, which editors recognize and compilers reject.
 const (
 	conflictStart  = "<<<<<<< "
 	conflictMiddle = "======="
 	conflictEnd    = ">>>>>>> "
 )
 
-// WithConflicts returns the tree with every hunk that applies, and each of the others as a conflict at its likely
-// place: upstream's side first, then the hunk. The arguments are those of [NewPlan].
+// WithConflicts returns the patched tree even if some anchors did not match. Each hunk that does not apply is inserted
+// at its most likely location between conflict markers, with upstream's code first. The arguments are the same as for
+// [NewPlan].
 func (p *Plan) WithConflicts(fsys fs.FS, catalog *anchor.Catalog) (Tree, error) {
 	tree := Tree{Files: slices.Clone(p.Tree.Files)}
 	for _, f := range catalog.For(p.Target) {
@@ -89,8 +90,8 @@ func (p *Plan) markConflicts(f anchor.FileHooks, src []byte) (File, error) {
 	return File{Path: f.Path, Before: src, After: []byte(text), Edits: edits}, nil
 }
 
-// likelyMatch returns where to show the conflict of a hook: at the proposed new place, or else at the line that the
-// mismatch names, or else at the end of the file.
+// likelyMatch returns where to show the conflict of a hook. In order of preference, that is the location that
+// [anchor.Propose] suggests, the line reported in the mismatch, or the end of the file.
 func (p *Plan) likelyMatch(src []byte, hook anchor.Hook, mismatch anchor.Mismatch, taken []anchor.Match) anchor.Match {
 	if proposal := anchor.Propose(mismatch.Path, src, hook, p.Target); proposal != nil {
 		replacesSameLine := func(m anchor.Match) bool { return m.Op == anchor.Replace && m.Start == proposal.Line }
@@ -123,7 +124,7 @@ func (p *Plan) likelyMatch(src []byte, hook anchor.Hook, mismatch anchor.Mismatc
 	return match
 }
 
-// requireResolved reports the first marker of a conflict in a source file.
+// requireResolved returns an error if a source file still contains a conflict marker.
 func requireResolved(name string, lines []string) error {
 	for i, line := range lines {
 		isMiddle := strings.TrimSuffix(line, "\n") == conflictMiddle

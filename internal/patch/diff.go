@@ -15,7 +15,7 @@ import (
 // contextLines is the number of unchanged lines around a change.
 const contextLines = 3
 
-// devNull stands for the missing side of a file that is added.
+// devNull is the file name that a diff uses for the missing side of an added or deleted file.
 const devNull = "/dev/null"
 
 // Header returns the preamble of a diff: target, generation, hooks, tool version and source digest. patch and git
@@ -98,7 +98,7 @@ func hunk(before, after []string, edits []Edit) *diff.Hunk {
 	}
 
 	w.add(' ', before[at:to])
-	// By convention, an empty range names the line before it.
+	// By convention, an empty range uses the number of the preceding line.
 	if h.OrigLines == 0 {
 		h.OrigStartLine--
 	}

@@ -86,7 +86,7 @@ func apply(t *testing.T, src []byte, hooks []anchor.Hook) patch.File {
 	return patch.File{Path: "a/F.scala", Before: src, After: after, Edits: edits}
 }
 
-// fileSystem has the one file of the random cases, and one that nothing touches.
+// fileSystem returns a tree with the file under test, whose content is src, and an unrelated file.
 func fileSystem(src []byte) fstest.MapFS {
 	return fstest.MapFS{
 		"a/F.scala": &fstest.MapFile{Mode: 0o644, Data: src},
@@ -120,7 +120,7 @@ func run(t *testing.T, dir, stdin string, name string, args ...string) string {
 	cmd := exec.Command(name, args...)
 	cmd.Dir = dir
 	cmd.Stdin = strings.NewReader(stdin)
-	// git must not find a repository above.
+	// Keep git from finding a repository in a parent directory.
 	cmd.Env = append(os.Environ(), "GIT_CEILING_DIRECTORIES="+filepath.Dir(dir))
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s %v: %s", name, args, out)

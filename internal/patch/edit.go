@@ -33,14 +33,14 @@ func Apply(src []byte, matches []anchor.Match) ([]byte, []Edit, error) {
 	replaces := map[int]anchor.Match{}
 	for _, match := range matches {
 		if match.Start < 1 || match.End > len(lines) || match.Start > match.End {
-			return nil, nil, fmt.Errorf("hook %s: %s has %d lines, the place is lines %d to %d; locate it in this very file",
+			return nil, nil, fmt.Errorf("hook %s: %s has %d lines, but the match is at lines %d to %d; it must be for this file",
 				match.Hook, match.Path, len(lines), match.Start, match.End)
 		}
 		switch match.Op {
 		case anchor.Before, anchor.After:
 		case anchor.Replace:
 			if other, taken := replaces[match.Start-1]; taken {
-				return nil, nil, fmt.Errorf("%s: hooks %s and %s replace in the same line %d; make them one entry",
+				return nil, nil, fmt.Errorf("%s: hooks %s and %s both replace text in line %d; merge them into one entry",
 					match.Path, other.Hook, match.Hook, match.Start)
 			}
 			replaces[match.Start-1] = match
@@ -70,7 +70,7 @@ func Apply(src []byte, matches []anchor.Match) ([]byte, []Edit, error) {
 	return []byte(strings.Join(w.out, "")), w.edits, nil
 }
 
-// lineEnd returns the line end of a file: that of its first line, "\n" when it has none.
+// lineEnd returns the line ending of the file's first line. The default is "\n".
 func lineEnd(lines []string) string {
 	if len(lines) > 0 && strings.HasSuffix(lines[0], "\r\n") {
 		return "\r\n"
@@ -97,7 +97,7 @@ func (w *writer) insert(gap int, match anchor.Match, atEnd bool) {
 
 	if atEnd && w.bare {
 		last := len(w.out) - 1
-		// The last line gains a line end, so it is part of this edit, unless an earlier edit has it.
+		// The last line gains a line ending, so it becomes part of this edit, unless an earlier edit already includes it.
 		if len(w.edits) == 0 || w.edits[len(w.edits)-1].OldLines.end() < gap {
 			e.OldLines = Lines{First: gap, Count: 1}
 			e.NewLines.First = last + 1
@@ -143,7 +143,7 @@ func (w *writer) trimLineEnd() {
 	w.out[last] = strings.TrimSuffix(w.out[last], w.eol)
 }
 
-// write adds the reason of a change, as a comment, and its lines.
+// write appends text, preceded by a comment with the reason for the change.
 func (w *writer) write(match anchor.Match, text string) {
 	if match.Why != "" {
 		text = match.Indent + anchor.Mark + match.Why + "\n" + text

@@ -32,7 +32,7 @@ func (p ExtraPatch) SHA256() string {
 }
 
 // IsIn reports whether the sources already contain the patch. That is the case if the patch does not apply, and the
-// sources have the result of each hunk that can affect the jars. If this cannot be established, IsIn returns false.
+// result of each hunk that can affect the jars is present. If this cannot be established, IsIn returns false.
 func (p ExtraPatch) IsIn(fsys fs.FS) bool {
 	if _, _, err := (Series{p}).apply(fsys); errkind.Of(err) != errkind.Drift {
 		return false
@@ -59,9 +59,10 @@ func hasResult(fsys fs.FS, file *diff.FileDiff) bool {
 	})
 }
 
-// NewPlanWith is like [NewPlan], but first applies extra patches in order, omitting the files that cannot affect the
-// jars. Their edits have the owner "<name>#<hunk number in the file>". A patch that does not apply, or that breaks an
-// anchor, is [errkind.Drift]; one that changes dependencies is [errkind.Refused].
+// NewPlanWith is like [NewPlan], but first applies the extra patches in order, skipping files that cannot affect the
+// jars. For their edits, [Edit.Owner] is "<name>#<hunk number in the file>". A patch that does not apply, or that
+// conflicts with the observer patch, is an [errkind.Drift] error. A patch that changes dependencies is an
+// [errkind.Refused] error.
 func NewPlanWith(fsys fs.FS, catalog *anchor.Catalog, target release.Target, extra ...ExtraPatch) (*Plan, error) {
 	extraTree, skipped, err := Series(extra).apply(fsys)
 	if err != nil {
@@ -96,7 +97,8 @@ func NewPlanWith(fsys fs.FS, catalog *anchor.Catalog, target release.Target, ext
 
 const howToMerge = "\n'observer-patch help build.md' describes how to merge them"
 
-// conflict blames the first anchor that the extra patch broke on the nearest hunk of that patch.
+// conflict returns an error for the first hook of the observer patch that applies without the extra patches in t, but
+// not with them. The error reports the nearest hunk of the extra patches as the cause.
 func (t Tree) conflict(fsys fs.FS, catalog *anchor.Catalog, target release.Target, plan *Plan, name string) error {
 	plain, err := NewPlan(fsys, catalog, target)
 	if err != nil {
@@ -163,12 +165,12 @@ func compose(first, second File) (File, error) {
 			rest.NewLines = Lines{First: extra[0].NewLines.end() + 1, Count: rest.NewLines.Count - extra[0].NewLines.Count}
 			extra = slices.Insert(extra, 1, rest)
 		default:
-			return File{}, fmt.Errorf("%s: hunk %s changes line %d, where the hook %s goes",
+			return File{}, fmt.Errorf("%s: hunk %s changes line %d, where the hook %s is applied",
 				first.Path, extra[0].Owner, extra[0].OldLines.First, hooks[0].Owner)
 		}
 	}
 
-	if first.Before == nil { // a file that is new as a whole has one edit
+	if first.Before == nil { // an added file is a single edit, which cannot be split
 		return File{}, fmt.Errorf("%s is added by the patch, but this tool's patch changes it", first.Path)
 	}
 	return out, nil
@@ -192,7 +194,7 @@ func (o overlayFS) ReadFile(name string) ([]byte, error) {
 	return f.After, nil
 }
 
-// IsSkipped reports whether a valid patch has only files that cannot affect the jars, such as tests.
+// IsSkipped reports whether the patch is valid, but changes only files that cannot affect the jars, such as tests.
 func (p ExtraPatch) IsSkipped() bool {
 	diffs, _, err := p.sourceDiffs()
 	return err == nil && len(diffs) == 0

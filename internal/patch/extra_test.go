@@ -69,7 +69,7 @@ bark()
 	return c
 }
 
-// changing returns the diff between the stable and the same text with a replacement.
+// changing returns a diff that replaces old with updated in the test source file stable.
 func changing(t *testing.T, old, updated string) []byte {
 	t.Helper()
 	require.Equal(t, 1, strings.Count(stable, old), old)
@@ -133,7 +133,7 @@ func TestExtraPatchAppliesFirst(t *testing.T) {
 	}
 }
 
-// The ways in which people get a diff: each changes one file and adds another.
+// Each case is a common diff format. Every diff changes one file and adds another.
 func TestExtraPatchFormats(t *testing.T) {
 	const hunk = "@@ -1 +1 @@\n-class Hen\n+class Hen(eggs: Int)\n"
 	const egg, epoch = "@@ -0,0 +1 @@\n+class Egg\n", "\t1970-01-01 00:00:00.000000000 +0000"
@@ -196,7 +196,7 @@ func TestExtraPatchConflicts(t *testing.T) {
 			name: "the same line",
 			text: changing(t, "hay(1)", "hay(1, dry)"),
 			code: errkind.Drift,
-			want: "Stable.scala: hunk cve.diff#1 changes line 13, where the hook more-hay goes",
+			want: "Stable.scala: hunk cve.diff#1 changes line 13, where the hook more-hay is applied",
 		},
 		{
 			name: "the anchor is gone",
@@ -268,7 +268,7 @@ func TestExtraPatchComposesWithRandomHooks(t *testing.T) {
 			continue
 		}
 		for i := range hooks {
-			hooks[i].Why = "" // the comment would be taken for ours
+			hooks[i].Why = "" // the marker comment would make the file look already patched
 		}
 		extraTree := apply(t, src, hooks)
 		text, err := patch.Tree{Files: []patch.File{extraTree}}.Diff()

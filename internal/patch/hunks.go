@@ -11,7 +11,7 @@ import (
 	"observer-patch/internal/patch/anchor"
 )
 
-// line is one line of a hunk: its sign and its text with the line end.
+// line is one line of a hunk in a unified diff. sign is '+', '-' or ' ', and text includes the line ending.
 type line struct {
 	sign byte
 	text string
@@ -29,7 +29,7 @@ func linesOf(h *diff.Hunk) []line {
 		at += len(raw)
 		l := line{sign: raw[0], text: raw[1:]}
 		switch {
-		case raw == "\n" || raw == "\r\n": // some mailers drop the blank of an empty context line
+		case raw == "\n" || raw == "\r\n": // some mailers strip the leading space of an empty context line
 			l = line{sign: ' ', text: raw}
 		case l.sign == '-' && at == int(h.OrigNoNewlineAt):
 			l.text = strings.TrimSuffix(l.text, "\n")
@@ -134,7 +134,7 @@ func (f *File) editAt(owner string, old, updated int, sign byte) *Edit {
 	return &f.Edits[len(f.Edits)-1]
 }
 
-// matchAt reports whether the lines are in a text at an index.
+// matchAt reports whether text[at:] starts with lines.
 func matchAt(text, lines []string, at int) bool {
 	return at >= 0 && at+len(lines) <= len(text) && slices.Equal(text[at:at+len(lines)], lines)
 }
@@ -158,10 +158,10 @@ func diagnoseHunk(name string, n int, h *diff.Hunk, lines, before, after []strin
 	}
 
 	if len(before) == 0 {
-		return errorf("expected a gap at line %d, the file has %d lines", h.OrigStartLine, len(lines))
+		return errorf("cannot be inserted after line %d; the file has %d lines", h.OrigStartLine, len(lines))
 	}
 	if strings.HasSuffix(before[0], "\r\n") && len(lines) > 0 && !strings.HasSuffix(lines[0], "\r\n") {
-		return errorf("its lines end with CRLF, those of the file with LF; convert the patch with dos2unix")
+		return errorf("its lines end with CRLF, but the file uses LF; convert the patch with dos2unix")
 	}
 
 	offsets := matchingLines(lines, before)
@@ -188,7 +188,7 @@ func diagnoseHunk(name string, n int, h *diff.Hunk, lines, before, after []strin
 	return errorf("overlaps the hunk before it")
 }
 
-// matchingLines returns the 1-based numbers of the lines of a text at which lines begin.
+// matchingLines returns the 1-based line number of each occurrence of lines in text.
 func matchingLines(text, lines []string) []string {
 	var numbers []string
 	for at := range text {
@@ -199,7 +199,8 @@ func matchingLines(text, lines []string) []string {
 	return numbers
 }
 
-// closestMatch returns the first index in a text at which the most non-blank lines agree, and how many do.
+// closestMatch returns the first index in text at which the most non-blank lines match, and the number of matching
+// lines.
 func closestMatch(text, lines []string) (best, score int) {
 	for at := range text {
 		agreeing := 0

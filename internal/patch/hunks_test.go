@@ -26,21 +26,21 @@ func refused(t *testing.T, text, want string) {
 }
 
 func TestApplyDiffRefusesPathTraversal(t *testing.T) {
-	refused(t, "--- a/../../etc/passwd\n+++ b/../../etc/passwd\n"+change, "leaves the tree")
-	refused(t, "--- a/b/../../../x\n+++ b/b/../../../x\n"+change, "leaves the tree")
-	refused(t, "--- /dev/null\n+++ b/../x\n@@ -0,0 +1,1 @@\n+h\n", "leaves the tree")
-	refused(t, "--- a/b/G.scala\n+++ ../b/G.scala\n"+change, "leaves the tree")
+	refused(t, "--- a/../../etc/passwd\n+++ b/../../etc/passwd\n"+change, "is outside the tree")
+	refused(t, "--- a/b/../../../x\n+++ b/b/../../../x\n"+change, "is outside the tree")
+	refused(t, "--- /dev/null\n+++ b/../x\n@@ -0,0 +1,1 @@\n+h\n", "is outside the tree")
+	refused(t, "--- a/b/G.scala\n+++ ../b/G.scala\n"+change, "is outside the tree")
 }
 
 func TestApplyDiffRefusesAbsolutePath(t *testing.T) {
 	refused(t, "--- /etc/passwd\n+++ /etc/passwd\n"+change, "absolute path")
-	refused(t, "--- a//etc/passwd\n+++ b//etc/passwd\n"+change, "leaves the tree")
+	refused(t, "--- a//etc/passwd\n+++ b//etc/passwd\n"+change, "is outside the tree")
 	refused(t, "--- a/C:\\x\n+++ b/C:\\x\n"+change, "absolute path")
 }
 
 func TestApplyDiffRefusesGitDirectory(t *testing.T) {
-	refused(t, "--- /dev/null\n+++ b/.git/hooks/post-checkout\n@@ -0,0 +1,1 @@\n+h\n", "git's own")
-	refused(t, "--- /dev/null\n+++ b/x/.GIT/config\n@@ -0,0 +1,1 @@\n+h\n", "git's own")
+	refused(t, "--- /dev/null\n+++ b/.git/hooks/post-checkout\n@@ -0,0 +1,1 @@\n+h\n", "is inside .git")
+	refused(t, "--- /dev/null\n+++ b/x/.GIT/config\n@@ -0,0 +1,1 @@\n+h\n", "is inside .git")
 }
 
 func TestApplyDiffRefusesNewSymlink(t *testing.T) {
@@ -57,16 +57,16 @@ func TestApplyDiffRefusesBinaryHunk(t *testing.T) {
 
 func TestApplyDiffRefusesFileOperations(t *testing.T) {
 	refused(t, "diff --git a/b/G.scala b/../c\nsimilarity index 100%\nrename from b/G.scala\nrename to ../c\n",
-		"leaves the tree")
+		"is outside the tree")
 	refused(t, "diff --git a/b/G.scala b/b/G.scala\nold mode 100644\nnew mode 100755\n", "b/G.scala gets the mode 100755")
-	refused(t, "Only in new/b: G.scala\n", "make it with diff -ruN")
+	refused(t, "Only in new/b: G.scala\n", "create it with diff -ruN")
 	refused(t, "--- a/b/G.scala\n+++ b/c\n"+change, "is renamed")
 }
 
 func TestApplyDiffReportsReadError(t *testing.T) {
 	_, err := patch.ApplyDiff(fileSystem([]byte("f\n")), []byte("--- a/b\n+++ b/b\n"+change)) // b is a directory
 	require.Error(t, err)
-	assert.NotContains(t, err.Error(), "do not have")
+	assert.NotContains(t, err.Error(), "is not in the sources")
 	assert.Equal(t, errkind.Other, errkind.Of(err))
 }
 
@@ -111,9 +111,9 @@ func TestApplyDiffDiagnosesMismatch(t *testing.T) {
 		"nowhere": {hunk: "@@ -2,1 +2,1 @@\n-zwei\n+zwo\n", want: "does not apply"},
 		"Windows": {
 			hunk: "@@ -2,1 +2,1 @@\n-two\r\n+zwo\r\n",
-			want: "its lines end with CRLF, those of the file with LF",
+			want: "its lines end with CRLF, but the file uses LF",
 		},
-		"past the end": {hunk: "@@ -9,0 +10,1 @@\n+six\n", want: "expected a gap at line 9, the file has 5 lines"},
+		"past the end": {hunk: "@@ -9,0 +10,1 @@\n+six\n", want: "cannot be inserted after line 9; the file has 5 lines"},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -128,7 +128,7 @@ func TestApplyDiffDiagnosesMismatch(t *testing.T) {
 	_, err = patch.ApplyDiff(fileSystem([]byte(src)), []byte("--- a/a/Gone.scala\n+++ b/a/Gone.scala\n"+change))
 	assert.ErrorContains(t, err, "a/Gone.scala")
 	_, err = patch.ApplyDiff(fileSystem([]byte(src)), []byte("--- /dev/null\n+++ b/a/F.scala\n@@ -0,0 +1,1 @@\n+h\n"))
-	assert.ErrorContains(t, err, "which the tree already has")
+	assert.ErrorContains(t, err, "which already exists")
 	_, err = patch.ApplyDiff(fileSystem([]byte(src)), []byte("hello\n"))
 	assert.Error(t, err)
 }
@@ -154,7 +154,7 @@ func FuzzApplyDiff(f *testing.F) {
 
 func TestApplyDiffRejectsFileWithoutHunks(t *testing.T) {
 	_, err := patch.ApplyDiff(fileSystem([]byte("f\n")), []byte("--- a/b/G.scala\n+++ b/b/G.scala\n"))
-	assert.ErrorContains(t, err, "it names b/G.scala and has no hunk for it")
+	assert.ErrorContains(t, err, "it lists b/G.scala but has no hunk for it")
 	tree, err := patch.ApplyDiff(fileSystem([]byte("f\n")),
 		[]byte("diff --git a/b/E b/b/E\nnew file mode 100644\nindex 0..1\n"))
 	require.NoError(t, err, "a new empty file has none")

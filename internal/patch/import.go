@@ -19,7 +19,8 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// importer derives the catalog from a patched tree.
+// importer converts a maintainer's edits of a patched Kafka source tree back into the patch definition: the code
+// (hunks) in patches/, and the patterns that locate it (anchors) in anchors/. Package [anchor] defines these terms.
 type importer struct {
 	plan     *Plan
 	upstream fs.FS
@@ -29,7 +30,8 @@ type importer struct {
 	hooks    []*knownHook
 	// supported lists the supported versions, oldest first.
 	supported []release.Release
-	// files are the upstream files that the tree changes, and classes the sources that it adds, by path.
+	// files lists the upstream files that the edited tree changes. classes maps the path of each added source file to its
+	// content.
 	files   []*editedFile
 	classes map[string][]byte
 }
@@ -44,8 +46,11 @@ type knownHook struct {
 }
 
 // Import returns the files in anchors/ and patches/ that must change for the patch to produce the edited tree. data
-// holds the current catalog. The plan may have mismatches: a hunk that the tree has in a new place gets a new anchor
-// from this version up to the next supported one. An edit that hooks cannot express is an error that gives its line.
+// holds the current catalog.
+//
+// The plan may have mismatches. If the maintainer moved such a hunk, it gets a new anchor that applies from this Kafka
+// version up to the next supported version. An edit that cannot be expressed as a hook is an error, which includes the
+// line number.
 func (p *Plan) Import(upstream, edited, data fs.FS, supported []release.Release) (Tree, error) {
 	if p.Target.Profile == release.Minimal {
 		return Tree{}, errkind.Invalid.Errorf("only a tree of the full profile can be imported; omit --profile here " +
@@ -138,7 +143,7 @@ func (im *importer) readTree(edited fs.FS) error {
 
 		switch {
 		case !anchor.IsMainSource(name):
-			return fmt.Errorf("%s is new or differs from upstream's; the patch has only Java and Scala below src/main", name)
+			return fmt.Errorf("%s is new or differs from upstream's; only Java and Scala in src/main can be patched", name)
 		case isNew && !exists(im.upstream, sourceRoot(name)):
 			return fmt.Errorf("%s: upstream's sources lack %s; pass the same --source or --dir as to 'apply'",
 				name, sourceRoot(name))
@@ -153,14 +158,14 @@ func (im *importer) readTree(edited fs.FS) error {
 	})
 }
 
-// handwritten matches the directories of resources and tests. incidental matches what this tool, editors and patch put
-// there.
+// handwritten matches the source, resource and test directories. incidental matches the files that this tool, editors
+// and patch(1) create in them.
 var (
 	handwritten = regexp.MustCompile(`/src/(main|test)/`)
 	incidental  = regexp.MustCompile(`/META-INF/[^/]*observer-patch[^/]*$|/[.#][^/]*$|(~|\.(orig|rej|bak|iml|class))$`)
 )
 
-// isHandwritten reports whether a new file is a maintainer's work, which an import must not drop in silence.
+// isHandwritten reports whether a maintainer probably wrote a new file. An import must not drop such a file silently.
 func isHandwritten(name string) bool {
 	return handwritten.MatchString(name) && !incidental.MatchString(name)
 }
@@ -187,7 +192,8 @@ func sourceRoot(name string) string {
 	return module + "/src/main"
 }
 
-// identifyBlocks finds the block of every hook, by its reason or by the name of its hunk.
+// identifyBlocks pairs every hook with its block in the edited files, using the reason or hunk name in the block's
+// comment.
 func (im *importer) identifyBlocks() error {
 	for _, f := range im.catalog.For(im.plan.Target) {
 		for _, hook := range f.Hooks {
@@ -214,8 +220,8 @@ func (im *importer) identifyBlocks() error {
 			for _, b := range blocks {
 				name, _ := b.named()
 				bothUnpaired := !h.found && b.hook == nil
-				namesHook := b.label == h.Why || name == h.Hunk
-				if bothUnpaired && namesHook && isNear(b, h) {
+				labelMatches := b.label == h.Why || name == h.Hunk
+				if bothUnpaired && labelMatches && isNear(b, h) {
 					b.hook = h
 					h.found = true
 				}
@@ -225,15 +231,15 @@ func (im *importer) identifyBlocks() error {
 
 	for _, b := range blocks {
 		if name, _ := b.named(); b.hook == nil && name == "" {
-			return b.errorf("no further hunk has this reason; for a new hunk, or a new reason, write '%sHOOK[/PART]: REASON'",
+			return b.errorf("this comment matches no remaining hunk; for a new hunk or reason, write '%sHOOK[/PART]: REASON'",
 				anchor.Mark)
 		}
 	}
 
 	for _, h := range im.hooks {
 		if !h.found {
-			return fmt.Errorf("%s: the tree lacks hunk %s and its comment; put it back or, if this release does not "+
-				"need it, limit its releases or delete it at %s", h.path, h.Hunk, h.Pos)
+			return fmt.Errorf("%s: the tree lacks hunk %s and its comment; restore it or, if this Kafka version does not "+
+				"need it, narrow its 'releases' or delete it at %s", h.path, h.Hunk, h.Pos)
 		}
 	}
 	return nil
@@ -243,10 +249,10 @@ func (im *importer) importFile(f *editedFile) error {
 	if len(f.blocks) == 0 {
 		hadHooks := slices.ContainsFunc(im.hooks, func(h *knownHook) bool { return h.path == f.path })
 		if !hadHooks && len(f.imports) > 0 {
-			return fmt.Errorf("%s has the new %q, but no hunk; remove it, or add the hunk that needs it",
+			return fmt.Errorf("%s adds %q, but has no hunk; remove it, or add the hunk that needs it",
 				f.path, f.imports[0])
 		}
-		return nil // only imports are left of hunks that have moved
+		return nil // the hunks moved to another file, and only their imports remain
 	}
 
 	for _, statement := range f.imports {
@@ -277,7 +283,7 @@ func (im *importer) importBlock(b *block, above, below []*block) error {
 	if b.keepsAnchor() {
 		hook.Place.Body = im.storedBody(b, hook, known.match.Fragment)
 		if hook.Why == known.Why && hook.Place.Body == known.Place.Body {
-			return nil // another place of the same hunk may have the edit
+			return nil // do not overwrite an edit made at another location of the same hunk
 		}
 		return im.editor.PutHunk(file, hook)
 	}
@@ -332,7 +338,8 @@ func (im *importer) importBlock(b *block, above, below []*block) error {
 	return im.addHook(b, hook, ahead)
 }
 
-// addHook adds an anchor and its hunk. The hunk may exist if a hook of several places has moved to this file.
+// addHook adds an anchor and its hunk. The hunk may already exist if it is used at several locations that all moved to
+// this file.
 func (im *importer) addHook(b *block, hook anchor.Hook, ahead string) error {
 	file := b.file.path
 	taken, err := im.editor.HasHunk(file, hook.Hunk)
@@ -364,8 +371,8 @@ func (b *block) keepsAnchor() bool {
 	return ok
 }
 
-// storedBody returns the code of a block in the form that patches/ stores: with the placeholder for replaced text, and
-// without the substitutions for older releases.
+// storedBody returns the code of a block as it is stored in patches/. Replaced text becomes [anchor.Placeholder], and
+// the substitutions for older Kafka versions are reversed.
 func (im *importer) storedBody(b *block, hook anchor.Hook, fragment string) string {
 	older := hook.Older.For(im.plan.Target.Release.Version)
 	body := b.text()
@@ -436,10 +443,10 @@ func (im *importer) derivePlace(b *block, hook anchor.Hook, above, below []*bloc
 	}
 
 	return anchor.Place{}, b.errorf("found no unique anchor; put the hunk directly above or below a distinctive line " +
-		"of upstream's that it does not repeat, and indent its comment like that line")
+		"of Kafka's code that the hunk does not repeat, and indent its comment like that line")
 }
 
-// importClasses adds the files in patches/ of the classes that are new or were edited.
+// importClasses adds the new and edited classes to files, under their paths in patches/.
 func (im *importer) importClasses(files map[string][]byte) error {
 	older := map[string]anchor.Substitutions{}
 	for _, f := range im.catalog.For(im.plan.Target) {
@@ -469,7 +476,7 @@ func (im *importer) importClasses(files map[string][]byte) error {
 	return nil
 }
 
-// requireReproduced applies the changed catalog, and compares the result with the tree.
+// requireReproduced applies the changed catalog, and returns an error if the result differs from the edited tree.
 func (im *importer) requireReproduced(changes Tree) error {
 	catalog, err := ChangedCatalog(im.data, changes)
 	if err != nil {
@@ -487,7 +494,7 @@ func (im *importer) requireReproduced(changes Tree) error {
 	result := overlayFS{FS: im.upstream, tree: plan.Tree}
 	for _, name := range slices.Sorted(maps.Keys(im.classes)) {
 		if text, _ := result.ReadFile(name); !bytes.Equal(text, im.classes[name]) {
-			return fmt.Errorf("%s: the patch would not give this text; check the releases, modes and older rules "+
+			return fmt.Errorf("%s: the patch would not reproduce this file; check 'releases', 'modes' and 'older' "+
 				"of the class in anchors/", name)
 		}
 	}
@@ -518,8 +525,9 @@ func (f *editedFile) requireSame(applied *editedFile) error {
 
 	for i := range max(len(lines), len(applied.lines)) {
 		if want := lineAt(applied.lines, i); want != lineAt(lines, i) {
-			return fmt.Errorf("%s:%d: expected %q; a hunk is indented at least like its comment, is the same in all its "+
-				"places, and has no text that its older rules replace", f.path, f.numbers[i], anchor.Excerpt(want))
+			return fmt.Errorf("%s:%d: expected %q; a hunk must be indented at least as far as its comment, must be "+
+				"identical wherever it is used, and must not contain text that its 'older' rules replace",
+				f.path, f.numbers[i], anchor.Excerpt(want))
 		}
 	}
 	return nil

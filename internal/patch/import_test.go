@@ -24,7 +24,7 @@ const (
 	barnHunks   = "patches/core/Barn.scala"
 )
 
-// texts are files by their path.
+// texts maps file paths to their contents.
 type texts map[string]string
 
 var farmSources = texts{
@@ -102,7 +102,8 @@ func (f texts) with(tree patch.Tree) texts {
 	return out
 }
 
-// textEdit replaces the first occurrence of old. With an empty old, it creates the file; with neither, deletes it.
+// textEdit replaces the first occurrence of old in a file. If old is empty, it creates the file. If the replacement is
+// empty too, it deletes the file.
 type textEdit struct {
 	file string
 	old  string
@@ -122,7 +123,7 @@ func (f texts) edited(t *testing.T, edits []textEdit) texts {
 	return out
 }
 
-// planFarm returns the plan for a release, and the tree with its conflicts.
+// planFarm returns the plan for a Kafka version, and the patched tree, including any conflict markers.
 func planFarm(t *testing.T, sources, data texts, version string) (*patch.Plan, texts) {
 	t.Helper()
 	catalog, err := anchor.ReadCatalog(data.fs())
@@ -141,7 +142,7 @@ func TestImport(t *testing.T) {
 	tests := []struct {
 		name  string
 		edits []textEdit
-		// want has a part of each file that changes.
+		// want maps each changed file to a substring of its new content.
 		want    texts
 		wantErr string
 	}{
@@ -220,7 +221,7 @@ func TestImport(t *testing.T) {
 		{
 			name:    "a new hook without a name",
 			edits:   []textEdit{{gateFile, "swing", "// OBSERVER PATCH: it creaks\n        oil();\n        swing"}},
-			wantErr: gateFile + ":5: no further hunk has this reason",
+			wantErr: gateFile + ":5: this comment matches no remaining hunk",
 		},
 		{
 			name:    "a new resource",
@@ -238,7 +239,7 @@ func TestImport(t *testing.T) {
 		{
 			name:    "an import in a file without hunks",
 			edits:   []textEdit{{gateFile, "class Gate", "import farm.tools.Bolt;\nclass Gate"}},
-			wantErr: "but no hunk",
+			wantErr: "but has no hunk",
 		},
 		{name: "a hunk is dropped", edits: []textEdit{{barnFile, lockBlock, ""}}, wantErr: "the tree lacks hunk lock"},
 		{name: "a class is dropped", edits: []textEdit{{file: foxFile}}, wantErr: foxFile + " is missing"},
@@ -362,7 +363,7 @@ func TestReleasesLimitClassesAndImports(t *testing.T) {
 	assert.Contains(t, current[barnFile], "import farm.tools.Fox\n")
 }
 
-func TestImportNamesLineEnds(t *testing.T) {
+func TestImportReportsCRLF(t *testing.T) {
 	for _, name := range []string{barnFile, foxFile} {
 		plan, tree := planFarm(t, farmSources, farmData, "4.1.0")
 		tree[name] = strings.ReplaceAll(tree[name], "\n", "\r\n")

@@ -16,12 +16,13 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// Plan is the result of locating and applying a target's hooks in memory.
+// Plan is the result of applying the patch to Kafka's sources in memory. Each change ([anchor.Hook]) yields either a
+// match or a mismatch.
 type Plan struct {
 	Target     release.Target
 	Matches    []anchor.Match
 	Mismatches []anchor.Mismatch
-	// Tree has the files whose anchors all matched.
+	// Tree holds the patched files. It omits files that have a mismatch.
 	Tree Tree
 	// ExtraPatches are the user's patches that Tree includes.
 	ExtraPatches Series
@@ -34,7 +35,7 @@ type Plan struct {
 func NewPlan(fsys fs.FS, catalog *anchor.Catalog, target release.Target) (*Plan, error) {
 	if target.Profile == release.Minimal {
 		if _, err := catalog.Layers(); err != nil {
-			return nil, fmt.Errorf("the layers decide what the minimal profile has: %w", err)
+			return nil, fmt.Errorf("the minimal profile needs a valid list of layers: %w", err)
 		}
 	}
 
@@ -77,7 +78,7 @@ func NewPlan(fsys fs.FS, catalog *anchor.Catalog, target release.Target) (*Plan,
 	return plan, nil
 }
 
-// newFile returns a file that upstream does not have. Its owner is the name of its class.
+// newFile returns the change that adds a file. [Edit.Owner] is the name of the class.
 func newFile(name string, text []byte) File {
 	count := len(anchor.SplitLines(text))
 	return File{
@@ -87,7 +88,7 @@ func newFile(name string, text []byte) File {
 	}
 }
 
-// With returns the tree with further files that upstream does not have, given by path.
+// With returns a copy of t that also adds the given files, which are keyed by path.
 func (t Tree) With(files map[string][]byte) Tree {
 	t.Files = slices.Clone(t.Files)
 	for name, text := range files {
@@ -122,9 +123,8 @@ func (p *Plan) Err() error {
 		p.Target, len(p.Mismatches), len(p.Mismatches)+len(p.Matches), b.String())
 }
 
-// SourceDigest returns the SHA-256 of upstream's files that the patch changes, in lower-case
-// hexadecimal: over path, length and bytes of each, in the order of paths. It does not
-// depend on where the tree came from.
+// SourceDigest returns a lowercase hex SHA-256 of the original files that the patch changes. It hashes the path, length
+// and content of each file, in path order, so it does not depend on where the sources came from.
 func (t Tree) SourceDigest() string {
 	h := sha256.New()
 	for _, f := range t.Files {

@@ -15,7 +15,7 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-// Series is a list of extra patches, in the order in which they apply.
+// Series is a list of user-supplied patches (--with-patch), in the order in which they apply.
 type Series []ExtraPatch
 
 // Names returns the names of the patches.
@@ -48,7 +48,7 @@ func (s Series) apply(fsys fs.FS) (t Tree, skipped []string, err error) {
 	names := strings.Join(s.Names(), ", ")
 	switch {
 	case len(t.Files) == 0 && len(skipped) > 0:
-		err = errors.New(names + ": the patch changes only tests and documentation, which the jars do not have")
+		err = errors.New(names + ": the patch changes only tests and documentation, which are not part of the jars")
 	case len(t.Files) == 0:
 		err = errors.New(names + ": the changes cancel each other")
 	}
@@ -66,8 +66,8 @@ var (
 	testDependency  = regexp.MustCompile(`^\s*(test(Implementation|RuntimeOnly|CompileOnly)\b[^{;]*)?\s*$`)
 )
 
-// sourceDiffs separates the changes that can affect the jars from the paths of the others. It refuses changes to the
-// build, because only upstream's own classes are compiled.
+// sourceDiffs returns the file diffs that can affect the jars, and the paths of the skipped files. It refuses changes
+// to build scripts, because this tool recompiles only Kafka's classes, with upstream's settings and dependencies.
 func (p ExtraPatch) sourceDiffs() (diffs []*diff.FileDiff, skipped []string, err error) {
 	all, err := parseDiff(p.Text)
 	if err != nil {
@@ -125,7 +125,8 @@ func changesOnly(d *diff.FileDiff, pattern *regexp.Regexp) bool {
 	return true
 }
 
-// squash combines two successive changes of a file. Edits that touch become one, which the later change owns.
+// squash combines two successive changes of a file. Adjacent or overlapping edits are merged, and take the Owner of the
+// later edit.
 func squash(first, second File) File {
 	out := File{Path: first.Path, Before: first.Before, After: second.After}
 	earlier := first.Edits

@@ -43,7 +43,7 @@ func sourcesIn(t *testing.T, dir string) fstest.MapFS {
 	return files
 }
 
-// git is the oracle: its mails give its tree, and it accepts the squashed diff.
+// Applying the output of git format-patch must produce the same tree as git, and git must accept the squashed diff.
 func TestRandomSeriesAgreesWithGit(t *testing.T) {
 	for seed := range tier.Choose[uint64](2, 15, 100) {
 		r := rand.New(rand.NewPCG(seed, 1))

@@ -1,5 +1,6 @@
-// Package patch applies hooks and user-supplied diffs to source files, records which hunk owns each changed line, and
-// renders the result as a unified diff.
+// Package patch applies the observer patch and user-supplied diffs to Kafka's source files, records the origin of each
+// changed line, and renders the result as a unified diff. The observer patch consists of hooks. A hook is a piece of
+// code (the hunk) together with a pattern that locates its position (the anchor); see package [anchor].
 package patch
 
 import (
@@ -14,8 +15,8 @@ type Lines struct {
 	Count int
 }
 
-// Edit is one contiguous change. Owner is a hook's ID, or names a hunk of the user's diff. Only the latter
-// contains "#", which is followed by the number of the hunk.
+// Edit is one contiguous change. Owner identifies its origin, and is either the ID of a hook, or "NAME#N" for hunk N of
+// a user's diff.
 type Edit struct {
 	Owner    string
 	OldLines Lines
@@ -25,7 +26,7 @@ type Edit struct {
 	HunkPos anchor.Position
 }
 
-// File is one changed file, with upstream's path.
+// File is one changed file. Path is relative to the root of Kafka's source tree.
 type File struct {
 	Path string
 	// Before is nil for a file that the patch adds.
@@ -34,10 +35,10 @@ type File struct {
 	Edits  []Edit
 }
 
-// Tree is everything a patch changes in one target, sorted by path.
+// Tree lists all files that a patch changes, sorted by path.
 type Tree struct{ Files []File }
 
-// Deleted reports whether the patch deletes the file. Its After is then empty, and so compiles to no class.
+// Deleted reports whether the patch deletes the file. A deletion is represented by an empty After.
 func (f File) Deleted() bool { return len(f.Before) > 0 && len(f.After) == 0 }
 
 // IsHook reports whether the edit belongs to the observer patch rather than to a user's diff.

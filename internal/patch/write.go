@@ -53,7 +53,7 @@ func (t Tree) Write(ctx context.Context, fsys fs.FS, dir string) error {
 		return writeFile(to, text, info.Mode().Perm())
 	})
 
-	for name, text := range changed { // the patch adds these
+	for name, text := range changed { // the remaining files are new
 		err = cmp.Or(err, writeFile(filepath.Join(dir, filepath.FromSlash(name)), text, 0o644))
 	}
 	return err

@@ -22,7 +22,7 @@ func (p *Project) assess() advisory.Assessment {
 	return p.Advisories.Assess(p.Recipe.target.Release.Version, p.Recipe.fixes())
 }
 
-// checkFixes refuses the claim that a backport fixes a CVE if nothing of that backport reaches the jars.
+// checkFixes returns an error if the recipe says that a backport fixes a CVE, but the backport does not change any jar.
 func (p *Project) checkFixes() error {
 	for i, backport := range p.Pipeline.ExtraPatches {
 		if len(p.Recipe.Patches[i].Fixes) > 0 && backport.IsSkipped() {
@@ -33,13 +33,15 @@ func (p *Project) checkFixes() error {
 	return nil
 }
 
-// Acceptance records that the owner of a recipe has decided to live with a risk. It affects no output.
+// Acceptance is an entry in a recipe's accept list. It records that the user accepts a known risk, and does not affect
+// any output.
 type Acceptance struct {
-	// Exactly one of CVE and Release is set. Release is a newer bug-fix release to which the owner does not move.
+	// Exactly one of CVE and Release is set. Release is a newer bug-fix version of Kafka that the user has chosen not to
+	// upgrade to.
 	CVE     string `yaml:"cve"`
 	Release string `yaml:"release"`
 	Reason  string `yaml:"reason"`
-	// Until is the last day on which the acceptance holds, as YYYY-MM-DD in UTC. Empty means no expiry.
+	// Until is the last day on which the acceptance is valid, as YYYY-MM-DD in UTC. Empty means no expiry.
 	Until string `yaml:"until"`
 }
 
@@ -51,12 +53,12 @@ func (a Acceptance) hasExpired() bool {
 	return a.Until != "" && a.Until < time.Now().UTC().Format(time.DateOnly)
 }
 
-// findAcceptance returns the index of the acceptance of a CVE or a release, or -1.
+// findAcceptance returns the index of the entry that accepts a CVE or a Kafka version, or -1.
 func (r *Recipe) findAcceptance(subject string) int {
 	return slices.IndexFunc(r.Accept, func(a Acceptance) bool { return a.subject() == subject })
 }
 
-// accepts reports whether a CVE or a release has an acceptance that holds today.
+// accepts reports whether the recipe has an unexpired acceptance for a CVE or a Kafka version.
 func (r *Recipe) accepts(subject string) bool {
 	i := r.findAcceptance(subject)
 	return i >= 0 && !r.Accept[i].hasExpired()
@@ -70,8 +72,8 @@ func (r *Recipe) checkAcceptances() {
 			r.file.failf(key, "expected either the key cve or the key release")
 		case a.CVE != "" && !advisory.IsID(a.CVE):
 			r.file.failf(key+".cve", "expected an ID such as CVE-2026-33557, found %q", a.CVE)
-		case a.Release != "" && !exactRelease.MatchString(a.Release):
-			r.file.failf(key+".release", "expected one release such as 4.1.2, found %q", a.Release)
+		case a.Release != "" && !exactVersion.MatchString(a.Release):
+			r.file.failf(key+".release", "expected an exact Kafka version such as 4.1.2, found %q", a.Release)
 		case r.findAcceptance(a.subject()) != i:
 			r.file.failf(key, "%s is accepted twice; remove one entry", a.subject())
 		}
@@ -112,7 +114,7 @@ func (r *Recipe) unaccepted(assessment advisory.Assessment) []Finding {
 func (r *Recipe) Unaccepted(assessment advisory.Assessment) int { return len(r.unaccepted(assessment)) }
 
 // AdvisoryHint says what the owner of a recipe can do about an open CVE.
-const AdvisoryHint = "For each CVE, upgrade Kafka, name it in the fixes of a backport, or list it under accept as " +
+const AdvisoryHint = "For each CVE, upgrade Kafka, list the CVE in a backport's 'fixes', or add it to 'accept' as " +
 	"{cve: ID, reason: TEXT, until: YYYY-MM-DD}"
 
 // checkAdvisories enforces 'advisories: error'.

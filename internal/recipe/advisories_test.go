@@ -34,7 +34,7 @@ func TestVEXCoversNoStockJar(t *testing.T) {
 	assert.Equal(t, []advisory.Product{jar}, with(bundle.Library{Embedded: []bundle.Coordinates{clients}}))
 }
 
-// projectWithOneCVE returns a project for Kafka 4.1.0, which has CVE-2000-0001 until 4.1.2.
+// projectWithOneCVE returns a project for Kafka 4.1.0 with one open CVE, CVE-2000-0001, which is fixed in 4.1.2.
 func projectWithOneCVE(t *testing.T, keys string) *Project {
 	recipe, err := readText(t, minimal+keys)
 	require.NoError(t, err)
@@ -101,7 +101,7 @@ func TestOnlyAnUnknownBugFixReleaseNeedsAction(t *testing.T) {
 	}
 	for _, test := range tests {
 		r := review{Project: project, current: semver.MustParse("4.1.0"), assessment: project.assess()}
-		r.addRelease(semver.MustParse(test.release), "untested")
+		r.addVersion(semver.MustParse(test.release), "untested")
 		assert.Equal(t, test.needsAction, r.findings[0].NeedsAction, test.name)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-// Change is one value in which the new lock differs from the old one.
+// Change is a value that differs between the existing [Lock] (observer-patch.lock) and the lock of the current run.
 type Change struct {
 	// Key is a path in the lock, such as image.base.
 	Key string `json:"key"`
@@ -17,9 +17,10 @@ type Change struct {
 	To   string `json:"to"`
 }
 
-// compare returns the changes from l to next, sorted by key. A first lock has none.
+// compare returns the changes from l to next, sorted by key. It returns nil if there is no lock file yet.
 //
-// It is an [errkind.Integrity] error if something immutable has changed or, without update, if anything has.
+// A change to a value that should be immutable, such as the digest of a Maven artifact, is an [errkind.Integrity]
+// error. If update is false, so is any other change, except to the key "signed".
 func (l Lock) compare(next Lock, update bool) ([]Change, error) {
 	if l.file == nil {
 		return nil, nil
@@ -29,29 +30,29 @@ func (l Lock) compare(next Lock, update bool) ([]Change, error) {
 		return nil, err
 	}
 
-	var forbidden, unasked []error
+	var forbidden, needUpdate []error
 	for _, change := range changes {
 		problem := l.file.at(change.Key, describeChange(change.From, change.To))
-		if !change.mayMove(changes) {
+		if !change.isAllowed(changes) {
 			forbidden = append(forbidden, problem)
 		}
 		if !update && change.Key != "signed" {
-			unasked = append(unasked, problem)
+			needUpdate = append(needUpdate, problem)
 		}
 	}
 
 	if len(forbidden) > 0 {
-		return nil, errkind.Integrity.Errorf("%w\nNothing was published. The same release, artifact or inputs always have "+
-			"the same digest, so find out who changed them or the lock. If the lock is wrong, delete that line and "+
-			"pass --update", errors.Join(forbidden...))
+		return nil, errkind.Integrity.Errorf("%w\nNothing was published. This digest should not change while the inputs "+
+			"are the same, so find out who changed the artifact or the lock. If the lock is wrong, delete that line "+
+			"and pass --update", errors.Join(forbidden...))
 	}
-	if len(unasked) > 0 {
-		return nil, errkind.Integrity.Errorf("%w\nNothing was published; %s", errors.Join(unasked...), updateHint)
+	if len(needUpdate) > 0 {
+		return nil, errkind.Integrity.Errorf("%w\nNothing was published; %s", errors.Join(needUpdate...), updateHint)
 	}
 	return changes, nil
 }
 
-// changesTo compares the locks as documents, so that no field can be forgotten.
+// changesTo compares the locks in their YAML form, so that new fields are included automatically.
 func (l Lock) changesTo(next Lock) ([]Change, error) {
 	text, err := next.format()
 	if err != nil {
@@ -69,8 +70,8 @@ func (l Lock) changesTo(next Lock) ([]Change, error) {
 	return changes, nil
 }
 
-// mayMove reports whether --update may make this change, given all changes of the same run.
-func (c Change) mayMove(all []Change) bool {
+// isAllowed reports whether --update may make this change, given all changes of the same run.
+func (c Change) isAllowed(all []Change) bool {
 	if c.From == "" || c.To == "" {
 		return true
 	}
@@ -89,7 +90,8 @@ func (c Change) mayMove(all []Change) bool {
 	case "inputs.image.sha512", "inputs.tarball.sha512":
 		return followsChangeOf("inputs.kafka", "inputs.scala")
 	case "image.digest", "tarball.digest":
-		// That does not hold for jars.digest, because the provenance of the jars describes the machine.
+		// These digests are reproducible, so they may change only if an input changed. jars.digest has no such rule, because
+		// it covers the provenance, which describes the build machine.
 		return followsChangeOf("inputs.", "jars.digest", product+".")
 	default:
 		return !strings.HasPrefix(field, "artifacts.")

@@ -25,7 +25,7 @@ func sampleLock() Lock {
 	}
 }
 
-func TestWhatUpdateMayMove(t *testing.T) {
+func TestLockChangesAllowedByUpdate(t *testing.T) {
 	edits := map[string]func(*Lock){
 		"release":        func(l *Lock) { l.Inputs["kafka"] = "4.1.1" },
 		"backport":       func(l *Lock) { l.Inputs["patches[0].file"] = "new" },
@@ -43,7 +43,7 @@ func TestWhatUpdateMayMove(t *testing.T) {
 	tests := []struct {
 		name  string
 		edits []string
-		// refused is the key that even --update does not move.
+		// refused is the key whose change is an error even with --update.
 		refused string
 	}{
 		{name: "a tag has moved", edits: []string{"base", "image"}},

@@ -20,7 +20,7 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// Error is a problem at one line of a recipe or of its lock.
+// Error is a problem at one line of a recipe (observer-patch.yaml) or of its lock file.
 type Error struct {
 	File string
 	// Line counts from 1. For a missing key, it is the line of the nearest parent.
@@ -41,7 +41,7 @@ func (e *Error) Error() string {
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// document remembers where each key of a YAML file is, and collects the mistakes in the file.
+// document records the line of each key in a YAML file, and collects the validation errors for the file.
 type document struct {
 	name string
 	// lines maps every key to its line number, and values maps the keys of scalars to their text. Keys have the form of
@@ -51,8 +51,8 @@ type document struct {
 	mistakes []error
 }
 
-// decode fills the struct that into points to. Unlike the YAML library's decoder, it keeps the line of every key,
-// reports all mistakes at once, and takes scalars as written: version 2.20 must not become the number 2.2.
+// decode fills the struct that into points to. Unlike the YAML library's decoder, it records the line of every key,
+// reports all errors together, and keeps scalars as written, so that version 2.20 does not become the number 2.2.
 func decode(name string, text []byte, into any) (*document, error) {
 	d := &document{name: name, lines: map[string]int{"": 1}, values: map[string]string{}}
 	file, err := parser.ParseBytes(bytes.TrimPrefix(text, []byte("\ufeff")), 0)
@@ -176,7 +176,7 @@ func (d *document) scalar(key string, node ast.Node) string {
 		d.values[key] = strings.TrimSpace(node.GetToken().Value)
 	}
 	if d.values[key] == "" {
-		d.failf(key, "expected one plain value; give it, or remove the key")
+		d.failf(key, "expected one plain value; set a value, or remove the key")
 	}
 	return d.values[key]
 }
@@ -191,7 +191,7 @@ func (d *document) line(key string) int {
 	return d.lines[key]
 }
 
-// at adds the position of a key to err, which keeps its kind. It returns nil if err is nil.
+// at wraps err in an [*Error] with the position of key. It returns nil if err is nil.
 func (d *document) at(key string, err error) error {
 	if err == nil {
 		return nil

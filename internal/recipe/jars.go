@@ -16,7 +16,8 @@ import (
 
 func bundleDigest(files map[string][]byte) string { return digestOf(bundle.Sums(files)) }
 
-// provideJars takes the jars from the output directory or the cache if this machine has built them, or compiles them.
+// provideJars obtains the patched jars. If this machine has already built them, it reuses them from the output
+// directory or the cache. Otherwise it compiles them.
 func (r *releaseRun) provideJars(ctx context.Context) error {
 	build := r.startBuild()
 	defer build.Close()
@@ -42,7 +43,7 @@ func (r *releaseRun) provideJars(ctx context.Context) error {
 	return r.stageJars(ctx, build.Files, Compiled)
 }
 
-// reusableJars returns the files of the bundle in dir, or nil if they cannot stand in for build.
+// reusableJars returns the files of the bundle in dir if they can be used instead of running build, and otherwise nil.
 func (r *releaseRun) reusableJars(build *pipeline.Build, dir string) map[string][]byte {
 	files, err := bundle.ReadVerified(dir)
 	if err != nil || !build.WasBuiltLocally(files) {
@@ -70,7 +71,7 @@ func (r *releaseRun) stageJars(ctx context.Context, files map[string][]byte, act
 		return err
 	}
 
-	// Cached jars can come from a build that had no pin, or another one.
+	// Cached jars may have been built before [Recipe.Upstream] was set or changed, so check their downloads again.
 	definition := r.jars.Statement.Predicate.BuildDefinition
 	if err := r.checkDownloads(ctx, definition.Internal.Commit, definition.ResolvedDependencies); err != nil {
 		return err
@@ -106,7 +107,7 @@ func (r *releaseRun) compile(ctx context.Context, build *pipeline.Build) error {
 		return err
 	}
 
-	// The compile runs downloaded code, so the downloads are checked first.
+	// Compiling runs downloaded code, so check the downloads first.
 	if err := r.checkDownloads(ctx, build.Commit, build.Downloads()); err != nil {
 		return err
 	}
@@ -124,15 +125,15 @@ func (r *releaseRun) compile(ctx context.Context, build *pipeline.Build) error {
 	if err := build.Run(ctx, pipeline.Bundle); err != nil {
 		return err
 	}
-	r.warnAboutProof(build)
+	r.warnAboutVerification(build)
 	return nil
 }
 
 var majorVersion = regexp.MustCompile(`^\d+`)
 
-// startBuild returns a build that prefers the JDK that the lock names.
+// startBuild returns a build that prefers the JDK recorded in the lock file.
 func (r *releaseRun) startBuild() *pipeline.Build {
-	r.Pipeline.JDK.Preferred, _ = strconv.Atoi(majorVersion.FindString(r.locked.Jars.JDK)) // zero prefers none
+	r.Pipeline.JDK.Preferred, _ = strconv.Atoi(majorVersion.FindString(r.locked.Jars.JDK)) // 0 means no preference
 
 	build := r.Pipeline.Start(r.Recipe.target)
 	if r.Recipe.Gradle {
@@ -149,17 +150,17 @@ func (r *releaseRun) startBuild() *pipeline.Build {
 
 func (r *releaseRun) gradleLog() string { return r.Recipe.BundleDir() + "-gradle.log" }
 
-// warnAboutProof reports what a build has left out, or has not fully checked.
-func (r *releaseRun) warnAboutProof(build *pipeline.Build) {
+// warnAboutVerification warns about files that the build skipped, and about classes that it could not fully verify.
+func (r *releaseRun) warnAboutVerification(build *pipeline.Build) {
 	log := r.Pipeline.Log
 	if len(build.Plan.Skipped) > 0 {
 		log.Warn("skipped files of the backports that are not part of the jars", "paths", build.Plan.Skipped)
 	}
 	if len(build.Verdict.Unreproduced()) > 0 {
-		log.Warn("proof level: " + build.Verdict.DescribeLevel())
+		log.Warn("verification level: " + build.Verdict.DescribeLevel())
 	}
 	if build.InliningUnchecked {
-		log.Warn("inlined copies of backported methods were checked only in the Scala files that name them; " +
+		log.Warn("inlined copies of backported methods were checked only in the Scala files that mention them; " +
 			"'gradle: true' in the recipe checks all files")
 	}
 }

@@ -21,15 +21,15 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// Libraries holds the choices about third-party jars that images and tarballs share.
+// Libraries holds the settings for third-party jars. They apply to both images and tarballs.
 type Libraries struct {
-	// Replace has values of --replace-library.
+	// Replace lists the values of --replace-library.
 	Replace LibraryRules `yaml:"libraries"`
-	// Add has values of --add-library.
+	// Add lists the values of --add-library.
 	Add []string `yaml:"add-libraries"`
-	// AllowDowngrade accepts a library that is older than the one of the base.
+	// AllowDowngrade accepts a replacement that is older than the library in the base image or tarball.
 	AllowDowngrade bool `yaml:"allow-downgrade"`
-	// ARM64Exceptions has patterns for the names of jars that may fail the arm64 check.
+	// ARM64Exceptions lists file name patterns for jars that are allowed to fail the arm64 check.
 	ARM64Exceptions []string `yaml:"arm64-exceptions"`
 }
 
@@ -38,7 +38,8 @@ type LibraryRules []string
 
 var sha256Digest = regexp.MustCompile(`^[0-9a-f]{64}$`)
 
-// The rules GROUP=VERSION, and GROUP:ARTIFACT=REPLACEMENT.
+// familyRule matches GROUP=VERSION, which upgrades every artifact in a Maven group (a [libs.Family]). artifactRule
+// matches GROUP:ARTIFACT=REPLACEMENT.
 var (
 	familyRule   = regexp.MustCompile(`^([\w.-]+)=(\d[\w.+-]*)$`)
 	artifactRule = regexp.MustCompile(`^([\w.-]+):([\w.-]+)=(.+)$`)
@@ -88,7 +89,7 @@ func parseJar(text string) (l libs.Library, err error) {
 	l.Coordinates, err = release.ParseCoordinates(source)
 	if err != nil || l.Coordinates.Extension != "jar" {
 		return l, fmt.Errorf("expected a .jar file or GROUP:ARTIFACT:VERSION[:jar:CLASSIFIER], such as "+
-			"at.yawk.lz4:lz4-java:1.10.1, or GROUP=VERSION for a family; found %q", source)
+			"at.yawk.lz4:lz4-java:1.10.1, or GROUP=VERSION for an entire group; found %q", source)
 	}
 	return l, nil
 }
@@ -122,7 +123,8 @@ func (p *Packager) resolveLibraries(ctx context.Context, l Libraries) (libs.Opti
 	return options, nil
 }
 
-// addRules adds the families, and the other libraries with a local file each.
+// addRules parses rules, and adds them to options. It downloads individual libraries immediately. The members of a
+// family are downloaded later, when the jars of the base are known.
 func addRules(
 	ctx context.Context, options *libs.Options, rules []string, parse func(string) (libs.Library, error),
 ) error {
@@ -162,7 +164,8 @@ func addRules(
 	return libs.CheckLibraries(options.Libraries)
 }
 
-// knownCoordinates returns GROUP:ARTIFACT:VERSION for each group in which Kafka's releases have the artifact, sorted.
+// knownCoordinates looks up an artifact ID among Kafka's dependencies. It returns GROUP:ARTIFACT:VERSION for each group
+// that has such an artifact, sorted.
 func knownCoordinates(known bundle.Catalog, artifact, version string) []string {
 	var found []string
 	for _, c := range known {
@@ -174,7 +177,8 @@ func knownCoordinates(known bundle.Catalog, artifact, version string) []string {
 	return slices.Compact(found)
 }
 
-// missingLibrary returns the error for a file that does not exist. Its name may have been meant as an artifact.
+// missingLibrary returns the error for a jar file that does not exist. It suggests Maven coordinates, in case the user
+// meant to download the jar.
 func missingLibrary(file string, known bundle.Catalog) error {
 	artifact, version := bundle.SplitJarName(path.Base(file))
 	coordinates := "GROUP:ARTIFACT:VERSION"
@@ -185,7 +189,7 @@ func missingLibrary(file string, known bundle.Catalog) error {
 		file, coordinates)
 }
 
-// explainDownload adds the next step to the error of a download.
+// explainDownload adds advice to the error of a failed download.
 func explainDownload(err error, wanted []maven.Coordinates, known bundle.Catalog) error {
 	if maven.IsNotPublished(err) {
 		err = errkind.Invalid.Errorf("%w\nYour Maven repositories do not have it. Check the group, artifact and "+
@@ -195,7 +199,7 @@ func explainDownload(err error, wanted []maven.Coordinates, known bundle.Catalog
 	for _, c := range wanted {
 		found := knownCoordinates(known, c.Artifact, c.Version)
 		if len(found) > 0 && !slices.Contains(found, c.Group+":"+c.Artifact+":"+c.Version) {
-			err = fmt.Errorf("%w\nKafka's %s has another group than %s: did you mean %s?",
+			err = fmt.Errorf("%w\nKafka's %s is not in the group %s; did you mean %s?",
 				err, c.Artifact, c.Group, strings.Join(found, " or "))
 		}
 	}

@@ -14,7 +14,7 @@ func TestLibraryRules(t *testing.T) {
 	tests := []struct {
 		name string
 		rule string
-		// want is a file, or GROUP:ARTIFACT:VERSION. It is empty for a mistake.
+		// want is a file, or GROUP:ARTIFACT:VERSION. It is empty if the rule is invalid.
 		want, replaces, digest string
 	}{
 		{name: "a family", rule: "org.a=2.20", want: "org.a::2.20"},
@@ -43,7 +43,7 @@ func TestLibraryRules(t *testing.T) {
 	}
 }
 
-func TestWhatStopsAnImageBeforeItsBaseIsRead(t *testing.T) {
+func TestImageValidatesInputsBeforeReadingBase(t *testing.T) {
 	r := newSmallRelease(t)
 	tests := []struct {
 		name      string

@@ -26,16 +26,17 @@ const (
 	updateHint = "if the change is intended, run 'observer-patch release --update' and commit the lock"
 )
 
-// Lock pins what a recipe is built from, and what results. Digests have the form sha256:HEX.
+// Lock is the content of observer-patch.lock. It records the inputs and outputs of a [Recipe]. Digests have the form
+// sha256:HEX.
 //
-// A lock is untrusted. It selects a digest of the base image, the creation time of the image, and one of the installed
-// JDKs. Everything else in it is only compared with what this machine has built,
-// so it can stop a release but cannot add to one.
+// A lock is untrusted. It influences only the digest of the base image, the creation time of the image, and the choice
+// among the installed JDKs. All other values are only compared with what this machine has built, so tampering with them
+// can make a release fail, but cannot change its content.
 type Lock struct {
-	// Inputs has the inputs that are known without a network, by key: the tool's version, and each value of the recipe
-	// that affects an output. A value that names a file is followed by the file's digest.
+	// Inputs holds the inputs that are known without network access: the tool's version, and each recipe value that
+	// affects an output. A file path is followed by the file's digest.
 	Inputs map[string]string `yaml:"inputs"`
-	// Signed records that the recipe has been released with a key, so that a forgotten key is noticed.
+	// Signed records that an earlier release was signed, so that a later run without --sign can be refused.
 	Signed  bool    `yaml:"signed,omitempty"`
 	Image   Product `yaml:"image,omitempty"`
 	Tarball Product `yaml:"tarball,omitempty"`
@@ -47,18 +48,18 @@ type Lock struct {
 
 // Product pins one output, and the inputs that were resolved for it.
 type Product struct {
-	// Digest is that of the image's index, of the tarball, or of the SHA256SUMS of the jars.
+	// Digest is the digest of the image's index, of the tarball, or of the jars' SHA256SUMS file.
 	Digest string `yaml:"digest,omitempty"`
 	// Base is the digest of a base image in a registry.
 	Base string `yaml:"base,omitempty"`
 	// JDK is the version and vendor of the compiler. Commit is set if the sources came from git.
 	JDK    string `yaml:"jdk,omitempty"`
 	Commit string `yaml:"commit,omitempty"`
-	// Binaries has the digest of observerctl in the image, by platform, or "none" where it was not available.
+	// Binaries maps each platform to the digest of observerctl in the image, or to "none" if no binary was available.
 	Binaries map[string]string `json:",omitempty" yaml:"binaries,omitempty"`
-	// Artifacts has the digests of sources, compilers and libraries from Maven, by package URL.
+	// Artifacts maps the package URLs of sources, compilers and libraries from Maven to their digests.
 	Artifacts map[string]string `json:",omitempty" yaml:"artifacts,omitempty"`
-	// Obsolete has the keys of the library rules that the base already fulfills.
+	// Obsolete lists the keys of the library rules that are unnecessary, because the base is already new enough.
 	Obsolete []string `json:",omitempty" yaml:"obsolete,omitempty"`
 }
 
@@ -66,7 +67,7 @@ const maxLockBytes = 1 << 20
 
 var digestPattern = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
 
-// ReadLock parses a lock. A missing file gives an empty lock, and a damaged one an [*Error].
+// ReadLock parses a lock file. It returns an empty lock if the file is missing, and an [*Error] if it is malformed.
 func ReadLock(file string) (Lock, error) {
 	text, err := safefs.ReadFollowing(file, maxLockBytes)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -78,7 +79,7 @@ func ReadLock(file string) (Lock, error) {
 
 	var lock Lock
 	if lock.file, err = decode(file, text, &lock); err != nil {
-		return Lock{}, fmt.Errorf("%w\nThe lock is damaged. Restore it, or delete it to pin all inputs anew", err)
+		return Lock{}, fmt.Errorf("%w\nThe lock is damaged. Restore it, or delete it to create a new lock", err)
 	}
 	return lock, nil
 }
@@ -88,7 +89,7 @@ func (l Lock) format() ([]byte, error) {
 	return append([]byte(lockHeader), text...), err
 }
 
-// write replaces the file unless it has this content, and reports whether it did.
+// write writes the lock to file, unless the file is already up to date. It reports whether it wrote the file.
 func (l Lock) write(file string) (bool, error) {
 	text, err := l.format()
 	if err != nil {
@@ -100,7 +101,7 @@ func (l Lock) write(file string) (bool, error) {
 	return true, outdir.WriteFile(file, text)
 }
 
-// inputs returns the value of [Lock.Inputs]. A new key of the recipe is locked unless it is excluded here.
+// inputs returns the value of [Lock.Inputs]. Every recipe key is included, unless it is explicitly excluded here.
 func (p *Project) inputs() map[string]string {
 	r := p.Recipe
 	unlocked := []string{"advisories", "image.push", "image.insecure", "tarball.out"}
@@ -111,7 +112,7 @@ func (p *Project) inputs() map[string]string {
 		inputs[key] += " " + digest
 	}
 
-	// The VEX document has the date of the advisory list, and a part of the image's name.
+	// The VEX document contains the date of the advisory list and part of the image's name, so these are inputs too.
 	if len(r.fixes()) > 0 {
 		inputs["advisories.date"] = p.Advisories.Date
 	}

@@ -6,13 +6,13 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-// checkOutsideBundle refuses an output file inside the bundle's directory. Every later command would report the extra
-// file as tampering.
+// checkOutsideBundle refuses an output file inside the bundle, which is the directory with the patched jars and their
+// checksums. Later commands would report the extra file as tampering.
 func checkOutsideBundle(bundle, out string) error {
 	relative, err := filepath.Rel(resolved(bundle), resolved(filepath.Dir(out)))
 	if err == nil && filepath.IsLocal(relative) {
 		return errkind.Invalid.Errorf(
-			"--out %s is inside the bundle %s, which must hold only its own files; name another directory", out, bundle)
+			"--out %s is inside the bundle %s, which must hold only its own files; choose another directory", out, bundle)
 	}
 	return nil
 }
@@ -21,13 +21,13 @@ func checkOutsideBundle(bundle, out string) error {
 func checkNoInput(out string, inputs ...string) error {
 	for _, input := range inputs {
 		if resolved(input) == resolved(out) {
-			return errkind.Invalid.Errorf("--out %s is the input %s; name another file", out, input)
+			return errkind.Invalid.Errorf("--out %s is the input %s; choose another file", out, input)
 		}
 	}
 	return nil
 }
 
-// resolved returns the absolute path of dir, without symbolic links in the part of it that exists.
+// resolved returns the absolute path of dir with symbolic links resolved. dir need not exist.
 func resolved(dir string) string {
 	if absolute, err := filepath.Abs(dir); err == nil {
 		dir = absolute

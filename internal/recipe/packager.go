@@ -1,5 +1,9 @@
-// Package recipe turns a description of a release into a signed image or tarball. The description comes from
-// observer-patch.yaml or from the flags of the commands image and tarball, which fill the same structures.
+// Package recipe builds, signs, publishes and verifies patched Kafka images and tarballs.
+//
+// A recipe is a file, normally observer-patch.yaml, that describes a user's build of Kafka: the version, backports,
+// library upgrades and outputs. The release command runs a recipe, and records the digests of its inputs and outputs in
+// a [Lock]. The image and tarball commands fill the same structures from flags. A bundle is a directory with the
+// patched jars and their compliance documents, and a base is the image or tarball to be patched.
 package recipe
 
 import (
@@ -28,13 +32,13 @@ type Image struct {
 	// the path of a .sha512 file.
 	Tarball string `yaml:"tarball"`
 	SHA512  string `yaml:"sha512"`
-	// Platforms has values such as linux/arm64. Empty means all platforms of the base.
+	// Platforms lists platforms such as linux/arm64. Empty means all platforms of the base.
 	Platforms []string `yaml:"platforms"`
-	// Libs has the directories of the base to patch. Empty means the directory that brokers run.
+	// Libs lists the directories in the base to patch. Empty means the directory from which the brokers load their jars.
 	Libs []string `yaml:"libs"`
 	// WithObserverctl adds observerctl to the image.
 	WithObserverctl bool `yaml:"with-observerctl"`
-	// Push is the name of the result in a registry, and Out the path of an archive. Either may be empty.
+	// Push is the image reference to push to, and Out is the path of the archive to write. Either may be empty.
 	Push string `yaml:"push"`
 	Out  string `yaml:"out"`
 	// Insecure allows plain HTTP to registries.
@@ -44,15 +48,15 @@ type Image struct {
 // Registry returns the settings with which the image's registries are accessed.
 func (i Image) Registry() image.Registry { return image.Registry{Insecure: i.Insecure} }
 
-// name returns the name that the image of a release has in a registry or an archive.
-func (i Image) name(release string) string {
-	return cmp.Or(i.Push, "localhost/kafka-observer:"+release)
+// name returns the image's reference, which is i.Push or else a local name tagged with the Kafka version.
+func (i Image) name(version string) string {
+	return cmp.Or(i.Push, "localhost/kafka-observer:"+version)
 }
 
-// kafkaLayer returns the layer with upstream's distribution, or nil if the base has Kafka already.
+// kafkaLayer returns the layer with upstream's distribution, or nil if i.Tarball is not set.
 func (i Image) kafkaLayer(ctx context.Context, temp string) (_ *image.KafkaLayer, err error) {
 	if i.Tarball == "" && i.SHA512 != "" {
-		return nil, errkind.Invalid.Errorf("sha512 is the digest of a tarball, but the image has none; name it too")
+		return nil, errkind.Invalid.Errorf("--sha512 requires --tarball; pass both or neither")
 	}
 	if i.Tarball == "" {
 		return nil, nil
@@ -84,11 +88,11 @@ type Packager struct {
 	// DryRun builds an image, but neither writes nor pushes it.
 	DryRun bool
 
-	// vex is nil unless a recipe names fixed CVEs; see [libs.Options.VEX].
+	// vex is nil unless the recipe lists CVEs that its backports fix; see [libs.Options.VEX].
 	vex libs.VEX
 }
 
-// ImageResult describes an image and where it went.
+// ImageResult describes a built image, and where it was written or pushed.
 type ImageResult struct {
 	Release string                `json:"release"`
 	Name    string                `json:"name"`

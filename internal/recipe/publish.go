@@ -42,12 +42,12 @@ func (r *releaseRun) checkKey(ctx context.Context) (err error) {
 	return os.WriteFile(r.allowedSigners(), append([]byte(signer+" "), ssh.MarshalAuthorizedKey(public)...), 0o600)
 }
 
-// signer is the name of the signing key in the file allowedSigners.
+// signer is the principal of the signing key in the SSH allowed_signers file.
 const signer = "release"
 
 func (r *releaseRun) allowedSigners() string { return filepath.Join(r.temp, "allowed_signers") }
 
-// lacksSignature reports whether this run signs, and its key has not signed a file.
+// lacksSignature reports whether this run has a signing key, and file has no valid signature by that key.
 func (r *releaseRun) lacksSignature(ctx context.Context, file string) bool {
 	return r.KeyFile != "" && bundle.CheckFileSignature(ctx, file, r.allowedSigners(), signer) != nil
 }
@@ -59,7 +59,8 @@ func (r *releaseRun) sign(ctx context.Context, file string) error {
 	return bundle.SignFile(ctx, file, r.KeyFile)
 }
 
-// write writes the local outputs and the lock. The lock precedes the push, so that every pushed image has one.
+// write writes the local outputs and the lock file. It runs before the push, so that every pushed image is recorded in
+// a lock.
 func (r *releaseRun) write(ctx context.Context) error {
 	if err := r.writeJars(ctx); err != nil {
 		return err
@@ -93,14 +94,16 @@ func (r *releaseRun) writeJars(ctx context.Context) error {
 	return bundle.Write(ctx, jars.Location, r.jars.Files, r.KeyFile)
 }
 
-// archiveRecord says that the image's archive, as it is on disk now, was written here from the image with that digest.
+// archiveRecord returns the cache record for the image archive that is currently on disk. If the record is stored, this
+// machine wrote that archive from the image with the given digest.
 func (r *releaseRun) archiveRecord(digest string) (cache.Record, error) {
 	want := r.Recipe.Image
 	content, err := fileDigest(want.Out)
 	return cache.Record{"archive", content, digest, want.name(r.Recipe.Kafka)}, err
 }
 
-// hasArchive reports whether the archive of the locked image is in place, or the recipe asks for none.
+// hasArchive reports whether the archive on disk contains the image in the lock, and is signed if required. It also
+// returns true if the recipe has no image.out.
 func (r *releaseRun) hasArchive(ctx context.Context) bool {
 	file := r.Recipe.Image.Out
 	if file == "" {
@@ -161,7 +164,7 @@ func (r *releaseRun) writeTarball(ctx context.Context) error {
 	return r.sign(ctx, want.Out)
 }
 
-// prepareOutput creates the directory of a file, and removes the signature of the file's earlier content.
+// prepareOutput creates the parent directory of file, and removes any old signature of the file.
 func prepareOutput(file string) error {
 	if err := os.Remove(file + bundle.SignatureSuffix); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
@@ -211,7 +214,8 @@ func (r *releaseRun) push(ctx context.Context) error {
 		r.result.Image.Action = Pushed
 	}
 
-	// A published image can still lack an attachment. Nothing that the registry has is uploaded again.
+	// Push even if the image is already published, because an attachment may be missing. Existing content is not uploaded
+	// again.
 	_, err = r.image.Push(ctx, want.Push, want.Registry(), r.key)
 	return r.Recipe.file.at("image.push", err)
 }

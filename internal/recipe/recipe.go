@@ -21,7 +21,7 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// DefaultFile is the name of a recipe unless the user gives another.
+// DefaultFile is the default file name of a recipe.
 const DefaultFile = "observer-patch.yaml"
 
 // Schema is the JSON Schema of a recipe, for editors.
@@ -29,24 +29,26 @@ const DefaultFile = "observer-patch.yaml"
 //go:embed observer-patch.schema.json
 var Schema string
 
-// Recipe is the content of observer-patch.yaml. After [Read], its paths are relative to the working directory.
+// Recipe is the content of observer-patch.yaml, which describes a user's build of Kafka. After [Read], its paths are
+// relative to the working directory.
 type Recipe struct {
-	// Kafka is one exact release, such as 4.1.0.
+	// Kafka is an exact Kafka version, such as 4.1.0.
 	Kafka string `yaml:"kafka"`
 	Mode  string `yaml:"mode"`
 	Scala string `yaml:"scala"`
-	// Profile is minimal, or full, which is the default.
+	// Profile selects how much of the patch to build. It is "minimal" or "full" (the default).
 	Profile string `yaml:"profile"`
-	// Source is git, maven, or empty for whichever has the sources.
+	// Source is where to download Kafka's sources: "git", "maven", or empty to try both.
 	Source string `yaml:"source"`
-	// Upstream pins the downloads of a release that versions.lock does not have, as sha256:HEX.
+	// Upstream is the expected digest of all downloads, as sha256:HEX. It is required for a Kafka version that is not in
+	// versions.lock.
 	Upstream string `yaml:"upstream"`
-	// Gradle is true unless the recipe says otherwise. The jars are the same without it.
+	// Gradle selects whether to build with Gradle, and defaults to true. The jars are the same either way.
 	Gradle  bool       `yaml:"gradle"`
 	Patches []Backport `yaml:"patches"`
-	// Accept has the risks that need no action.
+	// Accept lists the risks that the user accepts.
 	Accept []Acceptance `yaml:"accept"`
-	// Advisories says what an open CVE without an acceptance causes: warn, which is the default, or error.
+	// Advisories is "warn" (the default) or "error". It applies to CVEs that are neither fixed nor accepted.
 	Advisories string `yaml:"advisories"`
 	Libraries  `yaml:",inline"`
 	Image      *Image   `yaml:"image"`
@@ -54,14 +56,14 @@ type Recipe struct {
 
 	file   *document
 	target release.Target
-	// digests has the SHA-256 of each local input file, by the key that names the file.
+	// digests maps each key whose value is a local input file to the SHA-256 of that file.
 	digests map[string]string
 }
 
 // Backport is a patch that is applied before the observer patch.
 type Backport struct {
 	File string `yaml:"file"`
-	// Fixes has the IDs of the advisories that the patch fixes.
+	// Fixes lists the IDs of the CVEs that the patch fixes.
 	Fixes []string `yaml:"fixes"`
 }
 
@@ -73,10 +75,11 @@ var policies = map[string]upstream.Policy{
 var (
 	platformName = regexp.MustCompile(`^[a-z0-9]+(/[a-z0-9]+){1,2}$`)
 	sha512Digest = regexp.MustCompile(`^[0-9a-f]{128}$`)
-	exactRelease = regexp.MustCompile(`^\d+\.\d+\.\d+$`)
+	exactVersion = regexp.MustCompile(`^\d+\.\d+\.\d+$`)
 )
 
-// Read parses a recipe, and checks all that needs no network. Each mistake is an [*Error] of kind [errkind.Invalid].
+// Read parses a recipe, and runs all checks that need no network. Each problem is an [*Error] of kind
+// [errkind.Invalid].
 func Read(file string, matrix *release.Matrix) (*Recipe, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -120,7 +123,8 @@ func (r *Recipe) PatchFiles() []string {
 // LockFile returns the path of the recipe's lock: observer-patch.lock for observer-patch.yaml.
 func (r *Recipe) LockFile() string { return r.locate(r.name() + ".lock") }
 
-// BundleDir returns the directory of the jars. It depends on nothing in the recipe, so that scripts can rely on it.
+// BundleDir returns the output directory for the jars. It does not depend on the recipe's content, so that scripts can
+// hard-code it.
 func (r *Recipe) BundleDir() string { return r.locate(filepath.Join("dist", r.name())) }
 
 func (r *Recipe) name() string {
@@ -135,10 +139,10 @@ func (r *Recipe) locate(name string) string {
 	return filepath.Join(filepath.Dir(r.file.name), name)
 }
 
-// input records the digest of the file that a key names, and returns the file's path.
+// input records the digest of the file name under key, and returns the file's resolved path.
 func (r *Recipe) input(key, name string) string {
 	if name == "" {
-		r.file.failf(key, "missing; name a file")
+		r.file.failf(key, "missing; specify a file")
 		return ""
 	}
 
@@ -171,10 +175,10 @@ func (r *Recipe) checkJars(matrix *release.Matrix) {
 	}
 }
 
-// checkTarget adds one choice at a time, so that an error names the key that causes it.
+// checkTarget validates the keys kafka, mode, profile and scala separately, so that an error points to the right key.
 func (r *Recipe) checkTarget(matrix *release.Matrix) {
-	if !exactRelease.MatchString(r.Kafka) {
-		r.file.failf("kafka", "expected one release such as 4.1.0, found %q; see 'observer-patch versions'", r.Kafka)
+	if !exactVersion.MatchString(r.Kafka) {
+		r.file.failf("kafka", "expected an exact version such as 4.1.0, found %q; see 'observer-patch versions'", r.Kafka)
 		return
 	}
 
@@ -199,7 +203,7 @@ func (r *Recipe) variant() release.Variant {
 	return release.Variant{Mode: r.Mode, Scala: r.Scala, Profile: r.Profile}
 }
 
-// ruleKey returns the key of the recipe that has a rule.
+// ruleKey returns the recipe key of a library rule, such as libraries.org.eclipse.jetty.
 func ruleKey(rule string) string {
 	name, _, _ := strings.Cut(rule, "=")
 	return "libraries." + name
@@ -208,7 +212,7 @@ func ruleKey(rule string) string {
 func (r *Recipe) checkLibraries() {
 	for _, key := range []string{"libraries", "add-libraries"} {
 		if r.file.lines[key] != 0 && r.Image == nil && r.Tarball == nil {
-			r.file.failf(key, "only an image or a tarball has libraries; add the key image or tarball")
+			r.file.failf(key, "libraries apply only to an image or a tarball; add the key 'image' or 'tarball'")
 		}
 	}
 
@@ -228,7 +232,7 @@ func (r *Recipe) checkLibraries() {
 	}
 }
 
-// libraryInput is like [Recipe.input] if value names a jar file. It returns Maven coordinates as they are.
+// libraryInput is like [Recipe.input] if value is the path of a jar. It returns Maven coordinates unchanged.
 func (r *Recipe) libraryInput(key, value string) string {
 	file, _, _ := strings.Cut(value, "@sha256:")
 	if !libs.IsJar(file) {
@@ -246,11 +250,11 @@ func (r *Recipe) checkImage() {
 		want.SHA512 = r.checksum("image.sha512", want.SHA512)
 	}
 	if want.SHA512 != "" && want.Tarball == "" {
-		r.file.failf("image.sha512", "this is the digest of a tarball, but the image has none; add the key tarball")
+		r.file.failf("image.sha512", "requires image.tarball; set both keys or neither")
 	}
 
 	if want.Push == "" && want.Out == "" {
-		r.file.failf("image", "the image goes nowhere; add push for a registry, or out for a file")
+		r.file.failf("image", "the image has no destination; add 'push' for a registry, or 'out' for a file")
 	}
 	if want.Push != "" {
 		r.file.check("image.push", want.Registry().Check(want.Push))
@@ -269,13 +273,13 @@ func (r *Recipe) checkImage() {
 func (r *Recipe) checkBase(base string) string {
 	const key = "image.base"
 	if base == "" {
-		r.file.failf(key, "missing; name an image, for example docker.io/apache/kafka:%s", r.Kafka)
+		r.file.failf(key, "missing; specify an image, for example docker.io/apache/kafka:%s", r.Kafka)
 		return ""
 	}
 
 	info, err := os.Stat(r.locate(base))
 	if err == nil && info.IsDir() {
-		// The index of an OCI layout has the digests of everything else.
+		// Hashing index.json is enough, because it contains the digests of everything else in an OCI layout.
 		return filepath.Dir(r.input(key, filepath.Join(base, "index.json")))
 	}
 	looksLikePath := filepath.IsAbs(base) || strings.HasPrefix(base, ".") || strings.HasSuffix(base, ".tar")
@@ -292,7 +296,7 @@ func (r *Recipe) hasRemoteBase() bool { return r.Image != nil && r.digests["imag
 func (r *Recipe) checkTarball() {
 	want := r.Tarball
 	if want.Base == "" {
-		r.file.failf("tarball.base", "missing; name the file with upstream's distribution")
+		r.file.failf("tarball.base", "missing; specify the path of upstream's tarball")
 	}
 	want.Base = r.locate(want.Base)
 	want.SHA512 = r.checksum("tarball.sha512", want.SHA512)
@@ -300,39 +304,39 @@ func (r *Recipe) checkTarball() {
 
 	r.file.check("tarball.out", r.checkOutput(want.Out))
 	if r.Image != nil && resolved(r.Image.Out) == resolved(want.Out) {
-		r.file.failf("tarball.out", "the image is written to %s too; name another file", want.Out)
+		r.file.failf("tarball.out", "the image is written to %s too; choose another file", want.Out)
 	}
 }
 
-// checksum returns the SHA-512 of upstream's distribution. It must be in the recipe itself: a checksum file comes from
-// the same mirror as the tarball, and the lock is untrusted.
+// checksum validates and normalizes the SHA-512 of upstream's tarball. The digest must be written in the recipe itself,
+// because a checksum file comes from the same mirror as the tarball, and the lock is untrusted.
 func (r *Recipe) checksum(key, value string) string {
 	digest := strings.ToLower(strings.Join(strings.Fields(value), ""))
 	if !sha512Digest.MatchString(digest) {
 		r.file.failf(key, "expected the tarball's SHA-512 as 128 hexadecimal digits, found %q; "+
 			"copy them once from upstream's .sha512 file, and commit them", value)
 	}
-	r.file.values[key] = digest // so that the lock does not take another spelling for another tarball
+	r.file.values[key] = digest // a change of case or spacing must not make the lock stale
 	return digest
 }
 
-// checkOutput refuses an output file that would destroy something.
+// checkOutput refuses an output path that would overwrite an input, another output, a directory or a special file.
 func (r *Recipe) checkOutput(file string) error {
 	if err := cmp.Or(checkOutsideBundle(r.BundleDir(), file), outdir.CheckFile(file)); err != nil {
 		return err
 	}
 	if info, err := os.Stat(file); err == nil && info.IsDir() {
-		return fmt.Errorf("%s is a directory; name a file", file)
+		return fmt.Errorf("%s is a directory; specify a file", file)
 	}
 
 	for _, own := range []string{r.file.name, r.LockFile(), r.vexFile(), r.BundleDir()} {
 		if resolved(own) == resolved(file) {
-			return fmt.Errorf("%s is the recipe, its lock, its VEX document or its jars; name another file", file)
+			return fmt.Errorf("%s is the recipe, its lock, its VEX document or its jars; choose another file", file)
 		}
 	}
 	for key, value := range r.file.values {
 		if !strings.HasSuffix(key, ".out") && resolved(r.locate(value)) == resolved(file) {
-			return fmt.Errorf("%s is the input %s; name another file", file, key)
+			return fmt.Errorf("%s is the input %s; choose another file", file, key)
 		}
 	}
 	return nil

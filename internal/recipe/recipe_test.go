@@ -83,13 +83,13 @@ func TestAddedLibrariesAreLocked(t *testing.T) {
 	assert.Equal(t, map[string]string{agent.URI: "sha256:ab"}, pins.Artifacts)
 }
 
-func TestMistakesNameTheirLine(t *testing.T) {
+func TestErrorsIncludeLineNumber(t *testing.T) {
 	tests := []struct {
 		name string
 		text string
 		line int
 		key  string
-		// schema is set if an editor finds the mistake too.
+		// schema is set if the JSON schema also detects the mistake.
 		schema bool
 	}{
 		{name: "an empty file", line: 1},

@@ -23,10 +23,10 @@ import (
 	"observer-patch/internal/upstream/cache"
 )
 
-// Project is a recipe together with the tool that carries it out.
+// Project combines a [Recipe] with the dependencies that are needed to build it.
 type Project struct {
 	Recipe *Recipe
-	// Pipeline must have the recipe's backports and policy.
+	// Pipeline must be configured with the recipe's backports and [Recipe.Policy].
 	Pipeline   *pipeline.Pipeline
 	Advisories *advisory.List
 	Progress   io.Writer
@@ -36,13 +36,13 @@ type Project struct {
 type Options struct {
 	// Update accepts changed inputs, resolves the base image again, and rewrites the lock.
 	Update bool
-	// NoPush leaves the registry as it is.
+	// NoPush skips pushing the image.
 	NoPush bool
 	// KeyFile is the path of the signing key; see [image.ReadKey].
 	KeyFile string
 }
 
-// Action is what a release did about one output.
+// Action describes what [Project.Release] did with one output.
 type Action string
 
 // The actions.
@@ -61,7 +61,7 @@ type Output struct {
 	Digest   string `json:"digest,omitempty"`
 }
 
-// Result describes a release. An output is zero if the recipe does not have it.
+// Result is the result of [Project.Release]. Outputs that the recipe does not request are zero.
 type Result struct {
 	Target     string              `json:"target"`
 	Advisories advisory.Assessment `json:"advisories"`
@@ -72,14 +72,14 @@ type Result struct {
 	Tarball    Output              `json:"tarball,omitzero"`
 	Lock       Output              `json:"lock"`
 	Signed     bool                `json:"signed"`
-	// Changes has each value of an earlier lock that this run has changed.
+	// Changes lists the values in the lock file that this run changed.
 	Changes []Change `json:"changes,omitempty"`
-	// BuiltImages and BuiltTarball have the details of what this run has built.
+	// BuiltImages and BuiltTarball describe the outputs that this run built.
 	BuiltImages  []image.PlatformImage `json:"builtImages,omitempty"`
 	BuiltTarball *archive.Result       `json:"builtTarball,omitempty"`
 }
 
-// releaseRun is the state of one release.
+// releaseRun is the state of one call of [Project.Release].
 type releaseRun struct {
 	*Project
 	Options
@@ -87,22 +87,22 @@ type releaseRun struct {
 	temp     string
 	result   Result
 
-	// locked is the lock on disk. next is the lock to write, which has only what this machine has built.
+	// locked is the lock on disk. next is the lock to write, and describes only outputs that this machine has built.
 	locked Lock
 	next   Lock
 
 	// key is nil unless this run signs.
 	key  *ecdsa.PrivateKey
 	jars *bundle.Bundle
-	// image is the image that this run has built, or nil if the locked one is in place.
+	// image is the image that this run built, or nil if the existing image is up to date.
 	image *image.Result
 }
 
 // Release builds whichever outputs of the recipe are missing, and then signs and publishes them. It writes no output
 // until all of them are built and agree with the lock. A run that fails while it publishes can be repeated.
 //
-// An output counts as missing unless this machine has built it from the same inputs, and it is in place with its
-// signature. So nothing that was found in the lock, in the registry or in the output directory gets signed.
+// An existing output is reused only if this machine built it from the same inputs, and its signature is present.
+// Release therefore never signs something that it merely found in the lock, the registry or the output directory.
 //
 // A stale lock is an [errkind.Invalid] error, an output that differs from the lock is [errkind.Integrity], and an
 // advisory that the recipe forbids is [errkind.Refused].
@@ -165,8 +165,9 @@ func (r *releaseRun) check(ctx context.Context) (err error) {
 	return r.checkKey(ctx)
 }
 
-// pinCreationTime reads SOURCE_DATE_EPOCH only for an update. The variable is often the time of the last commit, so
-// committing the lock would otherwise make it stale.
+// pinCreationTime sets the creation time of the image. It reads SOURCE_DATE_EPOCH only with --update, and otherwise
+// keeps the locked value. The variable is often set to the time of the last commit, so committing the lock would
+// otherwise make the lock stale.
 func (r *releaseRun) pinCreationTime() {
 	epoch := r.locked.Inputs[epochVariable]
 	if r.Update {
@@ -177,7 +178,7 @@ func (r *releaseRun) pinCreationTime() {
 	}
 }
 
-// checkTarballs compares upstream's distributions with the recipe, even if no output has to be built from them.
+// checkTarballs verifies the input tarballs against the digests in the recipe, even if nothing needs to be rebuilt.
 func (r *releaseRun) checkTarballs(context.Context) error {
 	if want := r.Recipe.Image; want != nil && want.Tarball != "" {
 		if err := archive.CheckSHA512(want.Tarball, want.SHA512); err != nil {
@@ -212,7 +213,7 @@ func (r *releaseRun) checkRegistry(ctx context.Context) (err error) {
 		r.next.Image.Base = r.locked.Image.Base
 	}
 	if err != nil {
-		err = fmt.Errorf("%w; without access to %s, name a mirror or a file from 'podman save'", err, want.Base)
+		err = fmt.Errorf("%w; without access to %s, use a mirror or a file from 'podman save'", err, want.Base)
 	}
 	return r.Recipe.file.at("image.base", err)
 }
@@ -231,7 +232,8 @@ func (r *releaseRun) pushes() bool {
 	return r.Recipe.Image != nil && r.Recipe.Image.Push != "" && !r.NoPush
 }
 
-// builtRecord says that this machine has made a product from the inputs and the jars of this run.
+// builtRecord returns the cache record that marks product as built by this machine, from the inputs and jars of this
+// run.
 func (r *releaseRun) builtRecord(kind string, product Product) cache.Record {
 	return cache.Record{kind, r.next.Inputs, r.next.Jars.Digest, product}
 }
@@ -258,7 +260,7 @@ func (r *releaseRun) provideImage(ctx context.Context) error {
 	return nil
 }
 
-// isImageCurrent reports whether building the image again is known to give the locked one.
+// isImageCurrent reports whether a rebuild is known to produce the image that is recorded in the lock.
 func (r *releaseRun) isImageCurrent() bool {
 	locked := r.locked.Image
 	if locked.Base != r.next.Image.Base || !r.builtRecord("image", locked).IsStored() {
@@ -342,7 +344,8 @@ func (r *releaseRun) compareWithLock(context.Context) (err error) {
 	return err
 }
 
-// pinLibraries returns a product with the libraries of one or more platforms. Local jars are among the inputs instead.
+// pinLibraries returns a Product that lists the downloaded libraries and the obsolete rules in reports. It omits local
+// jars, which are recorded in [Lock.Inputs].
 func (r *releaseRun) pinLibraries(reports ...libs.Report) Product {
 	product := Product{Artifacts: map[string]string{}}
 	local := lo.Values(r.Recipe.digests)

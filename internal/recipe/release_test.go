@@ -30,13 +30,13 @@ const lockFile = "observer-patch.lock"
 
 // workspace is the working directory of a release engineer, with a registry. Its recipe has every kind of output.
 type workspace struct {
-	smallRelease
+	smallKafka
 	catalog    *anchor.Catalog
 	base, push string
 	options    Options
 }
 
-func newWorkspace(t *testing.T, stock smallRelease, catalog *anchor.Catalog) *workspace {
+func newWorkspace(t *testing.T, stock smallKafka, catalog *anchor.Catalog) *workspace {
 	t.Chdir(t.TempDir())
 	t.Setenv(cache.Variable, t.TempDir())
 	server := httptest.NewServer(quietRegistry())
@@ -44,10 +44,10 @@ func newWorkspace(t *testing.T, stock smallRelease, catalog *anchor.Catalog) *wo
 
 	address := server.Listener.Addr().String()
 	w := &workspace{
-		smallRelease: stock.with(t, nil),
-		catalog:      catalog,
-		base:         address + "/base:1",
-		push:         address + "/kafka:1",
+		smallKafka: stock.with(t, nil),
+		catalog:    catalog,
+		base:       address + "/base:1",
+		push:       address + "/kafka:1",
 	}
 	require.NoError(t, crane.Push(w.image(), w.base))
 
@@ -65,7 +65,7 @@ tarball: {base: k.tgz, sha512: "%x"}
 	return w
 }
 
-// cacheJars leaves in the cache what a build would, so that a release needs no compiler.
+// cacheJars puts prebuilt jars in the cache, so that a release needs no compiler.
 func (w *workspace) cacheJars() {
 	run := releaseRun{Project: w.project()}
 	build := run.startBuild()
@@ -123,7 +123,7 @@ func (w *workspace) moveTag(tag string) {
 	require.NoError(w.t, crane.Push(w.with(w.t, nil, "NEWER=1").image(), tag))
 }
 
-// touched names the outputs that a release has written or pushed.
+// touched lists the outputs that a release wrote or pushed.
 func touched(r *Result) string {
 	outputs := map[string]Output{
 		"jars":    r.Jars,
@@ -137,7 +137,7 @@ func touched(r *Result) string {
 	return strings.Join(slices.Sorted(maps.Keys(outputs)), " ")
 }
 
-// The rules are in "The lock" of docs/ship/recipe.md.
+// The rules are in "Later releases" in docs/ship/recipe.md.
 func TestASecondRelease(t *testing.T) {
 	const everything = "archive image jars lock tarball vex"
 	stock := newSmallRelease(t)
@@ -151,7 +151,7 @@ func TestASecondRelease(t *testing.T) {
 		change  func(*workspace)
 		options Options
 		touched string
-		// refused is the key that the error names.
+		// refused is the key that the error must mention.
 		refused string
 		kind    errkind.Kind
 	}{

@@ -33,19 +33,19 @@ const (
 	Unchecked         FindingKind = "unchecked"
 )
 
-// Finding is something that the owner of a recipe should know.
+// Finding is a result of [Project.Review], such as an open CVE or a newer base image.
 type Finding struct {
 	Kind FindingKind `json:"kind"`
 	// Key and Line are a position in the recipe.
 	Key  string `json:"key"`
 	Line int    `json:"line"`
-	// Release is the release for which the finding holds: that of the recipe, or a newer one.
+	// Release is the Kafka version that the finding applies to. It is the recipe's version or a newer version.
 	Release string `json:"release"`
 	// CVE is set for an open advisory and for an expired acceptance.
 	CVE string `json:"cve,omitempty"`
-	// Fixes counts the open CVEs, accepted or not, that a newer release fixes.
+	// Fixes counts the open CVEs, accepted or not, that a newer Kafka version fixes.
 	Fixes int `json:"fixes,omitempty"`
-	// NeedsAction is false for a note, such as what would change with a newer release.
+	// NeedsAction is false for an informational finding, such as what would change with a newer Kafka version.
 	NeedsAction bool   `json:"needsAction"`
 	Message     string `json:"message"`
 }
@@ -58,10 +58,11 @@ type review struct {
 	findings   []Finding
 }
 
-// Review compares the recipe with what upstream and the registry offer now. It applies the patches to the sources of
-// the recipe's release and of newer ones, but compiles and writes nothing. A failed check is an [Unchecked] finding.
+// Review checks whether the recipe is out of date. It looks for open CVEs, newer Kafka versions and a newer base image.
+// It applies the patches to the sources of the recipe's Kafka version and of newer versions, but compiles and writes
+// nothing. A check that cannot be run becomes an [Unchecked] finding.
 //
-// osvURL names an OSV server to ask for the CVEs that the tool does not know. It may be empty.
+// osvURL, if not empty, is an OSV server to query for CVEs that are not in the built-in list.
 func (p *Project) Review(ctx context.Context, osvURL string) ([]Finding, error) {
 	lock, err := ReadLock(p.Recipe.LockFile())
 	if err != nil {
@@ -74,15 +75,15 @@ func (p *Project) Review(ctx context.Context, osvURL string) ([]Finding, error) 
 	r.findings = append(r.findings, p.Recipe.unaccepted(r.assessment)...)
 	r.tryPatches(ctx, p.Recipe.target)
 
-	for _, version := range r.newerReleases(ctx) {
-		r.tryRelease(ctx, version)
+	for _, version := range r.newerVersions(ctx) {
+		r.tryVersion(ctx, version)
 	}
 	return r.findings, ctx.Err()
 }
 
 func sameMinor(a, b *semver.Version) bool { return a.Major() == b.Major() && a.Minor() == b.Minor() }
 
-// addf adds a finding, which needs action if it is about the recipe's own release.
+// addf adds a finding. The finding needs action if version is the recipe's own Kafka version.
 func (r *review) addf(kind FindingKind, key string, version *semver.Version, format string, args ...any) {
 	r.findings = append(r.findings, Finding{
 		Kind:        kind,
@@ -94,7 +95,7 @@ func (r *review) addf(kind FindingKind, key string, version *semver.Version, for
 	})
 }
 
-// checkLock makes the checks that compare with the last release.
+// checkLock runs the checks that depend on the lock file.
 func (r *review) checkLock(ctx context.Context, lock Lock) {
 	const skipped = "the base image and its libraries were not checked"
 	if lock.file == nil {
@@ -119,7 +120,7 @@ func (r *review) checkLock(ctx context.Context, lock Lock) {
 	}
 }
 
-// checkBase reports that the base's tag has moved away from the locked digest, or from the one that the recipe pins.
+// checkBase adds a finding if the base image's tag no longer points to the digest in the recipe or the lock.
 func (r *review) checkBase(ctx context.Context, locked string) {
 	want := r.Recipe.Image
 	name, pinned, isPinned := strings.Cut(want.Base, "@")
@@ -141,7 +142,7 @@ func (r *review) checkBase(ctx context.Context, locked string) {
 	}
 }
 
-// currentAdvisories returns the tool's list, which is as old as the tool, with what an OSV server adds to it.
+// currentAdvisories returns the built-in advisory list, extended with newer advisories from the OSV server.
 func (r *review) currentAdvisories(ctx context.Context, osvURL string) *advisory.List {
 	if osvURL == "" {
 		return r.Advisories
@@ -155,12 +156,13 @@ func (r *review) currentAdvisories(ctx context.Context, osvURL string) *advisory
 	return r.Advisories.With(proposal)
 }
 
-// newerReleases returns the newest release of each minor version, if it is newer than the recipe's, oldest first.
-func (r *review) newerReleases(ctx context.Context) []*semver.Version {
-	names, err := r.publishedReleases(ctx)
+// newerVersions returns the latest Kafka version of each minor series, oldest first. It includes only versions that are
+// newer than the recipe's.
+func (r *review) newerVersions(ctx context.Context) []*semver.Version {
+	names, err := r.publishedVersions(ctx)
 	if err != nil {
-		r.addf(Unchecked, "kafka", r.current, "could not look for releases that this tool does not know: %v", err)
-		r.findings[len(r.findings)-1].NeedsAction = !r.Pipeline.Upstream.Offline // the user has asked not to look
+		r.addf(Unchecked, "kafka", r.current, "could not look for new Kafka versions: %v", err)
+		r.findings[len(r.findings)-1].NeedsAction = !r.Pipeline.Upstream.Offline // expected when offline
 	}
 
 	var versions []*semver.Version
@@ -184,7 +186,7 @@ func (r *review) newerReleases(ctx context.Context) []*semver.Version {
 	return versions
 }
 
-func (r *review) publishedReleases(ctx context.Context) ([]string, error) {
+func (r *review) publishedVersions(ctx context.Context) ([]string, error) {
 	resolver, err := r.Pipeline.Upstream.Maven()
 	if err != nil {
 		return nil, err
@@ -193,22 +195,22 @@ func (r *review) publishedReleases(ctx context.Context) ([]string, error) {
 	return resolver.Published(ctx, known[len(known)-1].String())
 }
 
-// tryRelease reports a newer release, and what would have to change in the recipe for it.
-func (r *review) tryRelease(ctx context.Context, version *semver.Version) {
+// tryVersion reports a newer Kafka version, and what would have to change in the recipe to use it.
+func (r *review) tryVersion(ctx context.Context, version *semver.Version) {
 	target, err := r.Pipeline.Upstream.Matrix.Target(version.String(), r.Recipe.variant())
 	if err != nil {
-		r.addRelease(version, err.Error())
+		r.addVersion(version, err.Error())
 		return
 	}
 
-	r.addRelease(version, target.Release.Status)
+	r.addVersion(version, target.Release.Status)
 	r.tryPatches(ctx, target)
 	r.tryLibraries(target.Release)
 }
 
-// addRelease reports a newer release. A bug-fix release of which the tool's advisories know nothing needs action: it
-// can be the only sign of a CVE, because OSV lags behind upstream's announcements.
-func (r *review) addRelease(version *semver.Version, status string) {
+// addVersion reports a newer Kafka version. A bug-fix version that the built-in advisories do not cover needs action.
+// It can be the only sign of a CVE, because OSV lags behind upstream's announcements.
+func (r *review) addVersion(version *semver.Version, status string) {
 	finding := Finding{
 		Kind:    NewerRelease,
 		Key:     "kafka",
@@ -221,11 +223,11 @@ func (r *review) addRelease(version *semver.Version, status string) {
 		finding.Message += fmt.Sprintf(", and fixes %d of %s", finding.Fixes, textutil.Count(open, "open CVE"))
 	}
 	if upgrades := r.assessment.Upgrades; len(upgrades) > 0 && finding.Fixes >= upgrades[len(upgrades)-1].Fixes {
-		finding.Message += "; no release fixes more"
+		finding.Message += "; no version fixes more"
 	}
 
 	if sameMinor(version, r.current) {
-		finding.Message += ". A bug-fix release may fix CVEs that this tool does not know"
+		finding.Message += ". A bug-fix version may fix CVEs that are not in this tool's list"
 		finding.NeedsAction = !r.Advisories.Covers(version) && !r.Recipe.accepts(version.String())
 	}
 	if finding.NeedsAction {
@@ -235,7 +237,8 @@ func (r *review) addRelease(version *semver.Version, status string) {
 	r.findings = append(r.findings, finding)
 }
 
-// tryPatches reports the backports that a release does not need, and applies the others with the observer patch.
+// tryPatches reports the backports that the target's Kafka version does not need. It then checks that the remaining
+// backports and the observer patch apply.
 func (r *review) tryPatches(ctx context.Context, target release.Target) {
 	version := target.Release.Version
 	sources, err := r.Pipeline.Sources(ctx, target.Release)
@@ -268,7 +271,7 @@ func (r *review) tryPatches(ctx context.Context, target release.Target) {
 	}
 }
 
-// mayAffect reports whether any of the advisories affects a release. An unknown advisory is assumed to affect it.
+// mayAffect reports whether any of the advisories affects a Kafka version. An unknown advisory is assumed to affect it.
 func (r *review) mayAffect(ids []string, version *semver.Version) bool {
 	return slices.ContainsFunc(ids, func(id string) bool {
 		listed, known := r.Advisories.Find(id)
@@ -276,7 +279,7 @@ func (r *review) mayAffect(ids []string, version *semver.Version) bool {
 	})
 }
 
-// tryLibraries reports the rules that a newer release fulfills with the libraries that versions.lock lists for it.
+// tryLibraries reports the library upgrades that a newer Kafka version already includes, according to versions.lock.
 func (r *review) tryLibraries(newer release.Release) {
 	locked := r.Pipeline.Upstream.Lock.Releases[newer.String()]
 	if locked == nil {

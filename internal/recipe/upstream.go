@@ -11,21 +11,23 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// checkUpstreamKey checks the form of [Recipe.Upstream].
+// checkUpstreamKey validates [Recipe.Upstream]. That key pins the downloads for an untested Kafka version, for which
+// the tool has no built-in digests.
 func (r *Recipe) checkUpstreamKey() {
 	if r.Upstream == "" {
 		return
 	}
 	if !digestPattern.MatchString(r.Upstream) {
-		r.file.failf("upstream", "expected sha256:HEX, found %q; without this key, release prints the value", r.Upstream)
+		r.file.failf("upstream", "expected sha256:HEX, found %q; run 'release' without this key to get the value", r.Upstream)
 	}
-	// Otherwise, an outage of git would change the origin of the sources, and look like tampering.
+	// The source must be fixed. Otherwise, a git outage would cause a fallback to Maven, and the different digest would
+	// look like tampering.
 	if r.Source == "" {
 		r.file.failf("upstream", "the digest depends on where the sources come from; add the key source")
 	}
 }
 
-// upstreamDigest returns the value of [Recipe.Upstream]. commit is empty if the sources are among the downloads.
+// upstreamDigest computes the value of [Recipe.Upstream]. commit is empty if the sources came from Maven.
 func upstreamDigest(commit string, downloads []bundle.Resource) string {
 	list := fmt.Appendln(nil, "commit", commit)
 	for _, download := range downloads {
@@ -34,8 +36,9 @@ func upstreamDigest(commit string, downloads []bundle.Resource) string {
 	return digestOf(list)
 }
 
-// checkDownloads is [Recipe.checkUpstream] for the downloads of a build, and for all else that the first use of an
-// untested release has pinned. A base is compared with those digests, so a mirror must not be able to choose them.
+// checkDownloads calls [Recipe.checkUpstream] for the downloads of a build. For an untested Kafka version, it also
+// includes all digests that were recorded when that version was first used on this machine. The jars of the base image
+// or tarball are verified against those digests, so a mirror must not be able to change them unnoticed.
 func (p *Project) checkDownloads(ctx context.Context, commit string, downloads []bundle.Resource) error {
 	kafka := p.Recipe.target.Release
 	if kafka.Status != release.Untested {
@@ -55,8 +58,8 @@ func (p *Project) checkDownloads(ctx context.Context, commit string, downloads [
 	return p.Recipe.checkUpstream(commit, slices.Concat(downloads, pinned))
 }
 
-// checkUpstream requires that the recipe pins the downloads of a release that versions.lock does not have. The recipe's
-// lock cannot do that, because it is not trusted.
+// checkUpstream compares the downloads with [Recipe.Upstream], which is required if the Kafka version is not in
+// versions.lock. The digest cannot be kept in the recipe's lock file, because that file is untrusted.
 func (r *Recipe) checkUpstream(commit string, downloads []bundle.Resource) error {
 	found := upstreamDigest(commit, downloads)
 	isPinnedByTool := r.Upstream == "" && r.target.Release.Status != release.Untested

@@ -42,7 +42,8 @@ func TestTheRecipePinsEveryDownloadOfAnUntestedRelease(t *testing.T) {
 	}
 }
 
-// kafka-tools is no input of the compile, but a base image is compared with it, and brokers load it.
+// kafka-tools is not needed for compiling. It must still be pinned, because brokers load it and the base image is
+// verified against it.
 func TestThePinCoversJarsThatTheBuildDoesNotUse(t *testing.T) {
 	const tools = "org.apache.kafka:kafka-tools:4.1.99"
 	genuine := bundle.Resource{URI: tools, Digest: map[string]string{"sha256": strings.Repeat("1", 64)}}

@@ -22,7 +22,7 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// Verified is what [Verify] has found in an image or tarball.
+// Verified is the result of a successful [Verify].
 type Verified struct {
 	Release release.Release
 	Profile release.Profile
@@ -30,14 +30,14 @@ type Verified struct {
 	Platforms []string
 	// Digest is empty unless the image is in a registry.
 	Digest string
-	// Dirs has the directories whose jars were verified.
+	// Dirs lists the directories whose jars were verified.
 	Dirs []string
-	// Commands has what the containers of an image run by default. They are not verified.
+	// Commands lists the default commands of the image's platforms. They are not verified.
 	Commands []string
 	libs.Coverage
 }
 
-// IsArtifact reports whether ref names an image or a tarball, and not the directory of a bundle.
+// IsArtifact reports whether ref refers to an image or a tarball, rather than a bundle directory.
 func IsArtifact(ref string) bool {
 	info, err := os.Stat(ref)
 	if err != nil {
@@ -48,10 +48,11 @@ func IsArtifact(ref string) bool {
 	return !info.IsDir() || err == nil
 }
 
-// Verify builds and proves the jars again, with the pipeline's patches and the JDK that an image or tarball records,
-// and then runs [libs.Base.Verify]. The record only selects the compiler, so a false one cannot make other jars pass.
+// Verify checks the jars in an image or tarball. It rebuilds the patched jars with the pipeline's patches, and compares
+// them using [libs.Base.Verify]. It uses the JDK version that the image or tarball records. That value only selects the
+// compiler, so falsifying it cannot make modified jars pass.
 //
-// A difference is an [errkind.Integrity] error, and an ambiguous archive is [errkind.Refused]. Every kind but the first
+// A difference is an [errkind.Integrity] error. Any other error, such as [errkind.Refused] for an ambiguous archive,
 // means that the jars could not be checked.
 func Verify(ctx context.Context, p *pipeline.Pipeline, ref string, registry image.Registry) (Verified, error) {
 	temp, err := os.MkdirTemp("", "observer-patch-verify-")
@@ -77,7 +78,7 @@ func Verify(ctx context.Context, p *pipeline.Pipeline, ref string, registry imag
 	}
 }
 
-// verification compares all platforms with one build.
+// verification is the state of one call of [Verify]. All platforms are compared with the same rebuilt jars.
 type verification struct {
 	Verified
 	pipeline pipeline.Pipeline
@@ -136,7 +137,7 @@ func (v *verification) checkImages(ctx context.Context, ref string, registry ima
 	return nil
 }
 
-// check verifies a tarball or one platform of an image. jdk is the version that it records, or "".
+// check verifies a tarball or one platform of an image. jdk is the JDK version recorded in it, or "".
 func (v *verification) check(ctx context.Context, files libs.Base, jdk string) error {
 	isFirst := v.rebuilt == nil
 	if isFirst {
@@ -151,7 +152,7 @@ func (v *verification) check(ctx context.Context, files libs.Base, jdk string) e
 
 	coverage, err := files.Verify(v.rebuilt, v.options)
 	if isFirst && errkind.Of(err) == errkind.Integrity {
-		return v.explainOtherJars(err)
+		return v.explainMismatch(err)
 	}
 	if err != nil {
 		return err
@@ -168,19 +169,20 @@ func (v *verification) check(ctx context.Context, files libs.Base, jdk string) e
 	return nil
 }
 
-// explainOtherJars completes the error for patched jars that are not the rebuilt ones. Another major version of the JDK
-// yields other bytes, so the difference means nothing if the JDK was a guess.
-func (v *verification) explainOtherJars(err error) error {
+// explainMismatch adds advice to the error for patched jars that differ from the rebuilt jars. A different major
+// version of the JDK produces different bytes, so the mismatch is not evidence of tampering if the JDK was guessed.
+func (v *verification) explainMismatch(err error) error {
 	used := v.rebuilt.Statement.Predicate.BuildDefinition.Internal.JDK.Version
 	if jdk := v.pipeline.JDK; jdk.Recorded == "" && jdk.Home == "" {
-		return errkind.Other.Errorf("it records no JDK, and JDK %s yields other jars: %w\n"+
-			"Select the JDK that has built it with --jdk DIR", used, err)
+		return errkind.Other.Errorf("it records no JDK, and JDK %s produces different jars: %w\n"+
+			"Select the JDK that built it with --jdk DIR", used, err)
 	}
-	return fmt.Errorf("%w\nThe bundle was built again with JDK %s. Unless another version of observer-patch or of "+
-		"your patches has built these jars, they were altered", err, used)
+	return fmt.Errorf("%w\nThe bundle was rebuilt with JDK %s. Either these jars were built with a different "+
+		"version of observer-patch or of your patches, or they were altered", err, used)
 }
 
-// rebuild builds the bundle that files claim to have. It first makes the checks that need no compiler.
+// rebuild builds the patched jars for the target that the jars in files declare. It first runs the checks that need no
+// compiler.
 func (v *verification) rebuild(ctx context.Context, files libs.Base) error {
 	target, err := v.declaredTarget(files)
 	if err != nil {
@@ -227,7 +229,7 @@ func (v *verification) declaredTarget(files libs.Base) (release.Target, error) {
 	fail := errkind.Integrity.Errorf
 	switch {
 	case patch == nil:
-		return release.Target{}, fail("the jars in %s declare no patch", files.Root+files.Dirs[0])
+		return release.Target{}, fail("the jars in %s are not marked as patched", files.Root+files.Dirs[0])
 	case patch.Custom && v.pipeline.CustomPatch == nil:
 		return release.Target{}, fail("it has a custom patch; review it, and pass it with --only-patch")
 	case patch.Extra != strings.Join(v.pipeline.ExtraPatches.Names(), ","):
@@ -239,7 +241,8 @@ func (v *verification) declaredTarget(files libs.Base) (release.Target, error) {
 	return v.pipeline.Upstream.Matrix.Target(patch.Release, variant)
 }
 
-// publishedJars returns what versions.lock knows, and for an untested release also what its first use has pinned.
+// publishedJars returns the expected digests of the published jars, from versions.lock. For an untested Kafka version,
+// it adds the digests that were recorded when that version was first used.
 func publishedJars(ctx context.Context, client *upstream.Client, target release.Target) (host.Published, error) {
 	own, err := client.LockFor(ctx, target.Release)
 	if err != nil {
@@ -266,7 +269,7 @@ func publishedJars(ctx context.Context, client *upstream.Client, target release.
 	return published, nil
 }
 
-// StockJars returns the published jars of all releases in a lock.
+// StockJars returns the digests of the unpatched Kafka jars of all versions in lock.
 func StockJars(lock *release.Lock) host.Stock {
 	stock := host.Stock{}
 	for name, digest := range lock.ClassDigests() {

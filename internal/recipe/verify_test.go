@@ -41,8 +41,8 @@ const (
 	clientClass = "org/apache/kafka/clients/KafkaClient.class"
 )
 
-// smallRelease is a Kafka home named k, with a lock and a bundle that fit it.
-type smallRelease struct {
+// smallKafka is a minimal Kafka home in the directory k, with a matching lock and bundle.
+type smallKafka struct {
 	t        *testing.T
 	packager Packager
 	bundle   *bundle.Bundle
@@ -50,7 +50,7 @@ type smallRelease struct {
 	env      []string
 }
 
-func newSmallRelease(t *testing.T) smallRelease {
+func newSmallRelease(t *testing.T) smallKafka {
 	dir := t.TempDir()
 	require.NoError(t, hosttest.MakeBundle(dir, "1", "full", true))
 	b, err := bundle.Open(dir)
@@ -75,7 +75,7 @@ func newSmallRelease(t *testing.T) smallRelease {
 		}
 	}
 	client.Lock.Releases["4.1.0"].Uses["classpath/2.13"] = required
-	return smallRelease{t: t, packager: Packager{Upstream: client}, bundle: b, files: files}
+	return smallKafka{t: t, packager: Packager{Upstream: client}, bundle: b, files: files}
 }
 
 func jarWith(t *testing.T, contents hosttest.Contents, entry, text string) *fstest.MapFile {
@@ -90,8 +90,8 @@ func jarWith(t *testing.T, contents hosttest.Contents, entry, text string) *fste
 	return &fstest.MapFile{Data: data}
 }
 
-// with returns a copy with other files. A nil file is removed.
-func (r smallRelease) with(t *testing.T, files fstest.MapFS, env ...string) smallRelease {
+// with returns a copy of r with the given files added or replaced. A nil file is removed.
+func (r smallKafka) with(t *testing.T, files fstest.MapFS, env ...string) smallKafka {
 	r.t = t
 	r.env = append(env, r.env...)
 	r.files = maps.Clone(r.files)
@@ -100,14 +100,14 @@ func (r smallRelease) with(t *testing.T, files fstest.MapFS, env ...string) smal
 	return r
 }
 
-func (r smallRelease) patched() smallRelease {
+func (r smallKafka) patched() smallKafka {
 	return r.with(r.t, fstest.MapFS{
 		"k/libs/" + hosttest.Core:     {Data: r.bundle.Files[hosttest.Core]},
 		"k/libs/" + hosttest.Metadata: {Data: r.bundle.Files[hosttest.Metadata]},
 	})
 }
 
-func (r smallRelease) tarball() string {
+func (r smallKafka) tarball() string {
 	var out bytes.Buffer
 	z := gzip.NewWriter(&out)
 	w := tar.NewWriter(z)
@@ -117,7 +117,7 @@ func (r smallRelease) tarball() string {
 	return file
 }
 
-func (r smallRelease) image() v1.Image {
+func (r smallKafka) image() v1.Image {
 	layer, err := layerfile.LayerFromFile(r.tarball())
 	require.NoError(r.t, err)
 	config := &v1.ConfigFile{OS: "linux", Architecture: "arm64", Config: v1.Config{Env: r.env}}
@@ -128,7 +128,7 @@ func (r smallRelease) image() v1.Image {
 	return img
 }
 
-func (r smallRelease) layout() layout.Path {
+func (r smallKafka) layout() layout.Path {
 	dir, err := layout.Write(r.t.TempDir(), empty.Index)
 	require.NoError(r.t, err)
 	require.NoError(r.t, dir.AppendImage(r.image()))
@@ -136,7 +136,7 @@ func (r smallRelease) layout() layout.Path {
 }
 
 // verify runs [Verify] on an image as if the bundle had just been built again.
-func (r smallRelease) verify(dir layout.Path) (Verified, error) {
+func (r smallKafka) verify(dir layout.Path) (Verified, error) {
 	options, err := r.packager.options(r.t.Context(), r.bundle, Libraries{})
 	require.NoError(r.t, err)
 	v := verification{temp: r.t.TempDir(), rebuilt: r.bundle, options: options}
@@ -232,7 +232,7 @@ func TestAlteredCodeIsNeitherPackagedNorVerified(t *testing.T) {
 	}
 }
 
-func TestVerifyNamesWhatItCannotJudge(t *testing.T) {
+func TestVerifyListsWhatItCannotCheck(t *testing.T) {
 	manifest := "Class-Path: a.j\r\n ar lib/missing.jar\r\n"
 	r := newSmallRelease(t).with(t, fstest.MapFS{
 		clientsPath:                  jarWith(t, hosttest.Release()[hosttest.Clients], "META-INF/MANIFEST.MF", manifest),
@@ -291,7 +291,7 @@ func TestVerifyRefusesHiddenImages(t *testing.T) {
 	require.Equal(t, errkind.Refused, errkind.Of(err), err)
 }
 
-// falseDiffID is a layer that claims to have the content of another.
+// falseDiffID is a layer that reports the diff ID of a different layer.
 type falseDiffID struct {
 	v1.Layer
 	other v1.Layer
@@ -331,11 +331,11 @@ func TestVerifyDoesNotPinTheReleaseThatABundleClaims(t *testing.T) {
 	require.Equal(t, errkind.Refused, errkind.Of(err), err)
 }
 
-func TestOtherJarsDifferOnlyIfTheJDKIsKnown(t *testing.T) {
+func TestMismatchIsTamperingOnlyIfJDKIsKnown(t *testing.T) {
 	v := verification{rebuilt: &bundle.Bundle{}}
 	mismatch := errkind.Integrity.Errorf("other jars")
-	require.Equal(t, errkind.Other, errkind.Of(v.explainOtherJars(mismatch)))
+	require.Equal(t, errkind.Other, errkind.Of(v.explainMismatch(mismatch)))
 
 	v.pipeline.JDK.Recorded = "21"
-	require.Equal(t, errkind.Integrity, errkind.Of(v.explainOtherJars(mismatch)))
+	require.Equal(t, errkind.Integrity, errkind.Of(v.explainMismatch(mismatch)))
 }

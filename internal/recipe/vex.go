@@ -16,10 +16,11 @@ import (
 	"observer-patch/internal/upstream/cache"
 )
 
-// claims implements [libs.VEX] with what a recipe says about its backports.
+// claims implements [libs.VEX]. It generates OpenVEX documents, which tell vulnerability scanners which CVEs the
+// recipe's backports fix.
 type claims struct{ *Project }
 
-// vex returns nil if no backport names a CVE.
+// vex returns the project's VEX generator, or nil if no backport lists a CVE.
 func (p *Project) vex() libs.VEX {
 	if len(p.Recipe.fixes()) == 0 {
 		return nil
@@ -30,7 +31,8 @@ func (p *Project) vex() libs.VEX {
 // vexFile returns the path of the image's OpenVEX document.
 func (r *Recipe) vexFile() string { return r.BundleDir() + "." + libs.VEXFile }
 
-// hasVEX reports whether the document of the locked image is in place, or the recipe needs none.
+// hasVEX reports whether the VEX file on disk was generated for the image in the lock. It also returns true if the
+// recipe needs no VEX file.
 func (r *releaseRun) hasVEX() bool {
 	if r.packager.vex == nil {
 		return true
@@ -57,7 +59,8 @@ func (r *releaseRun) writeVEX() error {
 
 func (c claims) Fixes() []string { return c.Recipe.fixes() }
 
-// Document has the date of the advisory list, so that it is reproducible.
+// Document implements [libs.VEX]. It uses the date of the advisory list as the timestamp, so that the result is
+// reproducible.
 func (c claims) Document(b *bundle.Bundle, jars []bundle.Library, imageDigests ...string) ([]byte, error) {
 	date, err := time.Parse(time.DateOnly, c.Advisories.Date)
 	if err != nil {
@@ -78,14 +81,15 @@ func (c claims) Document(b *bundle.Bundle, jars []bundle.Library, imageDigests .
 	return advisory.VEX(fixedProducts(b.Statement.Subject, jars, images), backports, date)
 }
 
-// shortName returns the last element of the image's repository, by which a package URL names an image.
+// shortName returns the last element of the image's repository, which is the image's name in a package URL.
 func (i Image) shortName() string {
 	name, _, _ := strings.Cut(path.Base(i.name("")), ":")
 	return name
 }
 
-// fixedProducts names the jars that were built, in two ways that cannot match a stock jar. A scanner that reads the
-// SBOM knows a jar by its checksum. One that reads an image knows only the jar's coordinates and the image's digest.
+// fixedProducts returns the VEX products for the patched jars. A patched jar has the same Maven coordinates as the
+// unpatched jar, so it is identified in two other ways: by its checksum, for scanners that read the SBOM, and as a
+// subcomponent of the image digest, for scanners that read the image.
 func fixedProducts(built []bundle.Resource, jars []bundle.Library, images []string) []advisory.Product {
 	var products []advisory.Product
 	var inImage []string
@@ -101,7 +105,7 @@ func fixedProducts(built []bundle.Resource, jars []bundle.Library, images []stri
 		}
 	}
 	if len(inImage) == 0 {
-		return products // an image without subcomponents would cover everything in it
+		return products // without subcomponents, the statement would apply to everything in the image
 	}
 
 	for _, id := range images {
@@ -110,7 +114,7 @@ func fixedProducts(built []bundle.Resource, jars []bundle.Library, images []stri
 	return products
 }
 
-// hasOtherCopy reports whether a different jar has or embeds the same coordinates. No backport has fixed that copy.
+// hasOtherCopy reports whether a different jar has or embeds the same coordinates. Such a copy is still vulnerable.
 func hasOtherCopy(jar bundle.Library, all []bundle.Library) bool {
 	c := jar.Coordinates
 	isSame := func(other bundle.Coordinates) bool {

@@ -1,4 +1,5 @@
-// Package archive turns upstream's binary distribution and a bundle into a patched tarball.
+// Package archive builds a patched Kafka tarball. Its inputs are the base, which is upstream's binary distribution
+// (kafka_SCALA-VERSION.tgz), and a bundle, which is a directory with the patched jars and their compliance documents.
 package archive
 
 import (
@@ -27,12 +28,12 @@ import (
 	"observer-patch/internal/safefs/outdir"
 )
 
-// ChecksumSuffix names the file next to the output that holds its digest, in the format of sha512sum.
+// ChecksumSuffix is appended to the path of a tarball to get its checksum file, which is in sha512sum format.
 const ChecksumSuffix = ".sha512"
 
 const sbomScope = "Covers the jars in the archive, and the artifacts that they declare as embedded."
 
-// provenanceFile describes the tarball, next to the provenance of its bundle. buildType is its SLSA buildType.
+// The tarball contains its own SLSA provenance in provenanceFile, in addition to the provenance of the bundle.
 const (
 	provenanceFile = "tarball." + bundle.ProvenanceFile
 	buildType      = "urn:observer-patch:build:tarball:1"
@@ -41,7 +42,7 @@ const (
 // Spec holds the inputs of [Build].
 type Spec struct {
 	Bundle *bundle.Bundle
-	// Base is the path of the stock .tgz file, and Out that of the result.
+	// Base is the path of the unpatched .tgz file. Out is the path of the patched file to write.
 	Base string
 	Out  string
 	// SHA512 is the expected digest of Base in lowercase hex. Empty skips the check.
@@ -60,12 +61,12 @@ type Result struct {
 	// BaseVerified reports whether BaseSHA512 was compared with an expected digest.
 	BaseVerified bool     `json:"baseVerified"`
 	Replaced     []string `json:"replaced"`
-	// Documents is the directory with NOTICE, SBOM, provenance and proof.
+	// Documents is the directory that contains the NOTICE, SBOM, provenance and verification report.
 	Documents string `json:"documents"`
 	libs.Report
 }
 
-// Build writes s.Out and its checksum file. The same base and bundle yield the same bytes. It needs temporary disk
+// Build writes spec.Out and its checksum file. The same base and bundle yield the same bytes. It needs temporary disk
 // space for the extracted base, and writes no output unless every check passes.
 //
 // A corrupt base or a wrong digest is an [errkind.Integrity] error. An unsafe path or link, or a base that fails
@@ -104,7 +105,7 @@ func (s Spec) checkOutput() error {
 	base, _ := os.Stat(s.Base) // readBase reports the error
 	for _, file := range []string{s.Out, s.Out + ChecksumSuffix} {
 		if info, err := os.Stat(file); err == nil && (info.IsDir() || os.SameFile(info, base)) {
-			return errkind.Invalid.Errorf("the output %s is a directory or the base itself; name another file", file)
+			return errkind.Invalid.Errorf("the output %s is a directory or the base itself; choose another file", file)
 		}
 		if err := outdir.CheckFile(file); err != nil {
 			return err
@@ -118,7 +119,7 @@ func (d *distribution) patch(ctx context.Context, spec Spec) (*Result, error) {
 	base := d.base()
 	plan, err := libs.NewPlan(ctx, base, spec.Bundle, spec.Options)
 	if errors.Is(err, host.ErrPatched) {
-		return nil, refusef("it is patched already")
+		return nil, refusef("it is already patched")
 	}
 	if err != nil {
 		return nil, err
@@ -180,8 +181,9 @@ func (d *distribution) patch(ctx context.Context, spec Spec) (*Result, error) {
 	return result, d.addDocuments(result.Documents, template, documents)
 }
 
-// findCopies maps each file that is one of the stock jars to that jar's change. This includes link targets and copies
-// outside the class path dir, which may come from Maven and thus from another build.
+// findCopies finds every copy in the archive of a jar that the patch replaces, and maps its path to the change for that
+// jar. This includes link targets and copies outside the class path directory dir. Those copies are compared by
+// content, because they may come from Maven, whose jars are built separately from the tarball's.
 func (d *distribution) findCopies(changes []libs.Change, dir string) (map[string]libs.Change, error) {
 	copies := map[string]libs.Change{}
 	for name, file := range d.files {
@@ -190,12 +192,12 @@ func (d *distribution) findCopies(changes []libs.Change, dir string) (map[string
 				copies[name] = change
 				break
 			}
-			if !libs.IsJar(name) || path.Dir(name) == dir { // the plan has ruled out copies on the class path
+			if !libs.IsJar(name) || path.Dir(name) == dir { // libs.NewPlan already checked the class path for copies
 				continue
 			}
 
 			same, err := host.SameContent(file.path, d.files[d.tree.Resolve(change.Old)].path)
-			// Third-party jars need not pass the strict reader.
+			// Some third-party jars are too malformed for jar.Open. They are not copies, so ignore the error.
 			if _, malformed := errors.AsType[*jar.FormatError](err); err != nil && !malformed {
 				return nil, fmt.Errorf("%s: %w", name, err)
 			}
@@ -268,7 +270,7 @@ func (d *distribution) documents(spec Spec, plan *libs.Plan) (map[string][]byte,
 
 	base := bundle.Resource{Name: "base tarball", Digest: map[string]string{"sha512": d.sha512}}
 	statement := spec.Bundle.DistributionStatement(buildType, spec.Tool, base, plan.Replacements)
-	// The archive cannot contain its own digest.
+	// The archive cannot contain its own digest, so the subjects of the provenance are its jars.
 	statement.Subject = lo.Map(jars, func(l bundle.Library, _ int) bundle.Resource { return l.Resource() })
 	documents[provenanceFile], err = json.MarshalIndent(statement, "", "  ")
 	return documents, err
@@ -290,10 +292,10 @@ func (d *distribution) extendNotice(h tar.Header, b *bundle.Bundle, replacements
 	return d.putFile(name, &h, bytes.NewReader(b.ExtendNotice(text, replacements)))
 }
 
-// addDocuments adds documents as dir, with the owner, mode and mtime of template.
+// addDocuments creates dir and adds the documents to it, with the owner, mode and mtime of template.
 func (d *distribution) addDocuments(dir string, template tar.Header, documents map[string][]byte) error {
 	if slices.ContainsFunc(d.order, func(name string) bool { return strings.HasPrefix(name+"/", dir+"/") }) {
-		return refusef("it already has %q", dir)
+		return refusef("it already contains %q", dir)
 	}
 
 	directory := template

@@ -125,7 +125,7 @@ func TestBuildReplacesEveryCopy(t *testing.T) {
 
 func TestBuildRefusesEntries(t *testing.T) {
 	tier.Slow(t)
-	const leaves = "leaves the archive"
+	const leaves = "points outside the archive"
 	symlink := func(name, target string) entry { return link(tar.TypeSymlink, name, target) }
 	tests := []struct {
 		name  string

@@ -12,7 +12,7 @@ import (
 	"observer-patch/internal/safefs"
 )
 
-// sha512Pattern matches a digest that is either contiguous or in the groups of 'gpg --print-md'.
+// sha512Pattern matches 128 hex digits, either contiguous or in groups of eight as 'gpg --print-md' prints them.
 var sha512Pattern = regexp.MustCompile(`(?i)\b(?:[0-9a-f]{128}|[0-9a-f]{8}(?:\s+[0-9a-f]{8}){15})\b`)
 
 // ReadSHA512 returns the lowercase hex digest in value, which is a file name or the text itself. It accepts a bare
@@ -37,7 +37,7 @@ func ReadSHA512(value string) (string, error) {
 	return strings.ToLower(strings.Join(strings.Fields(found[0]), "")), nil
 }
 
-// HasChecksum reports whether a file has the digest that the checksum file next to it states.
+// HasChecksum reports whether a file matches the digest in the .sha512 file next to it.
 func HasChecksum(name string) bool {
 	want, err := ReadSHA512(name + ChecksumSuffix)
 	return err == nil && CheckSHA512(name, want) == nil
@@ -56,8 +56,8 @@ func CheckSHA512(name, want string) error {
 		return err
 	}
 	if found := hex.EncodeToString(sum.Sum(nil)); found != want {
-		return errkind.Integrity.Errorf("%s: expected SHA-512 %s, found %s. A published release never changes: "+
-			"check that both are of the same release, and download it again from another mirror", name, want, found)
+		return errkind.Integrity.Errorf("%s: expected SHA-512 %s, found %s. Check that the archive and the checksum "+
+			"are for the same Kafka version, and download the archive again from another mirror", name, want, found)
 	}
 	return nil
 }

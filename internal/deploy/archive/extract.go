@@ -23,7 +23,8 @@ type Extracted struct {
 	SHA512 string
 }
 
-// Extract reads a tarball into temp, with the checks and errors of [Build]. An empty sha512 is not compared.
+// Extract unpacks a tarball into temp. It validates the archive as [Build] does, and returns the same errors. If sha512
+// is empty, the digest is not checked.
 func Extract(ctx context.Context, file, sha512, temp string) (Extracted, error) {
 	d, err := readBase(ctx, Spec{Base: file, SHA512: sha512}, temp)
 	if err != nil {

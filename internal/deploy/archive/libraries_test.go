@@ -20,7 +20,8 @@ import (
 	"observer-patch/test/framework/hosttest"
 )
 
-// specWithLibraries returns a spec whose base has codec-1.jar and its user app-1.jar. replacements are by file name.
+// specWithLibraries returns a spec whose base contains codec-1.jar, and app-1.jar, which depends on it. replacements is
+// keyed by file name.
 func specWithLibraries(t *testing.T, replacements map[string]hosttest.Contents, extra ...entry) archive.Spec {
 	t.Helper()
 	extra = append(extra,
@@ -141,7 +142,7 @@ func sbomOf(t *testing.T, tarball string) []cdx.Component {
 	return *bom.Components
 }
 
-func TestAShadedLibraryOutlivesItsReplacement(t *testing.T) {
+func TestShadedCopyIsNotReplaced(t *testing.T) {
 	const protobuf = "com.google.protobuf:protobuf-java:"
 	spec := specWithLibraries(t,
 		map[string]hosttest.Contents{"protobuf-java-3.25.5.jar": hosttest.Library(protobuf+"3.25.5", "pb/Message")},

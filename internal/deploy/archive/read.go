@@ -23,7 +23,7 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-// Limits for crafted archives. A Kafka distribution has about 150 MB in 250 entries.
+// These limits protect against malicious archives. A Kafka distribution is about 150 MB and has 250 entries.
 const (
 	maxBytes       = 4 << 30
 	maxHeaderBytes = 32 << 20
@@ -108,7 +108,7 @@ func (d *distribution) readEntries(ctx context.Context, compressed io.Reader) er
 
 func (d *distribution) readEntry(name string, h *tar.Header, content io.Reader) error {
 	if path.IsAbs(h.Name) {
-		return refusef("the path %q leaves the archive", h.Name)
+		return refusef("the path %q points outside the archive", h.Name)
 	}
 
 	switch h.Typeflag {
@@ -116,7 +116,7 @@ func (d *distribution) readEntry(name string, h *tar.Header, content io.Reader) 
 		return d.putFile(name, h, content)
 	case tar.TypeLink:
 		if _, ok := d.files[path.Clean(h.Linkname)]; !ok {
-			return refusef("the hard link %q leaves the archive: %q is not an earlier file", name, h.Linkname)
+			return refusef("the hard link %q points outside the archive: %q is not an earlier file", name, h.Linkname)
 		}
 	case tar.TypeDir, tar.TypeSymlink:
 	default:
@@ -162,7 +162,7 @@ func (d *distribution) findHome() error {
 
 	for _, name := range d.order {
 		if vendor := host.ExplainVendor(name); len(homes) == 0 && vendor != "" {
-			return errkind.Refused.Errorf("it has no directory libs%s", vendor)
+			return errkind.Refused.Errorf("it has no libs directory%s", vendor)
 		}
 	}
 
@@ -186,14 +186,15 @@ func (d *distribution) checkLinks() error {
 			continue
 		}
 
-		// Only leading ".." elements can be judged lexically: later ones may follow another link.
+		// Remove the leading ".." elements that stay inside the home. A ".." later in the target is never allowed, because it
+		// may follow another link, and the path alone does not show where it then leads.
 		target := strings.TrimPrefix(h.Linkname+"/", "./")
 		for range strings.Count(relative, "/") {
 			target = strings.TrimPrefix(target, "../")
 		}
 
 		if path.IsAbs(target) || tartree.HasDotDot(target) {
-			return refusef("the link %q to %q leaves the archive", name, h.Linkname)
+			return refusef("the link %q to %q points outside the archive", name, h.Linkname)
 		}
 	}
 	return nil

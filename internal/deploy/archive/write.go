@@ -54,7 +54,8 @@ func (d *distribution) write(ctx context.Context, file string) (digest string, e
 	return digest, checksum.CloseAtomicallyReplace()
 }
 
-// writeEntry copies only the header fields that were validated or are harmless. PAX records could rename the entry.
+// writeEntry writes one entry to w. It copies only the header fields that were validated or are harmless. In
+// particular, it drops PAX records, which could rename the entry.
 func (d *distribution) writeEntry(ctx context.Context, w *tar.Writer, name string) error {
 	from := d.tree[name]
 	h := &tar.Header{

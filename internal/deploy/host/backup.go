@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// backupDir, in libs, holds the stock jars. It is never on the class path: shell globs skip hidden names, and JVM
-	// wildcards skip directories.
+	// backupDir is the subdirectory of libs in which Install keeps the stock (unpatched) jars for a rollback. It is never
+	// on the class path, because shell globs skip hidden names and JVM wildcards skip directories.
 	backupDir = ".observer-patch"
 	// stagedSuffix marks jars in backupDir that are about to be renamed into libs.
 	stagedSuffix = ".new"
@@ -29,7 +29,7 @@ func backupPath(name string) string { return backupDir + "/" + name }
 // path returns the absolute path of a file below libs.
 func (h *Home) path(name string) string { return filepath.Join(h.Libs, name) }
 
-// installation is the state derived from backupDir.
+// installation is the state of an installed patch, as derived from the files in backupDir.
 type installation struct {
 	// names lists the backed-up jars in installation order. Lexical order puts core (kafka_*) after its dependencies
 	// (kafka-*).
@@ -71,18 +71,18 @@ func (h *Home) loadInstallation() (*installation, error) {
 		if err != nil {
 			return nil, err
 		}
-		if state == stateStock { // backed up, but not replaced yet, or put back already
+		if state == stateStock { // the jar was not replaced yet, or was already restored
 			installed.interrupted = true
 		}
 	}
 	return installed, nil
 }
 
-// jarState relates a jar in libs to its backup.
+// jarState is the state of a jar in libs that has a backup.
 type jarState int
 
 const (
-	statePatched  jarState = iota // declares a patch
+	statePatched  jarState = iota // contains observer-patch.properties
 	stateStock                    // equals the backup
 	stateModified                 // missing, corrupt or replaced externally
 )
@@ -109,7 +109,7 @@ func (h *Home) stateOf(name string) (jarState, error) {
 
 // conflictHint suggests how to resolve a jar that is neither patched nor stock.
 func (h *Home) conflictHint(name string) string {
-	return fmt.Sprintf("to restore the stock jar: mv %s %s; to keep what is there: rm %[1]s",
+	return fmt.Sprintf("to restore the stock jar: mv %s %s; to keep the current file: rm %[1]s",
 		textutil.ShellQuote(h.path(backupPath(name))), textutil.ShellQuote(h.path(name)))
 }
 
@@ -194,7 +194,7 @@ func (op *operation) planRestore(installed *installation) ([]string, error) {
 				return nil, err
 			}
 			if err := op.verifyBackup(name); err != nil {
-				return nil, refusef("the backup of the stock jar is damaged: %w; copy %s from the release's archive "+
+				return nil, refusef("the backup of the stock jar is damaged: %w; copy %s from the Kafka tarball "+
 					"to %s, and run this again", err, name, op.path(backupPath(name)))
 			}
 			pending = append(pending, name)

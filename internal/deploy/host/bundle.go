@@ -16,7 +16,7 @@ import (
 	"observer-patch/internal/pipeline/proof"
 )
 
-// installSet is the part of a bundle that Install uses.
+// installSet holds the patched jars of a bundle, and the data that Install needs to check them against a Kafka home.
 type installSet struct {
 	release string
 	// jars are in installation order; see installation.names.
@@ -40,7 +40,7 @@ type bundleJar struct {
 }
 
 func loadInstallSet(b *bundle.Bundle) (*installSet, error) {
-	modules, err := readProof(b.Files[bundle.ProofFile])
+	modules, err := readChangedEntries(b.Files[bundle.ProofFile])
 	if err != nil {
 		return nil, err
 	}
@@ -82,8 +82,9 @@ func loadInstallSet(b *bundle.Bundle) (*installSet, error) {
 	return set, nil
 }
 
-// readProof returns the changed entries by jar name. A missing or damaged proof is an [errkind.Integrity] error.
-func readProof(text []byte) (map[string]proof.Entries, error) {
+// readChangedEntries parses a bundle's verification report, and returns the entries that the patch changes, keyed by
+// jar name. A missing or damaged report is an [errkind.Integrity] error.
+func readChangedEntries(text []byte) (map[string]proof.Entries, error) {
 	// Decode only the entries: the rest of the report does not round-trip through JSON.
 	var v struct {
 		Modules []struct {

@@ -16,12 +16,14 @@ import (
 )
 
 // ErrPatched is wrapped by errors that report a patched jar where a stock jar is required.
-var ErrPatched = errors.New("is patched already")
+var ErrPatched = errors.New("is already patched")
 
-// CheckCompatible verifies that home has exactly the stock jars that b was built for. It returns the changes Install
-// would make, and the names of the jars that a broker loads. A mismatch is an [errkind.Refused] error. It is read-only,
-// and ignores ownership and running brokers. home is a temporary copy from an image or archive; messages refer to its
-// libs directory as origin.
+// CheckCompatible verifies that home contains exactly the stock (unpatched) jars that b was built for. It returns the
+// changes that Install would make, and the names of the jars that a broker loads. A mismatch is an [errkind.Refused]
+// error. It changes nothing, and ignores ownership and running brokers.
+//
+// The directory home is a temporary copy from an image or archive, so error messages show the path origin instead of
+// its libs directory.
 func CheckCompatible(home, origin string, b *bundle.Bundle) (jars []Jar, classPath []string, err error) {
 	h, err := Open(home)
 	if err != nil {
@@ -55,7 +57,7 @@ func (h *Home) planInstall(set *installSet, log *slog.Logger) ([]Jar, error) {
 	problems := []error{h.checkOtherBundles(set)}
 	for _, f := range h.files {
 		if f.readErr != nil && !set.has(f.name) {
-			problems = append(problems, refusef("cannot list the classes of %s (%w), and a JVM may use them; "+
+			problems = append(problems, refusef("cannot list the classes of %s (%w), but a JVM may still load them; "+
 				"move it out of that directory", h.path(f.name), f.readErr))
 		}
 	}
@@ -73,7 +75,7 @@ func (h *Home) checkOtherBundles(set *installSet) error {
 	var problems []error
 	for _, f := range h.files {
 		if f.patch != nil && !set.has(f.name) {
-			problems = append(problems, refusef("%s %w (%s), and is not part of this bundle; put the stock jar there",
+			problems = append(problems, refusef("%s %w (%s), and is not part of this bundle; restore the stock jar",
 				h.path(f.name), ErrPatched, f.patch))
 		}
 	}
@@ -85,7 +87,7 @@ func (h *Home) planJar(set *installSet, j *bundleJar, log *slog.Logger) (Jar, er
 	providers := h.filesWith(j.classes()...)
 	for _, f := range providers {
 		if f.patch != nil {
-			return Jar{}, refusef("%s %w (%s), but 'observer-patch install' did not do it; put the stock jar there first",
+			return Jar{}, refusef("%s %w (%s), but not by 'observer-patch install'; restore the stock jar first",
 				h.path(f.name), ErrPatched, f.patch)
 		}
 	}
@@ -93,10 +95,10 @@ func (h *Home) planJar(set *installSet, j *bundleJar, log *slog.Logger) (Jar, er
 	f := h.file(j.name)
 	switch {
 	case f != nil && f.readErr != nil:
-		return Jar{}, refusef("%s is damaged (%w); take it from the release's archive", name, f.readErr)
+		return Jar{}, refusef("%s is damaged (%w); restore it from the Kafka tarball", name, f.readErr)
 	case len(providers) > 1:
 		return Jar{}, refusef("%s has %d files with the classes of %s: %s; class path order decides which one is loaded. "+
-			"Move all but the stock jar out of that directory: bin/kafka-run-class.sh takes every file there, "+
+			"Move all but the stock jar out of that directory: bin/kafka-run-class.sh loads every file there, "+
 			"regardless of extension", h.Libs, len(providers), j.name, fileNames(providers))
 	case f == nil && len(providers) == 1:
 		return Jar{}, refusef("the bundle is for Kafka %s and replaces %s; found %s in %s%s",
@@ -105,7 +107,7 @@ func (h *Home) planJar(set *installSet, j *bundleJar, log *slog.Logger) (Jar, er
 		return Jar{}, refusef("the bundle is for Kafka %s and replaces %s; found no such jar in %s",
 			set.release, j.name, h.Libs)
 	case f.link:
-		return Jar{}, refusef("%s is a symbolic link%s; put the jar itself there", name, linkTarget(name))
+		return Jar{}, refusef("%s is a symbolic link%s; replace the link with a copy of the jar", name, linkTarget(name))
 	}
 
 	sum, err := h.digest(j.name)
@@ -163,7 +165,7 @@ func (h *Home) checkInstalled(b *bundle.Bundle) error {
 
 		for _, f := range h.filesWith(j.classes()...) {
 			if f.name != j.name {
-				problems = append(problems, fmt.Errorf("%s also has classes of %s, and may shadow them",
+				problems = append(problems, fmt.Errorf("%s also contains classes of %s, and may shadow them",
 					h.path(f.name), j.name))
 			}
 		}
@@ -171,7 +173,8 @@ func (h *Home) checkInstalled(b *bundle.Bundle) error {
 	return errkind.Integrity.Wrap(errors.Join(problems...))
 }
 
-// compareContent accepts another build of the published jar; see [jar.EntryDigest].
+// compareContent checks an installed jar whose digest differs from that of the published jar. It succeeds if the two
+// are separate builds with equivalent entries; see [jar.EntryDigest].
 func (h *Home) compareContent(j *bundleJar, log *slog.Logger) error {
 	name := h.path(j.name)
 	var present map[string]string
@@ -180,7 +183,7 @@ func (h *Home) compareContent(j *bundleJar, log *slog.Logger) error {
 		return err
 	})
 	if err != nil {
-		return refusef("%s is damaged (%w); take it from the release's archive", name, err)
+		return refusef("%s is damaged (%w); restore it from the Kafka tarball", name, err)
 	}
 
 	patched, err := jar.EntryDigests(j.opened)
@@ -212,7 +215,7 @@ func SameContent(file, otherFile string) (bool, error) {
 	}
 	defer other.Close()
 
-	if !slices.Equal(jar.Files(one), jar.Files(other)) { // spares parsing the classes of unrelated jars
+	if !slices.Equal(jar.Files(one), jar.Files(other)) { // avoids parsing the classes of unrelated jars
 		return false, nil
 	}
 
@@ -224,8 +227,9 @@ func SameContent(file, otherFile string) (bool, error) {
 	return maps.Equal(digests, otherDigests), nil
 }
 
-// diffEntries returns the sorted differences between present and the stock jar, whose digests it reconstructs from
-// the patched jar and the proof. Entry order, timestamps and compression are ignored.
+// diffEntries returns the sorted differences between the entry digests in present and those of the stock jar. The
+// bundle does not contain the stock jar, so its digests are reconstructed from the patched jar and the list of changed
+// entries. Entry order, timestamps and compression are ignored.
 func diffEntries(present, patched map[string]string, entries proof.Entries) (problems []string) {
 	stock := maps.Clone(patched)
 	for _, c := range entries.Added {
@@ -238,9 +242,9 @@ func diffEntries(present, patched map[string]string, entries proof.Entries) (pro
 
 	comparison := jar.Compare(stock, present)
 	for what, names := range map[string][]string{
-		"is missing":               comparison.Removed,
-		"is not in the release":    comparison.Added,
-		"differs from the release": comparison.Replaced,
+		"is missing":                     comparison.Removed,
+		"is not in the published jar":    comparison.Added,
+		"differs from the published jar": comparison.Replaced,
 	} {
 		for _, name := range names {
 			problems = append(problems, name+" "+what)

@@ -88,7 +88,7 @@ func (s *fixture) command(action string, kill int, after time.Duration) *exec.Cm
 	return cmd
 }
 
-// crashBefore runs a child that crashes before the step, and reports whether it reached it.
+// crashBefore runs a child process that crashes before the given step. It reports whether the child reached that step.
 func (s *fixture) crashBefore(action string, step int) bool {
 	s.t.Helper()
 	out, err := s.command(action, step, 0).CombinedOutput()

@@ -40,7 +40,7 @@ const (
 // Finding is one inconsistency in a Kafka home.
 type Finding struct {
 	Severity Severity `json:"severity"`
-	// Code is a stable identifier for scripts; see docs/how-to/hosts.md.
+	// Code is a stable identifier for scripts; see docs/ship/deploy.md.
 	Code string `json:"code"`
 	Text string `json:"text"`
 	// Remedy is the suggested fix.
@@ -50,7 +50,7 @@ type Finding struct {
 // Report is the result of [Home.Diagnose].
 type Report struct {
 	Home string `json:"home"`
-	// Release and Scala are parsed from the core jar's name, and empty if it is missing.
+	// Release and Scala are the Kafka and Scala versions in the core jar's name. They are empty if there is no core jar.
 	Release string `json:"release"`
 	Scala   string `json:"scala"`
 	// Patched reports whether any jar is patched. Patch describes the core jar, or else the first patched jar.
@@ -58,7 +58,7 @@ type Report struct {
 	Patch   *Patch `json:"patch"`
 	// Jars lists the patched jars.
 	Jars []PatchedJar `json:"jars"`
-	// Modified lists the Kafka jars that declare no patch but differ from the release.
+	// Modified lists the Kafka jars that are not marked as patched, but differ from the published jars.
 	Modified []string `json:"modified,omitempty"`
 	// Installation is "none", "installed" or "interrupted".
 	Installation string    `json:"installation"`
@@ -81,8 +81,9 @@ func (r *Report) addFinding(severity Severity, code, remedy, format string, args
 	r.Findings = append(r.Findings, Finding{Severity: severity, Code: code, Text: text, Remedy: remedy})
 }
 
-// Diagnose reports the installed patch and any inconsistencies, most severe first. It is read-only. For idsFile it
-// checks type, location, permissions and content. Unpatched Kafka jars are compared with stock.
+// Diagnose implements the doctor command. It reports the installed patch and any inconsistencies, most severe first,
+// and changes nothing. It checks the type, location, permissions and content of idsFile, and compares the unpatched
+// Kafka jars with the published jars that stock describes.
 func (h *Home) Diagnose(idsFile string, stock Stock) (*Report, error) {
 	if err := h.scan(); err != nil {
 		return nil, err
@@ -133,10 +134,10 @@ func (r *Report) checkModules(h *Home) {
 		case f.readErr == nil:
 			continue
 		case errors.Is(f.readErr, fs.ErrPermission):
-			r.addFinding(Error, "unreadable-jar", "let the broker's user read it",
+			r.addFinding(Error, "unreadable-jar", "make it readable by the broker's user",
 				"user %d cannot read %s", os.Geteuid(), f.name)
 		default:
-			r.addFinding(Error, "damaged-jar", "take it from the release's archive",
+			r.addFinding(Error, "damaged-jar", "restore it from the Kafka tarball",
 				"%s cannot be read: %v", f.name, f.readErr)
 		}
 		allRead = false
@@ -162,12 +163,12 @@ func (r *Report) checkModules(h *Home) {
 		}
 		switch {
 		case len(m.files) == 0 && allRead:
-			r.addFinding(Error, "no-"+m.name, "unpack the release's archive again",
+			r.addFinding(Error, "no-"+m.name, "unpack the Kafka tarball again",
 				"%s has no jar with the classes of module %s", h.Libs, m.name)
 		case len(m.files) > 1:
 			r.addFinding(Error, "duplicate-jar",
-				"move all but one out of libs; bin/kafka-run-class.sh takes every file there, regardless of extension",
-				"%d files have the classes of module %s: %s; class path order decides which one is loaded",
+				"move all but one out of libs; bin/kafka-run-class.sh loads every file there, regardless of extension",
+				"%d files contain the classes of module %s: %s; class path order decides which one is loaded",
 				len(m.files), m.name, fileNames(m.files))
 		}
 	}
@@ -177,7 +178,7 @@ func (r *Report) checkModules(h *Home) {
 	}
 }
 
-// checkAllPatched reports the modules that the patch changes and that have no patched jar.
+// checkAllPatched reports an error if only some of the jars that the patch changes are patched.
 func (r *Report) checkAllPatched() {
 	artifacts := strings.Split(r.Patch.Artifacts, ",")
 	missing := slices.DeleteFunc(artifacts, func(artifact string) bool {
@@ -187,12 +188,13 @@ func (r *Report) checkAllPatched() {
 
 	if len(missing) > 0 {
 		r.addFinding(Error, "half-patched", "roll back, and install the whole bundle",
-			"%s is patched, but no jar of %s is; the jars of a patch belong together",
+			"%s is patched, but there is no patched jar of %s; all patched jars must be installed together",
 			r.Jars[0].Name, textutil.JoinAnd(missing))
 	}
 }
 
-// checkPatches reports jars whose patch disagrees with the other jars or with their file name.
+// checkPatches reports jars that contain a different patch from the other jars, or that were patched for a different
+// Kafka version from the one in their file name.
 func (r *Report) checkPatches() {
 	for _, j := range r.Jars {
 		if j.Patch != *r.Patch {
@@ -200,12 +202,12 @@ func (r *Report) checkPatches() {
 				"%s has a different patch (%s) from the other jars (%s)", j.Name, j.Patch, *r.Patch)
 		}
 
-		// Distributions add a suffix to the version of their own builds.
+		// Vendors who build Kafka themselves add a suffix to the version.
 		named := versionedJar.FindStringSubmatch(j.Name)
 		suffixed := j.Patch.BuiltElsewhere && named != nil && named[2] == j.Patch.Release
 		if !suffixed && !strings.Contains(j.Name, "-"+j.Patch.Release+".jar") {
-			r.addFinding(Error, "other-release", "put the stock jar in its place, and install the bundle for that release",
-				"%s was made for Kafka %s", j.Name, j.Patch.Release)
+			r.addFinding(Error, "other-release", "restore the stock jar, and install the bundle for this Kafka version",
+				"%s was built for Kafka %s", j.Name, j.Patch.Release)
 		}
 	}
 }
@@ -240,12 +242,12 @@ func (r *Report) checkARM64(h *Home) {
 func (r *Report) checkBackups(h *Home, installed *installation) error {
 	if installed == nil {
 		if r.Patched && r.Patch.BuiltElsewhere {
-			r.addFinding(Note, "built-elsewhere", "for jars with a proof, use 'observer-patch apply'",
-				"the jars declare the patch, but somebody else built them from patched sources; nothing about them is proven")
+			r.addFinding(Note, "built-elsewhere", "to get verified jars, build them with 'observer-patch apply'",
+				"the jars are marked as patched, but were built outside observer-patch and have not been verified")
 		} else if r.Patched {
 			r.addFinding(Note, "not-installed",
-				"nothing, if the jars came with an image or a tarball; 'rollback' cannot undo it",
-				"the jars are patched, but 'observer-patch install' did not do it here")
+				"nothing, if the jars came with an image or a tarball; 'rollback' cannot restore the stock jars",
+				"the jars are patched, but not by 'observer-patch install'")
 			r.checkProvenance(h)
 		}
 		return nil
@@ -267,7 +269,7 @@ func (r *Report) checkBackups(h *Home, installed *installation) error {
 				"%s was changed or removed since the patch was installed", name)
 		}
 		if err := h.verifyBackup(name); err != nil {
-			r.addFinding(Warning, "original-damaged", "copy "+name+" from the release's archive to "+h.path(backupPath(name)),
+			r.addFinding(Warning, "original-damaged", "copy "+name+" from the Kafka tarball to "+h.path(backupPath(name)),
 				"'rollback' cannot restore the stock jar: %v", err)
 		}
 	}
@@ -279,7 +281,7 @@ func (r *Report) checkProvenance(h *Home) {
 	const remedy = "extract the patched tarball again"
 	name := path.Join(bundle.DocumentsDir, bundle.ProvenanceFile)
 	text, err := safefs.ReadFollowing(filepath.Join(h.Dir, name), 16<<20)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) { // the binary has the directory's name
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) { // ENOTDIR: our binary is at that path
 		return
 	}
 
@@ -302,12 +304,12 @@ func (r *Report) checkProvenance(h *Home) {
 	}
 }
 
-// checkIDsFile checks the observer ids file, the fallback for the dynamic configuration.
+// checkIDsFile checks the observer.ids file, which nodes read if the dynamic configuration has no observer list.
 func (r *Report) checkIDsFile(h *Home, name string) {
 	f, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		if r.Patch.Profile == "minimal" {
-			r.addFinding(Note, "ids-file-missing", "create it, or set "+IDsFileVariable+" as for the node",
+			r.addFinding(Note, "ids-file-missing", "create it, or set "+IDsFileVariable+" to the path that the node uses",
 				"%s does not exist, and the minimal profile takes its observers from that file", name)
 		}
 		return
@@ -325,7 +327,7 @@ func (r *Report) checkIDsFile(h *Home, name string) {
 			"user %d cannot read %s", os.Geteuid(), name)
 		return
 	case !info.Mode().IsRegular():
-		r.addFinding(Error, "ids-file-unusable", "replace it by a text file", "%s is not a regular file", name)
+		r.addFinding(Error, "ids-file-unusable", "replace it with a text file", "%s is not a regular file", name)
 		return
 	case info.Mode().Perm()&0o022 != 0:
 		r.addFinding(Warning, "ids-file-writable", "chmod go-w "+textutil.ShellQuote(name),
@@ -338,8 +340,8 @@ func (r *Report) checkIDsFile(h *Home, name string) {
 	}
 
 	if dir, err := filepath.EvalSymlinks(filepath.Dir(name)); err == nil && strings.HasPrefix(dir+"/", h.Dir+"/") {
-		r.addFinding(Warning, "ids-file-in-home", "keep it in /etc/kafka, and name it in "+IDsFileVariable,
-			"%s is inside the Kafka home; a node that is upgraded to another home starts without it", name)
+		r.addFinding(Warning, "ids-file-in-home", "move it to /etc/kafka, and set its path in "+IDsFileVariable,
+			"%s is inside the Kafka home; after an upgrade to a new directory, the node would start without it", name)
 	}
 }
 
@@ -349,10 +351,11 @@ var (
 	observerProperty = regexp.MustCompile(`(?m)^\s*(observer\.[\w.-]*)`)
 )
 
-// checkConfigs reports node configurations whose metadata mode the patch does not cover, or that set observer.*.
+// checkConfigs reports properties files that set an observer.* key, or that use a controller mode (KRaft or ZooKeeper)
+// for which the jars are not patched.
 func (r *Report) checkConfigs(h *Home) {
 	for _, dir := range []string{"config", "config/kraft"} {
-		entries, err := os.ReadDir(filepath.Join(h.Dir, dir)) // it is often a link to /etc
+		entries, err := os.ReadDir(filepath.Join(h.Dir, dir)) // config is often a link into /etc
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
@@ -381,8 +384,8 @@ func (r *Report) checkConfigs(h *Home) {
 			zooKeeper := zooKeeperAddress.Match(text) && e.Name() == "server.properties"
 			needsOtherMode := kraft && r.Patch.Mode == "zk" || zooKeeper && r.Patch.Mode == "kraft"
 			if needsOtherMode {
-				r.addFinding(Note, "other-mode", "install a bundle of mode both if this file is used",
-					"the jars are patched for mode %s, but %s is for the other kind of controller", r.Patch.Mode, name)
+				r.addFinding(Note, "other-mode", "if this file is in use, install a bundle built with --mode both",
+					"the jars are patched for mode %s, but %s uses the other controller mode", r.Patch.Mode, name)
 			}
 		}
 	}

@@ -290,7 +290,7 @@ func TestDoctorReportsHandBuiltJars(t *testing.T) {
 	}
 }
 
-// patchClients replaces the clients jar with that of a bundle with an extra patch.
+// patchClients replaces the clients jar with a patched jar, as a bundle with an extra patch would.
 func (s *fixture) patchClients() {
 	s.t.Helper()
 	contents := hosttest.Release()[hosttest.Clients]

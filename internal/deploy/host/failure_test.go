@@ -242,7 +242,7 @@ func TestDetectsRunningBroker(t *testing.T) {
 			o.WhileRunning = true
 			_, err = runInstall(t.Context(), s.home, s.dist, o)
 			require.NoError(t, err)
-			assert.Contains(t, s.log.String(), "keeps the jars that it opened")
+			assert.Contains(t, s.log.String(), "keeps using the old jars")
 			require.NoError(t, in.Close())
 			_ = cmd.Wait() // read fails at EOF
 			o.WhileRunning = false

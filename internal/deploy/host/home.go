@@ -1,4 +1,6 @@
-// Package host installs a bundle's jars into a Kafka home, rolls them back, and diagnoses installations.
+// Package host installs patched jars into a Kafka home, rolls them back, and diagnoses installations. A Kafka home is
+// the directory that contains bin, config and libs. The patched jars come from a [bundle.Bundle], and replace the stock
+// jars, which are the unpatched jars that upstream published.
 //
 // Stock jars are backed up as hard links in libs/.observer-patch. That directory is the only installation state: a
 // patched jar with a backup counts as installed. Each jar is replaced atomically by a rename.
@@ -50,8 +52,8 @@ type libFile struct {
 
 func (f libFile) isCoreOrMetadata() bool { return f.classes[coreClass] || f.classes[metadataClass] }
 
-// Open opens the Kafka home at dir, which contains bin, config and libs. If libs is a link, as in the layouts of
-// package managers, dir may also be its target. The error is [errkind.Invalid] if dir is neither.
+// Open opens the Kafka home at dir, which contains bin, config and libs. Package managers often make libs a symlink; in
+// that case dir may also be the target of the link. Any other directory is an [errkind.Invalid] error.
 func Open(dir string) (*Home, error) {
 	home, err := filepath.Abs(dir)
 	if err != nil {
@@ -75,7 +77,7 @@ func Open(dir string) (*Home, error) {
 		return nil, err
 	}
 
-	// The final dot requires a directory: opening a named pipe would wait for a writer.
+	// The trailing "/." makes the call fail unless the path is a directory. Without it, a named pipe would block the call.
 	if relative, inside := h.libsInHome(); inside {
 		h.root, err = h.home.OpenRoot(relative + "/.")
 	} else {
@@ -96,7 +98,7 @@ func findLibs(home string) (string, error) {
 	parent := filepath.Dir(home)
 	if info, err := os.Stat(filepath.Join(parent, "libs")); err == nil && info.IsDir() {
 		if libs, _ := filepath.EvalSymlinks(filepath.Join(parent, "libs")); libs == home || findCoreJar(home) == "" {
-			return "", fmt.Errorf("it has no directory libs; did you mean %s?", parent)
+			return "", fmt.Errorf("it has no libs directory; did you mean %s?", parent)
 		}
 	}
 
@@ -104,13 +106,13 @@ func findLibs(home string) (string, error) {
 		return home, nil
 	}
 
-	return "", fmt.Errorf("it has no directory libs; expected the directory with bin, config and libs%s",
+	return "", fmt.Errorf("it has no libs directory; expected the directory with bin, config and libs%s",
 		ExplainVendor(findCoreJar(filepath.Join(home, "share/java/kafka"))))
 }
 
 // findCoreJar returns the name of a core jar in dir, or "".
 func findCoreJar(dir string) string {
-	entries, _ := os.ReadDir(dir) // what cannot be read has none
+	entries, _ := os.ReadDir(dir) // an unreadable directory is treated as empty
 	for _, e := range entries {
 		if coreJar.MatchString(e.Name()) && !notOnClassPath.MatchString(e.Name()) {
 			return e.Name()
@@ -119,13 +121,14 @@ func findCoreJar(dir string) string {
 	return ""
 }
 
-// libsInHome returns the path of Libs relative to Dir, and whether it stays inside.
+// libsInHome returns the path of Libs relative to Dir, and reports whether Libs is inside Dir.
 func (h *Home) libsInHome() (relative string, inside bool) {
 	relative, err := filepath.Rel(h.Dir, h.Libs)
 	return relative, err == nil && filepath.IsLocal(relative)
 }
 
-// checkWritable refuses to write through a link that leaves the home: whoever owns the home chose its target.
+// checkWritable refuses if libs is a link to a directory outside the home. Otherwise the owner of the home could
+// redirect our writes to any directory.
 func (h *Home) checkWritable() error {
 	if _, inside := h.libsInHome(); inside {
 		return nil
@@ -134,7 +137,7 @@ func (h *Home) checkWritable() error {
 	if filepath.Base(name) == "libs" {
 		name = filepath.Dir(name)
 	}
-	return refusef("%s/libs is a link to %s, outside the Kafka home, and other homes may use that directory, too; "+
+	return refusef("%s/libs is a link to %s, outside the Kafka home, which other installations may share; "+
 		"to change it for all of them, pass --kafka-home %s", h.Dir, h.Libs, textutil.ShellQuote(name))
 }
 
@@ -152,7 +155,8 @@ func (h *Home) Close() error { return errors.Join(h.root.Close(), h.home.Close()
 
 // scan indexes the classes of every jar in libs.
 func (h *Home) scan() error {
-	// Root may have opened the directory through a link, and the current user must be able to reach it too.
+	// The directory may have been opened as root, before privileges were dropped. Check that the current user can also
+	// access it.
 	if _, inside := h.libsInHome(); !inside {
 		if _, err := os.Stat(h.Libs); err != nil {
 			return err
@@ -231,14 +235,14 @@ func directoryClasses(dir string) (map[string]bool, error) {
 	return classes, nil
 }
 
-// read sets the classes and the patch of f.
+// read opens the jar f, and fills in f.classes and f.patch.
 func (h *Home) read(f *libFile) error {
 	return h.inspect(f, func(j jar.Reader) error {
 		f.classes = map[string]bool{}
 		names := j.Names()
 		for _, name := range names {
 			name = multiReleasePrefix.ReplaceAllString(name, "")
-			name = strings.TrimSuffix(name, "/") // a JVM that finds no A.class loads the entry A.class/
+			name = strings.TrimSuffix(name, "/") // if A.class is missing, a JVM also tries the entry "A.class/"
 			if isClass(name) {
 				f.classes[name] = true
 			}
@@ -339,7 +343,8 @@ func fileNames(files []libFile) string {
 	return strings.Join(lo.Map(files, func(f libFile, _ int) string { return f.name }), ", ")
 }
 
-// coreJar captures the Scala version and the release, including any vendor suffix.
+// coreJar matches the name of the core jar. It captures the Scala version, and the Kafka version with any vendor
+// suffix.
 var coreJar = regexp.MustCompile(`^kafka_(\d+\.\d+)-(\d+\.\d+\.\d+\S*?)\.jar$`)
 
 // Marker classes identify a module regardless of its file name.

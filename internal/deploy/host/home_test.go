@@ -277,38 +277,38 @@ func TestInstallRefusals(t *testing.T) {
 				"META-INF/MANIFEST.MF": "Manifest-Version: 1.0\r\nClass-Path: file:/tmp/evil.jar\r\nVersion: 4.1.0\r\n\r\n",
 			}),
 			code: errkind.Refused,
-			says: "MANIFEST.MF differs from the release",
+			says: "MANIFEST.MF differs from the published jar",
 		},
 		{name: "a bundle without a proof", set: bundleOf("1", "full", false), code: errkind.Integrity, says: "proof.json"},
 		{
 			name: "unpatched class differs",
 			set:  with(hosttest.Core, change{"kafka/Kafka.class": "other"}),
 			code: errkind.Refused,
-			says: "kafka/Kafka.class differs from the release",
+			says: "kafka/Kafka.class differs from the published jar",
 		},
 		{
 			name: "replaced class differs",
 			set:  with(hosttest.Core, change{"kafka/cluster/Partition.class": "other"}),
 			code: errkind.Refused,
-			says: "Partition.class differs from the release",
+			says: "Partition.class differs from the published jar",
 		},
 		{
 			name: "removed class differs",
 			set:  with(hosttest.Core, change{"kafka/cluster/Partition$1.class": "other"}),
 			code: errkind.Refused,
-			says: "Partition$1.class differs from the release",
+			says: "Partition$1.class differs from the published jar",
 		},
 		{
 			name: "an additional class",
 			set:  with(hosttest.Core, change{"kafka/Extra.class": "x"}),
 			code: errkind.Refused,
-			says: "kafka/Extra.class is not in the release",
+			says: "kafka/Extra.class is not in the published jar",
 		},
 		{
 			name: "a class of ours",
 			set:  with(hosttest.Core, change{"kafka/observer/ObserverIds.class": "x"}),
 			code: errkind.Refused,
-			says: "ObserverIds.class is not in the release",
+			says: "ObserverIds.class is not in the published jar",
 		},
 		{
 			name: "a missing class",
@@ -320,7 +320,7 @@ func TestInstallRefusals(t *testing.T) {
 			name: "another license",
 			set:  with(hosttest.Core, change{"LICENSE": "other"}),
 			code: errkind.Refused,
-			says: "LICENSE differs from the release",
+			says: "LICENSE differs from the published jar",
 		},
 		{
 			name: "another release",
@@ -416,7 +416,7 @@ func TestInstallRefusals(t *testing.T) {
 				require.NoError(s.t, os.RemoveAll(filepath.Join(s.home, "libs")))
 			},
 			code: errkind.Invalid,
-			says: "it has no directory libs",
+			says: "it has no libs directory",
 		},
 		{
 			name: "a bundle with another jar",
@@ -448,7 +448,7 @@ func TestInstallRefusals(t *testing.T) {
 				require.NoError(s.t, os.CopyFS(filepath.Join(s.home, "libs"), onlyJars(s)))
 			},
 			code: errkind.Refused,
-			says: "is patched already (full profile, generation 1, mode kraft",
+			says: "is already patched (full profile, generation 1, mode kraft",
 		},
 		{
 			name: "another bundle is installed",
@@ -528,7 +528,7 @@ func TestRollbackRefusals(t *testing.T) {
 		{
 			name: "the stock jars were removed",
 			set:  func(s *fixture) { require.NoError(s.t, os.RemoveAll(filepath.Dir(kept(s)))) },
-			says: "no stock jar was kept",
+			says: "there is no backup",
 		},
 	}
 	for _, test := range tests {

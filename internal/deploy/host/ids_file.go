@@ -11,7 +11,8 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// These follow ObserverIds.java. Both implementations are tested with testdata/ids-files.json.
+// An observer.ids file lists the broker IDs of the observers. The size limit and the syntax below must match the
+// broker's parser, ObserverIds.java. Both implementations are tested with testdata/ids-files.json.
 const maxIDsFileBytes = 1 << 20
 
 var (

@@ -192,10 +192,10 @@ func (op *operation) checkRunning(jars []Jar) error {
 	case !seen:
 		op.Log.Warn("cannot detect running brokers: there is no " + op.Proc)
 	case len(found) > 0 && !op.WhileRunning:
-		return refusef("process %d (%s) runs from %s; stop it, or use --while-running: it keeps the jars that it "+
-			"opened until it is restarted", found[0].PID, found[0].Main, op.Dir)
+		return refusef("process %d (%s) runs from %s; stop it, or use --while-running: it then keeps using "+
+			"the old jars until it is restarted", found[0].PID, found[0].Main, op.Dir)
 	case len(found) > 0:
-		op.Log.Warn("a process runs from this home and keeps the jars that it opened until it is restarted",
+		op.Log.Warn("a process runs from this home and keeps using the old jars until it is restarted",
 			"pid", found[0].PID, "runs", found[0].Main)
 	}
 	return nil
@@ -227,7 +227,7 @@ func (op *operation) undo() error {
 	return unstoppable.restore(installed)
 }
 
-// replaceSteps touches libs only after every backup and every new jar is on the disk.
+// replaceSteps performs the installation. It changes libs only after all backups and new jars are synced to disk.
 func (op *operation) replaceSteps(set *installSet, jars []Jar) error {
 	type step struct {
 		what string
@@ -311,7 +311,7 @@ func (op *operation) stage(name string, content []byte) (err error) {
 	_, want := owner(stock)
 	if _, have := owner(info); have != want {
 		if err := f.Chown(-1, want); err != nil {
-			return fmt.Errorf("keep its group %d: %w", want, err)
+			return fmt.Errorf("set its group to %d: %w", want, err)
 		}
 	}
 
@@ -333,8 +333,8 @@ func (h *Home) Rollback(ctx context.Context, options Options) (jars []Jar, err e
 	if installed == nil {
 		for _, f := range h.files {
 			if f.patch != nil {
-				return nil, refusef("%s is patched, but 'observer-patch install' did not do it: no stock jar was "+
-					"kept; take %[2]s from the release's archive", h.path(f.name), f.name)
+				return nil, refusef("%s is patched, but not by 'observer-patch install', so there is no backup; "+
+					"restore %[2]s from the Kafka tarball", h.path(f.name), f.name)
 			}
 		}
 		return nil, nil

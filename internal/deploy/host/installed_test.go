@@ -32,12 +32,12 @@ func TestCheckInstalled(t *testing.T) {
 		{
 			name: "a jar with a class",
 			set:  hide("kafka/cluster/Partition.class"),
-			says: "a.jar also has classes of " + hosttest.Core,
+			says: "a.jar also contains classes of " + hosttest.Core,
 		},
 		{
 			name: "multi-release jar",
 			set:  hide("META-INF/versions/9/kafka/cluster/Partition.class"),
-			says: "a.jar also has classes of " + hosttest.Core,
+			says: "a.jar also contains classes of " + hosttest.Core,
 		},
 		{
 			name: "a jar that only a JVM can read",

@@ -9,9 +9,10 @@ import (
 
 const propertiesEntry = bundle.PropertiesEntry
 
-// Patch is the content of a jar's META-INF/observer-patch.properties.
+// Patch describes the patch in a jar. It is read from the jar's META-INF/observer-patch.properties.
 type Patch struct {
-	// Custom is set for a custom patch (--only-patch), which has neither a Generation nor a Profile.
+	// Custom is set if the jar contains only the user's own patch (--only-patch). Generation, the revision number of the
+	// observer patch, and Profile, "minimal" or "full", are then empty.
 	Custom     bool   `json:"foreign,omitempty"`
 	Generation string `json:"generation,omitempty"`
 	Profile    string `json:"profile,omitempty"`
@@ -20,12 +21,13 @@ type Patch struct {
 	Scala      string `json:"scala"`
 	// HooksSHA256 is the digest of the whole diff, including extra patches, without its header.
 	HooksSHA256 string `json:"hooksSha256"`
-	// Extra has the names of the extra patches (--with-patch), comma-separated and in order.
+	// Extra lists the names of the extra patches (--with-patch), comma-separated and in order.
 	Extra string `json:"extraPatches,omitempty"`
-	// Artifacts has the Maven artifact IDs of all jars that the patch changes, comma-separated, without Scala's version.
+	// Artifacts lists the Maven artifact IDs of all jars that the patch changes, comma-separated and without the Scala
+	// suffix.
 	Artifacts string `json:"artifacts"`
-	// BuiltElsewhere is set if the jar is from somebody's own build of a patched tree. Such a jar was not compared
-	// with the release, and the field Scala is empty.
+	// BuiltElsewhere is set if the user built the jar from a patched source tree, outside observer-patch. Such a jar was
+	// not compared with the published jar, and Scala is empty.
 	BuiltElsewhere bool `json:"builtElsewhere,omitempty"`
 }
 
@@ -37,7 +39,7 @@ func (p Patch) String() string {
 
 	build := " with Scala " + p.Scala
 	if p.BuiltElsewhere {
-		build = ", built elsewhere and not proven"
+		build = ", built elsewhere and not verified"
 	}
 
 	text := fmt.Sprintf("%s profile, generation %s, mode %s, for %s%s, hooks %.12s",

@@ -42,7 +42,7 @@ func dropPrivileges(name string) error {
 	}
 
 	var groups []int
-	ids, _ := u.GroupIds() // no passwd entry, no supplementary groups
+	ids, _ := u.GroupIds() // a user without a passwd entry has no supplementary groups
 	for _, id := range ids {
 		if n, err := strconv.Atoi(id); err == nil {
 			groups = append(groups, n)
@@ -74,7 +74,7 @@ func setCredentials(uid, gid int, groups []int) error {
 	}
 
 	if err := setIDs(uid, gid, groups); err != nil {
-		return fmt.Errorf("continue as user %d, who owns the files: %w; run this as that user", uid, err)
+		return fmt.Errorf("switch to user %d, who owns the files: %w; run this as that user", uid, err)
 	}
 
 	if syscall.Setuid(0) == nil {
@@ -111,7 +111,7 @@ func checkDirectory(path string, info fs.FileInfo) error {
 	}
 	if os.Geteuid() == 0 && info.Mode().Perm()&0o022 != 0 {
 		return refusef("%s is writable by non-root users (%s); remove that permission with 'chmod go-w', or "+
-			"give the whole Kafka home to one user", path, info.Mode().Perm())
+			"chown the entire Kafka home to one user", path, info.Mode().Perm())
 	}
 	return nil
 }
@@ -127,7 +127,7 @@ func (h *Home) checkOwner(name string) error {
 
 func checkOwnerOf(path string, info fs.FileInfo) error {
 	if uid, _ := owner(info); uid != os.Geteuid() {
-		return refusef("%s belongs to user %d, but this runs as user %d; give the whole Kafka home to one user, and "+
+		return refusef("%s belongs to user %d, but this runs as user %d; chown the entire Kafka home to one user, and "+
 			"run this as that user or as root", path, uid, os.Geteuid())
 	}
 	return nil
@@ -140,7 +140,7 @@ func owner(info fs.FileInfo) (uid, gid int) {
 	return -1, -1
 }
 
-// setIDs sets the UID last, because the other two need root.
+// setIDs sets the groups, the GID and the UID. The UID comes last, because the other two calls require root.
 func setIDs(uid, gid int, groups []int) error {
 	if err := syscall.Setgroups(groups); err != nil {
 		return err
@@ -151,8 +151,9 @@ func setIDs(uid, gid int, groups []int) error {
 	return syscall.Setuid(uid)
 }
 
-// ActAsBroker switches from root to asUser, or else to the home's owner, or else to the running broker's user. It
-// returns the path of the broker's observer ids file.
+// ActAsBroker switches from root to the user that the broker probably runs as. That is asUser if it is set, and
+// otherwise the owner of the home. If root owns the home, it is the user of the running broker. ActAsBroker returns the
+// path of the broker's observer.ids file.
 func (h *Home) ActAsBroker(procDir, asUser string) (idsFile string, err error) {
 	broker, brokersFile := h.Broker(procDir, IDsFileVariable)
 	idsFile = cmp.Or(os.Getenv(IDsFileVariable), brokersFile, DefaultIDsFile)

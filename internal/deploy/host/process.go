@@ -24,8 +24,8 @@ type Process struct {
 	Main string
 }
 
-// Broker returns the first process in the procfs at proc with the home on its class path, and its value of the
-// environment variable. The process is nil if none is visible.
+// Broker returns the first process that has the home's jars on its class path, and the value of the given environment
+// variable in that process. proc is the mount point of procfs. The process is nil if no such process is visible.
 func (h *Home) Broker(proc, variable string) (*Process, string) {
 	found, _ := h.findProcesses(proc, nil)
 	if len(found) == 0 {
@@ -63,8 +63,8 @@ func (h *Home) FindJVM(proc string) *toolchain.JVM {
 	return toolchain.IdentifyJVM(resolved, func(file string) ([]byte, error) { return safefs.ReadFollowing(file, 1<<20) })
 }
 
-// findProcesses returns the processes that have libs on their class path or one of jars open. Only root sees other
-// users' open files. seen is false if procfs is unavailable.
+// findProcesses returns the processes that have libs on their class path, or that hold one of the given jars open. Only
+// root can see other users' open files. seen is false if procfs is unavailable.
 func (h *Home) findProcesses(proc string, jars []string) (found []Process, seen bool) {
 	entries, err := os.ReadDir(proc)
 	if err != nil {
@@ -78,7 +78,7 @@ func (h *Home) findProcesses(proc string, jars []string) (found []Process, seen 
 		}
 
 		dir := filepath.Join(proc, e.Name())
-		// Processes that have exited or are hidden read as empty.
+		// The file reads as empty if the process has exited or is hidden.
 		line := safefs.ReadProcFile(filepath.Join(dir, "cmdline"))
 		args := strings.Split(string(bytes.TrimRight(line, "\x00")), "\x00")
 		cwd, _ := os.Readlink(filepath.Join(dir, "cwd"))

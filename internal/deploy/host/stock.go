@@ -9,17 +9,18 @@ import (
 	"observer-patch/internal/jvm/jar"
 )
 
-// Stock maps the file names of published Kafka jars to their digests.
+// Stock maps the file names of the stock jars, which are the unpatched Kafka jars that upstream published, to their
+// digests.
 type Stock map[string]StockJar
 
-// StockJar has the hex digests of a published jar: the SHA-256 of the file, and its [jar.ClassesDigest].
+// StockJar holds two hex digests of a published jar: the SHA-256 of the file, and its [jar.ClassesDigest].
 type StockJar struct {
 	File    string
 	Classes string
 }
 
-// parsedJars maps the SHA-256 of a file to its [jar.ClassesDigest]. Parsing takes seconds, and the platforms of an
-// image have the same jars.
+// parsedJars caches [jar.ClassesDigest] by the SHA-256 of the file. Parsing a jar takes seconds, and all platforms of
+// an image contain the same jars.
 var parsedJars sync.Map
 
 // classesDigest returns the [jar.ClassesDigest] of f. Hashing a file is far cheaper than parsing its classes, so if f
@@ -54,30 +55,30 @@ func (s Stock) classesDigest(h *Home, f *libFile) (digest string, err error) {
 // versionedJar captures the artifact and the version of a file name, without a suffix such as -SNAPSHOT.
 var versionedJar = regexp.MustCompile(`^(.+?)-(\d+\.\d+\.\d+).*\.jar$`)
 
-// releasesOf returns the releases that have a jar with the given digest.
-func (s Stock) releasesOf(digest string) (releases []string) {
+// versionsWith returns the Kafka versions that include a jar with the given classes digest.
+func (s Stock) versionsWith(digest string) (versions []string) {
 	for name, published := range s {
 		if m := versionedJar.FindStringSubmatch(name); m != nil && published.Classes == digest {
-			releases = append(releases, m[2])
+			versions = append(versions, m[2])
 		}
 	}
-	slices.Sort(releases)
-	return releases
+	slices.Sort(versions)
+	return versions
 }
 
-// checkStock reports Kafka jars that declare no patch, yet differ from the release.
+// checkStock reports Kafka jars that are not marked as patched, but differ from the published jars.
 func (r *Report) checkStock(h *Home, stock Stock) {
-	const remedy = "take it from the release's archive; add changes of your own with 'observer-patch apply --with-patch'"
+	const remedy = "restore it from the Kafka tarball; add your own changes with 'observer-patch apply --with-patch'"
 	version, _, _ := strings.Cut(r.Release, "-")
-	unknownRelease := len(stock) == 0 || version != "" && stock["kafka-metadata-"+version+".jar"] == StockJar{}
-	if unknownRelease {
+	unknownVersion := len(stock) == 0 || version != "" && stock["kafka-metadata-"+version+".jar"] == StockJar{}
+	if unknownVersion {
 		vendor := h.explainVendor()
 		remedy := "nothing, unless you want to patch this home"
 		if vendor == "" {
 			remedy = "update observer-patch"
 		}
 		r.addFinding(Note, "unknown-release", remedy,
-			"the jars were not compared with Kafka %s, whose digests this binary does not have%s", r.Release, vendor)
+			"the jars were not compared with Kafka %s, because this binary has no digests for that version%s", r.Release, vendor)
 		return
 	}
 
@@ -95,17 +96,17 @@ func (r *Report) checkStock(h *Home, stock Stock) {
 		}
 
 		digest, err := stock.classesDigest(h, &f)
-		releases := stock.releasesOf(digest)
+		versions := stock.versionsWith(digest)
 		switch {
 		case err != nil:
-			r.addFinding(Error, "damaged-jar", "take it from the release's archive", "%s cannot be read: %v", f.name, err)
-		case version != "" && len(releases) > 0 && !slices.Contains(releases, version):
-			r.addFinding(Error, "other-release", "take it from the release's archive",
-				"%s is from Kafka %s, but the core jar is named for %s", f.name, strings.Join(releases, " or "), version)
-		case known && digest != want.Classes, len(releases) == 0: // a stock jar may have been renamed
+			r.addFinding(Error, "damaged-jar", "restore it from the Kafka tarball", "%s cannot be read: %v", f.name, err)
+		case version != "" && len(versions) > 0 && !slices.Contains(versions, version):
+			r.addFinding(Error, "other-release", "restore it from the Kafka tarball",
+				"%s is from Kafka %s, but the core jar's file name has version %s", f.name, strings.Join(versions, " or "), version)
+		case known && digest != want.Classes, len(versions) == 0: // a stock jar may have been renamed
 			r.Modified = append(r.Modified, f.name)
 			r.addFinding(Warning, "modified-jar", remedy,
-				"%s is not the release's jar: its classes differ, and observer-patch did not build it", f.name)
+				"%s is not the published jar: its classes differ, and observer-patch did not build it", f.name)
 		}
 	}
 }

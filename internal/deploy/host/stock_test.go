@@ -15,7 +15,8 @@ import (
 	"observer-patch/test/framework/hosttest"
 )
 
-// install and doctor agree on another compile of a class, whether or not the patch replaces it.
+// install and doctor must both accept a separately compiled but equivalent class as unmodified (stock), whether or not
+// the patch replaces that class.
 func TestAnotherCompileIsStock(t *testing.T) {
 	for class, method := range map[string]string{"kafka/Kafka": "main", "kafka/cluster/Partition": "isr"} {
 		t.Run(strings.ReplaceAll(class, "/", "."), func(t *testing.T) {
@@ -37,7 +38,7 @@ func TestAnotherCompileIsStock(t *testing.T) {
 	}
 }
 
-// No parser could arrive at these digests of the classes.
+// The class digests here are fake, so the test fails if doctor parses a jar whose file digest already matches.
 func TestDoctorDoesNotParsePublishedFiles(t *testing.T) {
 	s := newFixture(t)
 	stock := host.Stock{}

@@ -14,30 +14,32 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 )
 
-// Published is what a lock knows about the jars that a Kafka home may have.
+// Published holds the expected digests of the jars in a Kafka home, as recorded in the dependency lock.
 type Published struct {
 	// Release is the version that Kafka's jars must have.
 	Release string
 	Kafka   Stock
-	// Libraries has the hex SHA-256 of all other jars, by file name. Two Maven groups can publish the same name.
+	// Libraries maps the file name of each third-party jar to its hex SHA-256. A name can have several digests, because
+	// two Maven groups can publish the same file name.
 	Libraries map[string][]string
-	// Required has the file names of the Kafka jars that a broker needs. Under another name, one of them would pass for
-	// an unknown library.
+	// Required lists the file names of the Kafka jars that a broker needs. They must be present, because a renamed Kafka
+	// jar would be treated as an unknown library and go unchecked.
 	Required []string
 }
 
-// Verdict describes the files of a libs directory that has passed [Verify], by name.
+// Verdict is the result of a successful [Verify]. It identifies jars by their file names in libs.
 type Verdict struct {
-	// Genuine has the jars that are the bundle's, or published ones.
+	// Genuine lists the jars that match the bundle or a published jar.
 	Genuine []string
-	// Rebuilt has the genuine jars that are another build of a Kafka jar, as in upstream's distribution. The lock has
-	// only the digest of their classes.
+	// Rebuilt lists the genuine Kafka jars that have the published classes but are not byte-identical to the jars in
+	// Maven. That is normal in upstream's tarball, whose jars are built separately. Their resources cannot be compared.
 	Rebuilt []string
-	// ClassPath has the URLs that each jar adds to the class path.
+	// ClassPath maps each jar to the URLs that it adds to the class path.
 	ClassPath map[string][]string
 }
 
-// DeclaredPatch returns the patch that the jars of home claim to have, or nil.
+// DeclaredPatch returns the patch recorded in the jars of home, or nil if no jar is marked as patched. It does not
+// verify the jars.
 func DeclaredPatch(home string) (*Patch, error) {
 	h, err := Open(home)
 	if err != nil {
@@ -56,9 +58,9 @@ func DeclaredPatch(home string) (*Patch, error) {
 	return nil, nil
 }
 
-// Verify checks that home has the jars of b, that every jar with a published name has the published content, and that
-// no other file has Kafka's classes. If b is nil, the jars that declare a patch are not compared with anything. A
-// mismatch is an [errkind.Integrity] error. home and origin are as for [CheckCompatible].
+// Verify checks that home contains the patched jars of b, that every jar with a published file name has the published
+// content, and that no other file contains Kafka's classes. If b is nil, jars that are marked as patched are not
+// compared with anything. A mismatch is an [errkind.Integrity] error. See [CheckCompatible] for home and origin.
 func Verify(home, origin string, b *bundle.Bundle, published Published) (Verdict, error) {
 	h, err := Open(home)
 	if err != nil {
@@ -71,7 +73,7 @@ func Verify(home, origin string, b *bundle.Bundle, published Published) (Verdict
 	}
 
 	verdict := Verdict{ClassPath: map[string][]string{}}
-	problems := []error{h.checkRelease(published)}
+	problems := []error{h.checkKafkaJars(published)}
 	for _, f := range h.files {
 		if err := h.verifyFile(&f, published, &verdict); err != nil {
 			problems = append(problems, fmt.Errorf("%s: %w", h.path(f.name), err))
@@ -89,8 +91,9 @@ func Verify(home, origin string, b *bundle.Bundle, published Published) (Verdict
 
 var kafkaClass = regexp.MustCompile(`^(org/apache/)?kafka/`)
 
-// checkRelease verifies that Kafka's jars are complete, have the release's classes, and are the only ones with them.
-func (h *Home) checkRelease(published Published) error {
+// checkKafkaJars verifies that no required Kafka jar is missing, that the unpatched Kafka jars contain the published
+// classes, and that no other jar contains Kafka's classes.
+func (h *Home) checkKafkaJars(published Published) error {
 	for _, name := range published.Required {
 		if h.file(name) == nil {
 			return fmt.Errorf("there is no %s, which brokers need", h.path(name))
@@ -114,7 +117,7 @@ func (h *Home) checkRelease(published Published) error {
 		classes = slices.DeleteFunc(classes, func(class string) bool { return !kafkaClass.MatchString(class) })
 		for _, other := range h.filesWith(classes...) {
 			if _, isKafka := published.Kafka[other.name]; !isKafka {
-				return fmt.Errorf("%s also has classes of %s, and may shadow them; remove it", h.path(other.name), f.name)
+				return fmt.Errorf("%s also contains classes of %s, and may shadow them; remove it", h.path(other.name), f.name)
 			}
 		}
 	}
@@ -160,16 +163,17 @@ func (h *Home) verifyFile(f *libFile, published Published, verdict *Verdict) err
 }
 
 var (
-	// activeResource matches what libraries load from any jar and then run or obey: native code, and Log4j's settings.
+	// activeResource matches native code and Log4j configuration, which libraries load from any jar on the class path.
 	activeResource  = regexp.MustCompile(`(?i)\.(so|dylib|jnilib|dll)$|^log4j|Log4j2Plugins\.dat$`)
 	serviceProvider = regexp.MustCompile(`(?:^|[\r\n])[\x00- ]*([^#\x00- ]+)`)
 )
 
-// checkResources refuses the resources of a Kafka jar that would run code other than the jar's own classes.
+// checkResources returns an error if a Kafka jar contains a resource that could run code other than the jar's own
+// classes.
 func checkResources(j *jar.Jar) error {
 	for _, name := range jar.Files(j) {
 		if activeResource.MatchString(multiReleasePrefix.ReplaceAllString(name, "")) {
-			return fmt.Errorf("it has %s, which the release's jar does not; find out who changed it", name)
+			return fmt.Errorf("it contains %s, which is not in the published jar; find out who changed it", name)
 		}
 		if path.Dir(name) != "META-INF/services" {
 			continue
@@ -181,7 +185,7 @@ func checkResources(j *jar.Jar) error {
 		}
 		for _, match := range serviceProvider.FindAllStringSubmatch(string(text), -1) {
 			if class := match[1]; !j.Has(strings.ReplaceAll(class, ".", "/") + ".class") {
-				return fmt.Errorf("%s names %q, which is not a class of this jar; find out who changed it", name, class)
+				return fmt.Errorf("%s refers to %q, which is not a class of this jar; find out who changed it", name, class)
 			}
 		}
 	}

@@ -1,5 +1,6 @@
-// Package image builds OCI images of patched brokers without a container engine. It appends a layer with a bundle's
-// jars to a base image, and attaches the bundle's documents as referrers.
+// Package image builds OCI images of patched brokers without a container engine. It takes a bundle, which is a
+// directory with the patched jars and their compliance documents, and appends the jars to a base image as a new layer.
+// The documents, such as the SBOM, become attachments: OCI artifacts (referrers) that point to the image.
 //
 // It follows the OCI Image Format and Distribution specifications, version 1.1.
 package image
@@ -52,10 +53,10 @@ type Base struct {
 	// Name is the registry reference. It is empty for local images, whose paths are not portable.
 	Name   string
 	Images []v1.Image
-	// Digest is what Name referred to when it was opened.
+	// Digest is the digest that Name resolved to in [Open].
 	Digest string
-	// Disguised names the entries of an index or of manifest.json that Images omits, although a container engine may
-	// run them.
+	// Disguised lists the entries of an index or of manifest.json that are not ordinary images of the index, but that a
+	// container engine may still run. They are not in Images, so they are never checked.
 	Disguised []string
 }
 
@@ -100,7 +101,7 @@ func (r Registry) parse(ref string) (name.Reference, error) {
 	isHost := strings.ContainsAny(host, ".:") || host == "localhost"
 	if !hasPath || !isHost {
 		repository := strings.TrimPrefix(parsed.Context().RepositoryStr(), "index.docker.io/")
-		return nil, errkind.Invalid.Errorf("image %q: name the registry, for example docker.io/%s",
+		return nil, errkind.Invalid.Errorf("image %q: include the registry, for example docker.io/%s",
 			ref, repository+":"+parsed.Identifier())
 	}
 	return parsed, nil
@@ -112,8 +113,9 @@ func (r Registry) transport() http.RoundTripper {
 	return noClaimedDigests{RoundTripper: transport}
 }
 
-// noClaimedDigests hides the digest that a registry claims for a download. For the Content-Type of a signed schema 1
-// manifest, go-containerregistry would believe it instead of hashing, so a registry could serve any image for a digest.
+// noClaimedDigests removes the Docker-Content-Digest header from downloads. If the Content-Type is that of a signed
+// schema 1 manifest, go-containerregistry trusts this header instead of hashing the content. A malicious registry could
+// then serve any image for a digest.
 type noClaimedDigests struct{ http.RoundTripper }
 
 func (t noClaimedDigests) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -139,7 +141,7 @@ func hasStatus(err error, status int) bool {
 // withLoginHint adds login instructions to an HTTP 401 error.
 func withLoginHint(err error) error {
 	if hasStatus(err, http.StatusUnauthorized) {
-		return fmt.Errorf("%w; log in with 'docker login', or name the file of 'podman login' in REGISTRY_AUTH_FILE", err)
+		return fmt.Errorf("%w; log in with 'docker login', or set REGISTRY_AUTH_FILE to Podman's auth.json", err)
 	}
 	return err
 }
@@ -148,8 +150,8 @@ func withLoginHint(err error) error {
 // reference. Local images are copied into temp, which must outlive the result. A blob that does not match its digest
 // is an [errkind.Integrity] error.
 func Open(ctx context.Context, ref string, r Registry, temp string) (*Base, error) {
-	namesArchive := strings.HasSuffix(ref, ".tar") && !strings.Contains(ref, ":")
-	namesFile := filepath.IsAbs(ref) || strings.HasPrefix(ref, ".") || namesArchive
+	isArchive := strings.HasSuffix(ref, ".tar") && !strings.Contains(ref, ":")
+	isPath := filepath.IsAbs(ref) || strings.HasPrefix(ref, ".") || isArchive
 
 	info, err := os.Stat(ref)
 	switch {
@@ -159,7 +161,7 @@ func Open(ctx context.Context, ref string, r Registry, temp string) (*Base, erro
 			return nil, fmt.Errorf("base image %s: %w", ref, err)
 		}
 		return b, nil
-	case namesFile:
+	case isPath:
 		return nil, errkind.Invalid.Errorf("base image: %w", err)
 	}
 
@@ -170,7 +172,7 @@ func Open(ctx context.Context, ref string, r Registry, temp string) (*Base, erro
 
 	found, err := remote.Get(parsed, r.options(ctx)...)
 	if err != nil {
-		return nil, fmt.Errorf("base image %[1]s: %[2]w; if only this machine has the image, "+
+		return nil, fmt.Errorf("base image %[1]s: %[2]w; if the image exists only on this machine, "+
 			"run 'podman save -o base.tar %[1]s' and use --base base.tar", ref, withLoginHint(err))
 	}
 
@@ -181,7 +183,7 @@ func Open(ctx context.Context, ref string, r Registry, temp string) (*Base, erro
 	return b, nil
 }
 
-// addRemote adds the image that a registry has under a name, or the images of its index.
+// addRemote adds the image that found describes. If found is an index, it adds all images of the index.
 func (b *Base) addRemote(found *remote.Descriptor) error {
 	if found.MediaType.IsIndex() {
 		index, err := found.ImageIndex()
@@ -199,16 +201,16 @@ func (b *Base) addRemote(found *remote.Descriptor) error {
 }
 
 func (b *Base) add(img v1.Image) error {
-	if err := checkOneType(img); err != nil {
+	if err := checkUnambiguous(img); err != nil {
 		return err
 	}
 	b.Images = append(b.Images, img)
 	return nil
 }
 
-// checkOneType refuses a manifest that can be read as more than one type. Its digest would not determine the image,
-// because the registry's Content-Type selects the reading (CVE-2021-41190).
-func checkOneType(manifest remote.Taggable) error {
+// checkUnambiguous refuses a manifest that is valid in more than one format. The registry's Content-Type would then
+// decide how it is parsed, so the same digest could yield different images (CVE-2021-41190).
+func checkUnambiguous(manifest remote.Taggable) error {
 	text, err := manifest.RawManifest()
 	if err != nil {
 		return err
@@ -264,7 +266,7 @@ func openLocal(ctx context.Context, ref string, isDir bool, private string) (*Ba
 	if errors.Is(err, fs.ErrNotExist) { // legacy format, before Docker 25
 		img, err := tarball.ImageFromPath(ref, nil)
 		if err != nil {
-			return nil, fmt.Errorf("expected an archive of 'podman save' or 'docker save': %w", err)
+			return nil, fmt.Errorf("expected an archive from 'podman save' or 'docker save': %w", err)
 		}
 		if img, err = compress(ctx, img, private); err != nil {
 			return nil, err
@@ -282,7 +284,8 @@ func openLocal(ctx context.Context, ref string, isDir bool, private string) (*Ba
 	return b, b.compareDockerManifest(private)
 }
 
-// compareDockerManifest finds the images that only manifest.json has. Docker may read that file instead of index.json.
+// compareDockerManifest adds to b.Disguised the images that are listed in manifest.json but not in index.json. Docker
+// may read either file.
 func (b *Base) compareDockerManifest(dir string) error {
 	text, err := safefs.ReadFollowing(filepath.Join(dir, "manifest.json"), maxConfigBytes)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -346,7 +349,7 @@ func copyFiles(from, to string) error {
 		n, err := io.Copy(out, io.LimitReader(in, remaining+1))
 		remaining -= n
 		if err == nil && remaining < 0 {
-			err = refusef("it has more than %d GB", int64(maxBaseBytes)>>30)
+			err = refusef("it is larger than %d GB", int64(maxBaseBytes)>>30)
 		}
 		return errors.Join(err, out.Close())
 	})
@@ -404,7 +407,7 @@ func extractArchive(ctx context.Context, file, dir string) error {
 
 	reader := tartree.Reader{MaxContent: info.Size(), MaxHeaders: maxHeaderBytes}
 	err = reader.Walk(ctx, in, func(name string, h *tar.Header, content io.Reader) error {
-		isLegacyLayer := h.Typeflag == tar.TypeSymlink && path.Base(name) == "layer.tar" // its diff ID pins it
+		isLegacyLayer := h.Typeflag == tar.TypeSymlink && path.Base(name) == "layer.tar" // verified by its diff ID
 		if h.Typeflag == tar.TypeDir || isLegacyLayer {
 			return nil
 		}
@@ -423,7 +426,7 @@ func extractArchive(ctx context.Context, file, dir string) error {
 		return errors.Join(err, out.Close())
 	})
 	if err != nil {
-		return fmt.Errorf("expected an archive of 'podman save' or 'docker save': %w", err)
+		return fmt.Errorf("expected an archive from 'podman save' or 'docker save': %w", err)
 	}
 	return nil
 }
@@ -435,7 +438,7 @@ func refusef(format string, args ...any) error {
 // collect recursively adds the images of an index, skipping artifacts. Each index is visited once; otherwise 40
 // nested indexes could expand to 2^40.
 func (b *Base) collect(index v1.ImageIndex, seen map[v1.Hash]bool) error {
-	if err := checkOneType(index); err != nil {
+	if err := checkUnambiguous(index); err != nil {
 		return err
 	}
 	m, err := index.IndexManifest()
@@ -474,8 +477,9 @@ func (b *Base) collect(index v1.ImageIndex, seen map[v1.Hash]bool) error {
 	return nil
 }
 
-// isAttachment reports whether no container engine would run an entry of an index. Engines ignore the artifact type.
-// They select an entry by its name or its platform, and an entry without a platform suits them all.
+// isAttachment reports whether the index entry d is an attachment, which a container engine never runs. The artifact
+// type alone does not show this, because engines ignore it. They select an entry by name or by platform, and an entry
+// without a platform matches every platform.
 func isAttachment(index v1.ImageIndex, d v1.Descriptor) bool {
 	tag := cmp.Or(d.Annotations["org.opencontainers.image.ref.name"], d.Annotations["io.containerd.image.name"])
 	if d.Platform != nil && tag == "" {
@@ -530,14 +534,14 @@ func Platform(img v1.Image) (string, error) {
 // SelectPlatforms returns one image per platform, in order, or all images if platforms is empty. A missing or
 // ambiguous platform is an [errkind.Refused] error.
 func (b *Base) SelectPlatforms(platforms []string) ([]v1.Image, error) {
-	has := map[string][]v1.Image{}
+	byPlatform := map[string][]v1.Image{}
 	var names []string
 	for _, img := range b.Images {
 		platform, err := Platform(img)
 		if err != nil {
 			return nil, err
 		}
-		has[platform] = append(has[platform], img)
+		byPlatform[platform] = append(byPlatform[platform], img)
 		names = append(names, platform)
 	}
 
@@ -550,13 +554,13 @@ func (b *Base) SelectPlatforms(platforms []string) ([]v1.Image, error) {
 
 	var out []v1.Image
 	for _, platform := range platforms {
-		switch len(has[platform]) {
+		switch len(byPlatform[platform]) {
 		case 0:
 			return nil, refusef("the base has no image for %s, only for %s", platform, strings.Join(names, ", "))
 		case 1:
-			out = append(out, has[platform][0])
+			out = append(out, byPlatform[platform][0])
 		default:
-			return nil, refusef("the base has %d images for %s; expected one", len(has[platform]), platform)
+			return nil, refusef("the base has %d images for %s; expected one", len(byPlatform[platform]), platform)
 		}
 	}
 	return out, nil

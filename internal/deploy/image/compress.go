@@ -31,7 +31,8 @@ func (c gzipLayer) MediaType() (types.MediaType, error)  { return types.DockerLa
 func (c gzipLayer) Compressed() (io.ReadCloser, error)   { return os.Open(c.file) }
 func (c gzipLayer) Uncompressed() (io.ReadCloser, error) { return gunzip(c.file) }
 
-// compress gzips each layer into dir once. go-containerregistry would recompress for every digest.
+// compress gzips each layer of img into a file in dir, and returns an image backed by these files. Otherwise,
+// go-containerregistry would compress a layer again every time that it needs the digest.
 func compress(ctx context.Context, img v1.Image, dir string) (v1.Image, error) {
 	layers, err := img.Layers()
 	if err != nil {

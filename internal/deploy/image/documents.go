@@ -12,7 +12,8 @@ import (
 	"observer-patch/internal/safefs/outdir"
 )
 
-// documentsSuffix names the directory next to an archive that has a subdirectory of documents for each platform.
+// documentsSuffix is appended to the path of an image archive to get the directory for its documents, such as the SBOM
+// and the provenance. That directory contains one subdirectory per platform.
 const documentsSuffix = ".documents"
 
 // DocumentsDir returns where [Result.Write] puts the documents of a platform, such as kafka.tar.documents/linux-arm64.
@@ -22,8 +23,8 @@ func DocumentsDir(file, platform string) string {
 
 func platformDir(platform string) string { return strings.ReplaceAll(platform, "/", "-") }
 
-// CheckOutput returns an [errkind.Refused] error if [Result.Write] would destroy a link, a special file, or anything in
-// the directory of the documents that an earlier run did not write.
+// CheckOutput reports whether it is safe to call [Result.Write] for file. It returns an [errkind.Refused] error if file
+// is a link or a special file, or if the documents directory contains anything that an earlier run did not write.
 func CheckOutput(file string) error {
 	if err := outdir.CheckFile(file); err != nil {
 		return err
@@ -35,7 +36,7 @@ func CheckOutput(file string) error {
 	return outdir.Check(dir, func() error { return requireDocuments(dir) })
 }
 
-// requireDocuments refuses dir unless it has only unchanged documents of images.
+// requireDocuments returns an error unless dir contains only unmodified documents from an earlier run.
 func requireDocuments(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -52,7 +53,8 @@ func requireDocuments(dir string) error {
 			return foreignFile(dir, platform)
 		}
 
-		// A bundle has checksums too, but not the provenance of an image.
+		// A bundle directory also has valid checksums. Require the image provenance too, so that a bundle is never
+		// overwritten.
 		if files, err := bundle.ReadVerified(platform); err != nil || files[imageProvenance] == nil {
 			return foreignFile(dir, platform)
 		}
@@ -61,11 +63,11 @@ func requireDocuments(dir string) error {
 }
 
 func foreignFile(dir, name string) error {
-	return errkind.Refused.Errorf("the image's documents would replace %s, but %s is not as observer-patch wrote it; "+
-		"move it away, or choose another --out", dir, name)
+	return errkind.Refused.Errorf("the image's documents would replace %s, but %s was modified or was not written by "+
+		"observer-patch; move it away, or choose another --out", dir, name)
 }
 
-// writeDocuments replaces dir by the documents of all platforms, or leaves it unchanged.
+// writeDocuments replaces dir with the documents of all platforms. On error, dir is left unchanged.
 func (r *Result) writeDocuments(ctx context.Context, dir string) error {
 	return outdir.Write(ctx, dir, func() error { return requireDocuments(dir) }, func(tmp string) error {
 		for _, img := range r.Images {

@@ -21,7 +21,8 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-// unpack reads each layer of an image once. The caller closes the result, and removes dir.
+// unpack applies the layers of img in order, and returns the resulting file system, whose content is stored in dir. The
+// caller must close the result and remove dir.
 func unpack(ctx context.Context, img v1.Image, dir string) (*tartree.Stack, error) {
 	layers, err := img.Layers()
 	if err != nil {
@@ -33,7 +34,7 @@ func unpack(ctx context.Context, img v1.Image, dir string) (*tartree.Stack, erro
 	}
 	diffIDs := config.RootFS.DiffIDs
 	if len(layers) != len(diffIDs) {
-		return nil, refusef("the image has %d layers, but its configuration names %d", len(layers), len(diffIDs))
+		return nil, refusef("the image has %d layers, but its configuration lists %d", len(layers), len(diffIDs))
 	}
 
 	files, err := tartree.NewStack(dir, tartree.Reader{MaxContent: maxBaseBytes, MaxHeaders: maxHeaderBytes})
@@ -48,7 +49,8 @@ func unpack(ctx context.Context, img v1.Image, dir string) (*tartree.Stack, erro
 	return files, nil
 }
 
-// applyLayer also verifies the layer's diff ID. A runtime that has a layer with that ID uses it without a download.
+// applyLayer adds a layer to files, and verifies the layer's diff ID. With a wrong ID, a container runtime could use a
+// cached layer with that ID instead of the content that was checked here.
 func applyLayer(ctx context.Context, files *tartree.Stack, layer v1.Layer) error {
 	want, err := layer.DiffID()
 	if err != nil {
@@ -68,7 +70,7 @@ func applyLayer(ctx context.Context, files *tartree.Stack, layer v1.Layer) error
 		return err
 	}
 	if found := fmt.Sprintf("%x", sum.Sum(nil)); found != want.Hex {
-		return errkind.Integrity.Errorf("the image's configuration names the diff ID %s, but the content has %s; "+
+		return errkind.Integrity.Errorf("the image's configuration lists the diff ID %s, but the layer hashes to %s; "+
 			"find out who changed the image", want.Hex, found)
 	}
 	return nil
@@ -91,8 +93,8 @@ func readText(files *tartree.Stack, name string) ([]byte, error) {
 // serverScript distinguishes a Kafka home from other applications that ship Kafka's jars, such as Cruise Control.
 const serverScript = "bin/kafka-server-start.sh"
 
-// brokerLibs returns the directory that contains jars. If several do, it selects the one in a Kafka home and returns
-// the rest as others.
+// brokerLibs returns the directory that contains the given jars. If several directories do, it chooses the directory
+// that is in a Kafka home, and returns the rest as others.
 func brokerLibs(files tartree.Tree, jars []string) (chosen string, others []string, err error) {
 	directories := map[string]bool{}
 	for _, jar := range jars {
@@ -121,7 +123,7 @@ func brokerLibs(files tartree.Tree, jars []string) (chosen string, others []stri
 		return slices.ContainsFunc(cores, func(core string) bool { return path.Dir(core) == "/"+dir })
 	}
 
-	// Each criterion is stricter than the one before, and applies only while there is a choice.
+	// Narrow the candidates with increasingly strict filters until only one is left.
 	if len(homes) > 1 {
 		homes = lo.Filter(homes, func(dir string, _ int) bool { return inHome(dir) || hasCore(dir) })
 	}
@@ -129,15 +131,15 @@ func brokerLibs(files tartree.Tree, jars []string) (chosen string, others []stri
 		homes = lo.Filter(homes, func(dir string, _ int) bool { return inHome(dir) })
 	}
 	if len(homes) != 1 {
-		return "", nil, refusef("the base image has jars of the bundle in several directories: /%s. "+
-			"Name the one that brokers run with --libs", strings.Join(found, ", /"))
+		return "", nil, refusef("the base image contains the jars to patch in several directories: /%s. "+
+			"Use --libs to select the directory that the brokers load", strings.Join(found, ", /"))
 	}
 
 	chosen = homes[0]
 	for _, core := range cores {
 		if !inHome(chosen) && inHome(path.Dir(core)) {
-			return "", nil, refusef("brokers run %s, but the bundle's jars are in /%s; "+
-				"build the bundle for the brokers' release, or name the directory with --libs", core, chosen)
+			return "", nil, refusef("brokers run %s, but the jars that the bundle replaces are in /%s; "+
+				"build the bundle for the brokers' Kafka version, or select the directory with --libs", core, chosen)
 		}
 	}
 	return chosen, lo.Without(found, chosen), nil
@@ -162,5 +164,5 @@ func missingJarsError(files tartree.Tree, jars []string) error {
 	}
 
 	return refusef("the base image has no Kafka: found no %s; if it has only a JRE, add upstream's "+
-		"distribution as the image's tarball", jars[0])
+		"distribution with --tarball, or image.tarball in a recipe", jars[0])
 }

@@ -27,7 +27,8 @@ import (
 // Title is the org.opencontainers.image.title of every built image.
 const Title = "observer-patch for Apache Kafka"
 
-// jdkLabel has the major version of the JDK that compiled the jars. Unlike an attachment, a label survives every copy.
+// jdkLabel records the major version of the JDK that compiled the jars. It is a label because some tools drop
+// attachments when they copy an image.
 const jdkLabel = "observer-patch.jdk"
 
 // filesDir is where the files of a platform are unpacked, below its temporary directory.
@@ -38,7 +39,7 @@ type Spec struct {
 	// Bundle provides the patched jars.
 	Bundle *bundle.Bundle
 	Base   *Base
-	// Kafka, unless it is nil, adds upstream's distribution to a base that has only a JRE.
+	// Kafka, if not nil, adds upstream's distribution to a base that contains only a JRE.
 	Kafka *KafkaLayer
 	// Platforms selects platforms, e.g. linux/arm64. Empty means all platforms of the base.
 	Platforms []string
@@ -75,18 +76,18 @@ type PlatformImage struct {
 	Unchanged []string `json:"unchanged"`
 	// Notices lists the NOTICE file of each patched Kafka home.
 	Notices []string `json:"notices"`
-	// Binary is the path of observerctl in the image, or empty if it has none.
+	// Binary is the path of observerctl in the image, or empty if it was not added.
 	Binary string `json:"program,omitempty"`
 	// BinarySHA256 is the hex digest of that binary.
 	BinarySHA256 string `json:"programSha256,omitempty"`
-	// Documents is the digest of the attachment that has all documents of this image.
+	// Documents is the digest of the attachment (OCI referrer) that contains all documents of this image.
 	Documents string `json:"documents"`
-	// Unattached has the media types of the attachments that a registry has refused. [Result.Push] sets it.
+	// Unattached lists the media types of the attachments that the registry rejected. [Result.Push] sets it.
 	Unattached []string `json:"unattached,omitempty"`
 	libs.Report
 
 	inventory []bundle.Library
-	// documents maps the names of that attachment's files to their contents.
+	// documents maps the file name of each document to its content.
 	documents   map[string][]byte
 	attachments []v1.Image
 }
@@ -100,7 +101,7 @@ type Result struct {
 	// VEX is the OpenVEX document of the index and of all its platforms, or nil.
 	VEX []byte
 
-	// attestations has the OpenVEX document of the index and that of each platform, by digest.
+	// attestations maps the digest of the index and of each platform image to its OpenVEX document.
 	attestations map[string][]byte
 
 	images []v1.Image
@@ -117,7 +118,8 @@ func Build(ctx context.Context, s Spec) (*Result, error) {
 
 	labels := bundleLabels(s.Bundle.Statement)
 	if s.VEX != nil {
-		// Other claims give another digest, so a withdrawn claim does not stay attached to the current image.
+		// This label makes the image digest depend on the list of fixed CVEs. If a CVE is removed from the list, the old VEX
+		// document therefore does not stay attached to the new image.
 		labels["observer-patch.fixes"] = strings.Join(s.VEX.Fixes(), ",")
 	}
 
@@ -170,7 +172,7 @@ func (s Spec) buildPlatform(
 	defer files.Close()
 
 	if s.Kafka != nil {
-		if base, err = s.Kafka.onto(ctx, base, files, s.Created); err != nil {
+		if base, err = s.Kafka.appendTo(ctx, base, files, s.Created); err != nil {
 			return fmt.Errorf("%s: %w", platform, err)
 		}
 	}
@@ -278,7 +280,7 @@ func (s Spec) replaceJars(
 ) error {
 	plan, err := libs.NewPlan(ctx, stock, s.Bundle, s.Options)
 	if errors.Is(err, host.ErrPatched) {
-		return refusef("the base image is patched already; use the stock image as --base")
+		return refusef("the base image is already patched; use the stock image as --base")
 	}
 	if err != nil {
 		return fmt.Errorf("base image: %w", err)
@@ -371,7 +373,7 @@ func assemble(base v1.Image, top v1.Layer, labels map[string]string, created tim
 	return mutate.Annotations(img, labels).(v1.Image), nil
 }
 
-// asOCI gives an image an OCI manifest, and its configuration a media type.
+// asOCI sets the media type of the manifest to OCI, and the media type of the configuration to configType.
 func asOCI(img v1.Image, configType types.MediaType) v1.Image {
 	return mutate.ConfigMediaType(mutate.MediaType(img, types.OCIManifestSchema1), configType)
 }

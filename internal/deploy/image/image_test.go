@@ -317,7 +317,7 @@ func TestBuildLabels(t *testing.T) {
 	}
 	all, err := json.Marshal([]any{m, c, r.Images})
 	require.NoError(t, err)
-	// The image is "for Apache Kafka", but nothing in it is named so.
+	// For trademark reasons, the image may say "for Apache Kafka", but must never call itself "Apache Kafka".
 	text := strings.ReplaceAll(strings.ToLower(string(all)), "for apache kafka", "")
 	require.NotContains(t, text, "apache kafka")
 }
@@ -388,15 +388,15 @@ func TestBuildRefusesIncompatibleBase(t *testing.T) {
 				jar(t, f, hosttest.Core).content = repackJar(t, other)
 				return f
 			},
-			want: "differs from the release",
+			want: "differs from the published jar",
 		},
 		{
-			name: "patched already",
+			name: "already patched",
 			edit: func(t *testing.T, f []file) []file {
 				jar(t, f, hosttest.Core).content = changed.Files[hosttest.Core]
 				return f
 			},
-			want: "patched already",
+			want: "already patched",
 		},
 		{
 			name: "two copies in the directory",
@@ -406,7 +406,7 @@ func TestBuildRefusesIncompatibleBase(t *testing.T) {
 		{
 			name: "two directories",
 			edit: copied("opt/old/" + hosttest.Core),
-			want: "in several directories: /opt/kafka/libs, /opt/old. Name the one that brokers run with --libs",
+			want: "in several directories: /opt/kafka/libs, /opt/old. Use --libs to select the directory",
 		},
 		{
 			name: "no Kafka",
@@ -689,11 +689,11 @@ func TestOpenErrors(t *testing.T) {
 	junk := filepath.Join(t.TempDir(), "junk")
 	require.NoError(t, os.WriteFile(junk, []byte("junk"), 0o644))
 	for from, want := range map[string]string{
-		"kafka:4.1.0":        `image "kafka:4.1.0": name the registry, for example docker.io/library/kafka:4.1.0`,
-		"apache/kafka:4.1.0": `image "apache/kafka:4.1.0": name the registry, for example docker.io/apache/kafka:4.1.0`,
+		"kafka:4.1.0":        `image "kafka:4.1.0": include the registry, for example docker.io/library/kafka:4.1.0`,
+		"apache/kafka:4.1.0": `image "apache/kafka:4.1.0": include the registry, for example docker.io/apache/kafka:4.1.0`,
 		"/missing":           "base image: stat /missing: no such file or directory",
 		"./missing":          "base image: stat ./missing: no such file or directory",
-		junk:                 "expected an archive of 'podman save' or 'docker save'",
+		junk:                 "expected an archive from 'podman save' or 'docker save'",
 		filepath.Dir(junk):   "the directory is not an OCI layout",
 	} {
 		_, err := image.Open(t.Context(), from, image.Registry{}, t.TempDir())
@@ -755,7 +755,7 @@ func TestPushRoundTrip(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, again.Images, 2, "attachments are not images")
 		_, err = makeImage(t, again, newBundle(t))
-		require.ErrorContains(t, err, "patched already")
+		require.ErrorContains(t, err, "already patched")
 	}
 }
 

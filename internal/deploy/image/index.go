@@ -19,10 +19,12 @@ type indexedImage struct {
 // Descriptor implements the optional interface used by partial.Descriptor.
 func (l indexedImage) Descriptor() (*v1.Descriptor, error) { return &l.entry, nil }
 
-// documentsAnnotation has [PlatformImage.Documents], so that a signature of the index covers the documents.
+// documentsAnnotation records [PlatformImage.Documents] in the index, so that signing the index also covers the
+// documents.
 const documentsAnnotation = "observer-patch.documents"
 
-// newIndex lists the images, but not their attachments: a registry that refuses one entry refuses the whole index.
+// newIndex returns the multi-platform index of images. It omits their attachments, such as the SBOM, because a registry
+// that does not support one attachment would reject the entire index.
 func newIndex(images []v1.Image, reports []PlatformImage, labels map[string]string) (v1.ImageIndex, error) {
 	index := mutate.IndexMediaType(empty.Index, types.OCIImageIndex)
 	for i, img := range images {

@@ -23,7 +23,7 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// The layout of an image that is made from a JRE and a tarball.
+// These are the paths and the user in an image that is built from a JRE base and a Kafka tarball.
 const (
 	kafkaHome   = "opt/kafka"
 	dataDir     = "var/lib/kafka"
@@ -34,7 +34,7 @@ const (
 //go:embed start-kafka.sh
 var startScriptText []byte
 
-// scriptPrograms are what upstream's start scripts run.
+// scriptPrograms lists the programs that Kafka's start scripts need.
 var scriptPrograms = []string{"java", "bash", "dirname", "grep", "sed"}
 
 // KafkaLayer is upstream's distribution as a layer. It does not depend on the base, so a registry stores it only once.
@@ -44,8 +44,8 @@ type KafkaLayer struct {
 	sha512 string
 }
 
-// NewKafkaLayer converts a tarball, with the errors of [archive.Extract]. temp must outlive the result. The files
-// belong to root, so that a broker cannot change its own code.
+// NewKafkaLayer converts a Kafka tarball to an image layer. It returns the same errors as [archive.Extract]. temp must
+// outlive the result. The files are owned by root, so that a broker cannot change its own code.
 func NewKafkaLayer(ctx context.Context, tarball, sha512, temp string) (*KafkaLayer, error) {
 	stock, err := archive.Extract(ctx, tarball, sha512, temp)
 	if err != nil {
@@ -76,16 +76,17 @@ func NewKafkaLayer(ctx context.Context, tarball, sha512, temp string) (*KafkaLay
 	}
 	builder.add(startScript, tar.Header{Typeflag: tar.TypeReg, Mode: 0o755, ModTime: released}, startScriptText)
 
-	// Any user may write, as in /tmp, because a platform may assign a user and a group of its own.
+	// The data directory is world-writable, like /tmp, because some platforms run containers with an arbitrary user and
+	// group.
 	builder.add(dataDir, tar.Header{Typeflag: tar.TypeDir, Mode: 0o1777, Uid: kafkaUID, ModTime: released}, nil)
 
 	layer, err := builder.write(filepath.Join(temp, "kafka.tar.gz"))
 	return &KafkaLayer{layer: layer, sha512: stock.SHA512}, err
 }
 
-// onto returns a runnable image with stock Kafka, and adds Kafka to the base's files. It refuses a base that has Kafka,
-// or that cannot run its scripts.
-func (k *KafkaLayer) onto(
+// appendTo appends the layer to the image jre and to its unpacked files, and returns a runnable image with unpatched
+// Kafka. It refuses a base that already contains Kafka, or that cannot run Kafka's scripts.
+func (k *KafkaLayer) appendTo(
 	ctx context.Context, jre v1.Image, files *tartree.Stack, created time.Time,
 ) (v1.Image, error) {
 	file, err := jre.ConfigFile()
@@ -104,7 +105,8 @@ func (k *KafkaLayer) onto(
 	config.WorkingDir = "/" + kafkaHome
 	config.Entrypoint = nil
 	config.Cmd = []string{"/" + startScript}
-	// The JVM exits if it cannot write its GC log to LOG_DIR, whose default is unwritable if the root is read-only.
+	// The JVM exits if it cannot write its GC log to LOG_DIR. The default directory is not writable if the root file
+	// system is read-only.
 	config.Env = withDefault(config.Env, "LOG_DIR", "/tmp")
 	config.Env = append(config.Env, "KAFKA_HOME=/"+kafkaHome)
 	config.ExposedPorts = map[string]struct{}{"9092/tcp": {}}
@@ -130,7 +132,7 @@ func withDefault(env []string, name, value string) []string {
 
 func checkJRE(files tartree.Tree, env []string) error {
 	if len(libs.CoreJars(files)) > 0 || len(files.Glob("", kafkaHome)) > 0 {
-		return refusef("the base image has Kafka already; leave the tarball out, or use a base with only a JRE")
+		return refusef("the base image already contains Kafka; omit the tarball, or use a base with only a JRE")
 	}
 	for _, dir := range []string{kafkaHome, dataDir} {
 		if files.Resolve(dir) != dir {

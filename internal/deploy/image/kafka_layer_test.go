@@ -30,7 +30,7 @@ func kafkaLayer(t *testing.T, script string) (*image.KafkaLayer, error) {
 	return image.NewKafkaLayer(t.Context(), out.Name(), "", t.TempDir())
 }
 
-func TestATarballGoesOnlyOntoAJREWithAShell(t *testing.T) {
+func TestTarballRequiresJREBaseWithShell(t *testing.T) {
 	_, err := kafkaLayer(t, "other.sh")
 	require.ErrorContains(t, err, "kafka-server-start.sh")
 	layer, err := kafkaLayer(t, "kafka-server-start.sh")
@@ -45,7 +45,7 @@ func TestATarballGoesOnlyOntoAJREWithAShell(t *testing.T) {
 	}{
 		{name: "all that the scripts need", more: []file{bash}},
 		{name: "no shell", refusal: "lacks bash"},
-		{name: "another Kafka", more: []file{bash, {name: "srv/" + hosttest.Core}}, refusal: "has Kafka already"},
+		{name: "another Kafka", more: []file{bash, {name: "srv/" + hosttest.Core}}, refusal: "already contains Kafka"},
 		{name: "a link above Kafka's home", more: []file{bash, {name: "opt", link: "usr"}}, refusal: "symbolic link"},
 	}
 	for _, test := range tests {

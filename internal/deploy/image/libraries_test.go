@@ -27,7 +27,7 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// attached returns the files of the attachment that the index names for the first image of r, by name.
+// attached returns the documents that are attached to the first image of r, keyed by file name.
 func attached(t *testing.T, r *image.Result) map[string]string {
 	t.Helper()
 	index, err := r.Index.IndexManifest()

@@ -60,7 +60,7 @@ type Extracted struct {
 	libs.Base
 	// JDK is the version of the JDK that the image claims to be built with, or "".
 	JDK string
-	// Command is what a container runs by default.
+	// Command is the image's entry point, followed by its default arguments.
 	Command []string
 }
 
@@ -83,7 +83,7 @@ func Extract(ctx context.Context, img v1.Image, temp string) (Extracted, error) 
 		}
 	}
 	if len(dirs) == 0 {
-		return Extracted{}, refusef("the image has no jars of Kafka")
+		return Extracted{}, refusef("the image contains no Kafka jars")
 	}
 
 	config := file.Config

@@ -13,12 +13,13 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 )
 
-// addLicenseDocuments extends the NOTICE of a Kafka home, and adds [bundle.LicenseDocuments] as in a tarball. Unlike
-// attachments, these files survive every copy of the image.
+// addLicenseDocuments adds the list of changes to the NOTICE of a Kafka home, and adds [bundle.LicenseDocuments] in the
+// same place as in a tarball. These files go into the layer, because some tools drop OCI attachments when they copy an
+// image.
 func (s Spec) addLicenseDocuments(top layerBuilder, report *PlatformImage, files *tartree.Stack, home string) error {
 	dir := path.Join(home, bundle.DocumentsDir)
 	if files.Tree[dir] != nil || len(files.Tree.Glob(dir, "*")) > 0 {
-		return refusef("the base image already has /%s, where the list of changes belongs; remove it from the base", dir)
+		return refusef("the base image already contains /%s, which is reserved for the license documents; remove it", dir)
 	}
 
 	header := tar.Header{Typeflag: tar.TypeReg, Mode: 0o644, ModTime: fixedModTime}

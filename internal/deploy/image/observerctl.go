@@ -15,8 +15,8 @@ import (
 // binaryPath is the location of observerctl in the image, on the default PATH.
 const binaryPath = "usr/local/bin/observerctl"
 
-// addObserverctl adds the observerctl binary, and refuses if it is missing. For a platform that it is not built
-// for, such as s390x, it only warns.
+// addObserverctl adds the observerctl binary to the layer, and returns an error if the binary is missing. For a
+// platform that observerctl does not support, such as s390x, it only warns.
 func (s Spec) addObserverctl(top layerBuilder, report *PlatformImage) error {
 	if s.ObserverctlDir == "" {
 		return nil
@@ -24,7 +24,7 @@ func (s Spec) addObserverctl(top layerBuilder, report *PlatformImage) error {
 
 	if _, supported := machines[report.Platform]; !supported {
 		report.Warnings = append(report.Warnings,
-			"there is no observerctl binary for this platform; --platform selects the ones that you run")
+			"there is no observerctl binary for this platform; use --platform to build only the platforms that you need")
 		return nil
 	}
 

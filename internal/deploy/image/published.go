@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 )
 
-// Resolve returns the digest that ref has now.
+// Resolve returns the digest that ref currently points to.
 func (r Registry) Resolve(ctx context.Context, ref string) (string, error) {
 	parsed, err := r.parse(ref)
 	if err != nil {
@@ -35,8 +35,8 @@ func (r Registry) CheckPush(ref string) error {
 	return withLoginHint(remote.CheckPushPermission(parsed, authn.DefaultKeychain, r.transport()))
 }
 
-// IsPublished reports whether ref names the index with the given digest, and the registry has all of its manifests.
-// Unless key is nil, it must have signed the index and each image. Nothing is written.
+// IsPublished reports whether ref points to the index with the given digest, and all manifests of that index exist in
+// the registry. If key is not nil, the index and each image must also be signed with key. It writes nothing.
 func (r Registry) IsPublished(ctx context.Context, ref, digest string, key *ecdsa.PrivateKey) (bool, error) {
 	parsed, err := r.parse(ref)
 	if err != nil {

@@ -20,9 +20,9 @@ import (
 // Push uploads the images and attachments to ref and returns the digest reference. Registries without the referrers
 // API get fallback tags. If key is non-nil, the index and each image are signed, since a policy may verify either.
 //
-// Each tag is written at most once, as registries with immutable tags require. ref is written last, so it never names
-// an image whose signature or attachments are missing. The exception is an attachment that the registry refuses, as
-// GitLab does for a media type that it does not know: see [PlatformImage.Unattached].
+// Each tag is written at most once, as registries with immutable tags require. The tag ref is written last, so it never
+// points to an image whose signature or attachments are missing. The exception is an attachment that the registry
+// rejects, as GitLab does for unknown media types; see [PlatformImage.Unattached].
 func (r *Result) Push(ctx context.Context, ref string, registry Registry, key *ecdsa.PrivateKey) (string, error) {
 	to, err := registry.parse(ref)
 	if err != nil {
@@ -51,8 +51,8 @@ func (r *Result) push(ctx context.Context, to name.Reference, registry Registry,
 			return fmt.Errorf("attach the documents of %s: %w", i.Platform, err)
 		}
 		err = pushReferrers(repo.Digest(i.Digest), attached, options)
-		if isRefusal(err) {
-			i.noteRefusal(string(types.OCIImageIndex), err)
+		if isRejected(err) {
+			i.recordRejection(string(types.OCIImageIndex), err)
 		} else if err != nil {
 			return fmt.Errorf("list the attachments of %s: %w", i.Platform, err)
 		}
@@ -61,9 +61,9 @@ func (r *Result) push(ctx context.Context, to name.Reference, registry Registry,
 
 	for digest, document := range r.attestations {
 		err := attest(key, repo.Digest(digest), document, options)
-		if isRefusal(err) {
+		if isRejected(err) {
 			for n := range r.Images {
-				r.Images[n].noteRefusal(envelopeType, err)
+				r.Images[n].recordRejection(envelopeType, err)
 			}
 		} else if err != nil {
 			return fmt.Errorf("attach the VEX document to %s: %w", digest, err)
@@ -103,8 +103,8 @@ func (p *PlatformImage) pushAttachments(repo name.Repository, options []remote.O
 		d.Annotations = manifest.Annotations
 
 		err = remote.Write(repo.Digest(d.Digest.String()), attachment, options...)
-		if isRefusal(err) {
-			p.noteRefusal(d.ArtifactType, err)
+		if isRejected(err) {
+			p.recordRejection(d.ArtifactType, err)
 			continue
 		}
 		if err != nil {
@@ -115,24 +115,24 @@ func (p *PlatformImage) pushAttachments(repo name.Repository, options []remote.O
 	return accepted, nil
 }
 
-// isRefusal reports whether a registry objects to the content of an upload, so that trying again cannot help.
-func isRefusal(err error) bool {
+// isRejected reports whether err means that the registry rejected the content of an upload, so a retry cannot help.
+func isRejected(err error) bool {
 	return hasStatus(err, http.StatusBadRequest) ||
 		hasStatus(err, http.StatusMethodNotAllowed) ||
 		hasStatus(err, http.StatusUnsupportedMediaType)
 }
 
-func (p *PlatformImage) noteRefusal(mediaType string, err error) {
+func (p *PlatformImage) recordRejection(mediaType string, err error) {
 	if slices.Contains(p.Unattached, mediaType) {
 		return
 	}
 	p.Unattached = append(p.Unattached, mediaType)
-	p.Warnings = append(p.Warnings, fmt.Sprintf("the registry refused the attachment %s (%v); "+
-		"--out, or image.out in a recipe, keeps the documents as files", mediaType, err))
+	p.Warnings = append(p.Warnings, fmt.Sprintf("the registry rejected the attachment %s (%v); "+
+		"to get the documents as files, use --out, or image.out in a recipe", mediaType, err))
 }
 
-// pushReferrers adds the attachments of subject that the registry does not list to the fallback tag, in one write (OCI
-// distribution spec, "Referrers Tag Schema").
+// pushReferrers makes the attachments of subject discoverable. If the registry does not list them as referrers, it adds
+// them to the fallback tag in a single write (OCI distribution spec, "Referrers Tag Schema").
 func pushReferrers(subject name.Digest, attachments []v1.Descriptor, options []remote.Option) error {
 	index, err := remote.Referrers(subject, options...)
 	if err != nil {

@@ -27,7 +27,7 @@ func TestPushWithImmutableTags(t *testing.T) {
 	for _, referrers := range []bool{false, true} {
 		ref, err := name.NewTag(registrytest.WithImmutableTags(t, startRegistry(t, referrers)) + "/kafka:1")
 		require.NoError(t, err)
-		for _, tag := range []string{"1", "1", "2"} { // a CI job is rerun, and a week later nothing has changed
+		for _, tag := range []string{"1", "1", "2"} { // push the same image twice, and then under a new tag
 			_, err = r.Push(t.Context(), ref.Tag(tag).String(), image.Registry{}, key)
 			require.NoError(t, err)
 		}

@@ -18,7 +18,7 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 )
 
-// Artifact and media types of the attachments.
+// These are the artifact and media types of the attachments, which are OCI referrers that carry an image's documents.
 const (
 	SBOMType       = "application/vnd.cyclonedx+json"
 	ProvenanceType = "application/vnd.in-toto+json"
@@ -30,17 +30,19 @@ const sbomScope = "Covers every .jar file of the image, and the artifacts that t
 	"the base image's operating system and JDK, jars inside other archives, and observerctl: scan the " +
 	"image itself for those."
 
-// imageProvenance describes the image, next to the provenance of its bundle.
+// imageProvenance is the file name of the image's own provenance. The bundle's provenance is attached as well.
 const imageProvenance = "image." + bundle.ProvenanceFile
 
-// bundlePrefix marks the checksums and signature of a signed bundle, which vouch for the patched jars.
+// bundlePrefix is prepended to the names of a signed bundle's checksum and signature files, to distinguish them from
+// the image's own checksums.
 const bundlePrefix = "bundle."
 
 // imageBuildType is the SLSA buildType of an image.
 const imageBuildType = "urn:observer-patch:build:image:1"
 
-// attach adds referrers to the last image of r. The SBOM and the provenance each get a referrer of
-// the type that scanners look for. A final referrer has all documents, so that one download matches SHA256SUMS.
+// attach adds referrers to the last image of r. The SBOM and the provenance each get a referrer of the type that
+// scanners look for. A third referrer contains all documents, so that users can download them together and check them
+// against SHA256SUMS.
 func (s Spec) attach(r *Result) error {
 	report := &r.Images[len(r.Images)-1]
 	d, err := partial.Descriptor(r.images[len(r.images)-1])
@@ -71,7 +73,8 @@ func (s Spec) attach(r *Result) error {
 	return err
 }
 
-// describe sets the documents of the image with the given digest, including their own SHA256SUMS.
+// describe generates the documents of the image with the given digest, and a SHA256SUMS file for them. It stores them
+// in report.
 func (s Spec) describe(report *PlatformImage, digest v1.Hash) (err error) {
 	files := s.bundleDocuments(inheritedDocuments, report)
 	if files[imageProvenance], err = s.provenance(digest, *report); err != nil {
@@ -107,7 +110,7 @@ func (s Spec) describe(report *PlatformImage, digest v1.Hash) (err error) {
 var inheritedDocuments = slices.Concat(
 	bundle.LicenseDocuments, []string{bundle.ProofPage, bundle.ProofFile, bundle.ProvenanceFile})
 
-// mediaTypes has the files that are not of plainType, by name.
+// mediaTypes maps file names to media types. All other files use plainType.
 var mediaTypes = map[string]types.MediaType{
 	bundle.SBOMFile:       SBOMType,
 	bundle.ProvenanceFile: ProvenanceType,
@@ -120,7 +123,8 @@ type referrer struct {
 	names        []string
 }
 
-// artifact returns the artifact without its subject, with one layer for each of the names that files has.
+// artifact builds the OCI artifact, with one layer for each of r.names that is present in files. The caller sets the
+// subject.
 func (r referrer) artifact(files map[string][]byte) (v1.Image, error) {
 	var layers []mutate.Addendum
 	for _, name := range r.names {
@@ -132,10 +136,10 @@ func (r referrer) artifact(files map[string][]byte) (v1.Image, error) {
 		}
 	}
 	if len(layers) == 0 {
-		return nil, fmt.Errorf("it has none of %v", r.names)
+		return nil, fmt.Errorf("it contains none of the files %v", r.names)
 	}
 
-	// No container engine runs this platform.
+	// The platform unknown/unknown keeps container engines from running the artifact.
 	config := &v1.ConfigFile{OS: "unknown", Architecture: "unknown", RootFS: v1.RootFS{Type: "layers"}}
 	artifact, err := mutate.ConfigFile(empty.Image, config)
 	if err != nil {

@@ -16,8 +16,9 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 )
 
-// replaceCDSArchives replaces stale class data sharing archives with links to the JDK's default archive. Start scripts
-// name them in -XX:SharedArchiveFile; if that file is missing, the JVM disables sharing, and Java 25 logs an error.
+// replaceCDSArchives replaces stale class data sharing archives with links to the JDK's default archive. Deleting them
+// is worse, because the start scripts pass them in -XX:SharedArchiveFile. If that file is missing, the JVM disables
+// sharing, and Java 25 logs an error.
 func replaceCDSArchives(top layerBuilder, report *PlatformImage, stale []string, config v1.Config) {
 	target := defaultCDSArchive(top.base, config.Env)
 	for _, name := range stale {
@@ -55,7 +56,7 @@ func checkJava(files *tartree.Stack, env []string, jars []libs.Change, report *P
 	}
 	if jvm == nil {
 		report.Warnings = append(report.Warnings,
-			"the Java version of the base was not checked, because JAVA_HOME and PATH lead to no JVM with a release file")
+			"the Java version of the base was not checked, because no JVM with a 'release' file is in JAVA_HOME or PATH")
 		return nil
 	}
 
@@ -68,7 +69,8 @@ func checkJava(files *tartree.Stack, env []string, jars []libs.Change, report *P
 	return nil
 }
 
-// lookPath returns the file of a program on PATH, or "". As in Kafka's scripts, JAVA_HOME decides about java.
+// lookPath returns the path of a program on the image's PATH, or "". For java, JAVA_HOME takes precedence, as it does
+// in Kafka's scripts.
 func lookPath(files tartree.Tree, env []string, program string) string {
 	dirs := []string{"/usr/local/bin", "/usr/bin", "/bin"}
 	for _, variable := range env {
@@ -90,8 +92,8 @@ func lookPath(files tartree.Tree, env []string, program string) string {
 	return ""
 }
 
-// checkLibc warns about native libraries in dirs that need glibc if the base has only musl. gcompat counts as glibc,
-// because it installs that loader.
+// checkLibc warns if the base has only musl, and a jar in dirs contains native libraries that need glibc. A base with
+// gcompat passes, because gcompat installs a loader under glibc's name.
 func checkLibc(files tartree.Tree, dirs []string, report *PlatformImage) {
 	var musl, glibc bool
 	for name := range files {

@@ -49,7 +49,7 @@ func ReadKey(file string) (*ecdsa.PrivateKey, error) {
 	}
 
 	return nil, errkind.Invalid.Errorf("signing key %s: expected an ECDSA key on P-256 without a passphrase, "+
-		"such as 'ssh-keygen -t ecdsa' makes: %w", file, err)
+		"as created by 'ssh-keygen -t ecdsa': %w", file, err)
 }
 
 // payload is the simple signing payload; see containers-signature(5).
@@ -66,7 +66,7 @@ type payload struct {
 	Optional map[string]string `json:"optional"`
 }
 
-// signatures is what a registry has under the signature tag of one digest.
+// signatures holds the cosign signatures that a registry stores for one digest.
 type signatures struct {
 	tag      name.Tag
 	artifact v1.Image
@@ -77,8 +77,8 @@ type signatures struct {
 
 func readSignatures(repo name.Repository, digest v1.Hash, options []remote.Option) (s signatures, err error) {
 	var p payload
-	// Like cosign, name the repository without the tag. One signature then serves every tag of this digest, and a
-	// registry with immutable tags never has to replace it.
+	// Like cosign, sign the repository name without the tag. One signature is then valid for every tag of this digest, and
+	// a registry with immutable tags never has to replace it.
 	p.Critical.Identity.Reference = repo.Name()
 	p.Critical.Image.Digest = digest.String()
 	p.Critical.Type = "cosign container image signature"
@@ -95,7 +95,7 @@ func readSignatures(repo name.Repository, digest v1.Hash, options []remote.Optio
 	return s, err
 }
 
-// include reports whether one of the signatures is by key, and is stored with its payload.
+// include reports whether s contains a valid signature of s.payload by key.
 func (s signatures) include(key *ecdsa.PublicKey) bool {
 	sum := sha256.Sum256(s.payload)
 	return slices.ContainsFunc(s.manifest.Layers, func(layer v1.Descriptor) bool {
@@ -128,8 +128,8 @@ func sign(key *ecdsa.PrivateKey, repo name.Repository, digest v1.Hash, options [
 	return remote.Write(existing.tag, artifact, options...)
 }
 
-// readCosignTag returns the tag under which cosign keeps the signatures (.sig) or attestations (.att) of subject, and
-// its content, which has one layer for each. A missing tag gives an image without layers.
+// readCosignTag returns the tag under which cosign stores the signatures (.sig) or attestations (.att) of subject, and
+// the image at that tag. The image has one layer per signature or attestation, and no layers if the tag does not exist.
 func readCosignTag(subject name.Digest, suffix string, options []remote.Option) (name.Tag, v1.Image, error) {
 	tag := subject.Context().Tag(strings.Replace(subject.DigestStr(), ":", "-", 1) + suffix)
 	content, err := remote.Image(tag, options...)

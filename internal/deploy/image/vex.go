@@ -30,8 +30,9 @@ const (
 // maxEnvelopeBytes limits how much of an attestation in the registry is read.
 const maxEnvelopeBytes = 16 << 20
 
-// addVEX makes the OpenVEX documents of a finished index. A scanner knows a tag by the digest of its index, so the
-// document must name that digest, and cannot be a part of the index.
+// addVEX generates the OpenVEX documents, which tell scanners which CVEs the backports fix. Scanners identify an image
+// by the digest of its index. A document must therefore contain that digest, and can be generated only after the index
+// is complete.
 func (s Spec) addVEX(r *Result) (err error) {
 	if s.VEX == nil {
 		return nil
@@ -71,7 +72,8 @@ func (e envelope) digest() []byte {
 	return sum[:]
 }
 
-// newEnvelope returns the in-toto statement that an OpenVEX document is about subject. It is signed unless key is nil.
+// newEnvelope wraps an OpenVEX document in an in-toto statement about subject. The envelope is signed unless key is
+// nil.
 func newEnvelope(key *ecdsa.PrivateKey, subject name.Digest, document []byte) (envelope, error) {
 	algorithm, sum, _ := strings.Cut(subject.DigestStr(), ":")
 	statement, err := json.Marshal(map[string]any{
@@ -94,7 +96,8 @@ func newEnvelope(key *ecdsa.PrivateKey, subject name.Digest, document []byte) (e
 	return e, err
 }
 
-// isIn reports whether a layer has the same statement, with a signature by key unless that is nil.
+// isIn reports whether layer contains the same statement as e. If key is not nil, the statement must also be signed
+// with key.
 func (e envelope) isIn(layer v1.Layer, key *ecdsa.PrivateKey) bool {
 	content, err := layer.Compressed()
 	if err != nil {
@@ -114,7 +117,7 @@ func (e envelope) isIn(layer v1.Layer, key *ecdsa.PrivateKey) bool {
 	return key == nil || slices.ContainsFunc(found.Signatures, isByKey)
 }
 
-// attest pushes an OpenVEX document as an attestation of subject, unless the registry has it. key may be nil.
+// attest pushes an OpenVEX document as an attestation of subject, unless it is already in the registry. key may be nil.
 func attest(key *ecdsa.PrivateKey, subject name.Digest, document []byte, options []remote.Option) error {
 	attestation, err := newEnvelope(key, subject, document)
 	if err != nil {

@@ -20,8 +20,8 @@ import (
 // plus manifest.json for Docker's classic image store. That store holds one platform per tag, so in a multi-platform
 // archive the tags in manifest.json get an architecture suffix.
 //
-// Container engines drop attachments, so their files are written to [DocumentsDir] instead. Neither output appears
-// before both are complete. It refuses what [CheckOutput] refuses.
+// Container engines drop attachments such as the SBOM, so these files are written to [DocumentsDir] instead. The
+// archive and the documents are moved into place only after both are complete. Write first calls [CheckOutput].
 func (r *Result) Write(ctx context.Context, file, name string) (err error) {
 	if err := CheckOutput(file); err != nil {
 		return err
@@ -38,8 +38,8 @@ func (r *Result) Write(ctx context.Context, file, name string) (err error) {
 		return fmt.Errorf("output %s: %w", file, err)
 	}
 
-	// Sync the archive before the documents are replaced. A sync is slow and can find the disk full, and a failure
-	// after the replacement would leave new documents next to the old archive.
+	// Sync the archive before the documents are replaced. A sync can fail, for example on a full disk, and a failure after
+	// the replacement would leave new documents next to the old archive.
 	if err := errors.Join(a.tar.Close(), out.Sync()); err != nil {
 		return fmt.Errorf("output %s: %w", file, err)
 	}
@@ -49,7 +49,7 @@ func (r *Result) Write(ctx context.Context, file, name string) (err error) {
 	return out.CloseAtomicallyReplace()
 }
 
-// archiveWriter is an OCI layout in a tar file.
+// archiveWriter writes an OCI layout to a tar file.
 type archiveWriter struct {
 	tar  *tar.Writer
 	done map[string]bool

@@ -12,7 +12,8 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 )
 
-// Family is a rule that upgrades all libraries of one project, such as Jetty, to at least Version.
+// Family is a GROUP=VERSION rule. It upgrades every artifact of a Maven group, such as org.eclipse.jetty, to at least
+// Version.
 type Family struct {
 	// Rule is the text that the user wrote, for messages.
 	Rule string
@@ -28,9 +29,9 @@ func (f Family) hasGroupOf(c bundle.Coordinates) bool {
 	return strings.HasPrefix(c.Group+".", f.Group+".")
 }
 
-// members returns the artifacts in all that belong to the family. A project releases its modules together, so the
-// members share a major version: the major version of the rule or, if no artifact has it, the most common one. This
-// excludes artifacts such as Jetty's copy of the servlet API.
+// members returns the artifacts in all that belong to the family. A project publishes its modules together, so only
+// artifacts with one major version are members. That is the major version of the rule or, if no artifact has it, the
+// most common major version. This excludes separately versioned artifacts, such as Jetty's copy of the servlet API.
 func (f Family) members(all []bundle.Coordinates) []bundle.Coordinates {
 	major := func(c bundle.Coordinates) string { return digits.FindString(c.Version) }
 	inGroup := lo.Filter(all, func(c bundle.Coordinates, _ int) bool { return f.hasGroupOf(c) })
@@ -48,7 +49,7 @@ func (f Family) members(all []bundle.Coordinates) []bundle.Coordinates {
 }
 
 // expandFamilies downloads a replacement for each family member that is too old. If several rules cover an artifact, a
-// rule for that very artifact wins, followed by the family with the most specific group.
+// rule for the individual artifact takes precedence, followed by the family with the most specific group.
 func (p *Plan) expandFamilies(ctx context.Context, classPaths []classPath) ([]Library, error) {
 	present, err := p.artifactsOf(slices.Concat(classPaths...))
 	if err != nil {
@@ -69,7 +70,7 @@ func (p *Plan) expandFamilies(ctx context.Context, classPaths []classPath) ([]Li
 			if err := p.refuseShaded(family.Rule, classPaths, family.hasGroupOf); err != nil {
 				return nil, err
 			}
-			return nil, errkind.Refused.Errorf("%s: no jar on the brokers' class path is of the group %s; check its spelling",
+			return nil, errkind.Refused.Errorf("%s: no jar on the brokers' class path is in the group %s; check its spelling",
 				family.Rule, family.Group)
 		}
 
@@ -108,7 +109,7 @@ func (p *Plan) download(ctx context.Context, wanted []bundle.Coordinates) ([]Lib
 
 	files, err := p.options.Download(ctx, wanted)
 	if err != nil {
-		return nil, fmt.Errorf("%w\nIf one member of a family has versions of its own, add GROUP:ARTIFACT for it", err)
+		return nil, fmt.Errorf("%w\nIf an artifact of the group is versioned separately, add a GROUP:ARTIFACT rule", err)
 	}
 	return lo.Map(wanted, func(c bundle.Coordinates, _ int) Library {
 		return Library{File: files[c], Coordinates: c}
@@ -120,8 +121,8 @@ func (p *Plan) markObsolete(rule string) {
 	p.warnf("%s is obsolete: the base has that version or a newer one", rule)
 }
 
-// Fulfills reports whether present has a library in the wanted version or a newer one. Coordinates without an artifact
-// stand for a family.
+// Fulfills reports whether present contains the library want in the same or a newer version. If want.Artifact is empty,
+// want is treated as a [Family], and every member must be new enough.
 func Fulfills(present []bundle.Coordinates, want bundle.Coordinates) bool {
 	matches := lo.Filter(present, func(c bundle.Coordinates, _ int) bool { return isSameArtifact(c, want) })
 	if want.Artifact == "" {

@@ -17,7 +17,7 @@ import (
 	"observer-patch/test/framework/hosttest"
 )
 
-// jars has the contents of jars, by file name.
+// jars maps the file names of jars to their contents.
 type jars = map[string]hosttest.Contents
 
 // entry is a file of a base, with its local copy.
@@ -44,7 +44,7 @@ func merged(parts ...hosttest.Contents) hosttest.Contents {
 	return all
 }
 
-// newBase returns the stock Kafka home k, with further entries.
+// newBase returns a base with an unpatched Kafka home in the directory k, and the given additional entries.
 func newBase(t *testing.T, entries ...entry) libs.Base {
 	for name, contents := range hosttest.Release() {
 		entries = append(entries, jarFile(t, "k/libs/"+name, contents))
@@ -65,7 +65,7 @@ type planSpec struct {
 	base libs.Base
 }
 
-// specWithLibraries returns a spec whose base has codec-1.jar and its user app-1.jar.
+// specWithLibraries returns a spec whose base contains codec-1.jar, and app-1.jar, which depends on it.
 func specWithLibraries(t *testing.T, replacements jars, extra ...entry) planSpec {
 	extra = append(extra,
 		jarFile(t, "k/libs/codec-1.jar", hosttest.Library("old:codec:1", "codec/Codec", "used", "unused")),

@@ -1,5 +1,6 @@
-// Package libs decides how the jars of an image or tarball change, and describes the result. It applies the rules of
-// package host, replaces libraries, checks native code for arm64, and identifies every jar for the SBOM.
+// Package libs plans the changes to the jars in a base, which is the image or tarball to be patched. It checks that the
+// base is compatible with the patched jars, replaces third-party libraries, checks native code for arm64, and
+// identifies every jar for the SBOM. Packages image and archive write the planned changes.
 package libs
 
 import (
@@ -28,37 +29,38 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// Options are the choices that images and tarballs share.
+// Options holds the settings that are common to images and tarballs.
 type Options struct {
-	// Libraries replace those of the base, or are added to them.
+	// Libraries lists the jars that replace libraries of the base, or are added to it.
 	Libraries []Library
 	// Families are rules that upgrade a whole Maven group. Download fetches the jars that these rules need.
 	Families []Family
 	Download Downloader
-	// AllowDowngrade accepts a library that is older than the one of the base.
+	// AllowDowngrade accepts a replacement that is older than the library in the base.
 	AllowDowngrade bool
 	// ARM64Exceptions are patterns of [path.Match] for the names of jars that may fail the arm64 check.
 	ARM64Exceptions []string
 	// Catalog identifies jars. The bundle's own dependencies are always known.
 	Catalog bundle.Catalog
-	// Published is what [Base.Verify] compares the jars with.
+	// Published holds the digests that [Base.Verify] compares the jars with.
 	Published host.Published
-	// VEX, if not nil, says which advisories the result has fixed.
+	// VEX, if not nil, describes the CVEs that the backports fix.
 	VEX VEX
 }
 
-// Base has the files of an image or tarball.
+// Base holds the files of an image or tarball.
 type Base struct {
 	Tree tartree.Tree
-	// Files maps regular files of Tree to local copies: all those below Dirs, every other jar, and each [LicenseFile].
+	// Files maps paths in Tree to local copies. It includes the regular files below Dirs, all other jars, and each
+	// [LicenseFile].
 	Files map[string]string
 	// Dirs are the directories to patch, with links resolved.
 	Dirs []string
 	// Homes are the directories whose jars must pass the arm64 check. Nil means all jars.
 	Homes []string
-	// Env has the environment of an image, as NAME=VALUE.
+	// Env lists the environment variables of an image, as NAME=VALUE.
 	Env []string
-	// Root precedes paths in messages and results: "/" for an image.
+	// Root is the prefix for paths in messages and results. It is "/" for an image, and empty for a tarball.
 	Root string
 	// Temp is a scratch directory on the file system of Files. It must outlive the Plan.
 	Temp string
@@ -67,8 +69,8 @@ type Base struct {
 // Change is a jar to write. Paths are keys of [Base.Tree].
 type Change struct {
 	Path string
-	// Old is the entry that Path takes its owner and mode from. If the two differ, Old is to be removed. It is empty
-	// for an added library.
+	// Old is the path of the replaced jar, whose owner and mode the new jar inherits. If Old differs from Path, the caller
+	// must remove Old. It is empty for an added library.
 	Old string
 	// File is the local file with the content.
 	File string
@@ -79,18 +81,19 @@ type Change struct {
 
 // Plan lists the changes to a base.
 type Plan struct {
-	// Kafka has the patched jars, and Libraries the replaced libraries.
+	// Kafka lists the patched Kafka jars. Libraries lists the replaced and added libraries.
 	Kafka     []Change
 	Libraries []Change
 	Report
 
 	base    Base
 	options Options
-	// files maps the path of each jar of the result, including links, to its content.
+	// files maps the path of each jar in the result, including links, to a local file with its content.
 	files map[string]string
-	// swaps has the jars of Libraries, before and after.
+	// swaps pairs each replaced jar with its replacement.
 	swaps []swap
-	// lostARM64 and lostAMD64 say, by path, which replacements lack native code that the old jar had.
+	// lostARM64 and lostAMD64 map the path of a replacement to an error if the old jar had native code for that
+	// architecture and the replacement does not.
 	lostARM64 map[string]error
 	lostAMD64 map[string]error
 }
@@ -100,22 +103,25 @@ type Report struct {
 	Replacements []bundle.Replacement `json:"libraries,omitempty"`
 	// Obsolete lists the library rules that are no longer needed, because the base has that version or a newer one.
 	Obsolete []string `json:"obsolete,omitempty"`
-	// ARM64 lists the jars whose native libraries passed the arm64 check, and Excepted those that failed it.
+	// ARM64 lists the jars whose native libraries passed the arm64 check. Excepted lists the jars that failed it, but are
+	// allowed by [Options.ARM64Exceptions].
 	ARM64    []string `json:"arm64"`
 	Excepted []string `json:"arm64Exceptions,omitempty"`
 	// Unidentified lists the jars that have no package URL in the SBOM, so that scanners skip them.
 	Unidentified []string `json:"unidentified,omitempty"`
-	// Unlicensed lists the components that have no license in the SBOM, by bom-ref. Whoever writes the SBOM sets it.
+	// Unlicensed lists the bom-refs of the components that have no license in the SBOM. The caller sets it when it
+	// generates the SBOM.
 	Unlicensed []string `json:"unlicensed,omitempty"`
 	// Warnings describe what could not be checked, or may affect a broker at run time.
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-// IsJar reports whether a file is named like a jar.
+// IsJar reports whether name has the extension .jar, in any case.
 func IsJar(name string) bool { return strings.EqualFold(path.Ext(name), ".jar") }
 
-// NewPlan checks that base has the stock jars of b, and that every library replaces one of its jars and links.
-// Otherwise the error is [errkind.Refused], and wraps [host.ErrPatched] if the base is patched already.
+// NewPlan plans the changes to base. It checks that base contains the unpatched jars that b was built for, that each
+// replacement library matches a jar of the base, and that all classes still link. A failed check is an
+// [errkind.Refused] error, which wraps [host.ErrPatched] if the base is already patched.
 func NewPlan(ctx context.Context, base Base, b *bundle.Bundle, options Options) (*Plan, error) {
 	options.Catalog = options.Catalog.With(b)
 	p := &Plan{
@@ -145,7 +151,8 @@ func NewPlan(ctx context.Context, base Base, b *bundle.Bundle, options Options) 
 	return p, p.replaceLibraries(ctx, classPaths)
 }
 
-// addLinks adds the jars that are links. A symbolic link leads to a patched jar; a hard link keeps its content.
+// addLinks adds the jars that are links to p.files. A symbolic link to a patched jar gets the patched content, whereas
+// a hard link keeps the original content.
 func (p *Plan) addLinks() {
 	symlinks := p.base.Tree.Symlinks()
 	for name := range p.base.Tree {
@@ -165,11 +172,11 @@ func (p *Plan) isInHome(name string) bool {
 	})
 }
 
-// classPath has the paths of the jars that a broker loads from one directory.
+// classPath lists the paths of the jars that a broker loads from one directory.
 type classPath []string
 
-// Home creates a temporary Kafka home below b.Temp, whose libs directory has the files of dir. It returns the path of
-// the home, and the names of the files relative to libs.
+// Home creates a temporary Kafka home below b.Temp, and fills its libs directory with the files of dir. It returns the
+// path of the home, and the names of the files relative to libs.
 func (b Base) Home(dir string) (home string, names []string, err error) {
 	sources, err := b.Tree.Files(dir)
 	if err != nil {
@@ -235,7 +242,7 @@ func (p *Plan) patch(dir string, b *bundle.Bundle) (classPath, error) {
 func (p *Plan) Header(c Change) tar.Header {
 	model := c.Old
 	if model == "" {
-		model = p.Kafka[0].Old // whoever can read Kafka's jars can read an added library
+		model = p.Kafka[0].Old // an added library gets the same owner and mode as Kafka's jars
 	}
 
 	h := *p.base.Tree[p.base.Tree.Resolve(model)]
@@ -243,7 +250,7 @@ func (p *Plan) Header(c Change) tar.Header {
 	return h
 }
 
-// Overwrite records that the caller gives another jar of the base the content of a local file.
+// Overwrite records that the caller replaced the jar at name with the local file, in addition to the planned changes.
 func (p *Plan) Overwrite(name, file string) {
 	for other := range p.files {
 		if p.base.Tree.Resolve(other) == name {
@@ -252,8 +259,9 @@ func (p *Plan) Overwrite(name, file string) {
 	}
 }
 
-// CheckARM64 checks the jars of [Base.Homes] with [bundle.CheckJarARM64], and that no replacement has lost its code
-// for arm64. A failure without an exception is an [errkind.Refused] error.
+// CheckARM64 runs [bundle.CheckJarARM64] on the jars in [Base.Homes]. It also checks that each replacement contains
+// arm64 code if the old jar did. A failure is an [errkind.Refused] error, unless the jar matches
+// [Options.ARM64Exceptions].
 func (p *Plan) CheckARM64() error {
 	p.ARM64 = []string{}
 	var problems []error
@@ -266,7 +274,7 @@ func (p *Plan) CheckARM64() error {
 		natives, err := bundle.CheckJarARM64(p.files[name])
 		err = cmp.Or(err, p.lostARM64[name])
 		isExcepted := slices.ContainsFunc(p.options.ARM64Exceptions, func(pattern string) bool {
-			matches, _ := path.Match(pattern, file) // a malformed pattern excepts nothing
+			matches, _ := path.Match(pattern, file) // a malformed pattern matches nothing
 			return matches
 		})
 
@@ -284,7 +292,8 @@ func (p *Plan) CheckARM64() error {
 	return errors.Join(problems...)
 }
 
-// CheckAMD64 returns an [errkind.Refused] error if a replacement has native code, but no longer for x86-64.
+// CheckAMD64 returns an [errkind.Refused] error if a replacement contains native code, but lacks the x86-64 code that
+// the old jar had.
 func (p *Plan) CheckAMD64() error {
 	var problems []error
 	for _, name := range slices.Sorted(maps.Keys(p.lostAMD64)) {
@@ -309,7 +318,7 @@ func (p *Plan) Inventory() ([]bundle.Library, error) {
 		}
 
 		if target := p.base.Tree.Resolve(name); l.Evidence == "" && target != name && p.base.Tree[name] != nil {
-			// A link often lacks the version that its target has in its name.
+			// The name of a link often has no version number, so try the name of its target.
 			if l, err = p.identify(target, p.files[name]); err != nil {
 				return nil, err
 			}
@@ -321,7 +330,7 @@ func (p *Plan) Inventory() ([]bundle.Library, error) {
 			return nil
 		})
 
-		l.Natives, _ = jar.Natives(p.files[name]) // the arm64 check reports what cannot be read
+		l.Natives, _ = jar.Natives(p.files[name]) // CheckARM64 reports unreadable jars
 		p.warnAboutCopies(name, l)
 		jars = append(jars, l)
 	}
@@ -338,7 +347,7 @@ func LicenseFile(dir string) string { return path.Join(path.Dir(dir), "LICENSE")
 func (p *Plan) hints() (bundle.MetadataHints, error) {
 	hints := bundle.NewMetadataHints()
 	for _, file := range p.files {
-		_ = jar.Inspect(file, hints.AddDependencies) // an unreadable jar states nothing
+		_ = jar.Inspect(file, hints.AddDependencies) // an unreadable jar provides no hints
 	}
 
 	for _, dir := range p.base.Dirs {
@@ -372,7 +381,7 @@ func (p *Plan) identify(name, file string) (bundle.Library, error) {
 
 	l.SHA256 = fmt.Sprintf("%x", sum.Sum(nil))
 	if j, err := jar.NewReader(in); err == nil {
-		_ = p.options.Catalog.Identify(&l, j) // it is reported as unidentified
+		_ = p.options.Catalog.Identify(&l, j) // on error, the jar is reported as unidentified
 	}
 	return l, nil
 }

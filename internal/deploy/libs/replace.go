@@ -24,15 +24,16 @@ import (
 	"observer-patch/internal/safefs"
 )
 
-// Library is a jar that replaces one of the base, or is added to it.
+// Library is a third-party jar that replaces a jar in the base image or tarball, or is added to it.
 type Library struct {
 	// File is its local path.
 	File string
-	// Coordinates is zero unless it comes from Maven.
+	// Coordinates is set only if the jar was downloaded from Maven.
 	Coordinates bundle.Coordinates
 	// SHA256 is the expected digest in lowercase hex. Empty skips the check.
 	SHA256 string
-	// Rule is the text that the user wrote. Replaces is the artifact ID of the old jar, if the rule names one.
+	// Rule is the flag value or recipe entry that requested the library. Replaces is the artifact ID of the old jar, if
+	// the rule specifies it.
 	Rule, Replaces string
 	// Add means that the library is new, and must not match a jar of the base.
 	Add bool
@@ -59,7 +60,7 @@ type contents struct {
 	name    string
 	file    string
 	classes map[string]bool
-	// request is set for a replacement.
+	// request is the user's request for this jar. It is zero for a jar of the base.
 	request Library
 }
 
@@ -88,12 +89,13 @@ func (c contents) artifact() string {
 	return id + ":"
 }
 
-// shared counts the classes that both jars have.
+// shared counts the classes that are in both jars.
 func (c contents) shared(other contents) int {
 	return lo.CountBy(lo.Keys(c.classes), func(class string) bool { return other.classes[class] })
 }
 
-// hasOtherCode reports whether c has a class outside the namespaces of library, such as org/yaml.
+// hasOtherCode reports whether c contains a class outside the namespaces of library. A namespace is the first two
+// elements of a package name, such as org/yaml.
 func (c contents) hasOtherCode(library contents) bool {
 	namespaces := func(of contents) []string {
 		return lo.Uniq(lo.Map(lo.Keys(of.classes), func(class string, _ int) string {
@@ -135,15 +137,16 @@ func (p *Plan) replaceLibraries(ctx context.Context, classPaths []classPath) err
 		if err := p.refuseShaded(library.name, classPaths, isLibrary); err != nil {
 			return err
 		}
-		return errkind.Refused.Errorf("%s matches no jar in %s%s: none is another version of it, or has mostly the same "+
-			"classes. Check the artifact id; for a new jar, use --add-library, or add-libraries in a recipe",
+		return errkind.Refused.Errorf("%s matches no jar in %s%s: no jar is another version of it or contains mostly the "+
+			"same classes. Check the artifact id; for a new jar, use --add-library, or add-libraries in a recipe",
 			library.name, p.base.Root, strings.Join(p.base.Dirs, ", "+p.base.Root))
 	}
 	return p.checkLinks()
 }
 
-// refuseShaded explains a rule that matches no jar, if the library that it means is shaded into one.
-func (p *Plan) refuseShaded(rule string, classPaths []classPath, isMeant func(bundle.Coordinates) bool) error {
+// refuseShaded is called for a rule that matches no jar. If the requested library is shaded into another jar, it
+// returns an error that says so. Otherwise it returns nil.
+func (p *Plan) refuseShaded(rule string, classPaths []classPath, matches func(bundle.Coordinates) bool) error {
 	for _, name := range slices.Concat(classPaths...) {
 		file, isKept := p.files[name]
 		if !isKept {
@@ -154,8 +157,8 @@ func (p *Plan) refuseShaded(rule string, classPaths []classPath, isMeant func(bu
 		if err != nil {
 			return err
 		}
-		if i := slices.IndexFunc(l.Embedded, isMeant); i >= 0 {
-			return errkind.Refused.Errorf("%s: %s is shaded into %s, and changes only with a newer release of that jar; "+
+		if i := slices.IndexFunc(l.Embedded, matches); i >= 0 {
+			return errkind.Refused.Errorf("%s: %s is shaded into %s, so it cannot be replaced separately; "+
 				"remove the rule", rule, l.Embedded[i].Artifact, l.Path)
 		}
 	}
@@ -196,7 +199,7 @@ func (p *Plan) loadLibraries() ([]contents, error) {
 	return libraries, nil
 }
 
-// load copies a library, so that the bytes that are checked are those that are shipped.
+// load copies a library to a temporary file and validates the copy, so that it cannot change after it is checked.
 func (p *Plan) load(l Library) (contents, error) {
 	if name := l.name(); path.Ext(name) != ".jar" || !host.IsLoaded(name) {
 		return contents{}, errkind.Invalid.Errorf("Kafka's scripts would not put a file of that name on the class path")
@@ -243,8 +246,8 @@ func (p *Plan) load(l Library) (contents, error) {
 	return p.read(c.name, c.file)
 }
 
-// replaceIn plans the replacements in one class path. They are checked together, because the modules of a project
-// such as Jetty link only against each other's versions.
+// replaceIn plans the replacements in one class path. They are checked together, because the modules of a project such
+// as Jetty link correctly only if they all have the same version.
 func (p *Plan) replaceIn(ctx context.Context, names classPath, libraries []contents) error {
 	var jars []contents
 	for _, name := range names {
@@ -310,13 +313,14 @@ func (p *Plan) replaceIn(ctx context.Context, names classPath, libraries []conte
 	return p.checkLinkage(ctx, exchange)
 }
 
-// match returns the jars that library replaces: all versions of the same artifact, in any group, or else the one jar
-// whose classes it mostly has. Names alone would mislead: Kafka 3 has two unrelated metrics-core.
+// match returns the jars that library replaces. These are all versions of the same artifact, in any group. If there are
+// none, it is the jar that shares more than half of its classes with library. The artifact ID alone is not enough,
+// because Kafka 3 ships two unrelated jars named metrics-core.
 func match(library contents, jars []contents) ([]contents, error) {
 	matches := lo.Filter(jars, func(old contents, _ int) bool {
 		sameGroup := old.Evidence != "" && old.Coordinates.Group == library.Coordinates.Group
 		related := old.shared(library) > 0 || sameGroup
-		if len(library.classes) == 0 { // the stub of a relocated artifact replaces no code
+		if len(library.classes) == 0 { // an empty relocation stub must not replace a jar that contains code
 			related = len(old.classes) == 0
 		}
 		return old.artifact() == library.artifact() && related
@@ -329,7 +333,7 @@ func match(library contents, jars []contents) ([]contents, error) {
 			return old.Coordinates.Group != bundle.KafkaGroup && old.hasOtherCode(library)
 		})
 		if len(matches) > 1 {
-			return nil, errkind.Refused.Errorf("%s has the classes of both %s and %s; pass one library for each",
+			return nil, errkind.Refused.Errorf("%s contains the classes of both %s and %s; pass one library for each",
 				library.name, matches[0].Path, matches[1].Path)
 		}
 	}
@@ -343,7 +347,7 @@ func match(library contents, jars []contents) ([]contents, error) {
 	return matches, nil
 }
 
-// record plans that library takes the place of old.
+// record adds the replacement of old with library to the plan.
 func (p *Plan) record(old, library contents) {
 	name := path.Join(path.Dir(old.name), library.name)
 	library.Path = p.base.Root + name
@@ -355,7 +359,7 @@ func (p *Plan) record(old, library contents) {
 	p.files[name] = library.file
 }
 
-// recordAddition plans that library becomes a new jar in dir.
+// recordAddition adds library to the plan as a new jar in dir.
 func (p *Plan) recordAddition(dir string, library contents) {
 	name := path.Join(dir, library.name)
 	library.Path = p.base.Root + name
@@ -368,7 +372,7 @@ func (p *Plan) recordAddition(dir string, library contents) {
 // jar built only for macOS would pass the arm64 check as if it needed no native code.
 func (p *Plan) compareNatives(old, library contents) {
 	name := path.Join(path.Dir(old.name), library.name)
-	before, _ := jar.Natives(old.file) // what cannot be read is not known to be lost
+	before, _ := jar.Natives(old.file) // an unreadable jar is treated as having no native code
 	after, _ := jar.Natives(library.file)
 	isLost := func(isFor func(jar.Native) bool) bool {
 		return slices.ContainsFunc(before, isFor) && !slices.ContainsFunc(after, isFor)
@@ -381,39 +385,43 @@ func (p *Plan) compareNatives(old, library contents) {
 	if isLost(jar.Native.AMD64) {
 		lost := fmt.Errorf("unlike %s, it has no library for Linux on x86-64", path.Base(old.name))
 		p.warnf("%s: %v", library.name, lost)
-		if len(after) > 0 { // otherwise it may be written in Java
+		if len(after) > 0 { // a jar without any native code may be a pure Java implementation
 			p.lostAMD64[name] = lost
 		}
 	}
 }
 
-// warnAboutShadows reports the jars that keep their own copy of a library's classes. Few of them declare it.
+// warnAboutShadows warns about jars that contain their own copy of a new library's classes. It compares class names,
+// because few jars declare what they embed.
 func (p *Plan) warnAboutShadows(kept, added []contents) {
 	for _, library := range added {
 		for _, other := range kept {
 			if library.shared(other) > 0 {
-				p.warnf("%s also has classes of %s, and a broker may load those instead", other.Path, library.name)
+				p.warnf("%s also contains classes of %s, and a broker may load those instead", other.Path, library.name)
 			}
 		}
 	}
 }
 
-// checkOverlap refuses a library that brings a second copy of a class: class path order would decide which one runs.
+// checkOverlap refuses a library that adds a second copy of a class, because class path order would then decide which
+// copy is loaded.
 func checkOverlap(kept, removed, added []contents) error {
 	for i, library := range added {
 		for _, class := range slices.Sorted(maps.Keys(library.classes)) {
 			has := func(c contents) bool { return c.classes[class] }
 			other, found := lo.Find(slices.Concat(kept, added[:i]), has)
 			if found && !slices.ContainsFunc(removed, has) {
-				return errkind.Refused.Errorf("%s has the class %s, and so has %s; class path order would decide which "+
-					"one is loaded. Replace that jar as well, or use a library without it", library.name, class, other.name)
+				return errkind.Refused.Errorf("%s contains the class %s, which is also in %s; class path order would "+
+					"decide which one is loaded. Replace that jar as well, or use a library without it",
+					library.name, class, other.name)
 			}
 		}
 	}
 	return nil
 }
 
-// optionalPackages has, by artifact ID, the packages that a library which our pages recommend is tested without.
+// optionalPackages maps the artifact ID of a library to packages that it references but does not need. It suppresses
+// the missing-package warning for libraries that our documentation recommends and that we have tested.
 var optionalPackages = map[string][]string{
 	"jmx_prometheus_javaagent": {
 		"io.opentelemetry.api.trace",
@@ -447,7 +455,7 @@ func (p *Plan) checkLinkage(ctx context.Context, exchange linkage.Exchange) erro
 		report.Absent = lo.Without(report.Absent, optionalPackages[artifact]...)
 	}
 	if len(report.Absent) > 0 {
-		p.warnf("%s: no jar has the newly used packages %s; make sure that they are optional",
+		p.warnf("%s: the packages %s are now referenced, but are not on the class path; make sure that they are optional",
 			names, strings.Join(report.Absent, ", "))
 	}
 	if len(report.Unreadable) > 0 {
@@ -474,7 +482,8 @@ func (p *Plan) checkLinks() error {
 		}
 	}
 
-	// In this tree a chain of links ends at the first jar that is replaced, which may be a link itself.
+	// Remove the replaced jars from a copy of the tree, so that Resolve stops at a replaced jar even if that jar is itself
+	// a link.
 	rest := maps.Clone(tree)
 	for name := range removed {
 		delete(rest, name)

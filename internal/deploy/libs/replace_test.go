@@ -58,7 +58,7 @@ func TestPlanRefusesLibraries(t *testing.T) {
 				"codec-2.jar": merged(codec, hosttest.Contents{"kafka/Kafka.class": hosttest.Class("kafka/Kafka")}),
 			},
 			kind: errkind.Refused,
-			want: "has the class kafka/Kafka",
+			want: "contains the class kafka/Kafka",
 		},
 		{
 			name: "its native code is not for arm64",

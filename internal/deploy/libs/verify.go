@@ -14,21 +14,23 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 )
 
-// Coverage lists what [Base.Verify] has seen and cannot judge. Honest bases have all of these.
+// Coverage lists the files and settings that [Base.Verify] found but could not verify. They are not errors, because
+// legitimate images and tarballs also contain them.
 type Coverage struct {
-	// Unverified has the names of the files in libs that the lock does not know.
+	// Unverified lists the files in libs whose digests are not in the dependency lock.
 	Unverified []string `json:"unverified"`
-	// Rebuilt has the names of the Kafka jars whose classes were compared, but not their resources.
+	// Rebuilt lists the Kafka jars whose classes were compared, but not their resources.
 	Rebuilt []string `json:"classesOnly,omitempty"`
-	// Variables has the names of the environment variables that load code, such as a Java agent.
+	// Variables lists the environment variables that load code, such as a Java agent.
 	Variables []string `json:"variables,omitempty"`
-	// Archives has the paths of the class data archives, from which a JVM takes classes without reading the jars.
+	// Archives lists the class data sharing archives, from which a JVM loads classes without reading the jars.
 	Archives []string `json:"classArchives,omitempty"`
-	// Copies has the paths of the core jars outside the verified directories.
+	// Copies lists the Kafka core jars outside the verified directories.
 	Copies []string `json:"otherCopies,omitempty"`
 }
 
-// Warnings describes the findings that upstream's own image and distribution do not have.
+// Warnings returns a warning for each variable and class archive. The other fields cause no warning, because they can
+// be non-empty for upstream's own image and tarball.
 func (c Coverage) Warnings() (warnings []string) {
 	for _, name := range slices.Concat(c.Variables, c.Archives) {
 		warnings = append(warnings, "the base's "+name+" can change what a broker runs, and is not checked; review it")
@@ -36,14 +38,14 @@ func (c Coverage) Warnings() (warnings []string) {
 	return warnings
 }
 
-// Verify checks that upstream's start scripts would load Kafka's classes only from the jars of the bundle and of the
-// release; see [host.Verify], also for a nil bundle. It is the check of the command verify, and of every image and
-// tarball before it is written. A failure is an [errkind.Integrity] error.
+// Verify checks that Kafka's start scripts would load Kafka's classes only from the patched jars and the published
+// jars. If patched is nil, the patched jars are not compared; see [host.Verify]. The verify command runs this check,
+// and every image and tarball must pass it before it is written. A failure is an [errkind.Integrity] error.
 func (b Base) Verify(patched *bundle.Bundle, options Options) (Coverage, error) {
 	published := options.Published
 	published.Libraries = maps.Clone(published.Libraries)
 	for _, library := range options.Libraries {
-		if library.Coordinates.Artifact == "" { // the user's own file may have a published name
+		if library.Coordinates.Artifact == "" { // a local file may reuse the name of a published jar
 			delete(published.Libraries, library.name())
 		}
 	}
@@ -84,8 +86,8 @@ func (b Base) Verify(patched *bundle.Bundle, options Options) (Coverage, error) 
 // relativeURL matches a URL that is a plain path below the directory of its jar.
 var relativeURL = regexp.MustCompile(`^\w[\w.+-]*(/\w[\w.+-]*)*/?$`)
 
-// checkClassPathEntry refuses an entry of libs that extends the class path beyond the checked files. urls are those
-// that the jar names; many libraries name files that do not exist.
+// checkClassPathEntry refuses an entry of libs that adds unchecked files to the class path. urls are the class path
+// entries that the jar declares. Entries that do not exist are allowed, because many libraries declare them.
 func (b Base) checkClassPathEntry(entry string, urls []string) error {
 	if strings.Contains(entry, ":") {
 		return errkind.Integrity.Errorf("the colon in %q adds another path to the class path; rename it", b.Root+entry)
@@ -108,7 +110,7 @@ func (b Base) checkClassPathEntry(entry string, urls []string) error {
 	return nil
 }
 
-// scriptHomes returns the directories that Kafka's start scripts take for their home.
+// scriptHomes returns the Kafka home of each start script, which is the parent of the script's directory.
 func scriptHomes(files tartree.Tree) []string {
 	homes := map[string]bool{}
 	for name := range files {
@@ -119,7 +121,8 @@ func scriptHomes(files tartree.Tree) []string {
 	return slices.Sorted(maps.Keys(homes))
 }
 
-// KafkaHome returns the Kafka home whose start scripts load the jars in dir. Without one, it returns the parent of dir.
+// KafkaHome returns the Kafka home whose start scripts load the jars in dir. If there is no such home, it returns the
+// parent of dir.
 func KafkaHome(files tartree.Tree, dir string) string {
 	for _, home := range scriptHomes(files) {
 		if files.Resolve(path.Join(home, "libs")) == dir {
@@ -140,7 +143,7 @@ func ScriptLibs(files tartree.Tree) []string {
 	return slices.Sorted(maps.Keys(dirs))
 }
 
-// CoreJars returns the sorted absolute paths of the core jars of any release.
+// CoreJars returns the sorted absolute paths of the core jars of any Kafka version.
 func CoreJars(files tartree.Tree) (cores []string) {
 	for name := range files {
 		if ok, _ := path.Match("kafka_2.*-*.jar", path.Base(name)); ok {
@@ -151,12 +154,12 @@ func CoreJars(files tartree.Tree) (cores []string) {
 	return cores
 }
 
-// checkHomes refuses the other places in which a start script looks for jars: the libs of a second Kafka home, and the
-// build directories of a source tree.
+// checkHomes returns an error if a start script could load jars from an unchecked directory: either the libs directory
+// of a second Kafka home, or a build directory of a source tree.
 func (b Base) checkHomes() error {
 	for _, dir := range ScriptLibs(b.Tree) {
 		if !slices.Contains(b.Dirs, dir) {
-			return errkind.Integrity.Errorf("a start script of Kafka loads the jars in %s, which are not checked; "+
+			return errkind.Integrity.Errorf("a Kafka start script loads the jars in %s, which are not checked; "+
 				"remove that Kafka home or, in an image, patch it too with --libs", b.Root+dir)
 		}
 	}
@@ -175,14 +178,15 @@ func (b Base) checkHomes() error {
 	return nil
 }
 
-// checkAbsent refuses a file below home that matches a pattern, and a link behind which one could be hidden.
+// checkAbsent returns an error if a file below home matches pattern. It also refuses a link whose target exists only at
+// run time, because the target could contain such a file.
 func (b Base) checkAbsent(home, pattern string) error {
 	if found := b.Tree.Glob(home, pattern); len(found) > 0 {
 		return errkind.Integrity.Errorf("the start scripts may load %s before the jars in libs; remove it", b.Root+found[0])
 	}
 
 	if home == "." && b.Root != "" {
-		return nil // every system has such links, for example /etc/mtab
+		return nil // the home is /, which always contains links into /proc, such as /etc/mtab
 	}
 	for _, parent := range tartree.Parents(pattern) {
 		for _, entry := range b.Tree.Glob(home, parent) {
@@ -194,7 +198,7 @@ func (b Base) checkAbsent(home, pattern string) error {
 	return nil
 }
 
-// These match NAME=VALUE. The names are those of the JVM, bin/kafka-run-class.sh, bash and the dynamic linker.
+// These patterns match NAME=VALUE for variables that the JVM, bin/kafka-run-class.sh, bash or the dynamic linker read.
 var (
 	classPathVariable = regexp.MustCompile(`(?s)^(CLASSPATH|UPGRADE_KAFKA_STREAMS_TEST_VERSION)=.|^INCLUDE_TEST_JARS=true`)
 	classPathOption   = regexp.MustCompile(
@@ -205,15 +209,16 @@ var (
 		`-XX:(SharedArchiveFile|AOTCache|VMOptionsFile|Flags)=)`)
 )
 
-// checkEnv refuses a variable that puts classes before Kafka's, and notes those that load other code.
+// checkEnv refuses an environment variable that puts other classes before Kafka's on the class path. It adds variables
+// that load code in other ways to coverage.
 func (b Base) checkEnv(coverage *Coverage) error {
 	unquote := strings.NewReplacer(`"`, "", "'", "") // as the JVM does
 	for _, variable := range b.Env {
 		name, value, _ := strings.Cut(variable, "=")
 		options := unquote.Replace(variable)
-		namesLibs := slices.ContainsFunc(b.Dirs, func(dir string) bool { return value == "/"+dir+"/*" })
+		isLibsWildcard := slices.ContainsFunc(b.Dirs, func(dir string) bool { return value == "/"+dir+"/*" })
 		switch {
-		case name == "CLASSPATH" && namesLibs:
+		case name == "CLASSPATH" && isLibsWildcard:
 		case classPathVariable.MatchString(variable), classPathOption.MatchString(options):
 			return errkind.Integrity.Errorf("the image sets %q, which can put other classes before Kafka's; "+
 				"move those jars to libs, or set the variable when you start the container", variable)
@@ -227,7 +232,8 @@ func (b Base) checkEnv(coverage *Coverage) error {
 // jdkArchive matches the class data archives that belong to a JDK (JEP 341).
 var jdkArchive = regexp.MustCompile(`/lib/\w+/classes\w*\.jsa$`)
 
-// findOtherClasses notes the files with classes that a broker runs only if a script or an option names them.
+// findOtherClasses adds class archives and additional core jars to coverage. A broker loads these files only if a
+// script or a JVM option refers to them.
 func (b Base) findOtherClasses(coverage *Coverage) {
 	for name, h := range b.Tree {
 		isArchive := path.Ext(name) == ".jsa" || path.Ext(name) == ".aot"

@@ -31,7 +31,7 @@ func TestWhatCanLoadOtherClasses(t *testing.T) {
 		name    string
 		entries []entry
 		env     string
-		// culprit is what the refusal names, if there is one.
+		// culprit is the file or variable that the error must mention, or empty if no error is expected.
 		culprit  string
 		warnings int
 	}{

@@ -14,26 +14,27 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 )
 
-// swap is a jar of the base, and the library that takes its place.
+// swap pairs a jar in the base image or tarball with the library that replaces it.
 type swap struct {
 	old     contents
 	library contents
 }
 
-// version returns the version of the coordinates, or else that in the file name. It may be empty.
+// version returns the version from the Maven coordinates, or else from the file name. It may be empty.
 func (c contents) version() string {
 	_, named := bundle.SplitJarName(path.Base(c.name))
 	return cmp.Or(c.Coordinates.Version, named)
 }
 
-// SLF4J 1.7 looks for the first of these classes. Version 2 has the second, and ignores the first.
+// SLF4J 1.7 finds its logging backend through slf4jBinder. SLF4J 2 ignores that class, and defines slf4jProvider
+// instead.
 const (
 	slf4jBinder   = "org/slf4j/impl/StaticLoggerBinder"
 	slf4jProvider = "org/slf4j/spi/SLF4JServiceProvider"
 )
 
-// checkRequest refuses a replacement that matches a different artifact than its rule names, or that is a downgrade. A
-// rule with a fixed version becomes a downgrade as soon as the base ships a newer version.
+// checkRequest refuses a replacement that is a downgrade, or that would replace a different artifact from the one that
+// the user specified. A rule with a fixed version becomes a downgrade as soon as the base ships a newer version.
 func (p *Plan) checkRequest(old, library contents) error {
 	rule := cmp.Or(library.request.Rule, library.name)
 	if named := library.request.Replaces; named != "" && !strings.HasPrefix(old.artifact(), named+":") {
@@ -47,14 +48,14 @@ func (p *Plan) checkRequest(old, library contents) error {
 	}
 
 	if isDowngrade {
-		p.Obsolete = lo.Union(p.Obsolete, []string{rule}) // warnAboutVersions says why
+		p.Obsolete = lo.Union(p.Obsolete, []string{rule}) // warnAboutVersions adds the warning
 	} else if old.SHA256 == library.SHA256 {
 		p.markObsolete(rule)
 	}
 	return nil
 }
 
-// warnAboutVersions reports a downgrade, and the jars of a class path that belong with the old version.
+// warnAboutVersions warns about a downgrade, and about related jars that remain at the old version.
 func (p *Plan) warnAboutVersions(s swap, kept []contents) {
 	was := s.old.version()
 	now := s.library.version()
@@ -104,13 +105,13 @@ func (p *Plan) warnAboutCopies(name string, l bundle.Library) {
 				if c != l.Coordinates {
 					shaded = ", because it is shaded"
 				}
-				p.warnf("%s still has %s, which %s does not replace there%s", l.Path, c, s.library.name, shaded)
+				p.warnf("%s still contains %s, which %s does not replace there%s", l.Path, c, s.library.name, shaded)
 			}
 		}
 
-		isLoaded := path.Dir(name) == path.Dir(s.old.name) // see warnAboutShadows
+		isLoaded := path.Dir(name) == path.Dir(s.old.name) // warnAboutShadows covers these jars
 		if len(declared) == 0 && !isLoaded && content.shared(s.old) > 0 {
-			p.warnf("%s still has classes of the replaced %s, in an unknown version", l.Path, path.Base(s.old.name))
+			p.warnf("%s still contains classes of the replaced %s, in an unknown version", l.Path, path.Base(s.old.name))
 		}
 	}
 }
@@ -143,7 +144,7 @@ func isOlder(a, b string) bool {
 // numbersOf returns the numbers in a text, without trailing zeros.
 func numbersOf(text string) []int {
 	numbers := lo.Map(digits.FindAllString(text, -1), func(digits string, _ int) int {
-		n, _ := strconv.Atoi(digits) // too large a number becomes the largest
+		n, _ := strconv.Atoi(digits) // on overflow, Atoi returns the largest int
 		return n
 	})
 	for len(numbers) > 0 && numbers[len(numbers)-1] == 0 {

@@ -17,7 +17,7 @@ func TestPlanWarnsAboutVersions(t *testing.T) {
 	tests := []struct {
 		name     string
 		old, now string
-		// other is the GROUP:ARTIFACT:VERSION of a jar that stays, and class its class.
+		// other is the GROUP:ARTIFACT:VERSION of a jar that is not replaced. class is the class in that jar.
 		other, class string
 		want         string
 	}{
@@ -51,12 +51,12 @@ func TestPlanWarnsAboutVersions(t *testing.T) {
 
 			r, err := plan(t, spec)
 			require.NoError(t, err)
-			const ofFixture = 1 // its Kafka classes are unreadable
+			const fixtureWarnings = 1 // the fixture's unreadable Kafka classes always cause one warning
 			if test.want == "" {
-				assert.Len(t, r.Warnings, ofFixture)
+				assert.Len(t, r.Warnings, fixtureWarnings)
 				return
 			}
-			require.Len(t, r.Warnings, ofFixture+1)
+			require.Len(t, r.Warnings, fixtureWarnings+1)
 			assert.Contains(t, r.Warnings[0], test.want)
 		})
 	}

@@ -22,13 +22,14 @@ const (
 	maxPadding = 4 << 20
 )
 
-// Reader reads untrusted tar archives.
+// Reader reads untrusted tar archives. It refuses ambiguous entries, which different tools would unpack differently.
 type Reader struct {
-	// MaxContent and MaxHeaders limit the bytes of all archives together. A few compressed kilobytes can expand to
-	// gigabytes of either.
+	// MaxContent and MaxHeaders limit the total bytes of file content and of headers, over all calls of Walk. A few
+	// compressed kilobytes can expand to gigabytes.
 	MaxContent int64
 	MaxHeaders int64
-	// RequireEnd rejects an archive without an end-of-archive marker, which some builders of images omit.
+	// RequireEnd rejects an archive without an end-of-archive marker. It is optional, because some image builders omit the
+	// marker.
 	RequireEnd bool
 
 	content int64
@@ -64,7 +65,7 @@ func (r *Reader) Walk(ctx context.Context, stream io.Reader, visit Visitor) erro
 		case h.Size > r.MaxContent-r.content:
 			return errkind.Refused.Errorf("with %q, it unpacks to more than %d bytes", h.Name, r.MaxContent)
 		case looksCompressed(raw.Bytes()):
-			return ambiguousf(h.Name, "has a header that also begins a compressed stream")
+			return ambiguousf(h.Name, "has a header that looks like the start of a compressed stream")
 		case isComment(h):
 			continue
 		}
@@ -111,11 +112,13 @@ var (
 	portableTypes = []byte{
 		tar.TypeReg, tar.TypeDir, tar.TypeSymlink, tar.TypeLink, tar.TypeChar, tar.TypeBlock, tar.TypeFifo,
 	}
-	// unportableRecord matches the PAX records with which only some unpackers and file systems show other content.
+	// unportableRecord matches the PAX records that change a file's content with some unpackers or file systems, and are
+	// ignored by others.
 	unportableRecord = regexp.MustCompile(`^GNU\.sparse\.|overlay(fs)?\.(opaque|redirect|metacopy|whiteout)`)
 )
 
-// checkHeader refuses a header that has more than one reading. block is its last block.
+// checkHeader refuses a header that different tools would interpret differently. block is the last 512-byte block of
+// the raw header.
 func checkHeader(h *tar.Header, block []byte) error {
 	for key := range h.PAXRecords {
 		if unportableRecord.MatchString(key) {
@@ -129,21 +132,22 @@ func checkHeader(h *tar.Header, block []byte) error {
 	case !slices.Contains(portableTypes, h.Typeflag):
 		return ambiguousf(h.Name, "has the tar type %q", h.Typeflag)
 	case HasDotDot(h.Name), h.Typeflag == tar.TypeLink && HasDotDot(h.Linkname):
-		return ambiguousf(h.Name, `leaves the archive or a directory through ".."`)
+		return ambiguousf(h.Name, `has ".." in its path or link target`)
 	case strings.Count(h.Name, "/") > maxDepth:
 		return ambiguousf(h.Name, "is below more than %d directories", maxDepth)
 	case h.Typeflag != tar.TypeReg && h.Size != 0:
 		return ambiguousf(h.Name, "has content, but is not a regular file")
 	case h.Typeflag != tar.TypeDir && isNamedLikeDir:
-		return ambiguousf(h.Name, "is named like a directory, but is none")
+		return ambiguousf(h.Name, "is named like a directory, but is not a directory")
 	case hasTwoNames(h, block):
 		return ambiguousf(h.Name, "has a second name or link target in its header")
 	}
 	return nil
 }
 
-// hasTwoNames reports whether Go and GNU tar could take a name from different fields: a PAX record or a GNU long name,
-// and with or without the prefix that only the ustar format defines (POSIX, "ustar Interchange Format").
+// hasTwoNames reports whether Go and GNU tar could disagree about the entry's name or link target. That happens if a
+// PAX record conflicts with a GNU long name, or if a header that is not in ustar format uses the prefix field (POSIX,
+// "ustar Interchange Format").
 func hasTwoNames(h *tar.Header, block []byte) bool {
 	for key, value := range map[string]string{"path": h.Name, "linkpath": h.Linkname} {
 		if record, exists := h.PAXRecords[key]; exists && record != value {
@@ -158,7 +162,8 @@ func hasTwoNames(h *tar.Header, block []byte) bool {
 	return hasPrefix && !isUstar && h.Format != tar.FormatGNU
 }
 
-// claimPath adds an entry and its parents to the paths of an archive. Only a directory may occur more than once.
+// claimPath records an entry and its parent directories in isDir. It refuses a path that occurs twice, unless both
+// entries are directories.
 func claimPath(isDir map[string]bool, h *tar.Header) error {
 	name := clean(h.Name)
 	for _, parent := range Parents(name) {
@@ -195,6 +200,6 @@ func HasDotDot(name string) bool { return slices.Contains(strings.Split(name, "/
 func clean(name string) string { return cmp.Or(path.Clean("/" + name)[1:], ".") }
 
 func ambiguousf(name, format string, args ...any) error {
-	return errkind.Refused.Errorf("%q %s, so the result depends on who unpacks it; find out how the archive was made, "+
-		"and make it again without that entry", name, fmt.Sprintf(format, args...))
+	return errkind.Refused.Errorf("%q %s, so tools may unpack it differently; find out how the archive was built, "+
+		"and rebuild it without that entry", name, fmt.Sprintf(format, args...))
 }

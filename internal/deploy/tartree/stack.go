@@ -14,27 +14,29 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-// WhiteoutPrefix begins the name of an entry that deletes a file of the lower layers.
+// WhiteoutPrefix is the file name prefix of a whiteout, which is an entry that deletes a file from the lower layers.
 const WhiteoutPrefix = ".wh."
 
-// opaqueWhiteout deletes everything that the lower layers have in its directory.
+// opaqueWhiteout is the name of an entry that deletes the lower layers' entire content of its directory.
 const opaqueWhiteout = ".wh..wh..opq"
 
 // maxExtractedBytes limits [Stack.Extract]. Kafka's jars total about 150 MB.
 const maxExtractedBytes = 2 << 30
 
-// Stack is the file system that the layers of an image make (OCI image spec, "Applying Changesets"). Some runtimes
-// unpack all layers into one directory, and others mount them with overlayfs. Stack refuses a layer if that matters.
+// Stack is the file system that results from applying the layers of an image in order (OCI image spec, "Applying
+// Changesets"). Some runtimes unpack all layers into one directory, and others mount them with overlayfs. Stack refuses
+// a layer for which the two methods would give different results.
 type Stack struct {
-	// Tree has a hard link as the file that it was linked to, because it keeps that content if the file is replaced.
+	// Tree holds the current files. A hard link is stored as the header of its target, because the link keeps that content
+	// even if a later layer replaces the target.
 	Tree Tree
 
 	reader Reader
-	// children has the paths in each directory, including the directories that have no entry.
+	// children maps each directory to the paths in it. It includes directories that have no tar entry of their own.
 	children map[string]map[string]bool
 
-	// spool has the content of every file in S2 format. Reading gzip twice would dominate the run time, and
-	// uncompressed, the files could fill the disk.
+	// spool stores the content of every file, compressed with S2. Decompressing the gzip layers a second time would
+	// dominate the run time, and uncompressed files could fill the disk.
 	spool      *os.File
 	compressor *s2.Writer
 	sections   map[*tar.Header]*io.SectionReader
@@ -83,7 +85,7 @@ func (s *Stack) Extract(name string) (string, error) {
 
 	s.extractedBytes += h.Size
 	if s.extractedBytes > maxExtractedBytes {
-		return "", errkind.Refused.Errorf("with %q, the files to check have more than %d GB", name, maxExtractedBytes>>30)
+		return "", errkind.Refused.Errorf("with %q, the files to check exceed %d GB", name, maxExtractedBytes>>30)
 	}
 
 	out, err := os.CreateTemp(s.dir, "")
@@ -95,7 +97,7 @@ func (s *Stack) Extract(name string) (string, error) {
 	return out.Name(), errors.Join(err, out.Close())
 }
 
-// Apply adds an uncompressed layer, with the errors of [Reader.Walk].
+// Apply adds an uncompressed layer. It returns the same errors as [Reader.Walk].
 func (s *Stack) Apply(ctx context.Context, stream io.Reader) error {
 	l := layer{Stack: s, changes: map[string]change{}}
 	return s.reader.Walk(ctx, stream, l.apply)
@@ -112,7 +114,7 @@ type change int
 
 const (
 	untouched change = iota
-	implied          // it is the parent of an entry, and has no entry itself
+	implied          // the path is the parent of an entry, but has no entry itself
 	written
 	deleted
 )
@@ -151,7 +153,7 @@ func (l layer) whiteout(name string, h *tar.Header) error {
 	case path.Base(name) == opaqueWhiteout && dir != ".": // overlayfs ignores an opaque root
 		return l.removeLower(dir)
 	case strings.Trim(file, ".") == "", isWhiteout(file):
-		return ambiguousf(name, "is a whiteout that names no file")
+		return ambiguousf(name, "is a whiteout without a valid file name")
 	case l.changes[target] != untouched:
 		return ambiguousf(target, "is written and deleted in one layer")
 	}
@@ -161,7 +163,7 @@ func (l layer) whiteout(name string, h *tar.Header) error {
 	return nil
 }
 
-// removeLower removes what the lower layers have below dir.
+// removeLower removes the files below dir that come from lower layers.
 func (l layer) removeLower(dir string) error {
 	for child := range l.children[dir] {
 		switch l.changes[child] {
@@ -184,7 +186,7 @@ func (l layer) write(name string, h *tar.Header, content io.Reader) error {
 	}
 	l.changes[name] = written
 
-	// Without privileges, an unpacker skips a device, and the lower file may stay.
+	// An unprivileged unpacker skips device files, so the file from the lower layer might remain.
 	replacesFile := l.children[path.Dir(name)][name] && !isDevice(l.Tree[name])
 	if isDevice(h) && replacesFile {
 		return ambiguousf(name, "is a device that replaces a file")
@@ -221,7 +223,7 @@ func (s *Stack) store(h *tar.Header, content io.Reader) error {
 	}
 
 	s.compressor.Reset(s.spool)
-	// Its ReadFrom would take a truncated file for a complete one.
+	// Hide the compressor's ReadFrom method from io.Copy, because it would treat a truncated file as complete.
 	_, err = io.Copy(struct{ io.Writer }{s.compressor}, content)
 	if err := errors.Join(err, s.compressor.Close()); err != nil {
 		return err

@@ -88,7 +88,7 @@ func list(t *testing.T, stack *tartree.Stack) (entries []string) {
 	return entries
 }
 
-func TestHonestLayers(t *testing.T) {
+func TestValidLayers(t *testing.T) {
 	for name, test := range map[string]struct{ layers, want string }{
 		"a merged /usr":                 {"./ ./bin->usr/bin ./usr/bin/a:1 | usr/bin/a:2", "bin->usr/bin usr/bin/a:2"},
 		"absolute names":                {"/a/ /a/b:1 /a/ /dev/null! | dev/null!", "a/b:1"},
@@ -162,7 +162,8 @@ func TestResolveLeavesTheTargetOfALink(t *testing.T) {
 	require.Equal(t, "x/a", stack.Tree.Resolve("link"))
 }
 
-// randomLayers draws from few names, so that entries collide. Most entries follow their parents, as in honest layers.
+// randomLayers generates layers from a small set of names, so that entries collide. Most entries follow their parent
+// directories, as in real layers.
 func randomLayers(r *rand.Rand) string {
 	pick := func(from ...string) string { return from[r.IntN(len(from))] }
 	var entries, files []string

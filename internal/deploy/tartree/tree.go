@@ -1,5 +1,6 @@
-// Package tartree reads tar archives and image layers, and navigates the files that they describe. It refuses what two
-// unpackers could unpack differently, so that these files are the ones that a broker would see.
+// Package tartree reads tar archives and image layers into a file tree, and resolves paths and links in that tree. It
+// refuses archives that different tools could unpack differently, so the tree always matches the files that a broker
+// would see.
 package tartree
 
 import (
@@ -15,7 +16,7 @@ import (
 // Tree maps clean paths without a leading slash to their headers. Directories need not have an entry.
 type Tree map[string]*tar.Header
 
-// Limits of [Tree.Files]. Links to directories can form cycles, or multiply a subtree exponentially.
+// These limits apply to [Tree.Files]. Links to directories can form cycles, or multiply a subtree exponentially.
 const (
 	maxDirectoryLinks = 256
 	maxFiles          = 200_000
@@ -92,25 +93,27 @@ func hasName(entry, pattern string) bool {
 	return matches
 }
 
-// streams are the files of the kernel to which images link their logs.
+// streams lists the special files to which images commonly link their log files. Links to them are harmless.
 var streams = []string{"/dev/null", "/dev/stdout", "/dev/stderr", "/proc/1/fd/1", "/proc/1/fd/2"}
 
-// CheckVisible returns an [errkind.Integrity] error if the tree cannot tell what a container finds at name.
+// CheckVisible returns an [errkind.Integrity] error if name resolves into /proc, /sys or /dev. The content of such a
+// path is determined at run time, so it cannot be checked.
 func (t Tree) CheckVisible(name string) error {
 	top, _, _ := strings.Cut(t.Resolve(name), "/")
 	isStream := t[name] != nil && t[name].Typeflag == tar.TypeSymlink && slices.Contains(streams, t[name].Linkname)
 	if isKernelDir(top) && !isStream {
-		return errkind.Integrity.Errorf("%q leads into /%s, and from there to any file; remove it", name, top)
+		return errkind.Integrity.Errorf("%q points into /%s, so it could resolve to any file; remove it", name, top)
 	}
 	return nil
 }
 
-// isKernelDir reports whether a container's runtime mounts a file system of the kernel at name. Links in there, such as
-// /proc/self/root, can lead to any file.
+// isKernelDir reports whether a container runtime mounts a virtual file system at name. Links in these file systems,
+// such as /proc/self/root, can point to any file.
 func isKernelDir(name string) bool { return name == "proc" || name == "sys" || name == "dev" }
 
-// Resolve follows hard and symbolic links as Linux does: ".." leaves the directory that a link has led to. The root is
-// "". It stops at a link that is part of a cycle, and where a link enters a directory of the kernel.
+// Resolve follows the hard and symbolic links in name, and returns the resulting path, or "" for the root. As in Linux,
+// ".." after a link refers to the parent of the link's target. Resolve stops at a link cycle, and when a link points
+// into /proc, /sys or /dev.
 func (t Tree) Resolve(name string) string {
 	const maxLinks = 40 // Linux's MAXSYMLINKS
 

@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// alignment pairs the instructions of two method bodies. Each pair gets a label, so branch targets, frames and
-// tables can be compared independently of bytecode offsets.
+// alignment pairs the instructions of two method bodies. Each pair gets a label, so branch targets, frames and tables
+// can be compared independently of bytecode offsets. idioms counts the known, harmless differences between compilers
+// that were tolerated; see idiom.go.
 type alignment struct {
 	a      *code
 	b      *code
@@ -46,7 +47,7 @@ func align(a, b *code, pair func(x, y string) bool) *alignment {
 			if idiom != "" {
 				al.idioms[idiom]++
 			}
-		case areOtherNullChecks(a.nullCheck(i, targetsA), b.nullCheck(j, targetsB)):
+		case areEquivalentNullChecks(a.nullCheck(i, targetsA), b.nullCheck(j, targetsB)):
 			al.idioms[idiomNullCheck]++
 		case a.isErasureCast(i, targetsA) && y.op != opCheckcast:
 			al.idioms[idiomCheckcast]++
@@ -156,9 +157,9 @@ func (k *code) nullCheck(n int, targets []bool) string {
 	return ""
 }
 
-// areOtherNullChecks reports whether two results of nullCheck are different forms of the same check: one is getClass,
-// and the other requireNonNull.
-func areOtherNullChecks(x, y string) bool { return x != "" && y != "" && x != y }
+// areEquivalentNullChecks reports whether two results of nullCheck are different forms of the same check: one is
+// getClass, and the other is requireNonNull.
+func areEquivalentNullChecks(x, y string) bool { return x != "" && y != "" && x != y }
 
 // isInStraightLine reports whether instruction n is between two others, and neither it nor the next is a branch target.
 func (k *code) isInStraightLine(n int, targets []bool) bool {

@@ -6,7 +6,8 @@ func (t *attrPrinter) annotations() {
 	t.list(t.u2(), func() { t.annotation(maxNesting) })
 }
 
-// annotation decodes JVMS 4.7.16.
+// annotation reads and prints one annotation structure of a class file (JVMS 4.7.16). depth is the remaining nesting
+// limit.
 func (t *attrPrinter) annotation(depth int) {
 	t.constant() // type
 	t.list(t.u2(), func() {

@@ -44,7 +44,7 @@ func (t *attrPrinter) constant() {
 
 func (t *attrPrinter) flags() { t.printf(" 0x%04x", t.u2()) }
 
-// at writes a code offset.
+// at prints the label of the instruction at bytecode offset pc.
 func (t *attrPrinter) at(pc int) {
 	label := -1
 	if t.label != nil {

@@ -11,7 +11,7 @@ import (
 
 type methods = []classtest.Method
 
-// withCode returns a class with the method m, and further ones.
+// withCode returns a class whose method m consists of the given instructions, and that also has the other methods.
 func withCode(instructions string, others ...classtest.Method) classtest.Class {
 	return classtest.Class{Methods: append(methods{{Name: "m", Code: instructions + ", return"}}, others...)}
 }
@@ -20,7 +20,8 @@ func callingLambda(name, body string) classtest.Class {
 	return withCode("invokestatic A."+name+":(I)V", classtest.Method{Name: name, Code: body + ", return"})
 }
 
-// The idioms are those of docs/internals/equivalence.md. Each has a near miss that changes what the code does.
+// An idiom is a harmless difference between compilers; see idiom.go. For each idiom, the test also has a similar
+// difference that changes behavior and must be detected.
 func TestOnlyKnownIdiomsAreEquivalent(t *testing.T) {
 	const (
 		javac8  = "invokevirtual java/lang/Object.getClass:()Ljava/lang/Class;"

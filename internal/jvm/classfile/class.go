@@ -15,11 +15,11 @@ type class struct {
 	access     int
 	this       string
 	super      string // empty for java/lang/Object and modules
-	source     string // SourceFile, empty without one
+	source     string // the SourceFile attribute, or empty
 	interfaces []string
 	fields     []*member
 	methods    []*member
-	attrs      []string // resolved and sorted, with one per row of InnerClasses
+	attrs      []string // resolved and sorted; each row of InnerClasses is a separate item
 }
 
 // member is a field or a method.
@@ -132,7 +132,7 @@ func (p *pool) readAttributes(r *reader) []attribute {
 	return list
 }
 
-// decode resolves all attributes; bootstrap methods first, as constants refer to them.
+// decode resolves all attributes. It reads the bootstrap methods first, because constants refer to them.
 func (c *class) decode(fields, methods [][]attribute, own []attribute) error {
 	c.pool.this = c.this
 	c.pool.synthetic = make(map[string]bool)
@@ -209,7 +209,7 @@ func (c *class) resolveAll(list []attribute, method *member) ([]string, error) {
 		}
 
 		if a.name == "BootstrapMethods" || a.name == "InnerClasses" {
-			continue // decode has read those of the class; a JVM ignores them in members
+			continue // decode handles these attributes for the class, and a JVM ignores them on members
 		}
 
 		attr, err := c.resolve(a, nil)
@@ -255,8 +255,8 @@ func (p *pool) readBootstraps(data []byte) error {
 	return r.done()
 }
 
-// syntheticStem returns the name of a numbered generated method without its number: javac's
-// lambda$foo$3 and access$300, scalac's $anonfun$foo$3; empty for any other name.
+// syntheticStem returns the name of a compiler-generated method without its number. Examples are javac's lambda$foo$3
+// and access$300, and scalac's $anonfun$foo$3. It returns "" for any other name.
 func syntheticStem(name string) string {
 	stem := strings.TrimRight(name, "0123456789")
 	if stem == name {

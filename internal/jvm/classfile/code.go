@@ -13,7 +13,7 @@ type instruction struct {
 	a, b  int32    // local variable, immediate value, dimensions
 	ref   *operand // constant
 	jumps []int    // instruction indexes; a switch's default comes first
-	keys  []int32  // of a switch
+	keys  []int32  // the case values of a switch
 }
 
 // handler is one row of an exception table; positions are code offsets.
@@ -30,7 +30,7 @@ type code struct {
 	locals       int
 	length       int
 	instructions []instruction
-	index        []int32 // instruction at an offset, -1 within one; has length+1 items
+	index        []int32 // maps offsets 0 to length to instruction indexes, or to -1 inside an instruction
 	handlers     []handler
 	attributes   []attribute
 	class        *class
@@ -71,7 +71,7 @@ func (c *class) readCode(data []byte) (*code, error) {
 
 		coversCode := h.start < h.end && k.at(h.start) >= 0 && k.at(h.end) >= 0
 		if !coversCode || k.at(h.target) < 0 || h.target == k.length {
-			return nil, fmt.Errorf("exception table row %d-%d to %d is not at instructions", h.start, h.end, h.target)
+			return nil, fmt.Errorf("exception table row %d-%d to %d is not on instruction boundaries", h.start, h.end, h.target)
 		}
 		k.handlers = append(k.handlers, h)
 	}
@@ -87,8 +87,8 @@ func (c *class) readCode(data []byte) (*code, error) {
 	return k, err
 }
 
-// at returns the index of the instruction at an offset, the count of instructions for the end
-// of the code, and -1 elsewhere.
+// at returns the index of the instruction that starts at offset pc. It returns the number of instructions if pc is the
+// end of the code, and -1 for any other offset.
 func (k *code) at(pc int) int {
 	if pc < 0 || pc >= len(k.index) {
 		return -1

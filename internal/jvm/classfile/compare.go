@@ -62,7 +62,7 @@ type comparison struct {
 	b       *class
 	pairs   map[string]string // method of a → method of b
 	reverse map[string]string
-	queue   []string // generated methods of a that are paired and not yet compared
+	queue   []string // synthetic methods of a that are paired but not yet compared
 	shown   int      // differences so far
 	result  Result
 }
@@ -99,7 +99,7 @@ func (c *comparison) run() {
 	}
 }
 
-// mergeValues inlines $values if only one of two enums has it.
+// mergeValues inlines the synthetic method $values if only one of two enums declares it; see idiomEnumValues.
 func (c *comparison) mergeValues() {
 	initA, keyA := c.a.enumValues()
 	initB, keyB := c.b.enumValues()
@@ -111,8 +111,8 @@ func (c *comparison) mergeValues() {
 	}
 }
 
-// inlineValues removes the method valuesKey from enum, and replaces its static initializer with init, which has that
-// method inlined. It does nothing if the class other has the method too.
+// inlineValues removes the method valuesKey from enum, and replaces its static initializer with init, in which that
+// method is inlined. It does nothing if both classes declare the method.
 func (c *comparison) inlineValues(enum, other *class, init *member, valuesKey string) {
 	if _, both := byKey(other.methods)[valuesKey]; both {
 		return
@@ -181,7 +181,8 @@ func splitKey(key string) (name, descriptor string) {
 	return name, key[len(name):]
 }
 
-// sameStem compares names without their numbers; lambda$null$ stands for any lambda.
+// sameStem reports whether two synthetic method names are equal apart from their numbers. javac 8's lambda$null$
+// matches any lambda.
 func sameStem(x, y string) bool {
 	x = strings.TrimRight(x, "0123456789")
 	y = strings.TrimRight(y, "0123456789")
@@ -268,8 +269,8 @@ func (c *comparison) sameMetadata(a, b []string) bool {
 	return same
 }
 
-// countTypeDiffs counts the class names in which two resolved StackMapTables differ; false when
-// they differ in anything else.
+// countTypeDiffs counts the class names that differ between two rendered StackMapTables. It returns false if the tables
+// differ in anything else.
 func countTypeDiffs(x, y string) (int, bool) {
 	a := strings.Split(x, " ")
 	b := strings.Split(y, " ")
@@ -306,7 +307,7 @@ func (al *alignment) describe(k *code, labels []int32) (attrs, debug []string, e
 	return k.describe(al.label(k, labels))
 }
 
-// label returns the alignment's number of an offset, -1 where no instruction begins.
+// label returns a function that maps a bytecode offset to its label, or to -1 if no instruction starts there.
 func (al *alignment) label(k *code, labels []int32) func(int) int {
 	return func(pc int) int {
 		if i := k.at(pc); i >= 0 {
@@ -316,7 +317,7 @@ func (al *alignment) label(k *code, labels []int32) func(int) int {
 	}
 }
 
-// compareListings records a difference if two listings have one.
+// compareListings records a difference if the listings a and b are not equal.
 func (c *comparison) compareListings(title string, a, b []string) {
 	if !slices.Equal(a, b) {
 		c.recordDiff(title, a, b)

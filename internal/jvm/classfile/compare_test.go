@@ -152,13 +152,13 @@ func TestCompareDetectsSemanticChanges(t *testing.T) {
 	for i, c := range changes {
 		requireDifferent(t, c.name, classes[0], classes[i+1])
 	}
-	// No compiler emits this: each method refers to a lambda named after the other. The bodies match, but ownership is
-	// derived from the names.
+	// No compiler emits this: each method calls a lambda that is named after the other method. The bodies match, but the
+	// classes must count as different, because a lambda is attributed to a source method by its name.
 	requireDifferent(t, "names of two methods' lambdas swapped", classes[0],
 		swapNames(t, classes[0], "lambda$m$0", "lambda$k$1"))
 }
 
-// requireDifferent requires two classes to be different, whichever comes first.
+// requireDifferent requires that two classes compare as different in both argument orders.
 func requireDifferent(t *testing.T, name string, a, b []byte) {
 	t.Helper()
 	assert.NotEqual(t, Fingerprint(a), Fingerprint(b), name)

@@ -11,7 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The tests that read jars are external, because package jar imports this one.
+// This file exports internals for the tests that read jars. Those tests must be in an external package, because package
+// jar imports classfile.
 
 var CompareParsed = compareParsed
 
@@ -28,8 +29,8 @@ func WithConstant(b *testing.B, class []byte) []byte {
 	return out
 }
 
-// Simplify leaves out what the two print differently: quotes, the value of constants that
-// have to be escaped, and of floating point numbers.
+// Simplify removes the parts of an operand that javap and this package print differently: quotes, constants that need
+// escaping, and floating-point values.
 func Simplify(operand string) string {
 	operand = javapIndy.ReplaceAllStringFunc(operand, func(s string) string { return s[:strings.Index(s, " ")+1] })
 	for _, kind := range []string{"float ", "double "} {
@@ -48,7 +49,7 @@ func Simplify(operand string) string {
 	return strings.ReplaceAll(operand, `"`, "")
 }
 
-// JavapLines prints a class as readJavap leaves it.
+// JavapLines disassembles a class into the format that readJavap returns.
 func JavapLines(t *testing.T, data []byte) []string {
 	t.Helper()
 	c, err := parse(data)
@@ -103,8 +104,7 @@ func JavapLines(t *testing.T, data []byte) []string {
 	return lines
 }
 
-// javapOperand writes a constant as javap does: own members without the class, no bootstrap
-// arguments.
+// javapOperand formats a constant as javap does. It omits bootstrap arguments, and the class name for members of c.
 func javapOperand(c *class, text string) string {
 	if s, ok := strings.CutPrefix(text, "String "); ok {
 		return Simplify("String " + strings.TrimSuffix(strings.TrimPrefix(s, `"`), `"`))

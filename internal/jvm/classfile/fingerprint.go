@@ -5,13 +5,13 @@ import (
 	"slices"
 )
 
-// Fingerprint returns a hex SHA-256 of a class file that is the same for any two runs of one compiler on the same
-// sources. It replaces [Compare] where only a digest of the other class is known. It ignores what varies between such
-// runs: the order of constants and members, debug attributes, the form of ldc, and the numbers of local variables
-// together with the stack map frames. Data that cannot be parsed is hashed as it is.
+// Fingerprint returns a hex SHA-256 of a class file that is stable across runs of the same compiler on the same
+// sources. Use it instead of [Compare] when only a digest of the other class is available. It ignores what varies
+// between such runs: the order of constants and members, debug attributes, ldc versus ldc_w, local variable numbers and
+// stack map frames. Data that cannot be parsed is hashed unchanged.
 //
-// versions.lock has digests over fingerprints, so a change to this function invalidates the class digests of every
-// release.
+// The class digests in versions.lock are computed from fingerprints, so changing this function invalidates them for
+// every Kafka version.
 func Fingerprint(data []byte) string {
 	c, err := parse(data)
 	if err != nil {
@@ -30,7 +30,8 @@ func Fingerprint(data []byte) string {
 	return digest(parts)
 }
 
-// body lists the instructions and metadata of a method with renumbered local variables. It is empty without code.
+// body lists the instructions and metadata of a method, with local variables renumbered. It returns nil for a member
+// without code.
 func (m *member) body(mnemonics []string) []string {
 	if m.code == nil {
 		return nil

@@ -27,7 +27,7 @@ func (m *member) forwardsTo() string {
 			return ""
 		}
 		variable++
-		if op == opLload || op == opDload { // a long or a double takes two
+		if op == opLload || op == opDload { // a long or a double occupies two slots
 			variable++
 		}
 	}
@@ -37,7 +37,7 @@ func (m *member) forwardsTo() string {
 	}
 
 	trait, _, _ := strings.Cut(strings.TrimPrefix(call.ref.text, "InterfaceMethod "), ".")
-	// The trait has the code in a static method, with a $ after the name and the receiver as the first parameter.
+	// scalac compiles a trait method to a static method whose name ends in $, with the receiver as the first parameter.
 	implementation := symbol(m.name+"$") + ":" + symbol("(L"+trait+";"+m.desc[1:])
 	if call.ref.text != "InterfaceMethod "+trait+"."+implementation {
 		return ""

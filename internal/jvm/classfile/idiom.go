@@ -8,28 +8,28 @@ import (
 // Idioms are known differences in the bytecode that compilers emit for the same source. The names appear in
 // proof.json.
 const (
-	// idiomNullCheck: javac 8 writes x.getClass() where later ones write
-	// Objects.requireNonNull(x), for a bound method reference or an outer instance (JDK-8074306).
+	// idiomNullCheck: to check the receiver of a method reference or an outer instance, javac 8 emits x.getClass(), and
+	// later versions emit Objects.requireNonNull(x) (JDK-8074306).
 	idiomNullCheck = "null-check"
 	// idiomCheckcast: one compiler emits an unnecessary cast on the erased result of a generic call.
 	idiomCheckcast = "redundant-checkcast"
-	// idiomLdc: ldc and ldc_w load the same constant; which one depends on its index.
+	// idiomLdc: one class loads a constant with ldc and the other with ldc_w, because its pool index differs.
 	idiomLdc = "ldc-form"
 	// idiomLambdaName: a synthetic method is numbered differently, or is named lambda$null$N by javac 8.
 	idiomLambdaName = "lambda-name"
-	// idiomParameters: MethodParameters that only marks nameless parameters as synthetic or
-	// mandated; javac writes it since 21 (JDK-8292275).
+	// idiomParameters: javac 21 and later emit a MethodParameters attribute that only marks unnamed parameters as
+	// synthetic or mandated (JDK-8292275).
 	idiomParameters = "method-parameters"
-	// idiomFrameType: a stack map frame names another common supertype where two branches meet
-	// (Object or Serializable for a String and an ApiError). Only the verifier reads it: the
-	// instructions, and the frames' places and shapes, are the same.
+	// idiomFrameType: where two branches merge, the stack map frames use different common supertypes, such as Object or
+	// Serializable for a String and an ApiError. Only the bytecode verifier reads these types. The instructions and the
+	// rest of the frames are the same.
 	idiomFrameType = "frame-type"
 	// idiomLocals: local variables other than parameters are consistently renumbered. scalac's inliner assigns slots
 	// in an order that depends on the other files being compiled. Stack map frames are indexed by slot and read only
 	// by the verifier, so they are not compared for such a method.
 	idiomLocals = "local-numbers"
-	// idiomEnumValues: javac builds an enum's array in a method $values since 15
-	// (JDK-8241798), and in the static initializer before; the instructions are the same.
+	// idiomEnumValues: javac 15 and later build an enum's array of constants in a method $values (JDK-8241798). Earlier
+	// versions put the same instructions in the static initializer.
 	idiomEnumValues = "enum-values"
 )
 
@@ -93,7 +93,7 @@ func isInlinable(m *member) bool {
 	return !jumps && len(m.code.handlers) == 0 && m.code.locals == 0
 }
 
-// hasUnnamedParameters reports whether a line is a MethodParameters that gives no parameter a name.
+// hasUnnamedParameters reports whether line is a MethodParameters attribute in which all parameters are unnamed.
 func hasUnnamedParameters(line string) bool {
 	rest, ok := strings.CutPrefix(line, "MethodParameters [")
 	if !ok {

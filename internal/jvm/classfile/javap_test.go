@@ -23,7 +23,7 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// classesOf unpacks the classes of a release's own jars, by artifact.
+// classesOf returns the class files in the given artifacts of a Kafka version.
 func classesOf(t testing.TB, version string, artifacts ...string) map[string][]byte {
 	t.Helper()
 	found := maventest.Resolve(t.Context(), t, version, "classpath/2.13", func(c maven.Coordinates) bool {
@@ -47,7 +47,7 @@ func classesOf(t testing.TB, version string, artifacts ...string) map[string][]b
 }
 
 // Compares the offset, mnemonic and operand of every instruction with javap, for a tenth of the metadata module.
-// 'make test-exhaustive' covers core, metadata and clients of two releases.
+// 'make test-exhaustive' covers core, metadata and clients of two Kafka versions.
 func TestDisassemblyMatchesJavap(t *testing.T) {
 	step := 10
 	versions := []string{"4.1.0"}
@@ -127,7 +127,8 @@ func readJavap(t *testing.T, out []byte) []string {
 	return lines
 }
 
-// The Scala library adds attributes that only some releases of Kafka have, such as that of a single abstract method.
+// scala-library is included because it uses attributes that occur only in some Kafka versions, such as the marker for a
+// single abstract method.
 func TestCompareReleaseWithItself(t *testing.T) {
 	classes := classesOf(t, "4.1.0", "kafka_2.13", "kafka-metadata", "scala-library")
 	start := time.Now()
@@ -140,8 +141,8 @@ func TestCompareReleaseWithItself(t *testing.T) {
 	t.Logf("%d classes in %s", len(classes), time.Since(start))
 }
 
-// BenchmarkCompareRelease compares all classes of core, metadata and clients with themselves,
-// parsed, as if their bytes were not equal; the bound is 2 s.
+// BenchmarkCompareRelease compares all classes of core, metadata and clients with themselves, bypassing the shortcut
+// for identical bytes. The budget is 2 s.
 func BenchmarkCompareRelease(b *testing.B) {
 	classes := classesOf(b, "4.1.0", "kafka_2.13", "kafka-metadata", "kafka-clients")
 	for b.Loop() {

@@ -1,4 +1,6 @@
-// Package classfile parses Java class files (JVMS chapter 4) and compares them semantically.
+// Package classfile parses Java class files (JVMS chapter 4) and compares them semantically. The build uses it to
+// verify that recompiled classes match the classes in Kafka's published jars. An idiom is a known, harmless difference
+// in the bytecode that two compilers emit for the same source.
 package classfile
 
 import "fmt"
@@ -13,7 +15,7 @@ const (
 	Equivalent
 	// Idioms means equivalent except for known compiler differences; see [Result.Idioms].
 	Idioms
-	// Different covers everything else, and fails the proof.
+	// Different classes differ in any other way, and fail verification.
 	Different
 )
 

@@ -9,7 +9,7 @@ const (
 	Protected = 0x0004
 )
 
-// Member names a field or method, for example "size" with the descriptor "()I".
+// Member identifies a field or method, for example "size" with the descriptor "()I".
 type Member struct {
 	Name       string
 	Descriptor string
@@ -21,16 +21,16 @@ type Use struct {
 	Member
 }
 
-// Linkage is what the JVM needs of a class to link it (JVMS 5.4).
+// Linkage holds the information that a JVM needs to link a class (JVMS 5.4).
 type Linkage struct {
 	Name string
-	// Java is the oldest Java release that loads the class, such as 11.
+	// Java is the oldest Java version that can load the class, such as 11.
 	Java   int
 	Access int
 	// Super is empty for java/lang/Object.
 	Super      string
 	Interfaces []string
-	// Members has the access flags of all fields and methods.
+	// Members maps each field and method to its access flags.
 	Members map[Member]int
 	// Uses lists the references in the constant pool.
 	Uses []Use
@@ -81,7 +81,7 @@ func ParseLinkage(data []byte) (*Linkage, error) {
 	return s, err
 }
 
-// references returns the classes and members that the pool names, in its order.
+// references returns the classes and members that the constant pool refers to, in pool order.
 func (p *pool) references() ([]Use, error) {
 	var uses []Use
 	for i, c := range p.constants {

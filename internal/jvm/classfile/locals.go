@@ -6,14 +6,15 @@ import (
 	"strings"
 )
 
-// The short forms, with the number of the local variable in the opcode.
+// These opcodes delimit the short forms of load and store, such as iload_0, which encode the variable in the opcode.
 const (
 	opIload0  = 26
 	opIstore0 = 59
-	opStores  = 79 // the first opcode after them
+	opStores  = 79 // the first opcode after the short stores
 )
 
-// local returns the long form of an instruction that uses a local variable, and the variable.
+// local returns the long-form opcode and the variable number of an instruction that uses a local variable. For example,
+// iload_2 yields iload and 2. ok is false for other instructions.
 func (in *instruction) local() (op byte, variable int32, ok bool) {
 	switch {
 	case isLoadOrStore(in.op), in.op == opIinc, in.op == opRet:

@@ -19,8 +19,8 @@ type Method struct {
 	// Enclosing is the source method that contains a lambda: "foo" for lambda$foo$3 and $anonfun$foo$3$adapted. It is
 	// empty for other methods and for javac 8's lambda$null$3.
 	Enclosing string
-	// Callers are the methods of the same class (name and descriptor) that refer to a
-	// generated one, sorted.
+	// Callers is set for a synthetic method. It lists the methods of the same class that refer to it, sorted, as name and
+	// descriptor.
 	Callers []string
 	// Forwards is the internal name of the trait that a mixin forwarder calls. It is empty for other methods.
 	Forwards string
@@ -37,7 +37,7 @@ type Outline struct {
 	// Parts holds the digests of the header (key "class") and of the fields (key "field <name> <descriptor>").
 	Parts   map[string]string
 	Methods []Method // in the order of the file
-	// Members has the access flags of the fields and methods that other classes can use, by "<name> <descriptor>".
+	// Members maps "<name> <descriptor>" to the access flags, for each field and method that other classes can use.
 	Members map[string]int
 	// Constants holds the compile-time constants, which compilers inline into other classes, by "<name> <descriptor>".
 	Constants map[string]string
@@ -184,8 +184,8 @@ func (d *digester) of(key string, path []string) string {
 	return sum
 }
 
-// normalizeLdc rewrites ldc_w to ldc. The choice depends on the constant's index, which an unrelated hunk can push past
-// 255.
+// normalizeLdc rewrites ldc_w to ldc. A compiler uses ldc_w if the constant's index exceeds 255, which an unrelated
+// change to the class can cause.
 func normalizeLdc(line string) string {
 	if rest, wide := strings.CutPrefix(line, "ldc_w "); wide {
 		return "ldc " + rest
@@ -197,7 +197,7 @@ func normalizeLdc(line string) string {
 // unrelated lambda changes it.
 var captureNumber = regexp.MustCompile(`\$\d+\b`)
 
-// stripCaptureNumbers removes those suffixes from parameter names.
+// stripCaptureNumbers removes the suffixes that captureNumber matches from parameter names.
 func stripCaptureNumbers(attrs []string) []string {
 	out := slices.Clone(attrs)
 	for i, f := range out {
@@ -232,7 +232,7 @@ func (c *class) callers() map[string][]string {
 	return users
 }
 
-// sourceMethod takes the source method's name out of a generated name.
+// sourceMethod returns the name of the method that contains a lambda, such as "foo" for lambda$foo$3, or "".
 func sourceMethod(name string) string {
 	for _, prefix := range []string{"lambda$", "$anonfun$"} {
 		rest, ok := strings.CutPrefix(strings.TrimSuffix(name, "$adapted"), prefix)

@@ -27,7 +27,7 @@ const (
 	tagInvokeDynamic = 18
 )
 
-// maxNesting bounds dynamic constants in dynamic constants, and annotations in annotations.
+// maxNesting limits the nesting depth of dynamic constants and of annotations.
 const maxNesting = 32
 
 // maxText bounds the text of one resolved constant or attribute: nested bootstrap arguments
@@ -49,7 +49,7 @@ type operand struct {
 	refs  []string // name and descriptor
 }
 
-// pool is a constant pool together with the bootstrap methods it needs to be resolved.
+// pool is a constant pool, with the bootstrap methods that its dynamic constants refer to.
 type pool struct {
 	constants  []constant
 	resolved   []*operand
@@ -67,7 +67,7 @@ func readPool(r *reader) *pool {
 	p := &pool{}
 	// Bound the allocation by the size of the input.
 	if r.err != nil || count > len(r.b) {
-		r.fail("constant pool of %d entries does not fit", count)
+		r.fail("constant pool of %d entries is larger than the file", count)
 		return p
 	}
 

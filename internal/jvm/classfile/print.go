@@ -8,8 +8,8 @@ import (
 	"github.com/rogpeppe/go-internal/diff"
 )
 
-// line prints an instruction as javap -c does, with the constant in place of its index and
-// instruction numbers as jump targets. name says how a constant is written.
+// line formats an instruction like javap -c, but prints constants instead of their pool indexes, and instruction
+// numbers as jump targets. names lists the opcode mnemonics, and name formats a constant.
 func (in *instruction) line(names []string, name func(*operand) string) string {
 	var out strings.Builder
 	if in.wide {
@@ -38,7 +38,7 @@ func (in *instruction) line(names []string, name func(*operand) string) string {
 	return out.String()
 }
 
-// maxLines bounds the lines that a diff shows of one member.
+// maxLines limits the number of diff lines per field or method.
 const maxLines = 30
 
 // diffLines returns the beginning of the unified diff of two lists.
@@ -48,7 +48,7 @@ func diffLines(a, b []string) []string {
 	if changes == nil {
 		return []string{"  the instructions are the same; jump targets, tables or generated methods they use differ"}
 	}
-	lines := strings.Split(strings.TrimSpace(string(changes)), "\n")[3:] // without the names
+	lines := strings.Split(strings.TrimSpace(string(changes)), "\n")[3:] // drop the diff's header
 	if more := len(lines) - maxLines; more > 0 {
 		lines = append(lines[:maxLines], fmt.Sprintf("… %d more lines", more))
 	}

@@ -21,7 +21,7 @@ const (
 	centralSize    = 46
 	endSize        = 22
 	descriptorSize = 16
-	locatorSize    = 20 // of ZIP64, before the end record
+	locatorSize    = 20 // the ZIP64 locator, which precedes the end record
 
 	localSignature      = 0x04034b50
 	centralSignature    = 0x02014b50
@@ -38,8 +38,8 @@ const (
 	methodDeflate = 8
 )
 
-// Limits that keep a crafted jar from exhausting memory or time. The largest published jar of a Kafka
-// distribution, rocksdbjni, has 73 MB, and no native library in it has more than 20 MB.
+// These limits keep a crafted jar from exhausting memory or time. The largest jar in a Kafka distribution, rocksdbjni,
+// is 73 MB, and its native libraries are at most 20 MB each.
 const (
 	maxArchive      = 512 << 20
 	maxEntry        = 64 << 20

@@ -143,7 +143,7 @@ func TestReadDetectsSizeMismatch(t *testing.T) {
 		}))
 		require.NoError(t, err)
 		_, err = j.Read("a")
-		assert.ErrorContains(t, err, "another size", "%d", size)
+		assert.ErrorContains(t, err, "its size differs", "%d", size)
 		require.NoError(t, j.Close())
 	}
 }

@@ -15,10 +15,12 @@ var (
 	commitLine   = regexp.MustCompile(`(?m)^commitId=\w+$`)
 )
 
-// EntryDigest returns a hex SHA-256 of an entry that is the same in every build of a release. It defines what counts as
-// a stock entry. Upstream compiles its tarball and its Maven artifacts separately, so the digest ignores what differs
-// between them: a class is hashed with [classfile.Fingerprint], the manifest after [WithoutBuild], and Kafka's version
-// files without the commit ID.
+// EntryDigest returns a hex SHA-256 of a jar entry that is the same in every build of a Kafka version. An entry counts
+// as unmodified if this digest matches the published jar's.
+//
+// Upstream compiles its tarball and its Maven artifacts separately, so the digest ignores what differs between them.
+// Classes are hashed with [classfile.Fingerprint], build metadata is removed from the manifest with [WithoutBuild], and
+// the commit ID is removed from Kafka's version files.
 func EntryDigest(name string, content []byte) string {
 	if strings.HasSuffix(name, ".class") {
 		return classfile.Fingerprint(content)

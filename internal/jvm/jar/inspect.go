@@ -21,7 +21,7 @@ type Reader interface {
 
 // Inspect calls use with the entries of a third-party jar. Unlike [Open], it accepts comments, launcher scripts, ZIP64,
 // duplicate entries and unknown extra fields, as a JVM does. A file without one unambiguous central directory is a
-// [*FormatError]. Use [Open] for jars whose content must be proven.
+// [*FormatError]. Use [Open] for jars whose content must be verified.
 func Inspect(path string, use func(Reader) error) error {
 	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
@@ -40,7 +40,7 @@ func InspectFile(file *os.File, use func(Reader) error) error {
 	return use(j)
 }
 
-// NewReader returns the entries that [Inspect] would. They are readable until the caller closes file.
+// NewReader returns a Reader that is as lenient as [Inspect]. It is valid until the caller closes file.
 func NewReader(file *os.File) (Reader, error) {
 	info, err := file.Stat()
 	if err != nil {
@@ -70,7 +70,7 @@ func hasOneDirectory(r io.ReaderAt, size int64) bool {
 	le := binary.LittleEndian
 	read := func(offset, length int64) []byte {
 		b := make([]byte, length)
-		_, _ = r.ReadAt(b, offset) // unread bytes stay zero, which is no signature
+		_, _ = r.ReadAt(b, offset) // on error, b stays zero and matches no signature
 		return b
 	}
 
@@ -104,7 +104,8 @@ func hasOneDirectory(r io.ReaderAt, size int64) bool {
 		length64 := int64(le.Uint64(end[40:]))
 		start64 := int64(le.Uint64(end[48:]))
 
-		// A field of the ordinary end record must have the same value, or its maximum, which defers to ZIP64.
+		// Each field of the ordinary end record must either equal the ZIP64 field, or hold its maximum value, which means
+		// "see ZIP64".
 		agrees := func(field, maximum, field64 int64) bool { return field == maximum || field == field64 }
 		if le.Uint32(end) != end64Signature || start64+length64 != offset || length64 > maxEntry {
 			return false
@@ -115,7 +116,8 @@ func hasOneDirectory(r io.ReaderAt, size int64) bool {
 			agrees(start, math.MaxUint32, start64)
 	}
 
-	// A prefix shifts the directory. archive/zip would prefer a second one at the unshifted offset.
+	// A prefix, such as a launcher script, shifts the directory from its recorded offset. If there is a second directory
+	// at the recorded offset, archive/zip would read that directory instead.
 	return length <= maxEntry && (start+length == offset || le.Uint32(read(start, 4)) != centralSignature)
 }
 
@@ -131,7 +133,7 @@ func (z zipReader) Names() []string {
 }
 
 func (z zipReader) Read(name string) ([]byte, error) {
-	for _, f := range slices.Backward(z.zip.File) { // a JVM uses the last of several entries
+	for _, f := range slices.Backward(z.zip.File) { // if a name occurs twice, a JVM uses the last entry
 		if f.Name != name {
 			continue
 		}

@@ -181,7 +181,7 @@ func damage(random *rand.Rand, b []byte, another func() []byte) []byte {
 		return b
 	}
 	end := len(b) - endSize
-	add := func(at, n int) { // to a 32-bit number
+	add := func(at, n int) { // adds n to the 32-bit number at that offset
 		binary.LittleEndian.PutUint32(b[at:], binary.LittleEndian.Uint32(b[at:])+uint32(n))
 	}
 	headers := []int{end}
@@ -200,7 +200,7 @@ func damage(random *rand.Rand, b []byte, another func() []byte) []byte {
 		if at := header + 4 + 2*random.IntN(20); at+4 <= len(b) {
 			add(at, random.IntN(5)-2)
 		}
-	case 4: // a byte more or less, anywhere
+	case 4: // insert or delete a byte anywhere
 		at := random.IntN(len(b))
 		if random.IntN(2) == 0 {
 			return slices.Delete(b, at, at+1)

@@ -18,7 +18,7 @@ type Native struct {
 	Format string `json:"format"`
 	// The remaining fields are set only for ELF.
 	Bits    int    `json:"bits,omitempty"`    // 32 or 64
-	Machine string `json:"machine,omitempty"` // as debug/elf has it: EM_AARCH64, EM_X86_64, …
+	Machine string `json:"machine,omitempty"` // the name in debug/elf, such as EM_AARCH64
 	// Align is the smallest alignment of a LOAD segment in bytes: a kernel with larger pages
 	// cannot map the library.
 	Align uint64 `json:"align,omitempty"`
@@ -183,10 +183,11 @@ func maxVersion(have, symbol, prefix string) string {
 	return version
 }
 
-// isNewer compares two versions such as 2.17. Anything else is older than every version.
+// isNewer reports whether version a, such as 2.17, is newer than b. An invalid version is older than all valid
+// versions.
 func isNewer(a, b string) bool { return slices.Compare(parseVersion(a), parseVersion(b)) > 0 }
 
-// parseVersion splits 2.17 into its parts; nil for names such as PRIVATE.
+// parseVersion splits a version such as 2.17 into numbers. It returns nil for names such as PRIVATE.
 func parseVersion(version string) []int {
 	var parts []int
 	for part := range strings.SplitSeq(version, ".") {
@@ -199,8 +200,9 @@ func parseVersion(version string) []int {
 	return parts
 }
 
-// Linux reports whether n is an ELF library that needs glibc, or is under a Linux path. Netty's paths name no system.
-// It excludes Android libraries, which some jars store under a Linux path.
+// Linux reports whether n is an ELF library that needs glibc or has "linux" in its path. The path alone is not enough,
+// because Netty's paths do not mention the operating system. Android libraries are excluded, although some jars store
+// them under a Linux path.
 func (n Native) Linux() bool { return n.Format == "elf" && (n.Libc == "glibc" || n.isOnLinuxPath()) }
 
 // AMD64 reports whether n is for Linux on x86-64.
@@ -210,8 +212,8 @@ func (n Native) isOnLinuxPath() bool {
 	return strings.Contains(strings.ToLower(n.Path), "linux") && n.Libc != "android"
 }
 
-// ARM64 reports whether n is a 64-bit ELF library for Linux on aarch64. If its path names Linux, the path must also
-// name the architecture, because that is where a loader looks.
+// ARM64 reports whether n is a 64-bit ELF library for Linux on aarch64. If its path contains "linux", the path must
+// also contain the architecture, because such jars select their library by path.
 func (n Native) ARM64() bool {
 	return n.Linux() && (isARM64Path(n.Path) || !n.isOnLinuxPath()) && n.Machine == "EM_AARCH64" && n.Bits == 64
 }
@@ -253,7 +255,7 @@ func CheckARM64(natives []Native, glibc string) error {
 	return errors.Join(problems...)
 }
 
-// isARM64Path reports whether a path is where a loader looks on aarch64.
+// isARM64Path reports whether a path contains one of the usual names for aarch64.
 func isARM64Path(name string) bool {
 	p := strings.ToLower(name)
 	return strings.Contains(p, "aarch64") || strings.Contains(p, "aarch_64") || strings.Contains(p, "arm64")

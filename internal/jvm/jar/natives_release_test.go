@@ -22,40 +22,40 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// carrier is a jar with native libraries, and the releases that depend on it.
-type carrier struct {
+// nativeJar is a jar with native libraries, and the Kafka versions that depend on it.
+type nativeJar struct {
 	path     string
 	natives  []jar.Native
 	releases []string
 }
 
 func TestReleaseNativesSupportARM64(t *testing.T) {
-	requireARM64(t, carriersOf(t, "4.1.0"))
+	requireARM64(t, nativeJarsOf(t, "4.1.0"))
 }
 
-// It downloads the libraries of every release, and keeps the table in the documentation up to date.
+// This test downloads the libraries of every Kafka version, and keeps the table in the documentation up to date.
 func TestEveryReleaseNativesSupportARM64(t *testing.T) {
 	tier.Shard(t, "sentinel")
 	versions := slices.SortedFunc(maps.Keys(maventest.Lock(t).Releases), func(a, b string) int {
 		return semver.MustParse(a).Compare(semver.MustParse(b))
 	})
-	carriers := carriersOf(t, versions...)
-	requireARM64(t, carriers)
+	nativeJars := nativeJarsOf(t, versions...)
+	requireARM64(t, nativeJars)
 
 	table := report.NewTable("jar", "releases", "Linux on aarch64", "C library", "highest GLIBC", "LOAD alignment",
 		"for Linux in all", "not for Linux")
-	for _, file := range slices.Sorted(maps.Keys(carriers)) {
-		table.Row(row(file, carriers[file])...)
+	for _, file := range slices.Sorted(maps.Keys(nativeJars)) {
+		table.Row(row(file, nativeJars[file])...)
 	}
-	golden.AssertBlock(t, "../../../docs/internals/natives.md", "natives", table.String())
+	golden.AssertBlock(t, "../../../docs/maintain/architecture.md", "natives", table.String())
 }
 
-// carriersOf returns the jars with native libraries on the class paths of some releases, by file name. The lock has
-// one digest for each name.
-func carriersOf(t *testing.T, versions ...string) map[string]*carrier {
+// nativeJarsOf returns the jars with native libraries on the class paths of the given Kafka versions, keyed by file
+// name. The name is a sufficient key, because versions.lock has one digest for each name.
+func nativeJarsOf(t *testing.T, versions ...string) map[string]*nativeJar {
 	t.Helper()
 	lock := maventest.Lock(t)
-	jars := map[string]*carrier{}
+	jars := map[string]*nativeJar{}
 	for _, version := range versions {
 		isNew := func(c maven.Coordinates) bool {
 			known := jars[c.File()]
@@ -71,11 +71,11 @@ func carriersOf(t *testing.T, versions ...string) map[string]*carrier {
 			}
 		}
 	}
-	maps.DeleteFunc(jars, func(_ string, c *carrier) bool { return len(c.natives) == 0 })
+	maps.DeleteFunc(jars, func(_ string, c *nativeJar) bool { return len(c.natives) == 0 })
 
 	for _, version := range versions {
 		for _, codec := range []string{"lz4-java-", "snappy-java-", "zstd-jni-"} {
-			found := lo.PickBy(jars, func(file string, c *carrier) bool {
+			found := lo.PickBy(jars, func(file string, c *nativeJar) bool {
 				return strings.HasPrefix(file, codec) && slices.Contains(c.releases, version)
 			})
 			require.Len(t, found, 1, "%s has one %s", version, codec)
@@ -84,20 +84,20 @@ func carriersOf(t *testing.T, versions ...string) map[string]*carrier {
 	return jars
 }
 
-func requireARM64(t *testing.T, carriers map[string]*carrier) {
+func requireARM64(t *testing.T, nativeJars map[string]*nativeJar) {
 	t.Helper()
-	require.NotEmpty(t, carriers)
-	for file, c := range carriers {
+	require.NotEmpty(t, nativeJars)
+	for file, c := range nativeJars {
 		require.NoError(t, jar.CheckARM64(c.natives, "2.26"), file)
 		others := slices.DeleteFunc(slices.Clone(c.natives), jar.Native.ARM64)
 		require.Error(t, jar.CheckARM64(others, "2.26"), "%s without its aarch64 library", file)
 	}
 }
 
-// inspect finds the libraries by their names, and makes sure that none hides under another name.
-func inspect(t *testing.T, file string) *carrier {
+// inspect finds a jar's native libraries by file extension, and checks that no other entry is a native library.
+func inspect(t *testing.T, file string) *nativeJar {
 	t.Helper()
-	c := &carrier{path: file}
+	c := &nativeJar{path: file}
 	var err error
 	c.natives, err = jar.Natives(file)
 	require.NoError(t, err)
@@ -120,7 +120,7 @@ func inspect(t *testing.T, file string) *carrier {
 	return c
 }
 
-func row(file string, c *carrier) []any {
+func row(file string, c *nativeJar) []any {
 	linux := 0
 	var arm []jar.Native
 	traps := map[string]int{}

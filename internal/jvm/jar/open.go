@@ -40,7 +40,7 @@ func (e *FormatError) Unwrap() error { return e.Err }
 // Open opens a jar and validates its structure. A malformed or ambiguous archive, or one above 512 MiB, is a
 // [*FormatError]. The caller closes the jar.
 func Open(path string) (*Jar, error) {
-	// Without O_NONBLOCK a named pipe would wait for a writer.
+	// Without O_NONBLOCK, opening a named pipe would block.
 	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, err
@@ -116,7 +116,7 @@ func (j *Jar) Read(name string) ([]byte, error) {
 	return content.Bytes(), err
 }
 
-// inflaters are reused, because one is larger than most entries.
+// inflaters pools the decompressors, because each one needs more memory than a typical entry.
 var inflaters = sync.Pool{New: func() any { return flate.NewReader(bytes.NewReader(nil)) }}
 
 // decompress writes the content of an entry to out and checks its size and CRC-32.
@@ -139,7 +139,7 @@ func (j *Jar) decompress(r *record, out io.Writer) error {
 		_, left := compressed.ReadByte()
 		switch {
 		case n != r.uncompressedSize() || !errors.Is(left, io.EOF):
-			err = fmt.Errorf("its content has another size than the %d bytes of the directory", r.uncompressedSize())
+			err = fmt.Errorf("its size differs from the %d bytes in the central directory", r.uncompressedSize())
 		case sum.Sum32() != r.crc():
 			err = fmt.Errorf("its CRC-32 is %08x; expected %08x", sum.Sum32(), r.crc())
 		}

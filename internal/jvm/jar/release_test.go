@@ -13,7 +13,7 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// closure returns the paths of a release's class path by file name.
+// closure returns the paths of the jars on a Kafka version's class path, keyed by file name.
 func closure(t testing.TB, version string) map[string]string {
 	t.Helper()
 	paths := make(map[string]string)

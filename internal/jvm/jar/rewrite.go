@@ -15,14 +15,14 @@ import (
 type Changes struct {
 	// Put maps an entry to its new content. An existing entry keeps its place; others are added at the end.
 	Put map[string][]byte
-	// Remove names entries to leave out. Each must exist.
+	// Remove lists the entries to omit. Each must exist.
 	Remove []string
 }
 
 // Report describes what a rewrite did. Names are sorted.
 type Report struct {
-	Replaced []string // entries with new content (also when it equals the old)
-	Added    []string // entries the source does not have, directories for them included
+	Replaced []string // existing entries in Changes.Put, even if their content is unchanged
+	Added    []string // new entries, including new parent directories
 	Removed  []string
 }
 
@@ -46,12 +46,11 @@ func RewriteFile(dst, src string, changes Changes) (Report, error) {
 
 // Rewrite writes the jar src with changes to dst:
 //
-//   - An entry that is not named in changes keeps every byte: local header, packed data and
-//     data descriptor are copied as one block, and its central header except for the offset.
+//   - An entry that is not in changes is copied byte for byte. Only the offset in its central header changes.
 //   - A replaced entry keeps its place, name, time and attributes; its extra field, which
 //     describes the old content, is dropped.
-//   - Added entries follow in the order of their names, with missing directories and a fixed time.
-//   - The same source and changes give the same bytes, because the deflater is a locked dependency.
+//   - Added entries and their missing parent directories are appended in name order, with a fixed timestamp.
+//   - The same source and changes give the same bytes, because go.mod pins the compression library.
 //
 // Signed jars are refused, because the signature would no longer be valid. Entries are not unpacked.
 func Rewrite(dst io.Writer, src string, changes Changes) (Report, error) {

@@ -22,8 +22,8 @@ const (
 	fixedTime = 0
 )
 
-// Unix, version 2.0; the mode of a regular file, rw-r--r--, and of a directory, rwxr-xr-x, in the
-// upper half of the external attributes.
+// Added entries are marked as created on Unix with ZIP version 2.0. Their Unix mode is stored in the upper half of the
+// external attributes.
 const (
 	versionMadeBy = 3<<8 | 20
 	versionNeeded = 20
@@ -103,7 +103,7 @@ func (w *writer) copy(r *record) error {
 	return w.index(r.central, start)
 }
 
-// index appends a central header with the offset set.
+// index appends a header to the central directory, and sets its offset field to start.
 func (w *writer) index(central []byte, start int64) error {
 	if start > 0xfffffffe || w.count == 0xfffe {
 		return errors.New("result needs ZIP64, which is not supported")
@@ -142,7 +142,7 @@ func newHeader(name string) []byte {
 	return header
 }
 
-// entry writes one entry from a central header without extra field and comment.
+// entry compresses and writes one entry. header is its central header, without name, extra field or comment.
 func (w *writer) entry(header []byte, name string, content []byte) error {
 	compressed, method, err := compress(content)
 	if err != nil {
@@ -155,7 +155,7 @@ func (w *writer) entry(header []byte, name string, content []byte) error {
 
 	local := make([]byte, 4, localSize+len(name))
 	binary.LittleEndian.PutUint32(local, localSignature)
-	local = append(local, header[6:32]...) // version needed … length of the extra field
+	local = append(local, header[6:32]...) // the fields that the local and central headers share
 	local = append(local, name...)
 	start := w.at
 	for _, b := range [][]byte{local, compressed} {

@@ -17,7 +17,7 @@ import (
 type ClassPath struct {
 	archives []*archive
 	files    []*os.File
-	// providers has the first jar with each class.
+	// providers maps each class name to the first jar that contains the class.
 	providers map[string]*archive
 	loaded    map[string]*classfile.Linkage
 }
@@ -62,13 +62,13 @@ func (p *ClassPath) Close() (err error) {
 	return err
 }
 
-// load returns a class, or nil if no jar has a readable one of that name.
+// load returns the named class, or nil if it is missing or unreadable.
 func (p *ClassPath) load(name string) *classfile.Linkage {
 	class, done := p.loaded[name]
 	if a := p.providers[name]; !done && a != nil {
 		class, _ = a.read(name) // the scan reports unreadable classes
 		if class != nil {
-			class.Uses = nil  // most of its memory
+			class.Uses = nil  // not needed here, and takes most of the memory
 			class.Name = name // callers look the class up again by its name
 		}
 		p.loaded[name] = class
@@ -106,8 +106,8 @@ func (p *ClassPath) hierarchy(name string) (classes []*classfile.Linkage, extern
 	return classes, external
 }
 
-// absentSupertypes returns the supertypes of a class that neither a jar nor the JDK has. A JVM cannot load a class with
-// an absent supertype.
+// absentSupertypes returns the supertypes of a class that are in neither a jar nor the JDK. A JVM cannot load a class
+// with an absent supertype.
 func (p *ClassPath) absentSupertypes(name string) []string {
 	_, external := p.hierarchy(name)
 	return slices.DeleteFunc(external, func(super string) bool { return super == name || isJDK(super) })
@@ -118,7 +118,7 @@ type state int
 
 const (
 	resolved state = iota
-	// undecided: no jar declares the member, but a supertype whose members are unknown may.
+	// undecided means that no jar declares the member, but it may be inherited from a supertype outside the class path.
 	undecided
 	missing
 	inaccessible
@@ -127,7 +127,8 @@ const (
 // target is what a reference resolves to.
 type target struct {
 	state state
-	// kind has the flags that the referring instruction depends on: Interface of the class, and Static of the member.
+	// kind holds the access flags that determine the referring instruction: the class's Interface flag and the member's
+	// Static flag.
 	kind int
 }
 
@@ -190,7 +191,7 @@ func (p *ClassPath) mayAccess(user, owner string, access int) bool {
 	return access&classfile.Protected != 0 && slices.ContainsFunc(classes, isOwner)
 }
 
-// conflicts returns the ways in which a class does not fit its supertypes.
+// conflicts returns the incompatibilities between a class and its supertypes.
 func (p *ClassPath) conflicts(name string) []Cause {
 	classes, _ := p.hierarchy(name)
 	if len(classes) == 0 {

@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// jdkMembers has all members of the JDK's most common supertypes, as name and descriptor. The check needs no JDK.
+// jdkMembers maps the most common JDK supertypes to their members, as name and descriptor. The table lets the linkage
+// check resolve inherited members without an installed JDK.
 var jdkMembers = map[string][]string{
 	"java/lang/Object": {
 		"toString()Ljava/lang/String;", "equals(Ljava/lang/Object;)Z", "hashCode()I", "getClass()Ljava/lang/Class;",
@@ -26,13 +27,14 @@ func hasUnknownMembers(types []string) bool {
 	return slices.ContainsFunc(types, func(name string) bool { return jdkMembers[name] == nil })
 }
 
-// isJDK reports whether a class is in a namespace of the JDK. Libraries share some of them.
+// isJDK reports whether a class is in a JDK namespace. Libraries also use some of these namespaces, such as javax.
 func isJDK(class string) bool {
 	prefixes := []string{"java/", "javax/", "jdk/", "sun/", "com/sun/", "org/ietf/", "org/w3c/", "org/xml/"}
 	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(class, prefix) })
 }
 
-// jdkRoots maps the end of a JDK class's name to the type from which that family inherits.
+// jdkRoots maps a suffix of JDK class names to the common supertype of those classes. For example, every JDK class
+// whose name ends in Exception extends Throwable.
 var jdkRoots = map[string]string{
 	"Error":        "java/lang/Throwable",
 	"Exception":    "java/lang/Throwable",
@@ -43,7 +45,7 @@ var jdkRoots = map[string]string{
 	"Set":          "java/util/Set",
 }
 
-// withJDKRoots adds to types the supertypes that their names imply.
+// withJDKRoots returns types together with their supertypes according to jdkRoots.
 func withJDKRoots(types []string) []string {
 	all := slices.Clone(types)
 	for _, name := range types {

@@ -1,9 +1,9 @@
-// Package linkage finds the LinkageErrors that an exchange of jars or classes would cause (JLS chapter 13), without a
-// JVM.
+// Package linkage finds the LinkageErrors (JLS chapter 13) that replacing jars or classes on a class path would cause.
+// It does not need a JVM. Such a replacement is called an [Exchange].
 //
-// Every class path has unresolved references to optional dependencies. A reference is therefore reported only if the
-// exchange breaks or introduces it. Reflection is not examined. The references in the versioned classes of a
-// multi-release jar are checked, but those classes never resolve a reference of another jar.
+// Every class path has unresolved references to optional dependencies, so a reference is reported only if the exchange
+// breaks or introduces it. Reflection is not examined. References from the versioned classes of a multi-release jar are
+// checked, but those classes are never used to resolve a reference from another jar.
 package linkage
 
 import (
@@ -28,7 +28,7 @@ import (
 // Kind is a way in which a class fails to link.
 type Kind string
 
-// The kinds, worded to stand between a class and its target.
+// Each value is the middle part of a message "CLASS KIND TARGET"; see [Problem.String].
 const (
 	Missing        Kind = "uses the missing"
 	Inaccessible   Kind = "may not access"
@@ -63,11 +63,13 @@ func (p Problem) String() string {
 // Report is the result of [Check]. Its lists are sorted.
 type Report struct {
 	Problems []Problem
-	// Absent lists the packages that only the added jars use and that no jar has. They may be optional.
+	// Absent lists the packages that the added jars newly refer to, but that are not on the class path. They may be
+	// optional dependencies.
 	Absent []string
 	// Unreadable lists the kept jars with classes that could not be checked.
 	Unreadable []string
-	// JavaBefore and JavaAfter are the Java releases that the newest jar needs, such as 11.
+	// JavaBefore and JavaAfter are the minimum Java versions, such as 11, that the class path needs before and after the
+	// exchange.
 	JavaBefore int
 	JavaAfter  int
 }
@@ -84,7 +86,7 @@ type archive struct {
 	jar.Reader
 	name    string
 	classes []string
-	// versioned maps the entries for later Java releases (JEP 238), without ".class", to their class names.
+	// versioned maps the entries under META-INF/versions (JEP 238), without ".class", to their class names.
 	versioned map[string]string
 }
 
@@ -100,7 +102,7 @@ func newArchive(j jar.Reader, name string) *archive {
 	return a
 }
 
-// Classes returns the internal names of the classes that every Java release finds in a jar.
+// Classes returns the internal names of the classes in a jar, excluding the versioned classes of a multi-release jar.
 func Classes(j jar.Reader) []string {
 	return lo.FilterMap(j.Names(), func(entry string, _ int) (string, bool) {
 		class, ok := strings.CutSuffix(entry, ".class")
@@ -108,7 +110,7 @@ func Classes(j jar.Reader) []string {
 	})
 }
 
-// site is a reference, and the class that has it.
+// site is a reference together with the class and jar that contain it.
 type site struct {
 	jar   *archive
 	class string
@@ -119,10 +121,10 @@ type checker struct {
 	before *ClassPath
 	after  *ClassPath
 	report Report
-	// jdkUses has the members of the JDK that some class uses, which is evidence that they exist.
+	// jdkUses is the set of JDK members that any scanned class refers to. These members are assumed to exist.
 	jdkUses map[classfile.Use]bool
-	// releases has the Java release of each class of a jar, except for the versioned ones.
-	releases map[*archive][]int
+	// javaVersions maps each jar to the Java versions of its classes, excluding versioned classes.
+	javaVersions map[*archive][]int
 }
 
 // Check compares a class path before and after an exchange. A file that is not a jar, or an unreadable class in an
@@ -140,15 +142,16 @@ func Check(ctx context.Context, e Exchange) (*Report, error) {
 	return check(ctx, kept, removed, added, nil)
 }
 
-// check compares two class paths. The libraries are on both, but their own references are not examined.
+// check compares the class paths before and after an exchange. The libraries are on both class paths, but their own
+// references are not examined.
 func check(ctx context.Context, kept, removed, added, libraries []*archive) (*Report, error) {
-	// A kept jar may have its own copy of the exchanged classes. The exchanged jars come first in the lookup order, so
-	// that such a copy cannot hide a break: a JVM may load the jars in either order.
+	// A kept jar may contain its own copy of the exchanged classes, and a JVM may load either copy. Put the exchanged jars
+	// first, so that such a copy cannot hide a broken reference.
 	c := &checker{
-		before:   newClassPath(slices.Concat(removed, kept, libraries)),
-		after:    newClassPath(slices.Concat(added, kept, libraries)),
-		jdkUses:  map[classfile.Use]bool{},
-		releases: map[*archive][]int{},
+		before:       newClassPath(slices.Concat(removed, kept, libraries)),
+		after:        newClassPath(slices.Concat(added, kept, libraries)),
+		jdkUses:      map[classfile.Use]bool{},
+		javaVersions: map[*archive][]int{},
 	}
 
 	if err := c.checkAdded(ctx, removed, added); err != nil {
@@ -168,13 +171,13 @@ func check(ctx context.Context, kept, removed, added, libraries []*archive) (*Re
 	return r, nil
 }
 
-// javaOf returns the Java release that the jars need. It takes the median over the classes of each jar rather than the
-// maximum, because JLine, which every Kafka ships, has a few optional classes for the newest Java.
+// javaOf returns the Java version that the jars need. For each jar it uses the median over its classes rather than the
+// maximum, because JLine, which Kafka ships, contains a few optional classes for the newest Java.
 func (c *checker) javaOf(jars []*archive) int {
 	needed := 0
 	for _, a := range jars {
-		if releases := slices.Sorted(slices.Values(c.releases[a])); len(releases) > 0 {
-			needed = max(needed, releases[len(releases)/2])
+		if javaVersions := slices.Sorted(slices.Values(c.javaVersions[a])); len(javaVersions) > 0 {
+			needed = max(needed, javaVersions[len(javaVersions)/2])
 		}
 	}
 	return needed
@@ -187,7 +190,7 @@ func (c *checker) scan(
 ) error {
 	var mutex sync.Mutex
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(min(runtime.GOMAXPROCS(0), 4)) // more would only wait for the mutex
+	group.SetLimit(min(runtime.GOMAXPROCS(0), 4)) // more goroutines would only wait for the mutex
 	for _, a := range jars {
 		group.Go(func() error {
 			own := lo.Keyify(lo.Values(a.versioned))
@@ -199,10 +202,10 @@ func (c *checker) scan(
 
 				mutex.Lock()
 				if err == nil {
-					c.note(class)
+					c.recordUses(class)
 				}
 				if err == nil && a.versioned[name] == "" {
-					c.releases[a] = append(c.releases[a], class.Java)
+					c.javaVersions[a] = append(c.javaVersions[a], class.Java)
 				}
 
 				err = cmp.Or(visit(a, class, err), ctx.Err())
@@ -217,9 +220,9 @@ func (c *checker) scan(
 	return group.Wait()
 }
 
-// note records which JDK members a class uses, and rewrites its references to array types. An array of objects becomes
-// its element class, and an array of primitives becomes the class itself, which always resolves.
-func (c *checker) note(class *classfile.Linkage) {
+// recordUses records which JDK members a class uses, and rewrites its references to array types. An array of objects
+// becomes its element class, and an array of primitives becomes the class itself, which always resolves.
+func (c *checker) recordUses(class *classfile.Linkage) {
 	for i, ref := range class.Uses {
 		if element, isArray := strings.CutPrefix(ref.Class, "["); isArray {
 			class.Uses[i] = classfile.Use{Class: class.Name}
@@ -253,7 +256,7 @@ func (c *checker) checkKept(ctx context.Context, kept, removed []*archive) error
 		}
 
 		for _, ref := range class.Uses {
-			// A reference to an inherited member names the subclass, which may be in any jar.
+			// A reference to an inherited member goes through the subclass, which may be in any jar.
 			mayInheritChange := changed[ref.Member] && c.after.providers[ref.Class] != nil
 			if exchanged[ref.Class] != nil || mayInheritChange {
 				suspects = append(suspects, site{jar: a, class: class.Name, Use: ref})
@@ -265,14 +268,14 @@ func (c *checker) checkKept(ctx context.Context, kept, removed []*archive) error
 		return err
 	}
 
-	heirs := descendants(slices.Collect(maps.Keys(exchanged)), subtypes)
+	subclasses := descendants(slices.Collect(maps.Keys(exchanged)), subtypes)
 	for _, u := range suspects {
-		if exchanged[u.Class] != nil || heirs[u.Class] {
+		if exchanged[u.Class] != nil || subclasses[u.Class] {
 			c.compare(u)
 		}
 	}
 
-	for class := range heirs {
+	for class := range subclasses {
 		for _, cause := range lo.Without(c.after.conflicts(class), c.before.conflicts(class)...) {
 			c.add(c.after.providers[class], class, cause)
 		}
@@ -280,7 +283,8 @@ func (c *checker) checkKept(ctx context.Context, kept, removed []*archive) error
 	return nil
 }
 
-// changedMembers returns the members that one of the classes had or inherited, and no longer has in the same way.
+// changedMembers returns the declared or inherited members of the classes that the exchange removes, or whose access
+// flags it changes.
 func (c *checker) changedMembers(classes map[string]*archive) map[classfile.Member]bool {
 	members := func(p *ClassPath, name string) map[classfile.Member]int {
 		all := map[classfile.Member]int{}
@@ -341,7 +345,8 @@ func (c *checker) compare(u site) {
 	}
 }
 
-// inheritsFromJDK reports whether there is evidence that only an override of a JDK method has been removed.
+// inheritsFromJDK reports whether a JDK supertype is known to declare the member. In that case the exchange removed
+// only an override, and the reference still resolves.
 func (c *checker) inheritsFromJDK(ref classfile.Use) bool {
 	_, external := c.after.hierarchy(ref.Class)
 	return slices.ContainsFunc(withJDKRoots(external), func(super string) bool {
@@ -353,10 +358,10 @@ func (c *checker) inheritsFromJDK(ref classfile.Use) bool {
 // unresolved in the removed jars is tolerated.
 func (c *checker) checkAdded(ctx context.Context, removed, added []*archive) error {
 	tolerated := map[Cause]bool{}
-	optional := map[string]bool{} // packages
+	optional := map[string]bool{} // packages with references that were already unresolved
 	err := c.scan(ctx, removed, func(a *archive, class *classfile.Linkage, err error) error {
 		if err != nil {
-			return nil // it tolerated nothing
+			return nil // skip unreadable classes
 		}
 		for _, cause := range c.before.needs(a, class) {
 			tolerated[cause] = true
@@ -396,7 +401,8 @@ func (c *checker) checkAdded(ctx context.Context, removed, added []*archive) err
 	})
 }
 
-// needs returns the linkage failures between a class of the jar a and the other jars. It omits undecided references.
+// needs returns the linkage failures between class, which is in jar a, and the other jars. It omits undecided
+// references.
 func (p *ClassPath) needs(a *archive, class *classfile.Linkage) []Cause {
 	isForeign := func(name string) bool { return p.providers[name] != a && !strings.HasPrefix(name, "java/") }
 	var causes []Cause
@@ -414,13 +420,13 @@ func (p *ClassPath) needs(a *archive, class *classfile.Linkage) []Cause {
 		switch state := p.resolve(class.Name, ref).state; {
 		case state == missing:
 			causes = append(causes, Cause{Kind: Missing, Target: ref})
-		case state == inaccessible && ref.Name != "" && isForeign(ref.Class): // InnerClasses names classes it cannot use
+		case state == inaccessible && ref.Name != "" && isForeign(ref.Class): // InnerClasses may list private classes
 			causes = append(causes, Cause{Kind: Inaccessible, Target: ref})
 		}
 	}
 
 	if _, external := p.hierarchy(class.Name); hasUnknownMembers(external) {
-		return causes // the JDK may implement what seems to be missing
+		return causes // a JDK supertype may implement the methods that appear to be missing
 	}
 
 	return append(causes, lo.Filter(p.conflicts(class.Name), func(c Cause, _ int) bool {

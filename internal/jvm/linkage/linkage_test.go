@@ -21,7 +21,8 @@ import (
 	"observer-patch/test/framework/maventest"
 )
 
-// oracle compiles a user against the old library, runs it against the new one, and prints whether that links.
+// oracle is a Java program that compiles a client against the old library, runs it against the new library, and prints
+// whether it links.
 const oracle = `
 import java.net.*;
 import java.nio.file.*;

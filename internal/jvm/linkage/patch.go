@@ -9,17 +9,19 @@ import (
 	"observer-patch/internal/jvm/jar"
 )
 
-// Patch describes a change to single classes of a class path. Jars are named by their paths.
+// Patch describes changes to individual classes on a class path. Jars are identified by their paths.
 type Patch struct {
-	// Jars may use the changed classes. Libraries cannot, and only provide classes.
+	// Jars lists the jars whose references are checked. Libraries cannot refer to the changed classes, so they are used
+	// only to resolve references.
 	Jars      []string
 	Libraries []string
-	// Changes has the changes to some of Jars.
+	// Changes maps the path of each patched jar in Jars to its changes.
 	Changes map[string]jar.Changes
 }
 
-// CheckPatch is like [Check]. It splits each jar into kept, removed and added classes, because a patched jar was not
-// compiled as a whole, so references within it can break too.
+// CheckPatch is like [Check], but for changes inside jars. Only some classes of a patched jar are recompiled, so
+// references within the jar can break too. CheckPatch therefore treats the kept, removed and added classes of each jar
+// as three separate jars.
 func CheckPatch(ctx context.Context, patch Patch) (*Report, error) {
 	all, err := Open(slices.Concat(patch.Jars, patch.Libraries))
 	if err != nil {

@@ -66,10 +66,10 @@ func confine(c Command) (user *syscall.Credential, retained []string, err error)
 	case len(c.Secrets) == 0:
 		return user, retained, nil
 	case !complete || !filtered:
-		return nil, nil, fmt.Errorf("%w: it needs seccomp, and the Landlock of Linux 6.2", ErrUnconfined)
+		return nil, nil, fmt.Errorf("%w: it needs seccomp and Landlock, on Linux 6.2 or later", ErrUnconfined)
 	case slices.Contains(retained, PrivilegeRoot):
-		return nil, nil, fmt.Errorf("%w: to give up root, it needs the right to change users, and a JDK and TMPDIR "+
-			"that other users can reach", ErrUnconfined)
+		return nil, nil, fmt.Errorf("%w: to drop root, it needs permission to switch users, and a JDK and TMPDIR "+
+			"that other users can access", ErrUnconfined)
 	}
 	return user, retained, checkHidden(c.Secrets)
 }
@@ -144,13 +144,13 @@ func denySockets(network Network) error {
 		{Code: equal, K: arch, Jf: 9}, // 32-bit programs
 		{Code: load, K: 0},
 		{Code: atLeast, K: otherABI, Jt: 7},
-		{Code: equal, K: unix.SYS_IO_URING_SETUP, Jt: 6}, // opens sockets, too
+		{Code: equal, K: unix.SYS_IO_URING_SETUP, Jt: 6}, // io_uring can also open sockets
 		{Code: equal, K: unix.SYS_SOCKET, Jt: 1},
 		{Code: ret, K: unix.SECCOMP_RET_ALLOW},
 		{Code: load, K: 16},
 		{Code: equal, K: unix.AF_INET, Jt: 3},
 		{Code: equal, K: unix.AF_INET6, Jt: 2},
-		{Code: equal, K: unix.AF_NETLINK, Jt: 1}, // getaddrinfo lists the interfaces
+		{Code: equal, K: unix.AF_NETLINK, Jt: 1}, // getaddrinfo uses netlink to list interfaces
 		{Code: ret, K: deny},
 		{Code: ret, K: ipSockets},
 	}
@@ -183,7 +183,7 @@ func isolateNetwork() error {
 	return unix.IoctlIfreq(fd, unix.SIOCSIFFLAGS, loopback)
 }
 
-// runsAsAnyUser reports whether a user who owns only c.Writable can reach all that the command needs.
+// runsAsAnyUser reports whether a user who owns only c.Writable can access all files that the command needs.
 func (c Command) runsAsAnyUser() bool {
 	for _, path := range append([]string{c.Path, c.Dir, filepath.Dir(c.Writable)}, c.Reads...) {
 		if !strings.HasPrefix(path+"/", c.Writable+"/") && !worldAccessible(path) {
@@ -193,7 +193,7 @@ func (c Command) runsAsAnyUser() bool {
 	return true
 }
 
-// chownTree gives a directory and its contents to a user, without following symbolic links.
+// chownTree changes the owner of a directory and its contents, without following symbolic links.
 func chownTree(dir string, id int) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {

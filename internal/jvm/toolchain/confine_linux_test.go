@@ -61,7 +61,7 @@ func TestSandboxLeavesNoProcess(t *testing.T) {
 }
 
 // The tool has the signing key in its memory, and a CI job often has it in the environment.
-func TestSandboxHasNoWayToSecrets(t *testing.T) {
+func TestSandboxCannotReadSecrets(t *testing.T) {
 	dir, err := filepath.EvalSymlinks(confinedDirectory(t))
 	require.NoError(t, err)
 	secret := filepath.Join(dir, "other", "old")

@@ -13,11 +13,12 @@ import (
 	"observer-patch/internal/safefs"
 )
 
-// markVariable is inherited by a command's descendants, and identifies them across process groups and sessions.
+// markVariable is an environment variable that is set to a random value for each command. All descendants of the
+// command inherit it, so they can be found even if they change their process group or session.
 const markVariable = "OBSERVER_PATCH_COMMAND"
 
-// descendants are the processes that were started, directly or not, by one command. The zero
-// value has none.
+// descendants identifies the processes that one command started, directly or indirectly. The zero value matches no
+// process.
 type descendants struct {
 	mark string
 	// proc is the mount point of procfs.
@@ -66,7 +67,8 @@ func (d descendants) signal(s syscall.Signal) int {
 	return len(pids)
 }
 
-// exitTimeout is how long a process may take to exit after SIGKILL. That needs processor time, which may be scarce.
+// exitTimeout is how long a process may take to exit after SIGKILL. It is generous, because exiting can be slow on an
+// overloaded machine.
 const exitTimeout = time.Minute
 
 // end sends SIGKILL until no descendant remains. It fails if any outlives exitTimeout.

@@ -12,8 +12,8 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// daemon returns a shell command that starts a daemon in a new session with the redirections in keep, and continues
-// with then.
+// daemon returns a shell command that starts a daemon in a new session. The argument keep holds the daemon's
+// redirections, and then is the shell command to run afterwards.
 func daemon(t *testing.T, keep, then string) (Command, string) {
 	t.Helper()
 	pids := filepath.Join(t.TempDir(), "pids")

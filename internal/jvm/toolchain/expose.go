@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 )
 
-// MkdirTemp creates a temporary directory that a confined command can enter, and returns its absolute path. The
-// caller removes it.
+// MkdirTemp creates a temporary directory that a sandboxed command (see [Command.Writable]) can enter, and returns its
+// absolute path. The caller removes it.
 func MkdirTemp(prefix string) (string, error) {
 	parent, err := filepath.Abs(os.TempDir())
 	if err != nil {
@@ -21,8 +21,9 @@ func MkdirTemp(prefix string) (string, error) {
 	return dir, os.Chmod(dir, 0o755)
 }
 
-// Expose returns a path at which a confined command can read the directory dir. That is dir itself, unless the
-// command runs as another user who has no access: then it is a tree of hard links or copies below workspace.
+// Expose returns a path at which a sandboxed command can read the directory dir. Normally that is dir itself. Under
+// root, however, the command runs as another user. If that user cannot access dir, Expose mirrors it below workspace,
+// using hard links or copies.
 func Expose(dir, workspace string) (string, error) {
 	if os.Geteuid() != 0 || worldAccessible(dir) {
 		return dir, nil
@@ -34,7 +35,7 @@ func Expose(dir, workspace string) (string, error) {
 	return exposed, mirror(dir, exposed, LinkOrCopy)
 }
 
-// CopyTree copies a file or directory of the user's, following symbolic links. The copy is world-readable.
+// CopyTree copies a file or directory, following symbolic links. The copy is world-readable.
 func CopyTree(from, to string) error { return mirror(from, to, copyFile) }
 
 func mirror(from, to string, transfer func(from, to string) error) error {
@@ -60,8 +61,8 @@ func mirror(from, to string, transfer func(from, to string) error) error {
 	return nil
 }
 
-// LinkOrCopy makes a file world-readable at another path, with a hard link where that is possible. Never use it
-// below [Command.Writable]: the command could change the original.
+// LinkOrCopy makes a file world-readable at another path, using a hard link if possible. Never use it below
+// [Command.Writable], because the command could then modify the original through the link.
 func LinkOrCopy(from, to string) error {
 	info, err := os.Lstat(from)
 	if err != nil {

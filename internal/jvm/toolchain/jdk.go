@@ -1,5 +1,5 @@
 // Package toolchain locates JDKs and runs subprocesses, each in its own process group, with bounded output and an
-// optional timeout and sandbox.
+// optional timeout and sandbox. A command that runs in the sandbox is called confined.
 package toolchain
 
 import (
@@ -20,7 +20,7 @@ import (
 
 // JDK is an installed Java development kit.
 type JDK struct {
-	// Home is the directory with bin/javac and the release file.
+	// Home is the directory that contains bin/javac and the JDK's "release" file.
 	Home string
 	// Version is JAVA_VERSION of the release file, e.g. 17.0.15.
 	Version string
@@ -54,16 +54,18 @@ var supportedJDKs = []struct {
 type JDKRequirement struct {
 	// Oldest is the lowest acceptable major version (release.LockedRelease.Javac).
 	Oldest int
-	// Scalac is the version of the Scala compiler that must work on the JDK, e.g. 2.13.16; empty if none runs.
+	// Scalac is the version of the Scala compiler that must work on the JDK, e.g. 2.13.16. It is empty if no Scala is
+	// compiled.
 	Scalac string
-	// Recorded is the JDK version that a bundle, image or tarball records, e.g. 21.0.4. If set, only that major
-	// version is accepted, even with AnyVersion: another javac generates other bytes from the same sources.
+	// Recorded is the JDK version with which a bundle, image or tarball was built, e.g. 21.0.4. If set, only that major
+	// version is accepted, even with AnyVersion, because a different javac generates different bytes from the same
+	// sources.
 	Recorded string
 	// Preferred is a major version to choose over the others, if it is installed and acceptable. Builds with extra
 	// patches prefer the JDK that compiled upstream's jars.
 	Preferred int
-	// Suits, if not nil, reports whether a major version suits the caller, for example whether Gradle runs on it.
-	// Other versions are chosen only if no acceptable JDK does. It takes precedence over Preferred.
+	// Suits, if not nil, is an additional preference, for example for versions on which Gradle runs. It is ignored if it
+	// returns false for every acceptable JDK. It takes precedence over Preferred.
 	Suits func(major int) bool
 	// Home is the directory given by --jdk; if set, it is the only candidate.
 	Home string
@@ -91,7 +93,7 @@ func (w JDKRequirement) Majors() ([]int, error) {
 	}
 
 	if len(majors) == 0 {
-		return nil, fmt.Errorf("no supported JDK from %d on runs scalac %s; check versions.lock", w.Oldest, w.Scalac)
+		return nil, fmt.Errorf("no supported JDK >= %d can run scalac %s; check versions.lock", w.Oldest, w.Scalac)
 	}
 	return majors, nil
 }
@@ -120,7 +122,7 @@ func findJDK(want JDKRequirement, patterns []string) (JDK, error) {
 			return JDK{}, errkind.Integrity.Errorf("the recorded JDK %w", err)
 		}
 		if !slices.Contains(majors, major) && !want.AnyVersion {
-			return JDK{}, fmt.Errorf("the jars were built with JDK %d, but this release supports JDK %s; "+
+			return JDK{}, fmt.Errorf("the jars were built with JDK %d, but this Kafka version supports JDK %s; "+
 				"pass --any-jdk to verify them with JDK %[1]d", major, alternatives(majors))
 		}
 		required = []int{major}
@@ -166,7 +168,7 @@ func (w JDKRequirement) notFoundError(required []int, found string, others bool)
 	case w.Recorded != "":
 		need += " to verify these jars, which were built with it"
 	case w.Scalac != "":
-		need += " for this release (scalac " + w.Scalac + ")"
+		need += " for this Kafka version (scalac " + w.Scalac + ")"
 	}
 
 	if others && w.Recorded == "" {
@@ -175,11 +177,11 @@ func (w JDKRequirement) notFoundError(required []int, found string, others bool)
 	if w.Home != "" {
 		return errkind.Invalid.Errorf("%s, but --jdk is %s; %s", need, found, next)
 	}
-	return fmt.Errorf("%s, but JAVA_HOME, PATH and the usual directories have %s; %s", need, found, next)
+	return fmt.Errorf("%s, but JAVA_HOME, PATH and the usual directories contain %s; %s", need, found, next)
 }
 
-// debianPackage returns a package with one of the major versions. Debian 12 lacks JDK 21 and Debian 13 lacks JDK 17, so
-// only the default package exists in both.
+// debianPackage returns the name of a Debian package that provides one of the major versions. It prefers the default
+// JDK package, because Debian 12 lacks JDK 21 and Debian 13 lacks JDK 17.
 func debianPackage(majors []int) string {
 	if lo.Every(majors, []int{17, 21}) {
 		return "default-jdk-headless"
@@ -192,8 +194,8 @@ func alternatives(numbers []int) string {
 	return english.WordSeries(lo.Map(numbers, func(n, _ int) string { return strconv.Itoa(n) }), "or")
 }
 
-// installedJDKs returns the JDK in home or, if home is empty, all candidates. found describes them, broken ones
-// included.
+// installedJDKs returns the JDK in home or, if home is empty, all JDKs that it can find. found describes them for error
+// messages, and includes broken installations.
 func installedJDKs(home string, patterns []string) (jdks []JDK, found string, err error) {
 	if home != "" {
 		if home, err = filepath.Abs(home); err != nil {
@@ -251,7 +253,7 @@ func candidates(patterns []string) []string {
 	return out
 }
 
-// readJDK reads the release file that every JDK since 7 has (JEP 223 for the version).
+// readJDK identifies a JDK from its "release" file, which exists since JDK 7.
 func readJDK(home string) (JDK, error) {
 	if _, err := os.Stat(filepath.Join(home, "bin", "javac")); err != nil {
 		return JDK{}, fmt.Errorf("%s is not a JDK: expected bin/javac: %w", home, err)

@@ -98,7 +98,7 @@ func TestFindJDKErrorListsCandidates(t *testing.T) {
 	fakeJDK(t, filepath.Join(root, "jvm", "java-25"), "25.0.3")
 	fakeJDK(t, filepath.Join(root, "jvm", "odd"), "early")
 	_, err := findJDK(JDKRequirement{Scalac: "2.13.11"}, []string{filepath.Join(root, "jvm", "*")})
-	require.ErrorContains(t, err, "JDK 17 or 21 is required for this release (scalac 2.13.11)")
+	require.ErrorContains(t, err, "JDK 17 or 21 is required for this Kafka version (scalac 2.13.11)")
 	require.ErrorContains(t, err, "JDK 25.0.3 Maker in ")
 	require.ErrorContains(t, err, `JAVA_VERSION "early"`)
 	require.ErrorContains(t, err, "--jdk DIR")

@@ -27,7 +27,7 @@ type Command struct {
 	Args []string
 	// Dir is the working directory, empty for the current one.
 	Dir string
-	// Env is the complete environment. Nil inherits that of this process.
+	// Env is the complete environment. If it is nil, the command inherits the environment of this process.
 	Env []string
 	// Timeout limits the run time. Zero means no limit.
 	Timeout time.Duration
@@ -43,8 +43,8 @@ type Command struct {
 	Network Network
 	// Reads lists directories that a confined command must be able to enter, in addition to Dir.
 	Reads []string
-	// Secrets lists files that a confined command must not read, by absolute paths without symbolic links. With any,
-	// the sandbox is mandatory: if this system cannot provide it, the error wraps [ErrUnconfined].
+	// Secrets lists files that a confined command must not read, as absolute paths without symbolic links. If Secrets is
+	// not empty and this system cannot provide the sandbox, Run returns an error that wraps [ErrUnconfined].
 	Secrets []string
 	// Log, if not nil, receives stdout and stderr in full. It must be safe for concurrent use.
 	Log io.Writer
@@ -53,8 +53,8 @@ type Command struct {
 	Descendants bool
 }
 
-// Network is a level of network access. No level allows Unix sockets, which can lead to a container engine or an
-// SSH agent.
+// Network is a level of network access. Unix sockets are denied at every level, because they could give access to a
+// container engine or an SSH agent.
 type Network int
 
 // The levels of network access.
@@ -108,7 +108,7 @@ func (e *ExitError) Error() string {
 // [*ExitError].
 //
 // On cancellation or timeout, the group receives SIGTERM and, after at most three seconds, SIGKILL. The error then
-// wraps that of the context.
+// wraps the context's error.
 func Run(ctx context.Context, c Command) (r Result, err error) {
 	if c.Writable == "" {
 		return run(ctx, c, nil)

@@ -11,8 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// allExcept returns paths that together cover every file but the secrets, because Landlock can only allow. For
-// /home/me/key, they are the other entries of /, /home and /home/me. Without secrets, it returns nothing.
+// allExcept returns paths that together cover every file except the secrets. This is needed because Landlock has allow
+// rules but no deny rules. For the secret /home/me/key, the result lists the other entries of /, /home and /home/me. If
+// there are no secrets, it returns nil.
 func allExcept(secrets []string) []string {
 	leadsToSecret := map[string]bool{}
 	for _, secret := range secrets {
@@ -23,10 +24,10 @@ func allExcept(secrets []string) []string {
 
 	var others []string
 	for dir := range leadsToSecret {
-		entries, _ := os.ReadDir(dir) // what cannot be listed stays unreadable
+		entries, _ := os.ReadDir(dir) // on error, the directory's files are not allowed
 		for _, entry := range entries {
 			path := filepath.Join(dir, entry.Name())
-			info, err := entry.Info() // so does what cannot be inspected, such as a stale mount
+			info, err := entry.Info() // on error, as for a stale mount, the entry is not allowed
 			if err == nil && !leadsToSecret[path] && info.Mode().Type() != fs.ModeSymlink {
 				others = append(others, path)
 			}
@@ -35,7 +36,7 @@ func allExcept(secrets []string) []string {
 	return others
 }
 
-// checkHidden returns an error if the calling thread, which is confined, still has a way to a secret.
+// checkHidden returns an error if the calling thread, which is already sandboxed, could still read a secret.
 func checkHidden(secrets []string) error {
 	for _, secret := range secrets {
 		info, err := os.Stat(secret)

@@ -1,7 +1,12 @@
-// Package anchor reads the catalog of hooks and locates them in upstream's sources.
+// Package anchor reads the definition of the patch, and locates its changes in Kafka's sources.
 //
-// A hook consists of hunks, the code in patches/, and their anchors in anchors/. Every anchor must match exactly
-// once; a [Mismatch] diagnoses one that does not. docs/internals/hooks.md specifies both formats.
+// The patch is not stored as a diff. Each change to a Kafka file is a hook, which consists of a hunk and an anchor. The
+// hunk is the code to add, and is stored in patches/. The anchor is a pattern for the lines where the code goes, and is
+// stored in anchors/. An anchor can be limited to a scope, such as a method, which is identified by its header line.
+// Every anchor must match exactly once; otherwise a [Mismatch] explains why it does not.
+//
+// The [Catalog] holds all hooks and all classes that the patch adds. A target ([release.Target]) is the Kafka version,
+// controller mode and profile to build for. docs/maintain/anchors.md specifies the file formats.
 package anchor
 
 import (
@@ -34,13 +39,13 @@ const (
 // ImportID is the [Hook.ID] of every [Import].
 const ImportID = "import"
 
-// Placeholder stands for the replaced fragment in the hunk of a [Replace].
+// Placeholder can be used in the hunk of a [Replace]. It expands to the replaced fragment.
 const Placeholder = "UPSTREAM"
 
 // Mark is the prefix of the comment above every applied hunk.
 const Mark = "// OBSERVER PATCH: "
 
-// Lines is an anchor: prefixes of consecutive lines, ignoring indentation.
+// Lines is an anchor. It matches consecutive lines that start with these strings, ignoring indentation.
 type Lines []string
 
 // String returns the lines joined by " / ".
@@ -49,7 +54,7 @@ func (l Lines) String() string { return strings.Join(l, lineBreak) }
 // lineBreak separates the lines of an anchor in messages.
 const lineBreak = " / "
 
-// Place is an anchor and its hunk, resolved for one release.
+// Place is an anchor and its hunk, resolved for one Kafka version.
 type Place struct {
 	// In lists the headers of the enclosing scopes, outermost first.
 	In []Lines
@@ -75,22 +80,23 @@ func (p Place) String() string {
 	return b.String()
 }
 
-// Hook is one hunk at one anchor. Entries with the same ID together implement one rule.
+// Hook is one hunk at one anchor. Hooks with the same ID are parts of one logical change.
 type Hook struct {
 	ID string
-	// Why is the reason, one line; it is written above the change.
+	// Why is a one-line reason, which is written as a comment above the change.
 	Why      string
 	Modes    []release.Mode
 	Releases Range
-	// Place applies to the newest release; see [Hook.PlaceIn] for the others.
+	// Place applies to the newest Kafka version. [Hook.PlaceIn] adapts it to older versions.
 	Place Place
 	Older Substitutions
 	// Pos is the location of the anchor's definition: "anchors/Partition.yaml:12".
 	Pos string
-	// Hunk is the name of the region with the code, and HunkPos the location of its header.
+	// Hunk is the name of the region in patches/ that contains the code. HunkPos is the location of the region's header.
 	Hunk    string
 	HunkPos Position
-	// standIn takes the place of this hook in the layers before its own. It is nil for most hooks.
+	// standIn is a simpler version of this hook, which is used when the hook's [Layer] is omitted. It is nil for most
+	// hooks.
 	standIn *Hook
 }
 
@@ -100,10 +106,10 @@ type Position struct {
 	Line int
 }
 
-// String returns the form that editors follow: "patches/core/Partition.scala:4".
+// String formats the position as file:line, for example "patches/core/Partition.scala:4".
 func (p Position) String() string { return fmt.Sprintf("%s:%d", p.File, p.Line) }
 
-// PlaceIn returns h.Place with the substitutions for the target's release.
+// PlaceIn returns h.Place with the substitutions for the target's Kafka version applied.
 func (h Hook) PlaceIn(t release.Target) Place {
 	older := h.Older.For(t.Release.Version)
 	p := h.Place
@@ -122,9 +128,9 @@ func (h Hook) PlaceIn(t release.Target) Place {
 	return p
 }
 
-// Split divides the releases of a hook for a repair in version v. The repaired hook applies from v up to, but not
-// including, the next supported version. The rest applies to all other releases of h, and is nil if there are none.
-// supported must be sorted, oldest first.
+// Split splits the version range of h, so that the hook can be changed for Kafka version v alone. The hook repaired
+// applies from v up to, but not including, the next supported version. The hook rest applies to all other versions of
+// h, and is nil if there are none. supported must be sorted, oldest first.
 func (h Hook) Split(v *semver.Version, supported []release.Release) (repaired Hook, rest *Hook) {
 	repaired = h
 	repaired.Older = h.Older.For(v)
@@ -156,20 +162,20 @@ func (h Hook) appliesTo(t release.Target) bool {
 type FileHooks struct {
 	// Path is relative to the root of upstream's repository.
 	Path string
-	// New is the text of a file that upstream does not have; Hooks is empty then.
+	// New is the content of a file that the patch adds. If it is set, Hooks is empty.
 	New []byte
-	// Older lists the substitutions for older releases that were applied to New.
+	// Older lists the substitutions for older Kafka versions that were applied to New.
 	Older Substitutions
 	Hooks []Hook
 }
 
-// Catalog holds the hooks and new classes of all releases. It is immutable.
+// Catalog holds the hooks and new classes for all Kafka versions. It is immutable.
 type Catalog struct {
 	hooks map[string][]Hook
-	// classes has a hook for each new class, whose body is the whole file.
+	// classes maps the path of each new class to a hook whose body is the entire file.
 	classes map[string]Hook
 	series  series
-	// omitted has the IDs of the hooks, and the names of the classes, whose layers are left out; see [Catalog.Prefix].
+	// omitted lists the hook IDs and class names of the layers that are left out; see [Catalog.Prefix].
 	omitted []string
 	digest  string
 }
@@ -199,7 +205,8 @@ func (c *Catalog) For(t release.Target) []FileHooks {
 	return out
 }
 
-// resolve returns what a target has of a hook or class: the hook itself, its stand-in, or nothing.
+// resolve returns the version of h to use for a target, which is h itself or its stand-in. It returns false if the
+// target uses neither.
 func (c *Catalog) resolve(h Hook, t release.Target) (Hook, bool) {
 	switch {
 	case !h.appliesTo(t):
@@ -212,8 +219,8 @@ func (c *Catalog) resolve(h Hook, t release.Target) (Hook, bool) {
 	return Hook{}, false
 }
 
-// hooksOf returns the hooks of one file for a target. An import that only the hunks of other targets use is left out,
-// because it would cause an unused-import warning.
+// hooksOf returns the hooks of one file for a target. It omits imports that are needed only for other targets, because
+// they would cause unused-import warnings.
 func (c *Catalog) hooksOf(path string, t release.Target) []Hook {
 	var hooks []Hook
 	var usedAnywhere, usedHere []string
@@ -240,7 +247,8 @@ func (p Place) usedNames() []string {
 	return identifier.FindAllString(p.Body, -1)
 }
 
-// importedNames returns the names that an import provides. Scala's wildcard is taken to provide the patch's classes.
+// importedNames returns the names that an import provides. A Scala wildcard import is assumed to provide all classes
+// that the patch adds.
 func (c *Catalog) importedNames(p Place) []string {
 	if p.Op != Import {
 		return nil
@@ -253,7 +261,7 @@ func (c *Catalog) importedNames(p Place) []string {
 	return identifier.FindAllString(selectors, -1)
 }
 
-// Modules returns the sorted directories of the modules that the patch changes in a release, in any mode.
+// Modules returns the sorted directories of the modules that the patch changes in a Kafka version, in any mode.
 func (c *Catalog) Modules(r release.Release) []string {
 	modules := map[string]bool{}
 	for _, f := range c.For(release.Target{Release: r, Mode: release.Both}) {

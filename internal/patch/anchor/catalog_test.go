@@ -20,7 +20,7 @@ func target(version string, mode release.Mode) release.Target {
 	}
 }
 
-// data makes the tool's data from pairs of path and text.
+// data returns a file system for ReadCatalog, given alternating paths and file contents.
 func data(pairs ...string) fstest.MapFS {
 	fsys := fstest.MapFS{}
 	for i := 0; i < len(pairs); i += 2 {
@@ -94,19 +94,19 @@ func TestReadCatalogErrors(t *testing.T) {
 			name:    "at without replace",
 			anchors: head + "  at: x\n",
 			hunks:   ok,
-			want:    `replace: "": expected a part of the line`,
+			want:    `replace: "": expected part of one line`,
 		},
 		{
 			name:    "replace without at",
 			anchors: insert + "  replace: y\n",
 			hunks:   ok,
-			want:    `replace: "y": expected a part of the line`,
+			want:    `replace: "y": expected part of one line`,
 		},
 		{
 			name:    "multiline fragment",
 			anchors: head + "  at: x\n  replace: \"a\\nb\"\n",
 			hunks:   ok,
-			want:    "expected a part of the line",
+			want:    "expected part of one line",
 		},
 		{
 			name:    "unused older",
@@ -181,7 +181,7 @@ func TestReadCatalogReportsAllErrors(t *testing.T) {
 	))
 	assert.ErrorContains(t, err, "anchors/A.yaml:3")
 	assert.ErrorContains(t, err, "anchors/B.yaml:4")
-	assert.ErrorContains(t, err, "anchors/C.yaml: another YAML file is about a/Pond.scala")
+	assert.ErrorContains(t, err, "anchors/C.yaml: another YAML file also defines hooks for a/Pond.scala")
 	assert.ErrorContains(t, err, "patches/a/Orphan.scala: no file in anchors/ refers to it")
 	assert.ErrorContains(t, err, "patches/a/b/Deep.scala: expected patches/MODULE/FILE")
 	_, err = anchor.ReadCatalog(data("patches/a/Duck.scala", "quack()\n"))

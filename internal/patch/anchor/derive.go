@@ -9,9 +9,11 @@ import (
 // maxAnchorLines limits the consecutive lines of a derived anchor or header.
 const maxAnchorLines = 4
 
-// Derive returns the shortest anchor that identifies a 1-based line of src for op, without Fragment and Body. It
-// names the enclosing method even if the line is unique in the file: otherwise the hunk could silently follow that
-// text into another method. ok is false for a blank line, and for one that nothing tells apart from another.
+// Derive returns the shortest anchor (line pattern) that identifies a 1-based line of src for op. The result has no
+// Fragment or Body. ok is false if the line is blank or cannot be distinguished from another line.
+//
+// The anchor is limited to the enclosing method even if the line is unique in the file. Otherwise, if upstream moved
+// the line to another method, the patch would silently be applied there.
 func Derive(src []byte, line int, op Op) (place Place, ok bool) {
 	return newSourceFile("", src).derive(line-1, op)
 }
@@ -31,7 +33,8 @@ func (f sourceFile) derive(at int, op Op) (Place, bool) {
 	return Place{}, false
 }
 
-// enclosing returns the indexes of the headers whose scopes contain line at, outermost first.
+// enclosing returns the indexes of the header lines of the classes, methods and blocks that contain the line with index
+// at, outermost first.
 func (f sourceFile) enclosing(at int) []int {
 	var headers []int
 	depth := len(f.indent(at))
@@ -46,7 +49,8 @@ func (f sourceFile) enclosing(at int) []int {
 
 var typeHeader = regexp.MustCompile(`\b(class|object|trait|interface|enum|record) \w`)
 
-// scopeChoices returns the lists of headers that may scope line at, simplest first.
+// scopeChoices returns the candidate values of [Place.In] for the line with index at, simplest first. Each candidate is
+// a list of header line indexes.
 func (f sourceFile) scopeChoices(at int) [][]int {
 	headers := f.enclosing(at)
 	member := slices.IndexFunc(headers, func(i int) bool { return !typeHeader.MatchString(f.trimmed[i]) })
@@ -60,7 +64,7 @@ func (f sourceFile) scopeChoices(at int) [][]int {
 	return choices
 }
 
-// deriveIn returns a place with the given headers, in which neither they nor the anchor have more than limit lines.
+// deriveIn derives a place that is scoped by the given headers. Each header and the anchor may use at most limit lines.
 func (f sourceFile) deriveIn(headers []int, at int, op Op, limit int) (Place, bool) {
 	place := Place{Op: op}
 	scope := f.whole()
@@ -77,8 +81,8 @@ func (f sourceFile) deriveIn(headers []int, at int, op Op, limit int) (Place, bo
 	return place, place.Anchor != nil
 }
 
-// shortest returns the shortest anchor of at most limit lines that matches only at line at, or nil. The anchor begins
-// at that line, except for After, where it ends there.
+// shortest returns the shortest anchor of at most limit lines that matches only the line with index at, or nil. For
+// After, the anchor ends at that line. For the other operations, it begins there.
 func (f sourceFile) shortest(at int, op Op, scope span, limit int) Lines {
 	for count := 1; count <= limit; count++ {
 		from := at
@@ -132,7 +136,8 @@ func hasName(text string) bool {
 	})
 }
 
-// prefixes returns the beginnings of a trimmed line that can be anchors, shortest first. They end with a whole word.
+// prefixes returns the prefixes of a trimmed line that are usable as anchors, shortest first. A prefix never ends in
+// the middle of a word.
 func prefixes(line string) []string {
 	var all []string
 	least := len(declaration.FindString(line))

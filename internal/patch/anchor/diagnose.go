@@ -5,13 +5,16 @@ import (
 	"strings"
 )
 
-// minRenameSimilarity is the similarity from which a line counts as the renamed anchor.
+// This file determines why an anchor, the pattern that locates a change in a Kafka source file, failed to match.
+// The result is a [Mismatch] with a likely [Cause].
+
+// minRenameSimilarity is the minimum similarity for a line to count as a renamed version of the anchor.
 const minRenameSimilarity = 0.6
 
 // maxGap is the maximum number of lines that findApart allows between two lines of an anchor.
 const maxGap = 5
 
-// mismatch returns a mismatch of the hook that points at the lines with the given indexes.
+// mismatch returns a Mismatch for s.hook. at lists the indexes of the lines to report.
 func (s search) mismatch(cause Cause, wanted string, at ...int) *Mismatch {
 	m := &Mismatch{Hook: s.hook.ID, Path: s.path, Pos: s.hook.Pos, Cause: cause, Wanted: wanted}
 	for _, i := range at {
@@ -33,7 +36,7 @@ func (s search) duplicated(wanted string, at []int) *Mismatch {
 	return m
 }
 
-// diagnoseAnchor is like diagnose, for the anchor itself, which may be gone because upstream adopted the hunk.
+// diagnoseAnchor is like diagnose, but first checks whether the anchor is missing because upstream adopted the hunk.
 func (s search) diagnoseAnchor(at []int, scope span) *Mismatch {
 	if len(at) == 0 {
 		if there, ok := s.findAdopted(scope); ok {
@@ -85,7 +88,8 @@ func (s search) hasAnchor(headers []Lines, scope span) bool {
 	return len(s.matches(s.place.Anchor, scope)) == 1
 }
 
-// diagnose explains why a header or an anchor does not match exactly once in a scope. at has its matches there.
+// diagnose explains why a header or an anchor does not match exactly once in a scope. at lists the indexes of its
+// matches in the scope.
 func (s search) diagnose(wanted Lines, at []int, scope span) *Mismatch {
 	if len(at) > 0 {
 		return s.duplicated(wanted.String(), at)
@@ -118,20 +122,22 @@ func looksRenamed(candidates []Candidate) bool {
 	return len(candidates) > 0 && candidates[0].Similarity >= minRenameSimilarity
 }
 
-// diagnoseFragment explains why the anchored lines do not have the fragment exactly once. at has its occurrences.
+// diagnoseFragment explains why the anchored lines do not contain the fragment exactly once. at lists the line indexes
+// of its occurrences.
 func (s search) diagnoseFragment(at []int, anchored span) *Mismatch {
 	if len(at) > 0 {
 		return s.duplicated(s.place.Fragment, at)
 	}
 	m := s.mismatch(Renamed, s.place.Fragment)
 	for i := anchored.from; i < anchored.to; i++ {
-		// The line begins with the anchor, or it would not be anchored.
+		// The similarity is 1, because the anchor itself matched this line.
 		m.Candidates = append(m.Candidates, Candidate{Line: i + 1, Similarity: 1, Excerpt: Excerpt(s.trimmed[i])})
 	}
 	return m
 }
 
-// findAdopted returns where upstream has the hunk's code: a replacement in the scope, an insertion anywhere.
+// findAdopted returns the index of the line at which upstream's file already contains the hunk's code. It looks for a
+// replacement only in scope, and for an insertion in the entire file.
 func (s search) findAdopted(scope span) (at int, ok bool) {
 	if s.place.Op == Replace {
 		return s.findReplaced(scope)
@@ -177,10 +183,11 @@ func (s search) findAdjacent(anchored span) (at int, ok bool) {
 	return code[0], true
 }
 
-// findReplaced returns the index of a line that already has the replacement. Multi-line replacements are not detected.
+// findReplaced returns the index of a line that already contains the replacement. Multi-line replacements are not
+// detected.
 func (s search) findReplaced(in span) (at int, ok bool) {
 	replacement := Fill(s.place.Body, s.place.Fragment)
-	// A replacement that only shortens the fragment is part of the unchanged line, too.
+	// If the replacement is a substring of the fragment, the unchanged line contains it too, so finding it means nothing.
 	if strings.Contains(replacement, "\n") || strings.Contains(s.place.Fragment, replacement) {
 		return 0, false
 	}
@@ -204,7 +211,8 @@ func (f sourceFile) findApart(wanted Lines, in span) []int {
 	return found[0]
 }
 
-// traceBack returns an index for each line of an anchor, given that of the last line, or nil if one is too far away.
+// traceBack searches upward from last, where the last line of an anchor matched, for the anchor's other lines. It
+// returns the index of each line, or nil if there is a gap of more than maxGap lines.
 func (f sourceFile) traceBack(wanted Lines, last int, in span) []int {
 	at := []int{last}
 	for _, line := range slices.Backward(wanted[:len(wanted)-1]) {

@@ -19,7 +19,8 @@ func mismatchIn(t *testing.T, src, place, body string) anchor.Mismatch {
 	return mismatches[0]
 }
 
-// A hunk that upstream has adopted must not be applied a second time, and a lookalike must not block it.
+// If upstream already contains a hunk's code, the hunk must not be applied again. Code that is merely similar must not
+// prevent it from being applied.
 func TestHunkIsAlreadyUpstream(t *testing.T) {
 	const (
 		before  = "before: feed()"
@@ -119,7 +120,7 @@ func TestMismatchMessage(t *testing.T) {
 			src:   "one\nx\ntwo\n",
 			place: "before: [one, two]",
 			want: `moved: expected once, found 0: "one / two" at line 1, 3, ` +
-				"outside its scope or no longer one after the other (POS)",
+				"outside its scope or no longer on consecutive lines (POS)",
 		},
 		{
 			name:  "just similar enough to be renamed, best first",

@@ -7,8 +7,8 @@ import (
 	"path"
 )
 
-// Digest returns the hex SHA-256 over the files that the catalog was read from. It identifies the patch without
-// upstream's sources: for a given target, the same digest means the same diff. The reverse does not hold.
+// Digest returns the hex SHA-256 of the files in anchors/ and patches/. It identifies the patch without needing Kafka's
+// sources. For a given target, equal digests imply equal diffs, but different digests can also yield the same diff.
 func (c *Catalog) Digest() string { return c.digest }
 
 func digestFiles(fsys fs.FS, s series) (string, error) {
@@ -26,7 +26,7 @@ func digestFiles(fsys fs.FS, s series) (string, error) {
 				return nil // such as patches/README.md
 			}
 			if name == SeriesFile {
-				return nil // only the members of the minimal profile affect a diff
+				return nil // the only part that affects a diff, the minimal profile, was hashed above
 			}
 
 			text, err := fs.ReadFile(fsys, name)

@@ -14,20 +14,21 @@ import (
 	"github.com/samber/lo"
 )
 
-// Editor collects changes to anchors/ and patches/ in memory. Entries and regions that it does not change keep their
-// text. Its methods take the path of an upstream file.
+// Editor collects changes to anchors/ and patches/ in memory. It preserves the formatting and comments of everything
+// that it does not change. The file argument of its methods is a path in Kafka's source tree.
 type Editor struct {
 	data    fs.FS
 	catalog *Catalog
 	drafts  map[string]*draft
 }
 
-// draft is the pair of files that has the hooks of one upstream file.
+// draft holds the two files that define the hooks for one Kafka source file: the YAML file in anchors/ and the code in
+// patches/.
 type draft struct {
 	name  string
 	doc   document
 	hunks []byte
-	// head and tail are the text around the entries, and indent precedes the dash of each.
+	// head and tail are the YAML text before and after the list of anchors. indent is the indentation of the list.
 	head    string
 	tail    string
 	indent  string
@@ -36,7 +37,7 @@ type draft struct {
 
 type draftEntry struct {
 	anchorEntry
-	// above has the comments before the entry. text is empty once the entry has changed.
+	// above holds the comments before the entry. text is the original YAML, or empty if the entry has changed.
 	above string
 	text  string
 }
@@ -82,7 +83,7 @@ func (e *Editor) create(file string) (*draft, error) {
 
 	for _, needed := range []string{name, PatchFile(file)} {
 		if isTaken(needed) {
-			return nil, fmt.Errorf("%s: %s belongs to another file of that name; choose a place in a different file",
+			return nil, fmt.Errorf("%s: %s is used for another file with the same name; put the hunk in a different file",
 				file, needed)
 		}
 	}
@@ -134,7 +135,7 @@ func (d *draft) indexOf(pos string) int {
 	return slices.IndexFunc(d.entries, func(e *draftEntry) bool { return fmt.Sprintf("%s:%d", d.name, e.line) == pos })
 }
 
-// HasHunk reports whether the file has a region of that name.
+// HasHunk reports whether a hunk with the given name exists for file.
 func (e *Editor) HasHunk(file, name string) (bool, error) {
 	d, err := e.open(file)
 	if err != nil {
@@ -144,7 +145,7 @@ func (e *Editor) HasHunk(file, name string) (bool, error) {
 	return indexOfHunk(hunks, name) >= 0, err
 }
 
-// PutHunk writes the reason and the code of a hook to its region, which it appends if there is none.
+// PutHunk writes the reason and the code of a hook to its region in patches/. It appends the region if necessary.
 func (e *Editor) PutHunk(file string, hook Hook) error {
 	d, err := e.open(file)
 	if err != nil {
@@ -173,9 +174,9 @@ func (e *Editor) Update(file string, hook Hook) error {
 	return nil
 }
 
-// Add inserts an entry for hook before the entry whose [Hook.Pos] is ahead. If there is no such entry, the new entry
-// goes after the entry at hook.Pos or, failing that, at the end. A hook without modes or releases inherits them from
-// the file.
+// Add inserts an entry for hook before the entry whose [Hook.Pos] equals ahead. If there is no such entry, the new
+// entry goes after the entry at hook.Pos or, failing that, at the end. A hook without Modes or Releases inherits them
+// from the file.
 func (e *Editor) Add(file string, hook Hook, ahead string) error {
 	d, err := e.open(file)
 	if err != nil {
@@ -193,7 +194,7 @@ func (e *Editor) Add(file string, hook Hook, ahead string) error {
 	return nil
 }
 
-// AddImport adds a name, such as "java.util.Set", to the imports of a file unless they have it.
+// AddImport adds a name, such as "java.util.Set", to the imports of a file, unless it is already listed.
 func (e *Editor) AddImport(file, name string) error {
 	d, err := e.open(file)
 	if err != nil || slices.Contains(d.doc.Import, name) {
@@ -290,7 +291,7 @@ func entryOf(h Hook, doc document) anchorEntry {
 	return entry
 }
 
-// pruneOlder removes the substitutions of text that the hook no longer has, and reports whether there were any.
+// pruneOlder removes the substitutions whose From text no longer occurs in the hook. It reports whether it removed any.
 func (h *anchorEntry) pruneOlder(body string) bool {
 	texts := slices.Concat(slices.Concat(h.In...), h.Before, h.After, h.At, lineList{h.Replace, body})
 	count := len(h.Older)

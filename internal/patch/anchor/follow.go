@@ -32,8 +32,9 @@ type LineChange struct {
 	Proposal *Proposal `json:"proposal,omitempty"`
 }
 
-// Follow traces the line of a match in oldSrc through the diff to newSrc, which is the same file in target t. The
-// result is only a suggestion for a person; [Locate] never uses it. The match must not be that of an import.
+// Follow finds out what happened to an anchored line between two versions of a Kafka source file. match is the line's
+// location in oldSrc, and must not be an import. newSrc is the file in target t. The result is only a suggestion for a
+// maintainer, and [Locate] never uses it.
 func Follow(match Match, oldSrc, newSrc []byte, t release.Target) LineChange {
 	d := diffFiles(newSourceFile(match.Path, oldSrc), newSourceFile(match.Path, newSrc))
 	from := match.Start - 1
@@ -89,8 +90,9 @@ func diffFiles(before, after sourceFile) fileDiff {
 	return d
 }
 
-// expected returns the new lines between the nearest unchanged lines above and below the old line from. Blank lines and
-// lone braces do not count as unchanged, because a diff pairs them arbitrarily.
+// expected returns the range of the new file in which to expect the old line with index from. The range lies between
+// the nearest unchanged lines above and below. Blank lines and lone braces do not count as unchanged, because a diff
+// pairs them arbitrarily.
 func (d fileDiff) expected(from int) span {
 	between := d.new.whole()
 	for to, origin := range d.origin {
@@ -105,7 +107,7 @@ func (d fileDiff) expected(from int) span {
 	return between
 }
 
-// successor returns the index of the new line that the old line from has become. fragment may be empty.
+// successor returns the index of the new line that corresponds to the old line with index from. fragment may be empty.
 func (d fileDiff) successor(from int, fragment string) (at int, ok bool) {
 	line := d.old.trimmed[from]
 	method := d.old.methodAt(from)
@@ -145,8 +147,9 @@ func (d fileDiff) successor(from int, fragment string) (at int, ok bool) {
 	return at, ok
 }
 
-// belongsToOther reports whether the new line to continues an old line other than from. When upstream reorders methods,
-// the diff can pair equal lines of different methods, or show them as added, so the methods are compared too.
+// belongsToOther reports whether d.new.lines[to] corresponds to an old line other than d.old.lines[from]. It also
+// compares the enclosing methods. When upstream reorders methods, the diff can pair equal lines of different methods,
+// or show them as added.
 func (d fileDiff) belongsToOther(to, from int) bool {
 	method := d.new.methodAt(to)
 	origin, unchanged := d.origin[to]
@@ -161,7 +164,8 @@ func (d fileDiff) belongsToOther(to, from int) bool {
 	return unchanged && origin != from
 }
 
-// endOfWrappedLine returns the last of the new lines into which the old line from was wrapped, given the first.
+// endOfWrappedLine handles an old line (index from) that upstream wrapped into several lines. Given the index of the
+// first new line, it returns the index of the last.
 func (d fileDiff) endOfWrappedLine(from, first int) int {
 	open := 0
 	for to := first; to < len(d.new.trimmed); to++ {
@@ -174,7 +178,7 @@ func (d fileDiff) endOfWrappedLine(from, first int) int {
 
 func openParentheses(code string) int { return strings.Count(code, "(") - strings.Count(code, ")") }
 
-// methodAt returns the name of the method or field that line at declares or belongs to.
+// methodAt returns the name of the method or field that contains the line with index at.
 func (f sourceFile) methodAt(at int) string {
 	for _, i := range f.enclosing(at) {
 		if !typeHeader.MatchString(f.trimmed[i]) {
@@ -226,7 +230,7 @@ func followFragment(fragment, oldLine, newLine string) string {
 		}
 	}
 	if start >= 0 && fragment == firstArgument(oldLine[oldStart:]) {
-		return firstArgument(newLine[start:]) // the diff cannot tell its end if the arguments after it changed too
+		return firstArgument(newLine[start:]) // more reliable than the diff if later arguments changed too
 	}
 	if start < 0 || end < start || openParentheses(newLine[start:end]) != openParentheses(fragment) {
 		return ""

@@ -10,7 +10,7 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// hunk is a named region of a file in patches/:
+// hunk is a piece of code that the patch adds to a Kafka source file. It is a named region of a file in patches/:
 //
 //	// region HOOK[/PART]: REASON
 //	code
@@ -75,8 +75,9 @@ func indexOfHunk(hunks []hunk, name string) int {
 	return slices.IndexFunc(hunks, func(h hunk) bool { return h.name == name })
 }
 
-// PutHunk returns the text of a file in patches/ with a new reason and new code in the named region, which it appends
-// if there is none. It fails if the text is malformed; file is used in errors.
+// PutHunk sets the reason and the code of the named region in text, which is the content of a file in patches/, and
+// returns the new content. It appends the region if necessary. It fails if text is malformed. file is used only in
+// errors.
 func PutHunk(file string, text []byte, name, why, body string) ([]byte, error) {
 	lines := SplitLines(text)
 	hunks, err := parseHunks(file, lines)
@@ -93,7 +94,7 @@ func PutHunk(file string, text []byte, name, why, body string) ([]byte, error) {
 	return []byte(strings.Join(lines, "")), nil
 }
 
-// IsMainSource reports whether a path in upstream's tree is that of a Java or Scala file which goes into a jar.
+// IsMainSource reports whether a path in upstream's tree is a Java or Scala file that is compiled into a jar.
 func IsMainSource(name string) bool { return strings.Contains(name, "/src/main/") && isSource(name) }
 
 // moduleOf returns the directory of the module of a path in upstream's tree, such as "core" or "storage/api".

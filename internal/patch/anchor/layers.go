@@ -16,7 +16,8 @@ import (
 // SeriesFile is the file of the catalog that divides the patch into layers.
 const SeriesFile = "patches/series.yaml"
 
-// Layer is a part of the patch that can be read as one commit.
+// Layer groups the hooks (changes to Kafka's files) and new classes of one feature. Each layer can be exported as one
+// commit. The minimal profile of the patch consists of the first few layers, and the full profile of all layers.
 type Layer struct {
 	// Name consists of lower-case words and hyphens. It becomes a part of a file name.
 	Name string `yaml:"name"`
@@ -58,8 +59,8 @@ func (s series) minimalLength() int {
 	return 1 + slices.IndexFunc(s.Layers, func(l Layer) bool { return l.Name == s.Minimal })
 }
 
-// Prefix returns the catalog of the first n of [Catalog.Layers]. A hunk or class of a later layer is left out, or
-// replaced by its stand-in.
+// Prefix returns a catalog with only the first n layers. The hunks and classes of later layers are omitted, or replaced
+// by their simpler versions in patches/stand-ins.
 func (c *Catalog) Prefix(n int) *Catalog {
 	prefix := *c
 	for _, layer := range c.series.Layers[n:] {
@@ -71,7 +72,7 @@ func (c *Catalog) Prefix(n int) *Catalog {
 // ClassName returns the name of the class in a source file: "Partition" for "kafka/cluster/Partition.scala".
 func ClassName(file string) string { return strings.TrimSuffix(path.Base(file), path.Ext(file)) }
 
-// Layers returns the layers in reading order. It fails unless every hook and every new class, of any release, is in
+// Layers returns the layers in order. It fails unless every hook and every new class, for any Kafka version, is in
 // exactly one layer. The error joins all problems.
 //
 // [ReadCatalog] does not check this, because layers do not affect the full profile: a maintainer can import and build a
@@ -79,7 +80,7 @@ func ClassName(file string) string { return strings.TrimSuffix(path.Base(file), 
 func (c *Catalog) Layers() ([]Layer, error) {
 	series := c.series
 	if len(series.Layers) == 0 {
-		return nil, fmt.Errorf("%s is missing; docs/internals/hooks.md describes how it lists the layers", SeriesFile)
+		return nil, fmt.Errorf("%s is missing; docs/maintain/anchors.md describes how it lists the layers", SeriesFile)
 	}
 
 	var r reader

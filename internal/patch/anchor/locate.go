@@ -8,10 +8,10 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// Match is the location of an anchor that matched exactly once.
+// Match is the location in a Kafka source file at which a [Hook] applies.
 type Match struct {
 	Hook string
-	// Why is written above the change; an import has none.
+	// Why is the comment that is written above the change. It is empty for an import.
 	Why string
 	// Path is relative to the root of upstream's repository.
 	Path string
@@ -29,7 +29,7 @@ type Match struct {
 	// Place describes the anchor for messages, and Pos is [Hook.Pos].
 	Place string
 	Pos   string
-	// Source is the catalog entry, before substitutions for older releases.
+	// Source is the catalog entry, before substitutions for older Kafka versions.
 	Source Hook
 }
 
@@ -114,7 +114,7 @@ func (s search) locate() (Match, *Mismatch) {
 		match.Indent = s.indent(anchored.from)
 	}
 
-	if addsStatement(match) && !s.takesStatement(match) {
+	if addsStatement(match) && !s.allowsStatement(match) {
 		mismatch := s.mismatch(NoBlock, s.place.Anchor.String(), match.Start-1)
 		mismatch.Count = 1
 		return Match{}, mismatch
@@ -124,8 +124,8 @@ func (s search) locate() (Match, *Mismatch) {
 
 var organizationPrefix = regexp.MustCompile(`^import \w+(\.\w+)?`)
 
-// locateImport places an import in sorted position among those of the same organization, such as org.apache, or after
-// all imports if there are none.
+// locateImport finds the sorted position of an import among the imports with the same prefix, such as org.apache. If
+// there are no such imports, the position is after the last import.
 func (s search) locateImport() (Match, *Mismatch) {
 	statement := s.place.Body
 	organization := organizationPrefix.FindString(statement)

@@ -49,7 +49,7 @@ class Shed {
 }
 `
 
-// hooks reads one hook from its place (YAML flow) and text, for farm.
+// hooks returns one hook for the file farm. place is its anchor in YAML flow syntax, and text is its code.
 func hooks(t *testing.T, place, text string) []anchor.Hook {
 	t.Helper()
 	c, err := anchor.ReadCatalog(data("anchors/Farm.yaml",

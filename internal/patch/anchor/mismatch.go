@@ -9,11 +9,11 @@ import (
 	"github.com/samber/lo"
 )
 
-// Cause is the likely reason for a mismatch.
+// Cause is the likely reason why an anchor, the pattern that locates a [Hook] in a Kafka source file, did not match.
 type Cause string
 
 const (
-	// NoFile means that the tree does not have the file.
+	// NoFile means that the source file does not exist.
 	NoFile Cause = "no file"
 	// Patched means that the file already contains applied hunks.
 	Patched Cause = "already patched"
@@ -21,11 +21,11 @@ const (
 	Present Cause = "already upstream"
 	// Moved means that the anchor matches outside its scope, or that its lines are no longer consecutive.
 	Moved Cause = "moved"
-	// Renamed means that the scope has a similar line, or the anchor in a method of another name.
+	// Renamed means that the scope contains a similar line, or that the anchor matches in a method with a different name.
 	Renamed Cause = "renamed"
 	// Duplicated means that the anchor matches more than once.
 	Duplicated Cause = "duplicated"
-	// Deleted means that the scope has no similar line.
+	// Deleted means that the scope contains no similar line.
 	Deleted Cause = "deleted"
 	// NoBlock means that the anchor matches once, but the hunk would add a statement to a body without braces, or in
 	// the middle of an expression.
@@ -83,7 +83,7 @@ func (m Mismatch) String() string {
 	if m.Cause == Moved {
 		b.WriteString(", outside its scope")
 		if len(m.Lines) > 1 && strings.Contains(m.Wanted, lineBreak) {
-			b.WriteString(" or no longer one after the other")
+			b.WriteString(" or no longer on consecutive lines")
 		}
 	}
 

@@ -10,7 +10,7 @@ import (
 	"github.com/sergi/go-diff/diffmatchpatch"
 )
 
-// Older is a text substitution that adapts a hook or a new class to a range of older releases.
+// Older is a text substitution that adapts a [Hook] or a new class to a range of older Kafka versions.
 type Older struct {
 	Releases Range
 	From     string
@@ -20,7 +20,7 @@ type Older struct {
 // Substitutions are applied in order.
 type Substitutions []Older
 
-// For returns the substitutions that apply to a release.
+// For returns the substitutions that apply to Kafka version v.
 func (s Substitutions) For(v *semver.Version) Substitutions {
 	return slices.DeleteFunc(slices.Clone(s), func(o Older) bool { return !o.Releases.Matches(v) })
 }

@@ -14,12 +14,13 @@ import (
 // containedSimilarity is the similarity given to a line that contains the anchor after other text, such as "return".
 const containedSimilarity = 0.95
 
-// Proposal is the likely new place of a hook whose anchor does not match. A person has to confirm it.
+// Proposal is the likely new location of a [Hook] whose anchor no longer matches Kafka's source. A maintainer must
+// confirm it.
 type Proposal struct {
 	Path string `json:"path"`
 	// Line is the 1-based number of the anchored line.
 	Line int `json:"line"`
-	// Entry is the anchor in the format of anchors/, for the releases of the given hook; see [Hook.Split].
+	// Entry is the proposed YAML entry for anchors/. It has the version range of the given hook; see [Hook.Split].
 	Entry string `json:"entry"`
 	// Match is where the hunk would go.
 	Match Match `json:"-"`
@@ -30,7 +31,8 @@ type lookalike struct {
 	file   sourceFile
 	at     int
 	anchor float64
-	// scope compares the innermost header, and is 1 if the hook has none; outer is the sum over the other headers.
+	// scope is the similarity of the innermost scope header, or 1 if the hook has no scope. outer is the sum of the
+	// similarities of the other headers.
 	scope float64
 	outer float64
 }
@@ -119,7 +121,8 @@ func nameIn(header string) string {
 	return header
 }
 
-// headerSimilarity compares a header by name with those that enclose line at, and returns the best result.
+// headerSimilarity compares the name in header with the name of each scope that encloses the line with index at. It
+// returns the highest similarity.
 func (f sourceFile) headerSimilarity(header Lines, at int) float64 {
 	most := 0.0
 	for _, i := range f.enclosing(at) {

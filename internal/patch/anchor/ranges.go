@@ -7,13 +7,13 @@ import (
 	"github.com/Masterminds/semver/v3"
 )
 
-// Range is a set of releases in semver's notation, e.g. ">=3.7 <4". The zero Range is all.
+// Range is a set of Kafka versions in semver notation, e.g. ">=3.7 <4". The zero Range matches all versions.
 type Range struct {
 	text        string
 	constraints *semver.Constraints
 }
 
-// parseRange reads a range; the empty text is all releases.
+// parseRange parses a range. The empty string matches all versions.
 func parseRange(text string) (Range, error) {
 	if text == "" {
 		return Range{}, nil
@@ -46,7 +46,7 @@ func Boundary(v *semver.Version) string {
 	return strings.TrimSuffix(fmt.Sprintf("%d.%d.%d", v.Major(), v.Minor(), v.Patch()), ".0")
 }
 
-// and returns the releases of r that also satisfy a comparison, such as "<4.4".
+// and returns the versions in r that also satisfy a comparison, such as "<4.4".
 func (r Range) and(comparison string) Range {
 	alternatives := strings.Split(r.text, "||")
 	for i, text := range alternatives {
@@ -56,7 +56,7 @@ func (r Range) and(comparison string) Range {
 	return narrowed
 }
 
-// BeginsAt reports whether the range lacks the releases just before v.
+// BeginsAt reports whether the range excludes the version immediately before v.
 func (r Range) BeginsAt(v *semver.Version) bool {
 	const last = 9999
 	switch {

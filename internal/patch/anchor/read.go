@@ -18,7 +18,8 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// document is a file in anchors/. docs/internals/hooks.md specifies the format.
+// document is a YAML file in anchors/. It lists where the hunks (code regions) of one file in patches/ go in a Kafka
+// source file. docs/maintain/anchors.md specifies the format.
 type document struct {
 	File     string        `yaml:"file"`
 	Releases string        `yaml:"releases"`
@@ -86,7 +87,7 @@ func parseDocument(name string, text []byte) (d document, err error) {
 		return d, locateError(name, err)
 	}
 	if len(file.Docs) != 1 || file.Docs[0].Body == nil {
-		return d, fmt.Errorf("%s: expected one YAML document with file and anchors, as docs/internals/hooks.md describes",
+		return d, fmt.Errorf("%s: expected one YAML document with file and anchors, as docs/maintain/anchors.md describes",
 			name)
 	}
 
@@ -99,7 +100,7 @@ func parseDocument(name string, text []byte) (d document, err error) {
 func locateError(name string, err error) error {
 	if yamlErr, ok := errors.AsType[yaml.Error](err); ok {
 		if token := yamlErr.GetToken(); token != nil && token.Position != nil {
-			return fmt.Errorf("%s:%d: %s; docs/internals/hooks.md describes the format",
+			return fmt.Errorf("%s:%d: %s; docs/maintain/anchors.md describes the format",
 				name, token.Position.Line, yamlErr.GetMessage())
 		}
 	}
@@ -131,7 +132,7 @@ func ReadCatalog(fsys fs.FS) (*Catalog, error) {
 		}
 
 		if _, twice := c.hooks[d.File]; twice || c.classes[d.File].Pos != "" {
-			r.errorf(name, "another YAML file is about %s, too; write its hooks into one", d.File)
+			r.errorf(name, "another YAML file also defines hooks for %s; merge the two files", d.File)
 		}
 
 		if d.New {
@@ -179,7 +180,7 @@ func isSource(name string) bool { return path.Ext(name) == ".java" || path.Ext(n
 // reader collects errors, so that one run reports all of them.
 type reader struct {
 	fsys fs.FS
-	// described has the files in patches/ that a file in anchors/ refers to.
+	// described is the set of files in patches/ that a file in anchors/ refers to.
 	described map[string]bool
 	errs      []error
 }
@@ -197,7 +198,7 @@ func (r *reader) errorf(pos, format string, args ...any) {
 	r.errs = append(r.errs, fmt.Errorf("%s: %w", pos, fmt.Errorf(format, args...)))
 }
 
-// class reads a new class that is limited to some releases or modes, or differs between releases.
+// class reads a new class that is limited to some Kafka versions or modes, or that differs between versions.
 func (r *reader) class(name string, doc document) Hook {
 	h := Hook{
 		ID:       ClassName(doc.File),
@@ -206,7 +207,7 @@ func (r *reader) class(name string, doc document) Hook {
 		Pos:      name,
 	}
 	if doc.Anchors != nil || doc.Import != nil {
-		r.errorf(name, "a new class has neither anchors: nor import:")
+		r.errorf(name, "a new class cannot have 'anchors' or 'import'")
 	}
 
 	file := PatchFile(doc.File)
@@ -219,7 +220,7 @@ func (r *reader) class(name string, doc document) Hook {
 	if err != nil {
 		r.errorf(name, "%w", err)
 	} else if upstreamPath != doc.File {
-		r.errorf(name, "file %q: expected %s, which the package clause of %s gives", doc.File, upstreamPath, file)
+		r.errorf(name, "file %q: expected %s, according to the package clause of %s", doc.File, upstreamPath, file)
 	}
 
 	h.Place.Body = string(text)
@@ -235,7 +236,7 @@ func (r *reader) document(name string, doc document) []Hook {
 		r.errorf(name, "found no anchors")
 	}
 	if doc.Older != nil {
-		r.errorf(name, "older: belongs to an anchor, or to a file with 'new: true'")
+		r.errorf(name, "'older' is allowed only in an anchor, or in a file with 'new: true'")
 	}
 
 	hunkFile := PatchFile(doc.File)
@@ -299,7 +300,7 @@ func (r *reader) hook(h *Hook, entry anchorEntry, code hunk) {
 	h.Place.Body = code.body
 	hasFragment := strings.TrimSpace(entry.Replace) != ""
 	if hasFragment != (h.Place.Op == Replace) || strings.ContainsAny(entry.Replace, "\r\n") {
-		r.errorf(h.Pos, "hunk %s: replace: %q: expected a part of the line that at: names, and nothing without at:",
+		r.errorf(h.Pos, "hunk %s: replace: %q: expected part of one line; 'replace' and 'at' must be used together",
 			entry.Hunk, entry.Replace)
 	}
 	if err := checkBody(h.Place.Body, h.Place.Op); err != nil {
@@ -308,7 +309,7 @@ func (r *reader) hook(h *Hook, entry anchorEntry, code hunk) {
 	r.older(h, "hunk "+entry.Hunk, entry.Older)
 }
 
-// older validates and sets the substitutions of h. what names the hook in error messages.
+// older validates and sets the substitutions of h. The argument what identifies the hook in error messages.
 func (r *reader) older(h *Hook, what string, entries []olderEntry) {
 	for _, older := range entries {
 		h.Older = append(h.Older, Older{Releases: r.releases(h.Pos, older.Releases), From: older.From, To: older.To})
@@ -386,7 +387,7 @@ func checkBody(text string, op Op) error {
 		allowed = 1
 	}
 	if n := len(placeholderWord.FindAllString(text, -1)); n > allowed {
-		return fmt.Errorf("found the word %s %d times; a replacement may have it once, for the text that it replaces",
+		return fmt.Errorf("found the word %s %d times; it is allowed only in a replacement, and only once",
 			Placeholder, n)
 	}
 	return nil

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// minCandidateSimilarity is the similarity from which a line is worth showing.
+	// minCandidateSimilarity is the minimum similarity for a line to be suggested when an anchor does not match.
 	minCandidateSimilarity = 0.3
 	// maxCandidates limits the similar lines in a mismatch.
 	maxCandidates = 3

@@ -80,7 +80,8 @@ func (f sourceFile) indent(i int) string {
 	return strings.TrimSuffix(line, strings.TrimLeft(line, " \t"))
 }
 
-// indentAfter returns the indentation for code that follows line i. If that line opens a block, it is the block's.
+// indentAfter returns the indentation for code that is inserted after line i. If that line opens a block, it returns
+// the indentation inside the block.
 func (f sourceFile) indentAfter(i int) string {
 	following := f.indexes(span{from: i + 1, to: len(f.lines)}, isNotBlank)
 	if len(following) > 0 && len(f.indent(following[0])) > len(f.indent(i)) {
@@ -104,7 +105,7 @@ func trimmedLines(text string, keep func(trimmed string) bool) []string {
 	return kept
 }
 
-// continuesHeader reports whether a non-blank line begins with a bracket that belongs to a header of several lines.
+// continuesHeader reports whether a non-blank line starts with ")", "]" or "{", and so continues a multi-line header.
 func continuesHeader(trimmed string) bool { return strings.ContainsAny(trimmed[:1], ")]{") }
 
 func isNotBlank(trimmed string) bool { return trimmed != "" }

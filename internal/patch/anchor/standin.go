@@ -8,8 +8,9 @@ import (
 	"strings"
 )
 
-// standInDir mirrors patches/. It has simpler versions of the few hunks and classes without which the layers before
-// their own would not compile. A stand-in has the name and the anchor of the code that replaces it.
+// standInDir holds the stand-ins, in the same layout as patches/. A stand-in is a simplified version of a hunk or class
+// that belongs to a later [Layer] of the patch, but that earlier layers need in order to compile. It is used when the
+// later layer is omitted, and has the same name and anchor as the full version.
 const standInDir = "patches/stand-ins"
 
 // readStandIns attaches each stand-in to its hook or class. A stand-in for something that does not exist is an error.
@@ -64,7 +65,7 @@ func (c *Catalog) addStandIns(file string, text []byte) error {
 	return nil
 }
 
-// hooksWithHunk returns a hook for each anchor of a hunk, given its file in patches/ and its name.
+// hooksWithHunk returns the hooks that use the named hunk of a file in patches/.
 func (c *Catalog) hooksWithHunk(file, name string) []*Hook {
 	var found []*Hook
 	for _, hooks := range c.hooks {

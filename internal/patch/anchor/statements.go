@@ -6,13 +6,15 @@ import (
 	"strings"
 )
 
-// An anchor still matches after upstream has removed the braces around it, but statements that a hunk adds there no
-// longer compile or, worse, push upstream's statement out of its branch. This file recognizes such places in
-// conventionally formatted Java and Scala. It is not a parser, and only ever refuses a match.
+// This file checks that a statement can be inserted where an anchor matched. An anchor still matches after upstream
+// removes the braces around the line. An inserted statement would then fail to compile or, worse, push upstream's
+// statement out of its branch. The check is a heuristic for conventionally formatted Java and Scala, not a parser. It
+// can only turn a match into a mismatch.
 
 var (
 	literalOrComment = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)'|/\*.*?\*/|//.*`)
-	// unfinishedEnd matches a line that needs the next one, and dependentStart a line that needs the previous one.
+	// unfinishedEnd matches a line that is continued on the next line. dependentStart matches a line that continues the
+	// previous line.
 	unfinishedEnd  = regexp.MustCompile(`(?:[=&|,.(?]|->|\s[-+*/]|\b(?:else|try|finally|do|yield))$`)
 	dependentStart = regexp.MustCompile(`^(?:[.&|?:)]|\{$|(?:else|catch|finally|yield)\b)`)
 	// conditionKeyword matches the text in front of the parenthesis that opens a condition.
@@ -119,8 +121,8 @@ func addsStatement(match Match) bool {
 	return false
 }
 
-// takesStatement reports whether a statement at the place of a match would be in a block, with the anchored code.
-func (f sourceFile) takesStatement(match Match) bool {
+// allowsStatement reports whether a statement that is added at match would be in the same block as the anchored code.
+func (f sourceFile) allowsStatement(match Match) bool {
 	if match.Op == Before {
 		return f.isBetweenStatements(match.Start - 1)
 	}
@@ -146,7 +148,8 @@ func (f sourceFile) isBetweenStatements(at int) bool {
 	return !f.codeAbove(at).isUnfinished() && !f.codeFrom(at).isDependent()
 }
 
-// startOfStatement returns the index of the line that opens the brackets or the chain of calls that a line ends.
+// startOfStatement returns the index of the first line of the statement that ends at line last. It follows brackets and
+// chained calls.
 func (f sourceFile) startOfStatement(last int) int {
 	unopened := 0
 	for at := last; at > 0; at-- {

@@ -166,7 +166,7 @@ func TestImportRefusesEditsOutsideHunks(t *testing.T) {
 			file:        partitionFile,
 			pattern:     `// OBSERVER PATCH: deleting`,
 			replacement: "// OBSERVER PATCH: removing",
-			wantStderr:  "no further hunk has this reason",
+			wantStderr:  "this comment matches no remaining hunk",
 		},
 	}
 	for _, test := range tests {
