@@ -248,7 +248,7 @@ func TestFailoverOfOneTopicLeavesInterruptedOneToResume(t *testing.T) {
 		require.Equal(c.t, advice.Failover, steps[0].Kind)
 		require.Empty(c.t, steps[0].Targets.Topics)
 		c.run(exit.Done, "failover --to d --fenced")
-		require.NotContains(c.t, c.run(exit.Failed, "status"), "has not reached its end")
+		require.NotContains(c.t, c.run(exit.Failed, "status"), "election has not finished")
 	})
 }
 

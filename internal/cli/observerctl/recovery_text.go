@@ -61,7 +61,7 @@ func (s *recoveryScreen) printPlanning(event recovery.Event) {
 	switch e := event.(type) {
 	case recovery.ExportUnreadable:
 		s.printf("Skipped an unreadable export: %s.", e.Err)
-	case recovery.TooManyToNote:
+	case recovery.TooManyElections:
 		s.printf("The cluster can store the truncation offsets of only %d partitions. In the others, a returning "+
 			"replica deletes its lost records if the new leader's log starts after them. Copy its disks first.", e.Limit)
 	case recovery.NothingToElect:

@@ -15,7 +15,7 @@ import (
 // alterBatch keeps requests below the controller's limit of 10,000 records per operation.
 const alterBatch = 1000
 
-// PartitionID names a partition.
+// PartitionID identifies a partition.
 type PartitionID struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
@@ -183,7 +183,7 @@ func (c *Client) AlterConfigs(ctx context.Context, changes ...ConfigChange) erro
 	return failed.err("change the configuration of")
 }
 
-// isForOneBroker reports whether a change has to be validated by the broker that it names.
+// isForOneBroker reports whether a change applies to a single broker, which must then validate the change itself.
 func isForOneBroker(change ConfigChange) bool {
 	return change.ResourceType == kmsg.ConfigResourceTypeBroker && change.ResourceName != ""
 }

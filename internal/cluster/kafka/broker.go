@@ -44,14 +44,14 @@ func (c *Client) FollowerRate(ctx context.Context, broker int32) (string, error)
 	return "", nil
 }
 
-// Disks has the log directories of each broker, by ID.
+// Disks maps broker IDs to their log directories.
 type Disks map[int32]Disk
 
 // Disk describes the online log directories of a broker, in bytes.
 type Disk struct {
-	// Logs has the size of each log.
+	// Logs maps each partition to the size of its log.
 	Logs map[PartitionID]int64
-	// Free has the usable space of each directory that reports it (KIP-827).
+	// Free lists the usable space of each directory that reports it (KIP-827).
 	Free []int64
 }
 

@@ -8,8 +8,9 @@ import (
 )
 
 const (
-	// zooKeeperBytes is the default of jute.maxbuffer, 1 MiB, less room for the cluster defaults that are not ours. All
-	// of them share one node. ZooKeeper answers a larger write by closing the broker's connection.
+	// zooKeeperBytes limits the total size of the observer.* settings in ZooKeeper mode. All cluster defaults share one
+	// ZooKeeper node, which jute.maxbuffer limits to 1 MiB by default, so this leaves some room for other settings.
+	// ZooKeeper responds to a larger write by closing the broker's connection.
 	zooKeeperBytes = 1_000_000
 	// A KRaft controller writes a change as one batch, of at most 8 MiB and 10,000 records.
 	kraftBytes   = 8_000_000

@@ -1,5 +1,8 @@
-// Package kafka is the protocol client of the cluster commands. It reads brokers, partitions and log positions into a
+// Package kafka is the Kafka protocol client of observerctl. It reads brokers, partitions and log positions into a
 // [Snapshot], and alters the observer configuration. It makes no operational decisions.
+//
+// An observer is a replica that fetches from the leader but stays out of the ISR. All other replicas are full replicas.
+// A note is state that observerctl stores in the cluster's dynamic configuration; see [NotePrefix].
 package kafka
 
 import (
@@ -30,15 +33,15 @@ const (
 	retryBackoff   = 200 * time.Millisecond
 )
 
-// How the tool introduces itself to brokers (KIP-511). An isolated broker turns other clients away, but serves this
-// name; see ObserverIsolation.java.
+// The client software name and version that are sent to brokers (KIP-511). A patched broker that is cut off from the
+// controllers can reject other clients, but still serves this name; see ObserverIsolation.java.
 const (
 	softwareName    = "observer-patch"
 	softwareVersion = "unknown"
 )
 
-// Timeouts say when a [Client] gives up on a broker. Zero selects the default. Tests on the real clock extend them,
-// because a process that gets no processor time looks like a broker that does not respond.
+// Timeouts specify how long a [Client] waits for a broker. Zero selects the default. Tests on the real clock extend
+// them, because a process that gets no processor time looks like a broker that does not respond.
 type Timeouts struct {
 	// Request is how long a broker may take to respond, at most 15 minutes.
 	Request time.Duration
@@ -101,13 +104,13 @@ func Connect(s Settings, warn func(string)) (*Client, error) {
 	return &Client{transport: transport, seeds: seeds, settings: s}, nil
 }
 
-// Name returns how the operator knows the cluster: by its context, or else by the bootstrap servers.
+// Name returns the cluster's name for messages, which is the context name or else the bootstrap servers.
 func (c *Client) Name() string { return cmp.Or(c.settings.Context, strings.Join(c.seeds, ",")) }
 
 // Close closes all connections.
 func (c *Client) Close() { c.transport.Close() }
 
-// errClosed replaces the text of [kgo.ErrFirstReadEOF], which knows no other cause than TLS and SASL.
+// errClosed replaces the text of [kgo.ErrFirstReadEOF], which suggests only TLS and SASL as causes.
 var errClosed = errors.New("the connection was closed, as a proxy does when its broker is down or waits for a quorum")
 
 // isClosedConnection reports whether a request has failed because its connection was closed. The error is a matter of
@@ -134,7 +137,7 @@ func (c *Client) explainUnreachable(err error) error {
 		return fmt.Errorf("%s does not expect SASL; is it the port of a controller?", where)
 	}
 	if _, refused := errors.AsType[*kerr.Error](err); refused {
-		return fmt.Errorf("%s refuses this client: %w", where, err)
+		return fmt.Errorf("%s rejects this client: %w", where, err)
 	}
 
 	var reason syscall.Errno
@@ -143,12 +146,12 @@ func (c *Client) explainUnreachable(err error) error {
 	switch {
 	case errors.As(err, &unknown):
 		err = errors.New("the certificate is signed by an unknown authority; " +
-			"name a trust store with ssl.truststore.location in --command-config")
+			"specify a trust store with ssl.truststore.location in --command-config")
 	case isClosedConnection(err) && c.brokerCount.Load() > 0: // the security settings have worked
 		err = errClosed
 	case isClosedConnection(err):
-		err = fmt.Errorf("%w. Name another broker; or does this port expect TLS or SASL (--command-config), "+
-			"or is it a controller's?", errClosed)
+		err = fmt.Errorf("%w. Try another broker, or check whether this port expects TLS or SASL (--command-config) "+
+			"or belongs to a controller", errClosed)
 	case errors.As(err, &dns):
 		err = fmt.Errorf("no address for %s", dns.Name)
 	case errors.As(err, &reason):
@@ -159,7 +162,7 @@ func (c *Client) explainUnreachable(err error) error {
 
 	hint := ""
 	if len(c.seeds) == 1 && errors.As(err, &reason) {
-		hint = "; if this broker is down, name another one"
+		hint = "; if this broker is down, specify another one"
 	}
 	return fmt.Errorf("cannot reach any broker of %s: %w%s", where, err, hint)
 }
@@ -189,8 +192,8 @@ func isTLSFailure(err error) bool {
 	return alert || untrusted || notTLS
 }
 
-// Reason formats err for operators. A Kafka error is shown by its protocol name, and an authorization failure also
-// names the required ACL, such as "READ on the topics".
+// Reason formats err for operators. A Kafka error is shown by its protocol name. For an authorization failure, the text
+// also includes the required ACL, such as "READ on the topics".
 func Reason(err error, acl string) string {
 	if _, closed := errors.AsType[*kgo.ErrFirstReadEOF](err); closed {
 		return errClosed.Error()

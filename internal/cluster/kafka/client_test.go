@@ -48,10 +48,10 @@ func TestConnectionErrorHints(t *testing.T) {
 			name:     "a trust store",
 			broker:   secure,
 			settings: "security.protocol=SSL",
-			want:     "signed by an unknown authority; name a trust store with ssl.truststore.location",
+			want:     "signed by an unknown authority; specify a trust store with ssl.truststore.location",
 		},
-		{name: "TLS", broker: secure, settings: "", want: "does this port expect TLS or SASL"},
-		{name: "a login", broker: kfake.EnableSASL(), settings: "", want: "does this port expect TLS or SASL"},
+		{name: "TLS", broker: secure, settings: "", want: "this port expects TLS or SASL"},
+		{name: "a login", broker: kfake.EnableSASL(), settings: "", want: "this port expects TLS or SASL"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

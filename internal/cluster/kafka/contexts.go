@@ -148,7 +148,7 @@ func (c *Contexts) Write(path string) error {
 // inherit its credentials. It fails if the context does not exist or no cluster is selected.
 func Resolve(flags Settings) (Settings, error) {
 	named := cmp.Or(flags.Context, os.Getenv(ContextVariable))
-	if named == "" && (len(flags.Bootstrap) > 0 || namesCluster(flags.CommandConfig)) {
+	if named == "" && (len(flags.Bootstrap) > 0 || setsBootstrap(flags.CommandConfig)) {
 		return flags, nil
 	}
 
@@ -202,8 +202,8 @@ func Resolve(flags Settings) (Settings, error) {
 	return s, nil
 }
 
-// namesCluster reports whether a client.properties sets bootstrap.servers. [Connect] reports errors in the file.
-func namesCluster(path string) bool {
+// setsBootstrap reports whether a client.properties sets bootstrap.servers. [Connect] reports errors in the file.
+func setsBootstrap(path string) bool {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // a pipe can be read only once
 		return false
 	}

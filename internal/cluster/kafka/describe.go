@@ -20,7 +20,7 @@ import (
 // controllerTimeout bounds requests that brokers forward, which block while there is no active controller.
 const controllerTimeout = 4 * time.Second
 
-// The ACLs that error messages name.
+// Descriptions of ACLs, for error messages.
 const (
 	describeCluster = "DESCRIBE on the cluster"
 	alterCluster    = "ALTER on the cluster"

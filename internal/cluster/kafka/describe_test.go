@@ -34,7 +34,7 @@ func TestSnapshotPrefersControllerAssignment(t *testing.T) {
 	require.Equal(t, []int32{3, 4}, s.BrokersWhere(func(b Broker) bool { return !b.Alive }))
 }
 
-// 'elect' prints a command with the names of topics, which people copy into a shell.
+// Topic names appear in suggested commands, which operators copy into a shell.
 func TestSnapshotRejectsIllegalTopicName(t *testing.T) {
 	fake, c := newFakeCluster(t, 1)
 	fake.ControlKey(int16(kmsg.Metadata), func(req kmsg.Request) (kmsg.Response, error, bool) {

@@ -10,9 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// compareEpochs sets Common and Diverged for all followers except in-sync full replicas; see [Snapshot.trusted]. Whole
-// epoch histories are read only for partitions that are leaderless, or have a follower whose log is not a prefix of the
-// leader's.
+// compareEpochs finds followers that have diverged from their leader, by comparing leader epochs (KIP-101). It sets
+// [Log.Common] and [Log.Diverged] for all followers except in-sync full replicas; see [Snapshot.trusted].
+//
+// To save requests, it reads complete epoch histories only if a partition has no leader, or if a follower's log is not
+// a prefix of the leader's.
 func (in *inspection) compareEpochs(ctx context.Context, s *Snapshot) {
 	followers := s.replicas(func(r replica) bool { return !r.trusted && r.comparable() })
 	failovers := s.Observers.Failovers()
@@ -41,7 +43,7 @@ func (in *inspection) compareEpochs(ctx context.Context, s *Snapshot) {
 			r.Diverged = endsBeyondCommon && !r.Empty()
 			r.Stalled = r.Stalled || endsBeyondCommon
 		} else if r.Problem != errChanged.Error() && leader.Problem != errChanged.Error() {
-			r.Diverged = r.End.Value > leader.End.Value // evident even without READ
+			r.Diverged = r.End.Value > leader.End.Value // fallback if the epochs could not be read
 		}
 	}
 
@@ -49,9 +51,10 @@ func (in *inspection) compareEpochs(ctx context.Context, s *Snapshot) {
 	in.readOffsets(ctx, tiered, earliestLocal, func(r replica, offset int64) { r.LocalStart = offset })
 }
 
-// applyFailovers corrects Common where the epoch histories disagree with the note of a failover. Either can be wrong:
-// retention and compaction distort a leader's epochs, and the noted election may never have happened. The leader
-// decides that from its records, so this sends it the fetch request that the follower would send.
+// applyFailovers corrects Common where the epoch histories disagree with the stored [Failovers]. Either source can be
+// wrong, because retention and compaction distort a leader's epochs, and a stored election may never have happened. The
+// leader can resolve the conflict from its records, so applyFailovers sends it the same fetch request that the follower
+// would send.
 func (in *inspection) applyFailovers(ctx context.Context, followers []replica, failovers Failovers) {
 	disputed := lo.Filter(followers, func(r replica, _ int) bool {
 		lostFrom := failovers.LostFrom(r.topic, r.partition.ID, r.LastEpoch.Value)
@@ -129,7 +132,7 @@ func (in *inspection) confirmPrefixes(ctx context.Context, followers []replica, 
 			switch {
 			case !expiredOnLeader:
 			case failovers.LostFrom(r.topic, r.partition.ID, NoEpoch) < r.End.Value:
-				candidates[r.Log].Epoch = NoEpoch // only the follower's own epochs can tell
+				candidates[r.Log].Epoch = NoEpoch // stop here; the follower's full history must be read
 			case r.End.Value <= previous.Value.End:
 				r.Common = r.End
 			}
@@ -137,8 +140,8 @@ func (in *inspection) confirmPrefixes(ctx context.Context, followers []replica, 
 	}
 }
 
-// ReadLeaderless reads the epoch histories and timestamps that [Client.Inspect] has left out, because a partition had a
-// leader. It completes a snapshot in which leaders are only assumed to be lost.
+// ReadLeaderless reads the epoch histories and timestamps of leaderless partitions. Call it after removing leaders from
+// a snapshot to simulate their loss, because [Client.Inspect] usually skips this data while there is a leader.
 func (c *Client) ReadLeaderless(ctx context.Context, s *Snapshot) {
 	unread := s.replicas(func(r replica) bool { return r.partition.Leader == None && !r.LastEpoch.Known })
 	for _, r := range unread {
@@ -180,7 +183,7 @@ func (in *inspection) readHistories(ctx context.Context, replicas []replica) {
 
 // findLatestEpochs starts each history with the last entry of the log's epoch cache, which it finds by bisection.
 func (in *inspection) findLatestEpochs(ctx context.Context, replicas []replica) {
-	// bounds are the epochs that are yet to be ruled in or out, inclusive.
+	// bounds is the inclusive range of epochs that remains to be searched.
 	type bounds struct {
 		low  int32
 		high int32
@@ -254,7 +257,7 @@ func (in *inspection) readEarlierEpochs(ctx context.Context, replicas []replica)
 				*complete[r.Log] = true
 			case e.Value.End >= r.End.Value: // the later epoch has no records
 				r.Epochs[0].Epoch = e.Value.Epoch
-			case e.Value.End == r.Epochs[0].End: // both are echoes: compaction has left a gap at the start of the log
+			case e.Value.End == r.Epochs[0].End: // neither epoch is in the cache, because compaction removed the first offsets
 				r.Epochs = r.Epochs[1:]
 				*complete[r.Log] = true
 			default:

@@ -11,9 +11,10 @@ import (
 )
 
 const (
-	// RecoveryNote is the name of the note that exists while a recovery is open.
+	// RecoveryNote is the name of the note that exists while a recovery is open. A note is state that this tool stores in
+	// the cluster's dynamic configuration.
 	RecoveryNote = "recovery"
-	// FailoversNote names the note that stores [Failovers]. Brokers read it, so it is a plain list and not JSON.
+	// FailoversNote is the name of the note that stores [Failovers]. Brokers read it, so it is a plain list and not JSON.
 	FailoversNote = "failovers"
 	// failoversPerKey keeps a value below the protocol's limit of 32,767 bytes. An entry takes at most 65.
 	failoversPerKey = 500
@@ -21,11 +22,12 @@ const (
 
 var failoverEntry = regexp.MustCompile(`^([\w-]{22}:\d{1,10}):(\d{1,10}):(\d{1,18})$`)
 
-// Failovers says where the unclean elections of an open recovery have cut the logs, by TOPIC_ID:PARTITION. A leader
-// forgets that when the records around the offset expire or are compacted. See ObserverFailovers.java.
+// Failovers records the offsets at which the unclean elections of an open recovery took place. The key is
+// TOPIC_ID:PARTITION. The offsets are stored because a leader can no longer derive them from its log once the
+// surrounding records have expired or been compacted. See ObserverFailovers.java.
 //
-// A partition's entries are sorted by epoch. Each is for the logs that end in its epoch, or in an earlier one after the
-// previous entry, and has the offset from which they differ from the current leader's.
+// A partition's entries are sorted by epoch. The entry that applies to a log is the first one whose Epoch is at least
+// the log's last epoch. Its End is the offset from which that log differs from the current leader's.
 type Failovers map[string][]EpochEnd
 
 func failoverKey(t *Topic, partition int32) string {
@@ -54,7 +56,7 @@ func (o *Observers) Failovers() Failovers {
 	return failovers
 }
 
-// Add notes that a leaderless partition continues with the log of winner. A topic without an ID cannot be noted.
+// Add records that winner is elected for a leaderless partition. It does nothing for a topic without an ID.
 func (f Failovers) Add(t *Topic, p *Partition, winner Log) {
 	if t.ID == [16]byte{} {
 		return
@@ -67,7 +69,7 @@ func (f Failovers) Add(t *Topic, p *Partition, winner Log) {
 	}
 	f[key] = entries
 
-	// A winner that has missed an earlier election shares with the other logs only what came before that election.
+	// If the winner missed an earlier election, it shares only the records before that election with the other logs.
 	own := entryFor(entries, winner.LastEpoch.Value)
 	if winner.Empty() || own == nil {
 		own = &entries[len(entries)-1]
@@ -80,11 +82,11 @@ func (f Failovers) Add(t *Topic, p *Partition, winner Log) {
 	own.End = winner.End.Value
 }
 
-// Explains reports whether an election has cut off the records of a leader epoch that begin at an offset.
+// Explains reports whether a recorded election caused the loss of the given epoch's records from the given offset on.
 func (f Failovers) Explains(t *Topic, partition, epoch int32, from int64) bool {
 	entries := f[failoverKey(t, partition)]
 	own := entryFor(entries, epoch)
-	// A later election can have made a replica the leader that had already saved its tail.
+	// A replica may have saved its diverged records and then won a later election, so check all entries.
 	beginsAtElection := slices.ContainsFunc(entries, func(e EpochEnd) bool { return e.End == from })
 	return own != nil && (own.End <= from || beginsAtElection)
 }
@@ -99,8 +101,8 @@ func entryFor(entries []EpochEnd, lastEpoch int32) *EpochEnd {
 	return nil
 }
 
-// LostFrom returns the first offset that failovers have cut off a log which ends in lastEpoch, or [math.MaxInt64].
-// For [NoEpoch], it returns the lowest such offset of any log.
+// LostFrom returns the first offset that was lost in a failover, for a log whose last epoch is lastEpoch. It returns
+// [math.MaxInt64] if no failover applies. For [NoEpoch], it returns the lowest lost offset of any log.
 func (f Failovers) LostFrom(t *Topic, partition, lastEpoch int32) int64 {
 	entries := f[failoverKey(t, partition)]
 	entry := entryFor(entries, lastEpoch)
@@ -146,7 +148,8 @@ func (o *Observers) FailoverUpdates(failovers Failovers) ConfigUpdates {
 	return updates
 }
 
-// HadLeaderSince reports whether a leaderless partition has had a leader since it was leaderless in an earlier epoch. A
-// new order of the replicas may take one epoch, but a leader that came and went takes two. The answer can be a false
-// alarm in ZooKeeper mode, where removing each lost replica from the ISR takes an epoch too.
+// HadLeaderSince reports whether a partition that is leaderless now, and was leaderless in the given epoch, had a
+// leader in between. Reordering the replicas may increase the epoch by one, whereas electing and losing a leader
+// increases it by two. False positives are possible in ZooKeeper mode, where removing each lost replica from the ISR
+// also increases the epoch.
 func (p *Partition) HadLeaderSince(epoch int32) bool { return p.LeaderEpoch > epoch+1 }

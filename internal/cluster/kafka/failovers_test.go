@@ -8,7 +8,7 @@ import (
 )
 
 func TestFailoversKnowWhereEachLogDiverges(t *testing.T) {
-	// A partition without a leader in epoch continues with a log that ends in lastEpoch, at end.
+	// In an election, the partition is leaderless in epoch, and the winner's log ends at offset end in lastEpoch.
 	type election struct {
 		epoch     int32
 		lastEpoch int32
@@ -20,7 +20,7 @@ func TestFailoversKnowWhereEachLogDiverges(t *testing.T) {
 	for _, test := range []struct {
 		name      string
 		elections []election
-		// want has the first lost offset by the last epoch of a returning log.
+		// want maps the last epoch of a returning log to its first lost offset.
 		want map[int32]int64
 	}{
 		{

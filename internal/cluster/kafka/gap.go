@@ -13,7 +13,9 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// This file finds offset gaps. A gap always begins a leader epoch, and has a marker at its first and its last offset.
+// This file finds offset gaps. An offset gap is a range of offsets that a new leader skips after an unclean election,
+// so that it does not reuse the offsets of lost records. A gap always begins a leader epoch, and has an abort marker at
+// its first and its last offset.
 
 // The values of [SettingOffsetGap]: NoGap, or a number of offsets from MinGap to MaxGap.
 const (
@@ -67,15 +69,15 @@ func (l Log) Records(from, until int64) int64 {
 	return count
 }
 
-// LostTail is a part of a replica's log that the leader has lost.
+// LostTail is a range of records at the end of a replica's log that the leader lacks.
 type LostTail struct {
 	OffsetRange
-	// Gaps are the tail's own offset gaps. They are not known for a saved file.
+	// Gaps lists the offset gaps within the range. They are unknown if the records are in a saved file.
 	Gaps []OffsetRange
 }
 
-// LostTails returns the tails of the diverged replicas, and of the saved files that satisfy include. The snapshot must
-// come from [Client.Inspect].
+// LostTails returns the lost records of the diverged replicas, and of the [SavedRecords] files that satisfy include.
+// The snapshot must come from [Client.Inspect].
 func (s *Snapshot) LostTails(include func(broker int32, f SavedRecords) bool) map[PartitionID][]LostTail {
 	tails := map[PartitionID][]LostTail{}
 	for _, r := range s.replicas(func(r replica) bool { return r.Diverged && r.Common.Known }) {
@@ -100,8 +102,9 @@ func (s *Snapshot) LostTails(include func(broker int32, f SavedRecords) bool) ma
 	return tails
 }
 
-// readUnsharedGaps finds the gaps in the parts of logs whose records get counted: a leader's offsets that a follower
-// lacks or that a lost tail has used, and the tail of a diverged replica.
+// readUnsharedGaps finds the gaps that would otherwise be counted as lag or as lost records. In a leader's log, it
+// searches the offsets that a follower lacks or that lost records had. In a diverged replica's log, it searches the
+// diverged records.
 func (c *Client) readUnsharedGaps(ctx context.Context, s *Snapshot) {
 	from := map[*Log]int64{}
 	extend := func(l *Log, offset int64) {

@@ -15,7 +15,7 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// patient outlasts the stalls of a busy machine. It leaves the wait for stragglers alone, which a test is about.
+// patient has timeouts that even a busy machine does not exceed. Straggler keeps its default, because a test checks it.
 var patient = Timeouts{Request: 15 * time.Minute, Controller: 15 * time.Minute}
 
 func newFakeCluster(t *testing.T, brokers int) (*kfake.Cluster, *Client) {
@@ -45,8 +45,8 @@ func TestSnapshotUnresponsiveBroker(t *testing.T) {
 		}
 		return nil, nil, false
 	})
-	for range 5 { // each asks other brokers
-		// The gap to the patient timeouts separates a slow machine from a snapshot that waits for them.
+	for range 5 { // each iteration picks different brokers
+		// This is long enough for a slow machine, but fails a snapshot that waits for the 15-minute timeouts.
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		s, err := c.Snapshot(ctx)
 		cancel()

@@ -31,9 +31,9 @@ var errChanged = errors.New("the partition changed while it was read")
 // Inspect is like [Client.Snapshot], but also fills [Partition.Logs], from which package health classifies replicas. It
 // queries each broker directly and in batches, and transfers hardly any records.
 //
-// If a replica outside the ISR does not reach its leader's offset, it takes [CatchUpWindow] longer, and again if a high
-// watermark does not, or an observer is detached. If a leader changes meanwhile, it starts over, at most twice. It
-// includes [Client.ReadStates].
+// Inspect waits up to [CatchUpWindow] for each of the following: a replica outside the ISR that is behind its leader, a
+// high watermark that does not advance, and an observer that reports that it is not fetching. If a leader changes
+// meanwhile, Inspect starts over, at most twice. It also calls [Client.ReadStates].
 //
 // It also needs READ on the topics. Failures to read a log are recorded in [Log.Problem].
 func (c *Client) Inspect(ctx context.Context, topics ...string) (*Snapshot, error) {
@@ -41,8 +41,8 @@ func (c *Client) Inspect(ctx context.Context, topics ...string) (*Snapshot, erro
 }
 
 // InspectHealth is like [Client.Inspect] for all topics, and is meant for reports. It skips the logs of followers that
-// are in-sync full replicas, unless the RPO depends on them, because the ISR already shows their health. It takes a
-// second look at what may be temporary: a change that has not reached all brokers, or a voter whose fetch is overdue.
+// are in-sync full replicas, unless the RPO depends on them, because the ISR already shows their health. It rechecks
+// conditions that may be temporary: a change that has not reached all brokers, or a voter whose fetch is overdue.
 func (c *Client) InspectHealth(ctx context.Context) (*Snapshot, error) {
 	s, err := c.inspect(ctx, nil, true)
 	if err != nil {
@@ -122,8 +122,9 @@ func setEnd(r replica, offset int64) { r.End = Known(offset) }
 
 func (r replica) leads() bool { return r.Broker == r.partition.Leader }
 
-// trusted reports whether the replica is an in-sync full replica, whose log the leader vouches for. An observer that
-// the truncation guard has stopped can remain in the ISR for replica.lag.time.max.ms.
+// trusted reports whether the replica is an in-sync full replica, whose log can be assumed to match the leader's.
+// Observers are never trusted, because one that has diverged and stopped fetching can remain in the ISR for
+// replica.lag.time.max.ms.
 func (s *Snapshot) trusted(t *Topic, p *Partition, broker int32) bool {
 	return p.Leader != None && slices.Contains(p.ISR, broker) && !s.Listed(t.Name, broker)
 }
@@ -145,7 +146,8 @@ func (r replica) comparable() bool {
 	return !r.leads() && r.Problem == "" && leader.Log != nil && leader.Problem == ""
 }
 
-// appendReplica doubles a full slice. The smaller steps of append made a third of the garbage of a large inspection.
+// appendReplica is like append, but doubles the capacity. With append's slower growth, these slices accounted for a
+// third of the garbage in a large inspection.
 func appendReplica(replicas []replica, r replica) []replica {
 	if len(replicas) == cap(replicas) {
 		replicas = slices.Grow(replicas, len(replicas)+1)
@@ -185,7 +187,7 @@ func (in *inspection) readLogs(ctx context.Context, s *Snapshot) {
 	in.findDetached(ctx, s)
 }
 
-// resetLogs creates the logs to read, with a problem if they cannot be queried.
+// resetLogs initializes [Partition.Logs], and sets [Log.Problem] for the logs that cannot be queried.
 func (in *inspection) resetLogs(s *Snapshot) {
 	var logs []Log
 	for t, p := range s.Partitions() {
@@ -243,8 +245,9 @@ func (in *inspection) fail(r replica, err error, acl string) {
 }
 
 // watchFollowers sets Trail, Delay and Stalled. It samples each follower whose end offset differs from its leader's,
-// until the two are equal or CatchUpWindow ends. That includes longer logs, which truncate an unacknowledged tail after
-// a leader change. It waits only briefly for trusted followers, and not for those that the truncation guard stopped.
+// until the two are equal or CatchUpWindow ends. That includes longer logs, which truncate unacknowledged records after
+// a leader change. It waits only briefly for trusted followers. It does not wait for followers that the patch's
+// truncation guard has stopped to preserve their diverged records.
 //
 // Every record beyond a leader's End was appended after leadersAsked. So a follower that has reached this offset
 // lacks nothing older than that, whatever the timestamps of the records are.
@@ -285,7 +288,8 @@ func (in *inspection) watchFollowers(ctx context.Context, s *Snapshot, leadersAs
 	}
 }
 
-// withoutStopped removes the followers that the truncation guard has stopped. It asks only brokers with a stalled one.
+// withoutStopped removes the followers that the truncation guard has stopped. It queries only brokers that have a
+// stalled follower.
 func (in *inspection) withoutStopped(ctx context.Context, followers []replica) []replica {
 	states := map[int32]BrokerState{}
 	for _, r := range followers {
@@ -339,7 +343,7 @@ func (in *inspection) findUncommitted(ctx context.Context, s *Snapshot) {
 }
 
 // watchWatermarks returns the leaders whose high watermark is below their End, and does not move during CatchUpWindow.
-// One that cannot be read is left out: a new leader withholds it (KIP-207).
+// It omits leaders whose high watermark cannot be read, which is normal just after an election (KIP-207).
 func (in *inspection) watchWatermarks(ctx context.Context, leaders []replica) []replica {
 	began := time.Now()
 	for wait := firstPause; ; wait = min(2*wait, longestPause) {
@@ -371,7 +375,7 @@ func (in *inspection) findDetached(ctx context.Context, s *Snapshot) {
 	began := time.Now()
 	for wait := firstPause; ; wait = min(2*wait, longestPause) {
 		last := time.Since(began) >= CatchUpWindow
-		in.probeReferrals(ctx, pending, func(r replica, referred bool) { r.Detached = referred })
+		in.probeRedirects(ctx, pending, func(r replica, redirected bool) { r.Detached = redirected })
 		pending = slices.DeleteFunc(pending, func(r replica) bool { return !r.Detached })
 		if len(pending) == 0 || last || !pause(ctx, min(wait, CatchUpWindow-time.Since(began))) {
 			return

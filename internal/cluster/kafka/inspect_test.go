@@ -26,8 +26,8 @@ type stubLog struct {
 	ends []int64
 	// watermark answers consumers, if it is set.
 	watermark *stubLog
-	// referrals is the number of consumers' fetches that it refers to broker 0.
-	referrals int
+	// redirects is the number of consumer fetches that are redirected to broker 0.
+	redirects int
 	deposed   bool
 	fetchErr  int16
 	requests  atomic.Int32
@@ -73,7 +73,7 @@ func (l *stubLog) lookUp(timestamp int64) int64 {
 func (l *stubLog) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	l.requests.Add(1)
 	if _, ok := req.(*kmsg.DescribeConfigsRequest); ok {
-		return nil, kerr.ClusterAuthorizationFailed // the logs must tell the truth without the broker's state
+		return nil, kerr.ClusterAuthorizationFailed // the result must not depend on the broker's state
 	}
 	if req, ok := req.(*kmsg.ListOffsetsRequest); ok {
 		if req.ReplicaID == consumerReplica && l.watermark != nil {
@@ -97,8 +97,8 @@ func (l *stubLog) Request(ctx context.Context, req kmsg.Request) (kmsg.Response,
 		r.DivergingEpoch.Epoch = e.Epoch
 		r.DivergingEpoch.EndOffset = e.End
 		if req.(*kmsg.FetchRequest).ReplicaID == consumerReplica {
-			found = l.referrals > 0
-			l.referrals--
+			found = l.redirects > 0
+			l.redirects--
 		}
 		if !found && l.fetchErr == 0 {
 			r.ErrorCode = kerr.OffsetOutOfRange.Code
@@ -259,16 +259,16 @@ func TestFollowerUnderConcurrentWrites(t *testing.T) {
 func TestInspectFindsDetachedObserver(t *testing.T) {
 	tests := []struct {
 		name      string
-		referrals int
+		redirects int
 		want      bool
 	}{
 		{name: "it serves consumers"},
-		{name: "it has just been listed, and refers them until its next fetch", referrals: 3},
-		{name: "it keeps referring them to the leader", referrals: 1000, want: true},
+		{name: "it has just been listed, and refers them until its next fetch", redirects: 3},
+		{name: "it keeps referring them to the leader", redirects: 1000, want: true},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			observer := &stubLog{epochs: make([]int32, 5), referrals: test.referrals}
+			observer := &stubLog{epochs: make([]int32, 5), redirects: test.redirects}
 			partitions, _ := readStubs(t, 1, 0, 0, &stubLog{epochs: make([]int32, 5)}, observer)
 			assert.Empty(t, partitions[0].Log(1).Problem)
 			assert.Equal(t, test.want, partitions[0].Log(1).Detached)

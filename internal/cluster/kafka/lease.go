@@ -6,20 +6,21 @@ import (
 	"time"
 )
 
-// Lease is what one replica knows about the leases of a partition's leaders. The source is ObserverFencing.java.
+// Lease is one replica's report on a partition's lease (observer.lease.ms), which makes an isolated leader stop
+// committing records. ObserverFencing.java produces the report, and docs/maintain/recovery.md explains it.
 type Lease struct {
-	// LeaderEpoch is the newest that the replica knows. The report says nothing about the leaders of later epochs.
+	// LeaderEpoch is the newest epoch that the replica knows. The report does not cover the leaders of later epochs.
 	LeaderEpoch int32
-	// Remaining is known if the partition has no leader. After that time, no former leader commits anything, unless it
-	// is among Unconfirmed.
+	// Remaining is the time until the lease expires. After that, a former leader cannot commit records, unless it is in
+	// Unconfirmed. Remaining is known only if the partition has no leader.
 	Remaining Value[time.Duration]
-	// Unconfirmed are the other replicas that are not known to have applied the present lease and assignment.
+	// Unconfirmed lists the other replicas that may not have applied the current lease setting and assignment.
 	Unconfirmed []int32
 }
 
 var leaseValue = regexp.MustCompile(`^(\d{1,9}):(-1|\d{1,10}):([\d,]*)$`)
 
-// parseLease reports false for a malformed value, which proves nothing.
+// parseLease parses EPOCH:REMAINING_MS:BROKERS. It returns false if the value is malformed.
 func parseLease(value string) (Lease, bool) {
 	fields := leaseValue.FindStringSubmatch(value)
 	if fields == nil {

@@ -26,7 +26,7 @@ var limitKeys = []string{
 	maxMessageBytesKey, segmentBytesKey, timestampBeforeKey, timestampAfterKey, timestampDifferenceKey,
 }
 
-// Limits has the limits that a topic puts on produced batches.
+// Limits holds a topic's limits on the size and timestamps of produced batches.
 type Limits struct {
 	// Compression is the topic's compression.type. A leader checks a batch's size again after converting it.
 	Compression string
@@ -66,7 +66,8 @@ func (c *Client) ReadLimits(ctx context.Context, topic string) (Limits, error) {
 	return limits, kerr.ErrorForCode(resp.Resources[0].ErrorCode)
 }
 
-// Check names the setting that would reject a batch of the given size and timestamps now. The timestamps may be zero.
+// Check returns an error if the topic would now reject a batch with the given size and timestamps. The error mentions
+// the responsible setting. The timestamps may be zero.
 func (l Limits) Check(bytes int, oldest, newest time.Time) error {
 	needs := map[string]int64{maxMessageBytesKey: int64(bytes), segmentBytesKey: int64(bytes)}
 	if !oldest.IsZero() {
@@ -77,7 +78,7 @@ func (l Limits) Check(bytes int, oldest, newest time.Time) error {
 
 	for _, key := range limitKeys {
 		if limit, isSet := l.byKey[key]; isSet && needs[key] > limit {
-			return fmt.Errorf("its %s is %d, and they need at least %d", key, limit, needs[key])
+			return fmt.Errorf("its %s is %d, but must be at least %d", key, limit, needs[key])
 		}
 	}
 	return nil

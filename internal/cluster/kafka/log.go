@@ -16,11 +16,11 @@ type Log struct {
 	Diverged bool
 	// Stalled reports that the log differs from the leader's, and did not change during [CatchUpWindow].
 	Stalled bool
-	// Detached reports that an observer's log ends where the leader's does, but that it says it no longer follows: it
-	// has stopped, or has had no answer for replica.lag.time.max.ms.
+	// Detached reports that an observer is not fetching, although its log ends where the leader's does. The observer has
+	// either stopped, or received no response for replica.lag.time.max.ms.
 	Detached bool
-	// StartsLate reports that the log starts after records that the leader has, and that the current retention keeps.
-	// Fetching never brings these records back.
+	// StartsLate reports that the log lacks some of the leader's first records, although the current retention settings
+	// would keep them. Fetching never restores these records.
 	StartsLate bool
 	// Incomplete reports that the log starts late, and that a loss of records is the likely cause.
 	Incomplete bool
@@ -52,12 +52,12 @@ type Log struct {
 	// LastTime is the largest timestamp in the local log, or zero; CreateTime unless the topic uses LogAppendTime.
 	LastTime time.Time
 
-	// Gaps are the offset gaps from GapsFrom on, with their markers, oldest first. They are read only where records are
-	// counted; see [Log.Records].
+	// Gaps lists the offset gaps (offsets skipped after a failover) from GapsFrom on, oldest first. Each range includes
+	// the gap's markers. Gaps are read only where records are counted; see [Log.Records].
 	Gaps     []OffsetRange
 	GapsFrom Value[int64]
 
-	// Problem describes why something is unknown.
+	// Problem explains why the log could not be read completely. It is empty on success.
 	Problem string
 }
 
@@ -111,8 +111,9 @@ func (l Log) CommonEnd(other Log) Value[int64] {
 	return Known(min(l.endBefore(first), other.endBefore(first)))
 }
 
-// Holds reports whether the log has the records [from, until) of another log, the last of which has lastEpoch. Logs
-// that agree on the epoch of an offset agree on all that precedes it (KIP-101). It is false unless Epochs was read.
+// Holds reports whether l contains the records [from, until) of another log. lastEpoch is the leader epoch of the last
+// of these records. Checking that epoch is enough, because logs with the same epoch at an offset are identical up to
+// that offset (KIP-101). Holds returns false unless Epochs was read.
 func (l Log) Holds(from, until int64, lastEpoch int32) bool {
 	i, found := l.findEpoch(lastEpoch)
 	return found && l.Start.Value <= from && until <= l.Epochs[i].End

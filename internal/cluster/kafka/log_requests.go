@@ -49,8 +49,8 @@ func (p *Partition) currentEpoch(broker int32) int32 {
 	return NoEpoch
 }
 
-// inBatches calls send for batches of replicas that share a target, concurrently across brokers. No batch names a
-// partition twice. After an error, the rest of that broker's replicas fail too, rather than wait for more timeouts.
+// inBatches calls send for batches of replicas that share a target, concurrently across brokers. No batch contains a
+// partition twice. After an error, the broker's remaining replicas fail immediately, to avoid further timeouts.
 func inBatches(replicas []replica, to target, send func(int32, []replica) error, fail func(replica, error)) {
 	type route struct {
 		owner  int32
@@ -169,7 +169,8 @@ func (c *Client) listOffsetsAs(ctx context.Context, replicaID int32, replicas []
 //
 // Only leaders serve OffsetForLeaderEpoch, but any replica answers a Fetch beyond its log end with the same result, as
 // the diverging epoch (Partition.readRecords). That is the largest epoch up to the requested one, with its end offset.
-// An epoch below all cached ones is echoed, with the start of the first; for one above all, the result is unknown.
+// If the requested epoch is below all cached epochs, the broker returns it unchanged, with the start offset of the
+// first cached epoch. If it is above all cached epochs, the result is unknown.
 func (in *inspection) probeEpochs(ctx context.Context, replicas []replica, to target, epoch func(replica) int32,
 	done func(replica, Value[EpochEnd]),
 ) {
@@ -199,10 +200,10 @@ func (in *inspection) probeEpochs(ctx context.Context, replicas []replica, to ta
 	inBatches(replicas, to, send, fail)
 }
 
-// probeReferrals asks each follower, as a consumer, whether it names its leader as the preferred read replica
-// (KIP-392). A broker decides that before it checks the offset (ReplicaManager.readFromLog). It calls done once per
-// replica, concurrently, and records a failure in the replica's log.
-func (in *inspection) probeReferrals(ctx context.Context, replicas []replica, done func(r replica, referred bool)) {
+// probeRedirects sends each follower a consumer's fetch, to see whether the follower returns its leader as the
+// preferred read replica (KIP-392). A broker decides that before it checks the offset (ReplicaManager.readFromLog).
+// probeRedirects calls done once per replica, concurrently, and records failures in [Log.Problem].
+func (in *inspection) probeRedirects(ctx context.Context, replicas []replica, done func(r replica, redirected bool)) {
 	fail := func(r replica, err error) {
 		in.fail(r, err, readTopics)
 		done(r, false)
@@ -245,7 +246,7 @@ func (c *Client) fetch(
 ) (map[PartitionID]*kmsg.FetchResponseTopicPartition, error) {
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID = replicaID
-	req.ReplicaState.ID = replicaID // up to version 14, and from 15 on
+	req.ReplicaState.ID = replicaID // replaces ReplicaID from version 15 on
 	names := map[[16]byte]string{}
 	for t, run := range byTopic(batch) {
 		partitions := make([]kmsg.FetchRequestTopicPartition, len(run))

@@ -14,7 +14,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// The text of a note is "vVERSION:JSON" or "vVERSION:zstd:BASE64". Bare JSON counts as version 1.
+// This file encodes notes, the JSON documents that this tool stores in the cluster's dynamic configuration. The stored
+// text is "vVERSION:JSON" or "vVERSION:zstd:BASE64". Bare JSON counts as version 1.
 const (
 	// noteVersion must grow whenever a field of any note changes its meaning. A new field needs no new version, because
 	// readers refuse unknown fields.
@@ -22,17 +23,17 @@ const (
 	compressedMarker = "zstd:"
 	// maxPlainNote is the size up to which a note is not compressed, so that kafka-configs.sh shows it legibly.
 	maxPlainNote = 8 << 10
-	// maxNoteJSON bounds what a forged note can expand to.
+	// maxNoteJSON limits the decompressed size, so that a forged note cannot exhaust memory.
 	maxNoteJSON = 64 << 20
 )
 
 var noteHeader = regexp.MustCompile(`^v([1-9]\d{0,8}):`)
 
-// noteEscapes hides what Kafka would trim from a value, or take for a config provider. Compact JSON has these
-// characters only within strings.
+// noteEscapes escapes spaces, which Kafka trims from the ends of a value, and dollar signs, which could start a config
+// provider reference. In compact JSON, these characters occur only within strings.
 var noteEscapes = strings.NewReplacer(" ", `\u0020`, "$", `\u0024`)
 
-// NoteError reports a note that must be neither obeyed nor overwritten.
+// NoteError reports a note that cannot be read. Callers must neither use nor overwrite such a note.
 type NoteError struct {
 	// Name is the NAME in observer.note.NAME.0.
 	Name string
@@ -116,7 +117,7 @@ func DecodeStrictly(document []byte, v any) error {
 	decoder := json.NewDecoder(bytes.NewReader(document))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(v); err != nil {
-		// Package json has no type for this error, but nothing else makes only the strict decoder fail.
+		// Package json has no error type for an unknown field. If lenient decoding succeeds, that must be the cause.
 		if json.Unmarshal(document, v) == nil {
 			return fmt.Errorf("%w: %w", ErrNewerNote, err)
 		}
@@ -124,7 +125,7 @@ func DecodeStrictly(document []byte, v any) error {
 	}
 
 	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
-		return errors.New("text follows its end")
+		return errors.New("unexpected text after the JSON document")
 	}
 	return nil
 }

@@ -28,7 +28,7 @@ var noteKey = regexp.MustCompile(`^observer\.note\.[\w.-]+$`)
 
 func chunkKey(name string, chunk int) string { return NotePrefix + name + "." + strconv.Itoa(chunk) }
 
-// isToolState reports whether a key is a note or an approval. Neither changes the role of a replica.
+// isToolState reports whether a key stores a note or a truncation approval. Neither changes the role of a replica.
 func isToolState(key string) bool { return noteKey.MatchString(key) || approvalKey.MatchString(key) }
 
 // SameSettings reports whether two versions of [Observers.Configs] differ at most in their notes and approvals.
@@ -89,7 +89,7 @@ func validateNote(v any) error {
 
 // encodeNote keeps the stored text if its content is unchanged, because another build may compress differently.
 func encodeNote(stored string, v any) (string, error) {
-	if err := validateNote(v); err != nil { // no later run could read it
+	if err := validateNote(v); err != nil { // a later run could not read an invalid note
 		return "", err
 	}
 
@@ -103,8 +103,8 @@ func encodeNote(stored string, v any) (string, error) {
 	return packNote(document)
 }
 
-// NoteUpdates returns the updates that replace a note with the JSON of v, or delete it if v is nil. They include its
-// unchanged values, so that the result is one whole note whatever was stored in between.
+// NoteUpdates returns the updates that replace a note with the JSON of v, or delete it if v is nil. The updates include
+// unchanged chunks, so that the note is consistent even if another process has changed it since it was read.
 func (o *Observers) NoteUpdates(name string, v any) (ConfigUpdates, error) {
 	updates := ConfigUpdates{}
 	for key := range o.NoteConfigs(name) {

@@ -16,7 +16,7 @@ import (
 
 const observerPrefix = "observer."
 
-// ClusterDefault stands for the cluster default wherever a topic name selects observer settings.
+// ClusterDefault can be passed in place of a topic name to select the cluster-wide observer settings.
 const ClusterDefault = ""
 
 // Setting is the last part of an observer configuration key.
@@ -124,7 +124,7 @@ func NewObserverList(ids []int32, racks []string) ObserverList {
 	}
 }
 
-// Contains reports whether the broker is known to be listed.
+// Contains reports whether the broker is known to be on the list.
 func (l ObserverList) Contains(b Broker) bool {
 	return slices.Contains(l.IDs, b.ID) || slices.Contains(l.Racks, b.Rack)
 }

@@ -23,7 +23,7 @@ func (s *Snapshot) Listed(topic string, broker int32) bool {
 }
 
 // Observer reports whether the partition's replica on the broker is an observer, or becomes one when the reassignment
-// that adds it completes. A partition whose target replicas are all listed has no observers.
+// that adds it completes. If all target replicas are on the observer list, the partition has no observers.
 func (s *Snapshot) Observer(t *Topic, p *Partition, broker int32) bool {
 	return s.Listed(t.Name, broker) && slices.ContainsFunc(p.Replicas, func(id int32) bool {
 		return !s.Listed(t.Name, id) && !slices.Contains(p.Removing, id)
@@ -140,7 +140,8 @@ func (c *Client) observerConfig(ctx context.Context, broker int32) (config map[s
 	return config, hidden, nil
 }
 
-// isDefinedKey reports whether the full patch shows the value of a key. It hides that of a typo, or of a plugin's key.
+// isDefinedKey reports whether a broker with the full patch knows the key, and therefore returns its value. Even a
+// patched broker redacts other observer.* keys, such as misspelled ones or those of a plugin.
 func isDefinedKey(key string) bool {
 	return SettingOf(key) != "" || isToolState(key) || key == SavedMaxBytesKey
 }

@@ -28,7 +28,7 @@ const (
 	OpAlterConfigs    = kmsg.ACLOperationAlterConfigs
 )
 
-// Permission is an operation on a resource. JSON has Kafka's names, such as "TOPIC" and "ALTER_CONFIGS".
+// Permission is an operation on a resource. Its JSON form uses Kafka's names, such as "TOPIC" and "ALTER_CONFIGS".
 type Permission struct {
 	Resource kmsg.ACLResourceType `json:"resource"`
 	// Name is a topic, a group or [Wildcard]. It is empty for the cluster.
@@ -52,7 +52,7 @@ func ToReadGroups(groups ...string) []Permission {
 }
 
 // ToSeeAllTopics returns the permissions without which a snapshot may silently omit topics. Kafka's internal topics
-// are named, because a DENY rule may exempt them from the wildcard.
+// are listed explicitly, because a DENY rule may exempt them from the wildcard.
 func ToSeeAllTopics() []Permission {
 	return OnTopics(append([]string{Wildcard}, textutil.InternalTopics...), OpDescribe)
 }
@@ -129,7 +129,7 @@ func (c *Client) topicGrants(ctx context.Context, topics []string) (grants, erro
 // pipelinedProbes is how many groups are probed within one round trip.
 const pipelinedProbes = 128
 
-// groupGrants probes READ with a heartbeat that names no member, and therefore has no effect. Any broker can answer,
+// groupGrants probes READ with a heartbeat without a member ID, which has no effect. Any broker can answer,
 // because it authorizes a heartbeat before it looks for the group. DescribeGroups would need the group's coordinator,
 // which may be in the lost site.
 func (c *Client) groupGrants(ctx context.Context, groups []string) (grants, error) {

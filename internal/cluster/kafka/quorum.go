@@ -16,7 +16,7 @@ const (
 	// metadataFetchInterval is the longest time between two fetches of the metadata log by a running node. The active
 	// controller holds a fetch for at most 500 ms (KafkaRaftClient.MAX_FETCH_WAIT_MS), and the rest is a margin.
 	metadataFetchInterval = 750 * time.Millisecond
-	// voterTimeout is the time without a fetch after which a voter is offline without a second look.
+	// voterTimeout is the time without a fetch after which a voter is considered offline without being rechecked.
 	voterTimeout = 5 * time.Second
 	quorumPause  = 100 * time.Millisecond
 )
@@ -100,8 +100,8 @@ func newQuorum(p kmsg.DescribeQuorumResponseTopicPartition) *Quorum {
 // silence returns the time since a node's last fetch.
 func (q *Quorum) silence(node int32) time.Duration { return q.now.Sub(q.fetched[node]) }
 
-// isUndecided reports whether one answer cannot tell if the voter runs: its fetch is only just overdue, or it has not
-// fetched from this leader yet.
+// isUndecided reports whether a single response is not enough to decide if the voter is running. That is the case if
+// its fetch is only slightly overdue, or if it has not fetched from this leader yet.
 func (q *Quorum) isUndecided(v Voter) bool {
 	return v.Alive && q.silence(v.ID) > metadataFetchInterval || q.fetched[v.ID].UnixMilli() < 0
 }
@@ -131,8 +131,8 @@ func (c *Client) recheckVoters(ctx context.Context, s *Snapshot) {
 // confirmNodes returns the controllers and brokers that are proven to have run, with the complete metadata log, after
 // s was read. It takes about a second, or [CatchUpWindow] if a node is missing.
 //
-// A recent fetch is no proof, because the node may have stopped since. Nor is the next fetch: the leader records a
-// fetch that it has held once more when it answers it, even if the sender is gone.
+// A recent fetch is no proof, because the node may have stopped since. The next update of the fetch time is no proof
+// either, because the leader updates that time again when it answers a waiting fetch, even if the node has stopped.
 func (c *Client) confirmNodes(ctx context.Context, s *Snapshot) []int32 {
 	if s.Quorum == nil {
 		return nil

@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// reachability is what the first requests of a snapshot find out.
+// reachability holds the results of [Client.reach].
 type reachability struct {
-	// cluster has no topics.
+	// cluster is a Metadata response that lists the brokers but no topics.
 	cluster  *kmsg.MetadataResponse
 	features features
 	// quorum is nil in ZooKeeper mode, and if quorumErr is set.
@@ -36,7 +36,7 @@ func (c *Client) Overview(ctx context.Context) (*Snapshot, error) {
 
 // reach chooses the broker from which a snapshot is read. It prefers a broker that reaches the active controller,
 // because a broker on the other side of a network partition has stale metadata. These requests are small, so if the
-// first broker is slow, all others are asked at once.
+// first broker is slow, all others are asked concurrently.
 func (c *Client) reach(ctx context.Context) (r reachability, err error) {
 	if r.cluster, err = c.discover(ctx); err != nil {
 		return r, c.explainUnreachable(err)

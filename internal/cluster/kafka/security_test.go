@@ -182,7 +182,7 @@ func TestKeyAndTrustStores(t *testing.T) {
 	warnings, err := tryConnect(t, "localhost:"+port,
 		ssl+trust["PEM"]+identity["PEM"]+"ssl.endpoint.identification.algorithm=\n")
 	assert.NoError(t, err)
-	assert.Contains(t, warnings, "the name in it is not")
+	assert.Contains(t, warnings, "their host names are not")
 	_, err = tryConnect(t, "localhost:"+port, ssl+identity["PEM"]+"ssl.endpoint.identification.algorithm=\n")
 	assert.Error(t, err, "the chain is checked all the same")
 }

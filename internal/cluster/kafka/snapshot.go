@@ -48,7 +48,7 @@ type Snapshot struct {
 	Brokers []Broker
 	// Topics are ordered by name.
 	Topics []Topic
-	// States has what the responsive brokers report about themselves, by broker ID; see [Client.ReadStates].
+	// States maps the ID of each responsive broker to the state that it reports; see [Client.ReadStates].
 	States map[int32]BrokerState
 	// Unconfirmed lists the nodes that look alive, but that [Client.InspectForRestart] has not seen following the active
 	// controller.
@@ -75,7 +75,7 @@ type Broker struct {
 	Unpatched bool
 	// Outdated reports that the broker's observer configuration differs from the most common one.
 	Outdated bool
-	// OutdatedSettings reports that it differs in more than its notes.
+	// OutdatedSettings reports that the difference affects settings, and not just the state that this tool stores.
 	OutdatedSettings bool
 }
 
@@ -130,10 +130,11 @@ type Partition struct {
 	// (KIP-966). Both are empty where the feature is off.
 	ELR        []int32
 	LastLeader []int32
-	// RefusedBy is [SettingMaxLag] or [SettingLease] while the leader refuses acks=all for it; see [Client.ReadStates].
+	// RefusedBy is the setting that makes the leader reject acks=all writes: [SettingMaxLag], [SettingLease], or empty if
+	// neither does. It is set by [Client.ReadStates].
 	RefusedBy Setting
 	// Uncommitted reports that the high watermark stayed below the leader's log end, without moving, for [CatchUpWindow].
-	// The members of the ISR that it waits for have [Log.Stalled]. It is a result of [Client.Inspect].
+	// [Log.Stalled] is then set for the ISR members that are behind. Both are set by [Client.Inspect].
 	Uncommitted bool
 	// Logs are the results of [Client.Inspect], sorted by broker ID.
 	Logs []Log

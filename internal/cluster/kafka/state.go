@@ -17,7 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// This file reads the entries of ObserverState.java, in a broker's own DescribeConfigs answer.
+// A patched broker reports its runtime state as observer.state.* entries in its DescribeConfigs response; see
+// ObserverState.java. This file reads those entries.
 
 // Broker configuration keys.
 const (
@@ -36,7 +37,7 @@ const (
 
 var oldProtocol = regexp.MustCompile(`^([0-2]\.\d+|3\.[01])\b`)
 
-// BrokerState is what only a broker itself knows.
+// BrokerState is the runtime state and configuration that one broker reports about itself.
 type BrokerState struct {
 	// Problem says why the broker could not be asked. All other fields are then zero.
 	Problem string
@@ -44,16 +45,17 @@ type BrokerState struct {
 	Answered bool
 	// Generation is the generation of the broker's patch. It is 0 if the broker reports none.
 	Generation int
-	// Saved is sorted by partition, and unknown if Generation is 0.
+	// Saved lists the broker's saved files, sorted by partition. They are unknown if Generation is 0.
 	Saved []SavedRecords
-	// Stopped has the replicas that the truncation guard has stopped.
+	// Stopped holds the replicas that the patch's truncation guard has stopped, because they contain records that their
+	// leader lacks.
 	Stopped map[PartitionID]StoppedReplica
 	// Cordoned reports that all log directories are cordoned, so that the broker gets no new replicas (KIP-1066).
 	Cordoned bool
 	// OldProtocol is inter.broker.protocol.version if that is before 3.2. With ZooKeeper, a leader then does not learn
 	// that its election was unclean (KIP-704).
 	OldProtocol string
-	// MinISR is the min.insync.replicas of the topics that have none of their own.
+	// MinISR is the broker's default min.insync.replicas.
 	MinISR Value[int32]
 	// FetchWait is the value of [FetchWaitKey].
 	FetchWait time.Duration
@@ -69,16 +71,18 @@ type BrokerState struct {
 	// unless a lease is set.
 	MetadataAge   time.Duration
 	MetadataDelay time.Duration
-	// Leases has the partitions under a [SettingLease] that have no leader, or whose lease a replica has not confirmed.
+	// Leases holds the broker's reports for partitions with a [SettingLease]. It includes a partition only if it has no
+	// leader, or if a replica has not confirmed the lease.
 	Leases map[PartitionID]Lease
 
 	refused map[PartitionID]Setting
 }
 
-// Reported tells whether the broker has reported its saved records and the writes that it refuses.
+// Reported returns true if the response included the patch's state, such as saved files and rejected writes.
 func (b BrokerState) Reported() bool { return b.Generation > 0 }
 
-// LacksFullPatch reports whether the broker is known to run stock jars or the minimal profile. They answer alike.
+// LacksFullPatch reports whether the broker is known to run unpatched jars or the minimal profile. The responses of the
+// two cannot be distinguished.
 func (b BrokerState) LacksFullPatch() bool { return b.Answered && !b.Reported() }
 
 // FullPatchBrokers returns the brokers that are known to run the full patch, and the brokers that are known not to.
@@ -88,8 +92,8 @@ func (s *Snapshot) FullPatchBrokers() (with, without []int32) {
 	return with, without
 }
 
-// SavedRecords are one file in which a broker has saved records before truncating them. The topic may have been
-// deleted, and its name is cut to 120 characters.
+// SavedRecords describes a file in which a broker has saved records before truncating them. The topic may have been
+// deleted, and its name is shortened to 120 characters.
 type SavedRecords struct {
 	PartitionID
 	// TopicID is in Kafka's base64 form, or "none".
@@ -101,13 +105,14 @@ type SavedRecords struct {
 	Bytes int64 `json:"bytes"`
 }
 
-// State asks one broker about itself. Unlike [Client.ReadStates], it does not wait for refusals to end.
+// State reads one broker's state. Unlike [Client.ReadStates], it does not wait to see whether writes stay rejected.
 func (c *Client) State(ctx context.Context, broker int32) BrokerState {
 	return c.brokerState(ctx, broker)
 }
 
-// ReadStates fills [Snapshot.States] and [Partition.RefusedBy]. A new leader may refuse writes until an observer has
-// fetched, so a refusal counts only if it lasts for [CatchUpWindow], and the call then takes that long.
+// ReadStates fills [Snapshot.States] and [Partition.RefusedBy]. A new leader may briefly reject writes until an
+// observer has fetched. RefusedBy is therefore set only if the rejection lasts for [CatchUpWindow], and the call can
+// take that long.
 //
 // It needs DESCRIBE_CONFIGS on the cluster. Failures are recorded in [BrokerState.Problem].
 func (c *Client) ReadStates(ctx context.Context, s *Snapshot) {
@@ -129,8 +134,8 @@ func (c *Client) ReadStates(ctx context.Context, s *Snapshot) {
 	}
 }
 
-// lastingState returns a broker's state with only the refusals that last for [CatchUpWindow]. It polls until that time
-// has passed, or until all refusals of the partitions in s have ended.
+// lastingState returns a broker's state, ignoring write rejections that end within [CatchUpWindow]. It polls until that
+// time has passed, or until the broker accepts writes to all partitions in s.
 func (c *Client) lastingState(ctx context.Context, s *Snapshot, broker int32) BrokerState {
 	began := time.Now()
 	state := c.brokerState(ctx, broker)
@@ -299,8 +304,8 @@ func (b BrokerState) StoppedIn(id PartitionID, leaderEpoch int32) (StoppedReplic
 	return stopped, true
 }
 
-// DivergedAt returns the offset at which a replica's log has diverged from its last leader's, which may be offline by
-// now. The evidence is the file in which the replica has saved the tail that it still has.
+// DivergedAt returns the offset at which a replica's log has diverged from its last leader's, even if that leader is
+// now offline. It looks for a saved file that ends at the same offset and epoch as the replica's log.
 func (s *Snapshot) DivergedAt(id PartitionID, log Log) (offset int64, hasDiverged bool) {
 	for _, f := range s.States[log.Broker].Saved {
 		isTail := f.Partition == id.Partition && Known(f.Epoch) == log.LastEpoch && Known(f.Until) == log.End

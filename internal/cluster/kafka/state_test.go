@@ -46,7 +46,7 @@ func TestCordoned(t *testing.T) {
 	}
 }
 
-// Giving up on a lost quorum closes a connection, and fails the request that follows on it.
+// A request that times out on a lost quorum closes its connection, which fails the next request on that connection.
 func TestReadStatesSurvivesAClosedConnection(t *testing.T) {
 	fake, c := newFakeCluster(t, 1)
 	s, err := c.Snapshot(t.Context())

@@ -11,8 +11,8 @@ import (
 	"observer-patch/internal/cluster/kafka/recordbatch"
 )
 
-// A broker answers without records when remote storage is slow. Older releases wait as long as the request says, and
-// newer ones for remote.fetch.max.wait.ms, by default half a second.
+// A broker responds without records when remote storage is slow. Older Kafka versions wait as long as the request
+// specifies, and newer ones wait for remote.fetch.max.wait.ms, by default half a second.
 const (
 	remoteWaitMs   = 1000
 	remoteAttempts = 60
@@ -39,9 +39,9 @@ func (c *Client) fetchRemote(
 	return nil, fmt.Errorf("tiered storage has not delivered offset %d; see the broker's server log", offset)
 }
 
-// withinFirstEpoch cuts a response where the epoch of its first batch ends in the leader's log. Kafka chooses a remote
-// segment by the requested offset, and serves it to its end. If a former leader has uploaded the segment, it can go on
-// with lost records, which must not pass for records that the leader has.
+// withinFirstEpoch drops the batches beyond the offset at which the first batch's epoch ends in the leader's log. Kafka
+// chooses a remote segment by the requested offset, and serves it to its end. A segment that a former leader uploaded
+// can end with lost records, which must not be mistaken for the current leader's records.
 func withinFirstEpoch(batches []byte, endOf func(epoch int32) (int64, error)) ([]byte, error) {
 	reader := recordbatch.NewReader(bytes.NewReader(batches))
 	batch, err := reader.Next()

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// noTopicID stands for the ID of a topic that has none, as in the names of the files that brokers save.
+// noTopicID is the placeholder for a missing topic ID. Brokers use it in the names of [SavedRecords] files.
 const noTopicID = "none"
 
 // EncodedID returns the topic ID in Kafka's base64 form, or "none".
@@ -16,8 +16,8 @@ func (t *Topic) EncodedID() string {
 	return base64.RawURLEncoding.EncodeToString(t.ID[:])
 }
 
-// TopicOfFile returns the topic that a saved file names, or nil if it was deleted. The file may have only the beginning
-// of the name, which suffices together with an ID.
+// TopicOfFile returns the topic that a [SavedRecords] file belongs to, or nil if it was deleted. File names shorten
+// long topic names, so name may be a prefix, provided that the topic has an ID.
 func (s *Snapshot) TopicOfFile(name, encodedID string) *Topic {
 	for i, _ := s.topicIndex(name); i < len(s.Topics) && strings.HasPrefix(s.Topics[i].Name, name); i++ {
 		t := &s.Topics[i]

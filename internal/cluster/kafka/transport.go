@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Transport carries requests to a cluster. The lab's simulated cluster implements it without a network.
+// Transport carries requests to a cluster. The simulated cluster in the tests implements it without a network.
 type Transport interface {
 	// Request sends a request to whichever broker can serve it, as [kgo.Client.Request] does.
 	Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error)
@@ -34,8 +34,8 @@ func (n network) Broker(id int32) kmsg.Requestor {
 	return retrying{broker: n.Client.Broker(int(id)), timeout: n.requestTimeout}
 }
 
-// readAttempts is the number of attempts after which one has used a new connection. kgo reports a failure before it
-// discards the connection, so the second attempt can still be queued on it.
+// readAttempts is large enough that at least one attempt uses a new connection. kgo reports a failure before it
+// discards the connection, so the second attempt can still be queued on the old one.
 const readAttempts = 3
 
 // quotaWindow is how long a broker remembers a client's usage, by default (quota.window.num).
@@ -65,8 +65,8 @@ var reads = []kmsg.Key{
 // broker's health: requests share a connection, and kgo closes it when any of them is abandoned.
 type retrying struct {
 	broker kmsg.Requestor
-	// timeout is the time from the first attempt after which repetitions end. When a read of a frozen broker times out,
-	// all that share its connection fail with it, and each would otherwise wait for a new connection in turn.
+	// timeout limits the retries, counting from the first attempt. When a request to a frozen broker times out, all
+	// requests on the same connection fail too. Without this limit, they would wait for new connections one after another.
 	timeout time.Duration
 }
 

@@ -25,7 +25,7 @@ var (
 	bytesPattern = regexp.MustCompile(`^\d{1,18}$`)
 )
 
-// Tail is the state of the records that a stopped replica has and its leader lacks.
+// Tail reports whether a [StoppedReplica] has saved its tail, meaning the records that its leader lacks, to a file.
 type Tail string
 
 // The states of a tail. A broker acts on a [TruncationApproval] only if the tail is saved.
@@ -38,7 +38,8 @@ const (
 	TailCompacted Tail = "compacted"
 )
 
-// StoppedReplica is a broker's own report of a replica that the truncation guard has stopped.
+// StoppedReplica describes a replica that contains records which its leader lacks. The patch's truncation guard stops
+// such a replica from fetching, instead of letting it truncate these records.
 type StoppedReplica struct {
 	// LeaderEpoch is the leader epoch of the partition in which the replica has stopped.
 	LeaderEpoch int32

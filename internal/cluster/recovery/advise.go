@@ -13,6 +13,8 @@ import (
 	"observer-patch/internal/textutil"
 )
 
+// This file chooses the next steps that a failover or a salvage recommends to the operator.
+
 func (r *run) advise(alternatives ...advice.Procedure) {
 	r.operator.Notify(Advised{Alternatives: alternatives})
 }
@@ -27,19 +29,21 @@ func (r *run) adviseToContinue(steps ...advice.Step) {
 	}
 }
 
-// salvageStep returns the step that continues with the run's selection and directory.
+// salvageStep returns a step that runs 'salvage' with this run's selection and export directory.
 func (r *run) salvageStep(forecast advice.Forecast) advice.Step {
 	targets := advice.Targets{Partitions: r.Selection, Path: r.ExportDir}
 	return advice.Step{Kind: advice.Salvage, Targets: targets, Forecast: forecast}
 }
 
-// nextSteps returns the steps of the recovery's phase, after starting the brokers that they wait for.
+// nextSteps returns the steps that advance the recovery. They begin with starting any offline brokers that the recovery
+// waits for, or that are listed in needed.
 func (r *run) nextSteps(open *state.Outstanding, needed ...int32) []advice.Step {
 	if due := open.DueElection(r.snapshot); due != nil {
 		return due
 	}
 
-	// The old brokers would lead such a partition again, perhaps with empty disks. Status weighs that against an election.
+	// If a partition has a live replica but no leader, do not advise starting the old brokers. They would lead it again,
+	// perhaps with empty disks. 'status' helps the operator choose between that and an election.
 	for p := range health.Partitions(r.snapshot) {
 		if !p.HasLeader() && !lo.EveryBy(p.Replicas, p.IsOffline) {
 			return []advice.Step{{Kind: advice.Status}}
@@ -68,7 +72,8 @@ func (e *election) adviseAfterElection(open *state.Outstanding) {
 		return
 	}
 
-	// The site has returned by itself, perhaps with empty disks. Only a comparison of the logs tells what is next.
+	// If the lost site has already returned, its disks may be empty. The next step then depends on a comparison of the
+	// logs, which 'status' performs.
 	isBack := len(open.Awaited) > 0 && len(lo.Reject(open.Awaited, e.isAlive)) == 0
 	movedNothing := len(e.site.Topics) == 0
 	if e.isFailover() && (isBack || movedNothing) {
@@ -76,15 +81,16 @@ func (e *election) adviseAfterElection(open *state.Outstanding) {
 		return
 	}
 
-	// Seconds after an outage, it is too early to give brokers up. Show what follows their return instead.
-	steps, giveUp := advice.SplitWriteOff(e.nextSteps(open))
-	if len(giveUp) > 0 {
+	// Seconds after an outage, it is too early to advise writing off the offline brokers as lost. Show what to do after
+	// they return instead.
+	steps, writeOff := advice.SplitWriteOff(e.nextSteps(open))
+	if len(writeOff) > 0 {
 		steps = append(steps, open.DivergenceStep(e.snapshot))
 	}
 	e.adviseToContinue(steps...)
 }
 
-func (s *salvaging) adviseAfterDryRun(open *state.Outstanding) {
+func (s *salvageRun) adviseAfterDryRun(open *state.Outstanding) {
 	// After a failover, electing the diverged replicas would undo that failover.
 	if len(s.sources.diverged) > 0 && len(s.state.Failback.Brokers) == 0 {
 		s.adviseOnDiverged(open)
@@ -95,7 +101,7 @@ func (s *salvaging) adviseAfterDryRun(open *state.Outstanding) {
 	}
 }
 
-func (s *salvaging) adviseAfterSalvage(open *state.Outstanding, problems []Problem) {
+func (s *salvageRun) adviseAfterSalvage(open *state.Outstanding, problems []Problem) {
 	// Repeating the command would not solve these problems. The run's error already says what to do.
 	if len(problems) > 0 && open != nil {
 		return
@@ -118,7 +124,7 @@ func (s *salvaging) adviseAfterSalvage(open *state.Outstanding, problems []Probl
 }
 
 // failbackSteps returns the switchover that undoes a failover, if there was one and its site is back.
-func (s *salvaging) failbackSteps() []advice.Step {
+func (s *salvageRun) failbackSteps() []advice.Step {
 	switchover, possible := operate.FailbackStep(s.snapshot, s.state.Failback)
 	if !possible {
 		return nil
@@ -129,7 +135,7 @@ func (s *salvaging) failbackSteps() []advice.Step {
 		steps = append(steps, advice.Step{Kind: advice.StartControllers})
 	}
 
-	// The other site takes over as the observers.
+	// After the switchover, the current site provides the observers, so its brokers must be running too.
 	var assigned []int32
 	for _, p := range s.snapshot.Partitions() {
 		assigned = append(assigned, p.Replicas...)
@@ -183,7 +189,7 @@ func (r *run) adviseOnBlocked(blocked []operate.Election) {
 
 // adviseOnDiverged advises how to keep the records of both the leaders and the diverged observers: by a copy at new
 // offsets or, where possible, by electing the observers to restore the original offsets.
-func (s *salvaging) adviseOnDiverged(open *state.Outstanding) {
+func (s *salvageRun) adviseOnDiverged(open *state.Outstanding) {
 	salvage := s.salvageStep(advice.Forecast{Effect: advice.RecoversRecords})
 	if s.options.EmptyObservers {
 		salvage.Targets.EmptyObservers = true
@@ -199,8 +205,9 @@ func (s *salvaging) adviseOnDiverged(open *state.Outstanding) {
 	s.advise(alternatives...)
 }
 
-// checkSoleCopies refuses to empty the only replicas that have a partition's records. No confirmation overrides that.
-func (s *salvaging) checkSoleCopies() error {
+// checkSoleCopies refuses to empty observers that hold the only copy of a partition's records. Only --empty-observers
+// overrides this check; --yes does not.
+func (s *salvageRun) checkSoleCopies() error {
 	sole := operate.SoleCopies(s.sources.diverged, s.state)
 	if len(sole) == 0 || s.options.EmptyObservers {
 		return nil

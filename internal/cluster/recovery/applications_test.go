@@ -20,7 +20,7 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
-// The drills have found the cases in this file.
+// This file contains regression tests for defects that the randomized drills in test/robustness/drill have found.
 
 // publish commits one record, and restarts the producer after an error.
 func (c *sites) publish(producer *fakekafka.Producer, value string) {
@@ -164,8 +164,8 @@ func TestAnAbortedTransactionIsNeverPublishedSilently(t *testing.T) {
 			c.killEast()
 			killed = c.killAfter(n, toWest(fenced))
 			c.Start(east...)
-			_ = errors.Join(producer.Send(orders, 0, segment.Record{Value: "next"}), producer.Commit()) // either is right
-			resumed, _ := c.try(toWest(fenced))                                                         // it may have ended
+			_ = errors.Join(producer.Send(orders, 0, segment.Record{Value: "next"}), producer.Commit()) // may succeed or fail
+			resumed, _ := c.try(toWest(fenced))                                                         // may be done already
 			visible, _, err := c.ReadCommitted(orders, 0)
 			require.NoError(c.t, err)
 			assert.Len(c.t, resumed.Published, lo.CountBy(recordsOf(visible), func(r segment.Record) bool {
@@ -362,7 +362,7 @@ func TestAdviceThatWouldBeRefusedIsWithheld(t *testing.T) {
 	})
 }
 
-func TestALiftedBoundWaitsForObservers(t *testing.T) {
+func TestRestoringTheLagLimitWaitsForObservers(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.SetDefault("observer.max.lag.ms", "5000")
 		c.killEast()

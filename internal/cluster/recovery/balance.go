@@ -13,32 +13,32 @@ import (
 	"observer-patch/internal/cluster/safety"
 )
 
-// alternatives returns the site's replicas that could lead instead of a leader once they have caught up, including
-// that leader. It returns nil if the partition must be left alone.
-func (e *election) alternatives(p health.Partition, leader int32, stale map[state.Replica]struct{}) []int32 {
+// leaderCandidates returns the given leader, plus the other replicas in the failover's target site that could lead once
+// they have caught up. It returns nil if the partition must not be rebalanced.
+func (e *election) leaderCandidates(p health.Partition, leader int32, stale map[state.Replica]struct{}) []int32 {
 	before := e.snapshot.Partition(p.Topic.Name, p.ID)
 	if before == nil || !e.selects(p) || p.IsReassigning() || !slices.Contains(e.site.brokers, leader) {
 		return nil
 	}
 
 	return lo.Filter(p.Replicas, func(broker int32, _ int) bool {
-		// Catching up brings back neither older records nor missed tombstones.
+		// Exclude replicas that lack the leader's oldest records or may have missed tombstones. Fetching repairs neither.
 		isComplete := before.Log(broker).Start.Value <= before.Log(leader).Start.Value &&
 			!lo.HasKey(stale, state.Replica{PartitionID: p.PartitionID(), Broker: broker})
 		return broker == leader || slices.Contains(e.site.brokers, broker) && e.follows(p, broker) && isComplete
 	})
 }
 
-// balanceWinners spreads the planned leaders of a failover over the replicas whose logs are as good as the best.
+// balanceWinners spreads the planned leaders of a failover evenly, wherever several replicas have equally good logs.
 func (e *election) balanceWinners(s *kafka.Snapshot) {
 	stale := lo.Keyify(e.state.StaleReplicas(e.snapshot))
 	best := leadersOf(e.possible)
 	leaders := operate.BalancedLeaders(s, func(p health.Partition) []int32 {
 		winner, elected := best[p.PartitionID()]
 		if !elected {
-			return e.alternatives(p, p.Leader, stale)
+			return e.leaderCandidates(p, p.Leader, stale)
 		}
-		return lo.Filter(e.alternatives(p, winner, stale), func(broker int32, _ int) bool {
+		return lo.Filter(e.leaderCandidates(p, winner, stale), func(broker int32, _ int) bool {
 			return operate.CompareLogs(p, p.Log(broker), p.Log(winner)) == 0
 		})
 	})
@@ -62,9 +62,9 @@ func (e *election) balanceWinners(s *kafka.Snapshot) {
 	}
 }
 
-// balancePreferred balances the preferred leaders where the elections could not: the logs have differed, or a partition
-// already had a leader in the site. The winners of this run keep leading until Kafka's next preferred election, so that
-// their clients are not interrupted again.
+// balancePreferred reorders replicas to spread the preferred leaders evenly. The elections alone cannot achieve that if
+// the logs differed, or if a partition already had a leader in the target site. Leaders that this run elected keep
+// leading until Kafka's next preferred election, so that their clients are not interrupted again.
 func (e *election) balancePreferred(ctx context.Context) error {
 	s, err := operate.SnapshotAfterChange(ctx, e.client)
 	if err != nil {
@@ -72,7 +72,9 @@ func (e *election) balancePreferred(ctx context.Context) error {
 	}
 
 	stale := lo.Keyify(e.state.StaleReplicas(e.snapshot))
-	leaders := operate.BalancedLeaders(s, func(p health.Partition) []int32 { return e.alternatives(p, p.Leader, stale) })
+	leaders := operate.BalancedLeaders(s, func(p health.Partition) []int32 {
+		return e.leaderCandidates(p, p.Leader, stale)
+	})
 
 	// An offline broker keeps its position, and takes its share of the leaders when it returns.
 	online := lo.Filter(e.site.brokers, func(broker int32, _ int) bool { return s.Broker(broker).Alive })

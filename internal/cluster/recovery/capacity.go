@@ -11,12 +11,12 @@ import (
 	"observer-patch/internal/cluster/recovery/state"
 )
 
-// checkCapacity refuses a failover whose state the cluster could not store.
+// checkCapacity refuses a failover whose state is too large to be stored in the cluster's dynamic configuration.
 func (e *election) checkCapacity() error {
 	record := func(stored *state.State) {
 		e.record(stored)
 		if limit := e.snapshot.Observers.MaxFailovers(); len(slices.Concat(lo.Values(stored.Failovers)...)) > limit {
-			e.operator.Notify(TooManyToNote{Limit: limit})
+			e.operator.Notify(TooManyElections{Limit: limit})
 		}
 	}
 
@@ -24,12 +24,12 @@ func (e *election) checkCapacity() error {
 	if _, full := errors.AsType[*kafka.CapacityError](err); !full {
 		return err
 	}
-	return advice.Refusef("the cluster cannot store the state of this failover: %w. Name the most important topics, "+
-		"or fewer in --offset-gap; with ZooKeeper, name them in %s", err, advice.Step{Kind: advice.Elect})
+	return advice.Refusef("the cluster cannot store the state of this failover: %w. Select only the most important "+
+		"topics, or list fewer in --offset-gap; with ZooKeeper, pass the topics to %s", err, advice.Step{Kind: advice.Elect})
 }
 
-// checkCapacity refuses a salvage whose notes are not expected to fit.
-func (s *salvaging) checkCapacity() error {
+// checkCapacity refuses a salvage whose state is estimated to be too large for the cluster's dynamic configuration.
+func (s *salvageRun) checkCapacity() error {
 	partitions := lo.UniqBy(s.sources.tails, func(tail state.Loss) kafka.PartitionID { return tail.PartitionID })
 	bytes := len(partitions)*state.TailBytes + min(len(s.sources.inPlace), s.store.MaxApprovals())*state.ApprovalBytes
 
@@ -37,7 +37,7 @@ func (s *salvaging) checkCapacity() error {
 	if _, full := errors.AsType[*kafka.CapacityError](err); !full {
 		return err
 	}
-	return advice.Refusef("the cluster cannot store the state of this salvage: %w. Name fewer topics. If that is not "+
+	return advice.Refusef("the cluster cannot store the state of this salvage: %w. Select fewer topics. If that is not "+
 		"enough, save the output of %s, and make room with %s",
 		err, advice.Step{Kind: advice.Report}, advice.ForgetStep("report"))
 }

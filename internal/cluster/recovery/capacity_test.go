@@ -19,7 +19,8 @@ type silentOperator struct{}
 func (silentOperator) Notify(Event)            {}
 func (silentOperator) Runner() *operate.Runner { return nil }
 
-// lostSite has topics with names of 60 characters and random IDs and offsets, of which only the observer is left.
+// lostSite returns a cluster in which only the observer is online. Its topics have 60-character names, and random IDs
+// and offsets.
 func lostSite(topics, partitions int, zooKeeper bool) *kafka.Snapshot {
 	random := rand.New(rand.NewPCG(1, 2))
 	s := &kafka.Snapshot{

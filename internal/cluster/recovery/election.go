@@ -31,15 +31,16 @@ type ElectionOptions struct {
 	// Fenced is the operator's assurance that the offline leaders have stopped. The run then does not wait for their
 	// leases to expire.
 	Fenced bool
-	// Gaps asks for offset gaps, or overrides stored ones. A run that resumes another inherits its entries.
+	// Gaps requests offset gaps (see [GapPlan]), overriding the stored settings. A run that resumes an interrupted run
+	// inherits that run's request.
 	Gaps state.GapRequest
 }
 
-// election is the plan of [Elect], and of [Failover], which adds a site. No step changes it.
+// election is the plan of one run of [Elect] or [Failover]. It is read-only once the steps have begun.
 type election struct {
 	*run
 	options ElectionOptions
-	// site has the lasting changes of a failover. It is zero for an election alone.
+	// site holds the changes of a failover that remain after the elections. It is zero for [Elect].
 	site Site
 	// possible and blocked are the leaderless partitions with and without a candidate.
 	possible, blocked []operate.Election
@@ -51,7 +52,7 @@ type election struct {
 	// resuming is set if a failover continues an interrupted failover, or an election an interrupted election.
 	resuming bool
 
-	// changes has all planned changes to the metadata, and losses has the records that they endanger.
+	// changes holds all planned changes to the metadata, and losses lists the records that these changes could destroy.
 	changes safety.Plan
 	losses  []safety.Loss
 	// overrides and gapSettings are the parts of changes that are rolled back after the elections.
@@ -81,7 +82,7 @@ func (e *election) selects(p health.Partition) bool {
 	return e.Selection.Selects(p)
 }
 
-// runElection plans a run and carries it out. racks is empty for an election alone.
+// runElection plans a run and executes it. racks is the target site of [Failover], and is empty for [Elect].
 func runElection(
 	ctx context.Context, client *kafka.Client, s *kafka.Snapshot, racks []string, o ElectionOptions, operator Operator,
 ) (result Result, err error) {
@@ -113,7 +114,7 @@ func runElection(
 
 	e.sizeGaps(ctx)
 	e.gapSettings = e.gaps.updates(e.snapshot.Observers)
-	if e.mustHoldLogs() {
+	if e.mustBlockTruncation() {
 		e.gapSettings[kafka.SavedMaxBytesKey] = new("0")
 	}
 	maps.Copy(e.changes.Config, e.gapSettings)
@@ -136,10 +137,13 @@ func (e *election) at(s *kafka.Snapshot) *election {
 	return &later
 }
 
-// mustHoldLogs reports whether no replica may truncate until the leaders are elected. Only a full replica is electable,
-// and it would follow an old leader that returns empty in the meantime. But a replica that has no room to save its
-// records keeps its log. That is no option if a live replica has to truncate before writes can resume.
-func (e *election) mustHoldLogs() bool {
+// mustBlockTruncation reports whether replicas must be prevented from truncating until the leaders are elected.
+//
+// An observer has to become a full replica before it can be elected. If an old leader returned with an empty disk at
+// that moment, the replica would truncate its log. Setting observer.saved.max.bytes to 0 prevents this, because a
+// replica that cannot save its records does not truncate them. The setting cannot be used if a live replica has to
+// truncate before writes can resume.
+func (e *election) mustBlockTruncation() bool {
 	truncates := func(l safety.Loss) bool { return l.Reason == safety.Diverged }
 	return e.isFailover() && len(e.possible) > 0 && !slices.ContainsFunc(e.losses, truncates)
 }
@@ -224,13 +228,13 @@ func (e *election) reportNothingToDo() error {
 	return incomplete
 }
 
-// offline returns the brokers whose records the run gives up for now.
+// offline returns the offline brokers that may hold records which the new leaders lack.
 func (e *election) offline() []int32 {
 	brokers := lo.FlatMap(e.possible, func(planned operate.Election, _ int) []int32 { return planned.Offline })
 	return sortedSet(brokers)
 }
 
-// tiered returns the tiered topics that get a new leader, or all of them if their metadata does.
+// tiered returns the tiered topics that get a new leader, or all tiered topics if __remote_log_metadata gets one.
 func (e *election) tiered() []string {
 	elected := lo.KeyBy(e.possible, func(planned operate.Election) string { return planned.Topic })
 	return lo.FilterMap(e.snapshot.Topics, func(t kafka.Topic, _ int) (string, bool) {
@@ -262,7 +266,7 @@ func (e *election) proposal(undo safety.Plan) Proposal {
 	return p
 }
 
-// question asks for a failover or an election.
+// question returns the confirmation prompt for a failover or an election.
 func (p Proposal) question() string {
 	switch {
 	case p.Site == nil:
@@ -292,7 +296,7 @@ func (e *election) undoInterruptedElection(ctx context.Context) (*election, erro
 		planned := rebased.Partition(id.Topic, id.Partition)
 		p := now.Partition(id.Topic, id.Partition)
 		if p == nil || !slices.Equal(p.Replicas, planned.Replicas) || p.HadLeaderSince(planned.LeaderEpoch) {
-			return e, fmt.Errorf("the interrupted run is undone, and %s has changed since the plan was made; "+
+			return e, fmt.Errorf("the interrupted run was rolled back, but %s has changed since the plan was made; "+
 				"run the command again", id)
 		}
 		planned.LeaderEpoch = p.LeaderEpoch
@@ -325,7 +329,7 @@ func (e *election) exportEndangered(ctx context.Context) error {
 		e.operator.Notify(Exported{Dir: dir})
 	}
 
-	// The directory may also have what 'salvage export' has put there before the brokers were stopped.
+	// Also record any segments that 'salvage export' wrote to the directory before the brokers were stopped.
 	exported, err := openExport(e.dir)
 	if err != nil {
 		return err
@@ -360,7 +364,7 @@ func (e *election) record(stored *state.State) {
 
 	stored.TemporaryOverrides = e.overrides
 	recordMinISR(stored, e.site.MinISR)
-	stored.MaxLag = lo.UniqBy(slices.Concat(stored.MaxLag, e.site.MaxLag), // the first has the original value
+	stored.MaxLag = lo.UniqBy(slices.Concat(stored.MaxLag, e.site.MaxLag), // keep the earliest original value
 		func(d state.ConfigOverride) string { return d.Key })
 	if e.isFailover() {
 		stored.Failback = e.extendFailback(stored.Failback)
@@ -381,8 +385,8 @@ func (e *election) recordTruncation(stored *state.State, id kafka.PartitionID, w
 		stored.RequireRewind(id, earlier)
 	}
 
-	// The same goes for a winner that has diverged without an election. Leaders that were emptied have lost the commits
-	// too, so the commits that return match the winner's log.
+	// Groups must also be rewound if the winner diverged without an election. Divergence at offset 0 is an exception. The
+	// old leaders were then emptied and lost the offset commits too, so the restored commits match the winner's log.
 	if from, hasDiverged := e.snapshot.DivergedAt(id, winner); hasDiverged {
 		stored.Resume.Lower(id, from)
 		if from > 0 {
@@ -394,7 +398,7 @@ func (e *election) recordTruncation(stored *state.State, id kafka.PartitionID, w
 	stored.Failovers.Add(e.snapshot.Topic(id.Topic), p, winner)
 	stored.Epochs.Set(id, int64(p.LeaderEpoch))
 	stored.TruncationOffsets.Set(id, winner.End.Value)
-	stored.RequireRewind(id, winner.End.Value) // until the offset gap has been seen
+	stored.RequireRewind(id, winner.End.Value) // canceled if an offset gap is confirmed
 	stored.Transactions.MayHang = true
 }
 
@@ -421,8 +425,9 @@ func (e *election) configure(ctx context.Context) error {
 	return e.setMinISR(ctx, e.site.MinISR)
 }
 
-// electApplications elects all leaders but the transaction coordinators, and writes their lost markers at once.
-func (e *election) electApplications(ctx context.Context, open []txn.Open) (done TransactionsEnded, err error) {
+// electDataLeaders elects the leaders of all topics except __transaction_state, and immediately writes the transaction
+// markers that those partitions have lost.
+func (e *election) electDataLeaders(ctx context.Context, open []txn.Open) (done TransactionsEnded, err error) {
 	// Some coordinators already accept commits: they survived, or a failover of other topics brought them back. Fence
 	// their producers first, or a commit could publish records that must be aborted.
 	publishers, err := e.search(e.leaderOf).FindPublishers(ctx, open)
@@ -469,7 +474,7 @@ func (e *election) elect(ctx context.Context, selected func(kafka.PartitionID) b
 
 	err := e.apply(ctx, wave)
 	if errkind.Of(err) == errkind.Refused {
-		return errors.New(err.Error()) // a refusal would promise that nothing has changed
+		return errors.New(err.Error()) // drop errkind.Refused, which implies that nothing has changed
 	}
 	if err != nil {
 		return err
@@ -594,9 +599,9 @@ func (e *election) apply(ctx context.Context, plan safety.Plan) error {
 	return safety.ApplyIf(ctx, e.client, plan, e.losses, sameEpochs)
 }
 
-// settleRegained forgets the saved files and the exported segments that the new leaders hold. A diverged observer has
-// saved its tail, and after its election those records are not lost. The segments move to
-// [PrecautionDir], so that 'salvage copy' does not duplicate them.
+// settleRegained stops treating records as lost if a new leader contains them. That happens when a diverged observer is
+// elected after its records were saved or exported. Its saved files are added to [state.Settled], and the exported
+// segments move to [PrecautionDir], so that 'salvage copy' does not duplicate them.
 func (e *election) settleRegained(ctx context.Context) error {
 	logOf := func(o export.Origin) kafka.Log {
 		winner, elected := e.winners[o.PartitionID()]
@@ -655,7 +660,7 @@ func (e *election) checkWrites(ctx context.Context, began time.Time) Done {
 	return done
 }
 
-// finish stores and returns what is left. waitErr is why some leaders have too few replicas in sync.
+// finish stores and returns the remaining work. waitErr is the error, if any, from waiting for the ISRs to grow.
 func (e *election) finish(ctx context.Context, done Done, waitErr error) (*state.Outstanding, error) {
 	if e.supersedes(e.state.Running) {
 		e.state.Running = nil
@@ -667,7 +672,7 @@ func (e *election) finish(ctx context.Context, done Done, waitErr error) (*state
 	}
 	e.adviseAfterElection(open)
 
-	// Without a live replica, there is nothing to elect. That is a failure only if the operator has named the partition.
+	// Without a live replica, there is nothing to elect. That is a failure only if the operator selected the partition.
 	failed := lo.CountBy(e.blocked, func(planned operate.Election) bool {
 		return len(planned.Offline) < len(planned.Replicas) || len(e.Selection) > 0
 	})

@@ -13,15 +13,16 @@ import (
 	"observer-patch/internal/cluster/safety"
 )
 
-// Event is a progress report that a run sends to [Operator.Notify]. This file has all event types.
+// Event is a progress report that a failover or a salvage sends to [Operator.Notify]. This file defines all event
+// types. The package comment explains the terms.
 type Event any
 
 // AwaitingSessions reports leaders that do not respond, and that the controller has not fenced yet.
 type AwaitingSessions struct{ Brokers []int32 }
 
-// NothingToElect reports that the selected partitions have leaders, in the racks if there are any.
+// NothingToElect reports that the selected partitions already have leaders. Racks is set for a failover.
 type NothingToElect struct {
-	// Narrowed is set unless all partitions are selected.
+	// Narrowed is set if the operator selected specific topics or partitions.
 	Narrowed bool
 	Racks    []string
 }
@@ -29,16 +30,16 @@ type NothingToElect struct {
 // NothingToSalvage reports that no recovery is open, and that no replica has records which its leader lacks.
 type NothingToSalvage struct{}
 
-// Unreadable reports a log directory on this host that may have saved files.
+// Unreadable reports that a local log directory, which may contain saved files, cannot be read.
 type Unreadable struct{ Err error }
 
-// ExportUnreadable reports the export of another run that is damaged, or that this user may not read.
+// ExportUnreadable reports that an earlier run's export is damaged, or that this user may not read it.
 type ExportUnreadable struct{ Err error }
 
-// TooManyToNote reports that the brokers learn only Limit of the truncation offsets; see [kafka.Failovers].
-type TooManyToNote struct{ Limit int }
+// TooManyElections reports that the cluster can store the offsets of only Limit elections; see [kafka.Failovers].
+type TooManyElections struct{ Limit int }
 
-// LogsCompared has the leaderless partitions, first those for which no replica can be elected.
+// LogsCompared lists the elections of the leaderless partitions. Those without an electable replica come first.
 type LogsCompared struct{ Elections []operate.Election }
 
 // PlanRefused reports that the plan has failed the safety check. The run's error says why.
@@ -53,26 +54,27 @@ type AwaitingLeases struct {
 // Fenced reports that the former leaders have stopped.
 type Fenced struct {
 	Brokers []int32
-	// ByLease is false if that is the operator's word.
+	// ByLease is true if expired leases prove the fencing, and false if the operator asserted it with --fenced.
 	ByLease bool
-	// Remaining is the time that a dry run does not wait.
+	// Remaining is the time until the leases expire. It is nonzero only in a dry run, which does not wait.
 	Remaining time.Duration
 }
 
 // Proposal is a plan that has passed the safety check.
 type Proposal struct {
-	// Undo has the settings and assignments that are restored for an interrupted run.
+	// Undo holds the changes that roll back an interrupted run.
 	Undo safety.Plan
-	// Elections counts partitions, and Offline are the brokers whose records they give up for now.
+	// Elections is the number of leaders to elect. Offline lists the brokers that may hold records which they lack.
 	Elections int
 	Offline   []int32
-	// Regains is set if a winner has records that the offline brokers have lost, so that their return is no remedy.
+	// Regains is set if a new leader contains records that the offline brokers have lost. Restarting those brokers is then
+	// not an alternative to the election.
 	Regains   bool
 	Staleness operate.Staleness
 	Gaps      GapPlan
 	// Tiered are the topics whose remote segments the elections can make unreadable.
 	Tiered []string
-	// Losses are what the operator must accept.
+	// Losses lists the possible losses of records that the operator must accept.
 	Losses []safety.Loss
 	// ExportDir receives the exportable losses before any change. It is empty with [Options.SkipExport].
 	ExportDir string
@@ -88,23 +90,23 @@ type Proposal struct {
 // SalvagePlan is what [Salvage] has found.
 type SalvagePlan struct {
 	Outstanding *state.Outstanding
-	// Topics have lost records within reach: on Diverged replicas, in Files, or in the export of an earlier run.
+	// Topics lists the topics whose lost records this run can read from Diverged, Files, or an earlier export.
 	Topics   []string
 	Diverged []Divergence
 	Files    []export.SavedFile
 	// ReusesDir is set if the export directory already contains records of an earlier recovery.
 	ReusesDir bool
-	// InPlace counts the diverged replicas that only truncate their tails. Copies are deleted and copied again instead,
-	// at CopyRate bytes per second.
+	// InPlace counts the replicas that only need to truncate their diverged records. The replicas in Copies are instead
+	// deleted and copied again, at CopyRate bytes per second.
 	InPlace  int
 	Copies   []FullCopy
 	CopyRate int64
-	// Unblocking has the topics whose min.insync.replicas is lowered during the copies.
+	// Unblocking lists the topics whose min.insync.replicas is lowered during the copies.
 	Unblocking []state.MinISR
-	// Groups has the furthest that each group is rewound.
+	// Groups holds the planned rewinds of consumer groups. The actual rewinds may be smaller.
 	Groups group.Result
-	// ReadFromStart has the topics in whose emptied logs the groups with lost commits go to the start. Only the export
-	// shows which groups these are.
+	// ReadFromStart lists the topics whose leaders have lost an entire log. Groups that have also lost their commits will
+	// read such a log from the start. These groups are not known until the export has been read.
 	ReadFromStart []string
 	// MinISR and MaxLag are restored where enough replicas are back.
 	MinISR   []state.MinISR
@@ -115,7 +117,7 @@ type SalvagePlan struct {
 // Exported reports that endangered records are on disk, and have been read back.
 type Exported struct {
 	Dir string
-	// Failed counts the partitions for which that is not so.
+	// Failed counts the partitions that could not be exported.
 	Failed int
 }
 
@@ -125,7 +127,7 @@ type AwaitingISRs struct{ Partitions int }
 // GroupsRepaired reports the new offsets of consumer groups.
 type GroupsRepaired struct{ Result group.Result }
 
-// GroupsUnreachable reports that a failover has left the groups to [Salvage].
+// GroupsUnreachable reports that a failover could not rewind the consumer groups. [Salvage] will try again.
 type GroupsUnreachable struct{ Reason error }
 
 // TransactionsEnded is what a run has done about transactions and their producers.
@@ -139,7 +141,7 @@ type TransactionsEnded struct {
 	Fenced []string `json:"fencedTransactionalIds,omitempty"`
 	// Stuck are the transactional IDs that producers cannot use any more; see [txn.Open.Stuck].
 	Stuck []string `json:"stuckTransactionalIds,omitempty"`
-	// Denied has the transactional IDs that the run lacks the permission to fence.
+	// Denied lists the transactional IDs that the run lacks the permission to fence.
 	Denied []string `json:"-"`
 	// Left is set if transactions may still hang, or producers are not fenced yet.
 	Left bool `json:"-"`
@@ -152,12 +154,12 @@ type GapsChecked struct{ Outcome GapOutcome }
 type Done struct {
 	Leaders              int
 	Partitions, Writable int
-	// Took counts from the confirmation.
+	// Took is the time since the operator confirmed the plan.
 	Took   time.Duration
 	AtRisk []state.Action
 }
 
-// Reported has the report at the end of [Salvage], and what that run has left unfinished.
+// Reported carries the report at the end of [Salvage], and the partitions that the run could not finish.
 type Reported struct {
 	Report   *state.Report
 	Problems []Problem
@@ -166,7 +168,7 @@ type Reported struct {
 // BalanceFailed reports that a failover may have left the leaders unevenly spread.
 type BalanceFailed struct{ Reason error }
 
-// Truncated reports that diverged replicas have truncated their tails, and follow their leaders again.
+// Truncated reports that replicas have truncated their diverged records, and follow their leaders again.
 type Truncated struct{ Replicas int }
 
 // RebuildDeferred reports that some diverged replicas cannot be truncated or deleted now.
@@ -178,7 +180,7 @@ type Rebuilding struct{ Replicas int }
 // Copying is the progress of a rebuild.
 type Copying struct{ Progress operate.Progress }
 
-// SettingsRestored counts the topics that have their min.insync.replicas again, and reports observer.max.lag.ms.
+// SettingsRestored reports on how many topics min.insync.replicas was restored, and whether observer.max.lag.ms was.
 type SettingsRestored struct {
 	Topics int
 	MaxLag bool
@@ -189,12 +191,13 @@ type LeftOpen struct {
 	Outstanding *state.Outstanding
 }
 
-// Closed reports that [Salvage] has finished the recovery. Saving brokers still have files, which are no longer needed.
+// Closed reports that [Salvage] has finished the recovery. Saving lists the brokers that still store saved files, which
+// can now be deleted.
 type Closed struct {
 	Saving []int32
 	// LacksVoters is set if a recovered quorum has no redundancy yet.
 	LacksVoters bool
 }
 
-// Advised has alternative procedures for what to do next.
+// Advised lists alternative procedures for what to do next.
 type Advised struct{ Alternatives []advice.Procedure }

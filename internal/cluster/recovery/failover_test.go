@@ -182,7 +182,7 @@ func TestTheCoordinatorsDecisionCounts(t *testing.T) {
 		// outcomes end the transactions before, with and after that record.
 		outcomes [3]func(*fakekafka.Producer) error
 		visible  bool
-		// rapid transactions of one epoch cannot be told apart, so only the salvage brings the record back.
+		// rapid transactions in one producer epoch cannot be distinguished, so only the salvage recovers the record.
 		rapid bool
 	}{
 		{name: "committed", lagging: []string{orders}, outcomes: [...]end{abort, commit, abort}, visible: true},

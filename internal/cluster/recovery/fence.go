@@ -16,15 +16,15 @@ import (
 // establishFencing returns once no former leader of the partitions can acknowledge a write. A broker that appears
 // offline may only be cut off from the controllers, and still lead for the producers that reach it.
 //
-// If leases cannot prove that the leaders have stopped, and the operator has not passed --fenced, it returns an
-// [errkind.Refused] error.
+// The proof is the expiry of the leases (observer.lease.ms), after which an isolated leader stops by itself. If there
+// is no such proof, and the operator has not passed --fenced, it returns an [errkind.Refused] error.
 func (e *election) establishFencing(ctx context.Context) error {
 	var fencing Fenced
 	var partitions []health.Partition
 	for _, planned := range e.possible {
 		p, _ := health.Find(e.snapshot, planned.PartitionID)
-		// Being outside the last ISR proves nothing: a replica may have led before an unclean election, or may lead under
-		// another quorum, and it needs no follower to acknowledge acks=1.
+		// Include offline replicas outside the last ISR. Such a replica may still act as the leader from before an unclean
+		// election, or under another quorum, and it needs no follower to acknowledge acks=1.
 		unseen := lo.Reject(lo.Union(planned.Offline, p.LastInSync()), e.isAlive)
 		if len(unseen) > 0 {
 			partitions = append(partitions, p)
@@ -97,7 +97,7 @@ func (e *election) refuseUnfenced(
 	}
 
 	return errkind.Refused.Errorf("%s may still be running behind a network partition, and acknowledge writes that "+
-		"an election would lose: %s. Power off or stop what is left there, or block its clients; then add --fenced",
+		"an election would lose: %s. Stop or power off each of these brokers, or block its clients; then add --fenced",
 		textutil.Brokers(brokers), reason)
 }
 
@@ -113,12 +113,12 @@ func whyUnproven(s *kafka.Snapshot, unproven []health.Partition, states map[int3
 	case s.Observers.ZooKeeper:
 		return "with ZooKeeper, leaders have no lease"
 	case len(unleased) > 0:
-		return "there is no observer.lease.ms on " + names(unleased)
+		return "observer.lease.ms is not set for " + names(unleased)
 	case len(unconfirmed) > 0:
 		return fmt.Sprintf("the lease of %s was not confirmed by %s after the last restart, expired session, "+
 			"reassignment or change of the lease", names(unproven), textutil.Brokers(sortedSet(unconfirmed)))
 	default:
-		return "no replica of " + names(unproven) + " has reported on the present leader epoch, which a second " +
-			"attempt may change"
+		return "no replica of " + names(unproven) + " has reported the lease for the current leader epoch " +
+			"(a second attempt may succeed)"
 	}
 }

@@ -41,7 +41,7 @@ var (
 type sites struct {
 	*fakekafka.Cluster
 	t *testing.T
-	// acknowledged are the records of orders that a producer was told are safe.
+	// acknowledged lists the records of orders that were acknowledged to a producer.
 	acknowledged []segment.Record
 	// events are those of the last run.
 	events []recovery.Event
@@ -186,7 +186,7 @@ func (c *sites) status() *status.Report {
 	return status.NewReport(s, status.Options{})
 }
 
-// settings returns the cluster defaults without the notes.
+// settings returns the cluster defaults, without the state that the tool stores there.
 func (c *sites) settings() map[string]string {
 	settings := c.Defaults()
 	maps.DeleteFunc(settings, func(key, _ string) bool { return strings.HasPrefix(key, kafka.NotePrefix) })
@@ -255,7 +255,7 @@ func (c *sites) snapshot() *kafka.Snapshot {
 	return s
 }
 
-// failOverLosing fails over to west, which has missed what write does to the topics.
+// failOverLosing stops west from replicating the topics, calls write, and then fails over to west.
 func (c *sites) failOverLosing(write func(), topics ...string) outcome {
 	c.lagOn(topics...)
 	write()
@@ -271,7 +271,7 @@ func (c *sites) put(pairs ...string) {
 	}
 }
 
-// loseInEast is an incident that loses the given records of orders, up to the return of the site.
+// loseInEast writes records to orders that only east receives, fails over to west, and restarts east.
 func (c *sites) loseInEast(pairs ...string) {
 	c.failOverLosing(func() { c.put(pairs...) }, orders)
 	c.Start(east...)

@@ -17,6 +17,9 @@ import (
 	"observer-patch/internal/errkind"
 )
 
+// This file plans and verifies offset gaps. A gap is a range of offsets that a newly elected leader (the winner) skips,
+// so that new records do not reuse the offsets of lost records. See docs/maintain/recovery.md.
+
 // GapSource says where the size of an offset gap comes from.
 type GapSource string
 
@@ -31,17 +34,18 @@ const (
 // TopicGap is the planned offset gap of each elected partition of a topic.
 type TopicGap struct {
 	Topic string `json:"topic"`
-	// Size is a number of offsets, or -1 if new records reuse the lost offsets. It exceeds a requested value if
-	// offsets beyond a winner's log are known to be in use, and a stored value also if the topic's traffic needs more.
+	// Size is a number of offsets, or -1 if new records reuse the lost offsets. A requested or stored size is increased if
+	// offsets beyond a winner's log are known to be in use. A stored size is also increased if the topic's traffic
+	// requires that.
 	Size   int64     `json:"size"`
 	Source GapSource `json:"source"`
 	// Capped is set if the topic needs a larger gap than brokers can write.
 	Capped bool `json:"capped,omitempty"`
-	// KeepsMarkers warns of a gap in a topic for which [kafka.Topic.KeepsGapMarkers] holds.
+	// KeepsMarkers warns that the gap's markers may stay in the topic indefinitely; see [kafka.Topic.KeepsGapMarkers].
 	KeepsMarkers bool `json:"keepsMarkers,omitempty"`
 }
 
-// GapPlan has the offset gaps that an election asks the new leaders for.
+// GapPlan lists the offset gaps that the new leaders should write.
 type GapPlan struct {
 	// Topics are sorted, and exclude Kafka's internal ones.
 	Topics []TopicGap `json:"topics,omitempty"`
@@ -49,17 +53,17 @@ type GapPlan struct {
 	OneSize bool `json:"oneSize,omitempty"`
 }
 
-// GapOutcome is what the logs of the new leaders show.
+// GapOutcome reports which new leaders have actually written a gap.
 type GapOutcome struct {
 	// Written counts the partitions that have a gap.
 	Written int `json:"written"`
-	// Reusing are the partitions without one, whether or not a gap was planned, and those that also differ below it.
+	// Reusing lists the partitions that may reuse lost offsets, because they have no gap or lost records before it.
 	Reusing []Resumption `json:"reusing,omitempty"`
 	// Unchecked are the partitions whose leader's log could not be read.
 	Unchecked []Resumption `json:"unchecked,omitempty"`
 }
 
-// Resumption has the offset to which a reader that stores its own offsets must go back, if it is beyond it.
+// Resumption is the offset to which a consumer that stores its own offsets must seek, if it has read further.
 type Resumption struct {
 	kafka.PartitionID
 	ResumeFrom int64 `json:"resumeFrom"`
@@ -115,7 +119,8 @@ func (e *election) inheritedGaps(stored kafka.Observers) state.GapRequest {
 		return running.Gaps
 	}
 
-	// A size without a topic was meant for the topics of the interrupted run, and this run may have more.
+	// The interrupted run's default size applied only to the topics that it selected. This run may select more, so convert
+	// the default to one entry per topic.
 	inherited := maps.Clone(running.Gaps)
 	delete(inherited, kafka.ClusterDefault)
 	for _, t := range e.snapshot.Topics {
@@ -144,8 +149,9 @@ func checkGapRequest(s *kafka.Snapshot, request state.GapRequest) error {
 // chooseGap picks a topic's gap from the first of these that exists: the request for the topic, its stored setting, the
 // request for all topics, the stored cluster default. Without any of them, the topic gets no gap.
 //
-// As an exception, "--offset-gap off" for all topics overrides a topic's stored setting. The operator needs that to
-// fail over with brokers that cannot write a gap. So does a larger size, because a stored size is a minimum.
+// The request for all topics overrides a topic's stored setting in two cases. "--offset-gap off" does, so that the
+// operator can fail over with brokers that cannot write a gap. A larger size also does, because a stored size is only a
+// minimum.
 func chooseGap(topic string, request state.GapRequest, stored kafka.Observers) TopicGap {
 	general := request[kafka.ClusterDefault]
 	for _, scope := range []string{topic, kafka.ClusterDefault} {
@@ -170,7 +176,7 @@ func (e *election) checkGapSupport() error {
 	for _, broker := range slices.Sorted(maps.Keys(e.snapshot.States)) {
 		if protocol := e.snapshot.States[broker].OldProtocol; protocol != "" && e.snapshot.Observers.ZooKeeper {
 			return errkind.Refused.Errorf("broker %d has inter.broker.protocol.version %s, but an offset gap needs 3.2. "+
-				"To go on without a gap, pass --offset-gap off", broker, protocol)
+				"To continue without a gap, pass --offset-gap off", broker, protocol)
 		}
 	}
 	return nil
@@ -211,8 +217,8 @@ func (e *election) sizeGaps(ctx context.Context) {
 	}
 }
 
-// updates returns the changes that put the plan into effect. Only with ZooKeeper does it use the cluster default, which
-// also applies to the unclean elections that Kafka makes in other topics meanwhile.
+// updates returns the settings that put the plan into effect. It uses topic overrides, because the cluster default
+// would also apply to Kafka's own unclean elections in other topics. ZooKeeper mode supports only the default.
 func (p GapPlan) updates(current kafka.Observers) kafka.ConfigUpdates {
 	updates := kafka.ConfigUpdates{}
 	for _, gap := range p.Topics {
@@ -271,11 +277,11 @@ func (r *run) plannedGapStart(id kafka.PartitionID) (offset int64, planned bool)
 	return r.state.TruncationOffsets.Get(id)
 }
 
-// releaseGapSettings hands the temporary settings to the next rollback. s must come from [run.readGaps].
+// scheduleGapRollback adds the temporary gap settings to the next rollback. s must come from [run.readGaps].
 //
 // The settings stay if a winner has failed since its election. It may not have written its gap, and when it returns,
 // Kafka makes it the leader again without this tool.
-func (r *run) releaseGapSettings(s *kafka.Snapshot, givesUpOffline bool) {
+func (r *run) scheduleGapRollback(s *kafka.Snapshot, writesOffBrokers bool) {
 	gaps := &r.state.Gaps
 	winnerFailed := false
 	for t, p := range s.Partitions() {
@@ -294,7 +300,7 @@ func (r *run) releaseGapSettings(s *kafka.Snapshot, givesUpOffline bool) {
 			winnerFailed = true
 		}
 	}
-	if winnerFailed && !givesUpOffline {
+	if winnerFailed && !writesOffBrokers {
 		return
 	}
 
@@ -322,15 +328,15 @@ func originalGapSettings(s *kafka.Snapshot, settings []state.ConfigOverride) kaf
 	return originals
 }
 
-// confirmGaps reports which of the new leaders have written a gap, and releases the settings. It returns a snapshot
-// with the gaps.
+// confirmGaps reports which of the new leaders have written a gap, and schedules the rollback of the gap settings. It
+// returns a snapshot with the gaps.
 func (e *election) confirmGaps(ctx context.Context) (outcome GapOutcome, s *kafka.Snapshot, err error) {
 	s, err = e.readGaps(ctx)
 	if err != nil {
 		return outcome, nil, err
 	}
 	if e.supersedes(e.state.Running) || !e.failoverHasCandidates(s) {
-		e.releaseGapSettings(s, false)
+		e.scheduleGapRollback(s, false)
 	}
 
 	tails := e.snapshot.LostTails(e.store.Settled.Lacks)
@@ -388,9 +394,9 @@ func (e *election) resumeFrom(t *kafka.Topic, id kafka.PartitionID, tails []kafk
 	return offset
 }
 
-// restoreGapSettings restores the settings that an election has had to leave in place. The run must have saved its
-// state, because waiting for that change also makes every broker show the earlier elections.
-func (r *run) restoreGapSettings(ctx context.Context, givesUpOffline bool) error {
+// restoreGapSettings rolls back the gap settings that an election had to leave in place. The run must save its state
+// first. Saving waits for every broker, which ensures that their metadata includes the earlier elections.
+func (r *run) restoreGapSettings(ctx context.Context, writesOffBrokers bool) error {
 	if len(r.state.Gaps.Settings) == 0 {
 		return nil
 	}
@@ -399,12 +405,12 @@ func (r *run) restoreGapSettings(ctx context.Context, givesUpOffline bool) error
 	if err != nil {
 		return err
 	}
-	r.releaseGapSettings(s, givesUpOffline)
+	r.scheduleGapRollback(s, writesOffBrokers)
 	return r.rollBack(ctx)
 }
 
-// rewindBeyondGaps adds a rewind for each gap that has turned out too small. The election has relied on the gap, so a
-// group whose position was beyond it may have skipped records.
+// rewindBeyondGaps schedules a rewind of consumer groups for each gap that has turned out too small. The election did
+// not rewind them, so a group whose position was beyond the gap may have skipped records.
 func (r *run) rewindBeyondGaps() {
 	for _, reused := range r.state.Outstanding(r.snapshot, r.store.Settled).Offsets.Reused {
 		id := reused.PartitionID

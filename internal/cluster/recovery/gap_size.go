@@ -8,23 +8,24 @@ import (
 	"observer-patch/internal/cluster/operate"
 )
 
-// A gap must exceed what the old leader has written since the winner's last fetch. It should not be much larger,
-// because a reader that advances by a fixed number of offsets has to walk through it. docs/explanation/offset-gap.md
-// has examples.
+// This file estimates the size of an offset gap, which is the range of offsets that a newly elected leader (the winner)
+// skips. The gap must exceed the number of records that the old leader wrote after the winner's last fetch. It should
+// not be much larger, because some consumers advance by a fixed number of offsets, and must step through the entire
+// gap. docs/maintain/recovery.md describes the estimate.
 const (
-	// MinEstimatedGap protects topics whose logs show little or no traffic.
+	// MinEstimatedGap is the smallest estimated size. It applies to topics whose logs show little or no traffic.
 	MinEstimatedGap = 100_000
-	// gapMargin allows for more traffic during the time at risk than before it.
+	// gapMargin multiplies the estimated loss, in case traffic increased after the winner's last fetch.
 	gapMargin = 4
-	// riskAllowance is added to the time at risk. It covers clock skew, and evens out short bursts.
+	// riskAllowance is added to the result of [timeAtRisk]. It covers clock skew, and evens out short bursts.
 	riskAllowance = time.Minute
 )
 
 // estimateLosses returns the number of records that each winner may lack. The old leaders must be fenced by now.
 //
-// The time at risk runs from the winner's last record until now. The estimate is what the log has received in an
-// equally long window before that record. Unlike a rate that is multiplied by a time, this count cannot explode for a
-// topic that has been idle since a burst, or whose timestamps are event times from last year.
+// The time at risk runs from the winner's last record until now. The estimate is the number of records in an equally
+// long window before that record. Multiplying a rate by the time at risk would instead give huge results for a topic
+// that has been idle since a burst, or whose timestamps are old event times.
 func (e *election) estimateLosses(ctx context.Context, elections []operate.Election) map[kafka.PartitionID]int64 {
 	now := time.Now()
 	queries := map[kafka.PartitionID]*kafka.TimeQuery{}
@@ -41,7 +42,7 @@ func (e *election) estimateLosses(ctx context.Context, elections []operate.Elect
 	return losses
 }
 
-// timeAtRisk returns when the log has received its last record, and for how long the old leader may have gone on.
+// timeAtRisk returns the time of the log's last record, and how long the old leader may have accepted writes after it.
 func timeAtRisk(log kafka.Log, now time.Time) (last time.Time, atRisk time.Duration) {
 	last = log.LastTime
 	if last.IsZero() || last.After(now) { // producers choose the timestamps
@@ -78,15 +79,16 @@ func doubleUntil(size, needed int64) int64 {
 	return size
 }
 
-// neededGap returns the size of a gap that leaves room for a number of unknown records after the highest offset that is
-// known to be in use: by a live replica, or by the gap of an earlier election.
+// neededGap returns the size of a gap that extends room offsets beyond the highest offset known to be in use. Both live
+// replicas and the gaps of earlier elections use offsets.
 func (e *election) neededGap(planned operate.Election, room int64) int64 {
 	var used int64
 	for _, log := range planned.Logs {
 		used = max(used, log.End.Value)
 	}
 
-	// Where saved records begin, Kafka may have elected a leader by itself, with a gap of the stored size.
+	// A saved file may be the result of an unclean election by Kafka itself. That election would have written a gap of the
+	// stored size, starting at the file's first offset.
 	stored := e.snapshot.Observers.Of(planned.Topic).OffsetGap.Value
 	for _, log := range planned.Logs {
 		for _, f := range e.snapshot.States[log.Broker].Saved {
@@ -96,7 +98,7 @@ func (e *election) neededGap(planned operate.Election, room int64) int64 {
 		}
 	}
 
-	// An interrupted run may have planned a gap without electing anybody. No record can follow such a gap.
+	// Records can follow an earlier gap only if a leader was elected. An interrupted run may merely have planned the gap.
 	earlierEnd, _ := e.state.Gaps.Ends.Get(planned.PartitionID)
 	earlierEpoch, _ := e.state.Epochs.Get(planned.PartitionID)
 	if e.snapshot.Partition(planned.Topic, planned.Partition).HadLeaderSince(int32(earlierEpoch)) {

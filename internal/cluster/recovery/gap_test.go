@@ -41,7 +41,7 @@ func (c *sites) leaderEnd(topic string) int64 {
 	return c.LogEnd(topic, 0, c.Partition(topic, 0).Leader)
 }
 
-// loseEastWith loses east, and n records of orders that only east has.
+// loseEastWith writes n records to orders that only east receives, and then kills east.
 func (c *sites) loseEastWith(n int) {
 	c.lagOn(orders)
 	c.write(n)
@@ -135,7 +135,7 @@ func TestGapPrecedence(t *testing.T) {
 		name    string
 		stored  map[string]string
 		request state.GapRequest
-		// want has the gaps of orders and of another topic.
+		// want lists the gaps of orders and of another topic.
 		want [2]int64
 	}{
 		{name: "nobody asks"},
@@ -461,7 +461,7 @@ func TestAGapHasNoRecords(t *testing.T) {
 	}
 }
 
-// The marker before a transaction tells which of its producer's decisions belongs to it.
+// A transaction is matched to its coordinator's decision through the previous marker, which may precede a gap.
 func TestATransactionIsIdentifiedAcrossAnEarlierGap(t *testing.T) {
 	withSites(t, func(c *sites) {
 		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "payments"})

@@ -17,8 +17,9 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// repairGroupsAfterElection rewinds the groups of the partitions that have got no offset gap. A failure leaves the
-// rewinds to [Salvage], and does not fail the failover.
+// repairGroupsAfterElection rewinds consumer groups, so that they do not skip new records that reuse lost offsets.
+// Partitions with an offset gap reuse no offsets, and need no rewind. An error does not fail the failover, because
+// [Salvage] retries the rewinds.
 func (e *election) repairGroupsAfterElection(
 	ctx context.Context, s, gaps *kafka.Snapshot, open []txn.Open,
 ) (changes []group.Change, failed map[string]string) {
@@ -53,8 +54,8 @@ func (e *election) moveCommitsOutOfGaps(ctx context.Context, s, gaps *kafka.Snap
 	return result.Changes, err
 }
 
-// planRewinds returns how far the groups go back at most, and [SalvagePlan.ReadFromStart].
-func (s *salvaging) planRewinds(ctx context.Context) (groups group.Result, readFromStart []string, err error) {
+// planRewinds returns the largest rewinds that the groups may need, and the value of [SalvagePlan.ReadFromStart].
+func (s *salvageRun) planRewinds(ctx context.Context) (groups group.Result, readFromStart []string, err error) {
 	var planned state.State
 	planned.Rewinds.Done = s.state.Rewinds.Done
 	planned.Rewinds.Offsets = state.Offsets{}
@@ -76,8 +77,8 @@ func (s *salvaging) planRewinds(ctx context.Context) (groups group.Result, readF
 	return groups, s.readFromStart(planned.Rewinds.Offsets), err
 }
 
-// readFromStart returns the sorted topics in which a lost commit would send its group to the start of a log.
-func (s *salvaging) readFromStart(rewinds state.Offsets) (topics []string) {
+// readFromStart returns the sorted topics in which groups with lost commits would be rewound to the start of a log.
+func (s *salvageRun) readFromStart(rewinds state.Offsets) (topics []string) {
 	hasCommits := func(e export.Segment) bool { return e.Topic == group.OffsetsTopic }
 	exportedEarlier := slices.ContainsFunc(s.sources.reported.Segments, hasCommits)
 	if !exportedEarlier && !slices.Contains(s.sources.topics(), group.OffsetsTopic) {
@@ -104,18 +105,19 @@ func (r *run) rewindOf(pending *state.State) group.Repair {
 		Skip: slices.Concat(r.SkipGroups, pending.Rewinds.Done),
 		Resume: func(id kafka.PartitionID, offset int64) (int64, bool) {
 			truncatedAt, isPending := pending.Rewinds.Offsets.Get(id)
-			return r.retained(id, min(offset, truncatedAt)), isPending
+			return r.clampToLogStart(id, min(offset, truncatedAt)), isPending
 		},
 	}
 }
 
-// retained raises an offset to the start of the leader's log. Below it, auto.offset.reset could skip to the end.
-func (r *run) retained(id kafka.PartitionID, offset int64) int64 {
+// clampToLogStart returns offset, or the leader's log start offset if that is higher. An offset below the log start
+// would trigger auto.offset.reset, which could skip to the end.
+func (r *run) clampToLogStart(id kafka.PartitionID, offset int64) int64 {
 	return max(offset, leaderLog(r.snapshot, id).Start.Value)
 }
 
-// rewindGroups carries out the pending rewinds with the coordinators in s. open has the open transactions, and lost
-// the exported records. The rewinds stay in the state for the groups that it cannot reach.
+// rewindGroups applies the pending rewinds, using the coordinators in s. open lists the open transactions, and lost
+// contains the exported records. If any group cannot be reached, the rewinds stay in the state for a later run.
 func (r *run) rewindGroups(
 	ctx context.Context, s *kafka.Snapshot, open []txn.Open, lost export.Export,
 ) (result group.Result, err error) {
@@ -142,14 +144,15 @@ func (r *run) rewindGroups(
 	return result, nil
 }
 
-// pendingCommits reads the commits that the coordinators do not show; see [group.Repair].
+// pendingCommits reads the offset commits that were lost or are in open transactions; see [group.Repair].
 func (r *run) pendingCommits(ctx context.Context, open []txn.Open, lost export.Export) (group.Commits, error) {
 	pending := group.Commits{}
 	if err := lost.ReadTopic(ctx, group.OffsetsTopic, pending.Add); err != nil {
 		return nil, err
 	}
 
-	// A lost commit may be for an earlier topic of that name, so it may lead only to the start of a log.
+	// A lost commit may belong to a deleted topic with the same name. Use it only where the rewind goes to the start of
+	// the log, which cannot skip records.
 	maps.DeleteFunc(pending, func(key group.Key, _ group.Commit) bool {
 		return !r.rewindsToStart(r.state.Rewinds.Offsets, key.PartitionID)
 	})
@@ -168,17 +171,17 @@ func (r *run) pendingCommits(ctx context.Context, open []txn.Open, lost export.E
 	return pending, nil
 }
 
-// repairAndStoreGroups stores the rewinds at once. The report can take long, and if it is interrupted, the next run
-// must not rewind the groups again.
-func (s *salvaging) repairAndStoreGroups(
-	ctx context.Context, sec *secured, open []txn.Open,
+// repairAndStoreGroups rewinds the groups and immediately saves the state. Writing the report can take long, and if it
+// is interrupted, the next run must not rewind the groups again.
+func (s *salvageRun) repairAndStoreGroups(
+	ctx context.Context, exports *exportResult, open []txn.Open,
 ) (rewound group.Result, err error) {
 	if len(s.state.Rewinds.Offsets) == 0 {
 		return rewound, nil
 	}
 
 	err = s.store.Exclusively(ctx, func(ctx context.Context) (err error) {
-		rewound, err = s.rewindGroups(ctx, s.snapshot, open, s.reachable(sec))
+		rewound, err = s.rewindGroups(ctx, s.snapshot, open, s.readableSegments(exports))
 		return err
 	})
 	if err != nil {

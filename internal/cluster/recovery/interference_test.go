@@ -18,11 +18,11 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
-// In these cases, something else happens while a recovery is open.
+// These tests cover further failures and operator actions while a recovery is open.
 
 var writeOff = salvageWith(recovery.SalvageOptions{WriteOff: true})
 
-func TestAWriteOffDoesNotGiveUpTheGroups(t *testing.T) {
+func TestAWriteOffStillRepairsGroups(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.lagOn(orders)
 		c.Write(orders, 3)
@@ -39,7 +39,7 @@ func TestAWriteOffDoesNotGiveUpTheGroups(t *testing.T) {
 	})
 }
 
-func TestAWriteOffDoesNotGiveUpTheTransactions(t *testing.T) {
+func TestAWriteOffStillRepairsTransactions(t *testing.T) {
 	withSites(t, func(c *sites) {
 		require.NoError(c.t, c.Reassign(fakekafka.TransactionsTopic, 0, 1, 2))
 		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "payments"})
@@ -120,7 +120,7 @@ func TestPartOfAnExportDoesNotSettleTheRest(t *testing.T) {
 	})
 }
 
-// The recovered metadata has the lost brokers as alive, until their sessions expire.
+// After a quorum recovery, the metadata lists the lost brokers as alive until their sessions expire.
 func TestAQuorumRecoveryAwaitsTheSilentBrokers(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.SetDefault(state.QuorumRecoveredKey, "2000-01-01T00:00:00Z")
@@ -189,7 +189,8 @@ func TestAResumedFailoverThatMovesNothingReportsFailingWrites(t *testing.T) {
 	})
 }
 
-// While a candidate is unlisted, the other replicas of a partition that lists them all are observers.
+// A partition whose replicas are all on the observer list has no observers. When an election removes the candidate from
+// the list, the other replicas temporarily become observers.
 func TestElectingAPartitionWhoseReplicasAreAllListed(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.Kill(4)

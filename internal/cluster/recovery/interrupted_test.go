@@ -17,7 +17,7 @@ import (
 // local is led by west, so a failover to west does not truncate it.
 const local = "local"
 
-// payments has a producer beside east, where its coordinator is.
+// payments adds a transactional producer to [sites]. The producer and its coordinator are both in east.
 type payments struct {
 	*sites
 	v2    bool
@@ -50,7 +50,7 @@ func (c payments) send(p *fakekafka.Producer, value string) {
 	require.NoError(c.t, p.Send(local, 0, segment.Record{Value: value}))
 }
 
-// transact leaves enough time for clocks to tell the next transaction from this one.
+// transact runs one transaction, and waits long enough for timestamps to distinguish it from the next.
 func (c payments) transact(p *fakekafka.Producer, value string) {
 	c.send(p, value)
 	require.NoError(c.t, p.Commit())

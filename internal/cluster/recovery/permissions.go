@@ -16,7 +16,7 @@ import (
 	"observer-patch/internal/cluster/recovery/txn"
 )
 
-// Permissions returns what a failover or a salvage with these options needs.
+// Permissions returns the ACL permissions that a failover or a salvage with these options needs.
 func Permissions(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, o Options) []kafka.Permission {
 	var selected []string
 	for p := range health.Partitions(s) {
@@ -45,8 +45,8 @@ func Permissions(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, o
 // listingTimeout keeps a broker that has just failed from delaying a failover.
 const listingTimeout = 2 * time.Second
 
-// listedGroups returns the groups whose coordinators respond, so that DENY rules on them are found. The other groups
-// cannot be named yet, and the wildcard stands for them.
+// listedGroups returns the groups whose coordinators respond, so that DENY rules for individual groups can be detected.
+// Groups with an offline coordinator cannot be listed, and are covered only by the check of the wildcard.
 func listedGroups(ctx context.Context, client *kafka.Client, s *kafka.Snapshot) []string {
 	ctx, cancel := context.WithTimeout(ctx, listingTimeout)
 	defer cancel()

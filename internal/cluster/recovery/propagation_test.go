@@ -14,8 +14,8 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
-// lateBroker is a cluster in which broker 3 learns of each reassignment a second late. It answers every other request
-// that is for any broker.
+// lateBroker is a cluster in which broker 3 learns of each reassignment a second late. Broker 3 answers half of the
+// requests that are not addressed to a specific broker.
 type lateBroker struct {
 	*fakekafka.Cluster
 

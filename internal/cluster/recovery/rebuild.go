@@ -16,6 +16,9 @@ import (
 	"observer-patch/internal/cluster/safety"
 )
 
+// This file returns diverged replicas to service after their records were exported. A replica is either truncated in
+// place, or deleted and copied again. Afterwards, the settings that a failover relaxed are restored.
+
 // FullCopy is a replica that is deleted and copied from its leader again, because it cannot be truncated in place.
 type FullCopy struct {
 	kafka.PartitionID
@@ -25,7 +28,7 @@ type FullCopy struct {
 
 // planRebuild decides how each diverged or incomplete replica will follow its leader again. It leaves out the replicas
 // whose records cannot be exported.
-func (s *salvaging) planRebuild(diverged []operate.DivergedReplica) (inPlace, copied []operate.DivergedReplica) {
+func (s *salvageRun) planRebuild(diverged []operate.DivergedReplica) (inPlace, copied []operate.DivergedReplica) {
 	exportable := lo.Filter(diverged, func(d operate.DivergedReplica, _ int) bool { return d.Observer.Common.Known })
 
 	replicas := operate.WithIncomplete(s.snapshot, s.Selection, exportable)
@@ -40,7 +43,7 @@ func (s *salvaging) planRebuild(diverged []operate.DivergedReplica) (inPlace, co
 	return lo.FilterReject(lo.UniqBy(replicas, replicaOf), needsNoCopy)
 }
 
-func (s *salvaging) fullCopy(d operate.DivergedReplica, _ int) FullCopy {
+func (s *salvageRun) fullCopy(d operate.DivergedReplica, _ int) FullCopy {
 	return FullCopy{PartitionID: d.PartitionID, Broker: d.Observer.Broker, Reason: d.CopyReason(s.snapshot, s.state.Began)}
 }
 
@@ -48,14 +51,16 @@ func replicaOf(d operate.DivergedReplica) state.Replica {
 	return state.Replica{PartitionID: d.PartitionID, Broker: d.Observer.Broker}
 }
 
-func (s *salvaging) droppable(sec *secured, replicas []operate.DivergedReplica) []operate.DivergedReplica {
-	return lo.Filter(replicas, func(d operate.DivergedReplica, _ int) bool { return s.mayDrop(sec, d.PartitionID) })
+func (s *salvageRun) droppable(exports *exportResult, replicas []operate.DivergedReplica) []operate.DivergedReplica {
+	return lo.Filter(replicas, func(d operate.DivergedReplica, _ int) bool { return s.mayDrop(exports, d.PartitionID) })
 }
 
-// truncate makes diverged replicas drop their exported tails, and follow their leaders again. It waits for them to
-// catch up only if writes depend on that, and otherwise returns them.
-func (s *salvaging) truncate(ctx context.Context, sec *secured) ([]operate.DivergedReplica, []Problem, error) {
-	replicas := s.droppable(sec, s.sources.inPlace)
+// truncate makes diverged replicas discard their exported records, and follow their leaders again. If writes depend on
+// these replicas, it waits for them to catch up. Otherwise it returns them, so that the caller can wait later.
+func (s *salvageRun) truncate(
+	ctx context.Context, exports *exportResult,
+) ([]operate.DivergedReplica, []Problem, error) {
+	replicas := s.droppable(exports, s.sources.inPlace)
 	if err := s.throttle(ctx, replicas, s.options.Rate); err != nil {
 		return nil, nil, err
 	}
@@ -67,13 +72,13 @@ func (s *salvaging) truncate(ctx context.Context, sec *secured) ([]operate.Diver
 	return nil, problems, s.awaitCatchUp(ctx, following, s.options.Rate)
 }
 
-func (s *salvaging) blocksWrites(d operate.DivergedReplica) bool {
+func (s *salvageRun) blocksWrites(d operate.DivergedReplica) bool {
 	p, _ := health.Find(s.snapshot, d.PartitionID)
 	neededInISR := p.State() == health.BelowMinISR && p.HasTooFewFullReplicas()
 	return neededInISR || p.RefusedBy == kafka.SettingMaxLag || p.ExceedsMaxLagAfter(health.Event{})
 }
 
-func (s *salvaging) mover(replicas []operate.DivergedReplica, rate int64) (*operate.Mover, []operate.Move) {
+func (s *salvageRun) mover(replicas []operate.DivergedReplica, rate int64) (*operate.Mover, []operate.Move) {
 	existing := lo.Filter(replicas, func(d operate.DivergedReplica, _ int) bool {
 		return s.snapshot.Partition(d.Topic, d.Partition) != nil
 	})
@@ -88,7 +93,7 @@ func (s *salvaging) mover(replicas []operate.DivergedReplica, rate int64) (*oper
 	}, planned.Moves
 }
 
-func (s *salvaging) throttle(ctx context.Context, replicas []operate.DivergedReplica, rate int64) error {
+func (s *salvageRun) throttle(ctx context.Context, replicas []operate.DivergedReplica, rate int64) error {
 	if len(replicas) == 0 || rate == 0 {
 		return nil
 	}
@@ -98,7 +103,7 @@ func (s *salvaging) throttle(ctx context.Context, replicas []operate.DivergedRep
 }
 
 // awaitCatchUp waits until the replicas have caught up with their leaders, and removes their throttle.
-func (s *salvaging) awaitCatchUp(ctx context.Context, replicas []operate.DivergedReplica, rate int64) error {
+func (s *salvageRun) awaitCatchUp(ctx context.Context, replicas []operate.DivergedReplica, rate int64) error {
 	if len(replicas) == 0 {
 		return nil
 	}
@@ -113,12 +118,12 @@ func (s *salvaging) awaitCatchUp(ctx context.Context, replicas []operate.Diverge
 
 // copyReplicas deletes the replicas that cannot be truncated in place, and copies them from their leaders. Each round
 // takes one replica of a partition, and the next round begins when that replica is complete again.
-func (s *salvaging) copyReplicas(ctx context.Context, sec *secured) error {
+func (s *salvageRun) copyReplicas(ctx context.Context, exports *exportResult) error {
 	if err := s.awaitInterruptedCopies(ctx); err != nil {
 		return err
 	}
 
-	queue := s.droppable(sec, s.sources.copied)
+	queue := s.droppable(exports, s.sources.copied)
 	if err := s.unblockCopies(ctx, queue); err != nil {
 		return err
 	}
@@ -146,10 +151,10 @@ func (s *salvaging) copyReplicas(ctx context.Context, sec *secured) error {
 	return nil
 }
 
-// planUnblocking returns the topics whose full copies would wait for each other forever. While a partition has fewer
-// full replicas than min.insync.replicas, Kafka removes a replica only when all others are in sync, and a second
-// diverged replica never is. With a lower min.insync.replicas, Kafka does not wait for observers.
-func (s *salvaging) planUnblocking() []state.MinISR {
+// planUnblocking returns the topics whose min.insync.replicas must be lowered to avoid a deadlock. While a partition
+// has fewer full replicas than min.insync.replicas, Kafka removes a replica only when all others are in sync. Two
+// diverged replicas would therefore block each other's removal. With a lower value, Kafka does not wait for observers.
+func (s *salvageRun) planUnblocking() []state.MinISR {
 	diverged := map[kafka.PartitionID]int{}
 	lowered := lowering{}
 	for _, d := range s.sources.copied {
@@ -165,8 +170,8 @@ func (s *salvaging) planUnblocking() []state.MinISR {
 	return sortedValues(lowered)
 }
 
-// unblockCopies lowers min.insync.replicas as planned, until [salvaging.restoreSettings] takes that back.
-func (s *salvaging) unblockCopies(ctx context.Context, queue []operate.DivergedReplica) error {
+// unblockCopies lowers min.insync.replicas as planned. [salvageRun.restoreSettings] restores it later.
+func (s *salvageRun) unblockCopies(ctx context.Context, queue []operate.DivergedReplica) error {
 	queued := lo.KeyBy(queue, func(d operate.DivergedReplica) string { return d.Topic })
 
 	lowered := lo.Filter(s.unblocking, func(m state.MinISR, _ int) bool { return lo.HasKey(queued, m.Topic) })
@@ -182,7 +187,7 @@ func (s *salvaging) unblockCopies(ctx context.Context, queue []operate.DivergedR
 }
 
 // awaitInterruptedCopies waits for the copies that an earlier run has begun, and removes their throttle.
-func (s *salvaging) awaitInterruptedCopies(ctx context.Context) error {
+func (s *salvageRun) awaitInterruptedCopies(ctx context.Context) error {
 	var copying []operate.DivergedReplica
 	for _, r := range s.state.Copies.Running {
 		p, exists := health.Find(s.snapshot, r.PartitionID)
@@ -199,7 +204,7 @@ func (s *salvaging) awaitInterruptedCopies(ctx context.Context) error {
 
 // nextRound picks one queued replica of each partition, up to [operate.WaveSize], and returns the rest as later. A
 // partition whose replica cannot be deleted now is dropped from the queue, and left to another run.
-func (s *salvaging) nextRound(queue []operate.DivergedReplica) (round, later []operate.DivergedReplica) {
+func (s *salvageRun) nextRound(queue []operate.DivergedReplica) (round, later []operate.DivergedReplica) {
 	var refusal error
 	partitionOf := func(d operate.DivergedReplica) kafka.PartitionID { return d.PartitionID }
 
@@ -224,8 +229,8 @@ func (s *salvaging) nextRound(queue []operate.DivergedReplica) (round, later []o
 	return round, later
 }
 
-// deletable returns a replica of the plan as it is now, or the reason why it must stay.
-func (s *salvaging) deletable(planned operate.DivergedReplica) (operate.DivergedReplica, error) {
+// deletable returns the current state of a planned replica, or an error that explains why it cannot be deleted.
+func (s *salvageRun) deletable(planned operate.DivergedReplica) (operate.DivergedReplica, error) {
 	broker := planned.Observer.Broker
 	changed := fmt.Errorf("%s on broker %d has changed since the plan was made; run the command again", planned, broker)
 
@@ -246,7 +251,7 @@ func (s *salvaging) deletable(planned operate.DivergedReplica) (operate.Diverged
 }
 
 // deleteAndAdd removes replicas from their assignments until the logs are deleted, and then adds them again.
-func (s *salvaging) deleteAndAdd(ctx context.Context, replicas []operate.DivergedReplica) error {
+func (s *salvageRun) deleteAndAdd(ctx context.Context, replicas []operate.DivergedReplica) error {
 	if len(replicas) == 0 {
 		return nil
 	}
@@ -277,7 +282,7 @@ func (s *salvaging) deleteAndAdd(ctx context.Context, replicas []operate.Diverge
 	return nil
 }
 
-func (s *salvaging) delete(
+func (s *salvageRun) delete(
 	ctx context.Context, plan safety.Plan, accepted []safety.Loss, replicas []operate.DivergedReplica,
 ) error {
 	if err := safety.Apply(ctx, s.client, plan, accepted); err != nil {
@@ -293,8 +298,8 @@ func (s *salvaging) delete(
 
 // restoreSettings restores the settings that a failover relaxed, except where that would stop writes. It returns the
 // plan with a snapshot in which the replicas have caught up.
-func (s *salvaging) restoreSettings(ctx context.Context, following []operate.DivergedReplica) (*salvaging, error) {
-	if err := s.restoreGapSettings(ctx, s.givesUpBrokers()); err != nil {
+func (s *salvageRun) restoreSettings(ctx context.Context, following []operate.DivergedReplica) (*salvageRun, error) {
+	if err := s.restoreGapSettings(ctx, s.writesOffBrokers()); err != nil {
 		return nil, err
 	}
 
@@ -317,7 +322,7 @@ func (s *salvaging) restoreSettings(ctx context.Context, following []operate.Div
 }
 
 // restoreDurability restores min.insync.replicas and observer.max.lag.ms.
-func (s *salvaging) restoreDurability(ctx context.Context) error {
+func (s *salvageRun) restoreDurability(ctx context.Context) error {
 	// Without this check, a setting that cannot be read would be treated as already restored.
 	if err := operate.CheckTopics(s.snapshot, nil); err != nil {
 		return err
@@ -335,24 +340,24 @@ func (s *salvaging) restoreDurability(ctx context.Context) error {
 		}
 	}
 
-	bounds := remaining(s.snapshot, state.TemporaryOverrides{Config: s.state.MaxLag}, false)
-	boundsHold := operate.CheckMaxLag(s.snapshot, s.snapshot.Observers.With(bounds.Config)) == nil
-	if !boundsHold {
-		bounds = safety.Plan{}
+	limits := rollbackPlan(s.snapshot, state.TemporaryOverrides{Config: s.state.MaxLag}, false)
+	limitsAreMet := operate.CheckMaxLag(s.snapshot, s.snapshot.Observers.With(limits.Config)) == nil
+	if !limitsAreMet {
+		limits = safety.Plan{}
 	}
-	if err := errors.Join(operate.SetMinISR(ctx, s.client, values), safety.Apply(ctx, s.client, bounds, nil)); err != nil {
+	if err := errors.Join(operate.SetMinISR(ctx, s.client, values), safety.Apply(ctx, s.client, limits, nil)); err != nil {
 		return err
 	}
 
 	s.state.MinISR = kept
-	if boundsHold {
+	if limitsAreMet {
 		s.state.MaxLag = nil
 	}
-	if len(values)+len(bounds.Config) == 0 {
+	if len(values)+len(limits.Config) == 0 {
 		return nil
 	}
 
-	s.operator.Notify(SettingsRestored{Topics: len(values), MaxLag: len(bounds.Config) > 0})
+	s.operator.Notify(SettingsRestored{Topics: len(values), MaxLag: len(limits.Config) > 0})
 	_, err := s.awaitWritable(ctx, func(p health.Partition) bool { return lo.HasKey(values, p.Topic.Name) })
 	return err
 }

@@ -13,7 +13,8 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
-// On 3+1, the first broker that returns restores min.insync.replicas. The other two then both need a full copy.
+// With three full replicas and one observer, min.insync.replicas can be restored once the first broker returns. The
+// other two then both need a full copy.
 func TestFullCopiesDoNotBlockEachOther(t *testing.T) {
 	t.Chdir(t.TempDir())
 	synctest.Test(t, func(t *testing.T) {
@@ -44,7 +45,7 @@ func TestFullCopiesDoNotBlockEachOther(t *testing.T) {
 	})
 }
 
-// Under a bound on the RPO, no write succeeds until an observer has caught up. That includes the rewind of a group.
+// With observer.max.lag.ms, no write succeeds until an observer has caught up. That includes the rewind of a group.
 func TestASalvageWaitsForTheReplicasThatWritesNeed(t *testing.T) {
 	withSites(t, func(c *sites) {
 		commit := func(times int) {

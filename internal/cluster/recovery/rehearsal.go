@@ -17,7 +17,7 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// ErrNoSiteLost is why [Failover] refuses on a healthy cluster.
+// ErrNoSiteLost is wrapped by the error that [Failover] returns on a healthy cluster.
 var ErrNoSiteLost = errors.New("no site is lost")
 
 // Check is one condition of a successful failover.
@@ -38,23 +38,23 @@ var AcceptableChecks = []Check{CheckQuorum, CheckFencing, CheckPermissions, Chec
 
 // RehearsalOptions control [Rehearse].
 type RehearsalOptions struct {
-	// ElectionOptions are the options of the failover. Fenced accepts [CheckFencing].
+	// ElectionOptions are the options of the failover. Setting Fenced is like adding [CheckFencing] to Accept.
 	ElectionOptions
-	// Racks survive, and take over.
+	// Racks lists the racks that are assumed to survive.
 	Racks           []string
 	ControllerRacks health.ControllerRacks
-	// IgnoreTopics may be stranded, like the topics that are intentionally unprotected.
+	// IgnoreTopics lists topics that may stay offline without failing [CheckStranded].
 	IgnoreTopics []string
-	// Accept has the checks whose failure is reported, but does not affect the verdict.
+	// Accept lists the checks whose failure is reported, but does not affect the verdict.
 	Accept []Check
 }
 
-// Finding is the result of one check. What cannot be checked does not pass.
+// Finding is the result of one check. A check fails if its result cannot be determined.
 type Finding struct {
 	Check    Check `json:"check"`
 	Passed   bool  `json:"passed"`
 	Accepted bool  `json:"accepted,omitempty"`
-	// Text is for people.
+	// Text is a human-readable explanation.
 	Text string `json:"text"`
 }
 
@@ -66,20 +66,20 @@ type Rehearsal struct {
 	// Lost are the brokers outside the racks, and the brokers that do not respond.
 	Lost               []int32            `json:"lostBrokers"`
 	MissingPermissions []kafka.Permission `json:"missingPermissions,omitempty"`
-	// Stranded are the topics of which a partition would have no replica online.
+	// Stranded lists the topics in which some partition would have no replica online.
 	Stranded []string `json:"strandedTopics,omitempty"`
 	RPO      RPO      `json:"rpo"`
-	// MinISR has the topics whose min.insync.replicas would be lowered.
+	// MinISR lists the topics whose min.insync.replicas would be lowered.
 	MinISR []state.MinISR `json:"minIsr,omitempty"`
 	// ApplicationsAtRisk do not affect the verdict.
 	ApplicationsAtRisk []state.Action `json:"applicationsAtRisk,omitempty"`
-	// Tuning names settings that worsen the RPO or the RTO. It is for people, and does not affect the verdict.
+	// Tuning contains warnings about settings that increase the data loss or the downtime. They do not affect the verdict.
 	Tuning []string `json:"tuning,omitempty"`
 	// Plan is the result of the failover's dry run.
 	Plan Result `json:"plan"`
 }
 
-// RPO is what the new leaders lack at this moment. It leaves out stranded partitions.
+// RPO (recovery point objective) is the data that a failover would lose now. It excludes stranded partitions.
 type RPO struct {
 	// Records is the sum over all partitions, and MaxMs the delay of the worst. If any partition is Behind, the
 	// real loss can be larger, and MaxMs is unknown.
@@ -89,22 +89,22 @@ type RPO struct {
 	Behind []string `json:"behind,omitempty"`
 }
 
-// Blockers returns the checks that stand in the way.
+// Blockers returns the checks that have failed and are not accepted.
 func (r *Rehearsal) Blockers() []Check {
 	return lo.FilterMap(r.Findings, func(f Finding, _ int) (Check, bool) { return f.Check, !f.Passed && !f.Accepted })
 }
 
-// rehearsing is the state of [Rehearse], and the operator of its dry run.
-type rehearsing struct {
+// rehearsalRun holds the state of [Rehearse]. It also implements [Operator] for the dry run.
+type rehearsalRun struct {
 	Rehearsal
 	options       RehearsalOptions
 	before, after *kafka.Snapshot
 	runner        operate.Runner
 }
 
-func (r *rehearsing) Runner() *operate.Runner { return &r.runner }
+func (r *rehearsalRun) Runner() *operate.Runner { return &r.runner }
 
-func (r *rehearsing) Notify(event Event) {
+func (r *rehearsalRun) Notify(event Event) {
 	if proposal, ok := event.(Proposal); ok {
 		r.MinISR = proposal.Site.MinISR
 	}
@@ -121,7 +121,7 @@ func Rehearse(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, o Re
 		return nil, err
 	}
 
-	r := &rehearsing{options: o, before: s}
+	r := &rehearsalRun{options: o, before: s}
 	r.MissingPermissions = missing
 	r.Lost = s.BrokersWhere(func(b kafka.Broker) bool { return !slices.Contains(o.Racks, b.Rack) || b.Unresponsive })
 	r.after = health.AfterLoss(s, r.Lost)
@@ -143,7 +143,7 @@ func Rehearse(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, o Re
 	return &r.Rehearsal, ctx.Err()
 }
 
-func (r *rehearsing) add(check Check, f Finding) {
+func (r *rehearsalRun) add(check Check, f Finding) {
 	accepted := slices.Contains(r.options.Accept, check) || check == CheckFencing && r.options.Fenced
 	f.Check = check
 	f.Accepted = accepted && !f.Passed
@@ -156,7 +156,7 @@ func passed(format string, args ...any) Finding {
 
 func failed(format string, args ...any) Finding { return Finding{Text: fmt.Sprintf(format, args...)} }
 
-func (r *rehearsing) checkPlan(ctx context.Context, client *kafka.Client) Finding {
+func (r *rehearsalRun) checkPlan(ctx context.Context, client *kafka.Client) Finding {
 	// Fencing and permissions have checks of their own, and must not hide the rest of the plan.
 	options := r.options.ElectionOptions
 	options.Fenced = true
@@ -189,7 +189,7 @@ func (r *rehearsing) checkPlan(ctx context.Context, client *kafka.Client) Findin
 }
 
 // endangeredVoters returns the controllers that are outside the racks, and the controllers whose rack is unknown.
-func (r *rehearsing) endangeredVoters() (outside, unplaced []int32) {
+func (r *rehearsalRun) endangeredVoters() (outside, unplaced []int32) {
 	for _, voter := range lo.FromPtr(r.before.Quorum).Voters {
 		rack := r.options.ControllerRacks.Of(r.before, voter.ID)
 		if rack == "" {
@@ -197,7 +197,7 @@ func (r *rehearsing) endangeredVoters() (outside, unplaced []int32) {
 			continue
 		}
 
-		// A rack without brokers is a site of its own for a tiebreaker, which is not lost with the brokers.
+		// A controller in a rack without brokers is a tiebreaker in a third site, and is assumed to survive.
 		if slices.Contains(r.before.Racks(), rack) && !slices.Contains(r.options.Racks, rack) {
 			outside = append(outside, voter.ID)
 		}
@@ -205,12 +205,12 @@ func (r *rehearsing) endangeredVoters() (outside, unplaced []int32) {
 	return outside, unplaced
 }
 
-func (r *rehearsing) losesQuorum() bool {
+func (r *rehearsalRun) losesQuorum() bool {
 	outside, _ := r.endangeredVoters()
 	return r.before.Quorum != nil && !health.QuorumSurvives(r.before, outside)
 }
 
-func (r *rehearsing) checkQuorum() Finding {
+func (r *rehearsalRun) checkQuorum() Finding {
 	outside, unplaced := r.endangeredVoters()
 	switch {
 	case r.before.Observers.ZooKeeper:
@@ -220,13 +220,13 @@ func (r *rehearsing) checkQuorum() Finding {
 	case r.losesQuorum():
 		return failed("the majority is lost, so %s would have to run first", advice.Step{Kind: advice.RecoverQuorum})
 	case !health.QuorumSurvives(r.before, slices.Concat(outside, unplaced)):
-		return failed("unknown; name each controller's rack: --controller-rack %d=RACK", unplaced[0])
+		return failed("unknown; specify each controller's rack: --controller-rack %d=RACK", unplaced[0])
 	}
 	return passed("a majority of the controllers survives")
 }
 
 // leaderless returns the selected partitions that have no leader after the loss.
-func (r *rehearsing) leaderless() (electable, stranded []health.Partition) {
+func (r *rehearsalRun) leaderless() (electable, stranded []health.Partition) {
 	for p := range health.Partitions(r.after) {
 		switch {
 		case p.HasLeader() || !movesWith(r.options.Selection, p.Topic.Name):
@@ -241,8 +241,8 @@ func (r *rehearsing) leaderless() (electable, stranded []health.Partition) {
 
 func isStranded(p health.Partition) bool { return lo.EveryBy(p.Replicas, p.IsOffline) }
 
-func (r *rehearsing) checkFencing() Finding {
-	const byHand = "you would have to stop the old leaders yourself, and confirm that with --fenced"
+func (r *rehearsalRun) checkFencing() Finding {
+	const manually = "you would have to stop the old leaders yourself, and confirm that with --fenced"
 	electable, _ := r.leaderless()
 	wait, unproven := remainingLease(electable, r.after.States)
 
@@ -250,21 +250,21 @@ func (r *rehearsing) checkFencing() Finding {
 	case len(electable) == 0:
 		return passed("not needed, because no election is unclean")
 	case r.losesQuorum() || lo.HasKey(r.before.Observers.Configs, state.QuorumRecoveredKey):
-		return failed("%s: leases prove nothing after a quorum recovery", byHand)
+		return failed("%s: leases prove nothing after a quorum recovery", manually)
 	case len(unproven) > 0:
-		return failed("%s: %s", byHand, whyUnproven(r.after, unproven, r.after.States))
+		return failed("%s: %s", manually, whyUnproven(r.after, unproven, r.after.States))
 	}
 	return passed("leases prove after %s that the old leaders have stopped", wait)
 }
 
-func (r *rehearsing) checkPermissions() Finding {
+func (r *rehearsalRun) checkPermissions() Finding {
 	if len(r.MissingPermissions) > 0 {
 		return failed("you need %s", operate.DescribePermissions(r.MissingPermissions))
 	}
 	return passed("this principal may run the failover")
 }
 
-func (r *rehearsing) checkStranded() Finding {
+func (r *rehearsalRun) checkStranded() Finding {
 	_, stranded := r.leaderless()
 	r.Stranded = lo.Uniq(lo.Map(stranded, func(p health.Partition, _ int) string { return p.Topic.Name }))
 	unintended := slices.DeleteFunc(lo.Without(r.Stranded, r.options.IgnoreTopics...), r.before.Observers.Exempt)
@@ -278,7 +278,7 @@ func (r *rehearsing) checkStranded() Finding {
 	return passed("no topic would stay offline")
 }
 
-func (r *rehearsing) checkRPO() Finding {
+func (r *rehearsalRun) checkRPO() Finding {
 	winners := leadersOf(r.Plan.Elections)
 	electable, _ := r.leaderless()
 	for _, lost := range electable {
@@ -297,7 +297,7 @@ func (r *rehearsing) checkRPO() Finding {
 	}
 
 	if len(r.RPO.Behind) > 0 {
-		return failed("unknown: no new leader of %s is known to keep up", textutil.JoinFirst(r.RPO.Behind))
+		return failed("unknown: the surviving replicas of %s may be lagging", textutil.JoinFirst(r.RPO.Behind))
 	}
 	r.RPO.MaxMs.Known = true
 	return passed("at most %s (%s) would be lost at this moment",

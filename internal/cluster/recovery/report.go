@@ -12,14 +12,17 @@ import (
 	"observer-patch/internal/cluster/recovery/txn"
 )
 
-func ofCoordinator(e export.Segment) bool { return e.Topic == txn.StateTopic }
+func isTransactionState(e export.Segment) bool { return e.Topic == txn.StateTopic }
 
-// reachable returns all segments of this recovery that the run can read.
-func (s *salvaging) reachable(sec *secured) export.Export { return sec.fresh.With(s.sources.reported) }
+// readableSegments returns all exported segments of this recovery that can be read on this machine.
+func (s *salvageRun) readableSegments(exports *exportResult) export.Export {
+	return exports.fresh.With(s.sources.reported)
+}
 
-// exportTransactions exports the records that leaders still have, but have aborted because of the loss: the
-// transactions in doubt, and the beginnings of the transactions that continue in an exported tail.
-func (s *salvaging) exportTransactions(ctx context.Context, sec *secured) error {
+// exportTransactions exports records that are still in the leaders' logs, but were aborted because of the loss. It
+// covers transactions in doubt, whose commit may have been lost, and transactions that continue in the exported
+// records.
+func (s *salvageRun) exportTransactions(ctx context.Context, exports *exportResult) error {
 	due := lo.Filter(s.state.Transactions.InDoubt, func(t txn.Transaction, _ int) bool {
 		isReadable := s.leaderOf(t.PartitionID) != kafka.None
 		isDeleted := s.snapshot.Topic(t.Topic) == nil
@@ -27,8 +30,8 @@ func (s *salvaging) exportTransactions(ctx context.Context, sec *secured) error 
 	})
 
 	if !s.SkipExport {
-		transactions, err := sec.fresh.SpanningTransactions(ctx, s.client, s.snapshot)
-		if err := s.addExport(sec, export.Export{}, err); err != nil {
+		transactions, err := exports.fresh.SpanningTransactions(ctx, s.client, s.snapshot)
+		if err := s.addExport(exports, export.Export{}, err); err != nil {
 			return err
 		}
 		for _, t := range due {
@@ -38,24 +41,24 @@ func (s *salvaging) exportTransactions(ctx context.Context, sec *secured) error 
 		}
 
 		exported, err := export.FromTransactions(ctx, s.client, s.snapshot, transactions, s.dir)
-		if err := s.addExport(sec, exported, err); err != nil {
+		if err := s.addExport(exports, exported, err); err != nil {
 			return err
 		}
 	}
 
-	finished := lo.Filter(due, func(t txn.Transaction, _ int) bool { return s.mayDrop(sec, t.PartitionID) })
+	finished := lo.Filter(due, func(t txn.Transaction, _ int) bool { return s.mayDrop(exports, t.PartitionID) })
 	s.state.Transactions.InDoubt = lo.Without(s.state.Transactions.InDoubt, finished...)
 	return nil
 }
 
 // report collects the exports of this recovery in the run's directory, and counts the records there.
-func (s *salvaging) report(ctx context.Context, sec *secured) error {
-	all := s.reachable(sec)
-	if len(all.Segments) == 0 || len(sec.fresh.Segments) == 0 && s.ExportDir == "" {
+func (s *salvageRun) report(ctx context.Context, exports *exportResult) error {
+	all := s.readableSegments(exports)
+	if len(all.Segments) == 0 || len(exports.fresh.Segments) == 0 && s.ExportDir == "" {
 		return nil
 	}
 
-	// The other directories come from the notes, which are untrusted, so they are only read.
+	// The paths of the other directories come from the cluster's configuration and are untrusted, so never write to them.
 	collected, err := all.CollectIn(ctx, s.dir)
 	if err != nil {
 		return err
@@ -70,7 +73,7 @@ func (s *salvaging) report(ctx context.Context, sec *secured) error {
 		s.operator.Notify(ExportUnreadable{Err: err})
 	}
 
-	finished := collected.Where(func(e export.Segment) bool { return s.isFinished(sec, e) })
+	finished := collected.Where(func(e export.Segment) bool { return s.isFinished(exports, e) })
 	s.state.Exports.Forget(finished.IDs())
 	if err := s.store.Save(ctx); err != nil {
 		return err
@@ -79,7 +82,7 @@ func (s *salvaging) report(ctx context.Context, sec *secured) error {
 }
 
 // summarize reads the run's directory as 'salvage show' does, and adds the result to the findings.
-func (s *salvaging) summarize(ctx context.Context) error {
+func (s *salvageRun) summarize(ctx context.Context) error {
 	exported, err := export.Open(s.dir)
 	if err != nil {
 		return err
@@ -91,7 +94,7 @@ func (s *salvaging) summarize(ctx context.Context) error {
 	findings := s.store.Findings
 	findings.SetExport(s.state.Salvaged, partitions)
 
-	// Lost commits are reported and not restored, because the work that they stand for may be lost too.
+	// Lost offset commits are reported but not restored, because the output that the consumers produced may be lost too.
 	commits := group.Commits{}
 	err = exported.ReadTopic(ctx, group.OffsetsTopic, commits.Add)
 	groups := lo.Map(lo.Keys(commits), func(key group.Key, _ int) string { return key.Group })
@@ -99,10 +102,10 @@ func (s *salvaging) summarize(ctx context.Context) error {
 	return err
 }
 
-// isFinished reports whether the recovery has no more use for a segment.
-func (s *salvaging) isFinished(sec *secured, e export.Segment) bool {
-	if ofCoordinator(e) {
+// isFinished reports whether the recovery has completely processed a segment.
+func (s *salvageRun) isFinished(exports *exportResult, e export.Segment) bool {
+	if isTransactionState(e) {
 		return !s.state.Transactions.MayHang
 	}
-	return s.mayDrop(sec, s.partitionOf(e.Origin))
+	return s.mayDrop(exports, s.partitionOf(e.Origin))
 }

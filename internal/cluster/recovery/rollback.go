@@ -46,10 +46,10 @@ func storedValue(s *kafka.Snapshot, key string) *string {
 	return nil
 }
 
-// plannedUndo returns the changes that roll back an interrupted run. The values come from a note that anybody with
-// ALTER_CONFIGS can write, so the operator must see them before they are applied.
+// plannedUndo returns the changes that roll back an interrupted run. The values come from the stored state, which
+// anybody with ALTER_CONFIGS can write, so the operator must see them before they are applied.
 func (r *run) plannedUndo() safety.Plan {
-	undo := remaining(r.snapshot, r.state.TemporaryOverrides, false)
+	undo := rollbackPlan(r.snapshot, r.state.TemporaryOverrides, false)
 	maps.Copy(undo.Config, originalGapSettings(r.snapshot, r.state.Gaps.Settings))
 	return undo
 }
@@ -57,7 +57,7 @@ func (r *run) plannedUndo() safety.Plan {
 // afterUndo returns the snapshot as [run.undoInterrupted] will leave it, for planning. A replica that the undo adds
 // is left out, because it has no log yet.
 func (r *run) afterUndo() *kafka.Snapshot {
-	undo := remaining(r.snapshot, r.state.TemporaryOverrides, false)
+	undo := rollbackPlan(r.snapshot, r.state.TemporaryOverrides, false)
 	s := r.snapshot.Clone()
 	s.Observers = s.Observers.With(undo.Config)
 
@@ -112,7 +112,7 @@ func (r *run) rollBack(ctx context.Context) error {
 		}
 
 		// The snapshot may predate the plan, so the first round also submits the values that appear unchanged.
-		p := remaining(s, r.state.TemporaryOverrides, !submitted)
+		p := rollbackPlan(s, r.state.TemporaryOverrides, !submitted)
 		submitted = true
 		if len(p.Config)+len(p.Assignments) == 0 {
 			return "", nil
@@ -132,9 +132,9 @@ func (r *run) rollBack(ctx context.Context) error {
 	return r.store.Save(ctx)
 }
 
-// remaining returns the changes that are still needed to undo the overrides. With includeUnchanged, it also sets the
+// rollbackPlan returns the changes that are still needed to undo the overrides. With includeUnchanged, it also sets the
 // values that s already shows as original, in case s is stale.
-func remaining(s *kafka.Snapshot, overrides state.TemporaryOverrides, includeUnchanged bool) safety.Plan {
+func rollbackPlan(s *kafka.Snapshot, overrides state.TemporaryOverrides, includeUnchanged bool) safety.Plan {
 	p := safety.Plan{Config: kafka.ConfigUpdates{}}
 	has := func(key string, value *string) bool {
 		current, stored := s.Observers.Configs[key]

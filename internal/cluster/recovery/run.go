@@ -1,8 +1,14 @@
 // Package recovery recovers from the loss of a site or of an ISR. [Failover] and [Elect] restore writes, and open a
 // recovery. [Salvage] exports the lost records, lets the replicas rejoin, and closes the recovery.
-// Begin with steps.go; docs/explanation/recovery.md explains the design.
+// Begin with steps.go; docs/maintain/recovery.md explains the design.
 //
-// Each run stores its intent in the cluster before it acts, so the next run finishes one that was killed at any point.
+// A run is one execution of a command. Each run stores its plan in the cluster's dynamic configuration before it acts,
+// so the next run can finish one that was killed at any point.
+//
+// The winner of an election is the replica that becomes the leader. Lost records are those that a partition's leader
+// lacks. A replica that contains lost records has diverged, and these records are its tail. Brokers copy a tail to a
+// saved file before they truncate it. An export is a directory to which this package copies lost records. A write-off
+// is the operator's decision to continue without records or brokers that cannot be recovered.
 package recovery
 
 import (
@@ -21,19 +27,19 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// PrecautionDir is a separate export below an export's directory, for safety copies: the records of replicas that only
-// lose their truncation guard during an election, and those that an election has brought back.
+// PrecautionDir is the subdirectory of an export for safety copies of records that are not lost. It receives records
+// that are unprotected from truncation during an election, and exported records that an election has restored.
 const PrecautionDir = "precaution"
 
 // Options are common to [Elect], [Failover] and [Salvage].
 type Options struct {
-	// Selection limits the run. [Failover] takes only topics.
+	// Selection limits the run to some topics or partitions. [Failover] accepts only topics.
 	Selection operate.Selector
 	// ExportDir receives endangered records. By default they go to a new directory below the current one.
 	ExportDir string
-	// SkipExport gives up endangered records instead of exporting them. [Salvage] accepts it only with a write-off.
+	// SkipExport discards endangered records instead of exporting them. [Salvage] accepts it only with a write-off.
 	SkipExport bool
-	// SkipGroups names consumer groups whose members and offsets are left alone.
+	// SkipGroups lists consumer groups whose members and offsets are left alone.
 	SkipGroups []string
 	// DryRun stops before the confirmation, and changes nothing.
 	DryRun bool
@@ -43,7 +49,7 @@ type Options struct {
 type Operator interface {
 	// Notify reports what the run has found or done.
 	Notify(Event)
-	// Runner returns the runner that checks the plan, asks for it, and runs its steps.
+	// Runner returns the runner that checks the plan, asks for confirmation, and runs the steps.
 	Runner() *operate.Runner
 }
 
@@ -51,12 +57,12 @@ type Operator interface {
 type Result struct {
 	// Elections has an entry for each selected partition that had no leader.
 	Elections []operate.Election `json:"elections,omitempty"`
-	// Staleness tells how much the elections give up.
+	// Staleness describes how far the new leaders may be behind the old ones.
 	Staleness operate.Staleness `json:"staleness,omitzero"`
-	// GapPlan has the offset gaps that the elections ask for, and GapOutcome what the new leaders have done.
+	// GapPlan lists the planned offset gaps, and GapOutcome reports which of them the new leaders have written.
 	GapPlan    GapPlan    `json:"gapPlan,omitzero"`
 	GapOutcome GapOutcome `json:"gapOutcome,omitzero"`
-	// Offsets tells whether gaps cover the lost records that [Salvage] has found.
+	// Offsets reports whether gaps cover the lost records that [Salvage] has found.
 	Offsets state.OffsetCheck `json:"offsets,omitzero"`
 	// Diverged lists the replicas that the run has compared, or rebuilt.
 	Diverged []Divergence `json:"diverged,omitempty"`
@@ -67,7 +73,7 @@ type Result struct {
 	Problems []Problem     `json:"problems,omitempty"`
 	// ApplicationsAtRisk are the applications whose topics an election may have left inconsistent with each other.
 	ApplicationsAtRisk []state.Action `json:"applicationsAtRisk,omitempty"`
-	// FailedGroups has the reason for each group that could not be rewound.
+	// FailedGroups maps each group that could not be rewound to the reason.
 	FailedGroups map[string]string `json:"failedGroups,omitempty"`
 	// Groups are the new offsets; after a dry run of [Salvage], the planned ones.
 	Groups []group.Change `json:"groups,omitempty"`
@@ -76,7 +82,7 @@ type Result struct {
 	Recovery *state.Outstanding `json:"recovery,omitempty"`
 }
 
-// run is one command with one snapshot of the cluster. Its steps change only what the store holds.
+// run is one execution of a command, with one snapshot of the cluster. Steps modify only the contents of store.
 type run struct {
 	Options
 	client   *kafka.Client
@@ -104,7 +110,7 @@ func newRun(client *kafka.Client, s *kafka.Snapshot, o Options, operator Operato
 		return nil, err
 	}
 
-	if returned := store.State.Overtaking(s); len(returned) > 0 {
+	if returned := store.State.ReturnedEarly(s); len(returned) > 0 {
 		return nil, advice.Refusef("%s returned during the failover, without records that the new site has; "+
 			"%s shows how to keep them", textutil.Brokers(returned), advice.Step{Kind: advice.Status})
 	}
@@ -210,7 +216,7 @@ func (r *run) joining(p health.Partition) int {
 	return count
 }
 
-// follows reports whether a replica is online, and not known to have stopped for good.
+// follows reports whether a replica is online, and not known to have stopped permanently.
 func (r *run) follows(p health.Partition, broker int32) bool {
 	before := r.snapshot.Partition(p.Topic.Name, p.ID)
 	diverged := before != nil && before.Log(broker).Diverged

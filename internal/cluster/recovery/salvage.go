@@ -23,17 +23,17 @@ type SalvageOptions struct {
 	Options
 	// LogDirs are searched for saved files, in addition to the log directories of the brokers on this host.
 	LogDirs []string
-	// WriteOff gives up the records of the selected partitions that cannot be exported. Without a selection, it also
+	// WriteOff discards any lost records of the selected partitions that cannot be exported. Without a selection, it also
 	// stops waiting for offline brokers. Groups and transactions are still repaired.
 	WriteOff bool
-	// EmptyObservers permits truncating the observers of [operate.SoleCopies].
+	// EmptyObservers permits truncating observers that hold the only copy of a partition; see [operate.SoleCopies].
 	EmptyObservers bool
 	// Rate throttles truncated replicas as they catch up, and CopyRate throttles full copies. Both are in bytes per
 	// second per broker, and 0 is unlimited. The run waits for throttled replicas.
 	Rate, CopyRate int64
 }
 
-// Problem is a partition that a run has left unfinished, while it went on with the others.
+// Problem describes a partition that a run could not finish. The run continues with the other partitions.
 type Problem struct {
 	kafka.PartitionID
 	Message string `json:"message"`
@@ -44,24 +44,24 @@ func newProblem(id kafka.PartitionID, err error) Problem {
 	return Problem{PartitionID: id, Message: err.Error(), err: err}
 }
 
-// salvaging is the plan of [Salvage]. No step changes it.
-type salvaging struct {
+// salvageRun is the plan of one run of [Salvage]. It is read-only once the steps have begun.
+type salvageRun struct {
 	*run
 	options SalvageOptions
 	sources sources
-	// unblocking has the values of min.insync.replicas that the full copies need.
+	// unblocking lists the lowered values of min.insync.replicas that are needed while replicas are copied.
 	unblocking []state.MinISR
 }
 
-// Salvage exports the records that leaders have lost and repairs the cluster, as far as this machine can. It writes no
-// record to a topic. The snapshot must come from [kafka.Client.Inspect].
+// Salvage exports the lost records that are accessible from this machine, and repairs replicas, consumer groups and
+// transactions. It does not write the records to a topic. The snapshot must come from [kafka.Client.Inspect].
 //
-// The result is valid even with an error. That the recovery stays open is no error; see [Result.Recovery].
+// The result is valid even with an error. It is not an error if the recovery stays open; see [Result.Recovery].
 func Salvage(
 	ctx context.Context, client *kafka.Client, snapshot *kafka.Snapshot, o SalvageOptions, operator Operator,
 ) (result Result, err error) {
 	if o.SkipExport && !o.WriteOff {
-		return result, errkind.Invalid.Errorf("--skip-export gives up the lost records, so it needs --write-off")
+		return result, errkind.Invalid.Errorf("--skip-export discards the lost records, so it needs --write-off")
 	}
 
 	r, err := newRun(client, snapshot, o.Options, operator)
@@ -69,7 +69,7 @@ func Salvage(
 		return result, err
 	}
 
-	s := &salvaging{run: r, options: o}
+	s := &salvageRun{run: r, options: o}
 	if err := s.checkNotInterrupted(); err != nil {
 		return result, err
 	}
@@ -83,7 +83,7 @@ func Salvage(
 		return result, err
 	}
 
-	open, _ := state.Assess(s.snapshot) // newRun has read the same notes
+	open, _ := state.Assess(s.snapshot) // cannot fail, because newRun has read the same state
 	if open == nil && s.sources.isEmpty() {
 		s.operator.Notify(NothingToSalvage{})
 		return result, s.sources.uncompared
@@ -106,7 +106,7 @@ func Salvage(
 }
 
 // refreshed returns the same plan with a current snapshot.
-func (s *salvaging) refreshed(ctx context.Context) (*salvaging, error) {
+func (s *salvageRun) refreshed(ctx context.Context) (*salvageRun, error) {
 	snapshot, err := s.client.Inspect(ctx)
 	if err != nil {
 		return nil, err
@@ -119,11 +119,12 @@ func (s *salvaging) refreshed(ctx context.Context) (*salvaging, error) {
 
 // checkNotInterrupted refuses while an interrupted failover still has leaders to elect. Once all are elected, the
 // salvage can finish the failover's remaining work.
-func (s *salvaging) checkNotInterrupted() error {
-	// Closing the recovery would let a later election trust the leases again.
+func (s *salvageRun) checkNotInterrupted() error {
+	// Closing the recovery would erase the record of the quorum recovery. A later election would then rely on leases,
+	// although the old controllers can still renew them.
 	electable := func(e operate.Election) bool { return e.Leader != kafka.None }
 	if s.state.QuorumRecovered && s.options.WriteOff && slices.ContainsFunc(operate.PlanElections(s.snapshot), electable) {
-		return advice.Refusef("the quorum was recovered, and partitions have no leader yet; first do what %s shows",
+		return advice.Refusef("the quorum was recovered, and partitions have no leader yet; first follow the steps in %s",
 			advice.Step{Kind: advice.Status})
 	}
 	if s.state.Running == nil {
@@ -143,7 +144,7 @@ func (s *salvaging) checkNotInterrupted() error {
 }
 
 // plan describes and checks the run. It changes the state only in memory.
-func (s *salvaging) plan(ctx context.Context) (plan *SalvagePlan, err error) {
+func (s *salvageRun) plan(ctx context.Context) (plan *SalvagePlan, err error) {
 	s.state.Phase = state.Waiting
 	s.state.Running = nil
 	s.rewindBeyondGaps()
@@ -159,7 +160,7 @@ func (s *salvaging) plan(ctx context.Context) (plan *SalvagePlan, err error) {
 		CopyRate:    s.options.CopyRate,
 		Unblocking:  s.unblocking,
 		MinISR:      s.state.MinISR,
-		MaxLag:      remaining(s.snapshot, state.TemporaryOverrides{Config: s.state.MaxLag}, false).Config,
+		MaxLag:      rollbackPlan(s.snapshot, state.TemporaryOverrides{Config: s.state.MaxLag}, false).Config,
 		WriteOff:    s.options.WriteOff,
 		ReusesDir:   s.reusesDir(),
 	}
@@ -172,13 +173,13 @@ func (s *salvaging) plan(ctx context.Context) (plan *SalvagePlan, err error) {
 
 func (p *SalvagePlan) question() string {
 	if p.WriteOff {
-		return "Give up these records?"
+		return "Write off these records?"
 	}
 	return "Go ahead?"
 }
 
-// givesUpBrokers reports whether the run stops waiting for the brokers that are offline.
-func (s *salvaging) givesUpBrokers() bool { return s.options.WriteOff && len(s.Selection) == 0 }
+// writesOffBrokers reports whether the run stops waiting for the brokers that are offline.
+func (s *salvageRun) writesOffBrokers() bool { return s.options.WriteOff && len(s.Selection) == 0 }
 
 // firstProblems returns the first problem of each partition, sorted by partition.
 func firstProblems(ofSteps ...[]Problem) []Problem {
@@ -187,8 +188,8 @@ func firstProblems(ofSteps ...[]Problem) []Problem {
 	return first
 }
 
-// finish stops waiting for the brokers that have shown all their records, and closes the recovery if nothing is left.
-func (s *salvaging) finish(ctx context.Context, problems []Problem) (*state.Report, *state.Outstanding, error) {
+// finish stops waiting for the brokers whose records are all accounted for, and closes the recovery if no work remains.
+func (s *salvageRun) finish(ctx context.Context, problems []Problem) (*state.Report, *state.Outstanding, error) {
 	s.store.Settled.Prune(s.snapshot)
 
 	open := s.state.Outstanding(s.snapshot, s.store.Settled)

@@ -25,7 +25,7 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
-// loseTail is a power loss in east, after which it leads without the last records of orders.
+// loseTail simulates a power loss, after which east leads again without the last n records of orders.
 func (c *sites) loseTail(n int64) {
 	end := int64(len(c.Records(orders, 0, 1)))
 	c.Kill(east...)
@@ -167,7 +167,7 @@ func TestWriteOff(t *testing.T) {
 	})
 }
 
-func TestABoundOnTheRPODoesNotBlockTheSalvage(t *testing.T) {
+func TestTheLagLimitDoesNotBlockTheSalvage(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.SetDefault("observer.max.lag.ms", "1000")
 		c.loseTail(3)
@@ -176,7 +176,7 @@ func TestABoundOnTheRPODoesNotBlockTheSalvage(t *testing.T) {
 	})
 }
 
-// Two runs at once would both rewind the groups.
+// Two concurrent runs would both rewind the groups.
 func TestALaterRunTakesOver(t *testing.T) {
 	withSites(t, func(c *sites) {
 		require.NoError(c.t, c.CommitOffset("billing", orders, 0, 5, -1))

@@ -23,28 +23,29 @@ import (
 // The controller fences a silent broker after broker.session.timeout.ms, 9 s by default, or 18 s with ZooKeeper.
 const sessionTimeout = 30 * time.Second
 
-// Site is what a failover changes besides the leaders.
+// Site describes the target site of a failover, and the settings that the failover changes.
 type Site struct {
 	// Racks become the active site. All brokers outside them become observers.
 	Racks []string
-	// Topics are sorted.
+	// Topics lists the topics that fail over, sorted.
 	Topics []string
 	// Stranded are the topics that have lost a leader, and have no replica in the racks.
 	Stranded []string
-	// MinISR has the topics that are left with fewer replicas than their min.insync.replicas.
+	// MinISR lists the topics that are left with fewer replicas than their min.insync.replicas.
 	MinISR []state.MinISR
-	// MaxLag has the values of observer.max.lag.ms that would stop writes, now that the observers are offline.
+	// MaxLag lists the values of observer.max.lag.ms that would stop writes, now that the observers are offline.
 	MaxLag []state.ConfigOverride
 
-	// brokers has the IDs of the brokers in Racks.
+	// brokers lists the IDs of the brokers in Racks.
 	brokers []int32
-	// Config has the new observer lists, and turns off observer.max.lag.ms where necessary.
+	// Config sets the new observer lists, and turns off observer.max.lag.ms where necessary.
 	Config kafka.ConfigUpdates
 }
 
-// Failover makes the given racks the active site of the selected topics, after the others were lost. It does what
-// [Elect] does; lists all other brokers as observers, so that leadership stays until a switchover; and relaxes
-// min.insync.replicas and observer.max.lag.ms where they would stop writes, until [Salvage] restores them.
+// Failover makes the given racks the active site of the selected topics, after the other racks were lost. Like [Elect],
+// it elects new leaders. It also makes all other brokers observers, so that they cannot regain leadership before a
+// switchover. Where min.insync.replicas or observer.max.lag.ms would stop writes, it relaxes them until [Salvage]
+// restores them.
 //
 // The result is valid even with an error. An [errkind.Refused] error means that no leader was elected.
 func Failover(
@@ -61,8 +62,8 @@ func Failover(
 	return runElection(ctx, client, s, racks, o, operator)
 }
 
-// awaitSessions waits until the controller has noticed the loss of the brokers that do not respond. It cannot elect a
-// leader for a partition that has one. It returns the snapshot to plan with.
+// awaitSessions waits until the controller has fenced the leaders that do not respond, because an unclean election is
+// possible only for a partition without a leader. It returns the snapshot to plan with.
 func awaitSessions(
 	ctx context.Context, client *kafka.Client, first *kafka.Snapshot, racks []string, selection operate.Selector,
 	operator Operator,
@@ -82,8 +83,8 @@ func awaitSessions(
 		case len(silent) == 0:
 			return "", nil
 		case time.Now().After(deadline):
-			return "", advice.Refusef("the controller still hears from %s, so these leaders stay, although they do not "+
-				"respond here. If their clients cannot reach them either, stop them and run this command again; "+
+			return "", advice.Refusef("this host cannot reach %s, but the controller can, so the leaders cannot be "+
+				"replaced. If clients cannot reach them either, stop them and run this command again; "+
 				"otherwise repair the network, and use %s", textutil.Brokers(silent), switchoverStep(racks, selection))
 		}
 
@@ -137,8 +138,8 @@ func (e *election) supersedes(running *state.Command) bool {
 	return covers && (e.isFailover() || len(running.Racks) == 0)
 }
 
-// failoverHasCandidates reports whether an unfinished failover can still elect a leader that it has planned. Until
-// then, only its temporary settings keep that replica's log; see [election.mustHoldLogs].
+// failoverHasCandidates reports whether an unfinished failover can still elect one of its planned leaders. If so, its
+// temporary settings must remain, because they protect that replica's log; see [election.mustBlockTruncation].
 func (r *run) failoverHasCandidates(s *kafka.Snapshot) bool {
 	racks := lo.FromPtr(r.state.Running).Racks
 	for p := range health.Partitions(s) {
@@ -157,7 +158,7 @@ func (e *election) planSite(racks []string) error {
 	e.site.Racks = racks
 	e.site.brokers = s.BrokersWhere(func(b kafka.Broker) bool { return slices.Contains(racks, b.Rack) })
 	if !slices.ContainsFunc(e.site.brokers, func(b int32) bool { return s.Broker(b).Alive }) {
-		return advice.Refusef("no broker in %s is online; %s shows which are",
+		return advice.Refusef("no broker in %s is online; %s lists the online brokers",
 			textutil.JoinAnd(racks), advice.Step{Kind: advice.StatusDetails})
 	}
 
@@ -227,7 +228,7 @@ func (e *election) selectTopic(t *kafka.Topic) {
 
 // failback returns what a later switchover needs to undo this failover: the brokers whose full replicas become
 // observers, and which topics to move back. A topic that had no full replica on these brokers does not move back,
-// unless the operator named it.
+// unless the operator selected it.
 func (e *election) failback() state.Failback {
 	back := state.Failback{Topics: e.Selection}
 	for _, topic := range e.site.Topics {
@@ -247,7 +248,7 @@ func (e *election) failback() state.Failback {
 		}
 	}
 
-	// The failover left some topics alone, and they may have no replica on these brokers. Name the moved topics
+	// The failover left some topics alone, and they may have no replica on these brokers. List the moved topics
 	// explicitly.
 	if len(e.Selection) == 0 && len(e.site.Topics)+len(e.site.Stranded) < len(e.snapshot.Topics) {
 		back.Topics = lo.Without(e.site.Topics, back.IgnoredTopics...)
@@ -317,10 +318,10 @@ func (st Site) moves(topic string) bool {
 
 func (st Site) changesAnything() bool { return len(st.Config)+len(st.MinISR) > 0 }
 
-// lowering has the lower values of min.insync.replicas that a run needs, by topic.
+// lowering maps each topic to the lower min.insync.replicas that a run needs.
 type lowering map[string]state.MinISR
 
-// add makes a topic accept writes with a number of replicas in sync.
+// add plans to lower the topic's min.insync.replicas to inSync, unless a lower value is already planned.
 func (l lowering) add(t *kafka.Topic, inSync int) {
 	if m, found := l[t.Name]; !found || int32(inSync) < m.Lowered {
 		l[t.Name] = state.MinISR{Topic: t.Name, Original: t.MinISR.Value, Inherited: !t.OwnMinISR, Lowered: int32(inSync)}
@@ -343,8 +344,8 @@ func recordMinISR(stored *state.State, lowered []state.MinISR) {
 	stored.MinISR = sortedValues(byTopic)
 }
 
-// setMinISR changes the topics, never the cluster default: on stock Kafka 4.0.1 to 4.1.2, that can keep nodes from
-// starting.
+// setMinISR sets min.insync.replicas on each topic. It never changes the cluster default, because that can prevent
+// unpatched Kafka 4.0.1 to 4.1.2 nodes from starting.
 func (r *run) setMinISR(ctx context.Context, lowered []state.MinISR) error {
 	values := map[string]kafka.Value[int32]{}
 	for _, m := range lowered {

@@ -29,18 +29,18 @@ type Divergence struct {
 	Problem      string             `json:"problem,omitempty"`
 }
 
-// sources are the places within reach of a run that have records which the leaders may lack.
+// sources lists the replicas, saved files and earlier exports from which a salvage can read lost records.
 type sources struct {
 	// diverged replicas are read over the network.
 	diverged []operate.DivergedReplica
 	// After the export, the replicas in inPlace are truncated, and the replicas in copied are deleted and copied again.
-	// copied also has the incomplete replicas.
+	// copied also includes replicas that lack the leader's first records.
 	inPlace, copied []operate.DivergedReplica
 	ranges          []export.Range
 	files           []export.SavedFile
-	// unreported and reported are the exports of other runs, before and after they have entered the report.
+	// unreported and reported hold the segments that earlier runs exported. Only reported is already in the report.
 	unreported, reported export.Export
-	// tails has the lost offsets found in diverged, files and unreported. Deleted topics are left out.
+	// tails lists the ranges of lost records in diverged, files and unreported. Deleted topics are left out.
 	tails []state.Loss
 	// uncompared is set if some replicas could not be compared with their leaders.
 	uncompared error
@@ -57,7 +57,7 @@ func (src sources) isEmpty() bool {
 	return len(src.diverged)+len(src.copied)+len(src.files)+len(src.unreported.Segments) == 0
 }
 
-func (s *salvaging) findSources(ctx context.Context) (src sources, err error) {
+func (s *salvageRun) findSources(ctx context.Context) (src sources, err error) {
 	src.diverged, _ = operate.DivergedReplicas(s.snapshot, s.Selection)
 	src.ranges, src.uncompared = operate.DivergedRanges(s.snapshot, s.Selection, false)
 	src.inPlace, src.copied = s.planRebuild(src.diverged)
@@ -73,7 +73,7 @@ func (s *salvaging) findSources(ctx context.Context) (src sources, err error) {
 	return src, nil
 }
 
-func (s *salvaging) tailsOf(src sources) []state.Loss {
+func (s *salvageRun) tailsOf(src sources) []state.Loss {
 	var tails []state.Loss
 	for _, d := range src.diverged {
 		if d.Observer.Common.Known {
@@ -113,8 +113,9 @@ func compare(d operate.DivergedReplica, _ int) Divergence {
 	return divergence
 }
 
-// findFiles returns the unsettled saved files in the given log directories, and in those of brokers on this host.
-func (s *salvaging) findFiles(ctx context.Context) ([]export.SavedFile, error) {
+// findFiles returns the saved files that are neither exported nor written off. It searches the --log-dir directories,
+// and the log directories of brokers on this host.
+func (s *salvageRun) findFiles(ctx context.Context) ([]export.SavedFile, error) {
 	dirs := slices.Clone(s.options.LogDirs)
 	for _, broker := range s.state.Outstanding(s.snapshot, s.store.Settled).SavingBrokers() {
 		theirs, err := s.client.LogDirs(ctx, broker)
@@ -153,31 +154,32 @@ func (s *salvaging) findFiles(ctx context.Context) ([]export.SavedFile, error) {
 	}), err
 }
 
-// partitionOf returns the present name of an origin's partition, or the exported one if its topic is gone.
-func (s *salvaging) partitionOf(o export.Origin) kafka.PartitionID {
+// partitionOf returns the origin's partition with the full topic name. If the topic was deleted, the name may remain
+// shortened.
+func (s *salvageRun) partitionOf(o export.Origin) kafka.PartitionID {
 	if t := o.Find(s.snapshot); t != nil {
 		o.Topic = t.Name
 	}
 	return kafka.PartitionID{Topic: o.Topic, Partition: o.Partition}
 }
 
-func (s *salvaging) selectsOrigin(o export.Origin) bool {
+func (s *salvageRun) selectsOrigin(o export.Origin) bool {
 	id := s.partitionOf(o)
 	return s.Selection.HasPartition(id)
 }
 
 // findExports opens the run's export directory, and the local directories that the stored recovery refers
 // to. The stored paths are untrusted, so it takes only segments with a recorded ID from them.
-func (s *salvaging) findExports(ctx context.Context) (unreported, reported export.Export, err error) {
+func (s *salvageRun) findExports(ctx context.Context) (unreported, reported export.Export, err error) {
 	awaited := lo.Keyify(s.state.Exports.Segments())
 	known := lo.Keyify(s.state.Salvaged.Segments())
-	isNoted := func(e export.Segment) bool { return lo.HasKey(awaited, e.ID()) || lo.HasKey(known, e.ID()) }
+	isRecorded := func(e export.Segment) bool { return lo.HasKey(awaited, e.ID()) || lo.HasKey(known, e.ID()) }
 
 	found, err := openExport(s.dir)
 	if err != nil && !s.options.WriteOff {
 		return unreported, reported, err
 	}
-	found = found.Where(func(e export.Segment) bool { return isNoted(e) || !e.Salvaged() && !s.isSettled(e) })
+	found = found.Where(func(e export.Segment) bool { return isRecorded(e) || !e.Salvaged() && !s.isSettled(e) })
 
 	noted := lo.Map(slices.Concat(s.state.Exports, s.state.Salvaged), func(e state.Export, _ int) string {
 		return e.Dir
@@ -190,7 +192,7 @@ func (s *salvaging) findExports(ctx context.Context) (unreported, reported expor
 		}
 
 		have := lo.Keyify(found.IDs())
-		found = found.With(other.Where(func(e export.Segment) bool { return isNoted(e) && !lo.HasKey(have, e.ID()) }))
+		found = found.With(other.Where(func(e export.Segment) bool { return isRecorded(e) && !lo.HasKey(have, e.ID()) }))
 	}
 
 	for _, e := range found.Segments {
@@ -209,19 +211,19 @@ func (s *salvaging) findExports(ctx context.Context) (unreported, reported expor
 }
 
 // isSettled reports whether a segment has the records of a saved file that an earlier run has exported or written off.
-func (s *salvaging) isSettled(e export.Segment) bool {
+func (s *salvageRun) isSettled(e export.Segment) bool {
 	file := export.SavedFile{Origin: e.Origin, From: e.From, Until: e.Until, Epoch: e.LastEpoch}.Reported()
 	return slices.ContainsFunc(s.snapshot.Brokers, func(b kafka.Broker) bool { return s.store.Settled.Has(b.ID, file) })
 }
 
 // reusesDir reports whether the run's directory contains segments of an earlier recovery.
-func (s *salvaging) reusesDir() bool {
+func (s *salvageRun) reusesDir() bool {
 	found, _ := openExport(s.dir) // findExports has reported the error
 	return len(lo.Without(found.Where(export.Segment.Salvaged).IDs(), s.state.Salvaged.Segments()...)) > 0
 }
 
-// isIntact verifies a segment of another run. A damaged one counts as out of reach.
-func (s *salvaging) isIntact(ctx context.Context, e export.Segment) bool {
+// isIntact verifies a segment that an earlier run exported, and notifies the operator if it is damaged.
+func (s *salvageRun) isIntact(ctx context.Context, e export.Segment) bool {
 	err := e.Verify(ctx)
 	if err != nil && ctx.Err() == nil {
 		s.operator.Notify(ExportUnreadable{Err: err})

@@ -9,8 +9,8 @@ import (
 	"observer-patch/internal/cluster/recovery/txn"
 )
 
-// A step reads the plan, and may update the stored state. It returns its other results, which this file passes to
-// later steps and to the run's result.
+// This file lists the steps of a failover and of a salvage, in order. Each step reads the plan, and may update the
+// stored state. Results that later steps need are passed through local variables.
 
 // steps returns the steps of a failover or an election. They restore writes, and leave the lost records to [Salvage].
 func (e *election) steps(result *Result) []operate.Step {
@@ -38,7 +38,7 @@ func (e *election) steps(result *Result) []operate.Step {
 		return e.undoOnFailure(ctx, now.configure(ctx))
 	})
 	plan.Add("elect leaders", func(ctx context.Context) (err error) {
-		result.TransactionsEnded, err = now.electApplications(ctx, found.open)
+		result.TransactionsEnded, err = now.electDataLeaders(ctx, found.open)
 		return e.undoOnFailure(ctx, err)
 	})
 	// Coordinators come last. While markers are missing, a coordinator that times out a producer's later transaction
@@ -89,11 +89,11 @@ func (e *election) steps(result *Result) []operate.Step {
 }
 
 // steps returns the steps of a salvage. They export the lost records and repair the cluster.
-func (s *salvaging) steps(result *Result) []operate.Step {
+func (s *salvageRun) steps(result *Result) []operate.Step {
 	var (
 		plan        operate.Plan
 		now         = s // s, with the latest snapshot
-		sec         *secured
+		exports     *exportResult
 		following   []operate.DivergedReplica
 		untruncated []Problem
 		open        []txn.Open
@@ -101,14 +101,14 @@ func (s *salvaging) steps(result *Result) []operate.Step {
 
 	plan.Add("check for an interrupted run", s.undoInterrupted)
 	plan.Add("export and verify lost records", func(ctx context.Context) (err error) {
-		sec, err = s.export(ctx)
+		exports, err = s.export(ctx)
 		return err
 	})
-	plan.Add("store the loss", func(ctx context.Context) error { return s.recordLoss(ctx, sec) })
+	plan.Add("record what was lost", func(ctx context.Context) error { return s.recordLoss(ctx, exports) })
 
-	// Writes may depend on these replicas, through min.insync.replicas or a bound on the RPO.
+	// Truncate early, because min.insync.replicas or observer.max.lag.ms may block writes until these replicas catch up.
 	plan.Add("truncate diverged replicas", func(ctx context.Context) (err error) {
-		following, untruncated, err = s.truncate(ctx, sec)
+		following, untruncated, err = s.truncate(ctx, exports)
 		if err != nil {
 			return err
 		}
@@ -116,26 +116,28 @@ func (s *salvaging) steps(result *Result) []operate.Step {
 		return err
 	})
 	plan.Add("end hanging transactions", func(ctx context.Context) (err error) {
-		open, result.TransactionsEnded, err = now.repairTransactions(ctx, sec)
+		open, result.TransactionsEnded, err = now.repairTransactions(ctx, exports)
 		return err
 	})
 	plan.Add("repair consumer groups", func(ctx context.Context) error {
-		rewound, err := now.repairAndStoreGroups(ctx, sec, open)
+		rewound, err := now.repairAndStoreGroups(ctx, exports, open)
 		result.Groups = rewound.Changes
 		result.FailedGroups = rewound.Failed
 		return err
 	})
-	plan.Add("export aborted transactions", func(ctx context.Context) error { return now.exportTransactions(ctx, sec) })
-	plan.Add("write the report", func(ctx context.Context) error { return now.report(ctx, sec) })
+	plan.Add("export aborted transactions", func(ctx context.Context) error {
+		return now.exportTransactions(ctx, exports)
+	})
+	plan.Add("write the report", func(ctx context.Context) error { return now.report(ctx, exports) })
 
-	plan.Add("copy replicas, one at a time", func(ctx context.Context) error { return now.copyReplicas(ctx, sec) })
+	plan.Add("copy replicas, one at a time", func(ctx context.Context) error { return now.copyReplicas(ctx, exports) })
 	plan.Add("restore settings", func(ctx context.Context) (err error) {
 		now, err = now.restoreSettings(ctx, following)
 		return err
 	})
 	plan.Add("close the recovery", func(ctx context.Context) (err error) {
-		now.settle(sec) // a replica may have finished saving its tail during the run
-		result.Problems = firstProblems(sec.problems, untruncated)
+		now.settle(exports) // a replica may have finished saving its diverged records during the run
+		result.Problems = firstProblems(exports.problems, untruncated)
 		result.Report, result.Recovery, err = now.finish(ctx, result.Problems)
 		return err
 	})

@@ -13,6 +13,9 @@ import (
 	"observer-patch/internal/cluster/recovery/txn"
 )
 
+// This file repairs transactions after a loss of records. A transaction hangs if no coordinator will end it correctly,
+// for example because its commit or abort marker was lost. See docs/maintain/recovery.md.
+
 // leaderOf returns the leader of a partition if it responds, else [kafka.None].
 func (r *run) leaderOf(id kafka.PartitionID) int32 {
 	p := r.snapshot.Partition(id.Topic, id.Partition)
@@ -105,7 +108,7 @@ func (r *run) findTransactions(ctx context.Context, search txn.Search) (found op
 
 		mayLackMarker := o.Hanging || mayLackAbort
 		if o.Interrupted || mayLackMarker && !o.IsEmpty() && o.Outcome != txn.Aborted {
-			r.noteInDoubt(o.Transaction)
+			r.recordInDoubt(o.Transaction)
 		}
 	}
 	return found, nil
@@ -133,7 +136,7 @@ func (r *run) searchReturned(ctx context.Context, search txn.Search) error {
 			r.state.Transactions.Unmarked = lo.Union(r.state.Transactions.Unmarked, open)
 			for _, t := range open {
 				if len(r.state.TruncationOffsets[txn.StateTopic]) > 0 {
-					r.noteInDoubt(t)
+					r.recordInDoubt(t)
 				}
 			}
 		}
@@ -143,8 +146,8 @@ func (r *run) searchReturned(ctx context.Context, search txn.Search) error {
 	return nil
 }
 
-// noteInDoubt adds a transaction to the report, and makes the next salvage export its records.
-func (r *run) noteInDoubt(t txn.Transaction) {
+// recordInDoubt adds a transaction to the report, and makes the next salvage export its records.
+func (r *run) recordInDoubt(t txn.Transaction) {
 	for _, list := range []*[]txn.Transaction{&r.state.Transactions.InDoubt, &r.store.Findings.InDoubt} {
 		if !slices.ContainsFunc(*list, t.Is) {
 			*list = append(*list, t)
@@ -152,7 +155,7 @@ func (r *run) noteInDoubt(t txn.Transaction) {
 	}
 }
 
-// concludeTransactions completes the repairs that the run has finished, and reports them.
+// concludeTransactions updates the state after transactions were ended, and reports the result to the operator.
 func (r *run) concludeTransactions(
 	ctx context.Context, search txn.Search, found openTransactions, done TransactionsEnded,
 ) (_ TransactionsEnded, err error) {
@@ -195,10 +198,12 @@ func (r *run) findPublished(ctx context.Context, search txn.Search, ended []txn.
 	return published, nil
 }
 
-// transactionSearch reads the leaders' logs, and the records that the coordinators have lost.
-func (s *salvaging) transactionSearch(ctx context.Context, sec *secured) txn.Search {
+// transactionSearch returns a search over the leaders' logs and the exported records of __transaction_state.
+func (s *salvageRun) transactionSearch(ctx context.Context, exports *exportResult) txn.Search {
 	search := s.search(s.leaderOf)
-	lost := s.reachable(sec).Where(func(e export.Segment) bool { return ofCoordinator(e) && e.Find(s.snapshot) != nil })
+	lost := s.readableSegments(exports).Where(func(e export.Segment) bool {
+		return isTransactionState(e) && e.Find(s.snapshot) != nil
+	})
 	if len(lost.Segments) == 0 {
 		return search
 	}
@@ -209,12 +214,12 @@ func (s *salvaging) transactionSearch(ctx context.Context, sec *secured) txn.Sea
 	return search
 }
 
-// repairTransactions writes the markers that a failover could not, as the coordinators had decided. It returns the
-// transactions that it has found open.
-func (s *salvaging) repairTransactions(
-	ctx context.Context, sec *secured,
+// repairTransactions writes the markers that a failover could not write, following the coordinators' decisions. It
+// returns the transactions that it found open.
+func (s *salvageRun) repairTransactions(
+	ctx context.Context, exports *exportResult,
 ) (open []txn.Open, done TransactionsEnded, err error) {
-	hasNewDecisions := slices.ContainsFunc(sec.fresh.Segments, ofCoordinator)
+	hasNewDecisions := slices.ContainsFunc(exports.fresh.Segments, isTransactionState)
 	if hasNewDecisions || len(s.state.Transactions.Unmarked)+len(s.state.Transactions.Unsearched) > 0 {
 		s.state.Transactions.MayHang = true
 	}
@@ -222,13 +227,13 @@ func (s *salvaging) repairTransactions(
 		return nil, done, nil
 	}
 
-	search := s.transactionSearch(ctx, sec)
+	search := s.transactionSearch(ctx, exports)
 	found, err := s.findTransactions(ctx, search)
 	if err != nil {
 		return nil, done, err
 	}
 
-	// Once they have markers, nothing tells which transactions were in doubt.
+	// Save first. Once the markers are written, the logs no longer show which transactions were in doubt.
 	if err := s.store.Save(ctx); err != nil {
 		return nil, done, err
 	}
@@ -247,21 +252,21 @@ func (s *salvaging) repairTransactions(
 	}
 
 	done.Left = done.Left || len(s.state.Transactions.Unsearched) > 0
-	if s.givesUpTransactions() {
+	if s.writesOffTransactions() {
 		done.Left = stillHang
 	}
 	done, err = s.concludeTransactions(ctx, search, found, done)
 	return found.open, done, err
 }
 
-// givesUpTransactions reports whether a write-off also gives up the transactions that the run could not repair. It is
-// false while any leader rejects writes: such a partition recovers without an election, so no later run would search it
-// again.
-func (s *salvaging) givesUpTransactions() bool {
+// writesOffTransactions reports whether --write-off also stops waiting for the transactions that the run could not
+// repair. It is false while any leader rejects writes. Such a partition recovers without an election, so no later run
+// would search it again.
+func (s *salvageRun) writesOffTransactions() bool {
 	for p := range health.Partitions(s.snapshot) {
 		if p.HasLeader() && p.WritesFail() {
 			return false
 		}
 	}
-	return s.givesUpBrokers()
+	return s.writesOffBrokers()
 }

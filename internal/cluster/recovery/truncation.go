@@ -17,27 +17,27 @@ import (
 	"observer-patch/internal/cluster/safety"
 )
 
-// approvalRound is what one snapshot shows about the replicas that a run truncates in place.
+// approvalRound is the result of one poll of the diverged replicas that a salvage truncates. Such a replica keeps the
+// records that its leader lacks until it receives a [kafka.TruncationApproval].
 type approvalRound struct {
-	// following replicas have truncated their tails.
+	// following lists the replicas that have truncated, and follow their leaders again.
 	following []operate.DivergedReplica
-	// approvals has an entry for each replica that can truncate now. An approval permits a diverged replica to drop its
-	// tail.
+	// approvals contains an entry for each replica that can truncate now.
 	approvals []kafka.TruncationApproval
 	// awaited describes one of the replicas that have yet to truncate, or is empty.
 	awaited string
 	// silent replicas have diverged, but their brokers do not report that.
 	silent []state.Replica
-	// refusal explains one of the replicas that are left to another run.
+	// refusal explains why a replica cannot be truncated in this run. If there are several, it describes the last.
 	refusal error
 }
 
-// truncateInPlace truncates diverged replicas, and returns those that follow their leaders again. The replicas come
-// from the run's snapshot, so their tails are the ranges that the run has exported or written off.
+// truncateInPlace truncates diverged replicas, and returns those that follow their leaders again. replicas must come
+// from the run's snapshot, so that it describes exactly the records that the run has exported or written off.
 //
-// An approval is valid for one leader epoch. Each round therefore compares the logs, and approves a replica only if
-// the leader of that epoch lacks nothing but the exported records.
-func (s *salvaging) truncateInPlace(
+// An approval is valid for one leader epoch. Each round therefore compares the logs again, and approves a truncation
+// only if it would remove no other records.
+func (s *salvageRun) truncateInPlace(
 	ctx context.Context, replicas []operate.DivergedReplica,
 ) (following []operate.DivergedReplica, problems []Problem, err error) {
 	if len(replicas) == 0 {
@@ -65,7 +65,7 @@ func (s *salvaging) truncateInPlace(
 	// A replica whose fetcher has died never learns that it has diverged. It must not hold up the other partitions.
 	if errors.Is(err, safety.ErrTimeout) && len(round.silent) > 0 {
 		for _, r := range round.silent {
-			reason := advice.Errorf("broker %d does not fetch it: %w; %s shows the next steps",
+			reason := advice.Errorf("broker %d is not fetching this partition: %w; %s shows the next steps",
 				r.Broker, err, advice.Step{Kind: advice.Status})
 			s.state.Stalled = lo.Union(s.state.Stalled, []int32{r.Broker})
 			problems = append(problems, newProblem(r.PartitionID, reason))
@@ -87,7 +87,7 @@ func (s *salvaging) truncateInPlace(
 }
 
 // examine adds one replica to a round.
-func (s *salvaging) examine(round *approvalRound, current *kafka.Snapshot, exported operate.DivergedReplica) {
+func (s *salvageRun) examine(round *approvalRound, current *kafka.Snapshot, exported operate.DivergedReplica) {
 	broker := exported.Observer.Broker
 	p, exists := health.Find(current, exported.PartitionID)
 	if !exists || p.Topic.ID != s.snapshot.Topic(exported.Topic).ID || !slices.Contains(p.Replicas, broker) {
@@ -128,7 +128,7 @@ func (s *salvaging) examine(round *approvalRound, current *kafka.Snapshot, expor
 	}
 }
 
-func (s *salvaging) storeApprovals(ctx context.Context, approvals []kafka.TruncationApproval) error {
+func (s *salvageRun) storeApprovals(ctx context.Context, approvals []kafka.TruncationApproval) error {
 	if slices.Equal(approvals, s.store.Approvals) {
 		return nil
 	}

@@ -12,13 +12,14 @@ import (
 	"observer-patch/internal/cluster/recovery/state"
 )
 
-// frozenRecoveries has the cluster defaults that release 0.1.0 has left in the scenario below. Nothing rewrites them.
+// frozenRecoveries contains the cluster defaults that release 0.1.0 stored in the scenario below. These files are never
+// regenerated.
 const frozenRecoveries = "../../../test/compat/testdata/0.1.0/open"
 
 func TestARecoveryOfAnEarlierReleaseIsFinished(t *testing.T) {
 	tests := []struct {
 		name state.Phase
-		// before does what the earlier release has done to the partitions, and after is left of its failover.
+		// before reproduces the earlier release's changes to the partitions, and after finishes its failover.
 		before, after []command
 	}{
 		{name: state.Electing, after: []command{toWest(fenced)}},

@@ -50,7 +50,7 @@ func summarizeRecovery(f *facts) string {
 func checkElectionDue(f *facts) *Finding {
 	finding := &Finding{Summary: "an election is not finished", Advice: f.Recovery.DueElection(f.snapshot)}
 	if f.isOvertaken() {
-		finding.Nodes = f.Recovery.Overtaking
+		finding.Nodes = f.Recovery.ReturnedEarly
 		finding.explain("%s returned before the failover had elected its leaders.", nodes("Broker", finding.Nodes))
 	}
 	if finding.Advice != nil {

@@ -95,8 +95,8 @@ func (f *facts) hasDiverged() bool { return len(f.divergence.partitions) > 0 }
 func (f *facts) canRescue() bool { return f.divergence.rescue.Goal == advice.KeepSoleCopies }
 
 // isOvertaken reports whether brokers of the old site returned during an unfinished failover, and must be stopped
-// again; see [state.State.Overtaking].
-func (f *facts) isOvertaken() bool { return f.Recovery != nil && len(f.Recovery.Overtaking) > 0 }
+// again; see [state.State.ReturnedEarly].
+func (f *facts) isOvertaken() bool { return f.Recovery != nil && len(f.Recovery.ReturnedEarly) > 0 }
 
 // quorumNeeds reports whether the controller quorum is known to be lost without the node.
 func (f *facts) quorumNeeds(id int32) bool {

@@ -1,5 +1,5 @@
 // Package auth translates a client.properties of Kafka's Java client into franz-go options. The Java client is the
-// specification; docs/reference/client-properties.md lists the differences. Errors and warnings never contain secrets.
+// specification; docs/operate/connecting.md lists the differences. Errors and warnings never contain secrets.
 package auth
 
 import (
@@ -74,7 +74,7 @@ var builtinClasses = map[string][]string{
 }
 
 const noCustomClasses = "observerctl does not run in a JVM and cannot load custom Java classes; " +
-	"see docs/reference/client-properties.md for alternatives"
+	"see docs/operate/connecting.md for alternatives"
 
 func (p Properties) checkClasses() error {
 	for _, key := range slices.Sorted(maps.Keys(builtinClasses)) {
@@ -107,7 +107,7 @@ func (p Properties) warnOfMistakes(warn func(string)) {
 		case found && !p.has(near):
 			warn(fmt.Sprintf("ignoring unknown key %s; did you mean %s?", key, near))
 		case key == near && variable.MatchString(p.values[key]):
-			warn(key + " has an unresolved ${...} reference; check config.providers and the file or variable that it names")
+			warn(key + " has an unresolved ${...} reference; check config.providers and the file or variable it refers to")
 		}
 	}
 }

@@ -127,7 +127,7 @@ func TestWarnings(t *testing.T) {
 		{
 			name:       "no check of host names",
 			properties: "security.protocol=ssl\nssl.endpoint.identification.algorithm=",
-			want:       "the name in it is not",
+			want:       "their host names are not",
 		},
 	}
 	for _, test := range tests {

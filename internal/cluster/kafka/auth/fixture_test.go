@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The expectations of these tests are in docs/reference/client-properties.md. test/e2e/login compares them with Java.
+// The expectations of these tests are in docs/operate/connecting.md. test/e2e/login compares them with Java.
 
 func tempFile(t *testing.T, text string) string {
 	file := filepath.Join(t.TempDir(), "file")

@@ -19,7 +19,7 @@ import (
 )
 
 // kerberos is the GSSAPI mechanism. Each authentication reads the keytab or ticket cache again, so that a long-running
-// process outlives its tickets and keys.
+// process keeps working after tickets are renewed or keys are rotated.
 type kerberos struct {
 	login   Properties // the options of Krb5LoginModule
 	service string
@@ -91,7 +91,7 @@ func (k *kerberos) newClient() (*client.Client, error) {
 	}
 
 	keys := keytab.New()
-	if keys.Unmarshal(data) != nil { // its errors quote the keys
+	if keys.Unmarshal(data) != nil { // the error is discarded because it can contain the keys
 		return nil, fmt.Errorf("keyTab: %s is malformed; check it with 'klist -k'", path)
 	}
 	return client.NewWithKeytab(name, realm, keys, k.config, disableFAST), nil

@@ -26,7 +26,7 @@ func TestKerberosConfigErrors(t *testing.T) {
 		{
 			name:       "no JAAS configuration",
 			properties: service,
-			want:       "sasl.jaas.config is missing: it has the login for sasl.mechanism=GSSAPI",
+			want:       "sasl.jaas.config is missing; it is required for sasl.mechanism=GSSAPI",
 		},
 		{
 			name:       "no service name",

@@ -102,8 +102,8 @@ func fileTokens(path string) tokenSource {
 	}
 }
 
-// cacheTokens reuses a JWT for 80% of its lifetime, Java's default, and until it expires if source fails. A token
-// without an exp claim is not reused.
+// cacheTokens reuses a JWT for 80% of its lifetime, which is Java's default. If the refresh fails, the old token is
+// used until it expires. A token without an exp claim is not reused.
 func cacheTokens(source tokenSource) tokenSource {
 	var mu sync.Mutex
 	var token string

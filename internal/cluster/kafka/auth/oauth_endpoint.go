@@ -28,12 +28,12 @@ var oauthErrors = []string{
 	"invalid_request", "invalid_client", "invalid_grant", "unauthorized_client", "unsupported_grant_type", "invalid_scope",
 }
 
-// tokenEndpoint sends the requests of Kafka's HttpJwtRetriever. golang.org/x/oauth2 cannot: it always URL-encodes the
-// credentials and the scope, and rejects a response that has only an id_token.
+// tokenEndpoint sends the same requests as Kafka's HttpJwtRetriever. It does not use golang.org/x/oauth2, which always
+// URL-encodes the credentials and the scope, and rejects a response that contains only an id_token.
 type tokenEndpoint struct {
 	address *url.URL
 	client  *http.Client
-	// id, secret and scope are as they are sent.
+	// id, secret and scope are already URL-encoded, if the configuration requires that.
 	id     string
 	secret string
 	scope  string

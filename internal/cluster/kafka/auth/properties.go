@@ -18,8 +18,8 @@ type Properties struct {
 	values  map[string]string // after config providers
 }
 
-// Load reads a client.properties in ISO 8859-1, as Kafka's scripts do, and applies its config providers. Errors name
-// the file.
+// Load reads a client.properties in ISO 8859-1, as Kafka's scripts do, and applies its config providers. Errors include
+// the file's path.
 func Load(path string) (Properties, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -124,7 +124,7 @@ func Redact(value string) string {
 	return value[:end] + "..."
 }
 
-// readFile reads the file that key names.
+// readFile reads the file whose path is the value of key.
 func (p Properties) readFile(key string) ([]byte, error) {
 	data, err := os.ReadFile(p.Get(key))
 	if err != nil {

@@ -72,7 +72,7 @@ func loginOptions(p Properties, mechanism string) (Properties, error) {
 		source = strings.TrimPrefix(strings.TrimPrefix(system.Get(fileKey), "="), "file:")
 		modules, err = readJAASFile(source)
 	default:
-		return Properties{}, fmt.Errorf("sasl.jaas.config is missing: it has the login for sasl.mechanism=%s", mechanism)
+		return Properties{}, fmt.Errorf("sasl.jaas.config is missing; it is required for sasl.mechanism=%s", mechanism)
 	}
 	if err != nil {
 		return Properties{}, fmt.Errorf("%s: %w", source, err)

@@ -13,7 +13,7 @@ import (
 	"observer-patch/internal/cluster/kafka/auth/keystore"
 )
 
-// loadTrustAnchors reads the trust store. It returns nil for the operating system's.
+// loadTrustAnchors reads the trust store. It returns nil if the operating system's roots should be used.
 func loadTrustAnchors(p Properties) (*x509.CertPool, error) {
 	source := "ssl.truststore"
 	store, err := loadStore(p, source, "ssl.truststore.certificates", keystore.ParsePEMCertificates)
@@ -111,8 +111,8 @@ func readStore(p Properties, key string, parse func([]byte) (*keystore.Store, er
 	return store, nil
 }
 
-// ListenerKeyPairs reads the key store of a server's listener, whose keys with the prefix listener.name.NAME override
-// the others. It fails if there is none.
+// ListenerKeyPairs reads the key store of a server's listener. Properties with the prefix listener.name.NAME override
+// those without it. It fails if no key store is configured.
 func (p Properties) ListenerKeyPairs(listener string) ([]tls.Certificate, error) {
 	prefix := "listener.name." + strings.ToLower(listener) + "."
 	own := Properties{written: maps.Clone(p.written), values: maps.Clone(p.values)}

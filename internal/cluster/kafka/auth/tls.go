@@ -60,7 +60,7 @@ func newTLSClient(p Properties, warn func(string)) (*tlsClient, error) {
 		return nil, err
 	}
 	if p.isBlank(identificationKey) {
-		warn(identificationKey + " is empty: a broker's certificate is checked, the name in it is not")
+		warn(identificationKey + " is empty: broker certificates are verified, but their host names are not")
 	}
 
 	return &tlsClient{

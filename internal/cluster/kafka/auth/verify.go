@@ -17,7 +17,7 @@ import (
 
 // verifier checks a server's certificate as the JDK's X509TrustManager does.
 type verifier struct {
-	roots        *x509.CertPool // nil for the operating system's
+	roots        *x509.CertPool // nil selects the operating system's roots
 	skipHostname bool
 }
 
@@ -110,7 +110,7 @@ func constrainsSubjects(extension pkix.Extension) bool {
 	}
 
 	if _, err := asn1.Unmarshal(extension.Value, &constraints); err != nil {
-		return true // what cannot be read may have one
+		return true // malformed constraints might include a directory name
 	}
 
 	all := slices.Concat(constraints.Permitted, constraints.Excluded)

@@ -116,14 +116,14 @@ func (c *Copy) check(b exportedBatch) error {
 	oldest := slices.MinFunc(timestamps, time.Time.Compare)
 	if !c.destination.Retains(time.Since(oldest) + minCopyLifetime) {
 		return errkind.Refused.Errorf("the copies keep their timestamps, such as %s, so %s could delete them within an "+
-			"hour; raise its retention.ms, or choose another topic", oldest.Format(time.RFC3339), id.Topic)
+			"hour; increase its retention.ms, or choose another topic", oldest.Format(time.RFC3339), id.Topic)
 	}
 	return c.checkLimits(0, oldest, slices.MaxFunc(timestamps, time.Time.Compare))
 }
 
 func (c *Copy) checkLimits(bytes int, oldest, newest time.Time) error {
 	if err := c.limits.Check(bytes, oldest, newest); err != nil {
-		return errkind.Refused.Errorf("%s would reject the records: %w. Raise that setting, or choose another topic",
+		return errkind.Refused.Errorf("%s would reject the records: %w. Increase that setting, or choose another topic",
 			c.destination.Name, err)
 	}
 	return nil

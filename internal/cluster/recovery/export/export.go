@@ -28,8 +28,8 @@ type Range struct {
 }
 
 // FromBrokers exports ranges of live replicas to dir, in constant memory, and returns the segments once they are on
-// stable storage and have been read back. Offsets below a log's start are skipped. If only some
-// ranges fail, it returns the other segments and [PartitionsError]. dir has only complete segments in any case.
+// stable storage and have been read back. Offsets below a log's start are skipped. If only some ranges fail, it returns
+// the other segments and [PartitionsError]. It never leaves an incomplete segment in dir.
 //
 // It needs READ on the topics.
 func FromBrokers(
@@ -78,7 +78,8 @@ func (e Export) MoveTo(dir string) error {
 	return nil
 }
 
-// FromFiles is like [FromBrokers], for the result of [FindSaved]. Of a damaged file, it exports the valid prefix.
+// FromFiles is like [FromBrokers], but exports the result of [FindSaved]. If a file is damaged, it exports the valid
+// prefix.
 func FromFiles(ctx context.Context, files []SavedFile, dir string) (Export, error) {
 	return export(ctx, dir, chains(files), func(ctx context.Context, chain []SavedFile) (Segment, stream) {
 		return Segment{Origin: chain[0].Origin}, func(visit visitor) error {
@@ -96,7 +97,7 @@ func FromFiles(ctx context.Context, files []SavedFile, dir string) (Export, erro
 	})
 }
 
-// chains joins the files that continue each other in one log, so that transactions stay with their markers.
+// chains groups files with consecutive offsets of the same log, so that transactions stay with their markers.
 func chains(files []SavedFile) [][]SavedFile {
 	var out [][]SavedFile
 	for _, f := range files {
@@ -115,7 +116,7 @@ func chains(files []SavedFile) [][]SavedFile {
 	return out
 }
 
-// PartitionsError has the reason for each partition that could not be exported.
+// PartitionsError maps each partition that could not be exported to the cause.
 type PartitionsError map[Origin]error
 
 // Error describes the first partition.

@@ -51,7 +51,7 @@ type fixture struct {
 	s      *kafka.Snapshot
 }
 
-// newFixture writes common and lost, lets the leader lose the latter, and writes later.
+// newFixture writes the records in common and lost, removes lost from the leader, and then writes the records in later.
 func newFixture(t *testing.T, topic, common, lost, later string) *fixture {
 	f := &fixture{Cluster: fakekafka.New(fakekafka.Spec{Racks: []string{"a", "b"}}), t: t, topic: topic}
 	f.SetDefault("observer.broker.ids", "2")
@@ -83,7 +83,7 @@ func (f *fixture) lose(offsets int) {
 	f.s.Partition(f.topic, 0).LeaderEpoch = f.Partition(f.topic, 0).LeaderEpoch
 }
 
-// export exports pairs of offsets from the observer to a new directory, and opens that.
+// export exports ranges of the observer's log to a new directory, and opens it. Each pair of offsets is one range.
 func (f *fixture) export(offsets ...int) export.Export {
 	var ranges []export.Range
 	for pair := range slices.Chunk(offsets, 2) {

@@ -7,8 +7,8 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// Kind says what the records of a topic mean, as far as its name and settings tell. It decides whether an old record
-// may follow newer ones.
+// Kind is the purpose of a topic, inferred from its name and settings. It determines whether exported records can
+// safely be appended after the topic's newer records.
 type Kind string
 
 // The kinds of topic.

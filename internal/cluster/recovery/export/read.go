@@ -17,7 +17,7 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-// Outcome is what the markers in an export say about the transaction of a record.
+// Outcome is the result of a record's transaction, according to the markers in an export.
 type Outcome string
 
 // The outcomes.
@@ -181,8 +181,9 @@ func readMerged(ctx context.Context, segments []Segment, visit func(Segment, rec
 	return nil
 }
 
-// recordSet identifies records by position and content. Comparing whole batches would not do, because each replica
-// compacts its own log. Nor would the position, because two sites with separate quorums use the same leader epochs.
+// recordSet identifies records by position and content. Whole batches cannot be compared, because each replica compacts
+// its own log. The position alone is not enough either, because two sites with separate quorums can use the same leader
+// epochs.
 type recordSet map[digest]bool
 
 // addNew adds the records, and returns those that were not in the set yet.
@@ -212,7 +213,7 @@ func (e Export) ReadTopic(ctx context.Context, topic string, visit func(recordba
 // Counts are numbers of distinct records.
 type Counts struct {
 	Records int64 `json:"records"`
-	// Aborted and Open are the part of Records that belongs to such transactions.
+	// Aborted and Open count the records of aborted and open transactions. Both are included in Records.
 	Aborted int64 `json:"aborted,omitempty"`
 	Open    int64 `json:"open,omitempty"`
 }

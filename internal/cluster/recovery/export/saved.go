@@ -23,7 +23,7 @@ import (
 
 const metaProperties = "meta.properties"
 
-// savedName matches FROM.UNTIL.EPOCH.TOPICID.TOPIC-PARTITION.saved.log; see docs/reference/patch.md.
+// savedName matches FROM.UNTIL.EPOCH.TOPICID.TOPIC-PARTITION.saved.log; see docs/maintain/patch.md.
 var savedName = regexp.MustCompile(`^(\d+)\.(\d+)\.(-?\d+)\.([\w-]+)\.([\w.-]+)-(\d+)\.saved\.log(?:\.tmp)?$`)
 
 // SavedFile holds records that a broker saved before truncating them.
@@ -32,7 +32,8 @@ type SavedFile struct {
 	Path string `json:"path"`
 	// Broker is -1 for a file that was copied without its meta.properties.
 	Broker int32 `json:"broker"`
-	// From and Until delimit the saved offsets. A hard link to a whole segment has others too, which are ignored.
+	// From and Until delimit the saved offsets. If the file is a hard link to a log segment, it can contain other offsets
+	// too, which are ignored.
 	From  int64 `json:"from"`
 	Until int64 `json:"until"`
 	// Epoch is the last leader epoch of the replica's log.
@@ -40,7 +41,7 @@ type SavedFile struct {
 	Records int64 `json:"records"`
 	// Damage explains why not all saved offsets are readable.
 	Damage string `json:"damage,omitempty"`
-	// Leftover marks an unfinished copy of a saved file that is intact.
+	// Leftover marks a temporary file that can be ignored, because the finished file exists and is intact.
 	Leftover bool `json:"leftover,omitempty"`
 }
 
@@ -56,7 +57,7 @@ func (f SavedFile) Reported() kafka.SavedRecords {
 }
 
 // FindSaved reads and verifies the saved files of the partitions that selected accepts, and sorts them by partition and
-// offset. A selector sees topic names as the files have them.
+// offset. The topic names passed to selected come from the file names, and may be shortened.
 func FindSaved(ctx context.Context, logDirs []string, selected func(Origin) bool) ([]SavedFile, error) {
 	files := []SavedFile{}
 	for _, dir := range logDirs {
@@ -222,7 +223,7 @@ func (e Export) Lacks(ctx context.Context, files []SavedFile) ([]SavedFile, erro
 
 // Delete unlinks the result of [FindSaved]. A live segment that a file is linked to is not affected.
 func Delete(files []SavedFile) error {
-	for _, f := range slices.Backward(files) { // a leftover must not outlive its original
+	for _, f := range slices.Backward(files) { // remove each temporary file before its finished file
 		if err := os.Remove(f.Path); err != nil {
 			return err
 		}

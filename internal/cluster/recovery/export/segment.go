@@ -1,4 +1,6 @@
-// Package export exports records that a partition's leader does not have, and prints or copies them.
+// Package export saves lost records to a directory, and prints them or copies them to a topic. Lost records are those
+// that a partition's leader lacks. They are read from diverged replicas, or from the files in which brokers save
+// records before truncating them; see [SavedFile].
 //
 // An export is a flat directory. Each segment in it is a plain Kafka log segment, NAME.log, with a manifest, NAME.json,
 // that is written last. Names derive from the content, so any number of runs can share a directory.
@@ -53,7 +55,7 @@ func NewOrigin(s *kafka.Snapshot, t *kafka.Topic, partition int32) Origin {
 	return Origin{ClusterID: s.ClusterID, Topic: t.Name, TopicID: t.EncodedID(), Partition: partition}
 }
 
-// PartitionID names the partition, without telling it from one of a recreated topic.
+// PartitionID returns the topic name and the partition number, without the topic ID.
 func (o Origin) PartitionID() kafka.PartitionID {
 	return kafka.PartitionID{Topic: o.Topic, Partition: o.Partition}
 }
@@ -99,7 +101,7 @@ func (s Segment) ID() string {
 	return base64.RawURLEncoding.EncodeToString(sum[:9])
 }
 
-// Dir returns the directory that has the segment.
+// Dir returns the directory that contains the segment.
 func (s Segment) Dir() string { return filepath.Dir(s.path) }
 
 // Verify reads the segment back. It returns an [errkind.Integrity] error if a checksum does not match.
@@ -122,7 +124,7 @@ func (s Segment) read(ctx context.Context) stream {
 			return errkind.Integrity.Errorf("%s is damaged: %w", s.path, err)
 		}
 		if err == nil && hex.EncodeToString(sum.Sum(nil)) != s.SHA256 {
-			return errkind.Integrity.Errorf("%s is damaged: it does not have the SHA-256 in its manifest", s.path)
+			return errkind.Integrity.Errorf("%s is damaged: its SHA-256 does not match its manifest", s.path)
 		}
 		return err
 	}
@@ -134,8 +136,8 @@ func (s Segment) markPath() string { return strings.TrimSuffix(s.path, ".log") +
 // Salvaged reports whether [Export.MarkSalvaged] has covered the segment.
 func (s Segment) Salvaged() bool { return exists(s.markPath()) }
 
-// MarkSalvaged records beside each segment that a recovery has reported it, so that it is no new loss when the
-// directory is used again.
+// MarkSalvaged creates a marker file beside each segment, to record that a recovery has reported it. A later recovery
+// that uses the same directory then does not mistake the segment for a new loss.
 func (e Export) MarkSalvaged() error {
 	for _, s := range e.Segments {
 		if err := touch(s.markPath()); err != nil {
@@ -146,7 +148,7 @@ func (e Export) MarkSalvaged() error {
 }
 
 // writeSegment stores batches in dir, which the caller must sync, and reads them back. It writes no empty file.
-// s has the fields that the batches do not determine.
+// The caller sets Origin and OneTransaction in s, and the other fields are derived from the batches.
 func writeSegment(ctx context.Context, dir string, s Segment, batches stream) (Segment, error) {
 	f, err := os.CreateTemp(dir, ".segment-*.tmp")
 	if err != nil {
@@ -197,7 +199,7 @@ func writeSegment(ctx context.Context, dir string, s Segment, batches stream) (S
 }
 
 // whilePending runs a change that adds or removes both files of a segment. The file NAME.pending exists until the
-// change succeeds, so that [Open] can tell an interrupted change from damage.
+// change succeeds, so that [Open] can distinguish an interrupted change from damage.
 func whilePending(name string, change func() error) error {
 	if err := touch(name + ".pending"); err != nil {
 		return err

@@ -14,7 +14,7 @@ import (
 	"observer-patch/internal/safefs"
 )
 
-// parallelism is the number of partitions that are exported at once.
+// parallelism is the number of partitions that are exported concurrently.
 const parallelism = 8
 
 type (
@@ -62,7 +62,8 @@ func readBatches(ctx context.Context, in io.Reader, visit visitor) error {
 	return ctx.Err()
 }
 
-// openFile opens a regular file. A privileged operator must not follow links out of the broker's directory.
+// openFile opens a regular file. It does not follow symbolic links out of the file's directory, because the operator
+// may have more privileges than the broker that owns the directory.
 func openFile(path string) (*os.File, error) {
 	root, err := os.OpenRoot(filepath.Dir(path))
 	if err != nil {

@@ -15,7 +15,8 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// Transaction is a transaction whose records a leader has in its log, but may have aborted because of a loss.
+// Transaction is a transaction whose records are still in the leader's log, but which may have been aborted because its
+// commit was lost.
 type Transaction struct {
 	txn.Transaction
 	// continuation is the exported segment that contains the rest of the transaction, or nil.
@@ -189,8 +190,8 @@ func openAt(ctx context.Context, r *kafka.ReplicaLog, offset int64, producers ma
 	return nil, nil
 }
 
-// precedes reports whether the segment continues this log: the log has the offset just before the segment, and not from
-// a newer leader epoch.
+// precedes reports whether the segment continues the log. The log must contain the offset just before the segment, with
+// a leader epoch no newer than the segment's.
 func precedes(ctx context.Context, r *kafka.ReplicaLog, s Segment) (bool, error) {
 	if s.From > r.End {
 		return false, nil

@@ -32,7 +32,7 @@ func partitionOf(group string, partitions int) int32 {
 type coordinators struct {
 	client *kafka.Client
 	s      *kafka.Snapshot
-	// partitions are those of the topic, by number.
+	// partitions lists the partitions of [OffsetsTopic], indexed by number.
 	partitions []health.Partition
 }
 
@@ -97,7 +97,7 @@ func (c coordinators) list(ctx context.Context) (map[string]string, error) {
 	return types, nil
 }
 
-// offsets returns the commits of groups that have one coordinator, without those of open transactions.
+// offsets returns the committed offsets of groups that share a coordinator. It omits commits in open transactions.
 func (c coordinators) offsets(ctx context.Context, broker int32, groups ...string) (map[Key]Commit, error) {
 	req := kmsg.NewPtrOffsetFetchRequest()
 	for _, name := range groups {
@@ -132,7 +132,7 @@ func (c coordinators) offsets(ctx context.Context, broker int32, groups ...strin
 	return commits, nil
 }
 
-// topicName resolves the topic IDs that responses have from Kafka 4.2 on.
+// topicName returns name, or looks up the topic ID that replaces it in responses from Kafka 4.2 on.
 func (c coordinators) topicName(name string, id [16]byte) string {
 	if name != "" {
 		return name
@@ -141,7 +141,7 @@ func (c coordinators) topicName(name string, id [16]byte) string {
 	return t.Name
 }
 
-// members returns the members of a group, as a request to remove them needs them.
+// members returns the members of a group, in the form that a LeaveGroup request needs.
 func (c coordinators) members(ctx context.Context, group, groupType string) ([]kmsg.LeaveGroupRequestMember, error) {
 	var members []kmsg.LeaveGroupRequestMember
 	reason := "observerctl rewinds the group after a loss of records"
@@ -168,8 +168,8 @@ func (c coordinators) members(ctx context.Context, group, groupType string) ([]k
 		}
 
 		for _, g := range resp.(*kmsg.DescribeGroupsResponse).Groups {
-			// A member that waits in a rebalance learns of its removal at once, and rejoins before any commit. A member of a
-			// stable group learns of it only with its next heartbeat.
+			// Wait until the group is stable. During a rebalance, a member learns of its removal immediately, and rejoins before
+			// we can commit. A member of a stable group learns of it only with its next heartbeat.
 			if g.State == "PreparingRebalance" || g.State == "CompletingRebalance" {
 				return nil, kerr.RebalanceInProgress
 			}
@@ -180,7 +180,7 @@ func (c coordinators) members(ctx context.Context, group, groupType string) ([]k
 		}
 	}
 
-	// The commit fails if a group of another type has members.
+	// The group may exist with another type. Treating it as empty is safe, because the commit fails if it has members.
 	if code == kerr.GroupIDNotFound.Code {
 		return nil, nil
 	}

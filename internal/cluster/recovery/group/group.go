@@ -22,14 +22,14 @@ import (
 // OffsetsTopic is the log of the group coordinators.
 const OffsetsTopic = "__consumer_offsets"
 
-// parallelism is the number of groups that are repaired at once.
+// parallelism is the number of groups that are repaired concurrently.
 const parallelism = 16
 
-// patience is how long a repair waits for one group. Members rejoin within a heartbeat and the initial rebalance delay,
-// which take 3 s each by default, so this allows several attempts.
-const patience = 25 * time.Second
+// repairTimeout is how long a repair retries one group. Members rejoin within a heartbeat and the initial rebalance
+// delay, which take 3 s each by default, so this allows several attempts.
+const repairTimeout = 25 * time.Second
 
-// Key names the offset of a group in a partition.
+// Key identifies the committed offset of a group in a partition.
 type Key struct {
 	Group string `json:"group"`
 	kafka.PartitionID
@@ -51,15 +51,15 @@ type Change struct {
 	metadata string
 }
 
-// Repair describes a loss of records, as it concerns groups.
+// Repair specifies how to rewind consumer groups after a loss of records.
 type Repair struct {
 	// Resume maps an offset from before the loss to the one at which a consumer skips nothing. affected is false if the
 	// partition needs no repair.
 	Resume func(id kafka.PartitionID, offset int64) (resume int64, affected bool)
-	// Pending has commits that the coordinators do not show: those of open transactions, and lost ones. Their groups are
-	// rewound even if they have no other commit, because auto.offset.reset could skip to the end.
+	// Pending holds the commits that OffsetFetch does not return, because they were lost or are in open transactions.
+	// Their groups are rewound even if they have no other commit, because auto.offset.reset could skip to the end.
 	Pending map[Key]Commit
-	// Skip names groups that are left alone.
+	// Skip lists groups that must not be changed.
 	Skip []string
 	// OnlyIdle leaves groups with members alone, instead of removing the members.
 	OnlyIdle bool
@@ -73,9 +73,9 @@ type Result struct {
 	Evicted int `json:"evicted,omitempty"`
 	// Unavailable counts the partitions of [OffsetsTopic] that accept no writes. Their groups are not repaired.
 	Unavailable int `json:"unavailable,omitempty"`
-	// Failed has the reason for each group that could not be repaired. It does not hold up the other groups.
+	// Failed maps each group that could not be repaired to the reason. The other groups are still repaired.
 	Failed map[string]string `json:"failed,omitempty"`
-	// Repaired names the groups that have not failed, including groups that needed no change.
+	// Repaired lists the groups that have not failed, including groups that needed no change.
 	Repaired []string `json:"-"`
 }
 
@@ -157,7 +157,7 @@ type groupRepair struct {
 	Repair
 	coordinators
 	name, groupType string
-	// extra has the group's keys in Pending.
+	// extra lists the group's keys in Pending.
 	extra []Key
 
 	changes []Change
@@ -177,7 +177,7 @@ func (g *groupRepair) run(ctx context.Context, dryRun bool) error {
 		switch {
 		case rejoined && g.OnlyIdle:
 			return "", nil
-		case mayRetry && time.Since(began) < patience:
+		case mayRetry && time.Since(began) < repairTimeout:
 			return "the group to be empty, and to accept a commit", nil
 		case rejoined:
 			return "", errors.New("its members rejoin before the new offsets can be committed")

@@ -10,10 +10,11 @@ import (
 	"observer-patch/internal/cluster/kafka/recordbatch"
 )
 
-// lastCommitKey is the last version of a key in [OffsetsTopic] that belongs to a commit. The others describe groups.
+// lastCommitKey is the highest key version in [OffsetsTopic] that denotes an offset commit. Higher versions denote
+// group metadata.
 const lastCommitKey = 1
 
-// Commits has the last commit of each key in some records of [OffsetsTopic].
+// Commits maps each group and partition to its latest commit in the records of [OffsetsTopic] that were added.
 type Commits map[Key]Commit
 
 // Add applies the commits and deletions in a batch. Errors wrap [recordbatch.ErrCorrupt].

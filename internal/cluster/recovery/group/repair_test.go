@@ -88,7 +88,7 @@ func before[R kmsg.Request](c *cluster, act func()) {
 	})
 }
 
-// The rules are in "Groups and transactions" of docs/reference/recovery-rules.md.
+// The rules are in "Groups and transactions" of docs/maintain/recovery.md.
 func TestApply(t *testing.T) {
 	tests := []struct {
 		name   string
@@ -237,7 +237,7 @@ func TestAnswersOfTheCoordinator(t *testing.T) {
 	tests := []struct {
 		name string
 		edit func(kmsg.Response)
-		// err ends the whole repair, and failure only that of the group.
+		// err is the expected error of the entire repair, and failure is the expected error for the one group.
 		err     error
 		failure string
 	}{

@@ -31,9 +31,9 @@ type Result struct {
 
 // Apply makes the controller the only voter. The caller must have established that the old site is fenced.
 //
-// The rename of the snapshot commits the recovery, because Kafka discards a log that ends before its newest snapshot.
-// The configuration changes only after that, so that a stale log never leads alone. After a failure or a crash at any
-// point, the recovery can be repeated.
+// The recovery takes effect when the new snapshot is renamed into place, because Kafka discards a log that ends before
+// its newest snapshot. The configuration changes only after that, so that the controller cannot become the only voter
+// with a stale log. After a failure or a crash at any point, the recovery can be repeated.
 func (r *Recovery) Apply() (Result, error) {
 	// A node may have started while the operator was reading the plan.
 	if err := r.requireNewest(r.listener.heard()); err != nil {
@@ -48,7 +48,7 @@ func (r *Recovery) Apply() (Result, error) {
 
 	result := Result{
 		Start: start,
-		// A file, because a broker does not start with an unknown directory among its partitions.
+		// The backup is a single file, because a broker does not start with an unknown directory among its partitions.
 		Backup: filepath.Join(r.node.dir, "quorum-backup-"+now.UTC().Format("20060102T150405.000Z")+".tar"),
 	}
 
@@ -121,7 +121,7 @@ func (r *Recovery) replaceLog(result Result, now time.Time) (err error) {
 	return removeOthers(logDir, name)
 }
 
-// newDirectoryID returns a random ID. Like Kafka's, it does not look like a flag in base64.
+// newDirectoryID returns a random ID. As in Kafka, its base64 form never starts with a dash.
 func newDirectoryID() [16]byte {
 	id := uuid.New()
 	id[0] &= 0x7f
@@ -148,7 +148,7 @@ func removeOthers(logDir, keptPrefix string) error {
 	return outdir.Sync(logDir)
 }
 
-// writeBackup archives the files that a recovery changes. Those of the log have their paths below metadata.log.dir.
+// writeBackup archives the files that a recovery changes. The log's files get paths relative to metadata.log.dir.
 func (r *Recovery) writeBackup(w io.Writer) error {
 	archive := tar.NewWriter(w)
 	if err := addFile(archive, r.node.configPath, filepath.Base(r.node.configPath)); err != nil {
@@ -232,7 +232,7 @@ func setVoters(path, voters string) error {
 		return err
 	}
 	if !maps.Equal(got, want) {
-		return errors.New("another line would change its meaning")
+		return errors.New("appending the setting would not have the intended effect")
 	}
 
 	info, err := os.Stat(path)

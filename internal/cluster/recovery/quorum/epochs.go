@@ -10,8 +10,9 @@ import (
 	"observer-patch/internal/safefs"
 )
 
-// The last epoch decides which log wins, but no checksum covers the epoch of a batch or the name of a snapshot. One
-// flipped bit would let a stale log replace the newest. This file compares epochs with their other records on disk.
+// A quorum recovery selects the metadata log with the highest last epoch. No checksum covers the epoch of a batch or
+// the name of a snapshot, so one flipped bit could make a stale log look like the newest. This file checks the epoch
+// against the other files in which Kafka stores it.
 
 // epochCheckpointName is the file with the first offset of each epoch (KIP-101). Kafka adds an entry before it appends
 // the first batch of that epoch.
@@ -20,7 +21,7 @@ const epochCheckpointName = "leader-epoch-checkpoint"
 // checkLastEpoch compares the log's last epoch with quorum-state and the leader epoch checkpoint. The log alone cannot
 // reveal a corrupted epoch in a final LeaderChange record, because such a record may have any higher epoch.
 func (s *source) checkLastEpoch() error {
-	if !s.log.lastBatch.Known { // the name and the batches of a snapshot vouch for each other
+	if !s.log.lastBatch.Known { // only a snapshot, whose epoch readSnapshot has checked
 		return nil
 	}
 

@@ -1,4 +1,4 @@
 package quorum
 
-// HighestVersions is for the test that imports the framework, which imports this package.
+// HighestVersions is exported for schema_test.go, which must be an external test to avoid an import cycle.
 var HighestVersions = highestVersions

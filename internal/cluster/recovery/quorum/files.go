@@ -13,7 +13,7 @@ import (
 	"observer-patch/internal/safefs/outdir"
 )
 
-// beforeChange is called before each change to the file system. Tests crash there.
+// beforeChange is called before each change to the file system. Tests replace it to simulate a crash.
 var beforeChange = func() {}
 
 // dirLock is the lock that Kafka holds on a log directory while it runs.
@@ -23,7 +23,7 @@ type dirLock struct {
 	created bool
 }
 
-// lockDir takes the lock, or refuses. It returns nil if dir does not exist.
+// lockDir takes the lock, and fails if another process holds it. It returns nil if dir does not exist.
 func lockDir(dir string) (*dirLock, error) {
 	path := filepath.Join(dir, ".lock")
 	_, err := os.Lstat(path)
@@ -46,7 +46,7 @@ func lockDir(dir string) (*dirLock, error) {
 		return nil, err
 	}
 
-	if lock.created { // after kill -9 it stays, and Kafka must be able to open it
+	if lock.created { // if this process is killed, the file remains, and Kafka must be able to open it
 		if err := ownLikeParent(lock.file); err != nil {
 			lock.release()
 			return nil, err
@@ -60,7 +60,7 @@ func (l *dirLock) release() {
 		return
 	}
 	if l.created {
-		_ = os.Remove(l.file.Name()) // Kafka accepts the file, too
+		_ = os.Remove(l.file.Name()) // a leftover lock file is harmless
 	}
 	_ = l.file.Close() // nothing was written
 }
@@ -70,7 +70,7 @@ func ownLike(f *os.File, model fs.FileInfo) error {
 	owner := model.Sys().(*syscall.Stat_t)
 	err := f.Chown(int(owner.Uid), int(owner.Gid))
 	if errors.Is(err, fs.ErrPermission) && os.Geteuid() != 0 {
-		return nil // this user may write here without being root, and so is taken to be Kafka's
+		return nil // assume that a non-root user with write access is Kafka's user
 	}
 	return err
 }

@@ -20,7 +20,7 @@ import (
 
 func TestMain(m *testing.M) {
 	quietPeriod = 0
-	// No node here hangs, so only a busy machine could make one miss these, and count as stopped.
+	// No node in these tests hangs. Use long timeouts, so that a busy machine cannot make a node look stopped.
 	probeTimeout = 5 * time.Minute
 	connectionTimeout = 5 * time.Minute
 	os.Exit(m.Run())
@@ -108,7 +108,7 @@ func snapshotIn(epoch int32, values ...[]byte) []byte {
 		controlBatch(epoch, int64(1+len(values)), snapshotFooterControl, nil))
 }
 
-// files has the content of files by their relative paths.
+// files maps relative paths to file contents.
 type files map[string][]byte
 
 func segmentAt(offset int64) string { return fmt.Sprintf("%020d.log", offset) }
@@ -144,7 +144,7 @@ func freeEndpoint(t testing.TB) Endpoint {
 	return Endpoint{Host: "127.0.0.1", Port: uint16(port)}
 }
 
-// host is that of controller 103. Controllers 101 and 102 and broker 4 do not run.
+// host is the machine of controller 103. Controllers 101 and 102 and broker 4 are not running.
 type host struct {
 	*testing.T
 	root      string
@@ -226,7 +226,7 @@ func (h *host) runBroker(cluster string, end Position) {
 	go func() {
 		for tick := time.Tick(5 * time.Millisecond); h.Context().Err() == nil; <-tick {
 			if conn, err := net.Dial("tcp", h.endpoints[103].Address()); err == nil {
-				_, _ = conn.Write(fetchRequest(cluster, end)) // it is repeated
+				_, _ = conn.Write(fetchRequest(cluster, end)) // a failed write is retried
 				_ = conn.Close()
 			}
 		}

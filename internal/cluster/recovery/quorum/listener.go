@@ -28,16 +28,16 @@ const (
 // connectionTimeout bounds the life of a connection to the listener. Tests extend it.
 var connectionTimeout = 10 * time.Second
 
-// report is what a node's Fetch request says about it.
+// report holds the information from a node's Fetch requests.
 type report struct {
 	end Position
-	// quorumEpoch is the newest Raft epoch that it knows of.
+	// quorumEpoch is the newest Raft epoch that the node knows.
 	quorumEpoch int32
 }
 
 // listener listens on the stopped controller's port, to learn where each running broker's metadata log ends. A broker
 // cannot be asked for that. But while the quorum has no leader, it sends Fetch requests to every controller, and these
-// have its log end offset. The listener answers no Fetch, and changes nothing.
+// contain its log end offset. The listener answers no Fetch, and changes nothing.
 type listener struct {
 	socket    net.Listener
 	clusterID string

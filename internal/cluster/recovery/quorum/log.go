@@ -127,10 +127,10 @@ func explainUnreadable(path string, err error) error {
 		return err
 	}
 	if errors.Is(err, errUnknownFormat) {
-		return errkind.Refused.Errorf("%s: %w; use a version that supports this Kafka release", path, err)
+		return errkind.Refused.Errorf("%s: %w; use an observerctl that supports this Kafka version", path, err)
 	}
 	return errkind.Integrity.Errorf("%s is damaged: %w; move %s out of its log directory, "+
-		"and name an intact copy from a broker or controller with --from", path, err, filepath.Dir(path))
+		"and pass an intact copy from a broker or controller with --from", path, err, filepath.Dir(path))
 }
 
 func (l *metadataLog) readSnapshot(path string) error {

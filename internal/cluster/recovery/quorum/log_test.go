@@ -265,7 +265,8 @@ func FuzzReadLog(f *testing.F) {
 	})
 }
 
-// FuzzRecords gets past the checksums. Whatever is accepted must survive a recovery, in the new epoch.
+// FuzzRecords replays records directly, bypassing the checksums. Accepted records must survive a recovery, in the new
+// epoch.
 func FuzzRecords(f *testing.F) {
 	voters := controlRecord(votersControl, encodeOnlyVoter(Member{Endpoints: []Endpoint{{Host: "h"}}}, [16]byte{}))
 	f.Add(voters.Value, newPartition("a", 1, 2), changeLeader("a"), registerBroker(1, Endpoint{}, "west"))

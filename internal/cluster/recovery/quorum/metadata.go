@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The types of metadata records that this package looks into: the apiKey in upstream's common/metadata/*.json.
+// The types of metadata records that this package decodes. Each value is the apiKey in Kafka's common/metadata/*.json.
 const (
 	registerBrokerRecord       = 0
 	unregisterBrokerRecord     = 1
@@ -33,7 +33,7 @@ const (
 )
 
 // highestVersions maps each known record type to its highest known version. Other records are refused, because they
-// could have an epoch or an ID that a recovery must raise. Before you add a type or a version, check that it has no
+// could have an epoch or an ID that a recovery must increase. Before you add a type or a version, check that it has no
 // such field.
 var highestVersions = map[uint32]uint32{
 	0: 4, 1: 0, 2: 0, 3: 2, 4: 0, 5: 2, 7: 0, 8: 0, 9: 0, 10: 0, 11: 0, 12: 0, 14: 0, 15: 0, 17: 3, 18: 0, 19: 0,
@@ -103,7 +103,7 @@ type partition struct {
 // only what recovery needs, so that it cannot lose a field.
 type metadata struct {
 	records []record
-	// transaction has the records of an open metadata transaction (KIP-868). It is nil outside of one.
+	// transaction holds the records of an open metadata transaction (KIP-868). It is nil outside of one.
 	transaction [][]byte
 
 	topics         map[topicID]string
@@ -113,7 +113,7 @@ type metadata struct {
 	nextProducerID int64
 	// migrating reports that a migration from ZooKeeper has begun, and has not been finalized.
 	migrating bool
-	// dynamic reports that kraft.version is 1, so that the log has the voters (KIP-853).
+	// dynamic reports that kraft.version is 1, which stores the voters in the log (KIP-853).
 	dynamic bool
 	voters  []Member
 }

@@ -36,10 +36,10 @@ type node struct {
 	configPath string
 	config     auth.Properties
 	isBroker   bool
-	// dir is metadata.log.dir, and dirs are all log directories, with that one first.
+	// dir is metadata.log.dir. dirs lists all log directories, starting with dir.
 	dir  string
 	dirs []string
-	// bound and advertised have the controller listeners, in the order of controller.listener.names. An advertised
+	// bound and advertised list the controller listeners, in the order of controller.listener.names. An advertised
 	// host may be empty.
 	bound      []Endpoint
 	advertised []Endpoint
@@ -63,7 +63,7 @@ func loadNode(path string) (*node, error) {
 func (n *node) parse() error {
 	roles := n.config.List("process.roles")
 	if !slices.Contains(roles, "controller") {
-		return fmt.Errorf("process.roles is %q; name the properties of a KRaft controller", strings.Join(roles, ","))
+		return fmt.Errorf("process.roles is %q; specify the properties of a KRaft controller", strings.Join(roles, ","))
 	}
 
 	n.isBroker = slices.Contains(roles, "broker")
@@ -109,7 +109,7 @@ func (n *node) parseListeners() error {
 		name = strings.ToUpper(name)
 		endpoint, found := bound[name]
 		if !found {
-			return fmt.Errorf("listeners lacks %s, which controller.listener.names has", auth.Redact(name))
+			return fmt.Errorf("%s is in controller.listener.names, but not in listeners", auth.Redact(name))
 		}
 		n.bound = append(n.bound, endpoint)
 		n.advertised = append(n.advertised, cmp.Or(advertised[name], endpoint))
@@ -152,7 +152,7 @@ func parseID(text string) (int32, error) {
 	return int32(id), nil
 }
 
-// asVoter returns the node as the others reach it. voters are those of the lost quorum.
+// asVoter returns the node with the endpoints at which other nodes reach it. voters lists the lost quorum's voters.
 func (n *node) asVoter(voters []Member, dynamic bool) (Member, error) {
 	former, wasVoter := lo.Find(voters, func(voter Member) bool { return voter.ID == n.id })
 	if !dynamic {
@@ -203,7 +203,7 @@ func readIdentity(dir string) (identity, error) {
 	}
 	id, err := parseIdentity(content)
 	if err != nil {
-		return identity{}, errkind.Integrity.Errorf("%s is not that of a KRaft node: %w", path, err)
+		return identity{}, errkind.Integrity.Errorf("%s does not belong to a KRaft node: %w", path, err)
 	}
 	return id, nil
 }
@@ -255,8 +255,8 @@ func (n *node) unformatted() (dirs []string, err error) {
 		}
 
 		if _, err := os.Stat(filepath.Join(dir, LogName)); err == nil {
-			return nil, errkind.Refused.Errorf("%s has no %s that names the cluster of its %s; "+
-				"move that directory away, and name a copy that has both with --from", dir, identityName, LogName)
+			return nil, errkind.Refused.Errorf("%s has no %s to identify the cluster of its %s; "+
+				"move that directory away, and pass a copy that contains both with --from", dir, identityName, LogName)
 		}
 		dirs = append(dirs, dir)
 	}

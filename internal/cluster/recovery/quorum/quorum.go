@@ -1,6 +1,6 @@
 // Package quorum recovers a KRaft quorum that has lost its majority. On a stopped controller's host, [Prepare] finds
 // the newest metadata, and [Recovery.Apply] replaces the controller's log with one snapshot of it, in which that
-// controller is the only voter. docs/how-to/controllers.md describes the procedure.
+// controller is the only voter. docs/operate/lost-site.md describes the procedure.
 package quorum
 
 import (
@@ -40,15 +40,15 @@ type Plan struct {
 	// Voter is the controller that becomes the only voter, and FormerVoters are those of the lost quorum.
 	Voter        Member   `json:"voter"`
 	FormerVoters []Member `json:"formerVoters"`
-	// Dynamic reports that the log has the voters (KIP-853), rather than the configuration.
+	// Dynamic reports that the voters are stored in the log (KIP-853), rather than in the configuration.
 	Dynamic bool `json:"dynamic"`
 	// Combined reports that the controller is also a broker.
 	Combined bool `json:"combined"`
 	// Dir is the controller's metadata.log.dir.
 	Dir string `json:"dir"`
-	// Format has the log directories that get a meta.properties.
+	// Format lists the log directories that get a meta.properties.
 	Format []string `json:"format,omitempty"`
-	// Logs has the metadata logs that were compared, and Source is the newest of them.
+	// Logs lists the metadata logs that were compared, and Source is the newest of them.
 	Logs   []Log `json:"logs"`
 	Source Log   `json:"source"`
 	// Written is the time of the newest record in Source. Later changes are lost.
@@ -158,7 +158,7 @@ func (r *Recovery) readSources(copies []string) (err error) {
 		}
 		if r.own.nodeID != n.id {
 			return errkind.Refused.Errorf("%s belongs to node %d, but %s has node.id=%d; "+
-				"name another node's directory with --from instead", n.dir, r.own.nodeID, n.configPath, n.id)
+				"pass another node's directory with --from instead", n.dir, r.own.nodeID, n.configPath, n.id)
 		}
 		r.sources = append(r.sources, r.own)
 	}
@@ -190,10 +190,10 @@ func (r *Recovery) readSources(copies []string) (err error) {
 
 func howToCopy(whose string) string {
 	return fmt.Sprintf("copy %s and %s from the metadata.log.dir of %s into a directory on this host, "+
-		"and name that with --from", identityName, LogName, whose)
+		"and pass that directory with --from", identityName, LogName, whose)
 }
 
-// describe fills in what the plan takes from the files.
+// describe fills in the fields of the plan that come from the configuration and the logs.
 func (r *Recovery) describe() (err error) {
 	n := r.node
 	log := r.newest.log
@@ -220,7 +220,7 @@ func (r *Recovery) describe() (err error) {
 	}
 	if p.Dynamic && r.own != nil && r.own.directoryID == [16]byte{} {
 		return errkind.Integrity.Errorf("the %s in %s has no directory.id, which the voter of a dynamic quorum needs; "+
-			"move the directory away, and name it with --from", identityName, n.dir)
+			"move the directory away, and pass it with --from", identityName, n.dir)
 	}
 	return nil
 }
@@ -297,7 +297,7 @@ func (r *Recovery) surveyBrokers(ctx context.Context, o Options) error {
 	if r.listener != nil {
 		limited, cancel := context.WithTimeout(ctx, o.Timeout)
 		defer cancel()
-		r.listener.await(limited, expected) // also those with a copy, which may be old
+		r.listener.await(limited, expected) // includes brokers with a copy, since the copy may be old
 		select {
 		case <-quiet:
 		case <-ctx.Done():
@@ -339,8 +339,8 @@ func (r *Recovery) surveyBrokers(ctx context.Context, o Options) error {
 // askTimeout bounds [Recovery.askBrokers]. Brokers take 4 s to find that there is no leader.
 const askTimeout = 15 * time.Second
 
-// askBrokers refuses if the brokers reach a leader that this host does not. It returns the brokers that they know,
-// which may have registered after the end of the newest log.
+// askBrokers refuses if the brokers report that the quorum still has a leader. Otherwise it returns the brokers in
+// their metadata, some of which may have registered after the end of the newest log.
 func (r *Recovery) askBrokers(ctx context.Context, client *kafka.Client) (brokers []Member, err error) {
 	if client == nil {
 		return nil, nil
@@ -360,10 +360,10 @@ func (r *Recovery) askBrokers(ctx context.Context, client *kafka.Client) (broker
 		return nil, errkind.Refused.Errorf("the quorum is not lost: controller %d leads it; start this controller instead",
 			s.Quorum.Leader)
 	case !s.NoController:
-		r.warn("the brokers did not tell whether the quorum has a leader: %s", textutil.JoinAnd(s.Missing))
+		r.warn("the brokers did not report whether the quorum has a leader: %s", textutil.JoinAnd(s.Missing))
 	}
 
-	// A rolling upgrade cannot be finished without a quorum, so a mixed cluster may recover it.
+	// Accept a cluster in which only some brokers are patched, because a rolling upgrade cannot finish without a quorum.
 	client.ReadStates(ctx, s)
 	if with, without := s.FullPatchBrokers(); len(with) == 0 && len(without) > 0 {
 		return nil, operate.CheckFullPatch(s)
@@ -383,7 +383,7 @@ type StaleError struct {
 }
 
 func (e *StaleError) Error() string {
-	return fmt.Sprintf("node %d has newer metadata (%s) than %s (%s), and would delete the topics that it lacks; %s",
+	return fmt.Sprintf("node %d has newer metadata (%s) than %s (%s), and would delete its newer topics; %s",
 		e.Newest.Node, e.Newest.End, e.Source.Dir, e.Source.End, howToCopy(nodes([]int32{e.Newest.Node})))
 }
 
@@ -410,7 +410,7 @@ func (r *Recovery) explainSilence(brokers []int32, waited time.Duration) error {
 		textutil.Brokers(brokers), r.Plan.Voter.Endpoints[0].Address(), waited, howToCopy("each"))
 }
 
-// start chooses the counters of the recovered cluster, beyond all that any survivor has seen.
+// start chooses the epoch, offset and producer ID of the recovered cluster. They exceed those of every surviving node.
 func (r *Recovery) start(now time.Time) (Start, error) {
 	var epoch int32
 	for _, s := range r.sources {

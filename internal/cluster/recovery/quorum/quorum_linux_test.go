@@ -31,8 +31,8 @@ func TestRefusalsChangeNothing(t *testing.T) {
 		name  string
 		fault func(*host)
 		kind  errkind.Kind
-		// names is the value that the message must have.
-		names string
+		// mentions is text that the error message must contain.
+		mentions string
 	}{
 		{
 			name: "the controller holds its lock",
@@ -43,10 +43,10 @@ func TestRefusalsChangeNothing(t *testing.T) {
 				// Unlike Java's kind of lock, this one also conflicts within a process.
 				require.NoError(h, unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK}))
 			},
-			kind: errkind.Refused, names: "locked",
+			kind: errkind.Refused, mentions: "locked",
 		},
-		{name: "the controller holds its port", fault: func(h *host) { h.run(103) }, kind: errkind.Refused, names: "in use"},
-		{name: "a majority survives", fault: func(h *host) { h.run(101) }, kind: errkind.Refused, names: "2 of 3"},
+		{name: "the port is in use", fault: func(h *host) { h.run(103) }, kind: errkind.Refused, mentions: "in use"},
+		{name: "a majority survives", fault: func(h *host) { h.run(101) }, kind: errkind.Refused, mentions: "2 of 3"},
 		{
 			name: "another controller runs, and this one is new",
 			fault: func(h *host) {
@@ -54,17 +54,17 @@ func TestRefusalsChangeNothing(t *testing.T) {
 				require.NoError(h, os.RemoveAll(h.dir))
 				h.addCopy(h.nodeFiles(4))
 			},
-			kind: errkind.Refused, names: "found node 101",
+			kind: errkind.Refused, mentions: "found node 101",
 		},
 		{
 			name:  "a broker is ahead",
 			fault: func(h *host) { h.runBroker(clusterID, Position{Epoch: 2, Offset: 4}) },
-			kind:  errkind.Refused, names: "offset 4 in epoch 2",
+			kind:  errkind.Refused, mentions: "offset 4 in epoch 2",
 		},
 		{
 			name:  "a broker has a shorter log of a newer epoch",
 			fault: func(h *host) { h.runBroker(clusterID, Position{Epoch: 3, Offset: 1}) },
-			kind:  errkind.Refused, names: "offset 1 in epoch 3",
+			kind:  errkind.Refused, mentions: "offset 1 in epoch 3",
 		},
 		{
 			name: "a broker is ahead of its copy",
@@ -72,7 +72,7 @@ func TestRefusalsChangeNothing(t *testing.T) {
 				h.addCopy(h.nodeFiles(4, batch(2, 3, noOp)))
 				h.runBroker(clusterID, Position{Epoch: 2, Offset: 5})
 			},
-			kind: errkind.Refused, names: "offset 5 in epoch 2",
+			kind: errkind.Refused, mentions: "offset 5 in epoch 2",
 		},
 		{
 			name: "only another cluster's broker reports",
@@ -80,7 +80,7 @@ func TestRefusalsChangeNothing(t *testing.T) {
 				h.runBroker("other", Position{})
 				h.options.Timeout = 50 * time.Millisecond
 			},
-			kind: errkind.Refused, names: "broker 4",
+			kind: errkind.Refused, mentions: "broker 4",
 		},
 		{
 			name: "a broker cannot log in to report",
@@ -88,64 +88,64 @@ func TestRefusalsChangeNothing(t *testing.T) {
 				h.run(4)
 				h.configure(kerberos...)
 			},
-			kind: errkind.Refused, names: "GSSAPI",
+			kind: errkind.Refused, mentions: "GSSAPI",
 		},
 		{
 			name:  "a copy from another cluster",
 			fault: func(h *host) { h.addCopy(files{identityName: []byte("cluster.id=other\nnode.id=4"), ownSegment: nil}) },
-			kind:  errkind.Refused, names: "cluster other",
+			kind:  errkind.Refused, mentions: "cluster other",
 		},
 		{
 			name:  "a copy without its cluster",
 			fault: func(h *host) { h.addCopy(files{ownSegment: nil}) },
-			kind:  errkind.Invalid, names: identityName,
+			kind:  errkind.Invalid, mentions: identityName,
 		},
 		{
 			name:  "a damaged copy, although it is not needed",
 			fault: func(h *host) { h.addCopy(h.nodeFiles(4, batch(2, 9, noOp))) },
-			kind:  errkind.Integrity, names: "offset 9",
+			kind:  errkind.Integrity, mentions: "offset 9",
 		},
 		{
 			name:  "an unknown record",
 			fault: func(h *host) { h.nodeFiles(103, batch(2, 3, metadataRecord(99, nil))).write(h, h.dir) },
-			kind:  errkind.Refused, names: "type 99",
+			kind:  errkind.Refused, mentions: "type 99",
 		},
 		{
 			name: "a migration from ZooKeeper",
 			fault: func(h *host) {
 				h.nodeFiles(103, batch(2, 3, metadataRecord(zkMigrationStateRecord, []byte{1}))).write(h, h.dir)
 			},
-			kind: errkind.Refused, names: "ZooKeeper",
+			kind: errkind.Refused, mentions: "ZooKeeper",
 		},
 		{
 			name:  "another node's directory",
 			fault: func(h *host) { h.nodeFiles(4).write(h, h.dir) },
-			kind:  errkind.Refused, names: "node 4",
+			kind:  errkind.Refused, mentions: "node 4",
 		},
 		{
 			name:  "no metadata",
 			fault: func(h *host) { require.NoError(h, os.RemoveAll(h.dir)) },
-			kind:  errkind.Refused, names: "--from",
+			kind:  errkind.Refused, mentions: "--from",
 		},
 		{
 			name:  "a combined node without one of its disks",
 			fault: func(h *host) { h.configure("process.roles=broker,controller", "log.dirs="+h.dir+","+h.dir+"2") },
-			kind:  errkind.Refused, names: "data2",
+			kind:  errkind.Refused, mentions: "data2",
 		},
 		{
 			name:  "a broker's configuration",
 			fault: func(h *host) { h.configure("process.roles=broker") },
-			kind:  errkind.Invalid, names: "process.roles",
+			kind:  errkind.Invalid, mentions: "process.roles",
 		},
 		{
 			name:  "a controller that no broker of a static quorum knows",
 			fault: func(h *host) { h.configure(VotersKey + "=101@" + h.endpoints[101].Address()) },
-			kind:  errkind.Invalid, names: "node 103",
+			kind:  errkind.Invalid, mentions: "node 103",
 		},
 		{
 			name:  "a voter without a port",
 			fault: func(h *host) { h.configure(VotersKey + "=103@host") },
-			kind:  errkind.Invalid, names: "103@host",
+			kind:  errkind.Invalid, mentions: "103@host",
 		},
 	}
 	for _, test := range tests {
@@ -154,7 +154,7 @@ func TestRefusalsChangeNothing(t *testing.T) {
 			test.fault(h)
 			before := readFiles(t, h.root)
 			_, err := Prepare(t.Context(), h.options)
-			require.ErrorContains(t, err, test.names)
+			require.ErrorContains(t, err, test.mentions)
 			assert.Equal(t, test.kind, errkind.Of(err))
 			assert.Equal(t, before, readFiles(t, h.root))
 		})

@@ -20,7 +20,7 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// TestEveryRecordOfKafkaIsKnown reads the schemas in the releases' jars.
+// TestEveryRecordOfKafkaIsKnown reads the record schemas in the published jars of each Kafka version.
 func TestEveryRecordOfKafkaIsKnown(t *testing.T) {
 	tier.Full(t)
 	versions := []string{framework.Release}

@@ -16,11 +16,11 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-// Start has the first values of the recovered cluster's counters.
+// Start holds the initial epoch, offset and producer ID of the recovered cluster.
 type Start struct {
 	// Epoch is the Raft epoch, and the leader epoch and partition epoch of every partition.
 	Epoch int32 `json:"epoch"`
-	// Offset is that of the metadata log. A broker's epoch is the offset of its registration.
+	// Offset is the first offset of the metadata log. It also determines broker epochs, which are registration offsets.
 	Offset     int64 `json:"offset"`
 	ProducerID int64 `json:"producerId"`
 }
@@ -29,20 +29,20 @@ type Start struct {
 var epochZero = time.Date(2025, time.January, 1, 0, 0, 0, 0, time.UTC)
 
 const (
-	// epochMargin is how many epochs the old site may have used, beyond one for each second.
+	// epochMargin is a safety margin, on top of the one epoch per second that the old site is assumed to have used.
 	epochMargin = 100_000
 	// perEpoch is how many offsets and producer IDs are skipped for each epoch.
 	perEpoch = 100_000
-	// lastEpoch leaves the recovered cluster room to count.
+	// lastEpoch is the highest initial epoch that leaves enough epochs before int32 overflows.
 	lastEpoch = math.MaxInt32 - 100_000_000
 )
 
-// chooseStart returns values that the old site cannot have reached. With the same leader epoch on both sides, a
-// returning replica would keep its own records where the leader has others.
+// chooseStart returns values that the old site cannot have reached. If both sites used the same leader epoch, a
+// returning replica would not notice that its records differ from the leader's.
 //
-// The values advance with the clock, by one epoch a second. A fixed distance would collide when two recoveries start
-// from the same log, as when the recovered site is lost too, and the first one is recovered in turn. quorumEpoch is
-// the highest Raft epoch that any survivor has reached.
+// The values advance with the clock, by one epoch per second. With a fixed increment, two recoveries from the same log
+// would choose the same values. That can happen if the recovered site is lost too, and the first site is then
+// recovered. quorumEpoch is the highest Raft epoch that any surviving node has reached.
 func chooseStart(l *metadataLog, quorumEpoch int32, now time.Time) (Start, error) {
 	highest := max(l.highestEpoch(), int64(l.end.Epoch), int64(quorumEpoch),
 		l.end.Offset/perEpoch, l.nextProducerID/perEpoch)
@@ -144,7 +144,8 @@ func (s snapshot) values() (values [][]byte) {
 		values = append(values, value)
 	}
 
-	// A quorum that is lost again before it is redundant keeps the note of its first recovery.
+	// Store the size of the lost quorum, unless it was too small to be redundant. That preserves the original size if a
+	// quorum is lost again soon after its first recovery.
 	if s.formerVoters >= state.MinRedundantVoters {
 		count := strconv.Itoa(s.formerVoters)
 		values = append(values, encodeConfig(kmsg.ConfigResourceTypeBroker, "", state.FormerVotersKey, count))

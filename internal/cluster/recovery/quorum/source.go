@@ -20,11 +20,12 @@ type source struct {
 	// origin describes the end of the log. If the log is the result of a recovery and the controller has not started
 	// since, it describes that recovery's source instead. The command can then be repeated with a newer source.
 	origin origin
-	// quorumEpoch is the Raft epoch in quorum-state, which elections raise beyond that of the log.
+	// quorumEpoch is the Raft epoch in quorum-state. After failed elections, it exceeds the log's last epoch.
 	quorumEpoch int32
 }
 
-// origin is stored beside a recovered snapshot. Kafka ignores the file.
+// origin describes the log from which a snapshot was recovered. It is stored beside the snapshot, in a file that Kafka
+// ignores.
 type origin struct {
 	End     Position  `json:"end"`
 	Written time.Time `json:"written"`
@@ -34,7 +35,7 @@ type origin struct {
 
 const (
 	originSuffix = ".origin"
-	// StateName is the file in the metadata log's directory that has a node's epoch and vote.
+	// StateName is the file in the metadata log's directory that stores a node's epoch and vote.
 	StateName = "quorum-state"
 )
 

@@ -45,7 +45,7 @@ func running(ctx context.Context, members []Member) []int32 {
 func responds(ctx context.Context, address string) bool {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	// In this order, because a plaintext listener takes a TLS handshake for the size of a huge request.
+	// Try plaintext first, because a plaintext listener would misread a TLS handshake as the size of a huge request.
 	for _, probe := range []func(net.Conn) bool{answersAPIVersions, presentsCertificate} {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 		if err != nil {

@@ -30,15 +30,15 @@ func (o *Outstanding) StartCondition() advice.Condition {
 	return ""
 }
 
-// DueElection returns the failover or election that must come before all else, if there is one. While its roles are
-// half changed, no forecast of another step holds. The receiver may be nil.
+// DueElection returns the steps of a failover or election that must finish before anything else, or nil. The effect of
+// other steps cannot be predicted while the replicas' roles are only partly changed. The receiver may be nil.
 func (o *Outstanding) DueElection(s *kafka.Snapshot) []advice.Step {
 	if o == nil || s.NoController {
 		return nil
 	}
 
-	if len(o.Overtaking) > 0 {
-		stop := advice.Step{Kind: advice.StopBrokers, Targets: advice.Targets{Brokers: o.Overtaking}}
+	if len(o.ReturnedEarly) > 0 {
+		stop := advice.Step{Kind: advice.StopBrokers, Targets: advice.Targets{Brokers: o.ReturnedEarly}}
 		resume := o.Interrupted.Step()
 		resume.Targets.Fenced = true
 		return []advice.Step{stop, resume}
@@ -52,7 +52,7 @@ func (o *Outstanding) DueElection(s *kafka.Snapshot) []advice.Step {
 		}
 	}
 
-	// The recovered metadata has the lost brokers as leaders, until their sessions expire.
+	// After a quorum recovery, the metadata lists the lost brokers as leaders until their sessions expire.
 	isSilent := func(broker int32) bool { return s.Broker(broker).Unresponsive }
 	if racks := health.ObserverSite(s); len(racks) > 0 && o.QuorumRecovered && slices.ContainsFunc(o.Awaited, isSilent) {
 		forecast := advice.Forecast{Condition: advice.IfSiteLost, Effect: advice.ComparesRemainingLogs}
@@ -61,8 +61,9 @@ func (o *Outstanding) DueElection(s *kafka.Snapshot) []advice.Step {
 	return nil
 }
 
-// Steps returns what advances the recovery from its phase, other than starting brokers. Status and all commands take
-// their advice from it. Writing records off comes only after all else.
+// Steps returns the next steps of the recovery, other than starting brokers. 'status' and the recovery commands all
+// take their advice from it. A write-off, which discards lost records, is advised only when nothing else can be
+// salvaged.
 func (o *Outstanding) Steps(s *kafka.Snapshot) []advice.Step {
 	if due := o.DueElection(s); due != nil {
 		return due
@@ -72,7 +73,7 @@ func (o *Outstanding) Steps(s *kafka.Snapshot) []advice.Step {
 		return advice.Step{Kind: advice.Salvage, Targets: targets, Forecast: advice.Forecast{Effect: effect}}
 	}
 
-	// A salvage does all that it can on its machine, and then advises the next one.
+	// One salvage step is enough. It does all the work that is possible on its machine, and then prints further advice.
 	switch {
 	case o.Diverged > 0:
 		return []advice.Step{o.DivergenceStep(s)}
@@ -100,13 +101,13 @@ func (o *Outstanding) Steps(s *kafka.Snapshot) []advice.Step {
 	canRestore := len(restorable) > 0 || o.MaxLag && len(unobserved) == 0
 	switch {
 	case slices.ContainsFunc(o.Awaited, func(broker int32) bool { return s.Broker(broker).Unresponsive }):
-		return []advice.Step{{Kind: advice.Status}} // once the controller has fenced them
+		return []advice.Step{{Kind: advice.Status}} // check again once the controller has fenced them
 	case len(o.Awaited) > 0:
 		return []advice.Step{{
 			Kind:     advice.WriteOff,
 			Forecast: advice.Forecast{Condition: advice.IfDisksLost, LostDisks: o.Awaited, Effect: advice.DiscardsRecords},
 		}}
-	case len(o.WrittenOff) > 0 && !canRestore: // status leads through their replacement
+	case len(o.WrittenOff) > 0 && !canRestore: // 'status' explains how to replace these brokers
 		return nil
 	case len(lacking) > 0 && !canRestore:
 		return []advice.Step{{
@@ -119,8 +120,8 @@ func (o *Outstanding) Steps(s *kafka.Snapshot) []advice.Step {
 }
 
 // DivergenceStep returns the salvage step for diverged replicas. Their records can be read over the network, so the
-// step normally runs on any machine. If a broker also has saved files of other partitions, the step names that broker,
-// because the files may hold the other half of a transaction. o may be nil.
+// step normally runs on any machine. If a broker also has saved files of other partitions, the step runs on that
+// broker's host, because the files may hold the rest of a transaction. o may be nil.
 func (o *Outstanding) DivergenceStep(s *kafka.Snapshot) advice.Step {
 	step := advice.Step{Kind: advice.Salvage, Forecast: advice.Forecast{Effect: advice.RecoversRecords}}
 	if o == nil {
@@ -140,8 +141,8 @@ func (o *Outstanding) DivergenceStep(s *kafka.Snapshot) advice.Step {
 	return step
 }
 
-// unobservedTopics returns the topics whose writes an RPO bound would stop, because a partition has no remote copy
-// online.
+// unobservedTopics returns the topics whose writes observer.max.lag.ms would stop, because a partition has no remote
+// copy (usually an observer in another site) online.
 func unobservedTopics(s *kafka.Snapshot) (topics []string) {
 	for p := range health.Partitions(s) {
 		online := func(broker int32) bool { return !p.IsOffline(broker) }
@@ -161,7 +162,7 @@ func (o *Outstanding) Findings() []string {
 		}
 	}
 
-	add(o.Phase == Electing, "A failover or an election has not reached its end.")
+	add(o.Phase == Electing, "A failover or an election has not finished.")
 	add(o.QuorumRecovered, "The old controllers could replace the recovered quorum. Before the lost site reconnects, "+
 		"clear those that have not joined it; see %s.", advice.Step{Kind: advice.HelpControllers})
 	add(o.Groups, "Consumer groups may skip records: their offsets have not been rewound yet.")
@@ -171,7 +172,7 @@ func (o *Outstanding) Findings() []string {
 	add(len(o.Stale) > 0, "Compacted topics on %s may still have keys that were deleted during the outage.",
 		textutil.Brokers(o.Stale))
 	add(len(o.Holders) > 0, "Acknowledged records may exist only on %s.", textutil.Brokers(o.Holders))
-	add(len(o.WrittenOff) > 0, "Written off, and yet to be replaced: %s.", textutil.Brokers(o.WrittenOff))
+	add(len(o.WrittenOff) > 0, "Written off, but not replaced yet: %s.", textutil.Brokers(o.WrittenOff))
 	add(len(o.Saved) > 0 && o.Diverged == 0, "Saved files on %s have records that may have been acknowledged.",
 		textutil.Brokers(o.SavingBrokers()))
 
@@ -181,6 +182,6 @@ func (o *Outstanding) Findings() []string {
 
 	topics := lo.Map(o.MinISR, func(m MinISR, _ int) string { return m.Topic })
 	add(len(topics) > 0, "min.insync.replicas is lowered on %s.", textutil.JoinFirst(topics))
-	add(o.MaxLag, "observer.max.lag.ms is lifted, so the RPO has no bound.")
+	add(o.MaxLag, "observer.max.lag.ms is disabled, so the RPO is unlimited.")
 	return lines
 }

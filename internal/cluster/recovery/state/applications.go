@@ -12,7 +12,7 @@ import (
 	"observer-patch/internal/cluster/recovery/export"
 )
 
-// Action is something that only the owner of an application can do.
+// Action is a task that the owner of an application must perform after records were lost.
 type Action struct {
 	Kind     ActionKind `json:"kind"`
 	Subjects []string   `json:"subjects,omitempty"`
@@ -30,7 +30,8 @@ const (
 	CheckTiered    ActionKind = "check-tiered"
 )
 
-// restarts has the action for each kind of topic whose readers keep its content in memory, lost records included.
+// restarts maps kinds of topic to the required action. Consumers of these topics keep the content in memory, so they
+// may still be using lost records.
 var restarts = map[export.Kind]ActionKind{
 	export.Connect:   RestartConnect,
 	export.Schemas:   CheckSchemas,
@@ -48,8 +49,8 @@ func streamsOwner(topic string, groups []string) (owner string) {
 	return owner
 }
 
-// ApplicationsAtRisk returns what owners must do if the topics lose records.
-// The subjects are topics, except for the Streams applications that are among the groups.
+// ApplicationsAtRisk returns what application owners must do if the topics lose records. The subjects are topic names.
+// For Kafka Streams, the subject is the application ID instead, if groups contains it.
 func ApplicationsAtRisk(s *kafka.Snapshot, topics, groups []string) []Action {
 	subjects := map[ActionKind][]string{}
 	for _, name := range topics {

@@ -15,15 +15,15 @@ import (
 	"observer-patch/internal/cluster/recovery/txn"
 )
 
-// In memory, a [State] refers to topics by name. The stored note uses a digest of the topic ID and the name instead. An
-// entry for a deleted topic therefore never applies to a new topic of the same name, and long names do not enlarge the
-// note.
+// In memory, a [State] refers to topics by name. Its stored form, a note in the cluster's dynamic configuration, uses a
+// digest of the topic ID and the name instead. An entry for a deleted topic therefore never applies to a new topic of
+// the same name, and long names do not enlarge the note.
 const (
 	digestBytes = 6
-	// referencePrefix begins an index into the digests of a note. No topic name has this character.
+	// referencePrefix begins a reference, which is an index into the note's digests. It is illegal in topic names.
 	referencePrefix = "#"
-	// unseenPrefix and a digest stand for a topic that the snapshot lacks. Its entries are kept, because the topic may
-	// only be hidden from this principal.
+	// unseenPrefix, followed by a digest, is the placeholder name of a topic that the snapshot lacks. The topic's entries
+	// are kept, because it may only be hidden from this principal.
 	unseenPrefix = "deleted-or-hidden:"
 )
 
@@ -33,7 +33,7 @@ func (d digest) placeholder() string {
 	return unseenPrefix + base64.RawURLEncoding.EncodeToString(d[:])
 }
 
-// digests identifies topics by the names that they have in a [State].
+// digests maps the topic names in a [State] to their digests.
 type digests map[string]digest
 
 // add computes the digests of the snapshot's topics. If a topic was re-created during the run, its name keeps the first
@@ -59,7 +59,7 @@ func (all digests) bind(state *State) *boundState {
 	references := map[string]string{}
 	bound.State = state.renamed(func(topic string) string {
 		if !lo.HasKey(references, topic) {
-			d := all[topic] // zero for a topic that no snapshot has had, which then matches none
+			d := all[topic] // an unknown topic gets a zero digest, which matches no topic
 			references[topic] = fmt.Sprintf("%s%05d", referencePrefix, len(references))
 			bound.Digests = append(bound.Digests, d[:]...)
 		}
@@ -96,7 +96,7 @@ func (bound *boundState) lookUp(reference string) (d digest, valid bool) {
 	return digest(bound.Digests[index*digestBytes:]), true
 }
 
-// partitionOffsets returns the fields that have a number for some partitions.
+// partitionOffsets returns pointers to all fields of type [Offsets].
 func (state *State) partitionOffsets() []*Offsets {
 	return []*Offsets{
 		&state.TruncationOffsets, &state.Epochs, &state.Gaps.Ends, &state.Rewinds.Offsets,
@@ -104,8 +104,8 @@ func (state *State) partitionOffsets() []*Offsets {
 	}
 }
 
-// renamed returns a copy with other names for the topics. The operator's arguments and the keys of observer settings
-// stay as they are, because they do apply to whichever topic has the name.
+// renamed returns a copy in which rename has been applied to the topic names. It skips the operator's arguments and the
+// keys of observer settings, because those also apply to a recreated topic with the same name.
 func (state *State) renamed(rename func(topic string) string) State {
 	out := *state
 	for _, field := range out.partitionOffsets() {

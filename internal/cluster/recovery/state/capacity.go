@@ -8,15 +8,16 @@ import (
 	"observer-patch/internal/cluster/kafka"
 )
 
-// What a salvage adds to the notes is known only after its export. These are estimates, in stored bytes.
+// The state of a recovery is stored in the cluster's dynamic configuration, whose size is limited. How much a salvage
+// adds is known only after its export, so these estimates are used beforehand.
 const (
-	// TailBytes is for a partition with exported records.
+	// TailBytes is the stored size for each partition with exported records.
 	TailBytes = 60
-	// ApprovalBytes is for each of at most [Store.MaxApprovals] replicas.
+	// ApprovalBytes is the stored size of one [kafka.TruncationApproval].
 	ApprovalBytes = 40
 )
 
-// MaxApprovals returns how many approvals may be stored at a time.
+// MaxApprovals returns how many truncation approvals may be stored at a time.
 func (st *Store) MaxApprovals() int {
 	if st.zooKeeper {
 		return 2000
@@ -25,8 +26,8 @@ func (st *Store) MaxApprovals() int {
 }
 
 // Check returns a [kafka.CapacityError] if the cluster cannot hold what a run is about to store. It sends no request.
-// record changes a copy of the state as the run will, config has the run's other changes to the cluster defaults, and
-// bytes is an estimate of what record cannot foresee.
+// record must apply the run's changes to the state, and is called with a copy. config holds the run's other changes to
+// the cluster defaults, and bytes estimates any further growth.
 func (st *Store) Check(s *kafka.Snapshot, record func(*State), config kafka.ConfigUpdates, bytes int) error {
 	state, err := clone(st.State)
 	if err != nil {

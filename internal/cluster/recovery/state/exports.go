@@ -9,15 +9,16 @@ import (
 	"observer-patch/internal/cluster/recovery/export"
 )
 
-// Export is a directory with exported records. The path comes from an untrusted note, so the tool only reads from it.
+// Export is a directory with exported records. The path is stored in the cluster's configuration, where others can
+// change it, so the tool only reads from the directory.
 type Export struct {
 	Host string `json:"host"`
 	Dir  string `json:"dir"`
-	// Segments identify the contents, so that a copy in any other directory serves too; see [export.Segment.ID].
+	// Segments lists the [export.Segment.ID] of each segment, so that copies in other directories are recognized too.
 	Segments []string `json:"segments"`
 }
 
-// Exports has each segment once.
+// Exports is a list of export directories. Each segment appears in only one of them.
 type Exports []Export
 
 // Segments returns the segments of all directories.
@@ -25,7 +26,7 @@ func (all *Exports) Segments() []string {
 	return lo.FlatMap(*all, func(e Export, _ int) []string { return e.Segments })
 }
 
-// Remember records that segments are on this machine, in place of where they were before.
+// Remember records the segments' location on this machine, replacing any earlier location.
 func (all *Exports) Remember(exported export.Export) error {
 	host, err := os.Hostname()
 	if err != nil {
@@ -45,7 +46,7 @@ func (all *Exports) Remember(exported export.Export) error {
 	return nil
 }
 
-// Forget removes segments, and the directories that have no others.
+// Forget removes the segments from the list, along with any entry that becomes empty. It deletes no files.
 func (all *Exports) Forget(ids []string) {
 	*all = lo.FilterMap(*all, func(e Export, _ int) (Export, bool) {
 		e.Segments = lo.Without(e.Segments, ids...)

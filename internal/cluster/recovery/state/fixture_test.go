@@ -32,7 +32,7 @@ func failedOver() *state.State {
 	}
 }
 
-// savedTail has the five records that west lacks.
+// savedTail is a saved file with the five records that west lacks.
 var savedTail = kafka.SavedRecords{PartitionID: orders, TopicID: noID, Epoch: 1, From: 100, Until: 105}
 
 func save(s *kafka.Snapshot, broker int32, file kafka.SavedRecords) {

@@ -11,8 +11,9 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// GapRequest has the sizes of offset gaps that an operator has chosen, by topic or for [kafka.ClusterDefault]. A size
-// is a number of offsets, [kafka.NoGap] or [EstimatedGap].
+// GapRequest maps topics, or [kafka.ClusterDefault], to the size of the offset gap that the operator requested. A gap
+// is a range of offsets that a new leader skips, so that it does not reuse the offsets of lost records. A size is a
+// number of offsets, [kafka.NoGap] or [EstimatedGap].
 type GapRequest map[string]int64
 
 // EstimatedGap asks for a size that is derived from the topic's log.
@@ -20,12 +21,13 @@ const EstimatedGap int64 = 0
 
 // Gaps is the part of a recovery that concerns offset gaps.
 type Gaps struct {
-	// Ends are the offsets at which the planned gaps end. The next election of a partition must go beyond its entry, even
-	// if the winner has never seen that gap. After a gap has turned out too small, the entry is the end
-	// of the lost records.
+	// Ends holds the offsets at which the planned gaps end. The gap of a later election must extend beyond this offset,
+	// even if the new leader never saw the earlier gap. If a gap has turned out too small, the entry is the end of the
+	// lost records.
 	Ends Offsets `json:"ends,omitempty"`
-	// Settings are the temporary values of observer.offset.gap and observer.saved.max.bytes. They must outlast a failed
-	// run. Only once the brokers have handled their elections are they moved to [TemporaryOverrides], to be rolled back.
+	// Settings lists the temporary values of observer.offset.gap and observer.saved.max.bytes. They must stay in effect
+	// until the brokers have processed their elections, even if the run fails. They are then moved to
+	// [TemporaryOverrides], to be rolled back.
 	Settings []ConfigOverride `json:"settings,omitempty"`
 }
 
@@ -46,8 +48,8 @@ type ReusedOffsets struct {
 	kafka.OffsetRange
 }
 
-// checkOffsets covers the diverged replicas and the unsettled saved files. It relies on the logs alone, so it also
-// covers elections that Kafka has made by itself.
+// checkOffsets checks the lost records in diverged replicas, and in saved files that are not [Settled]. It relies on
+// the logs alone, so it also covers elections that Kafka has made by itself.
 func checkOffsets(s *kafka.Snapshot, settled Settled) OffsetCheck {
 	tails := s.LostTails(settled.Lacks)
 
@@ -99,7 +101,7 @@ func (c OffsetCheck) Findings() []string {
 	if len(c.Reused) > 0 {
 		names := lo.Uniq(lo.Map(c.Reused, func(r ReusedOffsets, _ int) string { return r.PartitionID.String() }))
 		lines = append(lines, "New records reuse lost offsets of "+textutil.JoinFirst(names)+
-			". 'salvage report' shows where readers with their own offsets must resume.")
+			". 'salvage report' shows where consumers that store their own offsets must resume.")
 	}
 
 	if len(c.Unchecked) > 0 {

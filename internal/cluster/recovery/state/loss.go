@@ -24,15 +24,16 @@ func LossOn(id kafka.PartitionID, replica kafka.Log) Loss {
 	return Loss{PartitionID: id, OffsetRange: offsets, Epoch: replica.LastEpoch.Value}
 }
 
-// Explains reports whether a recorded truncation accounts for lost records. They can begin after the truncation offset,
-// because retention continues at the old site.
+// Explains reports whether the loss belongs to a truncation that the state has already recorded, such as a failover.
+// The lost records may begin after the truncation offset, because retention keeps deleting records at the old site.
 func (state *State) Explains(loss Loss) bool {
 	truncatedAt, truncated := state.TruncationOffsets.Get(loss.PartitionID)
 	return truncated && truncatedAt <= loss.From && !state.truncatedBefore(loss)
 }
 
-// truncatedBefore reports whether the records were written after a recorded truncation of their partition. An old site
-// that has kept a quorum of its own goes on counting epochs, so they tell nothing then.
+// truncatedBefore reports whether the records were written after a recorded truncation of their partition, according to
+// their leader epoch. It returns false after a quorum recovery, because the old site may have kept its own quorum and
+// continued to increase its epochs.
 func (state *State) truncatedBefore(loss Loss) bool {
 	epoch, truncated := state.Epochs.Get(loss.PartitionID)
 	return truncated && int64(loss.Epoch) > epoch && !state.QuorumRecovered
@@ -44,7 +45,7 @@ type Unexported struct {
 	Broker int32 `json:"broker"`
 }
 
-// findUnexported returns the tails of the diverged replicas and the unsettled saved files, sorted.
+// findUnexported returns the lost records in diverged replicas and in saved files that are not [Settled], sorted.
 func findUnexported(s *kafka.Snapshot, settled Settled) []Unexported {
 	var all []Unexported
 	for broker, files := range unsettled(s, settled) {

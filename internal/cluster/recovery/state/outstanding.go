@@ -11,36 +11,36 @@ import (
 	"observer-patch/internal/cluster/kafka"
 )
 
-// Outstanding is what keeps a recovery open.
+// Outstanding describes the work that remains before a recovery can be closed.
 type Outstanding struct {
 	Phase Phase `json:"phase"`
 	// Began is unknown if brokers have saved records, and no command has worked on them yet.
 	Began kafka.Value[time.Time] `json:"began"`
-	// Interrupted is a failover or an election that has not reached its end. It may still be running.
+	// Interrupted is a failover or an election that has not finished. It may still be running.
 	Interrupted *Command `json:"interrupted,omitempty"`
-	// Overtaking brokers must stop before Interrupted can resume; see [State.Overtaking].
-	Overtaking []int32 `json:"-"`
-	// QuorumRecovered is set if the controllers of the lost site must not start as they are. It ends once
-	// the quorum has as many voters as before.
+	// ReturnedEarly lists the brokers that must stop before Interrupted can resume; see [State.ReturnedEarly].
+	ReturnedEarly []int32 `json:"-"`
+	// QuorumRecovered is set after a quorum recovery, while the lost site's controllers must not start with their old
+	// metadata. It is cleared once the quorum has as many voters as before.
 	QuorumRecovered bool `json:"quorumRecovered,omitempty"`
 	// Awaited brokers may hold acknowledged records, and cannot be compared with the leaders yet.
 	Awaited []int32 `json:"awaited,omitempty"`
-	// Holders may have acknowledged records that no online broker has: the offline replicas of the partitions without
-	// a leader or, if all have one, the awaited brokers.
+	// Holders lists the brokers that may hold the only copy of acknowledged records. It equals Awaited, unless a partition
+	// has no leader. It then lists the offline brokers that are awaited or host such a partition.
 	Holders []int32 `json:"holders,omitempty"`
-	// WrittenOff brokers are given up and offline, but still registered or assigned.
+	// WrittenOff lists the offline brokers that the operator has declared lost, but that are still registered or assigned.
 	WrittenOff []int32 `json:"writtenOff,omitempty"`
 	// Diverged counts the replicas that keep records which their leaders have lost.
 	Diverged int `json:"diverged,omitempty"`
-	// Stalled is [State.Stalled].
+	// Stalled lists the brokers on which a diverged replica could not be truncated, because it did not fetch.
 	Stalled []int32 `json:"-"`
 	// Stale brokers have replicas that may keep deleted keys; see [State.StaleReplicas].
 	Stale []int32 `json:"stale,omitempty"`
-	// Saved has the saved files that are neither exported nor written off, by broker.
+	// Saved maps each broker to its saved files that are neither exported nor written off.
 	Saved map[int32][]kafka.SavedRecords `json:"saved,omitempty"`
-	// Offsets tells whether gaps cover the records of Diverged and Saved. It does not keep the recovery open.
+	// Offsets reports whether offset gaps cover the records of Diverged and Saved. It does not keep the recovery open.
 	Offsets OffsetCheck `json:"offsets,omitzero"`
-	// Exports are not in the report yet.
+	// Exports lists the exports that a salvage has not added to the report yet.
 	Exports []Export `json:"exports,omitempty"`
 	// Groups is set while consumer groups may skip records, and Transactions while transactions may hang.
 	Groups       bool `json:"groups,omitempty"`
@@ -49,9 +49,9 @@ type Outstanding struct {
 	InDoubt bool `json:"inDoubt,omitempty"`
 	// TemporaryOverrides is set while observer settings or assignments have temporary values.
 	TemporaryOverrides bool `json:"temporaryOverrides,omitempty"`
-	// MinISR has the topics whose min.insync.replicas is lowered.
+	// MinISR lists the topics whose min.insync.replicas is lowered.
 	MinISR []MinISR `json:"minIsr,omitempty"`
-	// MaxLag is set while observer.max.lag.ms is lifted.
+	// MaxLag is set while observer.max.lag.ms is disabled.
 	MaxLag bool `json:"maxLag,omitempty"`
 }
 
@@ -86,7 +86,7 @@ func (state *State) Outstanding(s *kafka.Snapshot, settled Settled) *Outstanding
 		Stalled:            state.Stalled,
 		Began:              kafka.Known(state.Began),
 		Interrupted:        state.Running,
-		Overtaking:         state.Overtaking(s),
+		ReturnedEarly:      state.ReturnedEarly(s),
 		QuorumRecovered:    state.QuorumRecovered && !hasAllVoters(s),
 		Holders:            state.holders(s),
 		WrittenOff:         s.BrokersWhere(func(b kafka.Broker) bool { return !b.Alive && state.HasWrittenOff(b.ID) }),
@@ -126,9 +126,10 @@ func (state *State) Awaited(s *kafka.Snapshot) []int32 {
 	return lo.Filter(state.Brokers, func(broker int32, _ int) bool { return awaited[broker] })
 }
 
-// Overtaking returns the brokers that are back during a failover, if one of them has become a leader without records
-// that a promoted observer has. That replica keeps its log only until the failover ends.
-func (state *State) Overtaking(s *kafka.Snapshot) []int32 {
+// ReturnedEarly detects that an old broker has returned during a failover and become a leader, although it lacks
+// records of a promoted observer. The observer would truncate those records when the failover ends. In that case, it
+// returns all old brokers that are online, and otherwise nil.
+func (state *State) ReturnedEarly(s *kafka.Snapshot) []int32 {
 	if state.Running == nil || len(state.Running.Racks) == 0 {
 		return nil
 	}
@@ -138,7 +139,7 @@ func (state *State) Overtaking(s *kafka.Snapshot) []int32 {
 	})
 	failovers := s.Observers.Failovers()
 	for p := range health.Partitions(s) {
-		// Even an intact leader lacks the records that an earlier failover has left behind.
+		// Ignore records that were lost in an earlier failover, because even a leader with an intact disk lacks them.
 		epoch, _ := state.Epochs.Get(p.PartitionID())
 		shared := failovers.LostFrom(p.Topic, p.ID, int32(epoch))
 		isExposed := func(l kafka.Log) bool { return l.Diverged && l.Common.Value < shared && !p.Lists(l.Broker) }
@@ -184,7 +185,7 @@ func (state *State) LeftBehind(id kafka.PartitionID, replica, leader kafka.Log) 
 	return elected && wasOffline && (state.Explains(loss) || hasElectedLog && !state.truncatedBefore(loss))
 }
 
-// HasWrittenOff reports whether the broker is given up, and no later election waits for its records.
+// HasWrittenOff reports whether the operator has declared the broker lost, and no later election waits for its records.
 func (state *State) HasWrittenOff(broker int32) bool {
 	return slices.Contains(state.WrittenOff, broker) && !slices.Contains(state.Brokers, broker)
 }
@@ -222,7 +223,7 @@ func (o *Outstanding) MissesRecords() bool {
 	return len(o.Awaited)+o.Diverged+len(o.Saved)+len(o.Exports) > 0 || o.InDoubt
 }
 
-// Relaxed reports whether a guarantee is lowered.
+// Relaxed reports whether min.insync.replicas is lowered or observer.max.lag.ms is disabled.
 func (o *Outstanding) Relaxed() bool { return len(o.MinISR) > 0 || o.MaxLag }
 
 // Finished reports whether the recovery can be closed.
@@ -251,8 +252,9 @@ func (m MinISR) Restorable(s *kafka.Snapshot) bool {
 	})
 }
 
-// Restored returns the value that undoes the change, which is unknown if the topic is to inherit again. A topic never
-// goes back to a default below its present value, whatever the note claims about that default.
+// Restored returns the min.insync.replicas to restore. An unknown value means that the topic's override should be
+// deleted. The override is never deleted if a broker's default is below the lowered value, so that a forged state
+// cannot reduce durability.
 func (m MinISR) Restored(s *kafka.Snapshot) kafka.Value[int32] {
 	inherits := m.Inherited
 	for _, broker := range s.States {

@@ -16,8 +16,8 @@ import (
 
 const reportNote = "report"
 
-// Findings is the stored part of a [Report]. It describes the latest recovery, and remains until the next one begins.
-// Runs only add to it: no plan depends on it.
+// Findings is the part of a [Report] that is stored as a note in the cluster's dynamic configuration. It describes the
+// latest recovery, and remains until the next one begins. It is informational, and no plan depends on it.
 type Findings struct {
 	// Began is zero if the cluster has had no recovery.
 	Began time.Time `json:"began,omitzero"`
@@ -25,7 +25,7 @@ type Findings struct {
 	Exports []ExportSummary `json:"exports,omitempty"`
 	// Partial is set if the note was damaged or deleted during the recovery.
 	Partial bool `json:"partial,omitempty"`
-	// WrittenOff is set if an operator has given up records or brokers.
+	// WrittenOff is set if an operator has declared records or brokers permanently lost.
 	WrittenOff bool `json:"writtenOff,omitempty"`
 	// InDoubt lists the transactions that may have been aborted although their producers had committed them.
 	InDoubt []txn.Transaction `json:"inDoubt,omitempty"`
@@ -55,7 +55,8 @@ func LoadFindings(s *kafka.Snapshot) (*Findings, error) {
 	return findings, nil
 }
 
-// next returns the initial findings of another recovery. If a run has already stored its state, findings were lost.
+// next returns the initial findings of a new recovery. They are marked as partial if a run has already saved the state,
+// because the findings of that run must have been lost.
 func (f *Findings) next(state *State) *Findings {
 	return &Findings{Began: state.Began, Partial: state.Owner != "", Failback: f.Failback}
 }
@@ -70,7 +71,7 @@ func (f *Findings) SetExport(current Exports, partitions []export.Summary) {
 	f.Exports = append(f.Exports, ExportSummary{Host: latest.Host, Dir: latest.Dir, Partitions: partitions})
 }
 
-// with returns the findings together with those that the state holds while the recovery is open.
+// with returns a copy of the findings, with Resume and Failback taken from the state.
 func (f *Findings) with(state *State) *Findings {
 	all := *f
 	all.Resume = lo.PickBy(state.Resume, func(topic string, _ map[int32]int64) bool {
@@ -87,7 +88,7 @@ type Report struct {
 	Cluster string `json:"cluster"`
 	Phase   Phase  `json:"phase"`
 	Findings
-	// Awaited lists the brokers that may have lost records, and cannot be compared with the leaders yet.
+	// Awaited lists the brokers that may hold lost records, and cannot be compared with the leaders yet.
 	Awaited []int32 `json:"awaited,omitempty"`
 	// Unexported lists the lost records that wait for a salvage.
 	Unexported []Unexported `json:"unexported,omitempty"`
@@ -119,7 +120,7 @@ func NewReport(s *kafka.Snapshot) (*Report, error) {
 	return findings.Report(s, open, settled), nil
 }
 
-// Report adds what the state and the replicas show to the findings.
+// Report combines the findings with the recovery's state and the current state of the replicas.
 func (f *Findings) Report(s *kafka.Snapshot, open *State, settled Settled) *Report {
 	report := &Report{
 		Cluster:    s.ClusterID,

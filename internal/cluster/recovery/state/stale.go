@@ -15,12 +15,12 @@ type Replica struct {
 	Broker int32 `json:"broker"`
 }
 
-// StaleReplicas returns the online replicas of compacted topics that may have been away for longer than
+// StaleReplicas returns the online replicas of compacted topics that may have been offline for longer than
 // delete.retention.ms. The leader may have removed tombstones meanwhile. Such a replica catches up by itself and looks
 // healthy, but keeps the deleted keys, and serves them once it leads. Only a full copy repairs it.
 //
-// Nothing records when a broker has returned, so its absence counts until a salvage has seen it. The receiver may be
-// nil.
+// The time at which a broker returned is not recorded, so the broker is assumed to have been offline from the start of
+// the recovery until a salvage sees it. The receiver may be nil.
 func (state *State) StaleReplicas(s *kafka.Snapshot) []Replica {
 	if state == nil {
 		return nil

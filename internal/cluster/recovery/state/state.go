@@ -1,5 +1,8 @@
-// Package state is the state of a recovery: what an unclean election or a loss of records has left to do. The
-// cluster stores it, so that every machine reports it and any machine can resume it.
+// Package state tracks a recovery, which is the work that remains after an unclean election or another loss of records.
+// The state is stored in the cluster's dynamic configuration, so that any machine can report or resume the recovery.
+//
+// A run is one execution of 'failover' or 'salvage'. A salvage exports the records that the leaders have lost. It reads
+// them from diverged replicas, and from the saved files that brokers write before they truncate a log.
 package state
 
 import (
@@ -28,7 +31,8 @@ const (
 // MinRedundantVoters is the size of the smallest quorum that survives a failure. A quorum of two needs both voters.
 const MinRedundantVoters = 3
 
-// State is an open recovery. Each part is stored before the change that needs it, and removed after its repair.
+// State describes an open recovery. A run records each change here before making it, and removes the entry once the
+// resulting work is done.
 type State struct {
 	// Phase decides the next step; see [Outstanding.Steps].
 	Phase Phase     `json:"phase"`
@@ -37,12 +41,12 @@ type State struct {
 	Owner string `json:"owner,omitempty"`
 	// Running is the unfinished failover or election. It is set in the phase [Electing], and only there.
 	Running *Command `json:"running,omitempty"`
-	// Failback is the way back from a failover.
+	// Failback describes the switchover that would undo the failover.
 	Failback Failback `json:"failback,omitzero"`
 
 	// Brokers were offline during an election, and may hold acknowledged records.
 	Brokers []int32 `json:"brokers,omitempty"`
-	// WrittenOff are brokers that an operator has given up. The recovery stays open until they are replaced.
+	// WrittenOff lists the brokers that an operator has declared lost. The recovery stays open until they are replaced.
 	WrittenOff []int32 `json:"writtenOff,omitempty"`
 	// Stalled lists the brokers on which a diverged replica could not be truncated, because it did not fetch.
 	Stalled []int32 `json:"stalled,omitempty"`
@@ -50,14 +54,15 @@ type State struct {
 	Exports  Exports `json:"exports,omitempty"`
 	Salvaged Exports `json:"salvaged,omitempty"`
 
-	// TruncationOffsets has the first lost offset of each partition that may have lost records. After an election, that is
-	// the new leader's log end offset at the time.
+	// TruncationOffsets maps each partition that may have lost records to its first lost offset. After an election, that
+	// is the new leader's log end offset at the time.
 	TruncationOffsets Offsets `json:"truncationOffsets,omitempty"`
-	// Epochs are the last leader epochs that the lost records can have. With the topic ID, they identify a loss.
+	// Epochs maps each partition to the highest leader epoch that its lost records can have. Together with the topic ID,
+	// the epoch identifies a loss.
 	Epochs Offsets `json:"epochs,omitempty"`
-	// Failovers has the truncation offsets of all elections, for the brokers. Only a [Store] loads it.
+	// Failovers holds the truncation offsets of all elections, in the form that brokers read. Only a [Store] loads it.
 	Failovers kafka.Failovers `json:"-"`
-	// Gaps keep new records from taking the lost offsets.
+	// Gaps describes the offset gaps, which prevent new records from reusing lost offsets.
 	Gaps Gaps `json:"gaps,omitzero"`
 	// Resume is the first offset of each partition that may be reused. A reader that stores its own offsets must go back
 	// to it, if it has read further.
@@ -79,9 +84,9 @@ type State struct {
 
 // Rewinds is the remaining work on consumer groups.
 type Rewinds struct {
-	// Offsets are those to which the groups must go back.
+	// Offsets maps each partition to the offset to which groups must be rewound.
 	Offsets Offsets `json:"offsets,omitempty"`
-	// Done names the groups that have been rewound already, so that a later run does not rewind them twice.
+	// Done lists the groups that have been rewound already, so that a later run does not rewind them twice.
 	Done []string `json:"done,omitempty"`
 }
 
@@ -91,35 +96,36 @@ type Transactions struct {
 	MayHang bool `json:"mayHang,omitempty"`
 	// InDoubt lists the transactions of [Findings.InDoubt] whose records are not exported yet.
 	InDoubt []txn.Transaction `json:"inDoubt,omitempty"`
-	// Unsearched has the leader epochs of the partitions that had no leader during a search for hanging transactions.
+	// Unsearched holds the partitions that could not be searched for hanging transactions, because they had no leader. The
+	// values are their leader epochs at that time.
 	Unsearched Offsets `json:"unsearched,omitempty"`
 	// Unmarked are the transactions that may have lost an abort marker, until a run has seen how they ended.
 	Unmarked []txn.Transaction `json:"unmarked,omitempty"`
 }
 
-// Copies are the replicas that salvages copy in full.
+// Copies tracks the replicas that a salvage deletes and copies again from their leaders.
 type Copies struct {
 	// Running copies must be complete before another replica is deleted.
 	Running []Replica `json:"running,omitempty"`
-	// Done has those since their broker returned; see [State.StaleReplicas].
+	// Done lists the replicas that were copied since their broker returned; see [State.StaleReplicas].
 	Done []Replica `json:"done,omitempty"`
 }
 
-// Command has the arguments that resume a failover, or an election if there are no racks.
+// Command holds the arguments that resume a failover. Racks is empty for 'failover --elect-only'.
 type Command struct {
 	Racks     []string   `json:"racks,omitempty"`
 	Selection []string   `json:"selection,omitempty"`
 	Gaps      GapRequest `json:"gaps,omitempty"`
 }
 
-// Failback has the brokers that a failover has left, and the topics for the switchover back to them.
+// Failback lists the brokers that were active before a failover, and the topics to switch back to them.
 type Failback struct {
 	Brokers       []int32  `json:"brokers,omitempty"`
 	Topics        []string `json:"topics,omitempty"`
 	IgnoredTopics []string `json:"ignoredTopics,omitempty"`
 }
 
-// RequireRewind makes all groups go back to an offset of a partition, if they are beyond it.
+// RequireRewind records that all groups beyond the given offset of a partition must be rewound to it.
 func (state *State) RequireRewind(id kafka.PartitionID, offset int64) {
 	state.Rewinds.Offsets.Lower(id, offset)
 	state.Rewinds.Done = nil
@@ -158,7 +164,7 @@ type MinISR struct {
 	Lowered   int32 `json:"lowered"`
 }
 
-// Offsets has an offset for some partitions, by topic and number.
+// Offsets maps a topic name and a partition number to an offset.
 type Offsets map[string]map[int32]int64
 
 // Get returns the offset of a partition, if it has one.
@@ -213,7 +219,7 @@ func readState(o kafka.Observers) (bound *boundState, stored bool, err error) {
 	return bound, stored, err
 }
 
-// load adds the topics of the snapshot and of the note to the digests.
+// load is like [Load], and also adds the topics of the snapshot and of the note to topics.
 func load(s *kafka.Snapshot, topics digests) (*State, error) {
 	bound, stored, err := readState(s.Observers)
 	if err != nil {
@@ -233,7 +239,7 @@ func load(s *kafka.Snapshot, topics digests) (*State, error) {
 	}
 
 	state.Began, _ = time.Parse(time.RFC3339, recoveredAt) // zero if it is malformed
-	// The recovered metadata has the lost brokers as alive, until their sessions expire.
+	// After a quorum recovery, the metadata lists the lost brokers as alive until their sessions expire.
 	state.Brokers = s.BrokersWhere(func(b kafka.Broker) bool { return !b.Alive || b.Unresponsive })
 	return state, nil
 }
@@ -250,8 +256,8 @@ func hasAllVoters(s *kafka.Snapshot) bool {
 	return s.Quorum != nil && len(s.Quorum.Voters) >= max(former, 2)
 }
 
-// Settled has the saved files that were exported or written off, by [fileID]. It outlives recoveries, because only a
-// person on the broker's host deletes these files.
+// Settled is the set of saved files that were exported or written off, keyed by [fileID]. It is kept after a recovery
+// closes, because the files remain until an operator deletes them on the broker's host.
 type Settled map[string]bool
 
 func fileID(broker int32, f kafka.SavedRecords) string {

@@ -22,21 +22,23 @@ const watchInterval = 200 * time.Millisecond
 // ErrTakenOver ends a run after another one has begun to work on the recovery.
 var ErrTakenOver = errors.New("another run of observerctl has taken over this recovery; let it finish")
 
-// Store saves a recovery for one run. Kafka cannot make a change conditional, so it detects a second run only by
-// reading the owner before each write.
+// Store saves the state of a recovery as notes, which are documents in the cluster's dynamic configuration. Each run of
+// a command has its own Store. Kafka has no conditional updates, so a Store detects a concurrent run by checking
+// [State.Owner] before each write.
 type Store struct {
 	// State, Findings and Settled are what the next [Store.Save] writes.
 	State    *State
 	Findings *Findings
 	Settled  Settled
-	// Approvals replace all stored approvals on each write, which also withdraws any that an interrupted run has left.
+	// Approvals replaces all stored truncation approvals on each write, including any that an interrupted run has left.
 	Approvals []kafka.TruncationApproval
 
 	client *kafka.Client
 	topics digests
-	// written is the last note of this run. Comparing with it spares decoding a large state to find its owner.
+	// written is the state note that this run wrote last. While the stored note equals it, the owner is known without
+	// decoding the note, which can be large.
 	written atomic.Pointer[map[string]string]
-	// brokers has the brokers that can report a note.
+	// brokers lists the brokers from which notes can be read.
 	brokers   []int32
 	zooKeeper bool
 	// owner is the run ID that the stored state is expected to have. self is the ID of this run.
@@ -112,7 +114,7 @@ func (st *Store) write(ctx context.Context, state *State) error {
 		return err
 	}
 	if err := stored.CheckCapacity(updates); err != nil {
-		return fmt.Errorf("store the state of the recovery: %w; name fewer topics", err)
+		return fmt.Errorf("store the state of the recovery: %w; select fewer topics", err)
 	}
 	if err := st.client.UpdateObservers(ctx, updates); err != nil {
 		return fmt.Errorf("store the state of the recovery: %w", err)
@@ -130,7 +132,7 @@ func (st *Store) write(ctx context.Context, state *State) error {
 	return st.await(ctx, updates)
 }
 
-// updates returns what replaces the stored notes and approvals. A nil state ends the recovery.
+// updates returns the changes that replace the stored notes and approvals. A nil state ends the recovery.
 func (st *Store) updates(stored kafka.Observers, state *State) (kafka.ConfigUpdates, error) {
 	notes := map[string]any{stateNote: nil, settledNote: nil, reportNote: st.Findings}
 	var failovers kafka.Failovers

@@ -13,9 +13,10 @@ import (
 	"observer-patch/internal/cluster/kafka"
 )
 
-// Notes are untrusted. A principal with only ALTER_CONFIGS on the cluster can write a note, and an administrator's run
-// then acts on it. Validation therefore accepts only what this program could have written. The effects of a valid note
-// are shown in the plan that the operator confirms.
+// This file validates notes, the state that this tool stores in the cluster's dynamic configuration. Notes are
+// untrusted: a principal with only ALTER_CONFIGS on the cluster can write one, and an administrator's command then acts
+// on it. Validation therefore accepts only what this program could have written. The effects of a valid note are shown
+// in the plan that the operator confirms.
 
 // maxOffset leaves room to add an offset gap.
 const maxOffset = math.MaxInt64 / 2
@@ -52,8 +53,8 @@ func (bound *boundState) Validate() error {
 	v.settings(bound.MaxLag, kafka.SettingMaxLag)
 	// A recovery only ever suspends observer.max.lag.ms, by setting it to -1.
 	for _, d := range slices.Concat(bound.MaxLag, bound.TemporaryOverrides.Config) {
-		isBound := kafka.SettingOf(d.Key) == kafka.SettingMaxLag
-		v.requiref(!isBound || lo.FromPtr(d.Temporary) == "-1", "restoring %q would replace a bound that is in force", d.Key)
+		isMaxLag := kafka.SettingOf(d.Key) == kafka.SettingMaxLag
+		v.requiref(!isMaxLag || lo.FromPtr(d.Temporary) == "-1", "restoring %q would replace an active lag limit", d.Key)
 	}
 
 	for _, d := range bound.TemporaryOverrides.Assignments {
@@ -98,7 +99,7 @@ func (v *validator) partition(id kafka.PartitionID, offsets ...int64) {
 }
 
 func oneOf[T ~string](v *validator, value T, known ...T) {
-	v.requiref(slices.Contains(known, value), "%w: %q is none of %q", kafka.ErrNewerNote, value, known)
+	v.requiref(slices.Contains(known, value), "%w: %q is not one of %q", kafka.ErrNewerNote, value, known)
 }
 
 // command checks the arguments of a command line that status suggests.
@@ -145,11 +146,12 @@ func (v *validator) positions(state *State) {
 	}
 }
 
-// settings leaves the syntax of the values to the controller.
+// settings checks that the overrides change only allowed settings. The controller validates the syntax of the values.
 func (v *validator) settings(overrides []ConfigOverride, allowed ...kafka.Setting) {
 	for _, d := range overrides {
-		holdsLogs := d.Key == kafka.SavedMaxBytesKey && lo.FromPtr(d.Temporary) == "0"
-		v.requiref(holdsLogs || slices.Contains(allowed, kafka.SettingOf(d.Key)), "no recovery changes the setting %q", d.Key)
+		blocksTruncation := d.Key == kafka.SavedMaxBytesKey && lo.FromPtr(d.Temporary) == "0"
+		v.requiref(blocksTruncation || slices.Contains(allowed, kafka.SettingOf(d.Key)),
+			"no recovery changes the setting %q", d.Key)
 		v.texts(strings.Fields(lo.FromPtr(d.Original))...)
 	}
 }

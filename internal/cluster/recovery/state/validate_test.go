@@ -9,7 +9,8 @@ import (
 	"observer-patch/internal/cluster/recovery/state"
 )
 
-// Anybody with ALTER_CONFIGS on the cluster can write a note, and an administrator's run then acts on it.
+// A note is state that the tool stores in the cluster's configuration. Anybody with ALTER_CONFIGS on the cluster can
+// write one, and an administrator's command then acts on it.
 func TestUntrustedNotes(t *testing.T) {
 	recovery := func(fields string) map[string]string {
 		return map[string]string{"observer.note.recovery.0": `{"topics":"AAAAAAAA",` + fields + `}`}
@@ -48,7 +49,7 @@ func TestUntrustedNotes(t *testing.T) {
 		{
 			name: "a lifted bound",
 			note: recovery(`"maxLag":[{"key":"observer.max.lag.ms","temporary":"5000"}]`),
-			want: "in force",
+			want: "active lag limit",
 		},
 		{name: "a relative path", note: recovery(`"exports":[{"dir":"../etc"}]`), want: "absolute path"},
 		{

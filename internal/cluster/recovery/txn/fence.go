@@ -35,7 +35,7 @@ type Outdated struct {
 	epoch int16
 	// aborts are partitions that the coordinator must write abort markers to; see [Search.FindPublishers].
 	aborts []kafka.PartitionID
-	// producer is the incarnation that the coordinator knows.
+	// producer is the producer ID and epoch that the coordinator knows.
 	producer incarnation
 }
 
@@ -64,8 +64,8 @@ func (s Search) FindOutdated(ctx context.Context, open []Open) ([]Outdated, erro
 	})
 }
 
-// findIDs reads the partitions of [StateTopic] that reads selects, and returns the transactional IDs that match
-// accepts. match may fill in further fields of its argument.
+// findIDs returns the transactional IDs for which match returns true. It reads only the partitions of [StateTopic] for
+// which reads returns true. match may fill in further fields of its argument.
 func (s Search) findIDs(
 	ctx context.Context, reads func(kafka.PartitionID) bool, match func(*Outdated, lastState) bool,
 ) ([]Outdated, error) {
@@ -101,7 +101,7 @@ type lastState struct {
 	interrupted bool
 }
 
-// lastStates returns what a coordinator has or will load, by transactional ID.
+// lastStates returns the latest state of each transactional ID in one partition of [StateTopic].
 func (s Search) lastStates(ctx context.Context, id kafka.PartitionID) (map[string]lastState, error) {
 	truncatedAt, _ := s.TruncationOffset(id)
 	states := map[string]lastState{}
@@ -118,14 +118,16 @@ func (s Search) lastStates(ctx context.Context, id kafka.PartitionID) (map[strin
 	})
 }
 
-// abortTimeout is how long [Fence] waits for the markers of an abort, which a partition may not accept for much longer.
+// abortTimeout is how long [Fence] waits for abort markers. It is short, because a partition can reject writes
+// indefinitely.
 const abortTimeout = 3 * time.Second
 
 // Fence fences producers: it makes their coordinators abort the open transactions and catch up with the producer
 // epochs. The coordinators must be elected already. Fence waits up to a minute for them to load their state. behind
 // counts the IDs that cannot catch up until their transaction has ended.
 //
-// It needs WRITE on the transactional IDs and on the topics of their aborts; denied has the IDs without it.
+// It needs WRITE on the transactional IDs and on the topics that get abort markers. denied lists the IDs for which that
+// permission is missing.
 func Fence(ctx context.Context, client *kafka.Client, pending []Outdated) (denied []string, behind int, err error) {
 	abortingSince := map[string]time.Time{}
 	err = safety.Await(ctx, func() (string, error) {

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// parallelism is the number of logs that are read at once.
+	// parallelism is the number of logs that are read concurrently.
 	parallelism = 16
 	// The search for a previous marker reads growing windows of offsets, until it has seen maxSearched records.
 	firstWindow = 1 << 10
@@ -31,16 +31,18 @@ const (
 type Open struct {
 	Transaction
 	Outcome Outcome `json:"outcome"`
-	// Hanging is set if no coordinator will end it correctly. [End] commits it if its outcome is [Committed], and
-	// aborts it otherwise.
+	// Hanging is set if no coordinator will end the transaction correctly. [End] commits a hanging transaction if its
+	// outcome is [Committed], and aborts it otherwise.
 	Hanging bool `json:"hanging"`
-	// Stuck is the transactional ID, if the partition has a later producer epoch than the marker that the coordinator
-	// still has to write. The leader rejects that marker, so the coordinator never starts another transaction for the ID.
+	// Stuck is set to the transactional ID if that ID has become unusable. This happens if the coordinator's pending
+	// marker has an older producer epoch than the partition has seen. The leader rejects the marker, so the coordinator
+	// never starts another transaction for the ID.
 	Stuck string `json:"-"`
 	// MarkerFollows is set if the coordinator is going to write a marker to the partition before the producer can begin
 	// another transaction.
 	MarkerFollows bool `json:"-"`
-	// Interrupted is set if it was open when its coordinator lost records, which may have included its commit.
+	// Interrupted is set if the transaction was open when its coordinator lost records, which may have included the
+	// commit.
 	Interrupted bool `json:"-"`
 
 	broker           int32
@@ -82,9 +84,9 @@ type Search struct {
 	Snapshot *kafka.Snapshot
 	// Source returns the broker that leads a partition or is about to, or [kafka.None].
 	Source func(kafka.PartitionID) int32
-	// TruncationOffset returns the offset from which a partition has lost records, if it has.
+	// TruncationOffset returns the first lost offset of a partition, or false if the partition has lost nothing.
 	TruncationOffset func(kafka.PartitionID) (int64, bool)
-	// Lost, unless it is nil, adds the records that [StateTopic] has lost.
+	// Lost adds the lost records of [StateTopic] to a ledger. It may be nil.
 	Lost func(*Ledger) error
 }
 
@@ -120,7 +122,8 @@ func (s Search) Find(ctx context.Context, partitions []kafka.PartitionID) (open 
 		return cmp.Or(a.Compare(b.PartitionID), cmp.Compare(a.FirstOffset, b.FirstOffset))
 	})
 
-	// The ledger is read second: a coordinator records a transaction before its first write.
+	// Read the coordinators' logs after the partitions. A coordinator records a transaction before its first write, so
+	// this order cannot miss a transaction that has just begun.
 	ledger, complete, err := s.Ledger(ctx, lo.Map(open, func(o Open, _ int) int64 { return o.ProducerID }))
 	if err != nil {
 		return nil, false, err
@@ -129,7 +132,7 @@ func (s Search) Find(ctx context.Context, partitions []kafka.PartitionID) (open 
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallelism)
 	for i := range open {
-		g.Go(func() error { return s.judge(ctx, ledger, complete, &open[i]) })
+		g.Go(func() error { return s.classify(ctx, ledger, complete, &open[i]) })
 	}
 	err = g.Wait()
 	for i, o := range open {
@@ -151,8 +154,8 @@ func (s Search) isTruncated(id kafka.PartitionID) bool {
 	return truncated
 }
 
-// judge compares an open transaction with its coordinator's records, and fills in its outcome and whether it hangs.
-func (s Search) judge(ctx context.Context, ledger *Ledger, complete bool, o *Open) error {
+// classify compares an open transaction with its coordinator's records, and fills in its outcome and whether it hangs.
+func (s Search) classify(ctx context.Context, ledger *Ledger, complete bool, o *Open) error {
 	h := ledger.producers[o.ProducerID]
 	if h.active != nil {
 		o.MarkerFollows = h.active.partitions[o.PartitionID]
@@ -187,7 +190,7 @@ func (s Search) judge(ctx context.Context, ledger *Ledger, complete bool, o *Ope
 	return nil
 }
 
-// isInterrupted returns [Open.Interrupted] for a transaction that has been judged.
+// isInterrupted returns [Open.Interrupted] for a transaction that has been classified.
 func (s Search) isInterrupted(h *history, o Open) bool {
 	switch {
 	case o.IsEmpty() || h.lostNothing:
@@ -223,7 +226,7 @@ func (s Search) read(ctx context.Context, id kafka.PartitionID, from int64, visi
 	return log.Read(ctx, from, log.End, visit)
 }
 
-// readBeginning sets the fields by which a [Ledger] tells the transaction from others of its producer.
+// readBeginning sets the fields that a [Ledger] needs to distinguish t from the producer's other transactions.
 func (s Search) readBeginning(ctx context.Context, t *Transaction) error {
 	log, err := s.openLog(ctx, t.PartitionID)
 	if err != nil {
@@ -399,7 +402,7 @@ func End(ctx context.Context, client *kafka.Client, pending []Open) (ended []Ope
 	return ended, grown, err
 }
 
-// recheck returns the transactions that are as they were found, and counts those that are still open.
+// recheck returns the transactions that have not changed since they were found, and counts those that are still open.
 func recheck(
 	ctx context.Context, client *kafka.Client, broker int32, open []Open,
 ) (unchanged []Open, stillOpen int, err error) {
@@ -426,7 +429,7 @@ func recheck(
 }
 
 func endOn(ctx context.Context, client *kafka.Client, broker int32, open []Open) (done, retry []Open, err error) {
-	// A response has one result for each producer, so a request can have only one of its markers.
+	// A response contains one result per producer, so different markers of one producer need separate requests.
 	type decision struct {
 		producer         int64
 		epoch            int16
@@ -480,7 +483,7 @@ func writeMarker(
 
 	results := map[kafka.PartitionID]error{}
 	for _, o := range same {
-		results[o.PartitionID] = kerr.UnknownServerError // unless the response has it
+		results[o.PartitionID] = kerr.UnknownServerError // remains if the response omits the partition
 	}
 	for topic, partitions := range byTopic(PartitionsOf(same)) {
 		marker.Topics = append(marker.Topics, kmsg.WriteTxnMarkersRequestMarkerTopic{Topic: topic, Partitions: partitions})

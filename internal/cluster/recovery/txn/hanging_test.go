@@ -40,7 +40,7 @@ func loseEpochs(c *cluster) {
 	c.lose(txn.StateTopic, 8)
 }
 
-// The rules are in "Groups and transactions" of docs/reference/recovery-rules.md.
+// The rules are in "Groups and transactions" of docs/maintain/recovery.md.
 func TestRepair(t *testing.T) {
 	tests := []struct {
 		name            string

@@ -10,10 +10,11 @@ import (
 	"observer-patch/internal/cluster/kafka/recordbatch"
 )
 
-// OpenAtEndOf returns the transactions that were open in a partition when a leader epoch ended. It is for a partition
-// that had no leader while the coordinators lost records, and has got one since. A forgotten transaction may have been
-// published by then, so the log must tell. It reads the last million offsets of that epoch, and nothing if the
-// partition has no transactional producer.
+// OpenAtEndOf returns the transactions that were open in a partition when a leader epoch ended.
+//
+// Use it for a partition that was leaderless while the transaction coordinators lost records, and has a leader again. A
+// producer's next commit may already have ended such a transaction, so DescribeProducers would not list it. OpenAtEndOf
+// therefore reads the last million offsets of the epoch, unless the partition has no transactional producer.
 //
 // It needs READ on the topic.
 func (s Search) OpenAtEndOf(ctx context.Context, id kafka.PartitionID, epoch int32) ([]Transaction, error) {

@@ -1,7 +1,8 @@
 // Package txn ends the transactions that a loss of records has left hanging (KIP-98, KIP-664).
 //
-// The coordinator's decision counts. It is read from __transaction_state itself, because a coordinator only describes
-// a producer's latest transaction, and is not running before that topic has leaders.
+// A transaction hangs if no coordinator will write the correct commit or abort marker for it. This package writes the
+// marker that the coordinator had decided on. It reads that decision directly from __transaction_state, because the
+// coordinator's API describes only a producer's latest transaction, and is unavailable until that topic has leaders.
 package txn
 
 import (
@@ -22,16 +23,16 @@ import (
 // StateTopic is the log of the transaction coordinators.
 const StateTopic = "__transaction_state"
 
-// Outcome is what the coordinator has made of a transaction.
+// Outcome is the coordinator's decision on a transaction.
 type Outcome string
 
 // The outcomes.
 const (
 	Committed Outcome = "committed"
 	Aborted   Outcome = "aborted"
-	// Ongoing transactions end when their producer says so, or after its transaction.timeout.ms.
+	// Ongoing means that the transaction ends when its producer commits or aborts, or after transaction.timeout.ms.
 	Ongoing Outcome = "ongoing"
-	// Unknown transactions have no decision that is provably theirs in the records that were read.
+	// Unknown means that no decision in the coordinator's log could be matched to the transaction with certainty.
 	Unknown Outcome = "unknown"
 )
 
@@ -44,7 +45,7 @@ type Marker struct {
 	Time          int64
 	Committed     bool
 	ProducerEpoch int16
-	// LeaderEpoch is that of the partition, and CoordinatorEpoch that of the author's partition of [StateTopic].
+	// LeaderEpoch is the partition's leader epoch. CoordinatorEpoch is the epoch of the coordinator that sent the marker.
 	LeaderEpoch, CoordinatorEpoch int32
 }
 
@@ -54,7 +55,7 @@ type Transaction struct {
 	ProducerID    int64 `json:"producerId"`
 	ProducerEpoch int16 `json:"producerEpoch"`
 	FirstOffset   int64 `json:"firstOffset"`
-	// LeaderEpoch is that of its first batch.
+	// LeaderEpoch is the leader epoch of the transaction's first batch.
 	LeaderEpoch int32 `json:"-"`
 	// FirstOfEpoch is set if the producer had written no records to the partition in this epoch before.
 	FirstOfEpoch bool `json:"-"`
@@ -66,27 +67,30 @@ type Transaction struct {
 // Is reports whether both describe the same transaction, although maybe at different times.
 func (t Transaction) Is(other Transaction) bool { return t.key() == other.key() }
 
-// key has the fields that never change.
+// key returns a copy with only the fields that identify the transaction.
 func (t Transaction) key() Transaction {
 	return Transaction{PartitionID: t.PartitionID, ProducerID: t.ProducerID, FirstOffset: t.FirstOffset}
 }
 
-// attempt is a transaction as its coordinator knows it. Times are Unix milliseconds, by the coordinator's clock.
+// attempt is a transaction as recorded in the coordinator's log, whereas a [Transaction] comes from a data partition.
+// The two share no identifier, so [history.identify] has to match them. Times are Unix milliseconds, by the
+// coordinator's clock.
 type attempt struct {
 	start      int64
 	epoch      int16
 	partitions map[kafka.PartitionID]bool
 	outcome    Outcome
-	// Its markers were written between these two times, which are 0 until they are known.
+	// The markers were written between decided and completed. Each is 0 if it is unknown.
 	decided, completed int64
 	// ownsEpoch is set from transaction version 2 on (KIP-890), where each transaction has its own producer epoch.
 	ownsEpoch bool
-	// A coordinator that has lost an abort takes the producer's next transaction for the rest of this one. If it has
-	// committed that, the attempt stands for two transactions with different outcomes.
+	// lostAbort is set if an abort is among the lost records, and keptCommit if the current log contains a commit. If both
+	// are set, the coordinator mistook the producer's next transaction for a continuation of the aborted one, and the
+	// attempt represents two transactions with different outcomes.
 	lostAbort, keptCommit bool
-	// ongoingAtLoss is set if it has no decision in the coordinator's log up to the truncation offset.
+	// ongoingAtLoss is set if the transaction was undecided at the offset from which the coordinator lost records.
 	ongoingAtLoss bool
-	// first is its oldest known record.
+	// first is the attempt's oldest known record.
 	first origin
 }
 
@@ -94,11 +98,11 @@ type attempt struct {
 type history struct {
 	// id is the transactional ID.
 	id string
-	// lostNothing is set if its coordinator is known, and that log has not been truncated.
+	// lostNothing is set if the producer's coordinator is known, and has lost no records.
 	lostNothing bool
 	// createdIn is the coordinator epoch in which the producer ID was handed out.
 	createdIn kafka.Value[int32]
-	// attempts are indexed by their start.
+	// attempts is keyed by start time.
 	attempts map[int64]*attempt
 	// active is the transaction for which the coordinator will still write markers, or nil.
 	active *attempt
@@ -107,11 +111,12 @@ type history struct {
 	// markerEpoch is the producer epoch that the markers of active will have. Aborting an ongoing transaction bumps the
 	// epoch.
 	markerEpoch int
-	// completeFrom is the first producer epoch of which compaction has removed no transaction.
+	// completeFrom is the lowest producer epoch from which compaction has not removed any transaction.
 	completeFrom int
 }
 
-// Ledger has the transactions of some producers. Several logs may be added concurrently.
+// Ledger holds the transaction history of selected producers, as read from [StateTopic]. Several partitions may be
+// added concurrently.
 type Ledger struct {
 	mu        sync.Mutex
 	producers map[int64]*history
@@ -126,8 +131,8 @@ func NewLedger(producers []int64) *Ledger {
 	return l
 }
 
-// Reader returns a function that adds the batches of one partition of [StateTopic], in order. With lost, they are
-// records that the present coordinator does not have. Its errors wrap [recordbatch.ErrCorrupt].
+// Reader returns a function that adds the batches of one partition of [StateTopic], in order. Set lost if the current
+// coordinator lacks these batches. The function's errors wrap [recordbatch.ErrCorrupt].
 func (l *Ledger) Reader(lost bool) func(recordbatch.Batch) error {
 	return l.reader(lost, math.MaxInt64)
 }
@@ -280,7 +285,8 @@ func (a *attempt) decide(state kmsg.TransactionState, record origin) (complete b
 	return complete
 }
 
-// Outcome returns the coordinator's decision, if that is the same for all of its transactions that t can be.
+// Outcome returns the coordinator's decision on t. If t matches several transactions in the coordinator's log, a
+// decision is returned only if they all agree.
 func (l *Ledger) Outcome(t Transaction) Outcome {
 	h := l.producers[t.ProducerID]
 	outcomes := lo.Uniq(lo.Map(h.identify(t), func(a *attempt, _ int) Outcome { return h.outcomeOf(a, t) }))
@@ -299,23 +305,24 @@ func (h *history) outcomeOf(a *attempt, t Transaction) Outcome {
 	case a == nil, a.lostAbort && a.keptCommit:
 		return Unknown
 	case (a.first.lost || a.first.afterLoss) && !h.isSame(a, t):
-		return Unknown // it may be from the other side of a loss
+		return Unknown // the attempt may be another transaction that reused the epoch
 	}
 	return a.outcome
 }
 
-func (a *attempt) fits(t Transaction) bool {
+func (a *attempt) matches(t Transaction) bool {
 	return a.epoch == t.ProducerEpoch && a.partitions[t.PartitionID]
 }
 
-// isSame reports whether no loss can separate an attempt from a transaction that it fits. A coordinator that has lost
-// records hands out the same producer epochs again. But every loss begins a leader epoch, so it is enough that both
-// began in the leader epochs of the previous marker.
+// isSame reports whether a matching attempt and t certainly began with no loss of records between them. This matters
+// because a coordinator that has lost records assigns the same producer epochs again. Every loss starts a new leader
+// epoch, so it is enough that neither the partition's epoch nor the coordinator's has changed since t's previous
+// marker.
 func (h *history) isSame(a *attempt, t Transaction) bool {
 	if a.first.afterLoss {
 		return false // an old site with a quorum of its own can have reached the same leader epochs
 	}
-	if t.FirstOfEpoch && t.ProducerEpoch == 0 { // it comes with the producer ID, so it is handed out only once
+	if t.FirstOfEpoch && t.ProducerEpoch == 0 { // epoch 0 comes with a new producer ID, and is never reused
 		return h.createdIn == kafka.Known(a.first.coordinatorEpoch)
 	}
 
@@ -327,18 +334,19 @@ func (h *history) isSame(a *attempt, t Transaction) bool {
 // willEnd reports whether the coordinator is going to write a marker that ends t. The marker may be meant for a later
 // transaction of the same producer.
 func (h *history) willEnd(t Transaction) bool {
-	return h != nil && h.active != nil && h.active.fits(t)
+	return h != nil && h.active != nil && h.active.matches(t)
 }
 
-// isActive reports whether the coordinator is going to end t, and has no other transaction that t can be.
+// isActive reports whether the coordinator is going to end t, and t matches no other recorded attempt.
 func (h *history) isActive(t Transaction) bool {
 	return h.willEnd(t) && len(lo.Without(h.identify(t), h.active, nil)) == 0
 }
 
-// identify returns every attempt that t can be, and at least one: nil stands for an attempt without a record.
+// identify returns every attempt that could be t. The result is never empty. A nil element means that t could be an
+// attempt that is missing from the coordinator's log.
 //
 // Each attempt writes a marker to each of its partitions, so t is the first attempt after t's previous marker. Within
-// one producer epoch, only the clocks of two brokers tell which that is.
+// one producer epoch, that attempt can only be found by comparing the timestamps of two brokers.
 func (h *history) identify(t Transaction) []*attempt {
 	unrecorded := []*attempt{nil}
 	if h == nil {
@@ -346,12 +354,12 @@ func (h *history) identify(t Transaction) []*attempt {
 	}
 
 	all := slices.SortedFunc(maps.Values(h.attempts), inLogOrder)
-	candidates := lo.Filter(all, func(a *attempt, _ int) bool { return a.fits(t) })
+	candidates := lo.Filter(all, func(a *attempt, _ int) bool { return a.matches(t) })
 	if len(candidates) == 0 {
 		return unrecorded
 	}
 
-	// The first records need not be from the first attempt: one that has sent no record leaves only its marker.
+	// Even the epoch's first records can follow a marker, because an earlier attempt may have sent no records.
 	marker := t.Previous.Value
 	hasPredecessor := t.Previous.Known && marker.ProducerEpoch == t.ProducerEpoch && !candidates[0].ownsEpoch
 	complete := h.completeFrom <= int(t.ProducerEpoch)
@@ -363,7 +371,7 @@ func (h *history) identify(t Transaction) []*attempt {
 	}
 
 	possible := successors(marker, candidates)
-	if !complete && candidates[0].mayFollow(marker) { // compaction may have removed the marker's author
+	if !complete && candidates[0].mayFollow(marker) { // the marker's attempt may have been compacted away
 		possible = append(possible, candidates[0])
 	}
 
@@ -374,11 +382,11 @@ func (h *history) identify(t Transaction) []*attempt {
 	return possible
 }
 
-// successors returns the attempts that follow a possible author of the marker. The last attempt is followed by nil,
-// because the coordinator may have lost the next one.
+// successors finds each attempt that may have written the marker, and returns the attempt after it. The last attempt is
+// followed by nil, because the coordinator may have lost the next one.
 func successors(marker Marker, attempts []*attempt) (next []*attempt) {
 	precedes := func(a *attempt) bool { return a.mayHaveWritten(marker) }
-	if !slices.ContainsFunc(attempts, precedes) { // an earlier recovery wrote it
+	if !slices.ContainsFunc(attempts, precedes) { // an earlier recovery wrote the marker
 		precedes = func(a *attempt) bool { return a.start <= marker.Time+maxSkewMs }
 	}
 
@@ -394,7 +402,8 @@ func successors(marker Marker, attempts []*attempt) (next []*attempt) {
 	return next
 }
 
-// inLogOrder uses no times, because a clock can be set back, and the next coordinator has another clock.
+// inLogOrder orders attempts by their position in the coordinator's log. Timestamps are unreliable, because a clock can
+// be set back, and each coordinator has its own clock.
 func inLogOrder(a, b *attempt) int {
 	return cmp.Or(
 		cmp.Compare(a.first.coordinatorEpoch, b.first.coordinatorEpoch),

@@ -14,8 +14,9 @@ import (
 	"observer-patch/internal/cluster/kafka/recordbatch"
 )
 
-// A commit marker publishes all open records of its producer ID, whatever their epoch. If a partition has lost an abort
-// marker, the producer's next commit therefore publishes the aborted records. This file prevents and detects that.
+// A commit marker publishes all open records of its producer ID, whatever their epoch, meaning that read_committed
+// consumers can see them. If a partition has lost an abort marker, the producer's next commit therefore publishes the
+// aborted records. This file prevents and detects that.
 
 // MustAbort reports that the transaction has records which a commit marker would wrongly publish.
 func (o Open) MustAbort() bool { return o.Hanging && !o.IsEmpty() && o.Outcome != Committed }
@@ -79,7 +80,7 @@ func (t Outdated) addPartitions(ctx context.Context, client *kafka.Client, produ
 
 	for _, topic := range resp.(*kmsg.AddPartitionsToTxnResponse).Topics {
 		for _, p := range topic.Partitions {
-			if p.ErrorCode != kerr.OperationNotAttempted.Code { // another partition has the reason
+			if p.ErrorCode != kerr.OperationNotAttempted.Code { // this code only means that another partition failed
 				err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
 			}
 		}
@@ -87,13 +88,13 @@ func (t Outdated) addPartitions(ctx context.Context, client *kafka.Client, produ
 	return err
 }
 
-// Published is a transaction that has got a commit marker, although its coordinator has not committed it.
+// Published is a transaction that was ended by a commit marker, although its coordinator did not commit it.
 type Published struct {
 	Transaction
 	MarkerOffset int64 `json:"markerOffset"`
 }
 
-// FindPublished returns the watched transactions that were committed by accident. open has the watched transactions
+// FindPublished returns the watched transactions that were committed by accident. open lists the watched transactions
 // that still have no marker, or whose partition has no [Search.Source].
 //
 // It needs READ on their topics, and on [StateTopic].

@@ -15,7 +15,7 @@ import (
 func TestALiveCoordinatorWritesTheLostAbortMarker(t *testing.T) {
 	tests := []struct {
 		name string
-		// fences is how often the same finding is acted on. Each time supersedes the producer epoch that it has.
+		// fences is how often Fence is called with the same input. After the first call, its producer epoch is outdated.
 		fences int
 	}{
 		{name: "in the producer's epoch", fences: 1},

@@ -14,7 +14,7 @@ import (
 	jks "github.com/pavlo-v-chernykh/keystore-go/v4"
 )
 
-// parseJKS requires that data is longer than the magic number and the digest.
+// parseJKS reads a JKS or JCEKS store. data must be longer than the magic number and the digest together.
 func parseJKS(data []byte, password *string) (*Store, error) {
 	body, digest := data[:len(data)-sha1.Size], data[len(data)-sha1.Size:]
 	if password != nil && !bytes.Equal(digest, jksDigest(*password, body)) {

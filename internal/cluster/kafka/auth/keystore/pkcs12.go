@@ -68,9 +68,10 @@ func parsePKCS12Key(data []byte, password string) (*Store, error) {
 	}
 	store := &Store{keys: []keyEntry{{chain: rawCertificates(chain), decrypt: decrypt}}}
 
-	// go-pkcs12 does not return the attributes of certificates, but ToPEM reports the first that it does not know. In a
-	// store from keytool, every certificate outside the key's chain is a trusted entry.
-	// An issuer that occurs only once could be either.
+	// go-pkcs12 does not return the attribute that marks a certificate as trusted. However, the error from ToPEM mentions
+	// the first attribute that ToPEM does not know, which reveals whether keytool has marked any certificate. In such a
+	// store, every certificate outside the key's chain is trusted. An issuer that occurs only once is ambiguous, because
+	// it could be part of the chain or a trusted entry.
 	isUnambiguous := len(chain) == 1 || slices.ContainsFunc(rest, chain[len(chain)-1].Equal)
 	_, err = pkcs12.ToPEM(data, password) //nolint:staticcheck // deprecated for its output, which is not used
 	switch {
@@ -78,7 +79,7 @@ func parsePKCS12Key(data []byte, password string) (*Store, error) {
 	case strings.Contains(err.Error(), oidJavaTrusted) && isUnambiguous:
 		store.trusted = rawCertificates(rest)
 	default:
-		store.trustErr = unsupported(errors.New("its trusted certificates cannot be told from the chain of its key"))
+		store.trustErr = unsupported(errors.New("its trusted certificates cannot be distinguished from its key's chain"))
 	}
 	return store, nil
 }
@@ -99,7 +100,7 @@ func splitChain(key crypto.PrivateKey, certs []*x509.Certificate) (chain, rest [
 	return chain, certs
 }
 
-// isSignedByOwnKey tells a root from a certificate that only has the same name as its issuer.
+// isSignedByOwnKey distinguishes a root certificate from one that merely has the same name as its issuer.
 func isSignedByOwnKey(c *x509.Certificate) bool {
 	return c.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) == nil
 }
