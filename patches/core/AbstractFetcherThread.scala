@@ -24,7 +24,7 @@ def succeeded(tp: TopicPartition): Boolean =
 if (isRunning) onFetchResponse(sessionPartitions.keySet, succeeded)
 // endregion
 
-// region divergence/declare: lets a subclass query the leader without the lock; returns the partitions to retry
+// region divergence/declare: lets a subclass query the leader before locking; returns the partitions to retry
 protected def examineDivergence(answers: Map[TopicPartition, EpochEndOffset]): Iterable[TopicPartition] = Nil
 
 // endregion

@@ -1,7 +1,7 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 // Hunks for upstream's KafkaApis.scala; see anchors/KafkaApis.yaml.
 
-// region isolation: a broker that is cut off from the cluster sends clients elsewhere; see ObserverIsolation
+// region isolation: a broker that is cut off from the cluster turns clients away; see ObserverIsolation
 case _ if ObserverIsolation.isPossible &&
   replicaManager.observerIsolation.disconnects(request.context, request.body()) =>
   requestChannel.closeConnection(request, java.util.Collections.emptyMap())

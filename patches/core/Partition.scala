@@ -41,7 +41,7 @@ private def isFollowerCaughtUp(replicaId: Int): Boolean = leaderLogIfLocal.exist
 
 // endregion
 
-// region isr/demotion: removes unneeded observers from the ISR; with handOver, a leading observer also steps down
+// region isr/demotion: removes unneeded observers from the ISR; with handOver, an observer also resigns as leader
 def maybeDemoteObservers(handOver: Boolean): Unit = {
   def surplus = observerIsr.surplus(observerRoles).toSet
   def isDue = isLeader && (surplus.nonEmpty || handOver && observerIsr.shouldHandOver(observerRoles))
@@ -157,7 +157,7 @@ truncationGuard.onPartitionState(leaderEpoch, leaderReplicaIdOpt.exists(_ >= 0),
 
 // endregion
 
-// region failover-offset/declare: returns the first offset that a failover lost from a log that ends in lastEpoch
+// region failover-offset/declare: for a log whose last epoch is lastEpoch, the first offset lost in a failover
 def lostFrom(lastEpoch: Int): Long = failoverAfter(lastEpoch).fold(Long.MaxValue)(_.getValue.longValue)
 
 private def failoverAfter(lastEpoch: Int) = topicId.filter(_ => ObserverReplicas.of(topic).isConfigured)
@@ -196,7 +196,7 @@ private def restoreEpochs(log: UnifiedLog): Unit = Option(log.leaderEpochCache).
 
   val forgotten = scala.collection.mutable.LinkedHashMap.empty[Int, EpochEntry]
   log.logSegments(from, until).forEach { segment =>
-    // Older formats have no epochs, and would be read in full at every start.
+    // Stop at message formats v0 and v1. They have no epochs, so the whole log would be scanned at every startup.
     segment.log.batches.iterator.asScala.takeWhile(batch => batch.magic >= 2 && batch.baseOffset < until).foreach { batch =>
       val epoch = batch.partitionLeaderEpoch
       if (epoch >= 0 && batch.lastOffset >= from)
@@ -218,7 +218,7 @@ try {
 }
 // endregion
 
-// region release: truncates the diverged records (the tail) if an operator approved (released) it and it is safe
+// region release: truncates the diverged records (the "tail") once they are saved and an operator has approved
 def tailOf(stop: ObserverTruncationGuard.Stop): ObserverTruncationGuard.Tail = {
   import ObserverTruncationGuard.Tail
   // The cleaner never reads the active segment.
@@ -275,7 +275,7 @@ observerWriteGate.onFetch(replica.brokerId, followerFetchOffsetMetadata.messageO
 
 // endregion
 
-// region write-gate: enforce the lag limit and lease, except on transaction markers (retried without backoff)
+// region write-gate: enforce the lag limit and the lease; exempt transaction markers, whose retries have no backoff
 val isMarker = origin == AppendOrigin.COORDINATOR && Option(records.firstBatch).exists(_.isControlBatch)
 if (!isMarker) observerWriteGate.checkAppend(requiredAcks == -1)
 

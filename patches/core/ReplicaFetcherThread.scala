@@ -45,7 +45,7 @@ private def guardTruncation(tp: TopicPartition, state: OffsetTruncationState, ma
   val committed = state.offset < log.highWatermark
   // Check the failover's recorded offset, because the local high watermark can be seconds old after a crash.
   val awaitsSalvage = partition.isObserver(brokerConfig.brokerId) && partition.lostFrom(lastEpoch) < log.logEndOffset
-  // A leader that replicated a compacted log can lack whole epochs without having lost an offset.
+  // Compaction can remove all records of an epoch, so the leader can lack an epoch without having lost data.
   val explainedByCompaction = log.config.compact && leaderEpochEnds.get(tp).exists(_ >= log.highWatermark)
   val action =
     if (!removesRecords) Truncation.DISCARD
@@ -91,7 +91,7 @@ private def guardTruncation(tp: TopicPartition, state: OffsetTruncationState, ma
 
 // endregion
 
-// region release: truncates and resumes a stopped replica through the manager, as this thread may have exited
+// region release: truncates a stopped replica; the fetcher manager resumes it, as this thread may have exited
 private def truncateAndFollow(partition: kafka.cluster.Partition, offset: Long): Unit = {
   val tp = partition.topicPartition
   warn(s"Truncating $tp to offset $offset, because it was released")

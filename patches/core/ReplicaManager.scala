@@ -7,7 +7,7 @@
 ObserverReplicas.ofCluster()
 // endregion
 
-// region isr-eviction: periodically remove unneeded observers from the ISR, and make leading observers step down
+// region isr-eviction: periodically remove unneeded observers from the ISR, and make observers resign as leaders
 onlinePartition(topicPartition).foreach(_.maybeDemoteObservers(handOver = true))
 // endregion
 
@@ -81,7 +81,7 @@ ObserverState.register(config.brokerId, "diverged", entries => onlinePartitionsI
 
 // endregion
 
-// region release: truncates replicas that an operator approved ("released"); the lock prevents leader changes
+// region release: performs the truncations that an operator has approved; the lock prevents leader changes
 private def forEachStoppedReplica(action: Partition => Unit): Unit =
   onlinePartitionsIterator.filter(_.truncationGuard.isStopped).foreach { stopped =>
     replicaStateChangeLock.synchronized(onlinePartition(stopped.topicPartition).foreach(action))

@@ -11,6 +11,6 @@ ObserverConfig.update(
 ObserverLeaseClock.onPublished(time, image.offset(), image.provenance().lastContainedLogTimeMs());
 // endregion
 
-// region lease-terms: record lease changes before publishing, so they are never reported as confirmed too early
+// region lease-terms: record lease changes before publishing, or other brokers could appear to have applied them
 ObserverLeaseTerms.onImage(delta, image, manifest.type() == LoaderManifestType.SNAPSHOT);
 // endregion

@@ -29,7 +29,7 @@ public final class ObserverConfig {
     public static final String PREFIX = "observer.";
     static final Logger LOG = LoggerFactory.getLogger("kafka.observers");
 
-    /** The scope of the settings that are not overrides. No topic has this name. */
+    /** The scope of the settings that apply to all topics. The empty string is never a topic name. */
     static final String DEFAULTS = "";
     private static final String SETTINGS =
         Arrays.stream(Setting.values()).map(setting -> setting.key).collect(Collectors.joining("|"));
@@ -162,7 +162,10 @@ public final class ObserverConfig {
         });
     }
 
-    /** Rejects a legacy AlterConfigs request that would delete all observer configs, or a note, by omitting them. */
+    /**
+     * Rejects a legacy AlterConfigs request that omits, and would therefore delete, all observer configs or any
+     * observer.note.* config.
+     */
     public static void validateRetained(Set<String> before, Set<String> after, Set<String> altered) {
         if (hasObserverKey(before) && !hasObserverKey(after) && !hasObserverKey(altered)) {
             throw new ConfigException("This request omits, and would delete, all observer.* configs. " +

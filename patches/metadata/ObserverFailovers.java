@@ -9,7 +9,7 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * The offsets from which recent failovers lost records. observerctl stores them in the cluster defaults
+ * The first lost offsets of each recent failover. observerctl stores them in the cluster defaults
  * observer.note.failovers.N until the recovery is finished. A long list is split across several values of N.
  *
  * <p>Brokers cannot always derive these offsets from their logs. A leader does not know where an epoch began if those

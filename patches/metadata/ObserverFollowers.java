@@ -15,7 +15,7 @@ import static org.apache.kafka.metadata.observer.ObserverLeaseClock.NEVER;
 final class ObserverFollowers {
     static final class Follower {
         final int brokerId;
-        /** The follower has every record that was appended until this time. */
+        /** The follower has every record that was appended up to this time. */
         volatile long caughtUpMs = NEVER;
         /** The follower is known to have fetched from this leader after this time. */
         volatile long followedMs = NEVER;
@@ -52,7 +52,10 @@ final class ObserverFollowers {
     final ObserverRoles roles;
     /** Every replica but the local one. */
     final Follower[] all;
-    /** The followers on active brokers. Without recent metadata, a leader keeps its lease only while all fetch. */
+    /**
+     * The followers whose brokers are registered, and neither fenced nor shutting down. A leader without recent
+     * metadata keeps its lease only while all of these followers fetch from it.
+     */
     final Follower[] active;
     /** The leader requires one of these replicas to be within the lag limit. Empty if the limit does not apply. */
     private final Follower[] remoteCopies;

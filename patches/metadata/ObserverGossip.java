@@ -76,7 +76,7 @@ public final class ObserverGossip {
     final Broker broker;
     private final int brokerId;
     private final Map<Integer, Long> appliedOffsets = new ConcurrentHashMap<>();
-    /** By leader: when it last answered, and when it last reported being cut off. */
+    /** For each leader, when it last responded, and when it last reported being cut off (see isCutOff). */
     private final Map<Integer, Long> answeredMs = new ConcurrentHashMap<>();
     private final Map<Integer, Long> cutOffMs = new ConcurrentHashMap<>();
     /** Maps each follower to a time after which it is known to have fetched from this broker. */
@@ -92,7 +92,7 @@ public final class ObserverGossip {
         return config.uses(Setting.LEASE_MS) || config.uses(Setting.MAX_LAG_MS);
     }
 
-    /** The follower's side, for one fetcher thread. */
+    /** Handles the follower's side of the exchange. Each fetcher thread has its own instance. */
     public final class Fetcher {
         private final int leaderId;
         private long askedMs = NEVER;
@@ -135,7 +135,10 @@ public final class ObserverGossip {
             }
         }
 
-        /** Subtracts each lag from askedMs. The leader measured it later, so the lag is never underestimated. */
+        /**
+         * Records when each remote copy was last caught up, by subtracting its lag from the time of the request. The
+         * leader measured the lag after that time, so the result never makes a copy seem more recent than it is.
+         */
         private void mergeRemoteCopies(Struct topic) {
             for (Object element : topic.getArray("remote_copies")) {
                 Struct copy = (Struct) element;
@@ -230,12 +233,15 @@ public final class ObserverGossip {
             .anyMatch(follower -> fetchingMs.getOrDefault(follower.brokerId, NEVER) < leaseStartMs);
     }
 
-    /** Whether a leader has answered since a time, and has not reported being cut off since then. */
+    /** Whether a leader has responded since timeMs, and has not reported being cut off since then. */
     boolean isLeadingSince(int leaderId, long timeMs) {
         return answeredMs.getOrDefault(leaderId, NEVER) >= timeMs && cutOffMs.getOrDefault(leaderId, NEVER) < timeMs;
     }
 
-    /** Describes the remote copy with the least lag, or returns null if the follower would not need it as leader. */
+    /**
+     * Describes the remote copy with the least lag. Returns null if no lag limit applies, or if the follower is an
+     * observer in a rack without a full replica, because such a follower would not enforce the limit as leader.
+     */
     private Struct describeRemoteCopy(ObserverWriteGate gate, int followerId) {
         ObserverRoles roles = gate.replica.roles();
         boolean isStandby = roles.isObserver(followerId) && !roles.topic.isBesideFullReplica(roles, followerId);

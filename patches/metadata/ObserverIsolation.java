@@ -76,7 +76,7 @@ public final class ObserverIsolation {
             isIsolatedFor(OFFSETS_TOPIC);
     }
 
-    /** Removes the leaders from a part of a Metadata response, if they may have been replaced. */
+    /** Removes the leaders from one topic of a Metadata response, if they may have been replaced. */
     public void hideLeaders(RequestContext context, MetadataResponseTopic topic) {
         if (!mayTurnAway(context) || !isIsolatedFor(topic.name())) return;
 

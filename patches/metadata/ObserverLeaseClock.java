@@ -13,7 +13,7 @@ public final class ObserverLeaseClock {
     /** A time in the distant past that can be subtracted without overflow. */
     static final long NEVER = Long.MIN_VALUE / 2;
 
-    /** When the controllers wrote the newest published metadata, and its offset. */
+    /** The time at which the controllers wrote the newest published metadata, and the offset of that metadata. */
     static volatile long writtenMs = NEVER;
     static volatile long offset = -1;
     /** Holds NEVER until the next metadata image has been published, and then the time at which that happened. */

@@ -30,7 +30,7 @@ public abstract class ObserverList {
         return !contains(brokerId);
     }
 
-    /** Whether acks=all fails while all observers of a partition are far behind. */
+    /** Whether the topic has a lag limit, so that acks=all writes can fail while its observers are far behind. */
     boolean boundsLag() {
         return false;
     }

@@ -37,7 +37,10 @@ public final class ObserverPromotion extends ObserverIsr {
         return isHeld || fullReplicas < wantedIsrSize(roles) || super.keepsObservers(roles, fullReplicas);
     }
 
-    /** Call before a follower joins the ISR. Keeps promoted observers for holdMs, in case it drops out again. */
+    /**
+     * Call before a follower joins the ISR. If the follower is a returning full replica, promoted observers stay in the
+     * ISR for holdMs, in case that replica drops out again.
+     */
     public void onJoin(ObserverRoles roles, int follower) {
         int wanted = wantedIsrSize(roles);
         if (roles.isObserver(follower) || wanted == ALL || !lacksFullReplicas(roles, wanted)) return;

@@ -31,7 +31,7 @@ public final class ObserverReplicas extends ObserverList {
         return ObserverConfig.current().forTopic(topic);
     }
 
-    /** Returns the list of the topics that have no override. In ZooKeeper mode, that is every topic. */
+    /** Returns the observer list for topics without an override. In ZooKeeper mode, that is every topic. */
     public static ObserverReplicas ofCluster() {
         return of(ObserverConfig.DEFAULTS);
     }

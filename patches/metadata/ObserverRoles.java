@@ -26,7 +26,7 @@ public final class ObserverRoles {
     private final int fullBefore;
     private final int fullAfter;
 
-    /** @param replicas the assignment, which includes adding and removing */
+    /** @param replicas the assignment, including the replicas that are being added or removed */
     public ObserverRoles(ObserverReplicas topic, int[] replicas, int[] adding, int[] removing) {
         this.topic = topic;
         this.replicas = replicas;

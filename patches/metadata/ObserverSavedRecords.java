@@ -186,13 +186,16 @@ public final class ObserverSavedRecords {
                     Files.createLink(link, segment.file);
                 }
 
-                // Kafka may truncate any segment up to the cut in place, and appends to the last segment.
+                // Kafka may truncate segments that start at or before "cut" in place, and appends to the last one.
                 boolean isOuter = segment == segments.get(0) || segment == segments.get(segments.size() - 1);
                 if (isOuter || segment.baseOffset <= cut) modifiable.add(inode(segment.file));
             }
         }
 
-        /** Flushes the links, and replaces links to modifiable segments with copies, even if a crash left them. */
+        /**
+         * Flushes the saved files, and replaces each link to a segment that Kafka may modify with a copy. This includes
+         * links left by an earlier attempt that a crash interrupted.
+         */
         void complete() {
             try {
                 for (File partialCopy : list(logDir.toFile(), SUFFIX + TEMP_SUFFIX)) {
@@ -303,7 +306,7 @@ public final class ObserverSavedRecords {
         }
     }
 
-    /** Throws unless the bytes fit with a reserve, because a full disk would take the log directory offline. */
+    /** Throws unless the disk has room for the bytes plus a reserve, as a full log directory would go offline. */
     private static void requireSpace(File file, long bytes) throws IOException {
         long reserve = Math.min(file.getTotalSpace() / 20, (1L << 30) + 100 * bytes);
         if (file.getUsableSpace() < bytes + reserve) {
@@ -311,7 +314,10 @@ public final class ObserverSavedRecords {
         }
     }
 
-    /** Returns the position of the first batch that reaches an offset, or else the end of the last complete batch. */
+    /**
+     * Returns the position of the first batch whose last offset is at least the given offset. If there is no such
+     * batch, returns the end of the last complete batch.
+     */
     private static long positionOf(FileChannel segment, long startPosition, long offset) throws IOException {
         ByteBuffer header = ByteBuffer.allocate(HEADER_BYTES);
         long size = segment.size();
@@ -323,7 +329,7 @@ public final class ObserverSavedRecords {
             long next = position + LOG_OVERHEAD + length;
             // A preallocated segment ends with zeros.
             if (length <= 0 || next > size) break;
-            // Before format 2, a batch begins with its last offset.
+            // Before message format v2, the offset in the header is the last offset of the batch.
             int delta = header.get(MAGIC_POSITION) < 2 ? 0 : header.getInt(LAST_OFFSET_DELTA_POSITION);
             if (header.getLong(0) + delta >= offset) break;
             position = next;

@@ -58,7 +58,7 @@ public final class ObserverSettings {
     final Set<Integer> brokerIds;
     final Set<String> racks;
     final Promotion promotion;
-    /** The number of observers in a new partition. If OFF, every replica after the third; see ObserverPlacement. */
+    /** The number of observers in a new partition. If OFF, ObserverPlacement aims for three full replicas. */
     final int count;
     /** The lag of remote replicas above which the leader rejects acks=all writes; see ObserverWriteGate. */
     final int maxLagMs;

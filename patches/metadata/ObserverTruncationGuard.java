@@ -86,7 +86,7 @@ public final class ObserverTruncationGuard {
      * @param committed whether any of those records are below the local high watermark
      * @param lastEpoch the leader epoch at the end of the local log
      * @param uncleanElection the topic's unclean.leader.election.enable
-     * @param explainedByCompaction whether the leader lacks whole epochs, but no offset
+     * @param explainedByCompaction whether compaction, rather than data loss, can explain why the leader lacks an epoch
      */
     public Truncation onDivergence(ObserverRoles roles, int brokerId, boolean committed, int lastEpoch,
                                    boolean uncleanElection, boolean explainedByCompaction) {
@@ -150,7 +150,7 @@ public final class ObserverTruncationGuard {
         if (stopped != null) stopped.retry.accept(stopped);
     }
 
-    /** Whether a failed save prevents the truncation. Otherwise the replica rejoins, as it does on stock Kafka. */
+    /** Whether the replica must keep its log if saving fails. If false, it truncates as in unpatched Kafka. */
     public boolean mustSave(ObserverRoles roles) {
         return roles.observers().length > 0 || isRecoveryOpen(roles.topic.config);
     }

@@ -36,7 +36,10 @@ public final class ObserverWriteGate {
         /** A monotonic clock. */
         long nowMs();
 
-        /** When, on that clock, the controllers wrote the newest metadata that this broker has applied. */
+        /**
+         * The time, on the nowMs clock, at which the controllers wrote the newest metadata that this broker has
+         * applied.
+         */
         default long metadataTimeMs() {
             return ObserverLeaseClock.writtenMs;
         }
