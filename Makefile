@@ -1,8 +1,8 @@
-# observer-patch for Apache Kafka. Two targets do all the set-up: kafka and test.
+# observer-patch for Apache Kafka. Start with 'make kafka' or 'make test', which install their own prerequisites.
 
 VERSION ?= 4.1.0
 ARGS    ?=
-# The tests read the release from the environment.
+# The tests read the Kafka version from the environment.
 export VERSION
 
 # Resolved when first used: installs what is missing and prints the Go command.
@@ -10,11 +10,11 @@ GO = $(or $(GO_COMMAND),$(eval GO_COMMAND := $(shell ci/prerequisites))$(GO_COMM
 STAMP = -ldflags "-X main.stamp=$(shell git rev-parse --short=12 HEAD 2>/dev/null)$(shell git diff --quiet HEAD -- ':!evidence' 2>/dev/null || echo -dirty)"
 TOOL = bin/observer-patch
 OBSERVERCTL = bin/observerctl
-# Go's cache then serves every clone, and programs and logs have no path of the machine.
+# -trimpath lets all clones share Go's build cache, and keeps local paths out of programs and logs.
 export GOFLAGS += -trimpath
-# The product is static. One setting for all targets lets them share their compiled packages.
+# The programs are statically linked. Disabling cgo for all targets lets them share compiled packages.
 export CGO_ENABLED = 0
-# Go's tools, and the tests, collect garbage less often: a third less processor time.
+# Collecting garbage less often saves a third of the CPU time of Go's tools and the tests.
 export GOGC ?= 1000
 export GOMEMLIMIT ?= 1GiB
 
@@ -22,29 +22,29 @@ ifeq ($(origin version),command line)
 $(error write VERSION=$(version), in capital letters)
 endif
 
-# Installs the groups of ci/prerequisites that tests need. Outside CI, a failure only makes those tests report a skip.
+# Installs the given groups of ci/prerequisites. Outside CI, a failure is ignored, and the affected tests are skipped.
 install-for-tests = ci/prerequisites $(1) >/dev/null || [ "$$CI" != true ]
-# Runs a command with this Go first on PATH, and without looking for it again.
+# A command prefix that puts $(GO) first on PATH, and stops nested make calls from searching for Go again.
 WITH_GO = PATH="$(dir $(GO)):$$PATH" GO_COMMAND=$(GO)
 # gotestsum, the linters and the plots have a module of their own, so that go.mod lists only what the product and its tests import.
 GO_TOOL = $(GO) tool -modfile ci/tools/go.mod
-# list-targets MAKEFILE
+# $(call list-targets,FILE) prints the help lines of a makefile.
 list-targets = sed -n 's/^\#\# //p' $(1) | awk -F ': ' '{ printf "%-18s %s\n", $$1, substr($$0, length($$1) + 3) }'
 
 .PHONY: kafka build quick test test-ci test-race test-all lint update bench docs evidence release clean help
 
-## kafka: build the patched jars of a release into dist/ (make kafka VERSION=4.1.0)
+## kafka: build the patched jars of a Kafka version into dist/ (make kafka VERSION=4.1.0)
 kafka: build
 	$(TOOL) apply --version '$(VERSION)' --install-gradle 'ci/prerequisites gradle' $(ARGS)
-	@echo 'The programs are in bin/. Read docs/tutorial/first-failover.md, or docs/how-to/minimal-profile.md for the minimal profile.' >&2
+	@echo 'The programs are in bin/. Read docs/operate/tutorial.md, or docs/ship/minimal-profile.md for the minimal profile.' >&2
 
 ## build: observer-patch and observerctl, in bin/
 # Programs that 'make binary-ARCH' has built are kept up to date, so that an image never gets an older observerctl.
 build: $(patsubst $(OBSERVERCTL)-linux-%,binary-%,$(wildcard $(OBSERVERCTL)-linux-amd64 $(OBSERVERCTL)-linux-arm64))
 	$(GO) build $(STAMP) -o bin/ ./cmd/...
 
-## quick: the tests that need neither Java nor a network; after every edit
-# Linking is much of the time, so this leaves out the packages whose tests are all in other suites.
+## quick: the tests that need neither Java nor a network; run them after every edit
+# Linking takes much of the time, so skip the packages whose tests all belong to other suites.
 quick:
 	@selection=$$(ci/select-tests test) && $(GO) test -short -vet=off -timeout 5m $(ARGS) $$(echo "$$selection" | grep '^\./')
 
@@ -54,7 +54,7 @@ test:
 	$(GO) run ./ci/stock prefetch '$(VERSION)'
 	$(WITH_GO) ci/test test $(ARGS)
 
-## test-ci: what CI adds: the tutorial, the drills on the model, six tests on clusters, and short tests that need root
+## test-ci: what CI adds: the tutorial, simulated incidents, six cluster tests, and short tests that need root
 test-ci:
 	$(call install-for-tests,tests containers promtool)
 	$(WITH_GO) ci/test ci $(ARGS)
@@ -68,7 +68,7 @@ test-race:
 test-all:
 	ci/test-all test test-ci test-race $(SHARDS:%=test-%)
 
-## lint: golangci-lint (layers included), actionlint and a tidy go.mod
+## lint: run golangci-lint and actionlint, and check that go.mod is tidy
 # Each clone has its own cache, because cached findings refer to the files of the clone in which they were made.
 lint:
 	ci/prerequisites lint >/dev/null
@@ -77,7 +77,7 @@ lint:
 	$(GO) mod tidy -diff
 	$(GO) -C ci/tools mod tidy -diff
 
-## update: after any change, relock the targets that CI builds, and rewrite golden files, pages and figures
+## update: after any change, update outputs.lock for the versions that CI builds, and regenerate golden files and docs
 update: build
 	$(TOOL) apply --no-gradle 3.9.2 4.1.0 --profile all --out bin/update --update-outputs-lock outputs.lock
 	$(MAKE) regenerate GO_COMMAND=$(GO)
@@ -91,22 +91,22 @@ bench: build
 	ci/prerequisites gradle >/dev/null
 	ci/bench $(TOOL) $(OBSERVERCTL) $(GO)
 	$(GO) test -timeout 1h -run '^$$' -bench Release -benchtime 1x ./test/bench/release
-	@echo 'The bounds are 3 s for an unchanged recipe, and 1.2 times image alone for a new base.'
+	@echo 'The limits are 3 s for an unchanged recipe, and 1.2 times the duration of "image" for a new base.'
 	$(GO) test -timeout 1h -run '^$$' -bench DemoUp -benchtime 1x ./test/e2e/tutorial
-	@echo 'The bounds for demo up are 45 s and 3 GB.'
+	@echo 'The limits for demo up are 45 s and 3 GB.'
 	ci/bench-watch $(OBSERVERCTL) $(GO)
 	$(GO) test -timeout 1h -run '^$$' -bench 'ObserverCheck|Fencing' -benchtime 1x ./test/patch
 	$(LONG_TEST) -run TestSwitchover ./test/e2e/operate >bin/switchover.log
-	@echo 'Switchovers on four local brokers, under traffic. The bound is 5 s.'
+	@echo 'Switchovers on four local brokers, under traffic. The limit is 5 s.'
 	@grep 'partitions led from' bin/switchover.log
 	$(GO) test -timeout 1h -count 1 -v ./test/bench/failover -measure >bin/failover.log
 	@grep -e '^|' -e '^The bound' bin/failover.log
 	ci/prerequisites clients >/dev/null
 	$(LONG_TEST) -run TestClientsLeave ./test/e2e/fencing >bin/clients.log
-	@echo 'From the end of a failover by lease, with default client settings. The bound is 30 s.'
+	@echo 'From the end of a failover by lease, with default client settings. The limit is 30 s.'
 	@grep -e '^ *|' -e 'SKIP' bin/clients.log
 	$(LONG_TEST) -run TestQuorumRecovery ./test/e2e/quorum >bin/quorum.log
-	@echo "From the start of 'quorum recover', with 1 of 3 controllers and Kafka's default timeouts. The bound is 30 s."
+	@echo "From the start of 'quorum recover', with 1 of 3 controllers and Kafka's default timeouts. The limit is 30 s."
 	@grep 'first acknowledgment after' bin/quorum.log
 	$(GO) test -timeout 1h -count 1 -v -run TestPlanningTime ./test/bench/layout -measure >bin/layout.log
 	@grep -e '^|' -e '^The bound' bin/layout.log
@@ -115,15 +115,15 @@ bench: build
 	$(GO) test -timeout 1h -count 1 -v -run TestLatencyOverhead ./test/bench/overhead -measure >bin/overhead.log
 	@grep -e '^|' -e 'SKIP' bin/overhead.log
 
-## docs: the pages as a site with search, in bin/site; a broken link is an error
+## docs: build the documentation site in bin/site; a broken link is an error
 docs:
 	ci/prerequisites docs >/dev/null
 	python3 -m venv bin/venv
 	bin/venv/bin/pip install -q zensical==0.1.6
 	bin/venv/bin/zensical build --clean --strict
 
-## evidence: record what a release requires in evidence/ and outputs.lock; takes hours, and resumes if interrupted
-# The lock has a make of its own, because the other parts need a binary that embeds the new outputs.lock.
+## evidence: record the test results that a release requires, and complete outputs.lock; takes hours, and resumes if interrupted
+# evidence-lock runs in a separate make, because the later steps need a binary that embeds the new outputs.lock.
 evidence:
 	$(MAKE) evidence-lock GO_COMMAND=$(GO)
 	parts=$$($(LAB) parts) && $(MAKE) --jobs=1 --keep-going $$parts GO_COMMAND=$(GO)

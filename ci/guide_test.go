@@ -24,10 +24,10 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// guideBlocks returns the two code blocks that the reader copies from a section of docs/how-to/offline.md.
+// guideBlocks returns the two code blocks that the reader copies from a section of docs/start/build.md.
 func guideBlocks(t *testing.T, heading string) (first, second string) {
 	t.Helper()
-	page, err := os.ReadFile("../docs/how-to/offline.md")
+	page, err := os.ReadFile("../docs/start/build.md")
 	require.NoError(t, err)
 	_, section, _ := strings.Cut(string(page), "\n## "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")
@@ -56,7 +56,8 @@ func newUserEnv(home string) []string {
 func TestGuideMavenMirror(t *testing.T) {
 	tier.Shard(t, "deploy")
 	settings, commands := guideBlocks(t, "Corporate Maven mirror")
-	// The mirror serves the local Maven repository, which a run with an empty cache completes.
+	// The mirror serves the local Maven repository. A run with an empty cache first downloads any missing artifacts into
+	// it.
 	out, err := runIn(t, t.TempDir(), []string{cache.Variable + "=" + t.TempDir()}, "sh", "-ec", commands)
 	require.NoError(t, err, out)
 	files := http.FileServer(http.Dir(maven.LocalRepositories()[0]))
@@ -113,7 +114,7 @@ func TestGuideAirGap(t *testing.T) {
 	env := append(newUserEnv(t.TempDir()), "PATH="+bin, "JAVA_HOME="+maventest.JDK(t).Home)
 	out, err = runIn(t, isolated, env, append(isolate, "/bin/sh", "-ec", build)...)
 	require.NoError(t, err, out)
-	// outputs.lock may have the present patch only for another JDK.
+	// outputs.lock may contain the digests of the current patch only for another JDK.
 	current, err := evidence.ReadCurrent(os.DirFS(".."))
 	require.NoError(t, err)
 	if current.Locks("4.1.0-kraft", maventest.JDK(t).Major) {

@@ -26,14 +26,15 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// machine runs a copy of ci/prerequisites that pins a small distribution in a local mirror.
+// machine is a test environment with a copy of ci/prerequisites, which installs a small fake Gradle from a local
+// mirror.
 type machine struct {
 	dir     string
 	archive string
 	tools   string
 }
 
-// newMachine puts a JDK in JAVA_HOME and a Gradle on PATH. Both only report their version.
+// newMachine puts a fake JDK in JAVA_HOME and a fake Gradle on PATH. Both do nothing but report their version.
 func newMachine(t *testing.T, jdk, gradle string) machine {
 	t.Helper()
 	tier.Full(t) // the script looks for Maven, and installs it
@@ -196,8 +197,8 @@ func TestConcurrentInvocationsInstallOnce(t *testing.T) {
 	assert.Equal(t, 1, strings.Count(strings.Join(outputs, ""), "installing"), outputs)
 }
 
-// TestPackageManagers imitates systems by a PATH that lacks Maven, ssh-keygen and curl. Each package manager prints
-// its arguments, and sudo needs a password.
+// TestPackageManagers simulates systems whose PATH lacks Maven, ssh-keygen and curl. The fake package managers print
+// their arguments, and the fake sudo requires a password.
 func TestPackageManagers(t *testing.T) {
 	tests := []struct {
 		name     string

@@ -1,7 +1,7 @@
 # The rarely used targets. The Makefile includes this file.
 
 LAB = bin/observer-lab
-# lab, soak and evidence-PART store their runs here, and skip those that are already there.
+# The targets lab, soak and evidence-PART store their results here, and skip runs that are already recorded.
 EVIDENCE ?= evidence
 # Runs one of the long suites with its log. Clusters use tmpfs, because slow disks stall brokers.
 LONG_TEST = TIER=all $(GO) test -timeout 0 -count 1 -v
@@ -20,21 +20,21 @@ build-lab:
 	stamp=$$($(WITH_GO) $(GO) run ./ci/labstamp) && $(GO) build -ldflags "$$stamp" -o $(LAB) ./test/cmd/observer-lab
 
 ## regenerate: the second half of 'make update', which is enough if the patch has not changed
-# -short, and the empty TIER, keep out the long suites, which would measure and store new evidence with -update.
-# test/docs runs last, because it quotes what the others write.
+# -short and the empty TIER skip the long tests, which would record new evidence with -update. test/docs runs last,
+# because the documentation quotes files that the other packages generate.
 USES_GOLDEN = {{range .TestImports}}{{.}} {{end}}{{range .XTestImports}}{{.}} {{end}}{{.ImportPath}}
 regenerate:
 	$(GO) test -short -vet=off $$($(GO) list -f '$(USES_GOLDEN)' ./... | \
 	  awk '/framework\/golden / && $$NF !~ /test\/docs$$/ { print $$NF }') -update
 	TIER= $(GO) test -vet=off -run Generated ./test/docs -update
 
-# The patch on every release.
+# Building the patch for every Kafka version.
 
-## relock: build and prove every target, and rewrite its entry in outputs.lock
+## relock: build and verify every target, and rewrite its entry in outputs.lock
 relock: build
 	ci/relock $(TOOL)
 
-## matrix: build and prove every target, and compare it with outputs.lock; an unlocked target fails. Needs JDK 17
+## matrix: build and verify every target, and compare it with outputs.lock; fails if an entry is missing. Needs JDK 17
 matrix: build
 	$(TOOL) sentinel --require-locked --out bin/matrix $(ARGS)
 
@@ -43,24 +43,24 @@ matrix: build
 ## suite: one directory of test/, with its long tests and their logs (make suite NAME=e2e/monitoring ARGS="-run Rules")
 suite:
 	$(call install-for-tests,gradle tests containers kerberos promtool prometheus sbom clients interop arm64 spin faketime)
-	$(LONG_TEST) ./test/$(or $(NAME),$(error name a directory of test/, for example NAME=e2e/monitoring)) $(ARGS)
+	$(LONG_TEST) ./test/$(or $(NAME),$(error specify a directory of test/, for example NAME=e2e/monitoring)) $(ARGS)
 
-## drills: follow the advice of status in random incidents, on the model (make drills COUNT=1000 SEED=7)
+## drills: simulate random incidents, and follow the advice of 'observerctl status' (make drills COUNT=1000 SEED=7)
 drills:
 	$(ON_TMPFS) $(LONG_TEST) -cpu 1 -run TestModel ./test/robustness/drill \
 	  -seed $(or $(SEED),0) -drills $(or $(COUNT),100000) $(ARGS)
 
-# The parts of 'make evidence'. test/evidence/inventory/required.go defines them. Each one skips what is recorded.
+# The steps of 'make evidence', as defined in test/evidence/inventory/required.go. Each step skips existing results.
 
-## evidence-lock: build the releases that outputs.lock lacks for the present patch, and add them. Needs JDK 17
+## evidence-lock: build the targets that are missing from outputs.lock for the current patch, and add them. Needs JDK 17
 evidence-lock: build-lab
 	$(LAB) lock
 
-## evidence-matrix: the fault matrix on 4.1.0; likewise evidence-minimal, evidence-zookeeper and evidence-soak
+## evidence-matrix: run all fault scenarios on 4.1.0; likewise evidence-minimal, evidence-zookeeper and evidence-soak
 evidence-%: build-lab
 	$(ON_TMPFS) $(LAB) record $* --out "$(EVIDENCE)"
 
-## mutation: break each hook in turn, and require that a test fails; writes evidence/
+## mutation: break each edit of the patch in turn, and require that a test fails; writes evidence/
 mutation:
 	$(LONG_TEST) -run HookMutants ./test/patch -update $(ARGS)
 	$(MAKE) regenerate GO_COMMAND=$(GO)
@@ -72,14 +72,14 @@ upstream-tests:
 
 # Measurements that a release does not require.
 
-## scenarios: S1 to S8 on the working tree; writes bin/scenarios (VERSION=3.9.2 ARGS="--mode zk --profile minimal")
+## scenarios: fault scenarios S1 to S8 on the working tree; writes bin/scenarios (VERSION=3.9.2 ARGS="--mode zk --profile minimal")
 scenarios: build build-lab
 	rm -rf bin/scenarios-dist
 	$(TOOL) apply --no-gradle --version $(VERSION) --out bin/scenarios-dist $(ARGS)
 	$(ON_TMPFS) $(LAB) run S1 S2 S3 S4 S5 S6 S7 S8 --version $(VERSION) --dist bin/scenarios-dist \
 	  --out bin/scenarios $(ARGS)
 
-## lab: all columns of the fault matrix, in about three hours (make lab TARGETS=3.9.2-zk EVIDENCE=bin/evidence)
+## lab: all fault scenarios on all TARGETS, in about three hours (make lab TARGETS=3.9.2-zk EVIDENCE=bin/evidence)
 TARGETS ?= 4.1.0-kraft 4.1.0-kraft-minimal 4.3.1-kraft 3.9.2-kraft 3.9.2-zk 3.7.1-zk 3.7.1-zk-minimal
 lab: build-lab
 	$(ON_TMPFS) $(LAB) record $(TARGETS) --out "$(EVIDENCE)"
@@ -98,7 +98,7 @@ experiment-%: build build-lab
 	$(WITH_GO) $(ON_TMPFS) $(LAB) experiment $* --version $(VERSION) --out evidence/experiments
 	$(MAKE) regenerate GO_COMMAND=$(GO)
 
-## throughput: patched against stock brokers, in half an hour; writes evidence/ (ARGS="-series 30")
+## throughput: compare patched and stock brokers, in half an hour; writes evidence/ (ARGS="-series 30")
 throughput:
 	$(ON_TMPFS) $(LONG_TEST) -run ProducerThroughput ./test/bench/throughput -series 12 -update $(ARGS)
 	$(MAKE) regenerate GO_COMMAND=$(GO)
@@ -108,7 +108,7 @@ throughput:
 ## vuln: known vulnerabilities in the libraries that are used; needs Go's vulnerability database, which CI can reach
 vuln:
 	@$(GO_TOOL) govulncheck ./... || { code=$$?; \
-	  [ $$code -eq 3 ] || echo 'NOT CHECKED for known vulnerabilities, see above. GOVULNDB can name a mirror of the database' >&2; exit $$code; }
+	  [ $$code -eq 3 ] || echo 'NOT CHECKED for known vulnerabilities, see above. Set GOVULNDB to use a mirror of the database' >&2; exit $$code; }
 
 ## examples: check the syntax of examples/; needs Packer 1.7 or later and Ansible on PATH
 examples:

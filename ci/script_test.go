@@ -34,12 +34,12 @@ func TestSentinelIssue(t *testing.T) {
 }
 
 func TestSentinelWeek(t *testing.T) {
-	tier.Shard(t, "sentinel") // it starts from an empty cache, and locks a release
+	tier.Shard(t, "sentinel") // slow, because it adds a Kafka version starting from an empty cache
 	tier.Program(t, "jq")
 	runScript(t, "testdata/week.txtar")
 }
 
-// runScript runs testscripts with the stand-ins of testdata/bin. $ROOT is the repository.
+// runScript runs testscripts with the fake programs in testdata/bin. $ROOT is the root of the repository.
 func runScript(t *testing.T, scripts ...string) {
 	root, err := filepath.Abs("..")
 	require.NoError(t, err)

@@ -32,7 +32,7 @@ const (
 	fuzzSuite = "fuzz"
 )
 
-// The expected suites come from Go's parser, and not from the script's own reading of the source.
+// The test derives the expected suites with Go's parser, independently of how ci/select-tests reads the source.
 func TestEveryTestIsInExactlyOneSuite(t *testing.T) {
 	t.Chdir("..")
 	require.FileExists(t, "ci/select-tests") // also makes it an input of Go's test cache
@@ -114,7 +114,7 @@ func (s selection) selects(test declaredTest) bool {
 	return slices.Contains(s.packages, test.pkg) && s.pattern.MatchString(test.name) != s.skips
 }
 
-// declaredTest is a top-level test, and the suites that its calls of package tier ask for.
+// declaredTest is a top-level test and the suites that it selects by calling package tier.
 type declaredTest struct {
 	pkg    string
 	name   string

@@ -13,7 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Artifacts outlive "Re-run failed jobs", and sentinel-issue keeps the issue open while any report has a failure.
+// "Re-run failed jobs" keeps old artifacts, and ci/sentinel-issue keeps the issue open while any report contains a
+// failure. A rerun must therefore overwrite its earlier report.
 func TestSentinelRerunReplacesEveryReport(t *testing.T) {
 	text, err := os.ReadFile("../.github/workflows/sentinel.yml")
 	require.NoError(t, err)
@@ -39,7 +40,7 @@ func TestSentinelRerunReplacesEveryReport(t *testing.T) {
 	}
 }
 
-// Whoever can move the tag of an action could otherwise read the signing key.
+// Actions must be pinned by commit. Otherwise anyone who can move an action's tag could read the signing key.
 func TestJobsWithSecretsPinTheirActions(t *testing.T) {
 	ours, _ := filepath.Glob("../.github/workflows/*.yml")
 	examples, _ := filepath.Glob("../examples/*/.github/workflows/*.yml")

@@ -1,5 +1,5 @@
 # Alerts on the metrics of the JMX exporter, on brokers and controllers.
-# Targets need the job name and the cluster label of prometheus.yaml. See docs/how-to/monitoring.md.
+# Targets need the job name and the cluster label of prometheus.yaml. See docs/operate/monitoring.md.
 groups:
   - name: observer-patch-jmx
     rules:
@@ -10,7 +10,7 @@ groups:
         annotations:
           summary: Partitions have no leader
           description: "Reads and writes fail on {{ $value }} partition(s)."
-          runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkapartitionsoffline
+          runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkapartitionsoffline
 
       - alert: KafkaPartitionsUnderMinIsr
         expr: sum by (cluster) (kafka_server_replicamanager_underminisrpartitioncount) > 0
@@ -19,19 +19,20 @@ groups:
         annotations:
           summary: Partitions are below min.insync.replicas
           description: "Writes with acks=all fail on {{ $value }} partition(s)."
-          runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkapartitionsunderminisr
+          runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkapartitionsunderminisr
 
-      # A new leader refuses writes for a moment. With irate, that counts for one scrape and not for the whole range.
+      # A new leader briefly rejects writes. irate limits that spike to one scrape, so it does not trigger the alert.
       - alert: KafkaObserverMaxLagExceeded
         expr: sum by (cluster) (irate(kafka_server_replicamanager_observermaxlagrefusedcount[5m])) > 0
         for: 2m
         labels: {severity: critical, source: jmx}
         annotations:
-          summary: Writes are refused because no observer is within the RPO bound
-          description: "Leaders refuse {{ $value | humanize }} append(s) per second with acks=all."
-          runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkaobservermaxlagexceeded
+          summary: Writes are rejected because no observer is within the lag limit
+          description: "Leaders reject {{ $value | humanize }} append(s) per second with acks=all."
+          runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaobservermaxlagexceeded
 
-      # An isolated broker sends its clients away, so the refusals end although the outage lasts. Its metadata stays old.
+      # Clients leave an isolated broker, so the rejections stop while the outage continues. The second condition keeps
+      # the alert firing for as long as the broker's metadata is stale.
       - alert: KafkaObserverLeaseExpired
         expr: |
           irate(kafka_server_replicamanager_observerleaserefusedcount[5m]) > 0
@@ -42,11 +43,11 @@ groups:
         for: 2m
         labels: {severity: critical, source: jmx}
         annotations:
-          summary: Writes are refused because a leader has lost its lease
-          description: "{{ $labels.instance }} hears from neither the controllers nor all replicas."
-          runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkaobserverleaseexpired
+          summary: Writes are rejected because a leader has lost its lease
+          description: "{{ $labels.instance }} has lost contact with the controllers and with at least one replica."
+          runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaobserverleaseexpired
 
-      # Not "== 0": the series is absent when all dedicated controllers are down.
+      # This uses "unless" instead of "== 0", because the series is absent when all dedicated controllers are down.
       - alert: KafkaQuorumLost
         expr: |
           group by (cluster) (kafka_server_replicamanager_leadercount)
@@ -56,7 +57,7 @@ groups:
         annotations:
           summary: There is no active controller
           description: "Failover is impossible, or Prometheus does not scrape the active controller."
-          runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkaquorumlost
+          runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaquorumlost
 
       - alert: KafkaObserverDiverged
         expr: kafka_server_replicamanager_observerdivergedcount > 0
@@ -65,7 +66,7 @@ groups:
         annotations:
           summary: An observer has records that its leader lacks
           description: "{{ $value }} replica(s) on {{ $labels.instance }} may hold lost records."
-          runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkaobserverdiverged
+          runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaobserverdiverged
 
       - alert: KafkaObserverRecordsSaved
         expr: kafka_server_replicamanager_observersavedbytes > 0
@@ -74,7 +75,7 @@ groups:
         annotations:
           summary: An observer has saved records from truncation
           description: "{{ $labels.instance }} holds {{ $value | humanize1024 }}B that a leader may have acknowledged and lost."
-          runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkaobserverrecordssaved
+          runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaobserverrecordssaved
 
       - alert: KafkaBrokerOffline
         expr: max by (cluster) (kafka_controller_kafkacontroller_fencedbrokercount) > 0
@@ -83,7 +84,7 @@ groups:
         annotations:
           summary: A broker is offline
           description: "The controller has fenced {{ $value }} broker(s)."
-          runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkabrokeroffline
+          runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkabrokeroffline
 
       - alert: KafkaPartitionsUnderReplicated
         expr: sum by (cluster) (kafka_server_replicamanager_underreplicatedpartitions) > 0
@@ -92,7 +93,7 @@ groups:
         annotations:
           summary: Partitions are under-replicated
           description: "A full replica or an observer is offline or lags on {{ $value }} partition(s)."
-          runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkapartitionsunderreplicated
+          runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkapartitionsunderreplicated
 
       - alert: KafkaObserverUnhealthy
         expr: |
@@ -104,7 +105,7 @@ groups:
         annotations:
           summary: An observer is offline or behind
           description: "{{ $value }} observer replica(s) are not ready for failover."
-          runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkaobserverunhealthy
+          runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaobserverunhealthy
 
       # Set the threshold to your RPO.
       - alert: KafkaObserverLagHigh
@@ -114,7 +115,7 @@ groups:
         annotations:
           summary: Observer lag exceeds 30 seconds
           description: "An observer lags by {{ $value | humanizeDuration }}."
-          runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkaobserverlaghigh
+          runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaobserverlaghigh
 
       - alert: KafkaObserverPromoted
         expr: sum by (cluster) (kafka_server_replicamanager_observerinisrcount) > 0
@@ -123,7 +124,7 @@ groups:
         annotations:
           summary: An observer has been promoted
           description: "Writes with acks=all wait for {{ $value }} observer replica(s)."
-          runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkaobserverpromoted
+          runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaobserverpromoted
 
       - alert: KafkaObserverPatchMissing
         expr: kafka_server_replicamanager_leadercount unless kafka_server_replicamanager_observerpatchgeneration
@@ -132,7 +133,7 @@ groups:
         annotations:
           summary: A broker runs without the observer patch
           description: "{{ $labels.instance }} treats observers as full replicas."
-          runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkaobserverpatchmissing
+          runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaobserverpatchmissing
 
       - alert: KafkaNodeDown
         expr: up{job="kafka"} == 0
@@ -141,4 +142,4 @@ groups:
         annotations:
           summary: A JMX exporter cannot be scraped
           description: "{{ $labels.instance }} is down, or its metrics are missing from all other alerts."
-          runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkanodedown
+          runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkanodedown

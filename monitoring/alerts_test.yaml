@@ -1,5 +1,5 @@
 # Run by 'make test'. Each check lists all firing alerts, so it also proves that the others are silent.
-# Cluster a has the fault; cluster b must neither fire nor mask it.
+# Cluster a has the fault. Cluster b is healthy, and must neither trigger nor suppress an alert.
 rule_files: [alerts-watch.yaml, alerts-jmx.yaml]
 
 tests:

@@ -1,4 +1,4 @@
-# Configuration of the Prometheus JMX exporter, for brokers and controllers. See docs/how-to/monitoring.md.
+# Configuration of the Prometheus JMX exporter, for brokers and controllers. See docs/operate/monitoring.md.
 lowercaseOutputName: true
 
 # No MBean here is per partition, so the number of series is constant.

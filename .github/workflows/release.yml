@@ -11,7 +11,8 @@ jobs:
   test:
     uses: ./.github/workflows/test.yml
 
-  # The evidence counts as fresh because it matches outputs.lock, so every target must really build those jars.
+  # The results in evidence/ count as up to date if they match outputs.lock. This job checks that every target still
+  # builds the jars in outputs.lock.
   matrix:
     runs-on: ubuntu-24.04
     timeout-minutes: 180

@@ -1,6 +1,8 @@
-# The weekly sentinel: the whole matrix on amd64 and arm64, upstream's downloads, and its new releases and trunk.
-# One issue lists the failures, and one pull request adds the new releases that work. Each run updates them,
-# and a green run closes the issue. docs/internals/sentinel.md lists the repository settings that this needs.
+# The sentinel checks every week that the patch still works. It builds all supported Kafka versions on amd64 and arm64,
+# patches upstream's tarballs and images, and tries new Kafka versions and trunk.
+#
+# It maintains one issue that lists the failures, and one pull request that adds the new versions that work. A
+# successful run closes the issue. docs/maintain/anchors.md lists the required repository settings.
 name: sentinel
 on:
   schedule:
@@ -51,7 +53,7 @@ jobs:
           overwrite: true
           if-no-files-found: error
 
-  # The whole pipeline on upstream's tags, with upstream's own Gradle build. --source git rules out the fallback.
+  # Builds from upstream's git tags with upstream's own Gradle build. --source git prevents the fallback to Maven.
   apply:
     strategy:
       fail-fast: false
@@ -98,7 +100,8 @@ jobs:
           path: dist/${{ matrix.target }}
           overwrite: true
 
-  # What users download is not what Maven has: upstream compiles it separately, and bundles other libraries.
+  # Upstream's tarballs and images need their own test, because they are compiled separately from the Maven artifacts
+  # and contain different libraries.
   downloads:
     strategy:
       fail-fast: false
@@ -166,11 +169,11 @@ jobs:
         with:
           distribution: temurin
           java-version: "17"
-      - name: New releases, built and proven
+      - name: Build and verify new Kafka versions
         run: |
           make build GO_COMMAND=go
           bin/observer-patch sentinel discover --data . --add --until proof --out report/releases
-      - name: Update the tables of native libraries and of supported releases
+      - name: Update the tables of native libraries and of supported versions
         if: ${{ !cancelled() }}
         run: |
           git diff --quiet versions.lock && exit
@@ -185,17 +188,17 @@ jobs:
       - name: Every tag builds
         if: ${{ !cancelled() }}
         run: bin/observer-patch apply --no-gradle all --source git
-      - name: A pull request with the releases that work, and the advisories
+      - name: Open a pull request with the versions that work and the advisories
         if: ${{ !cancelled() }}
         env:
           GH_TOKEN: ${{ github.token }}
         run: ci/sentinel-pull-request report/releases/report.md
-      # Trunk is not a release, so its drift fails nothing. Its report stays out of the artifact that the issue reads.
+      # A failure on trunk is only a warning. The report is written outside report/, so that it does not open the issue.
       - name: Trunk, as an early warning
         if: always()
         run: >-
           bin/observer-patch sentinel discover --ref trunk --out trunk ||
-          echo "::warning title=Trunk::The next release may need work; see the summary of this job."
+          echo "::warning title=Trunk::The next Kafka version may need work; see the summary of this job."
       - name: Summary
         if: always()
         run: |
@@ -218,13 +221,13 @@ jobs:
       (github.event_name == 'schedule' || github.ref_name == github.event.repository.default_branch)
     runs-on: ubuntu-24.04
     permissions:
-      actions: read # to name the failed steps
+      actions: read # to list the failed steps
       contents: read
       issues: write
     steps:
       - uses: actions/checkout@v4
       - uses: actions/download-artifact@v4
-        continue-on-error: true # a run without reports needs its issue, too
+        continue-on-error: true # open the issue even if no job wrote a report
         with:
           path: reports
           pattern: report-*

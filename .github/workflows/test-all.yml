@@ -1,4 +1,4 @@
-# Every shard on a runner of its own, once a week. See test/README.md.
+# Runs the long tests once a week. Each shard (a group of tests) gets its own runner. See test/README.md.
 name: test-all
 on:
   schedule:
@@ -55,7 +55,7 @@ jobs:
             ~/.m2/repository
             ~/.cache/observer-patch
           key: inputs-${{ runner.arch }}-${{ hashFiles('versions.lock') }}
-      - name: Test as root, because containers, Kerberos and the attacks of the tests need it
+      - name: Test as root, because containers, Kerberos and fault injection need it
         run: sudo -E env "PATH=$PATH" "HOME=$HOME" make ${{ matrix.target }}
       - name: Let the cache read what root wrote
         if: always()

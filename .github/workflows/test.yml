@@ -34,7 +34,7 @@ jobs:
             ~/.m2/repository
             ~/.cache/observer-patch
           key: inputs-${{ runner.arch }}-${{ hashFiles('versions.lock') }}
-      - name: Test as root, because containers, Kerberos and the attacks of the tests need it
+      - name: Test as root, because containers, Kerberos and fault injection need it
         run: sudo -E env "PATH=$PATH" "HOME=$HOME" .ci/run
       - name: Let the cache read what root wrote
         if: always()

@@ -3,9 +3,9 @@
 //	stock libs VERSION DIR
 //	stock prefetch VERSION
 //
-// libs copies the class path of a Kafka version to a directory. prefetch puts what 'make test' needs into the cache:
-// all artifacts of one Kafka version, and the sources of the others. It starts mvn once, where the tests would start
-// it dozens of times.
+// libs copies the class path of a Kafka version to a directory. prefetch caches the artifacts that 'make test' needs:
+// all artifacts of the given Kafka version, and the sources of all other versions. It runs mvn only once, whereas the
+// tests would run it dozens of times.
 package main
 
 import (

@@ -21,7 +21,7 @@ func main() {
 	draw(os.Stdout, samples)
 }
 
-// read returns the samples, with times that count from the first.
+// read decodes the samples, and makes their times relative to the first sample.
 func read(in io.Reader) ([]demo.Sample, error) {
 	var samples []demo.Sample
 	for lines := json.NewDecoder(in); lines.More(); {
@@ -147,7 +147,7 @@ type bar struct {
 	untilMs int64
 }
 
-// bars merges the intervals between samples. stateAt returns the state of the interval that begins at a sample.
+// bars merges consecutive intervals that have the same state. stateAt returns the state between samples i and i+1.
 func bars(samples []demo.Sample, stateAt func(i int) state) []bar {
 	var merged []bar
 	for i := range len(samples) - 1 {

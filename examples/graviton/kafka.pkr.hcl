@@ -1,4 +1,4 @@
-# Builds an arm64 AMI with patched Kafka; see docs/how-to/tarball.md.
+# Builds an arm64 AMI with patched Kafka; see docs/ship/image.md.
 packer {
   required_plugins {
     amazon = {

@@ -1,4 +1,4 @@
-# Provisions a machine image; see docs/how-to/tarball.md. The variables tarball and binaries are absolute local paths.
+# Provisions a machine image; see docs/ship/image.md. The variables tarball and binaries are absolute local paths.
 - name: Install Kafka with observer replicas
   hosts: all
   become: true

@@ -2,7 +2,7 @@
 kafka: 4.3.1
 # patches:
 #   - {file: patches/fix.diff, fixes: [CVE-2026-83525]}
-# A newer library than upstream ships. With its digest, a mirror cannot replace it.
+# Upgrades a library that Kafka ships. The digest prevents a mirror from substituting another file.
 libraries:
   at.yawk.lz4:lz4-java: 1.11.2@sha256:8a7458657938e9b692224db83aac458c13abd7a59ab75c3d3b08bd2233a646a2
 image:
@@ -15,7 +15,7 @@ tarball:
   base: upstream/kafka.tgz
   sha512: PASTE-UPSTREAMS-SHA512
 
-# These are the decisions of an imaginary team. Make your own: 'observer-patch versions --version 4.3.1' has the CVEs.
+# Example decisions to accept known CVEs. Make your own; 'observer-patch versions --version 4.3.1' lists the CVEs.
 accept:
   - {cve: CVE-2026-112375, reason: Only our own services have credentials, until: 2027-03-31}
   - {cve: CVE-2026-111108, reason: Only our own services can reach the brokers, until: 2027-03-31}

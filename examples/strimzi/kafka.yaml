@@ -1,5 +1,5 @@
 # A 3+1 cluster for Strimzi 1.2.0: full replicas in zones a, b and c, and an observer in zone d.
-# docs/how-to/kubernetes.md says what to change, and how to deploy it.
+# docs/ship/kubernetes.md says what to change, and how to deploy it.
 apiVersion: kafka.strimzi.io/v1
 kind: Kafka
 metadata:
@@ -31,8 +31,8 @@ spec:
       transaction.state.log.min.isr: 2
       share.coordinator.state.topic.replication.factor: 4
       share.coordinator.state.topic.min.isr: 2
-      # Consumers with client.rack read from their own zone, also from the observer.
+      # Consumers that set client.rack read from the replica in their own zone, even if it is the observer.
       replica.selector.class: org.apache.kafka.common.replica.RackAwareReplicaSelector
   entityOperator:
-    # Issues the certificate and the ACLs of watch.
+    # Creates the certificate and the ACLs for the KafkaUser in watch.yaml.
     userOperator: {}

@@ -4,8 +4,9 @@
 #   broker       1    2    3    4 (observer)
 #   controller   101  102  103  104           105
 #
-# Five controllers in five zones keep their quorum when any two zones are lost, which automatic promotion needs.
-# Without a fifth zone, delete controller-d and controller-e, and read docs/explanation/topologies.md for what that costs.
+# Automatic promotion of the observer needs a controller quorum. Five controllers in five zones keep their quorum when
+# any two zones are lost. If you have no fifth zone, delete controller-d and controller-e; docs/start/concepts.md
+# explains the consequences.
 apiVersion: kafka.strimzi.io/v1
 kind: KafkaNodePool
 metadata:
@@ -75,7 +76,7 @@ spec:
                   - {key: kubernetes.io/arch, operator: In, values: [arm64]}
                   - {key: topology.kubernetes.io/zone, operator: In, values: [zone-c]}
 ---
-# An ordinary broker, until 'observerctl protect --rack zone-d' makes its zone that of the observers.
+# This is an ordinary broker until you run 'observerctl protect --rack zone-d', which makes its replicas observers.
 apiVersion: kafka.strimzi.io/v1
 kind: KafkaNodePool
 metadata:

@@ -1,4 +1,5 @@
-# For the Prometheus Operator, like prometheus-rule.yaml. Add the labels by which your Prometheus selects both.
+# Makes the Prometheus Operator scrape 'observerctl watch'. Add the labels that your Prometheus selects on, both here
+# and in prometheus-rule.yaml.
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:

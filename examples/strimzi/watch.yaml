@@ -1,10 +1,10 @@
-# 'observerctl watch' exports the cluster's health, and gives new topics their observers. See docs/how-to/watch.md.
+# 'observerctl watch' exports health metrics, and adds observers to new topics. See docs/operate/monitoring.md.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: observerctl-watch
 spec:
-  # Only one instance may act on a cluster, also during an update.
+  # Only one instance may change a cluster at a time, even during an update of this Deployment.
   replicas: 1
   strategy:
     type: Recreate
@@ -14,7 +14,7 @@ spec:
     metadata:
       labels: {app.kubernetes.io/name: observerctl-watch}
     spec:
-      # The zone without a broker, so that watch outlives the outages that it should report.
+      # Run in the zone without a broker, so that watch survives the outages that it should report.
       nodeSelector:
         kubernetes.io/arch: arm64
         topology.kubernetes.io/zone: zone-e
@@ -90,7 +90,7 @@ data:
     ssl.keystore.certificate.chain=${dir:/etc/observer-patch/user:user.crt}
     ssl.keystore.key=${dir:/etc/observer-patch/user:user.key}
 ---
-# Enough for everyday operations, but not for failover and salvage: see docs/reference/permissions.md.
+# Enough for everyday operations, but not for failover and salvage: see docs/operate/connecting.md.
 apiVersion: kafka.strimzi.io/v1
 kind: KafkaUser
 metadata:

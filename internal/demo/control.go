@@ -15,18 +15,18 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-// Status describes the running cluster. Like the other requests, it is refused if no cluster is running.
+// Status returns the state of the practice cluster. Like Stop, Start and Wait, it fails if no cluster is running.
 func (h Home) Status(ctx context.Context) (State, error) {
 	return h.send(ctx, request{Action: actionStatus})
 }
 
-// Stop kills the brokers that the targets name by ID or by rack, and waits until the controller has fenced them.
-// With loseRecords, these brokers first acknowledge records that the others do not receive.
+// Stop kills brokers, and waits until the controller has fenced them. Each target is a broker ID or a rack. If
+// loseRecords is set, the brokers first acknowledge records that the surviving brokers do not receive.
 func (h Home) Stop(ctx context.Context, targets []string, loseRecords bool) (State, error) {
 	return h.send(ctx, request{Action: actionStop, Targets: targets, LoseRecords: loseRecords})
 }
 
-// Start starts the brokers that the targets name by ID or by rack, and waits until they have registered.
+// Start starts brokers, and waits until they have registered. Each target is a broker ID or a rack.
 func (h Home) Start(ctx context.Context, targets []string) (State, error) {
 	return h.send(ctx, request{Action: actionStart, Targets: targets})
 }
@@ -36,7 +36,8 @@ func (h Home) Wait(ctx context.Context) (State, error) {
 	return h.send(ctx, request{Action: actionWait})
 }
 
-// send has the supervisor carry out a request. If ctx ends first, the supervisor abandons the request.
+// send sends a request to the supervisor, the background process that runs the cluster, and waits for the result. If
+// ctx is canceled first, the supervisor abandons the request.
 func (h Home) send(ctx context.Context, req request) (State, error) {
 	body, err := json.Marshal(req)
 	if err != nil {
@@ -53,7 +54,7 @@ func (h Home) send(ctx context.Context, req request) (State, error) {
 		return State{}, errkind.Refused.Errorf("no practice cluster is running; start one with 'observer-patch demo up'")
 	}
 	if err != nil {
-		return State{}, fmt.Errorf("ask the supervisor of the practice cluster: %w", err)
+		return State{}, fmt.Errorf("contact the supervisor of the practice cluster: %w", err)
 	}
 	defer reply.Body.Close()
 
@@ -77,5 +78,6 @@ func (h Home) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, "unix", socketPath(dir))
 }
 
-// socketPath names the socket through the descriptor of its directory, because Linux limits the path to 107 bytes.
+// socketPath returns a short path to the socket that goes through the file descriptor of its directory. The real path
+// may be too long, because Linux limits socket paths to 107 bytes.
 func socketPath(dir *os.File) string { return fmt.Sprintf("/proc/self/fd/%d/%s", dir.Fd(), socketName) }

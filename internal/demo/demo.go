@@ -1,5 +1,8 @@
-// Package demo runs local clusters for people who want to try observers. [Run] narrates a failover, and verifies that
-// it loses no record. A [Home] has a practice cluster, which keeps running between the user's commands.
+// Package demo runs local clusters for people who want to try observers.
+//
+// [Run] is a scripted demonstration: it kills two brokers, shows the observer joining the ISR, and verifies that no
+// record is lost. [Home] manages a practice cluster, which keeps running in the background so that the user can try
+// commands on it.
 package demo
 
 import (
@@ -24,23 +27,23 @@ type Options struct {
 	Kafka localkafka.Distribution
 	// Events, if not nil, receives a [Sample] ten times a second, as JSON Lines.
 	Events io.Writer
-	// Out receives the narration.
+	// Out receives the description of each step.
 	Out io.Writer
 }
 
 const (
 	topic    = "orders"
 	observer = 4
-	// patience bounds each wait. It is generous, because the demo also runs on busy machines.
-	patience = 4 * time.Minute
+	// waitTimeout limits each wait. It is long, because the demo also runs on busy machines.
+	waitTimeout = 4 * time.Minute
 )
 
-// Run starts a cluster, fails a part of it, and recovers that. All processes are stopped on return. On failure
-// the cluster's files are kept, and the error names their directory.
+// Run starts a cluster, kills two of its brokers, and restarts them. All processes are stopped when it returns. On
+// failure, the cluster's files are kept, and the error includes their directory.
 func Run(ctx context.Context, opt Options) (err error) {
 	dir, err := os.MkdirTemp("", "observer-patch-demo-")
 	if err != nil {
-		return fmt.Errorf("directory for the cluster: %w", err)
+		return fmt.Errorf("create a directory for the cluster: %w", err)
 	}
 	defer func() {
 		if err != nil && ctx.Err() == nil {
@@ -131,7 +134,8 @@ func (d *demo) observe(ctx context.Context) error {
 }
 
 func (d *demo) loseRacks(ctx context.Context) error {
-	// On a busy machine, broker 3 may have fallen out of sync during the pause. Failover needs it.
+	// On a busy machine, broker 3 may have dropped out of the ISR during the pause. It must be in sync to become the
+	// leader.
 	if err := d.cluster.AwaitISR(ctx, topic, 1, 2, 3); err != nil {
 		return err
 	}
@@ -172,7 +176,7 @@ func (d *demo) verify(ctx context.Context) error {
 		}
 		// The observer replicates asynchronously, so its log may be incomplete at first.
 		what := fmt.Sprintf("broker %d has every acknowledged record", id)
-		err = d.cluster.Await(ctx, patience, what, func(context.Context) error { return checkLog(dir, count) })
+		err = d.cluster.Await(ctx, waitTimeout, what, func(context.Context) error { return checkLog(dir, count) })
 		if err != nil {
 			return err
 		}
@@ -181,7 +185,7 @@ func (d *demo) verify(ctx context.Context) error {
 	return nil
 }
 
-// awaitWrites waits for an ISR, and then for the acknowledgment of a record that is sent afterwards.
+// awaitWrites waits until the partition has the given ISR, and then until a new record is acknowledged.
 func (d *demo) awaitWrites(ctx context.Context, isr ...int32) error {
 	if err := d.cluster.AwaitISR(ctx, topic, isr...); err != nil {
 		return err
@@ -189,7 +193,7 @@ func (d *demo) awaitWrites(ctx context.Context, isr ...int32) error {
 	return d.producer.awaitNewRecords(ctx, 1)
 }
 
-// say prints a message after the elapsed seconds.
+// say prints a message, prefixed with the seconds since the demo began.
 func (d *demo) say(format string, args ...any) {
 	fmt.Fprintf(d.out, "%4.0f s  %s\n", time.Since(d.began).Seconds(), fmt.Sprintf(format, args...))
 }
@@ -197,7 +201,7 @@ func (d *demo) say(format string, args ...any) {
 // show prints the state of the partition, and pauses for the reader.
 func (d *demo) show(ctx context.Context) error {
 	var s Sample
-	err := d.cluster.Await(ctx, patience, "the observer describes the topic", func(ctx context.Context) (err error) {
+	err := d.cluster.Await(ctx, waitTimeout, "the observer describes the topic", func(ctx context.Context) (err error) {
 		s, err = d.sample(ctx)
 		return err
 	})

@@ -19,9 +19,9 @@ func forEachNode(cluster *localkafka.Cluster, ids []int32, action func(*localkaf
 	return errors.Join(errs...)
 }
 
-// killWithUnreplicatedRecords kills brokers that have acknowledged records which no other broker has. The victims
-// must include the whole ISR. On one machine, observers lack almost nothing, so the survivors are frozen for about half
-// a second to make them fall behind as a distant site does.
+// killWithUnreplicatedRecords makes the victims acknowledge records that no other broker receives, and then kills them.
+// The victims must include the whole ISR. On a single machine, observers have almost no lag, so the surviving brokers
+// are paused for about half a second to simulate a distant site.
 func killWithUnreplicatedRecords(
 	ctx context.Context, cluster *localkafka.Cluster, traffic *producer, victims []int32,
 ) (err error) {
@@ -31,7 +31,7 @@ func killWithUnreplicatedRecords(
 		return err
 	}
 
-	// A frozen broker still receives the response to its last fetch. The first record uses that response up.
+	// A paused broker still receives the response to its pending fetch request, so the first record may be replicated.
 	if err := traffic.awaitNewRecords(ctx, 1); err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func killWithUnreplicatedRecords(
 	return forEachNode(cluster, victims, (*localkafka.Node).Kill)
 }
 
-// restart starts stopped brokers in parallel, and waits until all brokers know them.
+// restart starts stopped brokers in parallel, and waits until they appear in every broker's metadata.
 func restart(ctx context.Context, cluster *localkafka.Cluster, brokers []int32) error {
 	var restarts errgroup.Group
 	for _, id := range brokers {

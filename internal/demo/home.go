@@ -19,7 +19,7 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-// ContextName is the name of the practice cluster's context.
+// ContextName is the name of the observerctl context (the saved connection settings) for the practice cluster.
 const ContextName = "demo"
 
 // The files in a [Home].
@@ -32,7 +32,8 @@ const (
 var errRunning = errkind.Refused.Errorf("a practice cluster is already running; " +
 	"see 'observer-patch demo status', or remove it with 'observer-patch demo down'")
 
-// Home is the directory of the user's practice cluster, which need not exist. Each user has one.
+// Home is the directory that holds the user's practice cluster. Each user has one such directory, which is created on
+// demand.
 type Home struct {
 	dir          string
 	contextsFile string
@@ -56,11 +57,12 @@ func FindHome() (Home, error) {
 	return Home{dir: filepath.Join(base, "observer-patch-demo"), contextsFile: contextsFile}, nil
 }
 
-// NodesDir returns the directory that has the configuration, the data and the log of each node.
+// NodesDir returns the directory that contains the configuration, data and log file of each node.
 func (h Home) NodesDir() string { return filepath.Join(h.dir, "nodes") }
 
-// Up removes what an earlier cluster has left, starts a new one, and saves its context. The supervisor is a command
-// that calls [Home.Supervise]. If the start fails, no process remains, and the logs are kept unless ctx has ended.
+// Up removes the files of any earlier cluster, starts a new cluster, and saves its observerctl context. The supervisor
+// must be a command that calls [Home.Supervise]. If the start fails, all processes are killed, and the logs are kept
+// unless ctx was canceled.
 func (h Home) Up(ctx context.Context, config Config, supervisor *exec.Cmd) (State, error) {
 	if err := h.launch(supervisor); err != nil {
 		return State{}, err
@@ -79,7 +81,7 @@ func (h Home) Up(ctx context.Context, config Config, supervisor *exec.Cmd) (Stat
 	return State{}, fmt.Errorf("%w; the logs are in %s until you run 'observer-patch demo down'", err, h.dir)
 }
 
-// launch starts the supervisor in an empty directory, and hands the directory's lock over to it.
+// launch empties the directory and starts the supervisor, which inherits the lock on the directory.
 func (h Home) launch(supervisor *exec.Cmd) error {
 	lock, err := h.lock()
 	if err != nil {
@@ -125,14 +127,14 @@ func listen(dir *os.File) (*os.File, error) {
 	return listener.File()
 }
 
-// createCluster has the supervisor start the nodes, and then saves the context.
+// createCluster asks the supervisor to start the nodes, and then saves the observerctl context.
 func (h Home) createCluster(ctx context.Context, config Config) (State, error) {
 	state, err := h.send(ctx, request{Action: actionUp, Config: config})
 	if err != nil {
 		return State{}, err
 	}
 
-	// The ID is stored first, so that the context can be recognized after a crash at any point.
+	// Store the cluster ID before the context, so that deleteContext can recognize the context after a crash.
 	if err := renameio.WriteFile(filepath.Join(h.dir, clusterIDName), []byte(state.ClusterID), 0o600); err != nil {
 		return State{}, err
 	}
@@ -145,7 +147,7 @@ func (h Home) createCluster(ctx context.Context, config Config) (State, error) {
 	return state, contexts.Write(h.contextsFile)
 }
 
-// readOtherContexts returns the user's contexts, and refuses if one of them has the name that the cluster needs.
+// readOtherContexts returns the user's contexts. It fails if one of them is already called [ContextName].
 func (h Home) readOtherContexts() (*kafka.Contexts, error) {
 	contexts, err := kafka.ReadContexts(h.contextsFile)
 	if err != nil {
@@ -159,10 +161,10 @@ func (h Home) readOtherContexts() (*kafka.Contexts, error) {
 	return contexts, nil
 }
 
-// Down ends the cluster's processes, and deletes its files and its context. It also succeeds if there is no cluster,
-// or only what a crash or a reboot has left of one.
+// Down stops the cluster's processes, and deletes its files and its observerctl context. It also succeeds if there is
+// no cluster, or if only files remain after a crash or a reboot.
 func (h Home) Down(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 
 	lock, err := h.lock()

@@ -17,7 +17,8 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// rebootedHome has what a reboot leaves of the cluster "old", and a context demo that names the given cluster.
+// rebootedHome returns a Home with the files that remain of the cluster "old" after a reboot. The context "demo" refers
+// to the given cluster.
 func rebootedHome(t *testing.T, clusterOfContext string) Home {
 	if runtime.GOOS != "linux" {
 		tier.Requires(t, errors.New("the demo needs Linux"))

@@ -49,7 +49,7 @@ func (t Topology) fullReplicas() []int32 {
 // Config describes a practice cluster, which always runs in KRaft mode.
 type Config struct {
 	Topology Topology
-	// Classpath has the absolute paths of the patched release's jars, and Java is the path of the java binary.
+	// Classpath lists the absolute paths of the patched Kafka jars, and Java is the path of the java binary.
 	Classpath []string
 	Java      string
 }
@@ -78,20 +78,23 @@ func (s State) Bootstrap() []string {
 	return lo.FilterMap(s.Nodes, func(n NodeState, _ int) (string, bool) { return n.Address, n.Broker })
 }
 
-// controllerRack is the imaginary third location of the controller, which no outage of a rack affects.
+// controllerRack is the rack that is displayed for the controller. No broker is in it, so stopping a rack never stops
+// the controller.
 const controllerRack = "tiebreaker"
 
-// practice is a running practice cluster with its sample traffic. It exists only in the supervisor.
+// practice is a running practice cluster with its sample traffic. It is used only in the supervisor, the background
+// process that owns the nodes.
 type practice struct {
 	cluster  *localkafka.Cluster
 	producer *producer
 }
 
-// offsetsPartitions is Kafka's default, so that the screens look as they do in production.
+// offsetsPartitions is Kafka's default, so that the output of commands looks as it does in production.
 const offsetsPartitions = 50
 
-// startPractice returns once the first record is acknowledged. No topic has an observer yet, because adding one is
-// the user's first exercise. The sample traffic outlives ctx, and ends with the process.
+// startPractice starts the cluster, and returns once the first record is acknowledged. No topic has an observer yet,
+// because adding one is the user's first exercise. The sample traffic continues until the process exits, even if ctx is
+// canceled.
 func startPractice(ctx context.Context, config Config, dir string) (*practice, error) {
 	spec := localkafka.Spec{
 		Mode:        release.KRaft,
@@ -159,7 +162,7 @@ func (p *practice) state() State {
 	return state
 }
 
-// selectBrokers returns the sorted IDs of the brokers that the targets name. A target is a broker's ID or a rack.
+// selectBrokers resolves targets to sorted broker IDs. A target is a broker ID or a rack.
 func selectBrokers(racks map[int32]string, targets []string) ([]int32, error) {
 	var brokers []int32
 	for _, target := range targets {
@@ -194,7 +197,7 @@ func (p *practice) stop(ctx context.Context, brokers []int32, loseRecords bool) 
 	return p.cluster.AwaitConvergence(ctx)
 }
 
-// checkCanLoseRecords refuses unless the given brokers acknowledge writes without the help of any other broker.
+// checkCanLoseRecords returns an error unless the given brokers include the whole ISR and writes are succeeding.
 func (p *practice) checkCanLoseRecords(ctx context.Context, brokers []int32) error {
 	var isr []int32
 	err := p.cluster.AwaitPartitions(ctx, topic, 1, "a known ISR", func(partition localkafka.Partition) bool {
@@ -217,7 +220,7 @@ func (p *practice) checkCanLoseRecords(ctx context.Context, brokers []int32) err
 	return nil
 }
 
-// start starts the brokers that are not running, and waits until all brokers know them.
+// start starts the brokers that are not running, and waits until they appear in every broker's metadata.
 func (p *practice) start(ctx context.Context, brokers []int32) error {
 	return restart(ctx, p.cluster, lo.Without(brokers, p.cluster.LiveBrokers()...))
 }

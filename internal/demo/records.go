@@ -35,7 +35,8 @@ func startProducer(ctx context.Context, c *localkafka.Cluster) (*producer, error
 		kgo.SeedBrokers(c.Addrs()...),
 		kgo.DefaultProduceTopic(topic),
 		kgo.UnknownTopicRetries(-1), // a practice cluster can be without a leader for any length of time
-		// For the default, Snappy, a broker unpacks a native library into the temporary directory, and a kill leaves it.
+		// With the default codec, Snappy, a broker unpacks a native library into the temporary directory, and leaves the file
+		// behind when it is killed.
 		kgo.ProducerBatchCompression(kgo.NoCompression()),
 		// The client's defaults would add seconds to the outage that the demo shows.
 		kgo.MetadataMinAge(100*time.Millisecond),
@@ -54,7 +55,7 @@ func startProducer(ctx context.Context, c *localkafka.Cluster) (*producer, error
 	}
 	sender.Go(func() {
 		for tick := time.Tick(10 * time.Millisecond); sending.Err() == nil; <-tick {
-			// A full buffer would block, and the sender could then not be stopped.
+			// Produce blocks when the buffer is full, which would prevent this goroutine from stopping.
 			if client.BufferedProduceRecords() < 5000 {
 				value := strconv.FormatInt(p.sent.Add(1)-1, 10)
 				client.Produce(ctx, kgo.StringRecord(value), p.count)
@@ -83,7 +84,7 @@ func (p *producer) err() error {
 // awaitNewRecords waits for the acknowledgment of count records that have not been sent yet.
 func (p *producer) awaitNewRecords(ctx context.Context, count int64) error {
 	total := p.sent.Load() + count
-	return p.cluster.Await(ctx, patience, "writes are acknowledged", func(context.Context) error {
+	return p.cluster.Await(ctx, waitTimeout, "writes are acknowledged", func(context.Context) error {
 		return p.checkAcknowledged(total)
 	})
 }
@@ -99,7 +100,7 @@ func (p *producer) checkAcknowledged(total int64) error {
 // flush stops sending, and waits until every record that was sent is acknowledged.
 func (p *producer) flush(ctx context.Context) error {
 	p.stopSending()
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	return errors.Join(p.client.Flush(ctx), p.err())
 }
@@ -109,8 +110,8 @@ func (p *producer) close() {
 	p.client.Close()
 }
 
-// startConsumer reads the topic in the group billing until ctx is done. It commits often, so that a failover
-// finds a group that has read lost records.
+// startConsumer consumes the topic in the group "billing" until ctx is done. It commits often, so that after a failover
+// the group's committed offset shows that it consumed lost records.
 func startConsumer(ctx context.Context, c *localkafka.Cluster) error {
 	client, err := kgo.NewClient(
 		kgo.SeedBrokers(c.Addrs()...),

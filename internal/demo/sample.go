@@ -23,7 +23,7 @@ type Sample struct {
 	Acknowledged int64 `json:"acknowledged"`
 }
 
-// sample asks the observer, which is never killed.
+// sample reads the partition's state from the observer, because the demo never kills that broker.
 func (d *demo) sample(ctx context.Context) (Sample, error) {
 	partitions, err := d.cluster.Partitions(ctx, observer, topic)
 	if err != nil {
@@ -39,7 +39,7 @@ func (d *demo) sample(ctx context.Context) (Sample, error) {
 	}, nil
 }
 
-// record writes samples until stop is called, which returns the first write error.
+// record writes samples to events until stop is called. stop returns the first write error.
 func (d *demo) record(ctx context.Context, events io.Writer) (stop func() error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var recorder errgroup.Group

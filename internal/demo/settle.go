@@ -10,8 +10,9 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-// settle waits until the brokers have finished what they do without an operator: fencing, catching up, promotion and
-// demotion. A settled cluster need not be healthy. If the sample topic accepts writes, settle also waits for one.
+// settle waits until the brokers have finished all automatic changes: fencing, catching up, promotion and demotion. A
+// settled cluster is not necessarily healthy. If the sample topic accepts writes, settle also waits until a new record
+// is acknowledged.
 func (p *practice) settle(ctx context.Context) error {
 	if len(p.cluster.LiveBrokers()) == 0 {
 		return errkind.Refused.Errorf("all brokers are stopped; start some with 'observer-patch demo start'")
@@ -27,7 +28,7 @@ func (p *practice) settle(ctx context.Context) error {
 	defer client.Close()
 
 	sent := p.producer.sent.Load()
-	err = p.cluster.Await(ctx, patience, "the cluster has settled", func(ctx context.Context) error {
+	err = p.cluster.Await(ctx, waitTimeout, "the cluster has settled", func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
 		snapshot, err := client.InspectHealth(ctx)
@@ -54,7 +55,7 @@ func (p *practice) settle(ctx context.Context) error {
 	return p.cluster.AwaitConvergence(ctx)
 }
 
-// checkSettled returns an error that names a replica which the brokers are about to change, or nil if there is none.
+// checkSettled returns an error if the state of one of the partition's replicas is still expected to change.
 func checkSettled(p health.Partition) error {
 	if !p.HasLeader() {
 		return nil

@@ -16,12 +16,12 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-// A practice cluster belongs to a background process, the supervisor. The commands send it requests over a Unix socket
-// in the cluster's private directory. The kernel kills the nodes when the supervisor ends, however it ends. No process
-// ID is therefore ever stored, and no command can signal a process that has reused one.
+// A background process, the supervisor, runs the practice cluster. The demo commands send it requests over a Unix
+// socket in the cluster's private directory. The kernel kills the nodes when the supervisor exits for any reason.
+// Process IDs therefore never need to be stored, and no command can signal an unrelated process that reused an ID.
 
-// listenerFD is the descriptor on which the supervisor inherits its socket. The next descriptor has the lock of the
-// directory. The nodes inherit that lock in turn, so it becomes free only when the last process has ended.
+// listenerFD is the file descriptor on which the supervisor inherits its socket. Descriptor 4 holds the lock on the
+// directory. The nodes inherit the lock too, so the directory stays locked until the last process has exited.
 const listenerFD = 3
 
 type action string
@@ -75,7 +75,7 @@ func (h Home) Supervise(ctx context.Context) error {
 	s := &supervisor{home: h, exit: exit}
 	go s.exitWhenDeleted(ctx)
 
-	server := &http.Server{Handler: s, ReadHeaderTimeout: patience}
+	server := &http.Server{Handler: s, ReadHeaderTimeout: waitTimeout}
 	context.AfterFunc(ctx, func() { _ = server.Close() }) // the process is about to exit anyway
 	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 		return err
@@ -90,7 +90,8 @@ func (h Home) Supervise(ctx context.Context) error {
 // exitWhenDeleted ends the supervisor if somebody deletes its socket, because no command could reach it any more.
 func (s *supervisor) exitWhenDeleted(ctx context.Context) {
 	for tick := time.Tick(time.Second); ctx.Err() == nil; <-tick {
-		// The path is relative to the working directory, so the socket of a later cluster does not count.
+		// The path is relative to the working directory, so it cannot match the socket of a newer cluster in a recreated
+		// directory.
 		if _, err := os.Stat(socketName); errors.Is(err, fs.ErrNotExist) {
 			s.exit()
 		}

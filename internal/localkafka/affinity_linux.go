@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// IsolateCPU pins nodes to one of this process's CPUs, and the other nodes to the rest, until they restart. It fails
-// with fewer than two CPUs, or if a node is not running.
+// IsolateCPU pins the given nodes to one of this process's CPUs, and all other nodes to the remaining CPUs. A node
+// stays pinned until it restarts. IsolateCPU fails if there is only one CPU, or if a node is not running.
 func (c *Cluster) IsolateCPU(ids ...int32) error {
 	var own, rest unix.CPUSet
 	if err := unix.SchedGetaffinity(0, &rest); err != nil {

@@ -32,13 +32,13 @@ func ArchiveClasses(ctx context.Context, spec Spec, dir, archive string) error {
 	return nil
 }
 
-// FastStartFlags returns the JVM flags with which nodes start from a class data archive, and compile less at first.
-// A node with another class path ignores the archive.
+// FastStartFlags returns [LightStartFlags] and the JVM flag that loads classes from a class data archive. A node
+// ignores the archive if it was created with a different class path.
 func FastStartFlags(archive string) []string {
 	return append([]string{archiveFlag + archive}, LightStartFlags()...)
 }
 
-// LightStartFlags returns the JVM flags with which nodes compile less and collect less garbage while they start.
+// LightStartFlags returns JVM flags that reduce JIT compilation and garbage collection during startup.
 func LightStartFlags() []string {
 	return []string{"-XX:CompileThresholdScaling=5", "-XX:MetaspaceSize=128m"}
 }

@@ -67,7 +67,7 @@ func (c *Cluster) AwaitBrokers(ctx context.Context, ids ...int32) error {
 			}
 			for _, other := range ids {
 				if !slices.Contains(known, other) {
-					return fmt.Errorf("broker %d knows %v only", id, known)
+					return fmt.Errorf("the metadata of broker %d lists only brokers %v", id, known)
 				}
 			}
 		}

@@ -19,7 +19,8 @@ import (
 // requestTimeout bounds a single request, so that an unresponsive broker fails fast.
 const requestTimeout = 2 * time.Second
 
-// diagnostic names a client that a broker serves even while it is isolated; see ObserverIsolation.java.
+// diagnostic sets the client ID that a patched broker continues to serve while it is cut off from the controller and
+// rejects other clients; see ObserverIsolation.java.
 var diagnostic = kgo.ClientID("observer-patch")
 
 // RequestBroker sends req to the given broker, without retries. The caller must check the response's error codes.
@@ -27,11 +28,11 @@ func (c *Cluster) RequestBroker(ctx context.Context, broker int32, req kmsg.Requ
 	return c.requestBroker(ctx, c.clients, requestTimeout, broker, req)
 }
 
-// patientTimeout outlasts the stalls of a busy machine.
+// patientTimeout is longer than the stalls that occur on a busy machine.
 const patientTimeout = time.Minute
 
-// RequestPatiently is like [Cluster.RequestBroker] with a long timeout, for a request that must not be repeated. It
-// uses a connection of its own, which no other request's timeout can close.
+// RequestPatiently is like [Cluster.RequestBroker], but with a long timeout. Use it for a request that must not be
+// retried. It opens a separate connection, so that the timeout of another request cannot close it.
 func (c *Cluster) RequestPatiently(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
 	cl, err := kgo.NewClient(append(c.AuthOpts(), kgo.SeedBrokers(c.byID[broker].Addr()), kgo.RequestRetries(0),
 		kgo.RequestTimeoutOverhead(patientTimeout), kgo.DisableClientMetrics(), diagnostic)...)
@@ -124,8 +125,8 @@ func (c *Cluster) Admin() (*kadm.Client, error) {
 	return kadm.NewClient(c.admin), nil
 }
 
-// adminConn fails instead of writing to a paused broker. The client then picks another one, and the request cannot
-// take effect later, when the broker resumes.
+// adminConn is a connection whose writes fail while the broker is paused, stopped or cut off. The client then picks
+// another broker, and the request cannot take effect later when the first broker resumes.
 type adminConn struct {
 	net.Conn
 	broker *Node

@@ -32,7 +32,7 @@ type Cluster struct {
 
 	mu      sync.Mutex
 	clients map[int32]*kgo.Client
-	// forwards carries requests that brokers forward to the controller; see forwardTimeout.
+	// forwards holds the clients for requests that brokers forward to the controller; see forwardTimeout.
 	forwards map[int32]*kgo.Client
 	admin    *kgo.Client
 }
@@ -118,7 +118,7 @@ func (c *Cluster) prepareNodes() (err error) {
 		c.Nodes = append(c.Nodes, node)
 		c.byID[node.ID] = node
 	}
-	// A node's configuration names the ports of the others.
+	// Write the files only after all ports are reserved, because a node's configuration refers to other nodes' ports.
 	for _, n := range c.Nodes {
 		if err := c.writeFiles(n); err != nil {
 			return err
@@ -179,7 +179,7 @@ func (c *Cluster) SetClasspath(id int32, name string) error {
 	return nil
 }
 
-// Rack returns a broker's default broker.rack. Every broker has its own.
+// Rack returns a broker's default broker.rack, which is different for every broker.
 func Rack(broker int32) string { return fmt.Sprintf("zone-%d", broker) }
 
 // Close kills all processes and waits for them to exit. It is idempotent.

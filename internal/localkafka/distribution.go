@@ -15,11 +15,12 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// Distribution is what the nodes of a cluster need: the jars of one release, and a JDK that runs them.
+// Distribution holds what is needed to run a cluster: the jars of one Kafka version, and a JDK.
 type Distribution struct {
-	// Stock is the published class path, with Kafka's tools and a logging library.
+	// Stock is the class path of unpatched Kafka, including Kafka's tools and a logging library.
 	Stock []string
-	// Patched is Stock with the jars of a bundle in place of the published ones.
+	// Patched is like Stock, but the patched jars of a bundle (the output of 'observer-patch apply') replace the published
+	// jars of the same name.
 	Patched []string
 	JDK     toolchain.JDK
 }
@@ -64,7 +65,8 @@ func FindDistribution(
 	return d, err
 }
 
-// findBundle prefers a bundle for both modes, which is what 'apply' makes of a 3.x release by default.
+// findBundle returns the directory of the target's bundle in dist. It prefers a bundle that supports both KRaft and
+// ZooKeeper, which 'apply' builds by default for Kafka 3.x.
 func findBundle(dist string, target release.Target) (string, error) {
 	both := target
 	both.Mode = release.Both
@@ -80,8 +82,8 @@ func findBundle(dist string, target release.Target) (string, error) {
 		target, dist, target.Release, target.Mode, target.Profile, dist)
 }
 
-// overlay returns stock with the jars in the bundle directory substituted by file name. It fails unless each
-// replaces exactly one entry.
+// overlay returns a copy of stock in which each jar in the bundle directory replaces the jar with the same file name.
+// It fails unless each jar replaces exactly one entry.
 func overlay(stock []string, bundle string) ([]string, error) {
 	bundle, err := filepath.Abs(bundle) // nodes run in their own working directories
 	if err != nil {
@@ -101,7 +103,7 @@ func overlay(stock []string, bundle string) ([]string, error) {
 			}
 		}
 		if replaced != 1 {
-			return nil, fmt.Errorf("%s replaces %d jars of the release, expected 1", filepath.Base(jar), replaced)
+			return nil, fmt.Errorf("%s replaces %d of the published jars, expected 1", filepath.Base(jar), replaced)
 		}
 	}
 	return patched, nil

@@ -9,13 +9,16 @@ import (
 )
 
 // StartClient launches a JVM with the nodes' logging configuration, and writes its output to logPath. args follow the
-// class path on the command line. Like a node, it never outlives the calling process. kill sends SIGKILL and waits; it
-// is idempotent, and must be called before the cluster is closed.
+// class path on the command line. The JVM is killed when the calling process exits.
+//
+// The returned function sends SIGKILL and waits for the JVM to exit. It is idempotent, and must be called before the
+// cluster is closed.
 func (c *Cluster) StartClient(logPath string, classpath []string, args ...string) (kill func(), err error) {
 	return c.startClient([]string{c.Spec.Java}, logPath, classpath, args)
 }
 
-// StartClientBeside is like [Cluster.StartClient], on the same side of the link as a node.
+// StartClientBeside is like [Cluster.StartClient], but runs the JVM on the same side of the simulated network link (see
+// Spec.Linked) as the given node.
 func (c *Cluster) StartClientBeside(
 	node int32, logPath string, classpath []string, args ...string,
 ) (kill func(), err error) {

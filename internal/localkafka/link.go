@@ -17,9 +17,9 @@ import (
 	"time"
 )
 
-// link connects the host to a network namespace that holds some nodes. This process forwards all packets between two
-// TUN devices, and can delay or drop them. Other nodes listen on the host side, so they stay connected when the link
-// is cut.
+// link is a simulated network link between the host and a network namespace. The nodes in Spec.Linked run in the
+// namespace, "behind" the link. This process forwards all packets between two TUN devices, and can delay or drop them.
+// All other nodes run on the host side, so they can still reach each other when the link is cut.
 type link struct {
 	namespace string // network namespace
 	near      string // the interface on the host
@@ -28,8 +28,9 @@ type link struct {
 	farAddr   string
 	ends      []*os.File
 
-	// brokerPorts are the client ports of the brokers in the namespace, and controllerPorts those of all controllers
-	// and of ZooKeeper. Neither is ever the ephemeral port of a connection.
+	// brokerPorts is the set of client ports of the brokers in the namespace. controllerPorts is the set of ports of all
+	// controllers and of ZooKeeper. All of these ports are outside the ephemeral range, so they identify the server side
+	// of a connection.
 	brokerPorts     sync.Map
 	controllerPorts sync.Map
 
@@ -40,18 +41,18 @@ type link struct {
 	delivered atomic.Int64 // bytes in both directions
 }
 
-// Cut is a set of the kinds of connections that cross the link of Spec.Linked.
+// Cut is a bit set that selects which kinds of connections across the link are blocked. See [Cluster.SetCut].
 type Cut int
 
-// The kinds of connections. Those between two nodes on the same side of the link are never cut.
+// The kinds of connections that can be cut. Connections between nodes on the same side of the link are never affected.
 const (
-	// CutInbound are connections to linked brokers, from brokers and clients. See also [Cluster.DialLocally].
+	// CutInbound blocks connections from brokers and clients to linked brokers. See also [Cluster.DialLocally].
 	CutInbound Cut = 1 << iota
-	// CutOutbound are connections from linked nodes to the other brokers.
+	// CutOutbound blocks connections from linked nodes to the other brokers.
 	CutOutbound
-	// CutControllers are connections to controllers and to ZooKeeper, in either direction.
+	// CutControllers blocks connections to controllers and to ZooKeeper, in either direction.
 	CutControllers
-	// ResetFetchers resets the connections of replica fetchers to linked brokers. Unlike [CutInbound], it spares clients.
+	// ResetFetchers resets the connections of replica fetchers to linked brokers. Clients are not affected.
 	ResetFetchers
 
 	CutNothing Cut = 0
@@ -110,7 +111,7 @@ func newLink() (*link, error) {
 	return l, nil
 }
 
-// packet is in flight until due.
+// packet is an IP packet that is waiting to be delivered at the time due.
 type packet struct {
 	data []byte
 	due  time.Time
@@ -126,7 +127,7 @@ func (l *link) forward(from io.ReadWriter, to io.Writer, rate *atomic.Int64) {
 	go func() {
 		for p := range inFlight {
 			time.Sleep(time.Until(p.due))
-			// A failed write is packet loss.
+			// Write errors are ignored, because they are equivalent to packet loss.
 			switch {
 			case !l.passes(p.data):
 			case l.drops(ResetFetchers) && l.kindOf(p.data) == CutInbound && isFromFetcher(p.data):
@@ -165,7 +166,7 @@ func (l *link) drops(kind Cut) bool { return Cut(l.cut.Load())&kind != 0 }
 
 // kindOf classifies an IP packet by the port on which its connection was accepted.
 func (l *link) kindOf(packet []byte) Cut {
-	// The TCP header follows that of IPv4, which has its length in words (RFC 791), and begins with the two ports.
+	// Skip the IPv4 header, whose length is given in 32-bit words (RFC 791). The TCP header begins with the two ports.
 	tcp := packet[min(len(packet), 4*int(packet[0]&0xf)):]
 	if len(tcp) < 4 {
 		return CutAll
@@ -226,13 +227,13 @@ func ip(args string) error {
 	return nil
 }
 
-// SetCut cuts these connections of Spec.Linked, and heals all others. Packets are dropped silently, with no ICMP error,
-// and no TCP reset except for [ResetFetchers].
+// SetCut blocks the given kinds of connections across the link, and restores all other kinds. Packets are dropped
+// silently, without an ICMP error. Only [ResetFetchers] sends a TCP reset.
 func (c *Cluster) SetCut(cut Cut) error {
 	return c.onLink(func(l *link) { l.cut.Store(int64(cut)) })
 }
 
-// DialLocally connects to a node from its own side of the link, like a client that no cut affects.
+// DialLocally connects to a node from the node's side of the link, so [Cluster.SetCut] does not affect the connection.
 func (c *Cluster) DialLocally(ctx context.Context, network, addr string) (net.Conn, error) {
 	if c.link != nil && strings.HasPrefix(addr, c.link.farAddr+":") {
 		return dialInNamespace(ctx, "/var/run/netns/"+c.link.namespace, network, addr)

@@ -6,13 +6,13 @@ import (
 	"slices"
 )
 
-// fetcherClientID is in the header of each request of a replica fetcher. Brokers and clients share one address, so
-// nothing else tells their packets apart.
+// fetcherClientID matches the client ID in the request header of a replica fetcher. Brokers and clients share one IP
+// address, so the client ID is the only way to distinguish their packets.
 var fetcherClientID = regexp.MustCompile(`broker-\d+-fetcher-\d`)
 
 func isFromFetcher(packet []byte) bool { return fetcherClientID.Match(packet) }
 
-// resetFor returns the IPv4 packet with which a firewall rejects a TCP segment (RFC 791, RFC 9293).
+// resetFor builds the IPv4 packet with a TCP reset that a firewall would send to reject packet (RFC 791, RFC 9293).
 func resetFor(packet []byte) []byte {
 	const (
 		headerBytes = 20
@@ -35,7 +35,7 @@ func resetFor(packet []byte) []byte {
 	return slices.Concat(header, tcp)
 }
 
-// internetChecksum is that of RFC 1071, for an even number of bytes.
+// internetChecksum computes the checksum defined in RFC 1071. The length of data must be even.
 func internetChecksum(data []byte) uint16 {
 	var sum uint32
 	for word := range slices.Chunk(data, 2) {

@@ -53,8 +53,8 @@ type Fencing struct {
 
 var fencingLine = regexp.MustCompile(`(?m)^\[([^\]]+)\] .* Fencing broker (\d+) `)
 
-// Fencings returns the session expiries that the controllers have logged after since. A controller that has lost its
-// leadership without noticing also logs expiries, which take no effect.
+// Fencings returns the session expiries that the controllers have logged after since. The result can include expiries
+// that had no effect, because a controller keeps logging them until it notices that it has lost its leadership.
 func (c *Cluster) Fencings(since time.Time) (fencings []Fencing, err error) {
 	for _, id := range c.ControllerIDs() {
 		log, err := os.ReadFile(c.byID[id].LogPath())

@@ -40,16 +40,16 @@ type Partition = kmsg.MetadataResponseTopicPartition
 // AllPartitions is the count that makes [Cluster.AwaitPartitions] accept any nonzero number of partitions.
 const AllPartitions = -1
 
-// AwaitISR waits until every live broker reports this ISR, given in ascending order, and a leader from it, for all
-// partitions of the topic.
+// AwaitISR waits until every live broker reports that each partition of the topic has the given ISR and a leader in
+// that ISR. isr must be in ascending order.
 func (c *Cluster) AwaitISR(ctx context.Context, topic string, isr ...int32) error {
 	return c.AwaitPartitions(ctx, topic, AllPartitions, fmt.Sprint("ISR ", isr), func(p Partition) bool {
 		return slices.Equal(p.ISR, isr) && slices.Contains(isr, p.Leader)
 	})
 }
 
-// Partitions returns a topic's partitions as one broker knows them, by index and with sorted ISRs. It fails if the
-// broker knows none.
+// Partitions returns a topic's partitions from the metadata of one broker, ordered by index and with sorted ISRs. It
+// fails if the broker does not know the topic.
 func (c *Cluster) Partitions(ctx context.Context, broker int32, topic string) ([]Partition, error) {
 	m, err := c.metadata(ctx, broker)
 	if err != nil {
@@ -105,9 +105,9 @@ func (c *Cluster) AwaitEachBroker(ctx context.Context, what string, cond func(co
 	})
 }
 
-// AwaitConvergence waits until a client gets the same response whichever broker it asks: exactly the live brokers
-// are listed as live, they agree on partitions and cluster-wide configuration, and each serves its replicas. After a
-// broker was killed, this includes the expiry of its session.
+// AwaitConvergence waits until all live brokers return the same metadata. Each of them must list exactly the live
+// brokers, report the same partitions and cluster-wide configuration, and serve its own replicas. If a broker was
+// killed, AwaitConvergence therefore also waits for its session to expire.
 func (c *Cluster) AwaitConvergence(ctx context.Context) error {
 	return c.Await(ctx, startTimeout, "the brokers' metadata converges", func(ctx context.Context) error {
 		live := slices.Sorted(slices.Values(c.LiveBrokers()))
@@ -127,8 +127,8 @@ func (c *Cluster) AwaitConvergence(ctx context.Context) error {
 	})
 }
 
-// brokerState returns the broker's partitions and cluster-wide configuration as sorted lines. It fails if the broker
-// is visibly behind: it lists other brokers than live, or has not applied its own metadata.
+// brokerState returns the broker's partitions and cluster-wide configuration as sorted lines. It fails if the broker's
+// list of brokers differs from live, or if its replicas have not yet caught up with its metadata.
 func (c *Cluster) brokerState(ctx context.Context, broker int32, live []int32) ([]string, error) {
 	known, err := c.knownBrokers(ctx, broker)
 	if err != nil {

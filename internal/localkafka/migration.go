@@ -15,8 +15,8 @@ const (
 	Migrated                   // KRaft only
 )
 
-// StartMigration formats and starts the KRaft controller of a cluster with Spec.Migratable. Once that is active,
-// [Cluster.ActiveController] returns an arbitrary live broker, as Kafka's metadata does.
+// StartMigration formats and starts the KRaft controller of a cluster with Spec.Migratable. Once that controller is
+// active, [Cluster.ActiveController] returns an arbitrary live broker, because Kafka's Metadata response does.
 func (c *Cluster) StartMigration(ctx context.Context) error {
 	if !c.Spec.Migratable {
 		return errors.New("the cluster has no controller to migrate to: set Spec.Migratable")

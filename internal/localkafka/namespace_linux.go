@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// dialInNamespace connects from the network namespace that the file at path refers to. addr must have an IP address,
-// because the lookup of a name would leave the thread.
+// dialInNamespace connects from the network namespace that the file at path refers to. addr must contain an IP address,
+// because a host name would be resolved on another thread, outside the namespace.
 func dialInNamespace(ctx context.Context, path, network, addr string) (conn net.Conn, err error) {
 	namespace, err := os.Open(path)
 	if err != nil {
@@ -21,7 +21,7 @@ func dialInNamespace(ctx context.Context, path, network, addr string) (conn net.
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		// Never unlocked: the thread ends with this goroutine, so that no other one runs in the namespace.
+		// The thread is never unlocked, so it exits with this goroutine and no other goroutine runs in the namespace.
 		runtime.LockOSThread()
 		if err = unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET); err != nil {
 			err = fmt.Errorf("enter network namespace %s: %w", path, err)

@@ -29,7 +29,7 @@ type Node struct {
 	quorumPort int // combined nodes only
 	host       string
 	prefix     []string // command prefix, e.g. ip netns exec
-	link       *link    // nil unless the node is behind it
+	link       *link    // nil unless the node is in Spec.Linked
 	classpath  []string
 	java       string
 	flags      []string
@@ -37,7 +37,7 @@ type Node struct {
 	logDirs    int
 	phase      MigrationPhase
 	spawner    *spawner
-	// controllers has the IDs of the controllers that the node's configuration lists. Nil means all controllers.
+	// controllers lists the IDs of the controllers in the node's configuration. Nil means all controllers.
 	controllers []int32
 
 	mu     sync.Mutex

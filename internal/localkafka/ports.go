@@ -64,15 +64,15 @@ func (p *ports) reserve() (int, error) {
 	return 0, fmt.Errorf("no free port between %d and %d after 1000 tries", firstPort, lastPort)
 }
 
-// release unlocks all ports. The lock files stay: removing one would race with its next owner.
+// release unlocks all ports. It keeps the lock files, because removing one would race with the next process to lock it.
 func (p *ports) release() {
 	for _, l := range p.locks {
 		_ = l.Close() // released on exit in any case
 	}
 }
 
-// ReservePort returns a free TCP port of 127.0.0.1 for a server that is not part of a Cluster. Unlike a port found by
-// listening on port 0, it is not given to outgoing connections, nor to a local cluster before release is called.
+// ReservePort returns a free TCP port of 127.0.0.1 for a server that is not part of a Cluster. The port is outside the
+// ephemeral range, so outgoing connections cannot take it. Local clusters avoid it until release is called.
 func ReservePort() (port int, release func(), err error) {
 	p, err := newPorts()
 	if err != nil {

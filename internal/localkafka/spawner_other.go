@@ -9,8 +9,9 @@ import (
 	"os"
 )
 
-// dropDACOverride always fails: without a parent-death signal, a crashed lab would leak its children.
-func dropDACOverride() error { return errors.New("the lab needs Linux") }
+// dropDACOverride always fails, which prevents a cluster from starting. Only on Linux are the nodes killed
+// automatically when this process crashes.
+func dropDACOverride() error { return errors.New("local clusters need Linux") }
 
 func awaitStopped(int) error { return errors.ErrUnsupported }
 

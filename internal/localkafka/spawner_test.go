@@ -43,7 +43,7 @@ func TestSpawnerProcessGroup(t *testing.T) {
 	require.Error(t, cmd.Wait())
 }
 
-// The test re-executes itself as a lab, starts a child, and kills the lab with SIGKILL.
+// The test re-executes itself as a parent process that starts a child, and then kills the parent with SIGKILL.
 func TestSpawnerParentDeath(t *testing.T) {
 	if os.Getenv("LAB_OF_THE_TEST") == "1" {
 		s, err := newSpawner()

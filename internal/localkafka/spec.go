@@ -22,15 +22,15 @@ type Spec struct {
 	Controllers int
 	// Migratable adds a stopped KRaft controller to a ZooKeeper cluster. See [Cluster.StartMigration].
 	Migratable bool
-	// Voters, if nonzero, limits combined nodes to the first brokers.
+	// Voters, if nonzero, makes only that many brokers combined nodes, starting with broker 1.
 	Voters int
 	// DynamicQuorum stores the voters in the metadata log (KIP-853), which needs Kafka 3.9 or later. The
 	// controllers' listeners must be plaintext.
 	DynamicQuorum bool
 	// FormatArgs are further arguments of 'kafka-storage.sh format', such as --add-scram.
 	FormatArgs []string
-	// Listeners are further listeners of the only broker, as NAME://HOST:PORT. Properties must then set
-	// listener.security.protocol.map.
+	// Listeners are additional listeners, as NAME://HOST:PORT. They require a single-broker cluster, and Properties must
+	// set listener.security.protocol.map.
 	Listeners []string
 	// LogDirs, if nonzero, gives each KRaft broker that many log directories, separate from its metadata log.
 	LogDirs int
@@ -38,7 +38,7 @@ type Spec struct {
 	JVMFlags []string
 	// NodeJVMFlags are further flags by node ID.
 	NodeJVMFlags map[int32][]string
-	// NodeEnv has further environment variables by node ID, as NAME=VALUE.
+	// NodeEnv maps node IDs to additional environment variables, as NAME=VALUE.
 	NodeEnv map[int32][]string
 	// KafkaDefaults leaves out [Settings] and the properties that reduce a node's footprint.
 	KafkaDefaults bool
@@ -53,8 +53,8 @@ type Spec struct {
 	NodeJars  map[int32]string
 	// First, if nonzero, is the broker that registers first. In ZooKeeper mode it becomes the controller.
 	First int32
-	// Linked are the nodes behind a link that is subject to network faults: one broker, or a site with or without its
-	// controllers. See [CanLink] and [Cluster.SetCut].
+	// Linked lists the nodes that run behind a simulated network link, which can be delayed or cut. This is usually one
+	// broker or one site. See [CanLink] and [Cluster.SetCut].
 	Linked []int32
 	// Users maps user names to passwords. If set, it must include Admin, and enables SASL/PLAIN and ACLs.
 	Users map[string]string
@@ -140,7 +140,8 @@ func (s Spec) nodes() []*Node {
 	return out
 }
 
-// Settings returns the server properties that affect failover behavior and timing. They are recorded with every run.
+// Settings returns the server properties that affect failover behavior and timing. Fault injection tests store them
+// with their results.
 func Settings() map[string]string {
 	return map[string]string{
 		"replica.lag.time.max.ms":        "10000",
@@ -164,7 +165,8 @@ func FailoverProfile() map[string]string {
 		"replica.fetch.backoff.ms":     "200",
 		// A broker must find the successor of an unresponsive controller within its session, or it is fenced.
 		"controller.quorum.request.timeout.ms": "1000",
-		// A leader sends AlterPartition, and thus a promotion, to the last controller it used until this expires.
+		// A leader keeps sending AlterPartition to the previous controller until this timeout expires, which delays the
+		// promotion of an observer.
 		"controller.socket.timeout.ms": "2000",
 	}
 }

@@ -57,7 +57,7 @@ func newSmallRelease(t *testing.T) smallKafka {
 	require.NoError(t, err)
 
 	files := fstest.MapFS{"k/bin/kafka-server-start.sh": {}, slf4jPath: jarWith(t, nil, "README", "genuine")}
-	for name, contents := range hosttest.Release() {
+	for name, contents := range hosttest.StockJars() {
 		files["k/libs/"+name] = jarWith(t, contents, "META-INF/", "")
 	}
 
@@ -150,7 +150,7 @@ func TestAlteredCodeIsNeitherPackagedNorVerified(t *testing.T) {
 		plugin   = "k/libs/a.jar"
 	)
 	stock := newSmallRelease(t)
-	clients := hosttest.Release()[hosttest.Clients]
+	clients := hosttest.StockJars()[hosttest.Clients]
 	altered := jarWith(t, clients, clientClass, "altered")
 	native := hosttest.LinkedSharedObject(elf.EM_AARCH64, "libc.so.6")
 	link := func(to string) *fstest.MapFile { return &fstest.MapFile{Data: []byte(to), Mode: fs.ModeSymlink} }
@@ -235,7 +235,7 @@ func TestAlteredCodeIsNeitherPackagedNorVerified(t *testing.T) {
 func TestVerifyListsWhatItCannotCheck(t *testing.T) {
 	manifest := "Class-Path: a.j\r\n ar lib/missing.jar\r\n"
 	r := newSmallRelease(t).with(t, fstest.MapFS{
-		clientsPath:                  jarWith(t, hosttest.Release()[hosttest.Clients], "META-INF/MANIFEST.MF", manifest),
+		clientsPath:                  jarWith(t, hosttest.StockJars()[hosttest.Clients], "META-INF/MANIFEST.MF", manifest),
 		"k/libs/a.jar":               jarWith(t, nil, "kafka/Plugin.class", ""),
 		"k/logs/server.log":          {Data: []byte("/dev/stdout"), Mode: fs.ModeSymlink},
 		"k/other.jsa":                {},

@@ -8,9 +8,10 @@ import (
 	"observer-patch/test/framework/report"
 )
 
-// Mutation is the result of breaking each hook of the patch in turn.
+// Mutation is the result of mutation testing. Each hook (an edit that the patch makes to Kafka's source) is broken in
+// turn, and a test must detect the defect.
 type Mutation struct {
-	// Patches are the unmodified ones.
+	// Patches identifies the unmutated patch for each Kafka version.
 	Patches []Patch `json:"patches"`
 	// Tests is a digest of the Java tests that ran.
 	Tests   string         `json:"tests,omitempty"`
@@ -28,14 +29,14 @@ type Mutant struct {
 	Test string `json:"test"`
 }
 
-// MutantOutcome is what became of a mutant.
+// MutantOutcome says whether the test detected a mutant.
 type MutantOutcome string
 
 // The values of [MutantOutcome].
 const (
 	Killed   MutantOutcome = "killed"
 	Survived MutantOutcome = "survived"
-	// Invalid means that the mutant failed in another way than by an assertion.
+	// Invalid means that something other than an assertion failed, such as the compilation.
 	Invalid MutantOutcome = "invalid"
 	NotRun  MutantOutcome = "not run"
 )
@@ -62,9 +63,10 @@ func (m Mutation) Origins() []Origin {
 	return lo.FilterMap(m.Results, func(r MutantResult, _ int) (Origin, bool) { return r.Origin, r.Outcome != NotRun })
 }
 
-// Reusable returns the results that were recorded from a clean commit with one of the present patches.
+// Reusable returns the results that need not be recorded again, because they come from a clean commit and their patch
+// is still in present.
 func (m Mutation) Reusable(present []Patch) []MutantResult {
-	unchanged := unchangedReleases(m.Patches, present)
+	unchanged := unchangedVersions(m.Patches, present)
 	return lo.Filter(m.Results, func(r MutantResult, _ int) bool { return unchanged[r.Release] && r.Commit.Clean() })
 }
 

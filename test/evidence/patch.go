@@ -11,7 +11,8 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 )
 
-// Patch identifies the patch that a result measured, on one release, by digests as outputs.lock has them.
+// Patch identifies the patch that a result measured on one Kafka version. It uses the same digests as outputs.lock, the
+// file that records the expected output of each build.
 type Patch struct {
 	Release string `json:"release"`
 	// Jars maps the name of each patched jar to its SHA-256, if the measurement ran a bundle.
@@ -39,8 +40,8 @@ func (p Patch) matches(locked bundle.LockedOutput) bool {
 	return p.Diff != "" && p.Diff == locked.Diff
 }
 
-// unchangedReleases returns the set of releases whose diff is the same in both lists.
-func unchangedReleases(stored, present []Patch) map[string]bool {
+// unchangedVersions returns the set of Kafka versions whose diff is the same in both lists.
+func unchangedVersions(stored, present []Patch) map[string]bool {
 	unchanged := map[string]bool{}
 	for _, old := range stored {
 		unchanged[old.Release] = slices.ContainsFunc(present, func(p Patch) bool {
@@ -50,7 +51,7 @@ func unchangedReleases(stored, present []Patch) map[string]bool {
 	return unchanged
 }
 
-// Staleness says why a result does not describe what the repository has now. It is empty if the result does.
+// Staleness is the reason why a result is out of date. It is empty if the result is up to date.
 type Staleness string
 
 // The values of [Staleness].
@@ -76,11 +77,13 @@ func (s Staleness) Notice() string {
 	return fmt.Sprintf("**Stale:** %s this was measured.", s)
 }
 
-// Current knows what the present patches/ and anchors/ build, as far as outputs.lock records it. It needs neither
-// upstream's sources nor a JDK. A target that has not been locked since the patch changed is unknown, so its results
-// count as stale, even if the change did not affect that target. The zero value knows no target.
+// Current describes the jars and diffs that the current patches/ and anchors/ directories produce. It takes their
+// digests from outputs.lock, so it needs neither upstream's sources nor a JDK.
+//
+// After any change to the patch, a target's results count as stale until its entry in outputs.lock is updated, even if
+// the change did not affect that target. The zero value treats all results as stale.
 type Current struct {
-	// Outputs has only the entries of outputs.lock that are for the present patch.
+	// Outputs contains only the entries of outputs.lock that belong to the current patch.
 	Outputs bundle.Outputs
 	// CodeDigest identifies the present Go code. Only [Current.WhyRepeat] uses it, and [ReadCurrent] leaves it empty.
 	CodeDigest string
@@ -99,7 +102,8 @@ func ReadCurrent(data fs.FS) (Current, error) {
 	return Current{Outputs: outputs.ForCatalog(catalog.Digest())}, nil
 }
 
-// Staleness returns [Fresh] if each of the measured patches is the present one. A result that names none is stale.
+// Staleness returns [Fresh] if all measured patches match the current patch. It returns [PatchChanged] if one does not,
+// or if measured is empty.
 func (c Current) Staleness(measured ...Patch) Staleness {
 	unknown := func(p Patch) bool { return !slices.ContainsFunc(c.lockedFor(p.Release), p.matches) }
 	if len(measured) == 0 || slices.ContainsFunc(measured, unknown) {
@@ -108,19 +112,19 @@ func (c Current) Staleness(measured ...Patch) Staleness {
 	return Fresh
 }
 
-// lockedFor returns the entries of all targets of a release. Two releases can have the same diff, and still differ in
-// the next one.
-func (c Current) lockedFor(release string) []bundle.LockedOutput {
+// lockedFor returns the outputs.lock entries of all targets of a Kafka version. Entries of other versions must not be
+// used, because two versions can share a diff until a later change affects only one of them.
+func (c Current) lockedFor(version string) []bundle.LockedOutput {
 	var locked []bundle.LockedOutput
 	for target, results := range c.Outputs.Targets {
-		if strings.HasPrefix(target, release+"-") {
+		if strings.HasPrefix(target, version+"-") {
 			locked = append(locked, results...)
 		}
 	}
 	return locked
 }
 
-// Locks reports whether a build of target with a JDK of this major version has jars to be compared with.
+// Locks reports whether outputs.lock has an entry for the target and the given major JDK version.
 func (c Current) Locks(target string, jdk int) bool {
 	_, found := c.Outputs.Get(target, jdk)
 	return found

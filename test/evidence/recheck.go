@@ -6,16 +6,17 @@ import (
 	"reflect"
 )
 
-// Recheck recomputes the outcome of every run under root from its history. It returns the number of histories, and
-// a description of each one whose stored outcome differs or whose history was deleted. With rewrite, it also stores the
-// recomputed outcomes, and forgets the deleted runs. It fails if there are no runs, or a history is corrupt.
+// Recheck recomputes the outcome of every run under root from its history, the recorded events. It returns the number
+// of histories checked, and a [Difference] for each run whose stored outcome differs or whose history was deleted. If
+// rewrite is set, it also stores the recomputed outcomes, and removes the outcomes of deleted runs. It fails if there
+// are no runs, or if a history is corrupt.
 func Recheck(root string, rewrite bool) (checked int, differences []Difference, err error) {
 	runs, err := Load(root)
 	if err != nil {
 		return 0, nil, err
 	}
 	if len(runs) == 0 {
-		return 0, nil, fmt.Errorf("no run below %s: expected RELEASE-MODE/*%s", root, eventsSuffix)
+		return 0, nil, fmt.Errorf("no run below %s: expected VERSION-MODE/*%s", root, eventsSuffix)
 	}
 	for _, stored := range runs {
 		now := Run{}
@@ -44,8 +45,8 @@ func Recheck(root string, rewrite bool) (checked int, differences []Difference, 
 	return checked, differences, nil
 }
 
-// Difference is a run whose stored outcome does not follow from its history. The verdicts may be equal, if only a
-// detail differs.
+// Difference describes a run whose stored outcome differs from the recomputed outcome. The two verdicts are equal if
+// only a detail differs.
 type Difference struct {
 	Path string `json:"path"`
 	// Stored is the stored verdict, or empty if there is none.

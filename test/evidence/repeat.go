@@ -9,8 +9,10 @@ import (
 	"observer-patch/test/robustness/scenario"
 )
 
-// Reason says why a result does not count for a release. It is empty if the result counts. Every [Staleness] is also a
-// Reason, but only those appear on the generated pages, so that editing Go code does not change any page.
+// Reason says why a result must be recorded again before a release. It is empty if the result is still valid.
+//
+// Every [Staleness] value is also a Reason. The generated pages show only Staleness values, so that editing Go code
+// does not change any page.
 type Reason string
 
 // The values of [Reason], in addition to those of [Staleness].
@@ -35,8 +37,8 @@ func (c Current) RunStaleness(r Run) Staleness {
 	return Fresh
 }
 
-// WhyRepeat returns why the plan want must be run, or "" if the stored run makes that unnecessary. stored is the zero
-// Run if there is none. Both the release gate and 'observer-lab run --resume' use this rule.
+// WhyRepeat returns the reason why the plan want must be run, or "" if the stored run is sufficient. stored is the zero
+// Run if no run is stored. Both 'observer-lab recheck --fresh' and 'observer-lab run --resume' use this method.
 //
 // A failed run of the present patch and code is not repeated, because a lucky second run would hide the defect.
 func (c Current) WhyRepeat(stored Run, want scenario.Plan) Reason {

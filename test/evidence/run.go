@@ -24,7 +24,8 @@ const (
 	resultsFile  = "results.json.zst"
 )
 
-// planMark is the first event of a run. Embedding the plan makes the history self-contained.
+// planMark is the name of the first event of a run. That event contains the run's parameters (its plan), so a history
+// can be evaluated without any other file.
 const planMark = "plan"
 
 // Run is a stored run of a scenario.
@@ -94,7 +95,7 @@ func Store(root string, h history.History) (Run, error) {
 	if err := WriteFile(path, data); err != nil {
 		return Run{}, err
 	}
-	// The archive is evaluated, not h, because that is what every later recheck reads.
+	// Evaluate the archive rather than h, because later rechecks read the archive.
 	r, err := Evaluate(path)
 	if err != nil {
 		return r, err
@@ -113,7 +114,7 @@ func WriteFile(path string, data []byte) error {
 	return nil
 }
 
-// Evaluate recomputes the outcome of the history in path. It fails if the events are corrupt, lack a plan, or name
+// Evaluate recomputes the outcome of the history in path. It fails if the events are corrupt, lack a plan, or refer to
 // an unknown scenario.
 func Evaluate(path string) (Run, error) {
 	r := Run{Path: path}
@@ -172,7 +173,7 @@ func readResults(dir string) (map[string]Run, error) {
 	return runs, nil
 }
 
-// loadTarget returns a run for each result and each history in dir, by name.
+// loadTarget returns the runs in dir, keyed by name. It includes runs that have only an outcome or only a history.
 func loadTarget(dir string) (map[string]Run, error) {
 	runs, err := readResults(dir)
 	if err != nil {
@@ -209,8 +210,8 @@ func Find(root string, p scenario.Plan) (Run, error) {
 	return Run{}, err
 }
 
-// Load returns the runs under root, sorted by target, scenario and seed. A history without a stored outcome yields a
-// run that has only its Path, and an outcome without a history one that is [Run.Deleted].
+// Load returns the runs under root, sorted by target, scenario and seed. If a run has a history but no stored outcome,
+// only its Path is set. If it has an outcome but no history, [Run.Deleted] reports true.
 func Load(root string) ([]Run, error) {
 	entries, err := os.ReadDir(root)
 	if errors.Is(err, fs.ErrNotExist) {

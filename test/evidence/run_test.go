@@ -140,7 +140,7 @@ func TestStoredVerdictsFollowFromTheirHistories(t *testing.T) {
 	assert.Empty(t, differences, "after changing a rule, run: observer-lab recheck --rewrite evidence")
 }
 
-// Deleting a soak run that failed leaves a gap in the seeds, even after a rewrite.
+// Soak runs use consecutive seeds, so a gap reveals a deleted run, even after 'recheck --rewrite'.
 func TestStoredSoakSkipsNoSeed(t *testing.T) {
 	runs, err := Load(storedEvidence)
 	require.NoError(t, err)

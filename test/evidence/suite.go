@@ -12,18 +12,18 @@ import (
 	"observer-patch/test/framework/report"
 )
 
-// Suite is the result of a long Go test, which stores it when it runs with -update.
+// Suite is the stored result of a long Go test, such as [Mutation]. The test stores it when run with -update.
 type Suite interface {
-	// Name is that of the make target that measures, and of the files NAME.json and NAME.md.
+	// Name returns the make target that runs the test. It is also the base name of the files NAME.json and NAME.md.
 	Name() string
 	Title() string
-	// Measured returns the patch, for each release that was measured.
+	// Measured returns the patch that was tested on each Kafka version.
 	Measured() []Patch
 	// Origins returns the origin of each stored result.
 	Origins() []Origin
 	// Problems describes what failed or did not run, in Markdown.
 	Problems() []string
-	// describe appends the method and the figures.
+	// describe appends a description of the test method and the results to the page.
 	describe(*report.Page)
 }
 

@@ -19,7 +19,7 @@ type Throughput struct {
 	Results  []ThroughputResult `json:"results"`
 }
 
-// MinRestarts is the least [Throughput.Restarts] of a complete run. An interrupted run stores what it has.
+// MinRestarts is the minimum [Throughput.Restarts] of a complete run. An interrupted run stores a partial result.
 const MinRestarts = 12
 
 // ThroughputResult is the comparison under one configuration of the cluster.
@@ -55,7 +55,7 @@ func (t Throughput) Measured() []Patch { return []Patch{t.Patch} }
 // Origins implements [Suite].
 func (t Throughput) Origins() []Origin { return []Origin{t.Origin} }
 
-// Problems implements [Suite]. The comparison has no target to miss.
+// Problems implements [Suite]. It reports only an incomplete run, because no minimum throughput is required.
 func (t Throughput) Problems() []string {
 	if len(t.Results) == 0 {
 		return []string{"nothing was compared"}

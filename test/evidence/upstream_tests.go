@@ -15,7 +15,7 @@ type UpstreamTests struct {
 	Modules []UpstreamModule `json:"modules"`
 }
 
-// UpstreamModule is the result of one module of one release.
+// UpstreamModule is the result of the tests of one Gradle module in one Kafka version.
 type UpstreamModule struct {
 	Release string `json:"release"`
 	Module  string `json:"module"`
@@ -24,7 +24,7 @@ type UpstreamModule struct {
 	Tests   int `json:"tests"`
 	// NotPassed lists the tests that did not pass on the patched jars.
 	NotPassed []UpstreamOutcome `json:"not_passed,omitempty"`
-	// Broken means that a test has another outcome on stock jars, or that no test of some class passed.
+	// Broken is true if a test has different outcomes on patched and stock jars, or if a class has no passing test.
 	Broken bool `json:"broken"`
 }
 
@@ -50,10 +50,10 @@ func (u UpstreamTests) Origins() []Origin {
 	return lo.Map(u.Modules, func(m UpstreamModule, _ int) Origin { return m.Origin })
 }
 
-// Passed reports whether the tests of a module have run on a release, and the patch broke none of them.
-func (u UpstreamTests) Passed(release, module string) bool {
+// Passed reports whether the tests of a module have run on a Kafka version, and the patch broke none of them.
+func (u UpstreamTests) Passed(version, module string) bool {
 	return slices.ContainsFunc(u.Modules, func(m UpstreamModule) bool {
-		return m.Release == release && m.Module == module && !m.Broken
+		return m.Release == version && m.Module == module && !m.Broken
 	})
 }
 
@@ -67,9 +67,10 @@ func (u *UpstreamTests) Put(tested Patch, result UpstreamModule) {
 	u.Modules = append(u.Modules, result)
 }
 
-// Reusable returns the results that were recorded from a clean commit with one of the present patches.
+// Reusable returns the results that need not be recorded again, because they come from a clean commit and their patch
+// is still in present.
 func (u UpstreamTests) Reusable(present []Patch) UpstreamTests {
-	unchanged := unchangedReleases(u.Patches, present)
+	unchanged := unchangedVersions(u.Patches, present)
 	patchOf := lo.KeyBy(present, func(p Patch) string { return p.Release })
 	var reusable UpstreamTests
 	for _, m := range u.Modules {

@@ -17,8 +17,8 @@ type configLayer struct {
 	values map[string]string
 }
 
-// configLayers returns the sources of a resource's configuration by precedence, its own dynamic one first. Only a
-// broker itself serves its configuration.
+// configLayers returns the sources of a resource's configuration in order of precedence, starting with the resource's
+// own dynamic configuration. A request for a broker's configuration must be sent to that broker.
 func (c *Cluster) configLayers(to route, kind kmsg.ConfigResourceType, name string) ([]configLayer, *kerr.Error) {
 	defaults := configLayer{kmsg.ConfigSourceDynamicDefaultBrokerConfig, c.defaults}
 	if kind == kmsg.ConfigResourceTypeTopic {
@@ -96,7 +96,8 @@ func (c *Cluster) describeConfigs(to route, req *kmsg.DescribeConfigsRequest) km
 	return resp
 }
 
-// describeState is ObserverState.describe.
+// describeState returns the read-only observer.state.* entries in which a patched broker reports its state. It models
+// ObserverState.describe.
 func (c *Cluster) describeState(r kmsg.DescribeConfigsRequestResource) []kmsg.DescribeConfigsResponseResourceConfig {
 	id, _ := strconv.Atoi(r.ResourceName)
 	b := c.broker(int32(id))
@@ -126,10 +127,11 @@ func (c *Cluster) describeState(r kmsg.DescribeConfigsRequestResource) []kmsg.De
 	for p := range view.partitions() {
 		if view.reportsStop(p, b.id) {
 			l := p.logs[b.id]
-			add(fmt.Sprintf("diverged.%s-%d", p.topic.name, p.index), fmt.Sprintf("%d:%d:%s", l.stoppedIn, l.tailFrom, l.tail))
+			add(fmt.Sprintf("diverged.%s-%d", p.topic.name, p.index),
+				fmt.Sprintf("%d:%d:%s", l.stoppedIn, l.divergedFrom, l.saveState))
 		}
-		if p.Leader == b.id && view.refusal(p) != "" {
-			add(fmt.Sprintf("refused.%s-%d", p.topic.name, p.index), view.refusal(p))
+		if p.Leader == b.id && view.rejectionReason(p) != "" {
+			add(fmt.Sprintf("refused.%s-%d", p.topic.name, p.index), view.rejectionReason(p))
 		}
 		if fencing := view.describeFencing(p, b.id); fencing != "" {
 			add(fmt.Sprintf("fencing.%s-%d", p.topic.name, p.index), fencing)
@@ -142,7 +144,7 @@ func (c *Cluster) alterConfigs(to route, req *kmsg.IncrementalAlterConfigsReques
 	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
 	for _, r := range req.Resources {
 		layers, err := c.configLayers(to, r.ResourceType, r.ResourceName)
-		if err == nil { // on a copy first, so that a rejected change leaves nothing behind
+		if err == nil { // try a copy first, so that a rejected change has no effect
 			err = alterResource(maps.Clone(layers[0].values), r)
 		}
 		if err == nil && !req.ValidateOnly {
@@ -158,7 +160,8 @@ func (c *Cluster) alterConfigs(to route, req *kmsg.IncrementalAlterConfigsReques
 	return resp
 }
 
-// alterResource is ConfigurationControlManager.incrementalAlterConfigResource. On error, values is partly changed.
+// alterResource applies the operations in r to values. On error, values may be partly changed. It models
+// ConfigurationControlManager.incrementalAlterConfigResource.
 func alterResource(values map[string]string, r kmsg.IncrementalAlterConfigsRequestResource) *kerr.Error {
 	seen := map[string]bool{}
 	for _, op := range r.Configs {
@@ -194,9 +197,9 @@ func alterResource(values map[string]string, r kmsg.IncrementalAlterConfigsReque
 	return nil
 }
 
-// The grammars of ObserverConfig and ThrottledReplicaListValidator.
+// These patterns match the settings that the patch's ObserverConfig and Kafka's ThrottledReplicaListValidator accept.
 var (
-	observerSetting = regexp.MustCompile(`^observer\.(topic\.[\w.-]+\.)?(broker\.ids= *(\d+ *(, *\d+ *)*)?|` +
+	observerSetting = regexp.MustCompile(`^observer\.(topic\.[\s.-]+\.)?(broker\.ids= *(\d+ *(, *\d+ *)*)?|` +
 		`racks=[^\[\]]*|count=\d{1,4}|promotion=(none|under-min-isr|under-replicated|always)|` +
 		`offset\.gap=(-1|[2-9]|[1-9]\d{1,8}|1\d{9}|2000000000)|(max\.lag|lease)\.ms=(-1|[1-9]\d{3,8}))$`)
 	throttledReplicas = regexp.MustCompile(`^(\*|( *(\d+:\d+)? *(,|$))*)$`)
@@ -204,7 +207,8 @@ var (
 
 var settingNames = []string{"broker.ids", "racks", "count", "promotion", "offset.gap", "max.lag.ms", "lease.ms"}
 
-// isDefinedKey is ObserverConfig.isObserverKey. Brokers hide the value of any other key.
+// isDefinedKey reports whether the patch defines an observer.* key. Brokers hide the values of undefined keys. It
+// models ObserverConfig.isObserverKey.
 func isDefinedKey(key string) bool {
 	name := strings.TrimPrefix(key, "observer.")
 	switch scope, rest, _ := strings.Cut(name, "."); scope {

@@ -7,7 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// detectionTime is added to the age of a stopped voter's last fetch: the model skips the wait for timeouts.
+// detectionTime is added to the age of a stopped node's last fetch, so that tests need not wait for a timeout before
+// the node appears to be down.
 const detectionTime = time.Minute
 
 func (c *Cluster) describeQuorum() kmsg.Response {
@@ -87,7 +88,7 @@ func (c *Cluster) electLeaders(req *kmsg.ElectLeadersRequest) kmsg.Response {
 	}
 	if req.Topics == nil {
 		for p := range c.partitions() {
-			_ = c.elect(p, kind) // the model reports results only for named partitions
+			_ = c.elect(p, kind) // the model reports results only for explicitly requested partitions
 		}
 	}
 	for _, t := range req.Topics {

@@ -12,7 +12,7 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
-// findCoordinator answers the single and the batched form.
+// findCoordinator handles FindCoordinator requests with a single key or a batch of keys.
 func (c *Cluster) findCoordinator(req *kmsg.FindCoordinatorRequest) kmsg.Response {
 	topic := OffsetsTopic
 	if req.CoordinatorType == 1 {
@@ -37,7 +37,7 @@ func (c *Cluster) findCoordinator(req *kmsg.FindCoordinatorRequest) kmsg.Respons
 	}
 }
 
-// groupCoordinator finds the coordinator for a request of the tool.
+// groupCoordinator returns the coordinator of a group, or an error if the request did not reach it.
 func (c *Cluster) groupCoordinator(to route, group string) (leader, *kerr.Error) {
 	l, err := c.leaderFor(to, c.partitionFor(OffsetsTopic, group))
 	switch {
@@ -49,7 +49,7 @@ func (c *Cluster) groupCoordinator(to route, group string) (leader, *kerr.Error)
 	return l, kerr.NotCoordinator
 }
 
-// listGroups says nothing about the groups of partitions without a leader.
+// listGroups handles ListGroups. It silently omits groups whose __consumer_offsets partition has no leader.
 func (c *Cluster) listGroups(to route, req *kmsg.ListGroupsRequest) kmsg.Response {
 	resp := kmsg.NewPtrListGroupsResponse()
 	t := c.topic(OffsetsTopic)
@@ -68,7 +68,7 @@ func (c *Cluster) listGroups(to route, req *kmsg.ListGroupsRequest) kmsg.Respons
 		for _, name := range slices.Sorted(maps.Keys(groups)) {
 			g := groups[name]
 			out := kmsg.ListGroupsResponseGroup{Group: name, ProtocolType: g.ProtocolType, GroupState: g.state()}
-			if c.spec.Release >= "3.8" {
+			if c.spec.Version >= "3.8" {
 				out.GroupType = "consumer"
 				if g.isClassic() {
 					out.GroupType = "classic"
@@ -82,7 +82,8 @@ func (c *Cluster) listGroups(to route, req *kmsg.ListGroupsRequest) kmsg.Respons
 	return resp
 }
 
-// describeGroups knows only classic groups. From Kafka 4.0 on, any other is an error (KIP-1043).
+// describeGroups handles DescribeGroups, which supports only classic groups. Since Kafka 4.0, it returns an error for
+// any other group (KIP-1043).
 func (c *Cluster) describeGroups(to route, req *kmsg.DescribeGroupsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeGroupsResponse()
 	for _, name := range req.Groups {
@@ -100,7 +101,7 @@ func (c *Cluster) describeClassicGroup(l leader, out *kmsg.DescribeGroupsRespons
 	g, known := l.group(out.Group)
 	if !known || !g.isClassic() {
 		out.State = "Dead"
-		if c.spec.Release >= "4.0" {
+		if c.spec.Version >= "4.0" {
 			out.ErrorCode = kerr.GroupIDNotFound.Code
 		}
 		return
@@ -124,7 +125,7 @@ func (c *Cluster) consumerGroupDescribe(to route, req *kmsg.ConsumerGroupDescrib
 	for _, name := range req.Groups {
 		l, err := c.groupCoordinator(to, name)
 		out := kmsg.ConsumerGroupDescribeResponseGroup{Group: name, ErrorCode: code(err)}
-		if c.spec.Release < "4.0" { // the API is listed, but the old coordinator does not implement it
+		if c.spec.Version < "4.0" { // the API is listed, but the old coordinator does not implement it
 			out.ErrorCode = kerr.UnsupportedVersion.Code
 		} else if err == nil {
 			c.describeConsumerGroup(l, &out)
@@ -164,7 +165,7 @@ func (c *Cluster) describeConsumerGroup(l leader, out *kmsg.ConsumerGroupDescrib
 	}
 }
 
-// leaveGroup is version 3 and later.
+// leaveGroup handles LeaveGroup requests of version 3 and later.
 func (c *Cluster) leaveGroup(to route, req *kmsg.LeaveGroupRequest) kmsg.Response {
 	l, err := c.groupCoordinator(to, req.Group)
 	resp := &kmsg.LeaveGroupResponse{ErrorCode: code(err)}
@@ -184,7 +185,7 @@ func (c *Cluster) leaveGroup(to route, req *kmsg.LeaveGroupRequest) kmsg.Respons
 	return resp
 }
 
-// offsetFetch is version 8 and later.
+// offsetFetch handles OffsetFetch requests of version 8 and later.
 func (c *Cluster) offsetFetch(to route, req *kmsg.OffsetFetchRequest) kmsg.Response {
 	resp := kmsg.NewPtrOffsetFetchResponse()
 	for _, q := range req.Groups {
@@ -235,7 +236,7 @@ func (c *Cluster) describeOffsets(
 	return topics
 }
 
-// offsetCommit does not compare the offsets with the logs, and neither does Kafka.
+// offsetCommit handles OffsetCommit. Like Kafka, it does not check that the offsets exist in the logs.
 func (c *Cluster) offsetCommit(to route, req *kmsg.OffsetCommitRequest) kmsg.Response {
 	var records []segment.Record
 	for _, t := range req.Topics {

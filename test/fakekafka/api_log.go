@@ -22,7 +22,8 @@ const (
 // readCommitted is an isolation level.
 const readCommitted = 1
 
-// localLog is Partition.getLocalLog.
+// localLog returns the partition's log on the broker that serves a request, after checking the leader epoch and, if
+// leaderOnly is set, the leadership. It models Partition.getLocalLog.
 func (c *Cluster) localLog(to route, p *partition, currentEpoch int32, leaderOnly bool) (*log, *kerr.Error) {
 	if p == nil {
 		return nil, kerr.UnknownTopicOrPartition
@@ -88,7 +89,8 @@ func (c *Cluster) listOffsets(to route, req *kmsg.ListOffsetsRequest) kmsg.Respo
 	return resp
 }
 
-// searchTimestamp returns the first batch that reaches a timestamp, or nil.
+// searchTimestamp returns the first batch with at least the given timestamp, or nil. For maxTimestamp, it returns the
+// batch with the largest timestamp.
 func (l *log) searchTimestamp(timestamp int64) *batch {
 	if timestamp == maxTimestamp && len(l.batches) > 0 {
 		return slices.MaxFunc(l.batches, func(a, b *batch) int { return cmp.Compare(a.timestamp, b.timestamp) })
@@ -119,7 +121,7 @@ func (c *Cluster) offsetForLeaderEpoch(to route, req *kmsg.OffsetForLeaderEpochR
 	return resp
 }
 
-// fetch never waits, and has no sessions.
+// fetch handles Fetch. It responds immediately, and does not support fetch sessions.
 func (c *Cluster) fetch(broker int32, req *kmsg.FetchRequest) kmsg.Response {
 	resp := kmsg.NewPtrFetchResponse()
 	toLogEnd := req.ReplicaID == futureLocalReplica || req.ReplicaState.ID == futureLocalReplica
@@ -163,7 +165,8 @@ func (c *Cluster) fetch(broker int32, req *kmsg.FetchRequest) kmsg.Response {
 	return resp
 }
 
-// validateFetch has the checks of Partition.readRecords, and sets the diverging epoch.
+// validateFetch checks the offset and epoch of a fetch, and sets out.DivergingEpoch if the fetcher's log has diverged.
+// It models the checks in Partition.readRecords.
 func (c *Cluster) validateFetch(
 	p *partition, l *log, q kmsg.FetchRequestTopicPartition, out *kmsg.FetchResponseTopicPartition,
 ) *kerr.Error {
@@ -184,8 +187,8 @@ func (c *Cluster) validateFetch(
 	return nil
 }
 
-// read returns up to limit bytes, which can end within a batch. A first batch above the limit is returned whole if
-// atLeastOne is set, and omitted otherwise (KIP-74).
+// read returns up to limit bytes of batches, so the last batch may be incomplete. If the first batch alone exceeds the
+// limit, read returns that entire batch if atLeastOne is set, and nothing otherwise (KIP-74).
 func (l *log) read(offset, end int64, limit int, atLeastOne bool) (data []byte) {
 	for i, b := range l.from(offset) {
 		if i == 0 && atLeastOne {

@@ -17,12 +17,13 @@ const (
 	partitionLimit = 2000
 )
 
-var releases = sync.OnceValue(func() map[string]*kversion.Versions {
+// apiVersionsByKafkaVersion maps each simulated Kafka version to the API versions that its brokers support.
+var apiVersionsByKafkaVersion = sync.OnceValue(func() map[string]*kversion.Versions {
 	versions := map[string]*kversion.Versions{}
-	for _, release := range []string{"3.6", "3.7", "3.8", "3.9", "4.0", "4.1"} {
-		versions[release] = kversion.FromString(release)
-		versions[release].SetMaxKeyVersion(kmsg.DescribeQuorum.Int16(), 1)             // kversion's 3.x uses ZooKeeper
-		versions[release].SetMaxKeyVersion(kmsg.GetTelemetrySubscriptions.Int16(), -1) // needs a metrics plugin
+	for _, v := range []string{"3.6", "3.7", "3.8", "3.9", "4.0", "4.1"} {
+		versions[v] = kversion.FromString(v)
+		versions[v].SetMaxKeyVersion(kmsg.DescribeQuorum.Int16(), 1)             // kversion's 3.x uses ZooKeeper
+		versions[v].SetMaxKeyVersion(kmsg.GetTelemetrySubscriptions.Int16(), -1) // needs a metrics plugin
 	}
 	return versions
 })
@@ -76,7 +77,8 @@ func (c *Cluster) metadata(to route, req *kmsg.MetadataRequest) kmsg.Response {
 	return resp
 }
 
-// topicName resolves a request entry that has a name or an id, depending on its version.
+// topicName returns the name of the topic in a request. Depending on its version, a request specifies either the name
+// or the ID.
 func (c *Cluster) topicName(name string, id [16]byte) string {
 	if t := c.topicIDs[id]; t != nil {
 		return t.name
@@ -120,7 +122,7 @@ func (c *Cluster) describeCluster(to route, req *kmsg.DescribeClusterRequest) km
 	resp.ClusterID = clusterID
 	resp.ControllerID = to.broker
 	for _, b := range c.brokers {
-		if !c.fenced[b.id] || req.IncludeFencedBrokers && !b.unregistered && c.spec.Release >= "4.0" {
+		if !c.fenced[b.id] || req.IncludeFencedBrokers && !b.unregistered && c.spec.Version >= "4.0" {
 			resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{
 				NodeID:   b.id,
 				Host:     host,

@@ -12,7 +12,7 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
-// Positions in a batch. The checksum covers everything from the attributes on.
+// Byte positions of fields in a record batch. The checksum covers the attributes and everything after them.
 const (
 	lengthAt      = 8
 	leaderEpochAt = 12
@@ -26,7 +26,8 @@ const (
 	controlBit       = 0x20
 )
 
-// produce accepts transactional and control batches without a coordinator, so that tests can build any log.
+// produce handles Produce. Unlike Kafka, it accepts transactional and control batches without asking a coordinator, so
+// that tests can build any log.
 func (c *Cluster) produce(broker int32, req *kmsg.ProduceRequest) kmsg.Response {
 	resp := kmsg.NewPtrProduceResponse()
 	for _, t := range req.Topics {
@@ -74,7 +75,7 @@ func (l leader) append(header kmsg.RecordBatch, records ...segment.Record) *kerr
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// encodeBatch completes a header with uncompressed records.
+// encodeBatch serializes an uncompressed batch. It fills in the header's record count, length and checksum.
 func encodeBatch(header kmsg.RecordBatch, records []segment.Record) []byte {
 	header.Magic = 2
 	header.FirstTimestamp = header.MaxTimestamp
@@ -105,14 +106,14 @@ func (c *Cluster) appendAsLeader(p *partition, raw []byte, records []segment.Rec
 	if !oneBatch || !numberedFromZero {
 		return none, kerr.InvalidRecord
 	}
-	refusal := c.refusal(p)
-	if refusal == leaseKey {
+	reason := c.rejectionReason(p)
+	if reason == leaseKey {
 		return none, kerr.NotLeaderForPartition
 	}
-	if refusal == maxLagKey && p.topic.name == OffsetsTopic && c.spec.Release >= "4.0" {
-		refusal = "" // this coordinator appends with acks=1, and then waits for the high watermark
+	if reason == maxLagKey && p.topic.name == OffsetsTopic && c.spec.Version >= "4.0" {
+		reason = "" // this coordinator appends with acks=1, and then waits for the high watermark
 	}
-	if all && (c.underMinISR(p) || refusal != "") {
+	if all && (c.underMinISR(p) || reason != "") {
 		return none, kerr.NotEnoughReplicas
 	}
 	l := p.logs[p.Leader]

@@ -1,23 +1,27 @@
-// Package fakekafka is a protocol-level model of a patched KRaft cluster. It follows docs/reference/patch.md and the
-// upstream classes that its comments name, and shares no logic with the commands that are tested against it.
+// Package fakekafka simulates a patched KRaft cluster at the level of the Kafka protocol. It models the rules in
+// docs/maintain/patch.md and the Kafka classes that its comments mention. It shares no logic with the commands that are
+// tested against it.
 //
 //	c := fakekafka.New(fakekafka.Spec{Racks: []string{"a", "b", "c", "d"}})
 //	c.SetDefault("observer.broker.ids", "4")
-//	c.CreateTopic("orders", 3, 1, 2, 3, 4)
+//	c.CreateTopic("orders", 3, []int32{1, 2, 3, 4})
 //	c.Write("orders", 100)
 //	c.Kill(1, 2, 3)
 //	c.LoseTail(40, 1, 2, 3)
 //	c.Start(1, 2, 3) // the truncation guard stops broker 4
 //	client := kafka.NewClient(c)
 //
-// The model is deterministic and has no background activity: when a method or request returns, sessions have expired,
-// metadata has propagated and followers have caught up, unless they are paused, throttled or cut off;
-// observer.max.lag.ms has run out. Only throttles, timestamps, transaction timeouts, the hold after a promotion and the
-// lease of a leader that is cut off read the clock, so it works with testing/synctest. Methods panic on an unknown
-// node, topic or partition.
+// The model is deterministic and has no background activity. When a method or request returns, all of its effects have
+// already happened: broker sessions have expired, metadata has propagated, and followers have caught up unless they are
+// paused, throttled or cut off. A follower that has not caught up immediately counts as exceeding observer.max.lag.ms.
 //
-// [Cluster.Isolate] and [Cluster.Cut] partition the network. [Consumer] and [Producer] are applications, whose
-// coordinators keep their state in [OffsetsTopic] and [TransactionsTopic]. [Cluster.Mount] makes saved files real.
+// The model works with testing/synctest. It reads the clock only for things such as throttles, timestamps, transaction
+// timeouts, leases, and the delay before a promoted observer leaves the ISR. Methods panic on an unknown node, topic or
+// partition.
+//
+// [Cluster.Isolate] and [Cluster.Cut] partition the network. [Consumer] and [Producer] simulate applications, whose
+// coordinators keep their state in [OffsetsTopic] and [TransactionsTopic]. [Cluster.Mount] writes the records that a
+// broker saved before a truncation to real files.
 package fakekafka
 
 import (
@@ -42,32 +46,35 @@ const none = -1
 type Spec struct {
 	// Racks has one entry per broker, starting with broker 1. An empty entry means no rack.
 	Racks []string
-	// Controllers are the voters; the id of a broker makes it a combined node. The default is 101, 102 and 103.
+	// Controllers lists the IDs of the quorum's voters. A broker's ID makes that broker a combined node. The default is
+	// 101, 102 and 103.
 	Controllers []int32
-	// Release is the major and minor version, from "3.6" to the default, "4.1".
-	Release string
+	// Version is Kafka's major and minor version, from "3.6" to the default, "4.1".
+	Version string
 	// ELR enables eligible leader replicas (KIP-966).
 	ELR bool
 	// LogDirs is the number of log directories per broker, by default 1. Partition n is in directory n % LogDirs.
 	LogDirs int
 	// ObserverFile is the content of observer.ids on every node.
 	ObserverFile []int32
-	// Minimal brokers answer like stock ones: they report no observer.state, and hide the values of observer.* keys. If
-	// all brokers are minimal, only ObserverFile lists observers. The other rules of the full patch still apply.
+	// Minimal lists the brokers that run the minimal profile of the patch. Like unpatched brokers, they report no
+	// observer.state, and hide the values of observer.* keys. If all brokers are minimal, the observer list comes only
+	// from ObserverFile. In all other respects, they behave as with the full patch.
 	Minimal []int32
 }
 
 // Cluster is a simulated cluster. It implements kafka.Transport and is safe for concurrent use.
 //
-// Internally, a Cluster is the world as one version of the metadata describes it. The one that [New] returns has the
-// controllers' version, and a node that is cut off from them has a copy; see [Cluster.viewOf].
+// Internally, a Cluster combines the shared state with one view of the metadata. The Cluster that [New] returns holds
+// the controllers' view. A node that is cut off from the controllers uses another Cluster, which holds a frozen copy of
+// the metadata; see [Cluster.viewOf].
 type Cluster struct {
-	*world
+	*sharedState
 	image
 }
 
-// world is what exists once, whatever the metadata says.
-type world struct {
+// sharedState is the state that all views of the metadata share, such as the nodes and the network.
+type sharedState struct {
 	mu       sync.Mutex
 	spec     Spec
 	versions *kversion.Versions
@@ -89,25 +96,27 @@ type world struct {
 	written     int
 	producers   int64
 	members     int
-	timestamp   int64     // the last one that was handed out, in milliseconds
+	timestamp   int64     // the last result of now, in milliseconds
 	throttledAt time.Time // when a replica last had to wait for its quota; zero if none does
-	holdEnds    time.Time // when the first hold of an observer ends; zero if there is none
+	holdEnds    time.Time // the earliest pending partition.heldUntil; zero if there is none
 
 	changed     bool      // something has happened since the transaction coordinators last ran
 	nextTimeout time.Time // when the first transaction times out; zero if none is open
 	deliveries  map[decision]*delivery
 }
 
-// image is a version of the metadata.
+// image is one view of the cluster metadata.
 type image struct {
 	topics   []*topic // by name
 	topicIDs map[[16]byte]*topic
 	defaults map[string]string
 	fenced   map[int32]bool
 
-	// frozenAt is when the controllers wrote the last record of a copy.
+	// frozenAt is when this copy stopped receiving updates. It is zero in the controllers' view, and in a copy that was
+	// made while there was no quorum.
 	frozenAt time.Time
-	// rival marks the copy of a site that still has the old quorum, after another one was recovered.
+	// rival is true for the view of a site whose old quorum is still running after [Cluster.RecoverQuorum] created a new
+	// quorum elsewhere.
 	rival bool
 }
 
@@ -131,7 +140,7 @@ type node struct {
 	pausedOn   []string // topics
 	stoppedAt  time.Time
 	failedDirs []int
-	freeBytes  *int64               // of each log directory; nil for plenty
+	freeBytes  *int64               // free space in each log directory; nil means diskBytes
 	quotas     map[string]time.Time // by rate key and value: the time up to which the quota is spent
 }
 
@@ -155,7 +164,8 @@ type Partition struct {
 	LastKnownLeader int32
 }
 
-// partition adds the logs. The slices of its metadata are replaced, never modified.
+// partition holds the metadata and the replica logs of a partition. The slices in the metadata are shared between
+// views, so they must be replaced rather than modified.
 type partition struct {
 	Partition
 	topic *topic
@@ -165,7 +175,8 @@ type partition struct {
 	// recovering is set from an unclean election until the leader has handled it.
 	recovering bool
 
-	// held are the observers that the broker heldBy keeps in the ISR until heldUntil.
+	// held lists the promoted observers that the leader heldBy keeps in the ISR until heldUntil, after a full replica has
+	// returned.
 	held      []int32
 	heldBy    int32
 	heldUntil time.Time
@@ -176,15 +187,15 @@ type partition struct {
 
 // New returns a running cluster without topics. The static min.insync.replicas is 2.
 func New(spec Spec) *Cluster {
-	spec.Release = cmp.Or(spec.Release, "4.1")
+	spec.Version = cmp.Or(spec.Version, "4.1")
 	spec.LogDirs = cmp.Or(spec.LogDirs, 1)
 	if spec.Controllers == nil {
 		spec.Controllers = []int32{101, 102, 103}
 	}
 	c := &Cluster{
-		world: &world{
+		sharedState: &sharedState{
 			spec:       spec,
-			versions:   releases()[spec.Release],
+			versions:   apiVersionsByKafkaVersion()[spec.Version],
 			nodes:      map[int32]*node{},
 			cuts:       map[link]bool{},
 			quorate:    true,
@@ -213,7 +224,7 @@ func New(spec Spec) *Cluster {
 }
 
 // CreateTopic creates a topic whose partitions all have the given replicas.
-func (c *Cluster) CreateTopic(name string, partitions int, replicas ...int32) {
+func (c *Cluster) CreateTopic(name string, partitions int, replicas []int32) {
 	c.CreateAssigned(name, slices.Repeat([][]int32{replicas}, partitions)...)
 }
 
@@ -239,7 +250,7 @@ func (c *Cluster) AddPartitions(name string, assignments ...[]int32) {
 func (c *Cluster) addPartitions(t *topic, assignments [][]int32) {
 	for _, replicas := range assignments {
 		unfenced := lo.Filter(replicas, func(id int32, _ int) bool { return !c.fenced[id] })
-		isr := t.excludeListed(unfenced)
+		isr := t.fullReplicasOrAll(unfenced)
 		p := &partition{
 			Partition: Partition{Replicas: slices.Clone(replicas), ISR: isr, Leader: isr[0], LastKnownLeader: none},
 			topic:     t,
@@ -264,13 +275,15 @@ func (c *Cluster) Produce(topic string, partition int32, records ...segment.Reco
 	return c.ProduceNear(Anywhere, topic, partition, records...)
 }
 
-// ProduceNear is [Cluster.Produce] for a producer that has the metadata of a broker, and reaches what that reaches.
+// ProduceNear is like [Cluster.Produce], but the producer uses the given broker's metadata, and can reach only the
+// nodes that this broker can reach.
 func (c *Cluster) ProduceNear(broker int32, topic string, partition int32, records ...segment.Record) error {
 	defer c.lock()()
 	return asError(c.write(broker, TopicPartition{Topic: topic, Partition: partition}, records...))
 }
 
-// AcceptsWrites reports whether a producer near a broker finds a leader that lets a write with acks=all begin.
+// AcceptsWrites reports whether a producer near the given broker (see [Cluster.ProduceNear]) finds a leader that would
+// append a write with acks=all. The write might still time out.
 func (c *Cluster) AcceptsWrites(broker int32, topic string, partition int32) bool {
 	defer c.lock()()
 	if _, err := c.leaderNear(broker, TopicPartition{Topic: topic, Partition: partition}); err != nil {
@@ -278,7 +291,7 @@ func (c *Cluster) AcceptsWrites(broker int32, topic string, partition int32) boo
 	}
 
 	p := c.partition(topic, partition)
-	return p.Leader != none && !c.underMinISR(p) && c.refusal(p) == ""
+	return p.Leader != none && !c.underMinISR(p) && c.rejectionReason(p) == ""
 }
 
 // Write produces n single-record batches with unique keys and values to each partition of a topic, and returns the
@@ -355,8 +368,8 @@ func (c *Cluster) LogEnd(topic string, partition, broker int32) int64 {
 	return lo.FromPtr(c.partition(topic, partition).logs[broker]).end
 }
 
-// lock acquires the mutex, lets throttles, holds and transactions use the time that has passed, and returns the unlock
-// function.
+// lock acquires the mutex and returns the unlock function. It also processes the timers that have expired since the
+// last call: throttles, delayed demotions and transaction timeouts.
 func (c *Cluster) lock() (unlock func()) {
 	c.mu.Lock()
 	passed := func(t time.Time) bool { return !t.IsZero() && time.Now().After(t) }
@@ -370,13 +383,13 @@ func (c *Cluster) lock() (unlock func()) {
 	}
 }
 
-// now returns the time in milliseconds. No two calls return the same, even if the clock stands still.
-func (w *world) now() int64 {
-	w.timestamp = max(w.timestamp+1, time.Now().UnixMilli())
-	return w.timestamp
+// now returns the time in milliseconds. The results are strictly increasing, even if the clock does not advance.
+func (s *sharedState) now() int64 {
+	s.timestamp = max(s.timestamp+1, time.Now().UnixMilli())
+	return s.timestamp
 }
 
-// TopicPartition names a partition.
+// TopicPartition identifies a partition.
 type TopicPartition struct {
 	Topic     string
 	Partition int32

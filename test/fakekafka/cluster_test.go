@@ -22,7 +22,7 @@ func newCluster(spec fakekafka.Spec) *fakekafka.Cluster {
 	spec.Racks = []string{"a", "b", "c", "d", "a"}
 	c := fakekafka.New(spec)
 	c.SetDefault("observer.broker.ids", "4")
-	c.CreateTopic("orders", 1, 1, 2, 3, 4)
+	c.CreateTopic("orders", 1, []int32{1, 2, 3, 4})
 	c.Write("orders", 10)
 	return c
 }
@@ -64,12 +64,12 @@ func TestStretchedPromotion(t *testing.T) {
 		return c
 	}
 	c := newStretched("observer.broker.ids", "3,4")
-	c.CreateTopic("orders", 1, 1, 2, 3, 4)
+	c.CreateTopic("orders", 1, []int32{1, 2, 3, 4})
 	c.Kill(2)
 	assert.Equal(t, []int32{1, 3, 4}, c.Partition("orders", 0).ISR, "4 restores its rack, although 3 was faster")
 
 	c = newStretched("observer.racks", "west")
-	c.CreateTopic("orders", 1, 1, 3, 2, 4)
+	c.CreateTopic("orders", 1, []int32{1, 3, 2, 4})
 	c.Kill(4)
 	c.Unregister(4)
 	assert.Equal(t, []int32{1, 3}, c.Partition("orders", 0).ISR, "2 does not stand in for a former observer")
@@ -139,7 +139,7 @@ func TestHookFailsRequest(t *testing.T) {
 
 func TestClientOverTCP(t *testing.T) {
 	for _, release := range []string{"3.6", "4.1"} {
-		bootstrap, err := newCluster(fakekafka.Spec{Release: release}).Listen(t.Context())
+		bootstrap, err := newCluster(fakekafka.Spec{Version: release}).Listen(t.Context())
 		require.NoError(t, err)
 		client, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(bootstrap, ",")...))
 		require.NoError(t, err)

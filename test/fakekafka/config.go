@@ -19,7 +19,7 @@ const (
 	maxLagKey  = "observer.max.lag.ms"
 )
 
-// topicDefaults has every topic configuration that the model accepts.
+// topicDefaults maps every topic configuration that the model accepts to its default value.
 var topicDefaults = map[string]string{
 	minISRKey:                "2",
 	uncleanKey:               "false",
@@ -90,14 +90,14 @@ func (c *Cluster) TopicConfigs(topic string) map[string]string {
 
 // settings is the effective configuration of a topic.
 type settings struct {
-	listed       []int32
+	observerList []int32
 	configured   bool // there is an observer list, possibly empty
 	byRack       bool
 	promotion    string
-	bounded      bool          // observer.max.lag.ms
-	lease        time.Duration // negative if there is none
+	hasLagLimit  bool          // observer.max.lag.ms is set
+	lease        time.Duration // observer.lease.ms; negative if disabled
 	leaseChanges int
-	gap          int64 // negative if there is none
+	gap          int64 // observer.offset.gap; negative if disabled
 	minISR       int
 	unclean      bool
 	compact      bool
@@ -110,14 +110,15 @@ func (c *Cluster) applyConfigs() {
 		if t.minISR != before {
 			for _, p := range t.partitions {
 				p.ELR = nil
-				p.LastKnownLeader = none // ClearElrRecord
+				p.LastKnownLeader = none // as Kafka's ClearElrRecord does
 			}
 		}
 	}
 	c.replicateAll()
 }
 
-// resolveSettings follows the constructor of ObserverReplicas.
+// resolveSettings computes a topic's effective settings from its overrides and the cluster defaults. It models the
+// constructor of ObserverReplicas.
 func (c *Cluster) resolveSettings(t *topic) {
 	value := func(key string) string { return cmp.Or(t.configs[key], c.defaults[key], topicDefaults[key]) }
 	t.minISR, _ = strconv.Atoi(value(minISRKey))
@@ -129,7 +130,7 @@ func (c *Cluster) resolveSettings(t *topic) {
 		return cmp.Or(c.defaults[override+name], c.defaults["observer."+name], unset)
 	}
 	t.promotion = setting("promotion", "none")
-	t.bounded = setting("max.lag.ms", "-1") != "-1"
+	t.hasLagLimit = setting("max.lag.ms", "-1") != "-1"
 	leaseMs, _ := strconv.Atoi(setting("lease.ms", "-1"))
 	if lease := time.Duration(leaseMs) * time.Millisecond; lease != t.lease {
 		t.lease = lease
@@ -137,7 +138,7 @@ func (c *Cluster) resolveSettings(t *topic) {
 	}
 	t.gap, _ = strconv.ParseInt(setting(gapSetting, "-1"), 10, 64)
 	t.byRack = false
-	t.listed = c.spec.ObserverFile
+	t.observerList = c.spec.ObserverFile
 	t.configured = c.spec.ObserverFile != nil
 	if len(c.spec.Minimal) == len(c.spec.Racks) {
 		return
@@ -148,21 +149,22 @@ func (c *Cluster) resolveSettings(t *topic) {
 		if !hasIDs && !hasRacks {
 			continue
 		}
-		t.listed = nil
+		t.observerList = nil
 		t.configured = true
 		t.byRack = len(splitList(racks)) > 0
 		for _, b := range c.brokers {
 			inRack := !b.unregistered && slices.Contains(splitList(racks), b.rack)
 			if inRack || slices.Contains(splitList(ids), strconv.Itoa(int(b.id))) {
-				t.listed = append(t.listed, b.id)
+				t.observerList = append(t.observerList, b.id)
 			}
 		}
 	}
 }
 
-// excludeListed is ObserverReplicas.fullReplicasOrAll: the replicas that are not listed, or all if there are none.
-func (s *settings) excludeListed(replicas []int32) []int32 {
-	if others := lo.Without(replicas, s.listed...); len(others) > 0 {
+// fullReplicasOrAll returns the replicas that are not on the observer list. If all replicas are on the list, it returns
+// all of them. It models ObserverReplicas.fullReplicasOrAll.
+func (s *settings) fullReplicasOrAll(replicas []int32) []int32 {
+	if others := lo.Without(replicas, s.observerList...); len(others) > 0 {
 		return others
 	}
 	return replicas

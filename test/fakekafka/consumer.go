@@ -10,7 +10,8 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
-// ConsumerSpec describes the only member of a group. The zero values are the defaults of the Java client.
+// ConsumerSpec describes a consumer that is the only member of its group. The zero values match the defaults of the
+// Java client.
 type ConsumerSpec struct {
 	Group  string
 	Topics []string
@@ -18,16 +19,16 @@ type ConsumerSpec struct {
 	Earliest bool
 	// ReadCommitted sets isolation.level.
 	ReadCommitted bool
-	// NoEpochs makes it neither commit nor validate leader epochs, like a client from before KIP-320.
+	// NoEpochs disables committing and validating leader epochs, as in clients that predate KIP-320.
 	NoEpochs bool
 	// ConsumerProtocol sets group.protocol to consumer (KIP-848), which needs Kafka 4.0.
 	ConsumerProtocol bool
-	// Near is the broker whose metadata and links the consumer has, by default [Anywhere].
+	// Near is a broker ID. The consumer uses that broker's metadata and network connectivity. The default is [Anywhere].
 	Near int32
 }
 
-// Consumer follows the Java client. It keeps its positions in memory, also without a coordinator, until it learns that
-// it is no longer a member. Its session never expires.
+// Consumer simulates the Java consumer. It keeps its positions in memory, even while the coordinator is unavailable,
+// until it learns that it is no longer a member of the group. Its session never expires.
 //
 //	g := c.NewConsumer(fakekafka.ConsumerSpec{Group: "billing", Topics: []string{"orders"}, Earliest: true})
 //	records := g.Poll()
@@ -96,7 +97,7 @@ func (m *Consumer) Commit() error {
 func (m *Consumer) Close() {
 	defer m.cluster.lock()()
 	if coordinator, g, err := m.coordinator(); err == nil && g.hasMember(m.member) {
-		_ = coordinator.rebalance(g) // a client does not wait for that
+		_ = coordinator.rebalance(g) // a real client also closes if it cannot leave the group
 	}
 	m.forget()
 }
@@ -116,7 +117,7 @@ func (m *Consumer) coordinator() (leader, *group, *kerr.Error) {
 	return l, g, nil
 }
 
-// join replaces all members. On failure, the consumer has no partitions.
+// join makes this consumer the only member of the group. On failure, the consumer has no assigned partitions.
 func (m *Consumer) join(coordinator leader, g *group) {
 	m.forget()
 	m.cluster.members++
@@ -151,7 +152,8 @@ func (m *Consumer) join(coordinator leader, g *group) {
 	}
 }
 
-// loadOffsets gives the partitions without a position the committed one, or an offset of none, which asks for a reset.
+// loadOffsets initializes missing positions from the committed offsets. A partition without a committed offset gets the
+// offset -1, which makes fetch apply auto.offset.reset.
 func (m *Consumer) loadOffsets(g *group) {
 	for _, name := range m.assigned {
 		if _, known := m.positions[name]; known || slices.Contains(g.pending, name) {
@@ -175,7 +177,7 @@ func (m *Consumer) fetch(from leader) (records []Consumed) {
 	}
 	l := from.log()
 	end := l.visibleEnd(m.spec.ReadCommitted)
-	if at.epoch != none { // SubscriptionState.maybeCompleteValidation; an unknown epoch ends at none
+	if at.epoch != none { // models SubscriptionState.maybeCompleteValidation; an unknown epoch causes a reset
 		epoch, epochEnd := l.epochEnd(at.epoch)
 		if epochEnd < at.offset {
 			at = position{offset: epochEnd, epoch: epoch}
@@ -198,7 +200,7 @@ func (m *Consumer) fetch(from leader) (records []Consumed) {
 	return records
 }
 
-// consume returns the records that a consumer receives from an offset on.
+// consume returns the records that a consumer receives when it starts at offset.
 func (l *log) consume(name TopicPartition, offset int64, committedOnly bool) (records []Consumed) {
 	end := l.visibleEnd(committedOnly)
 	for _, b := range l.from(offset) {

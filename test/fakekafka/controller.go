@@ -7,14 +7,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// hasQuorum reports whether this metadata can change.
+// hasQuorum reports whether c is the controllers' view of the metadata and there is an active controller. Otherwise the
+// metadata in c cannot change.
 func (c *Cluster) hasQuorum() bool { return c == c.current && c.activeController() != none }
 
 // activeController returns the first running voter that a majority can fetch from, or none.
-func (w *world) activeController() int32 {
-	for _, leader := range w.spec.Controllers {
-		follows := func(id int32) bool { return w.nodes[id].running && w.reaches(id, leader) && w.reaches(leader, id) }
-		if w.nodes[leader].running && 2*lo.CountBy(w.spec.Controllers, follows) > len(w.spec.Controllers) {
+func (s *sharedState) activeController() int32 {
+	for _, leader := range s.spec.Controllers {
+		follows := func(id int32) bool { return s.nodes[id].running && s.reaches(id, leader) && s.reaches(leader, id) }
+		if s.nodes[leader].running && 2*lo.CountBy(s.spec.Controllers, follows) > len(s.spec.Controllers) {
 			return leader
 		}
 	}
@@ -58,7 +59,8 @@ func (c *Cluster) removeFromISR(p *partition, broker int32) {
 	}
 }
 
-// register is ReplicationControlManager.handleBrokerShutdown, followed by handleBrokerUnfenced.
+// register handles the registration of a restarted broker, and unfences it. It models
+// ReplicationControlManager.handleBrokerShutdown, followed by handleBrokerUnfenced.
 func (c *Cluster) register(b *node) {
 	b.serving = true
 	if b.unregistered {
@@ -84,7 +86,7 @@ func (c *Cluster) unfence(b *node) {
 		if l := p.logs[b.id]; l != nil {
 			l.missedElection = true
 			l.caughtUp = false
-			l.confirmed = nil // a leader may still take this broker for fenced
+			l.confirmed = nil // a leader may still consider this broker fenced
 		}
 		if p.Leader == none {
 			c.alterISR(p, p.ISR)
@@ -92,7 +94,7 @@ func (c *Cluster) unfence(b *node) {
 	}
 }
 
-// election is PartitionChangeBuilder.Election.
+// election is a type of leader election, like PartitionChangeBuilder.Election.
 type election int
 
 const (
@@ -114,14 +116,15 @@ func (c *Cluster) alterISR(p *partition, isr []int32) {
 	c.commit(p, next, p.topic.defaultElection())
 }
 
-// commit is PartitionChangeBuilder.build.
+// commit applies the proposed state next to a partition. It completes a reassignment if possible, updates the ELR, and
+// elects a leader. It models PartitionChangeBuilder.build.
 func (c *Cluster) commit(p *partition, next Partition, kind election) {
-	minISR := min(p.topic.minISR, len(p.topic.partitions[0].Replicas)) // getTopicEffectiveMinIsr
+	minISR := min(p.topic.minISR, len(p.topic.partitions[0].Replicas)) // as in Kafka's getTopicEffectiveMinIsr
 	c.completeReassignment(p.topic, &next, minISR)
 	next.ELR = nil
 	if c.spec.ELR && len(next.ISR) < minISR {
 		next.ELR = lo.Filter(lo.Without(slices.Concat(p.ELR, p.ISR), next.ISR...), func(id int32, _ int) bool {
-			return slices.Contains(next.Replicas, id) || !p.topic.configured // rule 19
+			return slices.Contains(next.Replicas, id) || !p.topic.configured // rule 19 in docs/maintain/patch.md
 		})
 	}
 	leader, unclean := c.chooseLeader(p, next, kind)
@@ -149,7 +152,9 @@ func (c *Cluster) commit(p *partition, next Partition, kind election) {
 	p.Partition = next
 }
 
-// completeReassignment is PartitionReassignmentReplicas.maybeCompleteReassignment, with rule 4.
+// completeReassignment finishes the reassignment in next if all required replicas are in the ISR. It models
+// PartitionReassignmentReplicas.maybeCompleteReassignment, which the patch changes so that it normally does not wait
+// for observers (rule 4 in docs/maintain/patch.md).
 func (c *Cluster) completeReassignment(t *topic, next *Partition, minISR int) {
 	if !next.reassigning() {
 		return
@@ -157,9 +162,9 @@ func (c *Cluster) completeReassignment(t *topic, next *Partition, minISR int) {
 	replicas := lo.Without(next.Replicas, next.Removing...)
 	isr := lo.Without(next.ISR, next.Removing...)
 	awaited := replicas
-	if c.spec.Release < "3.8" {
+	if c.spec.Version < "3.8" {
 		awaited = next.Adding
-	} else if full := lo.Without(replicas, t.listed...); len(full) >= minISR {
+	} else if full := lo.Without(replicas, t.observerList...); len(full) >= minISR {
 		awaited = append(full, lo.Without(next.Adding, next.Removing...)...)
 	}
 	if len(isr) > 0 && lo.Every(isr, awaited) {
@@ -172,17 +177,19 @@ func (c *Cluster) completeReassignment(t *topic, next *Partition, minISR int) {
 
 func (p *Partition) reassigning() bool { return len(p.Adding)+len(p.Removing) > 0 }
 
-// chooseLeader is PartitionChangeBuilder.electLeader, with rules 7 to 9.
+// chooseLeader returns the partition's next leader, and whether the election is unclean. It models
+// PartitionChangeBuilder.electLeader, which the patch changes to prefer full replicas to observers (rules 7 to 9 in
+// docs/maintain/patch.md).
 func (c *Cluster) chooseLeader(p *partition, next Partition, kind election) (leader int32, unclean bool) {
 	acceptable := func(id int32) bool { return c.acceptable(p, id) }
 	members := next.ISR
 	if len(members) == 0 {
 		members = next.ELR
 	}
-	valid := p.topic.excludeListed(lo.Filter(next.Replicas, func(id int32, _ int) bool {
+	valid := p.topic.fullReplicasOrAll(lo.Filter(next.Replicas, func(id int32, _ int) bool {
 		return slices.Contains(members, id) && acceptable(id)
 	}))
-	full := p.topic.excludeListed(next.Replicas)
+	full := p.topic.fullReplicasOrAll(next.Replicas)
 	switch {
 	case kind == preferredElection && slices.Contains(valid, full[0]):
 		return full[0], false
@@ -198,18 +205,18 @@ func (c *Cluster) chooseLeader(p *partition, next Partition, kind election) (lea
 	return none, false
 }
 
-// acceptable is LeaderAcceptor: the controller considers the replica online.
+// acceptable reports whether the controller considers a replica online. It models LeaderAcceptor.
 func (c *Cluster) acceptable(p *partition, broker int32) bool {
 	return !c.fenced[broker] && !c.dirFailed(p, broker)
 }
 
-// elect is ReplicationControlManager.electLeader.
+// elect handles an ElectLeaders request for one partition. It models ReplicationControlManager.electLeader.
 func (c *Cluster) elect(p *partition, kind election) *kerr.Error {
 	if p == nil {
 		return kerr.UnknownTopicOrPartition
 	}
 	before := p.Leader
-	preferred := p.topic.excludeListed(p.Replicas)[0]
+	preferred := p.topic.fullReplicasOrAll(p.Replicas)[0]
 	if before == preferred || kind == uncleanElection && before != none {
 		return kerr.ElectionNotNeeded
 	}
@@ -231,8 +238,9 @@ func (c *Cluster) Reassign(topic string, partition int32, replicas ...int32) err
 	return asError(c.reassign(c.partition(topic, partition), replicas))
 }
 
-// reassign is ReplicationControlManager.changePartitionReassignment. Like upstream, it keeps the adding or removing
-// replicas of an ongoing reassignment if the new one has none.
+// reassign starts a reassignment, or cancels the current one if target is nil. It models
+// ReplicationControlManager.changePartitionReassignment. Like Kafka, it keeps the Adding or Removing list of an ongoing
+// reassignment if the new reassignment's list is empty.
 func (c *Cluster) reassign(p *partition, target []int32) *kerr.Error {
 	valid := len(target) > 0 && len(lo.Uniq(target)) == len(target) && lo.EveryBy(target, c.isRegistered)
 	switch {
@@ -252,7 +260,7 @@ func (c *Cluster) reassign(p *partition, target []int32) *kerr.Error {
 	if adding := lo.Without(target, p.Replicas...); len(adding) > 0 {
 		next.Adding = slices.Sorted(slices.Values(adding))
 	}
-	next.Adding = lo.Without(next.Adding, p.topic.addedAtOnce(p.Replicas, target)...)
+	next.Adding = lo.Without(next.Adding, p.topic.addedImmediately(p.Replicas, target)...)
 	c.commit(p, next, onlineElection)
 	c.replicate(p)
 	return nil
@@ -260,16 +268,18 @@ func (c *Cluster) reassign(p *partition, target []int32) *kerr.Error {
 
 func (c *Cluster) isRegistered(id int32) bool { return c.isBroker(id) && !c.broker(id).unregistered }
 
-// addedAtOnce is ObserverRoles.observersAddedAtOnce.
-func (s *settings) addedAtOnce(current, target []int32) []int32 {
-	firstUnderBound := s.bounded && !lo.Some(current, s.listed)
-	if !lo.Every(target, current) || lo.Every(s.listed, target) || firstUnderBound {
+// addedImmediately returns the new observers that a reassignment adds without waiting for them to catch up (rule 20 in
+// docs/maintain/patch.md). It models ObserverRoles.observersAddedAtOnce.
+func (s *settings) addedImmediately(current, target []int32) []int32 {
+	firstWithLagLimit := s.hasLagLimit && !lo.Some(current, s.observerList)
+	if !lo.Every(target, current) || lo.Every(s.observerList, target) || firstWithLagLimit {
 		return nil
 	}
-	return lo.Intersect(lo.Without(target, current...), s.listed)
+	return lo.Intersect(lo.Without(target, current...), s.observerList)
 }
 
-// cancelReassignment is ReplicationControlManager.cancelPartitionReassignment.
+// cancelReassignment restores the replicas that a partition had before its reassignment. It models
+// ReplicationControlManager.cancelPartitionReassignment.
 func (c *Cluster) cancelReassignment(p *partition) *kerr.Error {
 	if !p.reassigning() {
 		return kerr.NoReassignmentInProgress
@@ -283,7 +293,7 @@ func (c *Cluster) cancelReassignment(p *partition) *kerr.Error {
 		if !p.topic.unclean {
 			return kerr.InvalidReplicaAssignment
 		}
-		next.ISR = p.topic.excludeListed(next.Replicas)[:1]
+		next.ISR = p.topic.fullReplicasOrAll(next.Replicas)[:1]
 	}
 	c.commit(p, next, p.topic.defaultElection())
 	c.replicate(p)

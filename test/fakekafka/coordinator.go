@@ -10,14 +10,16 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
-// The topics of the coordinators. A test creates them like any other; until then there is no coordinator. A coordinator
-// has no state but the log of its partition, so it forgets what that log loses.
+// The internal topics of the group and transaction coordinators. A test must create them explicitly, and no coordinator
+// is available until it does. A coordinator reads all its state from the log of its partition, so if the log loses
+// records, the coordinator loses that state.
 const (
 	OffsetsTopic      = "__consumer_offsets"
 	TransactionsTopic = "__transaction_state"
 )
 
-// partitionFor is Utils.abs(key.hashCode()) % partitions.
+// partitionFor returns the partition of an internal topic that stores a group or transactional ID. Like Kafka, it
+// computes Utils.abs(key.hashCode()) % partitions.
 func (c *Cluster) partitionFor(topic, key string) TopicPartition {
 	name := TopicPartition{Topic: topic}
 	t := c.topic(topic)
@@ -43,7 +45,7 @@ func (c *Cluster) coordinatorNear(near int32, topic, key string) (leader, *kerr.
 	return l, nil
 }
 
-// store writes records of the coordinator, which reports every failure to replicate alike.
+// store appends records to the coordinator's partition. It reports every failure as COORDINATOR_NOT_AVAILABLE.
 func (l leader) store(records ...segment.Record) *kerr.Error {
 	if l.append(plainBatch(l.view.now()), records...) != nil {
 		return kerr.CoordinatorNotAvailable
@@ -61,7 +63,7 @@ func encodeRecord(key, value message) segment.Record {
 	return segment.Record{Key: string(key.AppendTo(nil)), Value: string(value.AppendTo(nil))}
 }
 
-// decodeRecord reports whether a record has the key version, and is well-formed.
+// decodeRecord decodes r into key and value. It returns false if the key has a different version or r is malformed.
 func decodeRecord(r segment.Record, version uint16, key, value message) bool {
 	return len(r.Key) >= 2 && binary.BigEndian.Uint16([]byte(r.Key[:2])) == version &&
 		key.ReadFrom([]byte(r.Key)) == nil && value.ReadFrom([]byte(r.Value)) == nil

@@ -10,7 +10,7 @@ func (c *Cluster) Stop(ids ...int32) {
 	defer c.lock()()
 	for _, id := range ids {
 		if n := c.nodes[id]; n.serving && n.stale == nil && c.hasQuorum() {
-			c.fence(n) // a controlled shutdown precedes that of the node's own controller
+			c.fence(n) // on a combined node, the broker shuts down before the controller
 		}
 		c.nodes[id].halt(false)
 		c.reconcile()
@@ -69,7 +69,7 @@ func (c *Cluster) Unregister(broker int32) {
 // Pause stops the fetchers of brokers until [Cluster.Resume] or a restart. The brokers keep serving requests.
 func (c *Cluster) Pause(brokers ...int32) { c.setPaused(brokers, true) }
 
-// PauseTopics is [Cluster.Pause] for some topics, so that a broker lags on them and is current on the others.
+// PauseTopics is like [Cluster.Pause], but affects only the given topics.
 func (c *Cluster) PauseTopics(broker int32, topics ...string) {
 	defer c.lock()()
 	c.broker(broker).pausedOn = append(c.broker(broker).pausedOn, topics...)
@@ -100,7 +100,7 @@ func (c *Cluster) LoseTail(n int64, brokers ...int32) {
 	}
 }
 
-// Truncate cuts one log of a stopped broker back to an offset, if the broker has that log.
+// Truncate truncates a stopped broker's replica to an offset. It does nothing if the broker has no such replica.
 func (c *Cluster) Truncate(topic string, partition, broker int32, offset int64) {
 	defer c.lock()()
 	if l := c.partition(topic, partition).logs[broker]; l != nil {

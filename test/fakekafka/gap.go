@@ -14,8 +14,9 @@ var (
 	gaplessTopics = []string{OffsetsTopic, TransactionsTopic, "__share_group_state", "__remote_log_metadata"}
 )
 
-// skipOffsets lets an uncleanly elected leader begin its epoch with an abort marker at each end of the offset gap. The
-// model's leaders recover at once, so they never write a second gap.
+// skipOffsets creates the offset gap after an unclean election. The new leader skips observer.offset.gap offsets, so
+// that new records do not reuse the offsets of lost records. It writes an abort marker at each end of the gap. In this
+// model a leader recovers immediately, so it never writes two gaps for one election.
 func (c *Cluster) skipOffsets(p *partition) {
 	if !p.recovering {
 		return

@@ -17,13 +17,14 @@ const (
 	groupKey  = 2
 )
 
-// The model stores a group of the consumer protocol (KIP-848) like a classic one, and knows it by its assignor.
+// The model stores groups that use the consumer protocol (KIP-848) in the classic format, and distinguishes the two
+// kinds by their assignor.
 const (
 	classicAssignor = "range"
 	serverAssignor  = "uniform"
 )
 
-// position is the next offset to consume, and the leader epoch of the record before it, or none.
+// position is the next offset to consume, with the leader epoch of the previous record (-1 if unknown).
 type position struct {
 	offset int64
 	epoch  int32
@@ -50,7 +51,7 @@ func (g *group) hasMember(id string) bool {
 	return slices.ContainsFunc(g.Members, func(m kmsg.GroupMetadataValueMember) bool { return m.MemberID == id })
 }
 
-// groupRecord is a record of [OffsetsTopic]: the metadata of a group, or else a commit.
+// groupRecord is a decoded record of [OffsetsTopic]. It is an offset commit if metadata is nil.
 type groupRecord struct {
 	group     string
 	metadata  *kmsg.GroupMetadataValue
@@ -58,7 +59,7 @@ type groupRecord struct {
 	commit    kmsg.OffsetCommitValue
 }
 
-// groupRecords decodes a batch only once, because every request loads the whole log.
+// groupRecords decodes the batch. It caches the result, because every request reads the whole log.
 func (b *batch) groupRecords() []groupRecord {
 	if b.decoded != nil {
 		return b.decoded
@@ -78,7 +79,7 @@ func (b *batch) groupRecords() []groupRecord {
 	return b.decoded
 }
 
-// groups is what a group coordinator loads, by name.
+// groups replays the coordinator's log, and returns the groups by name.
 func (l leader) groups() map[string]*group {
 	loaded := map[string]*group{}
 	named := func(name string) *group {
@@ -104,7 +105,7 @@ func (l leader) groups() map[string]*group {
 	return loaded
 }
 
-// group returns an empty group for an unknown name.
+// group returns the group with the given name, or an empty group if it is unknown.
 func (l leader) group(name string) (g *group, known bool) {
 	g, known = l.groups()[name]
 	return cmp.Or(g, &group{name: name}), known
@@ -120,7 +121,7 @@ func (l leader) rebalance(g *group, members ...kmsg.GroupMetadataValueMember) *k
 	return l.store(encodeRecord(&kmsg.GroupMetadataKey{Version: groupKey, Group: g.name}, &g.GroupMetadataValue))
 }
 
-// acceptsCommit is ClassicGroup.validateOffsetCommit.
+// acceptsCommit returns an error unless the member may commit offsets. It models ClassicGroup.validateOffsetCommit.
 func (g *group) acceptsCommit(member string, generation int32) *kerr.Error {
 	switch {
 	case generation < 0 && len(g.Members) == 0:
@@ -169,7 +170,7 @@ func (c *Cluster) CommitOffset(group, topic string, partition int32, offset int6
 	return asError(l.store(offsetRecord(group, name, position{offset: offset, epoch: epoch}, c.now())))
 }
 
-// CommittedOffset returns the offset that the coordinator has for a group, or -1 if it has none or is unavailable.
+// CommittedOffset returns a group's committed offset, or -1 if there is none or the coordinator is unavailable.
 func (c *Cluster) CommittedOffset(group, topic string, partition int32) int64 {
 	defer c.lock()()
 	l, err := c.coordinatorNear(Anywhere, OffsetsTopic, group)

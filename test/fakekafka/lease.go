@@ -10,13 +10,17 @@ import (
 	"github.com/samber/lo"
 )
 
-// SetControllerClock puts the controllers' wall clocks ahead of the brokers', or behind them if it is negative.
+// This file models the lease: an isolated leader stops accepting writes after observer.lease.ms (rule 22 in
+// docs/maintain/patch.md).
+
+// SetControllerClock sets how far the controllers' wall clocks are ahead of the brokers'. The value may be negative.
 func (c *Cluster) SetControllerClock(ahead time.Duration) {
 	defer c.lock()()
 	c.controllerClock = ahead
 }
 
-// describeMetadata is ObserverLeaseClock.describe.
+// describeMetadata reports the age and the delay of a broker's metadata as observer.state entries, if any topic has a
+// lease. It models ObserverLeaseClock.describe.
 func (c *Cluster) describeMetadata(add func(name, value string)) {
 	leased := false
 	for p := range c.partitions() {
@@ -35,7 +39,9 @@ func (c *Cluster) describeMetadata(add func(name, value string)) {
 	add("metadata.delay.ms", fmt.Sprint(delay.Milliseconds()))
 }
 
-// leaseExpired is rule 22. The lease of a leader that is cut off takes its time; without a quorum it ends at once.
+// leaseExpired reports whether the partition's leader has lost its lease. If the leader is cut off from a working
+// quorum, the lease expires after observer.lease.ms. If there is no quorum, the model expires it immediately. In both
+// cases, the lease stays valid while all unfenced followers keep fetching.
 func (c *Cluster) leaseExpired(p *partition) bool {
 	switch {
 	case p.topic.lease < 0 || c.rival || !c.hasSilentFollower(p):
@@ -54,7 +60,8 @@ func (c *Cluster) hasSilentFollower(p *partition) bool {
 	})
 }
 
-// leaseTerms identifies what a broker must have applied for its lease to count (ObserverLeaseTerms).
+// leaseTerms identifies a partition's lease setting and replica set. Other brokers can rely on a broker's lease only if
+// that broker has applied the same terms. It models ObserverLeaseTerms.
 type leaseTerms struct {
 	changes int
 	// replicas has one bit for each broker ID.
@@ -69,7 +76,8 @@ func (p *partition) leaseTerms() leaseTerms {
 	return terms
 }
 
-// gossip lets the leader and the replicas that fetch from it confirm the terms to each other (ObserverGossip).
+// gossip records that the leader and all replicas that fetch from it have confirmed the current [leaseTerms] to each
+// other. It models ObserverGossip.
 func (c *Cluster) gossip(p *partition) {
 	if p.topic.lease < 0 {
 		return
@@ -90,7 +98,8 @@ func (c *Cluster) gossip(p *partition) {
 	}
 }
 
-// forgetConfirmations is the restart of a broker, which loses its memory and gets a new broker epoch.
+// forgetConfirmations discards the confirmations that a broker has sent or received. They become invalid when the
+// broker restarts, because it loses its in-memory state and gets a new broker epoch.
 func (p *partition) forgetConfirmations(broker int32) {
 	p.logs[broker].confirmed = nil
 	for _, l := range p.logs {
@@ -100,7 +109,9 @@ func (p *partition) forgetConfirmations(broker int32) {
 	}
 }
 
-// describeFencing is ObserverFencing.describe. It returns "" if the broker has nothing to report.
+// describeFencing returns a broker's observer.state.fencing entry for a partition, or "" if there is nothing to report.
+// The entry contains the leader epoch, the milliseconds until the old leader's lease has expired, and the replicas that
+// have not confirmed the lease terms. It models ObserverFencing.describe.
 func (c *Cluster) describeFencing(p *partition, broker int32) string {
 	l := p.logs[broker]
 	if p.topic.lease < 0 || !c.online(p, broker) || l == nil {

@@ -8,7 +8,7 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
-// batch is immutable, and shared between replicas.
+// batch is a record batch. It is immutable, so replicas can share it.
 type batch struct {
 	base      int64
 	end       int64 // exclusive
@@ -25,7 +25,7 @@ type batch struct {
 	decoded []groupRecord
 }
 
-// producer is an incarnation of an idempotent producer. Its id is none for any other.
+// producer is the ID and epoch of an idempotent producer. The ID is -1 for a producer that is not idempotent.
 type producer struct {
 	producerID    int64
 	producerEpoch int16
@@ -42,32 +42,36 @@ type epochEntry struct {
 	start int64
 }
 
-// log is one replica: UnifiedLog, its LeaderEpochFileCache, and the state of its fetcher.
+// log is one replica of a partition. It models UnifiedLog, its LeaderEpochFileCache, and the state of the replica's
+// fetcher, including the patch's truncation guard (see truncation.go).
 type log struct {
 	batches       []*batch
 	epochs        []epochEntry
 	start         int64
 	end           int64
 	highWatermark int64
-	transactional bool  // it has had such a batch
-	activeSegment int64 // its base offset; only the cleaner rolls a segment
+	transactional bool  // a transactional batch has been appended
+	activeSegment int64 // the base offset of the active segment; only compact rolls a segment
 
-	// tailFrom and tail are what a stopped replica reports in observer.state.diverged.
-	tailFrom int64
-	tail     string
-	// isHeld is set if a failover has made the save fail, and onlyAwaitsSave if nothing else has stopped the replica.
-	isHeld         bool
+	// divergedFrom is the offset of the first diverged record, and saveState is "saved", "unsaved" or "compacted". A
+	// stopped replica reports both in observer.state.diverged.
+	divergedFrom int64
+	saveState    string
+	// savingDisabled is true if the replica stopped while a failover had set observer.saved.max.bytes to 0. onlyAwaitsSave
+	// is true if the replica stopped only because it could not save its diverged records.
+	savingDisabled bool
 	onlyAwaitsSave bool
 
 	stoppedIn int32 // the leader epoch in which the truncation guard stopped the fetcher, or none
 	caughtUp  bool  // the last fetch reached the leader's log end
-	// missedElection is set unless the replica has seen every leader since its last fetch take over cleanly.
+	// missedElection is true if an unclean election may have happened since the replica's last fetch, because the replica
+	// was fenced or the partition had no leader.
 	missedElection bool
-	// confirmed has the terms of the lease that each other replica is known to have applied.
+	// confirmed maps broker IDs to the lease terms that each broker is known to have applied.
 	confirmed map[int32]leaseTerms
-	// leaderlessSince is zero while the replica knows of a leader.
+	// leaderlessSince is when the replica learned that the partition has no leader, or zero if it has one.
 	leaderlessSince time.Time
-	// unansweredSince is when the leader of epoch unansweredIn last answered a fetch, or zero while it does.
+	// unansweredSince is when the leader of epoch unansweredIn stopped answering fetches, or zero if it is answering.
 	unansweredSince time.Time
 	unansweredIn    int32
 }
@@ -92,7 +96,8 @@ func (l *log) latestEpoch() int32 {
 	return l.epochs[len(l.epochs)-1].epoch
 }
 
-// assignEpoch is LeaderEpochFileCache.assign. An epoch without records is replaced by the next one.
+// assignEpoch records the start offset of a leader epoch, and removes earlier epochs that have no records. It models
+// LeaderEpochFileCache.assign.
 func (l *log) assignEpoch(epoch int32, start int64) {
 	if l.latestEpoch() != epoch {
 		l.epochs = slices.DeleteFunc(l.epochs, func(e epochEntry) bool { return e.epoch >= epoch || e.start >= start })
@@ -100,7 +105,8 @@ func (l *log) assignEpoch(epoch int32, start int64) {
 	}
 }
 
-// epochEnd is LeaderEpochFileCache.endOffsetFor: the largest epoch up to the requested one, and where it ends.
+// epochEnd returns the largest epoch that does not exceed the requested epoch, and its end offset. It models
+// LeaderEpochFileCache.endOffsetFor.
 func (l *log) epochEnd(requested int32) (epoch int32, end int64) {
 	higher := slices.IndexFunc(l.epochs, func(e epochEntry) bool { return e.epoch > requested })
 	switch {

@@ -10,28 +10,29 @@ import (
 )
 
 const (
-	// Tool stands for the client that sends requests to the cluster, where [Cluster.Cut] and [Cluster.Isolate] take
-	// the ids of nodes.
+	// Tool is the ID of the client under test, usually observerctl. Pass it to [Cluster.Cut] or [Cluster.Isolate] like the
+	// ID of a node.
 	Tool int32 = -2
-	// Anywhere is the position of an application that has the controllers' metadata, and reaches every broker.
+	// Anywhere is the location of an application that has up-to-date metadata and can reach every broker.
 	Anywhere int32 = 0
 )
 
 type link struct{ from, to int32 }
 
-// Cut keeps nodes from connecting to others; those can still connect to them. Followers connect to leaders, and brokers
-// to the active controller. Controllers need both directions.
+// Cut blocks connections from the nodes in from to the nodes in to. The opposite direction is not affected. Followers
+// connect to leaders, brokers connect to the active controller, and controllers need both directions.
 //
-// A broker that loses the controllers is fenced at once. It keeps serving its last metadata, and as a leader
-// acknowledges what its last ISR has fetched, until its lease ends.
+// A broker that cannot reach the active controller is fenced immediately, but keeps serving requests with its stale
+// metadata. If it is a leader, it keeps acknowledging the records that its last known ISR has fetched, until its lease
+// (observer.lease.ms) expires.
 func (c *Cluster) Cut(from, to []int32) {
 	defer c.lock()()
 	c.cut(from, to)
 	c.reconcile()
 }
 
-// Isolate cuts all links between some nodes and the others, in both directions. The [Tool] is with the others unless it
-// is named.
+// Isolate cuts all links between the given nodes and all other nodes, in both directions. [Tool] counts as one of the
+// other nodes unless it is included in ids.
 func (c *Cluster) Isolate(ids ...int32) {
 	defer c.lock()()
 	others := lo.Without(append(lo.Keys(c.nodes), Tool), ids...)
@@ -56,28 +57,29 @@ func (c *Cluster) Heal() {
 	c.reconcile()
 }
 
-func (w *world) cut(from, to []int32) {
+func (s *sharedState) cut(from, to []int32) {
 	for _, a := range from {
 		for _, b := range to {
-			w.cuts[link{from: a, to: b}] = a != b
+			s.cuts[link{from: a, to: b}] = a != b
 		}
 	}
 }
 
-func (w *world) reaches(from, to int32) bool { return !w.cuts[link{from: from, to: to}] }
+func (s *sharedState) reaches(from, to int32) bool { return !s.cuts[link{from: from, to: to}] }
 
-// viewOf returns the cluster as a node, or an application that is [Anywhere], knows it.
-func (w *world) viewOf(id int32) *Cluster {
-	if len(w.brokers) >= int(id) && id > 0 && w.brokers[id-1].stale != nil {
-		return w.brokers[id-1].stale
+// viewOf returns the view of the metadata that a broker uses. For any other ID, such as [Anywhere], it returns the
+// controllers' view.
+func (s *sharedState) viewOf(id int32) *Cluster {
+	if len(s.brokers) >= int(id) && id > 0 && s.brokers[id-1].stale != nil {
+		return s.brokers[id-1].stale
 	}
-	return w.current
+	return s.current
 }
 
-// views returns the versions of the metadata that are in use, starting with the controllers'.
-func (w *world) views() []*Cluster {
-	views := []*Cluster{w.current}
-	for _, b := range w.brokers {
+// views returns all views of the metadata that are in use, starting with the controllers' view.
+func (s *sharedState) views() []*Cluster {
+	views := []*Cluster{s.current}
+	for _, b := range s.brokers {
 		if b.serving && b.stale != nil && !slices.Contains(views, b.stale) {
 			views = append(views, b.stale)
 		}
@@ -101,7 +103,7 @@ func (c *Cluster) freezeDisconnected() {
 }
 
 func (c *Cluster) freeze() *Cluster {
-	frozen := &Cluster{world: c.world, image: c.clone()}
+	frozen := &Cluster{sharedState: c.sharedState, image: c.clone()}
 	if c.quorate {
 		frozen.frozenAt = time.Now()
 	}
@@ -134,12 +136,12 @@ func (m *image) clone() image {
 	return copied
 }
 
-// recoveryEpochs is how far the recovery of a quorum raises the leader epochs.
+// recoveryEpochs is the amount that a quorum recovery adds to every leader epoch.
 const recoveryEpochs = 1_000_000
 
-// RecoverQuorum does what 'observerctl quorum recover' does on a controller, and starts it: it becomes the only
-// voter, with the metadata that it has and higher leader epochs. If the old quorum still exists out of its reach, the
-// leaders on that side keep their leases.
+// RecoverQuorum simulates running 'observerctl quorum recover' on a controller and then starting it. The controller
+// becomes the only voter, keeps its own copy of the metadata, and increases all leader epochs. If the old quorum is
+// still running behind a network partition, the leaders on that side keep their leases.
 func (c *Cluster) RecoverQuorum(controller int32) {
 	defer c.lock()()
 	survivor := c.nodes[controller]
@@ -169,7 +171,7 @@ func (c *Cluster) Leads(topic string, partition, broker int32) bool {
 	return p != nil && p.Leader == broker && c.online(p, broker)
 }
 
-// leader is a partition as the broker knows it that considers itself its leader.
+// leader is a partition as seen by a broker that considers itself the leader. view holds that broker's metadata.
 type leader struct {
 	*partition
 	view *Cluster
@@ -182,7 +184,7 @@ func (c *Cluster) leaderNear(near int32, name TopicPartition) (leader, *kerr.Err
 	return c.viewOf(near).leaderFrom(near, name)
 }
 
-// leaderFor finds the leader for a request of the tool.
+// leaderFor finds the leader that serves a request from [Tool].
 func (c *Cluster) leaderFor(to route, name TopicPartition) (leader, *kerr.Error) {
 	if to.sharded {
 		return c.leaderFrom(Tool, name)

@@ -8,15 +8,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Denial is an operation that the tool's principal lacks on a resource. The cluster's name is empty.
+// Denial is an ACL operation that the client under test may not perform on a resource. Name is empty for the cluster
+// resource.
 type Denial struct {
 	Resource  kmsg.ACLResourceType
 	Name      string
 	Operation kmsg.ACLOperation
 }
 
-// Deny replaces the permissions that the cluster reports as missing, and hides topics without DESCRIBE. Changes are
-// still served, so that a test sees a command that has skipped its check.
+// Deny sets the operations that the cluster reports as unauthorized, and hides topics for which DESCRIBE is denied.
+// Requests that change the cluster still succeed, so that a test can detect a command that skips its permission check.
 func (c *Cluster) Deny(denials ...Denial) {
 	defer c.lock()()
 	c.denials = denials

@@ -12,10 +12,10 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
-// producerEntry is ProducerStateEntry.
+// producerEntry is a replica's state for one producer, like Kafka's ProducerStateEntry.
 type producerEntry = kmsg.DescribeProducersResponseTopicPartitionActiveProducer
 
-// producerState is ProducerStateManager after the batches, by producer id.
+// producerState replays the batches, and returns the state of each producer by ID. It models ProducerStateManager.
 func producerState(batches []*batch) map[int64]producerEntry {
 	state := map[int64]producerEntry{}
 	for _, b := range batches {
@@ -45,7 +45,8 @@ func producerState(batches []*batch) map[int64]producerEntry {
 	return state
 }
 
-// lastStableOffset is the start of the first transaction without a marker below the high watermark, or else that.
+// lastStableOffset returns the first offset of the earliest transaction that is still open at the high watermark. If no
+// transaction is open, it returns the high watermark.
 func (l *log) lastStableOffset() int64 {
 	stable := l.highWatermark
 	if l.transactional {
@@ -84,7 +85,7 @@ func (l *log) isAborted(b *batch) bool {
 	return m != nil && !m.commit
 }
 
-// abortedSince is the transaction index: the aborted transactions that end at or after an offset.
+// abortedSince returns the aborted transactions that end at or after offset, as Kafka's transaction index does.
 func (l *log) abortedSince(offset int64) (aborted []kmsg.FetchResponseTopicPartitionAbortedTransaction) {
 	starts := map[int64]int64{}
 	for _, b := range l.batches {
@@ -103,7 +104,8 @@ func (l *log) abortedSince(offset int64) (aborted []kmsg.FetchResponseTopicParti
 	return aborted
 }
 
-// decodeMarker is EndTransactionMarker.deserialize. It returns nil for a batch of records.
+// decodeMarker returns the transaction marker in a control batch, or nil for a data batch. It models
+// EndTransactionMarker.deserialize.
 func decodeMarker(header *kmsg.RecordBatch) *marker {
 	var r kmsg.Record
 	if header.Attributes&controlBit == 0 || r.ReadFrom(header.Records) != nil || len(r.Key) < 4 {
@@ -116,7 +118,8 @@ func decodeMarker(header *kmsg.RecordBatch) *marker {
 	return m
 }
 
-// appendMarker has the checks of ProducerAppendInfo.appendEndTxnMarker. A marker needs no open transaction.
+// appendMarker appends a transaction marker, even if the producer has no open transaction. It checks the producer and
+// coordinator epochs as ProducerAppendInfo.appendEndTxnMarker does.
 func (l leader) appendMarker(of producer, m marker) *kerr.Error {
 	entry, known := producerState(l.log().batches)[of.producerID]
 	switch {
@@ -145,7 +148,8 @@ func transactionalBatch(of producer, sequence int32, timestamp int64) kmsg.Recor
 	}
 }
 
-// describeProducers is ReplicaManager.activeProducerState, which any replica answers.
+// describeProducers handles DescribeProducers, which any replica can serve. It models
+// ReplicaManager.activeProducerState.
 func (c *Cluster) describeProducers(to route, req *kmsg.DescribeProducersRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeProducersResponse()
 	for _, t := range req.Topics {

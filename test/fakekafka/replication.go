@@ -30,7 +30,7 @@ func (c *Cluster) replicate(p *partition) {
 	c.changed = true
 	for {
 		c.applyMetadata(p)
-		c.timeSilence(p)
+		c.trackUnansweredFetches(p)
 		if !c.online(p, p.Leader) || c.viewOf(p.Leader) != c {
 			return
 		}
@@ -39,7 +39,7 @@ func (c *Cluster) replicate(p *partition) {
 		c.skipOffsets(p)
 		observers, promoteBelow := c.roles(p)
 		for _, id := range p.Replicas {
-			if l := p.logs[id]; l != nil && c.agrees(p, id) {
+			if l := p.logs[id]; l != nil && c.knowsLeader(p, id) {
 				l.caughtUp = id == p.Leader || c.follow(p, id, slices.Contains(observers, id))
 			}
 		}
@@ -60,7 +60,8 @@ func (c *Cluster) replicate(p *partition) {
 	}
 }
 
-// applyMetadata creates and deletes logs. An offline broker does so when it returns.
+// applyMetadata creates and deletes logs to match the replica assignment. It skips offline brokers, which catch up when
+// they return.
 func (c *Cluster) applyMetadata(p *partition) {
 	for _, b := range c.brokers {
 		switch {
@@ -79,8 +80,9 @@ func (c *Cluster) applyMetadata(p *partition) {
 	}
 }
 
-// timeSilence is Partition.leaderAnsweredMs, which also restarts with the broker and with each leader epoch.
-func (c *Cluster) timeSilence(p *partition) {
+// trackUnansweredFetches records when the leader stopped answering each follower. The time is reset when the follower
+// restarts or the leader epoch changes. It models Partition.leaderAnsweredMs in the patch.
+func (c *Cluster) trackUnansweredFetches(p *partition) {
 	for _, id := range p.Replicas {
 		switch l := p.logs[id]; {
 		case l == nil || c.viewOf(id) != c:
@@ -93,8 +95,8 @@ func (c *Cluster) timeSilence(p *partition) {
 	}
 }
 
-// HasReferredConsumers reports whether an observer has named the leader as the preferred read replica for at least d,
-// because its fetches get no answer.
+// HasReferredConsumers reports whether an observer has been redirecting consumers to the leader for at least d, because
+// the leader is not answering the observer's fetches.
 func (c *Cluster) HasReferredConsumers(topic string, partition, broker int32, d time.Duration) bool {
 	defer c.lock()()
 	l := c.partition(topic, partition).logs[broker]
@@ -105,7 +107,8 @@ func (l *log) unansweredFor(d time.Duration) bool {
 	return !l.unansweredSince.IsZero() && time.Since(l.unansweredSince) > d
 }
 
-// sendsConsumersToLeader is rule 13.
+// sendsConsumersToLeader reports whether the broker is an observer that redirects consumers to the leader, because it
+// has diverged or cannot reach the leader (rule 13 in docs/maintain/patch.md).
 func (c *Cluster) sendsConsumersToLeader(p *partition, broker int32) bool {
 	if p.Leader == none || p.Leader == broker {
 		return false
@@ -118,8 +121,8 @@ func (c *Cluster) sendsConsumersToLeader(p *partition, broker int32) bool {
 	return slices.Contains(observers, broker)
 }
 
-// agrees reports whether a broker's metadata has the same leader, in the same epoch.
-func (c *Cluster) agrees(p *partition, broker int32) bool {
+// knowsLeader reports whether a broker's metadata contains the same leader and leader epoch as p.
+func (c *Cluster) knowsLeader(p *partition, broker int32) bool {
 	view := c.viewOf(broker)
 	if view == c {
 		return true
@@ -128,13 +131,14 @@ func (c *Cluster) agrees(p *partition, broker int32) bool {
 	return known != nil && known.Leader == p.Leader && known.LeaderEpoch == p.LeaderEpoch
 }
 
-// roles returns the observers (rule 3), and the ISR size below which they join (rule 5).
+// roles returns the partition's observers, and the ISR size below which they are promoted into the ISR (rules 3 and 5
+// in docs/maintain/patch.md).
 func (c *Cluster) roles(p *partition) (observers []int32, promoteBelow int) {
 	t := p.topic
 	original := 0
 	target := 0
 	for _, id := range p.Replicas {
-		listed := slices.Contains(t.listed, id)
+		listed := slices.Contains(t.observerList, id)
 		adding := slices.Contains(p.Adding, id)
 		if listed && !adding {
 			observers = append(observers, id)
@@ -149,7 +153,7 @@ func (c *Cluster) roles(p *partition) (observers []int32, promoteBelow int) {
 	}
 	full := min(original, target)
 	switch {
-	case lo.Every(t.listed, lo.Without(p.Replicas, p.Removing...)):
+	case lo.Every(t.observerList, lo.Without(p.Replicas, p.Removing...)):
 		return nil, 0
 	case full < t.minISR || t.promotion == "always":
 		return observers, math.MaxInt
@@ -164,8 +168,9 @@ func (c *Cluster) roles(p *partition) (observers []int32, promoteBelow int) {
 // lagTimeMax is replica.lag.time.max.ms.
 const lagTimeMax = 30 * time.Second
 
-// proposeISR returns the leader's next AlterPartition request (ObserverIsr), or nil. One that repeats the ISR makes the
-// controller replace an observer that leads.
+// proposeISR returns the ISR for the leader's next AlterPartition request, or nil if no request is needed. An observer
+// that is the leader proposes the unchanged ISR, which makes the controller elect a full replica. proposeISR models
+// ObserverIsr.
 func (c *Cluster) proposeISR(p *partition, observers []int32, promoteBelow int) []int32 {
 	fullInISR := lo.Without(p.ISR, observers...)
 	standingIn := len(fullInISR) < promoteBelow
@@ -190,7 +195,7 @@ func (c *Cluster) proposeISR(p *partition, observers []int32, promoteBelow int) 
 	if len(surplus) > 0 && len(fullInISR) >= max(p.topic.minISR, promoteBelow) && !c.holds(p, observers) {
 		return lo.Without(p.ISR, surplus...)
 	}
-	if slices.Contains(observers, p.Leader) && !lo.Every(p.topic.listed, p.ISR) {
+	if slices.Contains(observers, p.Leader) && !lo.Every(p.topic.observerList, p.ISR) {
 		return p.ISR
 	}
 	return nil
@@ -200,11 +205,12 @@ func (c *Cluster) proposeISR(p *partition, observers []int32, promoteBelow int) 
 func (c *Cluster) restoresRack(p *partition, observer int32) bool {
 	rack := c.broker(observer).rack
 	inRack := func(id int32) bool { return rack != "" && !c.broker(id).unregistered && c.broker(id).rack == rack }
-	full := lo.Without(p.Replicas, slices.Concat(p.topic.listed, p.Adding)...)
+	full := lo.Without(p.Replicas, slices.Concat(p.topic.observerList, p.Adding)...)
 	return slices.ContainsFunc(full, inRack) && !slices.ContainsFunc(p.ISR, inRack)
 }
 
-// holds reports whether the leader still keeps the observers in the ISR, and if so schedules the end of that.
+// holds reports whether the leader is still delaying the removal of promoted observers from the ISR (rule 6 in
+// docs/maintain/patch.md). If it is, holds sets a timer for the end of the delay.
 func (c *Cluster) holds(p *partition, observers []int32) bool {
 	if p.heldBy != p.Leader || !slices.Equal(p.held, observers) || time.Now().After(p.heldUntil) {
 		return false
@@ -215,7 +221,8 @@ func (c *Cluster) holds(p *partition, observers []int32) bool {
 	return true
 }
 
-// remoteCopies returns the replicas of which one must be within observer.max.lag.ms.
+// remoteCopies returns the replicas that count as copies in another site. At least one of them must be within
+// observer.max.lag.ms.
 func (c *Cluster) remoteCopies(p *partition, observers []int32) []int32 {
 	rackOf := func(id int32, _ int) string {
 		if b := c.broker(id); b.rack != "" && !b.unregistered {
@@ -228,7 +235,7 @@ func (c *Cluster) remoteCopies(p *partition, observers []int32) []int32 {
 		return lo.Reject(candidates, func(id int32, i int) bool { return slices.Contains(racks, rackOf(id, i)) })
 	}
 
-	full := lo.Without(p.Replicas, p.topic.listed...)
+	full := lo.Without(p.Replicas, p.topic.observerList...)
 	outside := awayFrom([]int32{p.Leader}, p.Replicas)
 	besideObservers := lo.Without(outside, awayFrom(observers, outside)...)
 	for _, candidates := range [][]int32{awayFrom(full, observers), besideObservers, outside} {
@@ -239,12 +246,13 @@ func (c *Cluster) remoteCopies(p *partition, observers []int32) []int32 {
 	return observers
 }
 
-// refusal returns the setting for which the leader refuses acks=all (ObserverWriteGate), or "".
-func (c *Cluster) refusal(p *partition) string {
+// rejectionReason returns the name of the setting that makes the leader reject acks=all writes, or "" if there is none.
+// It models ObserverWriteGate.
+func (c *Cluster) rejectionReason(p *partition) string {
 	if c.leaseExpired(p) {
 		return leaseKey
 	}
-	if !p.topic.bounded {
+	if !p.topic.hasLagLimit {
 		return ""
 	}
 	observers, _ := c.roles(p)
@@ -262,13 +270,13 @@ func (p *partition) lags(broker int32) bool {
 
 // underMinISR reports whether acks=all is rejected. Since 3.7 the minimum is capped at the replication factor.
 func (c *Cluster) underMinISR(p *partition) bool {
-	return len(p.ISR) < p.topic.minISR && (len(p.ISR) < len(p.Replicas) || c.spec.Release < "3.7")
+	return len(p.ISR) < p.topic.minISR && (len(p.ISR) < len(p.Replicas) || c.spec.Version < "3.7")
 }
 
 func (c *Cluster) advanceHighWatermark(p *partition) {
 	leader := p.logs[p.Leader]
-	awaited := func(id int32) bool { return p.lags(id) || !c.agrees(p, id) }
-	if !slices.ContainsFunc(p.ISR, awaited) && (!c.underMinISR(p) || c.spec.Release < "3.7") && !c.leaseExpired(p) {
+	awaited := func(id int32) bool { return p.lags(id) || !c.knowsLeader(p, id) }
+	if !slices.ContainsFunc(p.ISR, awaited) && (!c.underMinISR(p) || c.spec.Version < "3.7") && !c.leaseExpired(p) {
 		leader.highWatermark = leader.end
 	}
 	for _, id := range p.Replicas {
@@ -286,10 +294,11 @@ func (c *Cluster) fetching(p *partition, broker int32) bool {
 	if !c.online(p, broker) || l == nil || b.paused || slices.Contains(b.pausedOn, p.topic.name) {
 		return false
 	}
-	return l.stoppedIn != p.LeaderEpoch && c.reaches(broker, p.Leader) && c.agrees(p, broker)
+	return l.stoppedIn != p.LeaderEpoch && c.reaches(broker, p.Leader) && c.knowsLeader(p, broker)
 }
 
-// follow is ReplicaFetcherThread, with the truncation guard (rule 14). It reports whether the replica has caught up.
+// follow makes a follower truncate if necessary and then fetch from the leader, and reports whether it has caught up.
+// It models ReplicaFetcherThread and the patch's truncation guard (see truncation.go).
 func (c *Cluster) follow(p *partition, broker int32, observer bool) bool {
 	c.retrySave(p, broker)
 	c.applyApproval(p, broker)
@@ -312,7 +321,8 @@ func (c *Cluster) follow(p *partition, broker int32, observer bool) bool {
 	return true
 }
 
-// truncateTail truncates what the leader lacks. It returns false if the guard stops the replica instead.
+// truncateTail removes the follower's records that the leader lacks. It returns false if the truncation guard stops the
+// replica instead.
 func (c *Cluster) truncateTail(p *partition, broker int32, observer bool) bool {
 	l := p.logs[broker]
 	leader := p.logs[p.Leader]
@@ -321,7 +331,7 @@ func (c *Cluster) truncateTail(p *partition, broker int32, observer bool) bool {
 	for {
 		epoch, epochEnd := leader.epochEnd(l.latestEpoch())
 		lostFrom := int64(math.MaxInt64)
-		if l.missedElection { // parsing the note for every fetch would be slow
+		if l.missedElection { // parsing the list of failovers on every fetch would be slow
 			lostFrom = c.viewOf(broker).lostFrom(p, l.latestEpoch())
 		}
 		hasLostRecords := epochEnd != none && lostFrom < l.end && !c.viewOf(broker).refutesNote(p, leader, l.latestEpoch())
@@ -345,7 +355,7 @@ func (c *Cluster) truncateTail(p *partition, broker int32, observer bool) bool {
 			offset = min(offset, divergenceOffset(l, leader))
 		}
 		if stops && awaitsSalvage {
-			l.highWatermark = max(l.start, min(l.highWatermark, offset)) // retention spares what lies above
+			l.highWatermark = max(l.start, min(l.highWatermark, offset)) // protects the diverged records from retention
 		}
 		saves := p.topic.configured && (stops || committed || (observer || recovering) && !routine)
 		observers, _ := c.viewOf(broker).roles(p)
@@ -353,7 +363,7 @@ func (c *Cluster) truncateTail(p *partition, broker int32, observer bool) bool {
 		safe := !saves || c.save(p, broker, offset) || !mustSave
 		if stops || !safe {
 			l.stop(p, offset, safe)
-			l.isHeld = recovering && defaults["observer.saved.max.bytes"] == "0"
+			l.savingDisabled = recovering && defaults["observer.saved.max.bytes"] == "0"
 			l.onlyAwaitsSave = !stops
 			return false
 		}
@@ -361,7 +371,8 @@ func (c *Cluster) truncateTail(p *partition, broker int32, observer bool) bool {
 	}
 }
 
-// truncationOffset is one round of AbstractFetcherThread.getOffsetTruncationState (KIP-279).
+// truncationOffset returns the offset to which a follower truncates next, and whether its log has diverged from the
+// leader's. It models one round of AbstractFetcherThread.getOffsetTruncationState (KIP-279).
 func truncationOffset(l, leader *log) (offset int64, diverged bool) {
 	epoch, end := leader.epochEnd(l.latestEpoch())
 	if epoch == none {

@@ -13,7 +13,8 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
-// savedFile has the batches that a replica saved before a truncation (rule 14).
+// savedFile holds the batches that a patched broker saved to a file before truncating them (rule 14 in
+// docs/maintain/patch.md).
 type savedFile struct {
 	of TopicPartition
 	// name is FROM.UNTIL.EPOCH.TOPICID.TOPIC-PARTITION, without the suffix.
@@ -29,7 +30,7 @@ func (f savedFile) content() (data []byte) {
 	return data
 }
 
-// save keeps the batches of a replica from an offset on, and reports whether they fit.
+// save saves a replica's batches, starting at offset. It returns false if that would exceed observer.saved.max.bytes.
 func (c *Cluster) save(p *partition, broker int32, offset int64) bool {
 	l := p.logs[broker]
 	f := savedFile{of: p.name(), dir: c.dirOf(p), batches: slices.Clone(l.from(offset))}
@@ -52,7 +53,8 @@ func (c *Cluster) save(p *partition, broker int32, offset int64) bool {
 	return true
 }
 
-// savedFiles returns the files that nobody has deleted from a mounted directory.
+// savedFiles returns the broker's saved files. After [Cluster.Mount], it first drops the files that were deleted from
+// disk.
 func (n *node) savedFiles() []savedFile {
 	if n.mountedAt != "" {
 		n.saved = slices.DeleteFunc(n.saved, func(f savedFile) bool {
@@ -87,9 +89,11 @@ func (n *node) deleteSaved() {
 	n.saved = nil
 }
 
-// Mount puts the tool on a broker's host: it creates the broker's log directories below an absolute path, with
-// meta.properties and the saved files, and returns them. DescribeLogDirs names them, later saved files appear in them,
-// and the broker notices deletions. It panics if it cannot write.
+// Mount creates real log directories for a broker below the absolute path root, and returns their paths. Use it to test
+// commands that run on a broker's host.
+//
+// The directories contain meta.properties and the broker's saved files, including files that it saves later.
+// DescribeLogDirs reports the new paths, and the broker notices when a file is deleted. Mount panics on a write error.
 func (c *Cluster) Mount(broker int32, root string) (logDirs []string) {
 	defer c.lock()()
 	b := c.broker(broker)

@@ -17,7 +17,7 @@ import (
 const maxRequestBytes = 100 << 20
 
 // Listen serves each broker on a loopback port until ctx is canceled, and returns the comma-separated addresses in the
-// order of the broker ids. A request that fails in-process closes its connection.
+// order of the broker IDs. If the model returns a network error for a request, the server closes the connection.
 func (c *Cluster) Listen(ctx context.Context) (bootstrap string, err error) {
 	defer c.lock()()
 	var addresses []string
@@ -42,8 +42,9 @@ func (c *Cluster) Listen(ctx context.Context) (bootstrap string, err error) {
 	return strings.Join(addresses, ","), nil
 }
 
-// Bootstrap returns the address at which [Cluster.Listen] serves the broker that [Cluster.SetBootstrap] selects, or
-// broker 1 if none is within reach. Unlike a real one, the port of a stopped broker accepts connections.
+// Bootstrap returns the address of the bootstrap broker (see [Cluster.SetBootstrap]), or of broker 1 if no broker is
+// reachable. Call [Cluster.Listen] first. Unlike in a real cluster, the port of a stopped broker still accepts
+// connections.
 func (c *Cluster) Bootstrap() string {
 	defer c.lock()()
 	return fmt.Sprintf("%s:%d", host, c.broker(max(1, c.anyBroker())).port)

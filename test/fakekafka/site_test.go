@@ -28,13 +28,13 @@ func newSites() *fakekafka.Cluster {
 	c := fakekafka.New(fakekafka.Spec{Racks: []string{"east", "east", "west", "west"}})
 	c.SetDefault("observer.racks", "west")
 	for _, topic := range []string{"orders", fakekafka.OffsetsTopic, fakekafka.TransactionsTopic} {
-		c.CreateTopic(topic, 1, 1, 2, 3, 4)
+		c.CreateTopic(topic, 1, []int32{1, 2, 3, 4})
 	}
 	c.Write("orders", 10)
 	return c
 }
 
-// electWest elects the observers, and repairs nothing.
+// electWest makes the observers the leaders, without the other steps of a failover.
 func electWest(t *testing.T, c *fakekafka.Cluster, observers string) {
 	c.SetDefault("observer.racks", observers)
 	_, err := c.Request(t.Context(), &kmsg.ElectLeadersRequest{ElectionType: 1})
@@ -205,7 +205,7 @@ func TestLostMarkerBlocksConsumers(t *testing.T) {
 	}
 }
 
-// franz-go's consumer and admin client are the oracle for the formats.
+// This test checks the model's wire formats by reading them with franz-go's consumer and admin client.
 func TestGroupsAndTransactionsOverTCP(t *testing.T) {
 	ctx := t.Context()
 	c := newSites()

@@ -57,7 +57,8 @@ func (c *Cluster) spendQuota(p *partition, follower int32, bytes int) bool {
 	return true
 }
 
-// listsReplica is TopicConfigHandler.parseThrottledPartitions, which compares numbers rather than text.
+// listsReplica reports whether a throttled-replicas list includes a replica. Like
+// TopicConfigHandler.parseThrottledPartitions, it compares numbers rather than text.
 func listsReplica(list string, partition, broker int32) bool {
 	for entry := range strings.SplitSeq(list, ",") {
 		left, right, _ := strings.Cut(strings.TrimSpace(entry), ":")

@@ -12,11 +12,11 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
-// transaction is the last record of a transactional id.
+// transaction is the state of a transactional ID, decoded from its latest record in [TransactionsTopic].
 type transaction struct {
 	kmsg.TxnMetadataValue
 	id string
-	// record is its batch, or nil for an unknown id.
+	// record is the batch that contains that record, or nil if the ID is unknown.
 	record *batch
 }
 
@@ -46,7 +46,8 @@ func (t *transaction) add(name TopicPartition) {
 	t.Topics[i].Partitions = append(t.Topics[i].Partitions, name.Partition)
 }
 
-// transactions is TransactionStateManager.loadTransactionMetadata, by transactional id.
+// transactions reads the coordinator's log, and returns the state of each transactional ID. It models
+// TransactionStateManager.loadTransactionMetadata.
 func (l leader) transactions() map[string]transaction {
 	loaded := map[string]transaction{}
 	seen := map[string]bool{}
@@ -80,7 +81,8 @@ func (l leader) fence(t transaction) *kerr.Error {
 	return l.transition(t, kmsg.TransactionStatePrepareAbort)
 }
 
-// initProducer is TransactionCoordinator.handleInitProducerId.
+// initProducer assigns a producer ID and a new epoch to a transactional ID. If a transaction is ongoing, it starts to
+// abort it and returns an error. It models TransactionCoordinator.handleInitProducerId.
 func (l leader) initProducer(id string, timeoutMs int32) (producer, *kerr.Error) {
 	t := l.transactions()[id]
 	switch {
@@ -134,13 +136,14 @@ func (c *Cluster) addPartitionsToTxn(to route, req *kmsg.AddPartitionsToTxnReque
 	return resp
 }
 
-// decision is a prepared transaction under one coordinator. The next coordinator sends all markers again.
+// decision identifies a prepared commit or abort. It includes the coordinator epoch, because a new coordinator sends
+// all markers again.
 type decision struct {
 	record           *batch
 	coordinatorEpoch int32
 }
 
-// delivery is the progress of TransactionMarkerChannelManager.
+// delivery tracks which partitions have received the marker of a [decision]. It models TransactionMarkerChannelManager.
 type delivery struct {
 	done []TopicPartition
 	// canceled is set once a leader has rejected a marker as outdated.
@@ -172,12 +175,12 @@ func (l leader) coordinate() {
 		t := loaded[id]
 		timeout := time.UnixMilli(t.StartTimestamp + int64(t.TimeoutMillis))
 		switch {
-		case t.record.epoch == l.LeaderEpoch && t.record.end > l.log().highWatermark: // it is still being written
+		case t.record.epoch == l.LeaderEpoch && t.record.end > l.log().highWatermark: // not yet replicated
 		case t.isPrepared():
 			l.complete(t)
 		case t.State != kmsg.TransactionStateOngoing:
 		case time.Now().After(timeout):
-			_ = l.fence(t) // it tries again after the next change
+			_ = l.fence(t) // a failure is retried after the next change to the cluster
 		case l.view.nextTimeout.IsZero() || timeout.Before(l.view.nextTimeout):
 			l.view.nextTimeout = timeout
 		}
@@ -208,7 +211,7 @@ func (l leader) complete(t transaction) {
 	if len(progress.done) < len(t.partitions()) {
 		return
 	}
-	t.Topics = nil // TransactionMetadata.prepareComplete
+	t.Topics = nil // as TransactionMetadata.prepareComplete does
 	if m.commit {
 		_ = l.transition(t, kmsg.TransactionStateCompleteCommit)
 	} else {
@@ -223,14 +226,15 @@ type ProducerSpec struct {
 	Timeout time.Duration
 	// V2 ends each transaction with a new epoch (KIP-890), as Java clients do from Kafka 4.0 on.
 	V2 bool
-	// Near is the broker whose metadata and links the producer has, by default [Anywhere].
+	// Near is a broker ID. The producer uses that broker's metadata and network connectivity. The default is [Anywhere].
 	Near int32
 	// ClockAhead is added to the timestamps of its records.
 	ClockAhead time.Duration
 }
 
-// Producer is a transactional producer. It does not retry, and its errors are [kerr.Error]s. After any of them, its
-// transaction is in doubt, and its next write starts over with InitProducerId, as a restarted application does.
+// Producer simulates a transactional producer. It does not retry, and returns errors of type [kerr.Error]. After an
+// error, the outcome of the transaction is unknown, and the next write starts over with InitProducerId, as a restarted
+// application does.
 //
 //	p := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "payments"})
 //	p.Send("orders", 0, record)
@@ -264,19 +268,21 @@ func (p *Producer) SendOffset(group, topic string, partition int32, offset int64
 	return p.check(p.send(p.cluster.partitionFor(OffsetsTopic, group), record))
 }
 
-// Commit returns once the coordinator has stored the decision. It sends the markers as soon as it can.
+// Commit commits the transaction, and returns once the coordinator has stored the decision. The coordinator writes the
+// markers as soon as the partitions are available.
 func (p *Producer) Commit() error {
 	defer p.cluster.lock()()
 	return p.check(p.end(kmsg.TransactionStatePrepareCommit))
 }
 
-// Abort is the opposite of [Producer.Commit].
+// Abort is like [Producer.Commit], but aborts the transaction.
 func (p *Producer) Abort() error {
 	defer p.cluster.lock()()
 	return p.check(p.end(kmsg.TransactionStatePrepareAbort))
 }
 
-// Init gets a producer ID and epoch from the coordinator, which the first write otherwise does.
+// Init gets a producer ID and epoch from the coordinator. Calling it is optional, because the first write does the
+// same.
 func (p *Producer) Init() error {
 	defer p.cluster.lock()()
 	return p.check(p.initialize())
@@ -298,7 +304,8 @@ func (p *Producer) coordinator() (leader, transaction, *kerr.Error) {
 	return l, l.transactions()[p.spec.TransactionalID], nil
 }
 
-// initialize retries once, because the first attempt may only abort the transaction of an earlier incarnation.
+// initialize sends InitProducerId. It retries once, because the first attempt fails if it has to abort an earlier
+// transaction.
 func (p *Producer) initialize() *kerr.Error {
 	l, _, err := p.coordinator()
 	if err != nil {
@@ -313,7 +320,8 @@ func (p *Producer) initialize() *kerr.Error {
 	return err
 }
 
-// ownTransaction returns the coordinator's state, if that belongs to this incarnation of the producer.
+// ownTransaction returns the coordinator and its state for the transactional ID. It fails if the producer's ID or epoch
+// is outdated, or if a transaction is being completed.
 func (p *Producer) ownTransaction() (leader, transaction, *kerr.Error) {
 	l, t, err := p.coordinator()
 	switch {
@@ -328,7 +336,8 @@ func (p *Producer) ownTransaction() (leader, transaction, *kerr.Error) {
 	return l, t, err
 }
 
-// addPartition is TransactionCoordinator.handleAddPartitionsToTransaction.
+// addPartition adds a partition to the transaction, and starts the transaction if necessary. It models
+// TransactionCoordinator.handleAddPartitionsToTransaction.
 func (p *Producer) addPartition(name TopicPartition) *kerr.Error {
 	l, t, err := p.ownTransaction()
 	if err != nil {
@@ -371,7 +380,8 @@ func (p *Producer) send(name TopicPartition, records ...segment.Record) *kerr.Er
 	return l.append(header, records...)
 }
 
-// verify is the leader's question whether the coordinator knows a transaction that is new to the log (KIP-890).
+// verify checks that the partition has been added to the transaction. A leader asks the coordinator this before the
+// transaction's first write to the partition (KIP-890).
 func (p *Producer) verify(l leader) *kerr.Error {
 	entry, known := producerState(l.log().batches)[p.producerID]
 	if known && entry.CurrentTxnStartOffset != none && entry.ProducerEpoch == int32(p.producerEpoch) {
@@ -384,7 +394,7 @@ func (p *Producer) verify(l leader) *kerr.Error {
 	return err
 }
 
-// end is TransactionCoordinator.handleEndTransaction.
+// end stores the decision to commit or abort. It models TransactionCoordinator.handleEndTransaction.
 func (p *Producer) end(state kmsg.TransactionState) *kerr.Error {
 	if len(p.added) == 0 {
 		return kerr.InvalidTxnState

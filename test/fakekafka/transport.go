@@ -14,19 +14,21 @@ import (
 // AnyBroker is the destination of a request whose routing is left to the transport.
 const AnyBroker = -1
 
-// Hook sees each request before it is served; n counts from 1. An error fails the request like a network error. A hook
-// may call the cluster's methods, and runs concurrently if requests do.
+// Hook is called before each request is served. n is the number of the request, starting at 1. If the hook returns an
+// error, the request fails as with a network error. A hook may call the cluster's methods, and must be safe for
+// concurrent use.
 type Hook func(n int, broker int32, req kmsg.Request) error
 
-// Intercept replaces the hook, and restarts its count. Nil removes it.
+// Intercept installs a hook, replacing any previous one, and resets the request counter. A nil hook removes it.
 func (c *Cluster) Intercept(hook Hook) {
 	defer c.lock()()
 	c.hook = hook
 	c.requests = 0
 }
 
-// AfterChange sets a function that runs between serving each request that [Mutates] and returning its response. It may
-// call the cluster's methods, and runs concurrently if requests do. Nil removes it.
+// AfterChange sets a function that is called after each mutating request (see [Mutates]) is served and before its
+// response is returned. The function may call the cluster's methods, and must be safe for concurrent use. A nil
+// function removes it.
 func (c *Cluster) AfterChange(f func()) {
 	defer c.lock()()
 	c.afterChange = f
@@ -46,26 +48,27 @@ func Mutates(req kmsg.Request) bool {
 	}, kmsg.Key(req.Key()))
 }
 
-// Request routes a request as kgo does: offset queries and markers to the leaders, group requests to their
-// coordinators, broker configurations to their broker, and everything else, Fetch and Produce included, to any broker;
-// see [Cluster.SetBootstrap]. Requests for a controller or broker that is out of reach fail at once with
-// [os.ErrDeadlineExceeded].
+// Request routes a request as kgo does. Offset queries and transaction markers go to the leaders, group requests to the
+// coordinators, and broker configuration requests to that broker. All other requests, including Fetch and Produce, go
+// to the bootstrap broker; see [Cluster.SetBootstrap]. A request for an unreachable controller or broker fails
+// immediately with [os.ErrDeadlineExceeded].
 func (c *Cluster) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	return c.Broker(AnyBroker).Request(ctx, req)
 }
 
-// Broker returns a requestor for one broker. While that is down, requests fail with [syscall.ECONNREFUSED]. So
-// they do while the metadata omits it, because a client then has no address.
+// Broker returns a requestor for one broker. Its requests fail with [syscall.ECONNREFUSED] while the broker is down.
+// They also fail while the broker is missing from the metadata, because a real client would not know its address.
 func (c *Cluster) Broker(id int32) kmsg.Requestor { return requestor{cluster: c, broker: id} }
 
-// SetBootstrap selects the broker that serves requests for any broker, if the [Tool] reaches it. The default, and
-// the choice for [AnyBroker], is the first one in contact with the controllers, and failing that the first one.
+// SetBootstrap selects the broker that serves requests without a specific destination. If none is selected, or the
+// selected broker is unreachable or [AnyBroker], the first reachable broker serves them, preferring brokers that are
+// connected to the controllers.
 func (c *Cluster) SetBootstrap(broker int32) {
 	defer c.lock()()
 	c.bootstrap = broker
 }
 
-// anyBroker returns the broker from which the tool has its metadata, or none.
+// anyBroker returns the current bootstrap broker, or -1 if no broker is reachable.
 func (c *Cluster) anyBroker() int32 {
 	chosen := int32(none)
 	for _, b := range c.brokers {
@@ -80,7 +83,7 @@ func (c *Cluster) anyBroker() int32 {
 	return chosen
 }
 
-// dial returns the error with which a request of the tool for a broker fails.
+// dial returns an error if the client under test cannot connect to the broker.
 func (c *Cluster) dial(broker int32) error {
 	switch {
 	case !c.reaches(Tool, broker):
@@ -153,7 +156,7 @@ func (r requestor) Request(ctx context.Context, req kmsg.Request) (kmsg.Response
 	return nil, fmt.Errorf("%s is not simulated: %w", kmsg.NameForKey(req.Key()), kerr.UnsupportedVersion)
 }
 
-// forwarded lists the APIs of the active controller.
+// forwarded lists the requests that brokers forward to the active controller.
 var forwarded = []kmsg.Key{
 	kmsg.DescribeQuorum, kmsg.IncrementalAlterConfigs, kmsg.ListPartitionReassignments,
 	kmsg.AlterPartitionAssignments, kmsg.ElectLeaders,
@@ -225,7 +228,7 @@ func (c *Cluster) serveGroups(to route, req kmsg.Request) kmsg.Response {
 	return nil
 }
 
-// asError avoids an interface that holds a nil pointer.
+// asError converts err to an error, so that a nil pointer becomes a nil interface.
 func asError(err *kerr.Error) error { return kerr.ErrorForCode(code(err)) }
 
 func code(err *kerr.Error) int16 {

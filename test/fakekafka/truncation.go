@@ -12,26 +12,30 @@ import (
 	"github.com/samber/lo"
 )
 
-// guardSetting is the grammar of the truncation guard's keys.
+// This file models the patch's truncation guard (rule 14 in docs/maintain/patch.md). When a replica contains possibly
+// acknowledged records that its leader lacks, the guard saves these diverged records to a file. It can also stop the
+// replica until an operator approves the truncation.
+
+// guardSetting matches the valid KEY=VALUE settings of the truncation guard.
 var guardSetting = regexp.MustCompile(
 	`^observer\.(saved\.max\.bytes=\d+|release\.\d+=(\d+:[\w-]{22}:\d+:\d+(,|$))+)$`)
 
 // stop keeps a replica from fetching for the rest of the leader epoch.
 func (l *log) stop(p *partition, from int64, saved bool) {
 	l.stoppedIn = p.LeaderEpoch
-	l.tailFrom = from
+	l.divergedFrom = from
 
 	switch {
 	case !saved:
-		l.tail = "unsaved"
+		l.saveState = "unsaved"
 	case p.topic.compact && from < l.activeSegment:
-		l.tail = "compacted"
+		l.saveState = "compacted"
 	default:
-		l.tail = "saved"
+		l.saveState = "saved"
 	}
 }
 
-// divergenceOffset returns where all rounds of truncation would end.
+// divergenceOffset returns the end offset that l would have after truncating to match the leader. It does not modify l.
 func divergenceOffset(l, leader *log) int64 {
 	trial := *l
 	trial.epochs = slices.Clone(l.epochs)
@@ -44,13 +48,16 @@ func divergenceOffset(l, leader *log) int64 {
 	}
 }
 
-// lostFrom is Partition.lostFrom.
+// lostFrom returns the first offset that a failover lost from a log whose last leader epoch is lastEpoch, or
+// math.MaxInt64 if there was no such failover. It models Partition.lostFrom in the patch.
 func (c *Cluster) lostFrom(p *partition, lastEpoch int32) int64 {
 	_, from := c.failoverAfter(p, lastEpoch)
 	return from
 }
 
-// failoverAfter is ObserverFailovers.after. Without an entry, both results are the largest possible.
+// failoverAfter returns the leader epoch and the first lost offset of the earliest failover in or after lastEpoch. It
+// reads the failover notes, which observerctl stores in the cluster's dynamic configuration. If there is no such
+// failover, both results are the maximum of their type. It models ObserverFailovers.after.
 func (c *Cluster) failoverAfter(p *partition, lastEpoch int32) (nearest int32, from int64) {
 	nearest = math.MaxInt32
 	from = math.MaxInt64
@@ -76,7 +83,7 @@ func (c *Cluster) failoverAfter(p *partition, lastEpoch int32) (nearest int32, f
 	return nearest, from
 }
 
-// refutesNote reports whether a leader's log has a record that the note of a failover calls lost.
+// refutesNote reports whether the leader's log contains a record that, according to a failover note, was lost.
 func (c *Cluster) refutesNote(p *partition, leader *log, lastEpoch int32) bool {
 	noted, _ := c.failoverAfter(p, lastEpoch)
 	epoch, end := leader.epochEnd(min(noted, leader.latestEpoch()))
@@ -84,9 +91,10 @@ func (c *Cluster) refutesNote(p *partition, leader *log, lastEpoch int32) bool {
 	return epoch == none || len(beyond) > 0 && beyond[0].base < end
 }
 
-// applyApproval truncates a stopped replica if its broker knows a matching release.
+// applyApproval truncates and resumes a stopped replica if its broker has received a matching truncation approval (an
+// observer.release.* key).
 func (c *Cluster) applyApproval(p *partition, broker int32) {
-	if !c.reportsStop(p, broker) || p.logs[broker].tail != "saved" {
+	if !c.reportsStop(p, broker) || p.logs[broker].saveState != "saved" {
 		return
 	}
 
@@ -95,21 +103,22 @@ func (c *Cluster) applyApproval(p *partition, broker int32) {
 	approval := fmt.Sprintf("%d:%s:%d:%d", broker, topicID, p.index, p.LeaderEpoch)
 	for key, value := range c.viewOf(broker).defaults {
 		if strings.HasPrefix(key, "observer.release.") && slices.Contains(splitList(value), approval) {
-			l.truncate(l.tailFrom)
+			l.truncate(l.divergedFrom)
 			l.stoppedIn = none
 		}
 	}
 }
 
-// retrySave is ObserverTruncationGuard.retry.
+// retrySave tries again to save the diverged records of a stopped replica. If the failed save was the only reason for
+// stopping, the replica then truncates and resumes. It models ObserverTruncationGuard.retry.
 func (c *Cluster) retrySave(p *partition, broker int32) {
 	l := p.logs[broker]
-	if !c.reportsStop(p, broker) || l.tail != "unsaved" || l.isHeld || !c.save(p, broker, l.tailFrom) {
+	if !c.reportsStop(p, broker) || l.saveState != "unsaved" || l.savingDisabled || !c.save(p, broker, l.divergedFrom) {
 		return
 	}
-	l.stop(p, l.tailFrom, true)
+	l.stop(p, l.divergedFrom, true)
 	if l.onlyAwaitsSave {
-		l.truncate(l.tailFrom)
+		l.truncate(l.divergedFrom)
 		l.stoppedIn = none
 	}
 }
@@ -119,7 +128,8 @@ func (c *Cluster) reportsStop(p *partition, broker int32) bool {
 	return l != nil && l.stoppedIn == p.LeaderEpoch && c.online(p, broker)
 }
 
-// exceedsSavedLimit applies observer.saved.max.bytes to a new file. Without that key, the model has no limit.
+// exceedsSavedLimit reports whether a new file would exceed observer.saved.max.bytes. If that key is not set, the model
+// has no limit.
 func (c *Cluster) exceedsSavedLimit(b *node, added savedFile) bool {
 	limit, err := strconv.Atoi(c.viewOf(b.id).defaults["observer.saved.max.bytes"])
 	if err != nil {
@@ -130,10 +140,11 @@ func (c *Cluster) exceedsSavedLimit(b *node, added savedFile) bool {
 	return lo.SumBy(append(neighbors, added), func(f savedFile) int { return len(f.content()) }) > limit
 }
 
-// restartUnsaved lets a restarted broker examine the replicas again whose records it could not save.
+// restartUnsaved resumes the replicas of a restarted broker whose diverged records could not be saved, so that the
+// guard checks them again.
 func (c *Cluster) restartUnsaved(broker int32) {
 	for p := range c.partitions() {
-		if l := p.logs[broker]; l != nil && l.tail == "unsaved" {
+		if l := p.logs[broker]; l != nil && l.saveState == "unsaved" {
 			l.stoppedIn = none
 		}
 	}

@@ -10,11 +10,11 @@ import (
 	"observer-patch/test/framework/maventest"
 )
 
-// ApplicationJars returns the published class path of [Release], with Streams, Connect and the tools.
+// ApplicationJars returns the published class path of [Version], with Streams, Connect and the tools.
 func ApplicationJars(t testing.TB) []string {
 	t.Helper()
-	jars := Stock(t, Release).Stock
-	for _, artifact := range maventest.Resolve(t.Context(), t, Release, release.ExtraClasspath, nil) {
+	jars := Stock(t, Version).Stock
+	for _, artifact := range maventest.Resolve(t.Context(), t, Version, release.ExtraClasspath, nil) {
 		jars = append(jars, artifact.Path)
 	}
 	return jars
@@ -23,7 +23,7 @@ func ApplicationJars(t testing.TB) []string {
 // TieredStorage returns the server properties for upstream's LocalTieredStorage, which keeps its segments in dir.
 func TieredStorage(t testing.TB, dir string) map[string]string {
 	t.Helper()
-	jars := maventest.Resolve(t.Context(), t, Release, "test", func(c maven.Coordinates) bool {
+	jars := maventest.Resolve(t.Context(), t, Version, "test", func(c maven.Coordinates) bool {
 		return c.Artifact == "kafka-storage" && c.Classifier == "test"
 	})
 	require.Len(t, jars, 1)

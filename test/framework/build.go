@@ -24,17 +24,18 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// Release is the Kafka release of clusters in KRaft mode. VERSION in the environment selects another one.
-var Release = cmp.Or(os.Getenv("VERSION"), "4.1.0")
+// Version is the Kafka version of test clusters in KRaft mode. The environment variable VERSION overrides it.
+var Version = cmp.Or(os.Getenv("VERSION"), "4.1.0")
 
-// ZooKeeperRelease is the Kafka release of clusters in ZooKeeper mode.
-const ZooKeeperRelease = "3.9.2"
+// ZooKeeperModeVersion is the Kafka version of test clusters in ZooKeeper mode.
+const ZooKeeperModeVersion = "3.9.2"
 
-// MinimalZooKeeperRelease is the release on which the original design was tested with ZooKeeper.
-const MinimalZooKeeperRelease = "3.7.1"
+// MinimalZooKeeperModeVersion is the Kafka version for testing the minimal profile in ZooKeeper mode. The design that
+// the profile implements was originally tested on this version.
+const MinimalZooKeeperModeVersion = "3.7.1"
 
 // packageDir is recorded before any test changes the working directory.
-var packageDir, _ = os.Getwd() // without it, findRoot fails
+var packageDir, _ = os.Getwd() // on error, findRoot fails
 
 var findRoot = sync.OnceValues(func() (string, error) {
 	for dir := packageDir; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
@@ -45,7 +46,7 @@ var findRoot = sync.OnceValues(func() (string, error) {
 	return "", fmt.Errorf("%q is not in the repository; run the test with 'go test'", packageDir)
 })
 
-// RepositoryPath returns the absolute path of a file in the repository, such as "docs/how-to/image.md".
+// RepositoryPath returns the absolute path of a file in the repository, such as "docs/ship/image.md".
 func RepositoryPath(t testing.TB, name string) string {
 	t.Helper()
 	root, err := findRoot()
@@ -64,15 +65,16 @@ func Observerctl(t testing.TB) string {
 	t.Helper()
 	binary := filepath.Join(workspace(t), "observerctl")
 	root := RepositoryPath(t, ".")
-	// Go leaves a binary alone if it is up to date.
+	// This is cheap, because 'go build' does not rewrite a binary that is up to date.
 	require.NoError(t, withLock(t.Context(), binary+".lock", func() error { return goBuild(root, binary) }))
 	return binary
 }
 
-// Bundle returns the directory of a release's bundle in its default mode, as [Tool] builds and verifies it.
+// Bundle returns the directory with the patched jars (the bundle) for a Kafka version in its default mode. [Tool]
+// builds and verifies the bundle on first use.
 //
-// BUNDLES in the environment is the absolute path of a directory to take bundles from instead, whichever patch they
-// have. A bundle that is missing there is built there.
+// To test another patch, set the environment variable BUNDLES to the absolute path of a directory with existing
+// bundles. Missing bundles are then built in that directory.
 func Bundle(t testing.TB, version string) string {
 	t.Helper()
 	return BundleWith(t, version, release.Full)
@@ -94,13 +96,13 @@ func BundleWith(t testing.TB, version string, profile release.Profile) string {
 	return bundle
 }
 
-// Dist returns a directory that has the release's [Bundle], like the one that 'apply --out' writes.
+// Dist returns the parent directory of the version's [Bundle], which corresponds to 'apply --out'.
 func Dist(t testing.TB, version string) string {
 	t.Helper()
 	return filepath.Dir(Bundle(t, version))
 }
 
-// Stock returns the published jars of a release. Nothing is built.
+// Stock returns the published jars of a Kafka version. Nothing is built.
 func Stock(t testing.TB, version string) localkafka.Distribution {
 	t.Helper()
 	d, err := localkafka.StockDistribution(t.Context(), upstreamClient(t), maventest.Target(t, version), "")
@@ -108,8 +110,8 @@ func Stock(t testing.TB, version string) localkafka.Distribution {
 	return d
 }
 
-// CopyStockJars creates the directory libs with the published jars of a release, and returns their paths in the order
-// of the class path.
+// CopyStockJars copies the published jars of a Kafka version into the directory libs, and returns the new paths in
+// class path order.
 func CopyStockJars(t testing.TB, version, libs string) []string {
 	t.Helper()
 	var copies []string
@@ -124,7 +126,7 @@ func CopyStockJars(t testing.TB, version, libs string) []string {
 	return copies
 }
 
-// Patched returns the launcher for a release's [Bundle].
+// Patched returns a launcher for clusters that run the [Bundle] of a Kafka version.
 func Patched(t testing.TB, version string) Launcher {
 	t.Helper()
 	return PatchedWith(t, version, release.Full)
@@ -144,12 +146,12 @@ func PatchedWith(t testing.TB, version string, profile release.Profile) Launcher
 	return Launcher{Distribution: d, ArchiveDir: archives}
 }
 
-// ReleaseFor returns the release on which clusters of a mode run.
-func ReleaseFor(mode release.Mode) string {
+// VersionFor returns the Kafka version that test clusters use in the given mode.
+func VersionFor(mode release.Mode) string {
 	if mode == release.ZK {
-		return ZooKeeperRelease
+		return ZooKeeperModeVersion
 	}
-	return Release
+	return Version
 }
 
 func upstreamClient(t testing.TB) *upstream.Client {
@@ -160,7 +162,7 @@ func upstreamClient(t testing.TB) *upstream.Client {
 	return client
 }
 
-// workspace returns the directory below bin/test that has the current tool, and whatever was built with it.
+// workspace returns the directory below bin/test that contains the current observer-patch binary and its bundles.
 func workspace(t testing.TB) string {
 	t.Helper()
 	tier.Full(t)
@@ -169,8 +171,9 @@ func workspace(t testing.TB) string {
 	return dir
 }
 
-// buildTool names the workspace after the digest of the binary, which embeds the patch. So all test packages share
-// their bundles, and a bundle never outlives a change to the product.
+// buildTool builds observer-patch and returns the workspace directory. The directory's name contains the digest of the
+// binary, which embeds the patch. All test packages therefore share their bundles, and any change to the product causes
+// a rebuild.
 var buildTool = sync.OnceValues(func() (dir string, err error) {
 	root, err := findRoot()
 	if err != nil {
@@ -200,7 +203,7 @@ var buildTool = sync.OnceValues(func() (dir string, err error) {
 // goBuild builds the program below root/cmd that has the same name as the file binary.
 func goBuild(root, binary string) error {
 	program := filepath.Base(binary)
-	// Without the commit in the binary, a change to a test keeps the digest.
+	// Omit the git commit from the binary, so that committing a test does not change the binary's digest.
 	build := exec.Command("go", "build", "-buildvcs=false", "-o", binary, "./cmd/"+program)
 	build.Dir = root
 	build.Env = append(os.Environ(), "CGO_ENABLED=0") // it also runs in containers

@@ -24,8 +24,9 @@ import (
 	"observer-patch/test/framework/clitest"
 )
 
-// Command runs observerctl against the cluster, requires its exit code, and returns what it printed. The brokers
-// converge before and after, so that the result does not depend on which of them is asked.
+// Command runs observerctl against the cluster, requires the given exit code, and returns the output. Before and after
+// the command, it waits until all brokers have the same metadata, so that results do not depend on which broker is
+// asked.
 func (f Fixture) Command(code int, args ...string) string {
 	f.Helper()
 	f.Converge()
@@ -37,7 +38,7 @@ func (f Fixture) Command(code int, args ...string) string {
 	return result.Output()
 }
 
-// CopyBack appends the exported records of each topic to that topic.
+// CopyBack runs 'observerctl salvage copy' to append the records in exportDir to the topics that they came from.
 func (f Fixture) CopyBack(exportDir string, topics ...string) {
 	f.Helper()
 	for _, topic := range topics {
@@ -45,19 +46,19 @@ func (f Fixture) CopyBack(exportDir string, topics ...string) {
 	}
 }
 
-// TryCommand runs observerctl against the cluster at once, and accepts any result.
+// TryCommand is like [Fixture.Command], but does not wait for the brokers and accepts any exit code.
 func (f Fixture) TryCommand(args ...string) clitest.Result {
 	return clitest.RunContext(f.Context(), slices.Concat(args, f.Connection)...)
 }
 
-// CommandJSON runs a command with '-o json', and decodes its output into result. The exit code is ignored, because
-// a report also uses it for its verdict.
+// CommandJSON runs a command with '-o json', and decodes its output into result. It ignores the exit code, because
+// commands such as status exit with a nonzero code when they report a problem.
 func (f Fixture) CommandJSON(t require.TestingT, result any, args ...string) {
 	out := f.TryCommand(append(args, "-o", "json")...)
 	require.NoError(t, json.Unmarshal([]byte(out.Stdout), result), out.Output())
 }
 
-// Exec runs another program to its end, requires success, and returns its standard output.
+// Exec runs a program, requires it to succeed, and returns its standard output.
 func Exec(t testing.TB, program string, args ...string) string {
 	t.Helper()
 	var stderr strings.Builder
@@ -100,8 +101,9 @@ func StartDaemon(t testing.TB, program string, args ...string) *Daemon {
 	return d
 }
 
-// startBound starts a command that also ends if the test is killed. Linux binds it to the thread that forks it, so that
-// thread is reserved until the command exits: any other can end early, for example after entering a network namespace.
+// startBound starts a command that is killed when the test process dies. Linux sends the signal when the forking thread
+// exits, so that thread stays locked until the command exits. An unlocked thread could exit early, for example after
+// another goroutine has used it to enter a network namespace.
 func startBound(cmd *exec.Cmd) (wait func() error, err error) {
 	cmd.SysProcAttr = toolchain.Attributes(false)
 	started := make(chan error)
@@ -130,7 +132,7 @@ func (d *Daemon) Terminate() error {
 	return d.wait()
 }
 
-// ReservePort returns a free port of 127.0.0.1, which no other test gets until this one ends.
+// ReservePort returns a free port of 127.0.0.1, and reserves it until the test ends.
 func ReservePort(t testing.TB) int {
 	t.Helper()
 	port, release, err := localkafka.ReservePort()

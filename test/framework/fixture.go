@@ -20,28 +20,28 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// Patience bounds every wait. It is generous, because it only costs time when a test fails.
+// Patience is the timeout of every wait. It is long, because it only costs time when a test fails.
 const Patience = 4 * time.Minute
 
-// Fixture is a running cluster, bound to a test that its methods fail. Starting JVMs is most of the cost of a test,
-// so related cases should share one Fixture, as ordered calls of [Fixture.Subtest].
+// Fixture is a running cluster that belongs to a test. Its methods fail the test on error. Starting JVMs takes most of
+// a test's time, so related cases should share one Fixture and run in sequence with [Fixture.Subtest].
 type Fixture struct {
 	*testing.T
 	Cluster *localkafka.Cluster
 	Admin   *kadm.Client
-	// Connection has the flags with which [Fixture.Command] connects.
+	// Connection holds the connection flags that [Fixture.Command] passes to observerctl.
 	Connection []string
 
 	jmx *jmxClient
 }
 
-// Start starts a cluster, and stops it when the test ends. The files of a failed test are kept. Beyond the defaults
-// of [Launcher.Launch]:
-//   - the mode is KRaft, and the release is [ReleaseFor] the mode
+// Start starts a cluster, and stops it when the test ends. If the test fails, the cluster's files are kept. Start
+// applies these defaults in addition to those of [Launcher.Launch]:
+//   - the mode is KRaft, and [VersionFor] selects the Kafka version
 //   - a KRaft cluster has one dedicated controller, unless the spec has controllers or voters
 //   - in ZooKeeper mode, broker 1 is the controller
 //
-// Nothing is built for a spec with its own class path.
+// The patched jars are built only if spec.Classpath is nil.
 func Start(t *testing.T, spec localkafka.Spec) Fixture {
 	t.Helper()
 	return StartIn(t, ClusterDir(t), spec)
@@ -50,11 +50,11 @@ func Start(t *testing.T, spec localkafka.Spec) Fixture {
 // StartIn is like [Start], in a directory from [ClusterDir] that the test has prepared.
 func StartIn(t *testing.T, dir string, spec localkafka.Spec) Fixture {
 	t.Helper()
-	return start(t, dir, ReleaseFor(spec.Mode), spec)
+	return start(t, dir, VersionFor(spec.Mode), spec)
 }
 
-// StartRelease is like [Start], on the given release.
-func StartRelease(t *testing.T, version string, spec localkafka.Spec) Fixture {
+// StartVersion is like [Start], but uses the given Kafka version.
+func StartVersion(t *testing.T, version string, spec localkafka.Spec) Fixture {
 	t.Helper()
 	return start(t, ClusterDir(t), version, spec)
 }
@@ -104,8 +104,8 @@ func ClusterDir(t testing.TB) string {
 	return dir
 }
 
-// ClusterRoot returns the directory in which clusters get theirs. That is in memory if there is room and TMPDIR is not
-// set, because a slow disk stalls brokers until their sessions expire.
+// ClusterRoot returns the parent directory for the files of test clusters. Unless TMPDIR is set, it prefers /dev/shm if
+// there is enough space, because a slow disk can stall brokers until their sessions expire.
 func ClusterRoot() string {
 	const (
 		memory      = "/dev/shm"
@@ -136,8 +136,8 @@ func (f Fixture) Await(what string, check func(t *assert.CollectT)) {
 	require.EventuallyWithT(f, check, Patience, 250*time.Millisecond, what)
 }
 
-// Converge waits until it no longer matters which broker a client asks. After [Fixture.Kill], that includes the
-// expiry of the sessions.
+// Converge waits until all live brokers return the same metadata. After [Fixture.Kill], it therefore also waits until
+// the sessions of the killed brokers have expired.
 func (f Fixture) Converge() {
 	f.Helper()
 	require.NoError(f, f.Cluster.AwaitConvergence(f.Context()))
@@ -162,7 +162,7 @@ func (f Fixture) Stop(ids ...int32) {
 	}
 }
 
-// Kill sends SIGKILL to those of the nodes that are running, and waits for their exit.
+// Kill sends SIGKILL to the nodes, and waits for them to exit. It ignores nodes that are not running.
 func (f Fixture) Kill(ids ...int32) {
 	f.Helper()
 	for _, id := range ids {
@@ -188,7 +188,7 @@ func (f Fixture) RestartOnStockJars(broker int32) {
 	f.Restart(broker)
 }
 
-// LogLines counts the lines with text that a node's current process has logged.
+// LogLines counts the lines containing text that a node has logged since its last start.
 func (f Fixture) LogLines(t require.TestingT, id int32, text string) int {
 	node := f.Cluster.Node(id)
 	count, err := node.CountLines(node.LogStart(), text)

@@ -38,8 +38,8 @@ func (f Fixture) startJMXClient() *jmxClient {
 	return &jmxClient{in: in, out: bufio.NewReader(out)}
 }
 
-// Gauge reads an MBean of a cluster with Spec.JMX. A name without a domain is one of ReplicaManager. For a
-// meter, such as IsrExpandsPerSec, it returns the total count.
+// Gauge reads an MBean from a broker, and requires Spec.JMX. A name without a JMX domain refers to a ReplicaManager
+// metric. For a meter, such as IsrExpandsPerSec, Gauge returns the total count.
 func (f Fixture) Gauge(t require.TestingT, broker int32, name string) int64 {
 	require.NotNil(t, f.jmx, "set Spec.JMX")
 	if !strings.Contains(name, ":") {
@@ -56,7 +56,7 @@ func (f Fixture) Gauge(t require.TestingT, broker int32, name string) int64 {
 	return value
 }
 
-// Gauges has values by the names that [Fixture.Gauge] accepts.
+// Gauges maps metric names, as accepted by [Fixture.Gauge], to values.
 type Gauges map[string]int64
 
 // AwaitGauges waits until a broker reports all the values together.

@@ -7,7 +7,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 )
 
-// ConfigureTopics sets a config of topics. An empty value deletes it.
+// ConfigureTopics sets a configuration key on the topics. An empty value deletes the key.
 func (f Fixture) ConfigureTopics(key, value string, topics ...string) {
 	f.Helper()
 	change := kadm.AlterConfig{Op: kadm.SetConfig, Name: key, Value: &value}
@@ -22,9 +22,10 @@ func (f Fixture) ConfigureTopics(key, value string, topics ...string) {
 	}
 }
 
-// ExhaustQuota makes observers stop fetching throttled partitions, for as long as the server property
-// replication.quota.window.size.seconds says. A throttle spares a follower that is caught up, so it takes effect with
-// the partition's next leader epoch. Broker 1 must be a full replica.
+// ExhaustQuota uses up the observers' replication quota, so that they stop fetching throttled partitions. The server
+// property replication.quota.window.size.seconds determines how long the effect lasts. Kafka does not throttle a
+// follower that is caught up, so a partition is affected only after its next leader epoch begins. Broker 1 must be a
+// full replica.
 func (f Fixture) ExhaustQuota(observers ...int32) {
 	f.Helper()
 	const ballast = "ballast"

@@ -1,6 +1,6 @@
-// Package framework is the one fixture of all suites that need real Kafka. A test calls [Start], and gets a running
-// cluster on jars that are built once from the working tree. observer-lab, which is not a test, uses the [Launcher]
-// underneath. The subpackages have what tests share apart from clusters.
+// Package framework provides the fixture for tests that need real Kafka brokers. A test calls [Start] to get a running
+// cluster, whose patched jars are built once from the working tree. Programs such as observer-lab use [Launcher]
+// directly. The subpackages contain other shared test helpers.
 package framework
 
 import (
@@ -20,19 +20,19 @@ import (
 	"observer-patch/internal/localkafka"
 )
 
-// StockJars names the published class path, for Spec.NodeJars and [localkafka.Cluster.SetClasspath].
+// StockJars is the name that selects the unpatched jars in Spec.NodeJars and [localkafka.Cluster.SetClasspath].
 const StockJars = "stock"
 
 // Launcher starts clusters from one distribution.
 type Launcher struct {
 	localkafka.Distribution
-	// ArchiveDir is an existing directory for the class data archive of the patched jars, which the first cluster
-	// creates. It halves the CPU time of a node's start. Processes may share the directory.
+	// ArchiveDir is an existing directory for the JVM's class data archive of the patched jars. The first cluster creates
+	// the archive, which halves the CPU time needed to start a node. Processes may share the directory.
 	ArchiveDir string
 }
 
-// Launch starts a cluster in dir. Unless spec says otherwise, the nodes run the patched jars on the distribution's
-// JDK. The caller must close the cluster. On error, dir is kept and named.
+// Launch starts a cluster in dir. By default, the nodes run the patched jars on the distribution's JDK. The caller must
+// close the cluster. If the cluster fails to start, dir is kept and the error includes its path.
 func (l Launcher) Launch(
 	ctx context.Context, spec localkafka.Spec, dir string, log *slog.Logger,
 ) (*localkafka.Cluster, error) {
@@ -70,8 +70,9 @@ func (l Launcher) classArchive(ctx context.Context, spec localkafka.Spec) (strin
 	})
 }
 
-// createOnce calls create unless target exists. create gets a path in a temporary directory, which is renamed on
-// success, so an interrupted test leaves nothing that the next one would trust. Other processes wait for the result.
+// createOnce calls create unless target exists. create writes to a temporary path, which is renamed to target on
+// success, so an interrupted test never leaves an incomplete target. Concurrent callers in other processes wait for the
+// result.
 func createOnce(ctx context.Context, target string, create func(path string) error) error {
 	return withLock(ctx, target+".lock", func() error {
 		if _, err := os.Stat(target); !errors.Is(err, fs.ErrNotExist) {

@@ -31,7 +31,8 @@ func (b Batches) From(offset int64) Batches {
 	return out
 }
 
-// ReadBatches returns the union of segment files, which must agree where they overlap.
+// ReadBatches returns the batches in all the segment files. It fails the test if two files contain different batches at
+// the same offset.
 func ReadBatches(t require.TestingT, files ...string) Batches {
 	out := Batches{}
 	for _, file := range files {
@@ -64,12 +65,12 @@ func (f Fixture) Glob(broker int32, pattern string) []string {
 	return files
 }
 
-// Replica returns what a broker has on disk of a topic.
+// Replica returns the batches that a broker has on disk for partition 0 of a topic.
 func (f Fixture) Replica(t require.TestingT, broker int32, topic string) Batches {
 	return ReadBatches(t, f.Glob(broker, topic+"-0/*.log")...)
 }
 
-// AwaitReplicated waits until, from an offset on, a broker has the same log as broker 1.
+// AwaitReplicated waits until a broker's log is identical to broker 1's, starting at the offset from.
 func (f Fixture) AwaitReplicated(broker int32, topic string, from int64) {
 	f.Helper()
 	f.Await(fmt.Sprintf("broker %d replicates %s", broker, topic), func(t *assert.CollectT) {
@@ -79,7 +80,8 @@ func (f Fixture) AwaitReplicated(broker int32, topic string, from int64) {
 	})
 }
 
-// AwaitSameLogs ends a recovery: the replicas of each partition must have the same batches on all running brokers.
+// AwaitSameLogs waits until the replicas of each partition contain the same batches on all running brokers. Call it at
+// the end of every test of a recovery.
 func (f Fixture) AwaitSameLogs() {
 	f.Helper()
 	AwaitSameLogs(f, LiveLogDirs(f.Cluster)...)
@@ -107,7 +109,7 @@ func LiveLogDirs(cluster *localkafka.Cluster) (dirs []string) {
 // HighWatermarks is the file in which a broker checkpoints the high watermarks of a log directory.
 const HighWatermarks = "replication-offset-checkpoint"
 
-// CheckpointLine returns the entry of [HighWatermarks] for a topic's only partition, between its line breaks.
+// CheckpointLine returns the line of [HighWatermarks] for partition 0 of a topic, with a newline before and after it.
 func CheckpointLine(topic string, offset int64) string {
 	return fmt.Sprintf("\n%s 0 %d\n", topic, offset)
 }
@@ -133,22 +135,24 @@ func (f Fixture) RewindCheckpoint(broker int32, topic string, from, to int64) {
 	require.NoError(f, os.WriteFile(path, []byte(before+CheckpointLine(topic, to)+after), 0o644))
 }
 
-// A [Ledger] has Written records in five segments. A power loss that leaves Kept of them cuts the second segment.
+// Written is the number of records in a new [Ledger]. They span five segments. Kept is an offset within the second
+// segment, for use with [Fixture.PowerLoss].
 const (
 	Written = 45
 	Kept    = 15
 )
 
-// Ledger is a topic whose only full replica is on broker 1, so that it is easy to lose acknowledged records.
+// Ledger is a test topic with one partition, one full replica on broker 1, and one observer. Truncating broker 1's log
+// loses acknowledged records, which the observer must then save to files.
 type Ledger struct {
 	Topic    string
 	Observer int32
-	// Suffix follows FROM.UNTIL.EPOCH in the names of its saved files.
+	// Suffix is the end of the names of the observer's saved files, after FROM.UNTIL.EPOCH.
 	Suffix       string
 	Acknowledged Batches
 }
 
-// LedgerProperties returns the server properties that a [Ledger] needs, followed by more, which take precedence.
+// LedgerProperties returns the server properties that a [Ledger] needs, merged with the overrides in more.
 func LedgerProperties(more map[string]string) map[string]string {
 	properties := map[string]string{
 		"min.insync.replicas": "1",
@@ -167,7 +171,7 @@ func (f Fixture) NewLedger(topic string, observer int32, settings ...string) Led
 		l.Suffix = fmt.Sprintf(".%s.%.120s-0.saved.log", base64.RawURLEncoding.EncodeToString(id[:]), topic)
 	})
 	f.Write(topic, Written)
-	f.AwaitReplicated(observer, topic, 0) // the checkpoint may still be that of a deleted topic of this name
+	f.AwaitReplicated(observer, topic, 0) // the checkpoint alone could stem from a deleted topic of this name
 	f.AwaitCommitted(observer, topic, Written)
 	l.Acknowledged = f.Replica(f, 1, topic)
 	require.Len(f, l.Acknowledged, Written)
@@ -186,8 +190,8 @@ func (f Fixture) PowerLoss(offset int64, ledgers ...Ledger) {
 // SavedFiles returns the paths of the files in which the observer has saved records of a ledger.
 func (f Fixture) SavedFiles(l Ledger) []string { return f.Glob(l.Observer, "*"+l.Suffix) }
 
-// AwaitSaved waits until the saved files hold exactly the acknowledged records from offset on, and each file the
-// offsets in its name.
+// AwaitSaved waits until the saved files contain exactly the acknowledged records at and after offset. Each file must
+// contain the range of offsets that its name specifies.
 func (f Fixture) AwaitSaved(l Ledger, offset int64) {
 	f.Helper()
 	f.Await("the lost records of "+l.Topic+" are saved", func(t *assert.CollectT) {
@@ -213,7 +217,8 @@ func (f Fixture) AwaitStopped(l Ledger) {
 	require.Equal(f, l.Acknowledged, f.Replica(f, l.Observer, l.Topic))
 }
 
-// AwaitOverwritten reuses lost offsets, and waits until only the saved files have the records from offset on.
+// AwaitOverwritten writes new records at the lost offsets. It then waits until the observer has replicated them, and
+// its saved files contain the original records at and after offset.
 func (f Fixture) AwaitOverwritten(l Ledger, offset int64) {
 	f.Helper()
 	f.Write(l.Topic, 3)

@@ -14,8 +14,8 @@ import (
 	"observer-patch/internal/localkafka"
 )
 
-// Set sets a cluster default and waits until every live broker has it. It does not wait for the brokers to which the
-// spec gives stock jars, because a broker hides the value of a config that it does not know.
+// Set sets a cluster-wide default config, and waits until every live broker reports it. It skips brokers that the spec
+// assigns [StockJars], because an unpatched broker hides the values of observer.* keys.
 func (f Fixture) Set(key, value string) {
 	f.Helper()
 	require.NoError(f, f.Cluster.Configure(f.Context(), map[string]*string{key: &value}))
@@ -78,7 +78,7 @@ func (f Fixture) Create(topic string, replicas []int32, settings ...string) {
 	f.CreatePartitions(topic, [][]int32{replicas}, settings...)
 }
 
-// CreatePartitions creates a topic with the replicas of each partition, and waits until they are served.
+// CreatePartitions creates a topic with the given replica assignment, and waits until the brokers serve it.
 func (f Fixture) CreatePartitions(topic string, assignment [][]int32, settings ...string) {
 	f.Helper()
 	require.NoError(f, f.Cluster.CreateTopic(f.Context(), topic, assignment, settings...))
@@ -112,13 +112,14 @@ func (f Fixture) AwaitPartitions(topic, what string, cond func(localkafka.Partit
 	require.NoError(f, f.Cluster.AwaitPartitions(f.Context(), topic, localkafka.AllPartitions, what, cond))
 }
 
-// AwaitISR waits until every partition of a topic has this ISR, given in ascending order, and a leader from it.
+// AwaitISR waits until every partition of a topic has the given ISR and a leader in that ISR. isr must be in ascending
+// order.
 func (f Fixture) AwaitISR(topic string, isr ...int32) {
 	f.Helper()
 	require.NoError(f, f.Cluster.AwaitISR(f.Context(), topic, isr...))
 }
 
-// AwaitLeader waits until a broker leads every partition of a topic. -1 stands for no leader.
+// AwaitLeader waits until the given broker leads every partition of a topic. Pass -1 to wait until there is no leader.
 func (f Fixture) AwaitLeader(topic string, leader int32) {
 	f.Helper()
 	f.AwaitPartitions(topic, fmt.Sprint("leader ", leader), func(p localkafka.Partition) bool {

@@ -15,10 +15,11 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// StartMinimal is like [Start], on jars of the minimal profile, and with the observers in every node's observer.ids.
+// StartMinimal is like [Start], but uses the minimal profile of the patch, which reads the observer list from the file
+// observer.ids. It writes the observers to that file on every node.
 func StartMinimal(t *testing.T, spec localkafka.Spec, observers ...int32) Fixture {
 	t.Helper()
-	spec.Classpath = PatchedWith(t, ReleaseFor(spec.Mode), release.Minimal).Patched
+	spec.Classpath = PatchedWith(t, VersionFor(spec.Mode), release.Minimal).Patched
 	f := Start(t, spec)
 	require.NoError(t, WriteObserverIDs(f.Cluster, observers...))
 	require.NoError(t, AwaitObserverIDs(t.Context(), f.Cluster, observers...))
@@ -35,7 +36,8 @@ func WriteObserverIDs(c *localkafka.Cluster, observers ...int32) error {
 	return nil
 }
 
-// AwaitObserverIDs waits until every responsive broker and controller has applied the list. Only its log shows that.
+// AwaitObserverIDs waits until every responsive broker and controller has applied the observer list. It reads their log
+// files, because the minimal profile does not report the list in any other way.
 func AwaitObserverIDs(ctx context.Context, c *localkafka.Cluster, observers ...int32) error {
 	want := "[" + joinIDs(observers) + "]"
 	return c.Await(ctx, Patience, "the nodes have read observer.ids", func(context.Context) error {

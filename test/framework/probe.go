@@ -15,8 +15,8 @@ import (
 	"observer-patch/internal/cluster/kafka/recordbatch"
 )
 
-// Broker returns a connection to one broker from its own site, which a cut link does not affect. It neither routes nor
-// retries requests.
+// Broker returns a connection to one broker that neither routes nor retries requests. It connects from the broker's
+// side of the simulated network link, so it also works while the link is cut.
 func (f Fixture) Broker(id int32) kmsg.Requestor {
 	client := f.Client(
 		kgo.SeedBrokers(f.Cluster.Node(id).Addr()),
@@ -26,8 +26,8 @@ func (f Fixture) Broker(id int32) kmsg.Requestor {
 	return client.SeedBrokers()[0]
 }
 
-// PreferredReadReplica sends a broker a consumer's fetch for a topic's first partition. It returns the broker that the
-// answer refers to, or -1 if this one serves the consumer.
+// PreferredReadReplica sends a consumer fetch for partition 0 of a topic to a broker. It returns the broker to which
+// the response redirects the consumer, or -1 if there is no redirect.
 func (f Fixture) PreferredReadReplica(broker int32, topic string, offset int64) int32 {
 	f.Helper()
 	partition := kmsg.NewFetchRequestTopicPartition()
@@ -51,13 +51,14 @@ func (f Fixture) PreferredReadReplica(broker int32, topic string, offset int64) 
 type Attempt struct {
 	Sent     time.Time
 	Answered time.Time
-	// Offset is that of an acknowledged record.
+	// Offset is the offset of the record, if it was acknowledged.
 	Offset int64
 	// Err is nil for an acknowledgment.
 	Err error
 }
 
-// Probe sends up to 20 requests a second to one broker, one at a time. Unlike [Traffic], it shows every refusal.
+// Probe sends up to 20 requests a second to one broker, one at a time. Unlike [Traffic], it does not retry, so it
+// records every rejected request.
 type Probe struct {
 	// Stop waits for the request in flight. It also runs when the test ends.
 	Stop func()
@@ -142,8 +143,8 @@ func (f Fixture) startProbe(send func() (offset int64, err error)) *Probe {
 	return p
 }
 
-// AwaitAnswer waits until the latest request was sent after a time, which may lie ahead, and has got the error want.
-// nil stands for an acknowledgment.
+// AwaitAnswer waits until the probe's latest request has the result want, where nil means success. It ignores requests
+// that were sent before since, which may be in the future.
 func (f Fixture) AwaitAnswer(p *Probe, since time.Time, want error) {
 	f.Helper()
 	f.Await("the broker answers as expected", func(t *assert.CollectT) {
@@ -153,8 +154,8 @@ func (f Fixture) AwaitAnswer(p *Probe, since time.Time, want error) {
 	})
 }
 
-// RequireAcknowledgments waits until a probe has run for a duration since a time, and requires that none of those
-// requests has failed.
+// RequireAcknowledgments waits until the probe has run until since+duration, and requires that every request sent after
+// since has succeeded.
 func (f Fixture) RequireAcknowledgments(p *Probe, since time.Time, duration time.Duration) {
 	f.Helper()
 	f.Await("the probe goes on", func(t *assert.CollectT) { require.NotEmpty(t, p.Attempts(since.Add(duration))) })

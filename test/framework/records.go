@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// RecordSize is the size in bytes of what [Fixture.Write] writes. Exactly ten such records fit into smallSegments,
-// the minimum of Kafka 4.
+// RecordSize is the size in bytes of the values that [Fixture.Write] writes. A segment of 1 MiB, the minimum in Kafka
+// 4, holds exactly ten such records.
 const RecordSize = 100_000
 
 const smallSegments = "segment.bytes=1048576"
@@ -61,12 +61,13 @@ type Traffic struct {
 	Stop func()
 }
 
-// StartTraffic writes records of size bytes in the background. A write that the client gives up on fails the test.
+// StartTraffic writes records of size bytes in the background. The test fails if a write fails despite the client's
+// retries.
 func (f Fixture) StartTraffic(topic string, size int) *Traffic {
 	return f.ContinueTraffic(topic, size, 0)
 }
 
-// ContinueTraffic is like [Fixture.StartTraffic], for a topic that has the first keys already.
+// ContinueTraffic is like [Fixture.StartTraffic], but for a topic that already contains the keys 0 to written-1.
 func (f Fixture) ContinueTraffic(topic string, size int, written int64) *Traffic {
 	client := f.Client()
 	ctx, cancel := context.WithCancel(f.Context())

@@ -52,7 +52,7 @@ func TestUpstreamSuite(t *testing.T) {
 	case *everyRelease:
 		versions = withTestJars
 	case golden.Updating():
-		versions = inventory.UpstreamReleases
+		versions = inventory.UpstreamVersions
 	}
 	for _, version := range versions {
 		pending := lo.Reject(inventory.UpstreamModules, func(m string, _ int) bool { return record.Passed(version, m) })

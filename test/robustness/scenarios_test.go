@@ -13,14 +13,14 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// TestLab runs and rechecks S1 with observer-lab.
+// TestLab runs scenario S1 (a leader is killed) with observer-lab, and then rechecks the stored history.
 func TestLab(t *testing.T) {
 	tier.Shard(t, "failover")
-	dist := framework.Dist(t, framework.Release)
+	dist := framework.Dist(t, framework.Version)
 	out := t.TempDir()
 	env := clitest.Env(t.Output(), t.Output())
 
-	args := []string{"run", "S1", "--version", framework.Release, "--dist", dist, "--out", out}
+	args := []string{"run", "S1", "--version", framework.Version, "--dist", dist, "--out", out}
 	require.Zero(t, labcmd.Run(t.Context(), env, args))
 
 	runs, err := evidence.Load(out)

@@ -21,7 +21,7 @@ const width, height = 700, 300
 // figure is a bar chart if it has groups, and otherwise a line chart.
 type figure struct {
 	Title, XUnit, YUnit string
-	// Groups names the groups of bars. The X of a bar is the index of its group.
+	// Groups holds the labels of the groups of bars. The X of a bar is the index of its group.
 	Groups []string
 	Series []series
 	// Limit is a dashed horizontal line in a line chart.

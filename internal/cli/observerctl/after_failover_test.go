@@ -25,10 +25,10 @@ func TestStatusMakesATopicWritableThatIsNewerThanTheFailover(t *testing.T) {
 	withConsole(t, "a b c d", func(c console) {
 		c.input = "yes\n"
 		c.SetDefault("observer.broker.ids", "4")
-		c.CreateTopic("orders", 1, 1, 2, 3, 4)
+		c.CreateTopic("orders", 1, []int32{1, 2, 3, 4})
 		c.Kill(1, 2, 3)
 		c.run(exit.Done, "failover --to d --fenced")
-		c.CreateTopic("later", 1, 4, 1, 2)
+		c.CreateTopic("later", 1, []int32{4, 1, 2})
 		require.Empty(t, c.Write("later", 1))
 
 		step, found := lo.Find(c.statusSteps(), func(s advice.Step) bool { return s.Kind == advice.Failover })
@@ -56,7 +56,7 @@ func (l permanentLoss) strike(c console) {
 		c.Unregister(id)
 	}
 	c.SetDefault("observer.racks", "west")
-	c.CreateTopic("orders", 2, 1, 2, 3, 4)
+	c.CreateTopic("orders", 2, []int32{1, 2, 3, 4})
 	c.run(exit.Done, "protect --all")
 	c.Write("orders", 3)
 
@@ -102,7 +102,7 @@ func TestStatusLeadsFromAPermanentLossToFullRedundancy(t *testing.T) {
 		for _, version := range []string{"3.9", "4.1"} {
 			t.Run(name+" on "+version, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					spec := fakekafka.Spec{Racks: strings.Fields(loss.racks), Release: version}
+					spec := fakekafka.Spec{Racks: strings.Fields(loss.racks), Version: version}
 					c := console{Cluster: fakekafka.New(spec), t: t, input: "yes\n"}
 					loss.strike(c)
 

@@ -51,7 +51,7 @@ func TestRefusalSuggestsAStep(t *testing.T) {
 
 func TestHiddenTopicsAreNotTakenForHealthy(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
-		c.CreateTopic(fakekafka.OffsetsTopic, 1, 3)
+		c.CreateTopic(fakekafka.OffsetsTopic, 1, []int32{3})
 		c.Kill(3)
 		hidden := kafka.OnTopics([]string{fakekafka.OffsetsTopic}, kafka.OpDescribe)
 		c.Deny(fakekafka.Denial(hidden[0]))
@@ -74,7 +74,7 @@ func TestDebugLogHasNoRecords(t *testing.T) {
 func TestDrainDeclinesARiskThatAppearsAfterThePrompt(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.answer = readFunc(func(p []byte) (int, error) {
-			c.CreateTopic("late", 1, oneObserver...)
+			c.CreateTopic("late", 1, oneObserver)
 			c.Write("late", 1)
 			return copy(p, "yes\n"), nil
 		})

@@ -25,7 +25,7 @@ func withTwoSites(t *testing.T, partitions []int, test func(twoSites)) {
 	withConsole(t, "east east west west west", func(c console) {
 		c.SetDefault("observer.racks", "west")
 		for topic, n := range partitions {
-			c.CreateTopic(fmt.Sprint(topic), n, slices.Concat(eastBrokers, westBrokers)...)
+			c.CreateTopic(fmt.Sprint(topic), n, slices.Concat(eastBrokers, westBrokers))
 			c.Write(fmt.Sprint(topic), 3)
 		}
 		test(twoSites{console: c, partitions: partitions})

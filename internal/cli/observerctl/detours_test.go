@@ -84,7 +84,7 @@ func TestDetourStatusAfterStoppingTheEmptiedLeaders(t *testing.T) {
 
 func TestDetourEmptiedLeadersHaveAnUnprotectedTopic(t *testing.T) {
 	withStandby(t, func(c console) {
-		c.CreateTopic("scratch", 1, 1, 2)
+		c.CreateTopic("scratch", 1, []int32{1, 2})
 		c.restartEmpty(1, 2)
 		c.follow(c.advised(exit.Failed, "status"), advice.KeepSoleCopies)
 	})
@@ -113,7 +113,7 @@ func TestDetourGapDoesNotHideRecordsThatAFailoverBringsBack(t *testing.T) {
 }
 
 func TestDetourGapGoesBeyondThatOfAnEmptiedLeader(t *testing.T) {
-	withIncident(t, fakekafka.Spec{Release: "4.1", ELR: true}, 1, oneObserver, func(c *incident) {
+	withIncident(t, fakekafka.Spec{Version: "4.1", ELR: true}, 1, oneObserver, func(c *incident) {
 		c.SetDefault("observer.topic.orders.offset.gap", "100000")
 		c.restartEmpty(1, 2, 3)
 		c.write(20)
@@ -137,9 +137,9 @@ func TestDetourAdviceToEmptyObserversSaysSo(t *testing.T) {
 }
 
 func TestDetourGapDoesNotProtectAGroupWithoutCommits(t *testing.T) {
-	withIncident(t, fakekafka.Spec{Release: "4.1", ELR: true}, 1, oneObserver, func(c *incident) {
+	withIncident(t, fakekafka.Spec{Version: "4.1", ELR: true}, 1, oneObserver, func(c *incident) {
 		c.SetDefault("observer.topic.orders.offset.gap", "100000")
-		c.CreateTopic(fakekafka.OffsetsTopic, 1, oneObserver...)
+		c.CreateTopic(fakekafka.OffsetsTopic, 1, oneObserver)
 		require.NoError(c.t, c.CommitOffset("billing", "orders", 0, 5, -1))
 		c.restartEmpty(1, 2, 3)
 		c.write(2)
@@ -152,7 +152,7 @@ func TestDetourGapDoesNotProtectAGroupWithoutCommits(t *testing.T) {
 
 // beginTransaction leaves a transaction open on orders.
 func (c console) beginTransaction(value string) *fakekafka.Producer {
-	c.CreateTopic(fakekafka.TransactionsTopic, 1, 1, 2, 3, 4)
+	c.CreateTopic(fakekafka.TransactionsTopic, 1, []int32{1, 2, 3, 4})
 	producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "payer", Timeout: time.Hour})
 	require.NoError(c.t, producer.Send("orders", 0, segment.Record{Value: value}))
 	return producer
@@ -193,7 +193,7 @@ func TestDetourNoFailbackToASiteThatIsTooSmall(t *testing.T) {
 	t.Chdir(t.TempDir())
 	withConsole(t, "east east west", func(c console) {
 		c.SetDefault("observer.racks", "west")
-		c.CreateTopic("orders", 1, 1, 2, 3)
+		c.CreateTopic("orders", 1, []int32{1, 2, 3})
 		c.Kill(1, 2)
 		c.run(exit.Done, "failover --to west --fenced")
 		c.Start(1, 2)
@@ -283,7 +283,7 @@ func TestDetourReadersResumeWhereTheElectedObserverHadDiverged(t *testing.T) {
 }
 
 func TestDetourGapGoesBeyondOneThatTheLiveReplicasHaveLost(t *testing.T) {
-	withIncident(t, fakekafka.Spec{Release: "4.1", ELR: true}, 1, oneObserver, func(c *incident) {
+	withIncident(t, fakekafka.Spec{Version: "4.1", ELR: true}, 1, oneObserver, func(c *incident) {
 		c.SetDefault("observer.topic.orders.offset.gap", "100000")
 		gapStart := c.LogEnd("orders", 0, 1) - 2
 		c.Kill(1, 2, 3)

@@ -23,7 +23,7 @@ func withSuccessors(t *testing.T, test func(c console)) {
 	withConsole(t, "a b c d a b c d", func(c console) {
 		c.SetDefault("observer.broker.ids", "4")
 		c.CreateAssigned("orders", []int32{1, 2, 3, 4}, []int32{2, 3, 4})
-		c.CreateTopic("scratch", 1, 3, 1)
+		c.CreateTopic("scratch", 1, []int32{3, 1})
 		c.Write("orders", 5)
 		test(c)
 	})
@@ -156,7 +156,7 @@ func TestDrainDoesNotCountOnSeparateDisks(t *testing.T) {
 				spec := fakekafka.Spec{Racks: strings.Fields("a b c d d"), LogDirs: 2}
 				c := console{Cluster: fakekafka.New(spec), t: t, input: test.answer}
 				c.SetDefault("observer.broker.ids", "4,5")
-				c.CreateTopic("orders", 2, oneObserver...)
+				c.CreateTopic("orders", 2, oneObserver)
 				c.Write("orders", 20)
 				client := kafka.NewClient(c.Cluster)
 				s, err := client.Snapshot(t.Context())
@@ -220,7 +220,7 @@ func TestDrainALostBroker(t *testing.T) {
 }
 
 func TestDrainDoesNotGuessRoles(t *testing.T) {
-	withIncident(t, fakekafka.Spec{Release: "3.9"}, 1, oneObserver, func(c *incident) {
+	withIncident(t, fakekafka.Spec{Version: "3.9"}, 1, oneObserver, func(c *incident) {
 		c.SetDefault("observer.broker.ids", "")
 		c.SetDefault("observer.racks", "d")
 		c.Kill(4)
@@ -232,7 +232,7 @@ func TestADrainedBrokerStaysEmpty(t *testing.T) {
 	withSuccessors(t, func(c console) {
 		c.run(exit.Done, "drain 3 --to 7")
 		c.run(exit.Done, "protect --all")
-		c.CreateTopic("later", 1, 1, 2, 3, 4)
+		c.CreateTopic("later", 1, []int32{1, 2, 3, 4})
 		assert.Equal(t, []int32{3}, c.drift(exit.Done).Undrained)
 		c.follow(c.advised(exit.Done, "status"), advice.Repair)
 		c.requireReplicas("later", 1, 2, 7, 4)

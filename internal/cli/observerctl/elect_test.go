@@ -74,8 +74,8 @@ func TestElectScreens(t *testing.T) {
 		{
 			name: "offset-gap",
 			incident: func(c *incident) {
-				c.CreateTopic("audit", 1, oneObserver...)
-				c.CreateTopic("clicks", 1, oneObserver...)
+				c.CreateTopic("audit", 1, oneObserver)
+				c.CreateTopic("clicks", 1, oneObserver)
 				c.Kill(1, 2, 3)
 			},
 			line: "failover --to d --fenced --yes --offset-gap 5000 --offset-gap clicks=off --offset-gap orders=auto",
@@ -241,7 +241,7 @@ func TestRecoveryResumesAfterAnyRequest(t *testing.T) {
 
 func TestFailoverOfOneTopicLeavesInterruptedOneToResume(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
-		c.CreateTopic("clicks", 1, oneObserver...)
+		c.CreateTopic("clicks", 1, oneObserver)
 		c.Kill(1, 2, 3)
 		require.True(c.t, c.crash("failover --to d --fenced", 2))
 		steps := c.steps(c.advised(exit.Done, "failover --to d --fenced --yes orders"), advice.Continue)
@@ -295,7 +295,7 @@ func TestElectBestLogOfEachPartition(t *testing.T) {
 func TestTheAdviceUnblocksAnElection(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
 		c.DeleteTopic("orders")
-		c.CreateTopic("moving", 1, 1, 2, 4, 5)
+		c.CreateTopic("moving", 1, []int32{1, 2, 4, 5})
 		c.Write("moving", 5)
 		c.Kill(3)
 		require.NoError(c.t, c.Reassign("moving", 0, 1, 3, 4, 5))

@@ -199,7 +199,7 @@ func withIncident(t *testing.T, spec fakekafka.Spec, partitions int32, replicas 
 		c := &incident{partitions: partitions, replicas: replicas}
 		c.console = console{Cluster: fakekafka.New(spec), t: t, input: "yes\n"}
 		c.SetDefault("observer.broker.ids", "4,5")
-		c.CreateTopic("orders", int(partitions), replicas...)
+		c.CreateTopic("orders", int(partitions), replicas)
 		c.write(5)
 		test(c)
 	})
@@ -283,7 +283,7 @@ func crossLogs(c *incident) {
 
 // onEachCluster runs test on Kafka versions with different election rules.
 func onEachCluster(t *testing.T, replicas []int32, test func(*incident)) {
-	for _, spec := range []fakekafka.Spec{{Release: "3.6"}, {Release: "3.9", LogDirs: 2}, {Release: "4.1", ELR: true}} {
-		t.Run(spec.Release, func(t *testing.T) { withIncident(t, spec, 2, replicas, test) })
+	for _, spec := range []fakekafka.Spec{{Version: "3.6"}, {Version: "3.9", LogDirs: 2}, {Version: "4.1", ELR: true}} {
+		t.Run(spec.Version, func(t *testing.T) { withIncident(t, spec, 2, replicas, test) })
 	}
 }

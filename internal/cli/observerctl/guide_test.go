@@ -52,7 +52,7 @@ func (g guide) record(name string, code int, line string) {
 
 func TestGuideToARemoteObserver(t *testing.T) {
 	withGuide(t, "a b c d d", func(g guide) {
-		g.CreateTopic("orders", 2, 1, 2, 3)
+		g.CreateTopic("orders", 2, []int32{1, 2, 3})
 		g.Write("orders", 100)
 
 		g.record("protect", exit.Done, "protect --all --observer 4 --yes")
@@ -65,7 +65,7 @@ func TestGuideToARemoteObserver(t *testing.T) {
 func TestGuideToALostSite(t *testing.T) {
 	withGuide(t, "east east west west", func(g guide) {
 		g.SetDefault("observer.racks", "west")
-		g.CreateTopic("orders", 2, 1, 2, 3, 4)
+		g.CreateTopic("orders", 2, []int32{1, 2, 3, 4})
 		g.Write("orders", 100)
 		g.record("rehearse", exit.Done, "failover --to west --rehearse --accept quorum,fencing")
 

@@ -17,7 +17,7 @@ import (
 func TestAnInterruptedDrainStillReplacesALostObserver(t *testing.T) {
 	for _, version := range []string{"3.9", "4.1"} {
 		for n, crashed := int32(1), true; crashed; n++ {
-			withIncident(t, fakekafka.Spec{Release: version}, 1, oneObserver, func(c *incident) {
+			withIncident(t, fakekafka.Spec{Version: version}, 1, oneObserver, func(c *incident) {
 				c.CreateAssigned("mixed", []int32{1, 2, 3, 4}, []int32{1, 2})
 				c.Kill(4)
 				c.Unregister(4)
@@ -41,7 +41,7 @@ func TestADrainResumesUnderOtherRoles(t *testing.T) {
 	})
 	withConsole(t, "east east east west west east west", func(c console) {
 		c.SetDefault("observer.racks", "west")
-		c.CreateTopic("orders", 1, 1, 2, 3, 4, 5)
+		c.CreateTopic("orders", 1, []int32{1, 2, 3, 4, 5})
 		require.True(t, c.crash("drain 3", 2))
 		c.run(exit.Done, "switchover --all --to west")
 		c.run(exit.Done, "drain 3")
@@ -74,10 +74,10 @@ func TestStatusKeepsTheSuccessorsOfDrains(t *testing.T) {
 func TestATopicOnADrainedObserverAndItsSuccessor(t *testing.T) {
 	withConsole(t, "a b c d d", func(c console) {
 		c.SetDefault("observer.broker.ids", "4")
-		c.CreateTopic("orders", 1, 1, 2, 3, 4)
+		c.CreateTopic("orders", 1, []int32{1, 2, 3, 4})
 		c.run(exit.Done, "protect --all")
 		c.run(exit.Done, "drain 4 --to 5")
-		c.CreateTopic("later", 1, 1, 4, 5)
+		c.CreateTopic("later", 1, []int32{1, 4, 5})
 		c.follow(c.advised(exit.Done, "status"), advice.Repair)
 		c.requireAssignments("later", []int32{1, 2, 3, 5})
 	})
@@ -85,11 +85,11 @@ func TestATopicOnADrainedObserverAndItsSuccessor(t *testing.T) {
 
 func TestTheDefaultFollowsASwitchover(t *testing.T) {
 	withConsole(t, "east east east west west", func(c console) {
-		c.CreateTopic("orders", 1, 1, 2, 3)
+		c.CreateTopic("orders", 1, []int32{1, 2, 3})
 		c.run(exit.Done, "protect --all --rack west --replicas 3 --count 2")
 		for _, site := range []string{"west", "east"} {
 			c.run(exit.Done, "switchover --all --to "+site)
-			c.CreateTopic(site, 1, 1, 4)
+			c.CreateTopic(site, 1, []int32{1, 4})
 			c.run(exit.Done, "protect --all --yes")
 			c.requireAssignments(site, []int32{1, 2, 3, 4, 5})
 			c.runReadOnly(exit.Done, "protect --all")
@@ -106,7 +106,7 @@ func TestTheLayoutFollowsADrainToOtherRacks(t *testing.T) {
 			}
 		}
 		retire(6, 7, 8)
-		c.CreateTopic("orders", 1, 1, 2, 3)
+		c.CreateTopic("orders", 1, []int32{1, 2, 3})
 		c.run(exit.Done, "protect --all --rack west --count 2")
 		c.Start(6, 7, 8)
 		c.run(exit.Done, "drain 1 2 3 --to 6,7,8")
@@ -117,7 +117,7 @@ func TestTheLayoutFollowsADrainToOtherRacks(t *testing.T) {
 }
 
 func TestProtectDoesNotGuessRoles(t *testing.T) {
-	withIncident(t, fakekafka.Spec{Release: "3.9"}, 1, twoObservers, func(c *incident) {
+	withIncident(t, fakekafka.Spec{Version: "3.9"}, 1, twoObservers, func(c *incident) {
 		c.SetDefault("observer.broker.ids", "")
 		c.SetDefault("observer.racks", "d,e")
 		c.Stop(4)
@@ -145,7 +145,7 @@ func (f meanwhile) Read([]byte) (int, error) {
 
 func TestProtectDoesNotOverwriteANewerLayout(t *testing.T) {
 	withSuccessors(t, func(c console) {
-		c.CreateTopic("wide", 1, 1, 2, 6, 7, 4)
+		c.CreateTopic("wide", 1, []int32{1, 2, 6, 7, 4})
 		slow := c
 		slow.answer = io.MultiReader(meanwhile(func() { c.run(exit.Done, "drain 3") }), strings.NewReader("yes\n"))
 		slow.run(exit.Refused, "protect wide --replicas 3", "another client has changed")

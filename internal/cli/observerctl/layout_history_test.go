@@ -37,7 +37,7 @@ func TestLayoutHistories(t *testing.T) {
 			withConsole(t, strings.Join(racks, " "), func(c console) {
 				h := &layoutHistory{console: c, random: random, racks: racks}
 				c.SetDefault("observer.broker.ids", "9,10")
-				c.CreateTopic("orders", historyPartitions, 1, 2, 3)
+				c.CreateTopic("orders", historyPartitions, []int32{1, 2, 3})
 				written := len(c.Write("orders", 3)) / historyPartitions
 				h.protect()
 				for range 8 {

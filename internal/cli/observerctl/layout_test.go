@@ -25,9 +25,9 @@ func (c console) drift(code int) layout.Drift {
 
 func TestLaterTopicsGetTheStoredCount(t *testing.T) {
 	withConsole(t, "east east west west", func(c console) {
-		c.CreateTopic("orders", 1, 1, 2)
+		c.CreateTopic("orders", 1, []int32{1, 2})
 		c.run(exit.Done, "protect --all --rack west --count 2")
-		c.CreateTopic("later", 1, 1, 2, 3)
+		c.CreateTopic("later", 1, []int32{1, 2, 3})
 		assert.Equal(t, 1, c.drift(exit.Failed).Short)
 		c.follow(c.advised(exit.Failed, "status"), advice.Repair)
 		c.requireReplicas("later", 1, 2, 3, 4)
@@ -55,7 +55,7 @@ func TestProtectConverges(t *testing.T) {
 			for n, crashed := int32(1), true; crashed; n++ {
 				withConsole(t, "a b c d a d", func(c console) {
 					c.SetDefault("observer.broker.ids", "4,6")
-					c.CreateTopic("orders", 1, 1, 2, 3, 4)
+					c.CreateTopic("orders", 1, []int32{1, 2, 3, 4})
 					written := c.Write("orders", 5)
 					c.run(exit.Done, "protect --all")
 					require.NoError(t, c.Reassign("orders", 0, test.moved...))
@@ -80,8 +80,8 @@ func TestProtectConverges(t *testing.T) {
 func TestProtectKeepsWhatATopicHas(t *testing.T) {
 	withConsole(t, "a b c d e f g", func(c console) {
 		c.SetDefault("observer.broker.ids", "6,7")
-		c.CreateTopic("wide", 1, 1, 2, 3, 4, 5)
-		c.CreateTopic("twice", 1, 1, 2, 3, 6, 7)
+		c.CreateTopic("wide", 1, []int32{1, 2, 3, 4, 5})
+		c.CreateTopic("twice", 1, []int32{1, 2, 3, 6, 7})
 		c.run(exit.Done, "protect --all", "3+2 for 1 topic, 5+1 for 1 topic")
 		c.run(exit.Done, "protect wide --replicas 2 --yes", "a restart interrupts writes to wide")
 		c.runReadOnly(exit.Done, "protect --all", "2+1 for 1 topic")
@@ -94,7 +94,7 @@ func TestProtectKeepsWhatATopicHas(t *testing.T) {
 func TestProtectRefusesAShapeThatCannotBeMet(t *testing.T) {
 	withConsole(t, "a b c d", func(c console) {
 		c.SetDefault("observer.broker.ids", "4")
-		c.CreateTopic("orders", 1, 1, 2, 3)
+		c.CreateTopic("orders", 1, []int32{1, 2, 3})
 		c.Write("orders", 5)
 		c.runReadOnly(exit.Refused, "protect --all --count 2", "needs 1 more online observer")
 		c.runReadOnly(exit.Refused, "protect --all --replicas 4", "needs 1 more online broker")
@@ -130,7 +130,7 @@ func TestProtectBalancesTheLeadersThatItMoves(t *testing.T) {
 func TestTheLayoutFollowsASwitchover(t *testing.T) {
 	withConsole(t, "east east east west west west", func(c console) {
 		c.SetDefault("min.insync.replicas", "1")
-		c.CreateTopic("orders", 1, 1, 2, 3)
+		c.CreateTopic("orders", 1, []int32{1, 2, 3})
 		c.run(exit.Done, "protect --all --rack west --count 2")
 		for _, site := range []string{"west", "east"} {
 			c.run(exit.Done, "switchover --all --to "+site)
@@ -145,7 +145,7 @@ func TestTheLayoutFollowsASwitchover(t *testing.T) {
 func TestAPlacementBecomesTheLayout(t *testing.T) {
 	withConsole(t, "a b c d a", func(c console) {
 		c.SetDefault("observer.broker.ids", "4")
-		c.CreateTopic("orders", 1, 1, 2, 3)
+		c.CreateTopic("orders", 1, []int32{1, 2, 3})
 		twoInA := `{"replicas": [{"count": 2, "constraints": {"rack": "a"}}, {"count": 1}], "observers": [{"count": 1}]}`
 		c.run(exit.Done, "reassign "+c.file(twoInA)+" orders")
 		c.requireReplicas("orders", 1, 2, 5, 4)
@@ -164,7 +164,7 @@ func TestADamagedLayoutIsReported(t *testing.T) {
 	withConsole(t, "a b c d", func(c console) {
 		c.SetDefault("observer.broker.ids", "4")
 		c.SetDefault("observer.note.layout.0", "{")
-		c.CreateTopic("orders", 1, 1, 2, 3, 4)
+		c.CreateTopic("orders", 1, []int32{1, 2, 3, 4})
 		for _, line := range []string{"status", "protect --all", "drain 4"} {
 			c.runReadOnly(exit.Failed, line, "observer.note.layout.0 is damaged")
 		}
@@ -195,7 +195,7 @@ func TestProtectDropsTheStalledObserver(t *testing.T) {
 func TestASpareBrokerIsNoDrift(t *testing.T) {
 	withConsole(t, "east east west west east", func(c console) {
 		c.Stop(5)
-		c.CreateTopic("orders", 1, 1, 2)
+		c.CreateTopic("orders", 1, []int32{1, 2})
 		c.run(exit.Done, "protect --all --rack west --count 2 --yes")
 		c.requireReplicas("orders", 1, 2, 3, 4)
 

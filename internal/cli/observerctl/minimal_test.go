@@ -54,7 +54,7 @@ func withMinimal(t *testing.T, minimal []int32, test func(*incident)) {
 	synctest.Test(t, func(t *testing.T) {
 		spec := fakekafka.Spec{Racks: strings.Fields("a b c d e"), ObserverFile: []int32{4}, Minimal: minimal}
 		c := &incident{console: console{Cluster: fakekafka.New(spec), t: t, input: "yes\n"}}
-		c.CreateTopic("orders", 1, oneObserver...)
+		c.CreateTopic("orders", 1, oneObserver)
 		c.write(5)
 		require.ElementsMatch(t, []int32{1, 2, 3}, c.Partition("orders", 0).ISR)
 		test(c)

@@ -21,7 +21,7 @@ import (
 func withStandby(t *testing.T, test func(c console)) {
 	t.Chdir(t.TempDir())
 	withTwoRacks(t, func(c console) {
-		c.CreateTopic(fakekafka.OffsetsTopic, 1, 1, 2, 3, 4)
+		c.CreateTopic(fakekafka.OffsetsTopic, 1, []int32{1, 2, 3, 4})
 		require.NoError(c.t, c.CommitOffset("billing", "orders", 0, 7, -1))
 		c.run(exit.Done, "protect --all")
 		test(c)
@@ -205,7 +205,7 @@ func TestNextStepProtectsInTheSecondRack(t *testing.T) {
 	for name, replicas := range map[string][]int32{"west is empty": {1, 2}, "west is in sync": {1, 2, 3, 4}} {
 		t.Run(name, func(t *testing.T) {
 			withConsole(t, "east east west west", func(c console) {
-				c.CreateTopic("orders", 1, replicas...)
+				c.CreateTopic("orders", 1, replicas)
 				c.requireOnlyAdvice("protect --all --rack west --count 2")
 				c.follow(c.advised(exit.Failed, "status"), advice.Repair)
 				c.run(exit.Done, "status")

@@ -61,7 +61,7 @@ func TestARestoreLeavesANewTopicOfTheSameNameAlone(t *testing.T) {
 		c.run(exit.Done, "failover --to d --fenced")
 		c.Start(1, 2, 3)
 		c.DeleteTopic("orders")
-		c.CreateTopic("orders", 1, 4, 1, 2, 3)
+		c.CreateTopic("orders", 1, []int32{4, 1, 2, 3})
 		c.SetTopicConfig("orders", kafka.MinISRKey, "1")
 
 		require.Nil(c.t, c.advised(exit.Done, "salvage").Recovery)

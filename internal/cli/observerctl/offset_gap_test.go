@@ -16,7 +16,7 @@ const rehearseGaps = "failover --to d --rehearse --accept quorum,fencing"
 func TestOnlyATopicThatAsksGetsAGap(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		for _, topic := range []string{"clicks", "turned-off", "was-reset"} {
-			c.CreateTopic(topic, 1, oneObserver...)
+			c.CreateTopic(topic, 1, oneObserver)
 			stored := c.advised(exit.Done, "policy --offset-gap auto --topic "+topic).Policies
 			assert.EqualValues(c.t, recovery.MinEstimatedGap, stored[0].OffsetGap)
 		}
@@ -40,7 +40,7 @@ func TestOnlyATopicThatAsksGetsAGap(t *testing.T) {
 
 func TestPolicyRejectsInvalidGaps(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
-		c.CreateTopic(fakekafka.OffsetsTopic, 1, oneObserver...)
+		c.CreateTopic(fakekafka.OffsetsTopic, 1, oneObserver)
 
 		c.runReadOnly(exit.Usage, "policy --offset-gap auto", "--topic")
 		c.runReadOnly(exit.Usage, "policy --offset-gap 1 --topic orders")

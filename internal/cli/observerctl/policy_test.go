@@ -53,7 +53,7 @@ func TestPolicyRefusals(t *testing.T) {
 		{name: "an offline observer", fault: func(c *incident) { c.Stop(4) }, line: "--max-lag 1h", want: "stop writes"},
 		{
 			name: "an offline observer whose rack is unknown",
-			spec: fakekafka.Spec{Release: "3.9"},
+			spec: fakekafka.Spec{Version: "3.9"},
 			fault: func(c *incident) {
 				c.SetDefault("observer.broker.ids", "")
 				c.SetDefault("observer.racks", "d")

@@ -42,7 +42,7 @@ func TestObserversOfTextFile(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				spec := fakekafka.Spec{Racks: make([]string, 5), ObserverFile: []int32{4, 5}}
 				c := console{Cluster: fakekafka.New(spec), t: t, input: "yes\n"}
-				c.CreateTopic("orders", 1, twoObservers...)
+				c.CreateTopic("orders", 1, twoObservers)
 				c.Write("orders", 5)
 				test(c)
 			})

@@ -28,9 +28,9 @@ func TestProtect(t *testing.T) {
 	const protect = "protect --all --observer 4"
 	for n, crashed := int32(1), true; crashed; n++ {
 		withConsole(t, "a b c d a", func(c console) {
-			c.CreateTopic("__consumer_offsets", 1, 2, 3, 1)
-			c.CreateTopic("orders", 1, 1, 4, 3)
-			c.CreateTopic("scratch", 1, 1, 2, 3)
+			c.CreateTopic("__consumer_offsets", 1, []int32{2, 3, 1})
+			c.CreateTopic("orders", 1, []int32{1, 4, 3})
+			c.CreateTopic("scratch", 1, []int32{1, 2, 3})
 			c.Write("orders", 10)
 			c.run(exit.Done, "protect scratch --count 0", "intentionally unprotected")
 			c.runReadOnly(exit.Refused, "protect --all", "needs 1 more online observer")
@@ -56,7 +56,7 @@ func TestProtect(t *testing.T) {
 func TestProtectSpreadsManyPartitions(t *testing.T) {
 	tier.Slow(t)
 	withConsole(t, "a b c d d e", func(c console) {
-		c.CreateTopic("orders", 1200, 1, 2, 3)
+		c.CreateTopic("orders", 1200, []int32{1, 2, 3})
 		c.run(exit.Done, "protect --all --rack d,e --count 2", "1,200 partitions moved")
 		load := map[int32]int{}
 		for p := range int32(1200) {
@@ -71,7 +71,7 @@ func TestProtectSpreadsManyPartitions(t *testing.T) {
 func TestProtectWarnsAndVerifies(t *testing.T) {
 	withConsole(t, "a b c d", func(c console) {
 		c.SetDefault("observer.broker.ids", "4")
-		c.CreateTopic("single", 1, 1)
+		c.CreateTopic("single", 1, []int32{1})
 		c.decline("protect --all", "Writes to single-0 fail until")
 		c.run(exit.Done, "protect --all --yes")
 		c.requireReplicas("single", 1, 2, 3, 4)
@@ -84,7 +84,7 @@ func TestProtectWarnsAndVerifies(t *testing.T) {
 func TestProtectDoesNotUndoAnotherMove(t *testing.T) {
 	withConsole(t, "a b c d a", func(c console) {
 		c.SetDefault("observer.broker.ids", "4")
-		c.CreateTopic("orders", 1, 1, 2, 3)
+		c.CreateTopic("orders", 1, []int32{1, 2, 3})
 		move := sync.OnceValue(func() error { return c.Reassign("orders", 0, 5, 2, 3) })
 		c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
 			if fakekafka.Mutates(req) {

@@ -15,7 +15,7 @@ func TestForeignThrottlesStay(t *testing.T) {
 	for _, list := range []string{"*", "0:1,0:2,0:3,0:4", "0:0"} {
 		withConsole(t, "a b c d", func(c console) {
 			c.SetDefault("observer.broker.ids", "4")
-			c.CreateTopic("orders", 1, 1, 2, 3)
+			c.CreateTopic("orders", 1, []int32{1, 2, 3})
 			c.Write("orders", 10)
 			c.SetTopicConfig("orders", kafka.ThrottledReplicas, list)
 			c.SetBrokerConfig(4, kafka.FollowerRateKey, "9000000")
@@ -33,7 +33,7 @@ func TestForeignThrottlesStay(t *testing.T) {
 func TestReassignCancelKeepsTheRateThatAnotherTopicNeeds(t *testing.T) {
 	withConsole(t, "a b c d", func(c console) {
 		for _, topic := range []string{"orders", "payments"} {
-			c.CreateTopic(topic, 1, 1, 2, 3)
+			c.CreateTopic(topic, 1, []int32{1, 2, 3})
 			c.Write(topic, 10)
 		}
 		c.Pause(4)
@@ -79,7 +79,7 @@ func TestReassignCancelKeepsTheOnlyCopy(t *testing.T) {
 		withConsole(t, "a b", func(c console) {
 			c.SetDefault("observer.broker.ids", "2")
 			c.SetDefault("min.insync.replicas", "1")
-			c.CreateTopic("orders", 1, 1, 2)
+			c.CreateTopic("orders", 1, []int32{1, 2})
 			c.Write("orders", 10)
 			c.SetTopicConfig("orders", kafka.ThrottledReplicas, entry)
 			c.Kill(1)
@@ -95,7 +95,7 @@ func TestReassignCancelKeepsTheOnlyCopy(t *testing.T) {
 func TestReassignFiles(t *testing.T) {
 	withConsole(t, "a b c d a", func(c console) {
 		c.SetDefault("observer.broker.ids", "4")
-		c.CreateTopic("orders", 1, 1, 4, 5)
+		c.CreateTopic("orders", 1, []int32{1, 4, 5})
 		placement := func(policy string) string {
 			return "reassign " + c.file(`{"replicas":[{"count":3}],"observers":[{"count":1}],
 				"observerPromotionPolicy":"`+policy+`"}`) + " orders"

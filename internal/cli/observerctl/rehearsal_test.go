@@ -41,12 +41,12 @@ func TestARehearsalGatesOnEachCheck(t *testing.T) {
 			blockers: []recovery.Check{recovery.CheckPermissions},
 		},
 		"a topic only in east": {
-			fault:    func(c console) { c.CreateTopic("local", 1, 1, 2) },
+			fault:    func(c console) { c.CreateTopic("local", 1, []int32{1, 2}) },
 			flags:    threeSites,
 			blockers: []recovery.Check{recovery.CheckStranded},
 		},
 		"an ignored topic only in east": {
-			fault: func(c console) { c.CreateTopic("local", 1, 1, 2) },
+			fault: func(c console) { c.CreateTopic("local", 1, []int32{1, 2}) },
 			flags: threeSites + " --ignore-topic local",
 		},
 		"stalled observers": {
@@ -64,7 +64,7 @@ func TestARehearsalGatesOnEachCheck(t *testing.T) {
 			withConsole(t, "east east west west", func(c console) {
 				c.SetDefault("observer.racks", "west")
 				c.SetDefault("observer.lease.ms", "5000")
-				c.CreateTopic("orders", 1, 1, 2, 3, 4)
+				c.CreateTopic("orders", 1, []int32{1, 2, 3, 4})
 				if test.fault != nil {
 					test.fault(c)
 				}
@@ -94,8 +94,8 @@ func newRandomSites(t *testing.T, random *rand.Rand) randomSites {
 	east := lo.RangeFrom[int32](1, 2+random.IntN(2))
 	west := lo.RangeFrom(int32(len(east)+1), 1+random.IntN(3))
 
-	spec := fakekafka.Spec{Release: pick("3.6", "3.9", "4.1")}
-	spec.ELR = spec.Release == "4.1" && random.IntN(2) == 0
+	spec := fakekafka.Spec{Version: pick("3.6", "3.9", "4.1")}
+	spec.ELR = spec.Version == "4.1" && random.IntN(2) == 0
 	spec.Racks = strings.Fields(strings.Repeat("east ", len(east)) + strings.Repeat("west ", len(west)))
 	c := randomSites{console: console{Cluster: fakekafka.New(spec), t: t}, east: east}
 
@@ -110,7 +110,7 @@ func newRandomSites(t *testing.T, random *rand.Rand) randomSites {
 	c.topics = []string{"orders", "app-counts-changelog", "refunds"}
 	for i, topic := range c.topics {
 		inWest := max(1-i, random.IntN(len(west)+1))
-		c.CreateTopic(topic, 1, slices.Concat(east, west[:inWest])...)
+		c.CreateTopic(topic, 1, slices.Concat(east, west[:inWest]))
 		c.Write(topic, 2)
 	}
 

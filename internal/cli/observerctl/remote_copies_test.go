@@ -37,7 +37,7 @@ func TestLocalObserverHidesNoLag(t *testing.T) {
 			withConsole(t, test.racks, func(c console) {
 				c.SetDefault("observer.broker.ids", test.observers)
 				c.SetDefault("observer.promotion", "under-min-isr")
-				c.CreateTopic("orders", 1, 1, 2, 3, 4)
+				c.CreateTopic("orders", 1, []int32{1, 2, 3, 4})
 				c.Write("orders", 2)
 				require.Equal(c.t, kafka.Known[int64](0), c.rpoInRecords())
 
@@ -61,7 +61,7 @@ func TestLocalObserverHidesNoLag(t *testing.T) {
 func TestRestartCheckIgnoresLocalObserver(t *testing.T) {
 	withConsole(t, "east east east east west", func(c console) {
 		c.SetDefault("observer.broker.ids", "4,5")
-		c.CreateTopic("orders", 1, 1, 2, 3, 4, 5)
+		c.CreateTopic("orders", 1, []int32{1, 2, 3, 4, 5})
 		c.run(exit.Done, "policy --max-lag 5s", "only one remote copy")
 
 		c.run(exit.Done, "status --can-restart 4")

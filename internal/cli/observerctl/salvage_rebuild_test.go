@@ -133,8 +133,8 @@ func TestRebuildFailureRestoresAssignments(t *testing.T) {
 func TestIncompleteObserver(t *testing.T) {
 	withConsole(t, "a b c d", func(c console) {
 		c.SetDefault("observer.broker.ids", "4")
-		c.CreateTopic("orders", 1, 1, 2, 3, 4)
-		c.CreateTopic("payments", 1, 1, 2, 3, 4)
+		c.CreateTopic("orders", 1, []int32{1, 2, 3, 4})
+		c.CreateTopic("payments", 1, []int32{1, 2, 3, 4})
 		c.Write("orders", 5)
 		c.Write("payments", 5)
 		c.Expire("orders")

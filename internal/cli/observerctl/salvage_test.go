@@ -77,7 +77,7 @@ func TestCopyWarnsOfADestinationWithFewerPartitions(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
 		const warning = "too few partitions"
 		c.diverge()
-		c.CreateTopic("small", 1, 1, 2, 3)
+		c.CreateTopic("small", 1, []int32{1, 2, 3})
 		c.run(exit.Done, "salvage export --export-dir x")
 
 		c.run(exit.Done, "salvage copy x orders --to small --yes", warning)

@@ -76,9 +76,9 @@ func TestEachDecisionFitsOneScreen(t *testing.T) {
 			}
 		}
 
-		c.CreateTopic("__consumer_offsets", 50, 1, 2)
+		c.CreateTopic("__consumer_offsets", 50, []int32{1, 2})
 		for i := range topics {
-			c.CreateTopic(name(i), 1, 1, 2)
+			c.CreateTopic(name(i), 1, []int32{1, 2})
 			if i%2 == 1 {
 				c.SetTopicConfig(name(i), "cleanup.policy", "compact")
 			}
@@ -112,7 +112,7 @@ func TestADrillWithoutLossTakesThreeCommands(t *testing.T) {
 	const standbyLeads = "The standby site leads"
 	transcript := lo.Must(filepath.Abs("testdata/elect/lossless.txt"))
 	withStandby(t, func(c console) {
-		c.CreateTopic("unused", 1, 1, 2, 3, 4)
+		c.CreateTopic("unused", 1, []int32{1, 2, 3, 4})
 		c.Kill(1, 2)
 		log := c.run(exit.Done, "failover --to west --fenced --yes")
 		c.Start(1, 2)

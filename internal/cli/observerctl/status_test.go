@@ -32,7 +32,7 @@ import (
 func TestStatusSuggestsProtectForFirstObserver(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, []int32{1, 2, 3}, func(c *incident) {
 		c.SetDefault("observer.broker.ids", "")
-		c.CreateTopic("clicks", 1, 3, 4, 5)
+		c.CreateTopic("clicks", 1, []int32{3, 4, 5})
 		c.run(exit.Failed, "status --ignore-topic clicks", "protect --all --ignore-topic clicks --observer ID")
 		c.run(exit.Done, "protect --all --ignore-topic clicks --observer 3")
 		require.Len(c.t, c.Partition("orders", 0).ISR, 3)
@@ -156,7 +156,7 @@ func TestStatusAdvisesOnlyWhatProtectDoes(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, []int32{1, 2, 4}, func(c *incident) {
 		c.run(exit.Done, "protect orders --count 0")
 		assert.Empty(c.t, c.advised(exit.Done, "status").Advice)
-		c.CreateTopic("payments", 1, 1, 2, 3)
+		c.CreateTopic("payments", 1, []int32{1, 2, 3})
 		c.follow(c.advised(exit.Failed, "status --ignore-topic deleted"), advice.Repair)
 	})
 }
@@ -343,7 +343,7 @@ func TestCanRestartDoesNotCountOnHeldObserver(t *testing.T) {
 // Promoting observer 4 would help orders, but leave only the offline observer 5 to satisfy the lag limit of payments.
 func TestStatusAdviceStopsNoOtherTopic(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, []int32{1, 2, 4}, func(c *incident) {
-		c.CreateTopic("payments", 1, 1, 3, 4, 5)
+		c.CreateTopic("payments", 1, []int32{1, 3, 4, 5})
 		c.SetDefault("observer.max.lag.ms", "5000")
 		c.Kill(2, 5)
 		c.follow(observerctl.Outcome{Advice: c.status(exit.Failed).Advice[1:]}, advice.Repair)
@@ -371,7 +371,7 @@ func TestCanRestartRemediesWork(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			withConsole(t, test.racks, func(c console) {
 				c.SetDefault("observer.racks", "west")
-				c.CreateTopic("orders", 2, 1, 2, 3, 4)
+				c.CreateTopic("orders", 2, []int32{1, 2, 3, 4})
 				c.run(exit.Done, cmp.Or(test.setup, "status"))
 				var check status.RestartCheck
 				result := c.expect(exit.Failed, strings.Fields("status --can-restart 1 -o json"))
@@ -387,7 +387,7 @@ func TestCanRestartRemediesWork(t *testing.T) {
 
 func TestCanRestartHonorsIgnoredTopics(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
-		c.CreateTopic("scratch", 1, 1)
+		c.CreateTopic("scratch", 1, []int32{1})
 		c.run(exit.Failed, "status --can-restart 1")
 		c.run(exit.Done, "status --can-restart 1 --ignore-topic scratch")
 	})
@@ -398,7 +398,7 @@ func TestStatusRepairsSingleFullReplica(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withConsole(t, racks, func(c console) {
 				c.SetDefault("observer.racks", "west")
-				c.CreateTopic("orders", 1, 1, 2, 3)
+				c.CreateTopic("orders", 1, []int32{1, 2, 3})
 				c.SetTopicConfig("orders", "min.insync.replicas", "1")
 				report := c.status(exit.Failed)
 				require.Equal(t, status.Degraded, report.Verdict)
@@ -411,8 +411,8 @@ func TestStatusRepairsSingleFullReplica(t *testing.T) {
 
 func TestStatusExtendsTheObserverOfOtherTopics(t *testing.T) {
 	withConsole(t, "a b c d", func(c console) {
-		c.CreateTopic("orders", 1, 1, 2, 3)
-		c.CreateTopic("payments", 1, 1, 2, 3)
+		c.CreateTopic("orders", 1, []int32{1, 2, 3})
+		c.CreateTopic("payments", 1, []int32{1, 2, 3})
 		c.run(exit.Done, "protect orders --observer 4")
 		outcome := c.advised(exit.Failed, "status")
 		require.Equal(t, advice.Protect, c.steps(outcome, advice.Repair)[0].Kind)
@@ -425,7 +425,7 @@ func TestStatusExtendsTheObserverOfOtherTopics(t *testing.T) {
 // died.
 func TestStatusFindsTheBrokersThatRespond(t *testing.T) {
 	withConsole(t, "a a a a b b b", func(c console) {
-		c.CreateTopic("orders", 1, 5, 6, 7)
+		c.CreateTopic("orders", 1, []int32{5, 6, 7})
 		c.Intercept(func(_ int, broker int32, req kmsg.Request) error {
 			_, forwarded := req.(*kmsg.DescribeQuorumRequest)
 			// Broker 5 responds, but is cut off from the controllers.

@@ -18,7 +18,7 @@ func withTwoRacks(t *testing.T, test func(c console)) {
 	withConsole(t, "east east west west", func(c console) {
 		c.SetDefault("observer.racks", "west")
 		for _, topic := range []string{"orders", "payments"} {
-			c.CreateTopic(topic, 1, 1, 2, 3, 4)
+			c.CreateTopic(topic, 1, []int32{1, 2, 3, 4})
 			c.Write(topic, 10)
 		}
 		test(c)
@@ -77,7 +77,7 @@ func TestSwitchoverRefusals(t *testing.T) {
 		{name: "no spare controller", fault: func(c console) { c.Kill(103) }, want: "only 2 of 3 controllers"},
 		{
 			name:  "too few replicas in the target rack",
-			fault: func(c console) { c.CreateTopic("new", 1, 1, 2, 3) },
+			fault: func(c console) { c.CreateTopic("new", 1, []int32{1, 2, 3}) },
 			want:  "'observerctl protect new --count 2'",
 		},
 	}
@@ -157,7 +157,7 @@ func TestSiteChangesNeedNoOverridePerTopic(t *testing.T) {
 			t.Chdir(t.TempDir())
 			withTwoRacks(t, func(c console) {
 				for i := range int32(6) {
-					c.CreateTopic(fmt.Sprint("topic-", i), 1, 1, 2, 3+i%2, 4-i%2)
+					c.CreateTopic(fmt.Sprint("topic-", i), 1, []int32{1, 2, 3 + i%2, 4 - i%2})
 					c.Write(fmt.Sprint("topic-", i), 2)
 				}
 				var overrides []string

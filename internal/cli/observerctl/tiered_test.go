@@ -9,8 +9,8 @@ import (
 func TestTieredTopicsAreNamed(t *testing.T) {
 	const warning = "tiered topics: archive."
 	withConsole(t, "a b c d", func(c console) {
-		c.CreateTopic("orders", 1, 1, 2, 3)
-		c.CreateTopic("archive", 1, 1, 2, 3)
+		c.CreateTopic("orders", 1, []int32{1, 2, 3})
+		c.CreateTopic("archive", 1, []int32{1, 2, 3})
 		c.SetTopicConfig("archive", "remote.storage.enable", "true")
 
 		c.run(exit.Done, "protect --all --observer 4 --yes", warning)

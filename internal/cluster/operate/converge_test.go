@@ -44,7 +44,7 @@ func (b staleBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Respon
 func TestSnapshotAfterChangeOutlastsStaleMetadata(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := fakekafka.New(fakekafka.Spec{Racks: []string{"a", "b", "c"}})
-		c.CreateTopic("orders", 1, 2, 1, 3)
+		c.CreateTopic("orders", 1, []int32{2, 1, 3})
 		caughtUp := time.Now().Add(2 * time.Second)
 		client := kafka.NewClient(staleCluster{Cluster: c, caughtUp: caughtUp})
 		s, err := client.Snapshot(t.Context())
@@ -61,7 +61,7 @@ func TestSnapshotAfterChangeOutlastsStaleMetadata(t *testing.T) {
 func TestSnapshotAfterChangeAwaitsNoBrokerIfWritesWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := fakekafka.New(fakekafka.Spec{Racks: []string{"a", "b", "c"}})
-		c.CreateTopic("orders", 1, 1, 2, 3)
+		c.CreateTopic("orders", 1, []int32{1, 2, 3})
 		var requests atomic.Int32
 		client := kafka.NewClient(kafkatest.EditResponses(c, kafkatest.On(func(*kmsg.MetadataResponse) { requests.Add(1) })))
 		_, err := client.Snapshot(t.Context())

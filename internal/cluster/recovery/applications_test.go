@@ -336,7 +336,7 @@ func TestRestoredOffsetsRewindGroupsToTheDivergence(t *testing.T) {
 
 func TestSalvageDoesNotWaitForTheReplicasThatWaitForIt(t *testing.T) {
 	withSites(t, func(c *sites) {
-		c.CreateTopic("small", 1, 1, 2, 3)
+		c.CreateTopic("small", 1, []int32{1, 2, 3})
 		c.lagOn("small")
 		lost := c.Write("small", 1)
 		c.killEast()

@@ -258,7 +258,7 @@ func TestOneSurvivor(t *testing.T) {
 
 func TestNamedTopicsTakeTheCoordinatorsAlong(t *testing.T) {
 	withSites(t, func(c *sites) {
-		c.CreateTopic("audit", 1, 1, 2, 3, 4)
+		c.CreateTopic("audit", 1, []int32{1, 2, 3, 4})
 		c.killEast()
 		options := fenced
 		options.Selection = []string{orders}
@@ -272,7 +272,7 @@ func TestNamedTopicsTakeTheCoordinatorsAlong(t *testing.T) {
 func TestFailbackLeavesOutTheTopicsOfWest(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.SetDefault("observer.topic.local.racks", "east")
-		c.CreateTopic("local", 1, 3, 4, 1, 2)
+		c.CreateTopic("local", 1, []int32{3, 4, 1, 2})
 		c.killEast()
 		c.run(toWest(fenced))
 		c.Start(east...)
@@ -373,7 +373,7 @@ func TestRollbackKeepsWhatSomebodyElseHasChanged(t *testing.T) {
 func TestATopicsNameSelectsNoPartitionOfAnotherTopic(t *testing.T) {
 	withSites(t, func(c *sites) {
 		const successor = orders + "-0"
-		c.CreateTopic(successor, 1, 1, 2, 3, 4)
+		c.CreateTopic(successor, 1, []int32{1, 2, 3, 4})
 		c.killEast()
 
 		c.run(elect(recovery.ElectionOptions{Options: recovery.Options{Selection: []string{successor}}, Fenced: true}))

@@ -58,7 +58,7 @@ func withSpec(t *testing.T, spec fakekafka.Spec, test func(c *sites)) {
 		c := &sites{Cluster: fakekafka.New(spec), t: t}
 		c.SetDefault("observer.racks", "west")
 		for _, topic := range []string{orders, fakekafka.OffsetsTopic, fakekafka.TransactionsTopic} {
-			c.CreateTopic(topic, 1, 1, 2, 3, 4)
+			c.CreateTopic(topic, 1, []int32{1, 2, 3, 4})
 		}
 		c.write(5)
 		test(c)
@@ -292,6 +292,6 @@ func (c *sites) loseInWest(pairs ...string) {
 
 func (c *sites) recreateOrders() {
 	c.DeleteTopic(orders)
-	c.CreateTopic(orders, 1, 3, 4, 1, 2)
+	c.CreateTopic(orders, 1, []int32{3, 4, 1, 2})
 	c.write(1)
 }

@@ -117,7 +117,7 @@ func TestGapEstimate(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			withSites(t, func(c *sites) {
-				c.CreateTopic(clicks, 1, 1, 2, 3, 4)
+				c.CreateTopic(clicks, 1, []int32{1, 2, 3, 4})
 				test.write(c)
 				end := c.leaderEnd(clicks)
 				c.killEast()
@@ -177,7 +177,7 @@ func TestGapPrecedence(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			withSites(t, func(c *sites) {
-				c.CreateTopic("audit", 1, 1, 2, 3, 4)
+				c.CreateTopic("audit", 1, []int32{1, 2, 3, 4})
 				for key, value := range test.stored {
 					c.SetDefault(key, value)
 				}
@@ -199,7 +199,7 @@ func TestGapCostDoesNotGrowWithTheTopics(t *testing.T) {
 		var requests atomic.Int32
 		withSites(t, func(c *sites) {
 			for i := range topics {
-				c.CreateTopic(fmt.Sprint("topic-", i), 2, 1, 2, 3, 4)
+				c.CreateTopic(fmt.Sprint("topic-", i), 2, []int32{1, 2, 3, 4})
 				c.Write(fmt.Sprint("topic-", i), 3)
 			}
 			c.killEast()
@@ -224,7 +224,7 @@ func TestAResumedRunKeepsTheGapsOfTheKilledOne(t *testing.T) {
 	kills := int32(0)
 	for killed := true; killed; kills++ {
 		withSites(t, func(c *sites) {
-			c.CreateTopic("audit", 1, 1, 2, 3, 4)
+			c.CreateTopic("audit", 1, []int32{1, 2, 3, 4})
 			c.SetDefault(gapKey, "70")
 			c.killEast()
 
@@ -243,7 +243,7 @@ func TestAResumedRunGivesNoGapToFurtherTopics(t *testing.T) {
 	kills := int32(0)
 	for killed := true; killed; kills++ {
 		withSites(t, func(c *sites) {
-			c.CreateTopic("audit", 1, 1, 2, 3, 4)
+			c.CreateTopic("audit", 1, []int32{1, 2, 3, 4})
 			c.killEast()
 
 			first := estimated

@@ -97,7 +97,7 @@ func TestAFailoverBackToTheLostSite(t *testing.T) {
 
 func TestPartOfAnExportDoesNotSettleTheRest(t *testing.T) {
 	withSites(t, func(c *sites) {
-		c.CreateTopic("audit", 1, 1, 2, 3, 4)
+		c.CreateTopic("audit", 1, []int32{1, 2, 3, 4})
 		c.Write("audit", 2)
 		c.Kill(east...)
 		c.LoseTail(1, east...)
@@ -146,7 +146,7 @@ func TestTheFailbackCoversEveryFailover(t *testing.T) {
 	for name, second := range map[string][]string{"another topic": {"audit"}, "all topics": nil} {
 		t.Run(name, func(t *testing.T) {
 			withSites(t, func(c *sites) {
-				c.CreateTopic("audit", 1, 1, 2, 3, 4)
+				c.CreateTopic("audit", 1, []int32{1, 2, 3, 4})
 				c.killEast()
 				for _, selection := range [][]string{{orders}, second} {
 					options := fenced

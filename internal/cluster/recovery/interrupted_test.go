@@ -39,7 +39,7 @@ func withPayments(t *testing.T, name string, test func(c payments)) {
 
 func (c payments) createInWest(topic string) {
 	c.SetDefault("observer.topic."+topic+".racks", "east")
-	c.CreateTopic(topic, 1, 3, 4, 1, 2)
+	c.CreateTopic(topic, 1, []int32{3, 4, 1, 2})
 }
 
 func (c payments) producer(id string, near int32) *fakekafka.Producer {
@@ -139,7 +139,7 @@ func TestALostCommitIsReportedWithoutATruncation(t *testing.T) {
 				c.Mount(1, c.t.TempDir())
 				require.NoError(c.t, c.Reassign(fakekafka.TransactionsTopic, 0, 1, 2, 3))
 				c.DeleteTopic(local)
-				c.CreateTopic(local, 1, 4)
+				c.CreateTopic(local, 1, []int32{4})
 				c.SetTopicConfig(local, "min.insync.replicas", "1")
 				c.send(c.payer, "paid")
 				c.loseEastAfter(c.payer.Commit)

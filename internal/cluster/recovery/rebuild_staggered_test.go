@@ -21,7 +21,7 @@ func TestFullCopiesDoNotBlockEachOther(t *testing.T) {
 		c := &sites{Cluster: fakekafka.New(fakekafka.Spec{Racks: []string{"east", "east", "east", "west"}}), t: t}
 		c.SetDefault("observer.racks", "west")
 		c.SetDefault(kafka.SavedMaxBytesKey, "1")
-		c.CreateTopic(orders, 1, 1, 2, 3, 4)
+		c.CreateTopic(orders, 1, []int32{1, 2, 3, 4})
 		c.write(5)
 		c.Pause(4)
 		c.write(2)

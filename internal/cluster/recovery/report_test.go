@@ -106,7 +106,7 @@ func TestReadersThatRememberLostRecordsMustRestart(t *testing.T) {
 		"any-other-name":  state.RestartCaches,
 	} {
 		withSites(t, func(c *sites) {
-			c.CreateTopic(topic, 1, 1, 2, 3, 4)
+			c.CreateTopic(topic, 1, []int32{1, 2, 3, 4})
 			c.SetTopicConfig(topic, "cleanup.policy", "compact")
 			result := c.failOverLosing(func() { c.Write(topic, 1) }, topic)
 

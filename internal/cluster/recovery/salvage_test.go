@@ -208,7 +208,7 @@ func TestDryRunOffersTheOriginalOffsets(t *testing.T) {
 
 func TestALongOutageRevivesNoDeletedKey(t *testing.T) {
 	withSites(t, func(c *sites) {
-		c.CreateTopic("rows", 1, 1, 2, 3, 4)
+		c.CreateTopic("rows", 1, []int32{1, 2, 3, 4})
 		c.Write("rows", 2)
 		for _, topic := range []string{orders, "rows"} {
 			c.SetTopicConfig(topic, "cleanup.policy", "compact")
@@ -288,7 +288,7 @@ func TestRetentionCausesNoRewindAndHidesNoLoss(t *testing.T) {
 
 func TestAnUnreadableTopicCanBeWrittenOffAlone(t *testing.T) {
 	withSites(t, func(c *sites) {
-		c.CreateTopic("audit", 1, 1, 2, 3, 4)
+		c.CreateTopic("audit", 1, []int32{1, 2, 3, 4})
 		c.failOverLosing(func() {
 			c.write(2)
 			c.Write("audit", 2)

@@ -91,7 +91,7 @@ func damagedCluster(seed uint64) *fakekafka.Cluster {
 	random := rand.New(rand.NewPCG(seed, 0))
 	c := fakekafka.New(fakekafka.Spec{Racks: []string{"a", "b", "c", "d"}})
 	c.SetDefault("observer.broker.ids", "3,4")
-	c.CreateTopic("orders", 1, 1, 2, 3, 4)
+	c.CreateTopic("orders", 1, []int32{1, 2, 3, 4})
 	for range 3 {
 		c.Write("orders", 1+random.IntN(4))
 		if random.IntN(3) == 0 {

@@ -22,7 +22,7 @@ func withDivergedObserver(t *testing.T, test func(*testing.T, *fakekafka.Cluster
 	synctest.Test(t, func(t *testing.T) {
 		c := fakekafka.New(fakekafka.Spec{Racks: []string{"a", "b", "c", "d"}})
 		c.SetDefault("observer.broker.ids", "4")
-		c.CreateTopic("orders", 1, 1, 2, 4)
+		c.CreateTopic("orders", 1, []int32{1, 2, 4})
 		c.Write("orders", 5)
 		c.Kill(1, 2)
 		c.LoseTail(3, 1, 2)

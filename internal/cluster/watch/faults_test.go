@@ -48,7 +48,7 @@ var faults = map[string]func(f *fixture){
 		require.NotEmpty(f, f.Write("orders", 1))
 	},
 	"a promoted observer that never joins": func(f *fixture) {
-		f.CreateTopic("payments", 1, 1, 2, 3, 4, 5)
+		f.CreateTopic("payments", 1, []int32{1, 2, 3, 4, 5})
 		f.Pause(4)
 		f.failOver()
 		f.scan(0, "5")
@@ -93,7 +93,7 @@ var faults = map[string]func(f *fixture){
 	"removing an override would promote a stalled observer": func(f *fixture) {
 		const override = "observer.topic.manual.broker.ids"
 		f.SetDefault("observer.topic.orders.promotion", "under-min-isr")
-		f.CreateTopic("manual", 1, 1, 2, 3, 4, 5)
+		f.CreateTopic("manual", 1, []int32{1, 2, 3, 4, 5})
 		f.Kill(1, 2)
 		f.scan(0, "4,5")
 		f.Start(1, 2)
@@ -116,7 +116,7 @@ var faults = map[string]func(f *fixture){
 	},
 	"one of two sites fails broker by broker": func(f *fixture) {
 		f.SetDefault("observer.topic.sites.racks", "d")
-		f.CreateTopic("sites", 1, 1, 2, 4, 5)
+		f.CreateTopic("sites", 1, []int32{1, 2, 4, 5})
 		f.SetTopicConfig("orders", "min.insync.replicas", "1")
 		before := f.Defaults()
 		f.scan(0, "4,5")

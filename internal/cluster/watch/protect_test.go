@@ -29,7 +29,7 @@ func withProtection(t *testing.T, test func(f *fixture)) {
 		f.options.Throttle = 50_000_000
 		f.restart()
 		f.scans(1)
-		f.CreateTopic("new", 2, 1, 2, 3)
+		f.CreateTopic("new", 2, []int32{1, 2, 3})
 		f.Write("new", 20)
 		f.log.Reset()
 		require.NoError(f, os.Remove(f.auditLog()))
@@ -92,7 +92,7 @@ var protectRules = map[string]func(f *fixture){
 	"a topic that is created again is new": func(f *fixture) {
 		f.scans(3)
 		f.DeleteTopic("new")
-		f.CreateTopic("new", 2, 1, 2, 3)
+		f.CreateTopic("new", 2, []int32{1, 2, 3})
 		f.scans(1)
 		f.requireReplicas("new", 4)
 	},
@@ -100,7 +100,7 @@ var protectRules = map[string]func(f *fixture){
 		f.scans(1)
 		f.DeleteTopic("new")
 		f.scans(1)
-		f.CreateTopic("new", 2, 1, 2, 3)
+		f.CreateTopic("new", 2, []int32{1, 2, 3})
 		require.False(f, f.throttled())
 	},
 	"off by default": func(f *fixture) {
@@ -126,7 +126,7 @@ var protectRules = map[string]func(f *fixture){
 		require.False(f, f.throttled())
 	},
 	"ignored and exempt topics": func(f *fixture) {
-		f.CreateTopic("exempt", 1, 1, 2, 3)
+		f.CreateTopic("exempt", 1, []int32{1, 2, 3})
 		f.SetDefault(kafka.SettingCount.Key("exempt"), "0")
 		f.options.Status.IgnoreTopics = []string{"new"}
 		f.restart()
@@ -148,7 +148,7 @@ var protectRules = map[string]func(f *fixture){
 		f.restart()
 		f.scans(1)
 		f.restart()
-		f.CreateTopic("later", 1, 1, 2, 3)
+		f.CreateTopic("later", 1, []int32{1, 2, 3})
 		f.scans(1)
 		require.NotEmpty(f, f.TopicConfigs("new")[kafka.ThrottledReplicas])
 		f.requireReplicas("later", 4)
@@ -212,19 +212,19 @@ var protectRules = map[string]func(f *fixture){
 			require.NoError(f, f.Reassign(topic, 0, 1, 2, 3, 5))
 			require.NoError(f, f.Reassign(topic, 1, 1, 2, 3, 5))
 		}
-		f.CreateTopic("later", 1, 1, 2, 3)
+		f.CreateTopic("later", 1, []int32{1, 2, 3})
 		f.scans(1)
 		f.requireReplicas("later", 4)
 	},
 	"a topic whose writes would pause blocks no other": func(f *fixture) {
-		f.CreateTopic("lonely", 1, 1)
+		f.CreateTopic("lonely", 1, []int32{1})
 		f.SetTopicConfig("lonely", "min.insync.replicas", "2")
 		f.requireBlocked("writes would fail")
 		f.requireReplicas("lonely", 1)
 		f.requireReplicas("new", 4)
 	},
 	"a rejected topic blocks no other": func(f *fixture) {
-		f.CreateTopic("denied", 1, 1, 2, 3)
+		f.CreateTopic("denied", 1, []int32{1, 2, 3})
 		f.Intercept(func(_ int, _ int32, req kmsg.Request) error {
 			denied := func(t kmsg.AlterPartitionAssignmentsRequestTopic) bool { return t.Topic == "denied" }
 			r, ok := req.(*kmsg.AlterPartitionAssignmentsRequest)
@@ -244,7 +244,7 @@ var protectRules = map[string]func(f *fixture){
 		f.requireReplicas("new", 3)
 	},
 	"another client's reassignment": func(f *fixture) {
-		f.CreateTopic("moving", 1, 1, 2)
+		f.CreateTopic("moving", 1, []int32{1, 2})
 		f.Write("moving", 3)
 		f.PauseTopics(3, "moving")
 		require.NoError(f, f.Reassign("moving", 0, 1, 2, 3))
@@ -298,13 +298,13 @@ var protectRules = map[string]func(f *fixture){
 			return r
 		}
 		drain()
-		f.CreateTopic("during", 1, 1, 2, 4)
+		f.CreateTopic("during", 1, []int32{1, 2, 4})
 		f.requireBlocked("finish the drain")
 		for _, topic := range []string{"during", "new", "orders"} {
 			f.DeleteTopic(topic)
 		}
 		require.Empty(f, drain().Moves)
-		f.CreateTopic("after", 1, 1, 2, 4)
+		f.CreateTopic("after", 1, []int32{1, 2, 4})
 		f.scans(1)
 		require.ElementsMatch(f, []int32{1, 2, 3, 4}, f.Partition("after", 0).Replicas)
 	},
@@ -312,7 +312,7 @@ var protectRules = map[string]func(f *fixture){
 		f.scans(3)
 		confirm := f.planSecondObserver("orders")
 		f.DeleteTopic("new")
-		f.CreateTopic("later", 1, 1, 2, 3)
+		f.CreateTopic("later", 1, []int32{1, 2, 3})
 		f.scans(3)
 		require.NoError(f, confirm())
 		require.NoError(f, f.Reassign("later", 0, 1, 2, 3))
@@ -323,7 +323,7 @@ var protectRules = map[string]func(f *fixture){
 	"a default that was at its prompt applies to topics created meanwhile": func(f *fixture) {
 		f.scans(3)
 		confirm := f.planSecondObserver()
-		f.CreateTopic("later", 1, 1, 2, 3)
+		f.CreateTopic("later", 1, []int32{1, 2, 3})
 		f.scans(3)
 		require.NoError(f, confirm())
 		f.scans(1)
@@ -335,7 +335,7 @@ var protectRules = map[string]func(f *fixture){
 		require.ErrorContains(f, confirm(), "another client has changed")
 	},
 	"a topic that is deleted after the scan delays no other": func(f *fixture) {
-		f.CreateTopic("brief", 1, 1, 2, 3)
+		f.CreateTopic("brief", 1, []int32{1, 2, 3})
 		var once sync.Once
 		f.Intercept(func(_ int, _ int32, req kmsg.Request) error {
 			if _, assigns := req.(*kmsg.AlterPartitionAssignmentsRequest); !assigns && fakekafka.Mutates(req) {
@@ -347,7 +347,7 @@ var protectRules = map[string]func(f *fixture){
 		f.requireReplicas("new", 4)
 	},
 	"more partitions than one wave": func(f *fixture) {
-		f.CreateTopic("wide", 501, 1, 2, 3)
+		f.CreateTopic("wide", 501, []int32{1, 2, 3})
 		f.scans(5)
 		require.Len(f, f.Partition("wide", 500).Replicas, 4)
 	},
@@ -360,10 +360,10 @@ func TestProtect(t *testing.T) {
 }
 
 func TestProtectDoesNotCountOnSeparateDisks(t *testing.T) {
-	withSpec(t, fakekafka.Spec{Release: "4.1", LogDirs: 2}, func(f *fixture) {
+	withSpec(t, fakekafka.Spec{Version: "4.1", LogDirs: 2}, func(f *fixture) {
 		f.options.Protect = true
 		f.restart()
-		f.CreateTopic("new", 2, 1, 2, 3)
+		f.CreateTopic("new", 2, []int32{1, 2, 3})
 		f.Write("new", 20)
 		m := f.mover()
 		size := m.Client.Disks(f.Context(), m.Before)[1].Logs[kafka.PartitionID{Topic: "new"}]

@@ -50,7 +50,7 @@ type fixture struct {
 }
 
 func withFixture(t *testing.T, version string, test func(f *fixture)) {
-	withSpec(t, fakekafka.Spec{Release: version}, test)
+	withSpec(t, fakekafka.Spec{Version: version}, test)
 }
 
 func withSpec(t *testing.T, spec fakekafka.Spec, test func(f *fixture)) {
@@ -61,7 +61,7 @@ func withSpec(t *testing.T, spec fakekafka.Spec, test func(f *fixture)) {
 		f := &fixture{T: t, Cluster: fakekafka.New(spec), dir: t.TempDir(), journal: &watch.Journal{}}
 		f.options = options
 		f.SetDefault(idsKey, "4,5")
-		f.CreateTopic("orders", 2, 1, 2, 3, 4)
+		f.CreateTopic("orders", 2, []int32{1, 2, 3, 4})
 		f.Write("orders", 3)
 		f.restart()
 		defer func() {
@@ -179,7 +179,7 @@ var rules = map[string]func(f *fixture){
 		require.Equal(f, "started promote promoted started demote demoted promote promoted", f.audited())
 	},
 	"one action per scan": func(f *fixture) {
-		f.CreateTopic("payments", 1, 1, 2, 3, 5)
+		f.CreateTopic("payments", 1, []int32{1, 2, 3, 5})
 		f.failOver()
 		f.scan(0, "")
 		f.scan(time.Hour, "")
@@ -188,7 +188,7 @@ var rules = map[string]func(f *fixture){
 		f.scan(0, "4,5")
 	},
 	"no more observers than needed": func(f *fixture) {
-		f.CreateTopic("payments", 1, 1, 2, 3, 4, 5)
+		f.CreateTopic("payments", 1, []int32{1, 2, 3, 4, 5})
 		f.failOver()
 		f.scan(time.Hour, "5")
 	},
@@ -246,7 +246,7 @@ var rules = map[string]func(f *fixture){
 	},
 	"not where brokers promote": func(f *fixture) {
 		f.SetDefault("observer.promotion", "under-min-isr")
-		f.CreateTopic("manual", 1, 1, 2, 3, 4)
+		f.CreateTopic("manual", 1, []int32{1, 2, 3, 4})
 		f.SetDefault("observer.topic.manual.promotion", "none")
 		before := f.Defaults()
 		f.Kill(1, 2)
@@ -277,7 +277,7 @@ var rules = map[string]func(f *fixture){
 			return strings.Count(f.metrics(), "\nobserver_patch_")
 		}
 		few := count()
-		f.CreateTopic("payments", 100, 1, 2, 3, 5)
+		f.CreateTopic("payments", 100, []int32{1, 2, 3, 5})
 		require.Equal(f, few, count())
 		o := options
 		o.PartitionMetrics = true
@@ -424,7 +424,7 @@ func TestWithoutTheFullPatch(t *testing.T) {
 	for name, minimal := range map[string][]int32{"minimal": {1, 2, 3, 4, 5}, "mixed": {3}} {
 		t.Run(name, func(t *testing.T) {
 			withSpec(t, fakekafka.Spec{Minimal: minimal, ObserverFile: []int32{4, 5}}, func(f *fixture) {
-				f.CreateTopic("unprotected", 1, 1, 2, 3)
+				f.CreateTopic("unprotected", 1, []int32{1, 2, 3})
 				f.options.Protect = true
 				f.options.Rehearse = []string{"d"}
 				f.options.Accept = recovery.AcceptableChecks
@@ -490,7 +490,7 @@ func TestMetricsOfARecovery(t *testing.T) {
 
 func TestPromotionStopsNoOtherTopic(t *testing.T) {
 	withSpec(t, fakekafka.Spec{Racks: []string{"a", "b", "c", "d", "e"}}, func(f *fixture) {
-		f.CreateTopic("logs", 1, 3, 4, 5)
+		f.CreateTopic("logs", 1, []int32{3, 4, 5})
 		f.SetTopicConfig("logs", "min.insync.replicas", "1")
 		f.SetDefault("observer.max.lag.ms", "5000")
 		f.Kill(1, 2, 5)
@@ -510,7 +510,7 @@ func TestTheVerdictOfTheRehearsalIsExported(t *testing.T) {
 		<-time.After(time.Second)
 		require.Contains(f, f.metrics(), "observer_patch_failover_ready 1")
 
-		f.CreateTopic("unobserved", 1, 1, 2, 3)
+		f.CreateTopic("unobserved", 1, []int32{1, 2, 3})
 		<-time.After(time.Minute)
 		require.Contains(f, f.metrics(), "observer_patch_failover_ready 0")
 		require.Contains(f, f.metrics(), `observer_patch_failover_check_passed{check="stranded"} 0`)

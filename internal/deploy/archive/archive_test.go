@@ -49,7 +49,7 @@ func jarFile(t *testing.T, name string, contents hosttest.Contents) entry {
 func stockTar(t *testing.T, extra ...entry) []byte {
 	t.Helper()
 	entries := []entry{file("k/NOTICE", "upstream's notice\n")}
-	for name, contents := range hosttest.Release() {
+	for name, contents := range hosttest.StockJars() {
 		entries = append(entries, jarFile(t, "k/libs/"+name, contents))
 	}
 	var out bytes.Buffer
@@ -95,13 +95,13 @@ func requireRejected(t *testing.T, base []byte, kind errkind.Kind, message strin
 }
 
 func TestBuildReplacesEveryCopy(t *testing.T) {
-	repackaged := hosttest.Release()[hosttest.Core]
-	different := hosttest.Release()[hosttest.Core]
+	repackaged := hosttest.StockJars()[hosttest.Core]
+	different := hosttest.StockJars()[hosttest.Core]
 	repackaged["kafka/"] = ""
 	different["plugin.properties"] = "x"
 	s := newSpec(t, compress(t, stockTar(t,
 		jarFile(t, "k/maven.jar", repackaged), jarFile(t, "k/different.jar", different),
-		jarFile(t, "k/libs/plugin/copy.jar", hosttest.Release()[hosttest.Core]),
+		jarFile(t, "k/libs/plugin/copy.jar", hosttest.StockJars()[hosttest.Core]),
 		link(tar.TypeLink, "k/hard", "k/libs/"+hosttest.Core),
 		link(tar.TypeSymlink, "k/bin/soft", "../libs/"+hosttest.Core))))
 	r, err := archive.Build(t.Context(), s)

@@ -133,7 +133,7 @@ func TestDoctorFindings(t *testing.T) {
 		{
 			name: "manually restored jar",
 			set: []func(*fixture){installed, func(s *fixture) {
-				require.NoError(s.t, hosttest.WriteJar(s.lib(hosttest.Core), hosttest.Release()[hosttest.Core], repackTime))
+				require.NoError(s.t, hosttest.WriteJar(s.lib(hosttest.Core), hosttest.StockJars()[hosttest.Core], repackTime))
 			}},
 			ids:  ids,
 			want: []string{"error half-patched", "error changed-since"},
@@ -141,7 +141,7 @@ func TestDoctorFindings(t *testing.T) {
 		{
 			name: "a second core",
 			set: []func(*fixture){func(s *fixture) {
-				core := hosttest.Release()[hosttest.Core]
+				core := hosttest.StockJars()[hosttest.Core]
 				require.NoError(s.t, hosttest.WriteJar(s.lib("kafka_2.13-4.0.0.jar"), core, repackTime))
 			}},
 			ids:  ids,
@@ -220,7 +220,7 @@ func TestDoctorFindings(t *testing.T) {
 			name: "a link to a second core",
 			set: []func(*fixture){func(s *fixture) {
 				require.NoError(s.t,
-					hosttest.WriteJar(filepath.Join(s.dir, "core.jar"), hosttest.Release()[hosttest.Core], repackTime))
+					hosttest.WriteJar(filepath.Join(s.dir, "core.jar"), hosttest.StockJars()[hosttest.Core], repackTime))
 				require.NoError(s.t, os.Symlink(filepath.Join(s.dir, "core.jar"), s.lib("core.jar")))
 			}},
 			ids:  ids,
@@ -280,7 +280,7 @@ func TestDoctorReportsHandBuiltJars(t *testing.T) {
 		"kafka-clients-4.1.9.jar":          hosttest.Clients,
 	} {
 		s := newFixture(t)
-		contents := hosttest.Release()[original]
+		contents := hosttest.StockJars()[original]
 		require.NoError(t, os.Remove(s.lib(original)))
 		require.NoError(t, hosttest.WriteJar(s.lib(name), contents, repackTime))
 		assert.Empty(t, codes(s.diagnose()), "%s is only repackaged", name)
@@ -293,7 +293,7 @@ func TestDoctorReportsHandBuiltJars(t *testing.T) {
 // patchClients replaces the clients jar with a patched jar, as a bundle with an extra patch would.
 func (s *fixture) patchClients() {
 	s.t.Helper()
-	contents := hosttest.Release()[hosttest.Clients]
+	contents := hosttest.StockJars()[hosttest.Clients]
 	contents[bundle.PropertiesEntry] = "generation=1\nmode=kraft\nrelease=4.1.0\nextra.patches=a.diff,b.diff\n" +
 		"artifacts=kafka,kafka-metadata\n"
 	require.NoError(s.t, hosttest.WriteJar(s.lib(hosttest.Clients), contents, repackTime))
@@ -320,7 +320,7 @@ func TestDoctorReportsStockJarOfAnotherRelease(t *testing.T) {
 	const older = "kafka-metadata-4.0.0.jar"
 	for _, name := range []string{older, "metadata.jar"} {
 		s := newFixture(t)
-		contents := hosttest.Release()[hosttest.Metadata]
+		contents := hosttest.StockJars()[hosttest.Metadata]
 		contents["Older.class"] = "x"
 		require.NoError(t, os.Remove(s.lib(hosttest.Metadata)))
 		require.NoError(t, hosttest.WriteJar(s.lib(name), contents, repackTime))
@@ -357,7 +357,7 @@ func TestJarsBuiltElsewhere(t *testing.T) {
 	s := newFixture(t)
 	const marker = "generation=2\nmode=kraft\nrelease=4.1.0\nbuilt=elsewhere\nartifacts=kafka,kafka-clients\n"
 	build := func(stock, name string) {
-		contents := hosttest.Release()[stock]
+		contents := hosttest.StockJars()[stock]
 		contents[bundle.PropertiesEntry] = marker
 		require.NoError(t, os.Remove(s.lib(stock)))
 		require.NoError(t, hosttest.WriteJar(s.lib(name), contents, repackTime))

@@ -222,7 +222,7 @@ func TestInstallRefusals(t *testing.T) {
 	type change map[string]string // content by entry; "" deletes the entry
 	with := func(jar string, c change) func(*fixture) {
 		return func(s *fixture) {
-			entries := hosttest.Release()[jar]
+			entries := hosttest.StockJars()[jar]
 			for name, text := range c {
 				entries[name] = text
 				if text == "" {

@@ -22,7 +22,7 @@ func TestAnotherCompileIsStock(t *testing.T) {
 		t.Run(strings.ReplaceAll(class, "/", "."), func(t *testing.T) {
 			with := func(methods ...string) *fixture {
 				s := newFixture(t)
-				core := hosttest.Release()[hosttest.Core]
+				core := hosttest.StockJars()[hosttest.Core]
 				core[class+".class"] = hosttest.Class(class, methods...)
 				require.NoError(t, hosttest.WriteJar(s.lib(hosttest.Core), core, repackTime))
 				return s
@@ -42,7 +42,7 @@ func TestAnotherCompileIsStock(t *testing.T) {
 func TestDoctorDoesNotParsePublishedFiles(t *testing.T) {
 	s := newFixture(t)
 	stock := host.Stock{}
-	for name := range hosttest.Release() {
+	for name := range hosttest.StockJars() {
 		content, err := os.ReadFile(s.lib(name))
 		require.NoError(t, err)
 		stock[name] = host.StockJar{File: fmt.Sprintf("%x", sha256.Sum256(content)), Classes: "of " + name}

@@ -370,7 +370,7 @@ func TestAttachmentSubjects(t *testing.T) {
 
 func TestBuildRefusesIncompatibleBase(t *testing.T) {
 	changed := newBundle(t)
-	other := hosttest.Release()[hosttest.Core]
+	other := hosttest.StockJars()[hosttest.Core]
 	other["kafka/Kafka.class"] = "another build"
 	copied := func(name string) func(*testing.T, []file) []file {
 		return func(t *testing.T, f []file) []file {
@@ -467,7 +467,7 @@ func repackJar(t *testing.T, entries hosttest.Contents) []byte {
 
 func TestBuildAcceptsRepackagedJar(t *testing.T) {
 	files := stockFiles(t, "l")
-	jar(t, files, hosttest.Core).content = repackJar(t, hosttest.Release()[hosttest.Core])
+	jar(t, files, hosttest.Core).content = repackJar(t, hosttest.StockJars()[hosttest.Core])
 	_, err := makeImage(t, baseWith(t, files), newBundle(t))
 	require.NoError(t, err)
 }

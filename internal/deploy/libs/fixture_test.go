@@ -46,7 +46,7 @@ func merged(parts ...hosttest.Contents) hosttest.Contents {
 
 // newBase returns a base with an unpatched Kafka home in the directory k, and the given additional entries.
 func newBase(t *testing.T, entries ...entry) libs.Base {
-	for name, contents := range hosttest.Release() {
+	for name, contents := range hosttest.StockJars() {
 		entries = append(entries, jarFile(t, "k/libs/"+name, contents))
 	}
 

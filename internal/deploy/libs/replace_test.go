@@ -48,7 +48,7 @@ func TestPlanRefusesLibraries(t *testing.T) {
 		},
 		{
 			name:         "it would undo the patch",
-			replacements: jars{"core.jar": hosttest.Release()[hosttest.Core]},
+			replacements: jars{"core.jar": hosttest.StockJars()[hosttest.Core]},
 			kind:         errkind.Refused,
 			want:         "part of Kafka",
 		},

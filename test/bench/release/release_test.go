@@ -1,4 +1,5 @@
-// Package release measures what a recipe costs in a week without a change, and in a week with a new base image.
+// Package release measures how long 'observer-patch release' takes if nothing has changed, and if only the base image
+// has changed.
 package release
 
 import (
@@ -28,7 +29,7 @@ import (
 
 const pairs = 5
 
-// BenchmarkRelease reports medians. The base has the published jars, and the registry runs on this machine.
+// BenchmarkRelease reports median times. The base image contains the published jars, and the registry runs locally.
 func BenchmarkRelease(b *testing.B) {
 	server := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
 	defer server.Close()
@@ -42,7 +43,7 @@ func BenchmarkRelease(b *testing.B) {
 		return time.Since(start).Seconds()
 	}
 
-	stock := registrytest.Image(b, registrytest.StockFiles(b, framework.Stock(b, framework.Release).Stock))
+	stock := registrytest.Image(b, registrytest.StockFiles(b, framework.Stock(b, framework.Version).Stock))
 	pushBase := func(revision string) {
 		changed, err := mutate.Config(stock, v1.Config{Env: []string{"REVISION=" + revision}})
 		require.NoError(b, err)
@@ -50,7 +51,7 @@ func BenchmarkRelease(b *testing.B) {
 	}
 
 	text := fmt.Sprintf("kafka: %s\ngradle: false\nimage: {base: %q, push: %q}\n",
-		framework.Release, base, result)
+		framework.Version, base, result)
 	b.Chdir(filepath.Dir(clitest.TempFile(b, "observer-patch.yaml", text)))
 	framework.Exec(b, "ssh-keygen", "-t", "ecdsa", "-N", "", "-f", "key")
 	pushBase("first")
@@ -61,7 +62,7 @@ func BenchmarkRelease(b *testing.B) {
 		pushBase(fmt.Sprint("image-", i))
 		alone := seconds("image", "dist/observer-patch", "--base", base, "--push", result)
 
-		// Without a JDK, a release that compiles fails.
+		// Pass an empty JDK directory, so that the command fails if it tries to compile.
 		pushBase(fmt.Sprint("release-", i))
 		updated = append(updated, seconds("release", "--sign", "key", "--update", "--jdk", b.TempDir()))
 		ratios = append(ratios, updated[i]/alone)
@@ -74,7 +75,8 @@ func BenchmarkRelease(b *testing.B) {
 	b.ReportMetric(median(ratios), "new-base/image")
 }
 
-// BenchmarkCompilersOnce is the least that a build can take: it compiles the patched files, and proves nothing.
+// BenchmarkCompilersOnce measures a lower bound for the build time. It compiles the patched files without verifying
+// them.
 func BenchmarkCompilersOnce(b *testing.B) {
 	env := cmdutil.NewEnv(&cli.Env{Err: io.Discard, Log: slog.New(slog.DiscardHandler)})
 	for b.Loop() {

@@ -1,3 +1,5 @@
+// This benchmark compares the producer throughput of patched and unpatched (stock) brokers in the same cluster.
+
 package throughput
 
 import (
@@ -40,8 +42,8 @@ const (
 // groups splits the brokers. In each series one group is patched and the other is stock.
 var groups = [][]int32{{1, 2, 3}, {4, 5, 6}}
 
-// Interleaving patched and stock brokers cancels out machine noise. Each series starts new JVMs, because performance
-// varies between launches. With -update, the result is stored in evidence/.
+// TestProducerThroughput alternates between patched and stock brokers to cancel out machine noise. Each series starts
+// new JVMs, because performance varies between launches. With -update, the result is stored in evidence/.
 func TestProducerThroughput(t *testing.T) {
 	tier.Benchmark(t, *series > 0)
 	commit, err := worktree.ReadCommit(framework.RepositoryPath(t, "."))
@@ -49,7 +51,7 @@ func TestProducerThroughput(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, commit.RequireClean())
 	}
-	kafka := framework.Patched(t, framework.Release).Distribution
+	kafka := framework.Patched(t, framework.Version).Distribution
 	digests, err := lab.Digests(kafka)
 	require.NoError(t, err)
 	require.NoError(t, idle.Wait(t.Context(), slog.New(slog.NewTextHandler(t.Output(), nil))))
@@ -72,7 +74,7 @@ func TestProducerThroughput(t *testing.T) {
 			continue // variance needs two pairs
 		}
 		record := evidence.Throughput{
-			Patch:    evidence.Patch{Release: framework.Release, Jars: digests},
+			Patch:    evidence.Patch{Release: framework.Version, Jars: digests},
 			Origin:   evidence.NewOrigin(commit),
 			CPUs:     runtime.NumCPU(),
 			Restarts: n + 1,
@@ -103,7 +105,7 @@ func (r *result) measure(t *testing.T, c *localkafka.Cluster, producers []*kgo.C
 	stop := startProfiler(t, c, slices.Concat(groups...)) // equal overhead for both groups
 	speeds := runInterleaved(t, producers)
 	printed := stop(groups[patched])
-	diffFile := filepath.Join(framework.Bundle(t, framework.Release), "observer-patch.diff")
+	diffFile := filepath.Join(framework.Bundle(t, framework.Version), "observer-patch.diff")
 	countSamples(&r.profile, printed, patchedLines(t, diffFile))
 	r.patched = append(r.patched, speeds[patched])
 	r.stock = append(r.stock, speeds[1-patched])
@@ -137,7 +139,7 @@ func start(t *testing.T, kafka localkafka.Distribution, patched []int32) framewo
 	}
 	f := framework.Start(t, localkafka.Spec{
 		Brokers: observer,
-		// Naming the class path keeps out the class data archive, from which only one group would profit.
+		// An explicit class path disables the class data archive, which would benefit only one of the groups.
 		Classpath: kafka.Patched,
 		NodeJars:  stock,
 		// Logs are on tmpfs, so keep segments small and retention short.

@@ -15,7 +15,7 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// TestInspect checks what kafka.Client.Inspect assumes about the protocol. Broker 2 is the observer.
+// TestInspect verifies that real brokers respond as kafka.Client.Inspect assumes. Broker 2 is the observer.
 func TestInspect(t *testing.T) {
 	tier.Shard(t, "broker")
 	f := start(t, localkafka.Spec{
@@ -48,7 +48,7 @@ func TestInspect(t *testing.T) {
 		topic, log, _ := inspect(f, "idle")
 		assert.Equal(f, []kafka.EpochEnd{{Epoch: 0, End: framework.Written}}, log.Epochs)
 		assert.NotZero(f, log.LastTime)
-		assert.Equal(f, strings.HasPrefix(framework.Release, "3.6."), topic.StrictMinISR)
+		assert.Equal(f, strings.HasPrefix(framework.Version, "3.6."), topic.StrictMinISR)
 	})
 	f.Subtest("Expired", func(f framework.Fixture) {
 		f.Await("the empty log has its epoch", func(t *assert.CollectT) {

@@ -14,17 +14,18 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// TestRollingUpgradeThroughTheProfiles goes from stock to minimal to full and back, under traffic. It uses only the
-// observer.ids file and Kafka's own requests.
+// TestRollingUpgradeThroughTheProfiles upgrades a cluster under load from unpatched jars to the minimal profile of the
+// patch, then to the full profile, and back. No record may be lost, and the observer must stay out of the ISR on
+// patched jars. The test uses only the observer.ids file and Kafka's own requests.
 func TestRollingUpgradeThroughTheProfiles(t *testing.T) {
 	tier.Shard(t, "broker")
-	t.Run("kraft", func(t *testing.T) { rollThroughProfiles(t, framework.Release, release.KRaft) })
-	t.Run("zk", func(t *testing.T) { rollThroughProfiles(t, framework.MinimalZooKeeperRelease, release.ZK) })
+	t.Run("kraft", func(t *testing.T) { rollThroughProfiles(t, framework.Version, release.KRaft) })
+	t.Run("zk", func(t *testing.T) { rollThroughProfiles(t, framework.MinimalZooKeeperModeVersion, release.ZK) })
 }
 
 func rollThroughProfiles(t *testing.T, version string, mode release.Mode) {
 	const observer = int32(3)
-	f := framework.StartRelease(t, version, localkafka.Spec{
+	f := framework.StartVersion(t, version, localkafka.Spec{
 		Mode:      mode,
 		Brokers:   3,
 		Classpath: framework.Stock(t, version).Stock,

@@ -1,4 +1,5 @@
-// Package deploy tests the way from a Kafka tag to a running broker: apply with real Gradle, install and tarball.
+// Package deploy tests the commands that turn a Kafka tag into a running patched broker: apply (with real Gradle),
+// install, tarball and release.
 package deploy
 
 import (
@@ -23,7 +24,7 @@ import (
 
 // TestApplyFromGit runs the whole pipeline with real Gradle, on a repository made from Maven's sources.
 func TestApplyFromGit(t *testing.T) {
-	version := framework.Release
+	version := framework.Version
 	out := t.TempDir()
 	repo := clitest.Unpatched(t, version)
 	commit := clitest.Repository(t, repo, version)
@@ -50,14 +51,14 @@ func TestApplyFromGit(t *testing.T) {
 	assert.Equal(t, compile.GeneratedBuild, recorded.Gradle.Build)
 	assert.Contains(t, string(log), "Gradle "+recorded.Gradle.Version+"\n")
 
-	// outputs.lock may have the present patch only for another JDK.
+	// outputs.lock may list the jars of the current patch only for a different JDK.
 	current, err := evidence.ReadCurrent(observerpatch.Data())
 	require.NoError(t, err)
 	if current.Locks(filepath.Base(dir), maventest.JDK(t).Major) {
 		assert.NotContains(t, screen, "unlocked", "the jars are those that --no-gradle recorded in outputs.lock")
 	}
 
-	// The other suites run the jars of --no-gradle, so what they show holds for those of 'apply'.
+	// The other tests use jars built with --no-gradle. Their results apply to Gradle's jars only if both are identical.
 	for _, jar := range framework.Patched(t, version).PatchedJars() {
 		assert.True(t, clitest.ReadFile(t, jar) == clitest.ReadFile(t, dir, filepath.Base(jar)), "%s differs", jar)
 	}

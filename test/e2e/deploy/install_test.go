@@ -1,3 +1,6 @@
+// This test runs 'observer-patch install' on an unpatched Kafka installation, and checks that the broker then applies
+// the observer configuration.
+
 package deploy
 
 import (
@@ -25,12 +28,12 @@ const patchedLine = "Applying observer configuration "
 // broker reads the observers from the metadata log.
 func TestInstall(t *testing.T) {
 	tier.Shard(t, "deploy")
-	bundle := framework.Bundle(t, framework.Release)
+	bundle := framework.Bundle(t, framework.Version)
 	home := filepath.Join(t.TempDir(), "kafka")
 	libs := filepath.Join(home, "libs")
 	f := framework.Start(t, localkafka.Spec{
 		Brokers:   1,
-		Classpath: framework.CopyStockJars(t, framework.Release, libs),
+		Classpath: framework.CopyStockJars(t, framework.Version, libs),
 		NodeJars:  map[int32]string{localkafka.FirstController: framework.StockJars},
 	})
 	stock := digests(t, libs)
@@ -86,7 +89,7 @@ type doctorReport struct {
 	Installation string
 }
 
-// doctor requires a healthy home.
+// doctor runs 'observer-patch doctor' on a Kafka installation, requires that it succeeds, and returns its report.
 func doctor(t *testing.T, home string) doctorReport {
 	t.Helper()
 	var s doctorReport

@@ -1,3 +1,6 @@
+// This test builds and installs the minimal profile of the patch. It checks that the provenance, the NOTICE file and
+// 'doctor' all state the profile, and that 'verify' accepts the installation.
+
 package deploy
 
 import (
@@ -19,14 +22,14 @@ import (
 
 func TestMinimalBundleIsNamedAndVerified(t *testing.T) {
 	tier.Shard(t, "deploy")
-	dir := framework.BundleWith(t, framework.Release, release.Minimal)
+	dir := framework.BundleWith(t, framework.Version, release.Minimal)
 	opened, err := bundle.Open(dir)
 	require.NoError(t, err)
 	assert.Equal(t, "minimal", opened.Statement.Predicate.BuildDefinition.External.Profile)
 	assert.Contains(t, clitest.ReadFile(t, dir, bundle.NoticeFile), "minimal profile")
 
 	home := filepath.Join(t.TempDir(), "kafka")
-	framework.CopyStockJars(t, framework.Release, filepath.Join(home, "libs"))
+	framework.CopyStockJars(t, framework.Version, filepath.Join(home, "libs"))
 	clitest.MustRun(t, "install", dir, "--kafka-home", home)
 
 	t.Setenv(host.IDsFileVariable, filepath.Join(t.TempDir(), "observer.ids"))

@@ -1,3 +1,6 @@
+// These tests run 'observer-patch release' against an in-process registry. They check that an unchanged image is pushed
+// only once, and that the command does not sign or publish anything that an attacker has modified.
+
 package deploy
 
 import (
@@ -32,7 +35,7 @@ const (
 	jarsDir  = "dist/observer-patch"
 )
 
-// project is a recipe in the working directory, and a registry in this process.
+// project consists of a recipe (the file that describes a build) in the working directory, and an in-process registry.
 type project struct {
 	repository string
 	image      string
@@ -43,8 +46,8 @@ type project struct {
 }
 
 func newProject(t *testing.T) *project {
-	jars := framework.Bundle(t, framework.Release)
-	p := &project{stock: registrytest.Image(t, registrytest.StockFiles(t, framework.Stock(t, framework.Release).Stock))}
+	jars := framework.Bundle(t, framework.Version)
+	p := &project{stock: registrytest.Image(t, registrytest.StockFiles(t, framework.Stock(t, framework.Version).Stock))}
 
 	handler := registry.New(registry.Logger(log.New(io.Discard, "", 0)))
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -62,7 +65,7 @@ func newProject(t *testing.T) *project {
 
 	t.Chdir(t.TempDir())
 	const text = "kafka: %s\ngradle: false\nimage: {base: %q, push: %q}\n"
-	require.NoError(t, os.WriteFile(recipe.DefaultFile, fmt.Appendf(nil, text, framework.Release, p.base, p.image), 0o644))
+	require.NoError(t, os.WriteFile(recipe.DefaultFile, fmt.Appendf(nil, text, framework.Version, p.base, p.image), 0o644))
 	framework.Exec(t, "ssh-keygen", "-t", "ecdsa", "-N", "", "-f", "key")
 
 	// This machine has built these jars for the other tests, so the release need not compile them again.
@@ -88,7 +91,8 @@ func mustRelease(t *testing.T, flags ...string) (result recipe.Result) {
 	return result
 }
 
-// requireRefusal requires that a command fails, names the culprit, and pushes, signs and rewrites nothing.
+// requireRefusal requires that a command fails with a message that contains culprit, and that it does not push, sign or
+// rewrite anything.
 func (p *project) requireRefusal(t *testing.T, culprit string, args ...string) {
 	t.Helper()
 	files := digests(t, ".")
@@ -136,7 +140,7 @@ func TestReleaseIsPushedOnce(t *testing.T) {
 	require.Equal(t, uploads, p.uploads.Load())
 }
 
-// TestReleaseUnderAttack plays somebody who can write to the registry, the lock and the output directory.
+// TestReleaseUnderAttack simulates an attacker who can write to the registry, the lock file and the output directory.
 func TestReleaseUnderAttack(t *testing.T) {
 	tier.Shard(t, "deploy")
 	p := newProject(t)
@@ -175,14 +179,14 @@ func TestReleaseUnderAttack(t *testing.T) {
 		require.NoError(t, err, "the forgery is consistent")
 
 		noJDK := t.TempDir()
-		p.requireRefusal(t, noJDK, "release", "--jdk", noJDK) // it has to compile
+		p.requireRefusal(t, noJDK, "release", "--jdk", noJDK) // the missing JDK shows that it tries to compile
 	})
 
 	t.Run("a base with another jar of Kafka", func(t *testing.T) {
 		const libs = "opt/kafka/libs/"
-		raft := "kafka-raft-" + framework.Release + ".jar"
-		files := registrytest.StockFiles(t, framework.Stock(t, framework.Release).Stock)
-		other := files[libs+"kafka-storage-api-"+framework.Release+".jar"]
+		raft := "kafka-raft-" + framework.Version + ".jar"
+		files := registrytest.StockFiles(t, framework.Stock(t, framework.Version).Stock)
+		other := files[libs+"kafka-storage-api-"+framework.Version+".jar"]
 		require.NoError(t, crane.Push(registrytest.WithLayer(t, p.stock, map[string][]byte{libs + raft: other}), p.base))
 
 		p.requireRefusal(t, raft, "release", "--update")

@@ -23,16 +23,16 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// TestTarball patches a distribution assembled from the published jars, extracts it with tar, and starts a broker
-// from its jars and launcher. lz4-java is replaced by that of another group, and the broker compresses with it.
+// TestTarball patches a distribution assembled from the published jars, extracts it with tar, and starts a broker from
+// it. It also replaces lz4-java with an artifact from another Maven group, and checks that the broker uses it.
 func TestTarball(t *testing.T) {
 	tier.Shard(t, "deploy")
-	bundle := framework.Bundle(t, framework.Release)
+	bundle := framework.Bundle(t, framework.Version)
 	home := t.TempDir()
 	t.Chdir(t.TempDir())
-	name := "kafka_2.13-" + framework.Release
-	stock := framework.CopyStockJars(t, framework.Release, filepath.Join(name, "libs"))
-	launcher := fmt.Sprintf("#!/bin/sh\nexec '%s' \"$@\"\n", framework.Stock(t, framework.Release).JDK.Tool("java"))
+	name := "kafka_2.13-" + framework.Version
+	stock := framework.CopyStockJars(t, framework.Version, filepath.Join(name, "libs"))
+	launcher := fmt.Sprintf("#!/bin/sh\nexec '%s' \"$@\"\n", framework.Stock(t, framework.Version).JDK.Tool("java"))
 	require.NoError(t, os.WriteFile(filepath.Join(name, "launch"), []byte(launcher), 0o755))
 	framework.Exec(t, "tar", "-czf", "stock.tgz", name)
 
@@ -70,7 +70,8 @@ func TestTarball(t *testing.T) {
 	t.Run("the SBOM agrees with syft", func(t *testing.T) { requireSyftAgrees(t, home) })
 }
 
-// requireVerified checks patched.tgz, which is extracted to home, and copies with another JDK record or client jar.
+// requireVerified runs 'verify' on patched.tgz, which is extracted to home. It also runs it on copies in which the
+// recorded JDK or the client jar was changed.
 func requireVerified(t *testing.T, home string) {
 	var result struct{ Unverified []string }
 	verified := clitest.Run(t, "verify", "patched.tgz", "-o", "json")
@@ -95,7 +96,7 @@ func requireVerified(t *testing.T, home string) {
 
 	other, err := filepath.Glob("forged/libs/lz4-java-*.jar")
 	require.NoError(t, err)
-	require.NoError(t, os.Rename(other[0], "forged/libs/kafka-clients-"+framework.Release+".jar"))
+	require.NoError(t, os.Rename(other[0], "forged/libs/kafka-clients-"+framework.Version+".jar"))
 	framework.Exec(t, "tar", "-czf", "forged.tgz", "forged")
 
 	for _, tarball := range []string{"stock.tgz", "forged.tgz"} {

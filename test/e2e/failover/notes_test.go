@@ -16,12 +16,13 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// TestTheLargestNotes requires that Kafka stores a note within 2 % of what [kafka.Observers.CheckCapacity] allows.
+// TestTheLargestNotes checks the size limit for notes, the state that observerctl stores in the cluster's dynamic
+// configuration. Real brokers must accept a note within 2% of the largest that [kafka.Observers.CheckCapacity] allows.
 func TestTheLargestNotes(t *testing.T) {
 	tier.Shard(t, "failover")
 	for mode, tooLarge := range map[release.Mode]int{release.KRaft: 6_200_000, release.ZK: 780_000} {
 		t.Run(string(mode), func(t *testing.T) {
-			f := framework.StartRelease(t, framework.ReleaseFor(mode), localkafka.Spec{Mode: mode, Brokers: 1})
+			f := framework.StartVersion(t, framework.VersionFor(mode), localkafka.Spec{Mode: mode, Brokers: 1})
 			client, err := kafka.Connect(kafka.Settings{Bootstrap: []string{f.Bootstrap()}, Timeouts: kafkatest.Patient}, nil)
 			require.NoError(t, err)
 			defer client.Close()

@@ -1,3 +1,6 @@
+// This test interrupts a failover just before its elections, and restarts the old leader with an empty disk. The
+// observer must keep its log, and the failover must refuse to continue until the empty broker is stopped again.
+
 package failover
 
 import (
@@ -18,7 +21,7 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// interrupter is an operator who ends a failover between the change of roles and the elections.
+// interrupter cancels a failover after it has changed the observer list, but before it elects leaders.
 type interrupter struct{ cancel func() }
 
 func (interrupter) Notify(recovery.Event) {}
@@ -37,7 +40,7 @@ func (i interrupter) Runner() *operate.Runner {
 func TestOldLeaderReturnsEmptyDuringAFailover(t *testing.T) {
 	tier.Shard(t, "failover")
 	spec := localkafka.Spec{Mode: release.KRaft, Brokers: 2, Racks: map[int32]string{1: "east", 2: "west"}}
-	f := framework.StartRelease(t, framework.ReleaseFor(release.KRaft), spec)
+	f := framework.StartVersion(t, framework.VersionFor(release.KRaft), spec)
 	t.Chdir(t.TempDir())
 	f.Set("observer.racks", "west")
 	f.Create("orders", []int32{1, 2}, "min.insync.replicas=1")

@@ -27,7 +27,8 @@ var (
 	internalTopics = []string{"__consumer_offsets", "__transaction_state"}
 )
 
-// sites is a cluster with full replicas in east, behind a link, and with observers and the controller in west.
+// sites is the cluster for the tests of this package. The full replicas are in east, which can be cut off from the
+// network. The observers and the controller are in west.
 type sites struct {
 	framework.Fixture
 	// inEast and inWest are the applications of each site.
@@ -35,19 +36,20 @@ type sites struct {
 	inWest *applications
 }
 
-// startSites defaults to KRaft, and to the release of the mode. With KRaft, leaders have a lease.
+// startSites starts the cluster. An empty mode selects KRaft, and an empty version selects the default Kafka version
+// for the mode. With KRaft, observer.lease.ms is set, so an isolated leader stops accepting writes.
 func startSites(t *testing.T, mode release.Mode, version string) sites {
 	tier.Full(t)
 	tier.Requires(t, localkafka.CanLink())
 	mode = cmp.Or(mode, release.KRaft)
-	version = cmp.Or(version, framework.ReleaseFor(mode))
+	version = cmp.Or(version, framework.VersionFor(mode))
 	spec := localkafka.Spec{
 		Mode:    mode,
 		Brokers: 4,
 		Racks:   map[int32]string{1: "east", 2: "east", 3: "west", 4: "west"},
 		Linked:  east,
 		Properties: map[string]string{
-			// Kafka would move leadership back at once, if it were allowed to.
+			// Make Kafka move leadership back to the preferred replica as soon as it is eligible.
 			"auto.leader.rebalance.enable":            "true",
 			"leader.imbalance.check.interval.seconds": "1",
 			"replication.quota.window.size.seconds":   "3600", // see ExhaustQuota
@@ -57,7 +59,7 @@ func startSites(t *testing.T, mode release.Mode, version string) sites {
 	if mode == release.ZK {
 		spec.First = 4 // the controller
 	}
-	s := sites{Fixture: framework.StartRelease(t, version, spec)}
+	s := sites{Fixture: framework.StartVersion(t, version, spec)}
 	s.inEast = startApplications(s.Fixture, version, "east", 1)
 	s.inWest = startApplications(s.Fixture, version, "west", 3)
 	t.Chdir(t.TempDir()) // for exports
@@ -77,8 +79,8 @@ func startSites(t *testing.T, mode release.Mode, version string) sites {
 	return s
 }
 
-// stopReplication keeps the data topics from reaching west. A throttle spares a follower that is caught up, but a new
-// leader epoch makes it forget that.
+// stopReplication throttles the data topics so that they no longer reach west. Kafka does not throttle a follower that
+// is caught up, so the function also moves the leaders, which resets that state.
 func (s sites) stopReplication() {
 	s.Helper()
 	s.ConfigureTopics(kafka.ThrottledReplicas, "0:3,0:4", dataTopics...)
@@ -95,7 +97,7 @@ func (s sites) resumeReplication() {
 	s.ConfigureTopics(kafka.ThrottledReplicas, "", dataTopics...)
 }
 
-// awaitReplicated waits until the observers have what broker 1 has of the topics' first partitions.
+// awaitReplicated waits until the observers have caught up with broker 1 on the first partition of each topic.
 func (s sites) awaitReplicated(topics ...string) {
 	s.Helper()
 	for _, topic := range topics {
@@ -139,7 +141,7 @@ func (s sites) requireNoReusedOffsets(topic string) {
 	})
 }
 
-// requireMinISR requires the value with which all topics began.
+// requireMinISR requires that min.insync.replicas of all topics has its original value.
 func (s sites) requireMinISR() {
 	s.Helper()
 	described, err := s.Admin.DescribeTopicConfigs(s.Context(), slices.Concat(dataTopics, internalTopics)...)

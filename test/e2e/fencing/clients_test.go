@@ -27,7 +27,8 @@ import (
 
 const orders = "orders"
 
-// TestClientsLeaveAFencedSite runs clients with default settings that reach both sites. 'make bench' prints its table.
+// TestClientsLeaveAFencedSite isolates east from the other nodes, but not from the clients, and fails over to west.
+// Clients with default settings must move to west on their own. 'make bench' prints how long each client took.
 func TestClientsLeaveAFencedSite(t *testing.T) {
 	tier.Shard(t, "fencing")
 	tier.Program(t, "kcat")
@@ -38,7 +39,7 @@ func TestClientsLeaveAFencedSite(t *testing.T) {
 	clients := s.startClients()
 	s.awaitWorking(clients, "healthy", 1)
 
-	// An outage of the controllers alone must not drive anybody away.
+	// Clients must keep working while only the controller is down.
 	s.Kill(localkafka.FirstController)
 	probe := s.ProbeWrites(1, orders)
 	s.AwaitAnswer(probe, time.Now().Add(10*time.Second), nil)
@@ -61,7 +62,7 @@ func TestClientsLeaveAFencedSite(t *testing.T) {
 	}
 	t.Logf("\n%s", table)
 
-	// Without west, the tool has only the isolated brokers to ask.
+	// With west down, status must detect the expired leases from the isolated brokers alone.
 	s.Kill(3, 4)
 	var diagnosis status.Report
 	s.CommandJSON(s, &diagnosis, "status", "--command-config", s.File("client.properties", "client.id=on-call"))
@@ -71,7 +72,7 @@ func TestClientsLeaveAFencedSite(t *testing.T) {
 type clients struct {
 	// producers use their names as keys.
 	producers []string
-	// consumers has, by name, the file with the keys that each has read.
+	// consumers maps each consumer's name to the file that lists the keys it has read.
 	consumers map[string]string
 }
 
@@ -79,7 +80,7 @@ type clients struct {
 func (s sites) startClients() clients {
 	c := clients{consumers: map[string]string{}}
 	java := []string{framework.RepositoryPath(s, "test/e2e/fencing/testdata/Clients.java"), s.Bootstrap(), orders}
-	version := framework.ReleaseFor(release.KRaft)
+	version := framework.VersionFor(release.KRaft)
 
 	for i, acks := range []string{"all", "all", "all", "1"} {
 		name := fmt.Sprintf("producer-%d-acks-%s", i, acks)
@@ -113,8 +114,8 @@ func (s sites) startClients() clients {
 	return c
 }
 
-// awaitWorking waits until every client uses the leader that a broker names, and returns how long each has taken. A
-// producer has then written a new record there, and a consumer has read a new record whose key is the phase.
+// awaitWorking waits until every client uses the leader in broker's metadata, and returns how long each client took.
+// Each producer must write a new record to that leader, and each consumer must read a new record whose key is phase.
 func (s sites) awaitWorking(c clients, phase string, broker int32) map[string]time.Duration {
 	s.Helper()
 	began := time.Now()

@@ -1,3 +1,5 @@
+// This file runs consumers from several client libraries, so that the tests can check how each handles an offset gap.
+
 package gap
 
 import (
@@ -74,7 +76,7 @@ func franzGo(f framework.Fixture, topic string, offset int64) reader {
 func java(f framework.Fixture, topic, start string) reader {
 	log := f.File(fmt.Sprintf("reader-%s-%s.log", topic, start), "")
 	source := framework.RepositoryPath(f, "test/e2e/gap/testdata/Reader.java")
-	kill, err := f.Cluster.StartClient(log, framework.Stock(f, framework.Release).Stock,
+	kill, err := f.Cluster.StartClient(log, framework.Stock(f, framework.Version).Stock,
 		source, f.Bootstrap(), topic, start)
 	require.NoError(f, err)
 

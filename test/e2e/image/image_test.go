@@ -1,4 +1,5 @@
-// Package image starts patched images in real containers, and reads them with other people's tools.
+// Package image checks that patched images start in real containers, and that third-party tools such as crane, cosign
+// and trivy can read them.
 package image
 
 import (
@@ -21,21 +22,21 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// Runs the documentation's examples verbatim, each against the image layout it describes.
+// TestPatchedImageRuns runs the documentation's examples verbatim, each on the kind of base image that it describes.
 func TestPatchedImageRuns(t *testing.T) {
 	tier.Shard(t, "images")
 	requireContainers(t)
-	base := kafkaBase(t, framework.Release, runtime.GOARCH)
+	base := kafkaBase(t, framework.Version, runtime.GOARCH)
 	registry := startRegistry(t)
 
 	t.Run("upstream's layout", func(t *testing.T) {
-		push(t, base, registry+"/apache/kafka:"+framework.Release)
-		require.Contains(t, runDocExample(t, registry, "how-to/image.md", "Try it on your machine"),
+		push(t, base, registry+"/apache/kafka:"+framework.Version)
+		require.Contains(t, runDocExample(t, registry, "ship/image.md", "Try it on your machine"),
 			"Next: podman load -i kafka.tar")
 		const home = "/opt/kafka"
 		isArchive := func(line string) bool { return strings.HasPrefix(line, home+"/kafka.jsa ") }
 		require.True(t, slices.ContainsFunc(files(t, base, home), isArchive), "the base has a class data archive")
-		name := "localhost/kafka-observer:" + framework.Release
+		name := "localhost/kafka-observer:" + framework.Version
 		requirePatched(t, base, name, home)
 		b := start(t, name)
 		b.requireRecompression(t)
@@ -43,11 +44,11 @@ func TestPatchedImageRuns(t *testing.T) {
 	})
 
 	t.Run("a directory below opt", func(t *testing.T) {
-		home := "/opt/kafka_2.13-" + framework.Release
-		mine := derive(t, base, "localhost/my-kafka:"+framework.Release,
+		home := "/opt/kafka_2.13-" + framework.Version
+		mine := derive(t, base, "localhost/my-kafka:"+framework.Version,
 			"USER root\nRUN mv /opt/kafka "+home+"\nUSER appuser\n")
-		runDocExample(t, registry, "how-to/image.md", "An image of your own")
-		requirePatched(t, mine, "localhost/kafka-observer:"+framework.Release, home)
+		runDocExample(t, registry, "ship/image.md", "An image of your own")
+		requirePatched(t, mine, "localhost/kafka-observer:"+framework.Version, home)
 	})
 
 	// In Strimzi's layout the home is read-only, and Cruise Control ships Kafka jars too.
@@ -55,10 +56,10 @@ func TestPatchedImageRuns(t *testing.T) {
 		strimzi := derive(t, base, "localhost/observer-patch-test/strimzi", "USER root\nRUN chown root:root /opt/kafka "+
 			"/opt/kafka/libs && mkdir -p /opt/cruise-control/libs && cp /opt/kafka/libs/kafka*.jar "+
 			"/opt/cruise-control/libs\nUSER 1001\n")
-		push(t, strimzi, registry+"/strimzi/kafka:1.2.0-kafka-"+framework.Release)
-		out := runDocExample(t, registry, "how-to/kubernetes.md", "Strimzi")
+		push(t, strimzi, registry+"/strimzi/kafka:1.2.0-kafka-"+framework.Version)
+		out := runDocExample(t, registry, "ship/kubernetes.md", "Strimzi")
 		require.Contains(t, out, "unchanged  /opt/cruise-control/libs")
-		name := registry + "/strimzi-kafka:" + framework.Release + "-observer"
+		name := registry + "/strimzi-kafka:" + framework.Version + "-observer"
 		run(t, "podman", "pull", "--tls-verify=false", name)
 		requirePatched(t, strimzi, name, "/opt/kafka")
 		run(t, "podman", "run", "--rm", "--pull=never", name, "observerctl", "--version")
@@ -68,13 +69,13 @@ func TestPatchedImageRuns(t *testing.T) {
 		const name = "localhost/observer-patch-test/containerfile"
 		run(t, "podman", "build", "--network=host", "--pull=false",
 			"-f", framework.RepositoryPath(t, "ci/Containerfile"), "--build-arg=BASE="+base, "-t", name,
-			framework.Bundle(t, framework.Release))
+			framework.Bundle(t, framework.Version))
 		requirePatched(t, base, name, "/opt/kafka")
 		start(t, name).requireRecompression(t)
 	})
 }
 
-// One of the platforms is emulated.
+// TestTwoPlatformsRun patches a multi-platform image, and starts a broker on each platform. One of them is emulated.
 func TestTwoPlatformsRun(t *testing.T) {
 	tier.Shard(t, "emulation")
 	requireContainers(t)
@@ -83,19 +84,19 @@ func TestTwoPlatformsRun(t *testing.T) {
 	run(t, "podman", "manifest", "create", list)
 	defer run(t, "podman", "manifest", "rm", list)
 	bases := map[string]string{
-		"amd64": kafkaBase(t, framework.Release, "amd64"),
-		"arm64": kafkaBase(t, framework.Release, "arm64"),
+		"amd64": kafkaBase(t, framework.Version, "amd64"),
+		"arm64": kafkaBase(t, framework.Version, "arm64"),
 	}
 	for _, base := range bases {
 		run(t, "podman", "manifest", "add", list, "containers-storage:"+base)
 	}
 	registry := startRegistry(t)
 	run(t, "podman", "manifest", "push", "--all", "--tls-verify=false", list,
-		"docker://"+registry+"/apache/kafka:"+framework.Release)
-	runDocExample(t, registry, "how-to/image.md", "Container images")
+		"docker://"+registry+"/apache/kafka:"+framework.Version)
+	runDocExample(t, registry, "ship/image.md", "Container images")
 	for arch, base := range bases {
 		t.Run(arch, func(t *testing.T) {
-			name := registry + "/kafka:" + framework.Release + "-observer"
+			name := registry + "/kafka:" + framework.Version + "-observer"
 			run(t, "podman", "pull", "--tls-verify=false", "--platform=linux/"+arch, name)
 			requirePatched(t, base, name, "/opt/kafka")
 			start(t, name).requireRecompression(t)
@@ -128,7 +129,7 @@ func requirePatched(t *testing.T, base, name, home string) {
 	t.Cleanup(func() { remove(t, name) })
 	requireSameFiles(t, base, name, home)
 
-	dir := framework.Bundle(t, framework.Release)
+	dir := framework.Bundle(t, framework.Version)
 	const script = `cd /bundle
 same() { [ "$(sha256sum <"$1")" = "$(sha256sum <"$2")" ]; }
 sha256sum --version
@@ -152,8 +153,8 @@ func push(t *testing.T, image, to string) {
 	run(t, "podman", "push", "--tls-verify=false", image, to)
 }
 
-// runDocExample runs the first example of a docs section, substituting registry, release and platform, and returns its
-// output.
+// runDocExample runs the first example in a section of the documentation, and returns its output. It substitutes the
+// registry, the Kafka version and the platform.
 func runDocExample(t *testing.T, registry, page, section string) string {
 	t.Helper()
 	text, err := os.ReadFile(framework.RepositoryPath(t, "docs/"+page))
@@ -166,11 +167,11 @@ func runDocExample(t *testing.T, registry, page, section string) string {
 	require.True(t, ok, section)
 
 	dir := t.TempDir()
-	bundle := framework.Bundle(t, framework.Release)
+	bundle := framework.Bundle(t, framework.Version)
 	require.NoError(t, os.CopyFS(filepath.Join(dir, "dist", filepath.Base(bundle)), os.DirFS(bundle)))
 	here := strings.NewReplacer("docker.io/", registry+"/", "quay.io/", registry+"/", "registry.example/", registry+"/",
-		"4.1.0", framework.Release, "4.3.1", framework.Release, "linux/amd64", "linux/"+runtime.GOARCH,
-		"observer-patch apply --no-gradle", "true") // the test has a bundle
+		"4.1.0", framework.Version, "4.3.1", framework.Version, "linux/amd64", "linux/"+runtime.GOARCH,
+		"observer-patch apply --no-gradle", "true") // the test has already built the jars
 	cmd := exec.CommandContext(t.Context(), "bash", "-exc",
 		"trap 'podman rm -f --ignore -t=0 kafka' EXIT\n"+here.Replace(example))
 	cmd.Dir = dir

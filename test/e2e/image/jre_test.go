@@ -1,3 +1,6 @@
+// These tests build a patched image from a Kafka tarball and a base image that contains only Java, and check that a
+// broker starts in it.
+
 package image
 
 import (
@@ -34,7 +37,7 @@ func requireImageFromJRE(t *testing.T, arch string) string {
 	requireContainers(t)
 	dir := t.TempDir()
 
-	kafkaBase(t, framework.Release, arch) // makes the image with only Java
+	kafkaBase(t, framework.Version, arch) // makes the image with only Java
 	jre := filepath.Join(dir, "jre")
 	const name = "localhost/observer-patch-test/jre"
 	derive(t, "--platform=linux/"+arch+" localhost/observer-patch-test/java:"+arch, name,
@@ -43,7 +46,7 @@ func requireImageFromJRE(t *testing.T, arch string) string {
 
 	archive := filepath.Join(dir, "kafka.tar")
 	image := startRegistry(t) + "/kafka:jre"
-	command := []string{"image", framework.Bundle(t, framework.Release), "--tarball", distribution(t)}
+	command := []string{"image", framework.Bundle(t, framework.Version), "--tarball", distribution(t)}
 	command = append(command, "--add-library", "io.prometheus.jmx:jmx_prometheus_javaagent:1.0.1")
 	clitest.MustRun(t, append(command, "--base", jre, "--out", archive, "--push", image)...)
 
@@ -93,11 +96,11 @@ log.dirs=/var/lib/kafka/data
 initial.broker.registration.timeout.ms=600000
 `
 
-// distribution returns a tarball with the published jars, and with scripts that take the arguments of upstream's.
-// Like upstream's, they write a GC log to LOG_DIR.
+// distribution returns a Kafka tarball with the published jars and substitutes for Kafka's scripts. Like the originals,
+// the scripts write a GC log to LOG_DIR, and they accept the same arguments.
 func distribution(t *testing.T) string {
 	dir := t.TempDir()
-	framework.CopyStockJars(t, framework.Release, filepath.Join(dir, "kafka", "libs"))
+	framework.CopyStockJars(t, framework.Version, filepath.Join(dir, "kafka", "libs"))
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "kafka", "bin"), 0o755))
 
 	classes := map[string]string{"kafka-storage.sh": "kafka.tools.StorageTool", "kafka-server-start.sh": "kafka.Kafka"}

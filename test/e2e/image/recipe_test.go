@@ -17,8 +17,9 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// TestGravitonExample takes examples/graviton through several weeks against CNCF Distribution. Each step builds on the
-// one before, so the first failure ends the test.
+// TestGravitonExample simulates several weekly runs of the workflow in examples/graviton against a real registry (CNCF
+// Distribution). It changes inputs such as the known CVEs between the runs, and checks what each run publishes or
+// reports. Each step depends on the previous one, so the first failure ends the test.
 func TestGravitonExample(t *testing.T) {
 	tier.Shard(t, "images")
 	e := newExample(t)
@@ -44,7 +45,7 @@ func TestGravitonExample(t *testing.T) {
 }
 
 func (e *example) refusesEarly(t *testing.T) {
-	noJDK := "--jdk=" + t.TempDir() // a compile would fail differently
+	noJDK := "--jdk=" + t.TempDir() // an attempt to compile would fail with a different message
 	e.requireRefusal(t, exit.Usage, "signing key", "--sign", e.key+".pub", noJDK)
 
 	// The same registry under another name has no credentials.
@@ -53,7 +54,7 @@ func (e *example) refusesEarly(t *testing.T) {
 }
 
 func (e *example) firstRelease(t *testing.T) {
-	result := e.runWorkflow(t).requireGreen(t)
+	result := e.runWorkflow(t).requireSuccess(t)
 	require.Equal(t, recipe.Pushed, result.Image.Action)
 
 	lock := readLock(t)
@@ -73,10 +74,10 @@ func (e *example) firstRelease(t *testing.T) {
 func (e *example) quietWeek(t *testing.T) {
 	commit := framework.Exec(t, "git", "rev-parse", "origin/main")
 
-	require.Equal(t, recipe.Unchanged, e.runWorkflow(t).requireGreen(t).Image.Action)
+	require.Equal(t, recipe.Unchanged, e.runWorkflow(t).requireSuccess(t).Image.Action)
 	require.Equal(t, commit, framework.Exec(t, "git", "rev-parse", "origin/main"))
 
-	// A registry with immutable tags would refuse a second write of the attestation.
+	// A registry with immutable tags would reject a second write of the attestation.
 	attestation := digestOf(t, e.attestationOf(t, e.image))
 	require.NoError(t, os.Remove(vexFile))
 	require.NotEmpty(t, e.release(t).BuiltImages)
@@ -90,11 +91,11 @@ func (e *example) newCVE(t *testing.T) {
 	const id = "CVE-2099-0001"
 	e.inOSV.Store(id)
 
-	news := e.runWorkflow(t).requireNews(t)
+	news := e.runWorkflow(t).requireOneFinding(t)
 	require.Equal(t, recipe.OpenAdvisory, news.Kind)
 	require.Equal(t, id, news.CVE)
 
-	// OSV goes on reporting the CVE, so the later weeks show that it is no longer news.
+	// OSV keeps reporting the CVE, so the later runs verify that an accepted CVE no longer fails the workflow.
 	editRecipe(t, `accept:\n`, "accept:\n  - {cve: "+id+", reason: It is made up}\n")
 	require.Equal(t, recipe.Unchanged, e.release(t).Lock.Action, "an acceptance is no input")
 }
@@ -103,7 +104,7 @@ func (e *example) expiredAcceptance(t *testing.T) {
 	restoreAfter(t, recipe.DefaultFile)
 	editRecipe(t, "9999-12-31", "2000-01-01")
 
-	news := e.runWorkflow(t).requireNews(t)
+	news := e.runWorkflow(t).requireOneFinding(t)
 	require.Equal(t, recipe.ExpiredAcceptance, news.Kind)
 	require.Equal(t, acceptedCVE, news.CVE)
 
@@ -128,7 +129,7 @@ func (e *example) changedTarball(t *testing.T) {
 	require.Equal(t, lock, clitest.ReadFile(t, "observer-patch.lock"))
 }
 
-// reproduces is a quiet week on a runner without a cache.
+// reproduces runs the workflow with unchanged inputs and an empty cache.
 func (e *example) reproduces(t *testing.T) {
 	t.Setenv(cache.Variable, t.TempDir())
 
@@ -146,12 +147,12 @@ func (e *example) newBase(t *testing.T) {
 	require.Equal(t, recipe.Pushed, e.release(t, "--push", elsewhere).Image.Action)
 	require.Equal(t, old, digestOf(t, elsewhere), "without --update, the locked base gives the same bytes")
 
-	result := e.runWorkflow(t).requireGreen(t)
+	result := e.runWorkflow(t).requireSuccess(t)
 	require.Equal(t, digestOf(t, e.base), result.BuiltImages[0].Base)
 	require.NotEqual(t, old, digestOf(t, e.image))
 }
 
-// obsoleteAfterUpgrade goes back in time: the recipe has an older release, whose CVEs the example's release fixes.
+// obsoleteAfterUpgrade sets the recipe to an older Kafka version, whose CVEs the example's version fixes.
 func (e *example) obsoleteAfterUpgrade(t *testing.T) {
 	clitest.ReplaceInFile(t, filepath.Join(e.data, advisory.FileName), `4\.3\.2`, exampleRelease)
 	editRecipe(t, `(?m)^kafka: .*`, "kafka: 4.2.1")
@@ -163,9 +164,10 @@ func (e *example) obsoleteAfterUpgrade(t *testing.T) {
 	require.Equal(t, "libraries.at.yawk.lz4", findings[recipe.ObsoleteLibrary].Key)
 }
 
-// untestedRelease follows the sentinel's advice with a tool that knows the release only as the fix of a CVE.
+// untestedRelease upgrades, as the sentinel recommends, to a Kafka version that the tool knows only as the fix for a
+// CVE.
 func (e *example) untestedRelease(t *testing.T) {
-	clitest.RemoveRelease(t, e.data, exampleRelease)
+	clitest.RemoveVersion(t, e.data, exampleRelease)
 	require.Equal(t, 1, e.review(t, exampleRelease)[recipe.NewerRelease].Fixes)
 
 	editRecipe(t, `(?m)^kafka: .*`, "kafka: "+exampleRelease)
@@ -175,10 +177,10 @@ func (e *example) untestedRelease(t *testing.T) {
 	editRecipe(t, `source: .*\n`, "source: "+linesToPaste)
 
 	old := digestOf(t, e.image)
-	require.Equal(t, recipe.ObsoleteLibrary, e.runWorkflow(t).requireNews(t).Kind, "the new base has that lz4-java")
+	require.Equal(t, recipe.ObsoleteLibrary, e.runWorkflow(t).requireOneFinding(t).Kind, "the new base has that lz4-java")
 	require.NotEqual(t, old, digestOf(t, e.image))
 
-	// The jars are in the cache and in the lock now. Neither overrules the recipe.
+	// The digest in the recipe must be verified even though the jars are now in the cache and in the lock file.
 	editRecipe(t, `upstream: .*`, "upstream: sha256:"+strings.Repeat("0", 64))
 	e.requireRefusal(t, exit.Integrity, "upstream: ", "--update", "--sign", e.key)
 	editRecipe(t, `upstream: .*`, "")

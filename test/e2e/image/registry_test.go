@@ -28,11 +28,11 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// TestRegistryInterop pushes a real bundle to CNCF Distribution, which has no referrers API, with authentication and
-// immutable tags. crane, cosign and trivy then read the result.
+// TestRegistryInterop publishes a patched image to CNCF Distribution, a registry without the referrers API, with
+// authentication and immutable tags. It checks that crane, cosign and trivy can read the result.
 func TestRegistryInterop(t *testing.T) {
 	tier.Shard(t, "images")
-	b, err := bundle.Open(framework.Bundle(t, framework.Release))
+	b, err := bundle.Open(framework.Bundle(t, framework.Version))
 	require.NoError(t, err)
 	version := b.Statement.Predicate.BuildDefinition.External.Release
 	requireInteropTools(t)
@@ -49,7 +49,7 @@ func TestRegistryInterop(t *testing.T) {
 
 	const recipe = "kafka: %s\ngradle: false\nimage: {base: ./base, push: %q}\n"
 	require.NoError(t, os.WriteFile("observer-patch.yaml", fmt.Appendf(nil, recipe, version, repo+":1"), 0o644))
-	require.NoError(t, os.CopyFS("dist/observer-patch", os.DirFS(b.Dir))) // spares the compile
+	require.NoError(t, os.CopyFS("dist/observer-patch", os.DirFS(b.Dir))) // avoids compiling again
 
 	push := []string{"release", "--sign", "key"}
 	requireFailure(t, "docker login", framework.Tool(t), push...)

@@ -18,14 +18,14 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// Both tests rehearse the weekly job 'downloads', with upstream's servers replaced by ones on loopback. They are in
-// one package because the broker's port is that of upstream's image.
+// These tests run ci/sentinel-downloads, the weekly job that patches and starts Kafka's official image and tarball.
+// Local servers replace the download sites. The tests are in one package because both use the same fixed broker port.
 
 func TestSentinelStartsPublishedImage(t *testing.T) {
 	tier.Shard(t, "images")
 	requireContainers(t)
 	name := startRegistry(t) + "/apache/kafka"
-	push(t, kafkaBase(t, framework.Release, runtime.GOARCH), name+":"+framework.Release)
+	push(t, kafkaBase(t, framework.Version, runtime.GOARCH), name+":"+framework.Version)
 	t.Setenv("KAFKA_IMAGE", name)
 
 	out, err := sentinelDownloads(t, "image", framework.Tool(t))
@@ -35,7 +35,7 @@ func TestSentinelStartsPublishedImage(t *testing.T) {
 func TestSentinelStartsPublishedTarball(t *testing.T) {
 	tier.Shard(t, "images")
 	site := t.TempDir()
-	archive := publishDistribution(t, filepath.Join(site, framework.Release))
+	archive := publishDistribution(t, filepath.Join(site, framework.Version))
 	server := httptest.NewServer(http.FileServer(http.Dir(site)))
 	defer server.Close()
 	t.Setenv("KAFKA_ARCHIVE", server.URL)
@@ -62,19 +62,19 @@ func TestSentinelStartsPublishedTarball(t *testing.T) {
 func sentinelDownloads(t *testing.T, kind, tool string) (string, error) {
 	t.Helper()
 	script := framework.RepositoryPath(t, "ci/sentinel-downloads")
-	bundle := framework.Bundle(t, framework.Release)
-	out, err := exec.CommandContext(t.Context(), script, kind, tool, bundle, framework.Release).CombinedOutput()
+	bundle := framework.Bundle(t, framework.Version)
+	out, err := exec.CommandContext(t.Context(), script, kind, tool, bundle, framework.Version).CombinedOutput()
 	return string(out), err
 }
 
 // publishDistribution writes an archive with the published jars and scripts of our own, and its checksum, to dir.
 func publishDistribution(t *testing.T, dir string) (archive string) {
 	t.Helper()
-	name := "kafka_2.13-" + framework.Release
+	name := "kafka_2.13-" + framework.Version
 	home := filepath.Join(dir, name)
-	framework.CopyStockJars(t, framework.Release, filepath.Join(home, "libs"))
+	framework.CopyStockJars(t, framework.Version, filepath.Join(home, "libs"))
 	require.NoError(t, os.Mkdir(filepath.Join(home, "bin"), 0o755))
-	java := framework.Stock(t, framework.Release).JDK.Tool("java")
+	java := framework.Stock(t, framework.Version).JDK.Tool("java")
 	for script, class := range map[string]string{
 		"kafka-storage.sh":      "kafka.tools.StorageTool",
 		"kafka-server-start.sh": "kafka.Kafka",

@@ -1,3 +1,6 @@
+// This file creates the certificates, key stores and OAuth tokens for the login tests. It also checks that observerctl
+// can read the key stores that Java and OpenSSL write.
+
 package login
 
 import (
@@ -122,7 +125,7 @@ func issueCertificates(t *testing.T) (servers []string) {
 	return servers
 }
 
-// writeStores has Java and OpenSSL package the certificates.
+// writeStores uses Java and OpenSSL to package the certificates in key stores.
 func writeStores(t *testing.T, java oracle) {
 	for _, store := range []string{
 		"trust.jks JKS hunter2 other ca", "trust.p12 PKCS12 hunter2 other ca", "trust.jceks JCEKS hunter2 ca",
@@ -185,7 +188,7 @@ func convertStore(t *testing.T, name, keyPassword string) {
 func TestStoresOfJavaAndOpenSSL(t *testing.T) {
 	tier.Shard(t, "integrations")
 	tier.Program(t, "openssl")
-	jars := framework.Stock(t, framework.Release).Stock
+	jars := framework.Stock(t, framework.Version).Stock
 	t.Chdir(t.TempDir())
 	issueCertificates(t)
 	writeStores(t, startOracle(t, []string{"-XX:TieredStopAtLevel=1", "-cp", strings.Join(jars, ":")}))

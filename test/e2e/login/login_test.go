@@ -1,5 +1,5 @@
-// Package login compares how we read client.properties with Kafka's Java client, on a stock broker with TLS, SASL and
-// Kerberos listeners.
+// Package login checks that observerctl interprets client.properties as Kafka's Java client does. Both clients connect
+// to an unpatched broker with TLS, SASL and Kerberos listeners, and must succeed or fail for the same files.
 package login
 
 import (
@@ -94,7 +94,7 @@ func newLoginFixture(t *testing.T) *loginFixture {
 	}).ParseFiles("testdata/fragments.tmpl"))
 	files, err := txtar.ParseFile("testdata/files.txtar")
 	require.NoError(t, err)
-	jars := framework.Stock(t, framework.Release).Stock
+	jars := framework.Stock(t, framework.Version).Stock
 	t.Chdir(f.Dir)
 	f.Kerberos = kdc(t)
 	t.Setenv("TEST_PASSWORD", secret)

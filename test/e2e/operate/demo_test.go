@@ -27,19 +27,19 @@ func TestDemo(t *testing.T) {
 	assert.NotContains(t, last.ISR, int32(4), "the observer has left the ISR again")
 }
 
-// runDemo returns the acknowledgments that were counted while each ISR lasted, and the last sample.
+// runDemo runs the demo. It returns the number of acknowledged writes for each ISR, and the last sample.
 func runDemo(t *testing.T) (acknowledged map[string]int64, last demo.Sample) {
-	dist := framework.Dist(t, framework.Release)
+	dist := framework.Dist(t, framework.Version)
 	temp := framework.ClusterDir(t)
 	t.Chdir(t.TempDir())
-	// The port locks follow TMPDIR. Without the link, another test could get the port of a killed broker.
+	// The port locks are stored under TMPDIR. Without this symlink, another test could take the port of a killed broker.
 	portLocks := localkafka.PortLockDir()
 	require.NoError(t, os.MkdirAll(portLocks, 0o777))
 	t.Setenv("TMPDIR", temp)
 	require.NoError(t, os.Symlink(portLocks, localkafka.PortLockDir()))
 	require.NoError(t, os.Symlink(dist, "dist"))
 
-	t.Log("\n" + clitest.MustRun(t, "demo", framework.Release, "--events", "events.jsonl"))
+	t.Log("\n" + clitest.MustRun(t, "demo", framework.Version, "--events", "events.jsonl"))
 
 	acknowledged = map[string]int64{}
 	for line := range strings.Lines(clitest.ReadFile(t, "events.jsonl")) {

@@ -17,8 +17,8 @@ import (
 
 const transactionsTopic = "__transaction_state"
 
-// TestSwitchoverUnderTransactions protects a cluster that lives in the east, then switches over and back
-// under Java's transactions.
+// TestSwitchoverUnderTransactions adds observers in west to a cluster in east, and switches over and back while a Java
+// producer commits transactions. Consumers must see each acknowledged record exactly once.
 func TestSwitchoverUnderTransactions(t *testing.T) {
 	tier.Shard(t, "operate")
 	const partitions = 100
@@ -50,16 +50,17 @@ func TestSwitchoverUnderTransactions(t *testing.T) {
 	require.LessOrEqual(t, l.stop(partitions).Restarts, coordinatorMoves)
 }
 
-// TestFormerCoordinator shows on stock jars why the ledger may restart its producer when a coordinator moves. With
-// transaction version 2 (KIP-890), the partition's leader opens a transaction at the new coordinator, while the
-// producer commits at the one that it knows. Until that one has the new metadata, it answers from its old state.
+// TestFormerCoordinator shows that unpatched Kafka can also fail a commit when a coordinator moves, which is why the
+// test above allows producer restarts. With transaction version 2 (KIP-890), the partition's leader opens the
+// transaction at the new coordinator, while the producer still commits at the old one. The old coordinator responds
+// from its stale state until it receives the new metadata.
 func TestFormerCoordinator(t *testing.T) {
 	tier.Shard(t, "operate")
 	tier.Requires(t, localkafka.CanLink())
 	f := framework.Start(t, localkafka.Spec{
 		Brokers:   3,
 		Linked:    []int32{1},
-		Classpath: framework.Stock(t, framework.Release).Stock,
+		Classpath: framework.Stock(t, framework.Version).Stock,
 		Properties: map[string]string{
 			"broker.session.timeout.ms":            "600000",
 			"transaction.state.log.num.partitions": "1",

@@ -1,3 +1,6 @@
+// This file checks the metadata snapshot that 'quorum recover' writes. It decodes the snapshot and the original
+// metadata with Kafka's own kafka-dump-log.sh, and compares the records.
+
 package quorum
 
 import (
@@ -41,13 +44,14 @@ func (s *sites) recoverAndCompare() observerctl.QuorumOutcome {
 	require.EqualValues(s, start.ProducerID, producerIDs.Data["nextProducerId"])
 	require.Equal(s, state.QuorumRecoveredKey, note.Data["name"])
 	after = after[:len(after)-2]
-	// A second recovery starts from one voter, and only copies the note of the first.
+	// Only the first recovery appends a config with the former voters. A second one starts from one voter, and keeps it.
 	if len(outcome.Plan.FormerVoters) >= state.MinRedundantVoters {
 		require.Equal(s, state.FormerVotersKey, after[len(after)-1].Data["name"])
 		after = after[:len(after)-1]
 	}
 
-	// Kafka counts on from a PartitionRecord. Every topic has one partition.
+	// Compute the leader epochs as Kafka does: start from the PartitionRecord, and add one for each leader change. Every
+	// topic has one partition.
 	leaderEpochs := map[any]float64{}
 	for _, r := range after {
 		if r.Type == "PARTITION_RECORD" {
@@ -112,7 +116,7 @@ func (s *sites) dump(dir string) (records []dumped) {
 }
 
 func (s *sites) dumpFile(path string, from int64) (records []dumped) {
-	release := cmp.Or(s.version, framework.Release)
+	release := cmp.Or(s.version, framework.Version)
 	class := "kafka.tools.DumpLogSegments"
 	if release >= "4.3" {
 		class = "org.apache.kafka.tools.DumpLogSegments"

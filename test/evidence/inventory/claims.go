@@ -8,12 +8,14 @@ import (
 	"observer-patch/test/robustness/scenario"
 )
 
-// claim ties a guarantee to the scenario that demonstrates it.
+// claim is a row of the "Guarantees" table on the index page. It links a guarantee to the scenario that demonstrates
+// it.
 type claim struct {
-	// text must not say more than the scenario's rules check.
+	// text states the guarantee. It must not promise more than the scenario checks.
 	text     string
 	scenario string
-	// figure is the name of the measurement to quote, or the beginning of the rule whose detail to quote.
+	// figure selects the value to show. It is either the name of a measurement, or a prefix of the name of a rule, in
+	// which case the rule's detail text is shown.
 	figure string
 }
 
@@ -96,7 +98,8 @@ var claims = []claim{
 const claimsIntroduction = `Each row quotes a run that did not pass if there is one, otherwise the slowest if the figure
 is in seconds, otherwise that of the newest release.`
 
-// claimsTable has a row for each claim whose scenario has run. It fails if a run that passed lacks the figure.
+// claimsTable returns a table with a row for each claim whose scenario has run. It fails if a passed run does not
+// contain the claim's figure.
 func claimsTable(runs Runs) (*report.Table, error) {
 	table := report.NewTable("claim", "figure", "run", "runs passed", "date")
 	for _, c := range claims {
@@ -117,7 +120,8 @@ func claimsTable(runs Runs) (*report.Table, error) {
 	return table, nil
 }
 
-// worst selects a run as claimsIntroduction says. runs must not be empty, and end with the newest release.
+// worst returns the first run that did not pass, or else the slowest run. In a tie, the newest Kafka version wins. runs
+// must be nonempty and sorted by Kafka version.
 func (c claim) worst(runs Runs) Run {
 	worst := runs[0]
 	for _, r := range runs {

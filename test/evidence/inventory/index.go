@@ -136,7 +136,8 @@ func joinDistinct(values []string) string {
 	return strings.Join(slices.Sorted(slices.Values(lo.Uniq(values))), ", ")
 }
 
-// problems lists every claim of an experiment that does not hold, and everything else that did not pass.
+// problems lists the missed targets and violated invariants of the experiments, and the suites and runs that did not
+// pass.
 func (inv *Inventory) problems() []string {
 	var items []string
 	for _, r := range inv.Experiments {
@@ -157,8 +158,8 @@ func (inv *Inventory) problems() []string {
 	return items
 }
 
-// soakTable totals the soak runs of each target. Stale runs have a row of their own, so that no total mixes them with
-// fresh ones.
+// soakTable totals the soak runs (long runs with random faults) of each target. Stale runs get a separate row, so that
+// no total mixes them with up-to-date runs.
 func soakTable(soak Runs) *report.Table {
 	table := report.NewTable("target", "runs passed", "minutes", "cycles", "false failovers", "longest outage",
 		"longest recovery", "without exclusions")

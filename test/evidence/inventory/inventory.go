@@ -1,5 +1,6 @@
-// Package inventory reads every result in an evidence directory, decides which are stale, generates their pages, and
-// lists what a release still needs.
+// Package inventory reads all test results in an evidence directory (see package evidence), and generates Markdown
+// pages from them. It labels a result as stale if the patch or the tested settings have changed since it was recorded.
+// It also lists the results that must still be recorded before this project can be released.
 package inventory
 
 import (
@@ -24,7 +25,7 @@ const (
 	experimentsDir = "experiments"
 )
 
-// Inventory has the results in one directory. Those that were never measured there are absent.
+// Inventory holds all results that are stored in one evidence directory.
 type Inventory struct {
 	Root    string
 	Current evidence.Current
@@ -119,8 +120,8 @@ func experimentFile(r experiment.Result, name string) string {
 
 func (s Suite) page() string { return s.Name() + ".md" }
 
-// Pages renders every page as Markdown, by its slash-separated path below the root. It fails if the root has a page
-// that is not among them, because that one would show results that are not stored.
+// Pages renders all pages, and returns a map from slash-separated paths below the root to Markdown text. It fails if
+// the root contains any other Markdown file, because such a file would show results that are no longer stored.
 func (inv *Inventory) Pages() (map[string]string, error) {
 	index, err := inv.renderIndex()
 	if err != nil {
@@ -128,7 +129,7 @@ func (inv *Inventory) Pages() (map[string]string, error) {
 	}
 	pages := map[string]string{indexFile: index}
 	for version, runs := range lo.GroupBy(inv.Runs, func(r Run) string { return r.Plan.Release }) {
-		pages[version+".md"] = renderRelease(version, runs)
+		pages[version+".md"] = renderVersion(version, runs)
 	}
 	for _, r := range inv.Experiments {
 		pages[experimentFile(r, experiment.PageFile)] = r.Page()
@@ -142,7 +143,7 @@ func (inv *Inventory) Pages() (map[string]string, error) {
 func (inv *Inventory) checkNoOtherPages(pages map[string]string) error {
 	return fs.WalkDir(os.DirFS(inv.Root), ".", func(name string, _ fs.DirEntry, err error) error {
 		if err == nil && path.Ext(name) == ".md" && pages[name] == "" {
-			return fmt.Errorf("%s has no stored result; restore that, or delete the page", filepath.Join(inv.Root, name))
+			return fmt.Errorf("%s has no stored result; restore the result, or delete the page", filepath.Join(inv.Root, name))
 		}
 		return err
 	})

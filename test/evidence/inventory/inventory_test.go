@@ -41,7 +41,7 @@ func storeRun(t *testing.T, root string, p scenario.Plan) evidence.Run {
 	return r
 }
 
-// locking returns a lock for which exactly the given patches are current.
+// locking simulates an outputs.lock in which exactly the given patches are current.
 func locking(patches ...evidence.Patch) evidence.Current {
 	locked := lo.Map(patches, func(p evidence.Patch, _ int) bundle.LockedOutput {
 		return bundle.LockedOutput{JDK: ReleaseJDK, Diff: p.Diff, Jars: p.Jars}
@@ -86,7 +86,7 @@ func TestStalenessOfARun(t *testing.T) {
 	}
 }
 
-// Otherwise every edit of Go code would make the pages out of date.
+// The pages must not depend on the digest of the Go code, or every edit would make them out of date.
 func TestPagesDoNotDependOnTheCodeDigest(t *testing.T) {
 	root := t.TempDir()
 	p := newPlan(t, "S17")
@@ -241,7 +241,7 @@ func TestMatrixCellShowsEveryVerdict(t *testing.T) {
 		"[pass (stale)](4.1.0.md#s16-seed4-kraft)", matrixCell(soak, runs))
 }
 
-// Against an empty lock, everything in the repository is stale, whatever its real state.
+// With an empty outputs.lock, every result that is stored in the repository counts as stale.
 func TestEveryStalePageSaysSo(t *testing.T) {
 	inv, err := Load(storedEvidence, evidence.Current{})
 	require.NoError(t, err)

@@ -14,7 +14,8 @@ import (
 	"observer-patch/test/robustness/scenario"
 )
 
-// matrix returns the verdicts, with a row per scenario and a column per target.
+// matrix returns the fault matrix, a table of verdicts with a row per scenario and a column per target (such as
+// "4.1.0-kraft").
 func matrix(runs Runs) *report.Table {
 	targets := runs.targets()
 	table := report.NewTable(append([]string{"scenario"}, targets...)...)
@@ -28,8 +29,8 @@ func matrix(runs Runs) *report.Table {
 	return table
 }
 
-// matrixCell returns the verdicts of s among the runs of a target. Runs with the same verdict share a link to the
-// first.
+// matrixCell formats the verdicts of scenario s among the runs of one target. Runs with the same verdict are combined
+// into one link, which points to the first of them.
 func matrixCell(s scenario.Scenario, target Runs) string {
 	if target.lacks(s) {
 		return "not run"
@@ -49,8 +50,8 @@ func matrixCell(s scenario.Scenario, target Runs) string {
 	return strings.Join(links, ", ")
 }
 
-// renderRelease renders the page with a section for each run on one release.
-func renderRelease(version string, runs Runs) string {
+// renderVersion renders the page of one Kafka version, with a section for each run.
+func renderVersion(version string, runs Runs) string {
 	var page report.Page
 	page.Heading(1, "Fault injection on Kafka %s", version)
 	page.Textf("Generated from the stored runs. The %s explains the verdicts.", report.Link("index", indexFile))

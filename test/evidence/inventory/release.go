@@ -14,25 +14,25 @@ import (
 
 const fixTheCause = "fix the cause; see Releasing in CONTRIBUTING.md"
 
-// Task is something to do before a release.
+// Task is a step that a maintainer must complete before this project can be released.
 type Task struct {
 	What    string `json:"what"`
 	Why     string `json:"why"`
 	Command string `json:"command"`
 }
 
-// ReleaseTasks lists the required evidence that is missing or outdated, in the order in which to record it. targets are
-// those that outputs.lock must contain.
+// ReleaseTasks lists the required evidence that is missing or outdated, in the order in which to record it. targets
+// lists the build targets whose digests must be in outputs.lock.
 //
-// Optional results may be old or missing, but a known defect blocks a release wherever it was found. So the list also
-// includes every failed run of the present patch, and every experiment in which the present patch violated an
-// invariant. A missed performance target is not a defect, because it depends on the machine.
+// Optional results may be old or missing, but any known defect blocks a release. The list therefore also includes every
+// failed run of the current patch, and every experiment in which the current patch violated an invariant. A missed
+// performance target is not a defect, because it depends on the machine.
 func (inv *Inventory) ReleaseTasks(targets []release.Target) []Task {
-	// The lock comes first, because a result is stale until its target is locked.
+	// Updating outputs.lock comes first, because a result counts as stale until its target has an entry there.
 	return slices.Concat(inv.lockTasks(targets), inv.failureTasks(), inv.runTasks(), inv.suiteTasks())
 }
 
-// Unlocked returns the targets that are not locked for the present patch and the [ReleaseJDK].
+// Unlocked returns the targets that have no entry in outputs.lock for the current patch and [ReleaseJDK].
 func Unlocked(current evidence.Current, targets []release.Target) []release.Target {
 	return lo.Reject(targets, func(t release.Target, _ int) bool { return current.Locks(t.String(), ReleaseJDK) })
 }
@@ -66,7 +66,8 @@ func (inv *Inventory) failureTasks() []Task {
 	return tasks
 }
 
-// runTasks returns one task for each part and reason.
+// runTasks returns the tasks for the scenario runs that must be recorded. Runs are grouped into one task if they belong
+// to the same [Part] and are needed for the same reason.
 func (inv *Inventory) runTasks() []Task {
 	stored := lo.KeyBy(inv.Runs, func(r Run) string { return evidence.EventsPath("", r.Plan) })
 	whyRepeat := func(want scenario.Plan) evidence.Reason {
@@ -109,7 +110,7 @@ func (inv *Inventory) whyRepeatSuite(name string) string {
 	}
 
 	if upstream, ok := stored.Suite.(*evidence.UpstreamTests); ok {
-		for _, version := range UpstreamReleases {
+		for _, version := range UpstreamVersions {
 			for _, module := range UpstreamModules {
 				if !upstream.Passed(version, module) {
 					return fmt.Sprintf("%s on %s: %s", module, version, evidence.NotRecorded)

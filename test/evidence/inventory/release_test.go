@@ -37,7 +37,7 @@ func newReleaseFixture() *releaseFixture {
 
 	origin := evidence.Origin{Commit: cleanCommit}
 	f.mutation.Results = []evidence.MutantResult{{Outcome: evidence.Killed, Origin: origin}}
-	for _, version := range UpstreamReleases {
+	for _, version := range UpstreamVersions {
 		for _, module := range UpstreamModules {
 			f.upstream.Put(evidence.Patch{Release: version},
 				evidence.UpstreamModule{Release: version, Module: module, Origin: origin})

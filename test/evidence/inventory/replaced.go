@@ -12,10 +12,10 @@ import (
 	"observer-patch/test/framework/report"
 )
 
-// replacedFile is the only file of the evidence that is written by hand, because no program knows why a run failed.
+// replacedFile lists the [ReplacedRun] entries. Maintainers edit it manually, because it explains why each run failed.
 const replacedFile = "replaced.yaml"
 
-// ReplacedRun is a run that failed or was faulty, and whose place a later run has taken. Its fields are Markdown.
+// ReplacedRun describes a failed or faulty run that a later run has replaced. Its fields contain Markdown.
 type ReplacedRun struct {
 	Run    string `yaml:"run"`
 	Cause  string `yaml:"cause"`

@@ -12,17 +12,18 @@ import (
 	"observer-patch/test/robustness/scenario"
 )
 
-// This file defines the evidence that a release requires. The release gate checks it, and 'make evidence' records it.
+// This file defines the test results (the evidence) that are required to release this project. 'make evidence' records
+// them, and 'observer-lab recheck --fresh' checks them.
 
 // ReleaseJDK is the major version of the JDK for which outputs.lock must contain every target.
 const ReleaseJDK = 17
 
-// lockTarget is the make target that completes outputs.lock.
+// lockTarget is the make target that adds the missing entries to outputs.lock.
 const lockTarget = "evidence-lock"
 
-// Upstream's tests must pass for each of these modules in each of these releases.
+// Upstream's tests must pass for each of these modules in each of these Kafka versions.
 var (
-	UpstreamReleases = []string{"3.9.2", "4.1.0"}
+	UpstreamVersions = []string{"3.9.2", "4.1.0"}
 	UpstreamModules  = []string{"metadata", "core"}
 )
 
@@ -48,7 +49,7 @@ func Parts() []Part {
 		return slices.Contains(scenario.Original, p.Scenario)
 	})
 
-	// The matrix already includes one minute with seed 1.
+	// The matrix already includes a one-minute soak run with seed 1, so the longer runs use other seeds.
 	var soak []scenario.Plan
 	for _, seed := range []uint64{2, 3} {
 		p, _ := lo.Find(matrix, func(p scenario.Plan) bool { return p.Scenario == scenario.Soak })
@@ -95,7 +96,8 @@ func Plans(name string) ([]scenario.Plan, error) {
 		name, strings.Join(partNames, ", "))
 }
 
-// column returns a plan for each scenario that applies to a target.
+// column returns one column of the fault matrix: a plan for each scenario that applies to the given Kafka version, mode
+// and profile.
 func column(version string, mode release.Mode, profile release.Profile) []scenario.Plan {
 	return lo.FilterMap(scenario.All(), func(s scenario.Scenario, _ int) (scenario.Plan, bool) {
 		p := s.NewPlan(version, mode)

@@ -34,7 +34,7 @@ func (r Run) origin() evidence.Origin {
 	return evidence.Origin{Date: day, Commit: worktree.Commit(r.Plan.Commit)}
 }
 
-// verdict returns the verdict with its label.
+// verdict returns the verdict, followed by " (stale)" if the run is stale.
 func (r Run) verdict() string { return r.Outcome.Verdict + r.Staleness.Label() }
 
 // link returns a link from the root to the run's section, e.g. "4.1.0.md#s17-kraft".
@@ -43,7 +43,7 @@ func (r Run) link(text string) string {
 	return report.Link(text, r.Plan.Release+".md#"+section)
 }
 
-// title returns a link that names the run.
+// title returns a link to the run, with a text such as "S17 on 4.1.0-kraft".
 func (r Run) title() string { return r.link(evidence.Name(r.Plan) + " on " + r.target()) }
 
 // Duration returns the named measurement, or 0.
@@ -56,12 +56,13 @@ func (r Run) Duration(name string) time.Duration {
 	return 0
 }
 
-// findings returns the rules and the preconditions.
+// findings returns the results of checking the scenario's rules and preconditions.
 func (r Run) findings() []check.Finding {
 	return slices.Concat(r.Outcome.Findings, r.Outcome.Preconditions)
 }
 
-// figure returns the named measurement, or the detail of the first finding whose rule begins with name, or "".
+// figure formats the measurement with the given name. If there is none, it returns the detail of the first finding
+// whose rule begins with name, or "" if there is no such finding.
 func (r Run) figure(name string) string {
 	if d := r.Duration(name); d > 0 {
 		return fmt.Sprintf("%.1f s", d.Seconds())
@@ -94,13 +95,13 @@ func (runs Runs) targets() []string {
 // Passed counts the runs that passed.
 func (runs Runs) Passed() int { return lo.CountBy(runs, Run.passed) }
 
-// Staleness returns that of the first stale run, so a total over the runs is fresh only if all of them are.
+// Staleness returns the staleness of the first stale run, or [evidence.Fresh] if no run is stale.
 func (runs Runs) Staleness() evidence.Staleness {
 	stale, _ := lo.Find(runs, Run.stale)
 	return stale.Staleness
 }
 
-// tally returns e.g. "4 of 5 (2 stale)".
+// tally formats the number of passed runs, for example "4 of 5 (2 stale)".
 func (runs Runs) tally() string {
 	text := fmt.Sprintf("%d of %d", runs.Passed(), len(runs))
 	if stale := lo.CountBy(runs, Run.stale); stale > 0 {
@@ -131,7 +132,8 @@ func (runs Runs) Violations(rules ...string) int {
 	return total
 }
 
-// FalseFailovers counts the fencings and the changes of a leader or controller that no fault explains.
+// FalseFailovers counts the broker fencings, leader changes and controller changes that were not caused by an injected
+// fault.
 func (runs Runs) FalseFailovers() int {
 	return runs.Violations(check.FalseFailover, check.FalseElection)
 }
@@ -141,7 +143,8 @@ func (runs Runs) Longest(name string) Run {
 	return slices.MaxFunc(runs, func(a, b Run) int { return cmp.Compare(a.Duration(name), b.Duration(name)) })
 }
 
-// lacks reports whether the scenario applies to the target of runs, but is not among them. runs must not be empty.
+// lacks reports whether scenario s applies to the runs' target but has not been run. runs must be nonempty and belong
+// to one target.
 func (runs Runs) lacks(s scenario.Scenario) bool {
 	target := runs[0].Plan
 	p := s.NewPlan(target.Release, target.Mode)

@@ -1,5 +1,5 @@
-// Package classtest assembles class files (JVMS chapter 4), so that a test needs no JDK and can have bytecode that the
-// installed compiler would not write.
+// Package classtest assembles Java class files (JVMS chapter 4). It lets tests run without a JDK, and use bytecode that
+// the installed compiler would not generate.
 package classtest
 
 import (
@@ -24,7 +24,7 @@ type Class struct {
 type Method struct {
 	Name   string
 	Access int
-	// Code has instructions, separated by commas: "aload 0, ifnull +4, ldc text, invokestatic A.b:()V, checkcast A".
+	// Code lists instructions, separated by commas: "aload 0, ifnull +4, ldc text, invokestatic A.b:()V, checkcast A".
 	// A number without a mnemonic is one raw byte.
 	Code string
 	// Line is the source line of all instructions.

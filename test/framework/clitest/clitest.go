@@ -1,5 +1,5 @@
-// Package clitest runs the commands of observer-patch and observerctl: in the test's process, as a subprocess, and from
-// testscripts. It also makes the directories that the commands read. Its functions fail the test on error.
+// Package clitest runs observer-patch and observerctl commands in the test's process, as subprocesses, or from
+// testscripts. It also creates input directories for these commands. Its functions fail the test on error.
 package clitest
 
 import (
@@ -52,7 +52,7 @@ func Run(t testing.TB, args ...string) Result {
 	return RunContext(t.Context(), args...)
 }
 
-// RunContext is like [Run]. The end of ctx interrupts the command.
+// RunContext is like [Run], but canceling ctx interrupts the command.
 func RunContext(ctx context.Context, args ...string) Result {
 	var stdout, stderr strings.Builder
 	code := programs[programFor(args)](ctx, Env(&stdout, &stderr), args)
@@ -77,7 +77,8 @@ func Command(t testing.TB, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// RunProcess runs [Command] to its end. It is for commands that change their process, for example its user.
+// RunProcess runs a [Command] and waits for it to exit. Use it for commands that change process-wide state, such as the
+// user ID.
 func RunProcess(t testing.TB, args ...string) Result {
 	t.Helper()
 	var stdout, stderr strings.Builder

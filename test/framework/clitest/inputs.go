@@ -27,7 +27,8 @@ func Data(t testing.TB) string {
 	return dir
 }
 
-// DataWithoutCommits is like [Data], but no commit is locked: a [Repository] cannot have upstream's commits.
+// DataWithoutCommits is like [Data], but removes upstream's commit hashes from versions.lock. Use it with [Repository],
+// whose hashes differ from upstream's.
 func DataWithoutCommits(t testing.TB) string {
 	t.Helper()
 	dir := Data(t)
@@ -35,8 +36,9 @@ func DataWithoutCommits(t testing.TB) string {
 	return dir
 }
 
-// RemoveRelease makes a directory from [Data] what it was before a release, which becomes an untested one.
-func RemoveRelease(t testing.TB, data, version string) {
+// RemoveVersion removes a Kafka version from a directory that [Data] returned, so that the tool treats the version as
+// new and untested.
+func RemoveVersion(t testing.TB, data, version string) {
 	t.Helper()
 	quoted := regexp.QuoteMeta(version)
 	lock := filepath.Join(data, "versions.lock")
@@ -45,7 +47,7 @@ func RemoveRelease(t testing.TB, data, version string) {
 	ReplaceInFile(t, lock, `(?m)^  org\.apache\.kafka:\S+:`+quoted+`\b.*\n`, "")
 }
 
-// Unpatched returns a directory with the files in a release's sources jars. It needs Maven.
+// Unpatched extracts the sources jars of a Kafka version, and returns the directory. It needs Maven.
 func Unpatched(t testing.TB, version string) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "upstream")
@@ -53,10 +55,10 @@ func Unpatched(t testing.TB, version string) string {
 	return dir
 }
 
-// OlderTag names the first commit of a [Repository], which a shallow clone must not have.
+// OlderTag is the tag of the first commit in a [Repository]. A shallow clone must not contain that commit.
 const OlderTag = "older"
 
-// Repository makes dir a git repository in which tag names its files, and returns the hash of that commit.
+// Repository creates a git repository in dir, commits the existing files, tags the commit, and returns its hash.
 func Repository(t testing.TB, dir, tag string) (commit string) {
 	t.Helper()
 	repo, err := git.PlainInit(dir, false)
@@ -82,13 +84,13 @@ func Repository(t testing.TB, dir, tag string) (commit string) {
 type Insertion struct {
 	// File is a path in the source tree.
 	File string
-	// After must occur in the file exactly once. Text is inserted behind it.
+	// After must occur in the file exactly once. Text is inserted directly after it.
 	After string
 	Text  string
 }
 
-// Diff returns the edit as a unified diff against a release. It needs Maven: a stored diff would contain upstream's
-// code as its context.
+// Diff returns the edit as a unified diff against a Kafka version. It needs Maven. The diff is generated at run time
+// because its context lines are upstream's code, which must not be stored in this repository.
 func (i Insertion) Diff(t testing.TB, version string) string {
 	t.Helper()
 	before, err := fs.ReadFile(maventest.Sources(t, version), i.File)

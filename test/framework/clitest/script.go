@@ -14,14 +14,14 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// Programs are main functions by the name under which a script or a test starts them.
+// Programs maps program names to their main functions.
 type Programs map[string]func()
 
 // ScriptCommands are the commands that a package adds to its testscripts, by name.
 type ScriptCommands map[string]func(ts *testscript.TestScript, negated bool, args []string)
 
-// Main is the TestMain of a package that calls [Scripts], [Command] or [RunProcess]. It puts the test binary on PATH
-// as observer-patch and observerctl, and under the name of each of more, which may be nil.
+// Main must be called from TestMain in packages that use [Scripts], [Command] or [RunProcess]. It installs the test
+// binary on PATH as observer-patch, as observerctl, and as each program in more, which may be nil.
 func Main(m *testing.M, more Programs) {
 	mains := Programs{}
 	for name, run := range programs {
@@ -31,11 +31,12 @@ func Main(m *testing.M, more Programs) {
 	testscript.Main(m, mains)
 }
 
-// Scripts runs the testscripts in testdata/script, in parallel. Besides more, which may be nil, they have the command
+// Scripts runs the testscripts in testdata/script in parallel. The scripts can use the commands in more, which may be
+// nil, and the command
 //
 //	code N PROGRAM [ARG]...
 //
-// which is like exec, but requires the exit code N. $GENERATION is that of the patch.
+// which is like exec, but requires the exit code N. $GENERATION is set to [release.Generation].
 func Scripts(t *testing.T, more ScriptCommands) {
 	commands := ScriptCommands{"code": requireExitCode}
 	maps.Copy(commands, more)

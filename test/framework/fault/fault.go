@@ -1,4 +1,4 @@
-// Package fault implements process, disk, network and configuration faults for lab clusters.
+// Package fault injects process, disk, network and configuration faults into local test clusters.
 package fault
 
 import (
@@ -66,8 +66,9 @@ func restart(ctx context.Context, c *localkafka.Cluster, n *localkafka.Node) err
 	return nil
 }
 
-// awaitZooKeeperSessions waits until every live broker can read from ZooKeeper, where the client quotas are. ZooKeeper
-// listens before it serves, and a broker that connects in between can hang until its session has expired.
+// awaitZooKeeperSessions waits until every live broker can read from ZooKeeper. It tests this with
+// DescribeClientQuotas, because ZooKeeper stores the quotas. An open port is not enough: ZooKeeper accepts connections
+// before it is ready, and a broker that connects too early can hang until its session expires.
 func awaitZooKeeperSessions(ctx context.Context, c *localkafka.Cluster) error {
 	return c.Await(ctx, time.Minute, "the brokers have ZooKeeper sessions", func(ctx context.Context) error {
 		for _, id := range c.LiveBrokers() {
@@ -193,7 +194,7 @@ func FailLogDir(node int32, dir string) Fault {
 // Partition drops all packets to and from node, which must be in localkafka.Spec.Linked.
 func Partition(node int32) Fault { return Cut(localkafka.CutAll, node) }
 
-// Cut drops the packets of some kinds of connections of the nodes, which must be in localkafka.Spec.Linked.
+// Cut drops the packets of the given kinds of connections. The nodes must be in localkafka.Spec.Linked.
 func Cut(kinds localkafka.Cut, nodes ...int32) Fault {
 	return Fault{
 		Name:  history.CutFault,

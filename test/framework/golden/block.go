@@ -28,12 +28,13 @@ func BlockNames(page string) []string {
 	return names
 }
 
-// AssertBlock is [Assert] for a generated part of a hand-written Markdown page, which is marked like this:
+// AssertBlock is like [Assert], but compares only one generated block of a Markdown page. The block is marked like
+// this:
 //
 //	<!-- generated: NAME -->TEXT<!-- end -->
 //
-// If got ends with a newline, it is set off by empty lines, as tables and code need. Otherwise it stays within its
-// sentence; do not begin a line with such a block, because Markdown would treat the line as HTML.
+// If got ends with a newline, it is surrounded by empty lines, which tables and code blocks need. Otherwise it is
+// inserted inline. Do not begin a line with an inline block, because Markdown would treat the line as HTML.
 func AssertBlock(t testing.TB, path, name, got string) {
 	t.Helper()
 	text, err := os.ReadFile(path)
@@ -41,7 +42,7 @@ func AssertBlock(t testing.TB, path, name, got string) {
 	page := string(text)
 	names := BlockNames(page)
 	require.Contains(t, names, name, "the generated blocks of %s", path)
-	// Without its end, a block would extend to the end of the next one, and -update would delete the text in between.
+	// A block without an end marker would extend through the next block, and -update would delete the text in between.
 	require.Len(t, block.FindAllString(page, -1), len(names), "%s: each generated block needs its %s", path, blockEnd)
 
 	if strings.HasSuffix(got, "\n") {

@@ -1,5 +1,5 @@
-// Package golden compares generated text with the files in the repository. It owns the only -update flag, which
-// 'make update' passes to every package whose tests import this one.
+// Package golden compares generated text with files in the repository. It defines the -update flag, which rewrites the
+// files instead. 'make update' passes that flag to every package whose tests import golden.
 package golden
 
 import (

@@ -13,12 +13,13 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// An archive is a lossless, columnar encoding of a history. Each event is split into a template, which is its JSON
-// with times, sequence numbers and offsets zeroed, and those numbers. Templates are dictionary-encoded. Numbers are
-// delta-encoded varints, in one column per meaning.
+// An archive is a lossless, columnar encoding of a history. Each event is split into its numbers (times, sequence
+// numbers and offsets) and a template, which is the event's JSON with those numbers set to zero. Templates are
+// dictionary-encoded. Numbers are stored as delta-encoded varints, with one column for each kind of number.
 //
-// The file is a zstd stream of archiveMagic and length-prefixed sections: the templates as JSON Lines, then two
-// sections per column, with the first and the remaining bytes of its varints.
+// The file is a zstd stream that contains archiveMagic followed by length-prefixed sections. The first section holds
+// the templates as JSON Lines. Each column then has two sections: one with the first byte of each varint, and one with
+// the remaining bytes.
 const archiveMagic = "observer-lab events 1\n"
 
 const (
@@ -79,7 +80,7 @@ type codec struct {
 	err      error
 }
 
-// number moves *v to or from a column as its difference from base, and returns its value. Encoding zeroes *v.
+// number encodes or decodes *v as a difference from base, and returns the full value. Encoding sets *v to zero.
 func (c *codec) number(col int, v *int64, base int64) int64 {
 	if c.decoding {
 		delta, err := c.columns[col].next()
@@ -95,7 +96,7 @@ func (c *codec) number(col int, v *int64, base int64) int64 {
 	return value
 }
 
-// time is number for milliseconds. base and the result are in ticks.
+// time is like number, but for a time in milliseconds. base and the result are in ticks.
 func (c *codec) time(col int, ms *float64, base int64) int64 {
 	ticks := int64(math.Round(*ms * ticksPerMS))
 	if float64(ticks)/ticksPerMS != *ms {
@@ -106,14 +107,14 @@ func (c *codec) time(col int, ms *float64, base int64) int64 {
 	return value
 }
 
-// delta is number with the previous value of s as the base.
+// delta is like number, but uses the previous value of series s as the base.
 func (c *codec) delta(s series, v *int64) int64 {
 	value := c.number(s.column, v, c.last[s])
 	c.last[s] = value
 	return value
 }
 
-// event returns e with its numbers moved. It does not modify what e points to.
+// event returns a copy of e whose numbers are zeroed (when encoding) or restored (when decoding).
 func (c *codec) event(e Event) Event {
 	switch {
 	case e.Op != nil:

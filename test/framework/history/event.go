@@ -1,5 +1,6 @@
-// Package history records the events of a lab run: produced records, cluster samples, configuration changes and
-// faults. It is the only input to verdicts. All times are milliseconds since the start of the run.
+// Package history records the events of a fault injection run: produced records, samples of the cluster's state,
+// configuration changes and faults. Whether a run passes is decided from its history alone. All times are milliseconds
+// since the start of the run.
 package history
 
 import (
@@ -120,8 +121,8 @@ type Read struct {
 	Committed bool   `json:"committed"` // isolation level read_committed
 	End       int64  `json:"end"`       // the offset at which reading stopped
 	Runs      []Run  `json:"runs"`
-	// Rack is the consumer's client.rack (KIP-392), or empty for leader reads. Broker served all records; it is 0 if
-	// several brokers or none did.
+	// Rack is the consumer's client.rack (KIP-392), or empty if it read from the leader. Broker is the broker that served
+	// all the records, or 0 if no single broker did.
 	Rack   string `json:"rack,omitempty"`
 	Broker int32  `json:"broker,omitempty"`
 }

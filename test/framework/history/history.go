@@ -62,8 +62,8 @@ func (h History) Faults(name, phase string) []Event {
 	})
 }
 
-// Span is the time for which one node had a fault, in milliseconds: from the start of the injection to the end of the
-// healing. To is infinite if the fault was never healed.
+// Span is the interval during which one node had a fault, from the start of the injection to the end of the healing, in
+// milliseconds. To is infinite if the fault was never healed.
 type Span struct {
 	Fault string
 	Node  int32
@@ -74,8 +74,8 @@ type Span struct {
 // Overlaps reports whether the fault was active at any time within [from, to].
 func (s Span) Overlaps(from, to float64) bool { return s.From <= to && from <= s.To }
 
-// WithBackoff extends a cut to the time for which it takes effect. TCP doubles its retransmission timeout (RFC 6298),
-// so a connection that the cut has caught can stay silent for as long again after the link is healed.
+// WithBackoff doubles the length of the span if the fault is a cut link. TCP doubles its retransmission timeout (RFC
+// 6298), so after the link is restored, a connection can stay silent for as long as the link was cut.
 func (s Span) WithBackoff() Span {
 	if s.Fault == CutFault {
 		s.To += s.To - s.From
@@ -147,8 +147,8 @@ func (h History) Samples(topic string) []Sample {
 	return out
 }
 
-// WithoutStaleSamples returns a copy of h without the samples whose leader epoch is older than one that was sampled
-// before. A broker that was cut off reports those until it has caught up with the metadata.
+// WithoutStaleSamples returns a copy of h without the samples in which a partition's leader epoch goes backward. A
+// broker that was cut off reports such old epochs until its metadata has caught up.
 func (h History) WithoutStaleSamples() History {
 	type partition struct {
 		topic string
@@ -173,8 +173,8 @@ func (h History) WithoutStaleSamples() History {
 	return out
 }
 
-// WhenAllPartitions returns the time by which every partition of topic had satisfied cond at least once since from. It
-// returns false if one never did.
+// WhenAllPartitions returns the earliest time by which every partition of topic had satisfied cond at least once after
+// the time from. It returns false if some partition never satisfied cond.
 func (h History) WhenAllPartitions(topic string, from float64, cond func(Sample) bool) (float64, bool) {
 	met := map[int32]float64{}
 	seen := map[int32]bool{}

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Class returns a public class file without code. Each of methods is either the name of a method that it declares, or
-// "CLASS.NAME" for one that it refers to.
+// Class returns the class file of a public class without code. Each element of methods is either "NAME", which declares
+// a method, or "CLASS.NAME", which adds a reference to a method of another class.
 func Class(name string, methods ...string) string {
 	var pool, declared []byte
 	constants := 0
@@ -47,7 +47,7 @@ func Class(name string, methods ...string) string {
 	return string(u2(file, 0))
 }
 
-// SharedObject returns a 64-bit ELF file that needs no library and fits any page size.
+// SharedObject returns a 64-bit ELF library that has no dependencies and is aligned for pages of up to 64 KiB.
 func SharedObject(machine elf.Machine) string {
 	header := elf.Header64{
 		Type:      uint16(elf.ET_DYN),
@@ -83,7 +83,7 @@ func LinkedSharedObject(machine elf.Machine, library string) string {
 	return string(file)
 }
 
-// Library returns a jar whose pom.properties declares GROUP:ARTIFACT:VERSION, with one class that has those methods.
+// Library returns a jar with a pom.properties for the coordinates GROUP:ARTIFACT:VERSION, and one class; see [Class].
 func Library(coordinates, class string, methods ...string) Contents {
 	parts := strings.Split(coordinates, ":")
 	return Contents{

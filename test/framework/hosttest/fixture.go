@@ -1,4 +1,5 @@
-// Package hosttest creates minimal Kafka homes and bundles for tests, in the format of package bundle.
+// Package hosttest creates small fake Kafka installations (homes) and bundles for tests. A bundle is the directory of
+// patched jars that 'observer-patch apply' writes; see package bundle.
 package hosttest
 
 import (
@@ -36,8 +37,8 @@ type Contents map[string]string
 // padding enlarges the core and metadata jars, so that copying them takes measurable time.
 var padding = strings.Repeat("padding\n", 16<<10)
 
-// Release returns the stock jars by file name.
-func Release() map[string]Contents {
+// StockJars returns the stock jars by file name.
+func StockJars() map[string]Contents {
 	manifest := "Manifest-Version: 1.0\r\nVersion: 4.1.0\r\n\r\n"
 	return map[string]Contents{
 		Core: {
@@ -61,7 +62,7 @@ func Release() map[string]Contents {
 // Changed returns the patched jars by file name. Each has one class replaced and one added; core also has one
 // removed.
 func Changed(generation, hooks string) map[string]Contents {
-	out := Release()
+	out := StockJars()
 	delete(out, Clients)
 	properties := fmt.Sprintf("# changed\ngeneration=%s\nprofile=full\nmode=kraft\nrelease=4.1.0\nscala=2.13\nhooks=ids\n"+
 		"hooks.sha256=%s\nartifacts=kafka,kafka-metadata\n", generation, sum([]byte(hooks)))
@@ -119,7 +120,7 @@ func MakeHome(dir string) error {
 			return err
 		}
 	}
-	for name, entries := range Release() {
+	for name, entries := range StockJars() {
 		if err := WriteJar(filepath.Join(dir, "libs", name), entries, packed); err != nil {
 			return err
 		}
@@ -128,13 +129,13 @@ func MakeHome(dir string) error {
 		[]byte("process.roles=broker,controller\n"), 0o644)
 }
 
-// Stock returns the digests of the jars of [Release]. It writes them to the scratch directory dir.
+// Stock returns the digests of the jars of [StockJars]. It writes them to the scratch directory dir.
 func Stock(dir string) (host.Stock, error) {
 	if err := MakeHome(dir); err != nil {
 		return nil, err
 	}
 	stock := host.Stock{}
-	for name := range Release() {
+	for name := range StockJars() {
 		digest, err := jar.ClassesDigestAt(filepath.Join(dir, "libs", name))
 		if err != nil {
 			return nil, err
@@ -144,13 +145,13 @@ func Stock(dir string) (host.Stock, error) {
 	return stock, nil
 }
 
-// MakeBundle creates a bundle in dir that is compatible with [MakeHome]. It includes proof.json only if proven is
-// set.
+// MakeBundle creates a bundle in dir that can be installed into a home from [MakeHome]. It includes the verification
+// result, proof.json, only if proven is set.
 func MakeBundle(dir, generation, hooks string, proven bool) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	release := Release()
+	stock := StockJars()
 	files := map[string][]byte{
 		bundle.DiffFile:    []byte("a diff: " + hooks + "\n"),
 		bundle.NoticeFile:  []byte("the notice of the core jar\n\n----\n\nMODIFIED: a notice\n"),
@@ -169,7 +170,7 @@ func MakeBundle(dir, generation, hooks string, proven bool) error {
 	changed := Changed(generation, hooks)
 	for _, name := range []string{Metadata, Core} {
 		path := filepath.Join(dir, name)
-		if err := WriteJar(path, release[name], packed); err != nil {
+		if err := WriteJar(path, stock[name], packed); err != nil {
 			return err
 		}
 		before, err := os.ReadFile(path)
@@ -193,7 +194,7 @@ func MakeBundle(dir, generation, hooks string, proven bool) error {
 			Digest: map[string]string{"sha256": sum(after)},
 		})
 		files[name] = after
-		proofFile.Modules = append(proofFile.Modules, module{Jar: name, Entries: entries(release[name], changed[name])})
+		proofFile.Modules = append(proofFile.Modules, module{Jar: name, Entries: entries(stock[name], changed[name])})
 	}
 	var err error
 	if files[bundle.ProvenanceFile], err = json.Marshal(statement); err != nil {

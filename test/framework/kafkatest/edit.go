@@ -8,8 +8,8 @@ import (
 	"observer-patch/internal/cluster/kafka"
 )
 
-// EditResponses returns a transport that passes each response of a named broker to edit. It supplies the errors and
-// the transient states that fakekafka does not model. edit runs concurrently if requests do.
+// EditResponses returns a transport that calls edit on the response to each request for a specific broker. Tests use it
+// to inject errors and transient states that fakekafka does not model. edit must be safe for concurrent use.
 func EditResponses(transport kafka.Transport, edit func(kmsg.Response)) kafka.Transport {
 	return editingTransport{Transport: transport, edit: edit}
 }

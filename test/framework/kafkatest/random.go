@@ -19,7 +19,8 @@ func Seeds(all uint64) uint64 {
 	return all
 }
 
-// RandomSnapshot returns a valid state of five brokers and up to four partitions, the same for the same seed.
+// RandomSnapshot returns a random valid snapshot with five brokers and up to four partitions. The result depends only
+// on the seed.
 func RandomSnapshot(t testing.TB, seed uint64) *kafka.Snapshot {
 	t.Helper()
 	random := rand.New(rand.NewPCG(seed, 0))
@@ -45,7 +46,7 @@ func RandomSnapshot(t testing.TB, seed uint64) *kafka.Snapshot {
 	return Snapshot(t, text.String())
 }
 
-// randomPartition returns the line of a partition, or "" if its replicas admit no valid ISR.
+// randomPartition returns a partition in the text format of [Snapshot], or "" if its ISR would be empty.
 func randomPartition(random *rand.Rand, id int, alive map[int]bool) string {
 	var replicas, isr, ends, lastDead string
 	leader := "none"

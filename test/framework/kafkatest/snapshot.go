@@ -1,4 +1,5 @@
-// Package kafkatest builds cluster snapshots from a compact text format, and has the timeouts for tests.
+// Package kafkatest provides helpers for tests that use package kafka. It builds cluster snapshots from a compact text
+// format, modifies broker responses, and defines timeouts.
 package kafkatest
 
 import (

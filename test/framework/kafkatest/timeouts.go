@@ -6,6 +6,6 @@ import (
 	"observer-patch/internal/cluster/kafka"
 )
 
-// Patient is for a test on the real clock in which no broker hangs. With the defaults, a busy machine can make one seem
-// unresponsive.
+// Patient holds very long timeouts for tests that use the real clock and expect every broker to respond. With the
+// default timeouts, a busy machine can make a healthy broker appear unresponsive.
 var Patient = kafka.Timeouts{Request: 5 * time.Minute, Controller: 5 * time.Minute, Straggler: 5 * time.Minute}

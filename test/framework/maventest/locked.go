@@ -1,5 +1,5 @@
-// Package maventest provides tests with the artifacts in versions.lock and a JDK. Its functions fail the test on
-// error. Those that need Java or Maven leave it out of 'make quick'.
+// Package maventest provides tests with a JDK and the Maven artifacts in versions.lock. Its functions fail the test on
+// error. Functions that need Java or Maven skip the test in 'make quick'.
 package maventest
 
 import (
@@ -38,7 +38,7 @@ func Matrix(t testing.TB) *release.Matrix {
 	return matrix
 }
 
-// Target returns a release's target in its first mode and with its first Scala version.
+// Target returns the default build target of a Kafka version: its first mode and its first Scala version.
 func Target(t testing.TB, version string) release.Target {
 	t.Helper()
 	target, err := Matrix(t).Target(version, release.Variant{})
@@ -46,8 +46,8 @@ func Target(t testing.TB, version string) release.Target {
 	return target
 }
 
-// Targets returns the releases that an expression such as "all" selects, in every mode and with every Scala version.
-// All have the full profile.
+// Targets returns the build targets for a version expression such as "all". It includes every mode and Scala version,
+// but only the full profile.
 func Targets(t testing.TB, versions string) []release.Target {
 	t.Helper()
 	targets, err := Matrix(t).Targets([]string{versions}, release.Variant{Mode: release.All, Scala: release.All})
@@ -55,7 +55,7 @@ func Targets(t testing.TB, versions string) []release.Target {
 	return targets
 }
 
-// Sources returns the source tree in a release's sources jars.
+// Sources returns the source tree in the sources jars of a Kafka version.
 func Sources(t testing.TB, version string) fs.FS {
 	t.Helper()
 	tree, err := source.Maven(Resolve(t.Context(), t, version, "source", nil))
@@ -63,10 +63,10 @@ func Sources(t testing.TB, version string) fs.FS {
 	return tree.FS // in memory
 }
 
-// OldestScalac is the oldest Scala compiler in versions.lock: a JDK that runs it runs all the others.
+// OldestScalac is the oldest Scala compiler in versions.lock. A JDK that can run it can also run the newer compilers.
 const OldestScalac = "2.12.18"
 
-// JDK returns a JDK that builds every release.
+// JDK returns a JDK that can build every Kafka version.
 func JDK(t testing.TB) toolchain.JDK {
 	t.Helper()
 	tier.Full(t)
@@ -75,8 +75,8 @@ func JDK(t testing.TB) toolchain.JDK {
 	return jdk
 }
 
-// Resolve returns a release's artifacts for a use such as "classpath/2.13", in locked order and filtered by keep if
-// it is not nil.
+// Resolve returns the artifacts that versions.lock lists for a Kafka version and a use such as "classpath/2.13", in the
+// same order. If keep is not nil, it filters the artifacts.
 func Resolve(
 	ctx context.Context, t testing.TB, version, use string, keep func(maven.Coordinates) bool,
 ) []maven.Artifact {

@@ -33,7 +33,7 @@ func Image(t testing.TB, files map[string][]byte) v1.Image {
 	return WithLayer(t, image, files)
 }
 
-// WithLayer returns an image that has files on top of those of base.
+// WithLayer returns base with an additional layer that contains files.
 func WithLayer(t testing.TB, base v1.Image, files map[string][]byte) v1.Image {
 	t.Helper()
 	layer, err := crane.Layer(files)

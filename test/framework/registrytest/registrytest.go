@@ -16,7 +16,8 @@ import (
 	"testing"
 )
 
-// WithImmutableTags returns the address of a proxy for a registry that rejects the second write of a tag.
+// WithImmutableTags starts a proxy in front of a registry, and returns its address. The proxy rejects any attempt to
+// overwrite a tag.
 func WithImmutableTags(t *testing.T, registry string) string {
 	t.Helper()
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: registry})
@@ -34,8 +35,9 @@ func WithImmutableTags(t *testing.T, registry string) string {
 	return s.Listener.Addr().String()
 }
 
-// WithMediaTypes returns the address of a proxy for a registry that, like GitLab's, rejects a manifest with an unknown
-// media type. It knows those of images, and those that begin with one of the prefixes.
+// WithMediaTypes starts a proxy in front of a registry, and returns its address. Like GitLab's registry, the proxy
+// rejects manifests with unknown media types. It accepts the OCI and Docker image types, and types that begin with one
+// of the prefixes.
 func WithMediaTypes(t *testing.T, registry string, prefixes ...string) string {
 	t.Helper()
 	known := append([]string{"application/vnd.oci.image.", "application/vnd.docker."}, prefixes...)
@@ -48,7 +50,7 @@ func WithMediaTypes(t *testing.T, registry string, prefixes ...string) string {
 			return
 		}
 
-		manifest, _ := io.ReadAll(r.Body) // the registry rejects half a manifest
+		manifest, _ := io.ReadAll(r.Body) // after a read error, the registry rejects the truncated manifest
 		for _, match := range mediaType.FindAllStringSubmatch(string(manifest), -1) {
 			if !slices.ContainsFunc(known, func(prefix string) bool { return strings.HasPrefix(match[1], prefix) }) {
 				w.WriteHeader(http.StatusBadRequest)

@@ -17,23 +17,25 @@ import (
 	"observer-patch/internal/cluster/kafka/recordbatch"
 )
 
-// partitionDir does not match the directories of deleted, stray and future replicas.
+// partitionDir matches the directory of a replica. It excludes deleted, stray and future replicas.
 var partitionDir = regexp.MustCompile(`^.+-\d+$`)
 
 // Comparison compares the replicas of all partitions on running brokers, batch by batch.
 type Comparison struct {
 	logDirs []string
-	// ends has the largest log end offset of each partition when it was first read, so that writes may continue.
+	// ends maps each partition to its largest log end offset at the first check. Later records are ignored, so the
+	// comparison can succeed while writes continue.
 	ends map[string]int64
 }
 
-// NewComparison takes the log directories of the brokers.
+// NewComparison returns a comparison of the replicas in the given log directories.
 func NewComparison(logDirs ...string) *Comparison {
 	return &Comparison{logDirs: logDirs, ends: map[string]int64{}}
 }
 
-// Check returns an error if a replica lags, has other batches than another, or if no partition has two replicas. Call
-// it until it succeeds. It skips the offsets that one of two replicas has expired, or may have compacted.
+// Check returns an error if a replica lags, if two replicas contain different batches, or if no partition has two
+// replicas. Call it repeatedly until it succeeds. It ignores offsets that retention or compaction may have removed from
+// one of the replicas.
 func (c *Comparison) Check() error {
 	replicas := map[string][]string{}
 	for _, logDir := range c.logDirs {
@@ -92,9 +94,9 @@ func (c *Comparison) checkPartition(partition string, dirs []string) error {
 
 type replicaLog struct {
 	dir string
-	// The offsets from start to end are as the leaders wrote them.
+	// start and end delimit the offsets that retention and compaction have not touched.
 	start, end int64
-	// checksums cover whole batches, with their leader epochs. The key is the base offset.
+	// checksums maps the base offset of each batch to a checksum of all its bytes, including the leader epoch.
 	checksums map[int64]uint32
 }
 
@@ -151,7 +153,7 @@ func (l *replicaLog) readSegment(path string) error {
 
 // firstDirtyOffset returns the offset up to which the cleaner has compacted a replica, or 0.
 func firstDirtyOffset(dir string) int64 {
-	checkpoint, _ := os.ReadFile(filepath.Join(dir, "..", "cleaner-offset-checkpoint")) // without it, all is compared
+	checkpoint, _ := os.ReadFile(filepath.Join(dir, "..", "cleaner-offset-checkpoint")) // the file may not exist
 	for line := range strings.Lines(string(checkpoint)) {
 		var topic, partition string
 		var offset int64

@@ -1,4 +1,4 @@
-// Package segment summarizes and truncates the log segments of a partition directory.
+// Package segment summarizes, compares and truncates Kafka's log segments, and encodes and decodes record batches.
 package segment
 
 import (

@@ -17,23 +17,23 @@ import (
 func Truncate(dir string, offset int64) error {
 	files, err := filepath.Glob(filepath.Join(dir, "*.log"))
 	if err != nil {
-		return fmt.Errorf("cut %s: %w", dir, err)
+		return fmt.Errorf("truncate %s: %w", dir, err)
 	}
 	slices.Sort(files) // names are base offsets, padded with zeroes
 	for i, f := range files {
 		at, err := position(f, offset)
 		if err != nil {
-			return fmt.Errorf("cut %s: %w", f, err)
+			return fmt.Errorf("truncate %s: %w", f, err)
 		}
 		info, err := os.Stat(f)
 		if err != nil {
-			return fmt.Errorf("cut %s: %w", f, err)
+			return fmt.Errorf("truncate %s: %w", f, err)
 		}
 		if info.Size() == at {
 			continue // the whole segment is below offset
 		}
 		if err := os.Truncate(f, at); err != nil {
-			return fmt.Errorf("cut %s: %w", f, err)
+			return fmt.Errorf("truncate %s: %w", f, err)
 		}
 		stale := slices.Clone(files[i+1:])
 		for _, f := range files[i:] {
@@ -42,7 +42,7 @@ func Truncate(dir string, offset int64) error {
 		}
 		for _, f := range stale {
 			if err := os.Remove(f); err != nil && !errors.Is(err, os.ErrNotExist) {
-				return fmt.Errorf("cut %s: %w", dir, err)
+				return fmt.Errorf("truncate %s: %w", dir, err)
 			}
 		}
 		return nil
@@ -50,8 +50,8 @@ func Truncate(dir string, offset int64) error {
 	return nil
 }
 
-// position returns the byte position of the first batch that reaches offset, or else the end of the valid batches. A
-// killed broker may leave a torn write.
+// position returns the byte position of the first batch whose last offset is at least offset. If there is none, it
+// returns the end of the last valid batch, because a killed broker may leave an incomplete batch.
 func position(path string, offset int64) (int64, error) {
 	f, err := os.Open(path)
 	if err != nil {

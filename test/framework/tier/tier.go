@@ -21,8 +21,8 @@ const (
 	runVariable = "TEST_RUN"
 )
 
-// Slow leaves out of 'make quick' a test that takes seconds, but uses only Go code and files of the repository. Go may
-// cache its result.
+// Slow skips the test in 'make quick'. Use it for a test that takes seconds, but needs only Go code and files of the
+// repository. Go may cache its result.
 func Slow(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
@@ -30,12 +30,13 @@ func Slow(t testing.TB) {
 	}
 }
 
-// Full leaves out of 'make quick' a test that needs Java, Maven, a real cluster or another program. The make targets
-// never use a cached result of its package, because Go's test cache does not notice changes to those.
+// Full skips the test in 'make quick'. Use it for a test that needs Java, Maven, a real cluster or another program. It
+// also stops the make targets from using cached results for the package, because Go's test cache does not notice when
+// those programs change.
 func Full(t testing.TB) {
 	t.Helper()
 	Slow(t)
-	_ = os.Getenv(runVariable) // a variable that a test has read is part of the key of its cached result
+	_ = os.Getenv(runVariable) // Go's test cache is keyed on the environment variables that a test reads
 }
 
 // CI moves the test to 'make test-ci', which runs as root on every push. It is for a short test that needs root or a
@@ -55,8 +56,8 @@ func Shard(t testing.TB, name string) {
 	Full(t)
 }
 
-// Benchmark leaves a test that only measures to 'make bench' or 'make throughput'. It skips the test unless the flag
-// that requests the measurement is set.
+// Benchmark marks a test that only measures, and runs in 'make bench' or 'make throughput'. It skips the test unless
+// requested is true.
 func Benchmark(t testing.TB, requested bool) {
 	t.Helper()
 	if !requested {
@@ -64,8 +65,9 @@ func Benchmark(t testing.TB, requested bool) {
 	}
 }
 
-// All reports whether TIER=all is set. A test that samples its inputs takes more of them then. 'make test-exhaustive'
-// repeats every test that calls All or [Choose], so call them in the top-level test and not in a helper.
+// All reports whether TIER=all is set, in which case a test that samples its inputs should try more of them. Call All
+// and [Choose] in the top-level test rather than in a helper, because 'make test-exhaustive' selects its tests by
+// searching for these calls.
 func All() bool {
 	return os.Getenv(tierVariable) == "all" && !testing.Short()
 }
@@ -83,8 +85,8 @@ func Choose[T any](quick, full, all T) T {
 	}
 }
 
-// Requires skips the test if missing, which says what the machine lacks, is not nil. With CI=true the test fails
-// instead, because nobody reads the output of a green run.
+// Requires skips the test if missing is not nil. The error describes the prerequisite that the machine lacks. With
+// CI=true the test fails instead, because a skip would go unnoticed.
 func Requires(t testing.TB, missing error) {
 	t.Helper()
 	if missing == nil {
@@ -107,8 +109,8 @@ func Program(t testing.TB, name string) string {
 	return path
 }
 
-// Root is [Requires] for a test that must run as root. It fails in 'make test' even for root, because that target has
-// to work for every user.
+// Root skips the test as [Requires] does unless it runs as root. In 'make test' it fails the test even for root,
+// because that target must work for every user.
 func Root(t testing.TB) {
 	t.Helper()
 	Full(t)

@@ -52,7 +52,7 @@ func LeaveOpen(ctx context.Context, addrs []string, opt Options, rec *history.Re
 	defer t.client.Close()
 	ops, err := t.write(ctx, 0)
 	for _, op := range ops {
-		op.Outcome = history.Aborted // by the next producer with the same id
+		op.Outcome = history.Aborted // the next producer with this transactional ID aborts it
 		rec.Record(history.Event{Op: &op})
 	}
 	return err
@@ -73,8 +73,8 @@ func newTransactions(addrs []string, opt Options, rec *history.Recorder) (*Trans
 	return &Transactions{opt: opt, rec: rec, client: client, done: make(chan struct{})}, nil
 }
 
-// refusalsAsTimeouts makes kgo retry refused connections. Otherwise it abandons a commit as soon as two lookups of the
-// coordinator in a row have picked a dead broker. A nil dial stands for the default.
+// refusalsAsTimeouts reports refused connections as timeouts, so that kgo retries them. Otherwise kgo abandons a commit
+// as soon as two consecutive coordinator lookups go to a dead broker. If dial is nil, the default dialer is used.
 func refusalsAsTimeouts(dial DialFunc) DialFunc {
 	if dial == nil {
 		dial = (&net.Dialer{Timeout: dialTimeout}).DialContext

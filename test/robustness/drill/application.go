@@ -1,3 +1,5 @@
+// This file implements the Kafka applications that run during a drill, and records what they write and read.
+
 package drill
 
 import (
@@ -16,14 +18,15 @@ import (
 // CoordinatorPartitions is the number of partitions of each internal topic in a random layout.
 const CoordinatorPartitions = 2
 
-// A transaction times out within a step or two, or outlasts the recovery. The latter needs a simulated clock.
+// The transaction timeouts. shortTimeout expires within one or two steps of the operator. longTimeout lasts longer than
+// the recovery, and is used only with a simulated clock.
 const (
 	shortTimeout = 8 * time.Second
 	longTimeout  = 15 * time.Minute
 )
 
-// applications are two consumer groups, which read the orders and the ledger, and a producer that writes the ledger in
-// transactions.
+// applications holds a transactional producer that writes to the topic "ledger", and two consumer groups that read the
+// topics "orders" and "ledger".
 type applications struct {
 	ledger   []Partition
 	internal []Partition
@@ -34,14 +37,15 @@ type applications struct {
 
 	// uncommitted are the values that were sent in a transaction whose commit was never requested.
 	uncommitted map[string]bool
-	// mayPublish is set if producers have gone on during an interrupted failover, so that a commit can precede an abort
-	// marker. A command must then name the records. It is reset when the cluster is healthy again.
-	mayPublish bool
-	// published are the aborted values that a command has named. A reader that has passed them misses nothing.
+	// mayExposeAborted is set if producers kept running during an interrupted failover. A later commit marker can then
+	// make aborted records visible, which is tolerated only if observerctl reports those records. The field is reset when
+	// the cluster is healthy again.
+	mayExposeAborted bool
+	// published lists the aborted values that observerctl has reported as visible. Consumers may skip them.
 	published []string
-	// decisions has, for each value of a committed transaction, the coordinator's record of that.
+	// decisions maps each value of a committed transaction to the coordinator's PrepareCommit record.
 	decisions map[string]segment.Record
-	// hasMarker are the values whose commit marker has survived the incident.
+	// hasMarker contains the values whose commit marker has survived the incident.
 	hasMarker map[string]bool
 }
 
@@ -56,7 +60,7 @@ func newApplications() applications {
 type group struct {
 	Consumer
 	spec fakekafka.ConsumerSpec
-	// batchJob leaves the group after each run, so that it has only its committed offsets.
+	// batchJob makes the consumer leave the group after each poll, so that it resumes from its committed offsets.
 	batchJob bool
 	seen     map[string]bool
 }
@@ -64,13 +68,13 @@ type group struct {
 type producer struct {
 	Producer
 	id string
-	// open are the records of its transaction.
+	// open holds the records of the current transaction.
 	open    recordSets
 	commits int
 }
 
 func (d *drill) startApplications() {
-	d.note("cluster", "groups and transactions")
+	d.record("cluster", "groups and transactions")
 	for _, topic := range []string{fakekafka.OffsetsTopic, fakekafka.TransactionsTopic} {
 		d.internal = append(d.internal, d.createAssigned(topic, d.layout.CoordinatorPartitions, d.full, d.observers)...)
 		d.cluster.SetTopicConfig(topic, "cleanup.policy", "compact")
@@ -86,7 +90,7 @@ func (d *drill) startApplications() {
 			ReadCommitted:    i == 0,
 			Earliest:         d.vary(2, "cluster", "auto.offset.reset=earliest"),
 			NoEpochs:         d.vary(2, "cluster", "a group without leader epochs"),
-			ConsumerProtocol: d.random.IntN(3) == 0 && d.layout.Release >= "4.0",
+			ConsumerProtocol: d.random.IntN(3) == 0 && d.layout.Version >= "4.0",
 		}
 		d.logf("# group %+v, batch job: %t", g.spec, g.batchJob)
 		g.Consumer = d.cluster.Consumer(g.spec)
@@ -104,7 +108,7 @@ func (d *drill) newProducer(id string, near int32) *producer {
 	spec := fakekafka.ProducerSpec{
 		TransactionalID: id,
 		Timeout:         d.timeout,
-		V2:              d.random.IntN(3) > 0 && d.layout.Release >= "4.0",
+		V2:              d.random.IntN(3) > 0 && d.layout.Version >= "4.0",
 		Near:            near,
 	}
 	d.logf("# producer %+v", spec)
@@ -120,13 +124,13 @@ func (d *drill) work() {
 	}
 }
 
-// consume lets each group read what there is, and commit.
+// consume lets each group read all available records and commit its offsets.
 func (d *drill) consume() {
 	d.settle()
 	for _, g := range d.groups {
 		for _, r := range g.Poll() {
 			g.seen[r.Value] = true
-			if g.spec.ReadCommitted && d.uncommitted[r.Value] && !d.mayPublish {
+			if g.spec.ReadCommitted && d.uncommitted[r.Value] && !d.mayExposeAborted {
 				d.violate(fmt.Errorf("%w: group %s has received %q at offset %d of %s-%d",
 					ErrAbortedVisible, g.spec.Group, r.Value, r.Offset, r.Topic, r.Partition))
 			}
@@ -140,7 +144,7 @@ func (d *drill) consume() {
 	}
 }
 
-// send writes a record to each partition of the ledger. After an error, the producer gives its transaction up.
+// send writes a record to each partition of the ledger. After an error, the producer abandons its transaction.
 func (d *drill) send(p *producer) {
 	d.settle()
 	if p.open == nil {
@@ -153,7 +157,8 @@ func (d *drill) send(p *producer) {
 			p.open = nil
 			return
 		}
-		// A leader takes a batch for a retry if a coordinator that has lost records hands out an epoch again.
+		// A coordinator that has lost records can assign a producer epoch twice. The leader then mistakes a new batch for a
+		// retry, and acknowledges it without appending it.
 		if d.repaired && len(d.missingFrom(partition, []string{record.Value}, brokers...)) > 0 {
 			d.violate(fmt.Errorf("%w: the leader of %s acknowledges %q without writing it",
 				ErrRecordsLost, partition, record.Value))
@@ -162,7 +167,8 @@ func (d *drill) send(p *producer) {
 	}
 }
 
-// commit ends the open transaction, if there is one. After an error, either outcome is right.
+// commit commits the open transaction, if any. If the commit returns an error, the checks accept both a committed and
+// an aborted transaction.
 func (d *drill) commit(p *producer) {
 	records := p.open
 	p.open = nil
@@ -213,7 +219,7 @@ func (d *drill) lastDecision(id string) (last segment.Record) {
 	return last
 }
 
-// transactionLog returns the records of all transaction coordinators that the brokers have.
+// transactionLog returns all records of __transaction_state that are stored on the given brokers.
 func (d *drill) transactionLog(ids []int32, read reader) (records []segment.Record) {
 	for _, p := range d.internal {
 		for _, id := range ids {
@@ -232,25 +238,26 @@ func (d *drill) restartProducer() {
 	}
 }
 
-// heedWarnings takes another transactional ID if a command has asked for that, and accepts the records that it names as
-// wrongly published.
-func (d *drill) heedWarnings(o outcome) {
+// applyWarnings reacts to a command's output as an application's owner would. It accepts the aborted records that are
+// reported as visible, and replaces a transactional ID that is reported as stuck.
+func (d *drill) applyWarnings(o outcome) {
 	for _, t := range o.Published {
 		d.acceptPublished(t)
 	}
 	if d.payments != nil && slices.Contains(o.Stuck, d.payments.id) {
-		d.note("operator", "replaces a transactional ID")
+		d.record("operator", "replaces a transactional ID")
 		d.payments = d.newProducer(d.payments.id+"-2", fakekafka.Anywhere)
 	}
 }
 
-// acceptPublished tolerates the aborted records that a command has listed, where no tool could have prevented them.
+// acceptPublished tolerates aborted records that a command has reported as visible to read_committed consumers, but
+// only if observerctl could not have prevented that; see mayExposeAborted.
 func (d *drill) acceptPublished(published txn.Published) {
-	if !d.mayPublish {
+	if !d.mayExposeAborted {
 		return
 	}
 
-	d.note("operator", "is told of published records")
+	d.record("operator", "is told of published records")
 	records, _, _ := d.cluster.ReadCommitted(published.Topic, published.Partition) // on an error, a later check fails
 	for _, r := range records {
 		if d.uncommitted[r.Value] && published.FirstOffset <= r.Offset && r.Offset < published.MarkerOffset {

@@ -1,3 +1,6 @@
+// These tests verify that the drill's checks can fail. They damage a simulated cluster, or replace observerctl with a
+// stub that prints wrong output, and expect the matching error.
+
 package drill
 
 import (
@@ -25,7 +28,7 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
-// Seeds that select a layout, and the topic of the first.
+// dedicated, combined and sites are seeds that select these layouts. orders is the topic name for the seed dedicated.
 const (
 	dedicated = 0
 	combined  = layoutSeeds
@@ -33,7 +36,8 @@ const (
 	orders    = "orders.0"
 )
 
-// newHistory returns one partition with four records on brokers 1 to 3 and observer 4. Commands have no effect.
+// newHistory returns a drill whose only partition holds four records on brokers 1 to 3 and observer 4. observerctl is
+// replaced with a stub that does nothing.
 func newHistory(t *testing.T, seed uint64) (*drill, *fakekafka.Cluster) {
 	t.Chdir(t.TempDir())
 	model := NewModel(seed)
@@ -104,7 +108,7 @@ func TestFalselyGreenStatusIsRejected(t *testing.T) {
 			d, c := newHistory(t, dedicated)
 			require.NoError(t, d.operate(t.Context()))
 			damage(c)
-			assert.ErrorIs(t, d.operate(t.Context()), ErrFalselyGreen)
+			assert.ErrorIs(t, d.operate(t.Context()), ErrFalseHealthy)
 		})
 	}
 }
@@ -220,7 +224,7 @@ func TestDifferentReplicasAreRejected(t *testing.T) {
 
 		diverge(c)
 		d.write(d.active, 2)
-		assert.ErrorIs(t, d.checkReplicas(), ErrFalselyGreen, policy)
+		assert.ErrorIs(t, d.checkReplicas(), ErrFalseHealthy, policy)
 	}
 }
 
@@ -293,7 +297,7 @@ func newSites(t *testing.T) *drill {
 	model := NewModel(sites)
 	model.SetDefault("observer.racks", west)
 	d := newDrill(sites, model, prints(status.Report{}, exit.Done))
-	d.layout.Release = "3.9" // so that a producer keeps its epoch
+	d.layout.Version = "3.9" // so that a producer keeps its epoch
 	d.observers = []int32{4, 5}
 	d.active = d.createTopic("orders", 1, d.full, d.observers)
 	d.startApplications()
@@ -303,7 +307,7 @@ func newSites(t *testing.T) *drill {
 	return d
 }
 
-// electWest is an election that repairs nothing. The old site returns with the given list of observers.
+// electWest elects the observers without repairing offsets or transactions. observers is the new observer list.
 func electWest(d *drill, observers string) {
 	model := d.cluster.(Model)
 	model.SetDefault("observer.racks", east)
@@ -312,7 +316,7 @@ func electWest(d *drill, observers string) {
 	model.SetDefault("observer.racks", observers)
 }
 
-// loseEast makes the observers miss what happens on a topic, and elects them.
+// loseEast calls missed while the observers do not replicate the topic, and then elects the observers.
 func loseEast(d *drill, topic string, missed func()) {
 	d.cluster.HoldBack(4, topic)
 	d.cluster.HoldBack(5, topic)
@@ -322,7 +326,7 @@ func loseEast(d *drill, topic string, missed func()) {
 }
 
 func TestApplicationsJudgeARecovery(t *testing.T) {
-	// Brokers that return as full replicas save their records, and follow.
+	// Brokers that return as full replicas save their diverged records to files, truncate, and resume fetching.
 	returnWithSavedFiles := func(d *drill) {
 		loseEast(d, d.active[0].Topic, func() { d.write(d.active, 1) })
 		d.cluster.SetDefault("observer.racks", "")
@@ -418,7 +422,7 @@ func TestApplicationsJudgeARecovery(t *testing.T) {
 				})
 			},
 			check: (*drill).checkProducer,
-			want:  ErrFalselyGreen,
+			want:  ErrFalseHealthy,
 		},
 		{
 			name:    "records are only in saved files",
@@ -447,7 +451,7 @@ func TestApplicationsJudgeARecovery(t *testing.T) {
 			name:    "min.insync.replicas stays lowered",
 			history: func(d *drill) { d.cluster.SetTopicConfig(fakekafka.OffsetsTopic, minISRKey, "1") },
 			check:   (*drill).checkRestored,
-			want:    ErrFalselyGreen,
+			want:    ErrFalseHealthy,
 		},
 		{
 			name: "leadership returns unasked",
@@ -475,7 +479,7 @@ func TestApplicationsJudgeARecovery(t *testing.T) {
 func TestHealthyStatusBehindTheLinkIsRejected(t *testing.T) {
 	d := newSites(t)
 	d.cutLink(partitionKinds[0])
-	assert.ErrorIs(t, d.askOldSite(t.Context()), ErrFalselyGreen)
+	assert.ErrorIs(t, d.askOldSite(t.Context()), ErrFalseHealthy)
 }
 
 func TestUnfiredChecksFailARun(t *testing.T) {

@@ -16,12 +16,12 @@ import (
 	"observer-patch/test/robustness/drill"
 )
 
-// TestKafkaDefaults loses a site of real brokers that have all of Kafka's default settings. The tool cannot see their
-// disks, as on an operator's own machine.
+// TestKafkaDefaults crashes one site of a real cluster that uses Kafka's default settings, and checks that following
+// observerctl's advice recovers it. The log directories are hidden from observerctl, as on an operator's own machine.
 func TestKafkaDefaults(t *testing.T) {
 	tier.Shard(t, "drills")
 	tier.Root(t)
-	r := startCluster(t, framework.Patched(t, framework.Release), drill.DefaultsLayout(), nil)
+	r := startCluster(t, framework.Patched(t, framework.Version), drill.DefaultsLayout(), nil)
 	r.t = t
 	t.Cleanup(func() {
 		require.NoError(t, r.cluster.Close())
@@ -42,7 +42,7 @@ func TestKafkaDefaults(t *testing.T) {
 	requireRecoveredLoss(t, result)
 }
 
-// TestSiteLossOnModel keeps the scenario of TestKafkaDefaults working between its rare runs.
+// TestSiteLossOnModel runs the same drill on a simulated cluster, because TestKafkaDefaults is slow and rarely runs.
 func TestSiteLossOnModel(t *testing.T) {
 	t.Chdir(t.TempDir())
 	synctest.Test(t, func(t *testing.T) {
@@ -59,7 +59,7 @@ func requireRecoveredLoss(t *testing.T, result drill.Result) {
 	require.NoError(t, summary.Verify([]drill.Check{drill.CheckFailover, drill.CheckShown, drill.CheckReturned}))
 }
 
-// hiding returns a command to which dir appears empty.
+// hiding returns a command that runs program with an empty file system mounted over dir.
 func hiding(ctx context.Context, dir, program string, args ...string) *exec.Cmd {
 	const script = `mount -t tmpfs hidden "$0" && exec "$@"`
 	cmd := exec.CommandContext(ctx, "sh", append([]string{"-c", script, dir, program}, args...)...)

@@ -7,7 +7,7 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
-// Layout is what a seed determines before the cluster starts.
+// Layout describes the nodes, racks and Kafka version of the cluster on which a drill runs.
 type Layout struct {
 	fakekafka.Spec
 	// Linked are the nodes that a [Cut] separates from the others, from the applications and from the operator.
@@ -27,7 +27,8 @@ const (
 	west = "west"
 )
 
-// NewLayout returns five brokers, in a rack each or at two sites, with combined or dedicated controllers.
+// NewLayout returns the layout for a seed. It has five brokers, either in five racks or in two sites, and combined or
+// dedicated controllers.
 func NewLayout(seed uint64) Layout {
 	block := seed / layoutSeeds
 	random := rand.New(rand.NewPCG(block, 0))
@@ -36,12 +37,12 @@ func NewLayout(seed uint64) Layout {
 			Racks:       []string{"zone-1", "zone-2", "zone-3", "zone-4", "zone-5"},
 			Controllers: [][]int32{{101}, {1, 2, 3}, {101}}[block%3],
 			LogDirs:     2 - int(block%2),
-			Release:     []string{"3.9", "4.0", "4.1", "4.1"}[random.IntN(4)],
+			Version:     []string{"3.9", "4.0", "4.1", "4.1"}[random.IntN(4)],
 		},
 		Applications:          true,
 		CoordinatorPartitions: CoordinatorPartitions,
 	}
-	l.ELR = l.Release == "4.1"
+	l.ELR = l.Version == "4.1"
 	switch block % 8 {
 	case 0, 5:
 		l.Applications = false
@@ -57,13 +58,13 @@ func NewLayout(seed uint64) Layout {
 	return l
 }
 
-// DefaultsLayout returns two sites without a link to cut, and internal topics of Kafka's default size.
+// DefaultsLayout returns a layout with two sites, no network faults, and internal topics of Kafka's default size.
 func DefaultsLayout() Layout {
 	return Layout{
 		Spec: fakekafka.Spec{
 			Racks:       []string{east, east, east, west, west},
 			Controllers: []int32{101},
-			Release:     "4.1",
+			Version:     "4.1",
 			ELR:         true,
 		},
 		Applications:          true,

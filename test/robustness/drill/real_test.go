@@ -1,3 +1,6 @@
+// This test runs drills on real brokers. Each drill injects a random incident, follows the advice of observerctl, and
+// checks that the cluster recovers without losing further records.
+
 package drill_test
 
 import (
@@ -49,7 +52,7 @@ var properties = map[string]string{
 // TestRealBrokers prints one line per seed. Seeds with the same layout share a cluster, unless one of them fails.
 func TestRealBrokers(t *testing.T) {
 	tier.Shard(t, "drills")
-	launcher := framework.Patched(t, framework.Release)
+	launcher := framework.Patched(t, framework.Version)
 	summary := drill.Summary{}
 	var shared *realCluster
 	discard := func(keepFiles bool) {
@@ -151,7 +154,7 @@ func (r *realCluster) reset() {
 	for _, id := range r.cluster.BrokerIDs() {
 		n := r.cluster.Node(id)
 		if failed, _ := filepath.Glob(filepath.Join(n.Dir, "*"+failedSuffix)); len(failed) > 0 || !n.Running() {
-			require.NoError(r.t, n.Kill()) // it had no affected replica, so status had no reason to mention it
+			require.NoError(r.t, n.Kill()) // no replica was affected, so status did not recommend a restart
 			r.Start(id)
 		}
 		for _, file := range r.glob(id, "*"+savedSuffix) {

@@ -1,4 +1,5 @@
-# Publishes the recipe on the newest base image, commits the lock, and reports what is outdated. See README.md.
+# Builds and publishes the image that observer-patch.yaml describes, on the newest base image. Then commits
+# observer-patch.lock, and reports outdated components. See README.md.
 name: weekly
 on:
   schedule:
@@ -42,7 +43,8 @@ jobs:
           git checkout --quiet "$TOOL_COMMIT"
           make build
           echo "$PWD/bin" >> "$GITHUB_PATH"
-      # Upstream's Gradle build runs third-party code, so it comes before the key and the registry's credentials.
+      # Upstream's Gradle build runs third-party code, so it runs before the signing key and the registry credentials
+      # are available.
       - name: Build Kafka
         id: build
         run: |
@@ -77,8 +79,8 @@ jobs:
               commit --message "Lock the published image"
             git -c credential.helper='!gh auth git-credential' push
           fi
-      # The pinned tool's list of CVEs does not grow, so newer ones come from OSV.
-      - name: Report the news
+      # The pinned observer-patch knows only the CVEs up to its commit, so query OSV for newer CVEs.
+      - name: Report new versions and CVEs
         id: sentinel
         if: ${{ !cancelled() }}
         run: observer-patch sentinel recipe --osv-url "$OSV_URL" | tee -a "$GITHUB_STEP_SUMMARY"

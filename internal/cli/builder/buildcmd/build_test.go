@@ -120,7 +120,7 @@ func TestUntestedReleaseIsReproducible(t *testing.T) {
 	}
 	fix := clitest.TempFile(t, "fix.diff", scalaEdit.Diff(t, version)+javaEdit.Diff(t, version))
 	data := clitest.Data(t)
-	clitest.RemoveRelease(t, data, version)
+	clitest.RemoveVersion(t, data, version)
 	out := filepath.Join(t.TempDir(), "my dist")
 	dir := filepath.Join(out, "4.3.0-kraft-with-patches")
 

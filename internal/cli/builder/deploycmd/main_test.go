@@ -105,7 +105,7 @@ func writeBaseImage(file string, check func(error)) {
 	check(tarball.WriteToFile(file, name.MustParseReference("kafka:4.1.0"), image))
 }
 
-// writeFixtureLock writes a versions.lock to dir that declares the jars of [hosttest.Release] to be the published ones.
+// writeFixtureLock writes a versions.lock to dir that declares [hosttest.StockJars] to be the published jars.
 func writeFixtureLock(dir string) error {
 	stock, err := hosttest.Stock(dir)
 	if err != nil {

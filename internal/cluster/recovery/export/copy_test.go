@@ -65,7 +65,7 @@ func TestCopyChecksTheDestinationFirst(t *testing.T) {
 	set := func(key, value string) func(*fixture, string) {
 		return func(f *fixture, topic string) { f.SetTopicConfig(topic, key, value) }
 	}
-	create := func(f *fixture, topic string) { f.CreateTopic(topic, 1, 1) }
+	create := func(f *fixture, topic string) { f.CreateTopic(topic, 1, []int32{1}) }
 	recreate := func(f *fixture, topic string) {
 		f.DeleteTopic(topic)
 		create(f, topic)

@@ -103,7 +103,7 @@ func BenchmarkExport(b *testing.B) {
 	for _, mebibytes := range []int64{32, 512} {
 		b.Run(fmt.Sprint(mebibytes, "MiB"), func(b *testing.B) {
 			log := &endlessLog{Cluster: fakekafka.New(fakekafka.Spec{Racks: []string{"a"}})}
-			log.CreateTopic("orders", 1, 1)
+			log.CreateTopic("orders", 1, []int32{1})
 			client := kafka.NewClient(log)
 			dir := b.TempDir()
 			s, err := client.Snapshot(b.Context())

@@ -56,8 +56,8 @@ func newFixture(t *testing.T, topic, common, lost, later string) *fixture {
 	f := &fixture{Cluster: fakekafka.New(fakekafka.Spec{Racks: []string{"a", "b"}}), t: t, topic: topic}
 	f.SetDefault("observer.broker.ids", "2")
 	f.SetDefault("min.insync.replicas", "1")
-	f.CreateTopic(topic, 1, 1, 2)
-	f.CreateTopic("other", 1, 1)
+	f.CreateTopic(topic, 1, []int32{1, 2})
+	f.CreateTopic("other", 1, []int32{1})
 	f.SetTopicConfig("other", "retention.ms", "-1")
 	f.client = kafka.NewClient(f.Cluster)
 	var err error

@@ -33,9 +33,9 @@ func run(t *testing.T, name string, test func(*cluster)) {
 	t.Run(name, func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := fakekafka.New(fakekafka.Spec{Racks: []string{"a", "b", "c"}})
-			c.CreateTopic(group.OffsetsTopic, 1, 2, 3)
+			c.CreateTopic(group.OffsetsTopic, 1, []int32{2, 3})
 			for _, topic := range []string{"orders", "audit"} {
-				c.CreateTopic(topic, 1, 1)
+				c.CreateTopic(topic, 1, []int32{1})
 				require.Len(t, c.Write(topic, 8), 8)
 			}
 			test(&cluster{Cluster: c, t: t, client: kafka.NewClient(c)})

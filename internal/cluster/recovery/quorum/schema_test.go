@@ -23,7 +23,7 @@ import (
 // TestEveryRecordOfKafkaIsKnown reads the record schemas in the published jars of each Kafka version.
 func TestEveryRecordOfKafkaIsKnown(t *testing.T) {
 	tier.Full(t)
-	versions := []string{framework.Release}
+	versions := []string{framework.Version}
 	if tier.All() {
 		for _, target := range maventest.Targets(t, "all") {
 			versions = append(versions, target.Release.Version.String())

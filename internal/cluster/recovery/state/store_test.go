@@ -31,7 +31,7 @@ func TestStore(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := fakekafka.New(fakekafka.Spec{Racks: []string{"a", "b"}})
-				c.CreateTopic("orders", 1, 1, 2)
+				c.CreateTopic("orders", 1, []int32{1, 2})
 				test(t, c)
 			})
 		})

@@ -33,8 +33,8 @@ func run(t *testing.T, name string, test func(*cluster)) {
 		synctest.Test(t, func(t *testing.T) {
 			fake := fakekafka.New(fakekafka.Spec{Racks: []string{"a", "b"}})
 			c := &cluster{Cluster: fake, t: t, client: kafka.NewClient(fake), truncatedAt: map[string]int64{}}
-			c.CreateTopic("orders", 1, 1)
-			c.CreateTopic(txn.StateTopic, 1, 2)
+			c.CreateTopic("orders", 1, []int32{1})
+			c.CreateTopic(txn.StateTopic, 1, []int32{2})
 			c.restartProducer()
 			test(c)
 		})

@@ -22,7 +22,7 @@ import (
 
 var errNoCodeDigest = errors.New("this binary does not know the digest of its code; build it with 'make build-lab'")
 
-// readCurrent returns the patch and the code that this binary was built from.
+// readCurrent returns the digests of the patch and the Go code that this binary was built from.
 func readCurrent(env *cmdutil.Env) (evidence.Current, error) {
 	current, err := evidence.ReadCurrent(env.Data)
 	current.CodeDigest = CodeDigest
@@ -74,8 +74,8 @@ func newRecheck(env *cmdutil.Env) *cobra.Command {
 		Long: `Recompute the outcome of every run under DIR from its events, and compare it with the stored one. The
 generated pages are compared, too. The exit code is 1 if they differ.
 
---fresh is the release gate. It also fails unless the evidence that a release requires was recorded from a clean
-commit, with the present patch and Go code. It lists the commands that record what is missing.`,
+Use --fresh before a release. The command then also checks that all required evidence was recorded from a clean
+commit with the current patch and Go code, and prints the commands that record any missing evidence.`,
 		Example: `  observer-lab recheck evidence
   observer-lab recheck --fresh evidence`,
 		Args: cli.ExactlyOneArg("the directory with runs"),
@@ -85,7 +85,7 @@ commit, with the present patch and Go code. It lists the commands that record wh
 	f := cmd.Flags()
 	f.BoolVar(&o.fresh, "fresh", false, "also fail if the evidence is not sufficient for a release")
 	f.BoolVar(&o.rewrite, "rewrite", false,
-		"store the computed outcomes and pages: after correcting a rule, or deleting a stale run")
+		"overwrite the stored outcomes and pages; use it after you correct a rule or delete a stale run")
 	return cmd
 }
 
@@ -116,7 +116,7 @@ func (o *recheckOptions) run(env *cmdutil.Env, dir string) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(env.Err, "The outcomes of %d runs follow from their events, and the pages from the results.\n", checked)
+	fmt.Fprintf(env.Err, "The outcomes of %d runs match their events, and the generated pages are up to date.\n", checked)
 
 	if !o.fresh {
 		return nil
@@ -140,7 +140,8 @@ func (o *recheckOptions) requireFresh(env *cmdutil.Env, inv *inventory.Inventory
 		return err
 	}
 	tasks := inv.ReleaseTasks(targets)
-	// A release is built from HEAD, so the comparison with this binary is only valid if the binary was too.
+	// The evidence was compared with this binary's code. A release is built from HEAD, so the comparison is only valid if
+	// this binary was also built without uncommitted changes.
 	if commit := worktree.Commit(env.Version); !commit.Clean() {
 		why := "not a clean commit: " + commit.String()
 		tasks = append([]inventory.Task{{What: "the source code", Why: why, Command: "git commit"}}, tasks...)
@@ -157,7 +158,7 @@ func (o *recheckOptions) requireFresh(env *cmdutil.Env, inv *inventory.Inventory
 		errors.New("the evidence is not sufficient for a release; follow the steps above, then run 'make update'"))
 }
 
-// allTargets returns every release of versions.yaml, in each of its modes and Scala versions.
+// allTargets returns a target for every combination of Kafka version in versions.yaml, mode, Scala version and profile.
 func allTargets(data fs.FS) ([]release.Target, error) {
 	const name = "versions.yaml"
 	text, err := fs.ReadFile(data, name)

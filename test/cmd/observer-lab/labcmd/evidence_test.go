@@ -26,7 +26,7 @@ func runLab(t *testing.T, args ...string) (code int, stdout, stderr string) {
 	return code, out.String(), errs.String()
 }
 
-// storeStaleRun stores a run with jars that no lock has, and its pages.
+// storeStaleRun stores a run whose jars are not in outputs.lock, and generates its pages.
 func storeStaleRun(t *testing.T, dir string) evidence.Run {
 	s, err := scenario.Find("S1")
 	require.NoError(t, err)

@@ -39,7 +39,7 @@ The experiment first waits up to ten minutes for the machine to become idle.
 		cmd.Long += fmt.Sprintf("\n  %-14s%s", e.Name, e.Title)
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.version, "version", "4.1.0", "Kafka release")
+	f.StringVar(&o.version, "version", "4.1.0", "Kafka version")
 	f.StringVar(&o.dist, "dist", "dist", "directory with bundles")
 	f.StringVar(&o.out, "out", filepath.Join("dist", "experiments"), "directory for the results")
 	return cmd

@@ -1,4 +1,5 @@
-// Package labcmd implements the commands of observer-lab.
+// Package labcmd implements the commands of observer-lab, which runs fault injection scenarios and experiments on local
+// Kafka clusters. The stored results are called evidence; see package evidence.
 package labcmd
 
 import (
@@ -19,8 +20,8 @@ import (
 	"observer-patch/test/robustness/scenario"
 )
 
-// CodeDigest identifies the Go code that this binary runs in a scenario. It is empty unless 'make build-lab' built the
-// binary.
+// CodeDigest is a hash of the Go code that scenarios execute. It is stored with each run, so that outdated runs can be
+// detected. It is empty unless the binary was built by 'make build-lab'.
 var CodeDigest string
 
 // Run runs observer-lab with args and returns its exit code. It prints errors to env.Err.
@@ -95,7 +96,7 @@ func newRun(env *cmdutil.Env) *cobra.Command {
 		Use:   "run [SCENARIO...] --version V",
 		Short: "Run scenarios on real clusters and store the evidence",
 		Long: `Run fault scenarios on local clusters with the jars of a bundle, and store the events, outcome and summary
-in OUT, with a page per release. The exit code is 1 if a run fails, or is inconclusive because its fault
+in OUT, with a page per Kafka version. The exit code is 1 if a run fails, or is inconclusive because its fault
 did not occur.`,
 		Example: "  observer-lab run S17 S18 --version 4.1.0",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -121,7 +122,7 @@ did not occur.`,
 	return cmd
 }
 
-// prepare completes the runner. It fails at once if the results would not be accepted in the output directory.
+// prepare initializes the runner. It fails before anything runs if this binary may not write to the output directory.
 func (o *runOptions) prepare(env *cmdutil.Env) (err error) {
 	if runtime.GOOS != "linux" {
 		return errkind.Refused.Errorf("the lab needs Linux, this is %s", runtime.GOOS)
@@ -139,7 +140,7 @@ func (o *runOptions) prepare(env *cmdutil.Env) (err error) {
 	return err
 }
 
-// finish writes the pages and prints the verdicts, including those of the runs before an error or an interruption.
+// finish writes the Markdown pages and prints the verdicts of all completed runs, even if err is not nil.
 func (o *runOptions) finish(env *cmdutil.Env, summaries []lab.Summary, err error) error {
 	if slices.ContainsFunc(summaries, func(s lab.Summary) bool { return s.Path != "" }) {
 		err = errors.Join(err, writePages(env, o.runner.Out))
@@ -163,7 +164,7 @@ func (o *runOptions) print(env *cmdutil.Env, summaries []lab.Summary) error {
 
 func (o *runOptions) run(ctx context.Context, env *cmdutil.Env, ids []string) ([]lab.Summary, error) {
 	if o.all == (len(ids) > 0) {
-		return nil, errkind.Invalid.Errorf("name scenarios, or use --all; 'observer-lab list' shows them")
+		return nil, errkind.Invalid.Errorf("specify either scenario IDs or --all; 'observer-lab list' prints the IDs")
 	}
 	scenarios := scenario.All()
 	if !o.all {

@@ -43,8 +43,8 @@ func newRecord(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "record PART...",
 		Short: "Build the jars, and run the scenarios that are not yet recorded",
-		Long: `Record a part of the evidence that a release requires, or a column of the fault matrix (RELEASE-MODE, or
-RELEASE-MODE-minimal). Runs that OUT already contains for the present patch and Go code are skipped.`,
+		Long: `Record a part of the evidence that a release requires, or a column of the fault matrix (VERSION-MODE, or
+VERSION-MODE-minimal). Runs that OUT already contains for the present patch and Go code are skipped.`,
 		Example: `  observer-lab record matrix soak --out evidence
   observer-lab record 3.9.2-zk`,
 		Args: cobra.MinimumNArgs(1),
@@ -92,7 +92,7 @@ func (o *runOptions) recordTarget(ctx context.Context, env *cmdutil.Env, plans [
 		return nil, err
 	}
 
-	// The bundle is built in the release's default mode, which the runner prefers.
+	// Omit --mode, because the runner prefers a bundle that was built in the Kafka version's default mode.
 	args := []string{"--profile", variant.Profile, "--out", o.runner.Dist, first.Release}
 	for _, p := range plans {
 		if p.Next != "" {
@@ -110,7 +110,7 @@ func newLock(env *cmdutil.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "lock",
 		Short: "Add the targets that a release requires to outputs.lock",
-		Long: `Build every release that has a target which outputs.lock lacks for the present patch, and add the digests.
+		Long: `Build the targets that have no entry in outputs.lock for the current patch, and add the digests of their jars.
 Run this command in the root of the repository.`,
 		Example: "  observer-lab lock",
 		Args:    cobra.NoArgs,
@@ -119,7 +119,7 @@ Run this command in the root of the repository.`,
 }
 
 func lock(ctx context.Context, env *cmdutil.Env) error {
-	// This is the first part of 'make evidence', which should not fail an hour later because the tree is dirty.
+	// This is the first step of 'make evidence'. Report uncommitted changes now, rather than in a step an hour later.
 	if err := worktree.Commit(env.Version).RequireClean(); err != nil {
 		return errkind.Refused.Wrap(err)
 	}
@@ -134,7 +134,7 @@ func lock(ctx context.Context, env *cmdutil.Env) error {
 	defer os.RemoveAll(dist)
 
 	for previous := ""; ; {
-		// The embedded outputs.lock does not include what this loop has added.
+		// Read outputs.lock from disk, because the embedded copy lacks the entries that this loop has added.
 		current, err := evidence.ReadCurrent(os.DirFS("."))
 		if err != nil {
 			return fmt.Errorf("%w; run this command in the root of the repository", err)
