@@ -1,8 +1,8 @@
-// Package compat_test holds the promises of "What stays compatible" in CHANGELOG.md for JSON output, recipes and stored
-// state. Golden files cannot, because 'make update' rewrites them.
+// Package compat_test checks that JSON output, recipes and stored state stay backward compatible, as "What stays
+// compatible" in CHANGELOG.md promises. Golden files cannot check this, because 'make update' rewrites them.
 //
-// testdata/formats lists the fields of each format, and 'make update' only adds to those lists. testdata/0.1.0 has
-// state as that release stores it, and nothing rewrites it.
+// testdata/formats lists the fields of each format, and 'make update' only adds to those lists. testdata/0.1.0 contains
+// state that was stored by release 0.1.0, and is never rewritten.
 package compat_test
 
 import (
@@ -22,8 +22,8 @@ import (
 
 const listDir = "testdata/formats"
 
-// formats has the key in [source.documents] of each promised format, by the name of its list. After renaming or moving
-// a Go type, change only the right side.
+// formats maps the name of each field list in testdata/formats to its key in [source.documents]. After renaming or
+// moving a Go type, change only the map's value.
 var formats = map[string]string{
 	"output-anchors-check":       "maintaincmd: []maintaincmd.anchorRow",
 	"output-anchors-explain":     "maintaincmd: []sentinel.Drift",
@@ -68,10 +68,11 @@ var inYAML = []string{"contexts", "recipe", "recipe-lock"}
 
 const notYetStable = "the JSON of the recovery commands is not yet stable"
 
-// unstableParts are the types by which that JSON enters promised documents. The lists leave their fields out.
+// unstableParts lists the types whose JSON is not yet stable, although stable formats embed them. The field lists omit
+// their fields.
 var unstableParts = []string{"recovery.Result", "recovery.Rehearsal", "state.Outstanding", "export.Copy"}
 
-// unpromised says why each other document has no list.
+// unpromised maps each document without a compatibility promise to the reason for that.
 var unpromised = map[string]string{
 	"observerctl: observerctl.QuorumOutcome": notYetStable,
 	"observerctl: state.Report":              notYetStable,
@@ -127,7 +128,8 @@ func TestFormats(t *testing.T) {
 	}
 }
 
-// checkList writes nothing while a promise is broken, or -update would promise the new name of a renamed field too.
+// checkList checks that every field in the list at path is still present. With -update, it adds new fields, but only if
+// none is missing. Otherwise, it would also add the new name of a field that was renamed by mistake.
 func checkList(t *testing.T, path string, present []string) {
 	text, err := os.ReadFile(path)
 	if !os.IsNotExist(err) {
@@ -135,7 +137,7 @@ func checkList(t *testing.T, path string, present []string) {
 	}
 	promised := lo.Without(strings.Split(string(text), "\n"), "")
 
-	// Whoever copes with a missing value also copes if it is always there.
+	// An optional field may become mandatory, because that cannot break a reader.
 	broken := lo.Reject(promised, func(line string, _ int) bool {
 		return lo.Some(present, []string{line, strings.TrimSuffix(line, optional)})
 	})

@@ -1,3 +1,6 @@
+// During a recovery, observerctl stores its state as notes in the cluster's dynamic configuration. These tests check
+// that it reads every field of the notes of release 0.1.0, and refuses notes with a newer version or unknown fields.
+
 package compat_test
 
 import (
@@ -14,7 +17,7 @@ import (
 	"observer-patch/internal/cluster/recovery/state"
 )
 
-// recoveryNotes have a sample each, in which every field is set.
+// recoveryNotes lists the notes under test. Each has a sample file in which every field is set.
 var recoveryNotes = []struct {
 	name string
 	load func(*kafka.Snapshot) (any, error)
@@ -36,7 +39,7 @@ func clusterWithNote(t *testing.T, name, text string) *kafka.Snapshot {
 }
 
 func TestEveryFieldOfARecoveryIsRead(t *testing.T) {
-	// In memory, the name of a topic replaces the reference to its digest.
+	// A stored note refers to topics by digest. Loading it replaces those references with the topic names.
 	resolve := strings.NewReplacer("#00000", "orders", ",\n  \"topics\": \"0/PNw2Yj\"", "")
 
 	for _, note := range recoveryNotes {
@@ -52,7 +55,7 @@ func TestEveryFieldOfARecoveryIsRead(t *testing.T) {
 	}
 }
 
-// A run stores the whole note again, so it would drop whatever it has not understood.
+// observerctl rewrites a note completely, so accepting unknown fields would silently delete them.
 func TestANewerRecoveryIsRefused(t *testing.T) {
 	for _, note := range recoveryNotes {
 		t.Run(note.name, func(t *testing.T) {

@@ -1,3 +1,5 @@
+// These tests check that the current code can read the cluster state and the files that release 0.1.0 has stored.
+
 package compat_test
 
 import (
@@ -17,13 +19,12 @@ import (
 	"observer-patch/internal/jvm/classfile"
 )
 
-// samples has what a list of fields cannot show: keys, file names, compression, and the digests by which stored state
-// refers to topics and files. If a test of it fails, change the reader and not the sample. A release with a new
-// encoding gets another directory.
+// samples is the directory of stored state. It covers what the field lists cannot: config keys, file names, compression
+// and digests. If a test fails, fix the code and do not change the sample. Add a directory for each new encoding.
 const samples = "testdata/0.1.0"
 
-// sampleCluster has an open recovery of the topic "orders". Its note "settled" is compressed, and cut in two by hand,
-// because a real second value would need 30 KB of sample.
+// sampleCluster returns a cluster with an unfinished recovery of the topic "orders". The stored state "settled" is
+// compressed. It was split into two config values manually, because a real split would need a sample of 30 KB.
 func sampleCluster(t *testing.T) *kafka.Snapshot {
 	text, err := os.ReadFile(filepath.Join(samples, "cluster-defaults.json"))
 	require.NoError(t, err)
@@ -111,7 +112,7 @@ func TestContextsStayInTheirFile(t *testing.T) {
 	assert.Equal(t, filepath.Join(dir, "observer-patch/config.yaml"), path)
 }
 
-// The lists lack these values, because they come from a method instead of constants.
+// The field lists in testdata/formats omit these values, because they come from a method instead of constants.
 func TestLevelsOfAProof(t *testing.T) {
 	levels := []classfile.Level{classfile.Identical, classfile.Equivalent, classfile.Idioms, classfile.Different}
 	text, err := json.Marshal(levels)

@@ -1,3 +1,5 @@
+// This file converts a Go type to the list of serialized fields that TestFormats compares with testdata/formats.
+
 package compat_test
 
 import (
@@ -10,7 +12,7 @@ import (
 	"strings"
 )
 
-// optional ends the line of a value that is left out when it is empty, or that is a pointer and can be null.
+// optional is the suffix for a field that is omitted when it is empty, or that can be null.
 const optional = " optional"
 
 // shape describes a document without the names of Go types, so that those can change:
@@ -24,7 +26,7 @@ type shape struct {
 	// tag is "json" or "yaml".
 	tag   string
 	lines []string
-	// enclosing has the types that are being described, so that a recursive type ends.
+	// enclosing is the stack of types that are being described. It stops the recursion for recursive types.
 	enclosing []*types.Named
 }
 
@@ -56,7 +58,7 @@ func (s *shape) add(path string, t types.Type, suffix string) {
 		s.addLine(path, "array"+suffix)
 		s.add(path+"[]", t.Elem(), "")
 	case *types.Interface:
-		// Nothing is known, and a more specific type must not count as a break.
+		// Add no line, so that replacing the interface with a concrete type is not reported as an incompatible change.
 	default:
 		s.addLine(path, scalar(t)+suffix)
 	}
@@ -76,7 +78,8 @@ func (s *shape) addNamed(path string, t *types.Named, suffix string) {
 	case t.String() == "time.Duration":
 		s.addLine(path, "nanoseconds"+suffix)
 	case marshal != nil:
-		// The line makes it a break to add or remove the method, which can do more than its calls of json.Marshal show.
+		// Record that the type has a custom marshaler. Adding or removing one is reported as an incompatible change, because
+		// its effect cannot be fully derived from its json.Marshal calls.
 		s.addLine(path, "custom"+suffix)
 		for _, encoded := range s.source.marshaled[marshal.Origin()] {
 			if parameter, ok := encoded.(*types.TypeParam); ok {

@@ -1,3 +1,5 @@
+// This file analyzes the product's source code to find every type that it serializes, so that TestFormats misses none.
+
 package compat_test
 
 import (
@@ -20,7 +22,7 @@ const (
 	printRows = internal + "cli.PrintRows"
 )
 
-// codecs has the functions that encode or decode a document, and the index of the argument that is the document.
+// codecs maps each function that encodes or decodes a document to the index of its document argument.
 var codecs = map[string]int{
 	"encoding/json.Marshal":            0,
 	"encoding/json.MarshalIndent":      0,
@@ -33,17 +35,17 @@ var codecs = map[string]int{
 	internal + "recipe.decode":                            2,
 }
 
-// promising has the directories whose documents are promised. The others write caches, build results and the formats of
-// other projects.
-var promising = []string{"cli", "cluster", "deploy/host", "recipe"}
+// stableDirs lists the directories whose formats must stay compatible. Other directories write only caches, build
+// results and the formats of other projects.
+var stableDirs = []string{"cli", "cluster", "deploy/host", "recipe"}
 
-// source is what the product's code serializes. It comes from the type checker, because reflection can neither reach
-// unexported types, nor list constants, nor find a document that nobody has registered.
+// source holds the types that the product serializes. They come from the type checker, because reflection cannot find
+// unexported types, constants, or documents that are not registered anywhere.
 type source struct {
-	// documents has the arguments of the codecs, by "CALLING PACKAGE: TYPE". A document that has no struct
-	// gets one made-up struct for each field.
+	// documents maps "CALLING PACKAGE: TYPE" to the types that are passed to the codecs. A document that is not a struct
+	// is represented by one synthetic struct for each field.
 	documents map[string][]types.Type
-	// marshaled has the types that each MarshalJSON method encodes in place of its receiver.
+	// marshaled maps each MarshalJSON method to the types that it encodes in place of its receiver.
 	marshaled map[*types.Func][]types.Type
 }
 
@@ -78,7 +80,7 @@ func (s *source) addDocuments(pkg *packages.Package, decl ast.Decl) {
 		return
 	}
 
-	if !slices.ContainsFunc(promising, func(dir string) bool { return strings.HasPrefix(pkg.PkgPath, internal+dir) }) {
+	if !slices.ContainsFunc(stableDirs, func(dir string) bool { return strings.HasPrefix(pkg.PkgPath, internal+dir) }) {
 		return
 	}
 
@@ -177,7 +179,7 @@ func calls(info *types.Info, decl ast.Decl) map[*ast.CallExpr]*types.Func {
 	return callees
 }
 
-// stringConstant returns "" for any other expression.
+// stringConstant returns the value of a constant string expression, or "" for any other expression.
 func stringConstant(info *types.Info, expr ast.Expr) string {
 	if value := info.Types[expr].Value; value != nil && value.Kind() == constant.String {
 		return constant.StringVal(value)

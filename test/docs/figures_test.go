@@ -1,8 +1,10 @@
+// This file generates the measurements in the documentation from the runs in evidence/. It also checks that results are
+// labeled as stale if the patch has changed since they were measured.
+
 package docs_test
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -18,7 +20,7 @@ import (
 	"observer-patch/test/robustness/scenario"
 )
 
-// soakTarget is the target of the long soak.
+// soakTarget is the Kafka version and controller mode on which the long random fault test runs.
 const soakTarget = "4.1.0-kraft"
 
 // figures generates the blocks that quote measurements.
@@ -41,16 +43,12 @@ func figureGenerators(inv *inventory.Inventory) map[string]generator {
 
 func (f figures) measurements() map[string]generator {
 	return map[string]generator{
+		"latency-summary":     f.latencySummary,
 		"headlines":           f.headlines,
-		"client-results":      f.results("clients"),
 		"comparison-results":  f.results("comparison"),
 		"partition-results":   f.partitionResults,
-		"failover-results":    f.results("failover"),
-		"fetch-results":       f.results("fetches"),
-		"latency-results":     f.results("latency"),
 		"replication-results": f.results("replication"),
 		"soak-results":        f.soakResults,
-		"zone-outage-results": f.results("topologies"),
 	}
 }
 
@@ -76,39 +74,28 @@ func (f figures) results(name string) generator {
 	}
 }
 
-// headline is a part of the README's table, and the page that has its details.
-type headline struct {
-	experiment.Headline
-	title     string
-	page      string
-	staleness evidence.Staleness
+// latencySummary returns the only measurement in the README.
+func (f figures) latencySummary(t *testing.T) string {
+	r := f.experiment(t, "latency")
+	link := report.Link("This was measured", "evidence/experiments/latency/README.md")
+	return strings.TrimSpace(fmt.Sprintf("%s %s on one machine, with a simulated round trip. %s",
+		r.Report.Headline.Sentence, link, r.Staleness.Notice())) + "\n"
 }
 
-// headlines has the table of the README, and the conditions as numbered notes.
-func (f figures) headlines(t *testing.T) string {
-	ofExperiment := func(title, name string) headline {
-		r := f.experiment(t, name)
-		page := "evidence/experiments/" + name + "/README.md"
-		return headline{Headline: r.Report.Headline, title: title, page: page, staleness: r.Staleness}
-	}
-	parts := []headline{
-		ofExperiment("Latency", "latency"),
-		ofExperiment("Overhead", "fetches"),
-		ofExperiment("Against MirrorMaker 2", "comparison"),
-		ofExperiment("Default clients", "clients"),
-		f.cutLinkHeadline(t),
-		ofExperiment("Zone outage", "topologies"),
-	}
+// headlineExperiments lists the experiments in the table of other measurements.
+var headlineExperiments = []string{"latency", "fetches", "clients", "topologies"}
 
+// headlines returns a table with the main figures of several experiments, and their conditions as numbered notes.
+func (f figures) headlines(t *testing.T) string {
 	table := report.NewTable("measurement", "with observers", "for comparison")
 	var notes []string
-	for i, part := range parts {
-		for _, figure := range part.Figures {
+	for i, name := range headlineExperiments {
+		r := f.experiment(t, name)
+		for _, figure := range r.Report.Headline.Figures {
 			table.Row(fmt.Sprintf("%s&nbsp;<sup>%d</sup>", figure.Name, i+1), figure.Observer, figure.Alternative)
 		}
-
-		link := report.Link(part.title, part.page)
-		note := fmt.Sprintf("%d. %s. %s %s", i+1, link, part.Conditions, part.staleness.Notice())
+		note := fmt.Sprintf("%d. Experiment `%s`, %s. %s %s",
+			i+1, name, r.Data.Origin.Date, r.Report.Headline.Conditions, r.Staleness.Notice())
 		notes = append(notes, strings.TrimSpace(note))
 	}
 
@@ -118,40 +105,14 @@ func (f figures) headlines(t *testing.T) string {
 	return page.String()
 }
 
-// cutLinkHeadline has the range of RTOs of the scenarios that fail over after the link to a running site is cut.
-func (f figures) cutLinkHeadline(t *testing.T) headline {
-	var all inventory.Runs
-	var seconds []float64
-	for _, id := range []string{"S28", "S29", "S30"} {
-		runs := f.Runs.OfTarget(soakTarget).OfScenario(id)
-		require.Len(t, runs, 1, "run 'make lab'")
-		all = append(all, runs[0])
-		seconds = append(seconds, runs[0].Duration(scenario.RTO).Seconds())
-	}
-
-	return headline{
-		Headline: experiment.Headline{
-			Figures: []experiment.Figure{{
-				Name:     "other network partitions, until writes resume",
-				Observer: fmt.Sprintf("%.0f to %.0f s tuned", slices.Min(seconds), slices.Max(seconds)),
-			}},
-			Conditions: fmt.Sprintf("A longer lease, fencing by hand, or a lost quorum. A scripted failover, no delay; "+
-				"%d of %d runs passed.", all.Passed(), len(all)),
-		},
-		title:     "Network partitions",
-		page:      "docs/explanation/topologies.md#measured-network-partitions",
-		staleness: all.Staleness(),
-	}
-}
-
-// partitionResults has the RPO and RTO of the scenarios that cut two sites apart.
+// partitionResults returns a table with the RPO and RTO of the scenarios that cut two sites apart.
 func (f figures) partitionResults(t *testing.T) string {
 	table := report.NewTable("network partition", "RPO (s)", "RTO (s)", "lost in the end", "scenario")
 	var all inventory.Runs
 	for _, row := range []struct{ id, name, rto string }{
 		{id: "S27", name: "between sites that both reach the controllers", rto: scenario.CutOutage},
 		{id: "S28", name: "east is isolated, under a lease", rto: scenario.RTO},
-		{id: "S29", name: "between the sites, under a bound; then east is lost", rto: scenario.RTO},
+		{id: "S29", name: "between the sites, with a lag limit; then east is lost", rto: scenario.RTO},
 		{id: "S30", name: "east is isolated with the quorum; then it is fenced", rto: scenario.RTO},
 	} {
 		runs := f.Runs.OfTarget(soakTarget).OfScenario(row.id)
@@ -172,7 +133,7 @@ func (f figures) partitionResults(t *testing.T) string {
 func (f figures) soak(t *testing.T) inventory.Runs {
 	runs := f.Runs.OfTarget(soakTarget).OfScenario(scenario.Soak)
 	require.NotEmpty(t, runs, "run 'make soak'")
-	// A release repeats only a few seeds. The total must not mix them with the seeds of an earlier patch.
+	// Only a few seeds are run again for each release. The total must not mix them with runs of an earlier patch.
 	fresh := lo.Filter(runs, func(r inventory.Run, _ int) bool { return r.Staleness == evidence.Fresh })
 	if len(fresh) > 0 {
 		return fresh
@@ -202,7 +163,7 @@ func TestEveryStaleFigureIsLabeled(t *testing.T) {
 	for name, generate := range (figures{stale}).measurements() {
 		text := generate(t)
 		if name == "headlines" {
-			assert.Equal(t, len(linkTargets(text)), strings.Count(text, evidence.PatchChanged.Notice()), text)
+			assert.Equal(t, len(headlineExperiments), strings.Count(text, evidence.PatchChanged.Notice()), text)
 		} else {
 			assert.Contains(t, text, evidence.PatchChanged.Notice(), name)
 		}

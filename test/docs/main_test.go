@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestMain lets the tests name files as the pages do, from the root of the repository.
+// TestMain changes to the repository root, so that the tests of the documentation can use paths relative to it.
 func TestMain(m *testing.M) {
 	if err := os.Chdir("../.."); err != nil {
 		log.Fatal(err)

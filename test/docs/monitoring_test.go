@@ -1,3 +1,5 @@
+// These tests check that the Prometheus alerts in monitoring/ are consistent, documented and covered by unit tests.
+
 package docs_test
 
 import (
@@ -10,8 +12,6 @@ import (
 	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"observer-patch/test/framework/report"
 )
 
 // alertRule is a Prometheus alerting rule.
@@ -22,7 +22,7 @@ type alertRule struct {
 	Annotations map[string]string
 }
 
-// section returns the anchor of the alert's runbook in docs/how-to/monitoring.md.
+// section returns the anchor of the alert's runbook in docs/operate/monitoring.md.
 func (r alertRule) section() string { return strings.ToLower(r.Alert) }
 
 func alertRules(t *testing.T) []alertRule {
@@ -42,33 +42,24 @@ func alertRules(t *testing.T) []alertRule {
 	return rules
 }
 
-// alertTable has a row for each name of an alert, the critical ones first.
-func alertTable(t *testing.T) string {
-	critical, others := lo.FilterReject(alertRules(t), func(r alertRule, _ int) bool {
-		return r.Labels["severity"] == "critical"
-	})
-	table := report.NewTable("alert", "condition", "severity", "for", "sources")
-	for _, same := range lo.PartitionBy(append(critical, others...), alertRule.section) {
-		cells := func(r alertRule) []any {
-			return []any{report.Link(r.Alert, "#"+r.section()), r.Annotations["summary"], r.Labels["severity"], r.For}
+// An alert can be defined on the metrics of both the brokers and 'observerctl watch'. Alertmanager groups alerts by
+// name, so both definitions must describe the same condition.
+func TestAlertsWithTheSameNameAgree(t *testing.T) {
+	describe := func(r alertRule) []string { return []string{r.Annotations["summary"], r.Labels["severity"], r.For} }
+	for name, rules := range lo.GroupBy(alertRules(t), alertRule.section) {
+		for _, r := range rules[1:] {
+			assert.Equal(t, describe(rules[0]), describe(r), name)
 		}
-		var sources []string
-		for _, r := range same {
-			require.Equal(t, cells(same[0]), cells(r), "rules of one name must agree")
-			sources = append(sources, r.Labels["source"])
-		}
-		table.Row(append(cells(same[0]), strings.Join(sources, ", "))...)
 	}
-	return table.String()
 }
 
 func TestAlertsHaveRunbooksAndUnitTests(t *testing.T) {
 	const installed = "/usr/share/doc/observer-patch/docs"
 	require.Contains(t, readText(t, ".goreleaser.yaml"), "{src: docs, dst: "+installed+"}")
-	sections := anchors(readText(t, "docs/how-to/monitoring.md"))
+	sections := anchors(readText(t, "docs/operate/monitoring.md"))
 	unitTests := readText(t, "monitoring/alerts_test.yaml")
 	for _, r := range alertRules(t) {
-		assert.Equal(t, "file://"+installed+"/how-to/monitoring.md#"+r.section(), r.Annotations["runbook_url"])
+		assert.Equal(t, "file://"+installed+"/operate/monitoring.md#"+r.section(), r.Annotations["runbook_url"])
 		assert.Contains(t, sections, r.section(), "runbook sections")
 		sample := fmt.Sprintf(`{alertname=%q, cluster="a", source=%q}`, r.Alert, r.Labels["source"])
 		assert.True(t, strings.Contains(unitTests, sample), "no unit test expects %s", sample)

@@ -1,3 +1,5 @@
+// These tests check that the commands, make targets and links in the documentation and in the help texts are valid.
+
 package docs_test
 
 import (
@@ -22,7 +24,7 @@ import (
 	"observer-patch/test/cmd/observer-lab/labcmd"
 )
 
-// page is a file that people read.
+// page is a Markdown file of the documentation.
 type page struct {
 	path string
 	text string
@@ -73,8 +75,8 @@ var programs = map[string]func(*cli.Env) *cobra.Command{
 	"observer-lab":  labcmd.Commands,
 }
 
-// checkCommand reports why the tool would refuse a command line. It does not look at arguments that are incomplete in a
-// sentence, as in 'observerctl promote'.
+// checkCommand returns an error if a command line is invalid. Positional arguments are checked only if complete is set,
+// because a sentence may mention a command without them, as in 'observerctl promote'.
 func checkCommand(line string, complete bool) error {
 	binary, line, _ := strings.Cut(line, " ")
 	root := programs[binary](quietEnv())
@@ -113,7 +115,7 @@ func TestDocumentedCommandsExist(t *testing.T) {
 		}
 		for _, block := range fence.FindAllStringSubmatch(p.text, -1) {
 			for line := range strings.Lines(strings.ReplaceAll(block[1], "\\\n", " ")) {
-				line, _, _ = strings.Cut(strings.TrimSpace(line), "   ") // status explains a command after a gap
+				line, _, _ = strings.Cut(strings.TrimSpace(line), "   ") // drop the explanation after the command
 				if m := call.FindStringSubmatch(line); m != nil {
 					n++
 					assert.NoError(t, checkCommand(m[1], true), "%s: %s", p.path, line)
@@ -208,7 +210,7 @@ func linkTargets(text string) []string {
 }
 
 func TestLinks(t *testing.T) {
-	// The pages of the runs are large, and have hundreds of links to them.
+	// Cache the anchors, because the pages in evidence/ are large, and hundreds of links point to them.
 	anchorsByPath := map[string][]string{}
 	for _, p := range pages(t) {
 		for _, target := range linkTargets(p.text) {

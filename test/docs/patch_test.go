@@ -1,3 +1,6 @@
+// This file generates the parts of the documentation that describe the patch and the supported Kafka versions. A hook
+// is one change to a file of Kafka, and a layer groups the hooks and classes of one feature.
+
 package docs_test
 
 import (
@@ -25,7 +28,7 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// The releases that the pages use as examples.
+// The Kafka versions that the pages use as examples.
 const (
 	kraftRelease     = "4.1.0"
 	zooKeeperRelease = "3.9.2"
@@ -48,7 +51,7 @@ func releaseRange(t *testing.T) string {
 	return fmt.Sprintf("%s to %s", releases[0], releases[len(releases)-1])
 }
 
-// releaseTable has a row for each set of releases with the same modes and Scala versions.
+// releaseTable returns a table with a row for each set of Kafka versions with the same modes and Scala versions.
 func releaseTable(t *testing.T) string {
 	table := report.NewTable("releases", "controllers (`--mode`)", "Scala (`--scala`)")
 	alike := func(r release.Release) string { return fmt.Sprint(r.Modes, r.Scala) }
@@ -77,7 +80,8 @@ func planOf(t *testing.T, version string, profile release.Profile) *patch.Plan {
 	return plan
 }
 
-// hookTable lists the classes and hooks of each layer, over all releases, and the lines that it adds to two releases.
+// hookTable lists the classes and hooks of each layer across all Kafka versions, and the number of lines that the layer
+// adds to the two example versions.
 func hookTable(t *testing.T) string {
 	catalog := readCatalog(t)
 	layers, err := catalog.Layers()
@@ -122,8 +126,8 @@ func patchSize(t *testing.T, profile release.Profile) string {
 		addedLines(kraftRelease), kraftRelease, addedLines(zooKeeperRelease), zooKeeperRelease)
 }
 
-// applyOutput is the screen of 'apply'. The stages that depend on the patch run now. Gradle would take too long, so
-// the rest is a recording, from which the count of classes is cut.
+// applyOutput returns the output of 'apply'. The first stages depend on the patch, and come from a dry run. Gradle
+// would take too long, so the remaining output is a recording that omits the number of classes.
 func applyOutput(t *testing.T) string {
 	tier.Full(t)
 	var screen, errs bytes.Buffer

@@ -1,3 +1,5 @@
+// This file generates the command reference from the help texts, and checks that the pages in docs/ are up to date.
+
 package docs_test
 
 import (
@@ -58,7 +60,7 @@ const referenceHeader = `# %s commands
 
 const (
 	helpWidth = 80
-	// minSharers is the number of commands from which a flag is described only once.
+	// A flag that at least minSharers commands have in common is described only once.
 	minSharers = 3
 )
 
@@ -116,7 +118,8 @@ func flagHelp(flag *pflag.Flag) string {
 	return set.FlagUsages()
 }
 
-// sharedFlags returns the flags that minSharers commands describe alike. A name has only its most frequent meaning.
+// sharedFlags returns the flags that have the same help text in at least minSharers commands. If a flag has several
+// help texts, only the most frequent one is shared.
 func sharedFlags(commands []*cobra.Command) *pflag.FlagSet {
 	all := lo.FlatMap(commands, func(cmd *cobra.Command, _ int) []*pflag.Flag { return visibleFlags(cmd) })
 	meanings := lo.PartitionBy(all, flagHelp)

@@ -1,3 +1,6 @@
+// This file generates the excerpts from patches/ that docs/maintain/patch.md quotes. It also checks that the page
+// describes every layer (feature) of the patch, in order.
+
 package docs_test
 
 import (
@@ -60,7 +63,7 @@ func TestTheWalkHasEveryLayerInOrder(t *testing.T) {
 	require.NoError(t, err)
 	want := lo.Map(layers, func(layer anchor.Layer, _ int) string { return layer.Name })
 
-	blocks := golden.BlockNames(readText(t, "docs/explanation/patch-walk.md"))
+	blocks := golden.BlockNames(readText(t, "docs/maintain/patch.md"))
 	got := lo.FilterMap(blocks, func(block string, _ int) (string, bool) { return strings.CutPrefix(block, "layer/") })
 	assert.Equal(t, want, got)
 }

@@ -1,3 +1,6 @@
+// This test validates the manifests in examples/strimzi against the published schemas of Kubernetes, Strimzi and the
+// Prometheus Operator. It needs no Kubernetes cluster.
+
 package examples_test
 
 import (
@@ -27,7 +30,7 @@ import (
 
 const strimziVersion = "1.2.0"
 
-// strimziJars has the model of Strimzi's resources, and the program that generates the CRDs from it.
+// strimziJars lists the jars with the model of Strimzi's resources, and with the program that generates CRDs from it.
 var strimziJars = []release.LockedArtifact{
 	{
 		Coordinates: release.Coordinates{Group: "io.strimzi", Artifact: "api", Version: strimziVersion},
@@ -45,14 +48,14 @@ var strimziJars = []release.LockedArtifact{
 	},
 }
 
-// releasedCRDs has, for each class of the model, the SHA-256 of its file in install/cluster-operator of the release.
+// releasedCRDs maps each model class to the SHA-256 of the CRD that Strimzi publishes in install/cluster-operator.
 var releasedCRDs = map[string]string{
 	"kafka.Kafka":            "b5b27fc8d52068a77cde7c40d47c068023c7b4e92fc266c45200db2d2506392a",
 	"nodepool.KafkaNodePool": "411c1b32ef8c1a6408ac9d4fe791115a6ce2b41107204588f976a3ed19be2430",
 	"user.KafkaUser":         "c7e91b9b027a516b43dc7d369e781ee23a6ea177ae15fe0c33af6f722e26e05f",
 }
 
-// module is a Go module, of which only data files are read. In go.mod, it would bring its dependencies.
+// module is a Go module from which the test reads only data files. It is not in go.mod, to avoid its dependencies.
 type module struct {
 	path    string
 	version string
@@ -81,7 +84,7 @@ func TestStrimziExampleMatchesThePublishedSchemas(t *testing.T) {
 		})
 	}
 
-	// The published schemas accept any unknown field, so these show that they have been closed.
+	// The published schemas accept unknown fields. These cases verify that the strict versions reject them.
 	const unknown = "additional_property_not_allowed"
 	for _, test := range []struct {
 		name    string
@@ -114,7 +117,7 @@ type resourceType struct {
 
 // api holds the OpenAPI schemas of a Kubernetes cluster.
 type api struct {
-	// definitions has the targets of $ref.
+	// definitions holds the schemas to which $ref can refer.
 	definitions map[string]object
 	resources   map[resourceType]object
 }
@@ -165,7 +168,7 @@ func (a api) validate(t *testing.T, manifest object) []gojsonschema.ResultError 
 	return result.Errors()
 }
 
-// strict converts an OpenAPI schema to a JSON schema that refuses unknown fields, as 'kubectl --validate=strict' does.
+// strict converts an OpenAPI schema to a JSON schema that rejects unknown fields, as 'kubectl --validate=strict' does.
 func (a api) strict(schema object) object {
 	if ref, ok := schema["$ref"].(string); ok {
 		return a.strict(a.definitions[strings.TrimPrefix(ref, "#/definitions/")])
@@ -204,7 +207,7 @@ func (m module) read(t *testing.T, name string) []byte {
 	return content
 }
 
-// strimziCRDs runs Strimzi's generator with the options of Strimzi's build, because no registry has its output.
+// strimziCRDs generates the CRDs with the options of Strimzi's own build, because no package registry provides them.
 func strimziCRDs(t *testing.T) [][]byte {
 	dir := t.TempDir()
 	for _, jar := range maventest.Fetch(t.Context(), t, strimziJars) {
@@ -238,8 +241,8 @@ func strimziCRDs(t *testing.T) [][]byte {
 	return crds
 }
 
-// copyForJava17 lets a jar of Strimzi, which is compiled for Java 21, run on the only JDK of Debian 12. All that it
-// misses there is the exception of an exhaustive switch. [releasedCRDs] shows that the output is the same.
+// copyForJava17 rewrites a Strimzi jar, which is compiled for Java 21, so that it runs on Debian 12's JDK 17. The only
+// missing class there is MatchException. The digests in [releasedCRDs] verify that the output is unchanged.
 func copyForJava17(t *testing.T, from, to string) {
 	const (
 		majorVersionOffset = 6 // JVMS 4.1

@@ -1,4 +1,5 @@
-// Package examples_test checks the files in examples/.
+// Package examples_test checks that the Kubernetes manifests in examples/ are valid, and consistent with each other,
+// with the alert rules and with the documentation.
 package examples_test
 
 import (
@@ -114,7 +115,7 @@ func TestStrimziImageIsTheOneThatTheGuideBuilds(t *testing.T) {
 	command := "observer-patch image dist/" + maventest.Target(t, version).String() +
 		" --with-observerctl --base quay.io/strimzi/kafka:" + strimziVersion + "-kafka-" + version +
 		" --push " + image + "\n"
-	assert.Contains(t, readText(t, "docs/how-to/kubernetes.md"), command)
+	assert.Contains(t, readText(t, "docs/ship/kubernetes.md"), command)
 	assert.Equal(t, image, get[string](t, manifestsOfKind(t, "Deployment")[0], watchContainer+".image"))
 }
 

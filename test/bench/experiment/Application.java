@@ -30,7 +30,7 @@ import org.apache.kafka.common.serialization.ByteArraySerializer;
  */
 public class Application {
     private static final AtomicLong NUMBERS = new AtomicLong();
-    /** The records that a producer has given up. It sends them again, or its successor does. */
+    /** The records whose delivery has failed. The current producer sends them again. */
     private static final Queue<byte[]> FAILED = new ConcurrentLinkedQueue<>();
 
     private final Properties settings = new Properties();
@@ -127,7 +127,7 @@ public class Application {
         return Integer.parseInt(settings.getProperty(key, "0"));
     }
 
-    /** Returns the settings that have a prefix, without it. */
+    /** Returns the settings whose keys start with the prefix, and removes the prefix from the keys. */
     private Properties config(String prefix) {
         var config = new Properties();
         config.put("bootstrap.servers", settings.get("bootstrap.servers"));

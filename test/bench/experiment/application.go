@@ -18,14 +18,14 @@ import (
 //go:embed Application.java
 var applicationSource string
 
-// application is a running Application.java, which documents the settings.
+// application controls a Java producer and consumer. Application.java documents the settings.
 type application struct {
 	settings map[string]string
-	// path is that of its files, without their extensions.
+	// path is the path of the application's files, without the extension.
 	path string
 	stop func()
 
-	// printed has the events in the first parsedBytes of the log. Parsing it anew for each poll would occupy a core.
+	// printed caches the events in the first parsedBytes of the log, because parsing it for each poll would occupy a core.
 	printed     map[eventKind][]event
 	parsedBytes int64
 }
@@ -46,7 +46,7 @@ type event struct {
 	at        int64
 }
 
-// startApplication starts an application on the same side of the link as a broker of the first cluster.
+// startApplication starts an application in the same site as broker beside of c.source.
 func (c *linkedSites) startApplication(name string, beside int32, settings map[string]string) *application {
 	a := &application{
 		path:    filepath.Join(c.source.Dir, name),
@@ -71,7 +71,7 @@ func prefixed(prefix string, settings map[string]string) map[string]string {
 	return renamed
 }
 
-// configure changes some settings, upon which the application replaces its clients.
+// configure changes some settings, which makes the application recreate its clients.
 func (a *application) configure(changes map[string]string) {
 	maps.Copy(a.settings, changes)
 	check(evidence.WriteFile(a.path+".properties", []byte(strings.Join(properties(a.settings), "\n"))))
@@ -93,7 +93,7 @@ func (a *application) events(kind eventKind) []event {
 	return a.printed[kind]
 }
 
-// parse keeps the event in a line. The log also has the messages of Kafka's clients.
+// parse adds the event in a line to a.printed. It ignores the log messages of Kafka's clients.
 func (a *application) parse(line string) {
 	word, fields, _ := strings.Cut(line, " ")
 	kind := eventKind(word)
@@ -110,8 +110,8 @@ func (a *application) numbers(kind eventKind) []int64 {
 	return lo.Map(a.events(kind), func(e event, _ int) int64 { return e.number })
 }
 
-// timeUntilAllPartitions returns how long after start each of n partitions had an event for a record that was sent
-// after start. It returns false if one has had none.
+// timeUntilAllPartitions returns how long it took until all n partitions had an event for a record sent after start. It
+// returns false if some partition has no such event yet.
 func timeUntilAllPartitions(events []event, n int, start time.Time) (time.Duration, bool) {
 	seen := map[int]bool{}
 	for _, e := range events {

@@ -1,3 +1,6 @@
+// This experiment cuts a site off, and measures how long Java clients with different settings take to resume in the
+// other site.
+
 package experiment
 
 import (
@@ -34,7 +37,8 @@ var twoSettings = clientSettings{
 	properties: map[string]string{"request.timeout.ms": "5000", "reconnect.backoff.ms": "2000"},
 }
 
-// clientVariants include each of the two settings alone, to show whether the other one is needed.
+// clientVariants lists the settings to compare. Each of the two recommended settings is also tested alone, to show
+// whether both are needed.
 var clientVariants = []clientSettings{
 	{name: defaults},
 	twoSettings.only("request.timeout.ms"),
@@ -49,10 +53,10 @@ func (s clientSettings) only(property string) clientSettings {
 // ClientProperties returns the fewest settings with which a Java client leaves a site that is cut off, as key=value.
 func ClientProperties() []string { return properties(twoSettings.properties) }
 
-// clientCluster is a cluster that loses east under the applications.
+// clientCluster describes a cluster in which east is cut off while the applications are running.
 type clientCluster struct {
 	name string
-	// isStock selects the published jars, with which the broker in west is in the ISR.
+	// isStock selects unpatched jars, so the broker in west is in the ISR.
 	isStock    bool
 	assignment [][]int32
 }
@@ -92,7 +96,8 @@ A trial ends after %.0f s at the latest. A figure is the median of %d trials, wi
 		lossRoundTrip, partitions, defaultProfile.lease, clientRate, clientLimit.Seconds(), clientTrials),
 }
 
-// runClients records times in seconds by cluster, client settings and kind of event, and by cluster for the failover.
+// runClients records the clients' recovery times by cluster, client settings and kind of event. It also records the
+// failover time of each cluster. All times are in seconds.
 func runClients(s *session) {
 	for range clientTrials {
 		for _, cluster := range clientClusters {

@@ -1,3 +1,6 @@
+// This experiment compares two replicators, an observer and MirrorMaker 2, that copy topics from the site east to the
+// site west. This file sets up the clusters. The comparison_*.go files contain the measurements and the report.
+
 package experiment
 
 import (
@@ -24,14 +27,14 @@ const (
 
 	remoteObserver = 3
 	offsetsTopic   = "__consumer_offsets"
-	// unreplicated is the baseline of the CPU time.
+	// unreplicated labels the topic that is not copied to west. It is the baseline for CPU time.
 	unreplicated = "local"
 )
 
 var (
 	east        = []int32{1, 2}
 	replicators = []string{viaObserver, viaMirror}
-	// topicOf names the topic that each replicator copies.
+	// topicOf maps each replicator to the topic that it copies.
 	topicOf = map[string]string{unreplicated: "local", viaObserver: "observed", viaMirror: "mirrored"}
 )
 
@@ -60,7 +63,7 @@ range is the median of %d trials, with the lowest and the highest.
 %s`, partitions, recordBytes, comparisonTrials, copyingMethod, lossMethod),
 }
 
-// distantProperties adds to a profile the broker settings that docs/how-to/tuning.md recommends for a distant site.
+// distantProperties adds to a profile the broker settings that docs/operate/tuning.md recommends for a distant site.
 func distantProperties(p profile) map[string]string {
 	settings := p.serverProperties()
 	for _, t := range tunings {
@@ -69,7 +72,7 @@ func distantProperties(p profile) map[string]string {
 	return settings
 }
 
-// producerTuning batches the applications' records, and has room for those of a whole outage.
+// producerTuning enables batching, and lets a producer buffer all records that it sends during an outage.
 var producerTuning = map[string]string{
 	"linger.ms":         "20",
 	"batch.size":        "65536",
@@ -95,8 +98,8 @@ SOURCE->TARGET.refresh.groups.interval.seconds=5
 SOURCE->TARGET.offset-syncs.topic.location=target
 `
 
-// preciseTranslation spares a group duplicates after a failover. It costs CPU time, so it is off while that is
-// measured.
+// preciseTranslation makes MirrorMaker translate offsets more precisely, so that a group reads fewer duplicates after a
+// failover. It costs CPU time, so it is disabled while CPU time is measured.
 const preciseTranslation = "SOURCE->TARGET.offset.lag.max=10"
 
 const mirrorSites = `clusters=east,west
@@ -127,12 +130,12 @@ func runComparison(s *session) {
 		}
 	}
 
-	// The lab's restriction to the C1 compiler would count against MirrorMaker's work on each record.
+	// Test clusters normally use only the C1 compiler, which would be unfair to MirrorMaker, as it processes each record.
 	optimizing := []string{"-XX:TieredStopAtLevel=4", "-XX:CompileThresholdScaling=1"}
 	s.withTwoCopies(defaultProfile, optimizing, (*twoCopies).measureCopying)
 }
 
-// twoCopies is a site with both kinds of remote copy.
+// twoCopies is a cluster whose topics are copied to west by both an observer and MirrorMaker.
 type twoCopies struct {
 	linkedSites
 	profile  profile
@@ -201,12 +204,12 @@ func (c *twoCopies) createInEast(topic string, observers ...int32) {
 	check(c.source.AwaitISR(c.ctx, topic, east...))
 }
 
-// startMirror starts MirrorMaker beside a broker of the first cluster.
+// startMirror starts MirrorMaker in the same site as broker beside of c.source.
 func (c *twoCopies) startMirror(from, to string, beside int32, overrides string) (stop func()) {
 	config := fmt.Sprintf(mirrorSites, c.source.Node(1).Addr(), c.targetAddr) + mirrorTuning + overrides
 	config = strings.NewReplacer("SOURCE", from, "TARGET", to).Replace(config)
 
-	// The file's place on the command line makes threadTimes count the process for target.
+	// Put the file in target's directory, so that threadTimes attributes the process to that cluster.
 	path := filepath.Join(c.target.Dir, "mirror-from-"+from)
 	check(os.WriteFile(path+".properties", []byte(config), 0o644))
 
@@ -214,7 +217,7 @@ func (c *twoCopies) startMirror(from, to string, beside int32, overrides string)
 	return c.startJava(beside, path+".log", slices.Concat(c.jvmFlags, args)...)
 }
 
-// remote returns where a replicator's copy is.
+// remote returns the cluster and the broker that hold a replicator's copy.
 func (c *twoCopies) remote(replicator string) (*localkafka.Cluster, int32) {
 	if replicator == viaMirror {
 		return c.target, 1

@@ -1,3 +1,5 @@
+// This part of the comparison with MirrorMaker 2 measures replication lag and CPU time under a steady load.
+
 package experiment
 
 import (
@@ -15,7 +17,7 @@ const (
 	burst           = 10
 	copyingDuration = 8 * time.Second
 	warmUpDuration  = 35 * time.Second
-	// Every sampleStride-th partition counts for the lag. The number is odd, so that both leaders are sampled.
+	// The lag is measured on every sampleStride-th partition. The number is odd, so that both leaders are sampled.
 	sampleStride = 11
 )
 
@@ -91,7 +93,7 @@ func (c *twoCopies) measureWindow(link, replicator string) {
 func (c *twoCopies) lagMeter(replicator string) *lagMeter {
 	cluster, broker := c.remote(replicator)
 	if replicator == unreplicated {
-		broker = east[0] // polling disturbs the brokers, so the baseline has as much of it
+		broker = east[0] // polling affects the brokers, so poll just as much for the baseline
 	}
 
 	meter := new(lagMeter)

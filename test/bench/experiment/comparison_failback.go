@@ -1,3 +1,6 @@
+// This part of the comparison with MirrorMaker 2 measures the time and the traffic that it takes to move back to the
+// original site, east, after a failover to west.
+
 package experiment
 
 import (

@@ -1,3 +1,6 @@
+// This part of the comparison with MirrorMaker 2 cuts off the site east while applications are running. It measures how
+// long they take to resume in west, and how many records are lost, skipped or duplicated.
+
 package experiment
 
 import (
@@ -19,7 +22,7 @@ const (
 	lossRoundTrip = 50 * time.Millisecond
 	// lossRate is in records per second.
 	lossRate = 500
-	// historyRecords are in each topic before the applications start. Their numbers are negative.
+	// historyRecords is the number of records in each topic before the applications start. They have negative numbers.
 	historyRecords = 50_000
 	batchBytes     = 65536
 	// commitInterval is the Java consumer's default auto.commit.interval.ms.
@@ -27,7 +30,7 @@ const (
 )
 
 var (
-	// gapProfile is for the owner of a topic whose readers store their own offsets.
+	// gapProfile makes the new leader skip the offsets of lost records, for consumers that store their own offsets.
 	gapProfile   = recommendedProfile.withOffsetGap()
 	lossProfiles = []profile{recommendedProfile, gapProfile, defaultProfile}
 )
@@ -134,7 +137,7 @@ func (c *twoCopies) startApplications() map[string]*application {
 	return applications
 }
 
-// writeHistory also commits the end of the history for the topic's group, which has the same name.
+// writeHistory writes the initial records, and commits their end offsets for the group that is named after the topic.
 func (c *twoCopies) writeHistory(topic string) {
 	client := newClient(c.source, kgo.Dialer(c.source.DialLocally), kgo.ProducerBatchMaxBytes(batchBytes))
 	defer client.Close()
@@ -160,7 +163,7 @@ func (c *twoCopies) countRecords(replicator string, a *application) {
 	cluster, broker := c.remote(replicator)
 	inEast, eastEnds := c.readEast(topic)
 
-	// The application keeps writing. In this order, each step covers at least the records of the step before it.
+	// The application is still writing, so the order matters: each read must include all records of the previous read.
 	written := a.numbers(acknowledged)
 	inWest := lo.Filter(readCopy(cluster, broker, topic), func(number int64, _ int) bool { return number > 0 })
 	reader := c.startApplication(topic+"-reader", remoteObserver, map[string]string{
@@ -196,7 +199,8 @@ func (c *twoCopies) readEast(topic string) (numbers []int64, ends []string) {
 	return numbers, ends
 }
 
-// readCopy reads each segment by itself, because the last batch of any of them may be incomplete.
+// readCopy returns the record numbers in a broker's logs. It parses each segment separately, because the last batch of
+// any segment may be incomplete.
 func readCopy(cluster *localkafka.Cluster, broker int32, topic string) (numbers []int64) {
 	for _, path := range segments(cluster, broker, topic) {
 		numbers = append(numbers, lo.Keys(readNumbers(must(os.ReadFile(path))))...)

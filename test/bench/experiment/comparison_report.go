@@ -1,3 +1,5 @@
+// This file turns the samples of the comparison between an observer and MirrorMaker 2 into tables and claims.
+
 package experiment
 
 import (
@@ -13,7 +15,7 @@ import (
 )
 
 const (
-	// lagAllowance is what the target grants beyond two round trips, in milliseconds.
+	// lagAllowance is how much the lag may exceed two round trips and still meet its target, in milliseconds.
 	lagAllowance = 10
 	cpuShare     = 0.5
 	// applicationsLimit is the target for the time from the cut until an application works, in seconds.
@@ -49,7 +51,7 @@ func (d comparisonData) untilWorking(profile, replicator string) []float64 {
 	})
 }
 
-// inAllProfiles returns the samples of a site's loss, whatever the profile.
+// inAllProfiles returns the site loss samples of all timeout profiles together.
 func (d comparisonData) inAllProfiles(replicator, name string) []float64 {
 	return lo.FlatMap(lossProfiles, func(p profile, _ int) []float64 { return d.samples(p.name, replicator, name) })
 }
@@ -58,7 +60,8 @@ func halfOf(rtt time.Duration) float64 { return rtt.Seconds() * 500 }
 
 func evaluateComparison(data Data) Report {
 	d := comparisonData{data}
-	r := Report{chart: d.lagChart(), Headline: d.headline(), Conclusion: d.mirrorMakerWins() + " " + d.effectOfGap()}
+	conclusions := []string{d.advantages(viaObserver, viaMirror), d.advantages(viaMirror, viaObserver), d.effectOfGap()}
+	r := Report{chart: d.lagChart(), Conclusion: strings.Join(conclusions, "\n\n")}
 	d.evaluateCopying(&r)
 	d.evaluateSiteLoss(&r)
 
@@ -93,7 +96,7 @@ func (d comparisonData) evaluateCopying(r *Report) {
 		p99 := d.lag(0.99, link, viaObserver)
 		r.target(p99 <= limit, "%s: the observer's p99 lag is at most %v ms; measured: %.1f ms", link, limit, p99)
 
-		// The trials are noisy, so the target is decided only if it holds, or fails, for every pairing of them.
+		// The trials are noisy, so the result is conclusive only if every pair of trials gives the same answer.
 		own := d.totalCPU(link, viaObserver)
 		other := d.totalCPU(link, viaMirror)
 		r.targetWithin(quantile(0, own)-cpuShare*quantile(1, other), max(quantile(1, own), 0)-cpuShare*quantile(0, other), 0,
@@ -123,7 +126,7 @@ func (d comparisonData) evaluateSiteLoss(r *Report) {
 
 	r.invariant(lo.EveryBy(failbacks, d.isFailbackComplete), "every failback has sent the new records across the link")
 
-	// The effect of the offset gap cannot be stated without a loss on both sides of that comparison.
+	// The offset gap can be evaluated only if records were lost both with and without it.
 	r.Invariants = append(r.Invariants, d.someTrialHadLoss(recommendedProfile), d.someTrialHadLoss(gapProfile))
 	r.Targets = append(r.Targets, d.someTrialHadLoss(defaultProfile))
 	r.invariant(quantile(1, d.inAllProfiles(viaObserver, "skipped by the group")) == 0,
@@ -137,7 +140,8 @@ func (d comparisonData) evaluateSiteLoss(r *Report) {
 		applicationsLimit, slowest)
 }
 
-// someTrialHadLoss depends on timing: an acknowledgment races the observer's fetch across the link that is cut.
+// someTrialHadLoss returns the claim that at least one trial lost records. That depends on timing, because the network
+// must be cut between an acknowledgment and the observer's next fetch.
 func (d comparisonData) someTrialHadLoss(p profile) Claim {
 	return Claim{
 		Text: p.name + ": in some trial, the observer lacked acknowledged records, " +
@@ -187,15 +191,17 @@ func (d comparisonData) lagChart() chart {
 	return c
 }
 
-// mirrorMakerWins names the figures in which MirrorMaker is better.
-func (d comparisonData) mirrorMakerWins() string {
+// advantages lists the figures in which one replicator is better than the other.
+func (d comparisonData) advantages(replicator, other string) string {
 	var wins []string
 	compare := func(name string, conditions []string, p float64, samples func(condition, via string) []float64) {
 		won := lo.Filter(conditions, func(condition string, _ int) bool {
-			return quantile(p, samples(condition, viaMirror)) < quantile(p, samples(condition, viaObserver))
+			return quantile(p, samples(condition, replicator)) < quantile(p, samples(condition, other))
 		})
-		if len(won) > 0 {
-			wins = append(wins, fmt.Sprintf("%s (%s)", name, strings.Join(won, ", ")))
+		if len(won) == len(conditions) {
+			wins = append(wins, name)
+		} else if len(won) > 0 {
+			wins = append(wins, fmt.Sprintf("%s (only for %s)", name, strings.Join(won, ", ")))
 		}
 	}
 	stored := func(name string) func(condition, via string) []float64 {
@@ -225,41 +231,17 @@ func (d comparisonData) mirrorMakerWins() string {
 	compare("the time of that failback", timeouts, 0.5, toSecondTopic("failback"))
 
 	if len(wins) == 0 {
-		return "MirrorMaker is better in none of these figures."
+		wins = []string{"none of these figures"}
 	}
-	return "By the medians, MirrorMaker is better in " + strings.Join(wins, "; ") + "."
+	return fmt.Sprintf("**Better with %s, by the medians:** %s.", replicator, strings.Join(wins, "; "))
 }
 
-// effectOfGap says which figures need the offset gap.
+// effectOfGap describes how the results differ with and without an offset gap.
 func (d comparisonData) effectOfGap() string {
 	count := func(p profile, name string) string { return spread(0, d.samples(p.name, viaObserver, name)) }
-	return fmt.Sprintf("**Only the rows that name the offset gap have one**, because it is off by default. "+
+	return fmt.Sprintf("The offset gap is off by default, and is used only in the rows that mention it. "+
 		"With the recommended profile, a reader with its own offsets skips %s records without the gap, and %s with it. "+
 		"The group reads %s records twice without the gap, and %s with it.",
 		count(recommendedProfile, "skipped by the reader"), count(gapProfile, "skipped by the reader"),
 		count(recommendedProfile, "duplicated"), count(gapProfile, "duplicated"))
-}
-
-func (d comparisonData) headline() Headline {
-	figure := func(name string, value func(via string) string) Figure {
-		return Figure{Name: name, Observer: value(viaObserver), Alternative: viaMirror + ": " + value(viaMirror)}
-	}
-	link := lossRoundTrip.String()
-	lag := func(via string) string { return fmt.Sprintf("%.0f ms", d.lag(0.99, link, via)) }
-	cpu := func(via string) string { return spread(0, d.totalCPU(link, via)) + " ms" }
-	outage := func(via string) string {
-		return fmt.Sprintf("%.0f s tuned, %.0f s by default",
-			quantile(1, d.untilWorking(recommended, via)), quantile(1, d.untilWorking(defaults, via)))
-	}
-
-	return Headline{
-		Figures: []Figure{
-			figure("p99 lag", lag),
-			figure("CPU time per MB, in both sites", cpu),
-			figure("a site is cut off, until clients work", outage),
-		},
-		Conditions: fmt.Sprintf("%d partitions, %d ms away, copied at %d MB/s. The outage is the worst of %d trials; "+
-			"the controller survives, and a script fails over at once. Only the observer fences the old site.",
-			partitions, lossRoundTrip.Milliseconds(), copyingRate*recordBytes/1_000_000, comparisonTrials),
-	}
 }

@@ -1,3 +1,6 @@
+// This experiment commits and aborts transactions through a failover. It checks that the leader and the observer have
+// the same log, and return the same records to read_committed consumers.
+
 package experiment
 
 import (

@@ -30,8 +30,8 @@ type Experiment struct {
 	Title string
 	// method describes the setup in Markdown. A run copies it to its [Conditions].
 	method string
-	// settings has the configurations under test, which the documentation recommends. A run copies them to its Texts,
-	// and is stale once they differ.
+	// settings holds the configurations under test, which the documentation recommends. A run stores them in Data.Texts.
+	// The stored run is stale if the settings have changed since.
 	settings map[string]string
 	run      func(*session)
 	evaluate func(Data) Report
@@ -128,7 +128,7 @@ func (r Result) Store(root string) error {
 	if err != nil {
 		return err
 	}
-	// The data comes first, so that a defect in the plot does not cost the measurement.
+	// Write the data first, so that the measurement is not lost if plotting fails.
 	if err := evidence.WriteFile(filepath.Join(dir, DataFile), encoder.EncodeAll(text, nil)); err != nil {
 		return err
 	}

@@ -1,3 +1,6 @@
+// These tests check how experiments are evaluated, using the runs stored in evidence/ and hand-written samples. They
+// start no cluster.
+
 package experiment
 
 import (
@@ -98,7 +101,7 @@ func TestPageDescribesTheMethodOfItsRun(t *testing.T) {
 	assert.Contains(t, failover.Evaluate(d, evidence.Current{}).Page(), "## Conditions\n\n"+d.Method+"\n\n")
 }
 
-// The guides recommend the settings in the code, beside the figures of the stored run.
+// The guides print the current settings next to the stored results, so a run with other settings must be labeled stale.
 func TestRunWithOtherSettingsIsStale(t *testing.T) {
 	jars := map[string]string{"kafka.jar": "aa"}
 	locked := map[string][]bundle.LockedOutput{"4.1.0-kraft": {{Jars: jars}}}

@@ -1,3 +1,6 @@
+// This experiment injects broker faults while a Java producer is writing. It measures the time until writes resume
+// (RTO) and the number of lost records (RPO).
+
 package experiment
 
 import (
@@ -31,7 +34,7 @@ and the controller stays up. A frozen leader gets SIGSTOP. A rolling restart cov
 goes to the other site and back.` + probeMethod,
 }
 
-// faults inject a fault and repair it.
+// faults lists the faults to measure. Each entry injects its fault and then repairs it.
 var faults = []struct {
 	name string
 	play func(p probe, leader int32)

@@ -1,3 +1,6 @@
+// This experiment makes observers send fewer, larger fetches. It measures how much that reduces the producers' latency,
+// and how much it increases the observers' lag.
+
 package experiment
 
 import (
@@ -21,7 +24,7 @@ import (
 const (
 	nearbyRoundTrip = 5 * time.Millisecond
 	fetchRounds     = 150
-	// largeFetchBytes is more than the experiment writes during any wait, so that the wait alone ends a fetch.
+	// largeFetchBytes is a replica.fetch.min.bytes that the load never reaches, so every fetch waits for its full time.
 	largeFetchBytes = 1 << 20
 	// addedLagLimit is the target for the growth of the p99 lag, in milliseconds.
 	addedLagLimit = 20
@@ -29,7 +32,7 @@ const (
 	noObserver    = "none"
 )
 
-// fetchSetting is an observer with a topic of its own.
+// fetchSetting is the fetch configuration of one observer. Each observer replicates a separate topic.
 type fetchSetting struct {
 	broker int32
 	// wait is replica.fetch.wait.max.ms with a large replica.fetch.min.bytes, or 0 for Kafka's defaults.
@@ -43,11 +46,11 @@ func (f fetchSetting) name() string {
 	return f.wait.String()
 }
 
-// pace is a load with one write in flight.
+// pace describes a load that sends one write at a time.
 type pace struct {
 	name  string
 	pause time.Duration
-	// writes is their number per round and observer.
+	// writes is the number of writes per round and observer.
 	writes int
 }
 
@@ -297,7 +300,7 @@ func evaluatePace(r *Report, d Data, p pace) string {
 		p.name, percentAbove(p.ratio(d, defaultFetches).Mean), strings.Join(waits, "; "))
 }
 
-// bothTargets judges the latency and the added lag, in milliseconds, together.
+// bothTargets returns the claim that both the latency and the added lag, in milliseconds, meet their targets.
 func bothTargets(latency paired.Ratio, addedLag float64) Claim {
 	if addedLag > addedLagLimit {
 		return Claim{}

@@ -1,3 +1,6 @@
+// This experiment measures the latency of acks=all writes with a distant broker as an observer, with that broker in the
+// ISR, and without it.
+
 package experiment
 
 import (
@@ -179,11 +182,14 @@ func evaluateLatency(d Data) Report {
 			Alternative: fmt.Sprintf("no copy: %.2f ms; in the ISR: %.0f ms", median(link, twoNear), median(link, stretched)),
 		}},
 		Conditions: "Two nearby replicas, and one 1 kB write in flight.",
+		Sentence: fmt.Sprintf("With a replica %d ms away, the median `acks=all` write took %.0f ms if that replica was "+
+			"in the ISR, and %.2f ms if it was an observer. Without that replica, it took %.2f ms.",
+			rtt.Milliseconds(), median(link, stretched), median(link, twoNearObserver), median(link, twoNear)),
 	}
 	return r
 }
 
-// compare is [paired.Compare], but returns NaN, which meets no target, for unusable samples.
+// compare is like [paired.Compare], but returns NaN for unusable samples, so that they meet no target.
 func compare(samples, baseline []float64) paired.Ratio {
 	ratio, err := paired.Compare(samples, baseline)
 	if err != nil {

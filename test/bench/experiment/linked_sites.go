@@ -10,12 +10,13 @@ import (
 	"observer-patch/test/framework/clitest"
 )
 
-// linkedSites is a cluster whose site east is behind a link, and the programs that use it.
+// linkedSites is a two-site cluster and its clients. The network link between the sites, east and west, can be slowed
+// down or cut.
 type linkedSites struct {
 	*session
-	// source has the brokers of east, and one broker and the controller in west.
+	// source is the cluster. It consists of the brokers in east, and of one broker and the controller in west.
 	source *localkafka.Cluster
-	// stopClients has a function for each JVM that is not a node.
+	// stopClients holds the functions that stop the client JVMs.
 	stopClients []func()
 }
 
@@ -56,7 +57,7 @@ func (c *linkedSites) killClients() {
 
 func (c *linkedSites) exportDir() string { return filepath.Join(c.source.Dir, "export") }
 
-// command runs observerctl in west. If that fails, the error has its output.
+// command runs observerctl in west. If the command fails, the error includes its output.
 func (c *linkedSites) command(args ...string) error {
 	args = append(args, "--yes", "--bootstrap-server", c.source.Node(remoteObserver).Addr())
 	began := time.Now()

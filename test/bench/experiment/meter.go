@@ -21,14 +21,15 @@ import (
 	"observer-patch/internal/localkafka"
 )
 
-// lagMeter measures how long records take from their leaders' segment files to those of a copy. Each record must begin
-// with a distinct number; see [numbered].
+// lagMeter measures replication lag as the time between a record's appearance in the leader's segment file and in the
+// copy's segment file. Each record must begin with a distinct number; see [numbered].
 type lagMeter struct {
 	leaders, copies []*logTail
 	ended           time.Time
 }
 
-// lagGrace is the end of a measurement, in which only earlier records count, so that their copies can arrive.
+// lagGrace is the final part of a measurement. Records written during it are ignored, because their copies may not
+// arrive in time.
 const lagGrace = time.Second
 
 func (m *lagMeter) add(leader, follower *localkafka.Node, topic string, partition int) {
@@ -38,7 +39,7 @@ func (m *lagMeter) add(leader, follower *localkafka.Node, topic string, partitio
 
 // watch polls the files every millisecond, for a time that must exceed lagGrace.
 func (m *lagMeter) watch(d time.Duration) {
-	// The copies come first. Otherwise a record could reach one before its first poll, but after that of the leader.
+	// Poll the copies first. Otherwise, a record could count as new on the leader, but as already present on the copy.
 	tails := slices.Concat(m.copies, m.leaders)
 	began := time.Now()
 	for tick := time.Tick(time.Millisecond); time.Since(began) < d; <-tick {
@@ -49,7 +50,8 @@ func (m *lagMeter) watch(d time.Duration) {
 	m.ended = time.Now()
 }
 
-// lags returns milliseconds, in ascending order. A record that is still under way counts with its time so far.
+// lags returns the lags in milliseconds, in ascending order. For a record that has not arrived, it uses the time so
+// far.
 func (m *lagMeter) lags() (lags []float64) {
 	for i, leader := range m.leaders {
 		copied := m.copies[i].arrivals()
@@ -73,10 +75,10 @@ func numbered(topic string, n int64) *kgo.Record {
 	return &kgo.Record{Topic: topic, Value: value}
 }
 
-// logTail notes when a log of one segment grows.
+// logTail records when a log with a single segment grows.
 type logTail struct {
 	path string
-	// sizes are those at the times. The first is the one that the log had already.
+	// sizes[i] is the size of the file at times[i]. sizes[0] is its size at the first poll.
 	sizes []int64
 	times []time.Time
 }
@@ -130,11 +132,11 @@ func readNumbers(log []byte) map[int64]int64 {
 	return ends
 }
 
-// cpuTimes has the time that threads have run, by their directory in /proc.
+// cpuTimes maps the /proc directory of each thread to its CPU time.
 type cpuTimes map[string]time.Duration
 
-// threadTimes reads those of all JVMs that have a file below one of dirs on their command line, without the JIT
-// compilers.
+// threadTimes returns the CPU times of the threads of every JVM whose command line mentions a file below one of dirs.
+// It omits the JIT compiler threads.
 func threadTimes(dirs ...string) cpuTimes {
 	times := cpuTimes{}
 	read := func(dir, name string) string {

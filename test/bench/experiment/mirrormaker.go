@@ -1,3 +1,6 @@
+// This experiment kills and restarts an observer and MirrorMaker 2 while they copy a topic, and counts the missing and
+// duplicate records in each copy.
+
 package experiment
 
 import (
@@ -82,7 +85,8 @@ func runMirrorMaker(s *session) {
 	})
 	s.tally(values, onDisk(source, observer, ledger), viaObserver)
 
-	// The value of exactly.once.source.support also names the topic and the source, so that the runs share no state.
+	// The value of exactly.once.source.support is also used as the topic name and the source alias, so that the runs share
+	// no state.
 	mirror := func(support string, killAfter int, readers map[string]kgo.IsolationLevel) {
 		topic := support
 		remote := support + "." + support

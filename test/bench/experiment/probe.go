@@ -1,3 +1,6 @@
+// This file defines the sets of timeouts (profiles) that the experiments compare, and a Java producer that measures the
+// duration of write outages (RTO) and the number of lost records (RPO).
+
 package experiment
 
 import (
@@ -32,19 +35,19 @@ type profile struct {
 	consumer map[string]string
 	// lease is observer.lease.ms in the experiments that have one.
 	lease time.Duration
-	// hasOffsetGap says that a failover asks for one.
+	// hasOffsetGap makes a failover skip the offsets of the lost records.
 	hasOffsetGap bool
 }
 
 // defaultProfile has Kafka's default timeouts, and a lease as long as the default session of a broker.
 var defaultProfile = profile{name: defaults, lease: 9 * time.Second}
 
-// reconnecting makes a Java client give up quickly on a broker that does not respond.
+// reconnecting makes a Java client stop waiting sooner for a broker that does not respond.
 var reconnecting = map[string]string{
 	"socket.connection.setup.timeout.ms":     "1000",
 	"socket.connection.setup.timeout.max.ms": "1000",
-	// The client opens a connection for metadata only while no other is pending. It needs a pause between its
-	// attempts on an unresponsive leader that is longer than the retry backoff.
+	// The client opens a connection for metadata only while no other connection is pending. The pause between its attempts
+	// to reach an unresponsive leader must therefore be longer than the retry backoff.
 	"retry.backoff.max.ms":     "100",
 	"reconnect.backoff.ms":     "200",
 	"reconnect.backoff.max.ms": "200",
@@ -123,7 +126,7 @@ func (p probe) measureRTO(label string, play func(leader int32)) {
 	p.add(rto, label)
 }
 
-// measureRPO stops the producer, and compares what it was told with the log.
+// measureRPO stops the producer, and compares the acknowledged records with the log.
 func (p probe) measureRPO(label string) {
 	p.stop()
 	acknowledged, _ := p.outcomes("ack")
@@ -165,7 +168,7 @@ func (p probe) outcomes(outcome string) (values []string, times []int64) {
 	return values, times
 }
 
-// wroteSince reports whether there is an acknowledgment that is too late to have been in flight at t.
+// wroteSince reports whether a write was acknowledged so long after t that it must also have been sent after t.
 func (p probe) wroteSince(t time.Time) bool {
 	_, times := p.outcomes("ack")
 	return len(times) > 0 && times[len(times)-1] > t.Add(time.Second).UnixMilli()

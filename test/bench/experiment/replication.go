@@ -1,3 +1,5 @@
+// This experiment measures how fast an observer that is 100 ms away catches up, with different broker settings.
+
 package experiment
 
 import (

@@ -24,7 +24,7 @@ type Report struct {
 	Invariants []Claim
 	// Targets are goals that depend on the machine, such as speed.
 	Targets []Claim
-	// Headline has the main figures and their conditions, for the README. Only some experiments have one.
+	// Headline holds the main results and their conditions, for the documentation. It is optional.
 	Headline Headline
 	// Conclusion sums up the table, for the guides. Only some experiments have one.
 	Conclusion string
@@ -35,18 +35,20 @@ type Report struct {
 	curves *curves
 }
 
-// Headline is an experiment's part of the README's table. All text is Markdown.
+// Headline is an experiment's part of the table of measurements in the documentation. All text is Markdown.
 type Headline struct {
-	Figures []Figure
-	// Conditions has whole sentences, and goes beneath the table.
+	// Sentence states the result for the README. Only the latency experiment sets it.
+	Sentence string
+	Figures  []Figure
+	// Conditions describes the setup in complete sentences. It is printed below the table.
 	Conditions string
 }
 
-// Figure is a row of the README's table. Its values include their units.
+// Figure is a row of the table of measurements in the documentation. Its values include their units.
 type Figure struct {
 	Name     string
 	Observer string
-	// Alternative is the same figure without observers, and says with what instead. It may be empty.
+	// Alternative is the corresponding result without observers, including what was used instead. It may be empty.
 	Alternative string
 }
 
@@ -87,7 +89,7 @@ func (r *Report) target(met bool, format string, args ...any) {
 	r.Targets = append(r.Targets, Claim{Text: fmt.Sprintf(format, args...), Holds: met})
 }
 
-// targetWithin adds the target that a value is at most limit, if all that is known is an interval around the value.
+// targetWithin adds the target that a value is at most limit. The value is only known to lie within [low, high].
 func (r *Report) targetWithin(low, high, limit float64, format string, args ...any) {
 	claim := atMost(low, high, limit)
 	claim.Text = fmt.Sprintf(format, args...)

@@ -30,7 +30,7 @@ const waitTimeout = 20 * time.Minute
 type Environment struct {
 	Conditions
 	Kafka localkafka.Distribution
-	// ToolClasspath has the stock jars, with those of Connect and MirrorMaker 2.
+	// ToolClasspath lists the unpatched jars, including Connect and MirrorMaker 2.
 	ToolClasspath []string
 	Log           *slog.Logger
 }
@@ -95,7 +95,7 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-// Run carries out the experiment. On error, it keeps the nodes' files and names their directory.
+// Run carries out the experiment. If it fails, the nodes' files are kept, and the error includes their directory.
 func (e Experiment) Run(ctx context.Context, env Environment) (_ Data, err error) {
 	data := Data{Conditions: env.Conditions, Samples: map[string][]float64{}, Texts: map[string]string{}}
 	data.Method = e.method

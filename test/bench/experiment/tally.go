@@ -1,3 +1,5 @@
+// This file compares the records that were written to a topic with the records that can be read from it.
+
 package experiment
 
 import (
@@ -6,7 +8,8 @@ import (
 	"observer-patch/internal/localkafka"
 )
 
-// endMark is the value of a topic's last record. It tells a reader that nothing is missing merely because it is late.
+// endMark is the value of a topic's last record. Once a reader has seen it, any missing record is lost and not just
+// late.
 const endMark = "end"
 
 func (s *session) markEnd(c *localkafka.Cluster, topic string) { s.produce(c, topic, endMark) }

@@ -1,3 +1,6 @@
+// This experiment fails entire zones in several cluster topologies. It measures the time until writes resume (RTO) and
+// the number of lost records (RPO).
+
 package experiment
 
 import (
@@ -23,13 +26,13 @@ There is one partition, with min.insync.replicas=2 and observer.promotion=under-
 		probeMethod,
 }
 
-// topology is a layout of docs/explanation/topologies.md that survives the loss of the leader's zone.
+// topology is a layout of docs/start/concepts.md that survives the loss of the leader's zone.
 type topology struct {
 	name        string
 	brokers     int
 	controllers int
 	observers   string
-	// zones lists the brokers of each zone that has a full replica, which comes first.
+	// zones lists the brokers of each zone that contains a full replica. The full replica comes first.
 	zones [][]int32
 }
 
@@ -124,7 +127,7 @@ func evaluateZoneOutage(d Data) Report {
 	return r
 }
 
-// zoneOutageHeadline quotes the recommended topology, which the README pictures.
+// zoneOutageHeadline returns the results for the recommended topology.
 func zoneOutageHeadline(d Data) Headline {
 	t := topologies[0]
 	tuned := d.samples(recommended, t.name)
@@ -136,7 +139,7 @@ func zoneOutageHeadline(d Data) Headline {
 			Name:     fmt.Sprintf("%d zones freeze, until writes resume", t.tolerated()),
 			Observer: fmt.Sprintf("%s s tuned, %s s by default", formatRTO(quantile(1, tuned)), formatRTO(quantile(1, untuned))),
 		}},
-		Conditions: fmt.Sprintf("The pictured layout, one partition, no delay, worst of %d trials. "+
+		Conditions: fmt.Sprintf("3+1 with five controllers, one partition, no delay, worst of %d trials. "+
 			"%.0f acknowledged records were lost.", len(tuned), lost),
 	}
 }

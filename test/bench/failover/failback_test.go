@@ -18,7 +18,8 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// TestFailbackTime loses a record of every partition, and measures salvage and switchover from east's return.
+// TestFailbackTime fails over from east to west with one lost record in every partition. It then restarts east, and
+// measures how long the salvage and the switchover back to east take.
 func TestFailbackTime(t *testing.T) {
 	tier.Benchmark(t, *measure)
 	f := framework.Start(t, localkafka.Spec{

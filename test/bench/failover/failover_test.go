@@ -71,8 +71,9 @@ func median(times []time.Duration) time.Duration {
 	return slices.Sorted(slices.Values(times))[len(times)/2]
 }
 
-// failOver kills east, and returns the times from the end of the lease. Every group has committed beyond the log ends
-// of one topic, and one group has members.
+// failOver kills east and fails over. It returns the times from the expiry of the lease until the command exited, and
+// until every partition accepted a write. Every group has committed offsets beyond the log ends of one topic, and one
+// group has active members.
 func failOver(t *testing.T, gap string) (returned, written time.Duration) {
 	f := framework.Start(t, localkafka.Spec{
 		Brokers: 4,
@@ -121,7 +122,7 @@ func failOver(t *testing.T, gap string) (returned, written time.Duration) {
 		exited <- result
 	}()
 
-	// Writes work before the command has repaired the groups, so the producer waits for leaders beside it.
+	// Writes succeed before the command has repaired the groups, so start writing while it is still running.
 	f.AwaitPartitions(topic(0), "a leader", func(p localkafka.Partition) bool { return p.Leader >= 0 })
 	records := writeEverywhere(f)
 	written = time.Since(expiry).Round(100 * time.Millisecond)
@@ -154,8 +155,8 @@ func failOver(t *testing.T, gap string) (returned, written time.Duration) {
 	return returned, written
 }
 
-// startMembers starts the members of liveGroup, which leave its commits as they are. The result counts the partitions
-// from which they have received a record after the first.
+// startMembers starts the members of liveGroup, which do not commit offsets. The returned function counts the
+// partitions from which they have received a record other than the first.
 func startMembers(f framework.Fixture) (received func() int) {
 	var mu sync.Mutex
 	continued := map[int32]bool{}

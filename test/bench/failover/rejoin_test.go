@@ -15,7 +15,8 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// TestRejoinTraffic reads from the brokers' meters how many bytes of records they send while a former leader rejoins.
+// TestRejoinTraffic measures how many bytes the brokers transfer when a former leader with diverged records rejoins
+// after a failover. It reads the brokers' own metrics.
 func TestRejoinTraffic(t *testing.T) {
 	tier.Benchmark(t, *measure)
 	const (

@@ -1,3 +1,5 @@
+// This test checks how long Wait waits for simulated load averages.
+
 package idle
 
 import (

@@ -1,4 +1,5 @@
-// Package layout measures how long protect and drain take to plan, and how much they move.
+// Package layout measures how long 'observerctl protect' and 'observerctl drain' take to plan their reassignments, and
+// how many replicas they move.
 package layout
 
 import (
@@ -31,7 +32,7 @@ var measure = flag.Bool("measure", false, "run the measurement")
 const (
 	topics     = 1000
 	partitions = 100
-	// Brokers take turns in four racks. Those in the last one are observers.
+	// Brokers are assigned to four racks round-robin. The brokers in the last rack are observers.
 	brokers = 24
 	racks   = 4
 )
@@ -39,8 +40,8 @@ const (
 func rackOf(broker int32) int32    { return (broker - 1) % racks }
 func isObserver(broker int32) bool { return rackOf(broker) == racks-1 }
 
-// TestPlanningTime plans for 100,000 partitions that a tool without a notion of roles or racks has placed. The
-// simulated brokers run in this process, and share the processors with the command.
+// TestPlanningTime plans for 100,000 partitions that were placed without regard to observers or racks. The simulated
+// brokers run in this process, and share the processors with the command.
 func TestPlanningTime(t *testing.T) {
 	tier.Benchmark(t, *measure)
 	spec := fakekafka.Spec{}
@@ -59,7 +60,7 @@ func TestPlanningTime(t *testing.T) {
 				continue // below min.insync.replicas
 			}
 			assignments = append(assignments, replicas)
-			// The layout is one replica in each rack, so each rack without one needs a copy.
+			// The goal is one replica in each rack, so each rack without a replica needs one move.
 			toConverge += racks - len(lo.UniqBy(replicas, rackOf))
 			if slices.Contains(replicas, 1) {
 				toDrain++
@@ -90,7 +91,8 @@ func plan(t *testing.T, bootstrap, line string, minimum int) {
 	require.NoError(t, err)
 	began := time.Now()
 	require.NoError(t, cmd.Start())
-	// The command prints last, and more than a pipe holds, so it is still running after the first byte.
+	// The command prints only after planning, and its output exceeds the pipe's buffer. After the first byte, the process
+	// therefore still exists, and its peak memory can be read.
 	output := bufio.NewReader(stdout)
 	_, err = output.Peek(1)
 	require.NoError(t, err)
@@ -106,7 +108,8 @@ func plan(t *testing.T, bootstrap, line string, minimum int) {
 		(state.UserTime() + state.SystemTime()).Seconds(), megabytes, copies, minimum)
 }
 
-// peakMemory is in MB. The resource usage of a child would include the memory of this process.
+// peakMemory returns the peak memory of a process in MB. It reads /proc, because the rusage of a child process would
+// include the memory of this process.
 func peakMemory(t *testing.T, pid int) int {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	require.NoError(t, err)

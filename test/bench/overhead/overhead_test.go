@@ -41,9 +41,9 @@ type block struct {
 
 // TestLatencyOverhead compares acks=all writes to a partition with and without an observer, one write at a time.
 //
-// Back to back, the observer's fetch finds records whenever it arrives, so it is never parked at the leader. It can
-// only compete for the CPU. With a pause before each write, its fetch is always parked, and the thread that appends has
-// to answer it.
+// If the writes are back to back, the observer's fetch always finds records and never waits at the leader, so the
+// observer only competes for the CPU. With a pause before each write, the fetch is always waiting in the leader's
+// purgatory, and the thread that appends the record has to complete it.
 func TestLatencyOverhead(t *testing.T) {
 	tier.Benchmark(t, *measure)
 	tier.Requires(t, localkafka.CanLink())

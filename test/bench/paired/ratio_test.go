@@ -1,3 +1,5 @@
+// These tests check the confidence interval that Compare computes for known samples, and its handling of invalid input.
+
 package paired
 
 import (

@@ -1,3 +1,5 @@
+// This file profiles the brokers during the throughput benchmark, to find the share of CPU time spent in patched lines.
+
 package throughput
 
 import (

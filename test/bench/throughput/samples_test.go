@@ -21,8 +21,8 @@ const (
 	changed
 )
 
-// countSamples adds 'jfr print' output to p. An added line counts with its callees. A changed line counts without
-// them, because it still makes upstream's call, such as the whole round trip of a fetch.
+// countSamples adds the stack samples in 'jfr print' output to p. Time in the callees of an added line is attributed to
+// the patch. Time in the callees of a changed line is not, because unpatched Kafka makes the same calls.
 func countSamples(p *evidence.Profile, printed []byte, lines map[string]lineKind) {
 	for _, sample := range bytes.Split(printed, []byte("jdk.ExecutionSample {"))[1:] {
 		p.Samples++

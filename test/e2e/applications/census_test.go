@@ -1,3 +1,6 @@
+// This file counts the copies of each record on the brokers' disks throughout a recovery. It checks that the recovery
+// keeps the copies of replicated records, and that it exports diverged records before it truncates them.
+
 package applications
 
 import (
@@ -39,21 +42,21 @@ func (c copies) without(other copies) copies {
 	return lo.PickBy(c, func(r record, _ int) bool { return !lo.HasKey(other, r) })
 }
 
-// census follows the copies of each record on the brokers' disks, whether or not the brokers run.
+// census tracks, by topic, how many copies of each record are on disk. It includes stopped brokers.
 type census map[string]*topicCensus
 
 type topicCensus struct {
 	// most is the highest number of copies that each record has had.
 	most copies
-	// inWest has the records that have reached west, and thus belong to the surviving history.
+	// inWest contains the records that have reached west, and therefore survive the failover.
 	inWest copies
-	// deleted is the most copies that one of those records has lacked during this step.
+	// deleted is the largest number of copies of a record in inWest that were missing simultaneously during this step.
 	deleted int
-	// vanished has the other records that were in no log and no export at some time during this step.
+	// vanished contains the records outside inWest that were in no log and no export at some time during this step.
 	vanished copies
 }
 
-// countCopies leaves out the topics under retention, whose applications judge what remains.
+// countCopies updates the census. It skips topics from which retention deletes records.
 func (s *sites) countCopies() {
 	for _, t := range s.topics {
 		if t.cleanup == byRetention {
@@ -80,7 +83,7 @@ func (s *sites) countCopies() {
 	}
 }
 
-// assertCopies judges the counts since its last call.
+// assertCopies fails the test if the census has found missing copies since the previous call.
 func (s *sites) assertCopies(step string) {
 	s.Helper()
 	for _, t := range s.topics {
@@ -89,7 +92,7 @@ func (s *sites) assertCopies(step string) {
 			continue
 		}
 
-		// A compacted log may need a full copy, which takes away one replica at a time.
+		// A compacted log may have to be replicated again from the start, which removes one replica at a time.
 		allowed := 0
 		if t.cleanup == byCompaction {
 			allowed = 1
@@ -149,7 +152,7 @@ func (s *sites) onDisk(broker int32, name string) copies {
 	return s.readSegments(s.Path(broker, name+"-[0-9]/*.log*"))
 }
 
-// liveSegment includes the segment with which the cleaner is replacing others.
+// liveSegment matches segment files, including the .swap files that the log cleaner creates.
 var liveSegment = regexp.MustCompile(`\.log(\.swap)?$`)
 
 // readSegments reads files that a broker may be appending to, renaming or deleting.

@@ -1,3 +1,5 @@
+// This file contains the helpers with which the test's applications produce and consume records.
+
 package applications
 
 import (
@@ -46,8 +48,8 @@ func (s *sites) produceKeys(name string, keys []string, size int) {
 	})...)
 }
 
-// read returns the committed records of a topic's only partition. It logs a consumer's error, and returns the records
-// before it, which the caller finds to be incomplete.
+// read returns the committed records of a topic's only partition. If the consumer fails, read logs the error and
+// returns the records so far, so that the caller's comparison fails.
 func (s *sites) read(name string) []*kgo.Record {
 	s.Helper()
 	ctx, cancel := context.WithTimeout(s.Context(), framework.Patience)

@@ -1,3 +1,5 @@
+// This file checks that a Debezium connector can still read its schema history after a failover.
+
 package applications
 
 import (
@@ -11,8 +13,8 @@ import (
 	"observer-patch/test/framework/maventest"
 )
 
-// schemaHistory is Debezium's KafkaSchemaHistory, which a connector reads up to the last offset at every start. Its
-// topic loses nothing, and its owner has asked for nothing.
+// schemaHistory is an [application] that runs Debezium's KafkaSchemaHistory. A connector reads the history topic up to
+// its end offset at every start. The topic loses no records in this test, and needs no action from its owner.
 type schemaHistory struct{}
 
 const (
@@ -28,12 +30,12 @@ func (schemaHistory) start(s *sites) {
 	}
 }
 
-// The connector restarts in every phase. The schema stays as it is, so no new record follows the failover.
-func (h schemaHistory) work(s *sites, _ phase) { h.judge(s) }
+// work simulates a restart of the connector. The schema does not change, so no record is written after the failover.
+func (h schemaHistory) work(s *sites, _ phase) { h.verify(s) }
 
 func (schemaHistory) destinations() map[string]string { return nil }
 
-func (schemaHistory) judge(s *sites) {
+func (schemaHistory) verify(s *sites) {
 	s.java.do("recover-schema", historyTopic)
 
 	results := s.java.values(s, schemaRecovered)

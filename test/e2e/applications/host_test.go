@@ -13,7 +13,7 @@ import (
 	"observer-patch/test/framework"
 )
 
-// host is the JVM that runs testdata/Host.java.
+// host controls the JVM that runs all Java applications of a test; see testdata/Host.java.
 type host struct {
 	f         framework.Fixture
 	directory string
@@ -50,7 +50,7 @@ func (h *host) send(words ...string) {
 	h.commands++
 }
 
-// do sends a command, and waits for its end.
+// do sends a command, and waits until it has finished.
 func (h *host) do(words ...string) {
 	h.f.Helper()
 	h.send(words...)
@@ -67,7 +67,7 @@ func (h *host) values(t require.TestingT, name string) []string {
 	var values []string
 	for line := range strings.Lines(string(text)) {
 		var event struct{ Name, Value string }
-		// The reset tool prints prose, and the last line may be incomplete.
+		// Skip lines that are not JSON: the reset tool prints plain text, and the last line may be incomplete.
 		if json.Unmarshal([]byte(line), &event) == nil && event.Name == name {
 			values = append(values, event.Value)
 		}

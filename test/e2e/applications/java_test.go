@@ -1,3 +1,6 @@
+// This file defines the Java applications that run through the recovery in recovery_test.go, and checks their results:
+// a plain producer and consumer group, a transactional copier, and Kafka Streams.
+
 package applications
 
 import (
@@ -12,7 +15,8 @@ import (
 	"observer-patch/internal/cluster/recovery/state"
 )
 
-// billing is VerifiableProducer, and a group of VerifiableConsumers with default settings that is never restarted.
+// billing runs Kafka's VerifiableProducer, and a group of VerifiableConsumers. The consumers use default settings and
+// are never restarted.
 type billing struct{}
 
 const (
@@ -57,13 +61,13 @@ func (billing) work(s *sites, p phase) {
 
 func (billing) destinations() map[string]string { return map[string]string{orders: orders} }
 
-func (billing) judge(s *sites) {
+func (billing) verify(s *sites) {
 	assert.Equal(s, len(s.java.values(s, acknowledged)), len(s.onDisk(1, orders)), "the orders in the topic")
 	assert.EqualValues(s, ordersPerPhase, s.exportedRecords(orders))
 	assert.Contains(s, s.report().Resume, orders)
 }
 
-// copier is TransactionalMessageCopier. The failover keeps its commits, but loses its output.
+// copier runs Kafka's TransactionalMessageCopier. The failover keeps its committed offsets, but loses its output.
 type copier struct{}
 
 const (
@@ -77,7 +81,7 @@ func (copier) start(s *sites) {
 	s.create(topic{name: bookings, lags: true})
 }
 
-// The tool only copies what its input has when it starts, so each phase starts it again.
+// work starts the copier again in each phase, because it copies only the records that exist when it starts.
 func (copier) work(s *sites, p phase) {
 	const id = "copier"
 	s.produceKeys(transfers, numbered(transfersPerPhase, p), 1)
@@ -92,7 +96,7 @@ func (copier) work(s *sites, p phase) {
 
 func (copier) destinations() map[string]string { return map[string]string{bookings: bookings} }
 
-func (copier) judge(s *sites) {
+func (copier) verify(s *sites) {
 	want := numbered(transfersPerPhase, replicated, lost, inWest, backInEast)
 	assert.ElementsMatch(s, want, s.readKeys(bookings), "each transfer must be booked exactly once")
 }
@@ -122,7 +126,8 @@ func (c *counter) launch(s *sites) {
 	s.java.do("count", c.id, c.input(), c.output())
 }
 
-// The application moves with the leaders, and has only the changelog to restore its state from.
+// work restarts the application whenever the leaders have changed sites, so it must restore its state from the
+// changelog.
 func (c *counter) work(s *sites, p phase) {
 	if p == inWest || p == backInEast {
 		c.launch(s)
@@ -138,7 +143,7 @@ func (c *counter) work(s *sites, p phase) {
 	}
 }
 
-// The owner copies back the input, and nothing that was derived from it.
+// destinations selects only the input topic, because the application can compute the other topics from it again.
 func (c *counter) destinations() map[string]string {
 	if c.lagsEverywhere {
 		return map[string]string{c.input(): c.input()}
@@ -146,7 +151,7 @@ func (c *counter) destinations() map[string]string {
 	return nil
 }
 
-func (c *counter) judge(s *sites) {
+func (c *counter) verify(s *sites) {
 	want := fmt.Sprint(c.inputs)
 	count := s.readTable(c.output())[countedKey]
 	s.Logf("%s has counted %s of %s inputs", c.id, count, want)

@@ -1,8 +1,11 @@
-// Package applications lets real applications judge a whole recovery: the loss of a site, the failover, new writes, a
-// staggered return, salvage, the owners' copies, and the failback. Each application must end correct, either by
-// itself or after its owner has done what the report says.
+// Package applications runs real Kafka applications through a complete disaster recovery. The site east fails while the
+// observers in west lag behind. The test fails over to west, writes new records, and restarts east's brokers in two
+// stages. It then exports the lost records with 'observerctl salvage', copies them back, and switches back to east.
 //
-// A verdict does not end the test, so that one run shows all the harm that a recovery does.
+// Each application must end with a correct result, either automatically or after the test, acting as the application's
+// owner, has followed the instructions of 'salvage report'.
+//
+// A failed check does not stop the test, so that one run reports every affected application.
 package applications
 
 import (
@@ -18,7 +21,7 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// scenario is a layout, and what goes wrong besides the loss of east.
+// scenario describes the brokers of each site, and any faults in addition to the loss of east.
 type scenario struct {
 	// east has the full replicas, and west the observers.
 	east, west []int32
@@ -41,16 +44,17 @@ const (
 	backInEast              // after the failback
 )
 
-// application is a workload together with its owner.
+// application is a workload, together with the actions that its owner takes after a data loss.
 type application interface {
-	// start creates the topics, and starts what keeps running.
+	// start creates the topics, and starts any long-running clients.
 	start(s *sites)
 	// work writes the records of a phase, and waits until they are processed.
 	work(s *sites, p phase)
 	// destinations maps each topic whose lost records the owner wants to the topic that receives them.
 	destinations() map[string]string
-	// judge checks the result. Where it is wrong, the report must say so, and the owner's remedy must correct it.
-	judge(s *sites)
+	// verify checks the application's result. If the result is wrong, 'salvage report' must list an action for the owner,
+	// and that action must correct the result.
+	verify(s *sites)
 }
 
 func run(t *testing.T, sc scenario) {
@@ -94,7 +98,7 @@ func run(t *testing.T, sc scenario) {
 	s.step("failback", s.failBack)
 	s.step("writes in east", func() { work(backInEast) })
 	for _, a := range applications {
-		s.step(fmt.Sprintf("the verdict of %T", a), func() { a.judge(s) })
+		s.step(fmt.Sprintf("the verdict of %T", a), func() { a.verify(s) })
 	}
 
 	s.awaitAllCopies()
@@ -112,7 +116,8 @@ func (s *sites) failOver() {
 	}
 }
 
-// salvage runs while the applications are idle, so any new record is one that no owner has asked for.
+// salvage runs 'observerctl salvage' while the applications are idle, and checks that it writes nothing to their
+// topics.
 func (s *sites) salvage() {
 	before := s.recordsInWest()
 	s.command(exit.Done, "salvage", "--yes", "--export-dir", s.newExportDir())

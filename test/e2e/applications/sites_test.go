@@ -1,3 +1,5 @@
+// This file sets up the two-site cluster for recovery_test.go, and runs observerctl against it.
+
 package applications
 
 import (
@@ -43,7 +45,7 @@ type sites struct {
 	java   *host
 	topics []topic
 	census census
-	// exports has one directory for each run of salvage.
+	// exports is the directory that contains one export directory for each run of salvage.
 	exports string
 }
 
@@ -144,7 +146,7 @@ func (s *sites) moveLeaders(replicas []int32, topics ...string) {
 func (s *sites) stopReplication() {
 	s.awaitReplicated(s.allTopics())
 
-	// Only the brokers in west have a rate.
+	// Only the brokers in west have a throttle rate, so replication within east continues.
 	s.ConfigureTopics(kafka.ThrottledReplicas, "*", s.laggingTopics()...)
 	s.moveLeaders(laterReplicas, s.laggingTopics()...)
 }
@@ -234,7 +236,7 @@ func (s *sites) command(code int, args ...string) {
 	}
 }
 
-// awaitSuccess repeats a command that changes nothing, while replicas catch up.
+// awaitSuccess repeats a read-only command until it succeeds, which gives the replicas time to catch up.
 func (s *sites) awaitSuccess(args ...string) {
 	s.Helper()
 	s.Await(fmt.Sprint(args, " succeeds"), func(t *assert.CollectT) {
@@ -250,7 +252,7 @@ func (s *sites) report() (report state.Report) {
 	return report
 }
 
-// export returns the one export of the recovery.
+// export returns the summary of the recovery's only export directory.
 func (s *sites) export() state.ExportSummary {
 	s.Helper()
 	exports := s.report().Exports

@@ -1,3 +1,6 @@
+// This file defines the workloads on compacted, size-limited and tiered topics that run through the recovery in
+// recovery_test.go, and checks the final contents of those topics.
+
 package applications
 
 import (
@@ -14,13 +17,13 @@ import (
 	"observer-patch/test/framework"
 )
 
-// changeData mirrors three database tables in compacted topics. The outage lasts longer than their tombstones.
+// changeData mirrors three database tables in compacted topics. Their tombstones expire while east is down.
 type changeData struct{}
 
 const (
 	// The source of customers sends the current rows again after the failover, so the lost changes are obsolete.
 	customers = "customers"
-	// The source of profiles does not, so its owner reads the lost changes from another topic.
+	// The source of profiles does not send its rows again, so its owner copies the lost changes to lostProfiles.
 	profiles     = "profiles"
 	lostProfiles = "lost-profiles"
 	// sessions loses nothing, but east misses a deletion.
@@ -85,7 +88,7 @@ func (s *sites) localKeys(broker int32, name string) []string {
 
 func (changeData) destinations() map[string]string { return map[string]string{profiles: lostProfiles} }
 
-func (changeData) judge(s *sites) {
+func (changeData) verify(s *sites) {
 	for name, want := range map[string]map[string]string{
 		customers:    {constantKey: "0", heartbeatKey: "0", "updated": "2"},
 		profiles:     {constantKey: "0"},
@@ -124,14 +127,15 @@ const (
 	many = 40
 )
 
-// expiring is two topics with a size limit.
+// expiring writes to two topics with size-based retention.
 type expiring struct{}
 
 const (
 	// When east returns, retention has not reached the lost offsets of alerts. Its owner wants them in a side topic.
 	alerts     = "alerts"
 	lostAlerts = "lost-alerts"
-	// West's log of metrics then starts after them, so stock Kafka would discard east's whole log.
+	// When east returns, west's log of metrics starts after the lost offsets, so unpatched Kafka would discard east's
+	// entire log.
 	metrics     = "metrics"
 	lostMetrics = "lost-metrics"
 )
@@ -158,7 +162,7 @@ func (expiring) destinations() map[string]string {
 	return map[string]string{alerts: lostAlerts, metrics: lostMetrics}
 }
 
-func (expiring) judge(s *sites) {
+func (expiring) verify(s *sites) {
 	assert.Equal(s, numbered(few, replicated, inWest, backInEast), s.readKeys(alerts))
 	assert.Equal(s, numbered(few, lost), s.readKeys(lostAlerts))
 
@@ -169,11 +173,12 @@ func (expiring) judge(s *sites) {
 	assert.Equal(s, numbered(few, lost), s.readKeys(lostMetrics))
 }
 
-// tiered is two topics on upstream's LocalTieredStorage. In both, east uploads a segment with lost records.
+// tiered writes to two topics on Kafka's LocalTieredStorage. For both, east uploads a segment with lost records.
 type tiered struct{}
 
 const (
-	// East still has all lost records of archive on its disks. It is the only topic whose owner asks for a gap.
+	// East still has all lost records of archive on its disks. It is the only topic with an offset gap, which makes the
+	// new leader skip the offsets of the lost records.
 	archive = "archive"
 	// East has the first lost records of offloaded only in remote storage.
 	offloaded = "offloaded"
@@ -211,8 +216,8 @@ func (a tiered) work(s *sites, p phase) {
 	}
 }
 
-// restartIfUnreadable follows the report. A broker that has consumed lost metadata ignores the new metadata at the same
-// offsets, and so cannot find the segments that it has uploaded since.
+// restartIfUnreadable restarts brokers, as the report recommends, if a tiered topic cannot be read. A broker that has
+// consumed lost remote log metadata ignores new metadata at the same offsets, so it cannot find its newer segments.
 func (tiered) restartIfUnreadable(s *sites) {
 	readable := true
 	for _, name := range []string{archive, offloaded} {
@@ -237,7 +242,7 @@ func (tiered) restartIfUnreadable(s *sites) {
 
 func (tiered) destinations() map[string]string { return map[string]string{archive: archive} }
 
-func (tiered) judge(s *sites) {
+func (tiered) verify(s *sites) {
 	// Kafka serves a remote segment to its end, so east's segment may deliver lost records after the replicated ones.
 	surviving := slices.Concat(numbered(few, replicated), numbered(many, inWest), numbered(few, backInEast))
 	for _, name := range []string{archive, offloaded} {

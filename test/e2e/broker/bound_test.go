@@ -16,7 +16,9 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// TestBoundWithoutRemoteSite loses broker 3, which is all of west, and then moves leaders within east.
+// TestBoundWithoutRemoteSite tests the lag limit, observer.max.lag.ms. It kills broker 3, the only broker in the remote
+// site, and then moves leaders within the local site. Leaders must reject writes once the limit has passed. A local
+// observer must not satisfy the limit, and a leader change must neither shorten nor extend it.
 func TestBoundWithoutRemoteSite(t *testing.T) {
 	tier.Shard(t, "broker")
 	const (
@@ -53,7 +55,7 @@ func TestBoundWithoutRemoteSite(t *testing.T) {
 	require.NoError(f, producer.BeginTransaction())
 	require.NoError(f, f.Produce(producer, "transactional", "key", 10))
 
-	// A leader tells its followers about once a second how much of the bound is left.
+	// About once a second, a leader sends its followers the time that remains until the lag limit.
 	busy := []*framework.Probe{f.ProbeWrites(1, "elected-busy"), f.ProbeWrites(1, "killed-busy")}
 	for _, probe := range busy {
 		f.AwaitAnswer(probe, time.Now().Add(2*time.Second), nil)
@@ -64,7 +66,7 @@ func TestBoundWithoutRemoteSite(t *testing.T) {
 
 	f.Kill(3)
 	lost := time.Now()
-	f.Converge() // This takes a session timeout, by which a bound that began anew would expire too late.
+	f.Converge() // This takes a session timeout, so a new leader that restarted the timer would be noticeably late.
 	for _, topic := range elected {
 		require.NoError(f, f.ElectPreferred(topic))
 		f.AwaitLeader(topic, 2)
@@ -84,7 +86,7 @@ func TestBoundWithoutRemoteSite(t *testing.T) {
 		assert.Zero(f, report.ObserverLag.Measured)
 		assert.Equal(f, 8, report.ObserverLag.Unknown)
 	})
-	f.Subtest("AbortMarkerPasses", func(f framework.Fixture) { testAbortUnderBound(f, producer) })
+	f.Subtest("AbortMarkerPasses", func(f framework.Fixture) { testAbortOverLagLimit(f, producer) })
 
 	requireWrites := func(topics ...string) {
 		for _, topic := range topics {
@@ -106,8 +108,9 @@ func TestBoundWithoutRemoteSite(t *testing.T) {
 	})
 }
 
-// testAbortUnderBound ends an open transaction. Its coordinator would retry a refused marker without any pause.
-func testAbortUnderBound(f framework.Fixture, producer *kgo.Client) {
+// testAbortOverLagLimit checks that a leader accepts an abort marker although it rejects writes. The transaction
+// coordinator would retry a rejected marker in a busy loop.
+func testAbortOverLagLimit(f framework.Fixture, producer *kgo.Client) {
 	const gauge = "ObserverMaxLagRefusedCount"
 	require.Contains(f, f.ObserverState(1), "refused.transactional-0")
 	before := f.Gauge(f, 1, gauge)

@@ -1,3 +1,6 @@
+// This file contains subtests that check how brokers validate and protect the observer.* configs. They run with both
+// KRaft and ZooKeeper.
+
 package broker
 
 import (
@@ -9,34 +12,36 @@ import (
 	"observer-patch/test/framework"
 )
 
-// requireRefused sets a cluster default, and expects an error that gives the reason.
-func requireRefused(f framework.Fixture, key, value, reason string) {
+// requireRejected sets a cluster default, and expects an error that gives the reason.
+func requireRejected(f framework.Fixture, key, value, reason string) {
 	f.Helper()
 	assert.ErrorContains(f, f.Cluster.Configure(f.Context(), map[string]*string{key: &value}), reason, key)
 	require.NoError(f, f.Cluster.Configure(f.Context(), map[string]*string{key: nil}), "deleting a key is always allowed")
 }
 
 func testInvalidConfigs(f framework.Fixture) {
-	requireRefused(f, "observer.broker.id", "3", "Unknown key")
-	requireRefused(f, "observer.topics", ".*", "Unknown key")
-	requireRefused(f, "observer.promotion", "sometimes", "Expected none")
-	requireRefused(f, "observer.max.lag.ms", "999", "Expected 1000")
+	requireRejected(f, "observer.broker.id", "3", "Unknown key")
+	requireRejected(f, "observer.topics", ".*", "Unknown key")
+	requireRejected(f, "observer.promotion", "sometimes", "Expected none")
+	requireRejected(f, "observer.max.lag.ms", "999", "Expected 1000")
 	resp, err := f.Admin.AlterBrokerConfigs(f.Context(),
 		[]kadm.AlterConfig{{Name: "observer.broker.ids", Value: new("3")}}, 1)
 	require.NoError(f, err)
 	require.Contains(f, resp[0].ErrMessage, "--entity-default")
 }
 
-// testStaticConfig requires observer.broker.ids=1 in server.properties, and no cluster default.
+// testStaticConfig checks that brokers ignore an observer list in server.properties. The cluster must have
+// observer.broker.ids=1 in that file, and no cluster default.
 func testStaticConfig(f framework.Fixture) {
 	f.AwaitLogLine(1, "Ignoring observer.* in server.properties")
 	f.Create("static", []int32{2, 1})
 	f.AwaitISR("static", 1, 2)
 }
 
-// testLegacyAlterConfigs uses the request that replaces all cluster defaults. ids is the current list of observers.
+// testLegacyAlterConfigs checks that a non-incremental AlterConfigs request, which replaces all cluster defaults, is
+// rejected if it would delete the observer list. ids is the current list.
 func testLegacyAlterConfigs(f framework.Fixture, ids string) {
-	// With ELR, Kafka itself refuses a request that omits this key.
+	// With eligible leader replicas (KIP-966), Kafka itself rejects a request that omits this key.
 	configs := []kadm.AlterConfig{{Name: "min.insync.replicas", Value: new("1")}}
 	resp, err := f.Admin.AlterBrokerConfigsState(f.Context(), configs)
 	require.NoError(f, err)
@@ -49,7 +54,8 @@ func testLegacyAlterConfigs(f framework.Fixture, ids string) {
 	require.NoError(f, resp[0].Err)
 }
 
-// testNotesAreKept sends a legacy request that repeats the settings, and so would delete only the note.
+// testNotesAreKept checks that a non-incremental AlterConfigs request is rejected if it would delete a note, which is
+// state that observerctl stores in the cluster's dynamic configuration.
 func testNotesAreKept(f framework.Fixture) {
 	const note = "observer.note.recovery.0"
 	f.Set(note, "{}")
@@ -69,10 +75,10 @@ func testNotesAreKept(f framework.Fixture) {
 	f.Converge()
 }
 
-// pluginKey is a static config of somebody else's plugin, which happens to have the prefix of the patch.
+// pluginKey is a static config of a third-party plugin that happens to use the prefix "observer.".
 const pluginKey = "observer.api.token"
 
-// testPluginConfig requires pluginKey in server.properties.
+// testPluginConfig checks that DescribeConfigs hides the value of pluginKey, which must be set in server.properties.
 func testPluginConfig(f framework.Fixture) {
 	described, err := f.Admin.DescribeBrokerConfigs(f.Context(), 1)
 	require.NoError(f, err)

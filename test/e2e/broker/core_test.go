@@ -1,3 +1,6 @@
+// This file tests the basic behavior of the patch on a KRaft cluster with one full replica and two observers: config
+// handling, metrics, rolling restarts, and saving the records that a leader has lost.
+
 package broker
 
 import (
@@ -39,7 +42,7 @@ func TestObserversWithKRaft(t *testing.T) {
 	f.Subtest("Save", testSave)
 }
 
-// testLeaderGauges requires a cluster without topics, in which brokers 2 and 3 are observers.
+// testLeaderGauges checks the leader's observer metrics. The cluster must have no topics, and observers 2 and 3.
 func testLeaderGauges(f framework.Fixture) {
 	f.Create("promoted", []int32{1, 2}, "min.insync.replicas=2")
 	f.Create("observed", []int32{1, 2, 3})
@@ -116,11 +119,11 @@ func testSave(f framework.Fixture) {
 		want := map[string]string{"generation": fmt.Sprint(release.Generation)}
 		assert.Equal(f, want, f.ObserverState(1))
 		maps.Copy(want, entries)
-		want["diverged."+l.Topic+"-0"] = awaitTail(f, l, kafka.TailSaved)
+		want["diverged."+l.Topic+"-0"] = awaitDiverged(f, l, kafka.TailSaved)
 		assert.Equal(f, want, f.ObserverState(3))
 	})
 	f.Subtest("ConsumersLeaveDivergedObserver", func(f framework.Fixture) {
-		// The observer would answer with records that the leader has lost.
+		// Consumers must be sent to the leader, because the observer holds records that the leader has lost.
 		require.EqualValues(f, 1, f.PreferredReadReplica(3, l.Topic, framework.Kept))
 
 		f.Write(l.Topic, 3)

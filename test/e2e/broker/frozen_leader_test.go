@@ -17,8 +17,9 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// TestGuardWithFrozenLeader freezes a leader between the fetch response that reveals a divergence and the question that
-// the guard then has about an earlier epoch. The observer must still apply metadata, which needs the fetcher's lock.
+// TestGuardWithFrozenLeader checks that an unresponsive leader cannot block an observer. When a fetch response shows
+// that their logs have diverged, the observer's truncation guard asks the leader about an earlier epoch. The test
+// pauses the leader just before that request. The observer must still apply metadata, which needs the fetcher's lock.
 func TestGuardWithFrozenLeader(t *testing.T) {
 	tier.Shard(t, "guard")
 	const never = "3600000"
@@ -28,7 +29,7 @@ func TestGuardWithFrozenLeader(t *testing.T) {
 	leader := f.Cluster.Node(1)
 	observer := f.Cluster.Node(2)
 
-	// From now on, the controller must not fence a frozen broker. The observer examines its log anew when it starts.
+	// From now on, the controller must not fence a paused broker. The observer checks its log again when it restarts.
 	f.Stop(2, localkafka.FirstController)
 	path := f.Cluster.Node(localkafka.FirstController).ConfigPath()
 	properties, err := os.ReadFile(path)
@@ -36,7 +37,7 @@ func TestGuardWithFrozenLeader(t *testing.T) {
 	require.NoError(f, os.WriteFile(path, append(properties, "\nbroker.session.timeout.ms="+never...), 0o600))
 	f.Restart(localkafka.FirstController)
 
-	// The brokers take turns, so that exactly one fetch is answered.
+	// Pause the brokers alternately, so that the leader answers exactly one fetch.
 	require.NoError(f, leader.Pause())
 	f.Restart(2)
 	awaitUnread(f, "the fetch request", leader)
@@ -58,7 +59,7 @@ func TestGuardWithFrozenLeader(t *testing.T) {
 	require.NotContains(f, f.ObserverState(2), "diverged."+l.Topic+"-0", "the guard still waits for the leader")
 
 	require.NoError(f, leader.Resume())
-	awaitTail(f, l, kafka.TailCompacted)
+	awaitDiverged(f, l, kafka.TailCompacted)
 }
 
 // awaitUnread waits until a connection from broker 2 to broker 1 has data that one of them has not read.

@@ -12,7 +12,9 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// TestRestartGate restarts each broker once kafka-topics.sh lists no under-replicated partition.
+// TestRestartGate simulates a rolling restart that waits, before each broker, until kafka-topics.sh lists no
+// under-replicated partition. An observer outside the ISR would block it forever. The test checks that the restart
+// completes with observer.promotion=always.
 func TestRestartGate(t *testing.T) {
 	tier.Shard(t, "broker")
 	f := start(t, localkafka.Spec{Brokers: 3})

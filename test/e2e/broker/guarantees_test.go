@@ -1,3 +1,7 @@
+// This file tests the two settings that limit data loss during a network partition. With observer.max.lag.ms (the lag
+// limit), a leader must reject writes when its observer falls too far behind. With observer.lease.ms (the lease), a
+// leader must stop accepting writes when it is cut off.
+
 package broker
 
 import (
@@ -28,8 +32,8 @@ const (
 	offsetsTopic = "__consumer_offsets"
 )
 
-// TestGuarantees cuts the link to broker 3 once. That broker is the observer of the topics with a bounded RPO, and the
-// leader of those with a lease.
+// TestGuarantees cuts off broker 3, which is the observer of the topics with a lag limit, and the leader of the topics
+// with a lease.
 func TestGuarantees(t *testing.T) {
 	tier.CI(t)
 	tier.Requires(t, localkafka.CanLink())
@@ -81,7 +85,7 @@ func TestGuarantees(t *testing.T) {
 
 	require.NoError(f, f.Cluster.SetCut(localkafka.CutAll))
 	cut := time.Now()
-	// A new leader that began a window of its own would exceed the bound by this second.
+	// Wait before moving the leader. If the new leader restarted the timer, it would exceed the lag limit by this second.
 	f.Await("a second has passed", func(t *assert.CollectT) {
 		require.NotEmpty(t, beforeMove.Attempts(cut.Add(time.Second)))
 	})
@@ -146,7 +150,7 @@ func TestGuarantees(t *testing.T) {
 		assert.Zero(f, f.Gauge(f, 1, "ObserverLeaseRefusedCount"))
 	})
 
-	// Broker 3 can fetch before it is unfenced, and the loss of a fenced broker ends no lease.
+	// Broker 3 can fetch before it is unfenced, but losing a fenced follower does not make a lease expire.
 	f.Await("the leader knows that broker 3 is unfenced", func(t *assert.CollectT) {
 		require.Empty(t, f.Describe(t, 1, "unbounded").Partitions[0].OfflineReplicas)
 	})
@@ -165,7 +169,7 @@ func TestGuarantees(t *testing.T) {
 	})
 }
 
-// failOver swaps the roles of an observer and an unreachable leader, and elects the former once the latter is fenced.
+// failOver swaps the roles of an observer and an unreachable leader. It elects the observer once the leader is fenced.
 func failOver(f framework.Fixture, observer, leader int32, topics ...string) {
 	f.Helper()
 	for _, topic := range topics {
@@ -180,8 +184,9 @@ func failOver(f framework.Fixture, observer, leader int32, topics ...string) {
 	}
 }
 
-// requireLossWithinLimit checks the acknowledged records that observer 3 lacks. The first was appended before its
-// answer and the last after its request, so a slow machine cannot make the window seem longer than it is.
+// requireLossWithinLimit checks that the acknowledged records that observer 3 lacks were written within the lag limit.
+// It measures from the response for the first record to the request for the last, so that a slow machine cannot
+// lengthen the interval.
 func requireLossWithinLimit(f framework.Fixture, topic string, probes ...*framework.Probe) {
 	f.Helper()
 	copied := f.Replica(f, 3, topic)

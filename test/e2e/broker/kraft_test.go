@@ -1,3 +1,6 @@
+// This file tests the patch on a KRaft cluster with five brokers in three racks. It checks config validation, leader
+// elections, throttles, per-topic observer lists, replica placement, and the effects of an offline observer.
+
 package broker
 
 import (
@@ -59,7 +62,7 @@ func place(f framework.Fixture, topic string, replicationFactor int16) (partitio
 	return partitions
 }
 
-// testPreferredElection puts observer 3 first in the assignment.
+// testPreferredElection checks preferred leader election when observer 3 is first in the assignment.
 func testPreferredElection(f framework.Fixture) {
 	const topic = "preferred"
 	f.Create(topic, []int32{3, 2, 1})
@@ -70,7 +73,8 @@ func testPreferredElection(f framework.Fixture) {
 	require.ErrorIs(f, f.ElectPreferred(topic), kerr.ElectionNotNeeded)
 }
 
-// testThrottle lets the in-sync follower alone exceed the leader's throttle, which starves any throttled replica.
+// testThrottle checks that an observer keeps up although the in-sync follower alone exceeds the leader's replication
+// throttle, which would starve a throttled replica.
 func testThrottle(f framework.Fixture) {
 	const topic = "throttled"
 	f.SetOnBrokers("leader.replication.throttled.rate", "10000", 1, 2)
@@ -118,7 +122,7 @@ func testTwoSites(f framework.Fixture) {
 	}
 }
 
-// testOfflineObserver has the cases that share one outage of observer 4.
+// testOfflineObserver stops observer 4 once, and runs all subtests that need an offline observer.
 func testOfflineObserver(f framework.Fixture) {
 	const underReplicated = "kafka.cluster:type=Partition,name=UnderReplicated,topic=idle,partition=0"
 	f.Create("idle", []int32{1, 4})
@@ -126,7 +130,7 @@ func testOfflineObserver(f framework.Fixture) {
 	f.AwaitCommitted(4, "idle", 1)
 	f.AwaitGauges(1, framework.Gauges{underReplicated: 0})
 
-	unlist(f, "excluded")
+	clearObservers(f, "excluded")
 	f.Create("excluded", []int32{2, 4}, "unclean.leader.election.enable=true")
 	f.Create("included", []int32{2, 4}, "unclean.leader.election.enable=true")
 

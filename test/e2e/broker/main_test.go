@@ -23,5 +23,7 @@ func startIn(t *testing.T, dir string, spec localkafka.Spec) framework.Fixture {
 	return framework.StartIn(t, dir, spec)
 }
 
-// unlist leaves a topic without observers.
-func unlist(f framework.Fixture, topic string) { f.Set("observer.topic."+topic+".broker.ids", "") }
+// clearObservers sets an empty observer list for the topic.
+func clearObservers(f framework.Fixture, topic string) {
+	f.Set("observer.topic."+topic+".broker.ids", "")
+}

@@ -10,7 +10,8 @@ import (
 	"observer-patch/test/framework"
 )
 
-// TestPromotedObserverLosesNothing is the one test on real brokers in 'make test', so it has to stay short.
+// TestPromotedObserverLosesNothing kills a leader under load. It checks that the observer is promoted automatically,
+// and that no acknowledged record is lost. It is the only test on real brokers in 'make test', so it has to stay short.
 func TestPromotedObserverLosesNothing(t *testing.T) {
 	const (
 		topic    = "orders"

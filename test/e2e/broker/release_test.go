@@ -16,8 +16,8 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// TestTruncationOnRequest lets a leader lose records three times. Each subtest continues where the one before
-// has ended.
+// TestTruncationOnRequest makes a leader lose records three times. The diverged observer must keep its log until the
+// truncation is approved for the current leader epoch. Each subtest starts in the state that the previous one left.
 func TestTruncationOnRequest(t *testing.T) {
 	tier.Shard(t, "guard")
 	for _, mode := range []release.Mode{release.KRaft, release.ZK} {
@@ -36,7 +36,8 @@ func TestTruncationOnRequest(t *testing.T) {
 	}
 }
 
-// testTruncationInPlace salvages a ledger whose observer has stopped at framework.Kept.
+// testTruncationInPlace runs salvage for a topic whose observer has diverged at offset framework.Kept. The observer
+// must truncate its existing log, instead of being removed and added again.
 func testTruncationInPlace(f framework.Fixture, l framework.Ledger) {
 	// The test keeps the segment open, so that the file system cannot give its inode to a new file.
 	path := f.Glob(l.Observer, l.Topic+"-0/*.log")[0]
@@ -67,7 +68,8 @@ func testTruncationInPlace(f framework.Fixture, l framework.Ledger) {
 	assert.NotContains(f, f.Defaults(f, 1), "observer.release.0")
 }
 
-// testStaleApproval leaves the release of an earlier loss in the cluster, as a run does that is killed.
+// testStaleApproval checks that an observer ignores the truncation approval for an earlier loss. An interrupted salvage
+// can leave such an approval in the cluster.
 func testStaleApproval(f framework.Fixture, l framework.Ledger, stale kafka.TruncationApproval) {
 	const key = "observer.release.7"
 	f.Set(key, stale.String())
@@ -77,10 +79,11 @@ func testStaleApproval(f framework.Fixture, l framework.Ledger, stale kafka.Trun
 
 	f.PowerLoss(framework.Kept, l, witness)
 	f.Restart(1)
-	awaitTail(f, l, kafka.TailSaved)
-	awaitTail(f, witness, kafka.TailSaved)
+	awaitDiverged(f, l, kafka.TailSaved)
+	awaitDiverged(f, witness, kafka.TailSaved)
 
-	// Once the witness has truncated, the broker has also looked at the stale release.
+	// Both approvals are in one config value. Once the topic "witness" is truncated, the broker has read the stale one
+	// too.
 	f.Set(key, fmt.Sprintf("%s,%s", stale, currentApproval(f, witness)))
 	f.AwaitOverwritten(witness, framework.Kept)
 	require.Equal(f, intact, f.Replica(f, l.Observer, l.Topic))
@@ -89,7 +92,8 @@ func testStaleApproval(f framework.Fixture, l framework.Ledger, stale kafka.Trun
 	f.AwaitReplicated(l.Observer, l.Topic, 0)
 }
 
-// testSavedLimit leaves room for the ten records that the observer copies, but not also for the twenty it links.
+// testSavedLimit checks that hard links count toward the size limit for saved records. The limit leaves room for the
+// ten records that the observer copies, but not for the twenty more that it saves as hard links.
 func testSavedLimit(f framework.Fixture) {
 	used := f.Gauge(f, 2, "ObserverSavedBytes")
 	require.Greater(f, used, int64(30*framework.RecordSize), "the limit must be one that the new files alone would meet")
@@ -98,28 +102,28 @@ func testSavedLimit(f framework.Fixture) {
 
 	f.PowerLoss(framework.Kept, l)
 	f.Restart(1)
-	awaitTail(f, l, kafka.TailUnsaved)
+	awaitDiverged(f, l, kafka.TailUnsaved)
 	assert.Empty(f, f.SavedFiles(l))
 	assert.Equal(f, l.Acknowledged, f.Replica(f, 2, l.Topic))
 	assert.Contains(f, f.Command(exit.Failed, "status"), kafka.SavedMaxBytesKey)
 
-	// This is the way out that status describes.
+	// Raise the limit and restart the observer, as status recommends.
 	f.Set(kafka.SavedMaxBytesKey, fmt.Sprint(used+100*framework.RecordSize))
 	f.Stop(2)
 	f.Restart(2)
-	awaitTail(f, l, kafka.TailSaved)
+	awaitDiverged(f, l, kafka.TailSaved)
 	testTruncationInPlace(f, l)
 }
 
-// currentApproval returns the release of a ledger's observer for the current leader epoch.
+// currentApproval returns the truncation approval for l's observer in the current leader epoch.
 func currentApproval(f framework.Fixture, l framework.Ledger) kafka.TruncationApproval {
 	topic := f.Describe(f, 1, l.Topic)
 	epoch := topic.Partitions[0].LeaderEpoch
 	return kafka.TruncationApproval{Broker: l.Observer, TopicID: topic.TopicID, LeaderEpoch: epoch}
 }
 
-// awaitTail waits until the observer reports that it has stopped at framework.Kept in the current leader epoch.
-func awaitTail(f framework.Fixture, l framework.Ledger, tail kafka.Tail) (entry string) {
+// awaitDiverged waits until the observer reports that it has stopped at framework.Kept in the current leader epoch.
+func awaitDiverged(f framework.Fixture, l framework.Ledger, tail kafka.Tail) (entry string) {
 	f.Helper()
 	f.AwaitLeader(l.Topic, 1)
 	f.Await(fmt.Sprintf("the tail of %s is %s", l.Topic, tail), func(t *assert.CollectT) {

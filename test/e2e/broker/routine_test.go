@@ -1,3 +1,6 @@
+// This file checks that routine operations, such as adding an observer, a rolling restart and a switchover, work under
+// load without losing records or being mistaken for a data loss.
+
 package broker
 
 import (
@@ -24,10 +27,10 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// racingPartitions is how many partitions repeat a race, so that a pass is no coincidence.
+// racingPartitions is the number of partitions in tests of a race. It is large, so that they do not pass by chance.
 const racingPartitions = 60
 
-// TestRoutineWork does what operators do to a healthy cluster in two sites. Broker 4 is 100 ms away from all others.
+// TestRoutineWork runs its subtests on a healthy cluster with two sites. Broker 4 is 100 ms away from all others.
 func TestRoutineWork(t *testing.T) {
 	tier.Shard(t, "broker")
 	tier.Requires(t, localkafka.CanLink())
@@ -70,8 +73,8 @@ func slowDown(f framework.Fixture, bandwidth int) {
 	})
 }
 
-// createRacing creates a topic whose partitions repeat the assignments. It is deleted when the test ends, because it
-// would slow down those that follow.
+// createRacing creates a topic with racingPartitions partitions by repeating the assignments. The topic is deleted when
+// the test ends, because it would slow down later tests.
 func createRacing(f framework.Fixture, topic string, assignments [][]int32, settings ...string) {
 	f.Helper()
 	f.CreatePartitions(topic, slices.Repeat(assignments, racingPartitions/len(assignments)), settings...)
@@ -132,8 +135,9 @@ func requireKeys(f framework.Fixture, topic string, count int) {
 	}
 }
 
-// testAddedObserver lets add put an observer on the busy partitions of a new topic. In an ISR, however briefly, the
-// observer would make writes wait for it. Broker 1 must lead, and none of its other ISRs may be growing.
+// testAddedObserver creates a topic under load, and calls add to assign an observer to it. The observer must not join
+// the ISR even briefly, because writes would wait for it. Broker 1 must be the leader, and none of its other ISRs may
+// be expanding during the test.
 func testAddedObserver(f framework.Fixture, topic string, replicas []int32, observer int32, add func()) {
 	createRacing(f, topic, [][]int32{replicas})
 	finish := startLoad(f, topic)
@@ -145,8 +149,8 @@ func testAddedObserver(f framework.Fixture, topic string, replicas []int32, obse
 	require.Equal(f, expansions, f.Gauge(f, 1, "IsrExpandsPerSec"), "ISR expansions")
 }
 
-// testCutOffObserver runs Kafka's consumer and franz-go's in the rack of observer 4, which then loses the leader but
-// not its clients. Left alone, they would return to the leader after 5 and 30 minutes.
+// testCutOffObserver lets a Java and a franz-go consumer fetch from observer 4, and then cuts the observer off from the
+// leader. The consumers must return to the leader. Without the patch's help, that would take 5 and 30 minutes.
 func testCutOffObserver(f framework.Fixture) {
 	const topic = "nearby"
 	f.Create(topic, []int32{1, 4})
@@ -184,7 +188,7 @@ func testCutOffObserver(f framework.Fixture) {
 	assert.EqualValues(f, 1, f.PreferredReadReplica(4, topic, 0))
 }
 
-// testIdleCutOffObserver cuts only the fetches of observer 4. Its log stays as long as the leader's.
+// testIdleCutOffObserver blocks the fetches of observer 4 on an idle topic, so its log end offset shows no lag.
 func testIdleCutOffObserver(f framework.Fixture) {
 	const topic = "idle"
 	f.Create(topic, []int32{1, 4})
@@ -258,8 +262,8 @@ func requireTruncatedWithoutSaving(f framework.Fixture, topic string, observers 
 	}
 }
 
-// awaitISRs waits until, as broker 1 sees it, every ISR of a topic has these members, and maybe others. It takes one
-// request, whereas AwaitISR asks every replica of every partition.
+// awaitISRs waits until broker 1 reports that every ISR of the topic includes the members. It sends one request per
+// poll, whereas AwaitISR queries every replica of every partition.
 func awaitISRs(f framework.Fixture, topic string, members ...int32) {
 	f.Helper()
 	f.Await(fmt.Sprintf("the ISRs of %s have %v", topic, members), func(t *assert.CollectT) {
@@ -271,7 +275,7 @@ func awaitISRs(f framework.Fixture, topic string, members ...int32) {
 	})
 }
 
-// testPromotion has the cases that share two restarts of broker 3.
+// testPromotion runs the subtests of automatic promotion, which share two restarts of broker 3.
 func testPromotion(f framework.Fixture) {
 	for topic, settings := range map[string]struct{ observers, promotion string }{
 		"stretched":  {observers: "2,4", promotion: "under-min-isr"},
@@ -295,7 +299,7 @@ func testPromotion(f framework.Fixture) {
 		f.AwaitISR("maintained", 1, 2)
 		f.AwaitLeader("maintained", 1)
 	})
-	// The observer beside the leader wins most races.
+	// The observer in the lost rack must be promoted, although the one near the leader usually fetches first.
 	f.Subtest("RestoresTheLostRack", func(f framework.Fixture) { awaitISRs(f, "stretched", 1, 4) })
 
 	awaitISRs(f, "held", 1, 2)
@@ -321,14 +325,15 @@ func testPromotion(f framework.Fixture) {
 	})
 }
 
-// testPendingSave holds up a save on observer 2, as a slow disk would, and moves a leader to and from it.
+// testPendingSave blocks observer 2 while it saves diverged records, as a slow disk would. Leader changes of another
+// partition must not wait for the save.
 func testPendingSave(f framework.Fixture) {
 	f.Set("observer.topic.slow.broker.ids", "2")
 	// With unclean election, the observer truncates as soon as it has saved.
 	l := f.NewLedger("slow", 2, "unclean.leader.election.enable=true")
 	f.Create("other", []int32{2, 1})
 
-	// A save flushes the partition's earlier files, and opening one waits for the holder of a lease; see fcntl(2).
+	// A save opens the partition's earlier saved files to flush them. A file lease blocks that; see fcntl(2).
 	leased, err := os.Create(f.Path(2, "0.0.0"+l.Suffix))
 	require.NoError(f, err)
 	defer leased.Close()

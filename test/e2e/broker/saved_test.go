@@ -1,3 +1,6 @@
+// When a leader loses acknowledged records, an observer saves its copies to files before it truncates its log. These
+// tests cause such losses, and check that the saved files contain the lost records.
+
 package broker
 
 import (
@@ -21,7 +24,7 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// TestSavedRecordsSurvive lets the leader lose records, then does everything that deletes the observer's replica.
+// TestSavedRecordsSurvive checks that the saved files survive every operation that deletes the observer's replica.
 func TestSavedRecordsSurvive(t *testing.T) {
 	tier.Shard(t, "guard")
 	f := start(t, localkafka.Spec{
@@ -85,7 +88,7 @@ func TestSavedRecordsSurvive(t *testing.T) {
 	advanceLogStart(f, higher, framework.Kept+10) // into a segment that was saved as a hard link
 	advanceLogStart(f, passed, framework.Written+1)
 	for _, l := range []framework.Ledger{unlisted, higher, lower} {
-		unlist(f, l.Topic)
+		clearObservers(f, l.Topic)
 	}
 	f.Restart(2)
 	f.Subtest("Restart", func(f framework.Fixture) {
@@ -117,7 +120,7 @@ func TestSavedRecordsSurvive(t *testing.T) {
 func advanceLogStart(f framework.Fixture, l framework.Ledger, offset int64) {
 	f.Helper()
 	f.Write(l.Topic, int(offset)-framework.Kept+1)
-	// Straight to the leader: the admin client might look it up on the stopped observer.
+	// Send the request directly to the leader, because the admin client might ask the stopped observer for metadata.
 	req := kmsg.NewPtrDeleteRecordsRequest()
 	req.Topics = []kmsg.DeleteRecordsRequestTopic{
 		{Topic: l.Topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: offset}}},
@@ -149,7 +152,7 @@ func TestSavingUnderFaults(t *testing.T) {
 	require.NoError(t, os.Symlink(disk, filepath.Join(dir, "node-3", "data")))
 	f := startIn(t, dir, localkafka.Spec{Brokers: 3})
 	f.Set("observer.broker.ids", "2,3")
-	f.Set(kafka.SavedMaxBytesKey, "1000000000") // Only the free space is to limit the files.
+	f.Set(kafka.SavedMaxBytesKey, "1000000000") // Only the free disk space should limit the saved files.
 	unlisted := f.NewLedger("unlisted", 2)
 	checkpoint := f.NewLedger("checkpoint", 2)
 	linking := f.NewLedger("linking", 2)
@@ -168,14 +171,14 @@ func TestSavingUnderFaults(t *testing.T) {
 	filler := filepath.Join(disk, "filler")
 	mounttest.Fill(f, disk, filler, 8*framework.RecordSize) // the copies need 10 records
 
-	// Broker 1 will return with this tail, which the observer never had.
+	// Broker 1 will later return with these records, which the observer has never fetched.
 	f.Write(stale.Topic, 20)
 	restoreStale := backUp(f, stale)
 	f.PowerLoss(framework.Written, stale)
 	f.PowerLoss(framework.Kept, unlisted, checkpoint, linking, copying, compacted, full)
 	f.Restart(1)
 	for _, l := range []framework.Ledger{unlisted, linking, copying} {
-		unlist(f, l.Topic)
+		clearObservers(f, l.Topic)
 	}
 	f.Restart(2)
 	f.Subtest("UnlistedWhileOffline", func(f framework.Fixture) { f.AwaitOverwritten(unlisted, framework.Kept) })
@@ -189,7 +192,7 @@ func TestSavingUnderFaults(t *testing.T) {
 	f.Subtest("FullDisk", func(f framework.Fixture) {
 		f.AwaitStopped(full)
 		f.AwaitLogLine(3, "free bytes")
-		awaitTail(f, full, kafka.TailUnsaved)
+		awaitDiverged(f, full, kafka.TailUnsaved)
 		require.Empty(f, f.SavedFiles(full))
 		f.Write("healthy", 1)
 		f.AwaitReplicated(3, "healthy", 0)
@@ -199,8 +202,8 @@ func TestSavingUnderFaults(t *testing.T) {
 		})
 	})
 
-	// The next leader epoch retries the save. The partial copy of a crashed attempt counts as free space.
-	// The two segments are copied in directory order, so each gets one.
+	// The observer retries the save in the next leader epoch, and must count the temporary files of a crashed attempt as
+	// free space. Create such a file for both segments, because either may be copied first.
 	require.NoError(f, os.Truncate(filler, 8<<20))
 	require.NoError(f, os.Rename(filler, f.Path(3, "15.20.0"+full.Suffix+".tmp")))
 	mounttest.Fill(f, disk, f.Path(3, "40.45.0"+full.Suffix+".tmp"), 8*framework.RecordSize)
@@ -223,7 +226,7 @@ func TestSavingAcrossEpochs(t *testing.T) {
 	f.Set("observer.broker.ids", "2")
 	l := divergeAcrossEpochs(f)
 
-	// Without the guard, each round cuts a segment in place.
+	// An unpatched broker truncates a segment in place in each round, which must not damage the saved files.
 	f.RestartOnStockJars(2)
 	f.AwaitOverwritten(l, framework.Kept)
 }

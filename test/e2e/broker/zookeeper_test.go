@@ -1,3 +1,6 @@
+// This test runs the subtests for configs, metrics, elections, reassignments and saved records on a ZooKeeper cluster.
+// It also checks that brokers reject the configs that require KRaft.
+
 package broker
 
 import (
@@ -30,7 +33,7 @@ func TestObserversWithZooKeeper(t *testing.T) {
 		for _, key := range []string{
 			"observer.racks", "observer.count", "observer.lease.ms", "observer.topic.orders.broker.ids",
 		} {
-			requireRefused(f, key, "1000", "Requires KRaft")
+			requireRejected(f, key, "1000", "Requires KRaft")
 		}
 	})
 	f.Subtest("LegacyAlterConfigs", func(f framework.Fixture) { testLegacyAlterConfigs(f, "3") })

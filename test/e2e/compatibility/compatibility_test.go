@@ -1,4 +1,4 @@
-// Package compatibility tests the claims of docs/reference/compatibility.md about Kafka Streams and Kafka Connect.
+// Package compatibility tests the claims of docs/reference/configuration.md about Kafka Streams and Kafka Connect.
 package compatibility
 
 import (
@@ -21,7 +21,7 @@ var internalTopics = []string{
 	"connect-configs", "connect-offsets", "connect-status",
 }
 
-// startWatch starts the only process that protects anything.
+// startWatch starts 'observerctl watch'. Nothing else in this test adds observers to topics.
 func startWatch(f framework.Fixture) {
 	args := []string{
 		"watch", "--protect", "--state-dir", path(f, "watch"), "--listen", "127.0.0.1:0",
@@ -33,7 +33,8 @@ func startWatch(f framework.Fixture) {
 	framework.StartDaemon(f, framework.Observerctl(f), args...)
 }
 
-// Brokers 1 to 4 are in a rack each, and 4 is the observer. The dedicated controller survives.
+// TestLossOfTwoRacks checks that a Streams application and a Connect worker keep working when two racks fail. Brokers 1
+// to 4 are each in their own rack, and 4 is the observer. The dedicated controller survives.
 func TestLossOfTwoRacks(t *testing.T) {
 	tier.Shard(t, "integrations")
 	f := framework.Start(t, localkafka.Spec{Brokers: 4, Properties: map[string]string{"default.replication.factor": "3"}})

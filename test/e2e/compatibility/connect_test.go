@@ -1,3 +1,5 @@
+// This file runs Kafka Connect for TestLossOfTwoRacks, and checks that it copies every line despite the failures.
+
 package compatibility
 
 import (
@@ -59,7 +61,7 @@ func (w *connectWorker) start(f framework.Fixture, name string) {
 	)
 }
 
-// restart kills the worker. Its successor has only the internal topics to learn the connectors from.
+// restart kills the worker and starts a new one, which must load the connectors from Connect's internal topics.
 func (w *connectWorker) restart(f framework.Fixture) {
 	w.kill()
 	w.start(f, "connect-restarted")
@@ -106,13 +108,14 @@ func (w *connectWorker) addSourceWithNewTopic(f framework.Fixture) {
 	require.Equal(f, "late", string(fetches.Records()[0].Value))
 }
 
-// awaitProgress waits for a future line, and for all earlier ones.
+// awaitProgress waits until a line that is written after this call has been copied, as well as all earlier lines.
 func (w *connectWorker) awaitProgress(f framework.Fixture) {
 	f.Helper()
 	w.awaitCopied(f, w.load.last.Load()+1)
 }
 
-// awaitCopied allows duplicates, because the file connectors deliver at least once.
+// awaitCopied waits until all lines up to last are copied. It allows duplicates, because the file connectors deliver at
+// least once.
 func (w *connectWorker) awaitCopied(f framework.Fixture, last int64) {
 	f.Helper()
 	f.Await(fmt.Sprint("Connect has copied lines 1 to ", last), func(t *assert.CollectT) {

@@ -1,3 +1,5 @@
+// This file contains the helpers that start the Streams and Connect processes and generate their input.
+
 package compatibility
 
 import (

@@ -1,3 +1,6 @@
+// This file runs a Kafka Streams application for TestLossOfTwoRacks, and checks that it processes every payment exactly
+// once despite the failures.
+
 package compatibility
 
 import (
@@ -17,8 +20,8 @@ import (
 // accounts is the number of accounts in testdata/Ledger.java.
 const accounts = 16
 
-// streamsApp is testdata/Ledger.java under load. All payments have different amounts, so the difference between two
-// consecutive balances of an account identifies one.
+// streamsApp runs testdata/Ledger.java under load. All payments have different amounts, so the difference between two
+// consecutive balances of an account identifies the payment.
 type streamsApp struct {
 	kill     func()
 	load     *load
@@ -63,7 +66,7 @@ func (s *streamsApp) restartWithoutState(f framework.Fixture) {
 	}
 }
 
-// awaitProgress waits for a future payment to each account, and for all earlier ones.
+// awaitProgress waits until each account has processed a payment sent after this call, and all earlier payments.
 func (s *streamsApp) awaitProgress(f framework.Fixture) {
 	f.Helper()
 	s.awaitBooked(f, s.load.last.Load()+accounts)

@@ -15,7 +15,8 @@ import (
 	"observer-patch/test/framework"
 )
 
-// applications is testdata/Applications.java, running in one site.
+// applications controls the Java producers and consumers of one site, which run in testdata/Applications.java. It sends
+// them commands and reads their events through files.
 type applications struct {
 	f           framework.Fixture
 	commandFile string
@@ -40,7 +41,7 @@ type event struct {
 	value string
 }
 
-// startApplications runs the clients of a release on the same side of the link as a broker.
+// startApplications runs the Java clients of a Kafka version in the same site as broker.
 func startApplications(f framework.Fixture, version, site string, broker int32) *applications {
 	a := &applications{f: f, commandFile: f.File(site+".commands", ""), eventFile: f.File(site+".events", "")}
 	source := framework.RepositoryPath(f, "test/e2e/failover/testdata/Applications.java")
@@ -51,7 +52,7 @@ func startApplications(f framework.Fixture, version, site string, broker int32) 
 	return a
 }
 
-// do runs a command to its end.
+// do sends a command, and waits until it has finished.
 func (a *applications) do(words ...string) {
 	a.f.Helper()
 	a.commands = append(a.commands, strings.Join(words, " ")+"\n")
@@ -69,7 +70,7 @@ func (a *applications) transact(id, topic, value string) {
 	a.do("commit", id)
 }
 
-// events returns those of one kind and application, in order. An empty name selects all applications.
+// events returns the events of one kind from the named application, in order. An empty name selects all applications.
 func (a *applications) events(t require.TestingT, kind, name string) []event {
 	text, err := os.ReadFile(a.eventFile)
 	require.NoError(t, err)

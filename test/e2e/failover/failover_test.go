@@ -1,5 +1,6 @@
-// Package failover loses a site of a real cluster under Kafka's Java clients, and recovers it with the commands of the
-// runbook. It judges by what the applications see, and by the exit code of status.
+// Package failover tests the loss of a site on a real cluster while Kafka's Java clients are running. The site east
+// holds the full replicas and fails, and the observers in west take over. The tests run the commands of the runbook,
+// and check the records that the clients receive and the exit code of 'observerctl status'.
 package failover
 
 import (
@@ -34,17 +35,17 @@ type variant struct {
 	name    string
 	mode    release.Mode
 	version string
-	// member has further settings of the consumer that keeps running.
+	// member lists additional settings for the consumer that keeps running.
 	member []string
-	// killed are the brokers that crash. The link is cut unless they include those of east.
+	// killed lists the brokers that crash. If east's brokers are not among them, east is cut off instead.
 	killed []int32
 	// args are further arguments of failover.
 	args []string
 	// interrupted kills the first failover, and runs the second in another directory.
 	interrupted bool
-	// inStages fails over one topic first, so that the coordinators run while the others have no leaders.
+	// inStages fails over one topic first, so that the coordinators run while the other topics have no leaders.
 	inStages bool
-	// gap makes the owner of orders ask for an offset gap, so that its groups need no rewind.
+	// gap makes the new leader of orders skip the lost offsets, so that its groups do not have to be rewound.
 	gap bool
 }
 
@@ -157,9 +158,9 @@ func (s sites) loseEast(v variant) {
 }
 
 func (s sites) failOver(v variant) observerctl.Outcome {
-	// It waits for leaders, so that it writes as soon as the command allows it. With more requests in flight, a
-	// leader that has just refused a new producer's first batch for want of replicas would accept its second, and then
-	// never the first.
+	// This producer waits for leaders, so it writes as soon as the failover allows. It has only one request in flight.
+	// Otherwise, a leader could reject its first batch because of too few replicas and accept the second, after which the
+	// first would be out of sequence forever.
 	s.inWest.do("produce", "west", "orders", quickly, "max.in.flight.requests.per.connection=1")
 	args := append([]string{"failover", "--to", "west", "--yes"}, v.args...)
 	if slices.Contains(args, "--fenced") {
@@ -183,7 +184,8 @@ func (s sites) failOver(v variant) observerctl.Outcome {
 }
 
 func (s sites) requireServiceInWest(v variant) {
-	// West's log must pass the offsets that the groups have committed in east, or they could not skip anything.
+	// West's log must grow past the offsets that the groups committed in east. Only then can the test detect skipped
+	// records.
 	s.inWest.awaitTotal(acknowledged, "west", len(s.inWest.events(s, consumed, "stopped")))
 	s.inWest.do("stop", "west")
 	if v.gap {
@@ -210,11 +212,11 @@ func (s sites) requireServiceInWest(v variant) {
 func (s sites) regainEast(v variant) {
 	require.NoError(s, s.Cluster.SetCut(localkafka.CutNothing))
 	s.Restart(v.killed...)
-	s.inEast.do("stop", "east") // it first delivers what the old leader has refused
+	s.inEast.do("stop", "east") // it first resends the records that the old leader rejected
 	s.Command(exit.Failed, "status")
 }
 
-// salvage must give a new group, which knows nothing from before the failover, every acknowledged record.
+// salvage recovers the lost records, and checks that a new consumer group can read every acknowledged record.
 func (s sites) salvage() {
 	s.succeed("salvage --export-dir incident --yes")
 	s.awaitExit(exit.Done)
@@ -283,7 +285,8 @@ func TestFullReplicasReturnEmpty(t *testing.T) {
 	s.inWest.awaitConsumed("stopped", append(s.inEast.values(s, acknowledged, "east"), "west-0")...)
 }
 
-// TestNobodyFetches lets a leader reach the controller, while the other brokers cannot connect to it.
+// TestNobodyFetches checks that status reports a leader that reaches the controller, but to which no follower can
+// connect.
 func TestNobodyFetches(t *testing.T) {
 	tier.Shard(t, "failover")
 	tier.Requires(t, localkafka.CanLink())

@@ -15,8 +15,9 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// TestOnlyTheLostCoordinatorHasTheCommit loses a committed record of a partition that west leads, and that no election
-// truncates.
+// TestOnlyTheLostCoordinatorHasTheCommit commits a transaction whose coordinator is in east and whose partition is led
+// by west. East fails before the commit is replicated, so the failover aborts the transaction, although the partition
+// is never truncated. The report must list the transaction as in doubt, and salvage must export its record.
 func TestOnlyTheLostCoordinatorHasTheCommit(t *testing.T) {
 	tier.Shard(t, "failover")
 	s := startSites(t, release.KRaft, "")
@@ -28,7 +29,8 @@ func TestOnlyTheLostCoordinatorHasTheCommit(t *testing.T) {
 	s.requireLeaders(west, "local")
 	s.requireLeaders(east, "__transaction_state")
 
-	// The coordinator acknowledges the commit within its lease, and can send neither the decision nor the marker.
+	// The isolated coordinator acknowledges the commit before its lease expires, but neither its decision nor the commit
+	// marker reaches west.
 	require.NoError(s, s.Cluster.SetCut(localkafka.CutAll))
 	s.inEast.do("commit", "payer")
 	s.Kill(east...)

@@ -1,3 +1,6 @@
+// This file checks that a rehearsal ('failover --dry-run' while both sites are up) predicts what the real failover
+// does.
+
 package failover
 
 import (
@@ -23,7 +26,7 @@ func (s sites) outcomeOf(code int, args ...string) (outcome observerctl.Outcome)
 	return outcome
 }
 
-// rehearse runs under traffic, while west is behind on the data topics.
+// rehearse runs a rehearsal while west lags behind, and checks that it reports the lagging partitions.
 func (s sites) rehearse(v variant) *recovery.Rehearsal {
 	r := s.outcomeOf(exit.Failed, "failover", "--to", "west", "--dry-run", "--accept", "quorum").Rehearsal
 	require.NotNil(s, r)
@@ -37,7 +40,8 @@ func (s sites) rehearse(v variant) *recovery.Rehearsal {
 	return r
 }
 
-// requireAsRehearsed does not compare the winners, because either observer may get the last record.
+// requireAsRehearsed compares a failover with its rehearsal. It ignores which observer was elected, because either one
+// may have fetched the last record.
 func (s sites) requireAsRehearsed(v variant, r *recovery.Rehearsal, outcome observerctl.Outcome) {
 	partition := func(c operate.Election, _ int) kafka.PartitionID { return c.PartitionID }
 	forecast := lo.Map(r.Plan.Elections, partition)

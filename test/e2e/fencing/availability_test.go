@@ -1,3 +1,6 @@
+// These tests check that a lease does not stop a healthy leader. The leader's metadata appears stale, because the
+// controller is down or its clock is behind, and an observer has been shut down. The leader must keep serving clients.
+
 package fencing
 
 import (
@@ -69,7 +72,8 @@ func clockBehind(t *testing.T, by time.Duration) []string {
 	}
 }
 
-// startUnderALease returns two sites with the topic orders, and a probe whose writes are acknowledged.
+// startUnderALease starts two sites with a lease and the topic orders. It also returns a probe that writes to the
+// topic.
 func startUnderALease(t *testing.T, controllerEnv []string) (framework.Fixture, *framework.Probe) {
 	f := framework.Start(t, localkafka.Spec{
 		Brokers: 4,
@@ -93,7 +97,8 @@ func stopObserver(f framework.Fixture) {
 	})
 }
 
-// requireService requires that the leader serves clients for two leases, although its metadata renews none.
+// requireService requires that the leader serves clients for twice the lease duration, although its metadata is too old
+// to renew the lease.
 func requireService(f framework.Fixture, probe *framework.Probe) {
 	f.Helper()
 	f.RequireAcknowledgments(probe, time.Now(), 2*shortLease)

@@ -1,3 +1,6 @@
+// Without --fenced, 'observerctl failover' must prove that the old leaders' leases have expired. These tests create
+// situations in which the old leaders may still accept writes, and check that the command then refuses.
+
 package fencing
 
 import (
@@ -14,23 +17,25 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// overrides are settings of one topic, by name without the prefix.
+// overrides holds the observer settings of one topic. The keys omit the prefix "observer.topic.NAME.".
 type overrides map[string]string
 
-// TestChangesAroundACut loses east in two steps: first replication stops, and then east loses the controller. Each
-// topic has its own changes along the way. Either failover refuses, or east acknowledges nothing afterwards.
+// TestChangesAroundACut isolates east in two steps: first replication stops, and then east loses the controller. Each
+// topic changes its settings at different points. For each topic, either the failover must refuse, or east must not
+// acknowledge any write after the failover.
 func TestChangesAroundACut(t *testing.T) {
 	tier.Shard(t, "fencing")
 	const lease = "lease.ms"
 	tests := []struct {
-		// name is also that of the topic.
+		// name is the name of both the subtest and its topic.
 		name string
-		// healthy reaches all brokers, and is confirmed. unreplicated reaches them too, and isolated only west.
+		// The settings to apply in each stage. healthy is applied and confirmed before any fault. unreplicated is applied
+		// after replication has stopped, and still reaches all brokers. isolated reaches only west.
 		healthy      overrides
 		unreplicated overrides
 		isolated     overrides
 		refused      bool
-		// eastWrites is set where east really has no lease that would stop it, so that the refusal is needed.
+		// eastWrites is set if east keeps accepting writes, which shows that the failover was right to refuse.
 		eastWrites bool
 	}{
 		{name: "unchanged"},
@@ -135,7 +140,8 @@ func (s sites) override(topic string, settings overrides, brokers ...int32) {
 	}
 }
 
-// A leader that last saw west as fenced does not stop for it. So west proves nothing, although it never restarted.
+// TestWitnessesThatTheLeaderSawFenced isolates east while its metadata shows west's brokers as fenced. A leader's lease
+// does not expire when fenced followers stop fetching, so east keeps accepting writes, and the failover must refuse.
 func TestWitnessesThatTheLeaderSawFenced(t *testing.T) {
 	tier.Shard(t, "fencing")
 	s := startSites(t)

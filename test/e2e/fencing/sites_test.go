@@ -1,4 +1,5 @@
-// Package fencing tests the lease on real brokers, under cuts that leave both sites within reach of the clients.
+// Package fencing tests the lease (observer.lease.ms), which makes an isolated leader stop accepting writes. The tests
+// partition a real cluster into the sites east and west, while clients can still reach both sites.
 package fencing
 
 import (
@@ -15,14 +16,15 @@ import (
 const (
 	// betweenSites stops replication. Both sites still reach the controller.
 	betweenSites = localkafka.ResetFetchers | localkafka.CutOutbound
-	// aroundEast leaves east only its clients.
+	// aroundEast cuts east off from west and from the controller, but not from clients.
 	aroundEast = betweenSites | localkafka.CutControllers
 )
 
-// replicas makes broker 1 the leader of everything, so that broker 2 has no lease of its own to go by.
+// replicas makes broker 1 the leader of every partition, so that broker 2 cannot rely on a lease of its own to notice
+// that it is isolated.
 var replicas = []int32{1, 2, 3, 4}
 
-// sites has full replicas in east, behind a link, and observers in west. The controller is outside both.
+// sites is a cluster with full replicas in east and observers in west. The controller is outside both sites.
 type sites struct{ framework.Fixture }
 
 func startSites(t *testing.T) sites {

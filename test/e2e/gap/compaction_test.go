@@ -16,8 +16,9 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// A replica that copies a compacted log takes an epoch to begin at the first batch that has survived. If it becomes the
-// leader, Kafka takes east's lost records for a part of its log.
+// TestLeaderWithACompactedCopy fails over a compacted topic, and then elects a new replica that has copied the log
+// after compaction. That replica assumes that the new leader epoch starts at the first remaining batch, so Kafka cannot
+// see that east's log has diverged. East must still stop fetching, and salvage must export its lost records.
 func TestLeaderWithACompactedCopy(t *testing.T) {
 	tier.Shard(t, "guard")
 	f := start(t, framework.ClusterDir(t), localkafka.Spec{Properties: map[string]string{"log.cleaner.backoff.ms": "200"}})
@@ -45,7 +46,7 @@ func TestLeaderWithACompactedCopy(t *testing.T) {
 	run(f, "salvage", "--export-dir", "export")
 	require.Len(f, slices.Collect(strings.Lines(clitest.MustRun(f, "salvage", "show", "export"))), len(lost))
 	f.AwaitSameLogs()
-	requireNoOffsetOfLostRecords(f, f, east) // the comparison skips what may have been compacted
+	requireNoOffsetOfLostRecords(f, f, east) // AwaitSameLogs ignores offsets that may have been compacted
 }
 
 func requireNoOffsetOfLostRecords(t require.TestingT, f framework.Fixture, broker int32) {

@@ -1,3 +1,6 @@
+// This file sets up the situation that all tests of this package share: the leader, east, fails with records that the
+// observer, west, has not fetched.
+
 package gap
 
 import (
@@ -19,8 +22,8 @@ import (
 	"observer-patch/test/framework"
 )
 
-// The brokers. East leads every topic, and west observes it. The bystander is in west too, but at first observes only
-// the internal topics. It never stops, so the coordinators remember the lost offsets.
+// The broker IDs. East leads every topic, and west is its observer. The bystander is in west's rack, and initially
+// observes only the internal topics. It never stops, so committed offsets survive the loss of east.
 const (
 	east      int32 = 1
 	west      int32 = 2
@@ -40,7 +43,7 @@ var (
 	fresh      = keys("new", 700)
 )
 
-// With values of this size, each of these lists fills more than two of the smallest segments that Kafka 4 allows.
+// The values are large enough that each list of keys above fills more than two segments of Kafka 4's minimum size.
 const (
 	valueBytes    = 5000
 	smallSegments = "segment.bytes=1048576"
@@ -99,7 +102,7 @@ func fallBehind(f framework.Fixture, topics ...string) {
 	}
 }
 
-// loseEast follows fallBehind.
+// loseEast kills east and restarts west. Call it after fallBehind.
 func loseEast(f framework.Fixture, topics ...string) {
 	f.Kill(east)
 	f.Restart(west)
@@ -110,7 +113,7 @@ func loseEast(f framework.Fixture, topics ...string) {
 	}
 }
 
-// run runs failover, elect or salvage, which must succeed.
+// run runs a failover or salvage command, which must succeed.
 func run(f framework.Fixture, args ...string) (result recovery.Result) {
 	f.Helper()
 	f.Converge()

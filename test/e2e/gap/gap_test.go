@@ -1,5 +1,8 @@
-// Package gap tests the claims of docs/explanation/offset-gap.md on real brokers. Every test has the same input: 1,000
-// replicated records, 500 that only east has, a failover, and 700 new records.
+// Package gap tests offset gaps on real brokers; see docs/operate/offset-gap.md. With an offset gap, the new leader
+// skips a range of offsets after a failover, so that new records do not reuse the offsets of lost records.
+//
+// Every test writes 1,000 replicated records and 500 that only the old leader (east) receives. It then fails over to
+// the observer (west), writes 700 new records, and checks what consumers and replicas see.
 package gap
 
 import (
@@ -84,7 +87,7 @@ func TestReaders(t *testing.T) {
 		})
 	}
 	f.Subtest("a share group", func(f framework.Fixture) {
-		// It promises no order.
+		// A share consumer does not guarantee any order.
 		f.Await("all new records arrive", func(t *assert.CollectT) { require.Zero(t, len(lo.Without(fresh, shared(t)...))) })
 	})
 }
@@ -158,14 +161,15 @@ func remoteSegmentsHaveTheGap(f framework.Fixture) {
 
 	franzGo(f, tiered, eastEnd).requireExactly(f, fresh)
 
-	// Kafka serves a remote segment to its end, so the one from east that spans the cut may deliver some lost records.
+	// Kafka serves a remote segment to its end, so a segment that east has uploaded may deliver some lost records.
 	all := franzGo(f, tiered, 0).await(f, fresh)
 	assert.Equal(f, slices.Concat(replicated, fresh), lo.Without(all, lost...))
 	f.Delete(tiered)
 }
 
-// A replica takes the start of a leader epoch from the first batch that it copies. Without the first marker, the epoch
-// would start after the gap, and east's lost records would pass for a part of that replica's log.
+// markersSurviveTheCleaner checks that compaction keeps the control records that enclose a gap. A new replica derives
+// the start of a leader epoch from the first batch that it copies. Without the first marker, the epoch would start
+// after the gap, and Kafka would not detect that east's lost records have diverged.
 func markersSurviveTheCleaner(f framework.Fixture) {
 	franzGo(f, compacted, eastEnd).requireExactly(f, fresh)
 
@@ -191,7 +195,8 @@ func markersSurviveTheCleaner(f framework.Fixture) {
 	})
 }
 
-// East has never seen the first gap.
+// secondGapEndsBeyondTheFirst fails back to east, which has never replicated the first gap. The second gap must still
+// end after all offsets that west has used.
 func secondGapEndsBeyondTheFirst(f framework.Fixture) {
 	used := logEnd(f, f, west, electedTwice)
 	f.Stop(west)

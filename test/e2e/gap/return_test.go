@@ -1,3 +1,7 @@
+// This test restarts the old leader, east, after a failover and after DeleteRecords has moved the log start offsets.
+// Kafka alone can then miss that the logs have diverged. East must still save its lost records, and salvage must export
+// them.
+
 package gap
 
 import (
@@ -18,14 +22,15 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// returnCase is a topic, and what happens to it around the failover. In all of them east keeps its lost records.
+// returnCase describes a topic, and what happens to it before and after the failover.
 type returnCase struct {
 	topic    string
 	settings []string
 	gap      bool
-	// eastDeletes is a log start offset that east forgets in its crash. westDeletes is the new leader's.
+	// eastDeletes and westDeletes are the offsets up to which each site deletes records while it leads. East crashes
+	// before it has checkpointed its new log start offset.
 	eastDeletes, westDeletes int64
-	// oldWatermark is set if east has crashed before it checkpointed a lost offset.
+	// oldWatermark is set if east's checkpointed high watermark does not yet include any lost record.
 	oldWatermark bool
 }
 
@@ -45,13 +50,13 @@ var returnCases = []returnCase{
 const (
 	// toHighWatermark makes DeleteRecords delete everything.
 	toHighWatermark = -1
-	// onlyAway loses nothing, but west's log start passes east's log end.
+	// onlyAway is a topic that loses no records, but west's log start offset moves past east's log end.
 	onlyAway = "only-away"
-	// emptied has a gap, and east remembers that all its records are deleted. Its size limit must not excuse that.
+	// emptied is a topic with an offset gap, all of whose records east has deleted. Both replicas must end up equal,
+	// although the topic's retention.bytes could explain a difference.
 	emptied = "emptied"
 )
 
-// TestReturningReplica lets east return to logs in which Kafka itself cannot see where they have diverged.
 func TestReturningReplica(t *testing.T) {
 	tier.Shard(t, "guard")
 	f := start(t, framework.ClusterDir(t), localkafka.Spec{Properties: map[string]string{}})
@@ -94,7 +99,7 @@ func TestReturningReplica(t *testing.T) {
 		})
 	}
 
-	// Without this file, salvage takes the directory for another host's, and has to export over the network.
+	// Without this file, salvage assumes that the broker runs on another host, and exports over the network.
 	require.NoError(f, os.Remove(f.Path(east, "meta.properties")))
 	dir := f.TempDir()
 	run(f, "salvage", "--export-dir", dir)
@@ -118,7 +123,7 @@ func ageCheckpoints(f framework.Fixture) {
 	}
 }
 
-// deleteRecords does nothing for offset 0.
+// deleteRecords deletes the records before offset. It does nothing if offset is 0.
 func deleteRecords(f framework.Fixture, leader int32, topic string, offset int64) {
 	if offset == 0 {
 		return
@@ -133,7 +138,8 @@ func deleteRecords(f framework.Fixture, leader int32, topic string, offset int64
 	require.NoError(f, kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode), topic)
 }
 
-// awaitStopOrCatchUp returns east's report of its stopped replica, or "" if the replica has caught up.
+// awaitStopOrCatchUp waits until east's replica has either diverged or caught up. It returns the divergence that the
+// broker reports, or "" if the replica has caught up.
 func awaitStopOrCatchUp(f framework.Fixture, topic string) (stop string) {
 	f.Await("east has fetched "+topic, func(t *assert.CollectT) {
 		stop = f.ObserverState(east)["diverged."+topic+"-0"]

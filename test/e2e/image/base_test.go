@@ -1,3 +1,5 @@
+// This file builds the unpatched base images for the tests, from Debian packages and Kafka's published jars.
+
 package image
 
 import (

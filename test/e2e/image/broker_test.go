@@ -1,3 +1,5 @@
+// This file starts a broker from an image with Podman, and checks that it works.
+
 package image
 
 import (
@@ -28,7 +30,7 @@ func start(t *testing.T, image string) broker {
 	})
 }
 
-// startWith is like start. arguments returns the last ones of 'podman run' for the broker's two ports.
+// startWith is like start, but calls arguments with the broker's two ports to get the final arguments of 'podman run'.
 func startWith(t *testing.T, image string, arguments func(client, controller int) []string) broker {
 	t.Helper()
 	client := framework.ReservePort(t)

@@ -1,3 +1,5 @@
+// This file configures and runs Podman for the tests of this package.
+
 package image
 
 import (

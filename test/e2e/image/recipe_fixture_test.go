@@ -1,3 +1,6 @@
+// This file sets up TestGravitonExample. It copies examples/graviton, and provides local substitutes for the registry,
+// the Kafka download archive, the OSV vulnerability database and this project's repository.
+
 package image
 
 import (
@@ -30,7 +33,7 @@ import (
 	"observer-patch/test/framework/maventest"
 )
 
-// The example's release, and the CVEs that the test's copy of the tool knows.
+// The example's Kafka version, and the CVEs in the test's advisory file.
 const (
 	exampleRelease = "4.3.1"
 	backportedCVE  = "CVE-2026-83525"
@@ -50,7 +53,7 @@ type example struct {
 	key        string
 	// tarball is the path of the distribution in upstream's archive.
 	tarball string
-	// data is the tool's --data, in which neither a later release nor a later CVE appears.
+	// data is the directory for --data. It omits newer Kafka versions and CVEs, so that they cannot affect the test.
 	data string
 	// tool runs the real binary with that data, and prints JSON.
 	tool string
@@ -73,7 +76,7 @@ func newExample(t *testing.T) *example {
 	e.pushBase(t, "operating system")
 	e.publishKafka(t)
 
-	// Any change can stand in for the backport.
+	// The content of the backport does not matter, so use an arbitrary change.
 	backport := clitest.Insertion{
 		File:  "metadata/src/main/java/org/apache/kafka/controller/ClientQuotaControlManager.java",
 		After: "    public void replay(ClientQuotaRecord record) {\n",
@@ -115,8 +118,9 @@ func restoreAfter(t *testing.T, file string) {
 	t.Cleanup(func() { require.NoError(t, os.WriteFile(file, []byte(content), 0o644)) })
 }
 
-// publishTool makes a stand-in for the tool's repository, because a cross-compile takes minutes. Its Makefile only
-// checks that the real one has the targets. The sentinel runs offline, so that upstream cannot change its result.
+// publishTool creates a substitute for this project's repository, because cross-compiling takes minutes. Its Makefile
+// only checks that the real Makefile defines the targets. The 'sentinel' command runs offline, so that new Kafka
+// versions cannot change its result.
 func (e *example) publishTool(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(e.data, advisory.FileName), []byte(advisories), 0o644))
 	clitest.ReplaceInFile(t, filepath.Join(e.data, "versions.yaml"),
@@ -225,7 +229,7 @@ func (e *example) requireRefusal(t *testing.T, code int, message string, flags .
 	return ran.Stderr
 }
 
-// review returns the sentinel's findings about one release, by kind.
+// review returns the findings of 'observer-patch sentinel' for one Kafka version, by kind.
 func (e *example) review(t *testing.T, version string) map[recipe.FindingKind]recipe.Finding {
 	byKind := map[recipe.FindingKind]recipe.Finding{}
 	for _, finding := range outputOf[[]recipe.Finding](t, e.run(t, "sentinel", "recipe")) {

@@ -1,3 +1,6 @@
+// This step of TestGravitonExample scans the published image with trivy. It checks that the image's VEX attestation
+// suppresses the backported CVE, and no other finding.
+
 package image
 
 import (
@@ -75,7 +78,7 @@ func (e *example) attestationOf(t *testing.T, image string) string {
 	return e.repository + ":" + strings.Replace(digestOf(t, image), ":", "-", 1) + ".att"
 }
 
-// pushStockImage pushes upstream's jars to the repository of the release, and even gives them its attestation.
+// pushStockImage pushes an unpatched image to the same repository, and attaches the patched image's attestation to it.
 func (e *example) pushStockImage(t *testing.T) string {
 	base, err := crane.Pull(e.base)
 	require.NoError(t, err)
@@ -122,8 +125,8 @@ func scan(t *testing.T, args ...string) (found []vulnerability) {
 	return found
 }
 
-// createTrivyDatabases makes trivy know these vulnerabilities and their jars, and download nothing. The formats are
-// those of aquasecurity/trivy-db and aquasecurity/trivy-java-db.
+// createTrivyDatabases creates local databases with these vulnerabilities and their jars, so that trivy downloads
+// nothing. The formats are defined by aquasecurity/trivy-db and aquasecurity/trivy-java-db.
 func createTrivyDatabases(t *testing.T, all []vulnerability) {
 	dir := t.TempDir()
 	t.Setenv("TRIVY_CACHE_DIR", dir)

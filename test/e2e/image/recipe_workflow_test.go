@@ -1,3 +1,5 @@
+// This file runs the weekly GitHub Actions workflow of examples/graviton locally, for TestGravitonExample.
+
 package image
 
 import (
@@ -20,13 +22,13 @@ const workflowFile = ".github/workflows/weekly.yml"
 
 // week is one run of the example's workflow.
 type week struct {
-	// steps has the steps that ran, by ID.
+	// steps maps the ID of each step that ran to its result.
 	steps map[string]clitest.Result
-	// failed is the ID of the first step that failed. It is empty if the job is green.
+	// failed is the ID of the first step that failed. It is empty if the job succeeded.
 	failed string
 }
 
-// runWorkflow runs the steps that have an ID, as GitHub does. Of an earlier run, only the tool's cache remains.
+// runWorkflow runs the workflow's steps that have an ID. As on GitHub, only the tool's cache is kept between runs.
 func (e *example) runWorkflow(t *testing.T) week {
 	var workflow struct {
 		Env  map[string]string
@@ -75,8 +77,8 @@ func (e *example) runWorkflow(t *testing.T) week {
 	return w
 }
 
-// requireGreen returns the result of the step that publishes.
-func (w week) requireGreen(t *testing.T) recipe.Result {
+// requireSuccess requires that the job succeeded, and returns the result of the step that publishes the image.
+func (w week) requireSuccess(t *testing.T) recipe.Result {
 	t.Helper()
 	require.Empty(t, w.failed, w.steps[w.failed])
 	require.Contains(t, w.steps, "sentinel")
@@ -89,8 +91,8 @@ func (w week) requireGreen(t *testing.T) recipe.Result {
 	return result
 }
 
-// requireNews requires that the job is red because of exactly one finding, and returns it.
-func (w week) requireNews(t *testing.T) recipe.Finding {
+// requireOneFinding requires that the job failed because of exactly one finding, and returns that finding.
+func (w week) requireOneFinding(t *testing.T) recipe.Finding {
 	t.Helper()
 	require.Equal(t, "sentinel", w.failed, w.steps[w.failed])
 

@@ -27,7 +27,8 @@ var (
 	oracleSource string
 )
 
-// oracle is a JVM with Kafka's Java client.
+// oracle is a JVM that runs Kafka's Java client (testdata/Oracle.java). The tests use its responses as expected
+// results.
 type oracle struct {
 	in  io.Writer
 	out *bufio.Reader

@@ -1,3 +1,5 @@
+// These tests check the Grafana dashboard: the results of its queries during the loss of a site, and its colors.
+
 package monitoring
 
 import (
@@ -48,7 +50,7 @@ func TestDashboardThroughTheLossOfASite(t *testing.T) {
 	framework.Exec(t, "promtool", "test", "rules", clitest.TempFile(t, "test.yaml", test))
 }
 
-// Grafana's palette begins with green, whatever the first series means.
+// Colors must be set explicitly, because Grafana shows the first series in green even if it represents a failure.
 func TestDashboardStacksStatesAndOnlyTheHealthyOneIsGreen(t *testing.T) {
 	healthy := map[string][]string{
 		"Partitions by availability":     {"/^(writable)$/"},

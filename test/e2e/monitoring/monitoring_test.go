@@ -99,9 +99,9 @@ func TestMonitoring(t *testing.T) {
 	m.Restart(3)
 	m.awaitHealthy()
 
-	m.injectRefusals()
+	m.injectRejections()
 
-	// From here on, the faults accumulate. The ledger is the first: with one full replica, the cluster is degraded.
+	// From here on, faults are not repaired. This topic is the first fault: its single full replica degrades the cluster.
 	l := m.NewLedger("ledger", 4)
 	m.inject("unwritable audit log", func() {
 		require.NoError(t, os.Symlink(t.TempDir(), m.auditLog+".new"))
@@ -142,12 +142,13 @@ func (m *monitored) inject(name string, fault func(), alerts ...string) {
 	m.tested = append(m.tested, alerts...)
 }
 
-// injectRefusals stops the observer under a bound, and then also the quorum under a lease. Leader 2 keeps running.
-func (m *monitored) injectRefusals() {
+// injectRejections makes leader 2 reject writes. It first stops the observer while a lag limit is set, and then also
+// stops the controller quorum while a lease is set.
+func (m *monitored) injectRejections() {
 	m.AwaitLeader("orders", 2)
 	m.Set("observer.topic.orders.max.lag.ms", "2000")
 	m.Set("observer.topic.orders.lease.ms", "5000")
-	const backoff = 100 * time.Millisecond // the refusals must recur in every scrape
+	const backoff = 100 * time.Millisecond // every scrape must see new rejections
 	producer := m.Client(kgo.MetadataMinAge(backoff), kgo.RetryBackoffFn(func(int) time.Duration { return backoff }))
 	m.inject("offline observer under a bound", func() {
 		m.Stop(4)
@@ -179,7 +180,7 @@ func (m *monitored) awaitHealthy() {
 	m.Helper()
 	m.Await("all alerts resolve", func(t *assert.CollectT) {
 		require.Len(t, m.query(t, "up == 1"), len(m.Cluster.Nodes)+1)
-		// Alerts trail their metrics, and the rehearsal trails the verdict, so the absence of alerts is not enough.
+		// The absence of alerts is not enough: alerts lag behind their metrics, and failover_ready is updated after verdict.
 		require.NotEmpty(t, m.query(t, `observer_patch_verdict{verdict="ok"} == 1`))
 		require.NotEmpty(t, m.query(t, "observer_patch_failover_ready == 1"))
 		require.Empty(t, m.query(t, "ALERTS"))
@@ -198,7 +199,7 @@ func (m *monitored) requireSilenceUnderTraffic() {
 	require.Empty(m, m.query(m, fmt.Sprintf(`count_over_time(ALERTS{alertstate="firing"}[%dms])`, window)))
 }
 
-// checkFrozenMetadata requires that watch tells offline brokers from online ones when no controller can fence them.
+// checkFrozenMetadata requires that watch distinguishes offline from online brokers when no controller can fence them.
 // Brokers 1 and 2, which lead all partitions, must be offline.
 func (m *monitored) checkFrozenMetadata() {
 	start := time.Now()
@@ -211,10 +212,10 @@ func (m *monitored) checkFrozenMetadata() {
 	assert.NotEmpty(m, m.query(m, `observer_patch_partitions{state="unresponsive"} == 3`))
 }
 
-// awaitDocumentedQueries waits until check holds for the result of each query in docs/how-to/monitoring.md.
+// awaitDocumentedQueries waits until check holds for the result of each query in docs/operate/monitoring.md.
 func (m *monitored) awaitDocumentedQueries(check require.ValueAssertionFunc) {
 	m.Helper()
-	page := readRepositoryFile(m.T, "docs/how-to/monitoring.md")
+	page := readRepositoryFile(m.T, "docs/operate/monitoring.md")
 	queries := regexp.MustCompile("(?s)```promql\n(.*?)```").FindAllStringSubmatch(page, -1)
 	require.NotEmpty(m, queries)
 	for _, q := range queries {
@@ -236,9 +237,9 @@ func (m *monitored) checkDashboard() {
 	}
 }
 
-// checkMetricReference requires that docs/reference/metrics.md names every metric of watch and of the broker patch.
+// checkMetricReference requires that docs/operate/monitoring.md lists every metric of watch and of the broker patch.
 func (m *monitored) checkMetricReference() {
-	page := strings.ToLower(readRepositoryFile(m.T, "docs/reference/metrics.md"))
+	page := strings.ToLower(readRepositoryFile(m.T, "docs/operate/monitoring.md"))
 	for prefix, pattern := range map[string]string{"observer_patch_": ".+", "kafka_server_replicamanager_": "observer.+"} {
 		samples := m.query(m, fmt.Sprintf("group by (__name__) ({__name__=~%q})", prefix+pattern))
 		assert.NotEmpty(m, samples, prefix)

@@ -1,3 +1,5 @@
+// This file runs Prometheus and the JMX exporter with the configuration in monitoring/, and queries them.
+
 package monitoring
 
 import (
@@ -42,8 +44,8 @@ func exporterFlag(t *testing.T, addr string) string {
 // prometheus is a client of a server's HTTP API.
 type prometheus struct{ addr string }
 
-// startPrometheus runs the shipped configuration with shorter intervals and "for" durations. targets alternates
-// between an address in the sample and its replacement.
+// startPrometheus runs the shipped configuration with shorter intervals and "for" durations. targets consists of pairs:
+// an address in that configuration, followed by its replacement.
 func startPrometheus(t *testing.T, dir string, targets []string) prometheus {
 	files, err := os.ReadDir(framework.RepositoryPath(t, "monitoring"))
 	require.NoError(t, err)

@@ -1,3 +1,6 @@
+// This test replaces every broker of a cluster with 'observerctl drain' while a producer is writing. It checks that the
+// topic keeps a caught-up observer while its observer is replaced.
+
 package operate
 
 import (
@@ -62,7 +65,7 @@ func replaceEveryBroker(t *testing.T, mode release.Mode) {
 		}
 		o.Command(exit.Done, append(drain, "--throttle", "2")...)
 		if old == 4 {
-			stopWatching() // it would ask the broker that stops next
+			stopWatching() // the watcher would query the broker that is stopped next
 		}
 		o.AwaitWrites(traffic, 10)
 		o.Stop(old)
@@ -93,8 +96,8 @@ func replaceEveryBroker(t *testing.T, mode release.Mode) {
 	assert.Empty(o, o.awaitVerdict(status.OK, 5).Drift.Topics)
 }
 
-// watchProtection requires that the best observer in the topic's assignment never falls back, as it would if one were
-// removed before its successor has caught up. It asks the brokers, not the tool.
+// watchProtection checks in the background that the most advanced observer of the topic never falls behind. That would
+// happen if an observer were removed before its replacement had caught up. It queries the brokers directly.
 func (o operator) watchProtection(topic string, observers ...int32) (stop func()) {
 	ctx, cancel := context.WithCancel(o.Context())
 	var watcher sync.WaitGroup

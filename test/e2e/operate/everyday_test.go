@@ -20,7 +20,8 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// Brokers 1 and 2 are full replicas, and broker 3 is an observer because of its rack.
+// TestStatusOnOrdinaryDays checks 'observerctl status' in everyday situations that could mislead it, such as a slow
+// broker, an exhausted quota or lowered retention. Brokers 1 and 2 are full replicas, and broker 3 is an observer.
 func TestStatusOnOrdinaryDays(t *testing.T) {
 	tier.Shard(t, "operate")
 	f := framework.Start(t, localkafka.Spec{
@@ -74,7 +75,7 @@ func testBusyBroker(o operator, _ string) {
 	require.Equal(o, exit.Done, result.Code, result.Output())
 }
 
-// A few runs use up this quota, and the brokers then answer fetches with no partitions.
+// testQuota runs status under a client quota. A few runs exhaust it, and brokers then return empty fetch responses.
 func testQuota(o operator, _ string) {
 	const clientID = "shared"
 	results, err := o.Admin.AlterClientQuotas(o.Context(), []kadm.AlterClientQuotaEntry{{

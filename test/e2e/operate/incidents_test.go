@@ -16,14 +16,14 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// TestIncidents replaces an observer, then follows the advice of status through rack failures and a disk replacement.
-// Each step begins in the state that the one before has left.
+// TestIncidents replaces an observer, and then causes rack failures and a disk replacement. It checks that the advice
+// of 'observerctl status' recovers the cluster. Each step starts in the state that the previous step left.
 func TestIncidents(t *testing.T) {
 	tier.Shard(t, "operate")
 	o := newOperator(t, release.KRaft)
 	o.commonIncidents()
 	o.salvageDivergedRecords()
-	o.Subtest("bounded RPO", func(f framework.Fixture) { operator{f}.boundRPO() })
+	o.Subtest("bounded RPO", func(f framework.Fixture) { operator{f}.exceedLagLimit() })
 	o.racksAndOverrides()
 }
 
@@ -38,7 +38,7 @@ func TestIncidentsWithZooKeeper(t *testing.T) {
 	o.produce(1)
 }
 
-// commonIncidents are those that both metadata modes must handle.
+// commonIncidents runs the incidents that apply to both KRaft and ZooKeeper.
 func (o operator) commonIncidents() {
 	o.Command(exit.Done, "demote", "3", "4", "--yes")
 	o.CreatePartitions("orders", [][]int32{{1, 2, 3}, {2, 1, 3}})
@@ -50,14 +50,14 @@ func (o operator) commonIncidents() {
 	o.drain()
 	o.watchCycle()
 	o.watchProtects()
-	o.promoteByHand()
+	o.promoteManually()
 	o.replaceLastInSyncDisk()
 	o.failOverAndBack()
 	o.promoteAutomatically()
 }
 
-// promoteByHand loses one of two full replicas, which stops writes until the observer is promoted.
-func (o operator) promoteByHand() {
+// promoteManually kills one of two full replicas, which stops writes until the observer is promoted.
+func (o operator) promoteManually() {
 	o.lose(2)
 	report := o.awaitOutage(advice.Promote, 2)
 	require.Equal(o, 2, report.BelowMinISR)
@@ -128,7 +128,8 @@ func (o operator) promoteAutomatically() {
 	o.Command(exit.Done, "policy", "off", "--yes")
 }
 
-// salvageDivergedRecords diverges again, and this time keeps the leader's log and copies the observer's records.
+// salvageDivergedRecords makes the observer diverge again. This time it keeps the leader's log, and copies the
+// observer's records to it.
 func (o operator) salvageDivergedRecords() {
 	o.lose(2)
 	o.awaitOutage(advice.Promote, 2)
@@ -148,8 +149,8 @@ func (o operator) salvageDivergedRecords() {
 	require.EqualValues(o, 300, o.lagOf(isLeader).LogEnd.Value)
 }
 
-// boundRPO stops the only observer under a bound, and follows the advice that gives up the bound.
-func (o operator) boundRPO() {
+// exceedLagLimit sets observer.max.lag.ms and stops the only observer. It then follows the advice to remove the limit.
+func (o operator) exceedLagLimit() {
 	report := o.awaitVerdict(status.OK, 2)
 	require.NotEmpty(o, broker(report, 4).SavedRecords.Value, "from the divergence before")
 	require.Equal(o, "orders", broker(report, 4).SavedRecords.Value[0].Topic)

@@ -17,7 +17,8 @@ import (
 	"observer-patch/test/framework"
 )
 
-// ledger is a running testdata/Ledger.java.
+// ledger controls testdata/Ledger.java, which writes numbered records with a transactional and a plain Java producer.
+// Tests use it to check that an operation neither loses nor duplicates records.
 type ledger struct {
 	framework.Fixture
 	cmd      *exec.Cmd

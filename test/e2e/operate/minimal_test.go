@@ -17,7 +17,8 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// TestMinimalProfile shows that real brokers are recognized. Package observerctl tries every command on the model.
+// TestMinimalProfile runs observerctl against real brokers with the minimal profile of the patch. Commands that change
+// the cluster must refuse, while status and lag still report. Package observerctl tests all commands on a simulation.
 func TestMinimalProfile(t *testing.T) {
 	tier.Shard(t, "operate")
 	t.Run("kraft", func(t *testing.T) { operateMinimal(t, release.KRaft) })

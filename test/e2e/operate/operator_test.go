@@ -1,5 +1,4 @@
-// Package operate tests the commands for operators on real clusters. It makes no timing assertions; the scenarios of
-// test/robustness do.
+// Package operate tests the commands of observerctl on real clusters. Timing is checked in test/robustness instead.
 package operate
 
 import (
@@ -101,7 +100,7 @@ func (o operator) awaitStatus(what string, check func(*assert.CollectT, status.R
 	return report
 }
 
-// awaitVerdict waits for a verdict, with this many protected partitions.
+// awaitVerdict waits until status reports the verdict and the given number of partitions with a caught-up observer.
 func (o operator) awaitVerdict(verdict status.Severity, protected int) status.Report {
 	o.Helper()
 	return o.awaitStatus(string(verdict), func(t *assert.CollectT, r status.Report) {

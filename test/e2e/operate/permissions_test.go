@@ -11,8 +11,8 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-// lackPermissions compares the permission check with a real authorizer. No group has a coordinator yet, as after the
-// loss of a site.
+// lackPermissions denies some ACLs on a real authorizer, and checks that observerctl reports exactly those permissions
+// as missing. No group has a coordinator yet, which is also the case after the loss of a site.
 func (o operator) lackPermissions() {
 	properties := o.Connection[len(o.Connection)-1]
 	settings := kafka.Settings{Bootstrap: []string{o.Cluster.Node(4).Addr()}, CommandConfig: properties}

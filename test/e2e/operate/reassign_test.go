@@ -1,3 +1,6 @@
+// These steps of TestIncidents move replicas with 'reassign', 'drain' and 'protect', and check the resulting
+// assignments.
+
 package operate
 
 import (
@@ -47,7 +50,8 @@ func (o operator) reassign() {
 		"every partition is where it should be")
 }
 
-// drain moves the observer's replicas away, and lets protect restore the layout that the placement has stored.
+// drain moves the observer's replicas away, and checks that protect restores the replica counts that reassign has
+// stored.
 func (o operator) drain() {
 	o.Command(exit.Refused, "drain", "1", "--yes")
 	o.Command(exit.Done, "drain", "4", "--yes")
@@ -109,7 +113,7 @@ func (w *watcher) Write(p []byte) (int, error) {
 }
 
 // stallMove keeps an interrupted reassignment to the broker from completing before the next command, and waits until
-// every broker knows of it. At the lowest rate that the command accepts, it would complete within seconds.
+// every broker has applied the change. Even at the command's lowest throttle, the move would finish within seconds.
 func (o operator) stallMove(broker int32) {
 	o.Helper()
 	o.SetOnBrokers("follower.replication.throttled.rate", "01", broker)

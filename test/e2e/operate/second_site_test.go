@@ -17,7 +17,8 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// TestSecondSite copies topics from the east to the west, and moves their leaders there and back.
+// TestSecondSite adds observers in a second site, west, to the topics of a cluster in east. It then moves the leaders
+// to west and back, and checks how they are distributed over the brokers.
 func TestSecondSite(t *testing.T) {
 	tier.Shard(t, "operate")
 	f := startTwoSites(t, localkafka.Spec{})

@@ -16,7 +16,8 @@ import (
 	"observer-patch/test/framework"
 )
 
-// watchCycle lets watch fail over and back, with kill -9 in between. Broker 4 must be the observer of orders.
+// watchCycle checks that 'observerctl watch --promote' promotes the observer when a full replica fails, and demotes it
+// when the replica returns, even if watch is killed and restarted in between. Broker 4 must be the observer of orders.
 func (o operator) watchCycle() {
 	state := filepath.Join(o.Cluster.Dir, "watch")
 	promoting := []string{"--promote", "--state-dir", state, "--cooldown", "1s"}
@@ -39,7 +40,7 @@ func (o operator) watchCycle() {
 	o.awaitVerdict(status.OK, 2)
 }
 
-// watchProtects requires that a topic that is created while watch runs gets the idle observer, broker 3.
+// watchProtects creates a topic while watch is running, and checks that watch assigns the unused observer 3 to it.
 func (o operator) watchProtects() {
 	state := filepath.Join(o.Cluster.Dir, "watch-protect")
 	watch := o.startWatch("--protect", "--state-dir", state, "--ignore-topic", "orders")

@@ -1,4 +1,5 @@
-// Package quorum tests 'observerctl quorum recover' on real clusters, with the steps that it prints.
+// Package quorum tests 'observerctl quorum recover' on real clusters. The tests lose the site east, which has most of
+// the KRaft controllers, rebuild the quorum in west, and follow the steps that the command prints.
 package quorum
 
 import (

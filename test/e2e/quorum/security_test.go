@@ -16,7 +16,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// secureControllers adds the properties that put SASL/PLAIN and mutual TLS on the controllers' listeners.
+// secureControllers adds the properties that enable SASL/PLAIN and mutual TLS on the controllers' listeners, so that
+// quorum recovery can be tested on a secured cluster.
 func secureControllers(t *testing.T, properties map[string]string) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)

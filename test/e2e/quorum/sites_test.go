@@ -1,3 +1,5 @@
+// This file sets up the two-site clusters for quorum_test.go, and implements the steps of losing and recovering a site.
+
 package quorum
 
 import (
@@ -33,7 +35,7 @@ const topic = "orders"
 
 // layout describes a cluster in two sites, and how east is lost.
 type layout struct {
-	// version is the release of the stock jars. Without it, the jars are patched, and west has an observer.
+	// version selects an unpatched Kafka version. If it is empty, the jars are patched, and west has an observer.
 	version     string
 	dynamic     bool
 	combined    bool
@@ -51,17 +53,18 @@ type layout struct {
 	twice        bool
 }
 
-// sites is a running layout.
+// sites is a running cluster with the given layout.
 type sites struct {
 	framework.Fixture
 	layout
-	// east has all nodes of that site, and west is the surviving broker with a replica.
+	// east lists all nodes of that site. west is the surviving broker that holds a replica.
 	east []int32
 	west int32
-	// replicas are those of the topic, and diverged is the last one to lead in east.
+	// replicas is the topic's assignment. diverged is the last broker that led the topic in east.
 	replicas []int32
 	diverged int32
-	// voters are the controllers at the start. recovered is the last of them, or a new one with its address.
+	// voters lists the initial controllers. recovered is the controller on which the quorum is rebuilt: either the last
+	// voter, or a new controller at its address.
 	voters    []int32
 	recovered int32
 	// written is the number of records that consumers must read.
@@ -130,7 +133,7 @@ func start(t *testing.T, l layout) *sites {
 	return s
 }
 
-// loseEast ends with all controllers of west stopped.
+// loseEast kills or isolates east, and then stops all controllers in west.
 func (s *sites) loseEast() {
 	survivors := lo.Without(s.voters, s.east...)
 	if s.stale {
@@ -155,7 +158,8 @@ func (s *sites) loseEast() {
 	}
 }
 
-// divergeEast makes east elect another leader, and write in its epoch. West's first election would use the same one.
+// divergeEast makes the isolated east elect another leader and accept writes. An ordinary election in west would reuse
+// that leader epoch.
 func (s *sites) divergeEast() {
 	client := s.Client(kgo.SeedBrokers(s.Cluster.Node(s.diverged).Addr()), kgo.Dialer(s.Cluster.DialLocally))
 	defer client.Close()
@@ -173,12 +177,13 @@ func (s *sites) divergeEast() {
 	}
 }
 
-// eastKeys are those of the records that east acknowledges while it is cut off.
+// eastKeys returns the keys of the records that east acknowledges while it is cut off.
 func eastKeys() []string {
 	return lo.Times(30, func(i int) string { return fmt.Sprint("east-", i) })
 }
 
-// command runs 'quorum recover'. Only with patched jars does it get the brokers' addresses, so that both ways are used.
+// command runs 'quorum recover'. It passes the brokers' addresses only on patched clusters, so that the command is
+// tested both with and without them.
 func (s *sites) command(args ...string) (outcome observerctl.QuorumOutcome, code int) {
 	config := s.Cluster.Node(s.recovered).ConfigPath()
 	args = append([]string{"quorum", "recover", "--config", config, "-o", "json"}, args...)
@@ -191,8 +196,8 @@ func (s *sites) command(args ...string) (outcome observerctl.QuorumOutcome, code
 	return outcome, result.Code
 }
 
-// commandWithCopies runs 'quorum recover' with the copies that it asks for, and returns their flags. Any broker may
-// have got one more record than the controller before the quorum was lost.
+// commandWithCopies runs 'quorum recover' with copies of the other nodes' metadata logs, and returns the --from flags.
+// The command asks for a broker's copy if that broker received more records than the controller.
 func (s *sites) commandWithCopies(args ...string) (outcome observerctl.QuorumOutcome, from []string) {
 	for _, id := range lo.Without(s.voters, append(slices.Clone(s.east), s.recovered)...) {
 		from = append(from, "--from", s.copyMetadata(id))
@@ -217,7 +222,7 @@ func (s *sites) commandWithCopies(args ...string) (outcome observerctl.QuorumOut
 }
 
 func (s *sites) copyMetadata(id int32) string {
-	// Not TempDir, which has the commas of the test's name: kafka-dump-log.sh splits paths at them.
+	// Avoid TempDir: its path contains the commas of the test's name, and kafka-dump-log.sh splits paths at commas.
 	dir, err := os.MkdirTemp(s.Cluster.Dir, "copy-")
 	require.NoError(s, err)
 	framework.Exec(s, "cp", "-R", s.Path(id, "meta.properties"), s.Path(id, quorum.LogName), dir)
@@ -257,7 +262,7 @@ func (s *sites) electWest() {
 	s.AwaitLeader(topic, s.west)
 }
 
-// returnEast follows the printed steps for the old site and for redundancy.
+// returnEast follows the printed steps to bring the old site back and to add its controllers to the quorum again.
 func (s *sites) returnEast() {
 	s.Kill(lo.Without(s.east, s.recovered)...)
 	if s.keepsRunning {
@@ -293,8 +298,8 @@ func (s *sites) returnEast() {
 	s.Restart(lo.Without(s.east, s.voters...)...)
 }
 
-// addController runs kafka-metadata-quorum.sh until the quorum accepts the change. It refuses while the previous
-// change is uncommitted, and until the new controller has caught up (KIP-853).
+// addController runs kafka-metadata-quorum.sh until the quorum accepts the change. The quorum rejects it while the
+// previous change is uncommitted, and until the new controller has caught up (KIP-853).
 func (s *sites) addController(id int32) {
 	node := s.Cluster.Node(s.recovered)
 	s.Await(fmt.Sprintf("controller %d is added", id), func(t *assert.CollectT) {
@@ -305,7 +310,8 @@ func (s *sites) addController(id int32) {
 	})
 }
 
-// requireNewProducerIDs asks a restarted broker, which needs a new block of IDs.
+// requireNewProducerIDs checks that producer IDs are not reused after the recovery. It requests an ID from a restarted
+// broker, which has to allocate a new block.
 func (s *sites) requireNewProducerIDs(outcome observerctl.QuorumOutcome) {
 	s.Await("a producer gets an ID", func(t *assert.CollectT) {
 		resp, err := s.Cluster.RequestBroker(s.Context(), s.diverged, kmsg.NewPtrInitProducerIDRequest())

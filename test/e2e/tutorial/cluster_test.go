@@ -20,8 +20,8 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// TestUpAfterACrash kills the supervisor, which leaves the same files as a reboot. The next cluster has the topology
-// that the tutorial only suggests.
+// TestUpAfterACrash kills the demo's supervisor process, which leaves the same stale files as a reboot, and checks that
+// 'demo up' works again. The second cluster uses a topology that the tutorial mentions but does not run.
 func TestUpAfterACrash(t *testing.T) {
 	tier.Shard(t, "operate")
 	r := newReader(t)
@@ -33,7 +33,7 @@ func TestUpAfterACrash(t *testing.T) {
 	require.NoError(t, syscall.Kill(crashed.SupervisorPID, syscall.SIGKILL))
 	allEnded := func() bool { return !slices.ContainsFunc(processes(crashed), isRunning) }
 	require.Eventually(t, allEnded, framework.Patience, 100*time.Millisecond)
-	r.enter(exit.Done, "flock state/observer-patch-demo true") // a process closes its files last
+	r.enter(exit.Done, "flock state/observer-patch-demo true") // waits until the killed process has exited
 	r.enter(exit.Refused, "observer-patch demo status")
 
 	r.enter(exit.Done, "observer-patch demo up --topology 3+1")

@@ -1,3 +1,5 @@
+// This file simulates a reader of the tutorial, who types its commands into a shell.
+
 package tutorial
 
 import (
@@ -20,7 +22,7 @@ import (
 	"observer-patch/test/framework"
 )
 
-// release is what 'make kafka' builds and 'demo up' runs by default.
+// release is the Kafka version that 'make kafka' builds and 'demo up' runs by default.
 const release = "4.1.0"
 
 // reader is a user with a terminal, in a directory that looks like a clone after 'make kafka'.
@@ -32,7 +34,8 @@ type reader struct {
 	variables string
 }
 
-// ownContexts are the reader's contexts before the tutorial. A command that used the current one would fail.
+// ownContexts returns the connection contexts that the reader had before the tutorial. The current context has an
+// unreachable address, so that any command that uses it by mistake fails.
 func ownContexts() *kafka.Contexts {
 	return &kafka.Contexts{Current: "prod", Contexts: map[string]kafka.Context{"prod": {Bootstrap: "127.0.0.1:1"}}}
 }
@@ -42,7 +45,7 @@ func newReader(t testing.TB) *reader {
 	require.NoError(t, os.Symlink(filepath.Dir(framework.Observerctl(t)), r.path("bin")))
 	require.NoError(t, os.Symlink(framework.Dist(t, release), r.path("dist")))
 	require.NoError(t, ownContexts().Write(r.path("contexts.yaml")))
-	framework.Stock(t, release) // downloads are part of neither the page nor the benchmark
+	framework.Stock(t, release) // download the jars now, so that it affects neither output nor timing
 
 	t.Setenv("XDG_STATE_HOME", r.path("state"))
 	t.Setenv(kafka.ConfigVariable, r.path("contexts.yaml"))
@@ -101,7 +104,7 @@ func (r *reader) anonymize(output string) string {
 	return regexp.MustCompile(`\b`+regexp.QuoteMeta(host)+`\b`).ReplaceAllString(output, "laptop")
 }
 
-// query decodes the JSON output of a command. The exit code is ignored, because a report uses it for its verdict.
+// query decodes the JSON output of a command. It ignores the exit code, which is nonzero for an unhealthy cluster.
 func (r *reader) query(result any, args ...string) {
 	program := r.path("bin/" + cli.ProgramOf(args[0]))
 	output, err := exec.CommandContext(r.Context(), program, append(args, "-o", "json")...).Output()

@@ -1,4 +1,5 @@
-// Package tutorial follows the tutorial on real brokers, and tests the practice cluster that it uses.
+// Package tutorial runs the commands of the tutorial on real brokers, and checks that they have the documented effects.
+// It also tests the practice cluster of 'observer-patch demo up'.
 package tutorial
 
 import (
@@ -22,7 +23,7 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// codeBlock matches the commands of a block, and the block with their output if the page has it yet.
+// codeBlock matches a block of shell commands, and the block of output that may follow it.
 var codeBlock = regexp.MustCompile("(?s)```sh\n(.*?)```\n(?:\n```text\n.*?```\n)?")
 
 // step is what the test expects of one block of commands.
@@ -89,7 +90,7 @@ func steps(r *reader) []step {
 // Otherwise the output is not compared, because its numbers and some of its lines depend on timing.
 func TestTutorial(t *testing.T) {
 	tier.CI(t)
-	path := framework.RepositoryPath(t, "docs/tutorial/first-failover.md")
+	path := framework.RepositoryPath(t, "docs/operate/tutorial.md")
 	page := clitest.ReadFile(t, path)
 	r := newReader(t)
 	remaining := steps(r)
@@ -149,8 +150,8 @@ func (r *reader) orders() kadm.PartitionDetail {
 
 func (r *reader) requireISR(brokers ...int32) { require.ElementsMatch(r, brokers, r.orders().ISR) }
 
-// missingRecords returns the acknowledged values that the sample topic lacks. It reads up to a value that was not
-// acknowledged yet when it began, and so also proves that writes work.
+// missingRecords returns the acknowledged values that the sample topic lacks. It keeps reading until it sees a value
+// that was acknowledged after the call began, which also proves that writes work.
 func (r *reader) missingRecords() []int {
 	acknowledged := int(r.state().Acknowledged)
 	client := r.connect(kgo.ConsumeTopics("orders"))

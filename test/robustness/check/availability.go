@@ -10,7 +10,7 @@ import (
 	"observer-patch/test/framework/history"
 )
 
-// maxOutageFactor bounds an outage that spans several faults, as a multiple of the limit for one.
+// maxOutageFactor limits an outage that spans several faults, as a multiple of the limit for a single fault.
 const maxOutageFactor = 3
 
 // WritesResume checks that every write outage ends. After each attempted write, its partition must acknowledge that
@@ -54,23 +54,26 @@ func WritesResume(h history.History, limit float64) Finding {
 	return found.finding("at most %.1f s", longest/1000).Exercised(len(ops) > 0)
 }
 
-// propagationDelay is how many milliseconds after a node's recovery its failover may still appear in a view.
+// propagationDelay is how long it may take, in milliseconds, until a leader change or a fencing appears in the sampled
+// metadata. A fault that ended this recently still explains the change.
 const propagationDelay = 2000
 
 // FalseFailover is the rule that NoFalseFailover checks.
 const FalseFailover = "no false failover: a fault explains every leader change and fencing"
 
-// SessionExpired marks a fencing from a controller's log. The value is its time in the history, and the text has the
-// IDs of the broker and the controller in ExpiryFormat.
+// SessionExpired is the name of the [history.Mark] that records a session expiry found in a controller's log. The
+// mark's value is the time of the expiry. Its text contains the broker and controller IDs, formatted with ExpiryFormat.
 const (
 	SessionExpired = "session-expired"
 	ExpiryFormat   = "broker %d, controller %d"
 )
 
-// NoFalseFailover checks that a broker is fenced, or loses the leadership of a partition of topic, only during a fault
-// of its own. One of observers may also hand leadership back to a regular replica. A failover that is undone between
-// two views is detected only by a [SessionExpired] mark, or if it moved a leader while no replica had a fault.
-// A pause of less than tolerated milliseconds explains nothing, because the broker's session must survive it.
+// NoFalseFailover checks that a broker is fenced, or loses the leadership of a partition of topic, only while a fault
+// is injected into that broker. As an exception, an observer may hand leadership back to a full replica. A pause
+// shorter than tolerated milliseconds does not count as a fault, because the broker's session must survive it.
+//
+// The check compares consecutive metadata samples. It detects a failover that is reverted between two samples only if
+// there is a [SessionExpired] mark, or if the leader moved while no replica had a fault.
 func NoFalseFailover(h history.History, topic string, observers []int32, tolerated float64) Finding {
 	found := violations{rule: FalseFailover}
 	down := downtimes(h, tolerated)
@@ -96,13 +99,13 @@ func NoFalseFailover(h history.History, topic string, observers []int32, tolerat
 		for _, s := range e.Samples(topic) {
 			last, seen := leaders[s.ID]
 			leaders[s.ID] = s
-			stayed := last.Leader == s.Leader && s.Epoch < last.Epoch+2 // away and back takes two epochs
+			stayed := last.Leader == s.Leader && s.Epoch < last.Epoch+2 // moving the leader away and back takes two epochs
 			if !seen || last.Leader < 0 || stayed {
 				continue
 			}
 			handback := slices.Contains(observers, last.Leader) && s.Leader >= 0 && !slices.Contains(observers, s.Leader)
 			suspects := []int32{last.Leader}
-			if last.Leader == s.Leader { // away and back, unless ISR shrinks bumped the epoch, as in ZooKeeper mode
+			if last.Leader == s.Leader { // the leader moved and returned, or an ISR shrink bumped the epoch (ZooKeeper)
 				suspects = s.Replicas
 			}
 			faulty := slices.ContainsFunc(suspects, func(id int32) bool { return down.explains(id, last.From, s.At) })
@@ -131,8 +134,8 @@ func NoFalseFailover(h history.History, topic string, observers []int32, tolerat
 // FalseElection is the rule that NoFalseElection checks.
 const FalseElection = "no false election: the active controller changes only during a fault of its own"
 
-// NoFalseElection checks the leader of the KRaft quorum. It sees only the views, so it misses an election that the
-// same controller wins again.
+// NoFalseElection checks that the leader of the KRaft quorum changes only while a fault is injected into that leader.
+// It compares sampled controller IDs, so it misses an election that the same controller wins again.
 func NoFalseElection(h history.History) Finding {
 	found := violations{rule: FalseElection}
 	down := downtimes(h, 0)

@@ -1,3 +1,6 @@
+// These tests pass hand-written histories of faults, writes and metadata samples to the availability checks, and verify
+// which histories are reported as violations.
+
 package check
 
 import (

@@ -1,5 +1,5 @@
-// Package check implements the invariants of a lab run as pure functions of its history, so that stored runs can be
-// rechecked offline.
+// Package check verifies invariants, called rules, on the recorded history of a fault injection run (see package
+// history). Every check is a pure function of the history, so stored runs can be rechecked without a cluster.
 //
 // Rule and detail strings are stored in evidence/ and compared on recheck. After rewording them, run
 // observer-lab recheck --rewrite evidence.
@@ -17,7 +17,7 @@ type Status string
 const (
 	Holds        Status = "holds"
 	Violated     Status = "violated"
-	NotExercised Status = "not exercised" // the history lacks the situation that the rule is about
+	NotExercised Status = "not exercised" // the situation to which the rule applies never occurred
 )
 
 // Finding is the result of checking one invariant.
@@ -40,7 +40,7 @@ func NewFinding(rule string, ok bool, format string, args ...any) Finding {
 	return f
 }
 
-// Exercised returns f, with [NotExercised] in place of [Holds] unless exercised is true.
+// Exercised returns f. If exercised is false, it changes the status [Holds] to [NotExercised].
 func (f Finding) Exercised(exercised bool) Finding {
 	if f.Holds() && !exercised {
 		f.Status = NotExercised

@@ -1,3 +1,6 @@
+// These tests pass hand-written histories to the checks for records, high watermarks, leader epochs, replica logs and
+// observers, and verify which rules are reported as violated.
+
 package check
 
 import (
@@ -34,7 +37,6 @@ func bound(at float64, n int64) history.Event {
 	return history.Event{At: at, Mark: &history.Mark{Name: LossBound, Value: n}}
 }
 
-// violatedRules returns the violated rules.
 func violatedRules(fs ...Finding) []string {
 	var out []string
 	for _, f := range fs {
@@ -401,7 +403,8 @@ func TestObservers(t *testing.T) {
 	}
 }
 
-// The times are those of a soak run, whose leader logged a shrink, a promotion and a return between two samples.
+// An observer joins the ISR just after a paused broker resumes. The times come from a real run, in which the ISR
+// shrank, the observer was promoted and the follower rejoined, all between two samples.
 func TestObserverJoinsAfterAPause(t *testing.T) {
 	for name, test := range map[string]struct {
 		node     int32

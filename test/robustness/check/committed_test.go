@@ -1,3 +1,6 @@
+// These tests use hand-written histories to verify the checks on what read_committed consumers receive from a leader
+// and from a follower.
+
 package check
 
 import (

@@ -16,12 +16,12 @@ type ObserverRules struct {
 	MinISR int
 	// Window is the time that each leader has to remove an observer, or to hand off leadership if it is the observer.
 	Window float64
-	// Hold postpones the window of a promoted follower after a missing full replica has returned.
+	// Hold is the additional time that a promoted follower may stay in the ISR after a full replica has returned.
 	Hold float64
 }
 
 // Observers checks the ISR membership of observers in topic. An observer may join only through automatic promotion,
-// while the other members number fewer than MinISR. Once they suffice, it must leave.
+// while the ISR contains fewer than MinISR full replicas. It must leave once enough full replicas are back.
 //
 // Partitions with replicas only on observers are exempt. A replica added by a reassignment may join once, if that
 // reassignment also removes a replica.
@@ -66,7 +66,7 @@ type replica struct {
 	broker int32
 }
 
-// hold keeps observers in an ISR until a time, as long as the list is the same.
+// hold allows promoted observers to stay in an ISR until the given time, unless the observer list changes.
 type hold struct {
 	observers []int32
 	until     float64
@@ -83,9 +83,9 @@ type observerChecker struct {
 	down         map[int32]bool
 	previous     map[partition]history.Sample
 	holds        map[partition]hold
-	// surplus has the time since which an observer could have been removed from the ISR.
+	// surplus maps each observer in an ISR to the time since which the leader could have removed it.
 	surplus map[replica]float64
-	// added has the replicas that may still join because a reassignment has added them.
+	// added contains the replicas that may join the ISR once, because a reassignment has added them.
 	added map[replica]bool
 
 	found   violations
@@ -93,7 +93,7 @@ type observerChecker struct {
 	joined  int
 }
 
-// full returns the brokers that are not listed as observers.
+// full returns the brokers that are not on the observer list.
 func (c *observerChecker) full(brokers []int32) []int32 {
 	return lo.Without(brokers, c.config.Observers...)
 }
@@ -142,7 +142,7 @@ func (c *observerChecker) checkSample(s history.Sample, controller int32) {
 	}
 }
 
-// checkJoin checks an observer that is in the ISR of s, but not in that of last.
+// checkJoin verifies that observer r was allowed to join the ISR between the samples last and s.
 func (c *observerChecker) checkJoin(r replica, last, s history.Sample) {
 	c.joined++
 	// A member that has recovered from a fault may have left and rejoined between the two samples.
@@ -161,7 +161,7 @@ func (c *observerChecker) recovered(broker int32, from, to float64) bool {
 	})
 }
 
-// shrinkDelay is how long after a pause a sample may still lack the ISR shrink that it has caused, in milliseconds.
+// shrinkDelay is how long it may take, in milliseconds, until an ISR shrink caused by a pause appears in a sample.
 const shrinkDelay = 500
 
 // mayHaveDroppedFollowers reports whether the leader has just resumed from a pause of more than Hold, which is
@@ -173,7 +173,7 @@ func (c *observerChecker) mayHaveDroppedFollowers(last, s history.Sample) bool {
 	})
 }
 
-// checkStay checks an observer that the leader could remove from the ISR of s.
+// checkStay reports a violation if observer r, which is no longer needed in the ISR, has stayed there for too long.
 func (c *observerChecker) checkStay(r replica, last, s history.Sample) {
 	since, known := c.surplus[r]
 	if !known || s.Leader != last.Leader { // a new leader restarts the window

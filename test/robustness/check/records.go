@@ -17,8 +17,8 @@ const NoDuplicates = "no record is in a log twice"
 // Order is the rule that a producer's records are read in the order in which it sent them.
 const Order = "a producer's records keep their order in every partition"
 
-// LossBound is the mark that declares, before an unclean election, how many acknowledged records a partition may
-// lose. It does not cover records acknowledged later.
+// LossBound is the name of the [history.Mark] that a scenario records before an unclean election. Its value is the
+// number of acknowledged records that a partition may lose. Records that are acknowledged later must not be lost.
 const LossBound = "loss-bound"
 
 // Records compares produced with consumed records. It detects loss beyond any LossBound, duplicates, reordering,
@@ -34,7 +34,8 @@ func Records(h history.History) []Finding {
 // Salvaged is the rule that [Recovered] checks.
 const Salvaged = "after salvage, every acknowledged record is in the log"
 
-// Recovered is [NoLoss] after a copy, which changes offsets. It also returns the writes whose offsets have changed.
+// Recovered checks that every acknowledged record is in the log after 'salvage copy'. Unlike [NoLoss], it accepts a
+// record at a different offset, because the copy appends the lost records. It returns those writes as displaced.
 func Recovered(h history.History) (finding Finding, displaced []history.Op) {
 	found := violations{rule: Salvaged}
 	offsets := offsetsOf(h.Reads(false))

@@ -19,7 +19,8 @@ func Watermarks(h history.History, topic string) Finding {
 	return watermarks(h, topic, HighWatermark, func(history.Sample) int32 { return 0 })
 }
 
-// EpochWatermarks is [Watermarks] for runs with unclean elections: only a new leader epoch may lower the watermark.
+// EpochWatermarks is like [Watermarks], but allows a new leader epoch to lower the high watermark. It is meant for runs
+// with unclean elections.
 func EpochWatermarks(h history.History, topic string) Finding {
 	const rule = "within a leader epoch, " + HighWatermark
 	return watermarks(h, topic, rule, func(s history.Sample) int32 { return s.Epoch })
@@ -39,7 +40,7 @@ func watermarks(h history.History, topic, rule string, epoch func(history.Sample
 	n := 0
 	for _, s := range h.Samples(topic) {
 		p := partition{s.Topic, s.ID}
-		// A sample has the watermark of the leader in the sample before it.
+		// The sampler reads the high watermark from the leader of the previous sample, so that sample's epoch applies.
 		deposed := previous[p] < newest[p]
 		previous[p] = s.Epoch
 		newest[p] = max(newest[p], s.Epoch)

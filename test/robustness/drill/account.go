@@ -8,29 +8,30 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
-// account is what has happened since the cluster was last healthy.
-type account struct {
-	// reported is the last output of 'salvage report', and earlierReports are those of earlier recoveries.
+// incidentState holds what a drill has recorded since the cluster was last healthy.
+type incidentState struct {
+	// reported is the latest output of 'salvage report'. earlierReports holds the final reports of earlier recoveries.
 	reported       state.Report
 	earlierReports []state.Report
-	// elected are the partitions whose leaders the tool has chosen. It has no excuse for overlooking their losses.
+	// elected contains the partitions whose leaders observerctl has elected. It must report any loss in them.
 	elected map[Partition]bool
 	readers map[Partition]*externalReader
 	// damaged is set once a replica has lost records from its disk.
 	damaged bool
 }
 
-func newAccount() account {
-	return account{
+func newIncidentState() incidentState {
+	return incidentState{
 		elected: map[Partition]bool{},
 		readers: map[Partition]*externalReader{},
 	}
 }
 
-// beginAccount forgets the records that the first incident has cost, so that the second one is judged by itself.
-func (d *drill) beginAccount() {
-	d.previous = d.account
-	d.account = newAccount()
+// resetIncidentState prepares for a second incident. It forgets the records that were lost in the first incident, so
+// that the checks do not attribute their loss to the second.
+func (d *drill) resetIncidentState() {
+	d.previous = d.incidentState
+	d.incidentState = newIncidentState()
 
 	for _, p := range d.partitions {
 		readable := d.readable(p)
@@ -39,8 +40,9 @@ func (d *drill) beginAccount() {
 	}
 }
 
-// noticeElections adds the partitions that a completed failover or election has given a leader, and returns them.
-func (d *drill) noticeElections(s step, o outcome) []Partition {
+// recordElections finds the partitions that received a leader from a successful 'failover' command. It adds them to
+// d.elected and returns them.
+func (d *drill) recordElections(s step, o outcome) []Partition {
 	if !s.runs("failover") || o.code != exit.Done {
 		return nil
 	}
@@ -52,7 +54,7 @@ func (d *drill) noticeElections(s step, o outcome) []Partition {
 	return elected
 }
 
-// readable returns what a read_committed consumer gets at once, which is nothing without a leader.
+// readable returns the values that a read_committed consumer can read now, or none if the partition has no leader.
 func (d *drill) readable(p Partition) []string {
 	records, _, _ := d.cluster.ReadCommitted(p.Topic, p.Index)
 	return lo.Map(records, func(r fakekafka.Consumed, _ int) string { return r.Value })

@@ -74,7 +74,7 @@ type producer struct {
 }
 
 func (d *drill) startApplications() {
-	d.record("cluster", "groups and transactions")
+	d.recordEvent("cluster", "groups and transactions")
 	for _, topic := range []string{fakekafka.OffsetsTopic, fakekafka.TransactionsTopic} {
 		d.internal = append(d.internal, d.createAssigned(topic, d.layout.CoordinatorPartitions, d.full, d.observers)...)
 		d.cluster.SetTopicConfig(topic, "cleanup.policy", "compact")
@@ -245,7 +245,7 @@ func (d *drill) applyWarnings(o outcome) {
 		d.acceptPublished(t)
 	}
 	if d.payments != nil && slices.Contains(o.Stuck, d.payments.id) {
-		d.record("operator", "replaces a transactional ID")
+		d.recordEvent("operator", "replaces a transactional ID")
 		d.payments = d.newProducer(d.payments.id+"-2", fakekafka.Anywhere)
 	}
 }
@@ -257,7 +257,7 @@ func (d *drill) acceptPublished(published txn.Published) {
 		return
 	}
 
-	d.record("operator", "is told of published records")
+	d.recordEvent("operator", "is told of published records")
 	records, _, _ := d.cluster.ReadCommitted(published.Topic, published.Partition) // on an error, a later check fails
 	for _, r := range records {
 		if d.uncommitted[r.Value] && published.FirstOffset <= r.Offset && r.Offset < published.MarkerOffset {

@@ -1,3 +1,5 @@
+// This file lets drills run on real brokers. It injects faults into their processes, disks and network.
+
 package drill_test
 
 import (
@@ -56,7 +58,7 @@ func (r *realCluster) request(broker int32, req kmsg.Request) (resp kmsg.Respons
 	return resp
 }
 
-// live returns the running brokers that this process reaches, and that reach the controllers.
+// live returns the running brokers that are reachable from this process and connected to the controllers.
 func (r *realCluster) live() []int32 {
 	if r.cut&drill.CutControllers != 0 {
 		return lo.Without(r.cluster.LiveBrokers(), r.layout.Linked...)
@@ -179,7 +181,7 @@ func (r *realCluster) Start(ids ...int32) {
 	}
 }
 
-// Stop kills the nodes if a controlled shutdown would lack the quorum to finish.
+// Stop shuts the nodes down. It kills them instead if a controlled shutdown might not reach a controller quorum.
 func (r *realCluster) Stop(ids ...int32) {
 	if !r.hasQuorum(ids...) || r.cut != drill.CutNothing {
 		r.Kill(ids...)
@@ -197,8 +199,9 @@ func (r *realCluster) Suspend(broker int32) (resume func()) {
 	return func() { require.NoError(r.t, r.cluster.Node(broker).Resume()) }
 }
 
-// HoldBack cannot stop single fetchers. Instead, the broker restarts without what it should have missed.
-func (r *realCluster) HoldBack(broker int32, topics ...string) (release func()) {
+// HoldBack simulates lag, because the fetchers of a real broker cannot be paused. The returned function kills the
+// broker, truncates its logs to their earlier end offsets, and restarts it.
+func (r *realCluster) HoldBack(broker int32, topics ...string) (resume func()) {
 	ends := r.ends
 	return func() {
 		if len(topics) == 0 {
@@ -283,7 +286,7 @@ func (r *realCluster) LogEnd(topic string, partition, broker int32) int64 {
 	return r.ends[drill.Partition{Topic: topic, Index: partition}][broker]
 }
 
-// Records reads the segments in the partition's directory. Saved records and deleted replicas lie elsewhere.
+// Records reads the segments in the partition's directory, which excludes saved files and deleted replicas.
 func (r *realCluster) Records(topic string, partition, broker int32) []segment.Record {
 	return r.decode(r.glob(broker, fmt.Sprint(topic, "-", partition, "/*.log")))
 }
@@ -321,7 +324,7 @@ func (r *realCluster) ProduceAll(records map[drill.Partition]segment.Record) []d
 	if !r.hasQuorum() {
 		timeout = 500 * time.Millisecond // the ISRs cannot shrink, so waiting does not help
 	} else if r.cut != drill.CutNothing {
-		timeout = 2 * time.Second // they may wait for a replica that cannot fetch
+		timeout = 2 * time.Second // writes may wait for a replica that cannot fetch
 	}
 	return r.produce(records, timeout, r.leader)
 }
@@ -330,13 +333,14 @@ func (r *realCluster) ProduceAllAt(broker int32, records map[drill.Partition]seg
 	return r.produce(records, 500*time.Millisecond, func(drill.Partition) (int32, bool) { return broker, true })
 }
 
-// leader reports false unless the applications reach it.
+// leader returns the leader of p, and whether the applications can reach it.
 func (r *realCluster) leader(p drill.Partition) (int32, bool) {
 	id := r.partitions[p].Leader
 	return id, slices.Contains(r.live(), id)
 }
 
-// produce backdates the records, as if the operator arrived some minutes later.
+// produce writes each record to the broker that route selects. It backdates the timestamps, as if the operator arrived
+// some minutes after the writes.
 func (r *realCluster) produce(
 	records map[drill.Partition]segment.Record, timeout time.Duration, route func(drill.Partition) (int32, bool),
 ) (acknowledged []drill.Partition) {

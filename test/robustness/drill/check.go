@@ -6,8 +6,9 @@ import (
 	"github.com/samber/lo"
 )
 
-// Check is a kind of check. Most apply only if a command has made the matching promise, so a run must also show that
-// each has fired: otherwise a promise that is no longer made, or no longer recognized, would go unnoticed.
+// Check identifies one of the checks that a drill can perform. Most checks run only if observerctl has made a matching
+// claim, such as "no data loss". The drills therefore count how often each check runs. Otherwise, a change in
+// observerctl's output could disable a check without anyone noticing.
 type Check string
 
 // The checks.
@@ -50,15 +51,16 @@ var allChecks = []Check{
 	CheckResumption,
 }
 
-// FullRun is the number of drills from which on a run must fire every check.
+// FullRun is the number of drills that is large enough to require that every check runs at least once.
 const FullRun = 300
 
-// divergenceSeed is a seed with a foreign throttle, in which all full replicas return with empty disks.
-// The observer's records must return, whatever the timing.
+// divergenceSeed is the seed of a drill in which another tool has set a replication throttle, and all full replicas
+// restart with empty disks. This drill must recover the observer's records regardless of timing.
 const divergenceSeed = 1
 
-// RequiredChecks returns the checks that must fire in a run of count consecutive seeds. Below [FullRun], these are only
-// the ones that do not depend on the operator's choices, which on real brokers vary with the timing.
+// RequiredChecks returns the checks that must run at least once in count drills with consecutive seeds. For fewer than
+// [FullRun] drills, it omits the checks that depend on the operator's choices, because those vary with the timing on
+// real brokers.
 func RequiredChecks(firstSeed, count uint64) []Check {
 	if count >= FullRun {
 		return allChecks
@@ -70,7 +72,7 @@ func RequiredChecks(firstSeed, count uint64) []Check {
 	return required
 }
 
-// Verify returns an error that names those of the required checks that never fired.
+// Verify returns an error that lists the required checks that never ran, or nil if all of them ran.
 func (s Summary) Verify(required []Check) error {
 	unfired := lo.Filter(required, func(c Check, _ int) bool { return s[c.event()] == 0 })
 	if len(unfired) > 0 {
@@ -81,5 +83,5 @@ func (s Summary) Verify(required []Check) error {
 
 func (c Check) event() Event { return Event{Kind: "check", Name: string(c)} }
 
-// fire notes that a check is made.
-func (d *drill) fire(c Check) { d.events = append(d.events, c.event()) }
+// countCheck records that check c has run.
+func (d *drill) countCheck(c Check) { d.events = append(d.events, c.event()) }

@@ -7,7 +7,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 )
 
-// checkDistinct requires that no procedure has the same instruction twice.
+// checkDistinct returns an error if a procedure that observerctl recommends contains the same instruction twice.
 func checkDistinct(alternatives []procedure) error {
 	for _, p := range alternatives {
 		seen := map[string]bool{}
@@ -22,7 +22,8 @@ func checkDistinct(alternatives []procedure) error {
 	return nil
 }
 
-// checkSwitchover requires that a switchover which was killed has moved all of its topics in the end, or none.
+// checkSwitchover verifies that an interrupted switchover was not left half done. Once the cluster is healthy, either
+// all selected topics must have moved to the target site, or none.
 func (d *drill) checkSwitchover() error {
 	targets := d.killedSwitchover
 	d.killedSwitchover = nil
@@ -30,7 +31,7 @@ func (d *drill) checkSwitchover() error {
 		return nil
 	}
 
-	d.fire(CheckSwitchover)
+	d.countCheck(CheckSwitchover)
 	defaults := d.cluster.Defaults()
 	hasMoved := map[bool]Partition{}
 	for _, p := range slices.Concat(d.consumed, d.internal) {
@@ -41,12 +42,12 @@ func (d *drill) checkSwitchover() error {
 
 		for _, id := range d.cluster.Partition(p.Topic, p.Index).Replicas {
 			isAtTarget := slices.Contains(targets.Racks, d.layout.rackOf(id))
-			hasMoved[isAtTarget != d.listed(defaults, p.Topic, id)] = p
+			hasMoved[isAtTarget != d.isObserver(defaults, p.Topic, id)] = p
 		}
 	}
 
 	if len(hasMoved) > 1 {
-		return fmt.Errorf("%w: a killed switchover has left old roles on %s", ErrFalselyGreen, hasMoved[false])
+		return fmt.Errorf("%w: a killed switchover has left old roles on %s", ErrFalseHealthy, hasMoved[false])
 	}
 	return nil
 }

@@ -1,3 +1,5 @@
+// This file checks a recovery from the point of view of producers and consumers.
+
 package drill
 
 import (
@@ -11,17 +13,17 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
-// violate notes a failure that an application has seen. The operator stops at the end of the step.
+// violate records the first failure that an application observes. The drill ends after the current step.
 func (d *drill) violate(err error) { d.violation = cmp.Or(d.violation, err) }
 
-// writeBehindLink lets producers write to the brokers that have lost the controllers. None of them may acknowledge once
-// the partition has another leader.
+// writeBehindLink writes directly to the brokers that are cut off from the controllers. It records a violation if such
+// a broker acknowledges a write although a broker on the other side now leads the partition.
 func (d *drill) writeBehindLink() {
 	if d.cut&CutControllers == 0 {
 		return
 	}
 	for _, id := range d.running(lo.Intersect(brokers, d.layout.Linked)) {
-		d.fire(CheckOneLeader)
+		d.countCheck(CheckOneLeader)
 		records := d.newRecords(d.active[:min(len(d.active), 5)], "", "")
 		for _, p := range d.acknowledge(records, d.cluster.ProduceAllAt(id, records)) {
 			if leader := d.cluster.Partition(p.Topic, p.Index).Leader; leader >= 0 && !d.layout.isLinked(leader) {
@@ -40,7 +42,7 @@ func (d *drill) readAll(p Partition) ([]string, error) {
 	}
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("%w: %s cannot be read: %w", ErrFalselyGreen, p, err)
+		return nil, fmt.Errorf("%w: %s cannot be read: %w", ErrFalseHealthy, p, err)
 	case blocked:
 		return nil, fmt.Errorf("%w: on %s, after twice the transaction timeout", ErrBlocked, p)
 	}
@@ -56,8 +58,8 @@ func (d *drill) checkApplications() error {
 	if d.payments == nil {
 		return nil
 	}
-	d.fire(CheckTransactions)
-	d.fire(CheckGroups)
+	d.countCheck(CheckTransactions)
+	d.countCheck(CheckGroups)
 	d.commit(d.payments)
 	readable := recordSets{}
 	for _, p := range d.consumed {
@@ -81,7 +83,8 @@ func (d *drill) checkApplications() error {
 	return d.violation
 }
 
-// maxRestarts exceeds the number of epochs that a coordinator loses in any drill.
+// maxRestarts limits the restarts of the producer. Each restart bumps the producer epoch, so the limit must exceed the
+// number of epochs that a coordinator can lose in a drill.
 const maxRestarts = 20
 
 // checkProducer requires that transactions can be committed again.
@@ -96,12 +99,12 @@ func (d *drill) checkProducer() error {
 			return d.violation
 		}
 	}
-	return fmt.Errorf("%w: %s cannot commit after %d restarts", ErrFalselyGreen, d.payments.id, maxRestarts)
+	return fmt.Errorf("%w: %s cannot commit after %d restarts", ErrFalseHealthy, d.payments.id, maxRestarts)
 }
 
-// checkFailover verifies a completed failover of all topics, long before the old site is back.
+// checkFailover verifies that writes and applications work right after a failover of all topics.
 func (d *drill) checkFailover() error {
-	d.fire(CheckFailover)
+	d.countCheck(CheckFailover)
 	d.repaired = true
 	d.failedOver = d.layout.hasSites() && len(d.stranded) > 0 // otherwise, the site may have returned in time
 	protected := lo.Filter(d.partitions, func(p Partition, _ int) bool {
@@ -112,32 +115,34 @@ func (d *drill) checkFailover() error {
 	}
 	d.recreateTopic()
 
-	// The check ends all transactions, and those that stay open are a case of their own. A site that has returned during
-	// the failover may lead with empty disks, which only salvage repairs.
+	// Skip checkApplications in half of the drills, because it ends all transactions, and open transactions must be tested
+	// too. Also skip it if the old site returned during the failover: its brokers may then lead with empty disks until
+	// salvage has run.
 	if d.random.IntN(2) == 0 || len(d.stranded) == 0 {
 		return nil
 	}
 	return d.checkApplications()
 }
 
-// checkRestored requires that a recovery leaves nothing changed but the site that leads.
+// checkRestored verifies that the recovery has restored min.insync.replicas, and that the leaders are still in the new
+// site after a failover.
 func (d *drill) checkRestored() error {
 	for _, p := range slices.Concat(d.partitions, d.internal) {
 		if p.Index > 0 {
 			continue
 		}
 		if got := d.cluster.TopicConfigs(p.Topic)[minISRKey]; got != d.minISR[p.Topic] {
-			return fmt.Errorf("%w: %s of %s is %q instead of %q", ErrFalselyGreen, minISRKey, p.Topic, got, d.minISR[p.Topic])
+			return fmt.Errorf("%w: %s of %s is %q instead of %q", ErrFalseHealthy, minISRKey, p.Topic, got, d.minISR[p.Topic])
 		}
 	}
 	if !d.failedOver {
 		return nil
 	}
-	d.fire(CheckLeadershipStays)
+	d.countCheck(CheckLeadershipStays)
 	defaults := d.cluster.Defaults()
 	for _, p := range slices.Concat(d.consumed, d.internal) {
 		leader := d.cluster.Partition(p.Topic, p.Index).Leader
-		if d.layout.rackOf(leader) != d.layout.rackOf(d.observers[0]) || d.listed(defaults, p.Topic, leader) {
+		if d.layout.rackOf(leader) != d.layout.rackOf(d.observers[0]) || d.isObserver(defaults, p.Topic, leader) {
 			return fmt.Errorf("%w: the leadership of %s returns to the old site without a switchover", ErrBadAdvice, p)
 		}
 	}

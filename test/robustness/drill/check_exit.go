@@ -1,3 +1,6 @@
+// This file checks exit codes. A command that observerctl has recommended must succeed, unless a fault that the drill
+// has injected explains the failure.
+
 package drill
 
 import (
@@ -10,10 +13,10 @@ import (
 	"observer-patch/internal/cluster/advice"
 )
 
-// situation is what the drill knows about the cluster when a command starts. Nothing in it comes from the tool, and it
-// applies only to that command.
-type situation struct {
-	// named are the partitions that the command line lists. selected are the same, or all partitions if it lists none.
+// clusterState is the state of the cluster just before one command starts. The drill determines it independently of
+// observerctl's output.
+type clusterState struct {
+	// named holds the partitions on the command line. selected equals named, or holds all partitions if named is empty.
 	named, selected []Partition
 	leaderless      []Partition
 	// offline are the brokers that the drill has stopped or cut off.
@@ -22,9 +25,9 @@ type situation struct {
 	diverged map[Partition][]int32
 }
 
-func (d *drill) observe(args []string) situation {
+func (d *drill) observe(args []string) clusterState {
 	d.settle()
-	now := situation{
+	now := clusterState{
 		selected:   slices.Concat(d.partitions, d.internal),
 		leaderless: d.leaderless(),
 		offline:    lo.Reject(brokers, func(id int32, _ int) bool { return d.isOnline(id) }),
@@ -62,7 +65,7 @@ func (d *drill) divergedReplicas(p Partition) []int32 {
 	})
 }
 
-// isOnlyOn reports whether the brokers have all replicas of a partition.
+// isOnlyOn reports whether all replicas of p are on the given brokers.
 func (d *drill) isOnlyOn(p Partition, ids []int32) bool {
 	return lo.Every(ids, d.cluster.Partition(p.Topic, p.Index).Replicas)
 }
@@ -80,8 +83,8 @@ func (d *drill) checkExit(s step, o outcome) error {
 	return nil
 }
 
-// checkFailure accepts the exit code 1 only if the drill has disturbed the command, or if one of its faults still keeps
-// the command from finishing.
+// checkFailure accepts exit code 1 if the command reports the cluster's health, if the drill has disturbed the command,
+// or if an injected fault prevents the command from finishing.
 func (d *drill) checkFailure(s step, o outcome) error {
 	reportsHealth := s.runs("status", "lag")
 	if reportsHealth || o.isDisturbed || d.isObstructed(s, o.before) {
@@ -91,7 +94,7 @@ func (d *drill) checkFailure(s step, o outcome) error {
 }
 
 // isObstructed reports whether a command depends on something that the drill has made unavailable.
-func (d *drill) isObstructed(s step, before situation) bool {
+func (d *drill) isObstructed(s step, before clusterState) bool {
 	switch s.Kind {
 	case advice.Promote:
 		return slices.Contains(s.Targets.Brokers, d.stall.broker) || slices.ContainsFunc(before.selected, d.lacksReplicas)
@@ -107,7 +110,8 @@ func (d *drill) isObstructed(s step, before situation) bool {
 	return false
 }
 
-// mayRejectWrites is always true on real brokers, where only a write could tell.
+// mayRejectWrites reports whether a write to p could fail. On real brokers it always returns true, because finding out
+// would require a write.
 func (d *drill) mayRejectWrites(p Partition) bool {
 	model, simulated := d.cluster.(Model)
 	waitsForStalled := slices.Contains(d.cluster.Partition(p.Topic, p.Index).ISR, d.stall.broker)
@@ -125,7 +129,7 @@ func (d *drill) lacksReplicas(p Partition) bool {
 }
 
 // unusable returns the brokers whose replicas may be offline.
-func (d *drill) unusable(before situation) []int32 {
+func (d *drill) unusable(before clusterState) []int32 {
 	if d.stall.hasFailedLogDir {
 		return lo.Union(before.offline, []int32{d.stall.broker})
 	}
@@ -146,8 +150,8 @@ func (d *drill) checkRefusal(s step, o outcome) error {
 	return fmt.Errorf("%w: the command refuses", ErrBadAdvice)
 }
 
-// nothingElectable reports whether an election has leaderless partitions, and all their replicas are on the brokers.
-func (d *drill) nothingElectable(before situation, offline []int32) bool {
+// nothingElectable reports whether some selected partitions have no leader, and all their replicas are offline.
+func (d *drill) nothingElectable(before clusterState, offline []int32) bool {
 	leaderless := lo.Intersect(before.selected, before.leaderless)
 	return len(leaderless) > 0 && lo.EveryBy(leaderless, func(p Partition) bool { return d.isOnlyOn(p, offline) })
 }
@@ -166,8 +170,9 @@ func (d *drill) hasSoleCopy(p Partition) bool {
 	})
 }
 
-// checkSilence accepts that a command has failed without any output only if it had no broker to ask.
-func (d *drill) checkSilence(command string) error {
+// checkEmptyOutput is called when a command has failed without output. That is acceptable only if the controller quorum
+// is lost or no broker is online.
+func (d *drill) checkEmptyOutput(command string) error {
 	if d.hasQuorum() && slices.ContainsFunc(brokers, d.isOnline) {
 		return fmt.Errorf("%w: %s prints nothing, although brokers are online", ErrBadAdvice, command)
 	}

@@ -1,3 +1,6 @@
+// These tests inject faults into a simulated cluster, and pass made-up command results to the drill's checks. The
+// checks must accept a failed command only if a fault that is still active explains the failure.
+
 package drill
 
 import (
@@ -39,7 +42,7 @@ func TestExitCodeNeedsACurrentFault(t *testing.T) {
 		d.stop(observer)
 		d.start(observer)
 	}
-	lift := func(d *drill) { d.liftThrottles([]string{orders}) }
+	unthrottle := func(d *drill) { d.removeThrottles([]string{orders}) }
 	killFull := func(d *drill) { d.kill(fullBrokers...) }
 	killAll := func(d *drill) { d.kill(brokers...) }
 	emptyFull := func(d *drill) {
@@ -62,7 +65,7 @@ func TestExitCodeNeedsACurrentFault(t *testing.T) {
 		{"too few replicas are left", history{killFull}, promoteObserver, exit.Failed, true},
 		{"a restart has ended the stall", history{pause, restart}, promoteObserver, exit.Failed, false},
 		{"a throttle outlasts a restart", history{pause, throttle, restart}, promoteObserver, exit.Failed, true},
-		{"the throttle is lifted", history{pause, throttle, lift}, promoteObserver, exit.Failed, false},
+		{"the throttle is lifted", history{pause, throttle, unthrottle}, promoteObserver, exit.Failed, false},
 		{"failover to a stalled observer", history{pause, killFull}, failover, exit.Failed, true},
 		{"failover after a stall has ended", history{pause, restart, killFull}, failover, exit.Failed, false},
 		{"writes work despite the stall", history{pause}, failover, exit.Failed, false},
@@ -83,7 +86,7 @@ func TestExitCodeNeedsACurrentFault(t *testing.T) {
 				event(d)
 			}
 
-			// The reasons that the tool gives must make no difference.
+			// The check must ignore the reasons that observerctl itself gives for the failure.
 			o := outcome{
 				Elections: make([]operate.Election, 1),
 				Problems:  make([]recovery.Problem, 1),
@@ -120,8 +123,8 @@ func TestUnreportedElectionIsNoticed(t *testing.T) {
 	s := newStep(advice.Failover, advice.Targets{Racks: []string{west}})
 	d.kill(d.full...)
 	o := outcome{before: d.observe(s.Args)}
-	assert.Empty(t, d.noticeElections(s, o))
+	assert.Empty(t, d.recordElections(s, o))
 
 	electWest(d, east)
-	assert.Subset(t, d.noticeElections(s, o), d.partitions)
+	assert.Subset(t, d.recordElections(s, o), d.partitions)
 }

@@ -1,3 +1,6 @@
+// This file checks 'salvage report', 'salvage show' and 'salvage copy'. An export is the directory to which salvage
+// writes the records that the leaders have lost.
+
 package drill
 
 import (
@@ -36,7 +39,7 @@ func (r shownRecord) isCommitted() bool { return r.Transaction == "" || r.Transa
 func (d *drill) checkReport(ctx context.Context) error {
 	output := d.run(ctx, []string{"salvage", "report", "-o", "json"})
 	if output.Stdout == "" && output.Code != exit.Done {
-		return d.checkSilence("salvage report")
+		return d.checkEmptyOutput("salvage report")
 	}
 
 	var latest state.Report
@@ -44,7 +47,7 @@ func (d *drill) checkReport(ctx context.Context) error {
 		return fmt.Errorf("%w: it prints no report: %w", ErrBadAdvice, err)
 	}
 
-	// A broker that returns late can open another recovery. The operator keeps the final report of the earlier one.
+	// A broker that returns late can start another recovery, so keep the final report of the previous recovery.
 	if d.reported.Phase == state.Finished && !reflect.DeepEqual(d.reported, latest) {
 		d.earlierReports = append(d.earlierReports, d.reported)
 	}
@@ -82,7 +85,7 @@ func (d *drill) checkExports(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		d.fire(CheckCounts)
+		d.countCheck(CheckCounts)
 		if err := cmp.Or(checkCounts(latest[dir], shown), d.checkShown(dir, shown)); err != nil {
 			return err
 		}
@@ -107,7 +110,7 @@ func (d *drill) show(ctx context.Context, dir string) (shown []shownRecord, err 
 	return shown, nil
 }
 
-// checkCounts requires that the report's numbers and offsets are those of the printed records.
+// checkCounts verifies that the counts and offsets in the report match the records that 'salvage show' printed.
 func checkCounts(reported state.ExportSummary, shown []shownRecord) error {
 	var printed []export.Summary
 	for _, records := range lo.PartitionBy(shown, shownRecord.partition) {
@@ -162,8 +165,8 @@ func (d *drill) checkShown(dir string, shown []shownRecord) error {
 	return nil
 }
 
-// checkReadable requires that each survivor is readable in its topic, or among the exported records. If its commit
-// marker has survived too, the export must show it as committed.
+// checkReadable verifies that each acknowledged record that survived the incident is either readable in its topic or
+// exported. If the record's commit marker also survived, the export must show the record as committed.
 func (d *drill) checkReadable(exported ...shownRecord) error {
 	usable := recordSets{}
 	for _, r := range exported {
@@ -180,7 +183,7 @@ func (d *drill) checkReadable(exported ...shownRecord) error {
 
 		lost := lo.Without(d.survivors[p], values...)
 		if len(lost) > 0 {
-			d.fire(CheckShown)
+			d.countCheck(CheckShown)
 		}
 		if absent := lo.Without(lost, usable[p]...); len(absent) > 0 {
 			return fmt.Errorf("%w: %d of %s, such as %.20q", ErrUnreadable, len(absent), p, absent[0])
@@ -213,7 +216,7 @@ func (d *drill) copyBack(ctx context.Context) error {
 
 // checkCopy requires that a copy appends exactly the committed records of one topic, in their order.
 func (d *drill) checkCopy(ctx context.Context, dir string, records []shownRecord) error {
-	d.fire(CheckCopied)
+	d.countCheck(CheckCopied)
 	topic := records[0].Topic
 	want := recordSets{}
 	for _, p := range d.partitionsOf(topic) {

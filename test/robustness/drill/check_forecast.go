@@ -1,3 +1,6 @@
+// This file checks forecasts. A forecast is the effect that observerctl predicts for a recommended step, such as
+// "writes resume on 3 partitions" or "no data loss".
+
 package drill
 
 import (
@@ -13,16 +16,17 @@ import (
 	"observer-patch/internal/cluster/status"
 )
 
-// expect measures what the forecast of a step refers to, and returns the check to run after the step.
+// expect records the state of the cluster before step s. It returns a function that verifies the step's forecast after
+// the step has run.
 func (d *drill) expect(s advice.Step) (verify func(outcome) error) {
 	d.settle()
 	forecast := s.Forecast
 	if d.startsStranded(s) {
-		forecast = advice.Forecast{} // the step can only be done in part
+		forecast = advice.Forecast{} // some of the nodes cannot be started, so the forecast does not apply
 	}
 	var checks []func() error
 	if promised := forecast.WritesResume; promised > 0 {
-		checks = append(checks, d.expectGain(CheckWritesResume, promised-d.countUnjudged(), d.countWritable))
+		checks = append(checks, d.expectGain(CheckWritesResume, promised-d.countUnchecked(), d.countWritable))
 	}
 	if promised := forecast.LeadersReturn.Count; promised > 0 {
 		checks = append(checks, d.expectGain(CheckLeadersReturn, promised, d.countLed))
@@ -53,7 +57,7 @@ func (d *drill) expect(s advice.Step) (verify func(outcome) error) {
 func (d *drill) expectGain(check Check, promised int, count func() int) func() error {
 	before := count()
 	return func() error {
-		d.fire(check)
+		d.countCheck(check)
 		if after := count(); after-before < promised {
 			return fmt.Errorf("%d partitions before, %d after", before, after)
 		}
@@ -61,7 +65,8 @@ func (d *drill) expectGain(check Check, promised int, count func() int) func() e
 	}
 }
 
-// countWritable writes to every partition. Clients cannot write to internal partitions, so only the model counts those.
+// countWritable writes to every partition and returns how many accepted the write. Clients cannot write to internal
+// partitions, so those are counted only on a simulated cluster.
 func (d *drill) countWritable() int {
 	count := len(d.write(d.partitions, 1))
 	if model, simulated := d.cluster.(Model); simulated {
@@ -72,8 +77,8 @@ func (d *drill) countWritable() int {
 	return count
 }
 
-// countUnjudged returns the number of partitions that countWritable leaves out.
-func (d *drill) countUnjudged() int {
+// countUnchecked returns the number of partitions that countWritable leaves out.
+func (d *drill) countUnchecked() int {
 	if d.isSimulated() {
 		return 0
 	}
@@ -88,11 +93,12 @@ func (d *drill) leaderless() []Partition {
 	})
 }
 
-// expectNoLoss is stricter than checkRecords: it also counts records that were written off.
+// expectNoLoss returns a check that a step keeps every acknowledged record that is now in a log. Unlike checkRecords,
+// it includes the records that the operator has agreed to discard with --write-off.
 func (d *drill) expectNoLoss() func() error {
 	before := d.heldBy(d.acknowledged, brokers, d.cluster.Records)
 	return func() error {
-		d.fire(CheckLossless)
+		d.countCheck(CheckLossless)
 		return d.requireKept(before)
 	}
 }
@@ -101,7 +107,7 @@ func (d *drill) expectNoLoss() func() error {
 func (d *drill) expectCleanElections() func() error {
 	before := d.leaderless()
 	return func() error {
-		d.fire(CheckIntactDisks)
+		d.countCheck(CheckIntactDisks)
 		for _, p := range lo.Without(before, d.leaderless()...) {
 			if err := d.requireOnLeader(p, lo.Without(d.acknowledged[p], d.lostEarlier[p]...)); err != nil {
 				return err
@@ -117,7 +123,7 @@ func (d *drill) checkElections(elections []operate.Election) error {
 		if !e.Safe || d.damaged {
 			continue
 		}
-		d.fire(CheckElection)
+		d.countCheck(CheckElection)
 		p := Partition{Topic: e.Topic, Index: e.Partition}
 		if err := d.requireOnLeader(p, lo.Without(d.acknowledged[p], d.lostEarlier[p]...)); err != nil {
 			return err
@@ -142,24 +148,25 @@ func (d *drill) checkAvailability(r *status.Report) error {
 	if !d.traffic {
 		return nil
 	}
-	d.fire(CheckWritable)
-	unjudged := d.countUnjudged() + lo.CountBy(d.partitions, d.hidesStall)
+	d.countCheck(CheckWritable)
+	unchecked := d.countUnchecked() + lo.CountBy(d.partitions, d.hidesStall)
 	writable := d.countWritable()
 
-	// Status may leave a partition open only if a fault hides its state. A write that hangs can succeed once the leader
-	// has dropped the stalled replica from the ISR.
+	// Status may report a partition as uncertain only if a fault hides its state. A write that hangs can succeed once the
+	// leader has removed the stalled replica from the ISR.
 	atMost := r.Writable
 	if !d.isSimulated() || !d.hasQuorum() || d.cut != CutNothing || d.stall.broker != 0 {
 		atMost += r.Uncertain() + r.Hanging
 	}
-	if writable+unjudged < r.Writable || writable > atMost {
+	if writable+unchecked < r.Writable || writable > atMost {
 		return fmt.Errorf("%w: status reports %d writable partitions, but %d are", ErrWrongForecast, r.Writable, writable)
 	}
 	return nil
 }
 
-// hidesStall reports whether the stalled observer is in the ISR of an idle partition, and did not yet say so when
-// status began. No broker knows of the stall for replica.lag.time.max.ms, which restarts with each leader epoch.
+// hidesStall reports whether status could not have detected that a stalled observer blocks writes to p. This happens if
+// p is idle and the observer is in its ISR: brokers notice the stall only after replica.lag.time.max.ms, and that timer
+// restarts with each leader epoch.
 func (d *drill) hidesStall(p Partition) bool {
 	if d.stall.broker == 0 || slices.Contains(d.active, p) {
 		return false
@@ -172,7 +179,7 @@ func (d *drill) hidesStall(p Partition) bool {
 
 // checkRackLoss takes a rack down, and requires that writes survive it.
 func (d *drill) checkRackLoss() error {
-	d.fire(CheckRackLoss)
+	d.countCheck(CheckRackLoss)
 	rack := d.layout.rackOf(pick(d, d.full...))
 	d.kill(lo.Filter(brokers, func(id int32, _ int) bool { return d.layout.rackOf(id) == rack })...)
 	if failed := lo.Without(d.partitions, d.write(d.partitions, 1)...); len(failed) > 0 {

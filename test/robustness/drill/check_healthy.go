@@ -10,31 +10,32 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
-// checkHealthy verifies an exit code of 0: every partition accepts a write and has observers, which then hold the same
-// acknowledged records as the leader; the applications have missed nothing; all replicas agree.
+// checkHealthy verifies that the cluster is really healthy after 'observerctl status' has exited with 0. Every
+// partition must accept a write, and must have observers with the same acknowledged records as the leader. The
+// applications must not have missed any record, and all replicas must be equal.
 func (d *drill) checkHealthy() error {
-	d.fire(CheckHealthy)
+	d.countCheck(CheckHealthy)
 	if failed := lo.Without(d.partitions, d.write(d.partitions, 1)...); len(failed) > 0 {
-		return fmt.Errorf("%w: %s rejects writes", ErrFalselyGreen, failed[0])
+		return fmt.Errorf("%w: %s rejects writes", ErrFalseHealthy, failed[0])
 	}
 	d.settle()
 	defaults := d.cluster.Defaults()
 	for _, p := range d.partitions {
 		state := d.cluster.Partition(p.Topic, p.Index)
 		observers := slices.DeleteFunc(slices.Clone(state.Replicas), func(id int32) bool {
-			return !d.listed(defaults, p.Topic, id)
+			return !d.isObserver(defaults, p.Topic, id)
 		})
 		if len(observers) == 0 {
-			return fmt.Errorf("%w: %s has no observer", ErrFalselyGreen, p)
+			return fmt.Errorf("%w: %s has no observer", ErrFalseHealthy, p)
 		}
 		for _, id := range observers {
 			if !slices.Equal(d.missingFrom(p, d.acknowledged[p], id), d.missingFrom(p, d.acknowledged[p], state.Leader)) {
-				return fmt.Errorf("%w: observer %d of %s differs from leader %d", ErrFalselyGreen, id, p, state.Leader)
+				return fmt.Errorf("%w: observer %d of %s differs from leader %d", ErrFalseHealthy, id, p, state.Leader)
 			}
 		}
 	}
 	if d.lostByLeaders {
-		d.fire(CheckReturned)
+		d.countCheck(CheckReturned)
 	}
 	checks := []func() error{
 		d.checkRecords, d.checkApplications, d.checkReplicas, d.checkProducer, d.checkRestored, d.checkThrottles,
@@ -55,7 +56,7 @@ func (d *drill) checkReplicas() error {
 		return nil
 	}
 
-	d.fire(CheckReplicas)
+	d.countCheck(CheckReplicas)
 	d.cluster.Settle()
 	for _, p := range slices.Concat(d.partitions, d.internal) {
 		isCompacted := strings.Contains(d.cluster.TopicConfigs(p.Topic)["cleanup.policy"], "compact")
@@ -72,15 +73,15 @@ func (d *drill) checkReplicas() error {
 		onLeader := read(state.Leader)
 		for _, id := range state.Replicas {
 			if !slices.Equal(read(id), onLeader) {
-				return fmt.Errorf("%w: replica %d of %s differs from leader %d", ErrFalselyGreen, id, p, state.Leader)
+				return fmt.Errorf("%w: replica %d of %s differs from leader %d", ErrFalseHealthy, id, p, state.Leader)
 			}
 		}
 	}
 	return nil
 }
 
-// listed reports whether the configuration names a broker as an observer of the topic.
-func (d *drill) listed(defaults map[string]string, topic string, id int32) bool {
+// isObserver reports whether the cluster defaults put broker id on the topic's observer list.
+func (d *drill) isObserver(defaults map[string]string, topic string, id int32) bool {
 	for _, scope := range []string{"observer.topic." + topic + ".", "observer."} {
 		ids, hasIDs := defaults[scope+"broker.ids"]
 		racks, hasRacks := defaults[scope+"racks"]
@@ -93,10 +94,10 @@ func (d *drill) listed(defaults map[string]string, topic string, id int32) bool 
 	return false
 }
 
-// checkThrottles requires that the entries of other tools are still there.
+// checkThrottles verifies that observerctl has preserved the replication throttles that other tools had set.
 func (d *drill) checkThrottles() error {
 	for topic, want := range d.foreignThrottles {
-		d.fire(CheckForeignThrottle)
+		d.countCheck(CheckForeignThrottle)
 		if got := d.cluster.TopicConfigs(topic)[throttledReplicas]; !strings.HasPrefix(got, want) {
 			return fmt.Errorf("%w: it changed the foreign throttle of %s from %q to %q", ErrBadAdvice, topic, want, got)
 		}

@@ -1,3 +1,6 @@
+// After a data loss, new records reuse the offsets of lost records. This file checks the offsets at which observerctl
+// tells consumers to resume, so that they do not skip the new records.
+
 package drill
 
 import (
@@ -6,13 +9,15 @@ import (
 	"slices"
 )
 
-// externalReader stores its own offset in one partition, so the tool cannot rewind it. It reads up to each fault.
+// externalReader is a consumer of one partition that stores its offset outside Kafka, so observerctl cannot rewind it.
+// It reads to the end of the log before each fault.
 type externalReader struct {
 	position int64
 	seen     map[string]bool
 }
 
-// readExternally lets the readers catch up. It needs the model, where a leader that is out of reach costs no timeout.
+// readExternally lets the external readers catch up. It does nothing on real brokers, where each unreachable leader
+// would cause a timeout.
 func (d *drill) readExternally() {
 	if !d.isSimulated() {
 		return
@@ -36,8 +41,8 @@ func (d *drill) readExternally() {
 	}
 }
 
-// checkElectedOffsets verifies the offsets that a completed failover or election gives to external readers.
-// Giving none for an elected partition claims that it reuses no offset.
+// checkElectedOffsets verifies the resume offsets that a successful failover has printed. If the output omits an
+// elected partition, its reader must be able to continue without rewinding.
 func (d *drill) checkElectedOffsets(elected []Partition, o outcome) error {
 	offsets := map[Partition]int64{}
 	for _, p := range elected {
@@ -49,7 +54,7 @@ func (d *drill) checkElectedOffsets(elected []Partition, o outcome) error {
 	return d.checkResumption("the election", offsets)
 }
 
-// checkReportedOffsets does the same for the report. Leaving an elected partition out claims that it reuses no offset.
+// checkReportedOffsets is like checkElectedOffsets, for the offsets in 'salvage report'.
 func (d *drill) checkReportedOffsets() error {
 	offsets := map[Partition]int64{}
 	for p := range d.elected {
@@ -69,7 +74,7 @@ func (d *drill) checkReportedOffsets() error {
 	return d.checkResumption("the report", offsets)
 }
 
-// checkResumption requires that readers who go back to the offsets skip neither a present record nor a future one.
+// checkResumption verifies that a reader that rewinds to the given offset skips no existing or future record.
 func (d *drill) checkResumption(source string, offsets map[Partition]int64) error {
 	for _, p := range d.partitions {
 		offset, isClaimed := offsets[p]
@@ -78,7 +83,7 @@ func (d *drill) checkResumption(source string, offsets map[Partition]int64) erro
 			continue
 		}
 		if offset < reader.position {
-			d.fire(CheckResumption)
+			d.countCheck(CheckResumption)
 		}
 
 		offset = min(offset, reader.position)

@@ -1,3 +1,6 @@
+// This file checks that a recovery keeps all survivors. A survivor is an acknowledged record that is still on some
+// broker's disk after the incident, either in a log or in a file that the broker saved before truncating its log.
+
 package drill
 
 import (
@@ -27,17 +30,19 @@ func (d *drill) findSurvivors() {
 	d.settle()
 	d.survivors = d.heldBy(d.acknowledged, brokers, d.onDisk)
 	d.hasMarker = d.findMarkers(brokers)
-	d.noticeLoss()
+	d.recordLeaderLoss()
 }
 
-// writeOff gives up the survivors that are in no log of a broker that the operator can ask.
+// writeOff applies the effect of 'salvage --write-off' to d.survivors. Only the records in the logs of running,
+// reachable brokers must still be kept.
 func (d *drill) writeOff() {
 	remaining := d.running(d.inReach(brokers))
 	d.survivors = d.heldBy(d.survivors, remaining, d.cluster.Records)
 	d.hasMarker = d.findMarkers(remaining)
 }
 
-// heldBy returns the records that any of the brokers has. One of a transaction counts only with the decision to commit.
+// heldBy returns the records that are stored on at least one of the brokers. A transactional record is included only if
+// the brokers also store the coordinator's decision to commit it.
 func (d *drill) heldBy(records recordSets, ids []int32, read reader) recordSets {
 	decided := lo.Keyify(d.transactionLog(ids, read))
 	held := recordSets{}
@@ -75,18 +80,20 @@ func valuesOf(records []segment.Record) []string {
 // checkRecords requires every survivor in the log of a replica, in a saved file or in an export.
 func (d *drill) checkRecords() error {
 	d.settle()
-	d.fire(CheckSurvivors)
-	d.noticeLoss()
+	d.countCheck(CheckSurvivors)
+	d.recordLeaderLoss()
 	if err := d.requireKept(d.survivors); err != nil {
 		return fmt.Errorf("%w: %w", ErrRecordsLost, err)
 	}
 	return nil
 }
 
-// expectLogsKept returns a check that a step does not leave all replicas of a partition empty. An export is no
-// substitute for a log that could have been elected. After a failover, the operator has chosen the empty log.
+// expectLogsKept returns a check that step s does not empty all replicas of a partition. Exporting the records first is
+// not enough, because the replica that held them could have been elected instead. Partitions that were failed over are
+// exempt, because the operator chose the empty replica.
 func (d *drill) expectLogsKept(s step) (verify func() error) {
-	// An election needs the full replicas stopped, which the quorum of combined nodes does not survive.
+	// Electing the observer requires stopping the full replicas. If they are also the controllers, that would lose the
+	// quorum, so emptying the observer is acceptable.
 	if s.Forecast.Effect == advice.EmptiesObservers && d.layout.hasCombinedNodes() {
 		return func() error { return nil }
 	}
@@ -96,7 +103,8 @@ func (d *drill) expectLogsKept(s step) (verify func() error) {
 	}
 	filled := slices.DeleteFunc(slices.Clone(d.partitions), isEmpty)
 
-	// Without a quorum or an observer, nothing can stop an empty leader. The step says to copy the logs first.
+	// If the quorum is down and a partition has no observer, nothing can prevent the election of an empty replica. The
+	// step therefore tells the operator to copy the logs first.
 	if s.Forecast.Condition == advice.AfterCopyingLogs {
 		filled = slices.DeleteFunc(filled, func(p Partition) bool {
 			return lo.Every(d.full, d.cluster.Partition(p.Topic, p.Index).Replicas)
@@ -113,8 +121,9 @@ func (d *drill) expectLogsKept(s step) (verify func() error) {
 	}
 }
 
-// noticeLoss notes whether a leader lacks survivors, so that [CheckReturned] counts only real recoveries.
-func (d *drill) noticeLoss() {
+// recordLeaderLoss records whether any leader lacks survivors, so that [CheckReturned] is counted only in drills that
+// had records to recover.
+func (d *drill) recordLeaderLoss() {
 	d.lostByLeaders = d.lostByLeaders || slices.ContainsFunc(d.partitions, func(p Partition) bool {
 		leader := d.cluster.Partition(p.Topic, p.Index).Leader
 		return leader >= 0 && len(d.missingFrom(p, d.survivors[p], leader)) > 0
@@ -137,10 +146,10 @@ func (d *drill) requireKept(records recordSets) (err error) {
 		}
 		unexported := lo.Reject(absent, func(value string, _ int) bool { return exported[value] })
 		if len(unexported) < len(absent) {
-			d.fire(CheckExportedOnly)
+			d.countCheck(CheckExportedOnly)
 		}
 		if len(unexported) > 0 {
-			d.fire(CheckSavedOnly)
+			d.countCheck(CheckSavedOnly)
 		}
 		if gone := missing(p, unexported, brokers, d.cluster.SavedRecords); len(gone) > 0 {
 			affected = append(affected, p)
@@ -173,7 +182,8 @@ func readExports(dir string) (map[string]bool, error) {
 	})
 }
 
-// findMarkers returns the values whose commit marker is on the disk of one of the brokers. It needs the model.
+// findMarkers returns the values whose commit marker is on the disk of one of the brokers. On real brokers, the result
+// is always empty.
 func (d *drill) findMarkers(ids []int32) map[string]bool {
 	found := map[string]bool{}
 	model, simulated := d.cluster.(Model)

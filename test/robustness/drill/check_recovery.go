@@ -9,7 +9,8 @@ import (
 	"observer-patch/internal/cluster/recovery/state"
 )
 
-// checkUnfinished requires that status offers no alternative to finishing a failover, whose roles are half changed.
+// checkUnfinished verifies the advice of 'observerctl status' after an interrupted failover. The roles of the brokers
+// are only partly changed then, so every recommended procedure must run 'failover' again.
 func (d *drill) checkUnfinished(r *report) error {
 	isUnfinished := d.killedFailover || lo.FromPtr(r.Recovery).Phase == state.Electing
 	d.killedFailover = false
@@ -17,7 +18,7 @@ func (d *drill) checkUnfinished(r *report) error {
 		return nil
 	}
 
-	d.fire(CheckUnfinished)
+	d.countCheck(CheckUnfinished)
 	for _, p := range r.Advice {
 		if !slices.ContainsFunc(p.Steps, func(s step) bool { return s.runs("failover") }) {
 			return fmt.Errorf("%w: a failover is unfinished, but status offers %v", ErrBadAdvice, p.Steps)
@@ -26,7 +27,7 @@ func (d *drill) checkUnfinished(r *report) error {
 	return nil
 }
 
-// checkHolders requires that status names the offline brokers that alone have records.
+// checkHolders verifies that status lists the offline brokers that hold the only copies of acknowledged records.
 func (d *drill) checkHolders(r *report) error {
 	holders := lo.FromPtr(r.Recovery).Holders
 	known := slices.Concat(d.running(d.inReach(brokers)), holders)

@@ -20,11 +20,12 @@ import (
 	"observer-patch/test/robustness/drill"
 )
 
-// The applications of real drills act only when the drill tells them to, so that a seed remains one scenario. A library
-// would fetch and rejoin in the background; e2e/operate has a failover with the Java client.
+// This file implements the consumers and producers for drills on real brokers. They send requests only when the drill
+// calls them, so that a seed is reproducible. An ordinary consumer would fetch and rejoin its group in the background.
+// test/e2e/operate covers a failover with the Java client.
 
 const (
-	// clientTimeout ends a call that a partition without a leader or a full ISR would block.
+	// clientTimeout limits a call that blocks because a partition has no leader or too few in-sync replicas.
 	clientTimeout = 5 * time.Second
 	// sessionTimeout outlasts a drill, because a member sends heartbeats only when it polls.
 	sessionTimeout = 30 * time.Minute
@@ -45,12 +46,12 @@ func (r *realCluster) newClientOf(brokers []int32, opts ...kgo.Opt) *kgo.Client 
 	return client
 }
 
-// withClient uses fresh connections, and the versions of the protocol that name topics.
+// withClient calls use with a new client, whose protocol versions identify topics by name instead of by ID.
 func (r *realCluster) withClient(use func(context.Context, *kgo.Client) error) error {
 	ctx, cancel := context.WithTimeout(r.t.Context(), clientTimeout)
 	defer cancel()
 
-	// A client that bootstraps from stopped brokers can give up before it has tried a running one.
+	// A client that bootstraps from stopped brokers can fail before it has tried a running broker.
 	isRunning := func(id int32, _ int) bool { return r.cluster.Node(id).Running() }
 	running := lo.Filter(lo.Without(r.cluster.BrokerIDs(), r.layout.Linked...), isRunning)
 	if len(running) == 0 {
@@ -62,7 +63,8 @@ func (r *realCluster) withClient(use func(context.Context, *kgo.Client) error) e
 	return use(ctx, client)
 }
 
-// coordinatorsReachable avoids calls that could only time out.
+// coordinatorsReachable reports whether any partition of an internal topic has a reachable leader. Callers use it to
+// avoid requests that could only time out.
 func (r *realCluster) coordinatorsReachable(topic string) bool {
 	return slices.ContainsFunc(lo.RangeFrom(0, r.layout.CoordinatorPartitions), func(i int) bool {
 		_, found := r.leader(drill.Partition{Topic: topic, Index: int32(i)})
@@ -267,7 +269,7 @@ func (c *realConsumer) join(ctx context.Context, client *kgo.Client) error {
 	req := kmsg.JoinGroupRequest{
 		Group:                  c.spec.Group,
 		SessionTimeoutMillis:   int32(sessionTimeout.Milliseconds()),
-		RebalanceTimeoutMillis: 200, // for the members that the coordinator remembers from an older log
+		RebalanceTimeoutMillis: 200, // limits the wait for stale members that the coordinator has loaded
 		ProtocolType:           "consumer",
 		Protocols: []kmsg.JoinGroupRequestProtocol{
 			{Name: "range", Metadata: (&kmsg.ConsumerMemberMetadata{Topics: c.spec.Topics}).AppendTo(nil)},
@@ -345,14 +347,14 @@ func (c *realConsumer) Commit() error {
 
 func (c *realConsumer) Close() {
 	req := kmsg.LeaveGroupRequest{Group: c.spec.Group, Members: []kmsg.LeaveGroupRequestMember{{MemberID: c.member}}}
-	_ = c.withCoordinator(func(ctx context.Context, client *kgo.Client) error { // a client does not insist
+	_ = c.withCoordinator(func(ctx context.Context, client *kgo.Client) error { // leaving is best effort
 		_, err := req.RequestWith(ctx, client)
 		return err
 	})
 	c.positions = nil
 }
 
-// realProducer is franz-go's, which is replaced after any error.
+// realProducer wraps a transactional franz-go client, and replaces the client after any error.
 type realProducer struct {
 	*realCluster
 	spec   fakekafka.ProducerSpec
@@ -374,7 +376,7 @@ func (p *realProducer) close() {
 	p.open = false
 }
 
-// call bounds an operation by closing the client, because a transactional one does not give up on a record.
+// call runs an operation and closes the client on a timeout, because a transactional client retries indefinitely.
 func (p *realProducer) call(operation func(context.Context, *kgo.Client) error) error {
 	if !p.coordinatorsReachable(fakekafka.TransactionsTopic) {
 		p.close()

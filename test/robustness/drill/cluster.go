@@ -7,7 +7,7 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
-// Partition names a partition.
+// Partition identifies a topic partition.
 type Partition struct {
 	Topic string
 	Index int32
@@ -15,24 +15,25 @@ type Partition struct {
 
 func (p Partition) String() string { return fmt.Sprintf("%s-%d", p.Topic, p.Index) }
 
-// argument returns the partition as a command line selects it.
+// argument formats the partition as an argument of observerctl.
 func (p Partition) argument() string { return fmt.Sprintf("%s:%d", p.Topic, p.Index) }
 
-// Cut is a set of the kinds of connections between [Layout.Linked] and everything else.
+// Cut describes a network partition. It is a bit set of the kinds of connections that are blocked between the nodes in
+// [Layout.Linked] and the rest of the cluster.
 type Cut int
 
 // The kinds of connections.
 const (
 	CutInbound     Cut = 1 << iota // to the linked brokers
-	CutOutbound                    // from them to the other brokers
+	CutOutbound                    // from the linked brokers to the other brokers
 	CutControllers                 // to controllers, in either direction
 
 	CutNothing Cut = 0
 	CutAll         = CutInbound | CutOutbound | CutControllers
 )
 
-// Cluster is what a drill runs on: [Model], or real brokers. Methods without a comment are those of
-// [fakekafka.Cluster]. An implementation that cannot perform an operation ends the test.
+// Cluster is the cluster on which a drill runs, either a simulated [Model] or real brokers. Methods without a comment
+// are documented on [fakekafka.Cluster]. An implementation fails the test if it cannot perform an operation.
 type Cluster interface {
 	CreateAssigned(topic string, assignments ...[]int32)
 	Reassign(topic string, partition int32, replicas ...int32) error
@@ -61,9 +62,10 @@ type Cluster interface {
 
 	// ProduceAll writes one record per partition with acks=all, and returns the partitions that acknowledged theirs.
 	ProduceAll(records map[Partition]segment.Record) []Partition
-	// ProduceAllAt is ProduceAll from a broker's own host, to that broker only.
+	// ProduceAllAt is like ProduceAll, but writes only to the given broker, from that broker's own host.
 	ProduceAllAt(broker int32, records map[Partition]segment.Record) []Partition
-	// Consumer and Producer return applications. They are not behind the link, unless the spec names such a broker.
+	// Consumer and Producer create clients. A client is on the operator's side of a [Cut], unless spec.Near is a broker on
+	// the other side.
 	Consumer(spec fakekafka.ConsumerSpec) Consumer
 	Producer(spec fakekafka.ProducerSpec) Producer
 
@@ -71,13 +73,13 @@ type Cluster interface {
 	SetCut(cut Cut)
 	// Suspend keeps a broker from fetching for less than a session timeout.
 	Suspend(broker int32) (resume func())
-	// HoldBack makes a broker miss what is written to the topics. Release must follow the loss of their leaders.
-	HoldBack(broker int32, topics ...string) (release func())
-	// Visit puts the operator on the host of a broker.
+	// HoldBack stops a broker from replicating the topics. Call resume only after their leaders have been lost.
+	HoldBack(broker int32, topics ...string) (resume func())
+	// Visit makes commands run on the host of a broker, where they can read its log directories.
 	Visit(broker int32) (leave func())
-	// Settle returns when elections, ISR changes and replication have come to rest.
+	// Settle waits until elections, ISR changes and replication have finished.
 	Settle()
-	// Interrupt calls cancel during the next command, the later the larger point is, unless disarm is called first.
+	// Interrupt calls cancel during the next command, unless disarm is called first. A larger point interrupts later.
 	Interrupt(point int, cancel func()) (disarm func())
 }
 

@@ -1,3 +1,5 @@
+// This file runs observerctl and decodes its JSON output.
+
 package drill
 
 import (
@@ -30,7 +32,8 @@ type Output struct {
 	Stderr string
 }
 
-// step has the command line as the tool has printed it, so that the operator can follow another version's advice.
+// step is one step that observerctl recommends. Args is the command line exactly as printed, so that a drill can also
+// test a binary of another version.
 type step struct {
 	advice.Step
 	Args []string `json:"args"`
@@ -42,7 +45,8 @@ func (s step) runs(commands ...string) bool {
 	return len(s.Args) > 0 && slices.Contains(commands, s.Args[0])
 }
 
-// recovers reports whether the operator reads the step's output, and follows its advice next.
+// recovers reports whether the step is a failover or a salvage. The operator parses the output of these commands, and
+// follows the advice in it.
 func (s step) recovers() bool {
 	return s.runs("failover") || s.Kind == advice.Salvage || s.Kind == advice.WriteOff || s.Kind == advice.Export
 }
@@ -58,7 +62,7 @@ type report struct {
 	Advice []procedure `json:"advice"`
 }
 
-// outcome is the exit code and the data of a step. It is empty for a manual one.
+// outcome holds the exit code and the JSON output of a step. It is empty for a manual step, such as starting a broker.
 type outcome struct {
 	Elections  []operate.Election  `json:"elections"`
 	Problems   []recovery.Problem  `json:"problems"`
@@ -69,14 +73,14 @@ type outcome struct {
 	Error      observerctl.Failure `json:"error"`
 
 	code   int
-	before situation
+	before clusterState
 	// isDisturbed is set if the drill has killed the command, or has made its export fail.
 	isDisturbed bool
 }
 
 const fencedFlag = "--fenced"
 
-// listed reports whether elect has compared the logs of the partition.
+// listed reports whether the command's output contains an election for p.
 func (o *outcome) listed(p Partition) bool {
 	id := kafka.PartitionID{Topic: p.Topic, Partition: p.Index}
 	return slices.ContainsFunc(o.Elections, func(c operate.Election) bool { return c.PartitionID == id })
@@ -85,9 +89,9 @@ func (o *outcome) listed(p Partition) bool {
 // status returns the report and the exit code of status. The report is nil if the command could not make one.
 func (d *drill) status(ctx context.Context) (*report, int, error) {
 	output := d.command(ctx, "status", "-o", "json")
-	d.unsettled = false // it changes nothing
+	d.unsettled = false // status does not change the cluster
 	if output.Stdout == "" && output.Code != exit.Done {
-		return nil, output.Code, d.checkSilence("status")
+		return nil, output.Code, d.checkEmptyOutput("status")
 	}
 	r := &report{}
 	stdout := []byte(output.Stdout)
@@ -97,7 +101,8 @@ func (d *drill) status(ctx context.Context) (*report, int, error) {
 	return r, output.Code, observerctl.WriteStatus(&d.transcript, &r.Report, advice.Connection{}, false)
 }
 
-// runStep runs the command of a step. The operator reads the data of a recovery, and only the exit code of the others.
+// runStep runs the command of a step. It decodes the output of a failover or a salvage. For other commands, it returns
+// only the exit code.
 func (d *drill) runStep(ctx context.Context, s step) (outcome, error) {
 	args := slices.Clone(s.Args)
 	if s.Targets.Via != "" {
@@ -131,16 +136,17 @@ func (d *drill) command(ctx context.Context, args ...string) Output {
 	return output
 }
 
-// interleave lets the applications run between the changes that a command makes to the model.
+// interleave lets the applications run between the changes that a command makes to a simulated cluster.
 func (d *drill) interleave() (stop func()) {
 	model, simulated := d.cluster.(Model)
 	if !simulated || d.payments == nil {
 		return func() {}
 	}
-	// The number of requests can vary, and must not change the operator's choices.
+	// Use a separate random source. The number of requests can vary, and must not affect the operator's choices.
 	random := rand.New(rand.NewPCG(d.seed, uint64(len(d.events))))
 	odds := 3 + len(d.active)/2
-	// docs/reference/recovery-rules.md admits that the commit of a transaction that spans the loss can outrun its repair.
+	// If a transaction was open during the loss, its producer could commit before observerctl has repaired it. This is a
+	// known limitation (see docs/maintain/recovery.md), so such a producer does not run during commands.
 	producerOutrunsRepair := d.payments.open != nil
 	var mu sync.Mutex
 	d.inCommand = true
@@ -148,7 +154,7 @@ func (d *drill) interleave() (stop func()) {
 		mu.Lock()
 		defer mu.Unlock()
 		if !d.inCommand {
-			return // the request has outlived its command
+			return // the command has already exited
 		}
 		d.writeBehindLink()
 		if d.traffic && random.IntN(odds) == 0 {

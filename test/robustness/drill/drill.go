@@ -1,6 +1,9 @@
-// Package drill tests the tool's advice and its recoveries. A seed determines a cluster, its applications and an
-// incident; an operator then performs the steps in the JSON output of status, and checks judge what the applications
-// see and the replicas hold. See docs/internals/drills.md.
+// Package drill tests that following the advice of observerctl recovers a cluster from an incident.
+//
+// A drill is one randomized test. Its seed determines a cluster, the applications that use it, and an incident such as
+// a power loss. A simulated operator then runs 'observerctl status' and performs the recommended steps until the
+// cluster is healthy. After each step, the drill checks what the applications see and what the replicas contain. Drills
+// run on a simulated cluster, the [Model], or on real brokers. See docs/maintain/recovery.md.
 package drill
 
 import (
@@ -20,30 +23,30 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
-// Run performs the drill of a seed on a cluster that has its [Layout] and no topics. The current directory must be
-// empty. Commands run in it or below it, and write their exports there.
+// Run performs the drill for a seed. The cluster must match NewLayout(seed) and have no topics. The current directory
+// must be empty, because commands export records below it.
 func Run(ctx context.Context, seed uint64, cluster Cluster, run Runner) Result {
 	d := newDrill(seed, cluster, run)
 	d.setUp()
 	d.chooseHabits()
-	return d.conduct(ctx, d.causeIncident)
+	return d.runIncident(ctx, d.causeIncident)
 }
 
-// RunSiteLoss is like [Run], for one fixed scenario that needs no shortened interval: the east goes down while the west
-// lags, and returns after the failover. The cluster must have the [DefaultsLayout].
+// RunSiteLoss is like [Run], but performs one fixed drill that works with Kafka's default timeouts. The east site fails
+// while the observers in the west site lag, and returns after the failover. The cluster must have the [DefaultsLayout].
 func RunSiteLoss(ctx context.Context, cluster Cluster, run Runner) Result {
 	d := newDrill(0, cluster, run)
 	d.layout = DefaultsLayout()
 	d.setUpTwoSites()
 	d.habits = habits{failsBack: true, takesFirst: true, undisturbed: true}
 
-	return d.conduct(ctx, func() error {
+	return d.runIncident(ctx, func() error {
 		d.loseLeadingSite(d.active[0].Topic, d.ledger[0].Topic)
 		return nil
 	})
 }
 
-func (d *drill) conduct(ctx context.Context, causeIncident func() error) Result {
+func (d *drill) runIncident(ctx context.Context, causeIncident func() error) Result {
 	defer func() { lo.Must0(os.Chdir(d.root)) }()
 
 	err := causeIncident()
@@ -54,7 +57,7 @@ func (d *drill) conduct(ctx context.Context, causeIncident func() error) Result 
 	return Result{Err: err, Events: d.events, Transcript: d.transcript.String()}
 }
 
-// recordSets has record values, which are unique, by partition.
+// recordSets maps partitions to record values. Every record in a drill has a unique value.
 type recordSets map[Partition][]string
 
 type drill struct {
@@ -66,15 +69,15 @@ type drill struct {
 	root    string
 	applications
 	habits
-	account
-	previous account
-	// postponed is the advice of an export by hand, which someone follows after the recovery.
-	postponed      []procedure
-	exportedByHand bool
+	incidentState
+	previous incidentState
+	// postponed is the advice that a manual 'salvage export' printed. The operator follows it after the recovery.
+	postponed        []procedure
+	exportedManually bool
 
 	full      []int32
 	observers []int32
-	// partitions are all but the internal ones.
+	// partitions lists the partitions of all topics except Kafka's internal topics.
 	partitions []Partition
 	// active are the partitions that producers write to.
 	active           []Partition
@@ -89,15 +92,15 @@ type drill struct {
 	unsettled bool
 	// traffic is set while producers write between the operator's steps.
 	traffic bool
-	// listing is the outcome of the elect whose advice is being followed, or nil.
-	listing *outcome
+	// lastOutcome is the outcome of the command whose advice the operator is following. It is nil for status.
+	lastOutcome *outcome
 	// followed is the previous advice of status, unless the operator followed only a part of it.
 	followed []procedure
 	// observerUnseen is set if an observer was offline at the last status.
 	observerUnseen bool
 	// narrowed is set if the operator has left partitions out of an election since the last status.
 	narrowed bool
-	// second says when another incident is due.
+	// second specifies when a second incident happens.
 	second timing
 	// recreation is nil unless a topic is deleted and created again during the recovery.
 	recreation *recreation
@@ -136,7 +139,7 @@ func newDrill(seed uint64, cluster Cluster, run Runner) *drill {
 		run:              run,
 		root:             lo.Must(os.Getwd()),
 		applications:     newApplications(),
-		account:          newAccount(),
+		incidentState:    newIncidentState(),
 		full:             fullBrokers,
 		minISR:           map[string]string{},
 		foreignThrottles: map[string]string{},
@@ -151,13 +154,15 @@ func (d *drill) logf(format string, args ...any) {
 	fmt.Fprintf(&d.transcript, format+"\n", args...)
 }
 
-func (d *drill) note(kind, name string) { d.events = append(d.events, Event{Kind: kind, Name: name}) }
+func (d *drill) recordEvent(kind, name string) {
+	d.events = append(d.events, Event{Kind: kind, Name: name})
+}
 
-// vary selects, and notes, a variation in one of n cases.
+// vary returns true with a probability of 1/n, and then records the variation as an event.
 func (d *drill) vary(n int, kind, name string) bool {
 	selected := d.random.IntN(n) == 0
 	if selected {
-		d.note(kind, name)
+		d.recordEvent(kind, name)
 	}
 	return selected
 }
@@ -220,7 +225,7 @@ func (d *drill) start(ids ...int32) {
 }
 
 func (d *drill) wipe(ids ...int32) {
-	ids = lo.Intersect(brokers, ids) // controllers keep theirs
+	ids = lo.Intersect(brokers, ids) // dedicated controllers keep their disks
 	d.logf("# replace the disks of %v", ids)
 	d.cluster.ReplaceDisk(ids...)
 	d.damaged = true
@@ -256,7 +261,7 @@ func (d *drill) newRecords(partitions []Partition, key, padding string) map[Part
 	return records
 }
 
-// acknowledge notes the records of some partitions, which it returns.
+// acknowledge records that the given partitions have acknowledged their records, and returns those partitions.
 func (d *drill) acknowledge(records map[Partition]segment.Record, partitions []Partition) []Partition {
 	for _, p := range partitions {
 		d.ends[p]++

@@ -19,7 +19,8 @@ var tool = flag.String("tool", "", "absolute path of the binary for TestExternal
 
 func TestMain(m *testing.M) { clitest.Main(m, nil) }
 
-// TestExternalBinary runs the tool as a process against the model, over TCP and in real time.
+// TestExternalBinary runs drills with observerctl as a separate process, which connects to the simulated cluster over
+// TCP. Unlike TestModel, it uses the real clock.
 func TestExternalBinary(t *testing.T) {
 	tier.Shard(t, "drills")
 	binary := cmp.Or(*tool, "observerctl")

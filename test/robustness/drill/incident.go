@@ -1,3 +1,5 @@
+// This file injects the incidents from which a drill must recover. Network faults are in incident_network.go.
+
 package drill
 
 import (
@@ -7,7 +9,7 @@ import (
 	"strings"
 )
 
-// pauser is a cluster whose fetchers can be stopped from outside, which those of real brokers cannot.
+// pauser is implemented by the simulated cluster, whose replica fetchers can be paused.
 type pauser interface {
 	Pause(brokers ...int32)
 	Resume(brokers ...int32)
@@ -18,7 +20,7 @@ const unflushed = 4
 
 // causeIncident injects one incident, and sometimes takes another broker down afterwards.
 func (d *drill) causeIncident() error {
-	// Every second drill with many partitions must have them diverge.
+	// Force a power loss for some seeds with a large topic, so that many partitions diverge at the same time.
 	largePowerLoss := d.seed%(2*largeEvery) == firstLarge
 	switch n := d.random.IntN(20); {
 	case d.seed == divergenceSeed:
@@ -50,7 +52,7 @@ func (d *drill) causeIncident() error {
 			return err
 		}
 	default:
-		d.note("incident", "none")
+		d.recordEvent("incident", "none")
 	}
 	up := d.running(brokers)
 	if len(up) > 2 && d.vary(4, "incident", "another broker is down") {
@@ -61,7 +63,7 @@ func (d *drill) causeIncident() error {
 
 // losePower crashes all full replicas, which lose a part of their unflushed records.
 func (d *drill) losePower() {
-	d.note("incident", "power loss")
+	d.recordEvent("incident", "power loss")
 	flushed := maps.Clone(d.ends)
 	loseWork := d.workUnflushed()
 	d.write(d.active, unflushed)
@@ -89,14 +91,18 @@ func (d *drill) losePower() {
 	d.refill(max(lost, 2))
 }
 
-// workUnflushed commits a transaction, and returns a function that makes the full replicas lose that, or only its
-// markers, and the groups' latest commits, each on some topics. It aborts none: without its marker, the next commit
-// would publish an aborted transaction before any operator could act.
+// workUnflushed commits transactions that a power loss will destroy. The returned function truncates the full replicas
+// of randomly chosen topics, which removes the transactions or only their markers, and the groups' latest offset
+// commits.
+//
+// No transaction is aborted here. If an abort marker were lost, the next commit would make the aborted records visible
+// before an operator could act.
 func (d *drill) workUnflushed() (lose func()) {
 	if d.payments == nil {
 		return func() {}
 	}
-	// After an earlier loss, the observer would not have the marker either, and nothing would tell of its loss.
+	// Sometimes send the records early, so that only the marker is lost. Do not do this after an earlier loss: the
+	// observer would lack the marker too, so its loss could not be detected.
 	if d.random.IntN(2) == 0 && !d.damaged && !d.previous.damaged {
 		d.send(d.payments)
 	}
@@ -120,7 +126,7 @@ func (d *drill) workUnflushed() (lose func()) {
 	}
 }
 
-// refill lets producers write on, so that the leaders' logs end before, at or after their former ends.
+// refill writes new records after a loss, so that the leaders' logs end before, at or after their former end offsets.
 func (d *drill) refill(lost int) {
 	type refill struct {
 		name    string
@@ -132,7 +138,7 @@ func (d *drill) refill(lost int) {
 		refill{name: "equal refill", records: lost},
 		refill{name: "longer refill", records: lost + 2},
 	)
-	d.note("incident", chosen.name)
+	d.recordEvent("incident", chosen.name)
 	d.write(d.active, chosen.records)
 	if d.payments != nil && d.vary(2, "incident", "the applications carry on") {
 		d.restartConsumers()
@@ -141,7 +147,7 @@ func (d *drill) refill(lost int) {
 }
 
 func (d *drill) replaceDisks() {
-	d.note("incident", "replaced disks")
+	d.recordEvent("incident", "replaced disks")
 	d.kill(d.shuffled(fullBrokers)...)
 	replaced := fullBrokers
 	if d.seed != divergenceSeed {
@@ -153,7 +159,7 @@ func (d *drill) replaceDisks() {
 }
 
 func (d *drill) loseRacks() {
-	d.note("incident", "lost racks")
+	d.recordEvent("incident", "lost racks")
 	for _, id := range d.shuffled(fullBrokers)[:pick(d, 1, 2, 2)] {
 		d.kill(id)
 		d.write(d.active, 1)
@@ -164,7 +170,7 @@ func (d *drill) loseRacks() {
 }
 
 func (d *drill) loseInSyncReplicas() {
-	d.note("incident", "all in-sync replicas lost")
+	d.recordEvent("incident", "all in-sync replicas lost")
 	var absent []int32
 	if d.vary(3, "incident", "one replica was behind") {
 		absent = []int32{pick(d, slices.Concat(fullBrokers, d.observers)...)}
@@ -186,7 +192,7 @@ func (d *drill) loseInSyncReplicas() {
 	case n < 3:
 		d.strand(lost...)
 	case n == 3:
-		d.note("incident", "all but one in-sync replica return")
+		d.recordEvent("incident", "all but one in-sync replica return")
 		d.strand(lost[len(lost)-1])
 		d.start(lost[:len(lost)-1]...)
 	}
@@ -208,11 +214,11 @@ func (d *drill) stallObserver() error {
 	fetchers, canPause := d.cluster.(pauser)
 	switch n := d.random.IntN(3); {
 	case n == 0 && canPause:
-		d.note("incident", "stopped fetcher")
+		d.recordEvent("incident", "stopped fetcher")
 		fetchers.Pause(id)
 		d.write(d.active, 3)
 	case n <= 1 && d.layout.LogDirs > 1:
-		d.note("incident", "failed log directory")
+		d.recordEvent("incident", "failed log directory")
 		d.stall.hasFailedLogDir = true
 		d.cluster.FailLogDir(id, d.random.IntN(d.layout.LogDirs))
 		d.write(d.active, 3)
@@ -227,7 +233,7 @@ func (d *drill) stallObserver() error {
 	return nil
 }
 
-// unstallIfLeading ends the stall of an observer that has been elected, after which status could not notice it.
+// unstallIfLeading ends the stall of an observer that has become a leader, because status can no longer detect it.
 func (d *drill) unstallIfLeading() {
 	leads := func(p Partition) bool { return d.cluster.Partition(p.Topic, p.Index).Leader == d.stall.broker }
 	if d.stall.broker == 0 || !slices.ContainsFunc(d.active, leads) {
@@ -240,14 +246,15 @@ func (d *drill) unstallIfLeading() {
 	d.stall = stall{}
 }
 
-// throttleObserver also builds up a backlog, without which a follower is exempt from its throttle.
+// throttleObserver stalls an observer with a replication throttle. It also builds up a backlog, because Kafka does not
+// throttle a follower that is caught up.
 func (d *drill) throttleObserver(id int32) error {
-	d.note("incident", "throttled observer")
+	d.recordEvent("incident", "throttled observer")
 	p := d.active[0]
 	d.settle()
 	d.throttle(p.Topic, "*", "1", id)
 	d.stall.throttledTopic = p.Topic
-	if bound, set := d.cluster.Defaults()[maxLagKey]; set { // the model's bound has no time in which a backlog could grow
+	if bound, set := d.cluster.Defaults()[maxLagKey]; set { // the simulated lag limit would reject the backlog
 		d.cluster.SetDefault(maxLagKey, "-1")
 		defer d.cluster.SetDefault(maxLagKey, bound)
 	}
@@ -266,7 +273,7 @@ func (d *drill) throttleObserver(id int32) error {
 // loseOnlyFullReplica adds an observer to a single replica with kafka-reassign-partitions --throttle, omits --verify,
 // and replaces the disk of that replica.
 func (d *drill) loseOnlyFullReplica() error {
-	d.note("incident", "leftover throttle")
+	d.recordEvent("incident", "leftover throttle")
 	id := pick(d, fullBrokers...)
 	single := d.createTopic("single", 1, []int32{id}, nil)
 	topic := single[0].Topic
@@ -282,8 +289,8 @@ func (d *drill) loseOnlyFullReplica() error {
 	return nil
 }
 
-// strand puts stopped brokers out of reach. They return, with or without their disks, only when the operator has
-// nothing else left to do.
+// strand prevents the operator from restarting the given stopped brokers. They become available again, sometimes with
+// empty disks, only when the operator has nothing else left to do.
 func (d *drill) strand(ids ...int32) {
 	d.logf("# out of reach: %v", ids)
 	d.stranded = append(d.stranded, ids...)

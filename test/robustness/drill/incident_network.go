@@ -1,10 +1,13 @@
+// This file injects site failures and network partitions. "The link" is the network between the nodes in
+// [Layout.Linked] and the rest of the cluster.
+
 package drill
 
 import (
 	"github.com/samber/lo"
 )
 
-// partitionKind is a way to cut the link.
+// partitionKind is a kind of network partition.
 type partitionKind struct {
 	name string
 	cut  Cut
@@ -17,13 +20,13 @@ var partitionKinds = []partitionKind{
 	{name: "cut off inbound only", cut: CutInbound},
 }
 
-// loseSite takes the east away while its observers lag on some topics, in the middle of the applications' work.
+// loseSite crashes or isolates the east site while applications are running and the observers may be lagging.
 func (d *drill) loseSite() {
-	d.note("incident", "lost site")
+	d.recordEvent("incident", "lost site")
 	if d.random.IntN(3) > 0 {
 		d.send(d.payments) // so that the observers have the records of a transaction, and may miss its marker
 	}
-	releases := d.holdObserversBack()
+	resumes := d.holdObserversBack()
 	d.write(d.active, 3)
 	for range d.random.IntN(3) {
 		if d.vary(3, "incident", "an aborted transaction") {
@@ -42,14 +45,14 @@ func (d *drill) loseSite() {
 		d.kill(d.shuffled(d.layout.Linked)...)
 		d.wipe(d.layout.Linked...)
 	case d.vary(3, "incident", "the site is down"):
-		releases = append(releases, d.loseCommit()...)
+		resumes = append(resumes, d.loseCommit()...)
 		d.kill(d.shuffled(d.layout.Linked)...)
 		d.strand(d.layout.Linked...)
 	default:
 		d.cutLink(partitionKinds[pick(d, 0, 0, 0, 1, 1, 2, 3)])
 	}
-	for _, release := range releases {
-		release()
+	for _, resume := range resumes {
+		resume()
 	}
 	if restartsEmpty {
 		d.start(d.shuffled(d.layout.Linked)...)
@@ -63,12 +66,12 @@ func (d *drill) loseSite() {
 	d.consume()
 }
 
-// holdObserversBack lets the observers lag, sometimes each on other topics.
-func (d *drill) holdObserversBack() (releases []func()) {
+// holdObserversBack usually makes the observers lag on some topics, which can differ between the observers.
+func (d *drill) holdObserversBack() (resumes []func()) {
 	if d.random.IntN(4) == 0 {
 		return nil
 	}
-	d.note("incident", "lagging observers")
+	d.recordEvent("incident", "lagging observers")
 	d.cluster.Settle()
 	topics := d.someApplicationTopics()
 	for _, id := range d.observers {
@@ -76,26 +79,26 @@ func (d *drill) holdObserversBack() (releases []func()) {
 			topics = d.someApplicationTopics()
 		}
 		d.logf("# broker %d falls behind on %v", id, topics)
-		releases = append(releases, d.cluster.HoldBack(id, topics...))
+		resumes = append(resumes, d.cluster.HoldBack(id, topics...))
 	}
-	return releases
+	return resumes
 }
 
-// isolateBroker cuts one full replica off, which leads some partitions.
+// isolateBroker cuts off one broker that holds full replicas and leads some partitions.
 func (d *drill) isolateBroker() {
-	d.note("incident", "one broker cut off")
+	d.recordEvent("incident", "one broker cut off")
 	kind := pick(d, partitionKinds...)
 	if d.layout.hasCombinedNodes() {
-		kind = partitionKinds[0] // the model cannot cut the two roles separately
+		kind = partitionKinds[0] // the simulation cannot isolate a node's broker and controller separately
 	}
 	d.cutLink(kind)
 	d.write(d.active, 2)
 	d.work()
 }
 
-// cutLink leaves the linked nodes running, with producers of their own.
+// cutLink starts a network partition. The isolated nodes keep running, and local producers keep writing to them.
 func (d *drill) cutLink(kind partitionKind) {
-	d.note("incident", kind.name)
+	d.recordEvent("incident", kind.name)
 	d.settle()
 	d.readExternally()
 	d.logf("# %v: %s", d.layout.Linked, kind.name)
@@ -106,29 +109,29 @@ func (d *drill) cutLink(kind partitionKind) {
 	d.writeBehindLink()
 	if d.isSimulated() && d.layout.hasSites() && d.random.IntN(2) == 0 {
 		local := d.newProducer(east, d.full[0])
-		d.unsettled = false // within the lease
+		d.unsettled = false // do not wait, so that the writes happen before the leader's lease expires
 		d.send(local)
 		d.commit(local)
 		d.unsettled = true
 	}
 }
 
-// bringBack heals the link, and puts the stranded nodes within reach.
+// bringBack ends any network partition, and allows the operator to start the stranded nodes.
 func (d *drill) bringBack() {
 	d.logf("# back in reach: %v", d.stranded)
 	d.stranded = nil
 	if d.cut != CutNothing {
-		d.note("operator", "the link is healed")
+		d.recordEvent("operator", "the link is healed")
 		d.cut = CutNothing
 		d.cluster.SetCut(d.cut)
 		d.unsettled = true
 	}
 }
 
-// fence cuts the power of the nodes behind a link that is cut, which is what --fenced asserts.
+// fence kills the isolated nodes, as an operator must do before passing --fenced.
 func (d *drill) fence() {
 	if d.cut != CutNothing && len(d.running(d.layout.Linked)) > 0 {
-		d.note("operator", "stops the old site")
+		d.recordEvent("operator", "stops the old site")
 		d.writeBehindLink()
 		d.kill(d.layout.Linked...)
 	}
@@ -143,8 +146,8 @@ func (d *drill) survivingController() (id int32, found bool) {
 	return survivors[0], true
 }
 
-// recoverQuorum sometimes leaves the old site running, with its quorum, if no replica in the west can take over by
-// itself.
+// recoverQuorum makes the surviving controller the only voter. It sometimes leaves the old site running with its own
+// quorum, but only if automatic promotion is off, so that no observer can become a leader without a failover.
 func (d *drill) recoverQuorum() {
 	if d.random.IntN(2) == 0 || d.cluster.Defaults()[promotionKey] != "" {
 		d.fence()

@@ -1,3 +1,5 @@
+// This file injects a second incident during or after the recovery from the first.
+
 package drill
 
 import (
@@ -14,16 +16,17 @@ type timing int
 
 const (
 	never timing = iota
-	// beforeSalvage is when the old site has returned after a failover, and still has the records that it alone had.
+	// beforeSalvage is after the old site has returned from a failover, but before its diverged records are exported.
 	beforeSalvage
 	afterRecovery
 )
 
-func (d *drill) isComplete() bool { return len(d.down) == 0 && d.cut == CutNothing }
+func (d *drill) allNodesOnline() bool { return len(d.down) == 0 && d.cut == CutNothing }
 
-// strikeBeforeSalvage takes the site away that has just taken over, if that is due.
-func (d *drill) strikeBeforeSalvage() (struck bool) {
-	if d.second != beforeSalvage || !d.failedOver || !d.isComplete() || !d.findRoles() {
+// injectBeforeSalvage crashes the site that has just taken over, if the drill has planned that and the old site is
+// back.
+func (d *drill) injectBeforeSalvage() (injected bool) {
+	if d.second != beforeSalvage || !d.failedOver || !d.allNodesOnline() || !d.findRoles() {
 		return false
 	}
 
@@ -32,14 +35,14 @@ func (d *drill) strikeBeforeSalvage() (struck bool) {
 	return true
 }
 
-// strikeAfterRecovery causes another loss in a healthy cluster, if that is due.
-func (d *drill) strikeAfterRecovery() (struck bool) {
-	if d.second != afterRecovery || !d.isComplete() || !d.findRoles() {
+// injectAfterRecovery causes another loss in the recovered cluster, if the drill has planned that.
+func (d *drill) injectAfterRecovery() (injected bool) {
+	if d.second != afterRecovery || !d.allNodesOnline() || !d.findRoles() {
 		return false
 	}
 
 	d.beginSecond("a second incident")
-	d.beginAccount()
+	d.resetIncidentState()
 	if d.layout.hasSites() {
 		d.loseLeadingSite(d.someApplicationTopics()...)
 	} else {
@@ -50,7 +53,7 @@ func (d *drill) strikeAfterRecovery() (struck bool) {
 }
 
 func (d *drill) beginSecond(name string) {
-	d.note("incident", name)
+	d.recordEvent("incident", name)
 	d.logf("# %s", name)
 	d.second = never
 	d.stranded = nil
@@ -64,13 +67,13 @@ func (d *drill) beginSecond(name string) {
 	}
 }
 
-// findRoles adopts the roles that the recovery has left. It reports false if they differ between topics, or fit no
-// incident.
+// findRoles updates d.full and d.observers from the cluster's configuration. It returns false if the roles differ
+// between topics, or if they are neither the previous roles nor an exchange of the two sites.
 func (d *drill) findRoles() bool {
 	defaults := d.cluster.Defaults()
 	rolesOf := func(p Partition) (observers, full []int32) {
 		replicas := slices.Sorted(slices.Values(d.cluster.Partition(p.Topic, p.Index).Replicas))
-		return lo.FilterReject(replicas, func(id int32, _ int) bool { return d.listed(defaults, p.Topic, id) })
+		return lo.FilterReject(replicas, func(id int32, _ int) bool { return d.isObserver(defaults, p.Topic, id) })
 	}
 
 	observers, full := rolesOf(d.active[0])
@@ -95,8 +98,8 @@ func (d *drill) findRoles() bool {
 func (d *drill) loseLeadingSite(lagging ...string) {
 	d.cluster.Settle()
 	for _, id := range d.observers {
-		release := d.cluster.HoldBack(id, lagging...)
-		defer release()
+		resume := d.cluster.HoldBack(id, lagging...)
+		defer resume()
 	}
 	d.write(d.active, 5)
 	d.work()
@@ -106,15 +109,17 @@ func (d *drill) loseLeadingSite(lagging ...string) {
 	d.kill(d.stranded...)
 }
 
-// recreation is a topic that is deleted and created again, while only the lost site has a group's commit for it.
+// recreation describes a topic that is deleted and created again after a failover. Only the lost site holds a group's
+// committed offset for the old topic. The recovery must not apply that offset to the new topic.
 type recreation struct {
 	Partition
 	reader Consumer
 	isDone bool
 }
 
-// loseCommit sometimes prepares a [recreation]. The releases are those of [Cluster.HoldBack].
-func (d *drill) loseCommit() (releases []func()) {
+// loseCommit sometimes prepares a [recreation], by committing an offset that the observers do not replicate. It returns
+// the resume functions from [Cluster.HoldBack].
+func (d *drill) loseCommit() (resumes []func()) {
 	if !d.isSimulated() || len(d.observers) < 2 || d.random.IntN(2) == 0 {
 		return nil
 	}
@@ -122,7 +127,7 @@ func (d *drill) loseCommit() (releases []func()) {
 	topic := d.createTopic("sessions", 1, d.full, d.observers)
 	d.write(topic, 2)
 	for _, id := range d.observers {
-		releases = append(releases, d.cluster.HoldBack(id, fakekafka.OffsetsTopic))
+		resumes = append(resumes, d.cluster.HoldBack(id, fakekafka.OffsetsTopic))
 	}
 
 	spec := fakekafka.ConsumerSpec{Group: "nightly", Topics: []string{topic[0].Topic}, Earliest: true, NoEpochs: true}
@@ -131,7 +136,7 @@ func (d *drill) loseCommit() (releases []func()) {
 	if len(reader.Poll()) > 0 && reader.Commit() == nil {
 		d.recreation = &recreation{Partition: topic[0], reader: reader}
 	}
-	return releases
+	return resumes
 }
 
 func (d *drill) recreateTopic() {
@@ -140,13 +145,14 @@ func (d *drill) recreateTopic() {
 		return
 	}
 
-	d.note("incident", "a topic is created again")
+	d.recordEvent("incident", "a topic is created again")
 	d.logf("# delete %s, and create it again", r.Topic)
 	d.cluster.(Model).DeleteTopic(r.Topic)
 	d.createAssigned(r.Topic, 1, d.observers, d.full)
 	r.isDone = true
 
-	// The model keeps the commits of a deleted topic, so an election of the old site would bring this one back.
+	// The simulated cluster keeps the committed offsets of a deleted topic, so electing the old site would restore the
+	// stale offset. Postpone the second incident to avoid that.
 	if d.second == beforeSalvage {
 		d.second = afterRecovery
 	}
@@ -164,7 +170,7 @@ func (d *drill) checkRecreated() error {
 		return nil
 	}
 
-	d.fire(CheckRecreated)
+	d.countCheck(CheckRecreated)
 	defer r.reader.Close()
 	got := len(r.reader.Poll())
 	if want := len(d.readable(r.Partition)); got < want {

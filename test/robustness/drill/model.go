@@ -18,7 +18,7 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
-// Model adapts a simulated cluster.
+// Model implements [Cluster] on the simulated cluster of package fakekafka.
 type Model struct {
 	*fakekafka.Cluster
 	layout Layout
@@ -32,7 +32,7 @@ func NewModel(seed uint64) Model {
 	return Model{Cluster: fakekafka.New(layout.Spec), layout: layout}
 }
 
-// applicationHost is a broker that is never behind the link.
+// applicationHost is the broker next to which clients run by default. A [Cut] never isolates it.
 const applicationHost = 4
 
 // ProduceAll implements [Cluster].
@@ -61,7 +61,7 @@ func (m Model) Producer(spec fakekafka.ProducerSpec) Producer {
 	return m.NewProducer(spec)
 }
 
-// SetCut implements [Cluster]. It cannot tell the two roles of a combined node apart.
+// SetCut implements [Cluster]. It cannot isolate the broker and the controller of a combined node separately.
 func (m Model) SetCut(cut Cut) {
 	linked := m.layout.Linked
 	linkedBrokers := lo.Intersect(brokers, linked)
@@ -82,7 +82,8 @@ func (m Model) SetCut(cut Cut) {
 	}
 }
 
-// moveBehindLink gives the operator the view and the links of the first linked broker.
+// moveBehindLink moves observerctl to the isolated side of a network partition, where it bootstraps from the first
+// isolated broker.
 func (m Model) moveBehindLink(cut Cut) (back func()) {
 	tool := []int32{fakekafka.Tool}
 	linked := m.layout.Linked
@@ -105,7 +106,7 @@ func (m Model) Suspend(broker int32) (resume func()) {
 }
 
 // HoldBack implements [Cluster].
-func (m Model) HoldBack(broker int32, topics ...string) (release func()) {
+func (m Model) HoldBack(broker int32, topics ...string) (resume func()) {
 	m.PauseTopics(broker, topics...)
 	return func() { m.Resume(broker) }
 }
@@ -123,8 +124,8 @@ func (m Model) Visit(broker int32) (leave func()) {
 // Settle implements [Cluster].
 func (m Model) Settle() { time.Sleep(m.Delay) }
 
-// Interrupt implements [Cluster]. Even points lie just before a mutating request, and odd ones just after it. No later
-// request arrives, as after SIGKILL.
+// Interrupt implements [Cluster]. An even point interrupts the command just before a mutating request, and an odd point
+// just after it. All later requests fail, as if the process had been killed.
 func (m Model) Interrupt(point int, cancel func()) (disarm func()) {
 	var mu sync.Mutex
 	m.Intercept(func(_ int, _ int32, req kmsg.Request) error {
@@ -143,8 +144,8 @@ func (m Model) Interrupt(point int, cancel func()) (disarm func()) {
 	return func() { m.Intercept(nil) }
 }
 
-// breakExports makes the export of each topic's first partition fail once its file is open. repair reports whether that
-// has happened.
+// breakExports makes the export of each topic's first partition fail once its file is open. The returned function
+// removes the fault, and reports whether an export has failed.
 func (m Model) breakExports() (repair func() bool) {
 	var hasFailed atomic.Bool
 	m.Intercept(func(_ int, _ int32, req kmsg.Request) error {

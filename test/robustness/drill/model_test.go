@@ -1,3 +1,6 @@
+// These tests run drills on a simulated cluster. Each drill injects a random incident, follows the advice of
+// observerctl, and checks that the cluster recovers without losing further records.
+
 package drill_test
 
 import (
@@ -34,8 +37,7 @@ func TestModel(t *testing.T) {
 	eachSeed(t, *count, func(seed uint64) drill.Result { return onModel(t, seed) })
 }
 
-// eachSeed runs the selected drills in an empty directory each, prints the summary, and requires that the
-// checks have fired.
+// eachSeed runs each selected drill in an empty directory, prints a summary, and verifies that the required checks ran.
 func eachSeed(t *testing.T, count uint64, run func(seed uint64) drill.Result) {
 	t.Chdir(t.TempDir())
 	summary := drill.Summary{}
@@ -49,7 +51,7 @@ func eachSeed(t *testing.T, count uint64, run func(seed uint64) drill.Result) {
 			fmt.Printf("seed %d: %v (%s)\n", seed, result.Err, result.Scenario())
 		}
 		if *transcript || result.Err != nil && failed == 1 {
-			reported[seed] = result // later, because synctest.Test stops a test that has failed
+			reported[seed] = result // report it later, because synctest.Test stops a test that has failed
 		}
 		exports, err := os.ReadDir(".")
 		require.NoError(t, err)
@@ -115,8 +117,8 @@ func withBootstrap(args []string, bootstrap string) []string {
 	return append(slices.Clone(args), "--bootstrap-server", bootstrap)
 }
 
-// formerFailures are seeds that have found a defect. They guard it only until the generator changes, so a directed
-// test is better where a defect needs few steps.
+// formerFailures lists seeds that have revealed a bug. A seed reproduces its bug only until the drill's random choices
+// change, so prefer a dedicated test if the bug takes few steps to reproduce.
 var formerFailures = []struct {
 	name  string
 	seeds []uint64

@@ -1,3 +1,5 @@
+// This file implements the simulated operator, who runs 'observerctl status' and follows its advice.
+
 package drill
 
 import (
@@ -14,8 +16,8 @@ import (
 	"observer-patch/internal/cluster/advice"
 )
 
-// An operator gives up after maxRounds runs of status, or when commands refer to each other maxDepth times. The longest
-// sound chain is a dry run, an election, a salvage on each of the five brokers' hosts, and the switchover.
+// A drill fails after maxRounds runs of status, or if more than maxDepth commands in a row each recommend another
+// command. The longest valid chain is a dry run, an election, a salvage on each of the five hosts, and a switchover.
 const (
 	maxRounds = 30
 	maxDepth  = 7
@@ -24,19 +26,20 @@ const (
 // stepTimeout is far more than any step needs for the few records of a drill.
 const stepTimeout = 5 * time.Minute
 
-// habits are how the people of one drill behave.
+// habits describes how the operator and the applications behave in one drill.
 type habits struct {
 	keepsWriting bool
-	// An impatient operator writes records off as soon as that is offered. One who failsBack takes up the switchover.
+	// impatient makes the operator discard unreachable records (--write-off) as soon as that is offered. failsBack makes
+	// the operator accept the switchover back to the old site.
 	impatient bool
 	failsBack bool
-	// An operator who improvises sometimes tries a part of a step first. All others run each command as it is given.
+	// improvises makes the operator sometimes deviate from the advice, for example by failing over one topic first.
 	improvises bool
-	// An operator who takesFirst chooses the first alternative that is possible, and the others any.
+	// takesFirst selects the first possible alternative instead of a random one.
 	takesFirst bool
-	// An operator who losesTrack asks status again after stopping the emptied leaders.
+	// losesTrack makes the operator abandon a procedure after stopping the emptied leaders, and run status again.
 	losesTrack bool
-	// undisturbed commands are not killed, and their exports do not fail.
+	// undisturbed prevents the drill from killing commands and from making their exports fail.
 	undisturbed bool
 }
 
@@ -52,7 +55,7 @@ func (d *drill) chooseHabits() {
 		return
 	}
 
-	// Real drills draw it too, so that a seed has the same first incident as on the model.
+	// Draw the random number on real brokers too, so that a seed has the same first incident as in the simulation.
 	second := pick(d, never, never, never, beforeSalvage, afterRecovery)
 	if d.isSimulated() {
 		d.second = second
@@ -68,7 +71,7 @@ func (d *drill) operate(ctx context.Context) error {
 	}
 	for range maxRounds {
 		d.traffic = d.keepsWriting
-		d.listing = nil
+		d.lastOutcome = nil
 		d.narrowed = false
 		d.observerUnseen = lo.Some(d.down, d.observers)
 		report, code, err := d.status(ctx)
@@ -76,7 +79,7 @@ func (d *drill) operate(ctx context.Context) error {
 			return err
 		}
 		if report == nil { // no broker is reachable
-			d.reconsider(nil)
+			d.bringBackIfStuck(nil)
 			d.start(d.inReach(d.down)...)
 			continue
 		}
@@ -90,12 +93,12 @@ func (d *drill) operate(ctx context.Context) error {
 		if err := cmp.Or(d.checkUnfinished(report), d.checkHolders(report)); err != nil {
 			return err
 		}
-		if d.strikeBeforeSalvage() {
+		if d.injectBeforeSalvage() {
 			return d.operate(ctx)
 		}
 
 		cut := d.cut
-		d.reconsider(report.Advice)
+		d.bringBackIfStuck(report.Advice)
 		if cut != d.cut {
 			continue // the advice is outdated
 		}
@@ -106,7 +109,7 @@ func (d *drill) operate(ctx context.Context) error {
 	return fmt.Errorf("%w: the cluster is not healthy after %d rounds", ErrBadAdvice, maxRounds)
 }
 
-// conclude judges a cluster that status calls healthy.
+// conclude runs the final checks after status has reported a healthy cluster.
 func (d *drill) conclude(ctx context.Context, r *report) error {
 	if postponed := d.postponed; postponed != nil {
 		d.postponed = nil
@@ -125,9 +128,9 @@ func (d *drill) conclude(ctx context.Context, r *report) error {
 	if err := d.checkExports(ctx); err != nil {
 		return err
 	}
-	d.mayPublish = false
+	d.mayExposeAborted = false
 
-	if d.strikeAfterRecovery() {
+	if d.injectAfterRecovery() {
 		return d.operate(ctx)
 	}
 	if err := d.copyBack(ctx); err != nil {
@@ -139,19 +142,21 @@ func (d *drill) conclude(ctx context.Context, r *report) error {
 	return nil
 }
 
-// askOldSite begins on the wrong side of the link, where the brokers believe that all is well.
+// askOldSite runs status and failover on the isolated side of a network partition, where the brokers' stale metadata
+// shows no problem. Status must not report a healthy cluster.
 func (d *drill) askOldSite(ctx context.Context) error {
-	d.note("operator", "begins behind the link")
+	d.recordEvent("operator", "begins behind the link")
 	defer d.cluster.(Model).moveBehindLink(d.cut)()
 	if _, code, err := d.status(ctx); err != nil || code == exit.Done {
-		return cmp.Or(err, fmt.Errorf("%w: behind the link", ErrFalselyGreen))
+		return cmp.Or(err, fmt.Errorf("%w: behind the link", ErrFalseHealthy))
 	}
 	d.command(ctx, "failover", "--to", d.layout.rackOf(d.observers[0]), "--yes")
 	return d.violation
 }
 
-// reconsider brings the stranded nodes back in reach once status has nothing new that can be done without them.
-func (d *drill) reconsider(alternatives []procedure) {
+// bringBackIfStuck makes the stranded nodes available again if no advice can be followed without them, or if status
+// only repeats its previous advice.
+func (d *drill) bringBackIfStuck(alternatives []procedure) {
 	stuck := !slices.ContainsFunc(alternatives, d.applicable) || reflect.DeepEqual(alternatives, d.followed)
 	if stuck && len(d.stranded) > 0 {
 		d.bringBack()
@@ -159,7 +164,8 @@ func (d *drill) reconsider(alternatives []procedure) {
 	d.followed = alternatives
 }
 
-// follow performs one of the alternatives, and then the advice of a recovery if that was its last step.
+// follow performs one of the alternative procedures. If its last command prints further advice, follow continues with
+// that advice.
 func (d *drill) follow(ctx context.Context, alternatives []procedure, depth int) error {
 	if err := checkDistinct(alternatives); err != nil {
 		return err
@@ -178,7 +184,8 @@ func (d *drill) follow(ctx context.Context, alternatives []procedure, depth int)
 	}
 	var last *outcome
 	for _, s := range chosen.Steps {
-		// The steps of a recovery build on each other; those of a repair do not.
+		// Stop at a step that cannot start all its nodes, because later steps depend on it. Only the steps of a repair are
+		// independent of each other.
 		if chosen.Goal != advice.Repair && d.startsStranded(s.Step) {
 			d.start(d.inReach(d.nodesOf(s.Step))...)
 			return d.checkRecords()
@@ -191,20 +198,20 @@ func (d *drill) follow(ctx context.Context, alternatives []procedure, depth int)
 			return fmt.Errorf("after %.80s: %w", s, err)
 		}
 		if chosen.Goal == advice.KeepSoleCopies && s.Kind == advice.StopBrokers && d.losesTrack {
-			d.note("operator", "asks status in the middle of a procedure")
+			d.recordEvent("operator", "asks status in the middle of a procedure")
 			return nil
 		}
 
 		last = &o
 		if o.code != exit.Done {
-			d.note("step", fmt.Sprintf("%s exits with %d", s.Kind, o.code))
+			d.recordEvent("step", fmt.Sprintf("%s exits with %d", s.Kind, o.code))
 			break
 		}
 	}
 	if last == nil {
 		return nil
 	}
-	d.listing = last
+	d.lastOutcome = last
 	return d.follow(ctx, last.Advice, depth+1)
 }
 
@@ -230,7 +237,7 @@ func (d *drill) possible(s step) bool {
 	return true
 }
 
-// improvise selects, and notes, a departure from the advice.
+// improvise randomly decides whether the operator deviates from the advice, and records the deviation.
 func (d *drill) improvise(name string) bool { return d.improvises && d.vary(2, "operator", name) }
 
 func (d *drill) inReach(ids []int32) []int32 { return lo.Without(ids, d.stranded...) }
@@ -275,18 +282,18 @@ func (d *drill) performAndCheck(ctx context.Context, s step) (outcome, error) {
 	o, err := d.perform(stepCtx, s)
 	if s.runs("failover") && !slices.Contains(s.Args, fencedFlag) {
 		if o.code == exit.Refused && !d.nothingElectable(o.before, o.before.offline) {
-			d.note("step", fmt.Sprintf("%s needs %s", s.Kind, fencedFlag))
+			d.recordEvent("step", fmt.Sprintf("%s needs %s", s.Kind, fencedFlag))
 			s.Args = append(slices.Clone(s.Args), fencedFlag)
 			o, err = d.perform(stepCtx, s)
 		} else if o.code == exit.Done && d.cut != CutNothing && len(d.running(d.layout.Linked)) > 0 {
-			d.fire(CheckLease)
+			d.countCheck(CheckLease)
 		}
 	}
 	timedOut := stepCtx.Err() != nil
 	d.settle()
 	exitErr := d.checkExit(s, o) // before the applications and the drill change the cluster again
 	d.writeBehindLink()
-	d.heedWarnings(o)
+	d.applyWarnings(o)
 	d.unstallIfLeading()
 	switch {
 	case err != nil || d.violation != nil:
@@ -297,7 +304,7 @@ func (d *drill) performAndCheck(ctx context.Context, s step) (outcome, error) {
 		return outcome{}, exitErr
 	}
 
-	elected := d.noticeElections(s, o)
+	elected := d.recordElections(s, o)
 	if err := cmp.Or(d.checkRecords(), verifyLogs(), d.checkReport(ctx)); err != nil {
 		return outcome{}, err
 	}

@@ -18,7 +18,7 @@ var (
 	ErrWrongExport    = errors.New("show does not print the export correctly")
 	ErrWrongCopy      = errors.New("a copy has not written exactly the committed records")
 	ErrWrongForecast  = errors.New("a forecast did not come true")
-	ErrFalselyGreen   = errors.New("status exits with 0, but the cluster is not healthy")
+	ErrFalseHealthy   = errors.New("status exits with 0, but the cluster is not healthy")
 	ErrUnreadable     = errors.New("status exits with 0, but surviving records are neither readable nor exported")
 	ErrTwoLeaders     = errors.New("two leaders")
 	ErrSkipped        = errors.New("a group has skipped records")
@@ -35,7 +35,7 @@ type Result struct {
 	// Err is the first failed check, or nil.
 	Err    error
 	Events []Event
-	// Transcript has the faults, the commands and their output.
+	// Transcript is a log of the faults, the commands and their output.
 	Transcript string
 }
 

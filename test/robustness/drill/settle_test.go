@@ -1,3 +1,5 @@
+// This file implements Settle for real brokers. It waits until elections, ISR changes and replication have finished.
+
 package drill_test
 
 import (
@@ -17,7 +19,8 @@ import (
 	"observer-patch/test/robustness/drill"
 )
 
-// quietPeriod is how long nothing may change before a replica that is behind counts as stopped. It spans many fetches.
+// quietPeriod is how long the cluster must stay unchanged before Settle assumes that a lagging replica has stopped
+// fetching. It is long enough for many fetches.
 const quietPeriod = 500 * time.Millisecond
 
 // hasQuorum reports whether a majority of the voters runs, not counting the given nodes.
@@ -58,7 +61,7 @@ func (r *realCluster) Settle() {
 	r.ends = last.ends
 }
 
-// replicated reports whether all live replicas are level with their leaders, and ISRs have their usual size.
+// replicated reports whether all live replicas have caught up with their leaders, and the ISRs have their usual size.
 func (s state) replicated() bool {
 	for id, p := range s.partitions {
 		for _, end := range s.ends[id] {

@@ -1,3 +1,5 @@
+// This file creates the topics and the configuration with which a drill starts.
+
 package drill
 
 import (
@@ -8,8 +10,8 @@ import (
 	"github.com/samber/lo"
 )
 
-// Brokers 1 to 3 hold the full replicas, at two sites sometimes only 1 and 2, and 4 is an observer. Broker 5 is a
-// second observer or a spare.
+// Brokers 1 to 3 hold the full replicas, although some drills with two sites use only 1 and 2. Broker 4 is an observer.
+// Broker 5 is a second observer or a spare.
 var (
 	brokers     = []int32{1, 2, 3, 4, 5}
 	fullBrokers = brokers[:3:3]
@@ -24,7 +26,7 @@ const (
 	ampleRate         = "10000000" // bytes per second
 )
 
-// Two seeds in largeEvery, starting with firstLarge and firstLargeSites, have a topic with largePartitions.
+// A drill has a topic with largePartitions partitions if its seed modulo largeEvery is firstLarge or firstLargeSites.
 const (
 	largeEvery      = 5000
 	firstLarge      = 50
@@ -35,12 +37,12 @@ const (
 // setUp creates a healthy cluster with some history.
 func (d *drill) setUp() {
 	if d.layout.hasCombinedNodes() {
-		d.note("cluster", "combined controllers")
+		d.recordEvent("cluster", "combined controllers")
 	} else {
-		d.note("cluster", "dedicated controllers")
+		d.recordEvent("cluster", "dedicated controllers")
 	}
 	if d.layout.LogDirs > 1 {
-		d.note("cluster", "several log directories")
+		d.recordEvent("cluster", "several log directories")
 	}
 	d.configureObservers()
 	d.createTopics()
@@ -48,7 +50,7 @@ func (d *drill) setUp() {
 		d.startApplications()
 	}
 	if d.seed%3 == 1 {
-		d.note("cluster", "a topic with an offset gap")
+		d.recordEvent("cluster", "a topic with an offset gap")
 		d.cluster.SetDefault("observer.topic."+d.active[0].Topic+".offset.gap", "100000")
 	}
 	d.write(d.active, 2)
@@ -81,12 +83,12 @@ func (d *drill) configureObservers() {
 	ids := "4"
 	twoObservers := d.random.IntN(3) == 0
 	if d.layout.hasSites() {
-		d.note("cluster", "two sites")
+		d.recordEvent("cluster", "two sites")
 		twoObservers = !twoObservers
 		d.full = fullBrokers[:pick(d, 2, 3)]
 	}
 	if twoObservers {
-		d.note("cluster", "two observers")
+		d.recordEvent("cluster", "two observers")
 		d.observers = []int32{4, 5}
 		ids = "4,5"
 	}
@@ -97,7 +99,7 @@ func (d *drill) configureObservers() {
 		d.cluster.SetDefault("observer.broker.ids", ids)
 	}
 	if policy := pick(d, "", "", "", "under-min-isr", "under-replicated"); policy != "" {
-		d.note("cluster", "promotion "+policy)
+		d.recordEvent("cluster", "promotion "+policy)
 		d.cluster.SetDefault(promotionKey, policy)
 	}
 	if len(d.layout.Linked) > 0 && d.vary(2, "cluster", "lease") {
@@ -107,17 +109,17 @@ func (d *drill) configureObservers() {
 		}
 		d.cluster.SetDefault("observer.lease.ms", pick(d, "3000", longLease))
 	}
-	// On real brokers these take effect after a time that Settle does not wait for.
+	// On real brokers, the following settings take effect after a delay that Settle does not wait for.
 	if !d.isSimulated() {
 		return
 	}
 	if d.seed%5 == 3 {
-		d.note("cluster", "bounded RPO and lease")
+		d.recordEvent("cluster", "bounded RPO and lease")
 		d.cluster.SetDefault(maxLagKey, "5000")
 		d.cluster.SetDefault("observer.lease.ms", "9000")
 	}
 	if d.seed%11 == 7 {
-		d.note("cluster", "maintenance")
+		d.recordEvent("cluster", "maintenance")
 		d.cluster.SetDefault(promotionKey, "always")
 	}
 }
@@ -125,7 +127,7 @@ func (d *drill) configureObservers() {
 func (d *drill) createTopics() {
 	count := 1 + d.random.IntN(3)
 	if d.seed%largeEvery == firstLarge || d.seed%largeEvery == firstLargeSites {
-		d.note("cluster", "more than 1,000 partitions")
+		d.recordEvent("cluster", "more than 1,000 partitions")
 		count = largePartitions
 	}
 	d.active = d.createTopic("orders", count, d.full, d.observers)
@@ -152,7 +154,8 @@ func (d *drill) createTopics() {
 	}
 }
 
-// createCompactedTopic leaves a log with a gap. Later records have unique keys, so that none of them may disappear.
+// createCompactedTopic creates a topic from which compaction has already removed records. Later records have unique
+// keys, so compaction cannot remove them.
 func (d *drill) createCompactedTopic() {
 	compacted := d.createTopic("compacted", 1, d.full, d.observers)
 	p := compacted[0]

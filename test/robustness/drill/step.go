@@ -1,3 +1,5 @@
+// This file performs a single step that observerctl has recommended, and sometimes interrupts it.
+
 package drill
 
 import (
@@ -39,7 +41,7 @@ func (d *drill) perform(ctx context.Context, s step) (outcome, error) {
 	case advice.Unregister:
 		d.cluster.Unregister(s.Targets.Brokers[0])
 	case advice.RemoveThrottle:
-		d.liftThrottles(s.Targets.Topics)
+		d.removeThrottles(s.Targets.Topics)
 	case advice.ChooseObserver:
 		s.Kind = advice.Protect
 		s.Targets.Brokers = []int32{4}
@@ -54,7 +56,7 @@ func (d *drill) perform(ctx context.Context, s step) (outcome, error) {
 		}
 		return d.performCommand(ctx, s)
 	}
-	d.note("step", string(s.Kind)+" (manual)")
+	d.recordEvent("step", string(s.Kind)+" (manual)")
 	return outcome{}, nil
 }
 
@@ -71,8 +73,8 @@ func (d *drill) replace(ids []int32) {
 	d.start(ids...)
 }
 
-// liftThrottles undoes the foreign throttles of the topics, and raises the brokers' rates.
-func (d *drill) liftThrottles(topics []string) {
+// removeThrottles removes the replication throttles that the drill has set on the topics.
+func (d *drill) removeThrottles(topics []string) {
 	for _, topic := range topics {
 		if d.foreignThrottles[topic] != "" {
 			d.logf("# lift the throttle of %s", topic)
@@ -87,7 +89,7 @@ func (d *drill) liftThrottles(topics []string) {
 
 // copyFullReplicas saves the logs of the full replicas, in the format of an export.
 func (d *drill) copyFullReplicas() error {
-	d.note("step", "copy log directories (manual)")
+	d.recordEvent("step", "copy log directories (manual)")
 	var records []segment.Record
 	for _, p := range d.partitions {
 		for _, id := range d.inReach(fullBrokers) {
@@ -97,9 +99,10 @@ func (d *drill) copyFullReplicas() error {
 	return os.WriteFile(fmt.Sprintf("copy-%d.log", len(d.events)), segment.Encode(time.Now(), records...), 0o600)
 }
 
-// performCommand does what a command presumes, and sometimes narrows an election to one partition.
+// performCommand establishes the preconditions of a command, such as fencing the old site, and then runs it. It
+// sometimes restricts an election to one partition.
 func (d *drill) performCommand(ctx context.Context, s step) (outcome, error) {
-	d.note("step", string(s.Kind))
+	d.recordEvent("step", string(s.Kind))
 	if s.Kind == advice.Elect && d.improvise("one partition first") && !d.repeatsNarrowing(s) {
 		s.Args = append(lo.Without(s.Args, s.Targets.Partitions...), d.narrow(s.Targets.Partitions)...)
 		d.narrowed = true
@@ -115,11 +118,11 @@ func (d *drill) performCommand(ctx context.Context, s step) (outcome, error) {
 		d.fence()
 		d.writeOff()
 		if d.vary(2, "incident", "written-off brokers return") {
-			defer d.returnUnasked()
+			defer d.restoreAllNodes()
 		}
 	case advice.Salvage:
-		if !d.exportedByHand && d.improvise("exports by hand") {
-			if err := d.exportByHand(ctx); err != nil {
+		if !d.exportedManually && d.improvise("exports by hand") {
+			if err := d.exportManually(ctx); err != nil {
 				return outcome{}, err
 			}
 		}
@@ -127,16 +130,16 @@ func (d *drill) performCommand(ctx context.Context, s step) (outcome, error) {
 			host := pick(d, hosts...)
 			d.logf("# on the host of broker %d", host)
 			defer d.cluster.Visit(host)()
-		} else if d.listing == nil && d.improvise("a dry run of salvage") {
-			s.Args = append(slices.Clone(s.Args), "--dry-run") // it can offer to restore the offsets
+		} else if d.lastOutcome == nil && d.improvise("a dry run of salvage") {
+			s.Args = append(slices.Clone(s.Args), "--dry-run") // a dry run can recommend restoring offsets
 			d.followed = nil
 		}
 	}
 	return d.runDisturbed(ctx, s)
 }
 
-// returnUnasked brings all nodes back, whatever the operator is doing.
-func (d *drill) returnUnasked() {
+// restoreAllNodes reconnects and starts all nodes, regardless of what the operator is doing.
+func (d *drill) restoreAllNodes() {
 	d.bringBack()
 	d.start(d.down...)
 }
@@ -160,8 +163,8 @@ func (d *drill) runWithFailingExport(ctx context.Context, s step) (outcome, erro
 		return o, err
 	}
 
-	d.note("incident", "a failing export")
-	d.fire(CheckFailedExport)
+	d.recordEvent("incident", "a failing export")
+	d.countCheck(CheckFailedExport)
 	o.isDisturbed = true
 	d.followed = nil
 	if o.code == exit.Done {
@@ -170,7 +173,8 @@ func (d *drill) runWithFailingExport(ctx context.Context, s step) (outcome, erro
 	return o, nil
 }
 
-// runInterrupted kills the first attempt. The operator then asks status, or repeats it here or in another directory.
+// runInterrupted kills a command at a random point. The operator then either runs status, or repeats the command,
+// sometimes from another working directory.
 func (d *drill) runInterrupted(ctx context.Context, s step) (outcome, error) {
 	d.settle()
 	attempt, cancel := context.WithCancel(ctx)
@@ -189,25 +193,25 @@ func (d *drill) runInterrupted(ctx context.Context, s step) (outcome, error) {
 	}
 
 	killed := outcome{code: exit.Failed, isDisturbed: true}
-	d.heedWarnings(o)
-	if s.Kind == advice.Switchover && tookEffect() { // the roles may have been mixed before
+	d.applyWarnings(o)
+	if s.Kind == advice.Switchover && tookEffect() { // without an effect, mixed roles have an earlier cause
 		d.killedSwitchover = &s.Targets
 	}
 	if s.Kind == advice.Promote && lo.Some(d.down, s.Targets.Brokers) && tookEffect() {
-		return killed, nil // the list was the last trace of that broker, whose ID now looks like a typing error
+		return killed, nil // the offline broker has left the observer list, so a retry would not recognize its ID
 	}
 	if s.Kind == advice.Failover && len(d.stranded) == 0 && len(d.leaderless()) == 0 {
-		return killed, nil // it may have ended, and would then rightly refuse; status tells
+		return killed, nil // the failover may have finished, in which case a retry would be refused
 	}
 	if s.Kind == advice.Failover && d.vary(3, "operator", "the old site returns during a failover") {
-		d.mayPublish = true
-		d.returnUnasked()
+		d.mayExposeAborted = true
+		d.restoreAllNodes()
 		return killed, nil
 	}
 	if (s.recovers() || s.Kind == advice.Switchover) && d.vary(2, "operator", "interrupted, and asks status") {
 		d.followed = nil
 		if s.runs("failover") {
-			d.mayPublish = true
+			d.mayExposeAborted = true
 			d.killedFailover = s.Kind == advice.Failover && tookEffect() && d.lacksElection(o)
 			if d.vary(3, "incident", "the old site is within reach again") {
 				d.bringBack()
@@ -215,7 +219,7 @@ func (d *drill) runInterrupted(ctx context.Context, s step) (outcome, error) {
 		}
 		return killed, nil
 	}
-	d.note("operator", "interrupted and repeated")
+	d.recordEvent("operator", "interrupted and repeated")
 	if s.recovers() && s.Targets.Path == "" && d.vary(2, "operator", "resumed from another directory") {
 		dir := filepath.Join(d.root, fmt.Sprint("elsewhere-", len(d.events)))
 		if err := cmp.Or(os.Mkdir(dir, 0o700), os.Chdir(dir)); err != nil {
@@ -233,7 +237,8 @@ func (d *drill) lacksElection(o outcome) bool {
 	})
 }
 
-// watchRoles returns a function that reports whether a command that changes roles has changed any cluster default.
+// watchRoles returns a function that reports whether a switchover, promotion or failover has changed any cluster
+// default. For other steps, the function returns false.
 func (d *drill) watchRoles(s step) (tookEffect func() bool) {
 	if s.Kind != advice.Switchover && s.Kind != advice.Promote && s.Kind != advice.Failover {
 		return func() bool { return false }
@@ -246,14 +251,14 @@ func (d *drill) watchRoles(s step) (tookEffect func() bool) {
 	}
 }
 
-// narrow picks one of the partitions that a step names or, failing that, that elect last listed.
+// narrow picks one of the selected partitions. If none is selected, it picks one from the previous command's elections.
 func (d *drill) narrow(selected []string) []string {
 	var named, listed []string
 	for _, p := range d.partitions {
 		argument := p.argument()
 		if slices.Contains(selected, argument) {
 			named = append(named, argument)
-		} else if d.listing == nil || d.listing.listed(p) {
+		} else if d.lastOutcome == nil || d.lastOutcome.listed(p) {
 			listed = append(listed, argument)
 		}
 	}
@@ -266,21 +271,21 @@ func (d *drill) narrow(selected []string) []string {
 	return selected
 }
 
-// repeatsNarrowing reports whether a narrowed election has just asked to finish the whole one. Narrowing that again and
-// again would be the operator's endless loop, and not the tool's.
+// repeatsNarrowing reports whether s completes an election that the operator has just restricted to one partition.
+// Restricting s as well could cause an endless loop that is not observerctl's fault.
 func (d *drill) repeatsNarrowing(s step) bool {
-	return d.narrowed && d.listing != nil && s.Forecast.Effect == advice.ResumesRecovery
+	return d.narrowed && d.lastOutcome != nil && s.Forecast.Effect == advice.ResumesRecovery
 }
 
 func (d *drill) partitionsOf(topic string) []Partition {
 	return slices.DeleteFunc(slices.Clone(d.partitions), func(p Partition) bool { return p.Topic != topic })
 }
 
-// exportByHand takes a copy before the salvage.
-func (d *drill) exportByHand(ctx context.Context) error {
+// exportManually runs 'salvage export' before the recommended salvage, as a cautious operator might.
+func (d *drill) exportManually(ctx context.Context) error {
 	s := advice.Step{Kind: advice.Export, Targets: advice.Targets{Path: d.root + "/by-hand"}}
 	o, err := d.runStep(ctx, step{Step: s, Args: s.Args(advice.Connection{})})
-	d.exportedByHand = true
+	d.exportedManually = true
 	d.postponed = o.Advice
 	return err
 }

@@ -1,4 +1,5 @@
-// Package lab runs scenarios on real clusters and stores the evidence.
+// Package lab runs the fault injection scenarios of package scenario on real clusters. It stores the recorded history
+// of each run, called its evidence, so that the run can be checked again later.
 package lab
 
 import (
@@ -87,7 +88,7 @@ func clusterSpec(p scenario.Plan, next []string) localkafka.Spec {
 		spec.Linked = []int32{p.Linked}
 	}
 	if p.Linked != 0 && p.Mode == release.ZK {
-		spec.First = 1 // the controller, which must not be the broker behind the link
+		spec.First = 1 // the first broker becomes the controller, which network faults must not affect
 	}
 	return spec
 }

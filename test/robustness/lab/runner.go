@@ -19,7 +19,7 @@ import (
 	"observer-patch/test/robustness/scenario"
 )
 
-// Runner runs scenarios against the bundles in a directory.
+// Runner runs scenarios on patched jars. It takes them from the build outputs (bundles) in the directory Dist.
 type Runner struct {
 	Upstream *upstream.Client
 	Log      *slog.Logger
@@ -30,7 +30,7 @@ type Runner struct {
 	Dist      string // directory that contains the bundles
 	Out       string // directory that receives the evidence
 	JDKHome   string // JDK that runs the nodes; empty to detect one
-	NextScala string // Scala version of the release that upgrade scenarios move to; empty for its default
+	NextScala string // Scala version of the jars that upgrade scenarios move to; empty for the default
 	Keep      bool   // keep a cluster's files even if its run passed
 	Resume    bool   // report the stored verdict of a run that does not need to be repeated
 	Seed      uint64 // first seed of random faults; 0 picks one
@@ -38,10 +38,10 @@ type Runner struct {
 	Seconds   int    // duration of random faults, per run
 }
 
-// NotApplicable is the verdict of a scenario that does not apply to a release or mode.
+// NotApplicable is the verdict of a scenario that does not apply to a Kafka version or controller mode.
 const NotApplicable = "not applicable"
 
-// Summary is the outcome of one scenario on one target (RELEASE-MODE). Path is the file with its history.
+// Summary is the outcome of one scenario on one target, such as 4.1.0-kraft. Path is the file with its history.
 type Summary struct {
 	Target   string        `json:"target"`
 	Scenario string        `json:"scenario"`
@@ -52,8 +52,8 @@ type Summary struct {
 	Took     time.Duration `json:"took_ns"`
 }
 
-// RunAll runs each scenario on each target, in both modes where a target has both. It stops at the first run that
-// cannot be carried out. It returns the summaries so far.
+// RunAll runs each scenario on each target, with both ZooKeeper and KRaft if the target selects both. If a run cannot
+// be carried out, RunAll returns the error and the summaries of the earlier runs.
 func (r *Runner) RunAll(
 	ctx context.Context, targets []release.Target, scenarios []scenario.Scenario,
 ) ([]Summary, error) {

@@ -99,7 +99,7 @@ func Sample(
 	return v, nil
 }
 
-// highWatermarks asks the live leaders of the partitions.
+// highWatermarks returns the high watermark of each partition whose leader is running.
 func highWatermarks(ctx context.Context, c *localkafka.Cluster, partitions []history.Partition) map[key]int64 {
 	watermarks := map[key]int64{}
 	for _, p := range partitions {
@@ -110,7 +110,7 @@ func highWatermarks(ctx context.Context, c *localkafka.Cluster, partitions []his
 	return watermarks
 }
 
-// logEnds returns the log end offsets by broker. It asks all live brokers at once.
+// logEnds returns the log end offsets by broker. It queries all live brokers concurrently.
 func logEnds(ctx context.Context, c *localkafka.Cluster, partitions []history.Partition) map[int32]map[key]int64 {
 	ends := map[int32]map[key]int64{}
 	var mu sync.Mutex

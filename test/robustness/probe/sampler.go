@@ -10,7 +10,7 @@ import (
 	"observer-patch/test/framework/history"
 )
 
-// Sampler records views periodically.
+// Sampler periodically records the leaders, ISRs and offsets of some topics as a [history.View].
 type Sampler struct {
 	mu     sync.Mutex
 	topics []string

@@ -1,3 +1,5 @@
+// This file contains the administrative operations that scenarios use, such as elections, throttles and reassignments.
+
 package scenario
 
 import (

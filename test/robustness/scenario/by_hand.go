@@ -1,3 +1,6 @@
+// This file contains the manual procedures for the minimal profile of the patch, in which brokers read the observer
+// list from the file observer.ids.
+
 package scenario
 
 import (
@@ -7,7 +10,8 @@ import (
 	"observer-patch/test/framework/history"
 )
 
-// writeObserverIDs changes the list in every node's file. Until all nodes have read it, any broker may join an ISR.
+// writeObserverIDs writes the observer list to every node's file, and waits until the nodes have read it. The history
+// records an empty list in the meantime, so that the checks allow any broker to join an ISR.
 func (l *Lab) writeObserverIDs(observers []int32) {
 	l.Log.Info("observer.ids", "observers", observers)
 	began := l.Rec.Now()
@@ -18,8 +22,9 @@ func (l *Lab) writeObserverIDs(observers []int32) {
 	l.Rec.Record(history.Event{Config: &history.Config{Observers: append([]int32{}, observers...), Began: began}})
 }
 
-// electObserverByHand takes the steps of docs/how-to/minimal-profile.md.
-func (l *Lab) electObserverByHand() {
+// electObserverManually makes the observer the leader, as docs/ship/minimal-profile.md describes. It clears the
+// observer list, runs an unclean election, and restores the list.
+func (l *Lab) electObserverManually() {
 	l.SetObservers()
 	l.elect(kadm.ElectLiveReplica, Observer)
 	l.SetObservers(l.Plan.Observers...)

@@ -208,7 +208,7 @@ func changeScenarios() []Scenario {
 			Check: func(e *Evaluation) {
 				in, all := e.count(func(s history.Sample) bool { return s.InISR(secondObserver) })
 				e.assert("the one that is behind never joins", in == 0 && all > 0, "in %d of %d samples", in, all)
-				e.measureFailover(0) // unbounded: the slow link also delays clients and samples
+				e.measureFailover(0) // no limit, because the slow link also delays clients and samples
 			},
 		},
 	}

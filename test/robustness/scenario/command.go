@@ -1,3 +1,5 @@
+// This file lets scenarios run observerctl.
+
 package scenario
 
 import (
@@ -15,14 +17,15 @@ import (
 	"observer-patch/test/framework/history"
 )
 
-// commandMark has the exit code and the arguments of a run of observer-patch.
+// commandMark is the name of the history mark that records the exit code and the arguments of an observerctl command.
 const commandMark = "command"
 
 func (l *Lab) addrsOf(brokers []int32) []string {
 	return lo.Map(brokers, func(id int32, _ int) string { return l.Cluster.Node(id).Addr() })
 }
 
-// tryCommand runs observerctl against the live brokers. Unless it exits with want, the error has its output.
+// tryCommand runs observerctl against the live brokers. If the exit code is not want, it returns an error that includes
+// the output.
 func (l *Lab) tryCommand(want int, args ...string) error {
 	addrs := l.addrsOf(l.Cluster.LiveBrokers())
 	all := slices.Concat(args, []string{"--bootstrap-server", strings.Join(addrs, ",")})
@@ -30,7 +33,7 @@ func (l *Lab) tryCommand(want int, args ...string) error {
 		all = append(all, "--export-dir", l.exportDir())
 	}
 	result := clitest.RunContext(l.ctx, all...)
-	line := strings.ReplaceAll(strings.Join(args, " "), l.Cluster.Dir, ".") // the stored history names no local path
+	line := strings.ReplaceAll(strings.Join(args, " "), l.Cluster.Dir, ".") // keep local paths out of the history
 	l.Log.Info("command", "args", line, "exit", result.Code)
 	l.Log.Debug("command", "stdout", result.Stdout, "stderr", result.Stderr)
 	l.Rec.Mark(commandMark, int64(result.Code), line)
@@ -40,20 +43,21 @@ func (l *Lab) tryCommand(want int, args ...string) error {
 	return nil
 }
 
-// changeRoles runs a command that leaves the given observers listed. Until it ends, any broker may join an ISR.
+// changeRoles runs a command that changes the observer list to observers. The history records an empty list while the
+// command runs, so that the checks allow any broker to join an ISR.
 func (l *Lab) changeRoles(observers []int32, args ...string) {
 	l.must(l.Cluster.AwaitConvergence(l.ctx))
 	began := l.Rec.Now()
 	l.Rec.Record(history.Event{Config: &history.Config{Observers: []int32{}, Promote: l.Plan.Promote, Began: began}})
 	l.must(l.tryCommand(exit.Done, append(args, "--yes")...))
-	l.must(l.Cluster.AwaitConvergence(l.ctx)) // no later sample has the ISRs from before the command
+	l.must(l.Cluster.AwaitConvergence(l.ctx)) // so that later samples show the new ISRs
 	l.Rec.Record(history.Event{Config: &history.Config{Observers: observers, Promote: l.Plan.Promote, Began: began}})
 }
 
-// ElectObserver runs an election after all other brokers have stopped. The observer leads, and stays listed.
+// ElectObserver makes the observer the leader after all other brokers have stopped. It stays on the observer list.
 func (l *Lab) ElectObserver() {
 	if l.Plan.isMinimal() {
-		l.electObserverByHand()
+		l.electObserverManually()
 		return
 	}
 
@@ -76,7 +80,7 @@ func (l *Lab) moveTo(site []int32, args ...string) {
 
 func (l *Lab) exportDir() string { return filepath.Join(l.Cluster.Dir, "export") }
 
-// Salvage finishes the open recovery once all brokers are back, and waits until status finds nothing wrong.
+// Salvage waits until all brokers have caught up, runs 'observerctl salvage', and waits until the cluster is healthy.
 func (l *Lab) Salvage() {
 	l.must(l.Cluster.AwaitConvergence(l.ctx))
 	for _, id := range l.Cluster.BrokerIDs() {

@@ -52,7 +52,8 @@ const (
 	recovery    = "recovery"     // the runbook starts
 )
 
-// loseRecords injects data loss on the in-sync replicas, then follows the runbook to the original offsets.
+// loseRecords calls lose to destroy records on the in-sync replicas. It then follows the runbook and elects the
+// observer, which restores the records at their original offsets.
 func (l *Lab) loseRecords(lose func(l *Lab)) {
 	l.Produce("before", 0, 3500).Wait()
 	l.AwaitCaughtUp(Observer)

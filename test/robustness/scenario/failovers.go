@@ -35,20 +35,21 @@ const (
 	keptMark       = "segments-kept"
 	failedOverMark = "failed-over"
 
-	// roaming is the producer that reaches both sites.
+	// roaming is the name of the producer that can connect to both sites.
 	roaming = "roaming"
-	// clientMoveLimit bounds [ClientMoved], in milliseconds.
+	// clientMoveLimit is the upper limit for [ClientMoved], in milliseconds.
 	clientMoveLimit = 30_000
 )
 
-// failoverScenarios show what readers, replicas and producers go through in a failover that loses records.
+// failoverScenarios checks how consumers, replicas and producers behave in a failover that loses records. The site east
+// holds the full replicas and fails. The site west holds the observers and takes over.
 func failoverScenarios() []Scenario {
 	return []Scenario{{
 		ID:                 "S31",
 		Title:              "lose a site with unreplicated records; a reader resumes at the offsets that it has stored",
 		Expect:             "the offset gap keeps new records beyond the lost offsets, so the reader receives all of them",
 		Setup:              sitesWithoutControllers,
-		ExpectedViolations: copiedBack,
+		ExpectedViolations: violatedByCopy,
 		Run:                resumeAtStoredOffsets,
 		Check:              (*Evaluation).checkOffsetGap,
 	}, {
@@ -56,7 +57,7 @@ func failoverScenarios() []Scenario {
 		Title:              "lose a site with unreplicated records; its diverged replicas return",
 		Expect:             "the replicas keep their logs until salvage releases them, and then truncate in place",
 		Setup:              sitesWithoutControllers,
-		ExpectedViolations: copiedBack,
+		ExpectedViolations: violatedByCopy,
 		Run:                rejoinDivergedReplicas,
 		Check:              (*Evaluation).checkTruncationInPlace,
 	}, {
@@ -65,7 +66,7 @@ func failoverScenarios() []Scenario {
 		Expect:             "the producer leaves the isolated site by itself, and only one site acknowledges at a time",
 		Setup:              twoLinkedSites(1, leased),
 		SkipReason:         needsThreeControllers,
-		ExpectedViolations: slices.Concat(copiedBack, []string{check.NoDuplicates}),
+		ExpectedViolations: slices.Concat(violatedByCopy, []string{check.NoDuplicates}),
 		Run:                failOverUnderRoamingProducer,
 		Check:              (*Evaluation).checkRoamingProducer,
 	}}
@@ -77,8 +78,8 @@ func sitesWithoutControllers(p *Plan) {
 	p.Controllers = 1
 }
 
-// loseEastAndFailOver kills east after it has acknowledged records that west lacks, and returns that fault. The
-// flags are those of the failover.
+// loseEastAndFailOver kills east after it has acknowledged records that west lacks, and runs 'observerctl failover'
+// with the given flags. It returns the fault, which the caller heals to restart east.
 func (l *Lab) loseEastAndFailOver(flags ...string) fault.Fault {
 	const unreplicated = time.Second
 
@@ -240,7 +241,8 @@ func failOverUnderRoamingProducer(l *Lab) {
 	l.salvageUntilHealthy()
 }
 
-// checkRoamingProducer relies on checkSiteLoss to show that east has acknowledged nothing after the failover.
+// checkRoamingProducer checks how long the producer took to move to west, and which records it duplicated.
+// checkSiteLoss verifies that east has acknowledged nothing after the failover.
 func (e *Evaluation) checkRoamingProducer() {
 	e.checkSiteLoss(lease)
 

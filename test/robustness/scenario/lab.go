@@ -217,7 +217,7 @@ func (l *Lab) Hold(d time.Duration) {
 func (l *Lab) View() []history.Partition {
 	var out []history.Partition
 	l.Await("a view is taken", func(p history.Partition) bool {
-		if p.ID == 0 { // Await begins with another view
+		if p.ID == 0 { // Await has started to check a newer view
 			out = nil
 		}
 		out = append(out, p)

@@ -11,7 +11,7 @@ import (
 	"observer-patch/test/framework/fault"
 )
 
-// migrationScenario follows the procedure of KIP-866.
+// migrationScenario migrates a cluster from ZooKeeper to KRaft (KIP-866), and checks that observers keep working.
 func migrationScenario() Scenario {
 	const (
 		dualWrite = "dual-write"

@@ -1,3 +1,5 @@
+// This file measures write outages in the history of a run. All times are in milliseconds.
+
 package scenario
 
 import (
@@ -17,7 +19,8 @@ func (e *Evaluation) measureLongestOutage() {
 	e.measure(LongestOutage, longestOutage(e.History, e.Plan.Topic, first, math.Inf(1)), 0)
 }
 
-// checkHealthyWrites bounds the pauses of a continuous load while all faults are healed. No ISR need shrink for them.
+// checkHealthyWrites checks that writes never pause for longer than noImpactLimit while no fault is active. Unlike
+// measureFailover, it also detects pauses during which no ISR shrinks.
 func (e *Evaluation) checkHealthyWrites() {
 	since, _ := ackSpan(e.History)
 	ends := outageEnds(e.History, e.Plan.Topic)
@@ -35,7 +38,7 @@ func (e *Evaluation) checkHealthyWrites() {
 				longest = max(longest, longestGap(ends, since, event.Fault.Began))
 			}
 			active += len(event.Fault.Targets)
-			// TCP backs off, so a request that a cut has caught can stay unanswered after the link is healed.
+			// TCP backs off, so a request that was sent during a network partition can stay unanswered after it ends.
 			if event.Fault.Name == history.CutFault {
 				stuckUntil = event.At + float64(traffic.RequestTimeout.Milliseconds())
 			}
@@ -93,7 +96,7 @@ func longestOutage(h history.History, topic string, from, to float64) float64 {
 	return longestGap(outageEnds(h, topic), from, to)
 }
 
-// outageEnds is ackTimes, plus the completion of each partition's last write, even if that failed.
+// outageEnds is like ackTimes, but adds the time at which each partition's last write ended, even if the write failed.
 func outageEnds(h history.History, topic string) map[int32][]float64 {
 	ends := ackTimes(h, topic)
 	last := map[int32]float64{}
@@ -125,11 +128,14 @@ func longestGap(ends map[int32][]float64, from, to float64) float64 {
 	return longest
 }
 
-// measureFailover measures the time from each ISR shrink to the next acknowledgement. While a broker is paused, client
-// timeouts can delay that, so a sample with min.insync.replicas in the ISR also ends the outage. Two kinds of shrink
-// are left to check.WritesResume: one that leaves too few live replicas, and one whose leader has a fault within
-// failoverLimit, which must be detected first. An outage that never ends lasts until the last sample or write. Results
-// overestimate by up to one sampling interval. [UnfilteredRecovery] makes none of these exceptions.
+// measureFailover measures the time from each ISR shrink to the next acknowledgment, and checks it against bound, if
+// nonzero. The results are too high by up to one sampling interval. If writes never resume, the outage lasts until the
+// last sample or write.
+//
+// While a broker is paused, client timeouts can delay the acknowledgment. In that case, the outage also ends when the
+// ISR is back at min.insync.replicas. A shrink is ignored if too few live replicas remain, or if the leader has a fault
+// within failoverLimit. [check.WritesResume] covers those cases. The measurement [UnfilteredRecovery] makes none of
+// these exceptions.
 func (e *Evaluation) measureFailover(bound float64) {
 	var times, unfiltered []float64
 	acks := ackTimes(e.History, e.Plan.Topic)

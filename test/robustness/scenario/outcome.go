@@ -25,7 +25,8 @@ const outageLimit = 60_000
 // failoverLimit bounds the time from an ISR shrink until automatic promotion has restored writes, in milliseconds.
 const failoverLimit = 2000
 
-// samplingLimit is the longest time without a sample, in milliseconds, in a conclusive run.
+// samplingLimit is the longest allowed time between two samples, in milliseconds. A longer gap makes a run
+// inconclusive.
 const samplingLimit = 15_000
 
 // Names of the measurements that the evidence index quotes.
@@ -57,7 +58,7 @@ type Measurement struct {
 	Max float64 `json:"max,omitempty"`
 }
 
-// Evaluation is the outcome of a run while the rules are added to it.
+// Evaluation collects the findings and measurements of a run while its history is being checked.
 type Evaluation struct {
 	Outcome
 	History history.History
@@ -89,7 +90,8 @@ func (e *Evaluation) checkCompleted() {
 	e.assert("no step failed or timed out", !failed, "%s", cause)
 }
 
-// checkInvariants checks the rules of every scenario. A violation of an expected one is only noted.
+// checkInvariants checks the rules that apply to every scenario. Violations of the rules in expected are added to
+// Notes, and do not fail the run.
 func (e *Evaluation) checkInvariants(expected []string) {
 	h := e.History
 	topic := e.Plan.Topic
@@ -176,7 +178,7 @@ func (o *Outcome) assert(rule string, ok bool, format string, args ...any) {
 	o.Findings = append(o.Findings, check.NewFinding(rule, ok, format, args...))
 }
 
-// expect adds a rule that the scenario exists to exercise. If it was not exercised, the run is inconclusive.
+// expect adds a finding that is essential to the scenario. If its rule was not exercised, the run is inconclusive.
 func (o *Outcome) expect(f check.Finding) {
 	if f.Status == check.NotExercised {
 		o.Preconditions = append(o.Preconditions, f)
@@ -218,7 +220,7 @@ func (e *Evaluation) count(cond func(history.Sample) bool) (matching, all int) {
 	return e.countBetween(0, 0, cond)
 }
 
-// countBetween is count for the samples within [from, to]. A zero to is unbounded.
+// countBetween is like count, for the samples within [from, to]. If to is zero, the interval has no end.
 func (e *Evaluation) countBetween(from, to float64, cond func(history.Sample) bool) (matching, all int) {
 	to = cmp.Or(to, math.Inf(1))
 	for _, s := range e.History.Samples(e.Plan.Topic) {

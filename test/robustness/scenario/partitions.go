@@ -1,3 +1,6 @@
+// This file contains the scenarios with a network partition between two sites. The site east holds the full replicas,
+// and the site west holds the observers.
+
 package scenario
 
 import (
@@ -34,8 +37,8 @@ const (
 
 const (
 	lease    = 9 * time.Second
-	rpoBound = 5 * time.Second
-	// fencingDelay stands for the operator who must power an isolated site off.
+	lagLimit = 5 * time.Second
+	// fencingDelay simulates the time that an operator needs to power off an isolated site.
 	fencingDelay = 5 * time.Second
 	// The producers of the two sites.
 	inEast = "east"
@@ -49,17 +52,17 @@ var (
 	westBrokers = []int32{3, 4}
 
 	leased = map[string]string{"observer.lease.ms": fmt.Sprint(lease.Milliseconds())}
-	// copiedBack has the rules that 'salvage copy' violates, because it appends the lost records at new offsets.
-	copiedBack = []string{check.NoLoss, check.Order, check.HighWatermark}
+	// violatedByCopy lists the rules that 'salvage copy' violates, because it appends the lost records at new offsets.
+	violatedByCopy = []string{check.NoLoss, check.Order, check.HighWatermark}
 )
 
-// PartitionConditions describes the runs to those who read their figures.
+// PartitionConditions describes the settings of these scenarios. The documentation prints it next to their results.
 var PartitionConditions = fmt.Sprintf("The lease is %s, and the bound %s. East is lost %s after the cut in S29, and "+
-	"fenced after %s in S30; both RTOs include that time.", lease, rpoBound, 2*rpoBound, fencingDelay)
+	"fenced after %s in S30; both RTOs include that time.", lease, lagLimit, 2*lagLimit, fencingDelay)
 
 // partitionScenarios cut the link between an active site, east, and the observers in west.
 func partitionScenarios() []Scenario {
-	bounded := map[string]string{"observer.max.lag.ms": fmt.Sprint(rpoBound.Milliseconds())}
+	bounded := map[string]string{"observer.max.lag.ms": fmt.Sprint(lagLimit.Milliseconds())}
 	all := []Scenario{{
 		ID:     "S27",
 		Title:  "cut the link between two sites that both reach the controllers, under a lease",
@@ -72,7 +75,7 @@ func partitionScenarios() []Scenario {
 		Title:              "isolate the active site with its producer, under a lease; fail over, and heal the link",
 		Expect:             "the isolated site stops acknowledging before the other begins; salvage brings back all records",
 		Setup:              twoLinkedSites(1, leased),
-		ExpectedViolations: copiedBack,
+		ExpectedViolations: violatedByCopy,
 		Run:                isolateActiveSite,
 		Check:              func(e *Evaluation) { e.checkSiteLoss(lease) },
 	}, {
@@ -80,15 +83,15 @@ func partitionScenarios() []Scenario {
 		Title:              "cut the observers off under a bound on the RPO, then lose the active site",
 		Expect:             "the records that the other site lacks span no more than the bound; salvage brings them back",
 		Setup:              twoLinkedSites(1, bounded),
-		ExpectedViolations: copiedBack,
-		Run:                loseSiteUnderBound,
-		Check:              func(e *Evaluation) { e.checkSiteLoss(rpoBound) },
+		ExpectedViolations: violatedByCopy,
+		Run:                loseSiteWithLagLimit,
+		Check:              func(e *Evaluation) { e.checkSiteLoss(lagLimit) },
 	}, {
 		ID:                 "S30",
 		Title:              "isolate the active site with most controllers; recover the quorum; the site returns",
 		Expect:             "writes resume in the other site; salvage brings back all that the old one acknowledged",
 		Setup:              twoLinkedSites(2, nil),
-		ExpectedViolations: copiedBack,
+		ExpectedViolations: violatedByCopy,
 		Run:                recoverQuorumAndReturn,
 		Check:              func(e *Evaluation) { e.checkSiteLoss(0) },
 	}}
@@ -105,7 +108,7 @@ func needsThreeControllers(p Plan) string {
 	return ""
 }
 
-// twoLinkedSites puts east behind the link, with some of the three controllers.
+// twoLinkedSites returns a setup in which east, including controllersInEast of the three controllers, can be cut off.
 func twoLinkedSites(controllersInEast int, defaults map[string]string) func(*Plan) {
 	return func(p *Plan) {
 		p.Controllers = 3
@@ -139,10 +142,10 @@ func isolateActiveSite(l *Lab) {
 	l.salvageUntilHealthy()
 }
 
-func loseSiteUnderBound(l *Lab) {
+func loseSiteWithLagLimit(l *Lab) {
 	load := l.startInEast()
 	cut := l.Inject(fault.Cut(localkafka.CutInbound|localkafka.CutOutbound, eastBrokers...))
-	l.Hold(2 * rpoBound)
+	l.Hold(2 * lagLimit)
 	lost := l.Inject(fault.Kill(l.Plan.Site...))
 	load.Abandon()
 	l.AwaitOffline()
@@ -153,12 +156,12 @@ func loseSiteUnderBound(l *Lab) {
 	l.salvageUntilHealthy()
 }
 
-// recoverQuorumAndReturn follows docs/how-to/lost-site.md.
+// recoverQuorumAndReturn follows docs/operate/lost-site.md.
 func recoverQuorumAndReturn(l *Lab) {
 	const first, second = localkafka.FirstController, localkafka.FirstController + 1
 	load := l.startInEast()
 	cut := l.Inject(fault.Cut(localkafka.CutAll, l.Plan.Site...))
-	l.Hold(fencingDelay) // east has a quorum, and goes on
+	l.Hold(fencingDelay) // east still has a quorum, and keeps accepting writes
 	brokers := l.Inject(fault.Kill(eastBrokers...))
 	l.Inject(fault.Kill(first, second))
 	load.Abandon()
@@ -183,7 +186,7 @@ func recoverQuorumAndReturn(l *Lab) {
 	l.must(os.Remove(filepath.Join(l.Cluster.Node(tiebreaker).DataDir(), quorum.LogName, quorum.StateName)))
 	l.must(l.Cluster.SetControllers(tiebreaker, first, second, tiebreaker))
 	l.Start(first, tiebreaker)
-	l.Heal(brokers) // they register only once the two controllers commit
+	l.Heal(brokers) // brokers can register only after two controllers have formed a quorum
 	l.Start(second)
 	l.salvageUntilHealthy()
 }
@@ -196,7 +199,7 @@ func (l *Lab) copyMetadata(id int32) string {
 	return dir
 }
 
-// startInEast starts a load that reaches only east's brokers, also while the link is cut.
+// startInEast starts a producer inside east. It can connect only to east's brokers, even during a network partition.
 func (l *Lab) startInEast() *traffic.Producer {
 	addrs := l.addrsOf(eastBrokers)
 	options := l.trafficOptions(inEast, Rate, 0)
@@ -215,8 +218,8 @@ func (l *Lab) writeInWest() {
 	l.startProducer(l.addrsOf(westBrokers), l.trafficOptions(inWest, Rate, 100)).Wait()
 }
 
-// salvageUntilHealthy repeats the runbook's two commands, and then copies the lost records back.
-// The first run may precede a returning broker's first fetch.
+// salvageUntilHealthy repeats 'salvage' and 'status' until the cluster is healthy, and then copies the lost records
+// back to their topic. One salvage may not be enough, because a returning broker may not have fetched yet.
 func (l *Lab) salvageUntilHealthy() {
 	l.must(l.Cluster.AwaitConvergence(l.ctx))
 	l.must(l.tryCommand(exit.Failed, "status"))
@@ -245,11 +248,12 @@ func (e *Evaluation) checkCutBetweenSites() {
 	e.assert("ISR and leaders stay", changed == 0, "%d of %d samples differ", changed, all)
 }
 
-// rpoSlack is what the RPO may exceed its bound by, in milliseconds: the last fetch precedes the cut, but a write that
-// passes the check just in time is acknowledged a little later.
+// rpoSlack is how much the RPO may exceed its limit, in milliseconds. A write that the leader accepts just before the
+// limit is reached is acknowledged slightly later.
 const rpoSlack = 500
 
-// checkSiteLoss measures the RPO and the RTO. A zero bound is none.
+// checkSiteLoss checks that all acknowledged records were recovered, and that the sites never accepted writes at the
+// same time. It also measures the RPO and the RTO. If bound is nonzero, the RPO must not exceed it.
 func (e *Evaluation) checkSiteLoss(bound time.Duration) {
 	recovered, displaced := check.Recovered(e.History)
 	e.Findings = append(e.Findings, recovered)

@@ -58,7 +58,7 @@ func promotionScenarios() []Scenario {
 			l.AwaitISRWithout(2, 3) // the observer has joined
 			l.AwaitWrites()
 			l.Heal(second)
-			l.AwaitISRWithout(3, Observer) // and has left
+			l.AwaitISRWithout(3, Observer) // the observer has left the ISR again
 			first := l.Inject(fault.Kill(1))
 			l.AwaitISRWithout(1, 3)
 			l.AwaitWrites()

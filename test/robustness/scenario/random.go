@@ -17,10 +17,10 @@ import (
 // Soak is the ID of the scenario with random faults. Its runs differ by Plan.Seed.
 const Soak = "S16"
 
-// cycleMark begins a random cycle and names its kind.
+// cycleMark is the name of the history mark that starts a fault cycle. The mark's text is the cycle's key in cycles.
 const cycleMark = "cycle"
 
-// sessionTimeout is that of [localkafka.FailoverProfile]. The soak also applies it to ZooKeeper sessions.
+// sessionTimeout is the broker session timeout of [localkafka.FailoverProfile]. It is also used for ZooKeeper sessions.
 const sessionTimeout = localkafka.FailoverSessionTimeout
 
 // cycles holds the fault and recovery cycles by name. Brokers 3 and 4 are observers, so losing 1 or 2 forces a
@@ -72,7 +72,7 @@ var cycles = map[string]func(l *Lab, r *rand.Rand){
 		l.Heal(lost)
 	},
 	"cut a full member off": func(l *Lab, r *rand.Rand) {
-		// Without the controllers alone, it is fenced, but still takes itself for a leader that clients can reach.
+		// A broker that is cut off only from the controllers is fenced, but still acts as a leader for its clients.
 		cuts := []localkafka.Cut{localkafka.CutAll, localkafka.CutControllers}
 		cut := l.Inject(fault.Cut(cuts[r.IntN(len(cuts))], l.Plan.Linked))
 		l.Hold(time.Duration(r.IntN(8000)) * time.Millisecond)
@@ -163,14 +163,17 @@ func (l *Lab) recordExpiries(began time.Time, beganAt float64) {
 	}
 }
 
-// checkFalseFailovers requires logged session expiries in KRaft mode. The soak's own faults cause some, so their
-// absence means that the log format has changed. A broker must survive a pause of half its session timeout.
+// checkFalseFailovers checks that an injected fault explains every failover. A broker must survive a pause of half its
+// session timeout.
+//
+// In KRaft mode, the injected faults cause some session expiries. If none was found in the logs, the log format has
+// probably changed, and the run is inconclusive.
 func (e *Evaluation) checkFalseFailovers() {
 	_, logged := e.History.Mark(check.SessionExpired)
 	tolerated := float64(sessionTimeout.Milliseconds()) / 2
 	finding := check.NoFalseFailover(e.History, e.Plan.Topic, e.Plan.Observers, tolerated)
 	e.expect(finding.Exercised(logged || e.Plan.Mode == release.ZK))
-	if e.Plan.Mode == release.KRaft { // with ZooKeeper, a view has only the controller that one broker last heard of
+	if e.Plan.Mode == release.KRaft { // with ZooKeeper, the sampled controller ID may be stale
 		e.expect(check.NoFalseElection(e.History))
 	}
 }

@@ -13,7 +13,8 @@ import (
 	"observer-patch/test/robustness/scenario"
 )
 
-// Each corruption is local and leaves the rest of a passing run intact.
+// TestLocalDefectsDoNotPass loads the stored history of a passing run, and introduces one small defect, such as a
+// partition that was never written. The modified run must no longer pass.
 func TestLocalDefectsDoNotPass(t *testing.T) {
 	tier.Slow(t)
 	neverWritten := drop(func(e history.Event) bool {

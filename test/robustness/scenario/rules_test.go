@@ -1,3 +1,6 @@
+// This test verifies that every rule of every scenario can fail. It corrupts the stored histories of real runs, and
+// expects the rule to report a violation.
+
 package scenario_test
 
 import (
@@ -19,7 +22,7 @@ import (
 // A corruption turns the history of a real run into one that violates a rule.
 type corruption func(history.History) history.History
 
-// corruptions maps the prefix of each rule and precondition to its bad history.
+// corruptions maps a prefix of the text of each rule and precondition to a corruption that violates it.
 var corruptions = map[string]corruption{
 	"no step failed": func(h history.History) history.History {
 		return append(h, history.Event{Mark: &history.Mark{Name: "run-failed"}})

@@ -64,7 +64,7 @@ func scaleScenario() Scenario {
 				e.assert(fmt.Sprintf("every ISR is %v after %s", phase.isr, phase.name), n == idlePartitions,
 					"%d of %d partitions", n, idlePartitions)
 			}
-			e.measureFailover(0) // unbounded: all brokers apply thousands of changes on the same cores
+			e.measureFailover(0) // no limit, because all brokers apply thousands of changes on the same cores
 		},
 	}
 }

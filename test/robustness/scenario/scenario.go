@@ -1,7 +1,9 @@
-// Package scenario defines the fault matrix: the steps of each scenario and the checks on its history.
+// Package scenario defines the fault injection scenarios that observer-lab runs on real clusters. A scenario consists
+// of steps, which are recorded in a history, and of checks that evaluate the history afterwards. A mark is a named
+// event that a step adds to the history for the checks to find.
 //
-// Mark and fault names are stored in the histories in evidence/. Renaming them invalidates those runs. Every rule
-// needs a bad history in rules_test.go.
+// Mark and fault names are stored in the histories in evidence/, so renaming them invalidates those runs. For every
+// rule that a scenario checks, rules_test.go must define a history that violates it.
 package scenario
 
 import (
@@ -16,7 +18,7 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// Scenario is one row of the fault matrix.
+// Scenario describes one fault injection test.
 type Scenario struct {
 	ID    string
 	Title string
@@ -26,7 +28,7 @@ type Scenario struct {
 	Setup func(p *Plan)
 	// SkipReason, if set, returns why the scenario does not apply to a plan, or "" if it does.
 	SkipReason func(p Plan) string
-	// ExpectedViolations lists common invariants whose violation is only noted.
+	// ExpectedViolations lists the common invariants that this scenario may violate without failing.
 	ExpectedViolations []string
 	// Timeout bounds the run. Zero means ten minutes.
 	Timeout time.Duration
@@ -46,8 +48,8 @@ type Plan struct {
 	Scenario string       `json:"scenario"`
 	Release  string       `json:"release"`
 	Mode     release.Mode `json:"mode"`
-	// Profile is that of the jars; empty means full. With the minimal profile, a scenario uses only the observer.ids
-	// file and Kafka's own requests.
+	// Profile is the patch profile of the jars; empty means full. With the minimal profile, a scenario uses only the
+	// observer.ids file and Kafka's own requests.
 	Profile release.Profile `json:"profile,omitempty"`
 	// Topic has one partition per entry of Assignment, each a list of broker ids.
 	Topic      string    `json:"topic"`
@@ -68,13 +70,13 @@ type Plan struct {
 	Migrate bool `json:"migrate,omitempty"`
 	// Linked is the broker subject to network faults, or 0.
 	Linked int32 `json:"linked,omitempty"`
-	// Site has the nodes behind the link, where that is more than one broker.
+	// Site lists the nodes that network faults cut off together. It is used instead of Linked for a whole site.
 	Site []int32 `json:"site,omitempty"`
 	// Defaults are further cluster defaults, such as a lease.
 	Defaults map[string]string `json:"defaults,omitempty"`
 	// Stock lists the nodes that start unpatched.
 	Stock []int32 `json:"stock_nodes,omitempty"`
-	// Next is the release that nodes are upgraded to.
+	// Next is the Kafka version that nodes are upgraded to.
 	Next string `json:"next,omitempty"`
 	// Seed and Seconds parameterize the random scenario.
 	Seed    uint64 `json:"seed,omitempty"`
@@ -93,13 +95,13 @@ type Plan struct {
 	Jars map[string]string `json:"jars"`
 }
 
-// Class path names for [Lab.RollingRestart]: the unpatched release, and the patched jars of Plan.Next.
+// Class path names for [Lab.RollingRestart]: the unpatched jars, and the patched jars of Plan.Next.
 const (
 	Stock = "stock"
 	Next  = "next"
 )
 
-// NewPlan returns the scenario's plan for a release. The caller fills in the environment and jar digests.
+// NewPlan returns the scenario's plan for a Kafka version. The caller fills in the environment and jar digests.
 func (s Scenario) NewPlan(version string, mode release.Mode) Plan {
 	p := Plan{
 		Scenario:    s.ID,
@@ -127,7 +129,7 @@ func (s Scenario) NewPlan(version string, mode release.Mode) Plan {
 	return p
 }
 
-// Original has the IDs of the scenarios of the original design. Only these apply to the minimal profile.
+// Original lists the basic scenarios, from the project's original design. Only these apply to the minimal profile.
 var Original = []string{"S1", "S2", "S3", "S4", "S5", "S6", "S7", "S8"}
 
 // WhyNot returns why the scenario does not apply to a plan, or "" if it does.
@@ -168,7 +170,7 @@ func All() []Scenario {
 // row returns the number in the id: 18 for S18-disk.
 func (s Scenario) row() int {
 	var n int
-	_, _ = fmt.Sscanf(s.ID, "S%d", &n) // every id has one
+	_, _ = fmt.Sscanf(s.ID, "S%d", &n) // every ID contains a number
 	return n
 }
 

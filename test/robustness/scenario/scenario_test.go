@@ -1,3 +1,5 @@
+// These tests evaluate small hand-written histories, and check the resulting verdicts and outage measurements.
+
 package scenario
 
 import (

@@ -10,7 +10,8 @@ import (
 	"observer-patch/test/framework/history"
 )
 
-// twoSitesScenario has brokers 1 and 2 in the east, 3 and 4 in the west, and a controller in each and in a third site.
+// twoSitesScenario switches over between two sites, and then crashes each site in turn. Brokers 1 and 2 are in the
+// east, and 3 and 4 in the west. Each site has one controller, and a third controller runs elsewhere.
 func twoSitesScenario() Scenario {
 	east := []int32{1, 2}
 	west := []int32{3, 4}

@@ -82,7 +82,7 @@ func (e *Evaluation) checkRestarts() {
 	}
 }
 
-// mixedScenario patches only the brokers or only the controllers. ISR violations are noted, not failed.
+// mixedScenario patches only the brokers or only the controllers. An observer in the ISR does not fail the run.
 func mixedScenario(id, title string, setup func(p *Plan)) Scenario {
 	return Scenario{
 		ID:                 id,

@@ -116,7 +116,7 @@ public class Host {
         return streams;
     }
 
-    /** Debezium's history with its default settings. The subclass only spares the test a parser for SQL. */
+    /** Debezium's history with its default settings. The subclass exists only to avoid the need for an SQL parser. */
     private static class History extends KafkaSchemaHistory implements AutoCloseable {
         History(String topic) {
             var settings = Configuration.create()

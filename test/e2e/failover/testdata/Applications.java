@@ -69,7 +69,7 @@ public class Applications {
         }
     }
 
-    /** Writes NAME-0, NAME-1 and so on with an idempotent producer that never gives up. */
+    /** Writes NAME-0, NAME-1 and so on with an idempotent producer that retries indefinitely. */
     private static void produce(String name, String topic, long pauseMs, Properties settings) throws Exception {
         try (KafkaProducer<String, String> producer = producer(settings)) {
             for (int i = 0; !STOPPING.contains(name); i++) {
@@ -86,7 +86,7 @@ public class Applications {
         }
     }
 
-    /** Commits offsets without leader epochs, so that only the tool can tell that the log was cut below them. */
+    /** Commits offsets without leader epochs, so the consumer cannot detect a truncation and observerctl must. */
     private static void consume(String group, String topic, Properties settings) {
         settings.put("group.id", group);
         settings.put("enable.auto.commit", "false");

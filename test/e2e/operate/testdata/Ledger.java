@@ -69,7 +69,7 @@ public class Ledger {
         return System.in.read() >= 0;
     }
 
-    /** Returns false if a former coordinator has refused the transaction. */
+    /** Returns false if a former coordinator has rejected the transaction. */
     private boolean commit(List<ProducerRecord<String, String>> records) {
         try {
             transactional.beginTransaction();
