@@ -40,14 +40,14 @@ linters:
       rules:
         - name: exported
         - name: package-comments
-    # The layers of docs/internals/architecture.md. Tests may import across them.
+    # The layers of docs/maintain/architecture.md. Tests may import across them.
     depguard:
       rules:
         base:
           files: ["**/internal/errkind/**", "**/internal/safefs/**", "**/internal/textutil/**", "!$test"]
           list-mode: lax
           deny: &layers
-            - {pkg: observer-patch/internal, desc: see docs/internals/architecture.md}
+            - {pkg: observer-patch/internal, desc: see docs/maintain/architecture.md}
             - {pkg: observer-patch/test, desc: the product must not link test code}
             - {pkg: observer-patch$, desc: only the commands of observer-patch use the embedded data}
             - {pkg: github.com/spf13, desc: flags belong in internal/cli}
@@ -158,7 +158,7 @@ linters:
           files: ["**/internal/cli/*.go", "**/internal/cli/exit/**", "!$test"]
           list-mode: lax
           deny: &programs
-            - {pkg: observer-patch, desc: "the two programs are separate; see docs/internals/architecture.md"}
+            - {pkg: observer-patch, desc: "the two programs are separate; see docs/maintain/architecture.md"}
           allow:
             - observer-patch/docs
             - observer-patch/internal/cli/exit

@@ -26,66 +26,34 @@ validation:
   nav: {omitted_files: warn}
 nav:
   - Overview: README.md
-  - Tutorial:
-      - Your first failover: tutorial/first-failover.md
-  - How-to guides:
-      - Quick start: how-to/quickstart.md
-      - For application owners: how-to/application-owners.md
-      - Incidents:
-          - Runbook: how-to/runbook.md
-          - A site is lost: how-to/lost-site.md
-          - Quorum recovery: how-to/controllers.md
-      - Build:
-          - Installing the tool: how-to/install-tool.md
-          - Patched jars: how-to/build.md
-          - The minimal profile: how-to/minimal-profile.md
-          - Recipes: how-to/recipe.md
-          - Container images: how-to/image.md
-          - Tarballs and AMIs: how-to/tarball.md
-          - Mirrors and air gaps: how-to/offline.md
-      - Deploy:
-          - Hosts: how-to/hosts.md
-          - Kubernetes and Strimzi: how-to/kubernetes.md
-          - Tuning: how-to/tuning.md
-          - Upgrading: how-to/upgrade.md
-      - Operate:
-          - Connecting: how-to/connecting.md
-          - Layout and broker replacement: how-to/layout.md
-          - Rehearsal: how-to/rehearsal.md
-          - Watching a cluster: how-to/watch.md
-          - Monitoring: how-to/monitoring.md
+  - Start:
+      - Install and build: start/build.md
+      - How observers work: start/concepts.md
+      - Alternatives and measurements: start/comparison.md
+  - Ship:
+      - Images and tarballs: ship/image.md
+      - Recipes: ship/recipe.md
+      - Deploy and upgrade: ship/deploy.md
+      - Kubernetes: ship/kubernetes.md
+      - The minimal profile: ship/minimal-profile.md
+      - Verification and compliance: ship/security.md
+  - Operate:
+      - Tutorial: operate/tutorial.md
+      - Day-to-day operations: operate/operations.md
+      - Connecting and ACLs: operate/connecting.md
+      - Monitoring: operate/monitoring.md
+      - Tuning: operate/tuning.md
+      - Runbook: operate/runbook.md
+      - A site is lost: operate/lost-site.md
+      - For application owners: operate/application-owners.md
+      - The offset gap: operate/offset-gap.md
   - Reference:
-      - Glossary: reference/glossary.md
-      - The tool:
-          - observer-patch: reference/observer-patch.md
-          - observerctl: reference/observerctl.md
-          - Status and JSON: reference/status.md
-          - Permissions: reference/permissions.md
-          - Client properties: reference/client-properties.md
-          - Rules of a recovery: reference/recovery-rules.md
-          - Events and rules of watch: reference/watch-rules.md
-          - The recipe file: reference/recipe-file.md
-          - Security and compliance: reference/security.md
-      - The cluster:
-          - Configuration: reference/configuration.md
-          - The broker patch: reference/patch.md
-          - Metrics: reference/metrics.md
-          - Compatibility: reference/compatibility.md
-          - Kafka's own scripts: reference/kafka-scripts.md
-  - Explanation:
-      - Concepts: explanation/concepts.md
-      - Topologies: explanation/topologies.md
-      - A walk through the patch: explanation/patch-walk.md
-      - The design of a recovery: explanation/recovery.md
-      - The offset gap: explanation/offset-gap.md
-      - Comparison: explanation/comparison.md
-      - The original design: explanation/original-design.md
-  - Internals:
-      - Architecture: internals/architecture.md
-      - Hooks: internals/hooks.md
-      - The sentinel: internals/sentinel.md
-      - The lease: internals/lease.md
-      - Drills: internals/drills.md
-      - Equivalent classes: internals/equivalence.md
-      - Native libraries: internals/natives.md
-      - Upstream defects: internals/upstream-defects.md
+      - Configuration and compatibility: reference/configuration.md
+      - Status and JSON: reference/status.md
+      - observer-patch: reference/observer-patch.md
+      - observerctl: reference/observerctl.md
+  - Maintain:
+      - The patch: maintain/patch.md
+      - Anchors and the sentinel: maintain/anchors.md
+      - Architecture: maintain/architecture.md
+      - Recovery and the lease: maintain/recovery.md

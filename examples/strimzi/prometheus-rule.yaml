@@ -5,7 +5,7 @@ metadata:
   name: observerctl-watch
 spec:
   # Alerts on the metrics of 'observerctl watch'.
-  # Targets need the job name and the cluster label of prometheus.yaml. See docs/how-to/monitoring.md.
+  # Targets need the job name and the cluster label of prometheus.yaml. See docs/operate/monitoring.md.
   # The annotation "findings" lists the IDs under which 'observerctl status' reports the same problem.
   groups:
     - name: observerctl-watch
@@ -18,7 +18,7 @@ spec:
             summary: Partitions have no leader
             description: "Reads and writes fail on {{ $value }} partition(s)."
             findings: no-leader
-            runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkapartitionsoffline
+            runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkapartitionsoffline
 
         - alert: KafkaPartitionsUnderMinIsr
           expr: max by (cluster) (observer_patch_partitions{state="below_min_isr"}) > 0
@@ -28,7 +28,7 @@ spec:
             summary: Partitions are below min.insync.replicas
             description: "Writes with acks=all fail on {{ $value }} partition(s)."
             findings: below-min-isr
-            runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkapartitionsunderminisr
+            runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkapartitionsunderminisr
 
         - alert: KafkaObserverMaxLagExceeded
           expr: max by (cluster) (observer_patch_partitions{state="max_lag_exceeded"}) > 0
@@ -38,7 +38,7 @@ spec:
             summary: Writes are refused because no observer is within the RPO bound
             description: "Writes with acks=all fail on {{ $value }} partition(s)."
             findings: max-lag-exceeded
-            runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkaobservermaxlagexceeded
+            runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaobservermaxlagexceeded
 
         - alert: KafkaObserverLeaseExpired
           expr: max by (cluster) (observer_patch_partitions{state="lease_expired"}) > 0
@@ -48,7 +48,7 @@ spec:
             summary: Writes are refused because a leader has lost its lease
             description: "Writes with acks=all fail on {{ $value }} partition(s)."
             findings: lease-expired
-            runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkaobserverleaseexpired
+            runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaobserverleaseexpired
 
         - alert: KafkaQuorumLost
           expr: max by (cluster) (observer_patch_quorum_available) == 0
@@ -58,7 +58,7 @@ spec:
             summary: There is no active controller
             description: "Leader elections, ISR changes and promotions are impossible."
             findings: quorum-lost
-            runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkaquorumlost
+            runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaquorumlost
 
         - alert: KafkaObserverDiverged
           expr: max by (cluster, broker) (observer_patch_replicas{role="observer", condition="diverged"}) > 0
@@ -68,7 +68,7 @@ spec:
             summary: An observer has records that its leader lacks
             description: "{{ $value }} replica(s) on broker {{ $labels.broker }} may hold lost records."
             findings: replica-diverged, records-lost
-            runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkaobserverdiverged
+            runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaobserverdiverged
 
         - alert: KafkaObserverRecordsSaved
           expr: max by (cluster, broker) (observer_patch_saved_bytes) > 0
@@ -78,7 +78,7 @@ spec:
             summary: An observer has saved records from truncation
             description: "Broker {{ $labels.broker }} holds {{ $value | humanize1024 }}B that a leader may have acknowledged and lost."
             findings: recovery-open
-            runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkaobserverrecordssaved
+            runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaobserverrecordssaved
 
         - alert: KafkaRecoveryOpen
           expr: max by (cluster) (observer_patch_recovery_open) > 0
@@ -88,7 +88,7 @@ spec:
             summary: A recovery is not finished
             description: "Acknowledged records may be missing, or durability lowered; 'observerctl status' says what is left."
             findings: recovery-open
-            runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkarecoveryopen
+            runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkarecoveryopen
 
         - alert: KafkaBrokerOffline
           expr: min by (cluster, broker) (observer_patch_broker_up) == 0
@@ -98,7 +98,7 @@ spec:
             summary: A broker is offline
             description: "Broker {{ $labels.broker }} is fenced or unresponsive."
             findings: broker-offline, broker-unresponsive
-            runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkabrokeroffline
+            runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkabrokeroffline
 
         - alert: KafkaPartitionsUnderReplicated
           expr: max by (cluster) (observer_patch_under_replicated_partitions) > 0
@@ -108,7 +108,7 @@ spec:
             summary: Partitions are under-replicated
             description: "A full replica is outside the ISR on {{ $value }} partition(s)."
             findings: under-replicated
-            runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkapartitionsunderreplicated
+            runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkapartitionsunderreplicated
 
         # Conditions are summed, so that alternating between them does not restart the timer.
         - alert: KafkaObserverUnhealthy
@@ -122,7 +122,7 @@ spec:
             summary: An observer is offline or behind
             description: "{{ $value }} observer replica(s) on broker {{ $labels.broker }} are not ready for failover."
             findings: observer-behind, observer-copying, log-directory-failed, broker-offline
-            runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkaobserverunhealthy
+            runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaobserverunhealthy
 
         # Set the threshold to your RPO. Wrong record timestamps can silence this alert, but not KafkaObserverUnhealthy.
         - alert: KafkaObserverLagHigh
@@ -133,7 +133,7 @@ spec:
             summary: Observer lag exceeds 30 seconds
             description: "A partition's best remote copy lags by about {{ $value | humanizeDuration }}."
             findings: observer-behind, observer-copying
-            runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkaobserverlaghigh
+            runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaobserverlaghigh
 
         # A broker that watch promotes is no longer listed as an observer.
         - alert: KafkaObserverPromoted
@@ -147,7 +147,7 @@ spec:
             summary: An observer has been promoted
             description: "Writes with acks=all wait for an observer."
             findings: observer-in-isr
-            runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkaobserverpromoted
+            runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaobserverpromoted
 
         - alert: KafkaPartitionsUnprotected
           expr: max by (cluster) (observer_patch_protection_partitions{state="unprotected"}) > 0
@@ -157,7 +157,7 @@ spec:
             summary: Partitions have no observer
             description: "There is no observer to fail over to on {{ $value }} partition(s)."
             findings: unprotected
-            runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkapartitionsunprotected
+            runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkapartitionsunprotected
 
         - alert: KafkaControllerOffline
           expr: max by (cluster) (observer_patch_quorum_voters{state="offline"}) > 0
@@ -167,7 +167,7 @@ spec:
             summary: A controller is offline
             description: "{{ $value }} voter(s) no longer fetch the metadata log."
             findings: controller-offline
-            runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkacontrolleroffline
+            runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkacontrolleroffline
 
         # A single controller is not meant to be fault-tolerant.
         - alert: KafkaQuorumAtRisk
@@ -180,7 +180,7 @@ spec:
             summary: One rack outage can break the controller quorum
             description: "Observers could not be promoted after that outage."
             findings: quorum-placement, rack-loss
-            runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkaquorumatrisk
+            runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaquorumatrisk
 
         # Covers the findings of status that have no alert of their own.
         - alert: KafkaClusterUnhealthy
@@ -190,7 +190,7 @@ spec:
           annotations:
             summary: The status check keeps failing
             description: "Run 'observerctl status' for the cause and the next steps."
-            runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkaclusterunhealthy
+            runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaclusterunhealthy
 
         # The second case is a target that has vanished from service discovery.
         - alert: ObserverWatchDown
@@ -204,7 +204,7 @@ spec:
           annotations:
             summary: watch cannot be scraped
             description: "No alert can fire from the metrics of {{ $labels.instance }}."
-            runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#observerwatchdown
+            runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#observerwatchdown
 
         # Intermittent failures count too, because each one restarts the timers of the other alerts.
         - alert: ObserverWatchScanFailing
@@ -214,7 +214,7 @@ spec:
           annotations:
             summary: watch cannot reach the cluster
             description: "Scans by {{ $labels.instance }} fail, so the state of the cluster is unknown."
-            runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#observerwatchscanfailing
+            runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#observerwatchscanfailing
 
         - alert: KafkaFailoverNotReady
           expr: min by (cluster) (observer_patch_failover_ready) == 0
@@ -223,7 +223,7 @@ spec:
           annotations:
             summary: The rehearsal of a failover fails
             description: "If its site were lost now, {{ $labels.cluster }} could not fail over as planned."
-            runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#kafkafailovernotready
+            runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkafailovernotready
 
         - alert: ObserverWatchScanIncomplete
           expr: observer_patch_scan_complete == 0
@@ -233,7 +233,7 @@ spec:
             summary: watch cannot read part of the cluster
             description: "{{ $labels.instance }} may miss faults."
             findings: snapshot-incomplete, replica-unreadable, broker-state-unknown, broker-unresponsive
-            runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#observerwatchscanincomplete
+            runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#observerwatchscanincomplete
 
         - alert: ObserverWatchAuditLogUnwritable
           expr: observer_patch_audit_log_writable == 0
@@ -242,7 +242,7 @@ spec:
           annotations:
             summary: watch cannot write its audit log
             description: "{{ $labels.instance }} will not promote or demote."
-            runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#observerwatchauditlogunwritable
+            runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#observerwatchauditlogunwritable
 
         - alert: ObserverWatchActionFailed
           expr: increase(observer_patch_actions_total{result="failure"}[15m]) > 0
@@ -250,4 +250,4 @@ spec:
           annotations:
             summary: A promotion or demotion has failed
             description: "{{ $labels.instance }} failed to {{ $labels.action }} a broker in the last 15 minutes."
-            runbook_url: file:///usr/share/doc/observer-patch/docs/how-to/monitoring.md#observerwatchactionfailed
+            runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#observerwatchactionfailed

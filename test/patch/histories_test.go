@@ -64,7 +64,7 @@ func randomHistories(t *testing.T, h harness, count int) {
 		"the patch has a defect that the release does not have")
 }
 
-// upstreamDefects returns the defects that docs/internals/upstream-defects.md documents for a Kafka version.
+// upstreamDefects returns the defects that docs/maintain/patch.md documents for a Kafka version.
 func upstreamDefects(t *testing.T, version string) []string {
 	var defects []string
 	for name, releases := range map[string]string{

@@ -10,7 +10,7 @@ import java.util.Set;
 
 import org.apache.kafka.controller.ReleasedController;
 
-/** Upstream defects, with their shortest histories: see docs/internals/upstream-defects.md. */
+/** Upstream defects, with their shortest histories: see docs/maintain/patch.md. */
 enum UpstreamDefect {
     ELR_KEEPS_FORMER_REPLICAS(Rule.RECORDS_LOST, new Settings(3, 2, false, true),
         Step.reassign(List.of(3)), Step.write(3), Step.shutDown(1), Step.shutDown(3), Step.reassign(List.of(3, 1)),
