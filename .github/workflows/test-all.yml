@@ -25,6 +25,7 @@ jobs:
           - test-broker
           - test-guard
           - test-operate
+          - test-routine
           - test-integrations
           - test-failover
           - test-drills
