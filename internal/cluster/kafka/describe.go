@@ -74,10 +74,11 @@ func (c *Client) Snapshot(ctx context.Context, topics ...string) (*Snapshot, err
 	})
 
 	read("min.insync.replicas", describeConfigs, func() error { return c.topicConfigs(ctx, s) })
-	if features.elr {
-		read("eligible leader replicas", describeTopics, func() error { return c.elr(ctx, len(topics) > 0, s) })
-	}
 	wg.Wait()
+	if features.elr {
+		read("eligible leader replicas", describeTopics, func() error { return c.elr(ctx, s) })
+		wg.Wait()
+	}
 
 	// This goes last: a broker serves a connection in order, so a lost quorum would block the requests behind it.
 	read("controllers", describeCluster, func() error {
@@ -420,16 +421,19 @@ func (t *Topic) setConfig(key, value string) error {
 	return nil
 }
 
-// elr reads the eligible leader replicas into s (KIP-966). If filtered is set, it requests only the topics in s.
-func (c *Client) elr(ctx context.Context, filtered bool, s *Snapshot) error {
+// elr reads the eligible leader replicas into s (KIP-966). It skips the topics whose partitions all have a leader and
+// at least min.insync.replicas in-sync replicas, because Kafka keeps no eligible leader replicas for them.
+func (c *Client) elr(ctx context.Context, s *Snapshot) error {
 	req := kmsg.NewPtrDescribeTopicPartitionsRequest()
 	req.ResponsePartitionLimit = elrBatch
-	if filtered {
-		for i := range s.Topics { // sorted, as the cursor requires
-			topic := kmsg.NewDescribeTopicPartitionsRequestTopic()
-			topic.Topic = s.Topics[i].Name
-			req.Topics = append(req.Topics, topic)
+	for _, t := range s.Topics { // sorted, as the cursor requires
+		mayHaveELR := func(p Partition) bool { return p.Leader == None || len(p.ISR) < int(t.MinISR.Value) }
+		if !t.MinISR.Known || slices.ContainsFunc(t.Partitions, mayHaveELR) {
+			req.Topics = append(req.Topics, kmsg.DescribeTopicPartitionsRequestTopic{Topic: t.Name})
 		}
+	}
+	if len(req.Topics) == 0 { // this would request all topics
+		return nil
 	}
 
 	for {

@@ -99,17 +99,16 @@ func (l *Log) applyDivergingEpoch(answer *kmsg.FetchResponseTopicPartition) erro
 // confirmPrefixes sets Common for the followers whose last offset has the same epoch in the leader's log. It walks the
 // leader's epochs backwards, which takes one step for an active partition, and two for an idle one.
 func (in *inspection) confirmPrefixes(ctx context.Context, followers []replica, failovers Failovers) {
-	candidates := make(map[*Log]*EpochEnd, len(followers))
 	for _, r := range followers {
-		candidates[r.Log] = &EpochEnd{Epoch: r.partition.LeaderEpoch, End: r.leader().End.Value}
+		r.candidate = EpochEnd{Epoch: r.partition.LeaderEpoch, End: r.leader().End.Value}
 		if r.End.Value == 0 {
 			r.Common = r.End
 		}
 	}
 
-	epoch := func(r replica) int32 { return candidates[r.Log].Epoch }
+	epoch := func(r replica) int32 { return r.candidate.Epoch }
 	settled := func(r replica) bool {
-		return r.Common.Known || r.Problem != "" || epoch(r) < 0 || candidates[r.Log].End < r.End.Value
+		return r.Common.Known || r.Problem != "" || epoch(r) < 0 || r.candidate.End < r.End.Value
 	}
 
 	for pending := slices.Clone(followers); len(pending) > 0; {
@@ -119,17 +118,17 @@ func (in *inspection) confirmPrefixes(ctx context.Context, followers []replica, 
 			if isPrefix && r.End.Value <= failovers.LostFrom(r.topic, r.partition.ID, epoch(r)) {
 				r.Common = r.End
 			}
-			candidates[r.Log].Epoch--
+			r.candidate.Epoch--
 		})
 
 		pending = slices.DeleteFunc(pending, settled)
 		in.probeEpochs(ctx, pending, itsLeader, epoch, func(r replica, previous Value[EpochEnd]) {
-			*candidates[r.Log] = previous.Value
+			r.candidate = previous.Value
 			expiredOnLeader := previous.Value.End <= r.leader().Start.Value
 			switch {
 			case !expiredOnLeader:
 			case failovers.LostFrom(r.topic, r.partition.ID, NoEpoch) < r.End.Value:
-				candidates[r.Log].Epoch = NoEpoch // only the follower's own epochs can tell
+				r.candidate.Epoch = NoEpoch // only the follower's own epochs can tell
 			case r.End.Value <= previous.Value.End:
 				r.Common = r.End
 			}

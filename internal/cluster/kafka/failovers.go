@@ -102,6 +102,10 @@ func entryFor(entries []EpochEnd, lastEpoch int32) *EpochEnd {
 // LostFrom returns the first offset that failovers have cut off a log which ends in lastEpoch, or [math.MaxInt64].
 // For [NoEpoch], it returns the lowest such offset of any log.
 func (f Failovers) LostFrom(t *Topic, partition, lastEpoch int32) int64 {
+	if len(f) == 0 { // avoids formatting a key for every partition
+		return math.MaxInt64
+	}
+
 	entries := f[failoverKey(t, partition)]
 	entry := entryFor(entries, lastEpoch)
 	switch {

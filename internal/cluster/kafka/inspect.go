@@ -226,7 +226,12 @@ func (s *Snapshot) mixesRolesInRack(t *Topic, p *Partition) bool {
 // ReplicaOffline reports whether the controller or the broker itself considers the replica offline. On a live broker,
 // that means a failed log directory (KIP-112).
 func (p *Partition) ReplicaOffline(broker int32) bool {
-	return slices.Contains(p.Offline, broker) || p.Log(broker).Problem == kerr.KafkaStorageError.Message
+	for i := range p.Logs { // by index, because copying each log would dominate the time of a prediction
+		if l := &p.Logs[i]; l.Broker == broker && l.Problem == kerr.KafkaStorageError.Message {
+			return true
+		}
+	}
+	return slices.Contains(p.Offline, broker)
 }
 
 // fail excludes a log from further requests.

@@ -59,6 +59,9 @@ type Log struct {
 
 	// Problem describes why something is unknown.
 	Problem string
+
+	// candidate is the leader's epoch that [inspection.confirmPrefixes] compares next.
+	candidate EpochEnd
 }
 
 // Delay is the age of the oldest record that a follower lacks. The bounds are measured on this host's monotonic clock.

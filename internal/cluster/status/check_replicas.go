@@ -119,6 +119,10 @@ func checkMaxLagNear(f *facts) *Finding {
 
 // checkObserverInISR explains why writes wait for observers.
 func checkObserverInISR(f *facts) *Finding {
+	if !slices.ContainsFunc(f.Brokers, func(b Broker) bool { return b.Observer && b.InSync > 0 }) {
+		return nil
+	}
+
 	needed, incomplete := f.replicasWhere(func(p health.Partition, id int32) bool {
 		return p.InISR(id) && p.IsObserver(id) && f.byID[id].Alive && !p.AlwaysPromotes() && p.NeedsObservers()
 	})

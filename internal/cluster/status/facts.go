@@ -93,10 +93,14 @@ func newFacts(s *kafka.Snapshot, o Options) *facts {
 	// counting, because the two write different fields.
 	var predictions sync.WaitGroup
 	predictions.Go(f.predictOutages)
+	predictions.Go(func() {
+		for p := range health.Partitions(s) {
+			f.ObserverLag.add(p)
+		}
+	})
 	for p := range health.Partitions(s) {
 		f.countAvailability(p)
 		f.countProtection(p)
-		f.ObserverLag.add(p)
 		for _, id := range p.Replicas {
 			f.countReplica(p, f.byID[id])
 		}
@@ -218,9 +222,11 @@ func (f *facts) countReplica(p health.Partition, b *Broker) {
 
 // predictOutages computes the impact of losing each broker and each rack.
 func (f *facts) predictOutages() {
+	ofBroker := map[int32]health.Impact{}
 	for id, b := range f.byID {
 		if b.Alive {
 			impact := health.ImpactOf(f.snapshot, health.Event{Lost: []int32{id}})
+			ofBroker[id] = impact
 			b.Stops = impact.Stops
 			b.Leaderless = impact.Leaderless
 		}
@@ -230,7 +236,10 @@ func (f *facts) predictOutages() {
 	for _, rack := range f.snapshot.Racks() {
 		brokers := f.snapshot.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && b.Rack == rack })
 		if len(brokers) > 0 {
-			impact := health.ImpactOf(f.snapshot, health.Event{Lost: slices.Concat(brokers, controllers.In(f.snapshot, rack))})
+			impact := ofBroker[brokers[0]]
+			if lost := lo.Union(brokers, controllers.In(f.snapshot, rack)); len(lost) > 1 {
+				impact = health.ImpactOf(f.snapshot, health.Event{Lost: lost})
+			}
 			f.Racks = append(f.Racks, RackImpact{
 				Rack:        rack,
 				Brokers:     brokers,

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
@@ -112,7 +114,7 @@ func (l *ObserverLag) add(p health.Partition) {
 			best = r
 		}
 	}
-	if p.IsStretched() {
+	if !lo.EveryBy(copies, p.IsObserver) && p.IsStretched() {
 		l.Stretched++
 	}
 
