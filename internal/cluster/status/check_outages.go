@@ -128,7 +128,7 @@ func checkRecordsLost(f *facts) *Finding {
 	case len(d.soleCopies) > 0:
 		summary := "only observers have the records of " + partitions(len(d.soleCopies))
 		return &Finding{title: logsLost, Partitions: d.partitions, Summary: summary, Advice: d.rescue.Steps}
-	case n > 0 && !d.expected:
+	case n > 0 && !d.expected && !d.mayBeRoutine:
 		summary := fmt.Sprintf("the %s of %s lost records that another replica still has",
 			plural(n, "leader", "leaders"), countOf(n, "has", "have"))
 		return &Finding{title: recordsLost, Partitions: d.partitions, Summary: summary}
@@ -143,6 +143,10 @@ func checkReplicaDiverged(f *facts) *Finding {
 
 	finding := describeFaults(f.faultsWhere(isDiverged))
 	finding.Summary = countOf(len(f.divergence.partitions), "has", "have") + " a diverged replica"
+	if f.divergence.mayBeRoutine {
+		finding.explain("While a former leader restarts, these are usually writes that were never acknowledged. " +
+			"Act only if this persists after the restart.")
+	}
 	// Until a recovery has begun, exporting the records is more urgent than any restart.
 	if f.Recovery != nil && f.Recovery.Began.Known {
 		finding.Advice = f.restartSteps(salvageBlockers(f), advice.IfStillStalled)

@@ -48,6 +48,13 @@ func TestChecks(t *testing.T) {
 			advice:   kinds{advice.Lag},
 		},
 		{
+			name:     "a former leader shuts down with unacknowledged records",
+			cluster:  caughtUp + "isr=1,2 diverged=3:8",
+			verdict:  status.Degraded,
+			findings: ids{"replica-diverged", "under-replicated"},
+			advice:   kinds{advice.Salvage},
+		},
+		{
 			name:     "a failed log directory",
 			cluster:  caughtUp + "ends=1:9 offline=4",
 			verdict:  status.Degraded,

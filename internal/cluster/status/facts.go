@@ -60,6 +60,9 @@ type divergence struct {
 	replicas   []operate.DivergedReplica
 	// expected is set if the election of an open recovery explains all of them, so that they are not a new loss.
 	expected bool
+	// mayBeRoutine is set if all of them are full replicas that the truncation guard has not stopped. A leader that
+	// steps down keeps its unacknowledged records until it fetches again, which it does not do while it shuts down.
+	mayBeRoutine bool
 	// soleCopies is the result of [operate.SoleCopies], and rescue is the procedure that preserves those copies.
 	soleCopies []string
 	rescue     advice.Procedure
@@ -280,6 +283,10 @@ func (f *facts) analyzeDivergence() {
 	d.replicas, _ = operate.DivergedReplicas(f.snapshot, nil)
 	d.expected = f.Recovery != nil && lo.EveryBy(d.replicas, func(r operate.DivergedReplica) bool {
 		return open.LeftBehind(r.PartitionID, r.Observer, r.Leader)
+	})
+	d.mayBeRoutine = f.Recovery == nil && f.patchErr == nil && lo.EveryBy(f.faultsWhere(isDiverged), func(r fault) bool {
+		_, isStopped := r.partition.Stopped(r.broker)
+		return !r.observer && !isStopped && r.partition.Settings().List.Known
 	})
 	d.soleCopies = operate.SoleCopies(d.replicas, open)
 	if len(d.soleCopies) > 0 && f.Leaderless == 0 && !f.snapshot.NoController {

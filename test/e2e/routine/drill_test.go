@@ -59,6 +59,7 @@ func runDrill(t *testing.T, mode release.Mode) {
 	stopStatus()
 	stopReplicas()
 	d.finish()
+	require.Zero(t, d.counts.get("status: verdict failing"), "false alarms, which are in the log")
 	for _, command := range []string{"status", "lag"} {
 		require.Positive(t, d.counts.get(command+": "+boundsOnAge), "%s has never reported an age", command)
 		require.Positive(t, d.counts.get(command+": "+boundsOnRecords), "%s has never counted records", command)
