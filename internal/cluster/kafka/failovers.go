@@ -104,6 +104,10 @@ func entryFor(entries []EpochEnd, lastEpoch int32) *EpochEnd {
 // LostFrom returns the first offset that was lost in a failover, for a log whose last epoch is lastEpoch. It returns
 // [math.MaxInt64] if no failover applies. For [NoEpoch], it returns the lowest lost offset of any log.
 func (f Failovers) LostFrom(t *Topic, partition, lastEpoch int32) int64 {
+	if len(f) == 0 { // avoids formatting a key for every partition
+		return math.MaxInt64
+	}
+
 	entries := f[failoverKey(t, partition)]
 	entry := entryFor(entries, lastEpoch)
 	switch {

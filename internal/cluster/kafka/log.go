@@ -59,6 +59,9 @@ type Log struct {
 
 	// Problem explains why the log could not be read completely. It is empty on success.
 	Problem string
+
+	// candidate is the leader's epoch that [inspection.confirmPrefixes] compares next.
+	candidate EpochEnd
 }
 
 // Delay is the age of the oldest record that a follower lacks. The bounds are measured on this host's monotonic clock.

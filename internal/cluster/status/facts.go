@@ -60,6 +60,9 @@ type divergence struct {
 	replicas   []operate.DivergedReplica
 	// expected is set if all these replicas diverged because of a known failover, so that they are not a new loss.
 	expected bool
+	// mayBeRoutine is set if all of them are full replicas that the truncation guard has not stopped. A leader that
+	// steps down keeps its unacknowledged records until it fetches again, which it does not do while it shuts down.
+	mayBeRoutine bool
 	// soleCopies is the result of [operate.SoleCopies], and rescue is the procedure that preserves those copies.
 	soleCopies []string
 	rescue     advice.Procedure
@@ -93,10 +96,14 @@ func newFacts(s *kafka.Snapshot, o Options) *facts {
 	// counting, because the two write different fields.
 	var predictions sync.WaitGroup
 	predictions.Go(f.predictOutages)
+	predictions.Go(func() {
+		for p := range health.Partitions(s) {
+			f.ObserverLag.add(p)
+		}
+	})
 	for p := range health.Partitions(s) {
 		f.countAvailability(p)
 		f.countProtection(p)
-		f.ObserverLag.add(p)
 		for _, id := range p.Replicas {
 			f.countReplica(p, f.byID[id])
 		}
@@ -218,9 +225,11 @@ func (f *facts) countReplica(p health.Partition, b *Broker) {
 
 // predictOutages computes the impact of losing each broker and each rack.
 func (f *facts) predictOutages() {
+	ofBroker := map[int32]health.Impact{}
 	for id, b := range f.byID {
 		if b.Alive {
 			impact := health.ImpactOf(f.snapshot, health.Event{Lost: []int32{id}})
+			ofBroker[id] = impact
 			b.Stops = impact.Stops
 			b.Leaderless = impact.Leaderless
 		}
@@ -230,7 +239,10 @@ func (f *facts) predictOutages() {
 	for _, rack := range f.snapshot.Racks() {
 		brokers := f.snapshot.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && b.Rack == rack })
 		if len(brokers) > 0 {
-			impact := health.ImpactOf(f.snapshot, health.Event{Lost: slices.Concat(brokers, controllers.In(f.snapshot, rack))})
+			impact := ofBroker[brokers[0]]
+			if lost := lo.Union(brokers, controllers.In(f.snapshot, rack)); len(lost) > 1 {
+				impact = health.ImpactOf(f.snapshot, health.Event{Lost: lost})
+			}
 			f.Racks = append(f.Racks, RackImpact{
 				Rack:        rack,
 				Brokers:     brokers,
@@ -271,6 +283,10 @@ func (f *facts) analyzeDivergence() {
 	d.replicas, _ = operate.DivergedReplicas(f.snapshot, nil)
 	d.expected = f.Recovery != nil && lo.EveryBy(d.replicas, func(r operate.DivergedReplica) bool {
 		return open.LeftBehind(r.PartitionID, r.Observer, r.Leader)
+	})
+	d.mayBeRoutine = f.Recovery == nil && f.patchErr == nil && lo.EveryBy(f.faultsWhere(isDiverged), func(r fault) bool {
+		_, isStopped := r.partition.Stopped(r.broker)
+		return !r.observer && !isStopped && r.partition.Settings().List.Known
 	})
 	d.soleCopies = operate.SoleCopies(d.replicas, open)
 	if len(d.soleCopies) > 0 && f.Leaderless == 0 && !f.snapshot.NoController {
