@@ -80,7 +80,7 @@ linters:
           deny: *layers
           allow:
             - observer-patch/internal/patch
-            - observer-patch/internal/upstream/release
+            - observer-patch/internal/upstream/versions
             - observer-patch/internal/errkind
             - observer-patch/internal/safefs
             - observer-patch/internal/textutil

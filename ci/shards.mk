@@ -15,7 +15,8 @@
 ## test-upstream: Kafka's own tests on the patched jars
 ## test-broker: the patch on real brokers: configuration, routine changes and upgrades
 ## test-guard: the truncation guard on real brokers: saved records, returning replicas and offset gaps
-## test-operate: everyday commands on real brokers, and the demo
+## test-operate: status, promotion and salvage on real brokers
+## test-layout: protect, drain and switchover on real brokers, and the demo
 ## test-routine: the runbook's rolling restart and random routine changes, on real brokers under load
 ## test-integrations: Prometheus, TLS and SASL including Kerberos, Kafka Streams and Connect
 ## test-failover: the loss of a site on real brokers, as applications see it
@@ -23,7 +24,7 @@
 ## test-fencing: leases while clients reach both sites, and the recovery of the controller quorum
 ## test-exhaustive: the tests that sample their inputs, with more seeds and Kafka versions, and very large clusters on the model
 ## test-fuzz: every fuzz target, for five seconds
-SHARDS = pipeline backports maven sentinel deploy images emulation patch mutants upstream broker guard operate routine integrations failover drills fencing exhaustive fuzz
+SHARDS = pipeline backports maven sentinel deploy images emulation patch mutants upstream broker guard operate layout routine integrations failover drills fencing exhaustive fuzz
 
 # The groups of ci/prerequisites that each shard needs.
 test-pipeline:     PREREQUISITES = gradle
@@ -37,6 +38,7 @@ test-patch:        PREREQUISITES = tests spin
 test-broker:       PREREQUISITES = tests clients
 test-guard:        PREREQUISITES = tests clients
 test-operate:      PREREQUISITES = tests
+test-layout:       PREREQUISITES = tests
 test-routine:      PREREQUISITES = tests
 test-integrations: PREREQUISITES = kerberos promtool prometheus
 test-failover:     PREREQUISITES = tests

@@ -25,6 +25,7 @@ jobs:
           - test-broker
           - test-guard
           - test-operate
+          - test-layout
           - test-routine
           - test-integrations
           - test-failover

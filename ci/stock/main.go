@@ -20,7 +20,7 @@ import (
 	"observer-patch/internal/upstream"
 	"observer-patch/internal/upstream/cache"
 	"observer-patch/internal/upstream/maven"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 func main() {
@@ -44,8 +44,8 @@ func run(args []string) error {
 	}
 }
 
-func prefetch(lock *release.Lock, testedVersion string) error {
-	var wanted []release.LockedArtifact
+func prefetch(lock *versions.Lock, testedVersion string) error {
+	var wanted []versions.LockedArtifact
 	for version, locked := range lock.Releases {
 		for use := range locked.Uses {
 			if version != testedVersion && use != "source" {
@@ -62,7 +62,7 @@ func prefetch(lock *release.Lock, testedVersion string) error {
 	return err
 }
 
-func copyLibs(lock *release.Lock, version, dir string) error {
+func copyLibs(lock *versions.Lock, version, dir string) error {
 	locked, err := lock.Artifacts(version, "lab/2.13")
 	if err != nil {
 		return err
@@ -83,7 +83,7 @@ func copyLibs(lock *release.Lock, version, dir string) error {
 	return nil
 }
 
-func resolve(locked []release.LockedArtifact) ([]maven.Artifact, error) {
+func resolve(locked []versions.LockedArtifact) ([]maven.Artifact, error) {
 	dir, err := cache.Dir()
 	if err != nil {
 		return nil, err

@@ -16,14 +16,14 @@ import (
 	"time"
 
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Options configures [Run].
 type Options struct {
 	Release string
-	// Mode is release.KRaft or release.ZK.
-	Mode  release.Mode
+	// Mode is versions.KRaft or versions.ZK.
+	Mode  versions.Mode
 	Kafka localkafka.Distribution
 	// Events, if not nil, receives a [Sample] ten times a second, as JSON Lines.
 	Events io.Writer
@@ -95,7 +95,7 @@ func spec(opt Options) localkafka.Spec {
 			"broker.heartbeat.interval.ms": "500",
 		},
 	}
-	if opt.Mode == release.KRaft {
+	if opt.Mode == versions.KRaft {
 		s.Controllers = 1
 	} else {
 		s.First = observer // the first broker becomes the controller, which must survive
@@ -106,7 +106,7 @@ func spec(opt Options) localkafka.Spec {
 type demo struct {
 	out      io.Writer
 	began    time.Time
-	mode     release.Mode
+	mode     versions.Mode
 	cluster  *localkafka.Cluster
 	producer *producer
 }

@@ -16,7 +16,7 @@ import (
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Topology is the arrangement of the four brokers of a practice cluster.
@@ -97,7 +97,7 @@ const offsetsPartitions = 50
 // canceled.
 func startPractice(ctx context.Context, config Config, dir string) (*practice, error) {
 	spec := localkafka.Spec{
-		Mode:        release.KRaft,
+		Mode:        versions.KRaft,
 		Brokers:     4,
 		Controllers: 1,
 		Racks:       config.Topology.racks(),

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // pollInterval is how often Await evaluates its condition.
@@ -93,7 +93,7 @@ func (c *Cluster) knownBrokers(ctx context.Context, broker int32) ([]int32, erro
 // ActiveController returns the ID of the KRaft quorum leader or the ZooKeeper-mode controller, or -1 if there is
 // none.
 func (c *Cluster) ActiveController(ctx context.Context) (int32, error) {
-	if c.Spec.Mode == release.ZK {
+	if c.Spec.Mode == versions.ZK {
 		req := kmsg.NewPtrMetadataRequest()
 		req.Topics = []kmsg.MetadataRequestTopic{}
 		resp, _, err := c.RequestAny(ctx, req)
@@ -113,7 +113,7 @@ func (c *Cluster) ActiveController(ctx context.Context) (int32, error) {
 // for the old session to expire, because a stale registration prevents startup.
 func (c *Cluster) Restart(ctx context.Context, id int32) error {
 	n := c.byID[id]
-	if c.Spec.Mode == release.ZK && n.phase != Migrated && len(c.LiveBrokers()) > 0 {
+	if c.Spec.Mode == versions.ZK && n.phase != Migrated && len(c.LiveBrokers()) > 0 {
 		if err := c.awaitDeregistration(ctx, id); err != nil {
 			return err
 		}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Cluster is a running Kafka cluster. Callers must Close it.
@@ -62,7 +62,7 @@ func (c *Cluster) start(ctx context.Context) error {
 	if err := c.prepareNodes(); err != nil {
 		return err
 	}
-	if c.Spec.Mode == release.KRaft {
+	if c.Spec.Mode == versions.KRaft {
 		if err := c.format(ctx); err != nil {
 			return err
 		}

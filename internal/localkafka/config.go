@@ -10,7 +10,7 @@ import (
 	"strings"
 	"unicode/utf16"
 
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // properties returns the node's server properties.
@@ -38,7 +38,7 @@ func (c *Cluster) properties(n *Node) map[string]string {
 		p["broker.rack"] = cmp.Or(c.Spec.Racks[n.ID], Rack(n.ID))
 	}
 	switch {
-	case c.Spec.Mode == release.ZK && n.IsBroker() && n.phase != Migrated:
+	case c.Spec.Mode == versions.ZK && n.IsBroker() && n.phase != Migrated:
 		p["broker.id"] = fmt.Sprint(n.ID)
 		p["zookeeper.connect"] = c.byID[ZooKeeperID].Addr()
 		// The default, the session timeout, is too short for JVM startup on a busy machine.
@@ -77,7 +77,7 @@ func (c *Cluster) securityProperties(n *Node) map[string]string {
 		"authorizer.class.name":          "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 		"super.users":                    "User:" + Admin + ";User:ANONYMOUS",
 	}
-	if c.Spec.Mode == release.ZK {
+	if c.Spec.Mode == versions.ZK {
 		p["authorizer.class.name"] = "kafka.security.authorizer.AclAuthorizer"
 	}
 	if !n.IsBroker() {

@@ -12,7 +12,7 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/jvm/toolchain"
 	"observer-patch/internal/upstream"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Distribution holds what is needed to run a cluster: the jars of one Kafka version, and a JDK.
@@ -28,7 +28,7 @@ type Distribution struct {
 // StockDistribution returns the published jars of a target, downloading those that are not cached. Patched is nil.
 // An empty jdkHome selects the JDK that would build the target.
 func StockDistribution(
-	ctx context.Context, client *upstream.Client, target release.Target, jdkHome string,
+	ctx context.Context, client *upstream.Client, target versions.Target, jdkHome string,
 ) (Distribution, error) {
 	artifacts, err := client.Artifacts(ctx, target.Release, "lab/"+target.Scala)
 	if err != nil {
@@ -51,7 +51,7 @@ func StockDistribution(
 // FindDistribution is like [StockDistribution], and adds the target's bundle from the directory dist. A missing
 // bundle is an [errkind.Invalid] error, and is reported before anything is downloaded.
 func FindDistribution(
-	ctx context.Context, client *upstream.Client, target release.Target, dist, jdkHome string,
+	ctx context.Context, client *upstream.Client, target versions.Target, dist, jdkHome string,
 ) (Distribution, error) {
 	bundle, err := findBundle(dist, target)
 	if err != nil {
@@ -67,10 +67,10 @@ func FindDistribution(
 
 // findBundle returns the directory of the target's bundle in dist. It prefers a bundle that supports both KRaft and
 // ZooKeeper, which 'apply' builds by default for Kafka 3.x.
-func findBundle(dist string, target release.Target) (string, error) {
+func findBundle(dist string, target versions.Target) (string, error) {
 	both := target
-	both.Mode = release.Both
-	for _, candidate := range []release.Target{both, target} {
+	both.Mode = versions.Both
+	for _, candidate := range []versions.Target{both, target} {
 		bundle := filepath.Join(dist, candidate.String())
 		if _, err := os.Stat(bundle); !errors.Is(err, fs.ErrNotExist) {
 			return bundle, err

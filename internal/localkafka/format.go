@@ -14,7 +14,7 @@ import (
 	"slices"
 	"strings"
 
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // format formats all KRaft nodes.
@@ -121,7 +121,7 @@ func (c *Cluster) ReplaceDisk(id int32) error {
 		return fmt.Errorf("replace the disk of node %d: it is running", id)
 	}
 	formatted, err := readStorage(n.DataDir())
-	if err != nil && c.Spec.Mode == release.KRaft {
+	if err != nil && c.Spec.Mode == versions.KRaft {
 		return fmt.Errorf("replace the disk of node %d: %w", id, err)
 	}
 	for _, dir := range n.LogDirs() {
@@ -129,7 +129,7 @@ func (c *Cluster) ReplaceDisk(id int32) error {
 			return fmt.Errorf("replace the disk of node %d: %w", id, err)
 		}
 	}
-	if c.Spec.Mode == release.ZK {
+	if c.Spec.Mode == versions.ZK {
 		return nil // ZooKeeper brokers format on startup
 	}
 	return formatted.write(n.LogDirs())

@@ -8,13 +8,13 @@ import (
 	"slices"
 	"time"
 
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Spec describes a cluster.
 type Spec struct {
-	// Mode is release.KRaft or release.ZK.
-	Mode release.Mode
+	// Mode is versions.KRaft or versions.ZK.
+	Mode versions.Mode
 	// Brokers is the number of brokers, 1 to 99. IDs start at 1.
 	Brokers int
 	// Controllers is the number of dedicated KRaft controllers, with IDs from FirstController. Zero selects combined
@@ -82,15 +82,15 @@ func (s Spec) validate() error {
 	switch {
 	case len(s.Users) > 0 && s.Users[Admin] == "":
 		return fmt.Errorf("users %v: expected %s among them", slices.Sorted(maps.Keys(s.Users)), Admin)
-	case s.Mode != release.KRaft && s.Mode != release.ZK:
-		return fmt.Errorf("cluster mode %q: expected %s or %s", s.Mode, release.KRaft, release.ZK)
+	case s.Mode != versions.KRaft && s.Mode != versions.ZK:
+		return fmt.Errorf("cluster mode %q: expected %s or %s", s.Mode, versions.KRaft, versions.ZK)
 	case s.Brokers < 1 || s.Brokers > 99:
 		return fmt.Errorf("%d brokers: expected 1 to 99", s.Brokers)
 	case len(s.Classpath) == 0 || s.Java == "":
 		return fmt.Errorf("cluster without a class path or a java binary")
 	case len(s.Listeners) > 0 && s.Brokers > 1:
 		return fmt.Errorf("listeners %v for %d brokers: their ports allow only one", s.Listeners, s.Brokers)
-	case s.Mode == release.ZK && s.Controllers != 0:
+	case s.Mode == versions.ZK && s.Controllers != 0:
 		return fmt.Errorf("%d separate controllers: a ZooKeeper cluster has none", s.Controllers)
 	}
 	return nil
@@ -120,7 +120,7 @@ const (
 // nodes returns the spec's nodes in startup order.
 func (s Spec) nodes() []*Node {
 	var out []*Node
-	if s.Mode == release.ZK {
+	if s.Mode == versions.ZK {
 		out = append(out, &Node{ID: ZooKeeperID, role: roleZooKeeper})
 		if s.Migratable {
 			out = append(out, &Node{ID: FirstController, role: roleController, phase: Migrating})
@@ -132,7 +132,7 @@ func (s Spec) nodes() []*Node {
 	for i := range s.Brokers {
 		r := roleBroker
 		votes := s.Controllers == 0 && (s.Voters == 0 || i < s.Voters)
-		if s.Mode == release.KRaft && votes {
+		if s.Mode == versions.KRaft && votes {
 			r = roleCombined
 		}
 		out = append(out, &Node{ID: 1 + int32(i), role: r, logDirs: s.LogDirs})

@@ -9,7 +9,7 @@ import (
 	"github.com/sourcegraph/go-diff/diff"
 
 	"observer-patch/internal/patch/anchor"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // contextLines is the number of unchanged lines around a change.
@@ -20,11 +20,11 @@ const devNull = "/dev/null"
 
 // Header returns the preamble of a diff: target, generation, hooks, tool version and source digest. patch and git
 // apply ignore it.
-func (t Tree) Header(target release.Target, tool string) string {
+func (t Tree) Header(target versions.Target, tool string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "observer-patch for Apache Kafka %s, mode %s\n", target.Release, target.Mode)
 	fmt.Fprintf(&b, "profile: %s\n", target.Profile)
-	fmt.Fprintf(&b, "generation: %d\n", release.Generation)
+	fmt.Fprintf(&b, "generation: %d\n", versions.Generation)
 	fmt.Fprintf(&b, "hooks: %s\n", strings.Join(t.Hooks(), ", "))
 	fmt.Fprintf(&b, "tool: observer-patch %s\n", tool)
 	fmt.Fprintf(&b, "source sha256: %s\n\n", t.SourceDigest())
@@ -155,7 +155,7 @@ func (t Tree) Summary() Summary {
 }
 
 // DiffFile returns the unified diff, preceded by the header that the given version of the tool writes.
-func (t Tree) DiffFile(target release.Target, tool string) ([]byte, error) {
+func (t Tree) DiffFile(target versions.Target, tool string) ([]byte, error) {
 	body, err := t.Diff()
 	return append([]byte(t.Header(target, tool)), body...), err
 }

@@ -17,13 +17,13 @@ import (
 
 	"observer-patch/internal/patch"
 	"observer-patch/internal/patch/anchor"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/tier"
 )
 
-var zk = release.Target{
-	Release: release.Release{Version: semver.MustParse("3.7.1"), Scala: []string{"2.13"}},
-	Mode:    release.ZK,
+var zk = versions.Target{
+	Release: versions.Release{Version: semver.MustParse("3.7.1"), Scala: []string{"2.13"}},
+	Mode:    versions.ZK,
 	Scala:   "2.13",
 }
 

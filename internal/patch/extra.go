@@ -15,7 +15,7 @@ import (
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/patch/anchor"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // ExtraPatch is a unified diff that the user supplies, such as a security fix.
@@ -63,7 +63,7 @@ func hasResult(fsys fs.FS, file *diff.FileDiff) bool {
 // jars. For their edits, [Edit.Owner] is "<name>#<hunk number in the file>". A patch that does not apply, or that
 // conflicts with the observer patch, is an [errkind.Drift] error. A patch that changes dependencies is an
 // [errkind.Refused] error.
-func NewPlanWith(fsys fs.FS, catalog *anchor.Catalog, target release.Target, extra ...ExtraPatch) (*Plan, error) {
+func NewPlanWith(fsys fs.FS, catalog *anchor.Catalog, target versions.Target, extra ...ExtraPatch) (*Plan, error) {
 	extraTree, skipped, err := Series(extra).apply(fsys)
 	if err != nil {
 		return nil, err
@@ -99,7 +99,7 @@ const howToMerge = "\n'observer-patch help build.md' describes how to merge them
 
 // conflict returns an error for the first hook of the observer patch that applies without the extra patches in t, but
 // not with them. The error reports the nearest hunk of the extra patches as the cause.
-func (t Tree) conflict(fsys fs.FS, catalog *anchor.Catalog, target release.Target, plan *Plan, name string) error {
+func (t Tree) conflict(fsys fs.FS, catalog *anchor.Catalog, target versions.Target, plan *Plan, name string) error {
 	plain, err := NewPlan(fsys, catalog, target)
 	if err != nil {
 		return err

@@ -16,7 +16,7 @@ import (
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/patch/anchor"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // importer converts a maintainer's edits of a patched Kafka source tree back into the patch definition: the code
@@ -29,7 +29,7 @@ type importer struct {
 	editor   *anchor.Editor
 	hooks    []*knownHook
 	// supported lists the supported versions, oldest first.
-	supported []release.Release
+	supported []versions.Release
 	// files lists the upstream files that the edited tree changes. classes maps the path of each added source file to its
 	// content.
 	files   []*editedFile
@@ -51,8 +51,8 @@ type knownHook struct {
 // The plan may have mismatches. If the maintainer moved such a hunk, it gets a new anchor that applies from this Kafka
 // version up to the next supported version. An edit that cannot be expressed as a hook is an error, which includes the
 // line number.
-func (p *Plan) Import(upstream, edited, data fs.FS, supported []release.Release) (Tree, error) {
-	if p.Target.Profile == release.Minimal {
+func (p *Plan) Import(upstream, edited, data fs.FS, supported []versions.Release) (Tree, error) {
+	if p.Target.Profile == versions.Minimal {
 		return Tree{}, errkind.Invalid.Errorf("only a tree of the full profile can be imported; omit --profile here " +
 			"and for 'apply'. The minimal profile uses the same anchors")
 	}
@@ -301,7 +301,7 @@ func (im *importer) importBlock(b *block, above, below []*block) error {
 	version := im.plan.Target.Release.Version
 	repaired, _ := hook.Split(version, im.supported)
 	// An anchor that was derived from an unsupported version must not affect the supported ones.
-	isSupported := im.plan.Target.Release.Status != release.Untested
+	isSupported := im.plan.Target.Release.Status != versions.Untested
 	if known == nil {
 		if !isSupported {
 			hook = repaired

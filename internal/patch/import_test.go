@@ -12,7 +12,7 @@ import (
 
 	"observer-patch/internal/patch"
 	"observer-patch/internal/patch/anchor"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 const (
@@ -128,7 +128,7 @@ func planFarm(t *testing.T, sources, data texts, version string) (*patch.Plan, t
 	t.Helper()
 	catalog, err := anchor.ReadCatalog(data.fs())
 	require.NoError(t, err)
-	target := release.Target{Release: release.Release{Version: semver.MustParse(version)}, Mode: release.KRaft}
+	target := versions.Target{Release: versions.Release{Version: semver.MustParse(version)}, Mode: versions.KRaft}
 	plan, err := patch.NewPlan(sources.fs(), catalog, target)
 	require.NoError(t, err)
 	tree, err := plan.WithConflicts(sources.fs(), catalog)

@@ -13,13 +13,13 @@ import (
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/patch/anchor"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Plan is the result of applying the patch to Kafka's sources in memory. Each change ([anchor.Hook]) yields either a
 // match or a mismatch.
 type Plan struct {
-	Target     release.Target
+	Target     versions.Target
 	Matches    []anchor.Match
 	Mismatches []anchor.Mismatch
 	// Tree holds the patched files. It omits files that have a mismatch.
@@ -32,8 +32,8 @@ type Plan struct {
 
 // NewPlan applies a target's hooks to upstream's sources in fsys. Anchors that do not match are reported by
 // [Plan.Err], not here.
-func NewPlan(fsys fs.FS, catalog *anchor.Catalog, target release.Target) (*Plan, error) {
-	if target.Profile == release.Minimal {
+func NewPlan(fsys fs.FS, catalog *anchor.Catalog, target versions.Target) (*Plan, error) {
+	if target.Profile == versions.Minimal {
 		if _, err := catalog.Layers(); err != nil {
 			return nil, fmt.Errorf("the minimal profile needs a valid list of layers: %w", err)
 		}

@@ -11,7 +11,7 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/patch"
 	"observer-patch/internal/patch/anchor"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 const barnStandIns = "patches/stand-ins/core/Barn.scala"
@@ -33,10 +33,10 @@ func planMinimalFarm(t *testing.T, edits ...textEdit) (*patch.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return patch.NewPlan(farmSources.fs(), catalog, release.Target{
-		Release: release.Release{Version: semver.MustParse("4.1.0")},
-		Mode:    release.KRaft,
-		Profile: release.Minimal,
+	return patch.NewPlan(farmSources.fs(), catalog, versions.Target{
+		Release: versions.Release{Version: semver.MustParse("4.1.0")},
+		Mode:    versions.KRaft,
+		Profile: versions.Minimal,
 	})
 }
 

@@ -19,7 +19,7 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/pipeline/proof"
 	"observer-patch/internal/upstream"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/tier"
 )
 
@@ -27,7 +27,7 @@ import (
 type fix struct {
 	t       *testing.T
 	config  pipeline.Pipeline
-	target  release.Target
+	target  versions.Target
 	sources fs.FS
 	text    []byte
 }
@@ -41,7 +41,7 @@ func newFix(t *testing.T, version, scala string) *fix {
 	require.NoError(t, err)
 	catalog, err := anchor.ReadCatalog(data)
 	require.NoError(t, err)
-	target, err := client.Matrix.Target(version, release.Variant{Mode: "kraft", Scala: scala})
+	target, err := client.Matrix.Target(version, versions.Variant{Mode: "kraft", Scala: scala})
 	require.NoError(t, err)
 	tree, err := client.Fetch(t.Context(), target.Release, upstream.AllModules)
 	require.NoError(t, err)

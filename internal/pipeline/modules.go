@@ -9,7 +9,7 @@ import (
 	"observer-patch/internal/patch"
 	"observer-patch/internal/pipeline/compile"
 	"observer-patch/internal/upstream"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // requireModuleSources refuses a patch to an unpinned module if the source tree lacks that module. A module is unpinned
@@ -52,10 +52,10 @@ func (b *Build) requireModuleJars() error {
 	return nil
 }
 
-func unpinnedError(r release.Release, m release.Module) error {
+func unpinnedError(r versions.Release, m versions.Module) error {
 	reason := "its jar, its sources or a dependency was unavailable from Maven when versions.lock was written"
 	command := "sentinel --data . --add --until check --version " + r.String()
-	if r.Status == release.Untested {
+	if r.Status == versions.Untested {
 		reason = "this Kafka version is untested"
 		command = "sentinel discover --data . --add --until proof"
 	}

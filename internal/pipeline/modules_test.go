@@ -12,7 +12,7 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/patch"
 	"observer-patch/internal/pipeline"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/tier"
 )
 
@@ -21,7 +21,7 @@ func TestExtraPatchWithUnpinnedModule(t *testing.T) {
 	f := newFix(t, "4.1.0", "2.13")
 	unpinStreams := func(use string) {
 		uses := f.config.Upstream.Lock.Releases["4.1.0"].Uses
-		uses[use] = slices.DeleteFunc(uses[use], func(c release.Coordinates) bool { return c.Artifact == "kafka-streams" })
+		uses[use] = slices.DeleteFunc(uses[use], func(c versions.Coordinates) bool { return c.Artifact == "kafka-streams" })
 	}
 	assertRefused := func(stage pipeline.Stage) {
 		err := f.start().Run(t.Context(), stage)
@@ -31,7 +31,7 @@ func TestExtraPatchWithUnpinnedModule(t *testing.T) {
 	var log bytes.Buffer
 	f.config.Log = slog.New(slog.NewTextHandler(&log, nil))
 
-	unpinStreams(release.ExtraClasspath)
+	unpinStreams(versions.ExtraClasspath)
 	f.touch("connect/runtime" + javaRoot + "connect/util/SinkUtils.java")
 	require.NoError(t, f.start().Run(t.Context(), pipeline.Resolve))
 	assert.Regexp(t, `neither checked nor recompiled.* modules=streams\n`, log.String())
@@ -39,7 +39,7 @@ func TestExtraPatchWithUnpinnedModule(t *testing.T) {
 	f.touch("streams" + javaRoot + "streams/KeyValue.java")
 	require.NoError(t, f.start().Run(t.Context(), pipeline.Apply), "the tree has the module, like one from git")
 	assertRefused(pipeline.Resolve)
-	unpinStreams(release.ExtraSources)
+	unpinStreams(versions.ExtraSources)
 	assertRefused(pipeline.Check)
 }
 

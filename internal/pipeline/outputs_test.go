@@ -13,14 +13,14 @@ import (
 	"observer-patch/internal/pipeline"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/upstream"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/tier"
 )
 
 // lockFixture has outputs.lock, and a pipeline with the repository's patch.
 type lockFixture struct {
 	pipeline pipeline.Pipeline
-	targets  []release.Target
+	targets  []versions.Target
 	outputs  bundle.Outputs
 	// current has the entries that are not stale.
 	current bundle.Outputs
@@ -35,7 +35,7 @@ func newLockFixture(t *testing.T) lockFixture {
 	require.NoError(t, err)
 	outputs, err := bundle.ReadOutputs(data)
 	require.NoError(t, err)
-	targets, err := client.Matrix.Targets([]string{release.All}, release.AllVariants)
+	targets, err := client.Matrix.Targets([]string{versions.All}, versions.AllVariants)
 	require.NoError(t, err)
 	return lockFixture{
 		pipeline: pipeline.Pipeline{Upstream: client, Catalog: catalog, Log: log},
@@ -61,7 +61,7 @@ func TestOutputsLockHasEveryTarget(t *testing.T) {
 func TestOutputsLockDescribesCurrentPatch(t *testing.T) {
 	tier.Full(t)
 	f := newLockFixture(t)
-	targets := lo.Filter(f.targets, func(target release.Target, _ int) bool {
+	targets := lo.Filter(f.targets, func(target versions.Target, _ int) bool {
 		return len(f.current.Targets[target.String()]) > 0
 	})
 	require.NotEmpty(t, targets, "run 'make update'")

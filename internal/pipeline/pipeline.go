@@ -24,8 +24,8 @@ import (
 	"observer-patch/internal/pipeline/compile"
 	"observer-patch/internal/pipeline/gradle"
 	"observer-patch/internal/upstream"
-	"observer-patch/internal/upstream/release"
 	"observer-patch/internal/upstream/source"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Stage is a step of the pipeline.
@@ -114,7 +114,7 @@ type Build struct {
 }
 
 // Start returns a build on which no stage has run. The caller closes it.
-func (p *Pipeline) Start(target release.Target) *Build {
+func (p *Pipeline) Start(target versions.Target) *Build {
 	b := &Build{config: p}
 	b.Target = target
 	b.Tool = p.Tool
@@ -146,7 +146,7 @@ func (b *Build) Name() string {
 
 // ForEach calls fn with a new build of each target, in order, and joins the errors. A target that fails does not
 // stop the others, unless its sources cannot be fetched.
-func (p *Pipeline) ForEach(ctx context.Context, targets []release.Target, fn func(*Build) error) error {
+func (p *Pipeline) ForEach(ctx context.Context, targets []versions.Target, fn func(*Build) error) error {
 	first := targets[0].Release.String()
 	last := targets[len(targets)-1].Release.String()
 	if p.Upstream.Dir != "" && first != last {

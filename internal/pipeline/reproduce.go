@@ -13,7 +13,7 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/upstream/maven"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Reproduce rebuilds and verifies a bundle, and compares every file with the original. The caller closes the returned
@@ -24,7 +24,7 @@ import (
 func (p *Pipeline) Reproduce(ctx context.Context, claimed *bundle.Bundle) (*Build, error) {
 	definition := claimed.Statement.Predicate.BuildDefinition
 	external := definition.External
-	variant := release.Variant{Mode: external.Mode, Scala: external.Scala, Profile: external.Profile}
+	variant := versions.Variant{Mode: external.Mode, Scala: external.Scala, Profile: external.Profile}
 	target, err := p.Upstream.Matrix.Target(external.Release, variant)
 	if err != nil {
 		return nil, err
@@ -117,7 +117,7 @@ func (b *Build) adoptOrigin(claimed bundle.Statement) error {
 	client := b.config.Upstream
 	r := b.Target.Release
 	b.Commit = claimed.Predicate.BuildDefinition.Internal.Commit
-	if locked := client.LockedCommit(r); b.Commit != "" && b.Commit != locked && r.Status != release.Untested {
+	if locked := client.LockedCommit(r); b.Commit != "" && b.Commit != locked && r.Status != versions.Untested {
 		return errkind.Integrity.Errorf("%s records commit %s, but tag %s is locked at %s",
 			bundle.ProvenanceFile, b.Commit, r.Tag, cmp.Or(locked, "no commit"))
 	}
@@ -126,7 +126,7 @@ func (b *Build) adoptOrigin(claimed bundle.Statement) error {
 		return nil
 	}
 
-	if b.Sources != nil || r.Status == release.Untested {
+	if b.Sources != nil || r.Status == versions.Untested {
 		return nil
 	}
 

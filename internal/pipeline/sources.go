@@ -5,17 +5,17 @@ import (
 
 	"observer-patch/internal/pipeline/compile"
 	"observer-patch/internal/upstream"
-	"observer-patch/internal/upstream/release"
 	"observer-patch/internal/upstream/source"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Sources returns the source tree of a Kafka version, with every module that the configured patches affect.
-func (p *Pipeline) Sources(ctx context.Context, r release.Release) (*source.Tree, error) {
+func (p *Pipeline) Sources(ctx context.Context, r versions.Release) (*source.Tree, error) {
 	return p.Upstream.Sources(ctx, r, p.Scope(r))
 }
 
 // Scope returns the modules that the configured patches can affect in a Kafka version.
-func (p *Pipeline) Scope(r release.Release) upstream.Scope {
+func (p *Pipeline) Scope(r versions.Release) upstream.Scope {
 	switch {
 	case len(p.ExtraPatches) > 0:
 		return upstream.AllModules

@@ -23,7 +23,7 @@ import (
 	"observer-patch/internal/pipeline/proof"
 	"observer-patch/internal/upstream"
 	"observer-patch/internal/upstream/cache"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 func (b *Build) fetchSources(ctx context.Context) (err error) {
@@ -32,7 +32,7 @@ func (b *Build) fetchSources(ctx context.Context) (err error) {
 		if b.Source, err = b.config.Sources(ctx, r); err != nil {
 			return err
 		}
-		if r.Status == release.Untested {
+		if r.Status == versions.Untested {
 			b.Log.Warn("the patch is untested on this Kafka version",
 				"version", r.String(), "using the patch for", b.config.Upstream.Matrix.Before(r.Version).String())
 		}
@@ -182,8 +182,8 @@ func (b *Build) resolveLibraries(ctx context.Context) (err error) {
 		return err
 	}
 
-	if b.scope() == upstream.AllModules && pins.Uses[release.ExtraClasspath] != nil {
-		if b.ExtraClasspath, err = client.Artifacts(ctx, t.Release, release.ExtraClasspath); err != nil {
+	if b.scope() == upstream.AllModules && pins.Uses[versions.ExtraClasspath] != nil {
+		if b.ExtraClasspath, err = client.Artifacts(ctx, t.Release, versions.ExtraClasspath); err != nil {
 			return err
 		}
 	}
@@ -200,7 +200,7 @@ func (b *Build) checkUnlockedTree(ctx context.Context) error {
 	r := b.Target.Release
 	isUnlockedTag := b.Source.Commit != "" && client.LockedCommit(r) == ""
 	isLocked := client.Dir == "" && !isUnlockedTag
-	if isLocked || r.Status == release.Untested {
+	if isLocked || r.Status == versions.Untested {
 		return nil
 	}
 
@@ -365,7 +365,7 @@ func (b *Build) checkLevel() error {
 		b.Verdict.FullLevel = fmt.Sprintf("the full level needs upstream's JDK %d, which this tool does not support", jdk)
 	}
 
-	if r.Status == release.Untested {
+	if r.Status == versions.Untested {
 		return errkind.Integrity.Errorf("verification failed: without the patch, the sources of %s do not reproduce the "+
 			"published classes, and versions.lock does not pin them; %s", strings.Join(classes, ", "), b.Verdict.FullLevel)
 	}

@@ -18,7 +18,7 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/upstream/maven"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Libraries holds the settings for third-party jars. They apply to both images and tarballs.
@@ -86,7 +86,7 @@ func parseJar(text string) (l libs.Library, err error) {
 		return l, nil
 	}
 
-	l.Coordinates, err = release.ParseCoordinates(source)
+	l.Coordinates, err = versions.ParseCoordinates(source)
 	if err != nil || l.Coordinates.Extension != "jar" {
 		return l, fmt.Errorf("expected a .jar file or GROUP:ARTIFACT:VERSION[:jar:CLASSIFIER], such as "+
 			"at.yawk.lz4:lz4-java:1.10.1, or GROUP=VERSION for an entire group; found %q", source)
@@ -216,11 +216,11 @@ func (p *Packager) download(
 		return nil, err
 	}
 
-	var locked []release.LockedArtifact
+	var locked []versions.LockedArtifact
 	var unlocked []maven.Coordinates
 	for _, c := range wanted {
 		if digest, ok := client.Lock.Digests[c]; ok {
-			locked = append(locked, release.LockedArtifact{Coordinates: c, Digest: digest})
+			locked = append(locked, versions.LockedArtifact{Coordinates: c, Digest: digest})
 		} else {
 			unlocked = append(unlocked, c)
 		}

@@ -21,7 +21,7 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/upstream"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Image describes a container image.
@@ -243,7 +243,7 @@ func (p *Packager) options(ctx context.Context, b *bundle.Bundle, l Libraries) (
 	}
 
 	built := b.Statement.Predicate.BuildDefinition.External
-	variant := release.Variant{Mode: built.Mode, Scala: built.Scala, Profile: built.Profile}
+	variant := versions.Variant{Mode: built.Mode, Scala: built.Scala, Profile: built.Profile}
 	target, err := p.Upstream.Matrix.Target(built.Release, variant)
 	if err != nil {
 		return options, err

@@ -18,7 +18,7 @@ import (
 	"observer-patch/internal/safefs/outdir"
 	"observer-patch/internal/upstream"
 	"observer-patch/internal/upstream/advisory"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // DefaultFile is the default file name of a recipe.
@@ -55,7 +55,7 @@ type Recipe struct {
 	Tarball    *Tarball `yaml:"tarball"`
 
 	file   *document
-	target release.Target
+	target versions.Target
 	// digests maps each key whose value is a local input file to the SHA-256 of that file.
 	digests map[string]string
 }
@@ -80,7 +80,7 @@ var (
 
 // Read parses a recipe, and runs all checks that need no network. Each problem is an [*Error] of kind
 // [errkind.Invalid].
-func Read(file string, matrix *release.Matrix) (*Recipe, error) {
+func Read(file string, matrix *versions.Matrix) (*Recipe, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return nil, errkind.Invalid.Errorf("read the recipe: %w; 'observer-patch help recipe' shows how to write one", err)
@@ -156,7 +156,7 @@ func (r *Recipe) input(key, name string) string {
 
 func patchKey(index int) string { return fmt.Sprintf("patches[%d].file", index) }
 
-func (r *Recipe) checkJars(matrix *release.Matrix) {
+func (r *Recipe) checkJars(matrix *versions.Matrix) {
 	r.checkTarget(matrix)
 	if _, known := policies[r.Source]; !known && r.Source != "" {
 		r.file.failf("source", "expected git or maven, found %q", r.Source)
@@ -176,22 +176,22 @@ func (r *Recipe) checkJars(matrix *release.Matrix) {
 }
 
 // checkTarget validates the keys kafka, mode, profile and scala separately, so that an error points to the right key.
-func (r *Recipe) checkTarget(matrix *release.Matrix) {
+func (r *Recipe) checkTarget(matrix *versions.Matrix) {
 	if !exactVersion.MatchString(r.Kafka) {
 		r.file.failf("kafka", "expected an exact version such as 4.1.0, found %q; see 'observer-patch versions'", r.Kafka)
 		return
 	}
 
 	var err error
-	if _, err = matrix.Target(r.Kafka, release.Variant{}); err != nil {
+	if _, err = matrix.Target(r.Kafka, versions.Variant{}); err != nil {
 		r.file.check("kafka", err)
 		return
 	}
-	if _, err = matrix.Target(r.Kafka, release.Variant{Mode: r.Mode}); err != nil {
+	if _, err = matrix.Target(r.Kafka, versions.Variant{Mode: r.Mode}); err != nil {
 		r.file.check("mode", err)
 		return
 	}
-	if _, err = matrix.Target(r.Kafka, release.Variant{Profile: r.Profile}); err != nil {
+	if _, err = matrix.Target(r.Kafka, versions.Variant{Profile: r.Profile}); err != nil {
 		r.file.check("profile", err)
 		return
 	}
@@ -199,8 +199,8 @@ func (r *Recipe) checkTarget(matrix *release.Matrix) {
 	r.file.check("scala", err)
 }
 
-func (r *Recipe) variant() release.Variant {
-	return release.Variant{Mode: r.Mode, Scala: r.Scala, Profile: r.Profile}
+func (r *Recipe) variant() versions.Variant {
+	return versions.Variant{Mode: r.Mode, Scala: r.Scala, Profile: r.Profile}
 }
 
 // ruleKey returns the recipe key of a library rule, such as libraries.org.eclipse.jetty.

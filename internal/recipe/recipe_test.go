@@ -21,7 +21,7 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/upstream"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 const minimal = "kafka: 4.1.0\n"
@@ -30,9 +30,9 @@ var tarball = "tarball:\n  base: a.tgz\n  sha512: " + strings.Repeat("a", 128) +
 
 func readText(t *testing.T, text string) (*Recipe, error) {
 	t.Helper()
-	versions, err := fs.ReadFile(observerpatch.Data(), "versions.yaml")
+	matrixFile, err := fs.ReadFile(observerpatch.Data(), "versions.yaml")
 	require.NoError(t, err)
-	matrix, err := release.ReadMatrix(versions, "versions.yaml")
+	matrix, err := versions.ReadMatrix(matrixFile, "versions.yaml")
 	require.NoError(t, err)
 
 	dir := t.TempDir()

@@ -14,7 +14,7 @@ import (
 	"observer-patch/internal/pipeline"
 	"observer-patch/internal/textutil"
 	"observer-patch/internal/upstream/advisory"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // FindingKind is a class of findings.
@@ -239,7 +239,7 @@ func (r *review) addVersion(version *semver.Version, status string) {
 
 // tryPatches reports the backports that the target's Kafka version does not need. It then checks that the remaining
 // backports and the observer patch apply.
-func (r *review) tryPatches(ctx context.Context, target release.Target) {
+func (r *review) tryPatches(ctx context.Context, target versions.Target) {
 	version := target.Release.Version
 	sources, err := r.Pipeline.Sources(ctx, target.Release)
 	if err != nil {
@@ -280,12 +280,12 @@ func (r *review) mayAffect(ids []string, version *semver.Version) bool {
 }
 
 // tryLibraries reports the library upgrades that a newer Kafka version already includes, according to versions.lock.
-func (r *review) tryLibraries(newer release.Release) {
+func (r *review) tryLibraries(newer versions.Release) {
 	locked := r.Pipeline.Upstream.Lock.Releases[newer.String()]
 	if locked == nil {
 		return
 	}
-	shipped := slices.Concat(locked.Uses["classpath/2.13"], locked.Uses[release.ExtraClasspath])
+	shipped := slices.Concat(locked.Uses["classpath/2.13"], locked.Uses[versions.ExtraClasspath])
 
 	for _, rule := range r.Recipe.Replace {
 		library, _ := parseLibrary(rule) // Read has checked the rule

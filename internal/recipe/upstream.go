@@ -8,7 +8,7 @@ import (
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline/bundle"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // checkUpstreamKey validates [Recipe.Upstream]. That key pins the downloads for an untested Kafka version, for which
@@ -41,7 +41,7 @@ func upstreamDigest(commit string, downloads []bundle.Resource) string {
 // or tarball are verified against those digests, so a mirror must not be able to change them unnoticed.
 func (p *Project) checkDownloads(ctx context.Context, commit string, downloads []bundle.Resource) error {
 	kafka := p.Recipe.target.Release
-	if kafka.Status != release.Untested {
+	if kafka.Status != versions.Untested {
 		return p.Recipe.checkUpstream(commit, downloads)
 	}
 
@@ -62,7 +62,7 @@ func (p *Project) checkDownloads(ctx context.Context, commit string, downloads [
 // versions.lock. The digest cannot be kept in the recipe's lock file, because that file is untrusted.
 func (r *Recipe) checkUpstream(commit string, downloads []bundle.Resource) error {
 	found := upstreamDigest(commit, downloads)
-	isPinnedByTool := r.Upstream == "" && r.target.Release.Status != release.Untested
+	isPinnedByTool := r.Upstream == "" && r.target.Release.Status != versions.Untested
 	if isPinnedByTool || r.Upstream == found {
 		return nil
 	}

@@ -19,13 +19,13 @@ import (
 	"observer-patch/internal/pipeline"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/upstream"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Verified is the result of a successful [Verify].
 type Verified struct {
-	Release release.Release
-	Profile release.Profile
+	Release versions.Release
+	Profile versions.Profile
 	// Platforms is empty for a tarball.
 	Platforms []string
 	// Digest is empty unless the image is in a registry.
@@ -216,39 +216,39 @@ func (v *verification) rebuild(ctx context.Context, files libs.Base) error {
 }
 
 // declaredTarget returns the target that the jars claim to be built for. They must declare the pipeline's patches.
-func (v *verification) declaredTarget(files libs.Base) (release.Target, error) {
+func (v *verification) declaredTarget(files libs.Base) (versions.Target, error) {
 	home, _, err := files.Home(files.Dirs[0])
 	if err != nil {
-		return release.Target{}, err
+		return versions.Target{}, err
 	}
 	patch, err := host.DeclaredPatch(home)
 	if err != nil {
-		return release.Target{}, err
+		return versions.Target{}, err
 	}
 
 	fail := errkind.Integrity.Errorf
 	switch {
 	case patch == nil:
-		return release.Target{}, fail("the jars in %s are not marked as patched", files.Root+files.Dirs[0])
+		return versions.Target{}, fail("the jars in %s are not marked as patched", files.Root+files.Dirs[0])
 	case patch.Custom && v.pipeline.CustomPatch == nil:
-		return release.Target{}, fail("it has a custom patch; review it, and pass it with --only-patch")
+		return versions.Target{}, fail("it has a custom patch; review it, and pass it with --only-patch")
 	case patch.Extra != strings.Join(v.pipeline.ExtraPatches.Names(), ","):
-		return release.Target{}, fail("it declares the extra patches [%s]; review them, and pass exactly these with "+
+		return versions.Target{}, fail("it declares the extra patches [%s]; review them, and pass exactly these with "+
 			"--with-patch", patch.Extra)
 	}
 
-	variant := release.Variant{Mode: patch.Mode, Scala: patch.Scala, Profile: patch.Profile}
+	variant := versions.Variant{Mode: patch.Mode, Scala: patch.Scala, Profile: patch.Profile}
 	return v.pipeline.Upstream.Matrix.Target(patch.Release, variant)
 }
 
 // publishedJars returns the expected digests of the published jars, from versions.lock. For an untested Kafka version,
 // it adds the digests that were recorded when that version was first used.
-func publishedJars(ctx context.Context, client *upstream.Client, target release.Target) (host.Published, error) {
+func publishedJars(ctx context.Context, client *upstream.Client, target versions.Target) (host.Published, error) {
 	own, err := client.LockFor(ctx, target.Release)
 	if err != nil {
 		return host.Published{}, err
 	}
-	all := release.NewLock()
+	all := versions.NewLock()
 	maps.Copy(all.Digests, own.Digests)
 	maps.Copy(all.Digests, client.Lock.Digests)
 
@@ -270,7 +270,7 @@ func publishedJars(ctx context.Context, client *upstream.Client, target release.
 }
 
 // StockJars returns the digests of the unpatched Kafka jars of all versions in lock.
-func StockJars(lock *release.Lock) host.Stock {
+func StockJars(lock *versions.Lock) host.Stock {
 	stock := host.Stock{}
 	for name, digest := range lock.ClassDigests() {
 		stock[name] = host.StockJar{File: digest.SHA256, Classes: digest.Classes}

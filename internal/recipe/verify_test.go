@@ -31,7 +31,7 @@ import (
 	"observer-patch/internal/pipeline"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/upstream"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/hosttest"
 )
 
@@ -66,11 +66,11 @@ func newSmallRelease(t *testing.T) smallKafka {
 	stock, err := hosttest.Stock(t.TempDir())
 	require.NoError(t, err)
 
-	var required []release.Coordinates
+	var required []versions.Coordinates
 	for c := range client.Lock.Digests {
 		if file := files["k/libs/"+c.File()]; file != nil {
 			sum := fmt.Sprintf("%x", sha256.Sum256(file.Data))
-			client.Lock.Digests[c] = release.Digest{SHA256: sum, Classes: stock[c.File()].Classes}
+			client.Lock.Digests[c] = versions.Digest{SHA256: sum, Classes: stock[c.File()].Classes}
 			required = append(required, c)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/patch/anchor"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Candidate is a Kafka version, release candidate or branch that versions.yaml does not list, with the results of
@@ -78,14 +78,14 @@ func (d Drift) Suggestion() string {
 
 // NewVersions returns the published versions that are missing from m, oldest first. It ignores prereleases and versions
 // older than the oldest supported one.
-func NewVersions(m *release.Matrix, published []string) []Candidate {
+func NewVersions(m *versions.Matrix, published []string) []Candidate {
 	var found []*semver.Version
 	for _, text := range published {
 		v, err := semver.StrictNewVersion(text)
 		if err != nil || v.Prerelease() != "" {
 			continue
 		}
-		known := slices.ContainsFunc(m.Releases, func(r release.Release) bool { return r.Version.Equal(v) })
+		known := slices.ContainsFunc(m.Releases, func(r versions.Release) bool { return r.Version.Equal(v) })
 		if !known && v.GreaterThan(m.Releases[0].Version) {
 			found = append(found, v)
 		}
@@ -100,10 +100,10 @@ func NewVersions(m *release.Matrix, published []string) []Candidate {
 }
 
 // Release returns c as an untested Kafka version. It fails if c.Version is malformed or older than all versions in m.
-func (c Candidate) Release(m *release.Matrix) (release.Release, error) {
+func (c Candidate) Release(m *versions.Matrix) (versions.Release, error) {
 	v, err := semver.StrictNewVersion(c.Version)
 	if err != nil {
-		return release.Release{}, fmt.Errorf("version %q of %s: expected three numbers", c.Version, c.Name)
+		return versions.Release{}, fmt.Errorf("version %q of %s: expected three numbers", c.Version, c.Name)
 	}
 	r, err := m.Untested(v)
 	r.Tag = cmp.Or(c.Tag, r.Tag)

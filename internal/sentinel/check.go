@@ -11,12 +11,12 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline"
 	"observer-patch/internal/pipeline/bundle"
-	"observer-patch/internal/upstream/release"
 	"observer-patch/internal/upstream/source"
+	"observer-patch/internal/upstream/versions"
 )
 
 // SourceFunc returns the source tree of a Kafka version.
-type SourceFunc func(context.Context, release.Release) (*source.Tree, error)
+type SourceFunc func(context.Context, versions.Release) (*source.Tree, error)
 
 // Checker runs the selected steps on targets.
 type Checker struct {
@@ -34,7 +34,7 @@ func (c *Checker) wants(s Step) bool { return slices.Contains(c.Steps, s) }
 
 // CheckTargets checks one or more targets of the same Kafka version, and calls done with each result. Failed steps are
 // recorded in the results. It returns an error only if ctx is done.
-func (c *Checker) CheckTargets(ctx context.Context, targets []release.Target, done func(Result)) error {
+func (c *Checker) CheckTargets(ctx context.Context, targets []versions.Target, done func(Result)) error {
 	begin := time.Now()
 	tree, err := c.Open(ctx, targets[0].Release)
 	opened := StepResult{Step: Source, Status: statusOf(err), Seconds: time.Since(begin).Seconds()}
@@ -47,7 +47,7 @@ func (c *Checker) CheckTargets(ctx context.Context, targets []release.Target, do
 // check runs the steps that follow the Source step. The parameter opened is the result of the Source step, and tree is
 // nil if that step failed.
 func (c *Checker) check(
-	ctx context.Context, targets []release.Target, tree *source.Tree, opened StepResult, done func(Result),
+	ctx context.Context, targets []versions.Target, tree *source.Tree, opened StepResult, done func(Result),
 ) error {
 	for _, t := range targets {
 		if err := ctx.Err(); err != nil {
@@ -112,7 +112,7 @@ type skipError struct{ reason string }
 func (s *skipError) Error() string { return s.reason }
 
 // checkTarget runs the selected steps on one target, and records their results in r.
-func (c *Checker) checkTarget(ctx context.Context, t release.Target, tree *source.Tree, r *Result) {
+func (c *Checker) checkTarget(ctx context.Context, t versions.Target, tree *source.Tree, r *Result) {
 	b := c.Pipeline.Start(t)
 	defer b.Close()
 

@@ -11,13 +11,13 @@ import (
 
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/pipeline/drift"
-	"observer-patch/internal/upstream/release"
 	"observer-patch/internal/upstream/source"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Discoverer tests the patch against Kafka versions and branches that versions.yaml does not list.
 type Discoverer struct {
-	Matrix  *release.Matrix
+	Matrix  *versions.Matrix
 	Catalog *anchor.Catalog
 	// Known returns the sources of a supported Kafka version.
 	Known SourceFunc
@@ -52,8 +52,8 @@ func (d *Discoverer) try(ctx context.Context, c *Candidate) error {
 	}
 
 	c.Against = d.Matrix.Before(rel.Version).String()
-	one := release.Matrix{Releases: []release.Release{rel}}
-	targets, err := one.Targets([]string{release.All}, release.AllVariants)
+	one := versions.Matrix{Releases: []versions.Release{rel}}
+	targets, err := one.Targets([]string{versions.All}, versions.AllVariants)
 	if err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func (d *Discoverer) try(ctx context.Context, c *Candidate) error {
 }
 
 // explain adds one entry to c.Drifts per distinct mismatch.
-func (d *Discoverer) explain(ctx context.Context, c *Candidate, targets []release.Target, tree fs.FS) error {
+func (d *Discoverer) explain(ctx context.Context, c *Candidate, targets []versions.Target, tree fs.FS) error {
 	seen := map[string]bool{}
 	for i, r := range c.Targets {
 		for _, m := range r.Mismatches {
@@ -110,8 +110,8 @@ type Explanation struct {
 // baseline, which is the latest Kafka version no newer than t in which the anchor matches. known fetches the sources of
 // supported versions. An error from known is recorded in BaselineError instead of being returned.
 func Explain(
-	ctx context.Context, m *release.Matrix, c *anchor.Catalog, known SourceFunc,
-	tree fs.FS, t release.Target, mismatch anchor.Mismatch,
+	ctx context.Context, m *versions.Matrix, c *anchor.Catalog, known SourceFunc,
+	tree fs.FS, t versions.Target, mismatch anchor.Mismatch,
 ) (Explanation, error) {
 	out := Explanation{Change: drift.Change{Miss: mismatch}}
 	h, ok := hookOf(c, t, mismatch)
@@ -165,7 +165,7 @@ func Explain(
 // findBaseline returns the source file and the anchor's match in the baseline version; see [Explain]. The match is nil
 // if there is no baseline. It sets e.LastGood and e.BaselineError.
 func (e *Explanation) findBaseline(
-	ctx context.Context, m *release.Matrix, c *anchor.Catalog, known SourceFunc, t release.Target,
+	ctx context.Context, m *versions.Matrix, c *anchor.Catalog, known SourceFunc, t versions.Target,
 ) (drift.Source, *anchor.Match) {
 	// Tolerate a few versions missing from a mirror, but do not spend minutes on a mirror that is down.
 	const maxFailures = 4
@@ -197,7 +197,7 @@ func (e *Explanation) findBaseline(
 }
 
 // hookOf returns the hook that a mismatch refers to.
-func hookOf(c *anchor.Catalog, t release.Target, mismatch anchor.Mismatch) (anchor.Hook, bool) {
+func hookOf(c *anchor.Catalog, t versions.Target, mismatch anchor.Mismatch) (anchor.Hook, bool) {
 	for _, f := range c.For(t) {
 		if f.Path != mismatch.Path {
 			continue
@@ -213,7 +213,7 @@ func hookOf(c *anchor.Catalog, t release.Target, mismatch anchor.Mismatch) (anch
 
 // sourceOf returns a file of a supported version, and the match of h in it or nil.
 func sourceOf(
-	ctx context.Context, known SourceFunc, t release.Target, path string, h anchor.Hook,
+	ctx context.Context, known SourceFunc, t versions.Target, path string, h anchor.Hook,
 ) (src drift.Source, match *anchor.Match, err error) {
 	tree, err := known(ctx, t.Release)
 	if err != nil {

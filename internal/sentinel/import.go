@@ -8,7 +8,7 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/pipeline"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // CheckMovedHunks checks that 'anchors import' does not break the patch for other Kafka versions. p.Catalog is the
@@ -17,7 +17,7 @@ import (
 // If a hunk has moved, its new anchor (the pattern that locates it) must match in every other supported version that
 // uses the anchor. Otherwise the result is an [errkind.Refused] error.
 func CheckMovedHunks(
-	ctx context.Context, p *pipeline.Pipeline, changed *anchor.Catalog, imported release.Release,
+	ctx context.Context, p *pipeline.Pipeline, changed *anchor.Catalog, imported versions.Release,
 ) error {
 	sources := publishedSources(p)
 	for _, r := range p.Upstream.Matrix.Releases {
@@ -25,7 +25,7 @@ func CheckMovedHunks(
 			continue
 		}
 
-		t := release.Target{Release: r, Mode: release.Both}
+		t := versions.Target{Release: r, Mode: versions.Both}
 		before := map[string][]anchor.Hook{}
 		for _, f := range p.Catalog.For(t) {
 			before[f.Path] = f.Hooks
@@ -51,7 +51,7 @@ func CheckMovedHunks(
 }
 
 // hasMoved reports whether h's hunk appears in before, but not at h's anchor.
-func hasMoved(h anchor.Hook, before []anchor.Hook, t release.Target) bool {
+func hasMoved(h anchor.Hook, before []anchor.Hook, t versions.Target) bool {
 	sameHunk := func(old anchor.Hook) bool { return old.Hunk == h.Hunk }
 	samePlace := func(old anchor.Hook) bool { return sameHunk(old) && old.PlaceIn(t).String() == h.PlaceIn(t).String() }
 	return h.Place.Op != anchor.Import && slices.ContainsFunc(before, sameHunk) && !slices.ContainsFunc(before, samePlace)

@@ -8,13 +8,13 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/patch"
 	"observer-patch/internal/pipeline"
-	"observer-patch/internal/upstream/release"
 	"observer-patch/internal/upstream/source"
+	"observer-patch/internal/upstream/versions"
 )
 
 // ProposeRepairs returns an [Explanation] for each anchor that fails to match in any of the targets. All targets must
 // have the same Kafka version; otherwise it returns an [errkind.Invalid] error.
-func ProposeRepairs(ctx context.Context, p *pipeline.Pipeline, targets []release.Target) ([]Explanation, error) {
+func ProposeRepairs(ctx context.Context, p *pipeline.Pipeline, targets []versions.Target) ([]Explanation, error) {
 	first := targets[0].Release
 	last := targets[len(targets)-1].Release
 	if !first.Version.Equal(last.Version) {
@@ -55,7 +55,7 @@ func ProposeRepairs(ctx context.Context, p *pipeline.Pipeline, targets []release
 // function tries each version only once, and is not safe for concurrent use.
 func publishedSources(p *pipeline.Pipeline) SourceFunc {
 	fetch := map[string]func() (*source.Tree, error){}
-	return func(ctx context.Context, r release.Release) (*source.Tree, error) {
+	return func(ctx context.Context, r versions.Release) (*source.Tree, error) {
 		if fetch[r.String()] == nil {
 			fetch[r.String()] = sync.OnceValues(func() (*source.Tree, error) { return p.Upstream.Fetch(ctx, r, p.Scope(r)) })
 		}

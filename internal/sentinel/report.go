@@ -16,7 +16,7 @@ import (
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/patch/anchor"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Step is a separately reported part of checking a target.
@@ -92,12 +92,12 @@ func (s StepResult) failed() bool { return s.Status != Passed && s.Status != Ski
 
 // Result is the result of a target's steps.
 type Result struct {
-	Target  string          `json:"target"`
-	Release string          `json:"release"`
-	Mode    release.Mode    `json:"mode"`
-	Scala   string          `json:"scala"`
-	Profile release.Profile `json:"profile"`
-	Steps   []StepResult    `json:"steps"`
+	Target  string           `json:"target"`
+	Release string           `json:"release"`
+	Mode    versions.Mode    `json:"mode"`
+	Scala   string           `json:"scala"`
+	Profile versions.Profile `json:"profile"`
+	Steps   []StepResult     `json:"steps"`
 	// Mismatches lists the anchors that did not match exactly once.
 	Mismatches []anchor.Mismatch `json:"misses,omitempty"`
 	// Diff is the SHA-256 of the diff without its header. Jars maps the name of each jar to its SHA-256.

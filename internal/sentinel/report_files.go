@@ -8,13 +8,13 @@ import (
 
 	"github.com/google/renameio/v2"
 
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // NewReport returns an empty report of a run that starts now, with the given version of this tool.
 func NewReport(version string, steps []Step) *Report {
 	started := time.Now().UTC().Format(time.RFC3339)
-	return &Report{Tool: version, Generation: release.Generation, Started: started, Steps: steps}
+	return &Report{Tool: version, Generation: versions.Generation, Started: started, Steps: steps}
 }
 
 // WriteFiles writes report.json, report.md and junit.xml to dir, each atomically. It creates dir if necessary.

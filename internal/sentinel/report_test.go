@@ -10,7 +10,7 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/sentinel"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/golden"
 )
 
@@ -34,9 +34,9 @@ func sample() sentinel.Report {
 		return sentinel.Result{
 			Target:  name,
 			Release: version,
-			Mode:    release.KRaft,
+			Mode:    versions.KRaft,
 			Scala:   "2.13",
-			Profile: release.Full,
+			Profile: versions.Full,
 			Steps:   list,
 		}
 	}

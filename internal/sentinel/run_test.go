@@ -15,8 +15,8 @@ import (
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/pipeline"
 	"observer-patch/internal/sentinel"
-	"observer-patch/internal/upstream/release"
 	"observer-patch/internal/upstream/source"
+	"observer-patch/internal/upstream/versions"
 )
 
 // farm serves the sources of three fake Kafka versions. The patch does not apply to the last one, and the second is
@@ -40,7 +40,7 @@ func (f *farm) checker(t *testing.T, steps ...sentinel.Step) *sentinel.Checker {
 	return &sentinel.Checker{
 		Pipeline: &pipeline.Pipeline{Catalog: c, Tool: "test"},
 		Steps:    steps,
-		Open: func(_ context.Context, r release.Release) (*source.Tree, error) {
+		Open: func(_ context.Context, r versions.Release) (*source.Tree, error) {
 			text := "class Barn {\n  feed(1)\n}\n"
 			switch {
 			case r.String() == "4.1.0" && f.broken:
@@ -53,13 +53,13 @@ func (f *farm) checker(t *testing.T, steps ...sentinel.Step) *sentinel.Checker {
 	}
 }
 
-func matrix(versions ...string) *release.Matrix {
-	m := &release.Matrix{}
-	for _, v := range versions {
-		m.Releases = append(m.Releases, release.Release{
+func matrix(names ...string) *versions.Matrix {
+	m := &versions.Matrix{}
+	for _, v := range names {
+		m.Releases = append(m.Releases, versions.Release{
 			Version:      semver.MustParse(v),
 			Tag:          v,
-			Modes:        []release.Mode{release.KRaft},
+			Modes:        []versions.Mode{versions.KRaft},
 			Scala:        []string{"2.13"},
 			ClassRelease: 17,
 			Sources:      []string{"maven", "git"},
@@ -69,9 +69,9 @@ func matrix(versions ...string) *release.Matrix {
 	return m
 }
 
-func all(t *testing.T, m *release.Matrix) []release.Target {
+func all(t *testing.T, m *versions.Matrix) []versions.Target {
 	t.Helper()
-	list, err := m.Targets([]string{"all"}, release.Variant{Mode: "all", Scala: "all"})
+	list, err := m.Targets([]string{"all"}, versions.Variant{Mode: "all", Scala: "all"})
 	require.NoError(t, err)
 	return list
 }
@@ -156,7 +156,7 @@ func TestNewVersions(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, "- version: 4.3.0\n  tag: 4.3.0\n  modes: [kraft]\n  scala: [\"2.13\"]\n  class-release: 17\n"+
 		"  sources: [maven, git]\n  status: supported\n", entry)
-	read, err := release.ReadMatrix([]byte("releases:\n"+entry), "proposed")
+	read, err := versions.ReadMatrix([]byte("releases:\n"+entry), "proposed")
 	require.NoError(t, err, "the proposed entry is one that versions.yaml takes")
 	assert.Equal(t, "4.3.0", read.Releases[0].String())
 	rel, err = sentinel.Candidate{Name: "trunk", Version: "4.4.0", Tag: "4.4.0-rc1"}.Release(m)

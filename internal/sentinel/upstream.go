@@ -14,8 +14,8 @@ import (
 	"observer-patch/internal/pipeline"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/upstream"
-	"observer-patch/internal/upstream/release"
 	"observer-patch/internal/upstream/source"
+	"observer-patch/internal/upstream/versions"
 )
 
 // FindCandidates returns a candidate for each git ref or, if refs is empty, for each Kafka version on Maven that
@@ -122,17 +122,17 @@ func AddReleases(ctx context.Context, p *pipeline.Pipeline, dir string, candidat
 		if !strings.Contains(c.Entry, "maven") {
 			rel.Sources = nil
 		}
-		if err := resolver.Relock(ctx, []release.Release{rel}, client.Lock); err != nil {
+		if err := resolver.Relock(ctx, []versions.Release{rel}, client.Lock); err != nil {
 			return err
 		}
 		locked := client.Lock.Releases[rel.String()]
 		locked.Commit = cmp.Or(locked.Commit, c.Commit)
 
-		text = release.AddEntry(text, rel.Version, c.Entry)
+		text = versions.AddEntry(text, rel.Version, c.Entry)
 		for _, t := range c.Targets {
 			outputs.Put(t.Target, bundle.LockedOutput{
 				JDK:        t.JDK,
-				Generation: release.Generation,
+				Generation: versions.Generation,
 				Catalog:    p.Catalog.Digest(),
 				Diff:       t.Diff,
 				Jars:       t.Jars,
@@ -144,7 +144,7 @@ func AddReleases(ctx context.Context, p *pipeline.Pipeline, dir string, candidat
 	if len(added) == 0 {
 		return nil
 	}
-	if _, err := release.ReadMatrix(text, "versions.yaml"); err != nil {
+	if _, err := versions.ReadMatrix(text, "versions.yaml"); err != nil {
 		return err
 	}
 

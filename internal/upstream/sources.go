@@ -11,8 +11,8 @@ import (
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/upstream/maven"
-	"observer-patch/internal/upstream/release"
 	"observer-patch/internal/upstream/source"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Scope selects the modules of a tree that is made from sources jars.
@@ -26,15 +26,15 @@ const (
 )
 
 // ScopeOf returns the smallest scope that includes the modules in the given directories.
-func ScopeOf(r release.Release, modules ...string) Scope {
+func ScopeOf(r versions.Release, modules ...string) Scope {
 	scope := DefaultModules
 	for _, dir := range modules {
 		isDefault := slices.ContainsFunc(maven.SourcesOf(r), func(c maven.Coordinates) bool {
-			return release.ModuleFor(c.Artifact).Dir == dir
+			return versions.ModuleFor(c.Artifact).Dir == dir
 		})
 		switch {
 		case isDefault:
-		case release.ModuleAt(dir).Broker:
+		case versions.ModuleAt(dir).Broker:
 			scope = BrokerModules
 		default:
 			return AllModules
@@ -45,7 +45,7 @@ func ScopeOf(r release.Release, modules ...string) Scope {
 
 // Sources returns the source tree of a Kafka version. It opens [Options.Dir] if set, and otherwise calls
 // [Client.Fetch].
-func (c *Client) Sources(ctx context.Context, r release.Release, scope Scope) (*source.Tree, error) {
+func (c *Client) Sources(ctx context.Context, r versions.Release, scope Scope) (*source.Tree, error) {
 	if c.Dir == "" {
 		return c.Fetch(ctx, r, scope)
 	}
@@ -70,7 +70,7 @@ func OpenDir(dir string) (*source.Tree, error) {
 
 // Fetch returns the source tree of a Kafka version from git or Maven, according to [Options.Policy]. A tree from Maven
 // contains only the modules in scope. If both git and Maven fail, the error is an [*UnavailableError].
-func (c *Client) Fetch(ctx context.Context, r release.Release, scope Scope) (*source.Tree, error) {
+func (c *Client) Fetch(ctx context.Context, r versions.Release, scope Scope) (*source.Tree, error) {
 	// Fall back from git to Maven, or vice versa, only after an unclassified error such as a network failure. Never fall
 	// back after an interruption or a classified error such as a wrong digest.
 	isFinal := func(err error) bool { return ctx.Err() != nil || errkind.Of(err) != errkind.Other }
@@ -106,14 +106,14 @@ func (c *Client) Fetch(ctx context.Context, r release.Release, scope Scope) (*so
 }
 
 // FetchLocked is like [Client.Fetch], but uses Maven regardless of the policy if versions.lock does not pin the tag.
-func (c *Client) FetchLocked(ctx context.Context, r release.Release, scope Scope) (*source.Tree, error) {
+func (c *Client) FetchLocked(ctx context.Context, r versions.Release, scope Scope) (*source.Tree, error) {
 	if c.LockedCommit(r) == "" {
 		return c.fromMaven(ctx, r, scope)
 	}
 	return c.Fetch(ctx, r, scope)
 }
 
-func (c *Client) fromMaven(ctx context.Context, r release.Release, scope Scope) (*source.Tree, error) {
+func (c *Client) fromMaven(ctx context.Context, r versions.Release, scope Scope) (*source.Tree, error) {
 	if !slices.Contains(r.Sources, "maven") {
 		return nil, fmt.Errorf("no sources of %s in Maven", r)
 	}
@@ -122,7 +122,7 @@ func (c *Client) fromMaven(ctx context.Context, r release.Release, scope Scope) 
 	if err != nil {
 		return nil, err
 	}
-	if r.Status == release.Untested {
+	if r.Status == versions.Untested {
 		return c.fromUnlockedJars(ctx, resolver, r, scope)
 	}
 
@@ -139,21 +139,21 @@ func (c *Client) fromMaven(ctx context.Context, r release.Release, scope Scope) 
 }
 
 // LockedSources returns the sources jars that versions.lock pins for a Kafka version, or an error if there are none.
-func (c *Client) LockedSources(r release.Release, scope Scope) ([]release.LockedArtifact, error) {
+func (c *Client) LockedSources(r versions.Release, scope Scope) ([]versions.LockedArtifact, error) {
 	locked, err := c.Lock.Artifacts(r.String(), "source")
 	if err != nil || scope == DefaultModules {
 		return locked, err
 	}
-	extra, err := c.Lock.Artifacts(r.String(), release.ExtraSources)
-	extra = slices.DeleteFunc(extra, func(a release.LockedArtifact) bool {
-		return ScopeOf(r, release.ModuleFor(a.Coordinates.Artifact).Dir) > scope
+	extra, err := c.Lock.Artifacts(r.String(), versions.ExtraSources)
+	extra = slices.DeleteFunc(extra, func(a versions.LockedArtifact) bool {
+		return ScopeOf(r, versions.ModuleFor(a.Coordinates.Artifact).Dir) > scope
 	})
 	return append(locked, extra...), err
 }
 
 // fromUnlockedJars returns the sources of an untested Kafka version. They are limited to the broker's modules.
 func (c *Client) fromUnlockedJars(
-	ctx context.Context, resolver *maven.Resolver, r release.Release, scope Scope,
+	ctx context.Context, resolver *maven.Resolver, r versions.Release, scope Scope,
 ) (*source.Tree, error) {
 	jars, err := resolver.ResolveUnlocked(ctx, maven.SourcesOf(r))
 	if maven.IsNotPublished(err) {
@@ -184,14 +184,14 @@ func (c *Client) fromUnlockedJars(
 	return source.Maven(jars)
 }
 
-func (c *Client) fromTag(ctx context.Context, r release.Release) (*source.Tree, error) {
+func (c *Client) fromTag(ctx context.Context, r versions.Release) (*source.Tree, error) {
 	locked := c.LockedCommit(r)
 	tree, err := c.Clone(ctx, source.GitSpec{Tag: r.Tag, Commit: locked})
 	if err != nil {
 		return nil, err
 	}
 
-	if locked == "" && r.Status != release.Untested {
+	if locked == "" && r.Status != versions.Untested {
 		c.Log.Warn("versions.lock does not pin this tag; a build compares the files that it patches with Maven's sources",
 			"tag", r.Tag, "commit", tree.Commit)
 	}
@@ -199,7 +199,7 @@ func (c *Client) fromTag(ctx context.Context, r release.Release) (*source.Tree, 
 }
 
 // LockedCommit returns the commit id of a Kafka version's tag. It is empty if none is locked.
-func (c *Client) LockedCommit(r release.Release) string {
+func (c *Client) LockedCommit(r versions.Release) string {
 	if locked := c.Lock.Releases[r.String()]; locked != nil {
 		return locked.Commit
 	}
@@ -228,7 +228,7 @@ func (c *Client) Clone(ctx context.Context, ref source.GitSpec) (*source.Tree, e
 
 // UnavailableError reports that neither Maven nor git provided the sources of a Kafka version.
 type UnavailableError struct {
-	Release release.Release
+	Release versions.Release
 	Maven   error
 	Git     error
 }

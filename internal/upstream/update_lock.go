@@ -7,13 +7,13 @@ import (
 
 	"github.com/google/renameio/v2"
 
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // UpdateLock adds the digests of the Kafka versions' inputs to c.Lock, and writes it atomically to versions.lock in
 // dir. Existing entries never change: a differing digest is an integrity error. It must not run concurrently with other
 // methods of c.
-func (c *Client) UpdateLock(ctx context.Context, dir string, releases []release.Release) error {
+func (c *Client) UpdateLock(ctx context.Context, dir string, releases []versions.Release) error {
 	resolver, err := c.Maven()
 	if err != nil {
 		return err

@@ -15,8 +15,8 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/upstream/cache"
 	"observer-patch/internal/upstream/maven"
-	"observer-patch/internal/upstream/release"
 	"observer-patch/internal/upstream/source"
+	"observer-patch/internal/upstream/versions"
 )
 
 // DefaultGitURL is the repository in which Kafka is developed.
@@ -63,8 +63,8 @@ type Options struct {
 // Client fetches upstream's files. It is safe for concurrent use.
 type Client struct {
 	Options
-	Matrix *release.Matrix
-	Lock   *release.Lock
+	Matrix *versions.Matrix
+	Lock   *versions.Lock
 
 	resolver func() (*maven.Resolver, error)
 	// unreachable remembers that git could not be reached, so that a build of several Kafka versions waits for the timeout
@@ -78,7 +78,7 @@ func New(data fs.FS, opts Options) (*Client, error) {
 		return nil, errkind.Invalid.Errorf("--dir and --git-url are mutually exclusive")
 	}
 
-	matrix, err := load(data, "versions.yaml", release.ReadMatrix)
+	matrix, err := load(data, "versions.yaml", versions.ReadMatrix)
 	if err != nil {
 		return nil, err
 	}
@@ -91,8 +91,8 @@ func New(data fs.FS, opts Options) (*Client, error) {
 }
 
 // LoadLock parses versions.lock in data. A missing or malformed file is an error.
-func LoadLock(data fs.FS) (*release.Lock, error) {
-	return load(data, "versions.lock", release.ReadLock)
+func LoadLock(data fs.FS) (*versions.Lock, error) {
+	return load(data, "versions.lock", versions.ReadLock)
 }
 
 func load[T any](data fs.FS, name string, parse func([]byte, string) (*T, error)) (*T, error) {
@@ -131,7 +131,7 @@ func (c *Client) Repository() string { return cmp.Or(c.GitURL, DefaultGitURL) }
 
 // Pins returns the compiler versions and artifacts of a Kafka version. An untested Kafka version, which versions.lock
 // does not have, is pinned in the cache on first use.
-func (c *Client) Pins(ctx context.Context, r release.Release) (*release.LockedRelease, error) {
+func (c *Client) Pins(ctx context.Context, r versions.Release) (*versions.LockedRelease, error) {
 	lock, err := c.LockFor(ctx, r)
 	if err != nil {
 		return nil, err
@@ -143,7 +143,7 @@ func (c *Client) Pins(ctx context.Context, r release.Release) (*release.LockedRe
 }
 
 // Artifacts fetches the files of a list in versions.lock, in order. use is the list's name, such as "classpath/2.13".
-func (c *Client) Artifacts(ctx context.Context, r release.Release, use string) ([]maven.Artifact, error) {
+func (c *Client) Artifacts(ctx context.Context, r versions.Release, use string) ([]maven.Artifact, error) {
 	lock, err := c.LockFor(ctx, r)
 	if err != nil {
 		return nil, err
@@ -164,8 +164,8 @@ func (c *Client) Artifacts(ctx context.Context, r release.Release, use string) (
 // CheckPinned returns an [errkind.Refused] error unless r is supported or was already pinned by a build on this
 // machine. Call it when r comes from an untrusted artifact. Otherwise, someone who controls a mirror could invent a
 // Kafka version, whose files would be trusted on first use and pass verification.
-func (c *Client) CheckPinned(r release.Release) error {
-	if r.Status != release.Untested {
+func (c *Client) CheckPinned(r versions.Release) error {
+	if r.Status != versions.Untested {
 		return nil
 	}
 	resolver, err := c.Maven()
@@ -180,8 +180,8 @@ func (c *Client) CheckPinned(r release.Release) error {
 }
 
 // LockFor returns versions.lock or, for an untested Kafka version, the lock of [maven.Resolver.FirstUse].
-func (c *Client) LockFor(ctx context.Context, r release.Release) (*release.Lock, error) {
-	if r.Status != release.Untested {
+func (c *Client) LockFor(ctx context.Context, r versions.Release) (*versions.Lock, error) {
+	if r.Status != versions.Untested {
 		return c.Lock, nil
 	}
 	resolver, err := c.Maven()

@@ -16,7 +16,7 @@ import (
 
 	observerpatch "observer-patch"
 	"observer-patch/internal/cli/builder"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/evidence"
 	"observer-patch/test/evidence/inventory"
 	"observer-patch/test/framework/golden"
@@ -42,8 +42,8 @@ func generators(t *testing.T) map[string]generator {
 	all := map[string]generator{
 		"apply-output":       applyOutput,
 		"hooks":              hookTable,
-		"patch-size":         func(t *testing.T) string { return patchSize(t, release.Full) },
-		"minimal-size":       func(t *testing.T) string { return patchSize(t, release.Minimal) },
+		"patch-size":         func(t *testing.T) string { return patchSize(t, versions.Full) },
+		"minimal-size":       func(t *testing.T) string { return patchSize(t, versions.Minimal) },
 		"release-range":      releaseRange,
 		"supported-releases": releaseTable,
 	}

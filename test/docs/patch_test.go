@@ -22,7 +22,7 @@ import (
 	"observer-patch/internal/cli/builder"
 	"observer-patch/internal/patch"
 	"observer-patch/internal/patch/anchor"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/maventest"
 	"observer-patch/test/framework/report"
 	"observer-patch/test/framework/tier"
@@ -34,8 +34,8 @@ const (
 	zooKeeperRelease = "3.9.2"
 )
 
-func readMatrix(t *testing.T) *release.Matrix {
-	matrix, err := release.ReadMatrix([]byte(readText(t, "versions.yaml")), "versions.yaml")
+func readMatrix(t *testing.T) *versions.Matrix {
+	matrix, err := versions.ReadMatrix([]byte(readText(t, "versions.yaml")), "versions.yaml")
 	require.NoError(t, err)
 	return matrix
 }
@@ -54,10 +54,10 @@ func releaseRange(t *testing.T) string {
 // releaseTable returns a table with a row for each set of Kafka versions with the same modes and Scala versions.
 func releaseTable(t *testing.T) string {
 	table := report.NewTable("releases", "controllers (`--mode`)", "Scala (`--scala`)")
-	alike := func(r release.Release) string { return fmt.Sprint(r.Modes, r.Scala) }
+	alike := func(r versions.Release) string { return fmt.Sprint(r.Modes, r.Scala) }
 	for _, group := range lo.PartitionBy(readMatrix(t).Releases, alike) {
-		versions := lo.Map(group, func(r release.Release, _ int) string { return r.String() })
-		table.Row(strings.Join(versions, ", "), choices(group[0].Modes), choices(group[0].Scala))
+		names := lo.Map(group, func(r versions.Release, _ int) string { return r.String() })
+		table.Row(strings.Join(names, ", "), choices(group[0].Modes), choices(group[0].Scala))
 	}
 	return table.String()
 }
@@ -71,7 +71,7 @@ func choices[T ~string](values []T) string {
 	return strings.Join(items, ", ")
 }
 
-func planOf(t *testing.T, version string, profile release.Profile) *patch.Plan {
+func planOf(t *testing.T, version string, profile versions.Profile) *patch.Plan {
 	target := maventest.Target(t, version)
 	target.Profile = profile
 	plan, err := patch.NewPlan(maventest.Sources(t, version), readCatalog(t), target)
@@ -88,7 +88,7 @@ func hookTable(t *testing.T) string {
 	require.NoError(t, err)
 
 	addedLines := func(version string) map[string]int {
-		commits, err := planOf(t, version, release.Full).Commits(maventest.Sources(t, version), catalog)
+		commits, err := planOf(t, version, versions.Full).Commits(maventest.Sources(t, version), catalog)
 		require.NoError(t, err)
 		lines := map[string]int{}
 		for _, c := range commits {
@@ -118,7 +118,7 @@ func TestEveryHookAndClassIsInOneLayer(t *testing.T) {
 	require.NoError(t, err)
 }
 
-func patchSize(t *testing.T, profile release.Profile) string {
+func patchSize(t *testing.T, profile versions.Profile) string {
 	addedLines := func(version string) string {
 		return humanize.Comma(int64(planOf(t, version, profile).Tree.Summary().Inserted))
 	}

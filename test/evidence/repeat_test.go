@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/pipeline/bundle"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/robustness/scenario"
 )
 
@@ -20,7 +20,7 @@ func TestWhyRepeat(t *testing.T) {
 	}
 	soak, err := scenario.Find(scenario.Soak)
 	require.NoError(t, err)
-	want := soak.NewPlan("4.1.0", release.KRaft)
+	want := soak.NewPlan("4.1.0", versions.KRaft)
 	want.Seconds = 300
 
 	for _, tc := range []struct {

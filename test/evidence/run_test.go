@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/history"
 	"observer-patch/test/framework/tier"
 	"observer-patch/test/robustness/scenario"
@@ -22,7 +22,7 @@ func storeRun(t *testing.T, root, id string) Run {
 	t.Helper()
 	s, err := scenario.Find(id)
 	require.NoError(t, err)
-	rec, err := Record(filepath.Join(t.TempDir(), "events"), s.NewPlan("4.1.0", release.KRaft))
+	rec, err := Record(filepath.Join(t.TempDir(), "events"), s.NewPlan("4.1.0", versions.KRaft))
 	require.NoError(t, err)
 	rec.Mark("some", 1, "mark")
 	require.NoError(t, rec.Close())

@@ -23,7 +23,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/xeipuuv/gojsonschema"
 
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/maventest"
 	"observer-patch/test/framework/tier"
 )
@@ -31,17 +31,17 @@ import (
 const strimziVersion = "1.2.0"
 
 // strimziJars lists the jars with the model of Strimzi's resources, and with the program that generates CRDs from it.
-var strimziJars = []release.LockedArtifact{
+var strimziJars = []versions.LockedArtifact{
 	{
-		Coordinates: release.Coordinates{Group: "io.strimzi", Artifact: "api", Version: strimziVersion},
-		Digest: release.Digest{
+		Coordinates: versions.Coordinates{Group: "io.strimzi", Artifact: "api", Version: strimziVersion},
+		Digest: versions.Digest{
 			SHA256: "566961ae5e5646a001ae91312beda5cba3a5d467e740e205e1b761754335fe4e",
 			Size:   1485809,
 		},
 	},
 	{
-		Coordinates: release.Coordinates{Group: "io.strimzi", Artifact: "crd-generator", Version: strimziVersion},
-		Digest: release.Digest{
+		Coordinates: versions.Coordinates{Group: "io.strimzi", Artifact: "crd-generator", Version: strimziVersion},
+		Digest: versions.Digest{
 			SHA256: "76bb2430e702a1e6a24c071d26c865d5e9572cbc630d176d3b912033ae23ed00",
 			Size:   18531170,
 		},

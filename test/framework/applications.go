@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/upstream/maven"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/maventest"
 )
 
@@ -14,7 +14,7 @@ import (
 func ApplicationJars(t testing.TB) []string {
 	t.Helper()
 	jars := Stock(t, Version).Stock
-	for _, artifact := range maventest.Resolve(t.Context(), t, Version, release.ExtraClasspath, nil) {
+	for _, artifact := range maventest.Resolve(t.Context(), t, Version, versions.ExtraClasspath, nil) {
 		jars = append(jars, artifact.Path)
 	}
 	return jars

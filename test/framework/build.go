@@ -19,7 +19,7 @@ import (
 	observerpatch "observer-patch"
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/maventest"
 	"observer-patch/test/framework/tier"
 )
@@ -77,11 +77,11 @@ func Observerctl(t testing.TB) string {
 // bundles. Missing bundles are then built in that directory.
 func Bundle(t testing.TB, version string) string {
 	t.Helper()
-	return BundleWith(t, version, release.Full)
+	return BundleWith(t, version, versions.Full)
 }
 
 // BundleWith is like [Bundle], for either profile.
-func BundleWith(t testing.TB, version string, profile release.Profile) string {
+func BundleWith(t testing.TB, version string, profile versions.Profile) string {
 	t.Helper()
 	name := maventest.Target(t, version).String() + profile.Suffix()
 	bundle := filepath.Join(cmp.Or(os.Getenv("BUNDLES"), workspace(t)), name)
@@ -129,11 +129,11 @@ func CopyStockJars(t testing.TB, version, libs string) []string {
 // Patched returns a launcher for clusters that run the [Bundle] of a Kafka version.
 func Patched(t testing.TB, version string) Launcher {
 	t.Helper()
-	return PatchedWith(t, version, release.Full)
+	return PatchedWith(t, version, versions.Full)
 }
 
 // PatchedWith is like [Patched], for either profile.
-func PatchedWith(t testing.TB, version string, profile release.Profile) Launcher {
+func PatchedWith(t testing.TB, version string, profile versions.Profile) Launcher {
 	t.Helper()
 	target := maventest.Target(t, version)
 	target.Profile = profile
@@ -147,8 +147,8 @@ func PatchedWith(t testing.TB, version string, profile release.Profile) Launcher
 }
 
 // VersionFor returns the Kafka version that test clusters use in the given mode.
-func VersionFor(mode release.Mode) string {
-	if mode == release.ZK {
+func VersionFor(mode versions.Mode) string {
+	if mode == versions.ZK {
 		return ZooKeeperModeVersion
 	}
 	return Version

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/tier"
 )
 
@@ -62,12 +62,12 @@ func StartVersion(t *testing.T, version string, spec localkafka.Spec) Fixture {
 func start(t *testing.T, dir, version string, spec localkafka.Spec) Fixture {
 	t.Helper()
 	if spec.Mode == "" {
-		spec.Mode = release.KRaft
+		spec.Mode = versions.KRaft
 	}
-	if spec.Mode == release.KRaft && spec.Controllers == 0 && spec.Voters == 0 {
+	if spec.Mode == versions.KRaft && spec.Controllers == 0 && spec.Voters == 0 {
 		spec.Controllers = 1
 	}
-	if spec.Mode == release.ZK && spec.First == 0 {
+	if spec.Mode == versions.ZK && spec.First == 0 {
 		spec.First = 1
 	}
 	launcher := Launcher{Distribution: Stock(t, version)}

@@ -12,14 +12,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // StartMinimal is like [Start], but uses the minimal profile of the patch, which reads the observer list from the file
 // observer.ids. It writes the observers to that file on every node.
 func StartMinimal(t *testing.T, spec localkafka.Spec, observers ...int32) Fixture {
 	t.Helper()
-	spec.Classpath = PatchedWith(t, VersionFor(spec.Mode), release.Minimal).Patched
+	spec.Classpath = PatchedWith(t, VersionFor(spec.Mode), versions.Minimal).Patched
 	f := Start(t, spec)
 	require.NoError(t, WriteObserverIDs(f.Cluster, observers...))
 	require.NoError(t, AwaitObserverIDs(t.Context(), f.Cluster, observers...))

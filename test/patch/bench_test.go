@@ -13,13 +13,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/maventest"
 	"observer-patch/test/framework/report"
 )
 
 // jmh pins the artifacts of JMH, the Java benchmark harness, and a dependency that Kafka's class path lacks.
-var jmh = []release.LockedArtifact{
+var jmh = []versions.LockedArtifact{
 	pinned("org.openjdk.jmh", "jmh-core", "1.37",
 		"dc0eaf2bbf0036a70b60798c785d6e03a9daf06b68b8edb0f1ba9eb3421baeb3", 552986),
 	pinned("org.openjdk.jmh", "jmh-generator-annprocess", "1.37",
@@ -28,10 +28,10 @@ var jmh = []release.LockedArtifact{
 		"1e56d7b058d28b65abd256b8458e3885b674c1d588fa43cd7d1cbb9c7ef2b308", 2213560),
 }
 
-func pinned(group, artifact, version, sha256 string, size int64) release.LockedArtifact {
-	return release.LockedArtifact{
-		Coordinates: release.Coordinates{Group: group, Artifact: artifact, Version: version, Extension: "jar"},
-		Digest:      release.Digest{SHA256: sha256, Size: size},
+func pinned(group, artifact, version, sha256 string, size int64) versions.LockedArtifact {
+	return versions.LockedArtifact{
+		Coordinates: versions.Coordinates{Group: group, Artifact: artifact, Version: version, Extension: "jar"},
+		Digest:      versions.Digest{SHA256: sha256, Size: size},
 	}
 }
 

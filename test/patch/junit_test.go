@@ -16,7 +16,7 @@ import (
 	"github.com/samber/lo"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // junitResult is the outcome of one run of JUnit's console launcher.
@@ -75,7 +75,7 @@ func (h *harness) junit(t testing.TB, classes ...string) junitResult {
 		"-Dkafka.version=" + h.version,
 		"-Dobserver.cases=" + inputFile(t, sharedCases),
 		"-Dobserver.files=" + inputFile(t, sharedIDsFiles),
-		fmt.Sprint("-Dobserver.generation=", release.Generation),
+		fmt.Sprint("-Dobserver.generation=", versions.Generation),
 		"-cp", h.path(),
 		"org.junit.platform.console.ConsoleLauncher", "execute",
 		"--disable-banner",

@@ -15,7 +15,7 @@ import (
 	observerpatch "observer-patch"
 	"observer-patch/internal/patch"
 	"observer-patch/internal/patch/anchor"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/maventest"
 	"observer-patch/test/framework/tier"
 )
@@ -78,16 +78,16 @@ func TestFixesForUpstreamDefects(t *testing.T) {
 	t.Run("beside upstream's own fix", func(t *testing.T) { testIndexFixIsIdempotent(t, catalog, patched) })
 }
 
-func newestOfEachLine(targets []release.Target) []release.Target {
-	return lo.Reject(targets, func(target release.Target, _ int) bool {
+func newestOfEachLine(targets []versions.Target) []versions.Target {
+	return lo.Reject(targets, func(target versions.Target, _ int) bool {
 		successor := target.Release.Version.IncPatch()
-		return slices.ContainsFunc(targets, func(other release.Target) bool {
+		return slices.ContainsFunc(targets, func(other versions.Target) bool {
 			return other.Release.Version.Equal(&successor)
 		})
 	})
 }
 
-func testRangesOfFixes(t *testing.T, catalog *anchor.Catalog, targets []release.Target, tests []string) {
+func testRangesOfFixes(t *testing.T, catalog *anchor.Catalog, targets []versions.Target, tests []string) {
 	require.NotEmpty(t, targets)
 	for _, target := range targets {
 		t.Run(target.Release.String(), func(t *testing.T) {

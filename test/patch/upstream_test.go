@@ -17,7 +17,7 @@ import (
 	"observer-patch/internal/patch"
 	"observer-patch/internal/pipeline/compile"
 	"observer-patch/internal/upstream/maven"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/evidence"
 	"observer-patch/test/evidence/inventory"
 	"observer-patch/test/framework/golden"
@@ -79,7 +79,7 @@ func TestUpstreamSuiteOnTheMinimalProfile(t *testing.T) {
 	tier.Shard(t, "upstream")
 	t.Parallel()
 	stock, in, _ := compileInputs(t, brokerRelease)
-	in.Target.Profile = release.Minimal
+	in.Target.Profile = versions.Minimal
 	plan := planWith(t, readCatalog(t), in)
 	in.Tree = plan.Tree
 

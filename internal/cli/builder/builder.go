@@ -14,7 +14,7 @@ import (
 	"observer-patch/internal/cli/builder/democmd"
 	"observer-patch/internal/cli/builder/deploycmd"
 	"observer-patch/internal/cli/builder/maintaincmd"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Run runs observer-patch with args and returns its exit code. It prints errors to env.Err.
@@ -28,7 +28,7 @@ func Commands(process *cli.Env) *cobra.Command {
 	root := cli.NewRoot(process, cli.Program{
 		Name:    cli.Builder,
 		Summary: "Build, verify and install observer replicas for Apache Kafka. To operate a cluster, use observerctl.",
-		Details: fmt.Sprint("patch generation ", release.Generation),
+		Details: fmt.Sprint("patch generation ", versions.Generation),
 		Groups:  groups(env),
 	})
 	env.AddDataFlag(root)

@@ -38,7 +38,7 @@ func (m *member) forwardsTo() string {
 
 	trait, _, _ := strings.Cut(strings.TrimPrefix(call.ref.text, "InterfaceMethod "), ".")
 	// scalac compiles a trait method to a static method whose name ends in $, with the receiver as the first parameter.
-	implementation := symbol(m.name+"$") + ":" + symbol("(L"+trait+";"+m.desc[1:])
+	implementation := symbol(m.name+"$") + ":" + symbol("(L"+trait+";"+strings.TrimPrefix(m.desc, "("))
 	if call.ref.text != "InterfaceMethod "+trait+"."+implementation {
 		return ""
 	}

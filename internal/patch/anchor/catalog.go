@@ -5,7 +5,7 @@
 // stored in anchors/. An anchor can be limited to a scope, such as a method, which is identified by its header line.
 // Every anchor must match exactly once; otherwise a [Mismatch] explains why it does not.
 //
-// The [Catalog] holds all hooks and all classes that the patch adds. A target ([release.Target]) is the Kafka version,
+// The [Catalog] holds all hooks and all classes that the patch adds. A target ([versions.Target]) is the Kafka version,
 // controller mode and profile to build for. docs/maintain/anchors.md specifies the file formats.
 package anchor
 
@@ -19,7 +19,7 @@ import (
 	"github.com/Masterminds/semver/v3"
 	"github.com/samber/lo"
 
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Op is the operation that a hook performs at its anchor.
@@ -85,7 +85,7 @@ type Hook struct {
 	ID string
 	// Why is a one-line reason, which is written as a comment above the change.
 	Why      string
-	Modes    []release.Mode
+	Modes    []versions.Mode
 	Releases Range
 	// Place applies to the newest Kafka version. [Hook.PlaceIn] adapts it to older versions.
 	Place Place
@@ -110,7 +110,7 @@ type Position struct {
 func (p Position) String() string { return fmt.Sprintf("%s:%d", p.File, p.Line) }
 
 // PlaceIn returns h.Place with the substitutions for the target's Kafka version applied.
-func (h Hook) PlaceIn(t release.Target) Place {
+func (h Hook) PlaceIn(t versions.Target) Place {
 	older := h.Older.For(t.Release.Version)
 	p := h.Place
 	if len(older) == 0 {
@@ -131,17 +131,17 @@ func (h Hook) PlaceIn(t release.Target) Place {
 // Split splits the version range of h, so that the hook can be changed for Kafka version v alone. The hook repaired
 // applies from v up to, but not including, the next supported version. The hook rest applies to all other versions of
 // h, and is nil if there are none. supported must be sorted, oldest first.
-func (h Hook) Split(v *semver.Version, supported []release.Release) (repaired Hook, rest *Hook) {
+func (h Hook) Split(v *semver.Version, supported []versions.Release) (repaired Hook, rest *Hook) {
 	repaired = h
 	repaired.Older = h.Older.For(v)
 	var others []string
-	isEarlier := func(r release.Release) bool { return r.Version.LessThan(v) && h.Releases.Matches(r.Version) }
+	isEarlier := func(r versions.Release) bool { return r.Version.LessThan(v) && h.Releases.Matches(r.Version) }
 	if !h.Releases.BeginsAt(v) || slices.ContainsFunc(supported, isEarlier) {
 		repaired.Releases = repaired.Releases.and(">=" + Boundary(v))
 		others = append(others, h.Releases.and("<"+Boundary(v)).text)
 	}
 
-	isLater := func(r release.Release) bool { return r.Version.GreaterThan(v) && h.Releases.Matches(r.Version) }
+	isLater := func(r versions.Release) bool { return r.Version.GreaterThan(v) && h.Releases.Matches(r.Version) }
 	if next, found := lo.Find(supported, isLater); found {
 		repaired.Releases = repaired.Releases.and("<" + Boundary(next.Version))
 		others = append(others, h.Releases.and(">="+Boundary(next.Version)).text)
@@ -154,7 +154,7 @@ func (h Hook) Split(v *semver.Version, supported []release.Release) (repaired Ho
 	return repaired, &h
 }
 
-func (h Hook) appliesTo(t release.Target) bool {
+func (h Hook) appliesTo(t versions.Target) bool {
 	return h.Releases.Matches(t.Release.Version) && slices.ContainsFunc(h.Modes, t.Mode.Includes)
 }
 
@@ -181,8 +181,8 @@ type Catalog struct {
 }
 
 // For returns the hooks of a target, sorted by path; the hooks of a file keep their order.
-func (c *Catalog) For(t release.Target) []FileHooks {
-	if t.Profile == release.Minimal {
+func (c *Catalog) For(t versions.Target) []FileHooks {
+	if t.Profile == versions.Minimal {
 		c = c.Prefix(c.series.minimalLength())
 	}
 
@@ -207,7 +207,7 @@ func (c *Catalog) For(t release.Target) []FileHooks {
 
 // resolve returns the version of h to use for a target, which is h itself or its stand-in. It returns false if the
 // target uses neither.
-func (c *Catalog) resolve(h Hook, t release.Target) (Hook, bool) {
+func (c *Catalog) resolve(h Hook, t versions.Target) (Hook, bool) {
 	switch {
 	case !h.appliesTo(t):
 		return Hook{}, false
@@ -221,7 +221,7 @@ func (c *Catalog) resolve(h Hook, t release.Target) (Hook, bool) {
 
 // hooksOf returns the hooks of one file for a target. It omits imports that are needed only for other targets, because
 // they would cause unused-import warnings.
-func (c *Catalog) hooksOf(path string, t release.Target) []Hook {
+func (c *Catalog) hooksOf(path string, t versions.Target) []Hook {
 	var hooks []Hook
 	var usedAnywhere, usedHere []string
 	for _, h := range c.hooks[path] {
@@ -262,9 +262,9 @@ func (c *Catalog) importedNames(p Place) []string {
 }
 
 // Modules returns the sorted directories of the modules that the patch changes in a Kafka version, in any mode.
-func (c *Catalog) Modules(r release.Release) []string {
+func (c *Catalog) Modules(r versions.Release) []string {
 	modules := map[string]bool{}
-	for _, f := range c.For(release.Target{Release: r, Mode: release.Both}) {
+	for _, f := range c.For(versions.Target{Release: r, Mode: versions.Both}) {
 		modules[moduleOf(f.Path)] = true
 	}
 	return slices.Sorted(maps.Keys(modules))

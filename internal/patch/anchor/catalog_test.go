@@ -9,12 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/patch/anchor"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
-func target(version string, mode release.Mode) release.Target {
-	return release.Target{
-		Release: release.Release{Version: semver.MustParse(version), Scala: []string{"2.13"}},
+func target(version string, mode versions.Mode) versions.Target {
+	return versions.Target{
+		Release: versions.Release{Version: semver.MustParse(version), Scala: []string{"2.13"}},
 		Mode:    mode,
 		Scala:   "2.13",
 	}
@@ -215,27 +215,27 @@ func TestCatalogFor(t *testing.T) {
 	tests := []struct {
 		name    string
 		version string
-		mode    release.Mode
+		mode    versions.Mode
 		want    []string
 	}{
 		{
 			name:    "release and mode match",
 			version: "3.7.0",
-			mode:    release.ZK,
+			mode:    versions.ZK,
 			want:    []string{egg, "a/Pond.scala", "import", "duck"},
 		},
-		{name: "an import alone is no reason to touch a file", version: "3.6.2", mode: release.ZK, want: []string{egg}},
-		{name: "another mode", version: "3.7.0", mode: release.KRaft, want: []string{egg}},
+		{name: "an import alone is no reason to touch a file", version: "3.6.2", mode: versions.ZK, want: []string{egg}},
+		{name: "another mode", version: "3.7.0", mode: versions.KRaft, want: []string{egg}},
 		{
 			name:    "both modes have all hooks",
 			version: "4.0.0",
-			mode:    release.Both,
+			mode:    versions.Both,
 			want:    []string{egg, "a/Pond.scala", "import", "duck", "swan"},
 		},
 		{
 			name:    "a candidate counts as its release",
 			version: "4.0.0-rc1",
-			mode:    release.KRaft,
+			mode:    versions.KRaft,
 			want:    []string{egg, "a/Pond.scala", "import", "swan"},
 		},
 	}
@@ -252,7 +252,7 @@ func TestCatalogFor(t *testing.T) {
 		})
 	}
 
-	duck := c.For(target("3.7.0", release.ZK))[1].Hooks[1]
+	duck := c.For(target("3.7.0", versions.ZK))[1].Hooks[1]
 	assert.Equal(t, "anchors/Pond.yaml:4", duck.Pos)
 	assert.Equal(t, anchor.Place{
 		In:       []anchor.Lines{{"class", "with"}, {"def now"}},
@@ -261,7 +261,7 @@ func TestCatalogFor(t *testing.T) {
 		Fragment: "beak",
 		Body:     "new(UPSTREAM)",
 	},
-		duck.PlaceIn(target("4.0.0", release.ZK)))
+		duck.PlaceIn(target("4.0.0", versions.ZK)))
 	assert.Equal(t, anchor.Place{
 		In:       []anchor.Lines{{"class", "with"}, {"def then"}},
 		Op:       anchor.Replace,
@@ -269,7 +269,7 @@ func TestCatalogFor(t *testing.T) {
 		Fragment: "beak",
 		Body:     "old(UPSTREAM)",
 	},
-		duck.PlaceIn(target("3.9.2", release.ZK)))
+		duck.PlaceIn(target("3.9.2", versions.ZK)))
 }
 
 func FuzzReadCatalog(f *testing.F) {
@@ -280,7 +280,7 @@ func FuzzReadCatalog(f *testing.F) {
 		if err != nil {
 			return
 		}
-		tg := target("3.7.1", release.Both)
+		tg := target("3.7.1", versions.Both)
 		for _, file := range c.For(tg) {
 			anchor.Locate(file.Path, []byte(text), file.Hooks, tg)
 		}
@@ -308,7 +308,7 @@ func TestImportStatement(t *testing.T) {
 			anchors := "file: a/" + test.file + "\nimport: b.Egg\nanchors:\n- hunk: duck\n  before: x\n"
 			catalog, err := anchor.ReadCatalog(data("anchors/Pond.yaml", anchors, "patches/a/"+test.file, duck("quack()")))
 			require.NoError(t, err)
-			assert.Equal(t, test.want, catalog.For(target("4.1.0", release.KRaft))[0].Hooks[0].Place.Body)
+			assert.Equal(t, test.want, catalog.For(target("4.1.0", versions.KRaft))[0].Hooks[0].Place.Body)
 		})
 	}
 }

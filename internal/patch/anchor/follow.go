@@ -7,7 +7,7 @@ import (
 	"github.com/samber/lo"
 	"github.com/sergi/go-diff/diffmatchpatch"
 
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // The further a line is from where the diff expects it, the more it must resemble the old line.
@@ -35,7 +35,7 @@ type LineChange struct {
 // Follow finds out what happened to an anchored line between two versions of a Kafka source file. match is the line's
 // location in oldSrc, and must not be an import. newSrc is the file in target t. The result is only a suggestion for a
 // maintainer, and [Locate] never uses it.
-func Follow(match Match, oldSrc, newSrc []byte, t release.Target) LineChange {
+func Follow(match Match, oldSrc, newSrc []byte, t versions.Target) LineChange {
 	d := diffFiles(newSourceFile(match.Path, oldSrc), newSourceFile(match.Path, newSrc))
 	from := match.Start - 1
 	if match.Op == After {

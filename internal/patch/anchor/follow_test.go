@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/patch/anchor"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/maventest"
 	"observer-patch/test/framework/tier"
 )
@@ -48,7 +48,7 @@ func TestFollow(t *testing.T) {
 		{name: "deleted, and the twin has moved", methods: sleep() + wake},
 		{name: "commented out", methods: wake + sleep("// "+feed)},
 	}
-	target := release.Target{Release: release.Release{Version: semver.MustParse("4.4.0")}}
+	target := versions.Target{Release: versions.Release{Version: semver.MustParse("4.4.0")}}
 	place := anchor.Place{
 		In: []anchor.Lines{{"def sleep("}}, Op: anchor.After, Anchor: anchor.Lines{"feed(c"}, Body: "x()",
 	}
@@ -93,7 +93,7 @@ func TestFollowOurHistory(t *testing.T) {
 	previous := map[string]located{}
 	for _, r := range maventest.Matrix(t).Releases {
 		tree := maventest.Sources(t, r.String())
-		target := release.Target{Release: r, Mode: release.Both}
+		target := versions.Target{Release: r, Mode: versions.Both}
 		for _, f := range catalog.For(target) {
 			if f.New != nil {
 				continue

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // hunk is a piece of code that the patch adds to a Kafka source file. It is a named region of a file in patches/:
@@ -118,7 +118,7 @@ var packageClause = regexp.MustCompile(`(?m)^package (\w+(?:\.\w+)*)`)
 // package clause in text, and fails if there is none.
 func NewClassPath(file string, text []byte) (string, error) {
 	module, found := strings.CutPrefix(path.Dir(file), "patches/")
-	known := release.ModuleAt(module)
+	known := versions.ModuleAt(module)
 	isUnknownSubdirectory := strings.Contains(module, "/") && known.Dir == ""
 	if !found || isUnknownSubdirectory {
 		return "", fmt.Errorf("%s: expected patches/MODULE/FILE", file)

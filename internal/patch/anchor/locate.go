@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Match is the location in a Kafka source file at which a [Hook] applies.
@@ -34,7 +34,7 @@ type Match struct {
 }
 
 // Locate searches src for the anchors of hooks. Each hook yields one Match or one Mismatch, in order.
-func Locate(path string, src []byte, hooks []Hook, t release.Target) ([]Match, []Mismatch) {
+func Locate(path string, src []byte, hooks []Hook, t versions.Target) ([]Match, []Mismatch) {
 	file := newSourceFile(path, src)
 	firstMark := slices.IndexFunc(file.trimmed, func(line string) bool { return strings.HasPrefix(line, Mark) })
 	var matches []Match

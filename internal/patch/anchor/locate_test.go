@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/patch/anchor"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // farm is a synthetic source file with the constructs that anchors have to handle.
@@ -59,7 +59,7 @@ func hooks(t *testing.T, place, text string) []anchor.Hook {
 	return c.For(farmTarget)[0].Hooks
 }
 
-var farmTarget = target("3.7.1", release.Both)
+var farmTarget = target("3.7.1", versions.Both)
 
 func TestLocateInScope(t *testing.T) {
 	cases := map[string]struct {

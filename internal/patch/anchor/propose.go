@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // containedSimilarity is the similarity given to a line that contains the anchor after other text, such as "return".
@@ -41,7 +41,7 @@ func (l lookalike) score() float64 { return 2*l.anchor + l.scope + l.outer/4 }
 
 // Propose returns the place in src that most resembles the hook's anchor. It returns nil if no place is similar enough,
 // or if several places tie.
-func Propose(path string, src []byte, hook Hook, t release.Target) *Proposal {
+func Propose(path string, src []byte, hook Hook, t versions.Target) *Proposal {
 	found := newSourceFile(path, src).lookalikes(hook.PlaceIn(t))
 	// Upstream may have changed the anchored line or renamed its method. If both differ, the code is unrelated.
 	found = slices.DeleteFunc(found, func(l lookalike) bool {
@@ -52,7 +52,7 @@ func Propose(path string, src []byte, hook Hook, t release.Target) *Proposal {
 
 // ProposeElsewhere is like [Propose], but searches all source files in tree except path. It is stricter: both the line
 // and the enclosing method must resemble the anchor.
-func ProposeElsewhere(tree fs.FS, path string, hook Hook, t release.Target) (*Proposal, error) {
+func ProposeElsewhere(tree fs.FS, path string, hook Hook, t versions.Target) (*Proposal, error) {
 	place := hook.PlaceIn(t)
 	var found []lookalike
 	err := fs.WalkDir(tree, ".", func(name string, d fs.DirEntry, err error) error {
@@ -131,7 +131,7 @@ func (f sourceFile) headerSimilarity(header Lines, at int) float64 {
 	return most
 }
 
-func best(found []lookalike, hook Hook, t release.Target) *Proposal {
+func best(found []lookalike, hook Hook, t versions.Target) *Proposal {
 	slices.SortStableFunc(found, func(a, b lookalike) int { return cmp.Compare(b.score(), a.score()) })
 	isTie := len(found) > 1 && found[0].score() == found[1].score()
 	if len(found) == 0 || isTie {
@@ -142,7 +142,7 @@ func best(found []lookalike, hook Hook, t release.Target) *Proposal {
 }
 
 // proposeAt returns the proposal that anchors the hook at line index at, or nil if the hunk does not apply there.
-func (f sourceFile) proposeAt(at int, fragment string, hook Hook, t release.Target) *Proposal {
+func (f sourceFile) proposeAt(at int, fragment string, hook Hook, t versions.Target) *Proposal {
 	old := hook.PlaceIn(t)
 	place, ok := f.derive(at, old.Op)
 	if !ok {

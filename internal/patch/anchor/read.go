@@ -13,7 +13,7 @@ import (
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/parser"
 
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 
 	"observer-patch/internal/textutil"
 )
@@ -359,14 +359,14 @@ func (r *reader) releases(pos, text string) Range {
 }
 
 // modes parses a list of controller modes. An empty list means all modes.
-func (r *reader) modes(pos string, names []string) []release.Mode {
+func (r *reader) modes(pos string, names []string) []versions.Mode {
 	if len(names) == 0 {
-		return []release.Mode{release.ZK, release.KRaft}
+		return []versions.Mode{versions.ZK, versions.KRaft}
 	}
 
-	var out []release.Mode
+	var out []versions.Mode
 	for _, m := range names {
-		if mode := release.Mode(m); mode == release.ZK || mode == release.KRaft {
+		if mode := versions.Mode(m); mode == versions.ZK || mode == versions.KRaft {
 			out = append(out, mode)
 		} else {
 			r.errorf(pos, "mode %q: expected zk or kraft", m)

@@ -21,7 +21,7 @@ import (
 	"observer-patch/internal/pipeline/proof"
 	"observer-patch/internal/upstream/cache"
 	"observer-patch/internal/upstream/maven"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/tier"
 )
 
@@ -49,9 +49,9 @@ func contents() Contents {
 		Inputs: compile.Inputs{
 			JDK:       toolchain.JDK{Version: "17.0.1"},
 			Classpath: []maven.Artifact{core, zstd},
-			Target: release.Target{
-				Release: release.Release{Version: v, Scala: []string{"2.13"}},
-				Mode:    release.KRaft,
+			Target: versions.Target{
+				Release: versions.Release{Version: v, Scala: []string{"2.13"}},
+				Mode:    versions.KRaft,
 				Scala:   "2.13",
 			},
 			Tree: patch.Tree{Files: []patch.File{
@@ -113,7 +113,7 @@ func TestUnknownLicenseFails(t *testing.T) {
 func TestLockedArtifactsHaveLicenses(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join("..", "..", "..", "versions.lock"))
 	require.NoError(t, err)
-	lock, err := release.ReadLock(text, "versions.lock")
+	lock, err := versions.ReadLock(text, "versions.lock")
 	require.NoError(t, err)
 	c := contents()
 	for _, r := range lock.Releases {

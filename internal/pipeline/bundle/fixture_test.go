@@ -26,7 +26,7 @@ import (
 	"observer-patch/internal/pipeline/compile"
 	"observer-patch/internal/pipeline/proof"
 	"observer-patch/internal/upstream/maven"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/mounttest"
 )
 
@@ -166,14 +166,14 @@ func (fx fixture) spec(text string) Contents {
 	}
 	return Contents{
 		Inputs: compile.Inputs{
-			Target: release.Target{
-				Release: release.Release{
+			Target: versions.Target{
+				Release: versions.Release{
 					Version:      semver.MustParse("4.1.0"),
 					ClassRelease: 17,
-					Modes:        []release.Mode{release.KRaft},
+					Modes:        []versions.Mode{versions.KRaft},
 					Scala:        []string{"2.13"},
 				},
-				Mode:  release.KRaft,
+				Mode:  versions.KRaft,
 				Scala: "2.13",
 			},
 			Tree:          tree,

@@ -12,11 +12,11 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/jvm/jar"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Coordinates identify a Maven artifact.
-type Coordinates = release.Coordinates
+type Coordinates = versions.Coordinates
 
 // KafkaGroup is the Maven group of Kafka's own jars.
 const KafkaGroup = "org.apache.kafka"
@@ -45,7 +45,7 @@ type Library struct {
 type Catalog map[string]Coordinates
 
 // NewCatalog returns a catalog of the artifacts in versions.lock.
-func NewCatalog(lock *release.Lock) Catalog {
+func NewCatalog(lock *versions.Lock) Catalog {
 	c := Catalog{}
 	// Two artifacts may have the same digest. Sort them so that the result is deterministic.
 	byName := func(a, b Coordinates) int { return strings.Compare(a.String(), b.String()) }
@@ -216,7 +216,7 @@ func declaredArtifacts(j jar.Reader) ([]Coordinates, error) {
 			values[strings.TrimSpace(key)] = strings.TrimSpace(value)
 		}
 
-		c, err := release.ParseCoordinates(
+		c, err := versions.ParseCoordinates(
 			fmt.Sprintf("%s:%s:%s", values["groupId"], values["artifactId"], values["version"]))
 		if err == nil {
 			declared = append(declared, c)

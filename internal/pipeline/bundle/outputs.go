@@ -11,7 +11,7 @@ import (
 	"github.com/google/renameio/v2"
 
 	"observer-patch/internal/errkind"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 
 	"observer-patch/internal/textutil"
 )
@@ -77,7 +77,7 @@ func (o Outputs) Write(path string) error {
 func (c Contents) Locked() LockedOutput {
 	l := LockedOutput{
 		JDK:        c.JDK.Major,
-		Generation: release.Generation,
+		Generation: versions.Generation,
 		Catalog:    c.CatalogDigest,
 		Diff:       c.PatchDigest,
 		Jars:       map[string]string{},
@@ -110,7 +110,7 @@ func (o Outputs) ForCatalog(digest string) Outputs {
 	current := Outputs{Targets: map[string][]LockedOutput{}}
 	for target, results := range o.Targets {
 		for _, l := range results {
-			if l.Catalog == digest && l.Generation == release.Generation {
+			if l.Catalog == digest && l.Generation == versions.Generation {
 				current.Targets[target] = append(current.Targets[target], l)
 			}
 		}

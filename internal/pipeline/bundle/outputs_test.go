@@ -5,12 +5,12 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 func TestPutLeavesNoStaleResultOfAnotherJDK(t *testing.T) {
 	result := func(jdk int, catalog, diff string) LockedOutput {
-		return LockedOutput{JDK: jdk, Generation: release.Generation, Catalog: catalog, Diff: diff}
+		return LockedOutput{JDK: jdk, Generation: versions.Generation, Catalog: catalog, Diff: diff}
 	}
 	for _, tc := range []struct {
 		name string
@@ -37,11 +37,11 @@ func TestPutLeavesNoStaleResultOfAnotherJDK(t *testing.T) {
 }
 
 func TestForCatalogOmitsStaleEntries(t *testing.T) {
-	current := LockedOutput{Generation: release.Generation, Catalog: "new"}
+	current := LockedOutput{Generation: versions.Generation, Catalog: "new"}
 	o := Outputs{Targets: map[string][]LockedOutput{
 		"current":        {current},
-		"old hunks":      {{Generation: release.Generation, Catalog: "old"}},
-		"old generation": {{Generation: release.Generation - 1, Catalog: "new"}},
+		"old hunks":      {{Generation: versions.Generation, Catalog: "old"}},
+		"old generation": {{Generation: versions.Generation - 1, Catalog: "new"}},
 	}}
 	assert.Equal(t, map[string][]LockedOutput{"current": {current}}, o.ForCatalog("new").Targets)
 }

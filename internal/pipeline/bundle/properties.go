@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // NoticeEntry is the jar entry that lists the modified files when a user builds the jars from a patched source tree.
@@ -29,7 +29,7 @@ func (c Contents) describePatch(build string) string {
 	if c.CustomPatch {
 		fmt.Fprintf(&b, "patch=foreign\n")
 	} else {
-		fmt.Fprintf(&b, "generation=%d\nprofile=%s\n", release.Generation, c.Target.Profile)
+		fmt.Fprintf(&b, "generation=%d\nprofile=%s\n", versions.Generation, c.Target.Profile)
 	}
 
 	fmt.Fprintf(&b, "mode=%s\nrelease=%s\n%s\nhooks=%s\nhooks.sha256=%s\n",
@@ -40,7 +40,7 @@ func (c Contents) describePatch(build string) string {
 
 	var artifacts []string
 	for _, module := range c.Modules() {
-		artifacts = append(artifacts, release.ModuleAt(module).Artifact)
+		artifacts = append(artifacts, versions.ModuleAt(module).Artifact)
 	}
 
 	slices.Sort(artifacts)

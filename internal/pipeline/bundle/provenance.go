@@ -11,7 +11,7 @@ import (
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline/compile"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Type URIs of in-toto Statement v1 and SLSA Provenance v1. Ours are URNs, because the project has no domain.
@@ -118,7 +118,7 @@ func (c Contents) provenance() ([]byte, error) {
 	}
 
 	definition.Internal = Internal{
-		Generation:   release.Generation,
+		Generation:   versions.Generation,
 		HooksSHA256:  c.PatchDigest,
 		SourceSHA256: c.Tree.SourceDigest(),
 		Commit:       c.Commit,

@@ -16,7 +16,7 @@ import (
 	"github.com/xeipuuv/gojsonschema"
 	"google.golang.org/protobuf/encoding/protojson"
 
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // cycloneDX loads the CycloneDX 1.6 JSON schema that ships with cyclonedx-go.
@@ -221,7 +221,7 @@ func TestPackageURL(t *testing.T) {
 		"a.b:c:1:pom":         "pkg:maven/a.b/c@1?type=pom",
 		"a.b:c:1:jar:sources": "pkg:maven/a.b/c@1?classifier=sources&type=jar",
 	} {
-		parsed, err := release.ParseCoordinates(coordinates)
+		parsed, err := versions.ParseCoordinates(coordinates)
 		require.NoError(t, err)
 		assert.Equal(t, want, purl(parsed))
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"observer-patch/internal/upstream/maven"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Compiler turns patched sources into class files. [Direct] compiles only the patched files; package gradle
@@ -50,7 +50,7 @@ func (in Inputs) Options(module string) Options {
 
 // ClasspathOf returns the jars that a module is compiled against, in lookup order.
 func (in Inputs) ClasspathOf(module string) []maven.Artifact {
-	if release.ModuleAt(module).Broker {
+	if versions.ModuleAt(module).Broker {
 		return in.Classpath
 	}
 	return slices.Concat(in.Classpath, in.ExtraClasspath)

@@ -18,12 +18,12 @@ import (
 	"observer-patch/internal/jvm/toolchain"
 	"observer-patch/internal/patch"
 	"observer-patch/internal/upstream/maven"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Inputs are the inputs of a [Compiler].
 type Inputs struct {
-	Target release.Target
+	Target versions.Target
 	// Tree holds the touched files before and after patching.
 	Tree patch.Tree
 	// Upstream is the unpatched source tree. It supplies the Java sources for joint compilation with Scala.
@@ -35,7 +35,7 @@ type Inputs struct {
 	// ExtraNames lists the extra patches (the user's --with-patch files) in Tree. If there are any, Upstream must contain
 	// the sources of all modules.
 	ExtraNames []string
-	// Order is the result of [ModuleOrder]. If it is nil, the order is that of [release.Modules].
+	// Order is the result of [ModuleOrder]. If it is nil, the order is that of [versions.Modules].
 	Order []string
 	// Scalac is the pinned compiler's class path, Scala its version.
 	Scalac []maven.Artifact

@@ -8,11 +8,11 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/upstream/maven"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
-// moduleDirs lists the directories of [release.Modules].
-var moduleDirs = lo.Map(release.Modules, func(m release.Module, _ int) string { return m.Dir })
+// moduleDirs lists the directories of [versions.Modules].
+var moduleDirs = lo.Map(versions.Modules, func(m versions.Module, _ int) string { return m.Dir })
 
 // ModuleOf returns the Gradle module of a source path, such as "core" for
 // core/src/main/scala/kafka/cluster/Partition.scala. Paths outside the main sources of a patchable module are an
@@ -34,7 +34,7 @@ func ArtifactOf(module, scala string) string {
 	if module == "core" {
 		return "kafka_" + scala
 	}
-	return release.ModuleAt(module).Artifact
+	return versions.ModuleAt(module).Artifact
 }
 
 // JarOf returns a module's upstream jar in classpath, or the zero Artifact if there is none.

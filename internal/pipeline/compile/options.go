@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"observer-patch/internal/upstream/maven"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Compiler options of upstream's build. Lint options do not affect bytecode, but upstream treats warnings as
@@ -27,7 +27,7 @@ var (
 
 // optionsFor returns the compiler options for a module of Kafka version r. scalac and version are the class path and
 // full version of the Scala compiler, which only modules with Scala code use.
-func optionsFor(module string, r release.Release, scala string, scalac []maven.Artifact, version string) Options {
+func optionsFor(module string, r versions.Release, scala string, scalac []maven.Artifact, version string) Options {
 	java := r.ClassRelease
 	isLibrary := module == "clients" || module == "streams"
 	if isLibrary && java > 11 {
@@ -44,7 +44,7 @@ func optionsFor(module string, r release.Release, scala string, scalac []maven.A
 		},
 	}
 
-	if !release.ModuleAt(module).Scala {
+	if !versions.ModuleAt(module).Scala {
 		return options
 	}
 

@@ -9,7 +9,7 @@ import (
 
 // ModuleOrder returns the directories of all patchable modules in dependency order. It derives the order from the
 // import statements in fsys, because the dependencies vary between Kafka versions. For example, storage depends on
-// metadata only in 4.1 and 4.2. Independent modules keep the order of [release.Modules].
+// metadata only in 4.1 and 4.2. Independent modules keep the order of [versions.Modules].
 func ModuleOrder(fsys fs.FS) ([]string, error) {
 	moduleOf := map[string]string{}
 	imports := map[string][]string{}

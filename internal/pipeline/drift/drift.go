@@ -15,12 +15,12 @@ import (
 
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/pipeline/proof"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Source is an upstream file of one target.
 type Source struct {
-	Target release.Target
+	Target versions.Target
 	Text   []byte
 }
 

@@ -8,13 +8,13 @@ import (
 	"strings"
 
 	"observer-patch/internal/patch/anchor"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Elsewhere searches tree for code that hook used to patch in file, and that upstream may have moved. It returns
 // "path:line" for each other file in which the hook's anchor matches exactly once, and "path" for each Java or Scala
 // file with the same base name.
-func Elsewhere(tree fs.FS, file string, hook anchor.Hook, target release.Target) ([]string, error) {
+func Elsewhere(tree fs.FS, file string, hook anchor.Hook, target versions.Target) ([]string, error) {
 	place := hook.PlaceIn(target)
 	name := baseName(file)
 	var out []string

@@ -15,7 +15,7 @@ import (
 	"observer-patch/internal/patch"
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/pipeline/drift"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/maventest"
 	"observer-patch/test/framework/tier"
 )
@@ -394,7 +394,7 @@ func catalog(t *testing.T) *anchor.Catalog {
 }
 
 // subjects returns every anchor match of a target.
-func subjects(t *testing.T, tree fs.FS, target release.Target) []*subject {
+func subjects(t *testing.T, tree fs.FS, target versions.Target) []*subject {
 	t.Helper()
 	var out []*subject
 	for _, f := range catalog(t).For(target) {
@@ -476,7 +476,9 @@ func TestUpstreamMutations(t *testing.T) {
 }
 
 // checkMutation requires that a mutation is reported with the right cause and misplaces no hunk.
-func checkMutation(t *testing.T, m mutation, s, c *subject, all []*subject, f anchor.FileHooks, target release.Target) {
+func checkMutation(
+	t *testing.T, m mutation, s, c *subject, all []*subject, f anchor.FileHooks, target versions.Target,
+) {
 	t.Helper()
 	what := fmt.Sprintf("%s: %s (%s) in %s", m.name, s.found.Hook, s.found.Pos, path.Base(s.path))
 	text := c.text()

@@ -1,10 +1,10 @@
 // Package maven downloads artifacts with the user's mvn, verifies them against versions.lock and caches them.
 package maven
 
-import "observer-patch/internal/upstream/release"
+import "observer-patch/internal/upstream/versions"
 
 // Coordinates identify a Maven artifact.
-type Coordinates = release.Coordinates
+type Coordinates = versions.Coordinates
 
 // Artifact is a file that was checked against the lock.
 type Artifact struct {

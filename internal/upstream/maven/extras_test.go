@@ -11,7 +11,7 @@ import (
 	"github.com/Masterminds/semver/v3"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // partialMvn serves $REMOTE/any.jar as every artifact, but fails with $REASON if the request matches $MISSING.
@@ -33,10 +33,10 @@ func TestLockExtrasPinsWhatResolves(t *testing.T) {
 	_, err := w.Create("A.class")
 	require.NoError(t, errors.Join(err, w.Close()))
 	require.NoError(t, os.WriteFile(filepath.Join(b.remote, "any.jar"), archive.Bytes(), 0o644))
-	rel := release.Release{Version: semver.MustParse("4.1.0"), Sources: []string{"maven"}}
-	lock := release.NewLock()
+	rel := versions.Release{Version: semver.MustParse("4.1.0"), Sources: []string{"maven"}}
+	lock := versions.NewLock()
 	uses := map[string][]Coordinates{"classpath/2.13": {ModuleJar(rel, "kafka-clients")}}
-	lock.Releases["4.1.0"] = &release.LockedRelease{Uses: uses}
+	lock.Releases["4.1.0"] = &versions.LockedRelease{Uses: uses}
 
 	t.Setenv("MISSING", "connect-file|kafka-shell:sources")
 	t.Setenv("REASON", "failed\nConnection reset")
@@ -44,15 +44,15 @@ func TestLockExtrasPinsWhatResolves(t *testing.T) {
 
 	t.Setenv("REASON", "missing\nCould not find artifact")
 	require.NoError(t, b.resolver.lockExtras(t.Context(), rel, lock))
-	require.Equal(t, []release.Module{release.ModuleAt("connect/file"), release.ModuleAt("shell")},
+	require.Equal(t, []versions.Module{versions.ModuleAt("connect/file"), versions.ModuleAt("shell")},
 		lock.UnpinnedModules("4.1.0"))
-	require.Contains(t, uses[release.ExtraSources], classified("kafka-streams", "4.1.0", "sources"))
+	require.Contains(t, uses[versions.ExtraSources], classified("kafka-streams", "4.1.0", "sources"))
 	require.Contains(t, lock.ClassDigests(), "kafka-streams-4.1.0.jar")
 	require.Contains(t, b.progress.String(), "cannot change connect/file")
 
-	before := uses[release.ExtraClasspath]
+	before := uses[versions.ExtraClasspath]
 	t.Setenv("MISSING", "nothing-is-missing")
 	require.NoError(t, b.resolver.lockExtras(t.Context(), rel, lock))
 	require.Empty(t, lock.UnpinnedModules("4.1.0"))
-	require.Equal(t, before, uses[release.ExtraClasspath][:len(before)], "a later run only appends")
+	require.Equal(t, before, uses[versions.ExtraClasspath][:len(before)], "a later run only appends")
 }

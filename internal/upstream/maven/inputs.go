@@ -7,7 +7,7 @@ import (
 
 	"github.com/samber/lo"
 
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 const kafka = "org.apache.kafka"
@@ -45,7 +45,7 @@ func classified(artifact, version, classifier string) Coordinates {
 var withoutConnect = []string{kafka + ":connect-runtime"}
 
 // releaseProjects returns the Maven projects that resolve the class paths of the broker and the tools.
-func releaseProjects(r release.Release) []Project {
+func releaseProjects(r versions.Release) []Project {
 	v := r.String()
 	var out []Project
 	for _, scala := range r.Scala {
@@ -63,7 +63,7 @@ func releaseProjects(r release.Release) []Project {
 
 // dependentProjects returns the compiler, logging and test projects, whose versions follow from core's
 // dependencies.
-func dependentProjects(r release.Release, classpaths map[string][]Coordinates) []Project {
+func dependentProjects(r versions.Release, classpaths map[string][]Coordinates) []Project {
 	v := r.String()
 	var out []Project
 	for _, scala := range r.Scala {
@@ -83,7 +83,7 @@ func dependentProjects(r release.Release, classpaths map[string][]Coordinates) [
 }
 
 // loggingRoots returns the SLF4J binding and backend, without which a broker logs nothing.
-func loggingRoots(r release.Release, core []Coordinates) []Coordinates {
+func loggingRoots(r versions.Release, core []Coordinates) []Coordinates {
 	if r.Version.Major() < 4 {
 		return []Coordinates{jar("ch.qos.reload4j", "reload4j", reload4j), jar("org.slf4j", "slf4j-reload4j", slf4j)}
 	}
@@ -95,7 +95,7 @@ func loggingRoots(r release.Release, core []Coordinates) []Coordinates {
 }
 
 // testRoots returns upstream's test jars and the libraries that run them.
-func testRoots(r release.Release) []Coordinates {
+func testRoots(r versions.Release) []Coordinates {
 	v := r.String()
 	modules := []string{
 		"kafka_2.13", "kafka-metadata", "kafka-clients", "kafka-server-common", "kafka-storage", "kafka-storage-api",
@@ -133,8 +133,8 @@ func versionOf(list []Coordinates, artifact string) string {
 	return ""
 }
 
-// lockedLists returns the artifact lists that versions.lock stores for a Kafka version; see [release.LockedRelease].
-func lockedLists(r release.Release, classpaths map[string][]Coordinates) map[string][]Coordinates {
+// lockedLists returns the artifact lists that versions.lock stores for a Kafka version; see [versions.LockedRelease].
+func lockedLists(r versions.Release, classpaths map[string][]Coordinates) map[string][]Coordinates {
 	v := r.String()
 	out := map[string][]Coordinates{}
 	if slices.Contains(r.Sources, "maven") {

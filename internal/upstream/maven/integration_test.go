@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/upstream/cache"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/tier"
 )
 
@@ -19,15 +19,15 @@ func TestResolveWithRealMvn(t *testing.T) {
 	tier.Full(t)
 	text, err := os.ReadFile("../../../versions.lock")
 	require.NoError(t, err)
-	lock, err := release.ReadLock(text, "versions.lock")
+	lock, err := versions.ReadLock(text, "versions.lock")
 	require.NoError(t, err)
 	c := classified("kafka-metadata", "4.1.0", "sources")
-	locked := release.LockedArtifact{Coordinates: c, Digest: lock.Digests[c]}
+	locked := versions.LockedArtifact{Coordinates: c, Digest: lock.Digests[c]}
 	store, err := cache.Open(filepath.Join(t.TempDir(), "cache"))
 	require.NoError(t, err)
 	r := &Resolver{Cache: store}
 
-	got, err := r.Resolve(context.Background(), []release.LockedArtifact{locked})
+	got, err := r.Resolve(context.Background(), []versions.LockedArtifact{locked})
 	require.NoError(t, err)
 	archive, err := zip.OpenReader(got[0].Path)
 	require.NoError(t, err)
@@ -41,7 +41,7 @@ func TestClasspathIsTheLockedOne(t *testing.T) {
 	tier.Shard(t, "sentinel")
 	text, err := os.ReadFile("../../../versions.lock")
 	require.NoError(t, err)
-	lock, err := release.ReadLock(text, "versions.lock")
+	lock, err := versions.ReadLock(text, "versions.lock")
 	require.NoError(t, err)
 	locked := lock.Releases["4.1.0"].Uses["scalac/2.13"]
 
@@ -54,11 +54,11 @@ func TestClasspathIsTheLockedOne(t *testing.T) {
 func TestLockCoversEveryRelease(t *testing.T) {
 	text, err := os.ReadFile("../../../versions.yaml")
 	require.NoError(t, err)
-	m, err := release.ReadMatrix(text, "versions.yaml")
+	m, err := versions.ReadMatrix(text, "versions.yaml")
 	require.NoError(t, err)
 	text, err = os.ReadFile("../../../versions.lock")
 	require.NoError(t, err)
-	lock, err := release.ReadLock(text, "versions.lock")
+	lock, err := versions.ReadLock(text, "versions.lock")
 	require.NoError(t, err)
 	require.Equal(t, string(text), string(lock.Format()), "the lock is written by hand or by another tool")
 	for c, d := range lock.Digests {
@@ -100,10 +100,10 @@ func TestLockCoversEveryRelease(t *testing.T) {
 }
 
 // neededUses are the lists that a build of the Kafka version may ask for.
-func neededUses(r release.Release) []string {
+func neededUses(r versions.Release) []string {
 	var out []string
 	if slices.Contains(r.Sources, "maven") {
-		out = append(out, "source", release.ExtraSources)
+		out = append(out, "source", versions.ExtraSources)
 	}
 	for _, scala := range r.Scala {
 		out = append(out, "module/"+scala, "classpath/"+scala, "scalac/"+scala, "lab/"+scala)

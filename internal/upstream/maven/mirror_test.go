@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/upstream/cache"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/tier"
 )
 
@@ -25,7 +25,7 @@ const (
 	maven39 = "3.9.11"
 )
 
-var mavenDigests = map[string]release.Digest{
+var mavenDigests = map[string]versions.Digest{
 	maven38: {SHA256: "17811e108701af5985bf5167abbd47c06e92c6c6bd1c13a1a1c095c9b4ecc32a", Size: 8296049},
 	maven39: {SHA256: "4b7195b6a4f5c81af4c0212677a32ee8143643401bc6e1e8412e6b06ea82beac", Size: 9160848},
 }
@@ -52,7 +52,7 @@ func forEachMaven(t *testing.T, test func(t *testing.T, version string)) {
 			distribution := jar("org.apache.maven", "apache-maven", version)
 			distribution.Classifier = "bin"
 			distribution.Extension = "tar.gz"
-			locked := []release.LockedArtifact{{Coordinates: distribution, Digest: mavenDigests[version]}}
+			locked := []versions.LockedArtifact{{Coordinates: distribution, Digest: mavenDigests[version]}}
 			found, err := (&Resolver{Cache: store, Repositories: LocalRepositories()}).Resolve(t.Context(), locked)
 			require.NoError(t, err)
 

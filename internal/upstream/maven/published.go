@@ -10,7 +10,7 @@ import (
 
 	"github.com/samber/lo"
 
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Published returns all published versions of kafka_2.13, in repository order. To make mvn refresh its metadata, it
@@ -89,21 +89,21 @@ func readVersions(text []byte) ([]string, error) {
 }
 
 // SourcesOf returns the sources jars of core and metadata.
-func SourcesOf(rel release.Release) []Coordinates {
+func SourcesOf(rel versions.Release) []Coordinates {
 	return []Coordinates{
 		classified("kafka_2.13", rel.String(), "sources"), classified("kafka-metadata", rel.String(), "sources"),
 	}
 }
 
 // ModuleJar returns the coordinates of a Kafka jar, given an artifact ID such as "kafka-metadata".
-func ModuleJar(rel release.Release, artifact string) Coordinates {
+func ModuleJar(rel versions.Release, artifact string) Coordinates {
 	return jar(kafka, artifact, rel.String())
 }
 
 // ResolveUnlocked is like [Resolver.Resolve] for artifacts that are not pinned: their digests are computed, not
 // verified. It prefers the local Maven repository.
 func (r *Resolver) ResolveUnlocked(ctx context.Context, files []Coordinates) ([]Artifact, error) {
-	lock := release.NewLock()
+	lock := versions.NewLock()
 	var missing []Coordinates
 	for _, f := range files {
 		if !r.inRepository(f, lock) {
@@ -121,15 +121,15 @@ func (r *Resolver) ResolveUnlocked(ctx context.Context, files []Coordinates) ([]
 		}
 	}
 
-	locked := make([]release.LockedArtifact, len(files))
+	locked := make([]versions.LockedArtifact, len(files))
 	for i, f := range files {
-		locked[i] = release.LockedArtifact{Coordinates: f, Digest: lock.Digests[f]}
+		locked[i] = versions.LockedArtifact{Coordinates: f, Digest: lock.Digests[f]}
 	}
 	return r.Resolve(ctx, locked)
 }
 
 // inRepository reports whether a local repository has a valid archive for c, and if so adds its digest to lock.
-func (r *Resolver) inRepository(c Coordinates, lock *release.Lock) bool {
+func (r *Resolver) inRepository(c Coordinates, lock *versions.Lock) bool {
 	for _, repository := range r.Repositories {
 		if d, err := digest(filepath.Join(repository, filepath.FromSlash(c.Path()))); err == nil {
 			lock.Digests[c] = d

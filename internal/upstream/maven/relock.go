@@ -19,7 +19,7 @@ import (
 	"observer-patch/internal/safefs"
 	"observer-patch/internal/textutil"
 	"observer-patch/internal/upstream/cache"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // oldestJavac is the major version of the oldest JDK that a newly locked Kafka version is compiled with.
@@ -27,7 +27,7 @@ const oldestJavac = 17
 
 // Relock resolves the dependencies of the Kafka versions and adds them to lock. It never changes an existing entry: a
 // different digest or artifact list is an [errkind.Integrity] error.
-func (r *Resolver) Relock(ctx context.Context, releases []release.Release, lock *release.Lock) error {
+func (r *Resolver) Relock(ctx context.Context, releases []versions.Release, lock *versions.Lock) error {
 	if err := r.lockBrokers(ctx, releases, lock); err != nil {
 		return err
 	}
@@ -39,7 +39,7 @@ func (r *Resolver) Relock(ctx context.Context, releases []release.Release, lock 
 	return nil
 }
 
-func (r *Resolver) lockBrokers(ctx context.Context, releases []release.Release, lock *release.Lock) error {
+func (r *Resolver) lockBrokers(ctx context.Context, releases []versions.Release, lock *versions.Lock) error {
 	return r.Cache.Stage(ctx, func(dir string) error {
 		classpaths, err := r.classpaths(ctx, dir, releases)
 		if err != nil {
@@ -76,7 +76,7 @@ const firstUseDirectory = "untested/2"
 
 // FirstUse returns a trust-on-first-use lock for a Kafka version that is not in versions.lock. The lock is stored in
 // the cache and reused by later builds. The first call fails in offline mode.
-func (r *Resolver) FirstUse(ctx context.Context, rel release.Release) (*release.Lock, error) {
+func (r *Resolver) FirstUse(ctx context.Context, rel versions.Release) (*versions.Lock, error) {
 	path := r.firstUsePath(rel)
 	text, err := os.ReadFile(path)
 	if err == nil {
@@ -91,8 +91,8 @@ func (r *Resolver) FirstUse(ctx context.Context, rel release.Release) (*release.
 	}
 
 	rel.Sources = nil // the sources may come from git
-	lock := release.NewLock()
-	if err := r.Relock(ctx, []release.Release{rel}, lock); err != nil {
+	lock := versions.NewLock()
+	if err := r.Relock(ctx, []versions.Release{rel}, lock); err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
@@ -102,17 +102,17 @@ func (r *Resolver) FirstUse(ctx context.Context, rel release.Release) (*release.
 }
 
 // HasFirstUse reports whether an earlier call of [Resolver.FirstUse] has pinned a Kafka version on this machine.
-func (r *Resolver) HasFirstUse(rel release.Release) bool {
+func (r *Resolver) HasFirstUse(rel versions.Release) bool {
 	_, err := os.Stat(r.firstUsePath(rel))
 	return err == nil
 }
 
-func (r *Resolver) firstUsePath(rel release.Release) string {
+func (r *Resolver) firstUsePath(rel versions.Release) string {
 	return filepath.Join(r.Cache.Root(), firstUseDirectory, rel.String()+".lock")
 }
 
-func readFirstUseLock(text []byte, path string) (*release.Lock, error) {
-	lock, err := release.ReadLock(text, path)
+func readFirstUseLock(text []byte, path string) (*versions.Lock, error) {
+	lock, err := versions.ReadLock(text, path)
 	if err != nil {
 		return nil, fmt.Errorf("%w\nRestore that file, or delete it to trust the next download instead", err)
 	}
@@ -122,7 +122,7 @@ func readFirstUseLock(text []byte, path string) (*release.Lock, error) {
 func byName(a, b Coordinates) int { return strings.Compare(a.String(), b.String()) }
 
 func (r *Resolver) classpaths(
-	ctx context.Context, dir string, releases []release.Release,
+	ctx context.Context, dir string, releases []versions.Release,
 ) (map[string][]Coordinates, error) {
 	var projects []Project
 	for _, rel := range releases {
@@ -151,7 +151,7 @@ func (r *Resolver) classpaths(
 }
 
 // pinArtifacts downloads files, adds their digests to lock and caches them.
-func (r *Resolver) pinArtifacts(ctx context.Context, dir string, files []Coordinates, lock *release.Lock) error {
+func (r *Resolver) pinArtifacts(ctx context.Context, dir string, files []Coordinates, lock *versions.Lock) error {
 	paths, err := r.fetchWithProgress(ctx, filepath.Join(dir, "copy"), files, 0, false)
 	if err != nil {
 		return fmt.Errorf("fetch %s: %w", textutil.Count(len(files), "file"), err)
@@ -178,30 +178,30 @@ func (r *Resolver) pinArtifacts(ctx context.Context, dir string, files []Coordin
 	return errkind.Integrity.Wrap(errors.Join(conflicts...))
 }
 
-func key(c Coordinates, d release.Digest) cache.Key {
+func key(c Coordinates, d versions.Digest) cache.Key {
 	return cache.Key{SHA256: d.SHA256, Size: d.Size, Name: c.File()}
 }
 
 // digest hashes a file after checking that it is a ZIP archive, so a truncated download is never pinned. It uses
 // archive/zip, because package jar rejects the archive comments of some libraries.
-func digest(path string) (release.Digest, error) {
+func digest(path string) (versions.Digest, error) {
 	archive, err := zip.OpenReader(path)
 	if err != nil {
-		return release.Digest{}, fmt.Errorf("%s: %w", path, err)
+		return versions.Digest{}, fmt.Errorf("%s: %w", path, err)
 	}
 	if err := archive.Close(); err != nil {
-		return release.Digest{}, err
+		return versions.Digest{}, err
 	}
 
 	sum, size, err := safefs.Digest(path)
-	return release.Digest{SHA256: sum, Size: size}, err
+	return versions.Digest{SHA256: sum, Size: size}, err
 }
 
-func relockRelease(rel release.Release, lists map[string][]Coordinates, lock *release.Lock) error {
+func relockRelease(rel versions.Release, lists map[string][]Coordinates, lock *versions.Lock) error {
 	v := rel.String()
 	entry := lock.Releases[v]
 	if entry == nil {
-		entry = &release.LockedRelease{
+		entry = &versions.LockedRelease{
 			Javac:  oldestJavac,
 			Scalac: map[string]string{},
 			Uses:   map[string][]Coordinates{},

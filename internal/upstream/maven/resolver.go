@@ -14,7 +14,7 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 	"observer-patch/internal/upstream/cache"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Resolver looks up pinned artifacts in the cache, then in the local Maven repository, and finally downloads them
@@ -34,7 +34,7 @@ type Resolver struct {
 
 // Resolve returns the artifacts in the order given, verifying each SHA-256 on every call. A mismatch that persists
 // after a fresh download is an [errkind.Integrity] error. If mvn fails, the error wraps a [*DownloadError].
-func (r *Resolver) Resolve(ctx context.Context, locked []release.LockedArtifact) ([]Artifact, error) {
+func (r *Resolver) Resolve(ctx context.Context, locked []versions.LockedArtifact) ([]Artifact, error) {
 	out := make([]Artifact, len(locked))
 	var missing []int // indexes into locked
 	for i, artifact := range locked {
@@ -65,7 +65,7 @@ func (r *Resolver) Resolve(ctx context.Context, locked []release.LockedArtifact)
 }
 
 // findLocal searches the cache and the local repositories. It returns [fs.ErrNotExist] if a download is needed.
-func (r *Resolver) findLocal(artifact release.LockedArtifact) (string, error) {
+func (r *Resolver) findLocal(artifact versions.LockedArtifact) (string, error) {
 	k := key(artifact.Coordinates, artifact.Digest)
 	path, err := r.Cache.Get(k)
 	if err == nil {
@@ -105,7 +105,7 @@ func (r *Resolver) ignoreMismatch(err error, what string) error {
 // fetch downloads the artifacts that no other process has cached meanwhile. Mismatches are retried once with an
 // empty local repository, in case the user's repository has a corrupt copy.
 func (r *Resolver) fetch(
-	ctx context.Context, dir string, locked []release.LockedArtifact, missing []int, out []Artifact,
+	ctx context.Context, dir string, locked []versions.LockedArtifact, missing []int, out []Artifact,
 ) error {
 	var pending []int
 	for _, i := range missing {
@@ -122,7 +122,7 @@ func (r *Resolver) fetch(
 			return nil
 		}
 
-		files := make([]release.LockedArtifact, len(pending))
+		files := make([]versions.LockedArtifact, len(pending))
 		for n, i := range pending {
 			files[n] = locked[i]
 		}
@@ -150,7 +150,7 @@ func (r *Resolver) fetch(
 // download downloads artifacts into the cache and returns their paths. Those that differ from the lock have an empty
 // path and are reported in mismatch.
 func (r *Resolver) download(
-	ctx context.Context, dir string, locked []release.LockedArtifact, fresh bool,
+	ctx context.Context, dir string, locked []versions.LockedArtifact, fresh bool,
 ) (paths []string, mismatch, err error) {
 	files := make([]Coordinates, len(locked))
 	var bytes int64
@@ -180,7 +180,7 @@ func (r *Resolver) download(
 	return paths, mismatch, nil
 }
 
-func (r *Resolver) offlineError(locked []release.LockedArtifact, missing []int) error {
+func (r *Resolver) offlineError(locked []versions.LockedArtifact, missing []int) error {
 	var names []string
 	for _, i := range missing[:min(3, len(missing))] {
 		names = append(names, locked[i].Coordinates.String())

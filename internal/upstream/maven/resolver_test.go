@@ -18,7 +18,7 @@ import (
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/upstream/cache"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/tier"
 )
 
@@ -88,18 +88,18 @@ func newFixture(t *testing.T) *fixture {
 }
 
 // publish adds an artifact to the fake remote repository and returns its lock entry.
-func (b *fixture) publish(artifact, content string) release.LockedArtifact {
+func (b *fixture) publish(artifact, content string) versions.LockedArtifact {
 	b.t.Helper()
 	c := Coordinates{Group: "g", Artifact: artifact, Version: "1", Extension: "jar"}
 	require.NoError(b.t, os.WriteFile(filepath.Join(b.remote, c.File()), []byte(content), 0o644))
 	sum := sha256.Sum256([]byte(content))
-	return release.LockedArtifact{
+	return versions.LockedArtifact{
 		Coordinates: c,
-		Digest:      release.Digest{SHA256: hex.EncodeToString(sum[:]), Size: int64(len(content))},
+		Digest:      versions.Digest{SHA256: hex.EncodeToString(sum[:]), Size: int64(len(content))},
 	}
 }
 
-func (b *fixture) install(l release.LockedArtifact, content string) {
+func (b *fixture) install(l versions.LockedArtifact, content string) {
 	b.t.Helper()
 	path := filepath.Join(b.local, l.Coordinates.Path())
 	require.NoError(b.t, os.MkdirAll(filepath.Dir(path), 0o755))
@@ -136,7 +136,7 @@ func (b *fixture) requireNothingLeft() {
 
 func TestResolveCachesDownloads(t *testing.T) {
 	b := newFixture(t)
-	locked := []release.LockedArtifact{b.publish("one", "first"), b.publish("two", "second")}
+	locked := []versions.LockedArtifact{b.publish("one", "first"), b.publish("two", "second")}
 	got, err := b.resolver.Resolve(context.Background(), locked)
 	require.NoError(t, err)
 	b.requireContent(got, "first", "second")
@@ -156,7 +156,7 @@ func TestResolveFromLocalRepository(t *testing.T) {
 	b.install(l, "first")
 	b.resolver.Offline = true
 	t.Setenv("PATH", "")
-	got, err := b.resolver.Resolve(context.Background(), []release.LockedArtifact{l})
+	got, err := b.resolver.Resolve(context.Background(), []versions.LockedArtifact{l})
 	require.NoError(t, err)
 	b.requireContent(got, "first")
 	require.True(t, strings.HasPrefix(got[0].Path, b.resolver.Cache.Root()))
@@ -164,7 +164,7 @@ func TestResolveFromLocalRepository(t *testing.T) {
 
 func TestResolveReplacesCorruptCacheEntry(t *testing.T) {
 	b := newFixture(t)
-	l := []release.LockedArtifact{b.publish("one", "first")}
+	l := []versions.LockedArtifact{b.publish("one", "first")}
 	got, err := b.resolver.Resolve(context.Background(), l)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(got[0].Path, []byte("worst"), 0o644))
@@ -183,7 +183,7 @@ func TestResolveReplacesCorruptCacheEntry(t *testing.T) {
 
 func TestResolveBypassesCorruptRepository(t *testing.T) {
 	b := newFixture(t)
-	l := []release.LockedArtifact{b.publish("one", "first")}
+	l := []versions.LockedArtifact{b.publish("one", "first")}
 	b.install(l[0], "fir")
 	t.Setenv("MODE", "once")
 	got, err := b.resolver.Resolve(context.Background(), l)
@@ -201,7 +201,7 @@ func TestResolvePersistentMismatch(t *testing.T) {
 			l := b.publish("one", "first")
 			b.publish("one", "fIrst")
 			t.Setenv("MODE", mode)
-			_, err := b.resolver.Resolve(context.Background(), []release.LockedArtifact{l})
+			_, err := b.resolver.Resolve(context.Background(), []versions.LockedArtifact{l})
 			require.ErrorContains(t, err, "g:one:1 differs from versions.lock")
 			require.ErrorContains(t, err, want)
 			require.Equal(t, errkind.Integrity, errkind.Of(err))
@@ -223,7 +223,7 @@ func TestResolveReportsMvnError(t *testing.T) {
 			b := newFixture(t)
 			l := b.publish("one", "first")
 			t.Setenv("MODE", mode)
-			_, err := b.resolver.Resolve(context.Background(), []release.LockedArtifact{l})
+			_, err := b.resolver.Resolve(context.Background(), []versions.LockedArtifact{l})
 			require.ErrorContains(t, err, want)
 			require.NotContains(t, err.Error(), "Help 1")
 			require.Equal(t, errkind.Other, errkind.Of(err))
@@ -239,7 +239,7 @@ func TestErrorListsIgnoredConfiguration(t *testing.T) {
 	t.Chdir(dir)
 	t.Setenv("MODE", "denied")
 
-	_, err := b.resolver.Resolve(t.Context(), []release.LockedArtifact{b.publish("one", "first")})
+	_, err := b.resolver.Resolve(t.Context(), []versions.LockedArtifact{b.publish("one", "first")})
 
 	var failure *DownloadError
 	require.ErrorAs(t, err, &failure)
@@ -282,7 +282,7 @@ func TestResolveWithoutMvn(t *testing.T) {
 	b := newFixture(t)
 	l := b.publish("one", "first")
 	t.Setenv("PATH", t.TempDir())
-	_, err := b.resolver.Resolve(context.Background(), []release.LockedArtifact{l})
+	_, err := b.resolver.Resolve(context.Background(), []versions.LockedArtifact{l})
 	require.ErrorContains(t, err, "mvn is not on PATH")
 	require.ErrorContains(t, err, "apt-get install maven")
 }
@@ -295,7 +295,7 @@ func TestResolveCancellation(t *testing.T) {
 	defer cancel()
 	ended := make(chan error, 1)
 	go func() {
-		_, err := b.resolver.Resolve(ctx, []release.LockedArtifact{l})
+		_, err := b.resolver.Resolve(ctx, []versions.LockedArtifact{l})
 		ended <- err
 	}()
 	require.Eventually(t, func() bool {
@@ -312,7 +312,7 @@ func TestResolveCancellation(t *testing.T) {
 
 func TestConcurrentResolvesDownloadOnce(t *testing.T) {
 	b := newFixture(t)
-	l := []release.LockedArtifact{b.publish("one", "first"), b.publish("two", "second")}
+	l := []versions.LockedArtifact{b.publish("one", "first"), b.publish("two", "second")}
 	var wg sync.WaitGroup
 	errs := make([]error, 4)
 	for i := range errs {
@@ -336,7 +336,7 @@ func TestConcurrentResolvesDownloadOnce(t *testing.T) {
 func TestMvnWaitsForRepositoryLock(t *testing.T) {
 	tier.Full(t)
 	b := newFixture(t)
-	locked := []release.LockedArtifact{b.publish("one", "first")}
+	locked := []versions.LockedArtifact{b.publish("one", "first")}
 	unlock, err := lockRepository(t.Context())
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)

@@ -9,7 +9,7 @@ import (
 
 	"observer-patch/internal/jvm/jar"
 	"observer-patch/internal/upstream/maven"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // generatedPackages maps a module to its generated package, which is in the sources jar but not in the repository.
@@ -27,7 +27,7 @@ var generatedPackages = map[string]string{
 // module returns upstream's Gradle module of an artifact: kafka_2.13 is core, kafka-metadata
 // is metadata, and so on.
 func module(artifact string) (string, error) {
-	if m := release.ModuleFor(artifact); m.Dir != "" {
+	if m := versions.ModuleFor(artifact); m.Dir != "" {
 		return m.Dir, nil
 	}
 	if m, ok := strings.CutPrefix(artifact, "kafka-"); ok && m != "" {

@@ -17,7 +17,7 @@ import (
 
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/bench/idle"
 	"observer-patch/test/framework"
 	"observer-patch/test/robustness/lab"
@@ -38,9 +38,9 @@ type Environment struct {
 // NewEnvironment resolves the jars and the JDK of a target, and waits until the machine is idle. It fails if the
 // directory dist has no bundle for the target. The caller sets the Origin.
 func NewEnvironment(
-	ctx context.Context, client *upstream.Client, t release.Target, dist string, log *slog.Logger,
+	ctx context.Context, client *upstream.Client, t versions.Target, dist string, log *slog.Logger,
 ) (Environment, error) {
-	t.Mode = release.KRaft
+	t.Mode = versions.KRaft
 	kafka, err := localkafka.FindDistribution(ctx, client, t, dist, "")
 	if err != nil {
 		return Environment{}, err
@@ -49,7 +49,7 @@ func NewEnvironment(
 	if err != nil {
 		return Environment{}, err
 	}
-	tools, err := client.Artifacts(ctx, t.Release, release.ExtraClasspath)
+	tools, err := client.Artifacts(ctx, t.Release, versions.ExtraClasspath)
 	if err != nil {
 		return Environment{}, err
 	}
@@ -123,7 +123,7 @@ func (e Experiment) Run(ctx context.Context, env Environment) (_ Data, err error
 
 // start starts a KRaft cluster with the given cluster defaults, each key=value.
 func (s *session) start(spec localkafka.Spec, defaults ...string) *localkafka.Cluster {
-	spec.Mode = release.KRaft
+	spec.Mode = versions.KRaft
 	launcher := framework.Launcher{Distribution: s.env.Kafka, ArchiveDir: s.dir}
 	c := must(launcher.Launch(s.ctx, spec, filepath.Join(s.dir, strconv.Itoa(len(s.clusters))), s.env.Log))
 	s.clusters = append(s.clusters, c)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/maventest"
 )
 
@@ -43,14 +43,14 @@ func (schemaHistory) verify(s *sites) {
 }
 
 func debeziumJars(t testing.TB) (paths []string) {
-	artifact := func(name string, size int64, sha256 string) release.LockedArtifact {
-		return release.LockedArtifact{
-			Coordinates: release.Coordinates{Group: "io.debezium", Artifact: name, Version: "3.3.2.Final"},
-			Digest:      release.Digest{SHA256: sha256, Size: size},
+	artifact := func(name string, size int64, sha256 string) versions.LockedArtifact {
+		return versions.LockedArtifact{
+			Coordinates: versions.Coordinates{Group: "io.debezium", Artifact: name, Version: "3.3.2.Final"},
+			Digest:      versions.Digest{SHA256: sha256, Size: size},
 		}
 	}
 
-	wanted := []release.LockedArtifact{
+	wanted := []versions.LockedArtifact{
 		artifact("debezium-api", 30969, "e5f097ed018e0f1970080643f57fee87a793a1bc6c6281a6179678a741fb119b"),
 		artifact("debezium-common", 14827, "921a56c3f38340eecc5cc920bfb9f8cff713c4e39c3ccb08370fa5ea6b98720d"),
 		artifact("debezium-core", 1321130, "cebfb79e74b5ebc7154c6384976dc9bc11ba2bdcd6c97d6d2c62aa61252d8c77"),

@@ -18,7 +18,7 @@ import (
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/tier"
 )
@@ -55,11 +55,11 @@ func testLeaderGauges(f framework.Fixture) {
 		"ObserverMaxLagMs":          0,
 		"ObserverDivergedCount":     0,
 		"ObserverSavedBytes":        0,
-		"ObserverPatchGeneration":   release.Generation,
+		"ObserverPatchGeneration":   versions.Generation,
 		"UnderReplicatedPartitions": 0,
 	}
 	f.AwaitGauges(1, healthy)
-	f.AwaitGauges(3, framework.Gauges{"ObserverCount": 0, "ObserverPatchGeneration": release.Generation})
+	f.AwaitGauges(3, framework.Gauges{"ObserverCount": 0, "ObserverPatchGeneration": versions.Generation})
 
 	stopped := time.Now()
 	f.Stop(3)
@@ -116,7 +116,7 @@ func testSave(f framework.Fixture) {
 	f.AwaitGauges(3, framework.Gauges{"ObserverDivergedCount": 1, "ObserverSavedBytes": size})
 
 	f.Subtest("ClientsSeeSavedRecords", func(f framework.Fixture) {
-		want := map[string]string{"generation": fmt.Sprint(release.Generation)}
+		want := map[string]string{"generation": fmt.Sprint(versions.Generation)}
 		assert.Equal(f, want, f.ObserverState(1))
 		maps.Copy(want, entries)
 		want["diverged."+l.Topic+"-0"] = awaitDiverged(f, l, kafka.TailSaved)

@@ -11,7 +11,7 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/tier"
 )
@@ -20,7 +20,7 @@ import (
 // truncation is approved for the current leader epoch. Each subtest starts in the state that the previous one left.
 func TestTruncationOnRequest(t *testing.T) {
 	tier.Shard(t, "guard")
-	for _, mode := range []release.Mode{release.KRaft, release.ZK} {
+	for _, mode := range []versions.Mode{versions.KRaft, versions.ZK} {
 		t.Run(string(mode), func(t *testing.T) {
 			// With ZooKeeper, a restart needs a running broker to see that the old session has expired.
 			f := start(t, localkafka.Spec{Mode: mode, Brokers: 3})

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/tier"
 )
@@ -19,18 +19,18 @@ import (
 // patched jars. The test uses only the observer.ids file and Kafka's own requests.
 func TestRollingUpgradeThroughTheProfiles(t *testing.T) {
 	tier.Shard(t, "broker")
-	t.Run("kraft", func(t *testing.T) { rollThroughProfiles(t, framework.Version, release.KRaft) })
-	t.Run("zk", func(t *testing.T) { rollThroughProfiles(t, framework.MinimalZooKeeperModeVersion, release.ZK) })
+	t.Run("kraft", func(t *testing.T) { rollThroughProfiles(t, framework.Version, versions.KRaft) })
+	t.Run("zk", func(t *testing.T) { rollThroughProfiles(t, framework.MinimalZooKeeperModeVersion, versions.ZK) })
 }
 
-func rollThroughProfiles(t *testing.T, version string, mode release.Mode) {
+func rollThroughProfiles(t *testing.T, version string, mode versions.Mode) {
 	const observer = int32(3)
 	f := framework.StartVersion(t, version, localkafka.Spec{
 		Mode:      mode,
 		Brokers:   3,
 		Classpath: framework.Stock(t, version).Stock,
 		Jars: map[string][]string{
-			"minimal": framework.PatchedWith(t, version, release.Minimal).Patched,
+			"minimal": framework.PatchedWith(t, version, versions.Minimal).Patched,
 			"full":    framework.Patched(t, version).Patched,
 		},
 		Properties: map[string]string{"min.insync.replicas": "1"},
@@ -41,7 +41,7 @@ func rollThroughProfiles(t *testing.T, version string, mode release.Mode) {
 	traffic := f.StartTraffic("orders", 100)
 
 	nodes := f.Cluster.BrokerIDs()
-	if mode == release.KRaft {
+	if mode == versions.KRaft {
 		nodes = append(f.Cluster.ControllerIDs(), nodes...)
 	}
 

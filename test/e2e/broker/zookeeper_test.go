@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/tier"
 )
@@ -15,7 +15,7 @@ import (
 func TestObserversWithZooKeeper(t *testing.T) {
 	tier.CI(t)
 	f := start(t, localkafka.Spec{
-		Mode:    release.ZK,
+		Mode:    versions.ZK,
 		Brokers: 3,
 		Properties: map[string]string{
 			"observer.broker.ids":     "1",

@@ -14,7 +14,7 @@ import (
 
 	"observer-patch/internal/deploy/host"
 	"observer-patch/internal/pipeline/bundle"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/tier"
@@ -22,7 +22,7 @@ import (
 
 func TestMinimalBundleIsNamedAndVerified(t *testing.T) {
 	tier.Shard(t, "deploy")
-	dir := framework.BundleWith(t, framework.Version, release.Minimal)
+	dir := framework.BundleWith(t, framework.Version, versions.Minimal)
 	opened, err := bundle.Open(dir)
 	require.NoError(t, err)
 	assert.Equal(t, "minimal", opened.Statement.Predicate.BuildDefinition.External.Profile)

@@ -19,7 +19,7 @@ import (
 	"observer-patch/internal/cli/observerctl"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/tier"
 )
@@ -33,7 +33,7 @@ const (
 // variant is how a failover differs from that of [TestSiteFailover].
 type variant struct {
 	name    string
-	mode    release.Mode
+	mode    versions.Mode
 	version string
 	// member lists additional settings for the consumer that keeps running.
 	member []string
@@ -62,7 +62,7 @@ func TestSiteFailoverVariants(t *testing.T) {
 	for _, v := range []variant{
 		{
 			name:   "ZooKeeper, and east crashes under a static member",
-			mode:   release.ZK,
+			mode:   versions.ZK,
 			killed: east,
 			args:   []string{"--fenced"},
 			member: []string{"group.instance.id=static"},
@@ -249,7 +249,7 @@ func (s sites) switchBack() {
 // TestFullReplicasReturnEmpty loses records and committed offsets without any failover: Kafka elects the empty brokers.
 func TestFullReplicasReturnEmpty(t *testing.T) {
 	tier.Shard(t, "failover")
-	s := startSites(t, release.KRaft, "")
+	s := startSites(t, versions.KRaft, "")
 	s.inWest.do("consume", "stopped", "orders")
 	s.inWest.awaitTotal(committed, "stopped", 1)
 	s.inEast.do("produce", "east", "orders", slowly)

@@ -10,7 +10,7 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/tier"
 )
@@ -20,7 +20,7 @@ import (
 // is never truncated. The report must list the transaction as in doubt, and salvage must export its record.
 func TestOnlyTheLostCoordinatorHasTheCommit(t *testing.T) {
 	tier.Shard(t, "failover")
-	s := startSites(t, release.KRaft, "")
+	s := startSites(t, versions.KRaft, "")
 	s.Set("observer.topic.local.racks", "east")
 	s.Create("local", slices.Concat(west, east))
 	s.inWest.do("consume", "local", "local", "isolation.level=read_committed", "auto.offset.reset=earliest")

@@ -10,7 +10,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/kafkatest"
 	"observer-patch/test/framework/tier"
@@ -20,7 +20,7 @@ import (
 // configuration. Real brokers must accept a note within 2% of the largest that [kafka.Observers.CheckCapacity] allows.
 func TestTheLargestNotes(t *testing.T) {
 	tier.Shard(t, "failover")
-	for mode, tooLarge := range map[release.Mode]int{release.KRaft: 6_200_000, release.ZK: 780_000} {
+	for mode, tooLarge := range map[versions.Mode]int{versions.KRaft: 6_200_000, versions.ZK: 780_000} {
 		t.Run(string(mode), func(t *testing.T) {
 			f := framework.StartVersion(t, framework.VersionFor(mode), localkafka.Spec{Mode: mode, Brokers: 1})
 			client, err := kafka.Connect(kafka.Settings{Bootstrap: []string{f.Bootstrap()}, Timeouts: kafkatest.Patient}, nil)

@@ -15,7 +15,7 @@ import (
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/kafkatest"
 	"observer-patch/test/framework/tier"
@@ -39,8 +39,8 @@ func (i interrupter) Runner() *operate.Runner {
 
 func TestOldLeaderReturnsEmptyDuringAFailover(t *testing.T) {
 	tier.Shard(t, "failover")
-	spec := localkafka.Spec{Mode: release.KRaft, Brokers: 2, Racks: map[int32]string{1: "east", 2: "west"}}
-	f := framework.StartVersion(t, framework.VersionFor(release.KRaft), spec)
+	spec := localkafka.Spec{Mode: versions.KRaft, Brokers: 2, Racks: map[int32]string{1: "east", 2: "west"}}
+	f := framework.StartVersion(t, framework.VersionFor(versions.KRaft), spec)
 	t.Chdir(t.TempDir())
 	f.Set("observer.racks", "west")
 	f.Create("orders", []int32{1, 2}, "min.insync.replicas=1")

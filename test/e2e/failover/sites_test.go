@@ -14,7 +14,7 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/tier"
 )
@@ -38,10 +38,10 @@ type sites struct {
 
 // startSites starts the cluster. An empty mode selects KRaft, and an empty version selects the default Kafka version
 // for the mode. With KRaft, observer.lease.ms is set, so an isolated leader stops accepting writes.
-func startSites(t *testing.T, mode release.Mode, version string) sites {
+func startSites(t *testing.T, mode versions.Mode, version string) sites {
 	tier.Full(t)
 	tier.Requires(t, localkafka.CanLink())
-	mode = cmp.Or(mode, release.KRaft)
+	mode = cmp.Or(mode, versions.KRaft)
 	version = cmp.Or(version, framework.VersionFor(mode))
 	spec := localkafka.Spec{
 		Mode:    mode,
@@ -56,7 +56,7 @@ func startSites(t *testing.T, mode release.Mode, version string) sites {
 			"zookeeper.session.timeout.ms":            "9000",
 		},
 	}
-	if mode == release.ZK {
+	if mode == versions.ZK {
 		spec.First = 4 // the controller
 	}
 	s := sites{Fixture: framework.StartVersion(t, version, spec)}
@@ -64,7 +64,7 @@ func startSites(t *testing.T, mode release.Mode, version string) sites {
 	s.inWest = startApplications(s.Fixture, version, "west", 3)
 	t.Chdir(t.TempDir()) // for exports
 
-	if mode == release.KRaft {
+	if mode == versions.KRaft {
 		s.Set("observer.racks", "west")
 		s.Set("observer.lease.ms", "9000")
 	} else {

@@ -19,7 +19,7 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/report"
 	"observer-patch/test/framework/tier"
@@ -80,7 +80,7 @@ type clients struct {
 func (s sites) startClients() clients {
 	c := clients{consumers: map[string]string{}}
 	java := []string{framework.RepositoryPath(s, "test/e2e/fencing/testdata/Clients.java"), s.Bootstrap(), orders}
-	version := framework.VersionFor(release.KRaft)
+	version := framework.VersionFor(versions.KRaft)
 
 	for i, acks := range []string{"all", "all", "all", "1"} {
 		name := fmt.Sprintf("producer-%d-acks-%s", i, acks)

@@ -21,7 +21,7 @@ import (
 	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/tier"
 )
@@ -235,7 +235,7 @@ func eastReturns(f framework.Fixture) {
 func TestGapWithZooKeeper(t *testing.T) {
 	tier.Shard(t, "guard")
 	f := start(t, framework.ClusterDir(t), localkafka.Spec{
-		Mode:       release.ZK,
+		Mode:       versions.ZK,
 		First:      bystander, // the controller
 		Properties: map[string]string{"zookeeper.session.timeout.ms": "9000"},
 	})

@@ -20,7 +20,7 @@ import (
 
 // TestDemo requires that the demo finds the jars in dist/, shows a failover and a failback, and cleans up.
 func TestDemo(t *testing.T) {
-	tier.Shard(t, "operate")
+	tier.Shard(t, "layout")
 	acknowledged, last := runDemo(t)
 	assert.Positive(t, acknowledged["[1 2 3]"], "writes without the observer")
 	assert.Positive(t, acknowledged["[3 4]"], "writes after the failover")

@@ -19,7 +19,7 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/tier"
 )
@@ -33,13 +33,13 @@ const (
 
 // TestReplaceEveryBroker replaces 1, 2, 3 and observer 4 with 5 to 8, one after the other and under traffic.
 func TestReplaceEveryBroker(t *testing.T) {
-	tier.Shard(t, "operate")
-	for _, mode := range []release.Mode{release.KRaft, release.ZK} {
+	tier.Shard(t, "layout")
+	for _, mode := range []versions.Mode{versions.KRaft, versions.ZK} {
 		t.Run(string(mode), func(t *testing.T) { replaceEveryBroker(t, mode) })
 	}
 }
 
-func replaceEveryBroker(t *testing.T, mode release.Mode) {
+func replaceEveryBroker(t *testing.T, mode versions.Mode) {
 	spec := localkafka.Spec{Mode: mode, Brokers: 8, Racks: map[int32]string{}}
 	for id := range int32(4) {
 		spec.Racks[id+5] = localkafka.Rack(id + 1)
@@ -86,7 +86,7 @@ func replaceEveryBroker(t *testing.T, mode release.Mode) {
 	o.Await("the new observer has all records", func(t *assert.CollectT) {
 		require.Equal(t, traffic.Acknowledged.Load(), o.logEnd(8, "ledger"))
 	})
-	for id := int32(1); id <= 4 && mode == release.KRaft; id++ {
+	for id := int32(1); id <= 4 && mode == versions.KRaft; id++ {
 		req := kmsg.NewPtrUnregisterBrokerRequest()
 		req.BrokerID = id
 		resp, err := req.RequestWith(o.Context(), o.Broker(5))

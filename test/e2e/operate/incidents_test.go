@@ -11,7 +11,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/status"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/tier"
 )
@@ -20,7 +20,7 @@ import (
 // of 'observerctl status' recovers the cluster. Each step starts in the state that the previous step left.
 func TestIncidents(t *testing.T) {
 	tier.Shard(t, "operate")
-	o := newOperator(t, release.KRaft)
+	o := newOperator(t, versions.KRaft)
 	o.commonIncidents()
 	o.salvageDivergedRecords()
 	o.Subtest("bounded RPO", func(f framework.Fixture) { operator{f}.exceedLagLimit() })
@@ -29,7 +29,7 @@ func TestIncidents(t *testing.T) {
 
 func TestIncidentsWithZooKeeper(t *testing.T) {
 	tier.Shard(t, "operate")
-	o := newOperator(t, release.ZK)
+	o := newOperator(t, versions.ZK)
 	o.commonIncidents()
 	require.Contains(t, o.Command(exit.Refused, "promote", "4", "--topic", "orders", "--yes"), "require KRaft")
 	o.Command(exit.Done, "protect", "--all", "--count", "2", "--yes")
@@ -62,7 +62,7 @@ func (o operator) promoteManually() {
 	report := o.awaitOutage(advice.Promote, 2)
 	require.Equal(o, 2, report.BelowMinISR)
 	require.Equal(o, 2, broker(report, 1).Leaderless, "a restart of broker 1 would leave no leader")
-	if o.Cluster.Spec.Mode == release.KRaft { // ZooKeeper mode does not report the racks of offline brokers
+	if o.Cluster.Spec.Mode == versions.KRaft { // ZooKeeper mode does not report the racks of offline brokers
 		require.Equal(o, "zone-2", broker(report, 2).Rack)
 	}
 	require.Contains(o, o.Command(exit.Failed, "status"), "observerctl promote 4 --bootstrap-server")

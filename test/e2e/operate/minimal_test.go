@@ -12,7 +12,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/tier"
 )
@@ -21,11 +21,11 @@ import (
 // the cluster must refuse, while status and lag still report. Package observerctl tests all commands on a simulation.
 func TestMinimalProfile(t *testing.T) {
 	tier.Shard(t, "operate")
-	t.Run("kraft", func(t *testing.T) { operateMinimal(t, release.KRaft) })
-	t.Run("zk", func(t *testing.T) { operateMinimal(t, release.ZK) })
+	t.Run("kraft", func(t *testing.T) { operateMinimal(t, versions.KRaft) })
+	t.Run("zk", func(t *testing.T) { operateMinimal(t, versions.ZK) })
 }
 
-func operateMinimal(t *testing.T, mode release.Mode) {
+func operateMinimal(t *testing.T, mode versions.Mode) {
 	f := framework.StartMinimal(t, localkafka.Spec{
 		Mode:       mode,
 		Brokers:    2,

@@ -17,17 +17,17 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 )
 
 // operator runs commands with no more than the documented ACLs, on a cluster of four racks.
 type operator struct{ framework.Fixture }
 
-func newOperator(t *testing.T, mode release.Mode) operator {
+func newOperator(t *testing.T, mode versions.Mode) operator {
 	// Sessions last 9 s, the default of KRaft. Shorter ones expire on a busy machine, which adds unplanned failovers.
 	spec := localkafka.Spec{Mode: mode, Brokers: 4, Users: map[string]string{localkafka.Admin: "secret", "ops": "secret"}}
-	if mode == release.ZK {
+	if mode == versions.ZK {
 		spec.First = 4 // the controller must survive the loss of brokers 1 and 2
 		spec.Properties = map[string]string{"zookeeper.session.timeout.ms": "9000"}
 	}

@@ -16,7 +16,7 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/tier"
@@ -26,15 +26,15 @@ import (
 // what it saw before.
 func TestSalvage(t *testing.T) {
 	tier.Shard(t, "operate")
-	testSalvage(startForSalvage(t, release.KRaft))
+	testSalvage(startForSalvage(t, versions.KRaft))
 }
 
 func TestSalvageWithZooKeeper(t *testing.T) {
 	tier.Shard(t, "operate")
-	testSalvage(startForSalvage(t, release.ZK))
+	testSalvage(startForSalvage(t, versions.ZK))
 }
 
-func startForSalvage(t *testing.T, mode release.Mode) framework.Fixture {
+func startForSalvage(t *testing.T, mode versions.Mode) framework.Fixture {
 	return framework.Start(t, localkafka.Spec{
 		Mode:    mode,
 		Brokers: 2,

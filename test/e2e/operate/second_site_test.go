@@ -12,7 +12,7 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/tier"
 )
@@ -20,16 +20,16 @@ import (
 // TestSecondSite adds observers in a second site, west, to the topics of a cluster in east. It then moves the leaders
 // to west and back, and checks how they are distributed over the brokers.
 func TestSecondSite(t *testing.T) {
-	tier.Shard(t, "operate")
+	tier.Shard(t, "layout")
 	f := startTwoSites(t, localkafka.Spec{})
 	f.Subtest("a throttle below the write rate", copyTooSlowly)
 	f.Subtest("balanced leaders", changeSites)
 }
 
 func TestSecondSiteWithZooKeeper(t *testing.T) {
-	tier.Shard(t, "operate")
+	tier.Shard(t, "layout")
 	changeSites(startTwoSites(t, localkafka.Spec{
-		Mode:       release.ZK,
+		Mode:       versions.ZK,
 		First:      4, // the controller must survive the loss of the east
 		Properties: map[string]string{"zookeeper.session.timeout.ms": "9000"},
 	}))

@@ -20,7 +20,7 @@ const transactionsTopic = "__transaction_state"
 // TestSwitchoverUnderTransactions adds observers in west to a cluster in east, and switches over and back while a Java
 // producer commits transactions. Consumers must see each acknowledged record exactly once.
 func TestSwitchoverUnderTransactions(t *testing.T) {
-	tier.Shard(t, "operate")
+	tier.Shard(t, "layout")
 	const partitions = 100
 	f := framework.Start(t, localkafka.Spec{
 		Brokers: 4,
@@ -55,7 +55,7 @@ func TestSwitchoverUnderTransactions(t *testing.T) {
 // transaction at the new coordinator, while the producer still commits at the old one. The old coordinator responds
 // from its stale state until it receives the new metadata.
 func TestFormerCoordinator(t *testing.T) {
-	tier.Shard(t, "operate")
+	tier.Shard(t, "layout")
 	tier.Requires(t, localkafka.CanLink())
 	f := framework.Start(t, localkafka.Spec{
 		Brokers:   3,

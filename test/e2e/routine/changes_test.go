@@ -12,7 +12,7 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // A change is a piece of routine work. It begins on a healthy cluster.
@@ -34,7 +34,7 @@ var changes = []change{
 }
 
 func (d drill) restartControllers() {
-	if d.Cluster.Spec.Mode == release.KRaft {
+	if d.Cluster.Spec.Mode == versions.KRaft {
 		d.roll(shuffled(d.random, d.Cluster.ControllerIDs())...)
 		return
 	}

@@ -15,7 +15,7 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 )
 
@@ -40,7 +40,7 @@ type cluster struct {
 	counts  *counts
 }
 
-func startCluster(t *testing.T, mode release.Mode) cluster {
+func startCluster(t *testing.T, mode versions.Mode) cluster {
 	spec := localkafka.Spec{
 		Mode:          mode,
 		Brokers:       len(east) + len(west),
@@ -49,7 +49,7 @@ func startCluster(t *testing.T, mode release.Mode) cluster {
 		Properties:    map[string]string{"min.insync.replicas": "2"},
 	}
 	observers := "--observer=4,5"
-	if mode == release.KRaft {
+	if mode == versions.KRaft {
 		spec.Controllers = 3
 		observers = "--rack=west"
 	}

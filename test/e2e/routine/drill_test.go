@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/tier"
 )
@@ -22,12 +22,12 @@ var (
 
 func TestDrillWithKRaft(t *testing.T) {
 	tier.Shard(t, "routine")
-	runDrill(t, release.KRaft)
+	runDrill(t, versions.KRaft)
 }
 
 func TestDrillWithZooKeeper(t *testing.T) {
 	tier.Shard(t, "routine")
-	runDrill(t, release.ZK)
+	runDrill(t, versions.ZK)
 }
 
 // drill makes random changes to a cluster.
@@ -37,7 +37,7 @@ type drill struct {
 }
 
 // runDrill makes all changes in a random order, round after round, while it checks the reported lag in the background.
-func runDrill(t *testing.T, mode release.Mode) {
+func runDrill(t *testing.T, mode versions.Mode) {
 	seed := cmp.Or(*seedFlag, rand.Uint64())
 	t.Logf("repeat these changes with -seed %d", seed)
 	d := drill{cluster: startCluster(t, mode), random: rand.New(rand.NewPCG(seed, 0))}

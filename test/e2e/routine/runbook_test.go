@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/tier"
 )
@@ -60,7 +60,7 @@ func TestRunbookRollingRestart(t *testing.T) {
 	t.Setenv(kafka.ConfigVariable, filepath.Join(t.TempDir(), "config"))
 	t.Setenv(kafka.ContextVariable, "")
 
-	c := startCluster(t, release.KRaft)
+	c := startCluster(t, versions.KRaft)
 	framework.Exec(t, "observerctl", "context", "add", "prod", "--bootstrap-server", c.Cluster.Node(1).Addr())
 	framework.Exec(t, "observerctl", "context", "use", "prod")
 

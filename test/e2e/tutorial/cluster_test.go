@@ -23,7 +23,7 @@ import (
 // TestUpAfterACrash kills the demo's supervisor process, which leaves the same stale files as a reboot, and checks that
 // 'demo up' works again. The second cluster uses a topology that the tutorial mentions but does not run.
 func TestUpAfterACrash(t *testing.T) {
-	tier.Shard(t, "operate")
+	tier.Shard(t, "layout")
 	r := newReader(t)
 	r.enter(exit.Done, `export PATH="$PWD/bin:$PATH" OBSERVER_PATCH_CONTEXT=demo`)
 	r.enter(exit.Done, "observer-patch demo up")

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/pipeline/bundle"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/evidence"
 	"observer-patch/test/framework/history"
 	"observer-patch/test/robustness/scenario"
@@ -25,7 +25,7 @@ func newPlan(t *testing.T, id string) scenario.Plan {
 	t.Helper()
 	s, err := scenario.Find(id)
 	require.NoError(t, err)
-	p := s.NewPlan("4.1.0", release.KRaft)
+	p := s.NewPlan("4.1.0", versions.KRaft)
 	p.Jars = someJars
 	return p
 }

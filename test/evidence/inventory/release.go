@@ -7,7 +7,7 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/pipeline/bundle"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/evidence"
 	"observer-patch/test/robustness/scenario"
 )
@@ -27,17 +27,17 @@ type Task struct {
 // Optional results may be old or missing, but any known defect blocks a release. The list therefore also includes every
 // failed run of the current patch, and every experiment in which the current patch violated an invariant. A missed
 // performance target is not a defect, because it depends on the machine.
-func (inv *Inventory) ReleaseTasks(targets []release.Target) []Task {
+func (inv *Inventory) ReleaseTasks(targets []versions.Target) []Task {
 	// Updating outputs.lock comes first, because a result counts as stale until its target has an entry there.
 	return slices.Concat(inv.lockTasks(targets), inv.failureTasks(), inv.runTasks(), inv.suiteTasks())
 }
 
 // Unlocked returns the targets that have no entry in outputs.lock for the current patch and [ReleaseJDK].
-func Unlocked(current evidence.Current, targets []release.Target) []release.Target {
-	return lo.Reject(targets, func(t release.Target, _ int) bool { return current.Locks(t.String(), ReleaseJDK) })
+func Unlocked(current evidence.Current, targets []versions.Target) []versions.Target {
+	return lo.Reject(targets, func(t versions.Target, _ int) bool { return current.Locks(t.String(), ReleaseJDK) })
 }
 
-func (inv *Inventory) lockTasks(targets []release.Target) []Task {
+func (inv *Inventory) lockTasks(targets []versions.Target) []Task {
 	unlocked := len(Unlocked(inv.Current, targets))
 	if unlocked == 0 {
 		return nil

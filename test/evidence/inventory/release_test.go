@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/pipeline/bundle"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/bench/experiment"
 	"observer-patch/test/evidence"
 	"observer-patch/test/framework/maventest"
@@ -58,7 +58,7 @@ func (f *releaseFixture) addRun(p scenario.Plan, verdict string) *Run {
 }
 
 func TestReleaseTasks(t *testing.T) {
-	optionalRun := column("4.3.1", release.KRaft, release.Full)[0]
+	optionalRun := column("4.3.1", versions.KRaft, versions.Full)[0]
 	violation := experiment.Report{Invariants: []experiment.Claim{{Holds: false}}}
 	for _, tc := range []struct {
 		name   string
@@ -179,7 +179,7 @@ func TestReleaseTasks(t *testing.T) {
 				}
 				want = append(want, target)
 			}
-			for _, task := range f.ReleaseTasks([]release.Target{maventest.Target(t, "4.1.0")}) {
+			for _, task := range f.ReleaseTasks([]versions.Target{maventest.Target(t, "4.1.0")}) {
 				got = append(got, task.Command)
 			}
 			assert.Equal(t, want, got)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/samber/lo"
 
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/evidence"
 	"observer-patch/test/robustness/scenario"
 )
@@ -40,12 +40,12 @@ func (p Part) makeTarget() string { return "evidence-" + p.Name }
 
 // Parts returns the runs that a release requires.
 func Parts() []Part {
-	matrix := column("4.1.0", release.KRaft, release.Full)
+	matrix := column("4.1.0", versions.KRaft, versions.Full)
 	minimal := slices.Concat(
-		column("4.1.0", release.KRaft, release.Minimal),
-		column("3.7.1", release.ZK, release.Minimal),
+		column("4.1.0", versions.KRaft, versions.Minimal),
+		column("3.7.1", versions.ZK, versions.Minimal),
 	)
-	zooKeeper := lo.Filter(column("3.9.2", release.ZK, release.Full), func(p scenario.Plan, _ int) bool {
+	zooKeeper := lo.Filter(column("3.9.2", versions.ZK, versions.Full), func(p scenario.Plan, _ int) bool {
 		return slices.Contains(scenario.Original, p.Scenario)
 	})
 
@@ -85,8 +85,8 @@ func Plans(name string) ([]scenario.Plan, error) {
 		partNames = append(partNames, part.Name)
 	}
 
-	for _, mode := range []release.Mode{release.KRaft, release.ZK} {
-		for _, profile := range release.Profiles {
+	for _, mode := range []versions.Mode{versions.KRaft, versions.ZK} {
+		for _, profile := range versions.Profiles {
 			if version, found := strings.CutSuffix(name, "-"+string(mode)+profile.Suffix()); found {
 				return column(version, mode, profile), nil
 			}
@@ -98,7 +98,7 @@ func Plans(name string) ([]scenario.Plan, error) {
 
 // column returns one column of the fault matrix: a plan for each scenario that applies to the given Kafka version, mode
 // and profile.
-func column(version string, mode release.Mode, profile release.Profile) []scenario.Plan {
+func column(version string, mode versions.Mode, profile versions.Profile) []scenario.Plan {
 	return lo.FilterMap(scenario.All(), func(s scenario.Scenario, _ int) (scenario.Plan, bool) {
 		p := s.NewPlan(version, mode)
 		p.Profile = profile

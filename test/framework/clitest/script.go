@@ -11,7 +11,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"observer-patch/internal/cli"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Programs maps program names to their main functions.
@@ -36,7 +36,7 @@ func Main(m *testing.M, more Programs) {
 //
 //	code N PROGRAM [ARG]...
 //
-// which is like exec, but requires the exit code N. $GENERATION is set to [release.Generation].
+// which is like exec, but requires the exit code N. $GENERATION is set to [versions.Generation].
 func Scripts(t *testing.T, more ScriptCommands) {
 	commands := ScriptCommands{"code": requireExitCode}
 	maps.Copy(commands, more)
@@ -45,7 +45,7 @@ func Scripts(t *testing.T, more ScriptCommands) {
 		RequireExplicitExec: true,
 		Cmds:                commands,
 		Setup: func(env *testscript.Env) error {
-			env.Setenv("GENERATION", strconv.Itoa(release.Generation))
+			env.Setenv("GENERATION", strconv.Itoa(versions.Generation))
 			return nil
 		},
 	})

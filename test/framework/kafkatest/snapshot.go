@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Snapshot parses a snapshot, one entity per line:
@@ -67,7 +67,7 @@ func Snapshot(t testing.TB, text string) *kafka.Snapshot {
 			if b.Alive && !b.Unresponsive {
 				state := kafka.BrokerState{Answered: true, Cordoned: slices.Contains(words, "cordoned")}
 				if !b.Unpatched {
-					state.Generation = release.Generation
+					state.Generation = versions.Generation
 				}
 				s.States[b.ID] = state
 			}

@@ -13,44 +13,44 @@ import (
 	"observer-patch/internal/jvm/toolchain"
 	"observer-patch/internal/upstream/cache"
 	"observer-patch/internal/upstream/maven"
-	"observer-patch/internal/upstream/release"
 	"observer-patch/internal/upstream/source"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/tier"
 )
 
 // Lock returns the repository's versions.lock.
-func Lock(t testing.TB) *release.Lock {
+func Lock(t testing.TB) *versions.Lock {
 	t.Helper()
 	text, err := fs.ReadFile(observerpatch.Data(), "versions.lock")
 	require.NoError(t, err)
-	lock, err := release.ReadLock(text, "versions.lock")
+	lock, err := versions.ReadLock(text, "versions.lock")
 	require.NoError(t, err)
 	return lock
 }
 
 // Matrix returns the repository's versions.yaml.
-func Matrix(t testing.TB) *release.Matrix {
+func Matrix(t testing.TB) *versions.Matrix {
 	t.Helper()
 	text, err := fs.ReadFile(observerpatch.Data(), "versions.yaml")
 	require.NoError(t, err)
-	matrix, err := release.ReadMatrix(text, "versions.yaml")
+	matrix, err := versions.ReadMatrix(text, "versions.yaml")
 	require.NoError(t, err)
 	return matrix
 }
 
 // Target returns the default build target of a Kafka version: its first mode and its first Scala version.
-func Target(t testing.TB, version string) release.Target {
+func Target(t testing.TB, version string) versions.Target {
 	t.Helper()
-	target, err := Matrix(t).Target(version, release.Variant{})
+	target, err := Matrix(t).Target(version, versions.Variant{})
 	require.NoError(t, err)
 	return target
 }
 
 // Targets returns the build targets for a version expression such as "all". It includes every mode and Scala version,
 // but only the full profile.
-func Targets(t testing.TB, versions string) []release.Target {
+func Targets(t testing.TB, selection string) []versions.Target {
 	t.Helper()
-	targets, err := Matrix(t).Targets([]string{versions}, release.Variant{Mode: release.All, Scala: release.All})
+	targets, err := Matrix(t).Targets([]string{versions}, versions.Variant{Mode: versions.All, Scala: versions.All})
 	require.NoError(t, err)
 	return targets
 }
@@ -84,7 +84,7 @@ func Resolve(
 	tier.Full(t)
 	all, err := Lock(t).Artifacts(version, use)
 	require.NoError(t, err)
-	var wanted []release.LockedArtifact
+	var wanted []versions.LockedArtifact
 	for _, a := range all {
 		if keep == nil || keep(a.Coordinates) {
 			wanted = append(wanted, a)
@@ -94,7 +94,7 @@ func Resolve(
 }
 
 // Fetch returns artifacts from the cache, downloading and verifying those that are missing.
-func Fetch(ctx context.Context, t testing.TB, wanted []release.LockedArtifact) []maven.Artifact {
+func Fetch(ctx context.Context, t testing.TB, wanted []versions.LockedArtifact) []maven.Artifact {
 	t.Helper()
 	tier.Full(t)
 	dir, err := cache.Dir()

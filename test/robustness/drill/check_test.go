@@ -28,6 +28,12 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
+// Summaries of a cluster with one partition.
+var (
+	oneWritable    = status.Summary{Partitions: 1, Writable: 1}
+	oneBelowMinISR = status.Summary{Partitions: 1, BelowMinISR: 1}
+)
+
 // dedicated, combined and sites are seeds that select these layouts. orders is the topic name for the seed dedicated.
 const (
 	dedicated = 0
@@ -43,7 +49,7 @@ func newHistory(t *testing.T, seed uint64) (*drill, *fakekafka.Cluster) {
 	model := NewModel(seed)
 	c := model.Cluster
 	c.SetDefault("observer.broker.ids", "4")
-	d := newDrill(seed, model, prints(status.Report{Summary: status.Summary{Partitions: 1, Writable: 1}}, exit.Done))
+	d := newDrill(seed, model, prints(status.Report{Summary: oneWritable}, exit.Done))
 	d.active = d.createTopic("orders", 1, fullBrokers, []int32{4})
 	d.write(d.active, 4)
 	return d, c
@@ -59,7 +65,7 @@ func prints(data any, code int) Runner {
 func advises(code int, kind advice.Kind, brokers ...int32) Runner {
 	step := advice.Step{Kind: kind, Targets: advice.Targets{Brokers: brokers}}
 	procedure := advice.Procedure{Goal: advice.Repair, Steps: []advice.Step{step}}
-	return prints(status.Report{Summary: status.Summary{Partitions: 1, Writable: 1}, Advice: []advice.Procedure{procedure}}, code)
+	return prints(status.Report{Summary: oneWritable, Advice: []advice.Procedure{procedure}}, code)
 }
 
 // succeeds lets all commands but status exit with 0.
@@ -150,7 +156,7 @@ func TestWrongForecastsAreRejected(t *testing.T) {
 func TestWrongReportsAreRejected(t *testing.T) {
 	d, c := newHistory(t, dedicated)
 	d.traffic = true
-	assert.ErrorIs(t, d.checkAvailability(&status.Report{Summary: status.Summary{Partitions: 1, BelowMinISR: 1}}), ErrWrongForecast)
+	assert.ErrorIs(t, d.checkAvailability(&status.Report{Summary: oneBelowMinISR}), ErrWrongForecast)
 	uncertain := &status.Report{Summary: status.Summary{Partitions: 1}}
 	assert.ErrorIs(t, d.checkAvailability(uncertain), ErrWrongForecast, "no fault explains the uncertainty")
 	d.stall.broker = 4
@@ -164,7 +170,7 @@ func TestWrongReportsAreRejected(t *testing.T) {
 
 	c.SetTopicConfig(orders, "min.insync.replicas", "3")
 	assert.ErrorIs(t, d.checkRackLoss(), ErrWrongForecast)
-	assert.ErrorIs(t, d.checkAvailability(&status.Report{Summary: status.Summary{Partitions: 1, Writable: 1}}), ErrWrongForecast)
+	assert.ErrorIs(t, d.checkAvailability(&status.Report{Summary: oneWritable}), ErrWrongForecast)
 }
 
 func TestWrongExportsAreRejected(t *testing.T) {

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/tier"
 	"observer-patch/test/robustness/drill"
@@ -114,7 +114,7 @@ func startCluster(
 	t *testing.T, launcher framework.Launcher, layout drill.Layout, properties map[string]string,
 ) *realCluster {
 	spec := localkafka.Spec{
-		Mode:          release.KRaft,
+		Mode:          versions.KRaft,
 		Brokers:       len(layout.Racks),
 		LogDirs:       layout.LogDirs,
 		Properties:    properties,

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/evidence"
 	"observer-patch/test/framework"
 	"observer-patch/test/robustness/scenario"
@@ -87,7 +87,7 @@ func clusterSpec(p scenario.Plan, next []string) localkafka.Spec {
 	if p.Linked != 0 {
 		spec.Linked = []int32{p.Linked}
 	}
-	if p.Linked != 0 && p.Mode == release.ZK {
+	if p.Linked != 0 && p.Mode == versions.ZK {
 		spec.First = 1 // the first broker becomes the controller, which network faults must not affect
 	}
 	return spec

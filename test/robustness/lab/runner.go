@@ -13,7 +13,7 @@ import (
 
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/evidence"
 	"observer-patch/test/framework"
 	"observer-patch/test/robustness/scenario"
@@ -55,13 +55,13 @@ type Summary struct {
 // RunAll runs each scenario on each target, with both ZooKeeper and KRaft if the target selects both. If a run cannot
 // be carried out, RunAll returns the error and the summaries of the earlier runs.
 func (r *Runner) RunAll(
-	ctx context.Context, targets []release.Target, scenarios []scenario.Scenario,
+	ctx context.Context, targets []versions.Target, scenarios []scenario.Scenario,
 ) ([]Summary, error) {
 	var summaries []Summary
 	for _, t := range targets {
-		modes := []release.Mode{t.Mode}
-		if t.Mode == release.Both {
-			modes = []release.Mode{release.ZK, release.KRaft}
+		modes := []versions.Mode{t.Mode}
+		if t.Mode == versions.Both {
+			modes = []versions.Mode{versions.ZK, versions.KRaft}
 		}
 		for _, mode := range modes {
 			t.Mode = mode
@@ -90,7 +90,7 @@ func RequirePassed(summaries []Summary) error {
 }
 
 // RunPlans is like [Runner.RunAll], for plans that all belong to the target t. The target has a single mode.
-func (r *Runner) RunPlans(ctx context.Context, t release.Target, plans []scenario.Plan) ([]Summary, error) {
+func (r *Runner) RunPlans(ctx context.Context, t versions.Target, plans []scenario.Plan) ([]Summary, error) {
 	distribution, err := localkafka.FindDistribution(ctx, r.Upstream, t, r.Dist, r.JDKHome)
 	if err != nil {
 		return nil, err
@@ -123,7 +123,7 @@ func (r *Runner) RunPlans(ctx context.Context, t release.Target, plans []scenari
 }
 
 // checkLocked refuses to write to evidence/ with jars that outputs.lock does not list. Such runs would be stale.
-func (r *Runner) checkLocked(t release.Target, d localkafka.Distribution) error {
+func (r *Runner) checkLocked(t versions.Target, d localkafka.Distribution) error {
 	if !evidence.InRepository(r.Out) {
 		return nil
 	}
@@ -139,7 +139,7 @@ func (r *Runner) checkLocked(t release.Target, d localkafka.Distribution) error 
 }
 
 // plans returns one plan for each scenario, and one for each seed of the random faults.
-func (r *Runner) plans(t release.Target, scenarios []scenario.Scenario) []scenario.Plan {
+func (r *Runner) plans(t versions.Target, scenarios []scenario.Scenario) []scenario.Plan {
 	var plans []scenario.Plan
 	firstSeed := cmp.Or(r.Seed, 1+rand.Uint64N(1<<32))
 	for _, s := range scenarios {
@@ -184,7 +184,7 @@ func (r *Runner) runOne(ctx context.Context, p scenario.Plan, opt Options) (Summ
 		}
 	}
 	if p.Next != "" {
-		target, err := r.Upstream.Matrix.Target(p.Next, release.Variant{Mode: string(release.KRaft), Scala: r.NextScala})
+		target, err := r.Upstream.Matrix.Target(p.Next, versions.Variant{Mode: string(versions.KRaft), Scala: r.NextScala})
 		if err != nil {
 			return sum, err
 		}

@@ -8,7 +8,7 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/fault"
 	"observer-patch/test/framework/history"
 	"observer-patch/test/framework/traffic"
@@ -227,7 +227,7 @@ func controllerFailoverScenario(id, title string, controllers int) Scenario {
 		Expect: "the next controller knows the observers at once: new topics start without them",
 		Setup:  func(p *Plan) { p.Controllers = controllers },
 		SkipReason: func(p Plan) string {
-			if p.Mode == release.ZK && controllers == 0 {
+			if p.Mode == versions.ZK && controllers == 0 {
 				return "every ZooKeeper broker can be the controller"
 			}
 			return ""

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/fault"
 	"observer-patch/test/framework/history"
 )
@@ -23,7 +23,7 @@ func logDirScenario() Scenario {
 			p.Assignment = [][]int32{{1, 2, Observer}}
 		},
 		SkipReason: func(p Plan) string {
-			if p.Mode == release.ZK || strings.HasPrefix(p.Release, "3.6.") {
+			if p.Mode == versions.ZK || strings.HasPrefix(p.Release, "3.6.") {
 				return "the lab configures several log directories only in KRaft mode, which supports them from 3.7 on"
 			}
 			return ""

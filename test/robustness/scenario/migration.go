@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/fault"
 )
 
@@ -24,7 +24,7 @@ func migrationScenario() Scenario {
 			"during dual-write and after ZooKeeper is shut down",
 		Setup: func(p *Plan) { p.Migrate = true },
 		SkipReason: func(p Plan) string {
-			if p.Release == "3.9.2" && p.Mode == release.ZK {
+			if p.Release == "3.9.2" && p.Mode == versions.ZK {
 				return ""
 			}
 			return "it begins with 3.9.2 in ZooKeeper mode"

@@ -20,7 +20,7 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/recovery/quorum"
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/fault"
 	"observer-patch/test/framework/history"
 	"observer-patch/test/framework/traffic"
@@ -102,7 +102,7 @@ func partitionScenarios() []Scenario {
 }
 
 func needsThreeControllers(p Plan) string {
-	if p.Mode == release.ZK {
+	if p.Mode == versions.ZK {
 		return "the lab has only one ZooKeeper server"
 	}
 	return ""

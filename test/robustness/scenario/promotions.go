@@ -1,7 +1,7 @@
 package scenario
 
 import (
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/fault"
 	"observer-patch/test/framework/history"
 )
@@ -14,7 +14,7 @@ func promotionScenarios() []Scenario {
 		Title:  "promote the observer of one topic only",
 		Expect: "it joins the ISR of this topic and of no other",
 		SkipReason: func(p Plan) string {
-			if p.Mode == release.ZK {
+			if p.Mode == versions.ZK {
 				return "overrides per topic require KRaft"
 			}
 			return ""

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/fault"
 	"observer-patch/test/framework/history"
 	"observer-patch/test/robustness/check"
@@ -60,7 +60,7 @@ var cycles = map[string]func(l *Lab, r *rand.Rand){
 		l.Heal(observer)
 	},
 	"lose the controller": func(l *Lab, r *rand.Rand) {
-		if l.Plan.Mode == release.ZK {
+		if l.Plan.Mode == versions.ZK {
 			l.Inject(fault.Kill(localkafka.ZooKeeperID))
 			l.Start(localkafka.ZooKeeperID)
 			return
@@ -105,7 +105,7 @@ func randomScenarios() []Scenario {
 			p.Observers = []int32{3, 4}
 			p.Assignment = [][]int32{{1, 2, 3, 4}, {2, 1, 4, 3}}
 			p.Settings["replica.lag.time.max.ms"] = "2000" // faster demotions allow more cycles
-			if p.Mode == release.KRaft {
+			if p.Mode == versions.KRaft {
 				p.Controllers = 3
 				maps.Copy(p.Settings, localkafka.FailoverProfile())
 			} else {
@@ -172,8 +172,8 @@ func (e *Evaluation) checkFalseFailovers() {
 	_, logged := e.History.Mark(check.SessionExpired)
 	tolerated := float64(sessionTimeout.Milliseconds()) / 2
 	finding := check.NoFalseFailover(e.History, e.Plan.Topic, e.Plan.Observers, tolerated)
-	e.expect(finding.Exercised(logged || e.Plan.Mode == release.ZK))
-	if e.Plan.Mode == release.KRaft { // with ZooKeeper, the sampled controller ID may be stale
+	e.expect(finding.Exercised(logged || e.Plan.Mode == versions.ZK))
+	if e.Plan.Mode == versions.KRaft { // with ZooKeeper, the sampled controller ID may be stale
 		e.expect(check.NoFalseElection(e.History))
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/evidence"
 	"observer-patch/test/framework/history"
 	"observer-patch/test/framework/tier"
@@ -198,7 +198,7 @@ func TestEveryRuleRejectsABadHistory(t *testing.T) {
 		assert.True(t, ok, "%q holds in no stored run", rule)
 	}
 	for _, s := range scenario.All() {
-		for _, f := range findings(s.Evaluate(nil, s.NewPlan("3.9.2", release.KRaft))) {
+		for _, f := range findings(s.Evaluate(nil, s.NewPlan("3.9.2", versions.KRaft))) {
 			assert.Contains(t, tested, f.Rule, "store a run of %s", s.ID)
 		}
 	}

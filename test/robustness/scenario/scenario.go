@@ -15,7 +15,7 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Scenario describes one fault injection test.
@@ -45,12 +45,12 @@ const MinISR = 2
 
 // Plan holds the parameters of a run, and is stored with its history.
 type Plan struct {
-	Scenario string       `json:"scenario"`
-	Release  string       `json:"release"`
-	Mode     release.Mode `json:"mode"`
+	Scenario string        `json:"scenario"`
+	Release  string        `json:"release"`
+	Mode     versions.Mode `json:"mode"`
 	// Profile is the patch profile of the jars; empty means full. With the minimal profile, a scenario uses only the
 	// observer.ids file and Kafka's own requests.
-	Profile release.Profile `json:"profile,omitempty"`
+	Profile versions.Profile `json:"profile,omitempty"`
 	// Topic has one partition per entry of Assignment, each a list of broker ids.
 	Topic      string    `json:"topic"`
 	Assignment [][]int32 `json:"assignment"`
@@ -102,7 +102,7 @@ const (
 )
 
 // NewPlan returns the scenario's plan for a Kafka version. The caller fills in the environment and jar digests.
-func (s Scenario) NewPlan(version string, mode release.Mode) Plan {
+func (s Scenario) NewPlan(version string, mode versions.Mode) Plan {
 	p := Plan{
 		Scenario:    s.ID,
 		Release:     version,
@@ -118,7 +118,7 @@ func (s Scenario) NewPlan(version string, mode release.Mode) Plan {
 	if s.Setup != nil {
 		s.Setup(&p)
 	}
-	if mode == release.ZK {
+	if mode == versions.ZK {
 		p.Controllers = 0
 	}
 	if p.Promote {
@@ -143,11 +143,11 @@ func (s Scenario) WhyNot(p Plan) string {
 	return s.SkipReason(p)
 }
 
-func (p Plan) isMinimal() bool { return p.Profile == release.Minimal }
+func (p Plan) isMinimal() bool { return p.Profile == versions.Minimal }
 
 // controllers returns the IDs of the dedicated controllers, or of the ZooKeeper server.
 func (p Plan) controllers() []int32 {
-	if p.Mode == release.ZK {
+	if p.Mode == versions.ZK {
 		return []int32{localkafka.ZooKeeperID}
 	}
 	return lo.RangeFrom[int32](localkafka.FirstController, p.Controllers)

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/history"
 	"observer-patch/test/robustness/check"
 )
@@ -19,7 +19,7 @@ func TestEmptyRunDoesNotPass(t *testing.T) {
 	for _, s := range All() {
 		require.False(t, seen[s.ID], "%s is listed twice", s.ID)
 		seen[s.ID] = true
-		for _, mode := range []release.Mode{release.KRaft, release.ZK} {
+		for _, mode := range []versions.Mode{versions.KRaft, versions.ZK} {
 			p := s.NewPlan("3.9.2", mode)
 			o := s.Evaluate(nil, p)
 			require.NotEqual(t, Pass, o.Verdict, s.ID)

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/fault"
 	"observer-patch/test/framework/history"
 )
@@ -27,7 +27,7 @@ func twoSitesScenario() Scenario {
 			p.Assignment = [][]int32{{1, 2, 3, 4}, {1, 2, 4, 3}}
 		},
 		SkipReason: func(p Plan) string {
-			if p.Mode == release.ZK {
+			if p.Mode == versions.ZK {
 				return "the lab has only one ZooKeeper server"
 			}
 			return ""

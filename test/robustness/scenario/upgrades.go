@@ -7,7 +7,7 @@ import (
 
 	"github.com/samber/lo"
 
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/fault"
 	"observer-patch/test/framework/history"
 	"observer-patch/test/robustness/check"
@@ -52,7 +52,7 @@ func upgradeScenarios() []Scenario {
 			Expect: "no record is lost, and the observer stays out of the ISR",
 			Setup:  func(p *Plan) { p.Next = "4.1.0" },
 			SkipReason: func(p Plan) string {
-				if p.Release == "3.9.2" && p.Mode == release.KRaft {
+				if p.Release == "3.9.2" && p.Mode == versions.KRaft {
 					return ""
 				}
 				return "it begins with 3.9.2 in KRaft mode"
@@ -91,7 +91,7 @@ func mixedScenario(id, title string, setup func(p *Plan)) Scenario {
 		ExpectedViolations: []string{check.OutOfISR},
 		Expect:             "no record is lost and writes continue; the rules of observers hold in part, as the notes say",
 		SkipReason: func(p Plan) string {
-			if p.Mode == release.KRaft {
+			if p.Mode == versions.KRaft {
 				return ""
 			}
 			return "with ZooKeeper the brokers are the controllers"

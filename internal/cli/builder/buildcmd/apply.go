@@ -13,7 +13,7 @@ import (
 	"observer-patch/internal/pipeline/gradle"
 	"observer-patch/internal/textutil"
 	"observer-patch/internal/upstream"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // NewApply returns the apply command.
@@ -96,7 +96,7 @@ func (o *buildOptions) checkFlags(f *pflag.FlagSet) error {
 		return errkind.Invalid.Errorf("--partial writes a source tree for repairing the observer patch; " +
 			"use it with --no-build, and without --with-patch and --only-patch")
 	}
-	if o.partial && o.sel.Profile != "" && o.sel.Profile != string(release.Full) {
+	if o.partial && o.sel.Profile != "" && o.sel.Profile != string(versions.Full) {
 		return errkind.Invalid.Errorf("--partial writes a tree for 'anchors import', which needs the full profile; " +
 			"omit --profile. The minimal profile uses the same anchors")
 	}

@@ -16,13 +16,13 @@ import (
 	"observer-patch/internal/textutil"
 	"observer-patch/internal/upstream/advisory"
 	"observer-patch/internal/upstream/maven"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
-var modeNames = map[release.Mode]string{
-	release.KRaft: "KRaft",
-	release.ZK:    "ZooKeeper",
-	release.Both:  "KRaft and ZooKeeper",
+var modeNames = map[versions.Mode]string{
+	versions.KRaft: "KRaft",
+	versions.ZK:    "ZooKeeper",
+	versions.Both:  "KRaft and ZooKeeper",
 }
 
 // inputs counts the files that a bundle is built from.
@@ -90,7 +90,7 @@ func newBuildResult(b *pipeline.Build, paths outputPaths, extraPatches []string)
 		Gradle:      b.Gradle,
 		ARM64:       b.Natives.Artifacts(),
 		Inputs:      countInputs(b.Sources, b.Classpath, b.ExtraClasspath, b.Scalac),
-		Untested:    b.Target.Release.Status == release.Untested,
+		Untested:    b.Target.Release.Status == versions.Untested,
 		With:        extraPatches,
 		Summary:     b.Tree.Summary(),
 	}
@@ -196,7 +196,7 @@ func (s *buildPrinter) printVerified(b *pipeline.Build) {
 	}
 
 	lockable := !b.CustomPatch && extraPatch == ""
-	if b.Target.Release.Status == release.Untested {
+	if b.Target.Release.Status == versions.Untested {
 		s.warnf("untested", "the patch has not been tested on this Kafka version; start with a test cluster")
 	} else if lockable && !b.MatchesLock && s.flags.lockTo == "" {
 		s.warnf("unlocked", "%s has no digests for this target and patch on JDK %d; the jars were still verified",
@@ -252,7 +252,7 @@ func (s *buildPrinter) nextSteps(b *pipeline.Build, paths outputPaths) string {
 	steps := fmt.Sprintf("observer-patch install %[1]s --kafka-home /opt/kafka\n"+
 		"  or: observer-patch image %[1]s --base docker.io/apache/kafka:%[2]s --push REGISTRY/kafka:%[2]s-observer",
 		dir, b.Target.Release)
-	if b.Target.Profile == release.Minimal {
+	if b.Target.Profile == versions.Minimal {
 		steps += "\nthen: observer-patch help minimal-profile"
 	}
 	if b.InliningUnchecked {

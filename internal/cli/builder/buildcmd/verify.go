@@ -19,7 +19,7 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/recipe"
 	"observer-patch/internal/textutil"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // passedCheck is a verification step that succeeded.
@@ -122,7 +122,7 @@ func (v *verifyOptions) run(ctx context.Context, env *cmdutil.Env, dir string) e
 		return err
 	}
 	scope := "and nothing else"
-	if target.Release.Status == release.Untested {
+	if target.Release.Status == versions.Untested {
 		scope = "provided that the downloaded inputs are genuine (versions.lock has no digests for this Kafka version)"
 	}
 	_, err = fmt.Fprintf(env.Out, "\nVerified: these are the jars of Kafka %s with %s, %s.\n",
@@ -166,7 +166,7 @@ func (v *verifyOptions) runOnArtifact(ctx context.Context, env *cmdutil.Env, p *
 			writeStep(env.Out, "!", "not covered", fmt.Sprintf("%s: %q", what, names))
 		}
 	}
-	if found.Release.Status == release.Untested {
+	if found.Release.Status == versions.Untested {
 		notCovered("Kafka versions whose inputs were trusted on first use", []string{found.Release.String()})
 	}
 	notCovered("files that are not in versions.lock", found.Unverified)
@@ -186,10 +186,10 @@ func (v *verifyOptions) runOnArtifact(ctx context.Context, env *cmdutil.Env, p *
 // verify runs the checks that the flags ask for, and returns the target of the bundle.
 func (v *verifyOptions) verify(
 	ctx context.Context, p *pipeline.Pipeline, claimed *bundle.Bundle, done func(check, result string),
-) (release.Target, error) {
+) (versions.Target, error) {
 	b, err := p.Reproduce(ctx, claimed)
 	if err != nil {
-		return release.Target{}, err
+		return versions.Target{}, err
 	}
 	defer b.Close()
 
@@ -197,20 +197,20 @@ func (v *verifyOptions) verify(
 	done("built again", "every file is the same")
 	done("proof", verificationSummary(p.ExtraPatches))
 	if len(p.ExtraPatches) > 0 {
-		done("proof level", b.Verdict.DescribeLevel())
+		done("level", b.Verdict.DescribeLevel())
 	}
 
 	if v.whole {
 		classes, err := b.VerifyWholeModules(ctx)
 		if err != nil {
-			return release.Target{}, err
+			return versions.Target{}, err
 		}
 		done("whole modules", fmt.Sprintf("%d classes agree", classes))
 	}
 
 	if v.home != "" {
 		if err := host.CheckInstalled(v.home, claimed); err != nil {
-			return release.Target{}, err
+			return versions.Target{}, err
 		}
 		done("Kafka home", v.home+" has these jars")
 	}
@@ -218,7 +218,7 @@ func (v *verifyOptions) verify(
 }
 
 // patches describes what the jars are expected to contain.
-func (v *verifyOptions) patches(profile release.Profile) string {
+func (v *verifyOptions) patches(profile versions.Profile) string {
 	own := fmt.Sprintf("this tool's patch (%s profile)", profile)
 	switch {
 	case v.src.CustomPatch != "":

@@ -11,12 +11,12 @@ import (
 	"observer-patch/internal/cli"
 	"observer-patch/internal/cli/builder/cmdutil"
 	"observer-patch/internal/upstream/advisory"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // versionInfo is a row of the versions command.
 type versionInfo struct {
-	release.Release
+	versions.Release
 	Advisories advisory.Assessment `json:"advisories"`
 }
 
@@ -37,7 +37,7 @@ date shown, so a version without listed CVEs may still be vulnerable.`,
 		RunE: func(*cobra.Command, []string) error { return listVersions(env, format, exprs) },
 	}
 
-	cmd.Flags().StringArrayVar(&exprs, "version", []string{release.All}, cmdutil.VersionsHelp)
+	cmd.Flags().StringArrayVar(&exprs, "version", []string{versions.All}, cmdutil.VersionsHelp)
 	format.AddFlag(cmd)
 	return cmd
 }
@@ -56,7 +56,7 @@ func listVersions(env *cmdutil.Env, format cli.Format, exprs []string) error {
 		return err
 	}
 
-	rows := lo.Map(releases, func(r release.Release, _ int) versionInfo {
+	rows := lo.Map(releases, func(r versions.Release, _ int) versionInfo {
 		return versionInfo{Release: r, Advisories: advisories.Assess(r.Version, nil)}
 	})
 	header := table.Row{"version", "modes", "scala", "class files", "sources", "status", "open CVEs"}

@@ -14,7 +14,7 @@ import (
 	"observer-patch/internal/cli"
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/upstream/advisory"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Env is the environment of a command that needs the patch or the list of Kafka versions.
@@ -50,12 +50,12 @@ func (e *Env) AddDataFlag(root *cobra.Command) {
 }
 
 // Matrix parses versions.yaml in e.Data.
-func (e *Env) Matrix() (*release.Matrix, error) {
+func (e *Env) Matrix() (*versions.Matrix, error) {
 	text, err := fs.ReadFile(e.Data, "versions.yaml")
 	if err != nil {
 		return nil, err
 	}
-	return release.ReadMatrix(text, "versions.yaml")
+	return versions.ReadMatrix(text, "versions.yaml")
 }
 
 func (e *Env) catalog() (*anchor.Catalog, error) {

@@ -20,13 +20,13 @@ import (
 	"observer-patch/internal/pipeline"
 	"observer-patch/internal/textutil"
 	"observer-patch/internal/upstream"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
-// TargetFlags select the build targets (see [release.Target]) with --version, --mode, --scala and --profile.
+// TargetFlags select the build targets (see [versions.Target]) with --version, --mode, --scala and --profile.
 type TargetFlags struct {
 	Versions []string
-	release.Variant
+	versions.Variant
 }
 
 // AddFlagsAndArgs registers the flags, and accepts versions as positional arguments too.
@@ -51,7 +51,7 @@ const VersionsHelp = "Kafka version (4.1.0), range (\">=3.6.2 <4.2\"), latest or
 
 // Targets returns the selected targets in the order of versions.yaml. An ambiguous version such as "4.1" is a usage
 // error.
-func (s *TargetFlags) Targets(m *release.Matrix) ([]release.Target, error) {
+func (s *TargetFlags) Targets(m *versions.Matrix) ([]versions.Target, error) {
 	for _, expr := range s.Versions {
 		if r, err := m.Select(expr); err == nil && len(r) > 1 && shortVersion.MatchString(expr) {
 			return nil, errkind.Invalid.Errorf("version %s is ambiguous; choose one of %s, or use '~%[1]s' for all of them",
@@ -125,7 +125,7 @@ func (s *SourceFlags) AddExtraPatchFlag(f *pflag.FlagSet) {
 }
 
 // Open returns the pipeline that the flags configure, and the selected targets.
-func (s *SourceFlags) Open(env *Env, sel *TargetFlags) (*pipeline.Pipeline, []release.Target, error) {
+func (s *SourceFlags) Open(env *Env, sel *TargetFlags) (*pipeline.Pipeline, []versions.Target, error) {
 	if s.CustomPatch != "" && sel.Profile != "" {
 		return nil, nil, errkind.Invalid.Errorf(
 			"--only-patch replaces the observer patch, and --profile selects a part of it; use only one of these flags")

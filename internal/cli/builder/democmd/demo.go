@@ -20,7 +20,7 @@ import (
 	"observer-patch/internal/demo"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 const (
@@ -120,8 +120,8 @@ func prepare(ctx context.Context, env *cmdutil.Env, version string) (demo.Option
 		}
 	}
 
-	if target.Mode == release.Both {
-		target.Mode = release.KRaft
+	if target.Mode == versions.Both {
+		target.Mode = versions.KRaft
 	}
 	kafka, err := localkafka.FindDistribution(ctx, p.Upstream, target, dist, "")
 	return demo.Options{

@@ -23,7 +23,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	observerpatch "observer-patch"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/hosttest"
 )
@@ -124,15 +124,15 @@ func writeFixtureLock(dir string) error {
 		}
 	}
 
-	lock := release.NewLock()
+	lock := versions.NewLock()
 	for file, published := range stock {
-		jar := release.Coordinates{
+		jar := versions.Coordinates{
 			Group:     "org.apache.kafka",
 			Artifact:  strings.TrimSuffix(file, "-4.1.0.jar"),
 			Version:   "4.1.0",
 			Extension: "jar",
 		}
-		lock.Digests[jar] = release.Digest{SHA256: digest(file), Classes: published.Classes}
+		lock.Digests[jar] = versions.Digest{SHA256: digest(file), Classes: published.Classes}
 	}
 	return os.WriteFile(filepath.Join(dir, "versions.lock"), lock.Format(), 0o644)
 }

@@ -16,7 +16,7 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/sentinel"
 	"observer-patch/internal/textutil"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 // sentinelOptions are the flags that sentinel and discover share.
@@ -83,10 +83,10 @@ failure. If several apply, the highest code is used.`,
 	}
 
 	f := cmd.Flags()
-	f.StringArrayVar(&sel.Versions, "version", []string{release.All}, cmdutil.VersionsHelp)
-	f.StringVar(&sel.Mode, "mode", release.All, "zk, kraft, both or all")
-	f.StringVar(&sel.Scala, "scala", release.All, "2.12, 2.13 or all")
-	f.StringVar(&sel.Profile, "profile", release.All, "minimal, full or all")
+	f.StringArrayVar(&sel.Versions, "version", []string{versions.All}, cmdutil.VersionsHelp)
+	f.StringVar(&sel.Mode, "mode", versions.All, "zk, kraft, both or all")
+	f.StringVar(&sel.Scala, "scala", versions.All, "2.12, 2.13 or all")
+	f.StringVar(&sel.Profile, "profile", versions.All, "minimal, full or all")
 	f.StringVar(&shard, "shard", "", "run only shard i of n (\"2/6\"), for parallel CI jobs")
 	f.IntVar(&jobs, "jobs", 0, "Kafka versions to check concurrently; default: the number of CPUs, halved when building")
 	f.BoolVar(&s.requireLocked, "require-locked", false, "fail if outputs.lock lacks a target for this patch and JDK")

@@ -16,7 +16,7 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 	"observer-patch/internal/upstream/advisory"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 type advisoriesOptions struct {
@@ -58,7 +58,7 @@ func (o *advisoriesOptions) run(ctx context.Context, env *cmdutil.Env) error {
 		return err
 	}
 
-	releases := lo.Map(matrix.Releases, func(r release.Release, _ int) *semver.Version { return r.Version })
+	releases := lo.Map(matrix.Releases, func(r versions.Release, _ int) *semver.Version { return r.Version })
 	proposal, err := list.Propose(ctx, o.server, releases)
 	if err != nil {
 		return err

@@ -14,7 +14,7 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/sentinel"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/maventest"
 	"observer-patch/test/framework/tier"
@@ -35,7 +35,7 @@ func TestSentinelFullMatrix(t *testing.T) {
 	clitest.MustRun(t, "sentinel", "--until", "generate", "--out", out)
 	whole := readReport(t, out)
 	assert.Equal(t, sentinel.Passed, whole.Worst)
-	assert.Len(t, whole.Targets, len(release.Profiles)*len(maventest.Targets(t, "all")))
+	assert.Len(t, whole.Targets, len(versions.Profiles)*len(maventest.Targets(t, "all")))
 	for _, target := range whole.Targets {
 		assert.Len(t, target.Diff, 64, target.Target)
 	}

@@ -13,7 +13,7 @@ import (
 	"observer-patch/internal/cli"
 	"observer-patch/internal/cli/builder/cmdutil"
 	"observer-patch/internal/errkind"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/evidence"
 	"observer-patch/test/evidence/inventory"
 	"observer-patch/test/evidence/worktree"
@@ -159,17 +159,17 @@ func (o *recheckOptions) requireFresh(env *cmdutil.Env, inv *inventory.Inventory
 }
 
 // allTargets returns a target for every combination of Kafka version in versions.yaml, mode, Scala version and profile.
-func allTargets(data fs.FS) ([]release.Target, error) {
+func allTargets(data fs.FS) ([]versions.Target, error) {
 	const name = "versions.yaml"
 	text, err := fs.ReadFile(data, name)
 	if err != nil {
 		return nil, err
 	}
-	matrix, err := release.ReadMatrix(text, name)
+	matrix, err := versions.ReadMatrix(text, name)
 	if err != nil {
 		return nil, err
 	}
-	return matrix.Targets([]string{release.All}, release.AllVariants)
+	return matrix.Targets([]string{versions.All}, versions.AllVariants)
 }
 
 // newEvents returns the events command.

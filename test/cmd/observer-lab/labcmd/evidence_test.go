@@ -13,7 +13,7 @@ import (
 
 	"observer-patch/internal/cli"
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/cmd/observer-lab/labcmd"
 	"observer-patch/test/evidence"
 	"observer-patch/test/evidence/inventory"
@@ -30,7 +30,7 @@ func runLab(t *testing.T, args ...string) (code int, stdout, stderr string) {
 func storeStaleRun(t *testing.T, dir string) evidence.Run {
 	s, err := scenario.Find("S1")
 	require.NoError(t, err)
-	p := s.NewPlan("4.1.0", release.KRaft)
+	p := s.NewPlan("4.1.0", versions.KRaft)
 	p.Jars = map[string]string{"kafka.jar": "aa"}
 	rec, err := evidence.Record(filepath.Join(t.TempDir(), "events"), p)
 	require.NoError(t, err)

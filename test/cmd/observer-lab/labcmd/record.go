@@ -15,7 +15,7 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline/bundle"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/evidence"
 	"observer-patch/test/evidence/inventory"
 	"observer-patch/test/evidence/worktree"
@@ -86,7 +86,7 @@ func (o *runOptions) record(ctx context.Context, env *cmdutil.Env, names []strin
 // recordTarget builds the bundles that the plans of one target need, and runs the plans.
 func (o *runOptions) recordTarget(ctx context.Context, env *cmdutil.Env, plans []scenario.Plan) ([]lab.Summary, error) {
 	first := plans[0]
-	variant := release.Variant{Mode: string(first.Mode), Profile: string(first.Profile)}
+	variant := versions.Variant{Mode: string(first.Mode), Profile: string(first.Profile)}
 	target, err := o.runner.Upstream.Matrix.Target(first.Release, variant)
 	if err != nil {
 		return nil, err
@@ -150,7 +150,7 @@ func lock(ctx context.Context, env *cmdutil.Env) error {
 			return fmt.Errorf("%s was built, but is still not locked for JDK %d; set JAVA_HOME to a JDK %[2]d",
 				unlocked[0], inventory.ReleaseJDK)
 		}
-		err = apply(ctx, env, version, "--mode", release.All, "--scala", release.All, "--profile", release.All,
+		err = apply(ctx, env, version, "--mode", versions.All, "--scala", versions.All, "--profile", versions.All,
 			"--out", dist, "--update-outputs-lock", bundle.OutputsFile)
 		if err != nil {
 			return err

@@ -1,4 +1,4 @@
-package release_test
+package versions_test
 
 import (
 	"path"
@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 func TestCoordinatesPath(t *testing.T) {
@@ -30,7 +30,7 @@ func TestCoordinatesPath(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			got, err := release.ParseCoordinates(test.text)
+			got, err := versions.ParseCoordinates(test.text)
 			require.NoError(t, err)
 			require.Equal(t, test.path, got.Path())
 			require.Equal(t, test.text, got.String())
@@ -43,7 +43,7 @@ func TestParseCoordinatesRejectsPathTraversal(t *testing.T) {
 		"", "g:a", "g:a:", ":a:1", "g:a:1:jar:x:y", "g:../a:1", "g:a:..", "g:a/b:1", "g:a:1 2", "-Dx:a:1", "g:a:1:jar:..",
 		"g:a:1\n:jar", ".g:a:1", "g..h:a:1", "g:ä:1",
 	} {
-		_, err := release.ParseCoordinates(text)
+		_, err := versions.ParseCoordinates(text)
 		require.Error(t, err, text)
 	}
 }
@@ -52,11 +52,11 @@ func FuzzParseCoordinates(f *testing.F) {
 	f.Add("org.apache.kafka:kafka_2.13:4.1.0:jar:sources")
 	f.Add("g:a:1")
 	f.Fuzz(func(t *testing.T, text string) {
-		c, err := release.ParseCoordinates(text)
+		c, err := versions.ParseCoordinates(text)
 		if err != nil {
 			return
 		}
-		again, err := release.ParseCoordinates(c.String())
+		again, err := versions.ParseCoordinates(c.String())
 		require.NoError(t, err)
 		require.Equal(t, c, again)
 		require.Equal(t, path.Clean(c.Path()), c.Path())

@@ -1,4 +1,4 @@
-package release_test
+package versions_test
 
 import (
 	"os"
@@ -9,24 +9,24 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/errkind"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
-func matrix(t *testing.T) *release.Matrix {
+func matrix(t *testing.T) *versions.Matrix {
 	t.Helper()
 	return readMatrix(t, "testdata/versions.yaml")
 }
 
-func readMatrix(t *testing.T, path string) *release.Matrix {
+func readMatrix(t *testing.T, path string) *versions.Matrix {
 	t.Helper()
 	text, err := os.ReadFile(path)
 	require.NoError(t, err)
-	m, err := release.ReadMatrix(text, "versions.yaml")
+	m, err := versions.ReadMatrix(text, "versions.yaml")
 	require.NoError(t, err)
 	return m
 }
 
-func names(releases []release.Release) string {
+func names(releases []versions.Release) string {
 	var out []string
 	for _, r := range releases {
 		out = append(out, r.String())
@@ -42,11 +42,11 @@ func TestMatrixReleasesAndModes(t *testing.T) {
 	require.Subset(t, strings.Fields(names(m.Releases)), strings.Fields(supported), "releases are only ever added")
 	for _, r := range m.Releases {
 		if r.Version.Major() == 3 {
-			require.Equal(t, []release.Mode{release.Both, release.ZK, release.KRaft}, r.Modes, r)
+			require.Equal(t, []versions.Mode{versions.Both, versions.ZK, versions.KRaft}, r.Modes, r)
 			require.Equal(t, []string{"2.13", "2.12"}, r.Scala, r)
 			require.Equal(t, 8, r.ClassRelease, r)
 		} else {
-			require.Equal(t, []release.Mode{release.KRaft}, r.Modes, r)
+			require.Equal(t, []versions.Mode{versions.KRaft}, r.Modes, r)
 			require.Equal(t, []string{"2.13"}, r.Scala, r)
 			require.Equal(t, 17, r.ClassRelease, r)
 		}
@@ -98,7 +98,7 @@ func TestUntestedInheritsFromPredecessor(t *testing.T) {
 			require.Len(t, got, 1)
 			like, err := m.Select(test.like)
 			require.NoError(t, err)
-			require.Equal(t, release.Untested, got[0].Status)
+			require.Equal(t, versions.Untested, got[0].Status)
 			require.Equal(t, strings.TrimPrefix(test.expr, "v"), got[0].Tag)
 			require.Equal(t, like[0].Modes, got[0].Modes)
 			require.Equal(t, like[0].Scala, got[0].Scala)
@@ -181,7 +181,7 @@ func TestTargets(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			targets, err := matrix(t).Targets([]string{test.version}, release.Variant{Mode: test.mode, Scala: test.scala})
+			targets, err := matrix(t).Targets([]string{test.version}, versions.Variant{Mode: test.mode, Scala: test.scala})
 			require.NoError(t, err)
 			var got []string
 			for _, x := range targets {
@@ -220,7 +220,7 @@ func TestTargetErrors(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			_, err := matrix(t).Target(test.version, release.Variant{Mode: test.mode, Scala: test.scala})
+			_, err := matrix(t).Target(test.version, versions.Variant{Mode: test.mode, Scala: test.scala})
 			require.ErrorContains(t, err, test.want)
 			require.Equal(t, errkind.Invalid, errkind.Of(err))
 		})
@@ -238,7 +238,7 @@ const oneRelease = `releases:
 `
 
 func TestReadMatrixErrors(t *testing.T) {
-	_, err := release.ReadMatrix([]byte(oneRelease), "v.yaml")
+	_, err := versions.ReadMatrix([]byte(oneRelease), "v.yaml")
 	require.NoError(t, err)
 	tests := []struct {
 		name string
@@ -289,7 +289,7 @@ func TestReadMatrixErrors(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			require.Contains(t, oneRelease, test.old)
-			_, err := release.ReadMatrix([]byte(strings.Replace(oneRelease, test.old, test.new, 1)), "v.yaml")
+			_, err := versions.ReadMatrix([]byte(strings.Replace(oneRelease, test.old, test.new, 1)), "v.yaml")
 			require.ErrorContains(t, err, test.want)
 			require.ErrorContains(t, err, "v.yaml")
 		})
@@ -302,7 +302,7 @@ func TestAddEntry(t *testing.T) {
 	}
 	text := []byte("# a comment\nreleases:\n" + entry("4.1.0") + entry("4.3.0"))
 	for _, v := range []string{"4.2.0", "4.4.0", "4.0.0"} {
-		text = release.AddEntry(text, semver.MustParse(v), entry(v))
+		text = versions.AddEntry(text, semver.MustParse(v), entry(v))
 	}
 	require.Equal(t,
 		"# a comment\nreleases:\n"+entry("4.0.0")+entry("4.1.0")+entry("4.2.0")+entry("4.3.0")+entry("4.4.0"), string(text))
@@ -313,15 +313,15 @@ func FuzzReadMatrix(f *testing.F) {
 	f.Add([]byte("releases: [{version: 1.0.0}]"))
 	f.Add([]byte("releases:\n- &a {version: 1.0.0, <<: *a}"))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		m, err := release.ReadMatrix(text, "fuzz")
+		m, err := versions.ReadMatrix(text, "fuzz")
 		if err != nil {
 			return
 		}
-		all, err := m.Select(release.All)
+		all, err := m.Select(versions.All)
 		require.NoError(t, err)
 		require.Equal(t, m.Releases, all)
 		for _, r := range all {
-			target, err := m.Target(r.String(), release.Variant{})
+			target, err := m.Target(r.String(), versions.Variant{})
 			require.NoError(t, err)
 			require.Equal(t, r, target.Release)
 		}

@@ -1,6 +1,6 @@
-// Package release describes the supported Kafka versions ([Matrix], from versions.yaml), the digests of their build
+// Package versions describes the supported Kafka versions ([Matrix], from versions.yaml), the digests of their build
 // inputs ([Lock], from versions.lock), and the variants that can be built from each version ([Target]).
-package release
+package versions
 
 import (
 	"github.com/Masterminds/semver/v3"

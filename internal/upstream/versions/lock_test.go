@@ -1,4 +1,4 @@
-package release_test
+package versions_test
 
 import (
 	"strings"
@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/errkind"
-	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/versions"
 )
 
 var (
@@ -40,7 +40,7 @@ artifacts:
 }
 
 func TestLockArtifacts(t *testing.T) {
-	l, err := release.ReadLock([]byte(smallLock()), "versions.lock")
+	l, err := versions.ReadLock([]byte(smallLock()), "versions.lock")
 	require.NoError(t, err)
 	require.Equal(t, "1234567890123456789012345678901234567890", l.Releases["3.7.1"].Commit)
 	require.Equal(t, 17, l.Releases["3.7.1"].Javac)
@@ -57,7 +57,7 @@ func TestLockArtifacts(t *testing.T) {
 }
 
 func TestLockArtifactsUnknown(t *testing.T) {
-	l, err := release.ReadLock([]byte(smallLock()), "versions.lock")
+	l, err := versions.ReadLock([]byte(smallLock()), "versions.lock")
 	require.NoError(t, err)
 	_, err = l.Artifacts("4.1.0", "source")
 	require.ErrorContains(t, err, "version 4.1.0 is not in versions.lock")
@@ -66,11 +66,11 @@ func TestLockArtifactsUnknown(t *testing.T) {
 }
 
 func TestLockRoundTrip(t *testing.T) {
-	l, err := release.ReadLock([]byte(smallLock()), "versions.lock")
+	l, err := versions.ReadLock([]byte(smallLock()), "versions.lock")
 	require.NoError(t, err)
 	text := string(l.Format())
 	require.True(t, strings.HasSuffix(text, smallLock()), text)
-	again, err := release.ReadLock([]byte(text), "versions.lock")
+	again, err := versions.ReadLock([]byte(text), "versions.lock")
 	require.NoError(t, err)
 	require.Equal(t, l, again)
 }
@@ -140,31 +140,31 @@ func TestReadLockErrors(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			require.Contains(t, smallLock(), test.old)
 			text := strings.Replace(smallLock(), test.old, test.new, 1)
-			_, err := release.ReadLock([]byte(text), "l")
+			_, err := versions.ReadLock([]byte(text), "l")
 			require.ErrorContains(t, err, test.want)
 			require.ErrorContains(t, err, "l:")
 		})
 	}
 	duplicate := strings.Replace(smallLock(), "  g:tools:1: ", "  g:core:1:jar: "+digestB+" 1\n  g:tools:1: ", 1)
-	_, err := release.ReadLock([]byte(duplicate), "l")
+	_, err := versions.ReadLock([]byte(duplicate), "l")
 	require.ErrorContains(t, err, "g:core:1 is listed twice")
 }
 
 func TestLockIsAppendOnly(t *testing.T) {
-	l, err := release.ReadLock([]byte(smallLock()), "versions.lock")
+	l, err := versions.ReadLock([]byte(smallLock()), "versions.lock")
 	require.NoError(t, err)
-	core := release.Coordinates{Group: "g", Artifact: "core", Version: "1", Extension: "jar"}
-	other := release.Coordinates{Group: "g", Artifact: "core", Version: "2", Extension: "jar"}
+	core := versions.Coordinates{Group: "g", Artifact: "core", Version: "1", Extension: "jar"}
+	other := versions.Coordinates{Group: "g", Artifact: "core", Version: "2", Extension: "jar"}
 
-	require.NoError(t, l.Add(core, release.Digest{SHA256: digestA, Size: 10}))
-	err = l.Add(core, release.Digest{SHA256: digestB, Size: 10})
+	require.NoError(t, l.Add(core, versions.Digest{SHA256: digestA, Size: 10}))
+	err = l.Add(core, versions.Digest{SHA256: digestB, Size: 10})
 	require.ErrorContains(t, err, "published files do not change")
 	require.Equal(t, errkind.Integrity, errkind.Of(err))
 	require.Equal(t, digestA, l.Digests[core].SHA256)
-	require.NoError(t, l.Add(other, release.Digest{SHA256: digestB, Size: 3}))
+	require.NoError(t, l.Add(other, versions.Digest{SHA256: digestB, Size: 3}))
 
-	require.NoError(t, l.Put("3.7.1", "module/2.13", []release.Coordinates{core}))
-	err = l.Put("3.7.1", "module/2.13", []release.Coordinates{other})
+	require.NoError(t, l.Put("3.7.1", "module/2.13", []versions.Coordinates{core}))
+	err = l.Put("3.7.1", "module/2.13", []versions.Coordinates{other})
 	require.ErrorContains(t, err, "removed [g:core:1], added [g:core:2]")
 	require.Equal(t, errkind.Integrity, errkind.Of(err))
 }
@@ -173,11 +173,11 @@ func FuzzReadLock(f *testing.F) {
 	f.Add([]byte(smallLock()))
 	f.Add([]byte("releases: {}\nartifacts: {}\n"))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		l, err := release.ReadLock(text, "fuzz")
+		l, err := versions.ReadLock(text, "fuzz")
 		if err != nil {
 			return
 		}
-		again, err := release.ReadLock(l.Format(), "again")
+		again, err := versions.ReadLock(l.Format(), "again")
 		require.NoError(t, err, string(l.Format()))
 		require.Equal(t, string(l.Format()), string(again.Format()))
 	})
@@ -187,6 +187,6 @@ func FuzzReadLock(f *testing.F) {
 func TestReadLockAcceptsExplicitExtension(t *testing.T) {
 	text := strings.Replace(smallLock(), "g:tools:1: "+digestB, "g:tools:1:jar: "+digestB, 1)
 	require.NotEqual(t, smallLock(), text)
-	_, err := release.ReadLock([]byte(text), "l")
+	_, err := versions.ReadLock([]byte(text), "l")
 	require.NoError(t, err)
 }
