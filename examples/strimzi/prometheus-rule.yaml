@@ -35,7 +35,7 @@ spec:
           for: 2m
           labels: {severity: critical, source: watch}
           annotations:
-            summary: Writes are refused because no observer is within the RPO bound
+            summary: Writes are rejected because no observer is within the lag limit
             description: "Writes with acks=all fail on {{ $value }} partition(s)."
             findings: max-lag-exceeded
             runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaobservermaxlagexceeded
@@ -45,7 +45,7 @@ spec:
           for: 2m
           labels: {severity: critical, source: watch}
           annotations:
-            summary: Writes are refused because a leader has lost its lease
+            summary: Writes are rejected because a leader has lost its lease
             description: "Writes with acks=all fail on {{ $value }} partition(s)."
             findings: lease-expired
             runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaobserverleaseexpired
@@ -86,7 +86,7 @@ spec:
           labels: {severity: warning, source: watch}
           annotations:
             summary: A recovery is not finished
-            description: "Acknowledged records may be missing, or durability lowered; 'observerctl status' says what is left."
+            description: "Acknowledged records may be missing, or durability lowered; 'observerctl status' lists the next steps."
             findings: recovery-open
             runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkarecoveryopen
 
@@ -135,7 +135,8 @@ spec:
             findings: observer-behind, observer-copying
             runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaobserverlaghigh
 
-        # A broker that watch promotes is no longer listed as an observer.
+        # When watch promotes a broker, it removes the broker from the observer list. The second condition covers that
+        # case.
         - alert: KafkaObserverPromoted
           expr: |
             group by (cluster) (
@@ -182,7 +183,7 @@ spec:
             findings: quorum-placement, rack-loss
             runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaquorumatrisk
 
-        # Covers the findings of status that have no alert of their own.
+        # Covers the problems that 'observerctl status' reports and that have no specific alert.
         - alert: KafkaClusterUnhealthy
           expr: min by (cluster) (observer_patch_verdict{verdict="ok"}) == 0
           for: 30m

@@ -199,7 +199,7 @@ func alterResource(values map[string]string, r kmsg.IncrementalAlterConfigsReque
 
 // These patterns match the settings that the patch's ObserverConfig and Kafka's ThrottledReplicaListValidator accept.
 var (
-	observerSetting = regexp.MustCompile(`^observer\.(topic\.[\s.-]+\.)?(broker\.ids= *(\d+ *(, *\d+ *)*)?|` +
+	observerSetting = regexp.MustCompile(`^observer\.(topic\.[\w.-]+\.)?(broker\.ids= *(\d+ *(, *\d+ *)*)?|` +
 		`racks=[^\[\]]*|count=\d{1,4}|promotion=(none|under-min-isr|under-replicated|always)|` +
 		`offset\.gap=(-1|[2-9]|[1-9]\d{1,8}|1\d{9}|2000000000)|(max\.lag|lease)\.ms=(-1|[1-9]\d{3,8}))$`)
 	throttledReplicas = regexp.MustCompile(`^(\*|( *(\d+:\d+)? *(,|$))*)$`)

@@ -14,6 +14,9 @@ type Log struct {
 	Broker int32
 	// Diverged reports that the log holds records that the leader does not.
 	Diverged bool
+	// MayBeUncommitted reports that all diverged records are above the replica's own high watermark. That is normal after
+	// a change of leader, until the replica fetches again. It is not proof that the records were never acknowledged.
+	MayBeUncommitted bool
 	// Stalled reports that the log differs from the leader's, and did not change during [CatchUpWindow].
 	Stalled bool
 	// Detached reports that an observer is not fetching, although its log ends where the leader's does. The observer has
@@ -26,7 +29,7 @@ type Log struct {
 	Incomplete bool
 	// trusted caches [Snapshot.trusted].
 	trusted bool
-	// watermark is the last sample of a leader's high watermark.
+	// watermark is the last sample of the replica's high watermark.
 	watermark int64
 	// Start is the log start offset, tiered records included. For in-sync followers, it is read with Epochs.
 	Start Value[int64]

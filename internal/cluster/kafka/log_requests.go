@@ -192,6 +192,9 @@ func (in *inspection) probeEpochs(ctx context.Context, replicas []replica, to ta
 			case p.DivergingEpoch.Epoch < 0 || p.DivergingEpoch.Epoch > epoch(r):
 				fail(r, errors.New("the Fetch response has no valid diverging epoch"))
 			default:
+				if broker == r.Broker {
+					r.watermark = p.HighWatermark
+				}
 				done(r, Known(EpochEnd{Epoch: p.DivergingEpoch.Epoch, End: p.DivergingEpoch.EndOffset}))
 			}
 		}

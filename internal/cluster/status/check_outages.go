@@ -145,8 +145,8 @@ func checkReplicaDiverged(f *facts) *Finding {
 	finding := describeFaults(f.faultsWhere(isDiverged))
 	finding.Summary = countOf(len(f.divergence.partitions), "has", "have") + " a diverged replica"
 	if f.divergence.mayBeRoutine {
-		finding.explain("While a former leader restarts, these are usually writes that were never acknowledged. " +
-			"Act only if this persists after the restart.")
+		finding.explain("These may be unacknowledged writes from a change of leader, which the replica discards when it " +
+			"fetches again. First wait for any restart to finish, and remove any replication throttle.")
 	}
 	// Until a recovery has begun, exporting the records is more urgent than any restart.
 	if f.Recovery != nil && f.Recovery.Began.Known {

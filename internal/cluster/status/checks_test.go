@@ -49,7 +49,7 @@ func TestChecks(t *testing.T) {
 		},
 		{
 			name:     "a former leader shuts down with unacknowledged records",
-			cluster:  caughtUp + "isr=1,2 diverged=3:8",
+			cluster:  caughtUp + "isr=1,2 diverged=3:8 unacknowledged=true",
 			verdict:  status.Degraded,
 			findings: ids{"replica-diverged", "under-replicated"},
 			advice:   kinds{advice.Salvage},

@@ -60,8 +60,8 @@ type divergence struct {
 	replicas   []operate.DivergedReplica
 	// expected is set if all these replicas diverged because of a known failover, so that they are not a new loss.
 	expected bool
-	// mayBeRoutine is set if all of them are full replicas that the truncation guard has not stopped. A leader that
-	// steps down keeps its unacknowledged records until it fetches again, which it does not do while it shuts down.
+	// mayBeRoutine is set if nothing shows that any diverged record was committed. After a change of leader, a replica
+	// keeps such records until it fetches again, which a shutdown or a throttle can delay.
 	mayBeRoutine bool
 	// soleCopies is the result of [operate.SoleCopies], and rescue is the procedure that preserves those copies.
 	soleCopies []string
@@ -284,9 +284,9 @@ func (f *facts) analyzeDivergence() {
 	d.expected = f.Recovery != nil && lo.EveryBy(d.replicas, func(r operate.DivergedReplica) bool {
 		return open.LeftBehind(r.PartitionID, r.Observer, r.Leader)
 	})
-	d.mayBeRoutine = f.Recovery == nil && f.patchErr == nil && lo.EveryBy(f.faultsWhere(isDiverged), func(r fault) bool {
+	d.mayBeRoutine = f.Recovery == nil && lo.EveryBy(f.faultsWhere(isDiverged), func(r fault) bool {
 		_, isStopped := r.partition.Stopped(r.broker)
-		return !r.observer && !isStopped && r.partition.Settings().List.Known
+		return !isStopped && r.partition.Log(r.broker).MayBeUncommitted
 	})
 	d.soleCopies = operate.SoleCopies(d.replicas, open)
 	if len(d.soleCopies) > 0 && f.Leaderless == 0 && !f.snapshot.NoController {

@@ -24,7 +24,8 @@ func warnings(f *facts, advised []advice.Step) []string {
 		warn("Do not start %s with %s: %s would lose all records.", textutil.Brokers(f.lastInSync),
 			plural(len(f.lastInSync), "an empty disk", "empty disks"), f.leaderless())
 	}
-	if ids := brokersOf(f.faultsWhere(isDiverged)); len(ids) > 0 && !f.divergence.mayBeRoutine {
+	isDivergedObserver := func(r fault) bool { return isDiverged(r) && (r.observer || !r.partition.Settings().List.Known) }
+	if ids := brokersOf(f.faultsWhere(isDivergedObserver)); len(ids) > 0 {
 		warn("Do not promote observer %s: it would truncate the records that the leaders lack.", anyOf(ids))
 	}
 	if len(f.Quorum.offline()) > 0 && health.SpareVoters(f.snapshot.Quorum) <= 0 {

@@ -38,6 +38,8 @@ import (
 // element of ends is BROKER:OFFSET or BROKER:OFFSET/EPOCH. Further keys of a partition are stalled=BROKERS,
 // offline=BROKERS (a failed log directory), delay=DURATION (of the logs that are behind), leader-throttled=LIST,
 // refused=SETTING, uncommitted=true and strict=true (Kafka 3.6).
+//
+// unacknowledged=true puts the diverged records above the high watermark of their replica.
 func Snapshot(t testing.TB, text string) *kafka.Snapshot {
 	t.Helper()
 	s := &kafka.Snapshot{ClusterID: "test", States: map[int32]kafka.BrokerState{}}
@@ -196,6 +198,7 @@ func logs(t testing.TB, p *kafka.Partition, values map[string]string) {
 		for pair := range slices.Chunk(diverged, 2) {
 			if l.Broker == pair[0] {
 				l.Diverged = true
+				l.MayBeUncommitted = values["unacknowledged"] == "true"
 				l.Common = kafka.Known(int64(pair[1]))
 			}
 		}

@@ -50,7 +50,7 @@ func Target(t testing.TB, version string) versions.Target {
 // but only the full profile.
 func Targets(t testing.TB, selection string) []versions.Target {
 	t.Helper()
-	targets, err := Matrix(t).Targets([]string{versions}, versions.Variant{Mode: versions.All, Scala: versions.All})
+	targets, err := Matrix(t).Targets([]string{selection}, versions.Variant{Mode: versions.All, Scala: versions.All})
 	require.NoError(t, err)
 	return targets
 }
