@@ -52,7 +52,8 @@ func TestEmptyValuesAreUsageErrors(t *testing.T) {
 				name := "--" + flag.Name
 				requireRejected(name, name+"="+blank)
 				if flag.NoOptDefVal != "" {
-					return // it does not consume the next argument
+					// A flag with an optional value, such as a boolean flag, does not consume the next argument.
+					return
 				}
 				requireRejected(name, name, blank, name, "x")
 				if flag.Shorthand != "" {

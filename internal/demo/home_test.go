@@ -17,8 +17,8 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// rebootedHome returns a Home with the files that remain of the cluster "old" after a reboot. The context "demo" refers
-// to the given cluster.
+// rebootedHome returns a Home with the files that a demo cluster with the ID "old" leaves behind after a reboot. The
+// saved connection context "demo" has the cluster ID clusterOfContext.
 func rebootedHome(t *testing.T, clusterOfContext string) Home {
 	if runtime.GOOS != "linux" {
 		tier.Requires(t, errors.New("the demo needs Linux"))
@@ -58,7 +58,7 @@ func TestDownAfterAReboot(t *testing.T) {
 	assert.NoDirExists(t, h.dir)
 	assert.Equal(t, []string{"prod"}, contextNames(t, h))
 
-	assert.NoError(t, h.Down(t.Context()), "without a cluster")
+	assert.NoError(t, h.Down(t.Context()), "Down must also succeed if there is no cluster")
 }
 
 func TestAContextOfTheUserIsKept(t *testing.T) {

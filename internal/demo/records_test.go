@@ -11,6 +11,7 @@ import (
 	"observer-patch/internal/cluster/kafka/recordbatch"
 )
 
+// checkLog must accept only a log with exactly the acknowledged records, which here are "0", "1" and "2".
 func TestCheckLog(t *testing.T) {
 	tests := []struct {
 		name    string
@@ -18,7 +19,7 @@ func TestCheckLog(t *testing.T) {
 		wantErr string
 	}{
 		{name: "complete", values: []string{"0", "1", "2"}},
-		{name: "the tail is lost", values: []string{"0", "1"}, wantErr: "has 2 records"},
+		{name: "the last record is lost", values: []string{"0", "1"}, wantErr: "has 2 records"},
 		{name: "a record in the middle is lost", values: []string{"0", "2", "3"}, wantErr: "record 1"},
 		{name: "a duplicate", values: []string{"0", "1", "1"}, wantErr: "record 2"},
 		{name: "out of order", values: []string{"0", "2", "1"}, wantErr: "record 1"},

@@ -26,12 +26,15 @@ func fakeCluster(t *testing.T, options ...kfake.Opt) (*Cluster, *kfake.Cluster) 
 		c.byID[n.ID] = n
 	}
 	t.Cleanup(func() {
-		c.Nodes = nil // they have no process to kill
+		// The fake nodes have no processes, so Close must not try to kill them.
+		c.Nodes = nil
 		assert.NoError(t, c.Close())
 	})
 	return c, fake
 }
 
+// A CreateTopics request can time out and still take effect. CreateTopic must therefore succeed after a timeout or an
+// "already exists" error if the topic exists.
 func TestCreateTopicOutlastsItsRequest(t *testing.T) {
 	for response, want := range map[*kerr.Error]error{
 		kerr.RequestTimedOut:    nil,

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// overlay replaces jars on an unpatched class path with the jars of the same name in a directory.
 func TestOverlay(t *testing.T) {
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.Mkdir("dist", 0o755))
@@ -21,9 +22,9 @@ func TestOverlay(t *testing.T) {
 	require.Equal(t, patched[1:2], Distribution{Stock: stock, Patched: patched}.PatchedJars())
 
 	_, err = overlay(stock[:1], "dist")
-	require.ErrorContains(t, err, "replaces 0 jars", "a bundle of another release")
+	require.ErrorContains(t, err, "replaces 0 jars", "a patched jar must have a counterpart on the class path")
 	_, err = overlay(append(stock, "/n/kafka_2.13-4.1.0.jar"), "dist")
-	require.ErrorContains(t, err, "replaces 2 jars", "two copies")
+	require.ErrorContains(t, err, "replaces 2 jars", "a duplicate jar on the class path is an error")
 	_, err = overlay(stock, t.TempDir())
 	require.ErrorContains(t, err, "no jar in")
 }

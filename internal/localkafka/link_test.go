@@ -14,6 +14,9 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+// A link is a simulated network connection between the host (near) and a network namespace (far). The "linked" nodes,
+// which are attached with true, run in the namespace.
+
 // probeTimeout is short only if no answer is expected, so that a busy machine cannot fail a test.
 func probeTimeout(expectAnswer bool) time.Duration {
 	if expectAnswer {
@@ -22,7 +25,8 @@ func probeTimeout(expectAnswer bool) time.Duration {
 	return time.Second
 }
 
-// reachable reports whether addr responds in time. A refused connection counts; a routing error fails the test.
+// reachable reports whether addr responds in time. Nothing listens on the port, so the expected response is a refused
+// connection. A routing error fails the test.
 func reachable(t *testing.T, addr, port string, limit time.Duration) bool {
 	t.Helper()
 	c, err := net.DialTimeout("tcp", net.JoinHostPort(addr, port), limit)
@@ -63,11 +67,11 @@ func TestLinkPartition(t *testing.T) {
 		name string
 		cut  Cut
 	}{
-		{name: "site from site", cut: CutAll},
-		{name: "nobody reaches the linked brokers", cut: CutInbound},
-		{name: "the linked brokers reach no others", cut: CutOutbound},
-		{name: "site from the controllers", cut: CutControllers},
-		{name: "healed", cut: CutNothing},
+		{name: "all traffic is blocked", cut: CutAll},
+		{name: "connections to the linked brokers are blocked", cut: CutInbound},
+		{name: "connections from the namespace to other brokers are blocked", cut: CutOutbound},
+		{name: "connections to controllers are blocked", cut: CutControllers},
+		{name: "nothing is blocked", cut: CutNothing},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			l.cut.Store(int64(tt.cut))

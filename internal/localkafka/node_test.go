@@ -43,6 +43,7 @@ func TestPortsUnique(t *testing.T) {
 	}
 }
 
+// LiveBrokers lists the longest-running broker first.
 func TestLiveBrokersOrder(t *testing.T) {
 	c := &Cluster{byID: map[int32]*Node{}}
 	began := time.Now()

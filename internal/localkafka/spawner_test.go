@@ -27,7 +27,7 @@ func TestSpawnerDropsDACOverride(t *testing.T) {
 	require.NoError(t, os.Chmod(secret, 0))
 	forbidden := exec.Command("cat", secret)
 	require.NoError(t, s.start(forbidden))
-	require.Error(t, forbidden.Wait(), "also when the lab runs as root")
+	require.Error(t, forbidden.Wait(), "file permissions must apply even if the test runs as root")
 }
 
 func TestSpawnerProcessGroup(t *testing.T) {

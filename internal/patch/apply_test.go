@@ -10,6 +10,7 @@ import (
 	"observer-patch/internal/patch/anchor"
 )
 
+// hook returns a change that inserts body at p. In body, UPSTREAM is a placeholder for the text that is replaced.
 func hook(id string, p anchor.Place, body string) anchor.Hook {
 	p.Body = body
 	return anchor.Hook{ID: id, Why: "because of " + id, Place: p}

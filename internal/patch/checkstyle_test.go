@@ -10,6 +10,7 @@ import (
 	"observer-patch/internal/patch"
 )
 
+// WithoutHeaderCheck exempts the files that the patch adds from Checkstyle's license header check.
 func TestWithoutHeaderCheck(t *testing.T) {
 	tree := patch.Tree{
 		Files: []patch.File{

@@ -11,6 +11,9 @@ import (
 	"observer-patch/internal/patch/anchor"
 )
 
+// A layer is a group of the patch's changes that becomes one commit. The tests use the miniature sources and patch that
+// import_test.go defines (farmSources and farmData). That patch has the hooks "fox" and "lock", and adds the class Fox.
+
 // farmSeries lists the layers in the opposite order to their hunks in the source file.
 const farmSeries = `minimal: night
 layers:
@@ -64,6 +67,7 @@ func TestCommitsHaveTheirOwnLayerAndAddUp(t *testing.T) {
 	}
 }
 
+// An import is added by the first layer whose code uses it. The layer "night" uses key, and "loss" uses eaten.
 func TestImportGoesWithItsFirstUser(t *testing.T) {
 	for _, test := range []struct{ name, imported, want string }{
 		{name: "a name of the first layer", imported: "farm.key", want: "night"},
@@ -90,14 +94,20 @@ func TestImportGoesWithItsFirstUser(t *testing.T) {
 	}
 }
 
-// Except for bad syntax, these mistakes must not prevent the full patch from applying. farmCommits checks that.
+// A mistake in series.yaml must be reported when the patch is split into commits. As long as the file can be parsed,
+// the unsplit patch must still apply, which farmCommits asserts.
 func TestInvalidLayers(t *testing.T) {
 	for _, test := range []struct{ name, old, new, want string }{
 		{name: "no file", want: "is missing"},
 		{name: "a misspelled key", old: "hooks:", new: "hoks:", want: "hoks"},
-		{name: "a profile that ends nowhere", old: "minimal: night", new: "minimal: day", want: `minimal: "day"`},
+		{
+			name: "the minimal profile ends at an unknown layer",
+			old:  "minimal: night",
+			new:  "minimal: day",
+			want: `minimal: "day"`,
+		},
 		{name: "a hook without a layer", old: "[lock]", new: "[]", want: "hook lock is in no layer"},
-		{name: "a class of other releases without a layer", old: "[Fox]", new: "[]", want: "class Fox is in no layer"},
+		{name: "a class for other Kafka versions is in no layer", old: "[Fox]", new: "[]", want: "class Fox is in no layer"},
 		{name: "a hook in two layers", old: "[lock]", new: "[lock, fox]", want: "in layer night and again in loss"},
 		{name: "a hunk instead of its hook", old: "[lock]", new: "[lock, lock/a]", want: "unknown hook lock/a"},
 		{name: "a class that was deleted", old: "[Fox]", new: "[Fox, Wolf]", want: "unknown class Wolf"},

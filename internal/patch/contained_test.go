@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
+// IsIn reports whether the sources already contain every change of a diff.
 func TestIsIn(t *testing.T) {
 	const file = "core/src/main/java/A.java"
 	fix := ExtraPatch{Name: "fix.diff", Text: []byte("--- a/" + file + "\n+++ b/" + file + "\n" +
@@ -17,10 +18,10 @@ func TestIsIn(t *testing.T) {
 		text string
 		want bool
 	}{
-		{name: "the patch still applies", text: "a\nb\nc\nd\ne\nf\ng\n"},
-		{name: "upstream has merged it at other lines", text: "new\na\nB\nc\nd\ne\nF\ng\n", want: true},
-		{name: "half of a fix is no fix", text: "a\nB\nc\nd\ne\nf\ng\n"},
-		{name: "a conflict is no fix", text: "other\n"},
+		{name: "the file is unpatched", text: "a\nb\nc\nd\ne\nf\ng\n"},
+		{name: "the file contains both changes at other line numbers", text: "new\na\nB\nc\nd\ne\nF\ng\n", want: true},
+		{name: "the file contains only one of the two changes", text: "a\nB\nc\nd\ne\nf\ng\n"},
+		{name: "the file conflicts with the diff", text: "other\n"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

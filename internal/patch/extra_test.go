@@ -17,6 +17,9 @@ import (
 	"observer-patch/internal/patch/anchor"
 )
 
+// An extra patch is a user's diff, such as a CVE fix, that is applied before the observer patch.
+
+// stable is the source of the Scala class Stable, which the tests patch.
 const stable = `package farm
 
 import org.farm.Cow
@@ -40,6 +43,7 @@ class Stable {
 }
 `
 
+// stableHooks returns a miniature observer patch that makes two changes (hooks) to Stable, and adds Dog.scala.
 func stableHooks(t *testing.T) *anchor.Catalog {
 	t.Helper()
 	c, err := anchor.ReadCatalog(fstest.MapFS{
@@ -88,7 +92,7 @@ func TestExtraPatchAppliesFirst(t *testing.T) {
 		want string
 	}{
 		{name: "in another method", old: "    light()\n", now: "    light()\n    look()\n", want: "    look()\n"},
-		{name: "a line less", old: "    light()\n", now: "", want: "  def open(): Unit = {\n    door()\n"},
+		{name: "a line is removed", old: "    light()\n", now: "", want: "  def open(): Unit = {\n    door()\n"},
 		{
 			name: "above the hook",
 			old:  "    door()\n    dark()\n",
@@ -193,7 +197,7 @@ func TestExtraPatchConflicts(t *testing.T) {
 		want string
 	}{
 		{
-			name: "the same line",
+			name: "the extra patch and a hook change the same line",
 			text: changing(t, "hay(1)", "hay(1, dry)"),
 			code: errkind.Drift,
 			want: "Stable.scala: hunk cve.diff#1 changes line 13, where the hook more-hay is applied",
@@ -211,7 +215,7 @@ func TestExtraPatchConflicts(t *testing.T) {
 			want: "which the hook fox needs",
 		},
 		{
-			name: "another release",
+			name: "the extra patch is for another Kafka version",
 			text: []byte(strings.Replace(string(changing(t, "light()", "lamp()")), "-    light()", "-    candle()", 1)),
 			code: errkind.Drift,
 			want: "cve.diff: the patch does not match the sources:\n",
@@ -229,7 +233,7 @@ func TestExtraPatchConflicts(t *testing.T) {
 			want: "changes only tests and documentation",
 		},
 		{
-			name: "a file of our patch",
+			name: "both patches add the same file",
 			text: []byte("--- /dev/null\n+++ b/core/src/main/scala/farm/Dog.scala\n@@ -0,0 +1,1 @@\n+object Dog\n"),
 			code: errkind.Refused,
 			want: "Dog.scala",
@@ -257,7 +261,8 @@ func diffOf(t *testing.T, path, old, updated string) []byte {
 	return text
 }
 
-// On random files, the two patches either compose exactly or the error names the conflicting hunk.
+// On random files, an extra patch and the observer patch must either fail with an error (counted in apart), or combine
+// into one diff that reproduces the result (counted in together).
 func TestExtraPatchComposesWithRandomHooks(t *testing.T) {
 	together := 0
 	apart := 0

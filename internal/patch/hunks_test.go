@@ -85,7 +85,7 @@ func TestApplyDiffRefusesEscapingSymlink(t *testing.T) {
 	require.NoError(t, os.Remove(filepath.Join(tree, "b")))
 	require.NoError(t, os.Symlink("../elsewhere", filepath.Join(tree, "b")))
 	err = patch.Tree{}.Write(t.Context(), os.DirFS(tree), t.TempDir())
-	assert.Equal(t, errkind.Refused, errkind.Of(err), "a climbing link is not copied")
+	assert.Equal(t, errkind.Refused, errkind.Of(err), "a link that leaves the tree is not copied")
 	require.NoError(t, os.Remove(filepath.Join(tree, "b")))
 	require.NoError(t, os.Symlink("c", filepath.Join(tree, "b")))
 	out := t.TempDir()
@@ -157,6 +157,6 @@ func TestApplyDiffRejectsFileWithoutHunks(t *testing.T) {
 	assert.ErrorContains(t, err, "it lists b/G.scala but has no hunk for it")
 	tree, err := patch.ApplyDiff(fileSystem([]byte("f\n")),
 		[]byte("diff --git a/b/E b/b/E\nnew file mode 100644\nindex 0..1\n"))
-	require.NoError(t, err, "a new empty file has none")
+	require.NoError(t, err, "a new empty file needs no hunk")
 	assert.Len(t, tree.Files, 1)
 }

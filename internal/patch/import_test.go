@@ -15,6 +15,10 @@ import (
 	"observer-patch/internal/upstream/versions"
 )
 
+// Import converts edits in a patched source tree back into the patch's own files. A hunk is a piece of code that the
+// patch adds, and its anchor is the upstream text that determines where the hunk goes. In a hunk, UPSTREAM is a
+// placeholder for the replaced text. An "older" rule rewrites text for older Kafka versions.
+
 const (
 	barnFile = "core/src/main/scala/farm/Barn.scala"
 	gateFile = "storage/api/src/main/java/farm/Gate.java"
@@ -27,6 +31,7 @@ const (
 // texts maps file paths to their contents.
 type texts map[string]string
 
+// farmSources is a miniature upstream source tree.
 var farmSources = texts{
 	"core/src/main/scala/farm/Cow.scala": "class Cow\n",
 	barnFile: `package farm
@@ -57,6 +62,7 @@ class Gate {
 `,
 }
 
+// farmData is a miniature patch for farmSources.
 var farmData = texts{
 	barnAnchors: `file: core/src/main/scala/farm/Barn.scala
 anchors:
@@ -148,12 +154,12 @@ func TestImport(t *testing.T) {
 	}{
 		{name: "nothing was edited"},
 		{
-			name:  "text for older releases is restored only where it came from",
+			name:  "an older rule is reversed only where it was applied",
 			edits: []textEdit{{barnFile, "lock(doors, doors)\n    hide(", "bolt(doors, doors)\n    more()\n    stash("}},
 			want:  texts{barnHunks: "bolt(doors.asScala, doors)\nmore()\nstash(key.orElse(1), map.getOrElse(2))\n"},
 		},
 		{
-			name:  "a rule goes with its text",
+			name:  "an older rule is removed when its text is removed",
 			edits: []textEdit{{barnFile, "key.getOrElse(1)", "key.fold(1)"}},
 			want:  texts{barnHunks: "hide(key.fold(1), map", barnAnchors: "from: \".asScala\", to: \"\"}\n"},
 		},
@@ -168,7 +174,7 @@ func TestImport(t *testing.T) {
 			want:  texts{barnHunks: "\nmax(UPSTREAM, 0)\n", barnAnchors: "# The fox counts too.\n- hunk: fox\n"},
 		},
 		{
-			name:  "a new reason",
+			name:  "the explanation in a hunk's comment is changed",
 			edits: []textEdit{{barnFile, "PATCH: the fox may", "PATCH: lock: a wolf may"}},
 			want:  texts{barnHunks: "// region lock: a wolf may return\n"},
 		},
@@ -181,7 +187,7 @@ func TestImport(t *testing.T) {
 			},
 		},
 		{
-			name:  "a new hook between two lines that already have one",
+			name:  "a new hook at the same position as an existing hook",
 			edits: []textEdit{{barnFile, lockComment, "    // OBSERVER PATCH: owl: it hoots\n    hoot()\n" + lockComment}},
 			want:  texts{barnHunks: "\nhoot()\n", barnAnchors: "- hunk: owl\n  in: \"def sleep(\"\n  before: \"if (late\"\n"},
 		},
@@ -209,12 +215,12 @@ func TestImport(t *testing.T) {
 			want: texts{barnAnchors: "- hunk: lock\n  in: \"def countAnimals(\"\n  before: \"total\"\n  older:\n"},
 		},
 		{
-			name:  "a class that differs between releases",
+			name:  "a class that differs between Kafka versions",
 			edits: []textEdit{{foxFile, "den;", "den;\n    Option tail;"}},
 			want:  texts{"patches/core/Fox.java": "    Optional den;\n    Option tail;\n"},
 		},
 		{
-			name:    "upstream's code without a comment",
+			name:    "an edit to upstream code without a marker comment is refused",
 			edits:   []textEdit{{barnFile, "total + extra", "total"}},
 			wantErr: barnFile + ":9: expected",
 		},
@@ -229,7 +235,7 @@ func TestImport(t *testing.T) {
 			wantErr: "farm.Animal is new",
 		},
 		{
-			name: "files of the tool, a build and an editor",
+			name: "generated files and editor backups are ignored",
 			edits: []textEdit{
 				{file: "core/src/main/resources/META-INF/NOTICE-observer-patch", new: "x"},
 				{file: "core/build/tmp/list.txt", new: "x"},
@@ -244,7 +250,7 @@ func TestImport(t *testing.T) {
 		{name: "a hunk is dropped", edits: []textEdit{{barnFile, lockBlock, ""}}, wantErr: "the tree lacks hunk lock"},
 		{name: "a class is dropped", edits: []textEdit{{file: foxFile}}, wantErr: foxFile + " is missing"},
 		{
-			name:    "text that this release would not get",
+			name:    "new text that an older rule would rewrite is refused",
 			edits:   []textEdit{{barnFile, "hide(", "hide(all.asScala, "}},
 			wantErr: barnFile + ":15: expected",
 		},
@@ -273,6 +279,8 @@ func TestImport(t *testing.T) {
 	}
 }
 
+// In each case, the changes in upstream break an anchor in Kafka 4.4, and edits is the maintainer's resolution of the
+// conflict. Importing the resolution must fix 4.4 without changing the result for earlier versions.
 func TestRepair(t *testing.T) {
 	const (
 		opening  = "<<<<<<< upstream\n    val total = cows + hens\n=======\n"

@@ -14,6 +14,10 @@ import (
 	"observer-patch/internal/upstream/versions"
 )
 
+// The patch is divided into layers. The minimal profile consists of the first layers only, and can use stand-ins:
+// simpler substitutes for the code of later layers. The tests use the miniature sources and patch that import_test.go
+// defines (farmSources and farmData). That patch has the hooks "fox" and "lock", and adds the class Fox.
+
 const barnStandIns = "patches/stand-ins/core/Barn.scala"
 
 var farmStandIns = []textEdit{

@@ -112,6 +112,8 @@ func TestHunkAtAnotherLine(t *testing.T) {
 	assert.ErrorContains(t, err, "is ambiguous: it matches at lines 1, 4")
 }
 
+// Extra patches apply in order. Changes that affect only tests or style checks are skipped. Changes to dependencies or
+// build settings are refused.
 func TestSeries(t *testing.T) {
 	const path = "core/src/main/scala/farm/Stable.scala"
 	plan := func(second string) (*patch.Plan, error) {

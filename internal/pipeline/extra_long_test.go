@@ -18,6 +18,9 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+// newFix(t, kafkaVersion, scalaVersion) starts an extra patch, which is a diff that a user supplies with --with-patch;
+// see extra_test.go.
+
 // The exhaustive run takes about an hour:
 //
 //	TIER=all go test ./internal/pipeline -run ExtraPatch -timeout 6h -releases 3.7.1,3.9.2,4.1.0 -files 10 -every-file
@@ -112,7 +115,8 @@ func TestExtraPatchToScalaSources(t *testing.T) {
 	b := f.start()
 	f.buildAndVerify(b)
 	assert.Contains(t, jarOf(t, b, "core").Added, "kafka/Fixed$.class")
-	assert.Contains(t, jarOf(t, b, "core").Replaced, "kafka/log/LogCleanerManager.class", "inlines inLock")
+	assert.Contains(t, jarOf(t, b, "core").Replaced, "kafka/log/LogCleanerManager.class",
+		"LogCleanerManager inlines inLock, so it must be recompiled")
 }
 
 func TestExtraPatchToConstantThatScalaInlines(t *testing.T) {

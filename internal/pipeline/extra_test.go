@@ -100,12 +100,13 @@ func javaFix(t *testing.T) *fix {
 	f := newFix(t, "4.1.0", "2.13")
 	f.replace("metadata"+javaRoot+"controller/QuorumController.java", `log\.info\("`, "${0}Fixed: ")
 	f.touch("clients" + javaRoot + "common/utils/Utils.java")
-	f.touch("clients" + javaRoot + "common/telemetry/internals/SinglePointMetric.java") // shaded imports
+	// This file imports classes that the published jar shades.
+	f.touch("clients" + javaRoot + "common/telemetry/internals/SinglePointMetric.java")
 	f.replace("raft"+javaRoot+"raft/KafkaRaftClient.java", endOfType, "    static final Runnable FIXED = () -> { };\n}\n")
 	f.replace("clients"+javaRoot+"clients/CommonClientConfigs.java", `\bSEND_BUFFER_DOC = "`, "${0}Fixed. ")
 	f.replace("connect/runtime"+javaRoot+"connect/util/SinkUtils.java", `String( consumerGroupId\()String`,
 		"String${1}CharSequence")
-	// storage depends on metadata in this Kafka version, unlike in older and newer ones.
+	// The next two edits test the module order: storage depends on metadata in Kafka 4.1.0, but not in all versions.
 	f.replace("metadata"+javaRoot+"metadata/LeaderConstants.java", endOfType, "    public static final int FIX = 7;\n}\n")
 	f.replace("storage"+javaRoot+"storage/internals/log/LogManager.java", endOfType,
 		"    static int fixed = org.apache.kafka.metadata.LeaderConstants.FIX;\n}\n")

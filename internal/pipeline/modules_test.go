@@ -16,6 +16,11 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+// newFix(t, kafkaVersion, scalaVersion) starts an extra patch, which is a diff that a user supplies with --with-patch;
+// see extra_test.go.
+
+// If versions.lock does not pin a module's jars, a patch to other modules only causes a warning, but a patch to that
+// module is refused.
 func TestExtraPatchWithUnpinnedModule(t *testing.T) {
 	tier.Shard(t, "backports")
 	f := newFix(t, "4.1.0", "2.13")
@@ -37,13 +42,14 @@ func TestExtraPatchWithUnpinnedModule(t *testing.T) {
 	assert.Regexp(t, `neither checked nor recompiled.* modules=streams\n`, log.String())
 
 	f.touch("streams" + javaRoot + "streams/KeyValue.java")
-	require.NoError(t, f.start().Run(t.Context(), pipeline.Apply), "the tree has the module, like one from git")
+	require.NoError(t, f.start().Run(t.Context(), pipeline.Apply),
+		"the patch must apply, because the module's sources are still available")
 	assertRefused(pipeline.Resolve)
 	unpinStreams(versions.ExtraSources)
 	assertRefused(pipeline.Check)
 }
 
-// A dry run ends with the stage Resolve.
+// The file must be refused no later than the Resolve stage, so that a dry run, which ends there, reports the problem.
 func TestUnpatchableFileIsRefusedBeforeCompiling(t *testing.T) {
 	f := newFix(t, "4.1.0", "2.13")
 	f.create("generator/src/main/java/Fix.java", "class Fix { }\n")

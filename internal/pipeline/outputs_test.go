@@ -17,12 +17,13 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// lockFixture has outputs.lock, and a pipeline with the repository's patch.
+// lockFixture holds a pipeline with the repository's patch, and outputs.lock, which records the expected digests of
+// each build target.
 type lockFixture struct {
 	pipeline pipeline.Pipeline
 	targets  []versions.Target
 	outputs  bundle.Outputs
-	// current has the entries that are not stale.
+	// current contains the entries of outputs that were recorded for the current patch.
 	current bundle.Outputs
 }
 
@@ -56,8 +57,8 @@ func TestOutputsLockHasEveryTarget(t *testing.T) {
 	}
 }
 
-// Recorded test results count as current if they match a non-stale entry of outputs.lock, so every such entry must have
-// the digest of the current diff.
+// Every entry of outputs.lock that claims to be for the current patch must have the digest of the diff that the patch
+// produces now. Otherwise outdated test results, which are compared with these entries, would appear current.
 func TestOutputsLockDescribesCurrentPatch(t *testing.T) {
 	tier.Full(t)
 	f := newLockFixture(t)

@@ -18,6 +18,8 @@ import (
 	"observer-patch/test/framework/maventest"
 )
 
+// In repair mode, applying the patch succeeds despite conflicts, here caused by an empty source tree. Writing a bundle
+// from the result must still fail.
 func TestConflictsYieldNoBundle(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
 	client, err := upstream.New(observerpatch.Data(), upstream.Options{Offline: true, Log: log})

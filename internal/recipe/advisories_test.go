@@ -16,6 +16,11 @@ import (
 	"observer-patch/internal/upstream/advisory"
 )
 
+// The "accept" list of a recipe (observer-patch.yaml) records the CVEs and newer Kafka versions that the user has
+// decided not to act on. Each entry is called an acceptance.
+
+// A VEX document tells scanners which products have a CVE fixed. It may list the image only if the image contains no
+// unpatched copy of the fixed jar.
 func TestVEXCoversNoStockJar(t *testing.T) {
 	const url = "pkg:maven/org.apache.kafka/kafka-clients@4.1.0"
 	clients := bundle.Coordinates{Group: bundle.KafkaGroup, Artifact: "kafka-clients", Version: "4.1.0"}
@@ -93,11 +98,11 @@ func TestOnlyAnUnknownBugFixReleaseNeedsAction(t *testing.T) {
 		release     string
 		needsAction bool
 	}{
-		{name: "its CVEs are reported one by one", release: "4.1.2"},
-		{name: "accepted", release: "4.1.3"},
-		{name: "no longer accepted", release: "4.1.4", needsAction: true},
-		{name: "unknown", release: "4.1.5", needsAction: true},
-		{name: "a later minor version", release: "4.2.1"},
+		{name: "a version in the advisory list needs no action, because its CVEs are reported separately", release: "4.1.2"},
+		{name: "an accepted version needs no action", release: "4.1.3"},
+		{name: "a version whose acceptance has expired needs action", release: "4.1.4", needsAction: true},
+		{name: "an unknown bug-fix version needs action", release: "4.1.5", needsAction: true},
+		{name: "a later minor version needs no action", release: "4.2.1"},
 	}
 	for _, test := range tests {
 		r := review{Project: project, current: semver.MustParse("4.1.0"), assessment: project.assess()}

@@ -37,6 +37,8 @@ func pushIndex(t *testing.T, ref string) string {
 	return digest
 }
 
+// A malicious registry serves the genuine index for a pinned digest, but a forged manifest for the image that the index
+// lists. Open must detect the forgery.
 func TestARegistryCannotReplaceAnImageOfAPinnedIndex(t *testing.T) {
 	honest := quietRegistry()
 	server := httptest.NewServer(honest)
@@ -65,6 +67,7 @@ func TestARegistryCannotReplaceAnImageOfAPinnedIndex(t *testing.T) {
 	require.ErrorContains(t, err, digestOf(forged))
 }
 
+// If the base image is given as TAG@DIGEST, the review must report when the tag moves to a different digest.
 func TestReviewFollowsTheTagOfAPinnedBase(t *testing.T) {
 	server := httptest.NewServer(quietRegistry())
 	defer server.Close()

@@ -25,6 +25,9 @@ func sampleLock() Lock {
 	}
 }
 
+// The lock records the inputs and output digests of a release. Without --update, every change is an error. With
+// --update, a change is still refused if it suggests tampering, such as an output that changed although its inputs did
+// not.
 func TestLockChangesAllowedByUpdate(t *testing.T) {
 	edits := map[string]func(*Lock){
 		"release":        func(l *Lock) { l.Inputs["kafka"] = "4.1.1" },
@@ -46,17 +49,36 @@ func TestLockChangesAllowedByUpdate(t *testing.T) {
 		// refused is the key whose change is an error even with --update.
 		refused string
 	}{
-		{name: "a tag has moved", edits: []string{"base", "image"}},
-		{name: "another machine", edits: []string{"jars", "image", "tarball"}},
-		{name: "a new version", edits: []string{"newer library", "image"}},
-		{name: "an upgrade", edits: []string{"release", "commit", "checksum", "tarball"}},
-		{name: "git is unreachable", edits: []string{"no commit"}},
-		{name: "every field counts", edits: []string{"obsolete"}},
-		{name: "a forged lock", edits: []string{"image"}, refused: "image.digest"},
-		{name: "another output's cause", edits: []string{"base", "image", "tarball"}, refused: "tarball.digest"},
-		{name: "a moved git tag", edits: []string{"backport", "commit"}, refused: "jars.commit"},
-		{name: "a changed tarball", edits: []string{"backport", "checksum"}, refused: "inputs.tarball.sha512"},
-		{name: "a changed artifact", edits: []string{"release", "forged library"}, refused: "image.artifacts." + library},
+		{name: "a new base image explains a new image", edits: []string{"base", "image"}},
+		{name: "new jars explain a new image and tarball", edits: []string{"jars", "image", "tarball"}},
+		{name: "a newer library explains a new image", edits: []string{"newer library", "image"}},
+		{
+			name:  "a Kafka upgrade explains a new commit and tarball",
+			edits: []string{"release", "commit", "checksum", "tarball"},
+		},
+		{name: "the commit may be missing if git is unreachable", edits: []string{"no commit"}},
+		{name: "a change to the obsolete rules is detected", edits: []string{"obsolete"}},
+		{name: "a new image without a new input is refused", edits: []string{"image"}, refused: "image.digest"},
+		{
+			name:    "a new base image does not explain a new tarball",
+			edits:   []string{"base", "image", "tarball"},
+			refused: "tarball.digest",
+		},
+		{
+			name:    "a new commit for the same Kafka version is refused",
+			edits:   []string{"backport", "commit"},
+			refused: "jars.commit",
+		},
+		{
+			name:    "a new checksum for the same base tarball is refused",
+			edits:   []string{"backport", "checksum"},
+			refused: "inputs.tarball.sha512",
+		},
+		{
+			name:    "a new digest for the same library is refused",
+			edits:   []string{"release", "forged library"},
+			refused: "image.artifacts." + library,
+		},
 	}
 
 	file := filepath.Join(t.TempDir(), "lock")

@@ -17,14 +17,19 @@ func TestLibraryRules(t *testing.T) {
 		// want is a file, or GROUP:ARTIFACT:VERSION. It is empty if the rule is invalid.
 		want, replaces, digest string
 	}{
-		{name: "a family", rule: "org.a=2.20", want: "org.a::2.20"},
+		{name: "a version for an entire group", rule: "org.a=2.20", want: "org.a::2.20"},
 		{name: "a version", rule: "org.a:b=2", want: "org.a:b:2", replaces: "b"},
 		{name: "a fork", rule: "org.a:b=org.c:d:2", want: "org.c:d:2", replaces: "b"},
 		{name: "a file", rule: "org.a:b=2.jar", want: "2.jar", replaces: "b"},
-		{name: "a pin", rule: "org.a:b:2@sha256:" + strings.ToUpper(digest), want: "org.a:b:2", digest: digest},
-		{name: "an empty pin must not skip the check", rule: "b.jar@sha256:"},
-		{name: "no group", rule: "b:2"},
-		{name: "no jar", rule: "org.a:b:2:pom"},
+		{
+			name:   "an artifact with a digest",
+			rule:   "org.a:b:2@sha256:" + strings.ToUpper(digest),
+			want:   "org.a:b:2",
+			digest: digest,
+		},
+		{name: "an empty digest is invalid", rule: "b.jar@sha256:"},
+		{name: "coordinates without a group are invalid", rule: "b:2"},
+		{name: "an artifact that is not a jar is invalid", rule: "org.a:b:2:pom"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -52,12 +57,12 @@ func TestImageValidatesInputsBeforeReadingBase(t *testing.T) {
 		want      string
 	}{
 		{
-			name:      "an exception with a directory",
+			name:      "an arm64 exception that includes a directory",
 			libraries: Libraries{ARM64Exceptions: []string{"libs/a.jar"}},
 			want:      "without its directory",
 		},
 		{
-			name:      "a file that was meant as an artifact",
+			name:      "a missing file whose name matches a known Maven artifact",
 			libraries: Libraries{Add: []string{"slf4j-api-2.jar"}},
 			want:      "org.slf4j:slf4j-api:2",
 		},

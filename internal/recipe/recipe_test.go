@@ -56,10 +56,10 @@ func TestRecipeHasTheDefaultsOfApply(t *testing.T) {
 		gradle bool
 		policy upstream.Policy
 	}{
-		{name: "by default, it clones and runs Gradle", gradle: true, policy: upstream.PreferGit},
+		{name: "the default is to clone and run Gradle", gradle: true, policy: upstream.PreferGit},
 		{name: "Gradle also builds Maven's sources", text: "source: maven", gradle: true, policy: upstream.OnlyMaven},
-		{name: "only Gradle needs the clone", text: "gradle: false", policy: upstream.PreferMaven},
-		{name: "the clone can be had without Gradle", text: "gradle: false\nsource: git", policy: upstream.OnlyGit},
+		{name: "without Gradle, Maven's sources are preferred", text: "gradle: false", policy: upstream.PreferMaven},
+		{name: "git can be selected without Gradle", text: "gradle: false\nsource: git", policy: upstream.OnlyGit},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -93,24 +93,29 @@ func TestErrorsIncludeLineNumber(t *testing.T) {
 		schema bool
 	}{
 		{name: "an empty file", line: 1},
-		{name: "a range is not reproducible", text: "\nkafka: 4.1", line: 2, key: "kafka", schema: true},
+		{name: "a version range instead of an exact version", text: "\nkafka: 4.1", line: 2, key: "kafka", schema: true},
 		{name: "a repeated key", text: minimal + minimal, line: 2},
 		{name: "a second document would be ignored", text: minimal + "---\n" + minimal, line: 1},
-		{name: "a key belongs outside", text: minimal + "sign: key", line: 2, key: "sign", schema: true},
+		{name: "a signing key in the recipe", text: minimal + "sign: key", line: 2, key: "sign", schema: true},
 		{name: "a nested typo", text: minimal + "image:\n  bse: x", line: 3, key: "image.bse", schema: true},
 		{name: "an empty value", text: minimal + "advisories:", line: 2, key: "advisories", schema: true},
-		{name: "a typo must not mean warn", text: minimal + "advisories: eror", line: 2, key: "advisories", schema: true},
-		{name: "a mode that the release lacks", text: minimal + "mode: zk", line: 2, key: "mode"},
+		{name: "a misspelled value", text: minimal + "advisories: eror", line: 2, key: "advisories", schema: true},
+		{name: "a mode that the Kafka version lacks", text: minimal + "mode: zk", line: 2, key: "mode"},
 		{name: "an unknown profile", text: minimal + "profile: small", line: 2, key: "profile", schema: true},
-		{name: "two profiles at once", text: minimal + "profile: all", line: 2, key: "profile", schema: true},
+		{name: "more than one profile", text: minimal + "profile: all", line: 2, key: "profile", schema: true},
 		{name: "a scalar for a list", text: minimal + "patches: a", line: 2, key: "patches", schema: true},
 		{name: "a missing file", text: minimal + "patches:\n- file: a.tgz\n- file: b", line: 4, key: "patches[1].file"},
 		{name: "no destination", text: minimal + "image: {base: a.tgz}", line: 2, key: "image", schema: true},
-		{name: "libraries without effect", text: minimal + "libraries: {a: 1}", line: 2, key: "libraries"},
-		{name: "an output over its input", text: minimal + tarball + "  out: a.tgz", line: 5, key: "tarball.out"},
+		{name: "libraries without an image or tarball", text: minimal + "libraries: {a: 1}", line: 2, key: "libraries"},
+		{name: "an output that overwrites its input", text: minimal + tarball + "  out: a.tgz", line: 5, key: "tarball.out"},
 		{name: "no checksum", text: minimal + "tarball: {base: a.tgz}", line: 2, key: "tarball.sha512"},
-		{name: "a mirror's checksum", text: minimal + "tarball: {base: a, sha512: a.tgz}", line: 2, key: "tarball.sha512"},
-		{name: "an unsupported release", text: "kafka: 2.8.0", line: 1, key: "kafka"},
+		{
+			name: "a file name instead of a checksum",
+			text: minimal + "tarball: {base: a, sha512: a.tgz}",
+			line: 2,
+			key:  "tarball.sha512",
+		},
+		{name: "an unsupported Kafka version", text: "kafka: 2.8.0", line: 1, key: "kafka"},
 		{name: "an unknown source", text: minimal + "source: svn", line: 2, key: "source", schema: true},
 		{name: "a word for a boolean", text: minimal + "gradle: never", line: 2, key: "gradle", schema: true},
 		{
@@ -119,31 +124,36 @@ func TestErrorsIncludeLineNumber(t *testing.T) {
 			line: 2,
 			key:  "patches[0].fixes[0]",
 		},
-		{name: "a pin that is no digest", text: minimal + "upstream: a\nsource: git", line: 2, key: "upstream"},
-		{name: "a pin without a source", text: minimal + "upstream: " + digestOf(nil), line: 2, key: "upstream"},
+		{
+			name: "an upstream value that is not a digest",
+			text: minimal + "upstream: a\nsource: git",
+			line: 2,
+			key:  "upstream",
+		},
+		{name: "an upstream digest without a source", text: minimal + "upstream: " + digestOf(nil), line: 2, key: "upstream"},
 		{name: "an image without a base", text: minimal + "image: {out: b.tar}", line: 2, key: "image.base"},
 		{name: "a tarball without a base", text: minimal + "tarball: {out: b.tgz}", line: 2, key: "tarball.base"},
 		{
-			name: "a checksum of nothing",
+			name: "an image checksum without a tarball",
 			text: minimal + "image: {base: a.tgz, out: b, sha512: a}",
 			line: 2,
 			key:  "image.sha512",
 		},
 		{
-			name: "an image's unchecked tarball",
+			name: "an image tarball without a checksum",
 			text: minimal + "image: {base: a.tgz, out: b, tarball: a.tgz}",
 			line: 2,
 			key:  "image.sha512",
 		},
-		{name: "no name of an image", text: minimal + "image: {base: a.tgz, push: A B}", line: 2, key: "image.push"},
+		{name: "an invalid image reference", text: minimal + "image: {base: a.tgz, push: A B}", line: 2, key: "image.push"},
 		{
-			name: "half a platform",
+			name: "a platform without an OS",
 			text: minimal + "image: {base: a.tgz, out: b, platforms: [arm64]}",
 			line: 2,
 			key:  "image.platforms[0]",
 		},
 		{
-			name: "an output among the jars",
+			name: "an output inside the directory of the jars",
 			text: minimal + tarball + "  out: dist/observer-patch/b",
 			line: 5,
 			key:  "tarball.out",
@@ -154,8 +164,18 @@ func TestErrorsIncludeLineNumber(t *testing.T) {
 			line: 5,
 			key:  "tarball.out",
 		},
-		{name: "the recipe", text: minimal + "image: {base: a.tgz, out: observer-patch.yaml}", line: 2, key: "image.out"},
-		{name: "the lock", text: minimal + "image: {base: a.tgz, out: observer-patch.lock}", line: 2, key: "image.out"},
+		{
+			name: "an output that overwrites the recipe",
+			text: minimal + "image: {base: a.tgz, out: observer-patch.yaml}",
+			line: 2,
+			key:  "image.out",
+		},
+		{
+			name: "an output that overwrites the lock",
+			text: minimal + "image: {base: a.tgz, out: observer-patch.lock}",
+			line: 2,
+			key:  "image.out",
+		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

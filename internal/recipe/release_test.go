@@ -137,7 +137,8 @@ func touched(r *Result) string {
 	return strings.Join(slices.Sorted(maps.Keys(outputs)), " ")
 }
 
-// The rules are in "Later releases" in docs/ship/recipe.md.
+// Each case runs a release, makes one change, and runs a second release. touched lists the outputs that the second
+// release must write or push. The rules are in "Later releases" in docs/ship/recipe.md.
 func TestASecondRelease(t *testing.T) {
 	const everything = "archive image jars lock tarball vex"
 	stock := newSmallRelease(t)
@@ -163,16 +164,20 @@ func TestASecondRelease(t *testing.T) {
 			touched: "archive image lock tarball vex",
 		},
 		{name: "the lock pins the creation time", change: func(w *workspace) { w.t.Setenv(epochVariable, "86400") }},
-		{name: "the base's tag has moved", change: func(w *workspace) { w.moveTag(w.base) }},
+		{name: "a moved base tag is ignored without an update", change: func(w *workspace) { w.moveTag(w.base) }},
 		{
-			name:    "an update follows that tag",
+			name:    "an update follows a moved base tag",
 			change:  func(w *workspace) { w.moveTag(w.base) },
 			options: Options{Update: true},
 			touched: "archive image lock vex",
 		},
-		{name: "the image's tag has moved", change: func(w *workspace) { w.moveTag(w.push) }, touched: "archive image vex"},
 		{
-			name:    "the registry is left alone",
+			name:    "the image is pushed again if its tag has moved",
+			change:  func(w *workspace) { w.moveTag(w.push) },
+			touched: "archive image vex",
+		},
+		{
+			name:    "NoPush ignores a moved image tag",
 			change:  func(w *workspace) { w.moveTag(w.push) },
 			options: Options{NoPush: true},
 		},
@@ -180,7 +185,7 @@ func TestASecondRelease(t *testing.T) {
 		{name: "a forged VEX document", change: overwrite("dist/observer-patch.openvex.json"), touched: "archive vex"},
 		{name: "a forged tarball", change: overwrite("dist/observer-patch.tgz"), touched: "tarball"},
 		{
-			name: "the first signature",
+			name: "signing for the first time rewrites every output",
 			change: func(w *workspace) {
 				require.NoError(w.t, exec.Command("ssh-keygen", "-q", "-t", "ecdsa", "-N", "", "-f", "key").Run())
 			},
@@ -188,14 +193,19 @@ func TestASecondRelease(t *testing.T) {
 			touched: everything,
 		},
 		{
-			name:    "a forgotten key",
+			name:    "a signed release cannot be repeated without a key",
 			change:  inLock(func(l *Lock) { l.Signed = true }),
 			refused: "signed",
 			kind:    errkind.Invalid,
 		},
-		{name: "another backport", change: overwrite("fix.patch"), refused: "patches[0].file", kind: errkind.Invalid},
 		{
-			name:    "another tool",
+			name:    "a changed backport is refused",
+			change:  overwrite("fix.patch"),
+			refused: "patches[0].file",
+			kind:    errkind.Invalid,
+		},
+		{
+			name:    "a different tool version is refused",
 			change:  inLock(func(l *Lock) { l.Inputs["tool.version"] = "0" }),
 			refused: "inputs.tool.version",
 			kind:    errkind.Invalid,
@@ -207,7 +217,7 @@ func TestASecondRelease(t *testing.T) {
 			kind:    errkind.Invalid,
 		},
 		{
-			name:    "another distribution",
+			name:    "a changed base tarball is refused",
 			change:  overwrite("k.tgz"),
 			options: Options{Update: true},
 			refused: "tarball.base",

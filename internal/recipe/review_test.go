@@ -10,6 +10,8 @@ import (
 	"observer-patch/internal/patch/anchor"
 )
 
+// Review reports the reasons to make a new release from a recipe. In each case, history prepares the workspace (see
+// release_test.go), and want lists the findings that require action.
 func TestReview(t *testing.T) {
 	stock := newSmallRelease(t)
 	catalog, err := anchor.ReadCatalog(observerpatch.Data())
@@ -43,7 +45,7 @@ func TestReview(t *testing.T) {
 			want: []FindingKind{NewerBase},
 		},
 		{
-			name: "a rule that the base fulfills",
+			name: "the base image already has the requested library version",
 			history: func(w *workspace) {
 				w.replace(DefaultFile, "advisories: warn", "libraries: {org.slf4j: 1.7}")
 				released(w)
@@ -66,7 +68,7 @@ func TestReview(t *testing.T) {
 					actions = append(actions, finding.Kind)
 				}
 			}
-			assert.Equal(t, append(test.want, Unchecked), actions, "patches that were not tried are never fine")
+			assert.Equal(t, append(test.want, Unchecked), actions, "without sources, the patches must be reported as unchecked")
 		})
 	}
 }

@@ -17,6 +17,8 @@ import (
 	"observer-patch/internal/upstream/cache"
 )
 
+// versions.lock has no digests for an untested Kafka version. The recipe must pin such a version with its "upstream"
+// key, which is one digest over the git commit and all downloads.
 func TestTheRecipePinsEveryDownloadOfAnUntestedRelease(t *testing.T) {
 	jar := bundle.Resource{URI: "jar", Digest: map[string]string{"sha256": "genuine"}}
 	forged := bundle.Resource{URI: "jar", Digest: map[string]string{"sha256": "forged"}}

@@ -144,6 +144,8 @@ func (r smallKafka) verify(dir layout.Path) (Verified, error) {
 	return v.Verified, err
 }
 
+// Each case is a way to make a broker load altered code. A "shadow" is an added jar that contains a copy of a Kafka
+// class.
 func TestAlteredCodeIsNeitherPackagedNorVerified(t *testing.T) {
 	const (
 		manifest = "META-INF/MANIFEST.MF"
@@ -159,10 +161,12 @@ func TestAlteredCodeIsNeitherPackagedNorVerified(t *testing.T) {
 	slashed.Data = bytes.ReplaceAll(slashed.Data, []byte(".class_"), []byte(".class/"))
 
 	tests := map[string]struct {
-		// culprit is the path of file, or else an environment variable.
-		culprit   string
-		file      *fstest.MapFile
-		more      fstest.MapFS
+		// culprit is what the error must mention: the path at which file is added, or an environment variable.
+		culprit string
+		file    *fstest.MapFile
+		// more holds further files to add or, if nil, to remove.
+		more fstest.MapFS
+		// onlyImage is set if the case does not apply to tarballs.
 		onlyImage bool
 	}{
 		"another class":         {culprit: clientsPath, file: altered},
@@ -218,7 +222,7 @@ func TestAlteredCodeIsNeitherPackagedNorVerified(t *testing.T) {
 				t.Helper()
 				require.ErrorContains(t, err, filepath.Base(test.culprit))
 				require.Equal(t, errkind.Integrity, errkind.Of(err), err)
-				require.NotRegexp(t, `/home\d+`, err.Error(), "that directory is deleted")
+				require.NotRegexp(t, `/home\d+`, err.Error(), "the error must not mention a temporary directory")
 				require.NoFileExists(t, out+"/result")
 			}
 
@@ -269,9 +273,9 @@ func TestVerifyRefusesHiddenImages(t *testing.T) {
 
 	const example = "application/example"
 	for name, entry := range map[string]v1.Descriptor{
-		"an artifact with a platform": {ArtifactType: example, Platform: &v1.Platform{OS: "linux", Architecture: "arm64"}},
-		"an artifact without one":     {ArtifactType: example, MediaType: types.DockerManifestSchema2},
-		"an old format":               {MediaType: types.DockerManifestSchema1},
+		"an artifact with a platform":    {ArtifactType: example, Platform: &v1.Platform{OS: "linux", Architecture: "arm64"}},
+		"an artifact without a platform": {ArtifactType: example, MediaType: types.DockerManifestSchema2},
+		"an old format":                  {MediaType: types.DockerManifestSchema1},
 	} {
 		dir := stock.patched().layout()
 		entry.Digest = digest
@@ -312,6 +316,8 @@ func TestVerifyRefusesAFalseDiffID(t *testing.T) {
 	require.Equal(t, errkind.Integrity, errkind.Of(err), err)
 }
 
+// The Kafka version in a jar is untrusted. If versions.lock does not list that version, Verify must refuse instead of
+// downloading and trusting it.
 func TestVerifyDoesNotPinTheReleaseThatJarsClaim(t *testing.T) {
 	t.Setenv("OBSERVER_PATCH_CACHE", t.TempDir())
 	claim := jarWith(t, nil, bundle.PropertiesEntry, "release=4.1.99\nmode=kraft\nscala=2.13\nprofile=full\n")
@@ -331,6 +337,7 @@ func TestVerifyDoesNotPinTheReleaseThatABundleClaims(t *testing.T) {
 	require.Equal(t, errkind.Refused, errkind.Of(err), err)
 }
 
+// Different JDKs can produce different jars, so a mismatch shows tampering only if the original JDK was recorded.
 func TestMismatchIsTamperingOnlyIfJDKIsKnown(t *testing.T) {
 	v := verification{rebuilt: &bundle.Bundle{}}
 	mismatch := errkind.Integrity.Errorf("other jars")

@@ -8,6 +8,9 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 )
 
+// The Outputs step compares a build with its entry in outputs.lock, and is skipped if the entry does not apply to the
+// build. Catalog is the digest of all the patch's code fragments (hunks), and Diff is the digest of the diff for this
+// target.
 func TestCheckerOutputs(t *testing.T) {
 	locked := bundle.LockedOutput{JDK: 17, Generation: 1, Catalog: "c", Diff: "d", Jars: map[string]string{"a.jar": "j"}}
 	outputs := bundle.Outputs{Targets: map[string][]bundle.LockedOutput{"4.1.0-kraft": {locked}}}
@@ -17,9 +20,17 @@ func TestCheckerOutputs(t *testing.T) {
 		change func(built *bundle.LockedOutput)
 		want   Status
 	}{
-		{name: "the same", change: func(*bundle.LockedOutput) {}, want: Passed},
-		{name: "other jars", change: func(l *bundle.LockedOutput) { l.Jars = otherJars }, want: IntegrityFailed},
-		{name: "same hunks, another diff", change: func(l *bundle.LockedOutput) { l.Diff = "e" }, want: IntegrityFailed},
+		{name: "the build matches the lock", change: func(*bundle.LockedOutput) {}, want: Passed},
+		{
+			name:   "the same diff produced different jars",
+			change: func(l *bundle.LockedOutput) { l.Jars = otherJars },
+			want:   IntegrityFailed,
+		},
+		{
+			name:   "the same hunks produced a different diff",
+			change: func(l *bundle.LockedOutput) { l.Diff = "e" },
+			want:   IntegrityFailed,
+		},
 		{name: "another JDK", change: func(l *bundle.LockedOutput) { l.JDK = 21 }, want: Skipped},
 		{name: "another generation", change: func(l *bundle.LockedOutput) { l.Generation = 2 }, want: Skipped},
 		{name: "a hunk for other targets changed", change: func(l *bundle.LockedOutput) { l.Catalog = "e" }, want: Passed},

@@ -14,7 +14,8 @@ import (
 	"observer-patch/test/framework/golden"
 )
 
-// sample returns a report with every status, a mismatch shared by two targets, and candidates.
+// sample returns a report that uses every status. It includes two targets with the same anchor mismatch, and three
+// candidates, which are Kafka versions or branches that are not yet supported.
 func sample() sentinel.Report {
 	steps := []sentinel.Step{
 		sentinel.Source, sentinel.Check, sentinel.Generate, sentinel.Build, sentinel.Proof, sentinel.Outputs,

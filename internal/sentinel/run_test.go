@@ -19,8 +19,8 @@ import (
 	"observer-patch/internal/upstream/versions"
 )
 
-// farm serves the sources of three fake Kafka versions. The patch does not apply to the last one, and the second is
-// unavailable while broken is set.
+// farm serves fake Kafka sources. The patch does not apply to version 4.2.0, and version 4.1.0 is unavailable while
+// broken is set.
 type farm struct {
 	broken bool
 }
@@ -157,7 +157,7 @@ func TestNewVersions(t *testing.T) {
 	assert.Equal(t, "- version: 4.3.0\n  tag: 4.3.0\n  modes: [kraft]\n  scala: [\"2.13\"]\n  class-release: 17\n"+
 		"  sources: [maven, git]\n  status: supported\n", entry)
 	read, err := versions.ReadMatrix([]byte("releases:\n"+entry), "proposed")
-	require.NoError(t, err, "the proposed entry is one that versions.yaml takes")
+	require.NoError(t, err, "the proposed entry must be valid in versions.yaml")
 	assert.Equal(t, "4.3.0", read.Releases[0].String())
 	rel, err = sentinel.Candidate{Name: "trunk", Version: "4.4.0", Tag: "4.4.0-rc1"}.Release(m)
 	require.NoError(t, err)
@@ -191,8 +191,8 @@ func TestDiscovererExplainsDrift(t *testing.T) {
 	assert.Equal(t, "would work as is: every anchor matches once; not built", same.Verdict)
 	assert.Equal(t, sentinel.Passed, same.Status)
 	assert.Contains(t, same.Entry, "version: 4.1.1")
-	assert.Contains(t, same.Entry, "sources: [git]", "the tree is from no sources jars")
-	assert.False(t, same.Verified(), "it was only checked")
+	assert.Contains(t, same.Entry, "sources: [git]", "the sources did not come from Maven")
+	assert.False(t, same.Verified(), "a version that was not built is not verified")
 
 	moved := try("4.2.0")
 	assert.Equal(t, "anchors moved: fox renamed", moved.Verdict)
@@ -201,11 +201,11 @@ func TestDiscovererExplainsDrift(t *testing.T) {
 	d := moved.Drifts[0]
 	assert.Equal(t, "4.1.0", d.LastGood)
 	assert.Equal(t, anchor.Renamed, d.Cause)
-	assert.Equal(t, 1, d.Removed, "the line is a member of its own, and gone")
+	assert.Equal(t, 1, d.Removed, "the anchored line is an entire class member, so it counts as removed")
 	assert.Zero(t, d.Added)
 
 	out := try("4.3.0")
-	assert.Equal(t, sentinel.Failed, out.Status, "without sources, it neither passes nor has drifted")
+	assert.Equal(t, sentinel.Failed, out.Status, "unavailable sources must be reported as a failure")
 	assert.False(t, out.Verified())
 	report := sentinel.Report{Candidates: []sentinel.Candidate{out}}
 	asXML, err := report.JUnit()

@@ -102,7 +102,7 @@ func TestJUnitSchema(t *testing.T) {
 	assert.Equal(t, count["failure"], totals.Failures)
 	assert.Equal(t, count["error"], totals.Errors)
 	assert.Equal(t, count["skipped"], totals.Skipped)
-	assert.Equal(t, 4, count["failure"], "three times drift, one proof")
+	assert.Equal(t, 4, count["failure"], "the sample has three drifted targets and one failed verification")
 	assert.Equal(t, 2, count["error"])
 }
 

@@ -10,18 +10,21 @@ import (
 func TestWrap(t *testing.T) {
 	tests := []struct {
 		name string
-		// lines is the result at 24 columns. Joined by spaces, they are the input.
+		// lines is the expected output at 24 columns. The test builds the input by joining these lines with spaces.
 		lines []string
 	}{
 		{name: "between words", lines: []string{"losing nothing if their", "disks are intact"}},
 		{name: "indentation", lines: []string{"  losing nothing if its", "  disk is intact"}},
 		{name: "a bullet", lines: []string{"  - losing nothing if", "    their disks are"}},
-		{name: "columns are not bytes", lines: []string{"✓ rpo   no records at 12", "        noon"}},
-		{name: "a command", lines: []string{"  observerctl failover --to west"}},
+		{name: "width is measured in characters, not bytes", lines: []string{"✓ rpo   no records at 12", "        noon"}},
+		{name: "a command is not wrapped", lines: []string{"  observerctl failover --to west"}},
 		{name: "a quoted command", lines: []string{"first run", "'observerctl salvage -v',", "then wait"}},
 		{name: "a command after a word", lines: []string{"undo:", "observerctl demote 3 4"}},
-		{name: "an error is no command", lines: []string{"observer-patch: nothing", "was changed"}},
-		{name: "a table", lines: []string{"orders-0  3  4  held by offline replicas"}},
+		{
+			name:  "an error that begins with the program name is wrapped",
+			lines: []string{"observer-patch: nothing", "was changed"},
+		},
+		{name: "a table row is not wrapped", lines: []string{"orders-0  3  4  held by offline replicas"}},
 	}
 	for _, test := range tests {
 		input := test.lines[0]

@@ -13,6 +13,9 @@ import (
 	"observer-patch/test/framework/hosttest"
 )
 
+// The Kafka home is the directory k. hosttest.Library(coordinates, class, methods...) returns a jar with one class. A
+// method "name" is declared by that class, and "pkg/Class.name" is a reference to a method of another class.
+
 func TestBuildAddsLibrary(t *testing.T) {
 	spec := specWithLibraries(t, map[string]hosttest.Contents{"agent-1.jar": hosttest.Library("g:agent:1", "agent/Agent")})
 	spec.Libraries[0].Add = true
@@ -28,7 +31,8 @@ func TestBuildAddsLibrary(t *testing.T) {
 	assert.Equal(t, "pkg:maven/g/agent@1", agent.PackageURL)
 }
 
-// Upstream ships a protobuf without a POM, and a JLine whose modules inherit their license from a missing POM.
+// Kafka ships a protobuf jar without a POM, and a JLine jar whose license is declared in a parent POM that the jar
+// omits. Neither jar may be reported as unidentified or unlicensed.
 func TestUpstreamsLibrariesNeedNoWarning(t *testing.T) {
 	jline := lo.Assign(
 		hosttest.Library("org.jline:jline:3.30.4", "jline/Line"),

@@ -199,5 +199,5 @@ func TestReadSHA512(t *testing.T) {
 	}
 
 	_, err := archive.ReadSHA512("missing.sha512")
-	require.ErrorIs(t, err, os.ErrNotExist, "a wrong path is not reported as a wrong file")
+	require.ErrorIs(t, err, os.ErrNotExist, "a mistyped path must be reported as a missing file")
 }

@@ -20,6 +20,10 @@ import (
 	"observer-patch/test/framework/hosttest"
 )
 
+// The Kafka home is the directory k. hosttest.Library(coordinates, class, methods...) returns a jar with one class. A
+// method "name" is declared by that class, and "pkg/Class.name" is a reference to a method of another class. A .so file
+// that contains "MZ", the signature of a Windows binary, fails the arm64 check.
+
 // specWithLibraries returns a spec whose base contains codec-1.jar, and app-1.jar, which depends on it. replacements is
 // keyed by file name.
 func specWithLibraries(t *testing.T, replacements map[string]hosttest.Contents, extra ...entry) archive.Spec {
@@ -44,12 +48,12 @@ func TestBuildReplacesLibraries(t *testing.T) {
 		want         []string
 	}{
 		{
-			name:         "from another group",
+			name:         "a replacement from another Maven group",
 			replacements: map[string]hosttest.Contents{"codec-2.jar": codec},
 			want:         []string{"app-1.jar", "codec-2.jar"},
 		},
 		{
-			name:         "under the old name",
+			name:         "a replacement with the same file name",
 			replacements: map[string]hosttest.Contents{"codec-1.jar": codec},
 			want:         []string{"app-1.jar", "codec-1.jar"},
 		},
@@ -59,7 +63,7 @@ func TestBuildReplacesLibraries(t *testing.T) {
 			want:         []string{"app-1.jar", "fork-2.jar"},
 		},
 		{
-			name: "two that link only together",
+			name: "two replacements that depend on each other",
 			replacements: map[string]hosttest.Contents{
 				"codec-2.jar": hosttest.Library("new:codec:2", "codec/Codec", "added"),
 				"app-2.jar":   hosttest.Library("new:app:2", "app/App", "codec/Codec.added"),
@@ -159,6 +163,8 @@ func TestShadedCopyIsNotReplaced(t *testing.T) {
 	assert.Contains(t, strings.Join(r.Warnings, " "), "kafka-clients-3.8.0.jar")
 }
 
+// silent-1.2.jar contains no metadata. The SBOM must take its group from the POM of a jar that depends on it, and its
+// license from the distribution's LICENSE file.
 func TestTheSBOMUsesWhatTheDistributionStates(t *testing.T) {
 	user := hosttest.Library("g:user:1", "User")
 	user["META-INF/maven/g/user/pom.xml"] = `<project><dependencies>

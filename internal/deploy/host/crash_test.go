@@ -23,6 +23,9 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+// These tests run install or rollback in a child process, which kills itself partway through. The fixture (see
+// home_test.go) is a small Kafka home with stock (unpatched) jars, and a bundle of patched jars.
+
 // Environment variables that control the child process.
 const (
 	childDoes = "INSTALL_TEST_DOES"
@@ -117,7 +120,8 @@ func (s *fixture) requireConsistent() {
 	libs := s.libs()
 	require.Len(s.t, libs, len(s.original))
 	if libs[hosttest.Core] == s.change[hosttest.Core] {
-		require.Equal(s.t, s.change[hosttest.Metadata], libs[hosttest.Metadata], "core needs metadata")
+		require.Equal(s.t, s.change[hosttest.Metadata], libs[hosttest.Metadata],
+			"the core jar must not be patched before the metadata jar")
 	}
 }
 
@@ -158,7 +162,7 @@ func TestCrashBeforeEachStep(t *testing.T) {
 			}
 			require.NoError(t, s.rollback())
 			require.Equal(t, before, s.snapshot())
-			assert.Greater(t, step, 5, "%s has that many steps", action)
+			assert.Greater(t, step, 5, "too few steps of %s were tested", action)
 		}
 	}
 }
@@ -168,7 +172,7 @@ func TestCrashDuringRecovery(t *testing.T) {
 	tier.Slow(t)
 	s := newFixture(t)
 	before := s.snapshot()
-	// After the first jar's rename.
+	// reached counts the crashes that happened after the first jar was replaced.
 	reached := 0
 	for first := 1; s.crashBefore("install", first); first++ {
 		s.requireConsistent()
@@ -184,8 +188,9 @@ func TestCrashDuringRecovery(t *testing.T) {
 	require.NoError(t, s.rollback())
 }
 
-// Crashes at random times, to also hit the middle of a step. The time range adapts to the machine: a
-// completed run recalibrates it, and each kill widens it.
+// The child crashes at random times, so that some crashes fall in the middle of a step. The crash time is chosen
+// between zero and the duration of the last complete run. Each kill raises that limit by 5%, in case the machine has
+// become slower.
 func TestCrashAtRandomTimes(t *testing.T) {
 	tier.Slow(t)
 	s := newFixture(t)
@@ -198,7 +203,7 @@ func TestCrashAtRandomTimes(t *testing.T) {
 		kills := 0
 		open := 0
 		for try := 0; kills < tier.Choose(0, 15, 60) || open == 0; try++ {
-			require.Less(t, try, 600, "of %d kills in a work of %v, %d met it with the journal open", kills, takes, open)
+			require.Less(t, try, 600, "of %d kills in runs of %v, %d left an interrupted installation", kills, takes, open)
 			if action == "rollback" {
 				require.NoError(t, s.install())
 			}
@@ -222,6 +227,6 @@ func TestCrashAtRandomTimes(t *testing.T) {
 			}
 			s.requireRecovery([]string{"install", "rollback"}[try%2], before)
 		}
-		t.Logf("%s takes %v; %d kills, %d of them with the journal open", action, takes, kills, open)
+		t.Logf("%s takes %v; %d kills, %d left an interrupted installation", action, takes, kills, open)
 	}
 }

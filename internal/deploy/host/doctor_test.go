@@ -15,6 +15,8 @@ import (
 	"observer-patch/test/framework/hosttest"
 )
 
+// The fixture (see home_test.go) is a small Kafka home with stock (unpatched) jars, and a bundle of patched jars.
+
 // diagnose diagnoses the home without an observer ids file.
 func (s *fixture) diagnose() *host.Report {
 	s.t.Helper()
@@ -33,6 +35,7 @@ func (s *fixture) diagnoseWith(ids string) *host.Report {
 	return r
 }
 
+// codes returns the findings of a report as "SEVERITY CODE".
 func codes(r *host.Report) []string {
 	list := []string{}
 	for _, f := range r.Findings {
@@ -43,6 +46,8 @@ func codes(r *host.Report) []string {
 
 func TestDoctorFindings(t *testing.T) {
 	installed := func(s *fixture) { require.NoError(s.t, s.install()) }
+	// put copies one patched jar into the home without running install. The arguments generation and set select the
+	// version of the patch and its set of hooks.
 	put := func(jar, generation, set string) func(*fixture) {
 		return func(s *fixture) {
 			other := filepath.Join(s.dir, "other")
@@ -65,27 +70,29 @@ func TestDoctorFindings(t *testing.T) {
 	const ids = "etc/observer.ids"
 	tests := []struct {
 		name string
-		set  []func(*fixture)
-		ids  string // relative to the fixture
+		// set lists the steps that prepare the home.
+		set []func(*fixture)
+		// ids is the path of the observer ids file, relative to the fixture's directory.
+		ids  string
 		want []string
 	}{
 		{name: "unpatched", set: nil, ids: ids, want: []string{}},
 		{name: "installed", set: []func(*fixture){installed}, ids: ids, want: []string{}},
-		{name: "with a text file", set: []func(*fixture){installed, write(ids, "4\n")}, ids: ids, want: []string{}},
+		{name: "a valid ids file", set: []func(*fixture){installed, write(ids, "4\n")}, ids: ids, want: []string{}},
 		{
-			name: "the text file is a directory",
+			name: "the ids file is a directory",
 			set:  []func(*fixture){installed, write(ids+"/x", "")},
 			ids:  ids,
 			want: []string{"error ids-file-unusable"},
 		},
 		{
-			name: "writable by others",
+			name: "the ids file is world-writable",
 			set:  []func(*fixture){installed, write(ids, "4"), chmod(ids, 0o666)},
 			ids:  ids,
 			want: []string{"warning ids-file-writable"},
 		},
 		{
-			name: "inside the versioned home",
+			name: "the ids file is inside the versioned home",
 			set:  []func(*fixture){installed, write("kafka_2.13-4.1.0/observer.ids", "4")},
 			ids:  "kafka_2.13-4.1.0/observer.ids",
 			want: []string{"warning ids-file-in-home"},
@@ -97,19 +104,19 @@ func TestDoctorFindings(t *testing.T) {
 			want: []string{"warning static-observer-config"},
 		},
 		{
-			name: "core only",
+			name: "only the core jar is patched",
 			set:  []func(*fixture){put(hosttest.Core, "1", "full")},
 			ids:  ids,
 			want: []string{"error half-patched", "note not-installed"},
 		},
 		{
-			name: "metadata only",
+			name: "only the metadata jar is patched",
 			set:  []func(*fixture){put(hosttest.Metadata, "1", "full")},
 			ids:  ids,
 			want: []string{"error half-patched", "note not-installed"},
 		},
 		{
-			name: "came with the image",
+			name: "patched jars without a backup, as in an image",
 			set: []func(*fixture){
 				put(hosttest.Core, "1", "full"), put(hosttest.Metadata, "1", "full"),
 			},
@@ -117,7 +124,7 @@ func TestDoctorFindings(t *testing.T) {
 			want: []string{"note not-installed"},
 		},
 		{
-			name: "two generations",
+			name: "jars from different generations of the patch",
 			set: []func(*fixture){
 				put(hosttest.Core, "1", "full"), put(hosttest.Metadata, "2", "full"),
 			},
@@ -125,7 +132,7 @@ func TestDoctorFindings(t *testing.T) {
 			want: []string{"error mixed-patches", "note not-installed"},
 		},
 		{
-			name: "two sets",
+			name: "jars with different sets of hooks",
 			set:  []func(*fixture){installed, put(hosttest.Metadata, "1", "base")},
 			ids:  ids,
 			want: []string{"error mixed-patches"},
@@ -148,7 +155,7 @@ func TestDoctorFindings(t *testing.T) {
 			want: []string{"error duplicate-jar", "note unknown-release"},
 		},
 		{
-			name: "a jar of another release",
+			name: "a jar of another Kafka version",
 			set: []func(*fixture){
 				installed, func(s *fixture) {
 					require.NoError(s.t, os.Rename(s.lib(hosttest.Core), s.lib("kafka_2.13-4.1.1.jar")))
@@ -172,7 +179,7 @@ func TestDoctorFindings(t *testing.T) {
 			want: []string{"error damaged-jar"},
 		},
 		{
-			name: "links",
+			name: "unrelated and dangling links are harmless",
 			set: []func(*fixture){func(s *fixture) {
 				agent := filepath.Join(s.dir, "agent.jar")
 				require.NoError(s.t, hosttest.WriteJar(agent, hosttest.Contents{"Agent.class": "x"}, repackTime))
@@ -227,7 +234,7 @@ func TestDoctorFindings(t *testing.T) {
 			want: []string{"error duplicate-jar"},
 		},
 		{
-			name: "the stock jar is damaged",
+			name: "the backup of the stock jar is damaged",
 			set: []func(*fixture){installed, func(s *fixture) {
 				require.NoError(s.t, os.Truncate(filepath.Join(s.home, "libs/.observer-patch", hosttest.Core), 1000))
 			}},

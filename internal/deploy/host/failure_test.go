@@ -19,6 +19,8 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+// The fixture (see home_test.go) is a small Kafka home with stock (unpatched) jars, and a bundle of patched jars.
+
 // With any amount of free space, Install succeeds or changes nothing, and Rollback succeeds or can be retried.
 func TestFullDisk(t *testing.T) {
 	tier.CI(t)

@@ -27,12 +27,13 @@ const noProcesses = "testdata/proc"
 
 // fixture is a Kafka home and a compatible bundle.
 type fixture struct {
-	t                *testing.T
-	dir              string
-	home             string
-	dist             string
-	log              strings.Builder
-	original, change map[string]string // digests of libs before and after installation
+	t    *testing.T
+	dir  string
+	home string
+	dist string
+	log  strings.Builder
+	// original and change map each file in libs to its digest before and after installation, respectively.
+	original, change map[string]string
 }
 
 // newFixture prefers tmpfs, because fsync is slow on a busy disk.
@@ -169,7 +170,7 @@ func TestInstallAndRollback(t *testing.T) {
 			After:  s.change[hosttest.Metadata],
 		},
 		{Name: hosttest.Core, Action: "installed", Before: s.original[hosttest.Core], After: s.change[hosttest.Core]},
-	}, jars, "core needs metadata, not the other way round")
+	}, jars, "metadata must be installed first, because the patched core jar depends on it")
 	assert.Equal(t, s.change, s.libs())
 	for i, mode := range []fs.FileMode{0o644, 0o640} {
 		info, err := os.Stat(s.lib(jars[i].Name))
@@ -179,7 +180,7 @@ func TestInstallAndRollback(t *testing.T) {
 	}
 
 	jars, err = runInstall(t.Context(), s.home, s.dist, s.options())
-	require.NoError(t, err, "the same bundle again")
+	require.NoError(t, err, "installing the same bundle again must succeed")
 	assert.Equal(t, "installed already", jars[0].Action)
 
 	o = s.options()
@@ -193,7 +194,7 @@ func TestInstallAndRollback(t *testing.T) {
 	require.NoError(t, s.rollback())
 	assert.Equal(t, before, s.snapshot(), "bytes, mode, owner and time of every file are what they were")
 	jars, err = runRollback(t.Context(), s.home, s.options())
-	require.NoError(t, err, "nothing to do")
+	require.NoError(t, err, "a second rollback must succeed")
 	assert.Empty(t, jars)
 	assert.Equal(t, before, s.snapshot())
 }
@@ -205,7 +206,7 @@ func TestOpenFollowsSymlinks(t *testing.T) {
 	_, err := runInstall(t.Context(), link, s.dist, s.options())
 	require.NoError(t, err)
 	assert.Equal(t, s.change, s.libs())
-	require.NoError(t, s.rollback(), "by the other name")
+	require.NoError(t, s.rollback(), "rollback through the real path must undo an install through the link")
 	assert.Equal(t, s.original, s.libs())
 
 	libs := filepath.Join(s.home, "libs")
@@ -217,7 +218,8 @@ func TestOpenFollowsSymlinks(t *testing.T) {
 	assert.Equal(t, s.original, s.libs())
 }
 
-// An incompatible home is refused and left unchanged.
+// Install refuses an incompatible home and leaves it unchanged. In each case, set prepares the home, and code and says
+// are the kind and a substring of the expected error.
 func TestInstallRefusals(t *testing.T) {
 	type change map[string]string // content by entry; "" deletes the entry
 	with := func(jar string, c change) func(*fixture) {
@@ -261,10 +263,10 @@ func TestInstallRefusals(t *testing.T) {
 		code errkind.Kind
 		says string
 	}{
-		{name: "as released", set: func(*fixture) {}, code: errkind.None, says: ""},
-		{name: "packed again", set: with(hosttest.Core, nil), code: errkind.None, says: ""},
+		{name: "the published jars are accepted", set: func(*fixture) {}, code: errkind.None, says: ""},
+		{name: "a repackaged jar is accepted", set: with(hosttest.Core, nil), code: errkind.None, says: ""},
 		{
-			name: "a manifest of another build",
+			name: "a manifest of another build is accepted",
 			set: with(hosttest.Core, change{
 				"META-INF/MANIFEST.MF": "Manifest-Version: 1.0\r\nCreated-By: somebody\r\nVersion: 4.1.0\r\n\r\n",
 			}),
@@ -279,7 +281,12 @@ func TestInstallRefusals(t *testing.T) {
 			code: errkind.Refused,
 			says: "MANIFEST.MF differs from the published jar",
 		},
-		{name: "a bundle without a proof", set: bundleOf("1", "full", false), code: errkind.Integrity, says: "proof.json"},
+		{
+			name: "a bundle without a verification result",
+			set:  bundleOf("1", "full", false),
+			code: errkind.Integrity,
+			says: "proof.json",
+		},
 		{
 			name: "unpatched class differs",
 			set:  with(hosttest.Core, change{"kafka/Kafka.class": "other"}),
@@ -305,7 +312,7 @@ func TestInstallRefusals(t *testing.T) {
 			says: "kafka/Extra.class is not in the published jar",
 		},
 		{
-			name: "a class of ours",
+			name: "the jar already contains a class of the patch",
 			set:  with(hosttest.Core, change{"kafka/observer/ObserverIds.class": "x"}),
 			code: errkind.Refused,
 			says: "ObserverIds.class is not in the published jar",
@@ -323,7 +330,7 @@ func TestInstallRefusals(t *testing.T) {
 			says: "LICENSE differs from the published jar",
 		},
 		{
-			name: "another release",
+			name: "another Kafka version",
 			set:  both(rename(hosttest.Core, "kafka_2.13-4.1.1.jar"), rename(hosttest.Metadata, "kafka-metadata-4.1.1.jar")),
 			code: errkind.Refused,
 			says: "the bundle is for Kafka 4.1.0 and replaces kafka_2.13-4.1.0.jar; found kafka_2.13-4.1.1.jar",
@@ -369,13 +376,13 @@ func TestInstallRefusals(t *testing.T) {
 			says: "m.bak.jar",
 		},
 		{
-			name: "a hidden copy on the wildcard",
+			name: "a hidden copy that the class path wildcard matches",
 			set:  copyJar(hosttest.Core, ".old.jar"),
 			code: errkind.Refused,
 			says: ".old.jar",
 		},
 		{
-			name: "a hidden copy on no class path",
+			name: "a hidden copy outside the class path is accepted",
 			set:  copyJar(hosttest.Core, ".kafka_2.13-4.1.0.jar.bak"),
 			code: errkind.None,
 			says: "",
@@ -399,13 +406,13 @@ func TestInstallRefusals(t *testing.T) {
 			says: "2 files with the classes",
 		},
 		{
-			name: "a file that is not a jar",
+			name: "a file that is not a jar is accepted",
 			set:  func(s *fixture) { require.NoError(s.t, os.WriteFile(s.lib("README"), []byte("text"), 0o644)) },
 			code: errkind.None,
 			says: "",
 		},
 		{
-			name: "another release beside it",
+			name: "an additional jar of another Kafka version",
 			set:  copyJar(hosttest.Metadata, "kafka-metadata-4.0.0.jar"),
 			code: errkind.Refused,
 			says: "kafka-metadata-4.0.0.jar",
@@ -443,7 +450,7 @@ func TestInstallRefusals(t *testing.T) {
 			says: "is not a bundle: there is no such directory",
 		},
 		{
-			name: "patched by hand",
+			name: "manually patched jars",
 			set: func(s *fixture) {
 				require.NoError(s.t, os.CopyFS(filepath.Join(s.home, "libs"), onlyJars(s)))
 			},
@@ -457,7 +464,7 @@ func TestInstallRefusals(t *testing.T) {
 			says: "already has a patch; run 'observer-patch rollback --kafka-home ",
 		},
 		{
-			name: "changed since it was installed",
+			name: "a jar was changed after installation",
 			set:  both(func(s *fixture) { require.NoError(s.t, s.install()) }, with(hosttest.Core, change{"x": "y"})),
 			code: errkind.Refused,
 			says: "already has a patch; run 'observer-patch rollback --kafka-home ",

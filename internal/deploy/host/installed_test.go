@@ -15,9 +15,11 @@ import (
 	"observer-patch/test/framework/hosttest"
 )
 
-// Jars must be byte-identical: even a difference that a compiler could introduce, such as a cast, may throw. No
-// other file may shadow their classes.
+// CheckInstalled requires the installed jars to be byte-identical to the bundle's jars, because even a small
+// difference, such as an added cast, can change behavior. It also requires that no other file in libs shadows their
+// classes. In each case, set changes the home, and says is a substring of the expected error, or empty for success.
 func TestCheckInstalled(t *testing.T) {
+	// hide adds the jar libs/a.jar with the given entry.
 	hide := func(entry string) func(*fixture) {
 		return func(s *fixture) {
 			require.NoError(s.t, hosttest.WriteJar(s.lib("a.jar"), hosttest.Contents{entry: "evil"}, repackTime))
@@ -28,9 +30,9 @@ func TestCheckInstalled(t *testing.T) {
 		set  func(*fixture)
 		says string
 	}{
-		{name: "nothing else", set: func(*fixture) {}, says: ""},
+		{name: "an unchanged installation passes", set: func(*fixture) {}, says: ""},
 		{
-			name: "a jar with a class",
+			name: "an added jar shadows a Kafka class",
 			set:  hide("kafka/cluster/Partition.class"),
 			says: "a.jar also contains classes of " + hosttest.Core,
 		},
@@ -40,7 +42,7 @@ func TestCheckInstalled(t *testing.T) {
 			says: "a.jar also contains classes of " + hosttest.Core,
 		},
 		{
-			name: "a jar that only a JVM can read",
+			name: "a shadowing jar with a zip comment",
 			set: func(s *fixture) {
 				hide("kafka/cluster/Partition.class")(s)
 				appendComment(s.t, s.lib("a.jar"))
@@ -71,21 +73,21 @@ func TestCheckInstalled(t *testing.T) {
 			set:  func(s *fixture) { require.NoError(s.t, os.Symlink(".", s.lib("a"))) },
 			says: "cannot list the classes",
 		},
-		{name: "a jar with classes of its own", set: hide("Agent.class"), says: ""},
+		{name: "a jar with unrelated classes passes", set: hide("Agent.class"), says: ""},
 		{
 			name: "an empty directory",
 			set:  func(s *fixture) { require.NoError(s.t, os.Mkdir(s.lib("a"), 0o755)) },
 			says: "",
 		},
 		{
-			name: "another jar",
+			name: "the core jar was overwritten",
 			set: func(s *fixture) {
 				require.NoError(s.t, os.WriteFile(s.lib(hosttest.Core), nil, 0o644))
 			},
 			says: "is not the jar of this bundle",
 		},
 		{
-			name: "no jar",
+			name: "the core jar is missing",
 			set:  func(s *fixture) { require.NoError(s.t, os.Remove(s.lib(hosttest.Core))) },
 			says: "there is no ",
 		},

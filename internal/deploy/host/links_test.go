@@ -20,6 +20,7 @@ func (s *fixture) moveOut(name, target string) {
 	require.NoError(s.t, os.Symlink(target, filepath.Join(s.home, name)))
 }
 
+// If libs is a link that leaves the home, install refuses and suggests another --kafka-home (advice), which must work.
 func TestLinkedLibs(t *testing.T) {
 	tests := []struct {
 		name   string

@@ -25,6 +25,9 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+// stockFiles(t, dir) returns the files of a base image with unpatched Kafka jars in dir, and baseOf(t, dir) builds that
+// image for amd64 and arm64; see image_test.go.
+
 // hookedImage is an image that calls a function when its layers are read.
 type hookedImage struct {
 	v1.Image
@@ -39,7 +42,7 @@ func (i hookedImage) Layers() ([]v1.Layer, error) {
 // Simulates a local attacker who swaps a jar between check and use.
 func TestBuildIgnoresSwappedJar(t *testing.T) {
 	changed := newBundle(t)
-	base := hookedImage{newBaseImage(t, both[0], stockFiles(t, "opt/kafka/libs")), func() {
+	base := hookedImage{newBaseImage(t, bothPlatforms[0], stockFiles(t, "opt/kafka/libs")), func() {
 		require.NoError(t, os.WriteFile(filepath.Join(changed.Dir, hosttest.Core), []byte("evil"), 0o644))
 	}}
 	r, err := image.Build(t.Context(), image.Spec{
@@ -57,7 +60,7 @@ func TestOpenRefusesDigestMismatch(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "layout")
 	p, err := layout.Write(dir, empty.Index)
 	require.NoError(t, err)
-	i := newBaseImage(t, both[0], stockFiles(t, "opt/kafka/libs"))
+	i := newBaseImage(t, bothPlatforms[0], stockFiles(t, "opt/kafka/libs"))
 	require.NoError(t, p.AppendImage(i))
 	_, err = image.Open(t.Context(), dir, image.Registry{}, t.TempDir())
 	require.NoError(t, err)
@@ -66,7 +69,7 @@ func TestOpenRefusesDigestMismatch(t *testing.T) {
 	require.NoError(t, err)
 	digest, err := layers[0].Digest()
 	require.NoError(t, err)
-	other, err := newBaseImage(t, both[0], []file{{name: "evil", content: []byte("evil")}}).Layers()
+	other, err := newBaseImage(t, bothPlatforms[0], []file{{name: "evil", content: []byte("evil")}}).Layers()
 	require.NoError(t, err)
 	content, err := other[0].Compressed()
 	require.NoError(t, err)
@@ -120,7 +123,7 @@ func TestBuildRefusesDecompressionBomb(t *testing.T) {
 	require.NoError(t, err)
 	layer.diffID, _, err = v1.SHA256(content)
 	require.NoError(t, err)
-	base, err := mutate.AppendLayers(newBaseImage(t, both[0], stockFiles(t, "opt/kafka/libs")), layer)
+	base, err := mutate.AppendLayers(newBaseImage(t, bothPlatforms[0], stockFiles(t, "opt/kafka/libs")), layer)
 	require.NoError(t, err)
 
 	_, err = image.Build(t.Context(), image.Spec{

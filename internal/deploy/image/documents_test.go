@@ -13,6 +13,8 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 )
 
+// Write puts the SBOM and provenance in a directory next to the image archive. The documents must always match that
+// archive, even after an interrupted attempt to overwrite it.
 func TestDocumentsDescribeTheArchiveNextToThem(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "kafka.tar")
 	requireDocumentsOf := func(r *image.Result) {
@@ -35,7 +37,7 @@ func TestDocumentsDescribeTheArchiveNextToThem(t *testing.T) {
 	archive, err := os.Stat(out)
 	require.NoError(t, err)
 
-	spec.Platforms = both[1:]
+	spec.Platforms = bothPlatforms[1:]
 	spec.Temp = t.TempDir()
 	second, err := image.Build(t.Context(), spec)
 	require.NoError(t, err)

@@ -42,7 +42,7 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-var both = []string{"linux/amd64", "linux/arm64"}
+var bothPlatforms = []string{"linux/amd64", "linux/arm64"}
 
 // newBundle makes a small bundle.
 func newBundle(t *testing.T) *bundle.Bundle {
@@ -140,7 +140,7 @@ func baseOf(t *testing.T, libs string) *image.Base { return baseWith(t, stockFil
 func baseWith(t *testing.T, files []file) *image.Base {
 	t.Helper()
 	b := &image.Base{}
-	for _, p := range both {
+	for _, p := range bothPlatforms {
 		b.Images = append(b.Images, newBaseImage(t, p, files))
 	}
 	return b
@@ -189,7 +189,7 @@ func requireValid(t *testing.T, r *image.Result) {
 	require.NoError(t, err)
 	m, err := top.IndexManifest()
 	require.NoError(t, err)
-	require.Len(t, m.Manifests, 1, "engines refuse to choose one of several")
+	require.Len(t, m.Manifests, 1, "container engines refuse an archive with several top-level manifests")
 	require.Equal(t, r.Digest, m.Manifests[0].Digest.String())
 	index, err := top.ImageIndex(m.Manifests[0].Digest)
 	require.NoError(t, err)
@@ -237,7 +237,7 @@ func TestBuildChangesOnlyJarsAndDocuments(t *testing.T) {
 	for n, i := range images(t, r.Index) {
 		platform, err := image.Platform(i)
 		require.NoError(t, err)
-		require.Equal(t, both[n], platform)
+		require.Equal(t, bothPlatforms[n], platform)
 		before := flatten(t, b.Images[n])
 		after := flatten(t, i)
 		maps.DeleteFunc(after, func(name string, _ *tar.Header) bool { return isDocument(name) })
@@ -313,7 +313,7 @@ func TestBuildLabels(t *testing.T) {
 	require.Equal(t, types.OCIManifestSchema1, m.MediaType)
 	require.Equal(t, types.OCIConfigJSON, m.Config.MediaType)
 	for _, l := range m.Layers {
-		require.Equal(t, types.OCILayer, l.MediaType, "also of layers that had Docker's media types")
+		require.Equal(t, types.OCILayer, l.MediaType, "Docker media types must be converted to OCI")
 	}
 	all, err := json.Marshal([]any{m, c, r.Images})
 	require.NoError(t, err)
@@ -383,7 +383,7 @@ func TestBuildRefusesIncompatibleBase(t *testing.T) {
 		want string
 	}{
 		{
-			name: "another build of the release",
+			name: "a different build of the same Kafka version",
 			edit: func(t *testing.T, f []file) []file {
 				jar(t, f, hosttest.Core).content = repackJar(t, other)
 				return f
@@ -414,7 +414,7 @@ func TestBuildRefusesIncompatibleBase(t *testing.T) {
 			want: "the base image has no Kafka",
 		},
 		{
-			name: "another release",
+			name: "another Kafka version",
 			edit: func(t *testing.T, f []file) []file {
 				jar(t, f, hosttest.Core).name = "opt/kafka/libs/kafka_2.13-4.0.0.jar"
 				return slices.DeleteFunc(f, func(f file) bool { return path.Base(f.name) == hosttest.Metadata })
@@ -482,9 +482,9 @@ func TestPlatforms(t *testing.T) {
 		{
 			name:      "all by default",
 			requested: nil,
-			want:      both,
+			want:      bothPlatforms,
 		},
-		{name: "only the requested one", requested: both[1:], want: both[1:]},
+		{name: "only the requested platform", requested: bothPlatforms[1:], want: bothPlatforms[1:]},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -555,7 +555,8 @@ func TestBuildRefusesBrokerOfAnotherRelease(t *testing.T) {
 	require.Equal(t, errkind.Refused, errkind.Of(err))
 }
 
-// Extra patches change jars that other applications ship too, such as kafka-clients.
+// A bundle can replace jars that other applications in the image also ship, such as kafka-clients. A directory without
+// the core jar does not belong to a broker, so it must stay unchanged.
 func TestBuildSkipsDirectoriesWithoutCore(t *testing.T) {
 	files := append(stockFiles(t, "usr/share/java/kafka"), file{name: "opt/app/" + hosttest.Metadata})
 	r, err := makeImage(t, baseWith(t, files), newBundle(t))
@@ -654,7 +655,12 @@ func TestOpenSources(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, remote.WriteIndex(ref, index))
 
-	for from, platforms := range map[string][]string{at: both, packed: both, saved: both[1:], ref.String(): both} {
+	for from, platforms := range map[string][]string{
+		at:           bothPlatforms,
+		packed:       bothPlatforms,
+		saved:        bothPlatforms[1:],
+		ref.String(): bothPlatforms,
+	} {
 		temp := t.TempDir()
 		opened, err := image.Open(t.Context(), from, image.Registry{}, temp)
 		require.NoError(t, err, from)
@@ -680,7 +686,7 @@ func TestOpenSkipsUnsavedPlatforms(t *testing.T) {
 		require.NoError(t, os.Remove(filepath.Join(dir, "blobs", "sha256", digest.Hex)))
 		opened, err := image.Open(t.Context(), dir, image.Registry{}, t.TempDir())
 		require.NoError(t, err)
-		_, err = opened.SelectPlatforms(both[:1])
+		_, err = opened.SelectPlatforms(bothPlatforms[:1])
 		require.ErrorContains(t, err, want)
 	}
 }
@@ -765,7 +771,7 @@ func TestWriteDockerManifest(t *testing.T) {
 	require.NoError(t, err)
 	file := filepath.Join(t.TempDir(), "image.tar")
 	require.NoError(t, r.Write(t.Context(), file, "localhost/kafka:x"))
-	for _, platform := range both {
+	for _, platform := range bothPlatforms {
 		tag, err := name.NewTag("localhost/kafka:x-" + path.Base(platform))
 		require.NoError(t, err)
 		i, err := tarball.ImageFromPath(file, &tag)

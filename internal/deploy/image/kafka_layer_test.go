@@ -16,6 +16,7 @@ import (
 	"observer-patch/test/framework/hosttest"
 )
 
+// kafkaLayer builds an image layer from a small Kafka tarball whose bin directory contains the given script.
 func kafkaLayer(t *testing.T, script string) (*image.KafkaLayer, error) {
 	dir := t.TempDir()
 	require.NoError(t, hosttest.MakeHome(filepath.Join(dir, "k")))
@@ -43,7 +44,7 @@ func TestTarballRequiresJREBaseWithShell(t *testing.T) {
 		more    []file
 		refusal string
 	}{
-		{name: "all that the scripts need", more: []file{bash}},
+		{name: "a base with every program that Kafka's scripts need is accepted", more: []file{bash}},
 		{name: "no shell", refusal: "lacks bash"},
 		{name: "another Kafka", more: []file{bash, {name: "srv/" + hosttest.Core}}, refusal: "already contains Kafka"},
 		{name: "a link above Kafka's home", more: []file{bash, {name: "opt", link: "usr"}}, refusal: "symbolic link"},

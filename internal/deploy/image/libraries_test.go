@@ -27,6 +27,10 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+// stockFiles(t, dir) returns the files of a base image with unpatched Kafka jars in dir, and baseOf(t, dir) builds that
+// image for amd64 and arm64; see image_test.go. A .so file that contains "MZ", the signature of a Windows binary, fails
+// the arm64 check.
+
 // attached returns the documents that are attached to the first image of r, keyed by file name.
 func attached(t *testing.T, r *image.Result) map[string]string {
 	t.Helper()
@@ -56,7 +60,7 @@ func TestBuildReplacesLibrary(t *testing.T) {
 		file{name: "opt/bin/kafka-server-start.sh"},
 		file{name: "opt/plugins/plugin-3.jar", content: repackJar(t, hosttest.Library("x:plugin:3", "Plugin"))},
 		file{name: "opt/libs/codec-1.jar", content: repackJar(t, hosttest.Library("old:codec:1", "codec/Codec")), uid: 7}))
-	spec := image.Spec{Bundle: newBundle(t), Base: base, Platforms: both[1:], Temp: t.TempDir()}
+	spec := image.Spec{Bundle: newBundle(t), Base: base, Platforms: bothPlatforms[1:], Temp: t.TempDir()}
 	spec.Libraries = []libs.Library{{File: library}}
 	spec.Bundle.Files[bundle.SignatureFile] = []byte("signature")
 	r, err := image.Build(t.Context(), spec)
@@ -75,7 +79,7 @@ func TestBuildReplacesLibrary(t *testing.T) {
 
 	out := filepath.Join(t.TempDir(), "kafka.tar")
 	require.NoError(t, r.Write(t.Context(), out, "localhost/kafka:x"))
-	written, err := bundle.ReadVerified(image.DocumentsDir(out, both[1]))
+	written, err := bundle.ReadVerified(image.DocumentsDir(out, bothPlatforms[1]))
 	require.NoError(t, err, "the documents match their SHA256SUMS")
 	assert.Equal(t, documents, lo.MapValues(written, func(text []byte, _ string) string { return string(text) }))
 	assert.Equal(t, spec.Bundle.Files[bundle.SumsFile], written["bundle.SHA256SUMS"])
@@ -96,6 +100,7 @@ func TestBuildChecksNativeCodeForARM64(t *testing.T) {
 	assert.NoError(t, build("linux/amd64"))
 }
 
+// The old library has native code for Linux on arm64 and amd64. natives is the native code in its replacement.
 func TestReplacementKeepsNativeCode(t *testing.T) {
 	arm := hosttest.Contents{"linux/aarch64/a.so": hosttest.SharedObject(elf.EM_AARCH64)}
 	x86 := hosttest.Contents{"linux/amd64/a.so": hosttest.SharedObject(elf.EM_X86_64)}
@@ -107,12 +112,30 @@ func TestReplacementKeepsNativeCode(t *testing.T) {
 		exceptions []string
 		wantErr    string
 	}{
-		{name: "for macOS on arm64", natives: mac, platform: "linux/arm64", wantErr: "no library for Linux on aarch64"},
-		{name: "for arm64 on arm64", natives: arm, platform: "linux/arm64"},
-		{name: "for arm64 on amd64", natives: arm, platform: "linux/amd64", wantErr: "no library for Linux on x86-64"},
-		{name: "none on amd64", platform: "linux/amd64"},
-		{name: "none on arm64", platform: "linux/arm64", wantErr: "--arm64-exception codec-2.jar"},
-		{name: "none, with an exception", platform: "linux/arm64", exceptions: []string{"codec-*"}},
+		{
+			name:     "macOS code is refused for an arm64 image",
+			natives:  mac,
+			platform: "linux/arm64",
+			wantErr:  "no library for Linux on aarch64",
+		},
+		{name: "arm64 code is accepted for an arm64 image", natives: arm, platform: "linux/arm64"},
+		{
+			name:     "arm64 code is refused for an amd64 image",
+			natives:  arm,
+			platform: "linux/amd64",
+			wantErr:  "no library for Linux on x86-64",
+		},
+		{name: "a jar without native code is accepted for an amd64 image", platform: "linux/amd64"},
+		{
+			name:     "a jar without native code is refused for an arm64 image",
+			platform: "linux/arm64",
+			wantErr:  "--arm64-exception codec-2.jar",
+		},
+		{
+			name:       "an arm64 exception allows a jar without native code",
+			platform:   "linux/arm64",
+			exceptions: []string{"codec-*"},
+		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

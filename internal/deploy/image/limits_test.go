@@ -37,7 +37,7 @@ func withDeadline(t *testing.T, f func() error) error {
 	}
 }
 
-// These headers compress well but are huge once expanded.
+// Build must refuse a base layer that is small when compressed, but whose tar headers expand to a huge size.
 func TestBaseResourceLimits(t *testing.T) {
 	tier.Shard(t, "images")
 	changed := newBundle(t)
@@ -67,7 +67,7 @@ func TestBaseResourceLimits(t *testing.T) {
 				require.NoError(t, w.WriteHeader(&h))
 			}
 			require.NoError(t, w.Close())
-			// archive/tar cannot write sparse files.
+			// archive/tar cannot write sparse files, so the headers use a placeholder prefix that is replaced here.
 			crafted := bytes.ReplaceAll(text.Bytes(), []byte("XXX.sparse"), []byte("GNU.sparse"))
 			l, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) {
 				return io.NopCloser(bytes.NewReader(crafted)), nil
@@ -108,6 +108,7 @@ func writeLayout(t *testing.T, index string, blobs ...string) string {
 	return dir
 }
 
+// Each of 40 nested indexes lists the next index twice. Without deduplication, Open would visit 2^40 indexes.
 func TestOpenDeduplicatesNestedIndexes(t *testing.T) {
 	index := `{"schemaVersion":2,"manifests":[]}`
 	blobs := []string(nil)

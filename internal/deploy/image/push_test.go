@@ -18,6 +18,10 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+// stockFiles(t, dir) returns the files of a base image with unpatched Kafka jars in dir, and baseOf(t, dir) builds that
+// image for amd64 and arm64; see image_test.go. An attachment is an OCI artifact, such as an SBOM, that refers to an
+// image. The boolean argument of startRegistry enables the registry's referrers API.
+
 func TestPushWithImmutableTags(t *testing.T) {
 	tier.Slow(t)
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -69,7 +73,7 @@ func TestImageCopiesToRegistryThatKnowsOnlyImages(t *testing.T) {
 	require.NoError(t, crane.Copy(pushed, strict+"/copy:1"))
 
 	_, err = r.Push(t.Context(), strict+"/signed:1", image.Registry{}, key)
-	require.Error(t, err, "unlike an attachment, a signature is never left out")
+	require.Error(t, err, "the push must fail if the registry rejects the signature")
 	_, err = crane.Digest(strict + "/signed:1")
 	require.Error(t, err)
 }

@@ -12,6 +12,11 @@ import (
 	"observer-patch/test/framework/hosttest"
 )
 
+// stockFiles(t, dir) returns the files of a base image with unpatched Kafka jars in dir, and baseOf(t, dir) builds that
+// image for amd64 and arm64; see image_test.go.
+
+// Patching makes Kafka's class data sharing (CDS) archive stale, so Build replaces it with a link to the JDK's default
+// archive.
 func TestBuildLinksDefaultCDSArchive(t *testing.T) {
 	r, err := makeImage(t, baseWith(t, append(stockFiles(t, "libs"),
 		file{name: "kafka.jsa", content: []byte(hosttest.Core)},
@@ -39,7 +44,7 @@ func TestBuildWarnsAboutMusl(t *testing.T) {
 
 	r, err = makeImage(t, baseWith(t, append(files, file{name: "lib/ld-linux-aarch64.so.1"})), b)
 	require.NoError(t, err)
-	require.Empty(t, r.Images[1].Warnings, "gcompat")
+	require.Empty(t, r.Images[1].Warnings, "a base with a glibc loader, as installed by gcompat, needs no warning")
 }
 
 func TestBuildAcceptsPluginsUnlessTheyShadow(t *testing.T) {
@@ -64,11 +69,16 @@ func TestBuildChecksTheJavaVersion(t *testing.T) {
 		want     errkind.Kind
 		warnings int
 	}{
-		{name: "the oldest that works", java: "jdk/bin/java", version: "1.8.0_412"},
-		{name: "too old", java: "jdk/bin/java", version: "1.7.0_80", want: errkind.Refused},
-		{name: "the JRE inside a JDK", java: "jdk/jre/bin/java", version: "1.7.0_80", want: errkind.Refused},
-		{name: "a wrapper script", java: "opt/bin/java", version: "1.7.0_80", warnings: 1},
-		{name: "a damaged release file", java: "jdk/bin/java", version: "latest", warnings: 1},
+		{name: "Java 8 is accepted", java: "jdk/bin/java", version: "1.8.0_412"},
+		{name: "Java 7 is refused", java: "jdk/bin/java", version: "1.7.0_80", want: errkind.Refused},
+		{name: "a Java 7 JRE inside a JDK is refused", java: "jdk/jre/bin/java", version: "1.7.0_80", want: errkind.Refused},
+		{
+			name:     "a wrapper script hides the version and causes a warning",
+			java:     "opt/bin/java",
+			version:  "1.7.0_80",
+			warnings: 1,
+		},
+		{name: "an unparsable version causes a warning", java: "jdk/bin/java", version: "latest", warnings: 1},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -81,7 +81,8 @@ func TestCosignCompatibility(t *testing.T) {
 	require.NoError(t, err)
 	first := newKey(t, "ecdsa", "")
 	second := newKey(t, "ecdsa", "")
-	for _, file := range []string{first, second, first} { // one signature per key
+	// Signing again with the first key must not add a second signature for that key.
+	for _, file := range []string{first, second, first} {
 		key, err := image.ReadKey(file)
 		require.NoError(t, err)
 		_, err = r.Push(t.Context(), host+"/observer:4.1.0", image.Registry{}, key)

@@ -13,6 +13,9 @@ import (
 	"observer-patch/test/framework/hosttest"
 )
 
+// A family rule upgrades the jars of a Maven group and its subgroups to one version. The base image contains io 12.1,
+// servlet 12.3 and the separately versioned spec 5.0. want lists the upgraded artifacts, and obsolete is whether the
+// rule is reported as no longer needed.
 func TestFamilies(t *testing.T) {
 	tests := []struct {
 		name     string
@@ -21,10 +24,14 @@ func TestFamilies(t *testing.T) {
 		obsolete bool
 		kind     errkind.Kind
 	}{
-		{name: "all members", family: libs.Family{Group: "web", Version: "12.5"}, want: []string{"io", "servlet"}},
-		{name: "only the older ones", family: libs.Family{Group: "web", Version: "12.2"}, want: []string{"io"}},
+		{
+			name:   "all older jars are upgraded",
+			family: libs.Family{Group: "web", Version: "12.5"},
+			want:   []string{"io", "servlet"},
+		},
+		{name: "a newer jar is left alone", family: libs.Family{Group: "web", Version: "12.2"}, want: []string{"io"}},
 		{name: "the next major version", family: libs.Family{Group: "web", Version: "13.0"}, want: []string{"io", "servlet"}},
-		{name: "the base has caught up", family: libs.Family{Group: "web", Version: "12.0"}, obsolete: true},
+		{name: "the rule is obsolete if no jar is older", family: libs.Family{Group: "web", Version: "12.0"}, obsolete: true},
 		{name: "a misspelled group", family: libs.Family{Group: "we", Version: "12.5"}, kind: errkind.Refused},
 	}
 	for _, test := range tests {
@@ -56,6 +63,8 @@ func TestFamilies(t *testing.T) {
 	}
 }
 
+// Fulfills reports whether the jars that are present have at least the version that a rule requires. A rule without an
+// artifact applies to the entire group.
 func TestFulfills(t *testing.T) {
 	present := []bundle.Coordinates{
 		{Group: "web", Artifact: "io", Version: "12.1"},
@@ -66,12 +75,12 @@ func TestFulfills(t *testing.T) {
 		artifact, version string
 		want              bool
 	}{
-		{name: "a newer version", artifact: "servlet", version: "12.9", want: true},
-		{name: "an older version", artifact: "io", version: "12.9"},
-		{name: "a version without an order", artifact: "io", version: "nightly"},
+		{name: "the jar is newer than required", artifact: "servlet", version: "12.9", want: true},
+		{name: "the jar is older than required", artifact: "io", version: "12.9"},
+		{name: "the versions cannot be compared", artifact: "io", version: "nightly"},
 		{name: "an absent artifact", artifact: "client", version: "1"},
-		{name: "a whole family", version: "12.1", want: true},
-		{name: "one member is behind", version: "12.9"},
+		{name: "every jar of the group is new enough", version: "12.1", want: true},
+		{name: "one jar of the group is too old", version: "12.9"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -17,6 +17,10 @@ import (
 	"observer-patch/test/framework/hosttest"
 )
 
+// A base is the image or tarball whose jars are replaced. hosttest.Library(coordinates, class, methods...) returns a
+// jar with one class. A method "name" is declared by that class, and "pkg/Class.name" is a reference to a method of
+// another class.
+
 // jars maps the file names of jars to their contents.
 type jars = map[string]hosttest.Contents
 
@@ -78,7 +82,7 @@ func specWithLibraries(t *testing.T, replacements jars, extra ...entry) planSpec
 	return spec
 }
 
-// plan runs the checks of an image for both platforms.
+// plan plans the library replacements in spec, and checks the resulting native code for arm64 and amd64.
 func plan(t *testing.T, spec planSpec) (*libs.Plan, error) {
 	dir := t.TempDir()
 	require.NoError(t, hosttest.MakeBundle(dir, "1", "full", true))

@@ -14,6 +14,10 @@ import (
 	"observer-patch/test/framework/hosttest"
 )
 
+// specWithLibraries returns a Kafka home, k, with codec-1.jar and app-1.jar, which calls Codec.used.
+// hosttest.Library(coordinates, class, methods...) returns a jar with one class. A method "name" is declared by that
+// class, and "pkg/Class.name" is a reference to a method of another class.
+
 func TestPlanRefusesLibraries(t *testing.T) {
 	yaml := hosttest.Contents{"yaml/B.class": hosttest.Class("yaml/B")}
 	stub := hosttest.Library("old:app:2", "app/App")
@@ -33,7 +37,7 @@ func TestPlanRefusesLibraries(t *testing.T) {
 			want:         "app-1.jar: app.App uses the missing codec.Codec.used:()V",
 		},
 		{
-			name: "it needs a newer version of another library",
+			name: "the replacement needs a newer version of another library",
 			replacements: jars{
 				"app-2.jar": hosttest.Library("old:app:2", "app/App", "codec/Codec.added"),
 			},
@@ -47,13 +51,13 @@ func TestPlanRefusesLibraries(t *testing.T) {
 			want:         "matches no jar in k/libs",
 		},
 		{
-			name:         "it would undo the patch",
+			name:         "the replacement would undo the patch",
 			replacements: jars{"core.jar": hosttest.StockJars()[hosttest.Core]},
 			kind:         errkind.Refused,
 			want:         "part of Kafka",
 		},
 		{
-			name: "it would shadow a class of Kafka",
+			name: "the replacement would shadow a class of Kafka",
 			replacements: jars{
 				"codec-2.jar": merged(codec, hosttest.Contents{"kafka/Kafka.class": hosttest.Class("kafka/Kafka")}),
 			},
@@ -61,7 +65,7 @@ func TestPlanRefusesLibraries(t *testing.T) {
 			want: "contains the class kafka/Kafka",
 		},
 		{
-			name: "its native code is not for arm64",
+			name: "the replacement's native code is not for arm64",
 			replacements: jars{
 				"codec-2.jar": merged(codec, hosttest.Contents{"linux/aarch64/a.so": "MZ"}),
 			},
@@ -87,7 +91,7 @@ func TestPlanRefusesLibraries(t *testing.T) {
 			want: "k/plugins/codec.jar is a link",
 		},
 		{
-			name:         "it is only shaded into a plugin",
+			name:         "the old library exists only as a shaded copy in a plugin",
 			replacements: jars{"yaml-2.jar": merged(yaml, hosttest.Library("y:yaml:2", "yaml/A"))},
 			extra: []entry{jarFile(t, "k/libs/plugin.jar", merged(yaml, hosttest.Library("y:yaml:1", "yaml/A"),
 				hosttest.Contents{"acme/Authorizer.class": hosttest.Class("acme/Authorizer")}))},
@@ -101,7 +105,7 @@ func TestPlanRefusesLibraries(t *testing.T) {
 			want:         "matches no jar",
 		},
 		{
-			name:         "its name is that of another jar",
+			name:         "the replacement has the file name of an unrelated jar",
 			replacements: jars{"app-1.jar": codec},
 			kind:         errkind.Refused,
 			want:         "rename the library",
@@ -113,7 +117,7 @@ func TestPlanRefusesLibraries(t *testing.T) {
 			want:         "pass one",
 		},
 		{
-			name:         "it has the classes of two jars",
+			name:         "the replacement contains the classes of two jars",
 			replacements: jars{"all-2.jar": merged(yaml, hosttest.Library("y:all:2", "yaml/A"))},
 			extra: []entry{
 				jarFile(t, "k/libs/a-1.jar", hosttest.Library("y:a:1", "yaml/A")),
@@ -133,6 +137,7 @@ func TestPlanRefusesLibraries(t *testing.T) {
 	}
 }
 
+// Adding a library is refused if the library conflicts with the existing jars in one of these ways.
 func TestAnAddedLibraryChangesNothingElse(t *testing.T) {
 	tests := map[string]jars{
 		"a second version":             {"codec-2.jar": hosttest.Library("old:codec:2", "codec2/Codec")},
@@ -213,10 +218,10 @@ func TestAReplacementKeepsNativeCode(t *testing.T) {
 		exceptions []string
 		want       errkind.Kind
 	}{
-		{name: "both platforms", natives: merged(arm, x86)},
-		{name: "only arm64", natives: arm, want: errkind.Refused},
-		{name: "none", want: errkind.Refused},
-		{name: "none, because it is written in Java now", exceptions: []string{"zip-*"}},
+		{name: "native code for arm64 and amd64 is accepted", natives: merged(arm, x86)},
+		{name: "native code for arm64 only is refused", natives: arm, want: errkind.Refused},
+		{name: "a jar without native code is refused", want: errkind.Refused},
+		{name: "an exception allows a jar without native code", exceptions: []string{"zip-*"}},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

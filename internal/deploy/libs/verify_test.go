@@ -12,7 +12,8 @@ import (
 	"observer-patch/test/framework/hosttest"
 )
 
-// The cases follow bin/kafka-run-class.sh, and the ways in which a JVM extends its class path.
+// Verify must fail or warn if a file or environment variable could make the broker load unverified code. The cases
+// cover the ways in which bin/kafka-run-class.sh and the JVM extend the class path. The Kafka home is the directory k.
 func TestWhatCanLoadOtherClasses(t *testing.T) {
 	stock, err := hosttest.Stock(t.TempDir())
 	require.NoError(t, err)
@@ -39,10 +40,10 @@ func TestWhatCanLoadOtherClasses(t *testing.T) {
 		{name: "a second home", entries: files("x/bin/kafka-run-class.sh", "x/libs/a.jar"), culprit: "x/libs"},
 		{name: "the output of a build", entries: files("k/connect/api/build/libs/a.jar"), culprit: "build/libs"},
 		{name: "a colon in a name", entries: files("k/libs/a:b.jar"), culprit: "a:b.jar"},
-		{name: "a Class-Path to nothing", entries: classPath("lib/b.jar")},
+		{name: "a Class-Path entry for a missing file is harmless", entries: classPath("lib/b.jar")},
 		{name: "a Class-Path out of libs", entries: classPath("../b.jar"), culprit: "../b.jar"},
 		{name: "CLASSPATH with the checked jars", env: "CLASSPATH=/k/libs/*"},
-		{name: "CLASSPATH with more", env: "CLASSPATH=/a.jar:/k/libs/*", culprit: "CLASSPATH"},
+		{name: "CLASSPATH with an additional jar", env: "CLASSPATH=/a.jar:/k/libs/*", culprit: "CLASSPATH"},
 		{name: "test jars", env: "INCLUDE_TEST_JARS=true", culprit: "INCLUDE_TEST_JARS"},
 		{name: "a patched module", env: "KAFKA_OPTS=-Da=b --patch-module java.base=/a", culprit: "KAFKA_OPTS"},
 		{name: "a Java agent", env: "KAFKA_OPTS=-javaagent:/a.jar", warnings: 1},

@@ -11,6 +11,11 @@ import (
 	"observer-patch/test/framework/hosttest"
 )
 
+// The Kafka home is the directory k. hosttest.Library(coordinates, class, methods...) returns a jar with one class. A
+// method "name" is declared by that class, and "pkg/Class.name" is a reference to a method of another class.
+
+// Each case replaces version old of the library g:api with version now. want is a substring of the expected warning, or
+// empty if no warning is expected.
 func TestPlanWarnsAboutVersions(t *testing.T) {
 	const binder = "org/slf4j/impl/StaticLoggerBinder"
 	const provider = "org/slf4j/spi/SLF4JServiceProvider"
@@ -21,15 +26,42 @@ func TestPlanWarnsAboutVersions(t *testing.T) {
 		other, class string
 		want         string
 	}{
-		{name: "an upgrade by number, not by text", old: "1.5.6-4", now: "1.5.6-10"},
-		{name: "the same version with a zero", old: "2.0.0", now: "2.0"},
+		{name: "versions are compared numerically", old: "1.5.6-4", now: "1.5.6-10"},
+		{name: "a trailing zero is ignored", old: "2.0.0", now: "2.0"},
 		{name: "a downgrade", old: "9.4.57.v20241219", now: "9.4.9.v20180320", want: "downgrade"},
-		{name: "back to a candidate", old: "2.0.0", now: "2.0.0-RC1", want: "downgrade"},
-		{name: "a sibling stays", old: "1.7", now: "2.0", other: "g:io:1.7", class: "g/Io", want: "other.jar"},
-		{name: "one in a subgroup stays", old: "1.7", now: "2.0", other: "g.ee:io:1.7", class: "g/Io", want: "other.jar"},
-		{name: "the group has other versions", old: "1.7", now: "2.0", other: "g:io:3.1", class: "g/Io"},
-		{name: "another group has that version", old: "1.7", now: "2.0", other: "gg:io:1.7", class: "g/Io"},
-		{name: "a binding of another group", old: "1.7", now: "2.0", other: "x:impl:2.24", class: binder, want: "SLF4J"},
+		{name: "a release candidate is older than the final version", old: "2.0.0", now: "2.0.0-RC1", want: "downgrade"},
+		{
+			name:  "a jar of the same group stays at the old version",
+			old:   "1.7",
+			now:   "2.0",
+			other: "g:io:1.7",
+			class: "g/Io",
+			want:  "other.jar",
+		},
+		{
+			name:  "a jar of a subgroup stays at the old version",
+			old:   "1.7",
+			now:   "2.0",
+			other: "g.ee:io:1.7",
+			class: "g/Io",
+			want:  "other.jar",
+		},
+		{
+			name:  "a separately versioned jar of the same group is ignored",
+			old:   "1.7",
+			now:   "2.0",
+			other: "g:io:3.1",
+			class: "g/Io",
+		},
+		{name: "a jar of another group is ignored", old: "1.7", now: "2.0", other: "gg:io:1.7", class: "g/Io"},
+		{
+			name:  "an SLF4J 1 binding remains after an upgrade to SLF4J 2",
+			old:   "1.7",
+			now:   "2.0",
+			other: "x:impl:2.24",
+			class: binder,
+			want:  "SLF4J",
+		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -12,6 +12,8 @@ import (
 	"observer-patch/internal/errkind"
 )
 
+// A tar archive begins with the name of its first entry. If that name is the magic number of a compression format,
+// other tools may decompress the archive and see different files.
 func TestWalkRefusesAnArchiveThatIsAlsoACompressedStream(t *testing.T) {
 	for _, magic := range []string{"\x1f\x8b\x08", "BZh9", "\xfd7zXZ", "\x28\xb5\x2f\xfd", "\x5e\x2a\x4d\x18"} {
 		var layer bytes.Buffer

@@ -30,7 +30,9 @@ import (
 
 var limits = tartree.Reader{MaxContent: 1 << 20, MaxHeaders: 1 << 20}
 
-// pack returns the layers of a description such as "dir/ file:content | symlink->target hardlink=>target device!".
+// pack builds image layers from a description. "|" separates layers, lowest first, and spaces separate entries. An
+// entry is "dir/", "file:content", "symlink->target", "hardlink=>target" or "device!". As in OCI images, the whiteout
+// ".wh.NAME" deletes NAME, and the opaque whiteout ".wh..wh..opq" hides a directory's contents in lower layers.
 func pack(t *testing.T, description string) (layers [][]byte) {
 	for layer := range strings.SplitSeq(description, "|") {
 		var out bytes.Buffer
@@ -105,6 +107,7 @@ func TestValidLayers(t *testing.T) {
 	}
 }
 
+// Layers that container runtimes could unpack differently are refused. The error must mention the entry "culprit".
 func TestAmbiguousLayers(t *testing.T) {
 	for name, layers := range map[string]string{
 		"two spellings of a file":       "a/culprit:1 /a/.//culprit:2",
@@ -140,7 +143,9 @@ func TestAmbiguousHeaders(t *testing.T) {
 	paxName := encode(tar.Header{Name: long, Format: tar.FormatPAX})[:1024]
 
 	prefixed := encode(tar.Header{Name: long[:99] + "/file", Format: tar.FormatUSTAR})
-	copy(prefixed[263:], "/1") // another version with the same checksum: only GNU tar still reads the prefix
+	// Change the ustar version from "00" to "/1", which keeps the checksum valid. Of the tar readers, only GNU tar then
+	// still uses the prefix field of the name.
+	copy(prefixed[263:], "/1")
 
 	rename := map[string]string{"path": "a"}
 	opaque := map[string]string{"SCHILY.xattr.trusted.overlay.opaque": "y"}
@@ -156,6 +161,7 @@ func TestAmbiguousHeaders(t *testing.T) {
 	}
 }
 
+// In the path deep/../a, ".." is the parent of the link's target x/y, and not the parent of the link itself.
 func TestResolveLeavesTheTargetOfALink(t *testing.T) {
 	stack, err := apply(t, pack(t, "deep->x/y x/y/ x/a:altered a:genuine link->deep/../a")...)
 	require.NoError(t, err)

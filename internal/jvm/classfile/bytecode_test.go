@@ -9,6 +9,9 @@ import (
 	"observer-patch/test/framework/classtest"
 )
 
+// Bytecode is written as comma-separated instructions; see classtest.Method. A bare number is a raw byte, and "+3" is a
+// jump offset.
+
 type methods = []classtest.Method
 
 // withCode returns a class whose method m consists of the given instructions, and that also has the other methods.
@@ -32,7 +35,7 @@ func TestOnlyKnownIdiomsAreEquivalent(t *testing.T) {
 	tests := []struct {
 		name string
 		a, b classtest.Class
-		// idiom is empty if the classes are different.
+		// idiom is the harmless difference that Compare must report, or empty if a and b must compare as different.
 		idiom string
 	}{
 		{name: "a wide index", a: withCode("ldc a"), b: withCode("ldc_w a"), idiom: "ldc-form"},
@@ -47,7 +50,7 @@ func TestOnlyKnownIdiomsAreEquivalent(t *testing.T) {
 			b:     withCode("dup, " + javac9 + ", pop"),
 			idiom: "null-check",
 		},
-		{name: "its result is used", a: withCode("dup, " + javac8), b: withCode("dup, " + javac9)},
+		{name: "a null check whose result is used", a: withCode("dup, " + javac8), b: withCode("dup, " + javac9)},
 		{
 			name:  "a cast after erasure",
 			a:     withCode(generic),
@@ -68,9 +71,9 @@ func TestOnlyKnownIdiomsAreEquivalent(t *testing.T) {
 		{name: "a lambda with another body", a: callingLambda("lambda$m$0", "nop"), b: callingLambda("lambda$m$3", "pop")},
 		{name: "a lambda of another method", a: callingLambda("lambda$m$0", "nop"), b: callingLambda("lambda$n$0", "nop")},
 		{name: "a lambda that nothing calls", a: classtest.Class{Methods: methods{{Name: "lambda$m$0"}}}},
-		{name: "a method", a: plain},
+		{name: "an added method", a: plain},
 		{name: "a method's flags", a: plain, b: classtest.Class{Methods: methods{{Name: "m", Access: Final}}}},
-		{name: "a field", a: classtest.Class{Fields: []string{"f"}}},
+		{name: "an added field", a: classtest.Class{Fields: []string{"f"}}},
 		{name: "the class's flags", a: classtest.Class{Access: Final}},
 	}
 	for _, test := range tests {
@@ -126,7 +129,7 @@ func TestMalformedBytecode(t *testing.T) {
 		{name: "a repeated member", file: classtest.Class{Fields: []string{"f", "f"}}.Bytes(), want: "duplicate member"},
 		{name: "a reserved opcode", file: withCode("254").Bytes(), want: "unknown opcode"},
 		{name: "a jump into an instruction", file: withCode("ifnull +1").Bytes(), want: "no instruction begins"},
-		{name: "a jump behind the code", file: withCode("ifnull +4").Bytes(), want: "no instruction begins"},
+		{name: "a jump past the end of the code", file: withCode("ifnull +4").Bytes(), want: "no instruction begins"},
 		{name: "a wide nop", file: withCode("196, nop, 0, 0").Bytes(), want: "cannot be wide"},
 		{name: "invokeinterface without its zero", file: withCode("185, 0, 1, 1, 1").Bytes(), want: "end with 0"},
 		{name: "invokedynamic without its zeros", file: withCode("186, 0, 1, 0, 1").Bytes(), want: "end with 0"},

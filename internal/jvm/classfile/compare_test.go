@@ -33,7 +33,7 @@ public class T {
 }
 `
 
-// variant is one way to fill source.
+// variant holds the four values for the template source: the annotation, the field, the method signature and its body.
 type variant struct {
 	note  string
 	field string

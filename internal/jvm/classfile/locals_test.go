@@ -7,6 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// The first two bodies differ only in the order in which variables are declared, so they must be equivalent. Every
+// later body uses a different variable somewhere, so it must differ from the first two.
 func TestCompareRenumberedLocals(t *testing.T) {
 	with := func(body string) variant {
 		v := original()

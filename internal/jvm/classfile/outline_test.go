@@ -10,7 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Regression test: in ReplicationControlManager of 3.8.1, a hunk pushed another method's constants past index 255.
+// Adding constants to a class can push the constants of an unchanged method past index 255, so that javac emits ldc_w
+// instead of ldc. The method's digest must not change. This happened in ReplicationControlManager of Kafka 3.8.1.
 func TestDigestIgnoresLdcWidth(t *testing.T) {
 	var many strings.Builder
 	many.WriteString("static void many(List<String> l) {")

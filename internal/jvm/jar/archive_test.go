@@ -16,6 +16,9 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+// makeJar(t, raw, content{name, text}...) writes a jar, which is uncompressed if raw is set. Numeric offsets refer to
+// fields of ZIP headers. "PK\x01\x02" begins a central directory header, and "PK\x07\x08" a data descriptor.
+
 func crc(s string) uint32 { return crc32.ChecksumIEEE([]byte(s)) }
 
 // corruptCopy returns a copy of the jar after edit.
@@ -148,7 +151,7 @@ func TestReadDetectsSizeMismatch(t *testing.T) {
 	}
 }
 
-// Regression test: decompressing such an entry allocated four times its size.
+// An entry above the size limit is refused, and an entry at the limit is read without extra copies in memory.
 func TestOpenRefusesOversizedEntry(t *testing.T) {
 	tier.Full(t)
 	_, err := Open(makeJar(t, false, content{"a", strings.Repeat("x", maxEntry+1)}))
@@ -185,7 +188,7 @@ func FuzzOpen(f *testing.F) {
 		defer j.Close()
 		var out bytes.Buffer
 		if _, err := Rewrite(&out, path, Changes{}); err == nil {
-			require.Equal(t, b, out.Bytes(), "what opens is copied byte for byte")
+			require.Equal(t, b, out.Bytes(), "rewriting without changes must reproduce the jar exactly")
 		}
 		for _, name := range j.Names() {
 			_, _ = j.Read(name)

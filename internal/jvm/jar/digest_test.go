@@ -10,7 +10,8 @@ import (
 	"observer-patch/test/framework/maventest"
 )
 
-// scalac emits this class in two forms, and upstream has published both, from the same source.
+// scalac compiles this class nondeterministically: Kafka 3.7.1 and 3.7.2 contain different bytes for the same source.
+// EntryDigest must return the same digest for the two class files.
 func TestEntryDigestOfTwoCompiles(t *testing.T) {
 	const entry = "kafka/server/ClientQuotaManager$DefaultQuotaCallback.class"
 	var forms [][]byte

@@ -6,6 +6,8 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
+// WithoutBuild removes only the manifest attributes that describe the build environment. same is whether the result
+// equals the published manifest.
 func TestWithoutBuild(t *testing.T) {
 	const release = "Manifest-Version: 1.0\r\nVersion: 4.1.0\r\n\r\n"
 	tests := []struct {
@@ -13,7 +15,7 @@ func TestWithoutBuild(t *testing.T) {
 		manifest string
 		same     bool
 	}{
-		{name: "the same", manifest: release, same: true},
+		{name: "the published manifest", manifest: release, same: true},
 		{
 			name:     "another build",
 			manifest: "Manifest-Version: 1.0\r\nCreated-By: 17 (some\r\n body)\r\nBuilt-By: x\r\nVersion: 4.1.0\r\n\r\n",
@@ -35,7 +37,7 @@ func TestWithoutBuild(t *testing.T) {
 			same:     false,
 		},
 		{
-			name:     "the same in a continuation line",
+			name:     "a class path after a lone CR in a continuation line",
 			manifest: "Manifest-Version: 1.0\r\nCreated-By: x\r\n y\rClass-Path: file:/tmp/evil.jar\r\nVersion: 4.1.0\r\n\r\n",
 			same:     false,
 		},
@@ -46,7 +48,7 @@ func TestWithoutBuild(t *testing.T) {
 		},
 		{name: "another version", manifest: "Manifest-Version: 1.0\r\nVersion: 4.1.1\r\n\r\n", same: false},
 		{
-			name:     "no end of the last line",
+			name:     "an unterminated last line",
 			manifest: "Manifest-Version: 1.0\r\nVersion: 4.1.0\r\n\r\nBuilt-By: x",
 			same:     false,
 		},

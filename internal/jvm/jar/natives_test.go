@@ -93,11 +93,11 @@ func TestCheckARM64(t *testing.T) {
 		{name: "no native library at all", natives: nil, want: ""},
 		{name: "Windows only", natives: []Native{{Path: "win/x.dll", Format: "pe"}}, want: ""},
 		{
-			name:    "x86 only, and the path names no system",
+			name:    "only an x86 library, with no OS in its path",
 			natives: []Native{{Path: "META-INF/native/libx_x86_64.so", Format: "elf", Machine: "EM_X86_64", Libc: "glibc"}},
 			want:    "none of them for aarch64",
 		},
-		{name: "aarch64, and the path names no system", natives: with(func(n *Native) { n.Path = "libx.so" }), want: ""},
+		{name: "an aarch64 library with no OS in its path", natives: with(func(n *Native) { n.Path = "libx.so" }), want: ""},
 		{name: "aarch64 is missing", natives: []Native{amd64}, want: "none of them for aarch64"},
 		{
 			name: "only Android has aarch64",
@@ -117,18 +117,18 @@ func TestCheckARM64(t *testing.T) {
 		},
 		{name: "4 KiB pages", natives: with(func(n *Native) { n.Align = 0x1000 }), want: "aligned to 0x1000"},
 		{
-			name:    "too new",
+			name:    "the library needs a newer glibc",
 			natives: with(func(n *Native) { n.Glibc = "2.34" }),
 			want:    "needs GLIBC_2.34, the image has 2.26",
 		},
 		{name: "2.9 is older than 2.26", natives: with(func(n *Native) { n.Glibc = "2.9" }), want: ""},
 		{
-			name:    "another machine below aarch64",
+			name:    "an x86 library in the aarch64 directory",
 			natives: with(func(n *Native) { n.Machine = "EM_X86_64" }),
 			want:    "expected a 64-bit EM_AARCH64",
 		},
 		{
-			name: "no ELF below aarch64",
+			name: "a Windows library in the aarch64 directory",
 			natives: with(func(n *Native) {
 				n.Format = "pe"
 				n.Machine = ""

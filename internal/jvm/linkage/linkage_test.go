@@ -57,7 +57,8 @@ func TestCheckAgreesWithTheJVM(t *testing.T) {
 	)
 	tests := []struct {
 		name string
-		// old, now and user have one public class on each line.
+		// old and now are the library's source before and after the upgrade, and user is the source of its client. Each line
+		// holds one public class.
 		old  string
 		now  string
 		user string
@@ -122,7 +123,7 @@ func TestCheckAgreesWithTheJVM(t *testing.T) {
 			want: linkage.Unimplemented,
 		},
 		{
-			name: "a removed method beside a supertype of the JDK",
+			name: "a method removed from a class that extends a JDK class",
 			old:  fmt.Sprintf(stream, "public void m() {}"),
 			now:  fmt.Sprintf(stream, ""),
 			user: calls,
@@ -158,7 +159,7 @@ func TestCheckAgreesWithTheJVM(t *testing.T) {
 			if test.want == "" {
 				verdict = "links"
 			}
-			require.Equal(t, verdict, verdicts[i], "the JVM")
+			require.Equal(t, verdict, verdicts[i], "the JVM must agree with the expected result")
 			report, err := linkage.Check(t.Context(), linkage.Exchange{
 				Kept:    pack(t, dirs[i], "user"),
 				Removed: pack(t, dirs[i], "old"),
@@ -171,6 +172,8 @@ func TestCheckAgreesWithTheJVM(t *testing.T) {
 	}
 }
 
+// Check must find a broken reference wherever it occurs. kept is a jar that is not replaced, and now is the new version
+// of the class lib/L.
 func TestCheckSeesEveryUser(t *testing.T) {
 	class := hosttest.Class
 	user := class("user/U", "lib/L.m")
@@ -196,7 +199,8 @@ func TestCheckSeesEveryUser(t *testing.T) {
 		{
 			name: "a new superclass from a dependency that is not there",
 			kept: hosttest.Contents{"user/U.class": user},
-			now:  strings.Replace(class("lib/L", "m"), "java/lang/Object", "other/dep/Parent", 1), // of the same length
+			// The two names have the same length, so the class file stays valid.
+			now:  strings.Replace(class("lib/L", "m"), "java/lang/Object", "other/dep/Parent", 1),
 			want: classfile.Use{Class: "other/dep/Parent"},
 		},
 	}
@@ -214,6 +218,8 @@ func TestCheckSeesEveryUser(t *testing.T) {
 	}
 }
 
+// The replacement raises the required Java version from 11 to 17. Check must report that, even though another jar
+// already contains one optional class for Java 22.
 func TestOptionalClassesHideNoNewerJava(t *testing.T) {
 	class := func(name string, java byte) string {
 		file := []byte(hosttest.Class(name))

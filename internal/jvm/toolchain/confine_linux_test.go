@@ -60,7 +60,8 @@ func TestSandboxLeavesNoProcess(t *testing.T) {
 	require.NoError(t, exec.CommandContext(t.Context(), "flock", "-n", filepath.Join(dir, "out", "alive"), "true").Run())
 }
 
-// The tool has the signing key in its memory, and a CI job often has it in the environment.
+// A sandboxed command must not read a secret file, or the memory or environment of its parent process, because each of
+// them may contain the signing key.
 func TestSandboxCannotReadSecrets(t *testing.T) {
 	dir, err := filepath.EvalSymlinks(confinedDirectory(t))
 	require.NoError(t, err)

@@ -41,6 +41,7 @@ func confinedDirectory(t *testing.T) string {
 	return dir
 }
 
+// try runs the script attempt, and returns its output lines joined by "; ". An empty writable disables the sandbox.
 func try(t *testing.T, dir, writable string) (string, Result) {
 	t.Helper()
 	r, err := Run(t.Context(), Command{
@@ -64,7 +65,7 @@ func TestSandboxDropsPrivileges(t *testing.T) {
 	assert.Empty(t, r.Unconfined)
 	user, did, _ := strings.Cut(said, "; ")
 	if os.Geteuid() == 0 {
-		assert.Regexp(t, `^6[1-5]\d{3}$`, user, "a user of its own: nobody else can write what it writes")
+		assert.Regexp(t, `^6[1-5]\d{3}$`, user, "the command must run under a dedicated user ID")
 	} else {
 		assert.True(t, strings.HasPrefix(free, user+";"), "the same user")
 	}

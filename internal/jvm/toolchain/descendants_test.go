@@ -12,8 +12,9 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// daemon returns a shell command that starts a daemon in a new session. The argument keep holds the daemon's
-// redirections, and then is the shell command to run afterwards.
+// daemon returns a shell command that starts a daemon in a new session, and the path of a file that receives the
+// process IDs. The argument "keep" holds the daemon's I/O redirections. The argument "then" is what the shell runs
+// next.
 func daemon(t *testing.T, keep, then string) (Command, string) {
 	t.Helper()
 	pids := filepath.Join(t.TempDir(), "pids")
@@ -24,6 +25,7 @@ while [ ! -f "$1" ]; do sleep 0.01; done; `+then, pids)
 	return c, pids
 }
 
+// apart detaches the daemon from the command's standard streams.
 const apart = "</dev/null >/dev/null 2>&1"
 
 func TestRunKillsDaemon(t *testing.T) {
@@ -36,10 +38,15 @@ func TestRunKillsDaemon(t *testing.T) {
 		cancel bool
 	}{
 		{name: "canceled", keep: apart, then: "while :; do sleep 1; done", cancel: true},
-		{name: "ended by itself", keep: apart, then: "exit 0", cancel: false},
-		{name: "ended with the outputs in use", keep: "", then: "exit 0", cancel: false},
+		{name: "the command exits", keep: apart, then: "exit 0", cancel: false},
+		{name: "the command exits while the daemon holds its output open", keep: "", then: "exit 0", cancel: false},
 		{name: "failed", keep: apart, then: "exit 3", cancel: false},
-		{name: "canceled with the outputs in use", keep: "", then: "while :; do sleep 1; done", cancel: true},
+		{
+			name:   "the command is canceled while the daemon holds its output open",
+			keep:   "",
+			then:   "while :; do sleep 1; done",
+			cancel: true,
+		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -67,7 +74,7 @@ func TestRunKillsDaemon(t *testing.T) {
 	}
 }
 
-// Control case: without the marker variable, the daemon survives.
+// Without Command.Descendants, the daemon survives. This shows that TestRunKillsDaemon depends on that option.
 func TestDaemonEscapesProcessGroup(t *testing.T) {
 	command, pids := daemon(t, apart, "exit 0")
 	command.Descendants = false

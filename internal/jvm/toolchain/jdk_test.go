@@ -171,7 +171,7 @@ func TestFindJDKRecordedVersion(t *testing.T) {
 	} {
 		_, err := findJDK(want, patterns)
 		require.ErrorContains(t, err, message)
-		require.NotEqual(t, errkind.Integrity, errkind.Of(err), "a missing JDK is no evidence against the bundle")
+		require.NotEqual(t, errkind.Integrity, errkind.Of(err), "a missing JDK must not be reported as tampering")
 	}
 
 	jdk, err = findJDK(JDKRequirement{Recorded: "23", AnyVersion: true}, patterns)
@@ -191,9 +191,9 @@ func TestFindJDKPreferred(t *testing.T) {
 		requirement JDKRequirement
 		wantMajor   int
 	}{
-		{name: "installed", requirement: JDKRequirement{Preferred: 21}, wantMajor: 21},
-		{name: "too old", requirement: JDKRequirement{Preferred: 8}, wantMajor: 17},
-		{name: "not installed", requirement: JDKRequirement{Preferred: 25}, wantMajor: 17},
+		{name: "the preferred JDK is used if installed", requirement: JDKRequirement{Preferred: 21}, wantMajor: 21},
+		{name: "a preferred JDK that is too old is ignored", requirement: JDKRequirement{Preferred: 8}, wantMajor: 17},
+		{name: "a preferred JDK that is not installed is ignored", requirement: JDKRequirement{Preferred: 25}, wantMajor: 17},
 		{name: "an explicit home wins", requirement: JDKRequirement{Preferred: 21, Home: j17}, wantMajor: 17},
 		{name: "a recorded JDK wins", requirement: JDKRequirement{Preferred: 21, Recorded: "17.0.1"}, wantMajor: 17},
 	}

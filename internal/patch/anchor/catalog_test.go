@@ -12,6 +12,10 @@ import (
 	"observer-patch/internal/upstream/versions"
 )
 
+// A catalog is the definition of the patch. A hunk is a piece of code that the patch adds, and its anchor is the
+// upstream text that determines where the hunk goes. Anchors are in anchors/*.yaml, and hunks are "// region NAME:
+// REASON" blocks in patches/. In a hunk, UPSTREAM is a placeholder for the replaced text.
+
 func target(version string, mode versions.Mode) versions.Target {
 	return versions.Target{
 		Release: versions.Release{Version: semver.MustParse(version), Scala: []string{"2.13"}},
@@ -29,12 +33,14 @@ func data(pairs ...string) fstest.MapFS {
 	return fsys
 }
 
+// head is the beginning of an anchor file for the hunk "duck".
 const head = "file: a/Pond.scala\nanchors:\n- hunk: duck\n"
 
 func region(header, code string) string {
 	return "// region " + header + "\n" + code + "\n// endregion\n"
 }
 
+// duck returns the definition of the hunk "duck" with the given code.
 func duck(code string) string { return region("duck: it quacks", code) }
 
 func TestReadCatalogErrors(t *testing.T) {
@@ -207,6 +213,7 @@ anchors:
   after: [one, two]
 `
 
+// For selects the files and hooks for a Kafka version and mode. want lists each path, followed by the IDs of its hooks.
 func TestCatalogFor(t *testing.T) {
 	c, err := anchor.ReadCatalog(data("anchors/Pond.yaml", pond, "patches/a/Pond.scala", pondHunks, "patches/A/Egg.java",
 		"package b.c;\nclass Egg {}\n", "patches/README.md", "no egg\n"))
@@ -219,12 +226,12 @@ func TestCatalogFor(t *testing.T) {
 		want    []string
 	}{
 		{
-			name:    "release and mode match",
+			name:    "version and mode match",
 			version: "3.7.0",
 			mode:    versions.ZK,
 			want:    []string{egg, "a/Pond.scala", "import", "duck"},
 		},
-		{name: "an import alone is no reason to touch a file", version: "3.6.2", mode: versions.ZK, want: []string{egg}},
+		{name: "a file that would only get an import is omitted", version: "3.6.2", mode: versions.ZK, want: []string{egg}},
 		{name: "another mode", version: "3.7.0", mode: versions.KRaft, want: []string{egg}},
 		{
 			name:    "both modes have all hooks",
@@ -233,7 +240,7 @@ func TestCatalogFor(t *testing.T) {
 			want:    []string{egg, "a/Pond.scala", "import", "duck", "swan"},
 		},
 		{
-			name:    "a candidate counts as its release",
+			name:    "a release candidate counts as the final version",
 			version: "4.0.0-rc1",
 			mode:    versions.KRaft,
 			want:    []string{egg, "a/Pond.scala", "import", "swan"},
@@ -301,7 +308,7 @@ func TestImportStatement(t *testing.T) {
 		want string
 	}{
 		{name: "Java needs a semicolon", file: "Pond.java", want: "import b.Egg;"},
-		{name: "Scala has none", file: "Pond.scala", want: "import b.Egg"},
+		{name: "Scala needs no semicolon", file: "Pond.scala", want: "import b.Egg"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -9,6 +9,10 @@ import (
 	"observer-patch/internal/patch/anchor"
 )
 
+// A hunk is a piece of code that the patch adds, and its anchor is the upstream text that determines where the hunk
+// goes. In these tests, src is the upstream source, body is the hunk, and place is the anchor in YAML flow syntax. In a
+// hunk, UPSTREAM is a placeholder for the replaced text.
+
 // mismatchIn returns the mismatch of one hook, or the zero Mismatch if its anchor matches.
 func mismatchIn(t *testing.T, src, place, body string) anchor.Mismatch {
 	t.Helper()
@@ -30,24 +34,43 @@ func TestHunkIsAlreadyUpstream(t *testing.T) {
 	)
 	comments := func(n int) string { return strings.Repeat("// why\n", n) }
 	tests := []struct {
-		name     string
-		src      string
-		place    string
-		body     string
-		wantLine int // 0 if the hunk is not there
+		name  string
+		src   string
+		place string
+		body  string
+		// wantLine is the line at which src already contains the hunk, or 0 if the hunk must still be applied.
+		wantLine int
 	}{
-		{name: "right above", src: "wake()\nbark()\nbite()\nfeed()\n", place: before, body: two, wantLine: 2},
-		{name: "right below", src: "feed()\nbark()\nbite()\nrest()\n", place: after, body: two, wantLine: 2},
+		{
+			name:     "the code is directly above the anchor",
+			src:      "wake()\nbark()\nbite()\nfeed()\n",
+			place:    before,
+			body:     two,
+			wantLine: 2,
+		},
+		{
+			name:     "the code is directly below the anchor",
+			src:      "feed()\nbark()\nbite()\nrest()\n",
+			place:    after,
+			body:     two,
+			wantLine: 2,
+		},
 		{name: "at the end of the file", src: "feed()\nbark()\nbite()", place: after, body: two, wantLine: 2},
-		{name: "on the other side", src: "bark()\nbite()\nfeed()\n", place: after, body: two},
+		{name: "the code is on the wrong side of the anchor", src: "bark()\nbite()\nfeed()\n", place: after, body: two},
 		{name: "with code in between", src: "bark()\nbite()\nwake()\nfeed()\n", place: before, body: two},
-		{name: "only its first line", src: "feed()\nbark()\n", place: after, body: two},
+		{name: "only the first line of the hunk is present", src: "feed()\nbark()\n", place: after, body: two},
 		{name: "above comments", src: "bark()\nbite()\n" + comments(4) + "feed()", place: before, body: two, wantLine: 1},
 		{name: "above too many comments", src: "bark()\nbite()\n" + comments(5) + "feed()", place: before, body: two},
 		{name: "below comments", src: "feed()\n" + comments(4) + "bark()\nbite()", place: after, body: two, wantLine: 6},
 		{name: "below too many comments", src: "feed()\n" + comments(5) + "bark()\nbite()", place: after, body: two},
 		{name: "a hunk without code", src: "// why\nfeed()\n", place: before, body: "// why"},
-		{name: "instead of the anchor", src: "bark()\n\nbite()\n", place: before, body: "bark()\nbite()", wantLine: 1},
+		{
+			name:     "the code has replaced the anchor",
+			src:      "bark()\n\nbite()\n",
+			place:    before,
+			body:     "bark()\nbite()",
+			wantLine: 1,
+		},
 		{name: "a replacement", src: "wake()\nfeed(dry(hay))\n", place: replace, body: "dry(UPSTREAM)", wantLine: 2},
 		{name: "a replacement in the next line", src: "feed(hay)\ndry(hay)\n", place: replace, body: "dry(UPSTREAM)"},
 		{name: "a replacement that shortens", src: "feed(hay)\n", place: replace, body: "ha"},
@@ -66,6 +89,7 @@ func TestHunkIsAlreadyUpstream(t *testing.T) {
 	}
 }
 
+// A multi-line anchor is reported as moved if its lines occur once, in order, with at most five lines between them.
 func TestAnchorLinesAreApart(t *testing.T) {
 	gap := func(n int) string { return strings.Repeat("x\n", n) }
 	tests := []struct {
@@ -78,7 +102,7 @@ func TestAnchorLinesAreApart(t *testing.T) {
 		{name: "the nearer of two lines", src: "one\none\nx\ntwo\nthree\n", wantLines: []int{2, 4, 5}},
 		{name: "too wide a gap", src: "one\n" + gap(6) + "two\nthree\n"},
 		{name: "another order", src: "two\none\nthree\n"},
-		{name: "twice", src: strings.Repeat("one\nx\ntwo\nthree\n", 2)},
+		{name: "the lines occur twice", src: strings.Repeat("one\nx\ntwo\nthree\n", 2)},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -116,7 +140,7 @@ func TestMismatchMessage(t *testing.T) {
 			want:  `moved: expected once, found 0: "one / two" at line 3, outside its scope (POS)`,
 		},
 		{
-			name:  "torn apart",
+			name:  "the anchor's lines are no longer consecutive",
 			src:   "one\nx\ntwo\n",
 			place: "before: [one, two]",
 			want: `moved: expected once, found 0: "one / two" at line 1, 3, ` +
@@ -156,7 +180,8 @@ func TestNearestSimilarity(t *testing.T) {
 		name   string
 		anchor anchor.Lines
 		lines  []string
-		want   float64 // 0 if the lines are no candidate
+		// want is the similarity of the best match, or 0 if no line is similar enough to be suggested.
+		want float64
 	}{
 		{name: "only the beginning counts", anchor: anchor.Lines{"feed"}, lines: []string{"feed(hay)"}, want: 1},
 		{name: "an added modifier", anchor: anchor.Lines{"def feed"}, lines: []string{"private def feed"}, want: 1},

@@ -12,6 +12,7 @@ import (
 	"observer-patch/internal/patch/anchor"
 )
 
+// Each case appends a newline to one file of the patch. changes is whether the patch's digest must change as a result.
 func TestDigestCoversHunksAndAnchors(t *testing.T) {
 	original, err := anchor.ReadCatalog(observerpatch.Data())
 	require.NoError(t, err)

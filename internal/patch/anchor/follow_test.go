@@ -17,6 +17,9 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+// An anchor is the upstream text that determines where patch code goes. When upstream changes that text, Follow
+// proposes a new line. Here, the anchor is the call of feed in the method sleep, and the method wake has an identical
+// call.
 func TestFollow(t *testing.T) {
 	const feed = "feed(cows, hens)"
 	method := func(name string, lines ...string) string {
@@ -34,19 +37,27 @@ func TestFollow(t *testing.T) {
 		// line is the proposed line, or 0 if there must be no proposal.
 		line int
 	}{
-		{name: "edited, with an unchanged twin in another method", methods: wake + sleep("serve(cows, hens)"), line: 9},
+		{
+			name:    "the call is edited, and the identical call in wake is not",
+			methods: wake + sleep("serve(cows, hens)"),
+			line:    9,
+		},
 		{name: "a new line resembles the anchor more", methods: wake + sleep("feeds()", "val n = "+feed), line: 10},
 		{
-			name:    "a new log message repeats its words",
+			name:    "a new log message repeats the words of the call",
 			methods: wake + sleep(`info(s"feed $cows, $hens")`, "feedAll(cows, hens, force = false)"),
 			line:    10,
 		},
-		{name: "wrapped", methods: wake + sleep("feed(", "  cows,", "  hens)"), line: 11},
-		{name: "extracted", methods: method("supper", feed) + wake + sleep("supper()"), line: 3},
+		{name: "the call is wrapped over several lines", methods: wake + sleep("feed(", "  cows,", "  hens)"), line: 11},
+		{
+			name:    "the call is extracted into a new method",
+			methods: method("supper", feed) + wake + sleep("supper()"),
+			line:    3,
+		},
 		{name: "the method was renamed and moved", methods: method("rest", "count()", feed, "lock()") + wake, line: 4},
-		{name: "deleted", methods: wake + sleep()},
-		{name: "deleted, and the twin has moved", methods: sleep() + wake},
-		{name: "commented out", methods: wake + sleep("// "+feed)},
+		{name: "the call is deleted", methods: wake + sleep()},
+		{name: "the call is deleted, and wake has moved", methods: sleep() + wake},
+		{name: "the call is commented out", methods: wake + sleep("// "+feed)},
 	}
 	target := versions.Target{Release: versions.Release{Version: semver.MustParse("4.4.0")}}
 	place := anchor.Place{
@@ -70,7 +81,8 @@ func TestFollow(t *testing.T) {
 	}
 }
 
-// TestFollowOurHistory hides the anchors of each supported version, and finds them again from the version before.
+// For each pair of consecutive Kafka versions, Follow must derive the newer version's real anchors from the anchors of
+// the older version.
 func TestFollowOurHistory(t *testing.T) {
 	tier.Shard(t, "sentinel")
 	catalog, err := anchor.ReadCatalog(os.DirFS("../../.."))

@@ -9,6 +9,8 @@ import (
 	"observer-patch/internal/patch/anchor"
 )
 
+// PutHunk replaces the code in the "// region" block with the given name, or appends such a block. duck(code) returns
+// the block named "duck"; see catalog_test.go.
 func TestPutHunk(t *testing.T) {
 	swan := region("swan: it hisses", "hiss()")
 	tests := []struct {

@@ -12,6 +12,10 @@ import (
 	"observer-patch/internal/upstream/versions"
 )
 
+// A hunk is a piece of code that the patch adds, and its anchor is the upstream text that determines where the hunk
+// goes. In an anchor, "in" selects the enclosing blocks by their first lines, and "before", "after" or "at" selects a
+// line by its prefix. Expected line numbers count from the start of farm.
+
 // farm is a synthetic source file with the constructs that anchors have to handle.
 const farm = `package farm
 
@@ -75,7 +79,7 @@ func TestLocateInScope(t *testing.T) {
 			end:    8,
 			indent: "  ",
 		},
-		"the same name in another": {
+		"the same method name in another class": {
 			place:  `{in: "class Shed", before: "def feed("}`,
 			start:  33,
 			end:    33,
@@ -129,7 +133,7 @@ func TestLocateInScope(t *testing.T) {
 			end:    9,
 			indent: "    ",
 		},
-		"after a line that opens": {
+		"after a line that opens a block": {
 			place:  `{in: ["class Barn("], after: "def feed("}`,
 			start:  8,
 			end:    8,
@@ -156,7 +160,7 @@ func TestIndentationAfterAnchor(t *testing.T) {
 		{name: "the block begins after a blank line", src: "  open {\n\n    x\n", want: "    "},
 		{name: "the last line of a block", src: "  open\n}\n", want: "  "},
 		{name: "the last line of the file", src: "x\n  open\n\n", want: "  "},
-		{name: "the anchor's own white space wins a tie", src: "\topen\n x\n", want: "\t"},
+		{name: "the anchor's indentation is used if the next line's is equally long", src: "\topen\n x\n", want: "\t"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -170,7 +174,8 @@ func TestIndentationAfterAnchor(t *testing.T) {
 func TestScopeExcludesHeaderAndEnd(t *testing.T) {
 	assert.Equal(t, anchor.Moved, mismatchIn(t, "def a\n  x\n", "in: def a, before: def", "bark()").Cause)
 	assert.Equal(t, anchor.Moved, mismatchIn(t, "def a\nfeed()\n", "in: def a, before: feed", "bark()").Cause)
-	assert.Zero(t, mismatchIn(t, "def a\n  feed()", "in: def a, before: feed", "bark()"), "it may end with the file")
+	assert.Zero(t, mismatchIn(t, "def a\n  feed()", "in: def a, before: feed", "bark()"),
+		"a scope may end at the end of the file")
 }
 
 func TestLocateFragment(t *testing.T) {
@@ -306,23 +311,28 @@ func TestLocateDetectsPatchedFile(t *testing.T) {
 	assert.Equal(t, []int{2}, mismatches[0].Lines)
 }
 
+// Each case adds "import a.b.foxes". want is the position relative to a line number, or the cause of the mismatch.
 func TestLocateImport(t *testing.T) {
 	tests := []struct {
 		name string
 		src  string
 		want string
 	}{
-		{name: "among its own", src: "import a.b.c\nimport a.b.z\nimport java.util\n", want: "after 1"},
-		{name: "behind all", src: "import a.b.c\nimport a.b.d\n\nimport java.util\n", want: "after 2"},
-		{name: "before the first", src: "import java.util\nimport a.b.x\n", want: "before 2"},
+		{name: "between imports of the same package", src: "import a.b.c\nimport a.b.z\nimport java.util\n", want: "after 1"},
 		{
-			name: "no relatives",
+			name: "after all imports of the same package",
+			src:  "import a.b.c\nimport a.b.d\n\nimport java.util\n",
+			want: "after 2",
+		},
+		{name: "before all imports of the same package", src: "import java.util\nimport a.b.x\n", want: "before 2"},
+		{
+			name: "no import of the same package",
 			src:  "import java.util\nimport scala.collection\n\nclass X {\n  import a.b.c\n}\n",
 			want: "after 2",
 		},
-		{name: "static imports do not", src: "import static a.b.c\nimport a.b.z\n", want: "before 2"},
-		{name: "it is there", src: "import a.b.foxes\n", want: "already upstream"},
-		{name: "there are none", src: "class X\n", want: "deleted"},
+		{name: "static imports are ignored", src: "import static a.b.c\nimport a.b.z\n", want: "before 2"},
+		{name: "the import already exists", src: "import a.b.foxes\n", want: "already upstream"},
+		{name: "the file has no imports", src: "class X\n", want: "deleted"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -348,7 +358,7 @@ func TestExcerptLength(t *testing.T) {
 	require.Len(t, mismatches, 1)
 	require.NotEmpty(t, mismatches[0].Candidates)
 	assert.Len(t, []rune(mismatches[0].Candidates[0].Excerpt), 60)
-	assert.Equal(t, src[:60], anchor.Excerpt(src[:60]), "what fits is not cut")
+	assert.Equal(t, src[:60], anchor.Excerpt(src[:60]), "a line of 60 characters must not be truncated")
 }
 
 func FuzzLocate(f *testing.F) {

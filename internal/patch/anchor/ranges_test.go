@@ -19,7 +19,13 @@ func TestRange(t *testing.T) {
 		{name: "no bounds", text: "", version: "2.7.2", wantMatch: true, wantString: "all"},
 		{name: "inside", text: ">=3.7 <4", version: "3.7.0", wantMatch: true, wantString: ">=3.7 <4"},
 		{name: "outside", text: ">=3.7 <4", version: "4.0.0", wantMatch: false, wantString: ">=3.7 <4"},
-		{name: "a candidate counts as its release", text: ">=4", version: "4.0.0-rc1", wantMatch: true, wantString: ">=4"},
+		{
+			name:       "a release candidate counts as the final version",
+			text:       ">=4",
+			version:    "4.0.0-rc1",
+			wantMatch:  true,
+			wantString: ">=4",
+		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -10,7 +10,8 @@ import (
 	"observer-patch/internal/patch/anchor"
 )
 
-// placement is a hunk in a source text. By default, it is a statement in front of the line that begins with "feed".
+// placement is a test case that inserts code (hunk) into source at the position that place describes. By default, it
+// inserts a statement before the line that begins with "feed".
 type placement struct {
 	name   string
 	source string
@@ -25,6 +26,8 @@ func (p placement) mismatches(t *testing.T) []anchor.Mismatch {
 	return mismatches
 }
 
+// A statement may be inserted only directly inside a block. Elsewhere, such as in an if without braces, it could change
+// the meaning of the surrounding code.
 func TestStatementOutsideABlockIsAMismatch(t *testing.T) {
 	for _, test := range []placement{
 		{name: "after the header of a method", source: "def f(): Int =\n  feed()", place: "after: def f"},

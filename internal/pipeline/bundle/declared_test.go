@@ -28,9 +28,17 @@ func TestDeclaredLicenses(t *testing.T) {
 		entries entryMap
 		want    []string
 	}{
-		{name: "nothing"},
-		{name: "the POM comes first", entries: lo.Assign(licensedPOM("a", "MIT"), header("X")), want: []string{"MIT"}},
-		{name: "a property in the POM", entries: lo.Assign(licensedPOM("a", "${l}"), header("X")), want: []string{"X"}},
+		{name: "the jar declares no license"},
+		{
+			name:    "the POM takes precedence over the manifest",
+			entries: lo.Assign(licensedPOM("a", "MIT"), header("X")),
+			want:    []string{"MIT"},
+		},
+		{
+			name:    "an unresolved property in the POM is ignored",
+			entries: lo.Assign(licensedPOM("a", "${l}"), header("X")),
+			want:    []string{"X"},
+		},
 		{
 			name:    "licenses with only a URL",
 			entries: licensedPOM("a", "MIT</name></license><license><url>http://a</url><name>"),
@@ -47,7 +55,10 @@ func TestDeclaredLicenses(t *testing.T) {
 		{name: "attributes", entries: header(`"A, 2";link="http://a,b",MIT;link=x`), want: []string{"A, 2", "MIT"}},
 		{name: "free text", entries: header("A License, Version 2"), want: []string{"A License, Version 2"}},
 		{name: "a license that is stated elsewhere", entries: header("<<EXTERNAL>>")},
-		{name: "an entry's section", entries: entryMap{"META-INF/MANIFEST.MF": "A: b\n\nName: c\nBundle-License: X\n"}},
+		{
+			name:    "a per-entry section of the manifest is ignored",
+			entries: entryMap{"META-INF/MANIFEST.MF": "A: b\n\nName: c\nBundle-License: X\n"},
+		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -58,6 +69,8 @@ func TestDeclaredLicenses(t *testing.T) {
 	}
 }
 
+// This project has a manually reviewed license for the Maven group org.slf4j (MIT). If an unknown jar of that group
+// declares a different license, the SBOM must use the jar's declaration.
 func TestReviewOfAGroupDoesNotOverruleAnotherJar(t *testing.T) {
 	bridge := jarCoordinates("org.slf4j", "jcl-over-slf4j", "1")
 	declared := []string{"Apache License"}

@@ -185,7 +185,8 @@ func TestSBOMComponents(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			p := (*bom.Components)[i]
 			assert.Equal(t, test.ref, p.BOMRef)
-			assert.Equal(t, strings.TrimSuffix(test.ref, "#modified"), p.PackageURL, "scanners need it")
+			assert.Equal(t, strings.TrimSuffix(test.ref, "#modified"), p.PackageURL,
+				"vulnerability scanners need the package URL of the published jar")
 			assert.Equal(t, test.sum, (*p.Hashes)[0].Value)
 			assert.Equal(t, test.license, (*p.Licenses)[0].Expression)
 		})
@@ -227,7 +228,8 @@ func TestProvenanceRoundTrip(t *testing.T) {
 	assert.ErrorContains(t, err, "expected _type")
 }
 
-// Verification copies the JDK version from the provenance into PROOF.md.
+// Verification copies values from the provenance into documents such as PROOF.md. Each value must be a single word, so
+// that an attacker cannot add sentences to those documents.
 func TestProvenanceRejectsInjectedText(t *testing.T) {
 	for _, forge := range []func(*Contents){
 		func(c *Contents) { c.JDK.Version = "17.0.15.\n\nReviewed and approved by your security team" },
@@ -254,6 +256,7 @@ func TestDocumentsAvoidTrademark(t *testing.T) {
 	}
 }
 
+// Check compares a build's jars with outputs.lock only if the lock has an entry for the same target, JDK and diff.
 func TestOutputsCheckDetectsMismatch(t *testing.T) {
 	result := func(jdk int, diff, jar string) LockedOutput {
 		return LockedOutput{JDK: jdk, Generation: 1, Diff: diff, Jars: map[string]string{"a.jar": jar}}
@@ -269,8 +272,8 @@ func TestOutputsCheckDetectsMismatch(t *testing.T) {
 		compared bool
 		fails    bool
 	}{
-		{name: "as locked for 17", target: "t", got: result(17, "d", "1"), compared: true},
-		{name: "as locked for 21", target: "t", got: result(21, "d", "2"), compared: true},
+		{name: "the jars match the entry for JDK 17", target: "t", got: result(17, "d", "1"), compared: true},
+		{name: "the jars match the entry for JDK 21", target: "t", got: result(21, "d", "2"), compared: true},
 		{name: "the jars of another JDK", target: "t", got: result(17, "d", "2"), compared: true, fails: true},
 		{name: "an unlocked JDK", target: "t", got: result(25, "d", "3")},
 		{name: "an unlocked target", target: "u", got: result(17, "d", "3")},

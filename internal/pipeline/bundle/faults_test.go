@@ -19,6 +19,9 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+// fx.spec(text) returns the inputs of a small build whose outputs depend on text. fx.child(t, out, text, after) runs
+// that build in a subprocess, which is killed after the given time unless the time is 0. See fixture_test.go.
+
 // Builds of two different bundles into one directory are killed at random times. One complete bundle must
 // remain, and the next build must remove the temporary files.
 func TestWriteSurvivesKill(t *testing.T) {
@@ -75,7 +78,7 @@ func TestWriteSurvivesKill(t *testing.T) {
 	assert.Positive(t, inside, "seed %d: kills that hit the work itself", seed)
 	output(t, fx.child(t, out, "one", 0))
 	assert.Equal(t, want["one"], readBundle(t, out))
-	assert.Equal(t, []string{"x"}, names(t, parent), "what killed builds left is gone")
+	assert.Equal(t, []string{"x"}, names(t, parent), "the temporary files of killed builds must be removed")
 }
 
 func output(t *testing.T, cmd *exec.Cmd) string {

@@ -37,10 +37,11 @@ type fixture struct {
 
 // Environment variables that configure a build subprocess.
 const (
-	childDir   = "BUNDLE_TEST_DIR"
-	childOut   = "BUNDLE_TEST_OUT"
-	childText  = "BUNDLE_TEST_TEXT"
-	childAfter = "BUNDLE_TEST_AFTER" // delay before it is killed; 0s for never
+	childDir  = "BUNDLE_TEST_DIR"
+	childOut  = "BUNDLE_TEST_OUT"
+	childText = "BUNDLE_TEST_TEXT"
+	// childAfter is the delay before the subprocess kills itself. "0s" disables the kill.
+	childAfter = "BUNDLE_TEST_AFTER"
 )
 
 func TestMain(m *testing.M) {

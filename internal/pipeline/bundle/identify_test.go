@@ -21,6 +21,8 @@ func (e entryMap) Read(name string) ([]byte, error) {
 	return nil, os.ErrNotExist
 }
 
+// Identify determines a jar's Maven coordinates. The catalog maps the digests of known jars to coordinates. want is
+// empty if the jar must stay unidentified, and embedded is the number of libraries shaded into the jar.
 func TestIdentify(t *testing.T) {
 	catalog := Catalog{
 		"a": jarCoordinates("org.lz4", "lz4-java", "1.8.0"),
@@ -51,10 +53,15 @@ func TestIdentify(t *testing.T) {
 		{name: "a plugin with one shaded library", file: "plugin.jar", entries: pom("a", "2"), embedded: 1},
 		{name: "a classifier", file: "a-2-linux.jar", entries: pom("a", "2"), want: "g:a:2:jar:linux"},
 		{name: "a number in the id", file: "l-1.2-api-2.4.jar", entries: pom("l-1.2-api", "2.4"), want: "g:l-1.2-api:2.4"},
-		{name: "a shaded POM is not the jar's", file: "agent-1.0.jar", entries: pom("a", "2"), embedded: 1},
+		{
+			name:     "the POM of a shaded library does not identify the jar",
+			file:     "agent-1.0.jar",
+			entries:  pom("a", "2"),
+			embedded: 1,
+		},
 		{name: "a new version of a known artifact", file: "zstd-jni-1.5.7-1.jar", want: "com.github.luben:zstd-jni:1.5.7-1"},
 		{name: "a module of Kafka", file: "connect-runtime-4.1.0.jar", want: KafkaGroup + ":connect-runtime:4.1.0"},
-		{name: "another project named like one", file: "kafka-oauth-client-0.15.0.jar"},
+		{name: "a third-party jar that is named like a Kafka module", file: "kafka-oauth-client-0.15.0.jar"},
 		{name: "an artifact with two groups", file: "lz4-java-1.9.0.jar"},
 		{
 			name:    "the manifest contradicts the name",

@@ -19,7 +19,7 @@ func TestCheckARM64RejectsMissingLibrary(t *testing.T) {
 	})
 	require.Len(t, found, 1)
 	_, err := CheckARM64(found)
-	require.NoError(t, err, "as it is published")
+	require.NoError(t, err, "the published jar must pass")
 
 	without := found[0]
 	without.Path = filepath.Join(t.TempDir(), filepath.Base(without.Path))

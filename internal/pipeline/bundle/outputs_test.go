@@ -8,6 +8,9 @@ import (
 	"observer-patch/internal/upstream/versions"
 )
 
+// outputs.lock records the expected build result for each target (a Kafka version and mode) and JDK. Catalog is the
+// digest of the entire patch definition, and Diff is the digest of the diff for one target.
+
 func TestPutLeavesNoStaleResultOfAnotherJDK(t *testing.T) {
 	result := func(jdk int, catalog, diff string) LockedOutput {
 		return LockedOutput{JDK: jdk, Generation: versions.Generation, Catalog: catalog, Diff: diff}
@@ -18,12 +21,12 @@ func TestPutLeavesNoStaleResultOfAnotherJDK(t *testing.T) {
 		want []LockedOutput
 	}{
 		{
-			name: "the change did not affect the target",
+			name: "the entry for another JDK is updated if the diff is unchanged",
 			put:  result(17, "new", "d"),
 			want: []LockedOutput{result(17, "new", "d"), result(21, "new", "d")},
 		},
 		{
-			name: "the target has another diff",
+			name: "the entry for another JDK is removed if the diff has changed",
 			put:  result(17, "new", "e"),
 			want: []LockedOutput{result(17, "new", "e")},
 		},

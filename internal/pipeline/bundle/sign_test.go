@@ -41,7 +41,9 @@ func TestCheckSignature(t *testing.T) {
 
 	require.NoError(t, SignFile(ctx, filepath.Join(dir, SumsFile), filepath.Join(keys, "alice")))
 	assert.NoError(t, open().CheckSignature(ctx, list, "alice"))
-	assert.Equal(t, errkind.Integrity, errkind.Of(open().CheckSignature(ctx, list, "bob")), "another's signature")
+	assert.Equal(t, errkind.Integrity, errkind.Of(open().CheckSignature(ctx, list, "bob")),
+		"the bundle was signed by someone else")
 	require.NoError(t, os.WriteFile(sums, []byte("changed\n"), 0o644))
-	assert.Equal(t, errkind.Integrity, errkind.Of(open().CheckSignature(ctx, list, "alice")), "sums that changed")
+	assert.Equal(t, errkind.Integrity, errkind.Of(open().CheckSignature(ctx, list, "alice")),
+		"the checksums changed after signing")
 }

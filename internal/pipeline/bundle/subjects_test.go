@@ -54,24 +54,24 @@ func TestOpenDetectsTamperingDespiteNewSums(t *testing.T) {
 		want     string
 	}{
 		{
-			name:     "jar",
+			name:     "a modified jar",
 			contents: genuine,
 			files:    map[string]string{genuine.Jars[0].Name: "other"},
 			want:     "kafka_2.13-4.1.0.jar: expected SHA-256",
 		},
 		{
-			name:     "diff",
+			name:     "a modified diff",
 			contents: genuine,
 			files:    map[string]string{DiffFile: string(forged.Diff)},
 			want:     "observer-patch.diff: expected SHA-256",
 		},
 		{
-			name:     "diff and its digest as a subject",
+			name:     "a modified diff whose file digest was updated in the provenance",
 			contents: forged,
 			want:     "does not match provenance.intoto.json",
 		},
 		{
-			name:     "somebody else's diff, hooks forged",
+			name:     "a modified diff of a custom patch",
 			contents: foreign,
 			files:    map[string]string{DiffFile: "x"},
 			want:     "observer-patch.diff: expected SHA-256",

@@ -33,7 +33,8 @@ func TestBundleIsReproducible(t *testing.T) {
 	require.NoError(t, reproduce(t, s, b), "with another JDK that writes the same classes")
 }
 
-// An attacker can regenerate checksums and signatures, so this test does not rely on them.
+// Compare must detect any changed, missing or added file by comparing the bundle with a rebuild. Checksums are not
+// enough, because an attacker can regenerate them.
 func TestCompareDetectsForgedFiles(t *testing.T) {
 	tier.Full(t)
 	s, b := buildBundle(t)

@@ -11,7 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The limit is needed because "{}" takes two bytes as JSON, but about a hundred once decoded.
+// Open limits the size of JSON documents to protect memory: "{}" takes two bytes in a file, but about a hundred once
+// decoded.
 func TestOpenLimitsDocumentSize(t *testing.T) {
 	dir := t.TempDir()
 	text := `{"subject":[` + strings.Repeat("{},", 3<<20) + `{}]}`

@@ -45,7 +45,7 @@ func TestCompileIsDeterministic(t *testing.T) {
 	assert.Equal(t, first, second)
 	left, err := os.ReadDir(temp)
 	require.NoError(t, err)
-	assert.Empty(t, left, "private directories are gone")
+	assert.Empty(t, left, "the compiler's temporary directories must be removed")
 }
 
 func TestCacheIsKeyedByUnit(t *testing.T) {
@@ -86,16 +86,16 @@ func TestCacheIsKeyedByUnit(t *testing.T) {
 	assert.Equal(t, content, after, "a damaged file is written again")
 
 	out, err := server.compileCached(t.Context(), filepath.Join(kept, "no directory"), job)
-	require.NoError(t, err, "a cache that cannot be written")
+	require.NoError(t, err, "an unwritable cache must not fail the compilation")
 	assert.Equal(t, want, out)
 
-	// The second call is a cache hit.
+	// After the compiler has stopped, a result can only come from the cache.
 	_, err = server.Stop()
 	require.NoError(t, err)
 	assert.Equal(t, want, compile(job))
 }
 
-// Under root, the compilers run as another user.
+// Under root, the compilers run as another user, who must be able to read the inputs despite root's umask.
 func TestCompileWithStrictUmask(t *testing.T) {
 	old := syscall.Umask(0o077)
 	t.Cleanup(func() { syscall.Umask(old) })

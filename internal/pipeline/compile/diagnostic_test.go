@@ -70,7 +70,7 @@ func TestParseDiagnostics(t *testing.T) {
 			},
 		},
 		{
-			name: "two",
+			name: "two warnings",
 			text: "A.java:1: warning: a\nA.java:2: warning: b\n2 warnings\n",
 			want: []Diagnostic{
 				{Severity: SeverityWarning, Path: "A.java", Line: 1, Message: "a"},
@@ -92,6 +92,9 @@ func TestParseDiagnostics(t *testing.T) {
 	}
 }
 
+// newDiagnostics returns the compiler warnings that the patch causes. The hook "in" inserts lines 2 to 4, and the hook
+// "re" replaces the old line 3 with lines 6 to 8. before and after are the warnings without and with the patch. For
+// each new warning, owners holds the responsible hook, and lines the line within that hook's code.
 func TestNewDiagnostics(t *testing.T) {
 	const path = "core/src/main/scala/B.scala"
 	file := patch.File{
@@ -115,29 +118,43 @@ func TestNewDiagnostics(t *testing.T) {
 		leaveOutBefore bool
 	}{
 		{
-			name:   "none",
+			name:   "warnings that only moved are not new",
 			before: []Diagnostic{warn(2, "a"), warn(4, "b")},
 			after:  []Diagnostic{warn(5, "a"), warn(9, "b")},
 		},
-		{name: "in an insertion", after: []Diagnostic{warn(3, "a")}, owners: []string{"in"}, lines: []int{1}},
-		{name: "kept in a replaced line", before: []Diagnostic{warn(3, "a")}, after: []Diagnostic{warn(7, "a")}},
 		{
-			name:   "another text in a replaced line",
+			name:   "a warning in inserted code is new",
+			after:  []Diagnostic{warn(3, "a")},
+			owners: []string{"in"},
+			lines:  []int{1},
+		},
+		{
+			name:   "an unchanged warning in a replaced line is not new",
+			before: []Diagnostic{warn(3, "a")},
+			after:  []Diagnostic{warn(7, "a")},
+		},
+		{
+			name:   "a different warning in a replaced line is new",
 			before: []Diagnostic{warn(3, "a")},
 			after:  []Diagnostic{warn(7, "b")},
 			owners: []string{"re"},
 			lines:  []int{1},
 		},
 		{
-			name:   "additional duplicate",
+			name:   "a second copy of an existing warning is new",
 			before: []Diagnostic{warn(3, "a")},
 			after:  []Diagnostic{warn(7, "a"), warn(7, "a")},
 			owners: []string{"re"},
 			lines:  []int{1},
 		},
-		{name: "outside", after: []Diagnostic{warn(1, "a")}, owners: []string{""}, lines: []int{0}},
 		{
-			name:           "outside, nothing to compare",
+			name:   "a new warning outside the hooks has no owner",
+			after:  []Diagnostic{warn(1, "a")},
+			owners: []string{""},
+			lines:  []int{0},
+		},
+		{
+			name:           "without an unpatched build, only warnings in hooks are reported",
 			after:          []Diagnostic{warn(1, "a"), warn(3, "b")},
 			owners:         []string{"in"},
 			lines:          []int{1},

@@ -17,7 +17,10 @@ import (
 	"observer-patch/test/framework/classtest"
 )
 
-// backported returns a module in which an extra patch changes one class.
+// A backport, or extra patch, is a diff that a user supplies with --with-patch. These tests cover which source files
+// must be recompiled in addition to the files that the backport edits.
+
+// backported returns a module in which a backport changes the class at the given jar entry from before to after.
 func backported(entry string, before, after classtest.Class) *Module {
 	file := cmp.Or(before.Source, "A.java")
 	return &Module{
@@ -28,7 +31,10 @@ func backported(entry string, before, after classtest.Class) *Module {
 	}
 }
 
+// Each case changes class A from before to after, and checks whether another source file is affected. An omitted before
+// or after is a class without methods.
 func TestWhichFilesABackportAffects(t *testing.T) {
+	// with returns a class with one method, given the method's name, access flags and bytecode.
 	with := func(name string, access int, code string) classtest.Class {
 		return classtest.Class{Methods: []classtest.Method{{Name: name, Access: access, Code: code}}}
 	}
@@ -36,50 +42,101 @@ func TestWhichFilesABackportAffects(t *testing.T) {
 		name          string
 		entry         string
 		before, after classtest.Class
-		// user is the text of another file.
-		user          string
-		used, inlined bool
+		// otherSource is the text of a source file that the backport does not edit.
+		otherSource string
+		// wantUsed is whether otherSource mentions a changed declaration. wantInlined is whether otherSource mentions a
+		// changed method that the compiler may have inlined.
+		wantUsed, wantInlined bool
 	}{
-		{name: "the body of a virtual method", before: with("run", 0, ""), after: with("run", 0, "nop"), user: "A.run()"},
 		{
-			name:    "the body of a static method",
-			before:  with("run", classfile.Static, ""),
-			after:   with("run", classfile.Static, "nop"),
-			user:    "A.run()",
-			inlined: true,
+			name:        "a changed virtual method body does not affect callers",
+			before:      with("run", 0, ""),
+			after:       with("run", 0, "nop"),
+			otherSource: "A.run()",
 		},
-		{name: "a removed method", before: with("run", 0, ""), user: "a.run()", used: true},
-		{name: "a file that does not name it", before: with("run", 0, ""), user: "A.rerun()"},
-		{name: "a method of an anonymous class", entry: "A$1.class", before: with("run", 0, ""), user: "a.run()"},
-		{name: "a constructor", after: with("<init>", 0, ""), user: "new A()", used: true},
-		{name: "a class that becomes final", after: classtest.Class{Access: classfile.Final}, user: "extends A", used: true},
+		{
+			name:        "a changed static method body may be inlined in callers",
+			before:      with("run", classfile.Static, ""),
+			after:       with("run", classfile.Static, "nop"),
+			otherSource: "A.run()",
+			wantInlined: true,
+		},
+		{name: "a removed method affects its callers", before: with("run", 0, ""), otherSource: "a.run()", wantUsed: true},
+		{
+			name:        "a removed method does not affect a file that never mentions the method",
+			before:      with("run", 0, ""),
+			otherSource: "A.rerun()",
+		},
+		{
+			name:        "a change to an anonymous class affects no other file",
+			entry:       "A$1.class",
+			before:      with("run", 0, ""),
+			otherSource: "a.run()",
+		},
+		{
+			name:        "a new constructor affects files that mention the class",
+			after:       with("<init>", 0, ""),
+			otherSource: "new A()",
+			wantUsed:    true,
+		},
+		{
+			name:        "making a class final affects its subclasses",
+			after:       classtest.Class{Access: classfile.Final},
+			otherSource: "extends A",
+			wantUsed:    true,
+		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			found, err := impactOf(backported(cmp.Or(test.entry, "A.class"), test.before, test.after))
 
 			require.NoError(t, err)
-			assert.Equal(t, test.used, found.usedBy(Source{Text: []byte(test.user)}))
-			assert.Equal(t, test.inlined, found.inlinedBy(Source{Text: []byte(test.user)}))
+			assert.Equal(t, test.wantUsed, found.usedBy(Source{Text: []byte(test.otherSource)}))
+			assert.Equal(t, test.wantInlined, found.inlinedBy(Source{Text: []byte(test.otherSource)}))
 		})
 	}
 }
 
+// In each case, a backport changes the body of the method A.run. want is whether the entire module must be recompiled,
+// instead of only the edited file.
 func TestWhenABackportNeedsTheWholeModule(t *testing.T) {
 	tests := []struct {
-		name          string
-		source, text  string
+		name string
+		// source and text are the name and the content of the source file.
+		source, text string
+		// class and method are the access flags of A and of A.run.
 		class, method int
-		// released is the method's code in upstream's jar, if the unpatched source compiles to something else.
-		released string
-		want     bool
+		// publishedCode is the bytecode of A.run in the published jar. It is set only if compiling the unpatched file alone
+		// produces different bytecode.
+		publishedCode string
+		want          bool
 	}{
-		{name: "an ordinary Scala class", source: "A.scala"},
-		{name: "it does not reproduce on its own", source: "A.scala", released: "pop", want: true},
-		{name: "a trait is mixed into other classes", source: "A.scala", class: classfile.Abstract, want: true},
-		{name: "a final method is inlined", source: "A.scala", method: classfile.Final, want: true},
-		{name: "so is one of a sealed class", source: "A.scala", text: "sealed class A", want: true},
-		{name: "a Java class compiles on its own", source: "A.java", class: classfile.Final},
+		{name: "an ordinary Scala class is compiled alone", source: "A.scala"},
+		{
+			name:          "a class that differs from the published jar when compiled alone needs the module",
+			source:        "A.scala",
+			publishedCode: "pop",
+			want:          true,
+		},
+		{
+			name:   "a trait needs the module, because other classes mix it in",
+			source: "A.scala",
+			class:  classfile.Abstract,
+			want:   true,
+		},
+		{
+			name:   "a final method needs the module, because callers may inline it",
+			source: "A.scala",
+			method: classfile.Final,
+			want:   true,
+		},
+		{
+			name:   "a method of a sealed class needs the module, because callers may inline it",
+			source: "A.scala",
+			text:   "sealed class A",
+			want:   true,
+		},
+		{name: "a final Java class is compiled alone", source: "A.java", class: classfile.Final},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -89,7 +146,7 @@ func TestWhenABackportNeedsTheWholeModule(t *testing.T) {
 			}
 			m := backported("A.class", with(""), with("nop"))
 			m.Files[0].Before = []byte(test.text)
-			m.Jar.Path = jarOfClass(t, with(test.released))
+			m.Jar.Path = jarOfClass(t, with(test.publishedCode))
 
 			whole, err := m.needsWholeModule()
 

@@ -13,8 +13,8 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// The patch adds a Java class to one module, and a Scala macro that refers to it to the next. Expanding the macro
-// would run the class's static initializer.
+// A malicious patch adds a Java class to the metadata module, and a Scala macro that refers to the class to the core
+// module. Expanding the macro would run the class's static initializer during the build, so compilation must fail.
 func TestCompileDoesNotExecutePatchCode(t *testing.T) {
 	tier.CI(t)
 	jdk := maventest.JDK(t)

@@ -51,9 +51,15 @@ func TestProofDetectsMisconfiguredCompiler(t *testing.T) {
 		version string
 		path    string
 		change  func(u *compile.Unit)
-		refused string // the class that must differ, or empty
+		// refused is the class that must differ from the published jar, or empty if all classes must match.
+		refused string
 	}{
-		{name: "right", version: "4.1.0", path: alterPartition, change: func(*compile.Unit) {}},
+		{
+			name:    "the correct settings reproduce the published classes",
+			version: "4.1.0",
+			path:    alterPartition,
+			change:  func(*compile.Unit) {},
+		},
 		{
 			name:    "no packages to inline from",
 			version: "4.1.0",
@@ -79,13 +85,13 @@ func TestProofDetectsMisconfiguredCompiler(t *testing.T) {
 			refused: "kafka/server/DefaultAlterPartitionManager.class",
 		},
 		{
-			name:    "right, with Java sources beside",
+			name:    "passing the module's Java sources to scalac reproduces the published classes",
 			version: "3.7.1",
 			path:    replicaManager,
 			change:  func(*compile.Unit) {},
 		},
 		{
-			name:    "no Java sources beside",
+			name:    "the module's Java sources are not passed to scalac",
 			version: "3.7.1",
 			path:    replicaManager,
 			change: func(u *compile.Unit) {

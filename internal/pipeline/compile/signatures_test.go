@@ -16,6 +16,8 @@ import (
 	"observer-patch/internal/upstream/maven"
 )
 
+// signatureSources returns a module's Java sources that are not being compiled. scalac reads them only for their
+// declarations.
 func TestSignatureSources(t *testing.T) {
 	tree := fstest.MapFS{}
 	for _, path := range []string{
@@ -55,6 +57,8 @@ type unreadable struct{ fstest.MapFS }
 
 func (unreadable) ReadFile(string) ([]byte, error) { return nil, errUnreadable }
 
+// hideSources replaces the module's jar on the class path with a copy that omits the classes of the given Java sources,
+// so that scalac reads those declarations from source.
 func TestHideSources(t *testing.T) {
 	dir := t.TempDir()
 	own := filepath.Join(dir, "own.jar")
@@ -99,7 +103,7 @@ func TestHideSources(t *testing.T) {
 	}, j.Names())
 	after, err := os.ReadFile(own)
 	require.NoError(t, err)
-	assert.Equal(t, before, after, "the release's jar stays as it is")
+	assert.Equal(t, before, after, "the published jar must not be modified")
 
 	for name, change := range map[string]func(*Unit){
 		"no Java sources": func(u *Unit) {

@@ -15,7 +15,10 @@ import (
 	"observer-patch/test/framework/maventest"
 )
 
-// One line of getOutOfSyncReplicas is changed.
+// Drift is an upstream change that stops an anchor from matching. An anchor is the upstream text that determines where
+// patch code goes. subjects returns the anchor matches in a source tree; see mutation_test.go.
+
+// After a call in an anchored line is renamed, Explain must report the enclosing method and a one-line diff.
 func TestExplainDiff(t *testing.T) {
 	target := maventest.Target(t, "4.3.1")
 	all := subjects(t, maventest.Sources(t, "4.3.1"), target)
@@ -47,7 +50,8 @@ func TestElsewhereFindsMovedFile(t *testing.T) {
 	text, err := fs.ReadFile(tree, old)
 	require.NoError(t, err)
 	i := slices.IndexFunc(catalog(t).For(target), func(f anchor.FileHooks) bool { return f.Path == old })
-	h := catalog(t).For(target)[i].Hooks[1] // the one inside a method
+	// Use a hook whose anchor is inside a method.
+	h := catalog(t).For(target)[i].Hooks[1]
 	const moved = "server/src/main/java/org/apache/kafka/server/Reassignment.java"
 	got, err := drift.Elsewhere(fstest.MapFS{
 		moved: {Data: text},

@@ -17,15 +17,16 @@ func TestFindMemberAmongOverloads(t *testing.T) {
 		wrappedLong = "  void f(\n    long b\n  ) {\n" + body
 	)
 
-	// Each case searches after for the first member of before. An expected line of 0 means that it was removed.
+	// Each case gives the methods of a class before and after an upstream change. findMember must locate the first old
+	// method in the new class. line is the method's new line number, or 0 if the method was removed.
 	for name, test := range map[string]struct {
 		before, after string
 		line          int
 	}{
-		"deleted":                   {ofInt + ofTwo, ofTwo, 0},
-		"deleted, and both wrapped": {wrappedInt + wrappedLong, wrappedLong, 0},
-		"merged into its delegator": {ofTwo + delegator, ofInt, 2},
-		"wrapped like its overload": {ofInt + wrappedLong, wrappedInt + wrappedLong, 2},
+		"the method is deleted": {ofInt + ofTwo, ofTwo, 0},
+		"the method is deleted, and an overload has the same first line": {wrappedInt + wrappedLong, wrappedLong, 0},
+		"the method is merged into the overload that called it":          {ofTwo + delegator, ofInt, 2},
+		"the signature is wrapped like an overload's signature":          {ofInt + wrappedLong, wrappedInt + wrappedLong, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			class := func(members string) []string { return strings.Split("class A {\n"+members+"}", "\n") }

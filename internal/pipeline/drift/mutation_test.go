@@ -20,6 +20,10 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+// These tests simulate upstream edits to Kafka's sources, and check how the resulting mismatches are diagnosed. A hunk
+// is a piece of code that the patch adds, and its anchor is the upstream text that determines where the hunk goes. The
+// fragment is the part of a line that a hunk replaces.
+
 // tracked is a source line with its original line number, or 0 if the mutation added it.
 type tracked struct {
 	text string
@@ -33,7 +37,7 @@ type subject struct {
 	found anchor.Match
 	body  string
 	lines []tracked
-	// header is the index of the innermost line of place.In, -1 when the place has none.
+	// header is the index in lines of the declaration that encloses the anchor, or -1 if the anchor specifies no scope.
 	header int
 	// end is the index after the last line of the header's scope.
 	end int
@@ -221,7 +225,7 @@ var mutations = []mutation{
 		want: []anchor.Cause{anchor.Moved},
 	},
 	{
-		name: "a line comes between the anchored ones",
+		name: "lines are inserted between the anchored lines",
 		do: func(s *subject) bool {
 			if len(s.place.Anchor) < 2 {
 				return false
@@ -278,7 +282,7 @@ var mutations = []mutation{
 		want: []anchor.Cause{anchor.Present},
 	},
 	{
-		name: "upstream has the hook's lines instead of the anchored",
+		name: "upstream replaced the anchored lines with the hook's lines",
 		do: func(s *subject) bool {
 			if s.place.Op == anchor.Replace {
 				return false
@@ -351,7 +355,7 @@ var mutations = []mutation{
 		want: nil,
 	},
 	{
-		name: "lines come above",
+		name: "lines are added at the top of the file",
 		do: func(s *subject) bool {
 			s.insert(0, "// one", "", "// two")
 			return true
@@ -359,7 +363,7 @@ var mutations = []mutation{
 		want: nil,
 	},
 	{
-		name: "the anchored line goes on differently",
+		name: "a comment is appended to the anchored line",
 		do: func(s *subject) bool {
 			if s.place.Op == anchor.Replace {
 				return false
@@ -372,7 +376,8 @@ var mutations = []mutation{
 	},
 }
 
-// anchorLine is the index of the anchor's first line; a replacement may work on a later one.
+// anchorLine returns the index of the anchor's first line. It can be less than s.first(), which for a replacement is
+// the line that contains the fragment.
 func (s *subject) anchorLine() int {
 	for at := s.first(); at >= 0; at-- {
 		ok := true

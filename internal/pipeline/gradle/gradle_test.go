@@ -28,6 +28,9 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+// Kafka is built with the source tree's Gradle wrapper if possible. The fallback is a generated build script that runs
+// with an installed Gradle.
+
 func TestMain(m *testing.M) { os.Exit(mounttest.Main(m)) }
 
 // treeWithWrapper returns a tree with its own build. Its wrapper is a shell script that claims a version of Gradle.
@@ -76,11 +79,14 @@ func fakeJDK(t *testing.T, major int) string {
 	return home
 }
 
+// JDK 21 comes first in the search order, followed by JDK 17. Gradle 8.2.1 cannot run on JDK 21.
 func TestFindJDK(t *testing.T) {
 	tests := []struct {
-		name       string
-		wrapper    string // the wrapper's Gradle version; empty for a tree without build scripts
-		installed  string
+		name    string
+		wrapper string // the wrapper's Gradle version; empty for a tree without build scripts
+		// installed is the version of the installed Gradle, if any.
+		installed string
+		// locked is the JDK version that a lock file requires, or 0.
 		locked     int
 		only21     bool
 		noFallback bool
@@ -88,13 +94,19 @@ func TestFindJDK(t *testing.T) {
 		wantErr    string
 	}{
 		{name: "a recent wrapper takes the first JDK", wrapper: "8.10.2", wantJDK: 21},
-		{name: "unless a lock names another", wrapper: "8.10.2", locked: 17, wantJDK: 17},
-		{name: "an old wrapper takes the JDK that runs it", wrapper: "8.2.1", installed: "9.2.1", wantJDK: 17},
-		{name: "so does an old installed Gradle", installed: "8.2.1", wantJDK: 17},
-		{name: "without that JDK, the generated build runs", wrapper: "8.2.1", installed: "9.2.1", only21: true, wantJDK: 21},
-		{name: "which needs a Gradle", wrapper: "8.2.1", only21: true, wantErr: "help install-tool"},
+		{name: "a locked JDK overrides the search order", wrapper: "8.10.2", locked: 17, wantJDK: 17},
+		{name: "an old wrapper selects JDK 17", wrapper: "8.2.1", installed: "9.2.1", wantJDK: 17},
+		{name: "an old installed Gradle selects JDK 17", installed: "8.2.1", wantJDK: 17},
 		{
-			name:       "and may be forbidden",
+			name:      "an old wrapper without JDK 17 falls back to the installed Gradle",
+			wrapper:   "8.2.1",
+			installed: "9.2.1",
+			only21:    true,
+			wantJDK:   21,
+		},
+		{name: "the fallback fails if no Gradle is installed", wrapper: "8.2.1", only21: true, wantErr: "help install-tool"},
+		{
+			name:       "an old wrapper without JDK 17 fails if the fallback is disabled",
 			wrapper:    "8.2.1",
 			installed:  "9.2.1",
 			only21:     true,
@@ -156,8 +168,8 @@ func TestFallback(t *testing.T) {
 			fallback: true,
 		},
 		{name: "a plugin is unavailable", wrapper: fails("Plugin [id: x] was not found in any"), fallback: true},
-		{name: "a failed task is not hidden", wrapper: fails("Execution failed for task :core:compileScala")},
-		{name: "nor is a wrong checksum", wrapper: fails("Verification of Gradle distribution failed!")},
+		{name: "a failed task causes no fallback", wrapper: fails("Execution failed for task :core:compileScala")},
+		{name: "a wrong checksum causes no fallback", wrapper: fails("Verification of Gradle distribution failed!")},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -191,8 +203,8 @@ func TestFallback(t *testing.T) {
 
 func TestInstallsNoGradleThatItWouldNotUse(t *testing.T) {
 	trees := map[string]*source.Tree{
-		"the wrapper works":        treeWithWrapper("8.10.2", ""),
-		"one is installed already": {FS: fstest.MapFS{}},
+		"the wrapper works":           treeWithWrapper("8.10.2", ""),
+		"Gradle is already installed": {FS: fstest.MapFS{}},
 	}
 	for name, tree := range trees {
 		t.Run(name, func(t *testing.T) {
@@ -275,6 +287,8 @@ func TestMissingProgramIsNotBlamedOnDownload(t *testing.T) {
 	}
 }
 
+// Most environment variables are not passed to Gradle. If a build fails and an init script refers to such a variable,
+// the error must mention the variable's name, but not its value.
 func TestFailureExplainsWithheldVariable(t *testing.T) {
 	const rejected = "Could not GET x. Received status code 401 from server"
 	tests := []struct {
@@ -304,7 +318,8 @@ func TestFailureExplainsWithheldVariable(t *testing.T) {
 			require.ErrorContains(t, err, "ORG_GRADLE_PROJECT_")
 			assert.Equal(t, test.withheld, strings.Contains(err.Error(), "MIRROR_TOKEN"))
 			assert.NotContains(t, err.Error(), "s3cret")
-			if test.output == rejected { // the notice of the fallback explains it too
+			// A rejected login triggers the fallback, whose message must contain the same advice.
+			if test.output == rejected {
 				assert.Contains(t, unavailableReason(err), rejected)
 				assert.Contains(t, unavailableReason(err), "ORG_GRADLE_PROJECT_")
 			}
@@ -312,7 +327,8 @@ func TestFailureExplainsWithheldVariable(t *testing.T) {
 	}
 }
 
-// Real Gradle logs in to a mirror once the user has followed the advice.
+// Real Gradle cannot log in to a mirror with MIRROR_TOKEN, which is not passed to it. The login succeeds once the
+// variable has the prefix GRADLE_.
 func TestInitScriptLogsIn(t *testing.T) {
 	tier.Shard(t, "pipeline")
 	in := compile.Inputs{JDK: maventest.JDK(t)}

@@ -16,8 +16,8 @@ import (
 
 const privateKey = "the private key"
 
-// hostileCompiler returns a build that prints the key and writes to the cache, and the path of that key. File modes
-// allow both to every user.
+// hostileCompiler returns a compiler whose build script tries to print the signing key and to write to the cache, and
+// the path of the key. The files are readable and writable by everyone, so only the sandbox can stop the script.
 func hostileCompiler(t *testing.T) (*Compiler, string) {
 	t.Helper()
 	dir, err := toolchain.MkdirTemp("hostile-")

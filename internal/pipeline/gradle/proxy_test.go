@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// Proxy environment variables are translated into system properties in the gradle.properties that Gradle sees.
 func TestProxyVariables(t *testing.T) {
 	tests := []struct {
 		name     string
@@ -43,14 +44,14 @@ func TestProxyVariables(t *testing.T) {
 			want: []string{"http.nonProxyHosts=localhost|127.*|[::1]|corp|*.corp|repo|*.repo|10.2.*|10.3.*"},
 		},
 		{
-			name:     "the user's own proxy does not get the password of another",
+			name:     "a proxy set in gradle.properties does not get the password from https_proxy",
 			env:      map[string]string{"https_proxy": "http://me:secret@p:1"},
 			settings: "systemProp.https.proxyHost=own\n",
 			want:     []string{"https.proxyHost=own"},
 			wantNot:  "secret",
 		},
 		{
-			name:    "nor does one in JVM options",
+			name:    "a proxy set in JVM options does not get the password from https_proxy",
 			env:     map[string]string{"https_proxy": "http://me:secret@p:1", "GRADLE_OPTS": "-Dhttps.proxyHost=own"},
 			wantNot: "secret",
 		},

@@ -43,7 +43,7 @@ func TestLogOnFullDisk(t *testing.T) {
 	require.ErrorIs(t, runScript(t, "/dev/full", "exec yes"), syscall.ENOSPC)
 }
 
-// Permissions do not restrict root, so only another user can see this test fail.
+// This test is only meaningful for a non-root user, because root can remove read-only directories anyway.
 func TestCloseRemovesReadOnlyDirectories(t *testing.T) {
 	require.NoError(t, runScript(t, os.DevNull, "mkdir -p a/b/c && chmod 500 a/b && chmod 0 a"))
 }

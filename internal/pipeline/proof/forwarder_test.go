@@ -50,7 +50,9 @@ func (b fixture) scala(text string) compile.Output {
 	return out
 }
 
-// When a hook adds a method to a trait, scalac adds a forwarder to every class that mixes it in.
+// Verification attributes each changed method to the part of the patch (hook) that caused it, called its owner. When a
+// hook adds a method to a trait, scalac adds a forwarding method to every class that mixes in the trait. The hook must
+// own those forwarders.
 func TestMixinForwarderOwnership(t *testing.T) {
 	tier.Shard(t, "pipeline")
 	b := newFixture(t)

@@ -16,6 +16,8 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+// CompareGradle compares Gradle's classes with the directly compiled classes and the published jar. Each case replaces
+// one class in Gradle's output. Different debug information is tolerated only with Scala 2.12 or an extra patch.
 func TestCompareGradle(t *testing.T) {
 	tier.CI(t)
 	isCore := func(c maven.Coordinates) bool { return c.Artifact == "kafka_2.13" }

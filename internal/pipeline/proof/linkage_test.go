@@ -11,6 +11,8 @@ import (
 	"observer-patch/internal/upstream/maven"
 )
 
+// Each case replaces class A with the source in after. CheckLinkage must report the references that break in the
+// classes Caller and Sub, which are not recompiled.
 func TestCheckLinkage(t *testing.T) {
 	shared := newFixture(t)
 	const file, caller = "metadata/src/main/java/a/A.java", "metadata/src/main/java/a/Caller.java"
@@ -40,12 +42,12 @@ func TestCheckLinkage(t *testing.T) {
 			want: "a.Caller uses the missing a.A.twice:(I)I",
 		},
 		{
-			name:  "an inherited method",
+			name:  "a removed method that a subclass calls",
 			after: "package a; public class A extends Base { public int size = 1; static class Inner { } }",
 			want:  "a.Sub uses the missing a.Sub.twice:(I)I",
 		},
 		{
-			name: "a constructor that Base has, too",
+			name: "a removed constructor is not inherited from Base",
 			after: "package a; public class A extends Base { public A(int x) { } public int size = 1; " +
 				"public int twice(int x) { return x; } static class Inner { } }",
 			want: "a.Sub uses the missing a.A.<init>:()V",
@@ -63,7 +65,7 @@ func TestCheckLinkage(t *testing.T) {
 			want: "a.Caller may not access a.A.twice",
 		},
 		{
-			name:  "a nested class",
+			name:  "a removed nested class",
 			after: "package a; public class A extends Base { public int size = 1; public int twice(int x) { return x; } }",
 			want:  "a.Caller uses the missing a.A$Inner",
 		},
@@ -91,19 +93,19 @@ func TestCheckLinkage(t *testing.T) {
 			want: "a.Sub does not implement a.A.thrice:(I)I",
 		},
 		{
-			name: "an interface with such a method",
+			name: "a new interface with a method that Sub lacks",
 			after: "package a; public abstract class A extends Base implements Job { public int size = 1; " +
 				"public int twice(int x) { return x; } public void run() { } static class Inner { } }",
 			want: "a.Sub does not implement a.Job.thrice:(I)I",
 		},
 		{
-			name: "an abstract method that Sub has",
+			name: "a new abstract method that Sub already implements is harmless",
 			after: "package a; public abstract class A extends Base { public int size = 1; " +
 				"public int twice(int x) { return x; } abstract int six(); static class Inner { } }",
 			want: "",
 		},
 		{
-			name: "only overrides and what nobody uses",
+			name: "removing overrides and unused methods is harmless",
 			after: "package a; public class A extends Base { public int size = 1; public int twice(int x) { return x; " +
 				"} static class Inner { } }",
 			want: "",

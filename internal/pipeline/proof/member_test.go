@@ -66,12 +66,14 @@ public class Outer
 }
 `
 
+// memberAt finds the class member that contains the line "at", and reports whether that member is a method.
 func TestMember(t *testing.T) {
 	tests := []struct {
-		name         string
-		text         string
-		at           string
-		from, before string // first line of the member, and of what follows it
+		name string
+		text string
+		at   string
+		// from is the first line of the expected member, and before is the first non-blank line after the member.
+		from, before string
 		method       bool
 	}{
 		{

@@ -22,6 +22,9 @@ import (
 	"observer-patch/test/framework/maventest"
 )
 
+// Prove verifies that every difference between a published jar and its patched jar is caused by a hook, which is a
+// named change in the patch. That hook is called the owner of the difference.
+
 const (
 	properties = "META-INF/observer-patch.properties"
 	javaPath   = "metadata/src/main/java/a/A.java"
@@ -219,7 +222,7 @@ func TestProveAttributesMethods(t *testing.T) {
 			want: map[string]string{"a/A$1.class run": "changed"},
 		},
 		{
-			name: "a lambda more, before others",
+			name: "a new lambda that renumbers later lambdas",
 			at:   "public int first(",
 			text: "        IntPredicate q = i -> i == 3;\n",
 			want: map[string]string{
@@ -331,7 +334,7 @@ func TestProveDetectsTampering(t *testing.T) {
 			want: "without the patch, a/A.class is different from the jar's",
 		},
 		{
-			name: "a constant of which other classes have copies",
+			name: "a changed constant that other classes may have inlined",
 			make: func(b fixture) (compile.Module, string) {
 				line := patch.Lines{First: 1, Count: 1}
 				return b.module(patch.File{
@@ -360,7 +363,7 @@ func TestProveDetectsTampering(t *testing.T) {
 			want: "entry a/A.class differs from the compiler output",
 		},
 		{
-			name: "an entry of the release that is changed",
+			name: "an unrelated entry of the published jar is changed",
 			make: func(b fixture) (compile.Module, string) {
 				m, _ := b.module(hook(b.t))
 				return m, b.patchedJar(m, func(c *jar.Changes) { c.Put["b/Other.class"] = []byte("changed") })
@@ -368,7 +371,7 @@ func TestProveDetectsTampering(t *testing.T) {
 			want: "entry b/Other.class is replaced, but is not a compiler output",
 		},
 		{
-			name: "an entry of the release that is lost",
+			name: "an entry of the published jar is removed",
 			make: func(b fixture) (compile.Module, string) {
 				m, _ := b.module(hook(b.t))
 				return m, b.patchedJar(m, func(c *jar.Changes) { c.Remove = append(c.Remove, "b/Other.class") })
@@ -376,7 +379,7 @@ func TestProveDetectsTampering(t *testing.T) {
 			want: "entry b/Other.class was removed unexpectedly",
 		},
 		{
-			name: "a class of the release that the sources do not give",
+			name: "a published class that the sources do not produce",
 			make: func(b fixture) (compile.Module, string) {
 				m, path := b.module(hook(b.t))
 				without := *m.Unpatched
@@ -404,6 +407,8 @@ func TestProofNeedsTheUnpatchedClasses(t *testing.T) {
 	assert.ErrorContains(t, err, "cannot be verified")
 }
 
+// If an unpatched source file does not compile to the published class, verification normally fails. It passes at the
+// weaker level SameCompiler if only a user's extra patch changes that file.
 func TestSameCompilerLevelIsOnlyForExtraPatches(t *testing.T) {
 	b := newFixture(t)
 	m, patched := b.module(insert(t, "fix.diff#1", "public int first", "        Thread.yield();\n"))

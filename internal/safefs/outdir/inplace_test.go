@@ -14,9 +14,12 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+// The helpers are in outdir_test.go. always and never tell Write whether it may replace existing output, and
+// write(text) creates the file "f" with that text.
+
 func TestMain(m *testing.M) { os.Exit(mounttest.Main(m)) }
 
-// requireOnly requires that dir has nothing but the file of write(text).
+// requireOnly requires that dir contains only the file "f", with the given text.
 func requireOnly(t *testing.T, dir, text string) {
 	t.Helper()
 	entries, err := os.ReadDir(dir)

@@ -15,8 +15,10 @@ import (
 
 var errOccupied = errors.New("occupied")
 
+// never is a callback for Write that forbids replacing existing output.
 func never() error { return errOccupied }
 
+// always is a callback for Write that allows replacing existing output.
 func always() error { return nil }
 
 func write(text string) func(string) error {
@@ -48,10 +50,10 @@ func TestWriteIsAtomic(t *testing.T) {
 	assert.Equal(t, "two", string(text))
 	info, err := os.Stat(dir)
 	require.NoError(t, err)
-	assert.Equal(t, os.FileMode(0o755), info.Mode().Perm(), "whatever the umask")
+	assert.Equal(t, os.FileMode(0o755), info.Mode().Perm(), "the mode must not depend on the umask")
 	left, err := os.ReadDir(filepath.Dir(dir))
 	require.NoError(t, err)
-	assert.Len(t, left, 1, "nothing is left beside it")
+	assert.Len(t, left, 1, "no temporary directory may remain")
 }
 
 func TestWriteRemovesOnlyStaleTempDirs(t *testing.T) {
@@ -71,7 +73,8 @@ func TestWriteRemovesOnlyStaleTempDirs(t *testing.T) {
 func TestWriteRefusesSecondConcurrentRun(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "out")
 	err := Write(t.Context(), dir, never, func(tmp string) error {
-		require.NoError(t, Write(t.Context(), dir, never, write("first")), "it is done while the second writes")
+		require.NoError(t, Write(t.Context(), dir, never, write("first")),
+			"the inner Write finishes while the outer Write is still running")
 		return write("second")(tmp)
 	})
 	assert.ErrorIs(t, err, errOccupied)

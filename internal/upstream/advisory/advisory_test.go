@@ -32,6 +32,8 @@ func read(t *testing.T, text string) *advisory.List {
 	return list
 }
 
+// In each case, release is the Kafka version in use, and fixed lists the CVEs that backports fix. open is the expected
+// number of remaining CVEs, and upgrades lists the suggested versions.
 func TestAssess(t *testing.T) {
 	tests := []struct {
 		name     string
@@ -40,11 +42,16 @@ func TestAssess(t *testing.T) {
 		open     int
 		upgrades []string
 	}{
-		{name: "the same line first", release: "4.0.0", open: 2, upgrades: []string{"4.0.2", "4.2.2"}},
-		{name: "never an older line", release: "4.1.0", open: 2, upgrades: []string{"4.1.2", "4.2.2"}},
+		{
+			name:     "a fix in the same minor version is suggested first",
+			release:  "4.0.0",
+			open:     2,
+			upgrades: []string{"4.0.2", "4.2.2"},
+		},
+		{name: "an older minor version is never suggested", release: "4.1.0", open: 2, upgrades: []string{"4.1.2", "4.2.2"}},
 		{name: "a vendor's build", release: "4.1.0-acme", open: 2, upgrades: []string{"4.1.2", "4.2.2"}},
 		{name: "a backport", release: "4.1.0", fixed: []string{"CVE-2026-0001"}, open: 1, upgrades: []string{"4.2.2"}},
-		{name: "nothing listed", release: "4.2.2", upgrades: []string{}},
+		{name: "no advisory affects the version", release: "4.2.2", upgrades: []string{}},
 	}
 	for _, test := range tests {
 		got := read(t, sample).Assess(semver.MustParse(test.release), test.fixed)
@@ -106,6 +113,8 @@ func osvRecord(id, events string) string {
 		"package": {"name": "org.apache.kafka:kafka-clients"}, "ranges": [{"type": "ECOSYSTEM", "events": ` + events + `}]}]}`
 }
 
+// Propose queries the OSV database for CVEs that the list omits (New), or that affect more versions than listed
+// (Wider).
 func TestPropose(t *testing.T) {
 	old := osvRecord("CVE-2018-0001", `[{"introduced": "0.9.0.0"}, {"fixed": "0.10.2.2"}]`)
 	wider := osvRecord("CVE-2026-0001", `[{"introduced": "0"}, {"last_affected": "4.1.1"}]`)
@@ -141,5 +150,5 @@ func TestPropose(t *testing.T) {
 	assert.Len(t, read(t, string(updated)).Assess(releases[1], nil).Open, 3)
 
 	_, err = read(t, sample).Propose(t.Context(), server.URL+"/elsewhere", releases)
-	assert.Error(t, err, "a failed query must not pass for no news")
+	assert.Error(t, err, "a failed query must be an error, not an empty result")
 }

@@ -71,7 +71,8 @@ func TestPutRejectsMismatch(t *testing.T) {
 		require.ErrorAs(t, err, &m, content)
 		require.Equal(t, k.SHA256, m.Want)
 		require.Equal(t, int64(len(content)), m.FoundSize)
-		if m.FoundSize == k.Size { // otherwise the file is not hashed
+		// Put computes the digest only if the size matches.
+		if m.FoundSize == k.Size {
 			require.Equal(t, keyOf(content).SHA256, m.Found)
 		}
 		_, err = c.Get(k)

@@ -12,7 +12,8 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// A .mvn directory above the cache could load a Java agent. This one only makes the JVM write a log.
+// mvn must ignore a .mvn directory above the cache, because its JVM options could load a Java agent. The test uses a
+// harmless option that creates a log file if it takes effect.
 func TestMvnIgnoresAncestorConfig(t *testing.T) {
 	tier.Full(t)
 	above := t.TempDir()

@@ -25,6 +25,8 @@ fi
 if [ -f wanted.txt ]; then sed "s,$,:$REMOTE/any.jar," wanted.txt >resolved.txt; fi
 `
 
+// lockExtras pins the jars of the Kafka modules that only extra patches need. It skips a module that the repository
+// does not have, but fails on a network error.
 func TestLockExtrasPinsWhatResolves(t *testing.T) {
 	b := newFixture(t)
 	require.NoError(t, os.WriteFile(filepath.Join(b.remote, "..", "bin", "mvn"), []byte(partialMvn), 0o755))

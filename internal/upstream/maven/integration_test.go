@@ -36,7 +36,7 @@ func TestResolveWithRealMvn(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// The class paths in versions.lock were resolved by Maven's dependency plugin.
+// resolveClasspaths must agree with Maven's dependency plugin, which produced the class paths in versions.lock.
 func TestClasspathIsTheLockedOne(t *testing.T) {
 	tier.Shard(t, "sentinel")
 	text, err := os.ReadFile("../../../versions.lock")
@@ -60,7 +60,7 @@ func TestLockCoversEveryRelease(t *testing.T) {
 	require.NoError(t, err)
 	lock, err := versions.ReadLock(text, "versions.lock")
 	require.NoError(t, err)
-	require.Equal(t, string(text), string(lock.Format()), "the lock is written by hand or by another tool")
+	require.Equal(t, string(text), string(lock.Format()), "versions.lock must be exactly as Format writes it")
 	for c, d := range lock.Digests {
 		require.Equal(t, c.IsKafkaJar(), d.Classes != "", "doctor needs the class digests of exactly Kafka's jars: %s", c)
 	}
@@ -99,7 +99,7 @@ func TestLockCoversEveryRelease(t *testing.T) {
 	}
 }
 
-// neededUses are the lists that a build of the Kafka version may ask for.
+// neededUses returns the names of the artifact lists that versions.lock must contain for a Kafka version.
 func neededUses(r versions.Release) []string {
 	var out []string
 	if slices.Contains(r.Sources, "maven") {

@@ -224,10 +224,11 @@ func TestCISetups(t *testing.T) {
 	})
 }
 
+// Maven caches "not found" responses and version lists. The client must query the mirror again instead of using them.
 func TestMirrorIsAskedAgain(t *testing.T) {
 	tier.Shard(t, "maven")
 	forEachMaven(t, func(t *testing.T, _ string) {
-		// --no-snapshot-updates takes precedence over -U.
+		// The job sets --no-snapshot-updates, which overrides -U, so passing -U to mvn would not be enough.
 		empty := job{files: map[string]string{
 			"home/.m2/settings.xml": mirrorSettings,
 			".mvn/maven.config":     "--no-snapshot-updates\n--non-recursive\n-Dmaven.repo.local=local\n",
@@ -256,7 +257,7 @@ func TestMirrorIsAskedAgain(t *testing.T) {
 
 		t.Setenv("MIRROR_PASSWORD", "expired")
 		_, err = versionsOf(t.Context(), t.TempDir(), anyVersion)
-		require.Error(t, err, "the stored list of versions may be outdated")
+		require.Error(t, err, "a failed query must not fall back to the cached version list")
 		assert.Regexp(t, `\b401\b`, err.Error())
 	})
 }

@@ -68,7 +68,8 @@ func newFixture(t *testing.T) *fixture {
 	for _, d := range []string{b.remote, b.local, bin} {
 		require.NoError(t, os.Mkdir(d, 0o755))
 	}
-	t.Setenv("MAVEN_ARGS", "-Dmaven.repo.local="+t.TempDir()) // do not wait for the real downloads of other tests
+	// Use a private local repository, so that this test does not wait for the repository lock that other tests hold.
+	t.Setenv("MAVEN_ARGS", "-Dmaven.repo.local="+t.TempDir())
 	require.NoError(t, os.WriteFile(filepath.Join(bin, "mvn"), []byte(fakeMvn), 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(bin, "java"), []byte("#!/bin/sh\n"), 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(bin, "javac"), nil, 0o755))
@@ -246,6 +247,7 @@ func TestErrorListsIgnoredConfiguration(t *testing.T) {
 	require.Equal(t, []string{filepath.Join(dir, ".mvn", "extensions.xml"), "pom.xml"}, failure.Ignored)
 }
 
+// Another user's .mvn directory is refused if its parent is world-writable, because anyone could have created it.
 func TestPlantedConfigurationIsRefused(t *testing.T) {
 	tier.CI(t)
 	tier.Root(t)

@@ -146,7 +146,7 @@ func TestGitSettingsApply(t *testing.T) {
 			t.Setenv("NO_PROXY", "")
 			spec := source.GitSpec{URL: test.url + "/.git", Tag: "9.9.9", Commit: commit, Cache: t.TempDir()}
 			_, err := source.Git(t.Context(), spec)
-			require.Error(t, err, "the setting is needed")
+			require.Error(t, err, "the clone must fail without the setting")
 
 			t.Setenv("GIT_CONFIG_COUNT", "1")
 			t.Setenv("GIT_CONFIG_KEY_0", test.key)
@@ -173,12 +173,12 @@ func TestEveryFailedTransferIsUnreachable(t *testing.T) {
 	defer private.Close()
 
 	mirrors := map[string]string{
-		"SSH refuses the connection":           "ssh://git@127.0.0.1:1/",
-		"SSH has a password":                   "ssh://git:secret@127.0.0.1:1/",
-		"the user of HTTP is an ordinary word": "http://git@127.0.0.1:1/",
-		"the token has expired":                "http://secret@" + private.Listener.Addr().String() + "/",
-		"the remote helper is missing":         "nohelper://host.invalid/",
-		"the mirror is not mounted":            t.TempDir() + "/",
+		"SSH refuses the connection":                       "ssh://git@127.0.0.1:1/",
+		"SSH has a password":                               "ssh://git:secret@127.0.0.1:1/",
+		"the HTTP user name also occurs in the error text": "http://git@127.0.0.1:1/",
+		"the token has expired":                            "http://secret@" + private.Listener.Addr().String() + "/",
+		"the remote helper is missing":                     "nohelper://host.invalid/",
+		"the mirror is not mounted":                        t.TempDir() + "/",
 	}
 	for name, mirror := range mirrors {
 		t.Run(name, func(t *testing.T) {
@@ -193,7 +193,8 @@ func TestEveryFailedTransferIsUnreachable(t *testing.T) {
 
 			var unreachable *source.UnreachableError
 			require.ErrorAs(t, err, &unreachable)
-			assert.NotContains(t, unreachable.Reason, "upstream.invalid", "the mirror was asked")
+			assert.NotContains(t, unreachable.Reason, "upstream.invalid",
+				"the reason must refer to the mirror, not to the original URL")
 			assert.Contains(t, err.Error(), "the git program")
 			assert.NotContains(t, err.Error(), "secret")
 		})

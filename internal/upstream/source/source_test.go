@@ -176,7 +176,8 @@ func TestGitRejectsTamperedCache(t *testing.T) {
 	objects := clone.Storer.(*filesystem.Storage).Filesystem().Root()
 	packs, err := filepath.Glob(filepath.Join(objects, "objects", "pack", "*"))
 	require.NoError(t, err)
-	for _, p := range packs { // loose objects instead, which are easier to forge
+	// Replace the pack files with loose objects, which are easier to forge.
+	for _, p := range packs {
 		require.NoError(t, os.Remove(p))
 	}
 	require.NoError(t, os.CopyFS(filepath.Join(objects, "objects"), os.DirFS(filepath.Join(url, ".git", "objects"))))

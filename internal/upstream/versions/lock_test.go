@@ -15,6 +15,8 @@ var (
 	digestB = strings.Repeat("0", 64)
 )
 
+// smallLock returns a minimal versions.lock. A "use" is a named list of artifacts, in which "+NAME" includes another
+// list. Each line under "artifacts" gives a SHA-256 and a size.
 func smallLock() string {
 	return `releases:
   3.7.1:

@@ -12,6 +12,9 @@ import (
 	"observer-patch/internal/upstream/versions"
 )
 
+// The matrix is the list of supported Kafka versions in versions.yaml. A target is a Kafka version combined with a mode
+// and a Scala version.
+
 func matrix(t *testing.T) *versions.Matrix {
 	t.Helper()
 	return readMatrix(t, "testdata/versions.yaml")
@@ -77,6 +80,7 @@ func TestSelect(t *testing.T) {
 	}
 }
 
+// A version that is not in the matrix (expr) gets the settings of the closest earlier version (like).
 func TestUntestedInheritsFromPredecessor(t *testing.T) {
 	m := matrix(t)
 	tests := []struct {

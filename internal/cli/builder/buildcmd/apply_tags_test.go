@@ -14,6 +14,7 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+// If versions.lock pins no commit for a git tag, the tag's files must match the sources jars that versions.lock pins.
 func TestUnlockedTagMustHaveLockedSources(t *testing.T) {
 	tier.Full(t)
 	t.Parallel()
@@ -31,7 +32,8 @@ func TestUnlockedTagMustHaveLockedSources(t *testing.T) {
 	assert.Contains(t, result.Stderr, "Partition.scala differs from the locked sources")
 }
 
-// The tag of 4.2.1 is three commits after the one that Maven's jars were built from.
+// versions.lock pins the commit of the git tag, which can differ from the commit that the published jars were built
+// from. For Kafka 4.2.1, the tag is three commits later.
 func TestTagIsLockedApartFromJars(t *testing.T) {
 	t.Parallel()
 	repo := newSmallTree(t, "", "").dir

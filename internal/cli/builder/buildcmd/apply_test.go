@@ -66,7 +66,8 @@ func (s smallTree) applyArgs(more ...string) []string {
 
 func (s smallTree) assertOnlyLogWritten(t *testing.T) {
 	t.Helper()
-	entries, _ := os.ReadDir(s.out) // it need not exist
+	// The error is ignored because a failed build may not have created the directory.
+	entries, _ := os.ReadDir(s.out)
 	for _, entry := range entries {
 		assert.Equal(t, "4.1.0-kraft-patch-gradle.log", entry.Name())
 	}
@@ -109,7 +110,7 @@ try { java.nio.channels.SocketChannel.open(StandardProtocolFamily.UNIX); println
 		assert.Contains(t, admitted, toolchain.PrivilegeNetwork)
 	}
 
-	// This script would fail verify, if verify ran it.
+	// Make the build script fail, to show that verify does not run Gradle.
 	require.NoError(t, os.WriteFile(filepath.Join(tree.dir, "settings.gradle"), []byte("assert false"), 0o644))
 	clitest.MustRun(t, "verify", dir, "--dir", tree.dir, "--only-patch", tree.patch)
 }
@@ -150,10 +151,11 @@ func TestApplyFailures(t *testing.T) {
 		name        string
 		buildScript string
 		classBody   string
-		wrapper     string // a shell script; without one, real Gradle runs
-		args        []string
-		wantCode    int
-		wantStderr  string // a regular expression
+		// wrapper is a shell script that is installed as gradlew. If wrapper is empty, real Gradle runs.
+		wrapper    string
+		args       []string
+		wantCode   int
+		wantStderr string // a regular expression
 	}{
 		{
 			name: "Gradle changes one class",
@@ -294,11 +296,12 @@ func TestInterruptedApplyLeavesNoDaemon(t *testing.T) {
 
 	code := builder.Run(ctx, clitest.Env(io.Discard, stderr), tree.applyArgs())
 	assert.Equal(t, exit.Failed, code)
-	assert.GreaterOrEqual(t, len(running), 2, "the client and the daemon")
+	assert.GreaterOrEqual(t, len(running), 2, "the Gradle client and its daemon must have been running")
 	assert.Empty(t, processesWith(marker))
 	tree.assertOnlyLogWritten(t)
 }
 
+// apply falls back to Maven's sources jars only if the git repository is unreachable.
 func TestApplyMavenFallback(t *testing.T) {
 	tier.Full(t)
 	t.Parallel()
@@ -317,13 +320,13 @@ func TestApplyMavenFallback(t *testing.T) {
 		wantFallbacks int
 	}{
 		{
-			name:          "a silent server is given up once for all releases",
+			name:          "an unresponsive server causes a single fallback for all Kafka versions",
 			args:          []string{"4.0.0", "4.1.0", "--git-url", "http://" + silent.Addr().String()},
 			wantStderr:    "not respond",
 			wantFallbacks: 1,
 		},
 		{
-			name:          "the connection is refused",
+			name:          "a refused connection causes a fallback",
 			args:          []string{"4.1.0", "--git-url", refused},
 			wantStderr:    "connection refused",
 			wantFallbacks: 1,
@@ -335,13 +338,13 @@ func TestApplyMavenFallback(t *testing.T) {
 			wantStderr: "refused",
 		},
 		{
-			name:       "a moved tag is not hidden",
+			name:       "a moved tag fails without a fallback",
 			args:       []string{"4.1.0", "--git-url", moved},
 			wantCode:   exit.Integrity,
 			wantStderr: "the tag was moved",
 		},
 		{
-			name:       "a missing tag is not hidden",
+			name:       "a missing tag fails without a fallback",
 			args:       []string{"4.0.0", "--git-url", moved},
 			wantCode:   exit.Failed,
 			wantStderr: "git fetch --tags",

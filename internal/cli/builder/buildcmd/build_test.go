@@ -37,8 +37,9 @@ func TestBuildInterrupted(t *testing.T) {
 	assert.Equal(t, "No bundle was written.\nobserver-patch: interrupted\n", result.Stderr)
 }
 
-// Unpatched, this tree compiles to the published classes, because a branch guarded by an empty string constant is
-// eliminated. The hunk lands inside that constant and activates the branch.
+// An attacker adds a branch that runs only if an empty text block is not empty. The compiler eliminates that branch, so
+// the unpatched source still compiles to the published classes. But the patch would insert its code into the text
+// block, which would activate the branch. The build must reject such sources.
 func TestBuildRejectsHostileSources(t *testing.T) {
 	t.Parallel()
 	build := func(trap string) (file string, result clitest.Result) {
@@ -67,7 +68,7 @@ func TestExtraPatchFailureWritesNothing(t *testing.T) {
 		wantStderr []string
 	}{
 		{
-			name:       "a patch for another release",
+			name:       "a patch for another Kafka version",
 			diff:       strings.Replace(good, "  def logStartOffset: Long = {", "  def logStart: Long = {", 1),
 			wantCode:   exit.Drift,
 			wantStderr: []string{partitionFile, "hunk 1", "does not apply"},
@@ -79,7 +80,7 @@ func TestExtraPatchFailureWritesNothing(t *testing.T) {
 			wantStderr: []string{"binary hunk"},
 		},
 		{
-			name:       "the list of libraries",
+			name:       "a patch that changes Gradle's dependency list",
 			diff:       "--- a/gradle/dependencies.gradle\n+++ b/gradle/dependencies.gradle\n@@ -1,1 +1,1 @@\n-a\n+b\n",
 			wantCode:   exit.Refused,
 			wantStderr: []string{"gradle/dependencies.gradle", "--replace-library"},
@@ -144,7 +145,7 @@ func TestUntestedReleaseIsReproducible(t *testing.T) {
 		assert.Equal(t, exit.Integrity, result.Code)
 		assert.Contains(t, result.Stderr, "has an extra patch, fix.diff")
 	})
-	t.Run("verify accepts it under another name", func(t *testing.T) {
+	t.Run("verify accepts the extra patch under another file name", func(t *testing.T) {
 		renamed := clitest.TempFile(t, "renamed.diff", clitest.ReadFile(t, fix))
 		stdout := clitest.MustRun(t, "verify", dir, "--data", data, "--with-patch", renamed)
 		assert.Contains(t, stdout, "every file is the same")

@@ -19,6 +19,8 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+// A series is the output of 'generate --series': the patch split into one file per commit, for 'git am'.
+
 // generated is the JSON output of generate for one target.
 type generated struct {
 	Out     string

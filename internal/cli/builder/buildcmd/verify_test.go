@@ -21,7 +21,7 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// File names in a bundle are untrusted. This one would clear the screen and fake a verdict.
+// File names in a bundle are untrusted. Printed unescaped, the name below would clear the screen and fake a success.
 func TestVerifySanitizesEscapes(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, hosttest.MakeBundle(dir, "1", "full", true))
@@ -66,31 +66,31 @@ func TestVerifyRejectsForgedBundle(t *testing.T) {
 		wantStderr string
 	}{
 		{
-			name:       "somebody else's patch",
+			name:       "a custom patch that is not passed to verify",
 			wantStderr: "has a custom patch",
 		},
 		{
-			name:       "somebody else's patch, said to be this tool's",
+			name:       "a custom patch that the provenance presents as the observer patch",
 			file:       bundle.ProvenanceFile,
 			edit:       dropCustomPatch,
 			wantStderr: "contains a different patch from this tool's",
 		},
 		{
-			name:       "another patch than the one that was reviewed",
+			name:       "the bundle's diff differs from the patch passed to verify",
 			file:       bundle.DiffFile,
 			edit:       replacing("{ }", "{ int i; }"),
 			args:       withCustomPatch,
 			wantStderr: "theirs.diff differs from",
 		},
 		{
-			name:       "a jar in which a JVM finds other classes",
+			name:       "a jar with a second archive hidden in its comment",
 			file:       jar,
 			edit:       embedArchive,
 			args:       withCustomPatch,
 			wantStderr: jar + " is not the published jar with this patch",
 		},
 		{
-			name:       "a jar with another description of itself",
+			name:       "a jar whose local header differs from its central directory",
 			file:       jar,
 			edit:       alterLocalHeader,
 			args:       withCustomPatch,

@@ -35,7 +35,7 @@ func TestDoctorDoesNotLeakRootFiles(t *testing.T) {
 
 	output := clitest.RunProcess(t, "doctor", h.home).Output()
 	assert.NotContains(t, output, password)
-	assert.Contains(t, output, h.secret, "doctor asked the broker")
+	assert.Contains(t, output, h.secret, "doctor must have found the path in the broker's environment")
 	require.NoError(t, input.Close())
 	_ = broker.Wait() // read ends with an error at the end of its input
 }

@@ -42,7 +42,7 @@ type hostileHome struct {
 	home   string
 	libs   string
 	bundle string
-	// outside is another Kafka home, which belongs to root. It contains secret, which only root can read.
+	// outside is a second Kafka home, owned by root. secret is the path of a file in it that only root can read.
 	outside string
 	secret  string
 }
@@ -53,7 +53,8 @@ func newHostileHome(t *testing.T) *hostileHome {
 	tier.Root(t)
 	home, bundleDir := makeHomeAndBundle(t, "kafka")
 	dir := filepath.Dir(home)
-	require.NoError(t, os.Chmod(filepath.Dir(dir), 0o755)) // the attacker can reach it
+	// Let the attacker traverse the test's temporary directory.
+	require.NoError(t, os.Chmod(filepath.Dir(dir), 0o755))
 	h := &hostileHome{
 		t:       t,
 		home:    home,

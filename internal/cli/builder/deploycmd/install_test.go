@@ -81,7 +81,8 @@ func TestInstallRejectsSwappedChecksums(t *testing.T) {
 	assert.Equal(t, exit.Integrity, result.Code, result.Output())
 	assert.Contains(t, result.Stderr, "SHA256SUMS: expected a regular file")
 	require.NoError(t, writer.Process.Kill())
-	_ = writer.Wait() // it was killed
+	// Wait returns an error because the writer was killed.
+	_ = writer.Wait()
 }
 
 func sshKeygen(t *testing.T, args ...string) {
@@ -98,7 +99,7 @@ func TestHomeOwnerCannotEscalate(t *testing.T) {
 		plant func(*hostileHome)
 	}{
 		{
-			name:  "nothing",
+			name:  "nothing is planted",
 			plant: func(*hostileHome) {},
 		},
 		{
@@ -113,7 +114,7 @@ func TestHomeOwnerCannotEscalate(t *testing.T) {
 			plant: func(h *hostileHome) { h.plantLink(backupDir, h.outside) },
 		},
 		{
-			name:  "the jars of root's own Kafka",
+			name:  "libs is a link to a Kafka home owned by root",
 			plant: func(h *hostileHome) { h.plantLink("libs", filepath.Join(h.outside, "libs")) },
 		},
 		{
@@ -128,7 +129,7 @@ func TestHomeOwnerCannotEscalate(t *testing.T) {
 			},
 		},
 		{
-			name:  "a secret as a jar",
+			name:  "a jar is a link to a root-only file",
 			plant: func(h *hostileHome) { h.plantLink("libs/"+hosttest.Core, h.secret) },
 		},
 		{
@@ -151,7 +152,7 @@ func TestHomeOwnerCannotEscalate(t *testing.T) {
 			plant: func(h *hostileHome) { h.plantPipe("libs") },
 		},
 		{
-			name: "commands for the terminal",
+			name: "terminal escape sequences in a file name and in a jar",
 			plant: func(h *hostileHome) {
 				h.plantFile("libs/\x1b[2J.jar", "x", 0o755)
 				entries := hosttest.Changed("\x1b[31m", "full")[hosttest.Core]
@@ -187,7 +188,7 @@ func assertNoEscalation(t *testing.T, h *hostileHome) {
 		t.Logf("%s: %s", command[0], output)
 		assert.Equal(t, before, snapshot(t, h.outside), "files outside of the home, after %s", command[0])
 		assert.NotContains(t, output, password, "a secret was printed")
-		assert.NotContains(t, output, "\x1b", "the terminal would obey it")
+		assert.NotContains(t, output, "\x1b", "a terminal escape sequence was printed")
 	}
 
 	libs, err := filepath.EvalSymlinks(h.libs)
@@ -209,7 +210,7 @@ func TestInstallSymlinkRace(t *testing.T) {
 	slowToCopy := strings.Repeat(secretText+"\n", 4<<20)
 	require.NoError(t, os.WriteFile(h.secret, []byte(slowToCopy), 0o600))
 	h.handOver(h.home)
-	// The attacker cannot reach the test's own copy of the program.
+	// Copy the program, because the attacker's user cannot access the directory that contains the original.
 	original, err := exec.LookPath("attacker")
 	require.NoError(t, err)
 	program := filepath.Join(filepath.Dir(h.home), "attacker")
@@ -237,7 +238,8 @@ func TestInstallSymlinkRace(t *testing.T) {
 	assert.Equal(t, "exchanged\n", report.String(), "the attacker exchanged the jar, and read nothing")
 }
 
-// swapJar is the attacker's process. It takes HOME SECRET, and exits when standard input closes.
+// swapJar is the main function of the attacker's process. Its arguments are the Kafka home and the root-only file. It
+// exits when standard input closes.
 func swapJar() {
 	home := os.Args[1]
 	secret := os.Args[2]
@@ -254,14 +256,16 @@ func swapJar() {
 	for last := false; !last; {
 		select {
 		case <-ended:
-			last = true // on a busy machine, this may be the first pass since install began
+			// Make one more attempt, because on a busy machine this loop may not have run at all during the install.
+			last = true
 		default:
 		}
 		if _, err := os.Stat(backups); err != nil {
 			continue
 		}
 		if !exchanged {
-			exchanged = os.Remove(jar) == nil && os.Symlink(secret, jar) == nil // install may get in between
+			// The swap fails, and is retried, if install recreates the jar between the two calls.
+			exchanged = os.Remove(jar) == nil && os.Symlink(secret, jar) == nil
 			if exchanged {
 				fmt.Println("exchanged")
 			}

@@ -113,7 +113,8 @@ func writeFixtureLock(dir string) error {
 	}
 	for _, file := range []string{"versions.yaml", "advisories.yaml"} {
 		if _, err := os.Stat(filepath.Join(dir, file)); err == nil {
-			continue // the script has its own
+			// Do not overwrite a file that the test script provides.
+			continue
 		}
 		text, err := fs.ReadFile(observerpatch.Data(), file)
 		if err != nil {

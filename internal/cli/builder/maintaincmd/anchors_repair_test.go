@@ -32,6 +32,9 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+// A hunk is a piece of code that the patch adds, and its anchor is the upstream text that determines where the hunk
+// goes. A hook is a named change that consists of such hunks.
+
 const (
 	managerFile  = "core/src/main/scala/kafka/server/ReplicaManager.scala"
 	throttleFile = "server/src/main/java/org/apache/kafka/server/Throttles.java"
@@ -54,6 +57,8 @@ func partialTree(t *testing.T, wantCode int, flags ...string) string {
 	return filepath.Join(out, "source")
 }
 
+// Each case changes the upstream sources so that an anchor stops matching (alter). The test then follows a maintainer's
+// steps: 'anchors explain', 'apply --partial', resolving the conflict (resolve), and 'anchors import'.
 func TestRepairAnAnchor(t *testing.T) {
 	tier.Full(t)
 	t.Parallel()
@@ -128,7 +133,8 @@ func TestRepairAnAnchor(t *testing.T) {
 			assert.Equal(t, exit.Usage, run("apply", "4.1.0", "--partial").Code)
 			tree := partialTree(t, exit.Drift, altered...)
 			assert.Contains(t, clitest.ReadFile(t, tree, managerFile), "countObservers()")
-			assert.NoDirExists(t, filepath.Join(tree, "core/src/main/resources"), "it must not claim a generation")
+			assert.NoDirExists(t, filepath.Join(tree, "core/src/main/resources"),
+				"a partly patched tree must not contain the resources that identify the patch")
 			assert.Equal(t, exit.Refused, clitest.Run(t, "--data", data, "apply", "--no-gradle", "4.1.0", "--dir", tree).Code)
 			assert.Equal(t, exit.Refused, run("anchors", "import", "4.1.0", "--from", tree).Code)
 
@@ -158,7 +164,8 @@ func dataWithOneClass(t *testing.T) string {
 	return data
 }
 
-// Import finds an anchor for every hunk of the real patch, if it is told that they are all new.
+// 'anchors import' must be able to derive an anchor for every hunk of the real patch. The test gives each hunk a new
+// name, so that no existing anchor can be reused.
 func TestImportDerivesTheRealAnchors(t *testing.T) {
 	tier.Full(t)
 	t.Parallel()
@@ -182,7 +189,7 @@ func TestImportDerivesTheRealAnchors(t *testing.T) {
 
 	importTree(t, data, version, tree)
 	got := clitest.Contents(t, patchedTree(t, data, version))
-	// Several imports may be sorted differently.
+	// Ignore import statements, because their order may differ.
 	imports := regexp.MustCompile(`(?m)^import .*\n`)
 	for name, text := range sources {
 		if anchor.IsMainSource(name) {

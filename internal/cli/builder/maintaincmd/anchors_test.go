@@ -20,6 +20,9 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+// 'anchors import' copies a maintainer's edits in a patched source tree back into the data directory, which holds the
+// patch's code fragments (hunks) and the descriptions of where they go (anchors).
+
 const (
 	partitionFile = "core/src/main/scala/kafka/cluster/Partition.scala"
 	replicasFile  = "metadata/src/main/java/org/apache/kafka/controller/ObserverReplicas.java"
@@ -33,7 +36,7 @@ func patchedTree(t *testing.T, data, version string) string {
 	return filepath.Join(out, "source")
 }
 
-// editOurFile makes an edit that import accepts.
+// editOurFile edits a file that the patch adds. 'anchors import' accepts such an edit.
 func editOurFile(t *testing.T, tree string) {
 	t.Helper()
 	clitest.ReplaceInFile(t, filepath.Join(tree, replicasFile), `\n}\n$`, "\n    // edited\n}\n")
@@ -62,7 +65,8 @@ func requireReproduced(t *testing.T, data, version, tree string) {
 	got := clitest.Contents(t, patchedTree(t, data, version))
 	require.Len(t, got, len(want))
 	for name := range want {
-		if !bundle.IsTreeResource(name) { // those describe the patch before the edit
+		// Skip the generated resources, because in the edited tree they still describe the previous patch.
+		if !bundle.IsTreeResource(name) {
 			require.Equal(t, want[name], got[name], name)
 		}
 	}
@@ -94,7 +98,8 @@ func TestImportRoundTrip(t *testing.T) {
 		"\nclass Roles(val replicas: Seq[Int] = ObserverReplicas.all.asScala)\n")
 }
 
-// The real patch has hunks of many more shapes. This test depends only on how its classes are named.
+// The real patch has more kinds of hunks than the sample in testdata. To edit them, the test assumes only that the
+// names of the patch's classes begin with "Observer".
 func TestImportOfTheRealPatch(t *testing.T) {
 	tier.Full(t)
 	t.Parallel()
@@ -107,7 +112,8 @@ func TestImportOfTheRealPatch(t *testing.T) {
 
 	catalog, err := anchor.ReadCatalog(os.DirFS(data))
 	require.NoError(t, err)
-	ourClass := regexp.MustCompile(`[ (!]Observer[A-Z]\w+\.`) // not in an import
+	// This pattern matches uses of the patch's classes, but not import statements.
+	ourClass := regexp.MustCompile(`[ (!]Observer[A-Z]\w+\.`)
 	edited := 0
 	for _, file := range catalog.For(maventest.Target(t, version)) {
 		path := filepath.Join(tree, file.Path)

@@ -15,11 +15,11 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// Each target has every hook exactly once.
+// Every hook of the patch must match exactly once in each target (a Kafka version, mode and Scala version).
 func TestCheckEachTarget(t *testing.T) {
 	tier.Full(t)
 	t.Parallel()
-	// In 'make test', the sentinel's test checks every target.
+	// 'make test' checks one Kafka version here, because TestSentinelFullMatrix covers all versions.
 	versions := tier.Choose("", "3.9.2", "all")
 	stdout := clitest.MustRun(t, "check", "--version", versions, "--mode", "all", "--scala", "all", "-o", "json")
 	var matches []struct {

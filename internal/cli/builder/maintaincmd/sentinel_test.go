@@ -20,6 +20,8 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+// The sentinel command checks that the patch still applies to, and builds on, each supported Kafka version.
+
 func readReport(t *testing.T, dir string) sentinel.Report {
 	t.Helper()
 	var report sentinel.Report
