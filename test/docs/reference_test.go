@@ -54,7 +54,7 @@ const referenceHeader = `# %s commands
 | 1 | failure, or a health check found a problem |
 | 2 | invalid usage, including an empty value |
 | 3 | the patch does not apply |
-| 4 | an integrity check failed: a proof, digest or signature does not hold |
+| 4 | a build verification, digest check or signature check failed |
 | 5 | refused as unsafe; nothing was changed |
 `
 
@@ -85,7 +85,7 @@ func reference(root *cobra.Command) string {
 	}
 	page.WriteString("\n## Shared flags\n")
 	page.WriteString("\nAll commands accept:\n" + textBlock(root.PersistentFlags().FlagUsagesWrapped(helpWidth)))
-	page.WriteString("\nThose that name them accept:\n" + textBlock(shared.FlagUsagesWrapped(helpWidth)))
+	page.WriteString("\nSeveral commands accept:\n" + textBlock(shared.FlagUsagesWrapped(helpWidth)))
 	return page.String()
 }
 

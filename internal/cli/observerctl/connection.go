@@ -17,8 +17,9 @@ import (
 // connection holds the flags that select a cluster.
 type connection struct {
 	settings kafka.Settings
-	// urgent is set by the commands that end an outage. They do not wait long for a node that does not respond.
-	urgent bool
+	// shortTimeouts makes the client stop waiting for an unresponsive node early. The commands that end an outage set it,
+	// because waiting would prolong the outage.
+	shortTimeouts bool
 }
 
 func (c *connection) addFlags(f *pflag.FlagSet) {
@@ -59,7 +60,7 @@ func (c *connection) connector(env *Env) (func() (*kafka.Client, error), error) 
 	}
 
 	s.Timeouts = env.Timeouts
-	if !c.urgent {
+	if !c.shortTimeouts {
 		s.Timeouts = cmp.Or(env.Timeouts, kafka.RoutineTimeouts)
 	}
 	if s.Assumed {

@@ -37,7 +37,7 @@ func newContextAdd(env *Env) *cobra.Command {
 		Use:   "add NAME --bootstrap-server HOST:PORT",
 		Short: "Save or update a context",
 		Long: `Save the addresses of all live brokers and the path of client.properties under a name. The first context
-becomes the current one. After that, only 'observerctl context use' selects another.`,
+that you add becomes the current context.`,
 		Example: "  observerctl context add prod --bootstrap-server kafka-1:9092 --command-config client.properties",
 		Args:    cli.ExactlyOneArg("a name for the cluster"),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -27,18 +27,13 @@ func NewDrain(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "drain BROKER... [--to BROKER]...",
 		Short: "Move all replicas off brokers, to remove or replace them",
-		Long: `Move all replicas off the brokers, whether they are running or lost. Every partition keeps its number of
-full replicas and of observers, and its spread over racks. An old replica is removed once its replacement has
-caught up. If a partition would end up in fewer racks, or a broker lacks the disk space, nothing is moved.
+		Long: `Move all replicas off the given brokers, which may be offline. Every partition keeps its number of full
+replicas, observers and racks. If the command is interrupted, run it again.
 
-With --to, only the given brokers receive replicas, and a broker that replaces an observer becomes an observer. To
-replace several brokers in one run, specify one replacement for each, in the same order.
+To replace brokers, list their replacements with --to, in the same order. A broker that replaces an observer
+becomes an observer.
 
-Replication is throttled during the move. If the command is interrupted, run it again, on any machine. Afterwards,
-this tool places no replicas on the drained brokers until you run drain with --cancel, or pass them to --to.
-
-Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, and the ACLs of
-'observerctl status'.`,
+Requires the ACLs of 'observerctl protect'.`,
 		Example: `  observerctl drain 4 --to 14 --dry-run
   observerctl drain 1 2 3 4 --to 11,12,13,14 --throttle 200
   observerctl drain 5`,
@@ -51,7 +46,7 @@ Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, an
 	o.addFlags(cmd)
 	f := cmd.Flags()
 	f.Int32SliceVar(&o.request.To, "to", nil, "move the replicas only to this broker; repeatable")
-	f.BoolVar(&o.cancel, "cancel", false, "allow replicas on the brokers again, without moving any back")
+	f.BoolVar(&o.cancel, "cancel", false, "allow new replicas on the drained brokers again")
 	return cmd
 }
 

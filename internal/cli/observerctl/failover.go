@@ -29,7 +29,7 @@ func (o *recoveryOptions) addFlags(cmd *cobra.Command) {
 	o.changer.addFlags(cmd)
 	f.StringVar(&o.request.ExportDir, "export-dir", "", exportDirUsage)
 	f.BoolVar(&o.request.SkipExport, "skip-export", false,
-		"do not export the records that replicas lose (risks data loss)")
+		"do not export records before replicas truncate them (risks data loss)")
 	f.StringArrayVar(&o.request.SkipGroups, "skip-group", nil,
 		"do not rewind this consumer `GROUP`, even though it may skip records; repeatable")
 	f.BoolVarP(&o.verbose, "verbose", "v", false, "list every partition and group")
@@ -37,7 +37,7 @@ func (o *recoveryOptions) addFlags(cmd *cobra.Command) {
 
 func addFencedFlag(cmd *cobra.Command, request *recovery.ElectionOptions) {
 	cmd.Flags().BoolVar(&request.Fenced, "fenced", false,
-		"confirm that the offline brokers are stopped, or cut off from all clients; --yes does not imply it")
+		"confirm that the offline brokers are stopped, or cut off from all clients")
 }
 
 func (o *recoveryOptions) run(
@@ -81,34 +81,35 @@ func NewFailover(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "failover (--to RACK | --elect-only) [TOPIC]...",
 		Short: "Restore writes in other racks after the loss of a site",
-		Long: `Restore writes after the loss of a site, by electing leaders in the racks given with --to. Without
-TOPIC arguments, all affected topics fail over. If the old site still works, use 'observerctl switchover' instead,
-which loses no data.
+		Long: `Restore writes after the loss of a site, by electing leaders in the racks given with --to. Records that
+were not yet replicated will be missing. When the old site returns, 'observerctl salvage' exports them. If the
+old site still works, use 'observerctl switchover', which loses no data.
 
-The old leaders must no longer be able to acknowledge writes. Either stop them and pass --fenced, or let the command
-wait for their leases to expire (see 'observerctl policy'). After you confirm the plan, the command:
+First stop the old leaders, and pass --fenced. If you have set a lease (see 'observerctl policy'), the command
+can wait for it to expire instead. The command then:
 
-  1. makes all other brokers observers, until you switch back;
+  1. turns the brokers in all other racks into observers;
   2. relaxes min.insync.replicas and observer.max.lag.ms where necessary;
   3. elects the most up-to-date replicas, and ends hanging transactions;
-  4. rewinds the consumer groups of the topics that get no offset gap.
+  4. rewinds the consumer groups that would skip new records.
 
-New records reuse the offsets of lost ones, so a reader that stores its own offsets may skip records. An offset gap
-prevents that, but breaks some applications; see 'observerctl help offset-gap'.
+Consumers that store offsets outside Kafka may still skip records; see 'observerctl help offset-gap'. If the
+command is interrupted, run it again.
 
-Records that were not yet replicated will be missing. When the old site returns, run 'observerctl salvage' to export
-them. If the failover is interrupted, run it again, on any machine.
+--rehearse changes nothing, and exits with 1 unless the cluster is ready for a failover. On a healthy cluster,
+--dry-run does the same. The checks are:
 
-On a healthy cluster, --dry-run is a rehearsal: it reports what would happen if all other racks were lost now, and
-exits with 1 unless the cluster is ready. In a CI job, use --rehearse, which also rehearses on an unhealthy cluster.
+  quorum        a majority of the controllers would survive
+  fencing       a lease would stop the old leaders
+  permissions   you have the required ACLs
+  stranded      no partition would lose all of its replicas
+  rpo           the new leaders are caught up
 
---elect-only elects leaders without moving to another site. Each selected partition that has no leader gets the live
-replica with the highest leader epoch and log end offset. Observer lists and min.insync.replicas stay as they are. If
-the offline brokers still have their disks, start them instead: that loses nothing. With --elect-only,
-TOPIC:PARTITION selects one partition.
+--elect-only elects leaders without moving to another site, and can also lose records. If the offline brokers
+still have their disks, start them instead.
 
-Requires ALTER, ALTER_CONFIGS and CLUSTER_ACTION on the cluster, ALTER_CONFIGS on the topics, READ on all groups,
-and the ACLs of 'observerctl status'.`,
+Requires ALTER, ALTER_CONFIGS and CLUSTER_ACTION on the cluster, ALTER_CONFIGS on the topics, READ on all
+groups, and the ACLs of 'observerctl status'.`,
 		Example: `  observerctl failover --to west --dry-run
   observerctl failover --to west --fenced orders payments
   observerctl failover --to west --offset-gap clicks=auto
@@ -150,7 +151,7 @@ and the ACLs of 'observerctl status'.`,
 		},
 	}
 
-	o.urgent = true
+	o.shortTimeouts = true
 	o.addFlags(cmd)
 	addFencedFlag(cmd, &request)
 	addOffsetGapFlag(cmd, &request)

@@ -24,12 +24,8 @@ func NewLag(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "lag [TOPIC[:PARTITION]]...",
 		Short: "Show the log end offset and lag of each replica",
-		Long: `Show each replica's log end offset, its lag in records and in time, and its condition: in sync, caught up,
-lagging, stalled, diverged, offline or unknown. Without arguments, healthy replicas are omitted. This also works for
-leaderless partitions.
-
-The time is an upper bound if the replica catches up while the command runs. Otherwise it is unknown ("?"), or
-estimated from the timestamps that producers gave the records ("est.").
+		Long: `Show each replica's log end offset, condition, and lag in records and in time. A time marked "est." is
+estimated from record timestamps. Without arguments, healthy replicas are omitted.
 
 Requires DESCRIBE and READ on the topics, and DESCRIBE on the cluster.`,
 		Example: "  observerctl lag orders --bootstrap-server kafka-1:9092",

@@ -20,8 +20,8 @@ import (
 // addOffsetGapFlag registers --offset-gap. An offset gap is a range of offsets that a new leader skips after an unclean
 // election, so that new records do not reuse the offsets of lost records.
 func addOffsetGapFlag(cmd *cobra.Command, request *recovery.ElectionOptions) {
-	const usage = "let new leaders skip `[TOPIC=]SIZE` offsets: a number, auto or off; repeatable " +
-		"(default: the topic's policy, else off)"
+	const usage = "offsets for new leaders to skip, as `[TOPIC=]SIZE`; SIZE is a number, auto or off; repeatable " +
+		"(default: the topic's setting)"
 
 	request.Gaps = state.GapRequest{}
 	cmd.Flags().Func("offset-gap", usage, func(value string) (err error) {

@@ -73,40 +73,28 @@ func NewPolicy(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "policy [on | off | POLICY] [--topic TOPIC]",
 		Short: "Show or set promotion, the lag limit, the lease and offset gaps",
-		Long: `Show or change the settings that brokers enforce without this tool: automatic promotion, the lag limit,
-the leader lease, and offset gaps. A setting that you do not specify keeps its value.
+		Long: `Show or change the observer settings of the cluster or of a topic. POLICY determines when caught-up
+observers automatically join the ISR:
 
-The policy (observer.promotion) decides when caught-up observers join an ISR. When enough full replicas are back in
-sync, the observers leave it again after replica.lag.time.max.ms.
-
-  none (off)           never; promote them manually with 'observerctl promote'
+  none (off)           only if the partition is assigned too few full replicas
   under-min-isr (on)   when the ISR is smaller than min.insync.replicas
   under-replicated     when the ISR is smaller than the number of full replicas
-  always               for maintenance, with tools that wait for a full ISR
+  always               at all times, for tools that wait for a complete ISR
 
-Under any policy, all observers join a partition that has fewer full replicas than min.insync.replicas.
+--max-lag limits how much data a failover can lose. A leader rejects acks=all writes while all replicas at the
+remote site are further behind than this. If there is only one such replica, restarting it stops writes.
 
---max-lag (observer.max.lag.ms) limits how much a failover can lose. Leaders reject acks=all writes while all remote
-copies (usually the observers in other racks) are further behind than this. Choose more than replica.fetch.wait.max.ms
-plus two round trips. If there is only one remote copy, restarting it stops writes.
+--lease lets you fail over without stopping the old leaders yourself. A leader rejects requests once it has been
+cut off from the controllers and from at least one replica for this long. As a result, losing the quorum and one
+broker stops reads and writes. Use a lease only with KRaft, and never with metadata.max.idle.interval.ms=0.
 
---lease (observer.lease.ms, requires KRaft) lets you fail over without stopping the old leaders yourself. A leader
-rejects client requests once it has lost contact with the controllers and with at least one replica for this long.
-The cost is that losing the quorum and one broker stops reads and writes. With metadata.max.idle.interval.ms=0 on the
-controllers, losing one broker is enough to stop them.
-
---offset-gap (observer.offset.gap, requires --topic) makes an uncleanly elected leader skip offsets, so that new records
-do not reuse lost offsets. Choose it for a busy topic whose readers store their own offsets. The size is a
-minimum, which a failover enlarges to suit the topic's traffic; auto is 100000. A gap breaks some applications,
-especially on compacted or never-expiring topics; see 'observerctl help offset-gap'.
-
-A topic's own setting overrides the cluster default until 'observerctl policy reset' removes it.
+--offset-gap makes a topic skip offsets after a failover, so that new records do not reuse the offsets of lost
+records. This breaks some applications; see 'observerctl help offset-gap'.
 
 Requires the ACLs of 'observerctl status', and ALTER_CONFIGS on the cluster to change a setting.`,
 		Example: `  observerctl policy on --bootstrap-server kafka-1:9092
   observerctl policy under-replicated --topic payments
   observerctl policy --max-lag 10s --lease 9s
-  observerctl policy --max-lag off --topic clickstream
   observerctl policy --offset-gap auto --topic clickstream`,
 		ValidArgs: slices.Sorted(maps.Keys(policies)),
 		Args: func(_ *cobra.Command, args []string) error {
@@ -125,12 +113,12 @@ Requires the ACLs of 'observerctl status', and ALTER_CONFIGS on the cluster to c
 		},
 	}
 
-	o.urgent = true
+	o.shortTimeouts = true
 	o.addFlags(cmd)
 	cmd.Flags().StringSliceVar(&o.topics, "topic", nil, "show or change only this topic; repeatable, requires KRaft")
-	cmd.Flags().StringSliceVar(&o.racks, "rack", nil, "like --topic, for each existing topic with observers in this rack")
-	cmd.Flags().Var((*limitFlag)(&o.request.MaxLag), "max-lag", "set the lag limit to this `DURATION`, or off")
-	cmd.Flags().Var((*limitFlag)(&o.request.Lease), "lease", "fence an isolated leader after this `DURATION`, or off")
+	cmd.Flags().StringSliceVar(&o.racks, "rack", nil, "select the topics that have observers in this rack")
+	cmd.Flags().Var((*limitFlag)(&o.request.MaxLag), "max-lag", "set observer.max.lag.ms to `DURATION`, or off")
+	cmd.Flags().Var((*limitFlag)(&o.request.Lease), "lease", "set observer.lease.ms to `DURATION`, or off")
 	cmd.Flags().Func("offset-gap", "skip at least `SIZE` offsets in a failover: a number, auto or off", o.setOffsetGap)
 	cmd.AddCommand(newPolicyReset(env))
 	return cmd

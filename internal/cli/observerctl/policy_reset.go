@@ -29,10 +29,9 @@ func newPolicyReset(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "reset --topic TOPIC | --invalid",
 		Short: "Remove a topic's observer overrides, or invalid keys",
-		Long: `Delete the observer.topic.TOPIC.* keys, so that the topic follows the cluster defaults again, and wait for the
-resulting ISR changes. With --invalid, delete the stored observer.* keys that brokers ignore.
+		Long: `Delete a topic's own observer settings, so that the topic follows the cluster defaults again.
 
-Requires ALTER_CONFIGS on the cluster, and the ACLs of 'observerctl status'.`,
+Requires the ACLs of 'observerctl promote'.`,
 		Example: `  observerctl policy reset --topic orders --dry-run
   observerctl policy reset --topic orders --only promotion`,
 		Args: cobra.NoArgs,

@@ -24,7 +24,7 @@ type changeOptions struct {
 	changer
 	request  operate.Request
 	question string
-	// result is the state that the selected brokers reach.
+	// result describes the brokers' new state in the success message.
 	result  string
 	timeout time.Duration
 }
@@ -50,13 +50,11 @@ func NewPromote(env *Env) *cobra.Command {
 	cmd := newChangeCommand(env, o, operate.PlanPromotion, &cobra.Command{
 		Use:   "promote [BROKER]... [--rack RACK] [--topic TOPIC]",
 		Short: "Promote observers into the ISR",
-		Long: `Remove brokers from the observer lists and wait until they have joined the ISRs. A caught-up broker joins
-at its next fetch, and no records are lost. For partitions without a leader, use
-'observerctl failover --elect-only' instead.
+		Long: `Remove brokers from the observer lists and wait until they have joined the ISRs. No records are lost. For
+partitions without a leader, use 'observerctl failover --elect-only' instead.
 
-Without --topic, the cluster default and all overrides change. With --topic, a topic that inherits the default
-gets its own list; 'observerctl policy reset' removes it. Promoting part of a listed rack replaces the rack with
-the ids of its other brokers.
+Without --topic, all topics are affected. With --topic, the topic gets its own observer list, which overrides
+the cluster's default list.
 
 Requires ALTER_CONFIGS on the cluster, and the ACLs of 'observerctl status'.`,
 		Example: `  observerctl promote 4 --bootstrap-server kafka-1:9092
@@ -73,24 +71,22 @@ func NewDemote(env *Env) *cobra.Command {
 	return newChangeCommand(env, o, operate.PlanDemotion, &cobra.Command{
 		Use:   "demote [BROKER]... [--rack RACK] [--topic TOPIC]",
 		Short: "Demote brokers to observers",
-		Long: `Add brokers or racks to an observer list and wait until they have left the ISRs. Followers leave at their
-next fetch; leaders take up to half of replica.lag.time.max.ms. Writes are not interrupted: an observer stays
-in an ISR that would otherwise fall below min.insync.replicas.
+		Long: `Add brokers or racks to the observer list and wait until they have left the ISRs. Writes are not
+interrupted. Racks require KRaft.
 
-Without --topic, the cluster default changes, and topics that have their own list do not. With --topic, a
-topic that inherits the default gets its own list; 'observerctl policy reset' removes it. Racks require KRaft.
+Without --topic, only the cluster's default list changes. Topics that have their own list are not affected.
 
-Requires ALTER_CONFIGS on the cluster, and the ACLs of 'observerctl status'.`,
+Requires the ACLs of 'observerctl promote'.`,
 		Example: `  observerctl demote 4 --dry-run --bootstrap-server kafka-1:9092
   observerctl demote --rack east --topic orders`,
 	})
 }
 
-const ignoreFileUsage = "store the cluster's first observer list even if that promotes brokers listed in observer.ids"
+const ignoreFileUsage = "override the brokers' observer.ids file, even if that promotes its observers"
 
 // newChangeCommand adds the flags and run function that promote and demote share.
 func newChangeCommand(env *Env, o *changeOptions, planChange planner, cmd *cobra.Command) *cobra.Command {
-	o.urgent = true
+	o.shortTimeouts = true
 	o.addFlags(cmd)
 	cmd.Flags().StringSliceVar(&o.request.Racks, "rack", nil, "all brokers with this broker.rack; repeatable")
 	cmd.Flags().BoolVar(&o.request.IgnoreFile, "ignore-file", false, ignoreFileUsage)

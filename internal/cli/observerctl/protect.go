@@ -27,22 +27,18 @@ func NewProtect(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "protect --all | TOPIC...",
 		Short: "Add observers to topics",
-		Long: `Give every partition of the topics the requested number of observers and full replicas. Missing replicas
-are added and spread over racks; surplus replicas are removed after a confirmation. The numbers are stored in the
-cluster as its layout. Run the command again whenever status reports drift from that layout.
+		Long: `Add observers to topics. By default, each partition gets one observer and, if there are enough brokers,
+at least min.insync.replicas + 1 full replicas (replicas that are not observers). Surplus replicas are removed
+after you confirm.
 
---all includes Kafka's internal topics, without which consumer groups and transactions do not survive a failover. The
-numbers that you give with --all also become the default for topics that you protect later.
+The replica counts are stored in the cluster, and are called its layout. Run the command again after an
+interruption, or if 'observerctl status' reports that topics differ from the layout.
 
-Without --count and --replicas, a topic keeps its stored numbers. A new topic gets one observer, and at least
-min.insync.replicas + 1 full replicas where the cluster has enough brokers, so that a rolling restart does not
-interrupt writes. Replication is throttled during the move. The command is safe to repeat, and resumes an interrupted
-run.
+--all includes the internal topics, which consumer groups and transactions need to survive a failover. --count 0
+(KRaft only) marks a topic as intentionally unprotected.
 
-With --count 0, the named topics are intentionally unprotected: status and --all skip them. This requires KRaft.
-
-Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, and the ACLs of
-'observerctl status'.`,
+Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, and the ACLs of 'observerctl
+status'.`,
 		Example: `  observerctl protect --all --observer 4 --dry-run
   observerctl protect orders payments --count 2 --throttle 200
   observerctl protect clickstream --count 0`,
@@ -56,8 +52,8 @@ Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, an
 	f := cmd.Flags()
 	o.addFlags(cmd)
 	selectTopics(cmd, &o.request.Topics)
-	f.IntVar(&o.request.Count.Value, "count", 0, "observers per partition (default: as stored, or observer.count, or 1)")
-	f.IntVar(&o.request.Replicas, "replicas", 0, "full replicas per partition (default: as stored, or see above)")
+	f.IntVar(&o.request.Count.Value, "count", 0, "observers per partition (default: the stored count, observer.count or 1)")
+	f.IntVar(&o.request.Replicas, "replicas", 0, "full replicas per partition (default: the stored count, if any)")
 	f.Int32SliceVar(&o.request.Demote.Brokers, "observer", nil, "first demote this broker to an observer; repeatable")
 	f.StringSliceVar(&o.request.Demote.Racks, "rack", nil, "first demote the brokers of this rack; repeatable")
 	f.BoolVar(&o.request.Demote.IgnoreFile, "ignore-file", false, ignoreFileUsage)
@@ -66,9 +62,9 @@ Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, an
 
 // selectTopics makes cmd take either topic names or --all, and store them in sel.
 func selectTopics(cmd *cobra.Command, sel *operate.TopicSelection) {
-	all := cmd.Flags().Bool("all", false, "all topics, including internal ones, except those intentionally unprotected")
+	all := cmd.Flags().Bool("all", false, "select all topics except intentionally unprotected topics")
 	cmd.Flags().StringSliceVar(&sel.Ignored, "ignore-topic", nil,
-		"with --all, treat this topic as intentionally unprotected; repeatable")
+		"with --all, skip this topic; repeatable")
 	cmd.Args = func(_ *cobra.Command, args []string) error {
 		sel.Named = args
 		if *all == (len(args) > 0) {

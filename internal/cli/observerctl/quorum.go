@@ -52,16 +52,12 @@ func newQuorumRecover(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "recover --config FILE",
 		Short: "Make this host's controller the only voter",
-		Long: `Restore a KRaft quorum that has lost its majority, by making one controller the only voter. Run this on the
-host of a surviving controller or, if there is none, on a host with the address of a lost controller. Stop the
-surviving controllers first, and leave the brokers running.
+		Long: `Restore a KRaft quorum that has lost its majority, by making one controller the only voter. Stop the
+surviving controllers, leave the brokers running, and run this command on a surviving controller's host.
 
-The command backs up the controller's metadata log, and replaces it with the newest surviving metadata. It refuses if
-a running node has newer metadata than this host can read. In a static quorum it also changes
-controller.quorum.voters in FILE. It can be repeated after any failure.
-
-With --bootstrap-server or a context, it also asks the brokers whether the quorum has a leader.
-'observerctl help lost-site' describes the whole procedure.`,
+The command backs up the controller's metadata log, and replaces the log with the newest surviving metadata. For
+a static quorum, it also edits controller.quorum.voters in FILE. For the whole procedure, see 'observerctl help
+lost-site'.`,
 		Example: `  observerctl quorum recover --config controller.properties --dry-run
   observerctl quorum recover --config controller.properties --fenced
   observerctl quorum recover --config controller.properties --fenced --from copy-of-broker-4`,
@@ -77,7 +73,7 @@ With --bootstrap-server or a context, it also asks the brokers whether the quoru
 		"confirm that the unreachable nodes are powered off, or cut off from all clients and surviving nodes")
 	f.DurationVar(&o.recovery.Timeout, "timeout", time.Minute,
 		"how long running brokers may take to report their metadata")
-	o.urgent = true
+	o.shortTimeouts = true
 	o.addFlags(cmd)
 	return cmd
 }

@@ -26,25 +26,20 @@ func NewReassign(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "reassign FILE [TOPIC]... | --cancel [TOPIC]...",
 		Short: "Move replicas and observers to other brokers",
-		Long: `Reassign partitions according to FILE, which contains either assignments in the JSON format of
-kafka-reassign-partitions, or the placement constraints of multi-region clusters for the topics that you specify:
+		Long: `Reassign partitions according to FILE. The file contains either assignments in the JSON format of
+kafka-reassign-partitions, or placement constraints for the given topics:
 
   {"version": 2, "replicas": [{"count": 1, "constraints": {"rack": "a"}},
                               {"count": 1, "constraints": {"rack": "b"}}],
    "observers": [{"count": 1, "constraints": {"rack": "c"}}]}
 
-Placement constraints are stored as the topics' layout (see protect), and observerPromotionPolicy sets their
-promotion policy. Assignments do not change the layout; you get a warning if they differ from it or drop an observer.
-Observers always come last in an assignment, and an old observer is removed only once its replacement has caught up.
+Constraints are stored as the topics' layout (see 'observerctl protect'). The optional field
+observerPromotionPolicy sets the promotion policy.
 
-Replication is throttled until the end. Throttles that others have set are never changed. If this command is
-interrupted, the reassignment continues in Kafka: run the same command again to finish it, or use --cancel.
-Interrupt a running reassign or protect before you cancel, or it submits its moves again. --cancel does not remove
-a new observer, because Kafka completes that reassignment immediately. The observer keeps copying, and stays
-throttled unless you pass --throttle 0.
+If you interrupt the command, Kafka continues the reassignment. You can then run the command again to finish, or
+use --cancel. Canceling does not remove observers that were already added.
 
-Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, and the ACLs of
-'observerctl status'.`,
+Requires the ACLs of 'observerctl protect'.`,
 		Example: `  observerctl reassign placement.json orders payments --dry-run
   observerctl reassign assignments.json --throttle 100 --backup before.json
   observerctl reassign --cancel`,

@@ -19,21 +19,21 @@ import (
 // rehearsalFlags are the flags of the failover command that apply only to a rehearsal. A rehearsal checks, without
 // changing anything, whether a failover would succeed if the other racks were lost now.
 type rehearsalFlags struct {
-	always          bool
+	always          bool // --rehearse: rehearse even if the cluster is unhealthy
 	accept          []string
 	ignoreTopics    []string
 	controllerRacks []string
 }
 
 func (r *rehearsalFlags) addFlags(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&r.always, "rehearse", false, "like --dry-run, but always assume that the other racks are lost")
+	cmd.Flags().BoolVar(&r.always, "rehearse", false, "only check whether a failover would succeed")
 	addAcceptFlag(cmd, &r.accept)
 	addTopologyFlags(cmd.Flags(), &r.ignoreTopics, &r.controllerRacks)
 }
 
 func addAcceptFlag(cmd *cobra.Command, names *[]string) {
 	cmd.Flags().StringSliceVar(names, "accept", nil,
-		"let the rehearsal pass even if this `CHECK` fails: quorum, fencing, permissions, stranded or rpo")
+		"let --rehearse pass even if this `CHECK` fails; 'observerctl help failover' lists the checks")
 }
 
 // validate rejects the rehearsal flags outside a rehearsal, where they would be silently ignored.

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	exportDirUsage = "the `directory` for exported records (default: a new one below the current directory)"
+	exportDirUsage = "the `directory` for exported records (default: a new subdirectory)"
 	logDirUsage    = "use the saved files in this log `directory` of a broker; repeatable"
 )
 
@@ -30,27 +30,20 @@ func NewSalvage(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "salvage [TOPIC[:PARTITION]]...",
 		Short: "Export lost records, and finish the recovery after a failover",
-		Long: `Finish the recovery after a failover, or after a leader has lost records. The lost records survive on diverged
-replicas, and in the files that brokers save before they truncate a log. After you confirm the plan, the
-command:
+		Long: `Recover the records that a failover or a leader has lost. They survive on diverged replicas (replicas
+with records that the leader lacks), and in the files that brokers save before truncating a log. The command is
+safe to repeat. It:
 
   1. exports the lost records to a directory, and verifies the export;
-  2. lets the diverged replicas truncate, and follow their leaders again;
+  2. truncates or rebuilds the diverged replicas, so that they replicate again;
   3. ends hanging transactions;
-  4. rewinds the consumer groups that could skip records at reused offsets;
+  4. rewinds the consumer groups that may have skipped records;
   5. restores the settings that the failover has relaxed.
 
-A replica that cannot be truncated in place is deleted and copied again, one replica of a partition at a time.
+To write the exported records to a topic, use 'observerctl salvage copy'.
 
-The records are not written back, because only a topic's owner knows whether old records may follow newer ones.
-'salvage report' summarizes the export, 'salvage show' prints its records, and 'salvage copy' writes them to a topic.
-
-The command can be repeated or interrupted. A later run copies the earlier exports of the same recovery into its own
-directory, if they are on this machine. Saved files are readable only on their broker's host, and
-'observerctl status' says where to run the command.
-
-Warning: --write-off accepts the permanent loss of every record that cannot be exported now, including the records
-on offline brokers. Use it only if those brokers or their disks will never return.
+Warning: --write-off permanently discards every record that cannot be exported now, including the records on
+offline brokers. Use it only if those brokers or their disks will never return.
 
 Requires the ACLs of 'observerctl failover'.`,
 		Example: `  observerctl salvage --export-dir incident
@@ -79,11 +72,11 @@ Requires the ACLs of 'observerctl failover'.`,
 	f.StringSliceVar(&request.LogDirs, "log-dir", nil,
 		"also read the saved files in this log `directory`, such as a copy of a broker's disk; repeatable")
 	f.BoolVar(&request.WriteOff, "write-off", false,
-		"discard records that cannot be exported (data loss); without a topic, also stop waiting for offline brokers")
+		"permanently discard the records that cannot be exported")
 	f.BoolVar(&request.EmptyObservers, "empty-observers", false,
-		"also truncate observers whose leaders have none of their records, so that only the export has them")
-	f.Int64Var(&throttle, "throttle", 0, fmt.Sprintf("let replicas catch up at this many MB/s per broker, and wait "+
-		"for them; 0 for no limit (default: %d for full copies only)", defaultThrottle))
+		"allow truncating an observer's entire log, which leaves the export as the only copy")
+	f.Int64Var(&throttle, "throttle", 0, fmt.Sprintf("limit replication to this many MB/s per broker, and wait "+
+		"until it finishes; 0 for no limit (default: %d, for rebuilt replicas only)", defaultThrottle))
 
 	cmd.AddCommand(newSalvageCopy(env), newSalvageExport(env), newSalvageShow(env),
 		newSalvageReport(env), newSalvageDelete(env), newSalvageForget(env))
@@ -94,11 +87,8 @@ func newSalvageShow(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show DIR [TOPIC[:PARTITION]]...",
 		Short: "Print the records of an export as JSON lines",
-		Long: `Verify an export, and print one line of JSON for each record. Keys, values and headers are strings, null, or
-{"base64": ...} if they are not text. Timestamps are Unix milliseconds. A record that several replicas had is
-printed once. The field "transaction" is "committed", "aborted", or "open" if the export does not prove the outcome.
-
-If a file of the export is damaged, the command prints no record and fails.`,
+		Long: `Verify an export, and print each record as a line of JSON. Binary data is printed as {"base64": ...}. The
+field "transaction" is "committed", "aborted", or "open" if the outcome is unknown.`,
 		Example: `  observerctl salvage show incident orders:0`,
 		Args:    needsExport,
 		RunE: func(cmd *cobra.Command, args []string) error {

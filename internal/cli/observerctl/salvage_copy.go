@@ -22,13 +22,11 @@ func newSalvageCopy(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "copy DIR TOPIC[:PARTITION] --to TOPIC",
 		Short: "Write one topic's exported records to a topic",
-		Long: `Append the exported records of one topic to the topic given with --to. The destination may be the original
-topic, but not compacted or internal. The records keep their keys, values, headers and timestamps, and get
-additional headers with their original topic, partition, offset and leader epoch. Records of aborted and open
-transactions are counted and skipped.
+		Long: `Append the exported records of one topic to the same or another topic. The destination must not be
+compacted or internal. Added headers record where each record came from. Records of aborted and open
+transactions are skipped.
 
-The command verifies the export and checks the destination before it writes. It never changes the export and keeps no
-state, so a second run writes duplicates. Producers may also have sent some of the records again.
+Running the command twice writes duplicates. Producers may also have resent some of the records.
 
 Requires WRITE on the destination, and the ACLs of 'observerctl status'.`,
 		Example: `  observerctl salvage copy incident orders --to orders

@@ -30,9 +30,9 @@ func newSalvageDelete(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete [TOPIC[:PARTITION]]... --log-dir DIR",
 		Short: "Delete saved files that have been exported",
-		Long: `Delete the *.saved.log files in which a broker has saved records before truncating a log. Retention never
-removes these files. The command first verifies that the export contains all of their records. The broker may be
-running. With --dry-run, the files are only listed and verified.
+		Long: `Delete the *.saved.log files in which a broker saves records before truncating a log. Retention never
+removes these files. The command first verifies that the export contains their records. The broker may be
+running.
 
 Requires write permission on the log directories.`,
 		Example: `  observerctl salvage delete --log-dir /var/lib/kafka/data --export-dir incident`,

@@ -35,8 +35,7 @@ func newSalvageExport(env *Env) *cobra.Command {
 		Use:   "export [TOPIC[:PARTITION]]... [--log-dir DIR]",
 		Short: "Copy diverged or saved records to a directory",
 		Long: `Export the records that online replicas have and their leaders lack, without changing the cluster. With
---log-dir, export the saved files in that directory instead, which needs no connection to the cluster.
-Several runs can write to the same directory, even if they export some of the same records.
+--log-dir, export a broker's *.saved.log files instead.
 
 Requires the ACLs of 'observerctl status', or read permission on the log directories.`,
 		Example: `  observerctl salvage export --export-dir incident

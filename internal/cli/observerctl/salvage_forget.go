@@ -19,18 +19,16 @@ func newSalvageForget(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "forget NOTE",
 		Short: "Back up and delete state that this tool has stored in the cluster",
-		Long: `Delete state that observerctl has stored in the cluster's dynamic configuration. You normally need this command
-only if another command reports that the state is damaged. Each piece of state is called a note. NOTE is one of:
+		Long: `Back up and delete a note, which is state that observerctl stores in the cluster's dynamic configuration.
+Use this only if another command reports a damaged note. NOTE is one of:
 
-  recovery     an open recovery, and the settings that it has to restore
+  recovery     an unfinished recovery, and the settings that it has to restore
   report       the output of 'salvage report'
-  settled      which saved files were already exported or written off
+  settled      the list of *.saved.log files that need no further export
   switchover   an interrupted switchover
   layout       the replica counts of the topics, and the drained brokers
 
-The note is first saved to a new file in the current directory. Deleting a note neither finishes nor undoes the
-operation that it describes. For example, settings that a failover has lowered stay lowered. If a newer version of
-observerctl wrote the note, use that version instead of deleting the note.
+Deleting a note undoes nothing. For example, settings that a failover has lowered stay lowered.
 
 Requires DESCRIBE_CONFIGS and ALTER_CONFIGS on the cluster.`,
 		Example:   `  observerctl salvage forget recovery`,

@@ -29,11 +29,8 @@ func newSalvageReport(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "report",
 		Short: "Show what the latest recovery has exported",
-		Long: `Print the report of the latest recovery: how many records of each partition are exported and where, the offsets
-from which readers that store their own offsets must resume, and the transactions whose outcome is in doubt. It also
-lists the replicas and saved files whose records are not exported yet.
-
-The cluster stores the report, so the command works on any machine. The next recovery replaces the report.
+		Long: `Show which records the latest recovery has exported, and which transactions have an unknown outcome. The
+report also shows how far to rewind consumers that store offsets outside Kafka.
 
 Requires the ACLs of 'observerctl status'.`,
 		Example: `  observerctl salvage report

@@ -32,20 +32,14 @@ func NewStatus(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show availability, protection, observer lag and quorum",
-		Long: `Report whether writes work, which topics observers protect, how far the observers lag, and which rack
-outages the controller quorum survives. If something is wrong, also print the cause, what to do and what to avoid.
-With -v, add the risks of the topology, and the impact of losing each broker and rack. The command is read-only.
+		Long: `Report whether writes work, which topics have observers, how far the observers lag, and whether the
+controller quorum would survive a rack outage. For each problem, print the cause and what to do. The command is
+read-only.
 
-The exit code is 0 if all nodes and replicas are healthy, every partition has an observer and no recovery is open,
-and 1 otherwise. Risks of the topology are only warnings. To leave a topic unprotected, pass --ignore-topic, or run
-'observerctl protect TOPIC --count 0'.
+It exits with 1 if a node or replica is unhealthy, a partition lacks an observer, or a recovery is unfinished.
+With --can-restart, it exits with 0 only if the given node can safely restart now.
 
---can-restart is a gate for rolling restarts. It exits with 0 only if every partition keeps its leader and
-min.insync.replicas, any lag limit can still be met, the quorum keeps its majority, and all other nodes have caught
-up. An intentionally unprotected topic without a spare replica does not block the restart.
-
-Requires DESCRIBE and DESCRIBE_CONFIGS on the topics and on the cluster, and READ on the topics to compare leader
-epochs. No records are transferred.`,
+Requires DESCRIBE and DESCRIBE_CONFIGS on the topics and on the cluster, and READ on the topics.`,
 		Example: `  observerctl status --bootstrap-server kafka-1:9092
   observerctl status --controller-rack 101=a,102=b,103=c -o json
   observerctl status --can-restart 2`,

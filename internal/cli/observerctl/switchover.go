@@ -26,14 +26,11 @@ func NewSwitchover(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "switchover --to RACK (--all | TOPIC...)",
 		Short: "Move leadership to other racks without data loss",
-		Long: `Move leadership to the given racks while both sites work. The replicas in these racks first join the ISRs, and
-then all other replicas become observers. Every election is clean, and producers only retry. To switch back, run the
-same command with the other racks.
+		Long: `Move leadership to the given racks without data loss, while both sites work. The replicas in these racks
+join the ISRs, and then all other replicas become observers. If the command is interrupted, run it again.
 
-Every partition needs min.insync.replicas replicas in these racks, all of them caught up. If controllers are
-offline, the quorum must survive one more failure. A second run finishes an interrupted switchover.
-
---all also changes the cluster default, which new topics follow. Selecting individual topics requires KRaft.
+Every partition needs at least min.insync.replicas caught-up replicas in these racks. Selecting individual
+topics requires KRaft.
 
 Requires ALTER and ALTER_CONFIGS on the cluster, and the ACLs of 'observerctl status'.`,
 		Example: `  observerctl switchover --to west --all --dry-run

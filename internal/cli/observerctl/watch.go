@@ -35,18 +35,14 @@ func NewWatch(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "watch",
 		Short: "Monitor a cluster, serve metrics, and optionally promote observers",
-		Long: `Scan the cluster until interrupted. Each change of state, and each action that --promote would take, is
-logged as a JSON line. Prometheus metrics are served at /metrics. By default the command is read-only.
+		Long: `Monitor the cluster, log each change as a JSON line, and serve Prometheus metrics at /metrics. By
+default, the command is read-only.
 
-With --promote, a caught-up observer is promoted when partitions fall below min.insync.replicas, and demoted once
-enough full replicas are in sync again. Every action is first written to the audit log. The command reverts only
-its own promotions, never overrides an operator's changes, and skips topics that have automatic promotion.
+With --promote, it promotes a caught-up observer when partitions fall below min.insync.replicas. It demotes that
+observer once enough other replicas are in sync again.
 
-With --protect, each topic that is not yet in the stored layout gets the replicas that 'observerctl protect'
-would add. No replica is removed, and later changes to a topic are only reported as drift.
-
-Requires the ACLs of 'observerctl status'; for --promote, ALTER_CONFIGS on the cluster; and for --protect, those
-of 'observerctl protect'.`,
+Requires the ACLs of 'observerctl status'. --promote and --protect also require the ACLs of the commands with
+those names.`,
 		Example: `  observerctl watch --bootstrap-server kafka-1:9092 --listen :9476
   observerctl watch --promote --dry-run
   observerctl watch --promote --protect --state-dir /var/lib/observerctl`,
@@ -59,17 +55,17 @@ of 'observerctl protect'.`,
 	f.StringVar(&o.listen, "listen", "127.0.0.1:9476", "`HOST:PORT` of the metrics endpoint")
 	f.DurationVar(&o.Interval, "interval", 5*time.Second, "pause between scans")
 	f.DurationVar(&o.Timeout, "timeout", defaultScanTimeout, "how long a scan or an action may take")
-	f.BoolVar(&o.PartitionMetrics, "partition-metrics", false, "also export series for each partition")
+	f.BoolVar(&o.PartitionMetrics, "partition-metrics", false, "also serve metrics for each partition")
 	addTopologyFlags(f, &o.Status.IgnoreTopics, &o.controllerRacks)
-	f.StringSliceVar(&o.Rehearse, "rehearse", nil, "export whether a failover to these `RACKS` would succeed")
+	f.StringSliceVar(&o.Rehearse, "rehearse", nil, "report in a metric whether a failover to these `RACKS` would succeed")
 	addAcceptFlag(cmd, &o.accept)
 	f.BoolVar(&o.Promote, "promote", false, "promote and demote observers; requires --state-dir")
 	f.BoolVar(&o.Protect, "protect", false, "add observers to new topics; requires --state-dir")
 	f.Int64Var(&o.throttle, "throttle", defaultThrottle, "rate limit of --protect per broker in MB/s; 0 for no limit")
 	f.BoolVar(&o.dryRun, "dry-run", false, "only log what --promote and --protect would do")
 	f.DurationVar(&o.Cooldown, "cooldown", 5*time.Minute, "minimum time between two actions on the same broker")
-	f.StringVar(&o.stateDir, "state-dir", "", "`DIR` that records actions across restarts")
-	f.StringVar(&o.auditLog, "audit-log", "", "`FILE` that actions are appended to (default: audit.jsonl in --state-dir)")
+	f.StringVar(&o.stateDir, "state-dir", "", "keep state across restarts in `DIR`")
+	f.StringVar(&o.auditLog, "audit-log", "", "log every action to `FILE` (default: audit.jsonl in --state-dir)")
 	return cmd
 }
 
@@ -110,12 +106,16 @@ func runWatch(ctx context.Context, env *Env, o *watchOptions) (err error) {
 		return err
 	}
 
-	o.urgent = o.Promote || o.Timeout < defaultScanTimeout // otherwise, a hanging node would use up a short timeout
+	// By default, the client waits a long time for an unresponsive node. That wait would delay a promotion during an
+	// outage. It could also exceed a short --timeout, so that one unresponsive node would make every scan fail.
+	o.shortTimeouts = o.Promote || o.Timeout < defaultScanTimeout
 	connect, err := o.connector(env)
 	if err != nil {
 		return err
 	}
-	client, err := connect() // invalid settings are fatal, unlike an unreachable cluster
+	// Create a client once, so that invalid connection settings fail at startup. An unreachable cluster is not an
+	// error here, because the watcher keeps retrying.
+	client, err := connect()
 	if err != nil {
 		return err
 	}

@@ -205,17 +205,23 @@ func (s Step) MarshalJSON() ([]byte, error) {
 	})
 }
 
+// effectTexts maps each effect to the explanation that is printed to the right of a step's instruction:
+//
+//	observerctl lag    shows the progress of each replica
+//	start broker 4     to replicate from the current leaders
+//
+// A text says what the step does, gives the reason for it, or offers an alternative that begins with "or".
 var effectTexts = map[Effect]string{
 	Replicates:           "to replicate from the current leaders",
 	ReplicatesNewLeaders: "to replicate from the new leaders",
-	HasNoReplicas:        "or remove it with kafka-cluster.sh unregister: it has no replicas",
-	FullReplicasRejoin:   "full replicas among them rejoin the ISRs",
-	EnablesRebuild:       "the full replicas must be in sync",
-	RebuildsIncomplete:   "rebuilds its incomplete replicas",
+	HasNoReplicas:        "or remove the broker with kafka-cluster.sh unregister, because it has no replicas",
+	FullReplicasRejoin:   "lets the full replicas rejoin the ISRs",
+	EnablesRebuild:       "salvage needs the full replicas to be in sync",
+	RebuildsIncomplete:   "rebuilds the incomplete replicas",
 	AddsSpareReplicas:    "adds full replicas, so that a broker can restart without failed writes",
 	RestoresLayout:       "restores the layout, and asks before it removes replicas",
 	RetiresBroker:        "removes the drained broker; add --bootstrap-server",
-	EnablesDrain:         "with empty disks; reused IDs catch up automatically; for new IDs, run status again",
+	EnablesDrain:         "start new brokers with empty disks; if they have new IDs, run status again",
 	ReplacesLostBrokers:  "rebuilds the replicas of the lost brokers",
 	FinishesDrain:        "finishes the drain, unless it is still running",
 	LowersMinISR:         "lowers min.insync.replicas of new topics too, until salvage restores it",
@@ -226,8 +232,8 @@ var effectTexts = map[Effect]string{
 	RestoresQuorum:       "a quorum needs a majority",
 	AddsControllers:      "see 'Restore redundancy'; until then, one failure loses the quorum again",
 
-	Unlists:                "removes it from the observer list",
-	StoresList:             "stores it in the cluster",
+	Unlists:                "removes this entry from the observer list",
+	StoresList:             "stores the observer list in the cluster's configuration",
 	RelistsObservers:       "makes the cluster's observers apply to these topics again",
 	ObserversStayInSync:    "writes then wait for the observers; or add a broker, and run status again",
 	FileObserversJoin:      "lets the observers of the observer.ids file join the ISRs",
@@ -236,7 +242,7 @@ var effectTexts = map[Effect]string{
 	UnfencesLeaders:        "an isolated leader then acknowledges writes that a failover loses",
 	AcceptsReplicas:        "or add another observer broker; then run status again",
 	RemovesOwnThrottle:     "removes the leftover throttle of this tool; no replica changes",
-	RemovesForeignThrottle: "another tool set it; use that tool, or kafka-configs.sh",
+	RemovesForeignThrottle: "another tool set the throttle; use that tool, or kafka-configs.sh",
 
 	OffersMoreLogs:      "gives the election more logs to choose from",
 	ElectsBestLog:       "elects the best log",
@@ -245,18 +251,18 @@ var effectTexts = map[Effect]string{
 	EmptiesObservers:    "exports the observers' logs and empties them; afterwards, only the export has the records",
 	FinishesRecovery:    "closes the recovery",
 	RepairsApplications: "repairs groups and transactions, as soon as writes work",
-	ResumesRecovery:     "resumes where it stopped, unless it is still running",
+	ResumesRecovery:     "resumes the earlier command, unless it is still running",
 	DiscardsRecords:     "discards the missing records permanently",
-	CopiesStale:         "copies the replicas that may keep deleted keys, one at a time",
+	CopiesStale:         "rebuilds the replicas that may have missed tombstones, one at a time",
 	FailsBack:           "moves the leaders back, when you are ready",
-	RestoresMinISR:      "in place of the lost ones; the recovery stays open until the relaxed settings can be restored",
+	RestoresMinISR:      "replaces the lost replicas, so that salvage can restore the original settings",
 
 	ShowsReplacement:      "shows how to replace the lost brokers with drain",
 	ShowsProgress:         "shows the progress of each replica",
-	ExplainsLostLease:     "it gets no metadata: check its link to the quorum, and metadata.max.idle.interval.ms",
-	ExplainsLateMetadata:  "its metadata appears delayed: compare its clock with the active controller's",
+	ExplainsLostLease:     "the broker gets no metadata: check its link to the quorum, and metadata.max.idle.interval.ms",
+	ExplainsLateMetadata:  "metadata appears delayed: compare the broker's clock with the active controller's",
 	ComparesRemainingLogs: "compares the remaining logs, and asks for confirmation",
-	ExplainsUnfetched:     "and whether the other brokers can connect to its inter-broker listener",
+	ExplainsUnfetched:     "also check that other brokers can connect to this broker's inter-broker listener",
 }
 
 // Explanation describes the step's forecast. It returns "" if the step has no forecast.
@@ -285,9 +291,9 @@ func (s Step) Explanation() string {
 	case IfMajorityLost:
 		return join(": ", "if a majority cannot return in time", outcome)
 	case IfFileHasList:
-		return join(": ", "if observer.ids has that list", outcome)
+		return join(": ", "if the observer.ids file lists these brokers", outcome)
 	case IfStillStalled:
-		return join("; ", "if it stays stalled; see its server log for the cause", outcome)
+		return join("; ", "if the broker stays stalled; see its server log for the cause", outcome)
 	case IfCopyTooSlow:
 		return join("; ", "if the copy is too slow: lets it continue without a throttle", outcome)
 	case IfTopicsDeleted:
@@ -334,8 +340,9 @@ func (s Step) recordsText() string {
 func (f Forecast) WritesText() string {
 	var parts []string
 	if len(f.StalledObservers) > 0 {
-		parts = append(parts, fmt.Sprintf("may help %s, but %s %s stalled on others", partitions(f.WritesMayResume),
-			nodes("observer", f.StalledObservers), english.PluralWord(len(f.StalledObservers), "is", "are")))
+		parts = append(parts, fmt.Sprintf("writes may resume on %s, but %s %s stalled on other partitions",
+			partitions(f.WritesMayResume), nodes("observer", f.StalledObservers),
+			english.PluralWord(len(f.StalledObservers), "is", "are")))
 	}
 	if f.WritesResume > 0 {
 		parts = append(parts, "writes resume on "+partitions(f.WritesResume))
@@ -375,7 +382,9 @@ func Render(alternatives []Procedure, c Connection) []string {
 			continue
 		case p.Goal != Repair || repairs == 1:
 			lines = append(lines, "", p.heading())
-		case repairs == 2: // the first repair is the recommended one; the others have one step each
+		case repairs == 2:
+			// The first Repair procedure is the recommendation. All later Repair procedures are single-step
+			// alternatives, and share this heading.
 			lines = append(lines, "", "Or instead:")
 		}
 		for _, s := range p.Steps {
@@ -406,7 +415,7 @@ func (p Procedure) heading() string {
 	case AcceptLoss:
 		return "As a last resort:"
 	case RecoverAtNewOffsets:
-		return "To recover them at new offsets, without downtime:"
+		return "To recover the records at new offsets, without downtime:"
 	case KeepSoleCopies:
 		return "Stop the producers. Then do all of this, in order, to keep every record:"
 	case RestoreOffsets:

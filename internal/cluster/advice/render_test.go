@@ -54,7 +54,7 @@ func TestInstruction(t *testing.T) {
 			want:       "observerctl failover --elect-only --bootstrap-server d:1 --command-config 'my client.properties'",
 		},
 		{
-			name:       "a context knows that broker already",
+			name:       "with a context, the surviving broker is not added",
 			kind:       advice.Elect,
 			targets:    advice.Targets{Via: "d:1"},
 			connection: advice.Connection{Context: "prod"},
@@ -67,7 +67,7 @@ func TestInstruction(t *testing.T) {
 			want:       "observerctl help lost-site",
 		},
 		{
-			name:       "neither does a manual step",
+			name:       "a manual step takes no connection flags",
 			kind:       advice.StartControllers,
 			targets:    advice.Targets{Controllers: []int32{101, 102}},
 			connection: bootstrap,
@@ -82,7 +82,7 @@ func TestInstruction(t *testing.T) {
 	}
 }
 
-// The screens of status and elect cover the other forecasts.
+// Forecasts that are missing here are covered by the golden files of package observerctl.
 func TestExplanation(t *testing.T) {
 	tests := []struct {
 		name     string
@@ -91,17 +91,17 @@ func TestExplanation(t *testing.T) {
 	}{
 		{name: "no forecast"},
 		{
-			name:     "an unclean election promises nothing",
+			name:     "an unclean election adds a warning about lost records",
 			forecast: advice.Forecast{LeadersReturn: advice.Partitions{Count: 2}, UncleanElection: true},
 			want:     "brings back 2 partitions, but unclean leader election is enabled, and may lose records",
 		},
 		{
-			name:     "neither does a stalled observer",
+			name:     "a stalled observer makes the benefit uncertain",
 			forecast: advice.Forecast{Lossless: true, WritesMayResume: 1, StalledObservers: []int32{4}},
-			want:     "no data loss; may help 1 partition, but observer 4 is stalled on others",
+			want:     "no data loss; writes may resume on 1 partition, but observer 4 is stalled on other partitions",
 		},
 		{
-			name:     "the cost follows the condition",
+			name:     "the precondition is printed before the side effect",
 			forecast: advice.Forecast{Condition: advice.AfterDirectoryRepair, WritesPause: 3},
 			want:     "once its log directory is repaired; meanwhile, writes stop on 3 partitions",
 		},

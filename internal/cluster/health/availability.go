@@ -187,8 +187,8 @@ type Impact struct {
 	Leaderless int
 	// Resumes counts the partitions that become writable.
 	Resumes int
-	// Led counts the partitions that regain a leader.
-	Led int
+	// LeadersReturn counts the partitions that regain a leader.
+	LeadersReturn int
 }
 
 // ImpactOf predicts the effect of e on all partitions in s.
@@ -208,7 +208,7 @@ func ImpactOf(s *kafka.Snapshot, e Event) Impact {
 		}
 
 		if now == Leaderless {
-			impact.Led++
+			impact.LeadersReturn++
 		}
 		if then == Leaderless {
 			impact.Leaderless++

@@ -11,6 +11,19 @@ import (
 	"observer-patch/test/framework/kafkatest"
 )
 
+// Clusters are described in the text format of kafkatest.Snapshot. For example:
+//
+//	broker 1 a        broker 1 is in rack a; "?" is an unknown rack
+//	silent            the broker is registered, but does not respond
+//	config KEY=VALUE  sets observer.KEY
+//	min=3             min.insync.replicas (min ISR), which is 2 by default
+//	last=1            broker 1 is the last known leader
+//	ends=1:9,4:8      the log ends at offset 9 on broker 1 and at 8 on broker 4; other logs are unknown
+//	diverged=4:5      the log of broker 4 differs from the leader's from offset 5 on
+//	stalled=4         broker 4 has stopped fetching
+//	offline=4         the log directory on broker 4 has failed
+
+// racks describes four brokers in four racks. Broker 4 is an observer.
 const racks = "broker 1 a\nbroker 2 b\nbroker 3 c\nbroker 4 d observer\n"
 
 // orders returns partition orders-0.
@@ -20,6 +33,8 @@ func orders(t *testing.T, s *kafka.Snapshot) health.Partition {
 	return p
 }
 
+// TestStateAfter checks the predicted state of orders-0 after brokers are lost, started or promoted. Unless a case
+// overrides it, the partition has replicas on brokers 1 to 4, and observer 4 is caught up.
 func TestStateAfter(t *testing.T) {
 	lost := func(b ...int32) health.Event { return health.Event{Lost: b} }
 	started := func(b ...int32) health.Event { return health.Event{Started: b} }
@@ -32,88 +47,106 @@ func TestStateAfter(t *testing.T) {
 		event     health.Event
 		want      health.State
 	}{
-		{name: "one rack of three", cluster: racks, partition: "isr=1,2,3", event: lost(1), want: health.Writable},
-		{name: "the observer's rack", cluster: racks, partition: "isr=1,2,3", event: lost(4), want: health.Writable},
-		{name: "two racks of three", cluster: racks, partition: "isr=1,2,3", event: lost(1, 2), want: health.BelowMinISR},
 		{
-			name:      "two racks with automatic promotion",
+			name:      "writable after losing one of three full replicas",
+			cluster:   racks,
+			partition: "isr=1,2,3",
+			event:     lost(1),
+			want:      health.Writable,
+		},
+		{
+			name:      "writable after losing the observer",
+			cluster:   racks,
+			partition: "isr=1,2,3",
+			event:     lost(4),
+			want:      health.Writable,
+		},
+		{
+			name:      "below min ISR after losing two of three full replicas",
+			cluster:   racks,
+			partition: "isr=1,2,3",
+			event:     lost(1, 2),
+			want:      health.BelowMinISR,
+		},
+		{
+			name:      "automatic promotion keeps the partition writable after losing two full replicas",
 			cluster:   racks + "auto-promotion",
 			partition: "isr=1,2,3",
 			event:     lost(1, 2),
 			want:      health.Writable,
 		},
 		{
-			name:      "under-replicated",
+			name:      "the under-replicated policy keeps the partition writable after losing two full replicas",
 			cluster:   racks + "config topic.orders.promotion=under-replicated",
 			partition: "isr=1,2,3",
 			event:     lost(1, 2),
 			want:      health.Writable,
 		},
 		{
-			name:      "the topic opts out",
+			name:      "no observer joins the ISR if the topic disables automatic promotion",
 			cluster:   racks + "auto-promotion\nconfig topic.orders.promotion=none",
 			partition: "isr=1,2,3",
 			event:     lost(1, 2),
 			want:      health.BelowMinISR,
 		},
 		{
-			name:      "too few full replicas",
+			name:      "a restarted observer joins the ISR if there are fewer full replicas than min ISR",
 			cluster:   twoDead + "config racks=b,c",
 			partition: "replicas=1,2,3 isr=1",
 			event:     started(2),
 			want:      health.Writable,
 		},
 		{
-			name:      "an unknown rack may be listed",
+			name:      "a restarted broker in an unknown rack may be an observer, so it is not counted",
 			cluster:   "broker 1 a\nbroker 2 ? dead\nconfig racks=d",
 			partition: "isr=1",
 			event:     started(2),
 			want:      health.BelowMinISR,
 		},
 		{
-			name:      "all in-sync racks",
+			name:      "leaderless after losing the entire ISR, even with automatic promotion",
 			cluster:   racks + "auto-promotion",
 			partition: "isr=1,2,3",
 			event:     lost(1, 2, 3),
 			want:      health.Leaderless,
 		},
 		{
-			name:      "an observer that has stopped replicating",
+			name:      "a diverged observer is not promoted automatically",
 			cluster:   racks + "auto-promotion",
 			partition: "isr=1,2,3 ends=3:5,4:9 diverged=4:3",
 			event:     lost(1, 2),
 			want:      health.BelowMinISR,
 		},
 		{
-			name:      "a lagging observer",
+			name:      "a lagging observer is not promoted automatically",
 			cluster:   racks + "auto-promotion",
 			partition: "isr=1,2,3 ends=1:9,4:8",
 			event:     lost(1, 2),
 			want:      health.BelowMinISR,
 		},
 		{
-			name:      "an unread observer",
+			name:      "an observer whose log end offset is unknown is not counted",
 			cluster:   racks + "auto-promotion",
 			partition: "isr=1,2,3 ends=1:9",
 			event:     lost(1, 2),
 			want:      health.BelowMinISR,
 		},
 		{
-			name:      "a failed log directory",
+			name:      "promoting an observer with a failed log directory does not restore writes",
 			cluster:   twoDead,
 			partition: "isr=1 offline=4",
 			event:     promoted(4),
 			want:      health.BelowMinISR,
 		},
 		{
-			name:      "a lagging observer catches up",
+			name:      "promoting a lagging observer restores writes once it has caught up",
 			cluster:   twoDead,
 			partition: "isr=1 ends=1:9,4:8",
 			event:     health.Event{Promoted: []int32{4}, CatchUp: true},
 			want:      health.Writable,
 		},
 		{
-			name:      "a stalled observer does not",
+			name:      "promoting a stalled observer does not restore writes",
 			cluster:   twoDead,
 			partition: "isr=1 ends=1:9,4:8 stalled=4",
 			event:     health.Event{Promoted: []int32{4}, CatchUp: true},
@@ -134,109 +167,133 @@ func TestStateAfter(t *testing.T) {
 			want:      health.Leaderless,
 		},
 		{
-			name:      "Kafka 3.6 does not cap min.insync.replicas",
+			name:      "Kafka 3.6 does not cap min ISR at the replication factor",
 			cluster:   racks,
 			partition: "min=9 strict=true",
 			event:     lost(),
 			want:      health.BelowMinISR,
 		},
-		{name: "the last leader", cluster: twoDead, partition: "isr=1", event: lost(1), want: health.Leaderless},
 		{
-			name:      "one that was in sync comes back",
+			name:      "leaderless after losing the only ISR member",
+			cluster:   twoDead,
+			partition: "isr=1",
+			event:     lost(1),
+			want:      health.Leaderless,
+		},
+		{
+			name:      "restarting a full replica restores writes",
 			cluster:   twoDead,
 			partition: "isr=1",
 			event:     started(2),
 			want:      health.Writable,
 		},
 		{
-			name:      "min.insync.replicas 3 needs both",
+			name:      "restarting one full replica is not enough for min ISR 3",
 			cluster:   twoDead,
 			partition: "min=3 isr=1",
 			event:     started(2),
 			want:      health.BelowMinISR,
 		},
-		{name: "both of them", cluster: twoDead, partition: "min=3 isr=1", event: started(2, 3), want: health.Writable},
-		{name: "promotion", cluster: twoDead, partition: "isr=1", event: promoted(4), want: health.Writable},
 		{
-			name:      "promotion without a leader",
+			name:      "restarting two full replicas is enough for min ISR 3",
+			cluster:   twoDead,
+			partition: "min=3 isr=1",
+			event:     started(2, 3),
+			want:      health.Writable,
+		},
+		{
+			name:      "promoting a caught-up observer restores writes",
+			cluster:   twoDead,
+			partition: "isr=1",
+			event:     promoted(4),
+			want:      health.Writable,
+		},
+		{
+			name:      "promoting an observer does not elect a leader",
 			cluster:   twoDead,
 			partition: "isr=2 leader=none",
 			event:     promoted(4),
 			want:      health.Leaderless,
 		},
 		{
-			name:      "the last in-sync replica comes back",
+			name:      "restarting the last ISR member restores writes",
 			cluster:   twoDead,
 			partition: "isr=2 leader=none",
 			event:     started(2),
 			want:      health.Writable,
 		},
 		{
-			name:      "another one comes back",
+			name:      "restarting a replica outside the ISR does not elect a leader",
 			cluster:   twoDead,
 			partition: "isr=2 leader=none",
 			event:     started(3),
 			want:      health.Leaderless,
 		},
 		{
-			name:      "one of two eligible leader replicas",
+			name:      "still leaderless after restarting one of two eligible leader replicas",
 			cluster:   twoDead,
 			partition: "isr= elr=2,3 leader=none",
 			event:     started(3),
 			want:      health.Leaderless,
 		},
 		{
-			name:      "both eligible leader replicas",
+			name:      "writable after restarting both eligible leader replicas",
 			cluster:   twoDead,
 			partition: "isr= elr=2,3 leader=none",
 			event:     started(2, 3),
 			want:      health.Writable,
 		},
 		{
-			name:      "without the last leader",
+			name:      "still leaderless after restarting an eligible leader replica but not the last leader",
 			cluster:   twoDead,
 			partition: "isr= elr=2 last=3 leader=none",
 			event:     started(2),
 			want:      health.Leaderless,
 		},
 		{
-			name:      "min.insync.replicas above the replication",
+			name:      "min ISR is capped at the replication factor",
 			cluster:   racks,
 			partition: "min=9 isr=1,2,3,4",
 			event:     lost(),
 			want:      health.Writable,
 		},
-		{name: "a broker without a replica", cluster: racks, partition: "isr=1,2,3", event: lost(9), want: health.Writable},
 		{
-			name:      "the last known leader needs the ELR to be empty",
+			name:      "losing a broker without a replica changes nothing",
+			cluster:   racks,
+			partition: "isr=1,2,3",
+			event:     lost(9),
+			want:      health.Writable,
+		},
+		{
+			name:      "still leaderless after restarting an ISR member but not the last leader",
 			cluster:   twoDead,
 			partition: "isr=2 last=3 leader=none",
 			event:     started(2),
 			want:      health.Leaderless,
 		},
 		{
-			name:      "before KIP-966, any member of the ISR will do",
+			name:      "before KIP-966, restarting any ISR member elects a leader",
 			cluster:   twoDead,
 			partition: "isr=2,3 leader=none",
 			event:     started(2),
 			want:      health.Writable,
 		},
 		{
-			name:      "a returning leader does not count on observers",
+			name:      "observers are not expected to join the ISR of a restarted leader",
 			cluster:   twoDead + "auto-promotion",
 			partition: "replicas=2,3,4 isr=2 leader=none",
 			event:     started(2),
 			want:      health.BelowMinISR,
 		},
 		{
-			name:      "nor on a full replica that was not read",
+			name:      "a full replica with an unknown log end offset is not expected to join the ISR of a restarted leader",
 			cluster:   twoDead,
 			partition: "isr=2 leader=none ends=4:9",
 			event:     started(2),
 			want:      health.BelowMinISR,
 		},
 		{
-			name:      "a lost follower outside the ISR without a quorum",
+			name:      "without a quorum, losing a follower outside the ISR does not stop writes",
 			cluster:   racks + "no-controller",
 			partition: "isr=1,2,3",
 			event:     lost(4),
@@ -257,28 +314,28 @@ func TestStateAfter(t *testing.T) {
 			want:      health.BelowMinISR,
 		},
 		{
-			name:      "a diverged member of the ISR does not count",
+			name:      "a diverged ISR member does not count toward min ISR",
 			cluster:   racks,
 			partition: "isr=1,2,4 diverged=4:5",
 			event:     lost(2),
 			want:      health.BelowMinISR,
 		},
 		{
-			name:      "a full replica that has not joined by now does not count",
+			name:      "a running full replica outside the ISR is not expected to join it",
 			cluster:   racks,
 			partition: "isr=1,2 ends=1:9,3:9",
 			event:     lost(2),
 			want:      health.BelowMinISR,
 		},
 		{
-			name:      "promoting it changes nothing",
+			name:      "promoting a broker that is already a full replica changes nothing",
 			cluster:   racks,
 			partition: "isr=1 ends=1:9,3:9",
 			event:     promoted(3),
 			want:      health.BelowMinISR,
 		},
 		{
-			name:      "a failed log directory of a follower in the ISR",
+			name:      "an ISR member with a failed log directory does not count toward min ISR",
 			cluster:   racks,
 			partition: "isr=1,2,3 offline=3",
 			event:     lost(2),
@@ -293,6 +350,8 @@ func TestStateAfter(t *testing.T) {
 	}
 }
 
+// Starting or promoting a broker never makes a partition's state worse, and losing a broker never makes it better. A
+// lower State value is better.
 func TestRulesOnRandomClusters(t *testing.T) {
 	for seed := range kafkatest.Seeds(3_000) {
 		s := kafkatest.RandomSnapshot(t, seed)
@@ -313,7 +372,8 @@ func TestRulesOnRandomClusters(t *testing.T) {
 			}
 			for _, b := range alive {
 				require.LessOrEqual(t, p.StateAfter(health.Event{Promoted: []int32{b}}), now, at...)
-				if !p.AutoPromotes() { // a pending automatic promotion could improve the state
+				// With automatic promotion, the prediction may add an observer to the ISR, and so improve the state.
+				if !p.AutoPromotes() {
 					require.GreaterOrEqual(t, p.StateAfter(health.Event{Lost: []int32{b}}), now, at...)
 				}
 			}
@@ -322,6 +382,8 @@ func TestRulesOnRandomClusters(t *testing.T) {
 	}
 }
 
+// An Impact counts the partitions that stop accepting writes (Stops), accept writes again (Resumes), lose their leader
+// (Leaderless) and regain a leader (LeadersReturn).
 func TestImpactOf(t *testing.T) {
 	const cluster = `broker 1 a
 broker 2 b
@@ -341,7 +403,11 @@ offline-1 replicas=3 leader=none
 		{name: "nothing happens"},
 		{name: "a follower is lost", event: health.Event{Lost: []int32{2}}, want: health.Impact{Stops: 1}},
 		{name: "a leader is lost", event: health.Event{Lost: []int32{1}}, want: health.Impact{Stops: 2, Leaderless: 2}},
-		{name: "a broker returns", event: health.Event{Started: []int32{3}}, want: health.Impact{Resumes: 3, Led: 2}},
+		{
+			name:  "a broker returns",
+			event: health.Event{Started: []int32{3}},
+			want:  health.Impact{Resumes: 3, LeadersReturn: 2},
+		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -366,6 +432,8 @@ unknown-0 replicas=1,2
 	assert.Equal(t, 2, got.Writable())
 }
 
+// With observer.lease.ms, a leader accepts writes only while its lease is renewed. Once the controller quorum is lost,
+// renewal requires fetches from every follower that is not fenced, and these followers must run the patch.
 func TestLeaseNeedsEveryUnfencedFollower(t *testing.T) {
 	const cluster = `
 		broker 1 a
@@ -381,6 +449,6 @@ func TestLeaseNeedsEveryUnfencedFollower(t *testing.T) {
 	}
 
 	assert.Equal(t, health.Writable, withoutQuorum("1,2,4"))
-	assert.Equal(t, health.Writable, withoutQuorum("1,2,3,4"), "a fenced broker")
-	assert.Equal(t, health.Refused, withoutQuorum("1,2,5"), "a follower with stock jars")
+	assert.Equal(t, health.Writable, withoutQuorum("1,2,3,4"), "broker 3 is fenced, so the lease does not depend on it")
+	assert.Equal(t, health.Refused, withoutQuorum("1,2,5"), "broker 5 is unpatched, so it cannot renew the lease")
 }

@@ -14,10 +14,10 @@ import (
 // (observer.lease.ms): recent metadata renews a leader's lease, and the broker computes the age of that metadata from
 // the controller's timestamp and its own clock.
 type Clocks struct {
-	// Behind lists the brokers whose clock the controller is behind. To them, new metadata appears too old to renew a
-	// lease reliably.
+	// Behind is set if the controller's clock is behind the clocks of some brokers. To those brokers, new metadata appears
+	// too old to renew a lease reliably.
 	Behind Skew
-	// Ahead lists the brokers whose clock the controller is ahead of. To them, new metadata is dated in the future.
+	// Ahead is set if the controller's clock is ahead. To the affected brokers, new metadata is dated in the future.
 	Ahead Skew
 }
 

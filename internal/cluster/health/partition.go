@@ -150,9 +150,10 @@ const always = math.MaxInt
 
 // fullReplicas counts the full replicas once the given brokers are promoted; see ObserverRoles in the patch.
 //
-// If observers are listed by rack, an offline broker's role can be unknown in two ways. The rack of an unregistered
-// broker is unknown to the cluster too, and the patch does not count that replica. If only this tool cannot see the
-// rack, the replica counts as full: counting too few would wrongly predict that observers join and restore writes.
+// If the observer list contains racks, a replica's role depends on its broker's rack, which may be unknown while the
+// broker is offline. If the broker is unregistered, the leader does not know the rack either, and does not count the
+// replica as full. If the broker is registered, only this tool lacks the rack, and it assumes a full replica. That is
+// the cautious choice, because too low a count would predict that observers join the ISR and restore writes.
 func (p Partition) fullReplicas(promoted []int32) int {
 	byRack := len(p.list().Value.Racks) > 0
 	isFull := func(broker int32) bool {
@@ -197,8 +198,9 @@ func (p Partition) NeedsObservers() bool {
 	return p.FullInSync() < max(p.MinISR(), p.promoteBelow(nil))
 }
 
-// IsSurplus reports whether the replica is an observer that can leave the ISR at any moment. After a full replica has
-// returned, the leader holds it there for replica.lag.time.max.ms, and clients cannot see when that ends.
+// IsSurplus reports whether the replica is an observer that is in the ISR but no longer needed there. The leader
+// removes such an observer replica.lag.time.max.ms after a full replica has returned. Clients cannot see that timer, so
+// they must expect the removal at any moment.
 func (p Partition) IsSurplus(broker int32) bool {
 	return p.HasLeader() && p.InISR(broker) && p.TreatsAsObserver(broker) && !p.NeedsObservers()
 }

@@ -92,8 +92,8 @@ func (p Partition) outsideISR(broker int32, trail int64) Replica {
 	leader := p.Log(p.Leader)
 	atLogEnd := log.End == leader.End
 
-	// The replica has just reached the log end, which writes without acks=all can still advance, but the leader does not
-	// count it as caught up yet.
+	// While the leader rejects acks=all writes because of the lag limit, a replica at the log end is neither caught up
+	// (the leader says that it lags) nor necessarily stalled (it may have only just reached the log end).
 	awaitsLeader := atLogEnd && p.exceedsMaxLag(broker)
 	standsStill := log.Stalled && !awaitsLeader
 	stalled := standsStill || p.stoppedAtLogEnd(broker)

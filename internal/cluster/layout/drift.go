@@ -115,6 +115,7 @@ func (pl *Planner) PromotedFrom() []kafka.ObserverList {
 	return lo.Values(suspects)
 }
 
+// isSettled reports whether the partition has no ongoing reassignment, and all of its brokers are online.
 func isSettled(s *kafka.Snapshot, p health.Partition) bool {
 	return !p.IsReassigning() && lo.EveryBy(p.Replicas, func(id int32) bool { return s.Broker(id).Alive })
 }

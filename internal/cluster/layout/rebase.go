@@ -40,11 +40,13 @@ func Rebase(before, latest *kafka.Snapshot, plan kafka.ConfigUpdates) kafka.Conf
 		isNewTopic := earlier == nil || earlier.ID != t.ID
 		switch {
 		case agree(base, theirs):
-		case lo.HasKey(lo.FromPtr(ours.Drain).Topics, key): // the replica counts recorded by our drain are outdated
+		case lo.HasKey(lo.FromPtr(ours.Drain).Topics, key):
+			// The other client changed a topic that our plan drains, so the replica counts in our plan are outdated.
 			return nil
 		case !agree(ours, base) && !agree(ours, theirs):
 			return nil
-		case newDefault && isNewTopic: // drop their shape, so that our new default applies to the topic
+		case newDefault && isNewTopic:
+			// Drop the shape that the other client stored, so that our plan's new default applies to the topic.
 		case theirs.Has(t):
 			ours.Shapes[key] = theirs.Shapes[key]
 		default:

@@ -20,10 +20,11 @@ const (
 	CopyUnsaved CopyReason = "unsaved"
 	// CopyCompacted means that compaction may have dropped older values of keys in favor of the diverged records.
 	CopyCompacted CopyReason = "compacted"
-	// CopyMissedTombstones replicas would keep keys whose tombstones the leader may already have removed.
+	// CopyMissedTombstones means that the replica was away for so long that the leader may have removed tombstones that
+	// the replica never fetched. The replica would then keep the deleted keys.
 	CopyMissedTombstones CopyReason = "missed-tombstones"
-	// CopyOffloaded replicas have diverged before their first local segment. A truncation would move their log start
-	// offset there, and as leaders they would then delete the older segments from tiered storage.
+	// CopyOffloaded means that the replica diverged before its first local segment. Truncating would advance its log start
+	// offset. If the replica later became the leader, it would delete all earlier segments from tiered storage.
 	CopyOffloaded CopyReason = "offloaded"
 	// CopyOtherOffset means that the broker would not truncate exactly where the export begins.
 	CopyOtherOffset CopyReason = "other-offset"

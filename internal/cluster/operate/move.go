@@ -47,7 +47,8 @@ func (m *Mover) Configure(ctx context.Context, updates kafka.ConfigUpdates) erro
 	updates = maps.Clone(updates)
 	unchanged := func(s *kafka.Snapshot) error {
 		rebased := layout.Rebase(m.Before, s, updates)
-		maps.Copy(updates, rebased) // ApplyIf submits this same map after the check
+		// Modify updates in place, because ApplyIf submits that map after this check returns.
+		maps.Copy(updates, rebased)
 		for _, key := range slices.Sorted(maps.Keys(updates)) {
 			if !lo.HasKey(rebased, key) && s.Observers.Configs[key] != m.Before.Observers.Configs[key] {
 				return advice.Refusef("another client has changed %s since the plan was made; run the command again", key)

@@ -111,7 +111,8 @@ func (mp *MovePlanner) addSteps(plan *Plan, mover *Mover, r Reassignment) {
 
 			restore := advice.Step{Kind: advice.Reassign, Targets: advice.Targets{Path: mp.Backup}}
 			mp.Reporter.BackedUp(append(slices.Clone(r.Undo), restore))
-			mp.Backup = "" // The later rounds of a drain keep this file.
+			// Write the backup only once. Later rounds of a drain must not replace the original assignments.
+			mp.Backup = ""
 			return nil
 		})
 	}

@@ -58,8 +58,8 @@ func (o Outage) StartSteps() []advice.Step {
 		}
 	}
 
-	if impact.Led > 0 {
-		forecast.LeadersReturn = advice.Partitions{Count: impact.Led, Name: o.Leaderless.Name}
+	if impact.LeadersReturn > 0 {
+		forecast.LeadersReturn = advice.Partitions{Count: impact.LeadersReturn, Name: o.Leaderless.Name}
 		for p := range health.Partitions(o.Snapshot) {
 			forecast.UncleanElection = forecast.UncleanElection || !p.HasLeader() && p.Topic.UncleanElection
 		}
@@ -196,14 +196,16 @@ func minimalSet(s *kafka.Snapshot, brokers []int32, event func([]int32) health.E
 		units = lo.PartitionBy(brokers, func(id int32) string { return s.Broker(id).Rack })
 	}
 
-	gain := func(i health.Impact) int { return i.Resumes + i.Led }
+	gain := func(i health.Impact) int { return i.Resumes + i.LeadersReturn }
 	chosen := slices.Clone(brokers)
 	impact := health.ImpactOf(s, event(brokers))
 	if gain(impact) == 0 {
 		return nil, impact
 	}
 
-	for _, unit := range slices.Backward(units) { // remove rather than add: some brokers help only together
+	// Start with all brokers, and remove those that are not needed. Adding brokers one at a time would miss partitions
+	// that recover only with several brokers together.
+	for _, unit := range slices.Backward(units) {
 		fewer := slices.DeleteFunc(slices.Clone(chosen), func(b int32) bool { return slices.Contains(unit, b) })
 		if i := health.ImpactOf(s, event(fewer)); gain(i) == gain(impact) {
 			chosen = fewer
@@ -245,7 +247,8 @@ func (o Outage) MissedByFailover() (targets advice.Targets, found bool) {
 
 	targets.Topics = slices.Compact(targets.Topics)
 	targets.Racks = slices.Sorted(slices.Values(lo.Uniq(targets.Racks)))
-	if o.Snapshot.Observers.ZooKeeper { // all topics move together
+	// ZooKeeper mode has no per-topic observer lists, so a failover always applies to all topics.
+	if o.Snapshot.Observers.ZooKeeper {
 		targets.Topics = nil
 	}
 	return targets, true

@@ -26,8 +26,9 @@ type Request struct {
 	// also changes every override unless DefaultOnly is set.
 	Topics      []string
 	DefaultOnly bool
-	// IgnoreFile allows the first dynamic observer list, although brokers then ignore their observer.ids file. That
-	// promotes the observers which only the file lists, and this tool cannot read the file.
+	// IgnoreFile allows storing the first observer list in the cluster's configuration. Brokers then stop reading their
+	// observer.ids file, which promotes any observer that is only in that file. This tool cannot read the file, so the
+	// operator has to accept that risk.
 	IgnoreFile bool
 }
 

@@ -115,7 +115,8 @@ func PlanProtection(s *kafka.Snapshot, r ProtectRequest) (Protection, error) {
 			tiered = append(tiered, t.Name)
 		}
 
-		// An unknown role matters only if the topic changes. It is reported first, because it can be why assign failed.
+		// Unknown broker roles matter only if the topic has to change. Check for them before returning the error of assign,
+		// because an unknown role may be the cause of that error.
 		changed, err := r.assign(partitions, planner.Pool(t.Name), shape)
 		if isNew || len(changed) > 0 || err != nil {
 			if err := checkRolesKnown(health.PartitionsOf(&after, t)); err != nil {

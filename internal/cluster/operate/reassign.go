@@ -334,9 +334,9 @@ func moveBlocker(p health.Partition, to []int32) error {
 	isFull := func(broker int32) bool { return !after.IsObserver(broker) }
 	allJoin := after.HasTooFewFullReplicas()
 
-	// A diverged replica normally blocks a move. But it can be rebuilt only after lost brokers are replaced, so allow a
-	// move that replaces a lost broker and leaves the diverged replica an observer. Kafka does not wait for that
-	// observer.
+	// A diverged replica normally blocks a move. The exception is a move that replaces a lost broker, because the diverged
+	// replica cannot be rebuilt until that broker is replaced. The diverged replica must remain an observer, so that Kafka
+	// completes the move without waiting for it.
 	replacesLost := !allJoin && slices.ContainsFunc(lo.Without(p.Replicas, to...), p.IsOffline)
 	for _, broker := range p.Replicas {
 		staysObserver := !isFull(broker) && slices.Contains(to, broker)
@@ -382,7 +382,8 @@ func nextAssignment(p health.Partition, to []int32) []int32 {
 		return to
 	}
 
-	// If writes will depend on the observers, an extra full replica would push them out of the ISR in the meantime.
+	// If the target has too few full replicas, writes depend on the observers being in the ISR. Do not retain an old full
+	// replica in that case, because the leader would then remove the observers from the ISR during the move.
 	retainFull := !after.HasTooFewFullReplicas()
 	next := slices.Clone(to)
 	for _, broker := range lo.Without(p.Target(), to...) {

@@ -132,7 +132,7 @@ func CheckMaxLag(s *kafka.Snapshot, after kafka.Observers) error {
 	for then := range health.Partitions(&changed) {
 		now := then
 		now.Snapshot = s
-		// The empty event means that no broker changes, so that only the configuration differs.
+		// Predict the effect of the new configuration alone. An empty Event means that no broker starts or stops.
 		if now.State() != health.Writable || !then.ExceedsMaxLagAfter(health.Event{}) {
 			continue
 		}

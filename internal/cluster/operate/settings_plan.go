@@ -33,7 +33,7 @@ func NewSettingsPlan(
 			return err
 		}
 
-		// Merge the two snapshots. Only the earlier snapshot has the logs.
+		// Copy the applied settings into the earlier snapshot, because the new snapshot contains no log offsets.
 		plan.After.Observers = applied.Observers
 		plan.After.Missing = applied.Missing
 		return nil

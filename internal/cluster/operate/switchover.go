@@ -38,7 +38,8 @@ type Switchover struct {
 	site   []int32
 	from   []string
 	topics []string
-	// withinSite contains the new leaders of the partitions that are already led from the site, and move for balance.
+	// withinSite maps partitions to new leaders. It covers the partitions whose leader is already in the target site, and
+	// changes only to balance the load.
 	withinSite Leaders
 }
 
@@ -103,7 +104,8 @@ func PlanSwitchover(s *kafka.Snapshot, racks []string, sel TopicSelection) (Swit
 	return sw, CheckMaxLag(s, between.With(sw.Demote.Config))
 }
 
-// checkNotStale refuses to give leadership to a replica that may bring deleted keys back.
+// checkNotStale refuses to give leadership to a replica that may have missed tombstones while it was offline. Consumers
+// would see the deleted keys again.
 func (sw *Switchover) checkNotStale(s *kafka.Snapshot) error {
 	open, err := state.Load(s)
 	if err != nil {

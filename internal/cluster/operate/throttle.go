@@ -101,8 +101,8 @@ func setThrottle(ctx context.Context, client *kafka.Client, topics []string, mov
 		}
 	}
 
-	// status recognizes a leftover throttle by the topics' lists. Change them last, so that an interrupted removal
-	// stays visible.
+	// Change the brokers' rates first, and the topics' lists of throttled replicas last. The status command detects a
+	// leftover throttle from those lists, so it still reports the throttle if the removal is interrupted.
 	if err := client.AlterConfigs(ctx, rates...); err != nil {
 		return err
 	}

@@ -58,7 +58,9 @@ func changes(s *kafka.Snapshot, plan Plan) iter.Seq[change] {
 				c.reverts = true
 			default:
 				c.remaining = assignment
-				c.reverts = s.Observers.ZooKeeper // KafkaController.updateCurrentReassignment
+				// A ZooKeeper controller stops the replicas that a replaced reassignment was adding; see
+				// KafkaController.updateCurrentReassignment in Kafka.
+				c.reverts = s.Observers.ZooKeeper
 			}
 
 			if !yield(c) {

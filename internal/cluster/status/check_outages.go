@@ -62,7 +62,9 @@ func checkNoLeader(f *facts) *Finding {
 	// log, even if that log was the most complete.
 	replicas, _ := f.replicasWhere(func(p health.Partition, _ int32) bool { return !p.HasLeader() })
 	others := lo.Without(lo.Intersect(replicas, f.startable()), f.lastInSync...)
-	if len(others) > 0 && f.Recovery.StartCondition() == "" { // a step has only one condition
+	// A step can carry only one condition. Skip this advice if the recovery already puts a condition on starting
+	// brokers.
+	if len(others) > 0 && f.Recovery.StartCondition() == "" {
 		finding.advise(advice.StartBrokers, onBrokers(others...),
 			advice.Forecast{Condition: advice.IfDisksLost, LostDisks: f.lastInSync, Effect: advice.OffersMoreLogs})
 	}
@@ -152,7 +154,8 @@ func checkReplicaDiverged(f *facts) *Finding {
 	if f.Recovery != nil && f.Recovery.Began.Known {
 		finding.Advice = f.restartSteps(salvageBlockers(f), advice.IfStillStalled)
 	}
-	if len(f.divergence.soleCopies) == 0 { // otherwise, salvage would refuse
+	// Salvage refuses to truncate an observer that holds the only copy of a log, so do not advise it in that case.
+	if len(f.divergence.soleCopies) == 0 {
 		finding.Advice = append(finding.Advice, f.Recovery.DivergenceStep(f.snapshot))
 	}
 	return finding

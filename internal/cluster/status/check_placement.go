@@ -73,7 +73,9 @@ func checkObserversFromFile(f *facts) *Finding {
 
 	request := operate.Request{Brokers: f.fromFile}
 	_, err := operate.PlanDemotion(f.snapshot, request)
-	request.IgnoreFile = err != nil // under automatic promotion, any member of an ISR may be in the file too
+	// With automatic promotion, members of an ISR may also be in the observer.ids file. The demote command then
+	// refuses to override the file, so the advice must include --ignore-file.
+	request.IgnoreFile = err != nil
 	finding := (&Finding{Nodes: f.fromFile}).explain("The cluster stores no observer list, but %s outside the ISR as if "+
 		"listed in observer.ids.", subject("broker", f.fromFile, "stays", "stay"))
 	return finding.advise(advice.Demote, request.Targets(),

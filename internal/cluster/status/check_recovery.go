@@ -19,7 +19,8 @@ func checkRecoveryOpen(f *facts) *Finding {
 		return nil
 	}
 	finding := &Finding{title: recoveryOpen, Summary: summarizeRecovery(f), Advice: f.Recovery.Steps(f.snapshot)}
-	if !f.canRescue() { // otherwise, electing the observers restores the records, and these details do not apply
+	// Omit the details of the recovery if electing the observers would restore the lost records.
+	if !f.canRescue() {
 		finding.Details = slices.Concat(f.Recovery.Findings(), f.Recovery.Offsets.Findings())
 	}
 	return finding
@@ -86,7 +87,8 @@ func leaderlessSoleCopies(f *facts) []string {
 			}
 		}
 	}
-	open, _ := state.Load(f.snapshot) // the error is in noteErrors
+	// Ignore the error, because facts.loadNotes has already recorded it in f.noteErrors.
+	open, _ := state.Load(f.snapshot)
 	return lo.Uniq(operate.SoleCopies(diverged, open))
 }
 

@@ -15,7 +15,8 @@ import (
 
 // checkOwnThrottle finds a throttle that this tool has set, and that no reassignment needs.
 func checkOwnThrottle(f *facts) *Finding {
-	// 'reassign --cancel' would also cancel any reassignment, including one that could not be read.
+	// The advice is 'reassign --cancel', which also cancels reassignments. Report nothing if a reassignment is running, or
+	// if the snapshot is too incomplete to rule that out.
 	if !slices.ContainsFunc(f.snapshot.Topics, kafka.Topic.HasOwnThrottle) ||
 		len(f.snapshot.Missing) > 0 || len(f.topicsWhere(health.Partition.IsReassigning)) > 0 {
 		return nil
@@ -132,7 +133,8 @@ func checkObserverInISR(f *facts) *Finding {
 		finding.explain("%s missing in-sync replicas of %s.",
 			subject("Observer", needed, "replaces", "replace"), partitions(len(incomplete)))
 	}
-	if len(surplus) > 0 && !f.hasDiverged() { // this is harmless, and would distract from a loss of records
+	// An unneeded observer in the ISR is harmless. Do not mention it while there are lost records to report.
+	if len(surplus) > 0 && !f.hasDiverged() {
 		finding.explain("%s no longer needed in the ISR, and will leave it within replica.lag.time.max.ms.",
 			subject("Observer", surplus, "is", "are"))
 	}

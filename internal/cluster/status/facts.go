@@ -279,7 +279,8 @@ func (f *facts) analyzeDivergence() {
 	}
 
 	d := &f.divergence
-	open, _ := state.Load(f.snapshot) // the error is in noteErrors
+	// Ignore the error, because loadNotes records it in f.noteErrors.
+	open, _ := state.Load(f.snapshot)
 	d.replicas, _ = operate.DivergedReplicas(f.snapshot, nil)
 	d.expected = f.Recovery != nil && lo.EveryBy(d.replicas, func(r operate.DivergedReplica) bool {
 		return open.LeftBehind(r.PartitionID, r.Observer, r.Leader)

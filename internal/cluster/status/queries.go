@@ -113,7 +113,8 @@ func (f *facts) listsBroker(topic string) bool {
 	return slices.ContainsFunc(f.snapshot.Brokers, f.snapshot.Observers.Of(topic).List.Value.MayContain)
 }
 
-// topicsToProtect selects all topics but the ignored ones. Unlike status, protect rejects names that do not exist.
+// topicsToProtect returns the arguments for 'protect --all' with the ignored topics excluded. It omits ignored topics
+// that do not exist, because the protect command would reject their names.
 func (f *facts) topicsToProtect() advice.Targets {
 	exists := func(topic string, _ int) bool { return f.snapshot.Topic(topic) != nil }
 	return advice.Targets{IgnoredTopics: lo.Filter(f.options.IgnoreTopics, exists)}

@@ -35,7 +35,9 @@ func NewReport(s *kafka.Snapshot, o Options) *Report {
 	r.Findings = withoutDistractions(f, r.Findings)
 
 	var advised []advice.Step
-	if f.patchErr == nil { // otherwise, a replica outside the ISR may be a healthy observer
+	// Give advice only if all brokers have the full patch. Without it, the observers are unknown, and a healthy
+	// observer would be mistaken for a replica that has fallen out of the ISR.
+	if f.patchErr == nil {
 		r.Advice = chooseAdvice(f, r.Findings)
 		advised = lo.FlatMap(r.Advice, func(p advice.Procedure, _ int) []advice.Step { return p.Steps })
 		r.DoNot = warnings(f, advised)
@@ -148,7 +150,8 @@ func chooseAdvice(f *facts, findings Findings) []advice.Procedure {
 		procedures = append(procedures, advice.Procedure{Goal: advice.Repair, Steps: chunk})
 	}
 	procedures = append(procedures, writeOff...)
-	if len(f.divergence.rescue.Steps) > 0 { // the steps that make a rescue possible
+	// Add the steps that preserve the logs of which only observers have a copy.
+	if len(f.divergence.rescue.Steps) > 0 {
 		procedures = append(procedures, f.divergence.rescue)
 	}
 	return procedures
@@ -168,7 +171,8 @@ func chooseSteps(f *facts, findings Findings) []advice.Step {
 		return findings.in(nodeStage, replicaStage).advice()
 	case len(findings.adviceOf(switchoverOpen)) > 0:
 		return findings.adviceOf(leaderNotFetched, leaderIsolated, switchoverOpen)
-	case f.switchover != nil || findings.has(brokerWithoutRack): // the roles are not the intended ones
+	case f.switchover != nil || findings.has(brokerWithoutRack):
+		// The brokers' current roles are temporary or wrong, so advice on replica placement would be wrong too.
 		return repairs
 	case len(findings.adviceOf(drainOpen)) > 0: // a drain also waits for the copies, and removes their throttle
 		return slices.Concat(findings.adviceOf(drainOpen), repairs, cleanup)

@@ -57,7 +57,8 @@ func CanRestart(s *kafka.Snapshot, node int32, o Options) (*RestartCheck, error)
 	result := &RestartCheck{Node: node, Blockers: Findings{}, Risks: Findings{}}
 	for _, finding := range runChecks(f) {
 		blocks := blocksRestart(f, finding, node)
-		finding.Advice = nil // it may be premature, because [chooseAdvice] has not filtered it
+		// Drop the advice. It has not passed through chooseAdvice, and may include steps that are not safe yet.
+		finding.Advice = nil
 		if len(finding.Details) == 0 {
 			finding.Details = []string{sentence(finding.Summary)}
 		}
@@ -90,7 +91,8 @@ func CanRestart(s *kafka.Snapshot, node int32, o Options) (*RestartCheck, error)
 
 func blocksRestart(f *facts, finding Finding, node int32) bool {
 	switch finding.blocks {
-	case otherRestarts: // nothing depends on a broker without replicas
+	case otherRestarts:
+		// A problem on another node blocks the restart only if that node is a controller or hosts replicas.
 		return !advisesRestart(finding.Advice, node) && slices.ContainsFunc(finding.Nodes, func(id int32) bool {
 			return id != node && (f.Quorum.hasVoter(id) || lo.FromPtr(f.byID[id]).Replicas > 0)
 		})

@@ -85,7 +85,8 @@ type Broker struct {
 	AtMinISR int `json:"atMinIsr"`
 	// Conditions counts the broker's replicas by their health.
 	Conditions map[health.Condition]int `json:"conditions"`
-	// SavedRecords are those that the broker has saved before a truncation. They are unknown if it cannot report them.
+	// SavedRecords describes the records that the broker has saved to files before truncating its logs. The value is
+	// unknown if the broker cannot report them.
 	SavedRecords kafka.Value[[]kafka.SavedRecords] `json:"savedRecords"`
 	// listed counts the broker's replicas in topics whose observer list includes the broker.
 	listed int

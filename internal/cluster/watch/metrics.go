@@ -87,7 +87,8 @@ func newMetrics(o Options) *Metrics {
 		actions: counter("actions_total", "Attempts to promote, demote or protect.", "action", "result"),
 	}
 
-	for _, result := range []string{"success", "failure"} { // increase() misses the first increment of a new series
+	// Create the counters at zero, because Prometheus's increase() misses the first increment of a new series.
+	for _, result := range []string{"success", "failure"} {
 		m.scans.WithLabelValues(result)
 		m.actions.WithLabelValues(string(promote), result)
 		m.actions.WithLabelValues(string(demote), result)

@@ -141,7 +141,9 @@ func (p *protector) protectNewTopics(ctx context.Context, s *kafka.Snapshot, ong
 	if err != nil { // there is disk space for each topic, but not for all of them together
 		r = plans[0]
 	}
-	if len(r.Moves) > operate.WaveSize { // submit one wave now; the topic stays new, so a later step continues
+	// Submit only the first WaveSize moves, and do not store the layout yet. The topic then still counts as new, so a
+	// later step submits its remaining moves.
+	if len(r.Moves) > operate.WaveSize {
 		r.Moves = r.Moves[:operate.WaveSize]
 		r.Config = nil
 	}
@@ -238,7 +240,8 @@ func (p *protector) chooseBatch(pl topicPlanner, topics []string) (plans []opera
 
 		p.newTopics.cursor = topic
 		switch {
-		case errors.Is(err, errNoRoom): // use a fixed key, because the sizes in the message keep changing
+		case errors.Is(err, errNoRoom):
+			// The sizes in this error change with every scan. Deduplicate on a fixed key, so that it is logged only once.
 			p.logTopic(topic, errNoRoom.Error(), "blocked", "reason", err.Error())
 		case err != nil:
 			p.logTopic(topic, err.Error(), "blocked", "reason", err.Error())

@@ -34,7 +34,8 @@ type Options struct {
 	// PartitionMetrics adds series for each partition.
 	PartitionMetrics bool
 	Status           status.Options
-	// Rehearse lists the target racks of a periodic failover dry run, if any. Accept lists its checks that may fail.
+	// Rehearse lists the target racks of a periodic failover dry run. Accept lists the checks that are allowed to fail in
+	// that dry run.
 	Rehearse []string
 	Accept   []recovery.Check
 }
@@ -53,7 +54,7 @@ type Watcher struct {
 	protector  *protector
 	protecting atomic.Bool
 	background sync.WaitGroup
-	// reconnected is set if the protector's connections are older than those of the scans.
+	// reconnected is set if the scans have reconnected to the cluster, and the protector has not yet done so.
 	reconnected bool
 }
 
@@ -123,7 +124,7 @@ func (w *Watcher) Run(ctx context.Context) {
 // new topics in the background. Canceling ctx stops that work. Failures are logged.
 func (w *Watcher) Scan(ctx context.Context) {
 	start := time.Now()
-	// The protector needs a snapshot that shows all its earlier changes.
+	// Check that the protector is idle before taking the snapshot, so that the snapshot includes all of its changes.
 	idle := !w.protecting.Load()
 	s, err := w.inspect(ctx)
 	switch {

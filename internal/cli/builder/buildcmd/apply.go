@@ -22,29 +22,19 @@ func NewApply(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "apply VERSION",
 		Short: "Clone, patch and build Kafka with Gradle, and verify the jars",
-		Long: `Download the sources of a Kafka version, apply the observer patch, and build the jars with Gradle. Then verify
-that they differ from the published jars only by the patch, and that the native libraries support arm64.
+		Long: `Download the sources of a Kafka version, apply the observer patch, and build the jars with Gradle. Then
+verify that they differ from the published jars only by the patch, and that they support arm64.
 
-The outputs are named after the target, such as 4.1.0-kraft:
+The output is a bundle: a directory with the jars, NOTICE, SBOM and provenance. It is named after the target
+(the Kafka version and mode), for example dist/4.1.0-kraft. The patched sources and Gradle's log are written
+next to it.
 
-  OUT/<target>             the bundle: jars, NOTICE, SBOM, provenance and verification report
-  OUT/<target>-source      the patched tree and its diff
-  OUT/<target>-gradle.log  Gradle's output
-
-If git is unreachable, the sources are downloaded from Maven. If Kafka's own Gradle build cannot run, a generated
-build is used. --source git disables both fallbacks.
-
---no-gradle builds the same jars much faster by compiling only the patched files. It writes only the bundle.
-
---with-patch adds your own patch, such as a security fix. The bundle is then written to OUT/<target>-with-patches.
-
-The exit code is 3 if the patch does not apply. It is 4 if the git tag was moved, the verification fails, or the
-jars differ from outputs.lock.`,
+If git is unreachable, the sources are downloaded from Maven. If Kafka's own Gradle build cannot run, a
+generated build is used. --source git disables both fallbacks.`,
 		Example: `  observer-patch apply --version 4.1.0
   observer-patch apply --version '>=3.6.2 <=4.1.0'
   observer-patch apply --version 3.9.1 --mode zk --source maven
-  observer-patch apply --version 4.1.0 --no-gradle --with-patch fix.diff --sign release_key
-  observer-patch apply --version 4.1.0 --no-build --out patched`,
+  observer-patch apply --version 4.1.0 --no-gradle --with-patch fix.diff`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := o.checkFlags(cmd.Flags()); err != nil {
 				return err
@@ -66,17 +56,16 @@ jars differ from outputs.lock.`,
 	f.StringVar(&o.src.CustomPatch, "only-patch", "",
 		"apply the unified diff in this `file` instead of the observer patch")
 	f.StringVar(&o.sign, "sign", "", "sign SHA256SUMS with this SSH key")
-	f.BoolVar(&o.dryRun, "dry-run", false, "check the sources, anchors and JDK, but compile and write nothing")
+	f.BoolVar(&o.dryRun, "dry-run", false, "only check the JDK and that the patch applies")
 	f.StringVar(&o.lockTo, "update-outputs-lock", "", "for maintainers: write the digests of the jars to this `file`")
 
-	f.BoolVar(&o.noGradle, "no-gradle", false, "compile only the patched files, with javac and scalac")
-	f.StringVar(&o.gradle, "gradle", "", "Gradle executable or directory; default: the tree's wrapper, then PATH")
+	f.BoolVar(&o.noGradle, "no-gradle", false, "build the same jars faster, by compiling only the patched files")
+	f.StringVar(&o.gradle, "gradle", "", "Gradle executable or directory; default: Kafka's gradlew, then PATH")
 	f.StringVar(&o.installGradle, "install-gradle", "",
-		"run this shell `command` if the build needs an installed Gradle and finds none")
-	f.BoolVar(&o.noBuild, "no-build", false,
-		"only write the patched source tree; for a single target, write it directly to --out")
+		"shell `command` that installs Gradle if it is missing")
+	f.BoolVar(&o.noBuild, "no-build", false, "only write the patched sources")
 	f.BoolVar(&o.partial, "partial", false,
-		"for maintainers, with --no-build: write all broker modules, and mark hunks that do not apply as conflicts")
+		"with --no-build, write conflict markers where the patch does not apply")
 	return cmd
 }
 

@@ -57,10 +57,11 @@ type buildResult struct {
 	Source string       `json:"source"`
 	Commit string       `json:"commit,omitempty"`
 	Jars   []bundle.Jar `json:"jars"`
-	// Proof is the verification level: the lowest similarity between a recompiled unpatched class and the published class,
-	// or "same-compiler". It is "skipped" if nothing was compiled.
+	// Proof is the verification level. The verification recompiles the unpatched classes and compares them with the
+	// published classes, and the level says how closely the worst class matched. It is "same-compiler" if the patched
+	// classes could be compared only with that recompilation, and "skipped" if nothing was compiled.
 	Proof string `json:"proof"`
-	// Locked reports whether the jars were compared with outputs.lock.
+	// Locked reports whether the jars were compared with the expected digests in outputs.lock.
 	Locked bool               `json:"locked"`
 	JDK    string             `json:"jdk"`
 	Gradle *compile.GradleRun `json:"gradle,omitempty"`
@@ -110,7 +111,7 @@ type buildPrinter struct {
 	progress   textutil.Progress
 	flags      *buildOptions
 	advisories *advisory.List
-	several    bool // more than one target
+	several    bool // whether the command builds more than one target
 }
 
 func (s *buildPrinter) passf(step, format string, args ...any) {
@@ -172,8 +173,9 @@ func (s *buildPrinter) printCompiled(b *pipeline.Build) {
 		return
 	}
 	s.passf("gradle", "%s (Gradle %s, %s build, JDK %d)", modules, b.Gradle.Version, b.Gradle.Build, b.JDK.Major)
-	if kept := b.Gradle.Unconfined; len(kept) > 0 {
-		s.warnf("sandbox", "Gradle could not be denied %s; see 'observer-patch help security'", strings.Join(kept, ", "))
+	if privileges := b.Gradle.Unconfined; len(privileges) > 0 {
+		s.warnf("sandbox", "this system cannot fully sandbox Gradle (not blocked: %s); see 'observer-patch help security'",
+			strings.Join(privileges, ", "))
 	}
 }
 
@@ -192,9 +194,11 @@ func (s *buildPrinter) printVerified(b *pipeline.Build) {
 	}
 
 	if b.InliningUnchecked {
-		s.warnf("inlining", "checked only in Scala files that mention a class and method that %s changes", extraPatch)
+		s.warnf("inlining", "%s changes a Java method, and Scala classes may still contain an inlined copy of the "+
+			"old code; check with 'verify --whole'", extraPatch)
 	}
 
+	// outputs.lock contains digests only for builds without a user's patch.
 	lockable := !b.CustomPatch && extraPatch == ""
 	if b.Target.Release.Status == versions.Untested {
 		s.warnf("untested", "the patch has not been tested on this Kafka version; start with a test cluster")

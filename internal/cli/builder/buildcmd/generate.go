@@ -86,9 +86,9 @@ func NewGenerate(env *cmdutil.Env) *cobra.Command {
 	src.AddExtraPatchFlag(cmd.Flags())
 	format.AddFlag(cmd)
 	cmd.Flags().StringVar(&out, "out", "dist",
-		"directory to write <target>.diff to; for a single Kafka version, this may be a .diff file instead")
+		"output directory, or the name of a .diff file")
 	cmd.Flags().BoolVar(&series, "series", false,
-		"write one patch per feature, in the format of git am, to the directory <target>-series")
+		"write one patch per feature, for git am")
 	return cmd
 }
 

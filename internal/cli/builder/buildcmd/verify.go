@@ -51,21 +51,14 @@ func NewVerify(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify BUNDLE | IMAGE | TARBALL",
 		Short: "Verify that jars differ from Kafka's published jars only by the patch",
-		Long: `Verify that the jars in a bundle (the output of apply) differ from Kafka's published jars only by the observer
-patch. The command rebuilds the bundle and compares every file.
+		Long: `Rebuild the patched jars of a bundle, image or tarball, and verify that they differ from Kafka's
+published jars only by the observer patch. If they also contain your own patch, pass it with --with-patch.
 
-Verification fails if the bundle contains any other patch. To accept such a patch, review it and pass it with
---with-patch, or with --only-patch if it replaces the observer patch.
-
-For an image (a registry reference, an archive or an OCI layout) or a .tgz file, the command rebuilds the patched
-jars with the JDK version that built them, and compares all other jars with versions.lock. It lists the files that
-it cannot verify. Scripts, the JVM, the operating system and the image's signature are not checked.
-
-Exit code 4 means that something differs. Any other failure means that the check could not be completed.`,
+Scripts, the JVM, the operating system and an image's signature are not checked. Exit code 4 means that
+something differs.`,
 		Example: `  observer-patch verify dist/4.1.0-kraft
   observer-patch verify dist/4.1.0-kraft --signer release@example.org --allowed-signers signers --kafka-home /opt/kafka
-  observer-patch verify registry.example/kafka:4.1.0-observer --with-patch fix.diff
-  observer-patch verify dist/4.1.0-kraft-patch --only-patch custom.diff`,
+  observer-patch verify registry.example/kafka:4.1.0-observer --with-patch fix.diff`,
 		Args: cli.ExactlyOneArg("a bundle's directory, an image or a tarball"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return v.run(cmd.Context(), env, args[0])

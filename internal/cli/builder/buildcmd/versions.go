@@ -28,9 +28,8 @@ func NewVersions(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "versions",
 		Short: "List the supported Kafka versions and their known CVEs",
-		Long: `List the Kafka versions that the patch is tested on, and the known CVEs that affect each. Select a single
-version to see the details of its CVEs. The list omits CVEs in third-party libraries and CVEs published after the
-date shown, so a version without listed CVEs may still be vulnerable.`,
+		Long: `List the supported Kafka versions and their known CVEs. Select a single version to see the details. CVEs
+in third-party libraries, and CVEs newer than the date shown, are not listed.`,
 		Example: `  observer-patch versions --version 4.1.0
   observer-patch versions --version '>=3.7,<4' -o json`,
 		Args: cobra.NoArgs,

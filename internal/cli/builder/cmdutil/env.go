@@ -34,7 +34,7 @@ func NewEnv(process *cli.Env) *Env {
 // AddDataFlag adds --data, which replaces e.Data, to root and all its subcommands.
 func (e *Env) AddDataFlag(root *cobra.Command) {
 	const expected = "expected a directory with versions.yaml, versions.lock, anchors and patches"
-	const usage = "`directory` with versions.yaml, versions.lock, anchors and patches, instead of the embedded ones"
+	const usage = "use the patch and version list in this `directory`, a checkout of this project"
 	root.PersistentFlags().Func("data", usage, func(dir string) error {
 		info, err := os.Stat(dir)
 		if err != nil {

@@ -41,10 +41,13 @@ func (s *TargetFlags) AddFlagsAndArgs(cmd *cobra.Command) {
 // AddFlags registers --version, --mode, --scala and --profile.
 func (s *TargetFlags) AddFlags(f *pflag.FlagSet) {
 	f.StringArrayVar(&s.Versions, "version", nil, VersionsHelp)
-	f.StringVar(&s.Mode, "mode", "", "controller mode: zk, kraft, both or all; default: both for 3.x, otherwise kraft")
+	f.StringVar(&s.Mode, "mode", "", ModeHelp+"; default: both for 3.x, otherwise kraft")
 	f.StringVar(&s.Scala, "scala", "", "Scala version: 2.12, 2.13 or all; default: 2.13")
 	f.StringVar(&s.Profile, "profile", "", "variant of the patch: minimal, full or all; default: full")
 }
+
+// ModeHelp is the usage text of --mode.
+const ModeHelp = "zk, kraft, both (one build for ZooKeeper and KRaft) or all (a separate build for each mode)"
 
 // VersionsHelp is the usage text of --version.
 const VersionsHelp = "Kafka version (4.1.0), range (\">=3.6.2 <4.2\"), latest or all (repeatable)"
@@ -100,12 +103,12 @@ func (s *SourceFlags) OriginFlags() string {
 // AddFlags registers --source, --dir, --git-url and --offline.
 func (s *SourceFlags) AddFlags(f *pflag.FlagSet) {
 	s.AddDownloadFlags(f)
-	f.StringVar(&s.Dir, "dir", "", "take upstream's sources from this directory")
+	f.StringVar(&s.Dir, "dir", "", "read Kafka's sources from this directory")
 }
 
 // AddDownloadFlags is like AddFlags but omits --dir, for commands that need the sources of several Kafka versions.
 func (s *SourceFlags) AddDownloadFlags(f *pflag.FlagSet) {
-	f.Func("source", "take upstream's sources only from this `origin`: git or maven", func(value string) error {
+	f.Func("source", "download Kafka's sources only from this `origin`: git or maven", func(value string) error {
 		policy, ok := map[string]upstream.Policy{"git": upstream.OnlyGit, "maven": upstream.OnlyMaven}[value]
 		if !ok {
 			return errors.New("expected git or maven")
@@ -114,14 +117,14 @@ func (s *SourceFlags) AddDownloadFlags(f *pflag.FlagSet) {
 		return nil
 	})
 
-	f.StringVar(&s.GitURL, "git-url", "", "clone Kafka's tag from this repository: a URL or a path")
-	f.BoolVar(&s.Offline, "offline", false, "use only what is in the cache and the local Maven repository")
+	f.StringVar(&s.GitURL, "git-url", "", "URL or path of Kafka's git repository")
+	f.BoolVar(&s.Offline, "offline", false, "use only the cache and the local Maven repository")
 }
 
 // AddExtraPatchFlag adds --with-patch.
 func (s *SourceFlags) AddExtraPatchFlag(f *pflag.FlagSet) {
 	f.StringArrayVar(&s.ExtraPatches, "with-patch", nil,
-		"apply the diff or git format-patch output in this `file` before the observer patch; repeatable, in order")
+		"apply your own patch `file` before the observer patch; repeatable")
 }
 
 // Open returns the pipeline that the flags configure, and the selected targets.

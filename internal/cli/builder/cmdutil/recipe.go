@@ -16,7 +16,7 @@ type RecipeFlags struct {
 // AddFlags registers --file, --git-url and --offline.
 func (r *RecipeFlags) AddFlags(f *pflag.FlagSet) {
 	f.StringVarP(&r.File, "file", "f", recipe.DefaultFile, "path of the recipe file")
-	f.StringVar(&r.source.GitURL, "git-url", "", "clone Kafka's tag from this repository: a URL or a path")
+	f.StringVar(&r.source.GitURL, "git-url", "", "URL or path of Kafka's git repository")
 	f.BoolVar(&r.source.Offline, "offline", false,
 		"take sources and libraries only from the cache and the local Maven repository")
 }

@@ -34,13 +34,11 @@ func New(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "demo [VERSION]",
 		Short: "Watch a failover on a local cluster, or start one to practice on",
-		Long: `Start a local cluster of four patched brokers, and kill two of the three in-sync replicas under traffic.
-The observer joins the ISR, and writes continue.
+		Long: `Start four patched brokers locally, and kill two of the three in-sync replicas under traffic. The
+observer joins the ISR, and writes continue.
 
-Timeouts are shorter than Kafka's defaults. Allow 2 GB of memory.
-The cluster is deleted afterwards, even on Ctrl-C. For a cluster that keeps running, use 'observer-patch demo up'.
-
-The jars are taken from dist/, and built first if they are missing.`,
+The demo needs 2 GB of memory, and uses shorter timeouts than Kafka's defaults. It deletes the cluster
+afterwards.`,
 		Example: "  observer-patch demo\n  observer-patch demo 3.9.2",
 		Args:    cobra.MatchAll(noMisspelledSubcommand, cobra.MaximumNArgs(1)),
 

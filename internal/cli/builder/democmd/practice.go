@@ -47,18 +47,13 @@ func newUp(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "up [VERSION]",
 		Short: "Start a local cluster to practice on, and leave it running",
-		Long: `Start four patched brokers and a KRaft controller in the background. They need no root and up to 3 GB of
-memory, and listen only on 127.0.0.1, without authentication. A producer writes to the topic orders, and the group
-billing reads it. No topic has an observer until you run 'observerctl protect'.
+		Long: `Start a practice cluster of four patched brokers and a controller in the background, and create the
+observerctl context "demo". The cluster needs 3 GB of memory, and listens on 127.0.0.1 without authentication.
+
+A producer writes to the topic "orders". Run 'observerctl protect' to add observers. The topologies are:
 
   two-sites   brokers 1 and 2 in rack east host the topics; 3 and 4 are in west
-  3+1         brokers 1 to 3 in racks a, b and c host the topics; 4 is in d
-
-The command creates an observerctl context named demo, and makes it the current context if no other exists.
-The cluster's files are in observer-patch-demo under $XDG_STATE_HOME or ~/.local/state. Files left there by a crash
-or a reboot are removed first.
-
-The jars are taken from dist/, and built first if they are missing.`,
+  3+1         brokers 1 to 3 in racks a, b and c host the topics; 4 is in d`,
 		Example: "  observer-patch demo up\n  observer-patch demo up --topology 3+1",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: withHome(func(ctx context.Context, home demo.Home, args []string) error {
@@ -133,10 +128,9 @@ func newStop(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "stop (BROKER | RACK)...",
 		Short: "Kill brokers of the practice cluster",
-		Long: `Kill brokers as a crash would, and wait until the controller has noticed. Their data stays on disk.
+		Long: `Kill brokers as a crash would. Their data stays on disk.
 
-On one machine, observers are hardly ever behind, so a failover would lose nothing. --lose-records first freezes the
-other brokers for a moment, so that they miss some acknowledged records. It requires that you stop the whole ISR.`,
+To practice a failover that loses records, stop all in-sync replicas with --lose-records.`,
 		Example: "  observer-patch demo stop 1\n  observer-patch demo stop east --lose-records",
 		Args:    brokersOrRacks,
 		RunE: withHome(func(ctx context.Context, home demo.Home, targets []string) error {
@@ -148,7 +142,7 @@ other brokers for a moment, so that they miss some acknowledged records. It requ
 			return printNodes(env.Out, state)
 		}),
 	}
-	cmd.Flags().BoolVar(&loseRecords, "lose-records", false, "first acknowledge records that the other brokers miss")
+	cmd.Flags().BoolVar(&loseRecords, "lose-records", false, "make the surviving brokers miss some acknowledged records")
 	return cmd
 }
 
@@ -171,10 +165,9 @@ func newStart(env *cmdutil.Env) *cobra.Command {
 func newWait(env *cmdutil.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "wait",
-		Short: "Wait until the practice cluster has settled",
-		Long: `Wait until the brokers have finished catching up and moving replicas into and out of the ISR.
-A settled cluster need not be healthy; 'observerctl status' shows what is left for you to do. The
-command fails if the replicas have not settled after four minutes.`,
+		Short: "Wait until the ISRs of the practice cluster stop changing",
+		Long: `Wait up to four minutes until the replicas have caught up and the ISRs have stopped changing. The cluster
+may still be unhealthy; check it with 'observerctl status'.`,
 		Example: "  observer-patch demo wait",
 		Args:    cobra.NoArgs,
 		RunE: withHome(func(ctx context.Context, home demo.Home, _ []string) error {

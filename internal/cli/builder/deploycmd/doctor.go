@@ -25,11 +25,8 @@ func NewDoctor(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "doctor [KAFKA_HOME]",
 		Short: "Diagnose the jars and configuration of a Kafka home",
-		Long: `Inspect the jars and configuration of a Kafka home, by default $KAFKA_HOME or /opt/kafka. The command is
-read-only. The exit code is 1 on any error or warning.
-
-When run as root, it drops privileges to the owner of the Kafka home or, if that is root, to the user of the
-running broker.`,
+		Long: `Check the jars and configuration of a Kafka installation, by default $KAFKA_HOME or /opt/kafka. The
+command is read-only. It exits with 1 on any error or warning.`,
 		Example: `  observer-patch doctor
   observer-patch doctor /opt/kafka --as-user kafka`,
 		Args: cobra.MaximumNArgs(1),

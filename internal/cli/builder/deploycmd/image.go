@@ -35,19 +35,10 @@ func NewImage(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "image BUNDLE --base IMAGE",
 		Short: "Put patched jars into a Kafka image",
-		Long: `Replace Kafka's jars in IMAGE with those of BUNDLE on every platform, and push the result or write it to a
-file. No container engine is needed. File ownership, modes, user, entrypoint and environment are preserved.
+		Long: `Replace Kafka's jars in IMAGE with the patched jars in BUNDLE, and push the result or write it to a file.
+No container engine is needed. SOURCE_DATE_EPOCH sets the creation time.
 
-IMAGE is a registry reference, an archive from 'podman save' or 'docker save', or an OCI layout. If BUNDLE
-was not built for the Kafka jars in IMAGE, nothing is written (exit code 5).
-
-With --tarball, IMAGE needs only a JRE and a shell. Kafka goes into /opt/kafka, and runs as user 1000.
-
-The image contains the NOTICE and the list of changes. Its SBOM and provenance are attached in the registry, or
-written to the directory FILE.documents with --out FILE. SOURCE_DATE_EPOCH sets the creation time.
-For a signed image, use 'observer-patch release'.
-
-` + replaceLibraryHelp,
+For a signed image, use 'observer-patch release'. For details, see 'observer-patch help image.md'.`,
 		Example: `  observer-patch image dist/4.1.0-kraft --base docker.io/apache/kafka:4.1.0 ` +
 			`--push registry.example/kafka:4.1.0-observer
   observer-patch image dist/4.1.0-kraft --base docker.io/apache/kafka:4.1.0 --platform linux/arm64 --out kafka.tar`,
@@ -61,19 +52,19 @@ For a signed image, use 'observer-patch release'.
 	}
 
 	f := cmd.Flags()
-	f.StringVar(&o.Base, "base", "", "the Kafka image to patch: a name with its registry, an archive or an OCI layout")
+	f.StringVar(&o.Base, "base", "", "the Kafka image to patch: a registry reference, an archive or an OCI layout")
 	f.StringVar(&o.Tarball, "tarball", "", "Kafka's binary distribution (.tgz), for a base image with only a JRE")
 	f.StringVar(&o.SHA512, "sha512", "", "the expected SHA-512 of --tarball: the digest, or upstream's .sha512 file")
 	f.StringVar(&o.Push, "push", "", "push the image to a registry under this name")
 	f.StringVar(&o.Out, "out", "", "write the image to this file, for 'podman load' or 'docker load'")
 	f.StringSliceVar(&o.Platforms, "platform", nil,
-		"make the image for these platforms only, e.g. linux/arm64 (default: all platforms of the base image)")
+		"build only these platforms, such as linux/arm64")
 	f.StringArrayVar(&o.Libs, "libs", nil,
-		"directory with the jars to replace; repeatable (default: the directory that the broker loads)")
+		"directory of Kafka's jars in the image; repeatable (default: detected)")
 	f.BoolVar(&o.WithObserverctl, "with-observerctl", false, "add observerctl to the image")
-	f.BoolVar(&o.dryRun, "dry-run", false, "check everything and print the result, but write and push nothing")
+	f.BoolVar(&o.dryRun, "dry-run", false, "run the checks, but change nothing")
 	f.BoolVar(&o.Insecure, "insecure", false,
-		"connect to registries by plain HTTP; loopback addresses do not need this")
+		"connect to registries by plain HTTP")
 	o.libraries.addFlags(f)
 	o.signature.AddFlags(f)
 	o.format.AddFlag(cmd)

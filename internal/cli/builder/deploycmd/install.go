@@ -29,10 +29,9 @@ type homeFlags struct {
 
 func (h *homeFlags) addFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&h.home, "kafka-home", "", "the Kafka home: the directory with bin, config and libs")
-	f.BoolVar(&h.WhileRunning, "while-running", false, "continue even if a process is running from the Kafka home; "+
-		"the process keeps using the old jars until it is restarted")
-	f.BoolVar(&h.DryRun, "dry-run", false, "check everything, change nothing")
+	f.StringVar(&h.home, "kafka-home", "", "the directory with bin, config and libs")
+	f.BoolVar(&h.WhileRunning, "while-running", false, "replace the jars even if Kafka is running")
+	f.BoolVar(&h.DryRun, "dry-run", false, "run the checks, but change nothing")
 	h.format.AddFlag(cmd)
 }
 
@@ -63,14 +62,12 @@ func NewInstall(env *cmdutil.Env) *cobra.Command {
 	var signature cmdutil.SignatureFlags
 	cmd := &cobra.Command{
 		Use:   "install BUNDLE --kafka-home DIR",
-		Short: "Replace the stock jars of a Kafka home with patched ones",
-		Long: `Check that BUNDLE is intact and was built for the jars in the Kafka home, back those up to
-DIR/libs/.observer-patch, and replace each one atomically. On a mismatch, nothing is changed (exit code 5).
-Brokers load the new jars on their next restart, and have no observers until you configure some.
+		Short: "Replace the jars of a Kafka installation with patched jars",
+		Long: `Replace the jars of a Kafka installation with the patched jars in BUNDLE. The original jars are backed up
+to DIR/libs/.observer-patch. Restart the broker to load the new jars.
 
-Without --signer, the checksums detect corruption but not tampering.
-
-When run as root, it drops privileges to the owner of the Kafka home.`,
+The command refuses a bundle that is corrupt or was built for other jars. To detect tampering as well, use
+--signer.`,
 		Example: `  observer-patch install dist/4.1.0-kraft --kafka-home /opt/kafka --dry-run
   observer-patch install dist/4.1.0-kraft --kafka-home /opt/kafka --signer ci@example.org --allowed-signers signers`,
 		Args: cli.ExactlyOneArg("a bundle"),
@@ -110,10 +107,9 @@ func NewRollback(env *cmdutil.Env) *cobra.Command {
 	var flags homeFlags
 	cmd := &cobra.Command{
 		Use:   "rollback --kafka-home DIR",
-		Short: "Restore the stock jars",
-		Long: `Atomically restore each jar that install backed up, with its owner, mode and modification time. This also
-recovers from an interrupted install or rollback. A jar that was modified since is not overwritten (exit
-code 5).`,
+		Short: "Restore the original jars",
+		Long: `Restore the jars that 'install' backed up, even after an interrupted installation. The command refuses to
+overwrite a jar that was modified after the installation.`,
 		Example: "  observer-patch rollback --kafka-home /opt/kafka",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -15,9 +15,6 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-const replaceLibraryHelp = `--replace-library exchanges a library such as Jetty or lz4-java for another version.
-If it matches no jar, is a downgrade, or the jars would no longer link, nothing is written (exit code 5).`
-
 // libraryFlags are the flags that image and tarball share.
 type libraryFlags struct {
 	recipe.Libraries
@@ -26,14 +23,12 @@ type libraryFlags struct {
 
 func (l *libraryFlags) addFlags(f *pflag.FlagSet) {
 	f.StringArrayVar((*[]string)(&l.Replace), "replace-library", nil,
-		"replace a library with this one: GROUP:ARTIFACT:VERSION or "+
-			"a .jar file, optionally followed by @sha256:DIGEST; GROUP=VERSION upgrades every artifact in GROUP; repeatable")
+		"upgrade a library, given as for --add-library, or a whole Maven group, given as GROUP=VERSION; repeatable")
 	f.StringArrayVar(&l.Add, "add-library", nil,
-		"add this jar to libs: GROUP:ARTIFACT:VERSION or a .jar file, optionally followed by @sha256:DIGEST; repeatable")
-	f.BoolVar(&l.AllowDowngrade, "allow-downgrade", false, "accept a library that is older than the one it replaces")
+		"add a library: GROUP:ARTIFACT:VERSION or a .jar file, optionally followed by @sha256:DIGEST; repeatable")
+	f.BoolVar(&l.AllowDowngrade, "allow-downgrade", false, "let --replace-library install an older version")
 	f.StringArrayVar(&l.ARM64Exceptions, "arm64-exception", nil,
-		"accept this jar although its native code does not load "+
-			"on arm64: a file name, or a pattern such as 'bc-fips-*'; repeatable")
+		"allow jars matching this pattern to lack arm64 support; repeatable")
 	f.BoolVar(&l.offline, "offline", false, "take libraries only from the local Maven repository")
 }
 

@@ -34,15 +34,11 @@ func NewRelease(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "release",
 		Short: "Build, sign and publish what observer-patch.yaml describes",
-		Long: `Build the jars, the image and the tarball that a recipe describes, sign them, and push the image.
-'observer-patch help recipe' describes the file.
+		Long: `Build, sign and publish the jars, image and tarball that the recipe file observer-patch.yaml describes.
+For its format, see 'observer-patch help recipe'.
 
-The first run writes observer-patch.lock, which pins every input. Later runs produce identical outputs, and
-build only the outputs that are missing. Pass --update after changing the recipe, or to use a newer base image.
-Only outputs that were built on this machine are signed.
-
-The exit code is 2 for a mistake in the recipe or a stale lock, 4 if an output differs from the lock, and 5 for an
-advisory that the recipe forbids. Nothing is published in these cases.`,
+The first run pins every input in observer-patch.lock, so later runs produce identical outputs. Pass --update
+after changing the recipe.`,
 		Example: `  observer-patch release --sign release_key
   observer-patch release --sign release_key --update
   observer-patch release --update --no-push`,
@@ -52,8 +48,8 @@ advisory that the recipe forbids. Nothing is published in these cases.`,
 
 	f := cmd.Flags()
 	f.StringVar(&o.KeyFile, "sign", "", "sign all outputs with this ECDSA key")
-	f.BoolVar(&o.Update, "update", false, "accept changed inputs, take the newest base image, and rewrite the lock")
-	f.BoolVar(&o.NoPush, "no-push", false, "write the lock and the local outputs, but push nothing")
+	f.BoolVar(&o.Update, "update", false, "update the lock file to the current inputs and the newest base image")
+	f.BoolVar(&o.NoPush, "no-push", false, "write only local files")
 	f.StringVar(&o.push, "push", "", "push the image under this name instead of the recipe's")
 	o.file.AddFlags(f)
 	o.compiler.AddFlags(f)

@@ -28,15 +28,8 @@ func NewTarball(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "tarball BUNDLE --base FILE --out FILE",
 		Short: "Put patched jars into a Kafka tarball",
-		Long: `Replace Kafka's jars in upstream's binary distribution with those of BUNDLE, and write a reproducible .tgz
-file and its .sha512 file. The result runs on arm64 and amd64. The NOTICE, provenance, verification report
-and SBOM are added in the directory observer-patch.
-
-Nothing is written if the base is corrupt or fails --sha512 (exit code 4). The command also refuses a base
-(exit code 5) if BUNDLE was not built for its jars, if a native library does not load on arm64, or if a path or link
-points outside the archive.
-
-` + replaceLibraryHelp,
+		Long: `Replace the jars in Kafka's binary distribution with the patched jars in BUNDLE, and add the NOTICE, SBOM
+and provenance. The result is a reproducible .tgz file that runs on arm64 and amd64.`,
 		Example: "  observer-patch tarball dist/4.1.0-kraft --base kafka_2.13-4.1.0.tgz " +
 			"--sha512 kafka_2.13-4.1.0.tgz.sha512 --out kafka-observer.tgz",
 		Args: cli.ExactlyOneArg("a bundle"),

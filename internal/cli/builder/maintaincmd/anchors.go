@@ -45,11 +45,8 @@ func newExplainCommand(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "explain VERSION",
 		Short: "Show the upstream change that broke each anchor",
-		Long: `An anchor is a pattern that locates the place in Kafka's sources where the patch makes a change. For each
-anchor that does not match exactly once, show how the enclosing method changed since the last Kafka version in
-which the anchor matched, and suggest a new anchor. Nothing is written.
-
-VERSION does not have to be in versions.yaml. For a branch, pass its checkout with --dir.`,
+		Long: `An anchor is a pattern that locates one change of the patch in Kafka's sources. For each anchor that no
+longer matches, show how Kafka's code has changed, and suggest a new anchor. Nothing is written.`,
 		Example: `  observer-patch anchors explain 4.4.0
   observer-patch anchors explain 4.3.1 --dir TREE`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context(), env) },
@@ -139,16 +136,11 @@ func newImportCommand(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "import VERSION --from TREE",
 		Short: "Copy your edits of a patched tree into anchors/ and patches/",
-		Long: `After editing a source tree that 'apply' wrote, copy your edits into anchors/ and patches/ in the --data
-directory. You can add files, edit the files that the patch adds, and edit or move any hunk together with its
-OBSERVER PATCH comment. To add a hunk to any broker module,
-write '// OBSERVER PATCH: NAME: REASON' above the lines that you insert, or the line that you change.
+		Long: `Update the patch from a source tree that 'apply' wrote and you have edited. The changes are written to
+anchors/ and patches/ in the --data directory.
 
-A hunk that is new or has moved gets the shortest unique anchor. When you resolve a conflict marked by
-'apply --partial', the other supported Kafka versions keep their existing anchor and code.
-
-Any other edit is refused with its file and line, and nothing is written. If the tree was made with --with-patch,
-undo that patch first: 'patch -R -p1 <fix.diff' in the tree.`,
+Mark each change to one of Kafka's own files with a comment above it: '// OBSERVER PATCH: NAME: REASON'. The
+command refuses unmarked changes. See 'observer-patch help anchors.md'.`,
 		Example: `  observer-patch --data . apply 4.1.0 --no-build --partial --source maven --out patched
   observer-patch --data . anchors import 4.1.0 --from patched/source`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -215,8 +207,9 @@ func writeChanges(env *cmdutil.Env, changes patch.Tree) error {
 	return nil
 }
 
-// warnAboutLayers logs a warning if a hook or class is not assigned to a layer (a feature of the patch) in
-// patches/series.yaml. The maintainer must assign new hooks and classes manually.
+// warnAboutLayers logs a warning if patches/series.yaml is incomplete. That file assigns each hook (a change to Kafka's
+// code) and each added class to a layer (a feature of the patch). The maintainer must add new hooks and classes to it
+// manually.
 func warnAboutLayers(env *cmdutil.Env) error {
 	catalog, err := anchor.ReadCatalog(env.Data)
 	if err != nil {

@@ -47,11 +47,9 @@ func NewCheck(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check VERSION",
 		Short: "Check that the patch applies to the sources of a Kafka version",
-		Long: `Search Kafka's sources for each anchor, the pattern that locates one change of the patch.
-If an anchor does not match exactly once, print the cause and the
-most similar lines, and exit with code 3.
-
-If the sources cannot be fetched, nothing is checked, and the exit code is 1.`,
+		Long: `Check that the patch applies to a Kafka version. Each change in the patch (a hook) is located by a search
+pattern (an anchor). If an anchor does not match exactly once, the command prints the most similar lines and
+exits with 3.`,
 		Example: `  observer-patch check all
   observer-patch check 4.1.0 --verbose
   observer-patch check 4.1.0 --dir TREE`,

@@ -33,7 +33,7 @@ type sentinelOptions struct {
 func (s *sentinelOptions) addFlags(cmd *cobra.Command, until sentinel.Step) {
 	f := cmd.Flags()
 	f.StringVar((*string)(&s.until), "until", string(until),
-		"the last `step` for each target: check, generate, build, proof, outputs or whole (takes minutes)")
+		"the last `step` to run; see 'observer-patch help sentinel'")
 	f.StringVar(&s.out, "out", filepath.Join("dist", "sentinel"), "directory for report.md, report.json and junit.xml")
 	s.format.AddFlag(cmd)
 	s.compiler.AddFlags(f)
@@ -50,16 +50,18 @@ func NewSentinel(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "sentinel",
 		Short: "Check, build and verify every target, and report what fails",
-		Long: `Check the patch on every Kafka version, mode, Scala version and profile: fetch the sources, match every anchor,
-build, verify, and compare the results with outputs.lock. Reports are written to --out: report.md (a summary),
-report.json and junit.xml.
+		Long: `Test the patch on every supported Kafka version and build variant, and write a report. The command is
+meant for a scheduled CI job. It runs these steps, and stops after the step given with --until:
 
-The exit code is 4 if a verification or digest check fails, 3 if an anchor does not match, and 1 for any other
-failure. If several apply, the highest code is used.`,
+  check      check that the patch applies
+  generate   generate the diff
+  build      compile the patched files into jars
+  proof      verify the jars against Kafka's published jars
+  outputs    compare the diff and jars with the digests in outputs.lock
+  whole      compile entire modules, and compare every class (slow)`,
 		Example: `  observer-patch sentinel --until generate            # takes seconds
   observer-patch sentinel --jobs 2 --until whole
-  observer-patch sentinel --shard 2/6
-  observer-patch sentinel discover --ref trunk        # the next Kafka version`,
+  observer-patch sentinel --shard 2/6`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			steps, err := sentinel.StepsUntil(s.until)
@@ -84,12 +86,12 @@ failure. If several apply, the highest code is used.`,
 
 	f := cmd.Flags()
 	f.StringArrayVar(&sel.Versions, "version", []string{versions.All}, cmdutil.VersionsHelp)
-	f.StringVar(&sel.Mode, "mode", versions.All, "zk, kraft, both or all")
+	f.StringVar(&sel.Mode, "mode", versions.All, cmdutil.ModeHelp)
 	f.StringVar(&sel.Scala, "scala", versions.All, "2.12, 2.13 or all")
 	f.StringVar(&sel.Profile, "profile", versions.All, "minimal, full or all")
 	f.StringVar(&shard, "shard", "", "run only shard i of n (\"2/6\"), for parallel CI jobs")
 	f.IntVar(&jobs, "jobs", 0, "Kafka versions to check concurrently; default: the number of CPUs, halved when building")
-	f.BoolVar(&s.requireLocked, "require-locked", false, "fail if outputs.lock lacks a target for this patch and JDK")
+	f.BoolVar(&s.requireLocked, "require-locked", false, "fail if outputs.lock has no digests for a build")
 	f.BoolVar(&add, "add", false, "first write the missing digests into versions.lock in the --data directory")
 	s.src.AddDownloadFlags(f)
 	s.addFlags(cmd, sentinel.Outputs)

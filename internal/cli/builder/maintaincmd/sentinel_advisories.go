@@ -30,9 +30,8 @@ func newAdvisoriesCommand(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "advisories",
 		Short: "Propose updates to the list of Kafka's CVEs, from OSV",
-		Long: `Query the OSV vulnerability database for CVEs in the supported Kafka versions. Print a Markdown list of the
-CVEs that are missing from advisories.yaml, or that affect more versions than it says. OSV can lag behind Kafka's
-announcements by weeks, so a maintainer must confirm each entry and then update the date in advisories.yaml.`,
+		Long: `Query the OSV vulnerability database, and list the Kafka CVEs that are missing or outdated in
+advisories.yaml. Confirm each entry against Kafka's announcements, and then update the date in that file.`,
 		Example: `  observer-patch sentinel advisories --data . --add`,
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context(), env) },

@@ -23,12 +23,8 @@ func newDiscoverCommand(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "discover",
 		Short: "Check whether the patch applies to new Kafka versions and branches",
-		Long: `Find Kafka versions on Maven that are not in versions.yaml, and try the patch on each. The report shows
-whether the patch applies, which anchors no longer match, and the entry to add to versions.yaml. With
---ref, try an unreleased branch or tag.
-
-A --ref is checked but not built, because there are no published jars to compile against. The exit codes
-are those of 'sentinel', and 1 if a version cannot be tried.`,
+		Long: `Find Kafka versions on Maven that are not yet in versions.yaml, and try the patch on each. With --ref,
+check an unreleased branch or tag instead, without building it.`,
 		Example: `  observer-patch sentinel discover
   observer-patch sentinel discover --until proof
   observer-patch sentinel discover --ref trunk --ref 4.3`,
@@ -38,10 +34,9 @@ are those of 'sentinel', and 1 if a version cannot be tried.`,
 
 	f := cmd.Flags()
 	f.StringArrayVar(&d.refs, "ref", nil,
-		"try this branch (trunk, 4.3) or tag, instead of looking for new Kafka versions (repeatable)")
-	f.StringVar(&d.src.GitURL, "git-url", "", "upstream's repository: a URL or a path")
-	f.BoolVar(&d.add, "add", false, "write the Kafka versions that were built and verified into versions.yaml, "+
-		"versions.lock and outputs.lock in the --data directory")
+		"branch or tag to check; repeatable")
+	f.StringVar(&d.src.GitURL, "git-url", "", "URL or path of Kafka's git repository")
+	f.BoolVar(&d.add, "add", false, "add the verified Kafka versions to the files in the --data directory")
 	d.addFlags(cmd, sentinel.Generate)
 	return cmd
 }

@@ -22,12 +22,9 @@ func newRecipeCommand(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "recipe",
 		Short: "Report what has become outdated in your observer-patch.yaml",
-		Long: `Report a newer Kafka version or base image, open advisories, and backports or library versions that are no
-longer needed. The patches are also tried on the sources of newer versions. Nothing is compiled or written.
-
-The exit code is 1 if a finding needs action, or if a check could not be made. A CVE needs no action while the recipe
-accepts it. A newer Kafka version needs action only if it is a bug-fix version that the built-in CVE list does not
-cover yet.`,
+		Long: `Report what is outdated in your recipe: the Kafka version, the base image, unfixed CVEs, and patches or
+library upgrades that are no longer needed. The command exits with 1 if you need to act, or if a check could not
+run.`,
 		Example: "  observer-patch sentinel recipe --osv-url " + advisory.OSV,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -22,14 +22,14 @@ func newTagsCommand(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "tags",
 		Short: "Compare upstream's tags with versions.lock",
-		Long: `Compare the tag of every supported Kafka version with the commit in versions.lock, and list the tags
-that are not locked yet. Nothing is cloned. The exit code is 4 if a tag was moved or is missing.`,
+		Long: `Check that the git tag of every supported Kafka version still points to the commit recorded in
+versions.lock. The command exits with 4 if a tag was moved or is missing.`,
 		Example: "  observer-patch sentinel tags --data . --add",
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context(), env) },
 	}
 
-	cmd.Flags().StringVar(&o.src.GitURL, "git-url", "", "upstream's repository: a URL or a path")
+	cmd.Flags().StringVar(&o.src.GitURL, "git-url", "", "URL or path of Kafka's git repository")
 	cmd.Flags().BoolVar(&o.add, "add", false, "write the missing commits into versions.lock in the --data directory")
 	return cmd
 }
