@@ -16,6 +16,8 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+// [withConsole] simulates one broker for each rack name in its argument, numbered from 1.
+
 // absence generates random events on orders-0 while the east site, brokers 1 and 2, is offline after a failover. Each
 // event can change the leader epoch history in west, from which the point of divergence is later computed.
 type absence struct {
@@ -73,6 +75,8 @@ func (a *absence) exportedOffsets(dir string) (offsets []int64) {
 	return offsets
 }
 
+// play fails over to west while some records exist only in east, applies random events, and restarts east. It then
+// requires that salvage exports exactly those records, and that all replicas are equal.
 func (a *absence) play() {
 	a.SetDefault("observer.racks", "west")
 	a.CreateAssigned("orders", []int32{1, 2, 3, 4})
@@ -95,7 +99,8 @@ func (a *absence) play() {
 	a.expect(exit.Done, []string{"salvage", "--export-dir", dir})
 	require.Equal(a.t, lo.RangeFrom(from, int(until-from)), a.exportedOffsets(dir))
 
-	a.Compact("orders") // the replicas were last compacted at different times
+	// The replicas were last compacted at different times. Compact all of them again, so that they can be compared.
+	a.Compact("orders")
 	for _, broker := range []int32{1, 2, 3, 4} {
 		require.Equal(a.t, a.Records("orders", 0, a.leader()), a.Records("orders", 0, broker), "broker %d", broker)
 	}

@@ -13,6 +13,9 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
+// [withConsole] simulates one broker for each rack name in its argument, numbered from 1. c.run(code, line, texts...)
+// runs observerctl, and requires that exit code and those texts in the output.
+
 // statusSteps returns the steps of all alternatives that an unhealthy status offers.
 func (c console) statusSteps() []advice.Step {
 	c.t.Helper()
@@ -50,6 +53,8 @@ type permanentLoss struct {
 	successors []int32
 }
 
+// strike creates a topic, kills the lost brokers, and fails over to west. It then writes off the lost brokers, which
+// means that the recovery no longer waits for their records.
 func (l permanentLoss) strike(c console) {
 	for _, id := range lo.Without(l.successors, l.lost...) {
 		c.Stop(id)
@@ -65,7 +70,7 @@ func (l permanentLoss) strike(c console) {
 	c.run(exit.Done, "salvage --write-off")
 }
 
-// followStatus returns the steps that lead to a healthy status.
+// followStatus performs the steps that status suggests until the cluster is healthy, and returns their kinds.
 func (l permanentLoss) followStatus(c console) (followed []advice.Kind) {
 	for c.try(c.t.Context(), "status").Code != exit.Done {
 		require.Less(c.t, len(followed), 8, "%v\n%s", followed, c.run(exit.Failed, "status"))
@@ -91,6 +96,7 @@ func (l permanentLoss) followStatus(c console) (followed []advice.Kind) {
 	return followed
 }
 
+// In the case names, "3+1" means three full replicas and one observer. The rest describes the replacement brokers.
 func TestStatusLeadsFromAPermanentLossToFullRedundancy(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for name, loss := range map[string]permanentLoss{

@@ -13,6 +13,11 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
+// [withIncident] simulates brokers 1 to 5 in racks a to e, of which 4 and 5 are observers. Its arguments include the
+// partition count and the replicas of the topic orders. c.run(code, line, texts...) runs observerctl, and requires
+// that exit code and those texts in the output. c.diverge makes the full replicas lose records that the observers
+// still have.
+
 func TestRecoveryDryRuns(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.diverge()
@@ -49,6 +54,7 @@ func TestRefusalSuggestsAStep(t *testing.T) {
 	})
 }
 
+// If an ACL hides __consumer_offsets, a failover must report the missing permission instead of skipping the topic.
 func TestHiddenTopicsAreNotTakenForHealthy(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.CreateTopic(fakekafka.OffsetsTopic, 1, []int32{3})

@@ -12,7 +12,11 @@ import (
 	"observer-patch/internal/cli/exit"
 )
 
-// twoSites is a cluster whose partitions all list their replicas in the same order. Its topics are numbered.
+// [withConsole] simulates one broker for each rack name in its argument, numbered from 1. c.run(code, line, texts...)
+// runs observerctl, and requires that exit code and those texts in the output.
+
+// twoSites is a cluster whose partitions all list their replicas in the same order. Its topics are called "0", "1" and
+// so on, and partitions holds the partition count of each topic.
 type twoSites struct {
 	console
 	partitions []int
@@ -48,7 +52,8 @@ func (c twoSites) electPreferred() {
 	require.NoError(c.t, err)
 }
 
-// requireBalanced checks each topic and the total, and that a preferred election changes nothing.
+// requireBalanced requires that the leaders are spread evenly over brokers, both per topic and overall. It also
+// requires that a preferred leader election changes nothing.
 func (c twoSites) requireBalanced(brokers []int32) {
 	c.t.Helper()
 	byTopic := c.leaders()

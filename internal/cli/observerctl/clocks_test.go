@@ -11,6 +11,12 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
+// [withIncident] simulates brokers 1 to 5 in racks a to e, of which 4 and 5 are observers. Its arguments include the
+// partition count and the replicas of the topic orders. c.run(code, line, texts...) runs observerctl, and requires
+// that exit code and those texts in the output.
+
+// With a lease (observer.lease.ms), a leader stops accepting writes when it has been cut off for that long. Leases
+// depend on the controller's clock, so commands warn if the clock skew is large compared with the lease.
 func TestCommandsNameAControllerClockThatIsBehind(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
 		const warning = "clock is about 6s behind"
@@ -39,6 +45,8 @@ func TestCommandsNameAControllerClockThatIsAhead(t *testing.T) {
 	})
 }
 
+// The controller quorum is lost after broker 5 has been stopped and fenced. Leaders do not need fetches from a fenced
+// broker to renew their leases, so no partition rejects writes.
 func TestAFencedBrokerEndsNoLease(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
 		c.SetDefault("observer.lease.ms", "9000")

@@ -31,6 +31,11 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+// [withIncident] simulates brokers 1 to 5 in racks a to e, of which 4 and 5 are observers. Its arguments include the
+// partition count and the replicas of the topic orders. c.run(code, line, texts...) runs observerctl, and requires
+// that exit code and those texts in the output. c.diverge makes the full replicas lose records that the observers
+// still have.
+
 // contract is a test case for the rules that every command that changes a cluster must follow, such as asking for
 // confirmation first. It consists of a command line, and a situation in which that command has work to do.
 type contract struct {
@@ -202,7 +207,8 @@ type readFunc func([]byte) (int, error)
 
 func (f readFunc) Read(p []byte) (int, error) { return f(p) }
 
-// try runs the command with -o json, and requires the exit code, the cluster's name, and no change before a prompt.
+// try runs the command with -o json and the given flags, and types answer at the prompt. It requires the given exit
+// code, that the output contains the cluster ID, and that nothing changes before the prompt.
 func (k contract) try(c *incident, code int, flags, answer string) (tr trial) {
 	c.t.Helper()
 

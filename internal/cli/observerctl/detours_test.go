@@ -18,12 +18,23 @@ import (
 
 // These tests cover "detours": recoveries with a second failure, an interruption or an unusual order of commands. Each
 // case was first found by the randomized drills in test/robustness/drill.
+//
+// [withIncident] simulates brokers 1 to 5 in racks a to e, of which 4 and 5 are observers. Its arguments include the
+// partition count and the replicas of the topic orders. [withConsole] simulates one broker for each rack name in its
+// argument, numbered from 1. [withStandby] and [withTwoRacks] simulate full replicas 1 and 2 in rack east, and
+// observers 3 and 4 in rack west. c.run(code, line, texts...) runs observerctl, and requires that exit code and those
+// texts in the output. crash(line, n) kills a command before its nth change to the cluster.
+//
+// CommitOffset takes a group, topic, partition, offset and leader epoch. Truncate takes a topic, partition, broker and
+// offset. LoseTail(n, brokers...) removes the last n records from the logs of those brokers.
 
+// The failover is killed before each of its changes in turn, and east then restarts with missing records. West's
+// complete log must survive. overtaken counts the runs in which status advises stopping east again.
 func TestDetourOldSiteReturnsDamagedDuringAFailover(t *testing.T) {
 	const failover = "failover --to west --fenced"
 	for name, damage := range map[string]func(console){
-		"empty disks": func(c console) { c.ReplaceDisk(1, 2) },
-		"a lost tail": func(c console) { c.LoseTail(2, 1, 2) },
+		"empty disks":               func(c console) { c.ReplaceDisk(1, 2) },
+		"the last records are lost": func(c console) { c.LoseTail(2, 1, 2) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			overtaken := 0
@@ -56,6 +67,7 @@ func TestDetourOldSiteReturnsDamagedDuringAFailover(t *testing.T) {
 	}
 }
 
+// After a failover of only some partitions, the suggested next step is status, and not a restart of the old site.
 func TestDetourOldSiteIsNotStartedAfterAPartOfTheElections(t *testing.T) {
 	for _, line := range []string{"failover --to west --fenced orders", "failover --elect-only --fenced orders:0"} {
 		withStandby(t, func(c console) {
@@ -65,6 +77,7 @@ func TestDetourOldSiteIsNotStartedAfterAPartOfTheElections(t *testing.T) {
 	}
 }
 
+// Electing leaders for one topic does not finish an interrupted election for all topics.
 func TestDetourNarrowElectionLeavesAKilledOneOpen(t *testing.T) {
 	withStandby(t, func(c console) {
 		c.Kill(1, 2)
@@ -100,6 +113,8 @@ func TestDetourOneSalvageIsAdvisedAtATime(t *testing.T) {
 	})
 }
 
+// An offset gap is a range of offsets that a new leader skips, so that it reuses no offset of a lost record. Failing
+// back to east restores the lost records, so consumers must resume before them despite the gap.
 func TestDetourGapDoesNotHideRecordsThatAFailoverBringsBack(t *testing.T) {
 	withStandby(t, func(c console) {
 		c.SetDefault("observer.topic.orders.offset.gap", "100000")
@@ -112,6 +127,8 @@ func TestDetourGapDoesNotHideRecordsThatAFailoverBringsBack(t *testing.T) {
 	})
 }
 
+// A leader that restarted with an empty disk has written an offset gap and new records. After the recovery, the log
+// must end beyond all offsets that this leader used.
 func TestDetourGapGoesBeyondThatOfAnEmptiedLeader(t *testing.T) {
 	withIncident(t, fakekafka.Spec{Version: "4.1", ELR: true}, 1, oneObserver, func(c *incident) {
 		c.SetDefault("observer.topic.orders.offset.gap", "100000")
@@ -136,6 +153,7 @@ func TestDetourAdviceToEmptyObserversSaysSo(t *testing.T) {
 	})
 }
 
+// A group whose earlier commits were lost is rewound to offset 0, even though the topic has an offset gap.
 func TestDetourGapDoesNotProtectAGroupWithoutCommits(t *testing.T) {
 	withIncident(t, fakekafka.Spec{Version: "4.1", ELR: true}, 1, oneObserver, func(c *incident) {
 		c.SetDefault("observer.topic.orders.offset.gap", "100000")
@@ -158,6 +176,7 @@ func (c console) beginTransaction(value string) *fakekafka.Producer {
 	return producer
 }
 
+// An election with an open transaction succeeds while observer.max.lag.ms is set, and restores all settings.
 func TestDetourElectionEndsATransactionUnderABound(t *testing.T) {
 	withStandby(t, func(c console) {
 		c.SetDefault("observer.racks", "")
@@ -172,6 +191,8 @@ func TestDetourElectionEndsATransactionUnderABound(t *testing.T) {
 	})
 }
 
+// The leader loses a commit marker, and later aborts the same transaction. The export must contain the transaction's
+// record as committed.
 func TestDetourExportHasTheBeginningThatALeaderHasAborted(t *testing.T) {
 	withStandby(t, func(c console) {
 		producer := c.beginTransaction("committed")
@@ -205,6 +226,8 @@ func TestDetourNoFailbackToASiteThatIsTooSmall(t *testing.T) {
 	})
 }
 
+// The only replica that still has the records has stopped fetching. Salvage succeeds after the repair that status
+// suggests.
 func TestDetourStalledSoleCopyIsRestarted(t *testing.T) {
 	withIncident(t, fakekafka.Spec{Controllers: []int32{1, 2, 3}}, 1, oneObserver, func(c *incident) {
 		c.Pause(4)
@@ -282,6 +305,7 @@ func TestDetourReadersResumeWhereTheElectedObserverHadDiverged(t *testing.T) {
 	})
 }
 
+// The elected replica has lost most of an earlier offset gap. Its new gap must still end beyond all used offsets.
 func TestDetourGapGoesBeyondOneThatTheLiveReplicasHaveLost(t *testing.T) {
 	withIncident(t, fakekafka.Spec{Version: "4.1", ELR: true}, 1, oneObserver, func(c *incident) {
 		c.SetDefault("observer.topic.orders.offset.gap", "100000")
@@ -294,7 +318,8 @@ func TestDetourGapGoesBeyondOneThatTheLiveReplicasHaveLost(t *testing.T) {
 		require.Greater(c.t, used, int64(100_000))
 
 		c.Kill(1, 2, 3)
-		c.Truncate("orders", 0, 1, gapStart+1) // only the first marker is left
+		// An offset gap is written as marker records. Keep only the first marker.
+		c.Truncate("orders", 0, 1, gapStart+1)
 		c.Start(1)
 		c.run(exit.Done, "failover --elect-only --fenced")
 		require.EqualValues(c.t, 1, c.Partition("orders", 0).Leader)

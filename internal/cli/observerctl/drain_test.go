@@ -18,6 +18,11 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
+// [withIncident] simulates brokers 1 to 5 in racks a to e, of which 4 and 5 are observers. Its arguments include the
+// partition count and the replicas of the topic orders. [withConsole] simulates one broker for each rack name in its
+// argument, numbered from 1. c.run(code, line, texts...) runs observerctl, and requires that exit code and those texts
+// in the output. crash(line, n) kills a command before its nth change to the cluster.
+
 // withSuccessors runs test on brokers 1 to 3 and observer 4, with the empty brokers 5 to 8 in the same four racks.
 func withSuccessors(t *testing.T, test func(c console)) {
 	withConsole(t, "a b c d a b c d", func(c console) {
@@ -36,6 +41,8 @@ func (c console) requireAssignments(topic string, want ...[]int32) {
 	}
 }
 
+// A drain moves all replicas off a broker. Each partition must keep its numbers of full replicas and observers, even
+// if the command is killed and run again. The fields orders and scratch are the expected assignments.
 func TestDrainKeepsEachShape(t *testing.T) {
 	tests := []struct {
 		name            string
@@ -43,19 +50,19 @@ func TestDrainKeepsEachShape(t *testing.T) {
 		orders, scratch [][]int32
 	}{
 		{
-			name:    "a full broker, to its rack",
+			name:    "full replicas move to a broker in the same rack",
 			line:    "drain 3",
 			orders:  [][]int32{{1, 2, 7, 4}, {2, 7, 4}},
 			scratch: [][]int32{{7, 1}},
 		},
 		{
-			name:    "the observer",
+			name:    "observer replicas move to the given broker",
 			line:    "drain 4 --to 8",
 			orders:  [][]int32{{1, 2, 3, 8}, {2, 3, 8}},
 			scratch: [][]int32{{3, 1}},
 		},
 		{
-			name:    "all at once",
+			name:    "four brokers are drained together",
 			line:    "drain 1 2 3 4 --to 5,6,7,8",
 			orders:  [][]int32{{5, 6, 7, 8}, {6, 7, 8}},
 			scratch: [][]int32{{7, 5}},
@@ -105,9 +112,17 @@ func TestDrainRefuses(t *testing.T) {
 		{name: "no other observer", line: "drain 4", want: "needs 1 more online observer"},
 		{name: "too few racks", line: "drain 3 --to 5", want: "too few racks"},
 		{name: "an observer in the rack of a full replica", line: "drain 4 --to 5", want: "too few racks"},
-		{name: "a successor that has the partition", line: "drain 3 --to 2", want: "needs 1 more online broker"},
-		{name: "a successor of an observer with full replicas", line: "drain 4 --to 1", want: "it has full replicas"},
-		{name: "an observer for a full broker", line: "drain 3 --to 4", want: "--to lists only observers"},
+		{
+			name: "the destination already has a replica of the partition",
+			line: "drain 3 --to 2",
+			want: "needs 1 more online broker",
+		},
+		{
+			name: "the destination for an observer already hosts full replicas",
+			line: "drain 4 --to 1",
+			want: "it has full replicas",
+		},
+		{name: "the destination for full replicas is an observer", line: "drain 3 --to 4", want: "--to lists only observers"},
 		{name: "an unknown broker", line: "drain 9", want: "there is no broker 9"},
 		{name: "an offline successor", prepare: func(c console) { c.Stop(7) }, line: "drain 3 --to 7", want: "not running"},
 		{
@@ -135,6 +150,7 @@ func TestDrainRefuses(t *testing.T) {
 	}
 }
 
+// Two log directories may be on one disk, so drain asks the operator before it adds up their free space.
 func TestDrainDoesNotCountOnSeparateDisks(t *testing.T) {
 	const question = "only if the log directories are on separate disks"
 	tests := []struct {
@@ -147,7 +163,13 @@ func TestDrainDoesNotCountOnSeparateDisks(t *testing.T) {
 	}{
 		{name: "room on a shared disk", answer: "yes\n", free: 120, code: exit.Done, want: "no replica is left"},
 		{name: "room only on separate disks", free: 75, code: exit.Refused, want: question},
-		{name: "the operator knows them to be separate", free: 75, answer: "yes\n", code: exit.Done, want: question},
+		{
+			name:   "the operator confirms that the disks are separate",
+			free:   75,
+			answer: "yes\n",
+			code:   exit.Done,
+			want:   question,
+		},
 		{name: "no room either way", free: 52, answer: "yes\n", code: exit.Refused, want: "too little disk"},
 	}
 	for _, test := range tests {
@@ -170,7 +192,8 @@ func TestDrainDoesNotCountOnSeparateDisks(t *testing.T) {
 	}
 }
 
-// watch --protect checks the layout before each change, but its request can still arrive after the drain has begun.
+// A drain first marks the broker as drained in the layout that is stored in the cluster. Another client, such as watch
+// --protect, may have read the layout earlier, and send its change afterwards. The drain must correct that change.
 func TestDrainCorrectsAClientThatMissedItsMark(t *testing.T) {
 	const layoutKey = kafka.NotePrefix + "layout.0"
 	tests := []struct {
@@ -179,12 +202,12 @@ func TestDrainCorrectsAClientThatMissedItsMark(t *testing.T) {
 		scratch []int32
 	}{
 		{
-			name:    "it adds a replica",
+			name:    "the other client adds a replica on the drained broker",
 			late:    func(c console) { assert.NoError(c.t, c.Reassign("scratch", 0, 3, 1, 8)) },
 			scratch: []int32{3, 1, 4},
 		},
 		{
-			name:    "it stores a layout without the mark",
+			name:    "the other client stores a layout that omits the drained broker",
 			late:    func(c console) { c.SetDefault(layoutKey, `{"default":"3+1"}`) },
 			scratch: []int32{3, 1},
 		},

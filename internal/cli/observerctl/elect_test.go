@@ -17,6 +17,15 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+// [withIncident] simulates brokers 1 to 5 in racks a to e, of which 4 and 5 are observers. Its arguments include the
+// partition count and the replicas of the topic orders. c.run(code, line, texts...) runs observerctl, and requires
+// that exit code and those texts in the output. c.diverge makes the full replicas lose records that the observers
+// still have. crash(line, n) kills a command before its nth change to the cluster.
+//
+// Truncate takes a topic, partition, broker and offset.
+
+// After a divergence, both the observer and the leader have records that the other lacks. Each suggested procedure
+// must preserve all of these records.
 func TestElectAdviceKeepsBothSides(t *testing.T) {
 	tests := []struct {
 		name     string
@@ -128,6 +137,7 @@ func TestElectChecksAgainAfterPrompt(t *testing.T) {
 	})
 }
 
+// Electing the observer for orders-0 must not truncate its diverged records of orders-1.
 func TestElectLeavesOtherPartitionsGuarded(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
 		c.diverge()
@@ -160,6 +170,7 @@ func TestElectExpiredLog(t *testing.T) {
 	})
 }
 
+// The plan may promise that no data is lost only if it also prints the condition for that promise.
 func TestElectStatesConditionOfNoLoss(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.Kill(1, 2, 3)
@@ -169,6 +180,8 @@ func TestElectStatesConditionOfNoLoss(t *testing.T) {
 	})
 }
 
+// Restoring the original offsets requires stopping brokers 1 to 3. Here they are also the controllers, so salvage must
+// not offer that procedure.
 func TestElectNeverStopsQuorum(t *testing.T) {
 	withIncident(t, fakekafka.Spec{Controllers: []int32{1, 2, 3}}, 1, oneObserver, func(c *incident) {
 		c.diverge()

@@ -29,6 +29,8 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
+// Truncate takes a topic, partition, broker and offset.
+
 // console runs commands against a simulated cluster, on a fake clock.
 type console struct {
 	*fakekafka.Cluster
@@ -97,7 +99,8 @@ func (c console) decline(line string, texts ...string) {
 	c.runReadOnly(exit.Refused, line, texts...)
 }
 
-// crash ends the command before its nth change, and reports whether it got that far.
+// crash kills the command before its nth request that changes the cluster. It returns false if the command finished
+// with fewer changes.
 func (c console) crash(line string, n int32) bool {
 	ctx, cancel := context.WithCancel(c.t.Context())
 	defer cancel()
@@ -191,7 +194,8 @@ var (
 	twoObservers = []int32{1, 2, 3, 4, 5}
 )
 
-// withIncident runs test on virtual time, in an empty directory, with five records in each partition.
+// withIncident runs test on a fake clock, in an empty directory. The topic orders has the given partition count and
+// replicas, and five records in each partition.
 func withIncident(t *testing.T, spec fakekafka.Spec, partitions int32, replicas []int32, test func(*incident)) {
 	t.Chdir(t.TempDir())
 	synctest.Test(t, func(t *testing.T) {

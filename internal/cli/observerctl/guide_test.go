@@ -14,6 +14,8 @@ import (
 	"observer-patch/test/framework/golden"
 )
 
+// [withConsole] simulates one broker for each rack name in its argument, numbered from 1.
+
 // exportLocation matches the host and the temporary directory of an export, which differ from run to run.
 var exportLocation = regexp.MustCompile(`/\S*/incident on \S+\.`)
 

@@ -13,6 +13,14 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
+// The layout is the desired number of full replicas and observers of each topic, which observerctl stores in the
+// cluster. A successor is a broker that receives the replicas of a drained broker.
+//
+// [withIncident] simulates brokers 1 to 5 in racks a to e, of which 4 and 5 are observers. Its arguments include the
+// partition count and the replicas of the topic orders. [withConsole] simulates one broker for each rack name in its
+// argument, numbered from 1. c.run(code, line, texts...) runs observerctl, and requires that exit code and those texts
+// in the output. crash(line, n) kills a command before its nth change to the cluster.
+
 // A lost, unregistered observer is removed in one reassignment, and its replacement is added in the next.
 func TestAnInterruptedDrainStillReplacesALostObserver(t *testing.T) {
 	for _, version := range []string{"3.9", "4.1"} {
@@ -32,6 +40,7 @@ func TestAnInterruptedDrainStillReplacesALostObserver(t *testing.T) {
 	}
 }
 
+// An interrupted drain can be finished after a promotion or a switchover has changed which brokers are observers.
 func TestADrainResumesUnderOtherRoles(t *testing.T) {
 	withSuccessors(t, func(c console) {
 		require.True(t, c.crash("drain 3 --to 7", 2))
@@ -50,7 +59,7 @@ func TestADrainResumesUnderOtherRoles(t *testing.T) {
 }
 
 func TestStatusKeepsTheSuccessorsOfDrains(t *testing.T) {
-	t.Run("one of two is cancelled", func(t *testing.T) {
+	t.Run("the drain of one of two brokers is cancelled", func(t *testing.T) {
 		withSuccessors(t, func(c console) {
 			require.True(t, c.crash("drain 3 4 --to 7,8", 2))
 			c.run(exit.Done, "drain 3 --cancel")
@@ -59,7 +68,7 @@ func TestStatusKeepsTheSuccessorsOfDrains(t *testing.T) {
 			assert.Equal(t, "4,8", c.Defaults()["observer.broker.ids"])
 		})
 	})
-	t.Run("two overlap", func(t *testing.T) {
+	t.Run("two drains are unfinished at the same time", func(t *testing.T) {
 		withSuccessors(t, func(c console) {
 			require.True(t, c.crash("drain 4 --to 8", 2))
 			require.True(t, c.crash("drain 3 --to 7", 2))

@@ -16,6 +16,9 @@ import (
 	"observer-patch/internal/cluster/layout"
 )
 
+// [withConsole] simulates one broker for each rack name in its argument, numbered from 1. crash(line, n) kills a
+// command before its nth change to the cluster.
+
 var layoutHistories = flag.Uint64("layout-histories", 10, "the number of seeds of TestLayoutHistories")
 
 const historyPartitions = 4
@@ -62,10 +65,12 @@ func (h *layoutHistory) counts(replicas []int32) layout.Counts {
 	return layout.Counts{Full: len(replicas) - observers, Observers: observers}
 }
 
+// spread returns the number of racks that the replicas are in.
 func (h *layoutHistory) spread(replicas []int32) int {
 	return len(lo.UniqBy(replicas, func(id int32) string { return h.racks[id-1] }))
 }
 
+// shuffle reassigns a random partition to random brokers, as another tool might.
 func (h *layoutHistory) shuffle() {
 	all := lo.Map(h.random.Perm(10), func(i, _ int) int32 { return int32(i + 1) })
 	replicas := all[:4+h.random.IntN(2)]

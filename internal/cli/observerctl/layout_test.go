@@ -14,7 +14,16 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
-// drift returns what status reports, and requires its exit code.
+// The layout is the desired number of full replicas and observers of each topic, which protect stores in the cluster.
+// "3+1" means three full replicas and one observer. Drift is a difference between the layout and the assignments.
+//
+// [withIncident] simulates brokers 1 to 5 in racks a to e, of which 4 and 5 are observers. Its arguments include the
+// partition count and the replicas of the topic orders. [withConsole] simulates one broker for each rack name in its
+// argument, numbered from 1. c.run(code, line, texts...) runs observerctl, and requires that exit code and those texts
+// in the output. c.diverge makes the full replicas lose records that the observers still have. crash(line, n) kills a
+// command before its nth change to the cluster.
+
+// drift runs status, requires the given exit code, and returns the reported drift.
 func (c console) drift(code int) layout.Drift {
 	c.t.Helper()
 	var report struct{ Drift *layout.Drift }
@@ -39,16 +48,26 @@ func TestLaterTopicsGetTheStoredCount(t *testing.T) {
 func TestProtectConverges(t *testing.T) {
 	tests := []struct {
 		name string
-		// moved is what another tool makes of 1, 2, 3 and observer 4.
+		// moved is the assignment after another tool has changed it. The original is 1, 2, 3 and observer 4.
 		moved []int32
-		// status is the exit code before protect.
+		// status is the exit code of the status command before protect runs.
 		status int
 		want   []int32
 	}{
-		{name: "a full replica for the observer", moved: []int32{1, 2, 3, 5}, status: exit.Failed, want: []int32{1, 2, 3, 4}},
-		{name: "an observer for a full replica", moved: []int32{1, 2, 6, 4}, status: exit.Failed, want: []int32{1, 2, 3, 6}},
+		{
+			name:   "a full replica has replaced the observer",
+			moved:  []int32{1, 2, 3, 5},
+			status: exit.Failed,
+			want:   []int32{1, 2, 3, 4},
+		},
+		{
+			name:   "an observer has replaced a full replica",
+			moved:  []int32{1, 2, 6, 4},
+			status: exit.Failed,
+			want:   []int32{1, 2, 3, 6},
+		},
 		{name: "a surplus full replica", moved: []int32{5, 1, 2, 3, 4}, status: exit.Done, want: []int32{5, 2, 3, 4}},
-		{name: "two in one rack", moved: []int32{1, 5, 2, 4}, status: exit.Done, want: []int32{1, 2, 3, 4}},
+		{name: "two full replicas share a rack", moved: []int32{1, 5, 2, 4}, status: exit.Done, want: []int32{1, 2, 3, 4}},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -85,7 +104,8 @@ func TestProtectKeepsWhatATopicHas(t *testing.T) {
 		c.run(exit.Done, "protect --all", "3+2 for 1 topic, 5+1 for 1 topic")
 		c.run(exit.Done, "protect wide --replicas 2 --yes", "a restart interrupts writes to wide")
 		c.runReadOnly(exit.Done, "protect --all", "2+1 for 1 topic")
-		assert.Empty(t, c.advised(exit.Done, "status").Advice, "a spare replica is not wanted")
+		assert.Empty(t, c.advised(exit.Done, "status").Advice,
+			"status must not suggest more replicas than the operator chose")
 		c.run(exit.Done, "protect twice --count 0 --yes")
 		c.requireReplicas("twice", 1, 2, 3)
 	})

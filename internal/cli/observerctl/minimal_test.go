@@ -20,6 +20,11 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
+// [withIncident] simulates brokers 1 to 5 in racks a to e, of which 4 and 5 are observers. Its arguments include the
+// partition count and the replicas of the topic orders. c.run(code, line, texts...) runs observerctl, and requires
+// that exit code and those texts in the output. c.diverge makes the full replicas lose records that the observers
+// still have.
+
 const (
 	minimalPage   = "help minimal-profile"
 	recoverQuorum = "quorum recover --config controller.properties --fenced"
@@ -48,7 +53,8 @@ var (
 	oneMinimalBroker = fakekafka.Spec{Minimal: []int32{2}}
 )
 
-// withMinimal runs test on a cluster whose observer.ids files list broker 4.
+// withMinimal runs test on a cluster whose observer.ids files list broker 4. The brokers in minimal run the minimal
+// patch, and all other brokers run the full patch.
 func withMinimal(t *testing.T, minimal []int32, test func(*incident)) {
 	t.Chdir(t.TempDir())
 	synctest.Test(t, func(t *testing.T) {
@@ -153,6 +159,7 @@ func dropStateRequests(_ int, _ int32, req kmsg.Request) error {
 	return nil
 }
 
+// Even if no broker reports its state, readable observer.* settings show that the brokers run the full patch.
 func TestVisibleSettingsProveTheFullPatch(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.Kill(1, 2, 3)
@@ -164,7 +171,8 @@ func TestVisibleSettingsProveTheFullPatch(t *testing.T) {
 	})
 }
 
-// Controllers without the full patch accept any observer.* key, which is still stored after the upgrade.
+// Controllers without the full patch accept unknown keys such as observer.ids, and these keys survive an upgrade. Such
+// a key must not make observerctl conclude that the full patch is missing.
 func TestAForeignKeyDoesNotHideTheFullPatch(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.SetDefault("observer.ids", "4")

@@ -17,7 +17,16 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
-// withStandby is like withTwoRacks, with a layout and a group, in an empty directory.
+// [withIncident] simulates brokers 1 to 5 in racks a to e, of which 4 and 5 are observers. Its arguments include the
+// partition count and the replicas of the topic orders. [withConsole] simulates one broker for each rack name in its
+// argument, numbered from 1. [withStandby] and [withTwoRacks] simulate full replicas 1 and 2 in rack east, and
+// observers 3 and 4 in rack west. c.run(code, line, texts...) runs observerctl, and requires that exit code and those
+// texts in the output. crash(line, n) kills a command before its nth change to the cluster.
+//
+// CommitOffset takes a group, topic, partition, offset and leader epoch.
+
+// withStandby is like [withTwoRacks], but also runs protect, and commits offset 7 of orders for the group billing. It
+// runs test in an empty directory.
 func withStandby(t *testing.T, test func(c console)) {
 	t.Chdir(t.TempDir())
 	withTwoRacks(t, func(c console) {
@@ -58,7 +67,7 @@ func TestNextStepKeepsTheOnlyCompleteReplicas(t *testing.T) {
 	}{
 		{name: "the leaders are empty", fault: func(c console) { c.restartEmpty(1, 2) }, observer: 3},
 		{
-			name: "the leaders have overtaken the observers since",
+			name: "the leaders restarted empty, and now have longer logs than the observers",
 			fault: func(c console) {
 				c.restartEmpty(1, 2)
 				require.Len(c.t, c.Write("orders", 20), 20)
@@ -185,7 +194,7 @@ func TestNextStepWhenTheSecondSiteIsLostBeforeTheSalvage(t *testing.T) {
 		c.Write("payments", 1)
 		c.Start(1, 2)
 		report := c.status(exit.Failed)
-		require.Equal(c.t, status.Degraded, report.Verdict, "records that come back are no new loss")
+		require.Equal(c.t, status.Degraded, report.Verdict, "the return of east must not be reported as a new loss")
 		require.Len(c.t, report.DoNot, 1)
 
 		c.Kill(3, 4)
@@ -197,7 +206,7 @@ func TestNextStepWhenTheSecondSiteIsLostBeforeTheSalvage(t *testing.T) {
 		c.Write("orders", 5)
 		require.NoError(c.t, c.CommitOffset("billing", "orders", 0, 18, -1))
 		c.Start(3, 4)
-		require.Empty(c.t, c.advised(exit.Done, "salvage").Groups, "the failover has rewound them")
+		require.Empty(c.t, c.advised(exit.Done, "salvage").Groups, "the failover has already rewound the groups")
 	})
 }
 
@@ -214,6 +223,7 @@ func TestNextStepProtectsInTheSecondRack(t *testing.T) {
 	}
 }
 
+// After the lost site has been replaced, salvage suggests moving the leaders to the replacement brokers.
 func TestNextStepAfterAPermanentLossIsTheWayBack(t *testing.T) {
 	t.Chdir(t.TempDir())
 	loss := permanentLoss{racks: "east east west west north north", lost: []int32{1, 2}, successors: []int32{5, 6}}
@@ -229,6 +239,7 @@ func TestNextStepAfterAPermanentLossIsTheWayBack(t *testing.T) {
 	})
 }
 
+// Status and the rehearsal warn about default broker settings that slow down replication or a failover.
 func TestSlowDefaultsAreNamed(t *testing.T) {
 	const rehearse = "failover --to west --rehearse --fenced --accept quorum"
 	withStandby(t, func(c console) {

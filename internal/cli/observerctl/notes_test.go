@@ -15,13 +15,17 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
+// [withIncident] simulates brokers 1 to 5 in racks a to e, of which 4 and 5 are observers. Its arguments include the
+// partition count and the replicas of the topic orders. c.run(code, line, texts...) runs observerctl, and requires
+// that exit code and those texts in the output.
+
 // A note is state that observerctl stores in the cluster's dynamic configuration. TestUntrustedNotes in package state
 // covers the ways in which a note can be invalid.
 func TestABadNoteChangesNothingAndHasAWayOut(t *testing.T) {
 	for name, note := range map[string]string{
-		"a newer version":     `recovery v2:{}`,
-		"a relative path":     `recovery {"exports":[{"dir":"../etc"}]}`,
-		"newer settled files": `settled v2:[]`,
+		"the recovery note has a newer format version": `recovery v2:{}`,
+		"a relative path": `recovery {"exports":[{"dir":"../etc"}]}`,
+		"the note about salvaged files has a newer format version": `settled v2:[]`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
@@ -55,6 +59,7 @@ func savedNote(t *testing.T) (configs map[string]string) {
 	return configs
 }
 
+// A failover lowers min.insync.replicas, and salvage restores it, unless the topic was recreated in between.
 func TestARestoreLeavesANewTopicOfTheSameNameAlone(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.Kill(1, 2, 3)
@@ -69,6 +74,7 @@ func TestARestoreLeavesANewTopicOfTheSameNameAlone(t *testing.T) {
 	})
 }
 
+// The topic inherited min.insync.replicas=3 before the failover, and the default is now 1. Salvage must restore 3.
 func TestARestoreNeverFallsBackToALowerDefault(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
 		c.SetDefault(kafka.MinISRKey, "3")

@@ -11,6 +11,13 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
+// An offset gap is a range of offsets that the new leader skips after a failover, so that it does not reuse the
+// offsets of lost records. The leader writes the gap as marker records.
+//
+// [withIncident] simulates brokers 1 to 5 in racks a to e, of which 4 and 5 are observers. Its arguments include the
+// partition count and the replicas of the topic orders. c.run(code, line, texts...) runs observerctl, and requires
+// that exit code and those texts in the output.
+
 const rehearseGaps = "failover --to d --rehearse --accept quorum,fencing"
 
 func TestOnlyATopicThatAsksGetsAGap(t *testing.T) {
@@ -48,6 +55,7 @@ func TestPolicyRejectsInvalidGaps(t *testing.T) {
 	})
 }
 
+// Commands warn if the topic's configuration may keep the gap's marker records forever.
 func TestAGapThatWouldStayGivesAWarning(t *testing.T) {
 	tests := []struct {
 		name, key, value string
@@ -56,8 +64,8 @@ func TestAGapThatWouldStayGivesAWarning(t *testing.T) {
 		{name: "a week of retention", key: "retention.ms", value: "604800000"},
 		{name: "compacted", key: "cleanup.policy", value: "compact", warns: true},
 		{name: "compacted with retention", key: "cleanup.policy", value: "delete,compact", warns: true},
-		{name: "no limit", key: "retention.ms", value: "-1", warns: true},
-		{name: "Debezium's limit", key: "retention.ms", value: "9223372036854775807", warns: true},
+		{name: "unlimited retention", key: "retention.ms", value: "-1", warns: true},
+		{name: "the maximum retention, as Debezium sets it", key: "retention.ms", value: "9223372036854775807", warns: true},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

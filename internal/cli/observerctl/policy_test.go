@@ -10,6 +10,12 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
+// [withIncident] simulates brokers 1 to 5 in racks a to e, of which 4 and 5 are observers. Its arguments include the
+// partition count and the replicas of the topic orders. [withConsole] simulates one broker for each rack name in its
+// argument, numbered from 1. [withStandby] and [withTwoRacks] simulate full replicas 1 and 2 in rack east, and
+// observers 3 and 4 in rack west. c.run(code, line, texts...) runs observerctl, and requires that exit code and those
+// texts in the output.
+
 func TestPolicySetsAndShows(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.runReadOnly(exit.Done, "policy", "the lag limit is off", "the lease is off")
@@ -25,7 +31,7 @@ func TestPolicySetsAndShows(t *testing.T) {
 			"observer.topic.orders.max.lag.ms": "-1",
 			"observer.topic.orders.lease.ms":   "60000",
 		}, c.Defaults())
-		c.runReadOnly(exit.Done, "policy", "promotion is always", "bound is 10s", "bound of orders is off", "orders is 1m0s")
+		c.runReadOnly(exit.Done, "policy", "promotion is always", "limit is 10s", "limit of orders is off", "orders is 1m0s")
 
 		c.run(exit.Done, "policy reset --topic orders")
 		c.run(exit.Done, "policy off --max-lag off --lease off")
@@ -83,14 +89,18 @@ func TestPolicyRefusals(t *testing.T) {
 			want: "stop writes",
 		},
 		{
-			name:  "a bound that an idle fetch outlasts",
+			name:  "the lag limit does not exceed replica.fetch.wait.max.ms",
 			fault: func(c *incident) { c.SetBrokerConfig(4, "replica.fetch.wait.max.ms", "2000") },
 			line:  "--max-lag 2s",
 			want:  "replica.fetch.wait.max.ms",
 		},
-		{name: "a lease that two idle fetches outlast", line: "--lease 1s", want: "replica.fetch.wait.max.ms"},
 		{
-			name:  "a lease without a clock",
+			name: "the lease does not exceed twice replica.fetch.wait.max.ms",
+			line: "--lease 1s",
+			want: "replica.fetch.wait.max.ms",
+		},
+		{
+			name:  "the controller writes no periodic records that could renew a lease",
 			spec:  fakekafka.Spec{Controllers: []int32{1, 2, 3}},
 			fault: func(c *incident) { c.SetBrokerConfig(2, "metadata.max.idle.interval.ms", "0") },
 			line:  "--lease 9s",
@@ -110,6 +120,8 @@ func TestPolicyRefusals(t *testing.T) {
 	}
 }
 
+// With a lag limit (observer.max.lag.ms), writes need a remote replica that keeps up. promote and demote refuse a
+// change that would leave a partition without such a replica.
 func TestNoCommandStopsWritesThroughTheBound(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
 		c.run(exit.Done, "policy --max-lag 10s")

@@ -18,6 +18,11 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+// [withIncident] simulates brokers 1 to 5 in racks a to e, of which 4 and 5 are observers. Its arguments include the
+// partition count and the replicas of the topic orders. c.run(code, line, texts...) runs observerctl, and requires
+// that exit code and those texts in the output.
+
+// Each case runs one command on a cluster whose observers are defined only in the brokers' observer.ids files.
 func TestObserversOfTextFile(t *testing.T) {
 	for name, test := range map[string]func(console){
 		"promote": func(c console) { c.runReadOnly(exit.Refused, "promote 4", "observer.ids file") },
@@ -79,6 +84,7 @@ func TestConfigChangesResumeAfterAnyRequest(t *testing.T) {
 	}
 }
 
+// If the topics or their configuration cannot be read, promote and demote must not claim that writes work.
 func TestPromoteUnknownAvailability(t *testing.T) {
 	empty, err := kfake.NewCluster(kfake.NumBrokers(2))
 	require.NoError(t, err)

@@ -15,6 +15,12 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+// [withIncident] simulates brokers 1 to 5 in racks a to e, of which 4 and 5 are observers. Its arguments include the
+// partition count and the replicas of the topic orders. [withConsole] simulates one broker for each rack name in its
+// argument, numbered from 1. c.run(code, line, texts...) runs observerctl, and requires that exit code and those texts
+// in the output. crash(line, n) kills a command before its nth change to the cluster.
+
+// An observer that has become the only online replica does not count as protection for its partition.
 func TestLastCopyIsNotProtected(t *testing.T) {
 	onEachCluster(t, oneObserver, func(c *incident) {
 		c.Kill(1, 2, 3)
@@ -24,6 +30,8 @@ func TestLastCopyIsNotProtected(t *testing.T) {
 	})
 }
 
+// protect adds an observer to each topic, and a second run finishes an interrupted run. In its output, "3+1" means
+// three full replicas and one observer.
 func TestProtect(t *testing.T) {
 	const protect = "protect --all --observer 4"
 	for n, crashed := int32(1), true; crashed; n++ {
@@ -99,7 +107,8 @@ func TestProtectDoesNotUndoAnotherMove(t *testing.T) {
 	})
 }
 
-// Kafka reports no reassignment for an added observer.
+// Kafka reports no ongoing reassignment while a new observer copies the log. A second run of protect must still wait
+// for that copy, and then remove the throttle.
 func TestProtectResumesTheCopyOfAnObserver(t *testing.T) {
 	for _, line := range []string{"protect --all", "protect --all --throttle 0"} {
 		withIncident(t, fakekafka.Spec{}, 1, []int32{1, 2, 3}, func(c *incident) {

@@ -22,8 +22,11 @@ import (
 	"observer-patch/test/framework/clitest"
 )
 
-// stoppedController writes the files of controller 103 in a static quorum, and returns the path of its configuration.
-// With Kerberos, the command does not wait for reports from brokers.
+// [withConsole] simulates one broker for each rack name in its argument, numbered from 1.
+
+// stoppedController writes the files of controller 103 in a static quorum, and returns the paths of its configuration
+// and its metadata log segment. The listener uses Kerberos, because quorum recover then does not wait for brokers to
+// connect and report their metadata offsets.
 func stoppedController(t *testing.T, clusterID string) (config, segment string) {
 	dir := t.TempDir()
 	t.Setenv(kafka.ConfigVariable, filepath.Join(dir, "no-contexts.yaml"))
@@ -95,8 +98,8 @@ func TestQuorumRecoverAsksTheBrokers(t *testing.T) {
 		clusterID string
 		want      string
 	}{
-		{name: "they reach a leader that this host does not", clusterID: "simulated", want: "controller 101"},
-		{name: "they belong to another cluster", clusterID: "lost", want: "cluster simulated"},
+		{name: "refuses if the brokers still reach an active controller", clusterID: "simulated", want: "controller 101"},
+		{name: "refuses if the brokers belong to another cluster", clusterID: "lost", want: "cluster simulated"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -19,10 +19,18 @@ func TestAQuorumPlanNamesWhatTheOperatorMustKnow(t *testing.T) {
 	}{
 		{name: "a static quorum", want: []string{"static", "controller.quorum.voters", "node.properties"}},
 		{name: "a dynamic quorum", plan: quorum.Plan{Dynamic: true}, want: []string{"dynamic", "only voter"}},
-		{name: "a node that may have more", plan: quorum.Plan{Unreachable: []int32{102}}, want: []string{"102", "--from"}},
-		{name: "a torn batch", plan: quorum.Plan{Logs: []quorum.Log{{TornBytes: 17}}}, want: []string{"17 bytes"}},
 		{
-			name: "the log that wins",
+			name: "an unreachable controller may have newer metadata",
+			plan: quorum.Plan{Unreachable: []int32{102}},
+			want: []string{"102", "--from"},
+		},
+		{
+			name: "a log ends with a partially written batch",
+			plan: quorum.Plan{Logs: []quorum.Log{{TornBytes: 17}}},
+			want: []string{"17 bytes"},
+		},
+		{
+			name: "the newest log is marked",
 			plan: quorum.Plan{Logs: []quorum.Log{{Dir: "copy"}}, Source: quorum.Log{Dir: "copy"}},
 			want: []string{"copy (newest)"},
 		},

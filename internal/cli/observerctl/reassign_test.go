@@ -11,6 +11,14 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
+// [withIncident] simulates brokers 1 to 5 in racks a to e, of which 4 and 5 are observers. Its arguments include the
+// partition count and the replicas of the topic orders. [withConsole] simulates one broker for each rack name in its
+// argument, numbered from 1. c.run(code, line, texts...) runs observerctl, and requires that exit code and those texts
+// in the output.
+//
+// observerctl marks its own throttle settings with a leading zero: "0:04" is its entry for partition 0 on broker 4.
+
+// observerctl never removes a replication throttle that another tool has set.
 func TestForeignThrottlesStay(t *testing.T) {
 	for _, list := range []string{"*", "0:1,0:2,0:3,0:4", "0:0"} {
 		withConsole(t, "a b c d", func(c console) {
@@ -66,14 +74,15 @@ func TestReassignRemovesObserverOnlyOnceItsSuccessorHasCaughtUp(t *testing.T) {
 		c.Pause(5)
 		c.run(exit.Failed, line, "not catching up")
 		c.requireReplicas("orders", 1, 2, 3, 5, 4)
-		assert.Empty(t, c.Partition("orders", 0).Adding, "writes would wait for it")
+		assert.Empty(t, c.Partition("orders", 0).Adding, "writes would wait for an observer that Kafka lists as being added")
 		c.Resume(5)
 		c.run(exit.Done, line)
 		c.requireReplicas("orders", 1, 2, 3, 5)
 	})
 }
 
-// A throttle entry does not mean that its replica is new.
+// A throttled replica is not necessarily new, so --cancel must not remove it. Here it has the only copy of the
+// records.
 func TestReassignCancelKeepsTheOnlyCopy(t *testing.T) {
 	for _, entry := range []string{"0:2", "0:02"} {
 		withConsole(t, "a b", func(c console) {

@@ -18,8 +18,14 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
+// [withIncident] simulates brokers 1 to 5 in racks a to e, of which 4 and 5 are observers. Its arguments include the
+// partition count and the replicas of the topic orders. [withConsole] simulates one broker for each rack name in its
+// argument, numbered from 1. c.run(code, line, texts...) runs observerctl, and requires that exit code and those texts
+// in the output. c.diverge makes the full replicas lose records that the observers still have.
+
 const threeSites = " --controller-rack 101=east,102=west,103=tiebreaker"
 
+// A rehearsal predicts a failover without changing anything. blockers lists the checks that are expected to fail.
 func TestARehearsalGatesOnEachCheck(t *testing.T) {
 	for name, test := range map[string]struct {
 		fault    func(console)
@@ -32,7 +38,7 @@ func TestARehearsalGatesOnEachCheck(t *testing.T) {
 			flags:    " --controller-rack 101=east,102=east",
 			blockers: []recovery.Check{recovery.CheckQuorum, recovery.CheckFencing},
 		},
-		"a runbook for two sites": {flags: " --controller-rack 101=east,102=east --accept quorum --fenced"},
+		"with --accept and --fenced": {flags: " --controller-rack 101=east,102=east --accept quorum --fenced"},
 		"a missing ACL": {
 			fault: func(c console) {
 				c.Deny(fakekafka.Denial{Resource: kmsg.ACLResourceTypeTopic, Name: "orders", Operation: kafka.OpAlterConfigs})
@@ -54,7 +60,7 @@ func TestARehearsalGatesOnEachCheck(t *testing.T) {
 			flags:    threeSites,
 			blockers: []recovery.Check{recovery.CheckRPO},
 		},
-		"a newer note": {
+		"a newer observerctl has stored the recovery state": {
 			fault:    func(c console) { c.SetDefault("observer.note.recovery.0", "v2:{}") },
 			flags:    threeSites + " --rehearse --accept rpo",
 			blockers: []recovery.Check{recovery.CheckPlan},
@@ -120,7 +126,8 @@ func newRandomSites(t *testing.T, random *rand.Rand) randomSites {
 			c.Write("orders", 1+random.IntN(3))
 		}
 	}
-	if random.IntN(3) == 0 { // paused observers do not learn that east has this lease
+	// Sometimes change the lease now, so that the paused observers cannot learn that east has applied the new value.
+	if random.IntN(3) == 0 {
 		c.SetDefault("observer.lease.ms", "6000")
 	}
 	return c
@@ -184,6 +191,8 @@ func TestARehearsalForecastsTheFailover(t *testing.T) {
 	}
 }
 
+// An observer that has diverged from the current leader is usable once that leader is lost. The rehearsal must
+// therefore predict the same min.insync.replicas as the real failover sets.
 func TestARehearsalCountsOnObserversThatDifferOnlyFromTheLostLeader(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.diverge()

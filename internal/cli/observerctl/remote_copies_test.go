@@ -11,6 +11,9 @@ import (
 	"observer-patch/internal/cluster/status"
 )
 
+// [withConsole] simulates one broker for each rack name in its argument, numbered from 1. c.run(code, line, texts...)
+// runs observerctl, and requires that exit code and those texts in the output.
+
 func (c console) rpoInRecords() kafka.Value[int64] {
 	var report struct {
 		ObserverLag status.ObserverLag `json:"observerLag"`
@@ -19,7 +22,8 @@ func (c console) rpoInRecords() kafka.Value[int64] {
 	return report.ObserverLag.MaxRecords
 }
 
-// In each layout, broker 1 leads, and observer 3 shares a rack with a full replica.
+// A caught-up observer near the leader must not hide the lag of the replicas in the remote site. In each case, broker
+// 1 leads, observer 3 shares a rack with a full replica, and remote lists the brokers in the remote site.
 func TestLocalObserverHidesNoLag(t *testing.T) {
 	tests := []struct {
 		name      string

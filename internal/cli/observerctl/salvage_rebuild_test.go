@@ -15,6 +15,15 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
+// To rebuild a replica, salvage removes it from the assignment and adds it again, so that it copies the leader's log.
+//
+// [withIncident] simulates brokers 1 to 5 in racks a to e, of which 4 and 5 are observers. Its arguments include the
+// partition count and the replicas of the topic orders. [withConsole] simulates one broker for each rack name in its
+// argument, numbered from 1. c.run(code, line, texts...) runs observerctl, and requires that exit code and those texts
+// in the output. c.diverge makes the full replicas lose records that the observers still have.
+//
+// observerctl marks its own throttle settings with a leading zero: "0:04" is its entry for partition 0 on broker 4.
+
 // divergeUnsaved is like diverge, but the observer cannot save its diverged records to a file. Salvage must then delete
 // its replicas and copy them again.
 func (c *incident) divergeUnsaved() {
@@ -68,7 +77,8 @@ func TestRebuildThrottlesRebuild(t *testing.T) {
 		c.divergeUnsaved()
 		c.Pause(4)
 		time.AfterFunc(5*time.Minute, func() { c.Resume(4) })
-		var throttle string // when the replicas are added
+		// throttle records the throttle settings at the last reassignment, which adds the replicas again.
+		var throttle string
 		c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
 			if req.Key() == kmsg.AlterPartitionAssignments.Int16() {
 				throttle = c.TopicConfigs("orders")[kafka.ThrottledReplicas] + " " + c.BrokerConfigs(4)[kafka.FollowerRateKey]
@@ -127,9 +137,10 @@ func TestRebuildFailureRestoresAssignments(t *testing.T) {
 	}
 }
 
-// An observer whose log has expired resumes at its old end offset, and misses the new records that the leader has
-// written at earlier offsets. Temporarily lowering the retention has the same effect. Here, the loss of records in
-// another topic shows that the observer really is incomplete.
+// An observer whose log has expired resumes fetching at its old end offset. If the leader restarted empty, the
+// observer misses the new records below that offset. Its log then starts later than the leader's, which retention can
+// also cause. Here the leader has visibly lost records of payments, so status concludes that the observer is
+// incomplete.
 func TestIncompleteObserver(t *testing.T) {
 	withConsole(t, "a b c d", func(c console) {
 		c.SetDefault("observer.broker.ids", "4")
@@ -145,7 +156,8 @@ func TestIncompleteObserver(t *testing.T) {
 		c.Start(4)
 		require.Len(t, c.Records("orders", 0, 4), 3)
 
-		c.SetTopicConfig("orders", "retention.ms", "1000") // this explains the gap
+		// A short retention would explain why the observer's log starts later, so status does not report the observer.
+		c.SetTopicConfig("orders", "retention.ms", "1000")
 		require.NotContains(t, c.status(exit.Failed).Findings.IDs(), status.ID("observer-behind"))
 		c.SetTopicConfig("orders", "retention.ms", "-1")
 		require.Contains(t, c.status(exit.Failed).Findings.IDs(), status.ID("observer-behind"))
@@ -155,7 +167,8 @@ func TestIncompleteObserver(t *testing.T) {
 	})
 }
 
-// Without other evidence, the same history looks like a retention that was lowered for a while.
+// This is the scenario of TestIncompleteObserver without a second topic that shows the loss. Retention could explain
+// the missing records, so salvage rebuilds the replica only if the topic is given as an argument.
 func TestObserverThatStartsLateIsRebuiltOnlyOnRequest(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.Expire("orders")

@@ -14,6 +14,13 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
+// A saved file (*.saved.log) contains diverged records that a broker has set aside in its log directory.
+//
+// [withIncident] simulates brokers 1 to 5 in racks a to e, of which 4 and 5 are observers. Its arguments include the
+// partition count and the replicas of the topic orders. c.run(code, line, texts...) runs observerctl, and requires
+// that exit code and those texts in the output. c.diverge makes the full replicas lose records that the observers
+// still have.
+
 func TestSalvageExportDetectsProducers(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.diverge()

@@ -16,6 +16,18 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
+// A diverged observer keeps its records until salvage has exported them and stored a truncation approval
+// (observer.release.*). If the replica cannot be truncated in place, salvage makes a full copy of the leader's log
+// instead.
+//
+// [withIncident] simulates brokers 1 to 5 in racks a to e, of which 4 and 5 are observers. Its arguments include the
+// partition count and the replicas of the topic orders. c.run(code, line, texts...) runs observerctl, and requires
+// that exit code and those texts in the output. c.diverge makes the full replicas lose records that the observers
+// still have. crash(line, n) kills a command before its nth change to the cluster.
+//
+// observerctl marks its own throttle settings with a leading zero: "0:04" is its entry for partition 0 on broker 4.
+// LoseTail(n, brokers...) removes the last n records from the logs of those brokers.
+
 // beforeApproval calls fault just before the first approval is stored, and fails the test if an assignment changes.
 func (c *incident) beforeApproval(fault func()) {
 	isApproval := func(op kafka.ConfigOp) bool { return strings.HasPrefix(op.Name, "observer.release.") }
@@ -151,16 +163,17 @@ func TestPlanExplainsFullCopy(t *testing.T) {
 	tests := []struct {
 		name    string
 		prepare func(*incident)
-		away    time.Duration
-		want    operate.CopyReason
+		// away is the time between the divergence and the salvage.
+		away time.Duration
+		want operate.CopyReason
 	}{
 		{
-			name:    "the records exceed the limit",
+			name:    "the diverged records exceed observer.saved.max.bytes",
 			prepare: func(c *incident) { c.SetDefault(kafka.SavedMaxBytesKey, "1") },
 			want:    operate.CopyUnsaved,
 		},
 		{
-			name: "the cleaner has seen the tail",
+			name: "the log cleaner has processed the diverged records",
 			prepare: func(c *incident) {
 				compact(c)
 				c.Compact("orders")

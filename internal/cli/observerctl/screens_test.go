@@ -18,6 +18,10 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+// [withConsole] simulates one broker for each rack name in its argument, numbered from 1. [withStandby] and
+// [withTwoRacks] simulate full replicas 1 and 2 in rack east, and observers 3 and 4 in rack west. c.run(code, line,
+// texts...) runs observerctl, and requires that exit code and those texts in the output.
+
 // The default size of a terminal.
 const (
 	screenColumns = 80
@@ -42,7 +46,8 @@ func (s *screen) Read(answer []byte) (int, error) {
 	return copy(answer, "yes\n"), nil
 }
 
-// requireOneScreen runs a command, and checks what the operator sees when it asks or ends.
+// requireOneScreen runs a command, and requires that its output up to the confirmation prompt fits in one terminal
+// screen. Without a prompt, the entire output must fit.
 func (c console) requireOneScreen(code int, line string) {
 	c.t.Helper()
 	terminal := &screen{}

@@ -28,6 +28,11 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+// [withIncident] simulates brokers 1 to 5 in racks a to e, of which 4 and 5 are observers. Its arguments include the
+// partition count and the replicas of the topic orders. [withConsole] simulates one broker for each rack name in its
+// argument, numbered from 1. c.run(code, line, texts...) runs observerctl, and requires that exit code and those texts
+// in the output. c.diverge makes the full replicas lose records that the observers still have.
+
 // Demoting broker 3 alone would leave the partition without a spare full replica.
 func TestStatusSuggestsProtectForFirstObserver(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, []int32{1, 2, 3}, func(c *incident) {
@@ -49,19 +54,20 @@ func TestLastReplicaDoesNotProtectItself(t *testing.T) {
 	})
 }
 
-// pastLagTimeMax exceeds the model's replica.lag.time.max.ms. It passes on the test's fake clock.
+// pastLagTimeMax is longer than the simulated cluster's replica.lag.time.max.ms. Tests sleep on a fake clock.
 const pastLagTimeMax = 31 * time.Second
 
-// Kafka keeps a follower in the ISR for as long as its log is as long as the leader's.
+// On an idle partition, an observer that has stopped fetching shows no lag, and can even stay in the ISR. Status must
+// still detect the stall, and suggest a restart.
 func TestStatusRestartsStalledObserverOfIdlePartition(t *testing.T) {
 	tests := []struct {
 		name    string
 		setting string
 		wait    time.Duration
 	}{
-		{name: "the observer tells, outside the ISR", setting: "policy on", wait: pastLagTimeMax},
-		{name: "the observer tells, in the ISR", setting: "policy always", wait: pastLagTimeMax},
-		{name: "the leader's refusal tells sooner", setting: "policy always --max-lag 5s"},
+		{name: "an observer outside the ISR reports the stall", setting: "policy on", wait: pastLagTimeMax},
+		{name: "an observer in the ISR reports the stall", setting: "policy always", wait: pastLagTimeMax},
+		{name: "with a lag limit, rejected writes reveal the stall immediately", setting: "policy always --max-lag 5s"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -89,6 +95,7 @@ func TestStatusDoesNotWarnAgainstItsOwnRestart(t *testing.T) {
 	})
 }
 
+// An unhealthy observer makes both status and status --can-restart fail.
 func TestUnhealthyObserverFailsBothGates(t *testing.T) {
 	for name, fault := range map[string]func(*incident){
 		"stalled": func(c *incident) {
@@ -181,7 +188,7 @@ func TestStatusLargeCluster(t *testing.T) {
 	address := c.ListenAddrs()[0]
 	demote := clitest.Command(t, "demote", "4", "--yes", "--timeout", "1ms", "--bootstrap-server", address)
 	out, err := demote.CombinedOutput()
-	require.Error(t, err, "its replicas never leave the ISR here")
+	require.Error(t, err, "demote must time out, because kfake never shrinks an ISR")
 	require.Contains(t, string(out), "observers: none -> 4")
 
 	cmd := clitest.Command(t, "status", "--bootstrap-server", address)
@@ -222,7 +229,8 @@ func (c console) status(code int) status.Report {
 	return report
 }
 
-// Each alternative that predicts that writes resume must achieve that without the other alternatives.
+// Leaders reject writes because of the lag limit, and status suggests several alternatives. Each alternative, except
+// the purely diagnostic lag command, must be enough to make writes work again.
 func TestStatusAdviceEndsRefusals(t *testing.T) {
 	tests := []struct {
 		name  string
@@ -237,7 +245,7 @@ func TestStatusAdviceEndsRefusals(t *testing.T) {
 			want:  []advice.Kind{advice.StartBrokers, advice.DisableMaxLag},
 		},
 		{
-			name:  "the bound is an override",
+			name:  "the lag limit is set for one topic",
 			key:   "observer.topic.orders.max.lag.ms",
 			fault: func(c *incident) { c.Stop(4) },
 			want:  []advice.Kind{advice.StartBrokers, advice.DisableMaxLag},
@@ -326,6 +334,7 @@ func TestStatusReportsSavedRecords(t *testing.T) {
 	})
 }
 
+// An automatically promoted observer stays in the ISR only temporarily, so it does not make a restart safe.
 func TestCanRestartDoesNotCountOnHeldObserver(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, []int32{1, 2, 4}, func(c *incident) {
 		c.run(exit.Done, "policy on")

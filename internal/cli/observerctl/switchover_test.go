@@ -14,6 +14,14 @@ import (
 	"observer-patch/internal/cluster/advice"
 )
 
+// [withConsole] simulates one broker for each rack name in its argument, numbered from 1. c.run(code, line, texts...)
+// runs observerctl, and requires that exit code and those texts in the output. crash(line, n) kills a command before
+// its nth change to the cluster.
+//
+// LoseTail(n, brokers...) removes the last n records from the logs of those brokers.
+
+// withTwoRacks runs test with full replicas on brokers 1 and 2 in rack east, and observers 3 and 4 in rack west. The
+// topics orders and payments have ten records each.
 func withTwoRacks(t *testing.T, test func(c console)) {
 	withConsole(t, "east east west west", func(c console) {
 		c.SetDefault("observer.racks", "west")
@@ -113,7 +121,8 @@ func TestSwitchoverDuringMaintenance(t *testing.T) {
 	})
 }
 
-// Thousands of overrides slow down every broker.
+// Thousands of per-topic settings (observer.topic.*) slow down every broker, so commands that affect most topics must
+// change the cluster default instead.
 func TestSiteChangesNeedNoOverridePerTopic(t *testing.T) {
 	tests := []struct {
 		name string
@@ -132,7 +141,7 @@ func TestSiteChangesNeedNoOverridePerTopic(t *testing.T) {
 			},
 		},
 		{
-			name: "elect keeps the guard of a topic that it skips",
+			name: "a topic that the election skips keeps its observers",
 			act: func(c console) {
 				c.Kill(1, 2)
 				c.run(exit.Done, "failover --elect-only --fenced --yes orders topic-0 topic-1 topic-2 topic-3 topic-4 topic-5")

@@ -6,6 +6,9 @@ import (
 	"observer-patch/internal/cli/exit"
 )
 
+// [withConsole] simulates one broker for each rack name in its argument, numbered from 1. c.run(code, line, texts...)
+// runs observerctl, and requires that exit code and those texts in the output.
+
 func TestTieredTopicsAreNamed(t *testing.T) {
 	const warning = "tiered topics: archive."
 	withConsole(t, "a b c d", func(c console) {

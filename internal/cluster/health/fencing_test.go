@@ -10,6 +10,9 @@ import (
 	"observer-patch/internal/cluster/kafka"
 )
 
+// An unreachable leader stops accepting writes when its lease expires. Each surviving replica reports how long that
+// can still take, and lists the brokers for which it cannot confirm this. Fencing combines the reports, which are
+// keyed by broker ID.
 func TestFencing(t *testing.T) {
 	const epoch = 7
 	leaderless := func(epoch int32, remaining time.Duration, unconfirmed ...int32) kafka.Lease {
@@ -21,26 +24,29 @@ func TestFencing(t *testing.T) {
 		reports map[int32]kafka.Lease
 		want    health.Fencing
 	}{
-		{name: "no report is no proof"},
-		{name: "a replica that still has a leader", reports: map[int32]kafka.Lease{3: {LeaderEpoch: epoch}}},
-		{name: "a report about an earlier outage", reports: map[int32]kafka.Lease{3: leaderless(epoch-2, 0)}},
+		{name: "without reports, the remaining time is unknown"},
 		{
-			name:    "the replica that stopped fetching first decides",
+			name:    "a report from a replica that still has a leader is ignored",
+			reports: map[int32]kafka.Lease{3: {LeaderEpoch: epoch}},
+		},
+		{name: "a report from an earlier leader epoch is ignored", reports: map[int32]kafka.Lease{3: leaderless(epoch-2, 0)}},
+		{
+			name:    "the shortest remaining time applies",
 			reports: map[int32]kafka.Lease{3: leaderless(epoch, time.Minute), 4: leaderless(epoch, time.Second)},
 			want:    inASecond,
 		},
 		{
-			name:    "an incomplete proof does not shorten the wait",
+			name:    "a report with an unconfirmed broker does not shorten the wait",
 			reports: map[int32]kafka.Lease{3: leaderless(epoch, 0, 1), 4: leaderless(epoch, time.Second)},
 			want:    inASecond,
 		},
 		{
-			name:    "a restarted replica speaks for itself",
+			name:    "an unconfirmed broker is confirmed by its own report",
 			reports: map[int32]kafka.Lease{3: leaderless(epoch, time.Second, 4), 4: leaderless(epoch, 0, 1, 2, 3)},
 			want:    inASecond,
 		},
 		{
-			name:    "but not with old metadata",
+			name:    "an unconfirmed broker is not confirmed by its own report from an earlier epoch",
 			reports: map[int32]kafka.Lease{3: leaderless(epoch, 0, 4), 4: leaderless(epoch-2, 0)},
 			want:    health.Fencing{Unconfirmed: []int32{4}},
 		},

@@ -10,6 +10,15 @@ import (
 	"observer-patch/test/framework/kafkatest"
 )
 
+// Clusters are described in the text format of kafkatest.Snapshot. In fourReplicas, orders-0 has in-sync replicas on
+// brokers 1 to 3, and a caught-up observer on broker 4. The notation includes:
+//
+//	broker 1 a        broker 1 is in rack a; "?" is an unknown rack
+//	config KEY=VALUE  sets observer.KEY
+//	min=3             min.insync.replicas (min ISR), which is 2 by default
+//	last=1            broker 1 is the last known leader
+//	ends=1:9,4:8      the log ends at offset 9 on broker 1 and at 8 on broker 4; other logs are unknown
+
 // fourReplicas has no final newline, so tests can append keys that override those of orders-0. Observer 4 is caught up.
 const fourReplicas = racks + "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,4:9 "
 
@@ -24,7 +33,7 @@ func TestPromotionRules(t *testing.T) {
 		{name: "healthy"},
 		{name: "exactly enough full replicas in sync", partition: "isr=1,2,4"},
 		{name: "an observer fills the ISR", partition: "isr=1,4", needsObservers: true},
-		{name: "one that is being added counts as full", partition: "isr=1,4 adding=4"},
+		{name: "an observer that is being added counts as a full replica", partition: "isr=1,4 adding=4"},
 		{name: "under-min-isr", partition: "isr=1,2,4\nauto-promotion", promotesItself: true},
 		{
 			name:           "under-replicated",
@@ -33,22 +42,28 @@ func TestPromotionRules(t *testing.T) {
 			needsObservers: true,
 		},
 		{name: "exactly enough full replicas", partition: "min=3"},
-		{name: "one too few", partition: "min=4", tooFewFull: true, promotesItself: true, needsObservers: true},
 		{
-			name:           "one too few before a reassignment",
+			name:           "fewer full replicas than min ISR",
+			partition:      "min=4",
+			tooFewFull:     true,
+			promotesItself: true,
+			needsObservers: true,
+		},
+		{
+			name:           "too few full replicas until a reassignment completes",
 			partition:      "min=3 adding=3",
 			tooFewFull:     true,
 			promotesItself: true,
 			needsObservers: true,
 		},
 		{
-			name:           "one too few after it",
+			name:           "too few full replicas after a reassignment completes",
 			partition:      "min=3 removing=3",
 			tooFewFull:     true,
 			promotesItself: true,
 			needsObservers: true,
 		},
-		{name: "a replacement keeps the number", partition: "adding=2 removing=3"},
+		{name: "replacing a full replica leaves enough full replicas", partition: "adding=2 removing=3"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -60,6 +75,8 @@ func TestPromotionRules(t *testing.T) {
 	}
 }
 
+// favored lists the replicas that the controller prefers in an election. lastInSync lists the replicas that were most
+// recently in sync.
 func TestElectionCandidates(t *testing.T) {
 	tests := []struct {
 		name       string
@@ -67,9 +84,19 @@ func TestElectionCandidates(t *testing.T) {
 		favored    []int32
 		lastInSync []int32
 	}{
-		{name: "with a leader", partition: "isr=3 elr=2 last=1", favored: []int32{3}, lastInSync: []int32{2, 3}},
-		{name: "an empty ISR", partition: "isr= elr=2 last=1", favored: []int32{2}, lastInSync: []int32{1, 2}},
-		{name: "an empty ELR too", partition: "isr= last=1", favored: []int32{1}, lastInSync: []int32{1}},
+		{name: "the ISR is preferred", partition: "isr=3 elr=2 last=1", favored: []int32{3}, lastInSync: []int32{2, 3}},
+		{
+			name:       "the ELR is preferred if the ISR is empty",
+			partition:  "isr= elr=2 last=1",
+			favored:    []int32{2},
+			lastInSync: []int32{1, 2},
+		},
+		{
+			name:       "the last leader is preferred if the ISR and the ELR are empty",
+			partition:  "isr= last=1",
+			favored:    []int32{1},
+			lastInSync: []int32{1},
+		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -9,6 +9,15 @@ import (
 	"observer-patch/test/framework/kafkatest"
 )
 
+// Clusters are described in the text format of kafkatest.Snapshot. In fourReplicas, orders-0 has in-sync replicas on
+// brokers 1 to 3, and a caught-up observer on broker 4. The notation includes:
+//
+//	broker 1 a        broker 1 is in rack a; "?" is an unknown rack
+//	config KEY=VALUE  sets observer.KEY
+//	text-file         no observer list is stored, so the brokers' observer.ids files apply
+//	min=3             min.insync.replicas (min ISR), which is 2 by default
+//	ends=1:9,4:8      the log ends at offset 9 on broker 1 and at 8 on broker 4; other logs are unknown
+
 func TestProtection(t *testing.T) {
 	const unknownRack = "replicas=1,2,5 isr=1,2\nbroker 5 ? dead"
 	tests := []struct {
@@ -26,9 +35,21 @@ func TestProtection(t *testing.T) {
 			want:      health.Impaired,
 		},
 		{name: "only full replicas", partition: "replicas=1,2,3", want: health.Unprotected},
-		{name: "on purpose", partition: "replicas=1,2,3\nconfig topic.orders.count=0", want: health.Exempt},
-		{name: "an unknown rack may be listed", partition: unknownRack + "\nconfig racks=d", want: health.Impaired},
-		{name: "unless no rack is", partition: unknownRack, want: health.Unprotected},
+		{
+			name:      "a topic with an observer count of 0 is exempt",
+			partition: "replicas=1,2,3\nconfig topic.orders.count=0",
+			want:      health.Exempt,
+		},
+		{
+			name:      "an offline broker in an unknown rack may be an observer if observer.racks is set",
+			partition: unknownRack + "\nconfig racks=d",
+			want:      health.Impaired,
+		},
+		{
+			name:      "an offline broker in an unknown rack is not an observer if observer.racks is not set",
+			partition: unknownRack,
+			want:      health.Unprotected,
+		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -43,9 +64,9 @@ func TestHasNoSpareReplica(t *testing.T) {
 		partition string
 		want      bool
 	}{
-		{name: "one to spare"},
-		{name: "none to spare", partition: "min=3", want: true},
-		{name: "the same without observers", partition: "min=3 replicas=1,2,3"},
+		{name: "one more full replica than min ISR"},
+		{name: "exactly as many full replicas as min ISR", partition: "min=3", want: true},
+		{name: "a partition without observers is not reported", partition: "min=3 replicas=1,2,3"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -54,16 +75,17 @@ func TestHasNoSpareReplica(t *testing.T) {
 	}
 }
 
+// Clients cannot read the brokers' observer.ids files, so PresumedObserver infers a replica's role from its behavior.
 func TestPresumedObserver(t *testing.T) {
 	tests := []struct {
 		name      string
 		partition string
 		want      bool
 	}{
-		{name: "caught up outside the ISR", partition: "\ntext-file", want: true},
-		{name: "the cluster stores the list"},
-		{name: "it is being added", partition: "adding=4\ntext-file"},
-		{name: "it lags", partition: "ends=1:9,4:8\ntext-file"},
+		{name: "a caught-up replica outside the ISR is presumed to be an observer", partition: "\ntext-file", want: true},
+		{name: "nothing is presumed if the cluster stores the observer list"},
+		{name: "a replica that is being added is not presumed to be an observer", partition: "adding=4\ntext-file"},
+		{name: "a lagging replica is not presumed to be an observer", partition: "ends=1:9,4:8\ntext-file"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

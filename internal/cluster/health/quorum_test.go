@@ -10,6 +10,10 @@ import (
 	"observer-patch/test/framework/kafkatest"
 )
 
+// Clusters are described in the text format of kafkatest.Snapshot. For example:
+//
+//	controllers 1 2!  the voters of the quorum; "!" marks an offline voter
+
 func TestQuorumSurvives(t *testing.T) {
 	tests := []struct {
 		name    string
@@ -17,11 +21,16 @@ func TestQuorumSurvives(t *testing.T) {
 		lost    []int32
 		want    bool
 	}{
-		{name: "one of three", cluster: "controllers 1 2 3", lost: []int32{1}, want: true},
-		{name: "two of three", cluster: "controllers 1 2 3", lost: []int32{1, 2}},
-		{name: "half is no majority", cluster: "controllers 1 2 3 4", lost: []int32{1, 2}},
-		{name: "another one is offline already", cluster: "controllers 1 2 3!", lost: []int32{1}},
-		{name: "the same one is", cluster: "controllers 1 2 3!", lost: []int32{3}, want: true},
+		{name: "survives the loss of one of three controllers", cluster: "controllers 1 2 3", lost: []int32{1}, want: true},
+		{name: "fails after the loss of two of three controllers", cluster: "controllers 1 2 3", lost: []int32{1, 2}},
+		{name: "fails after the loss of two of four controllers", cluster: "controllers 1 2 3 4", lost: []int32{1, 2}},
+		{name: "fails if a second controller is already offline", cluster: "controllers 1 2 3!", lost: []int32{1}},
+		{
+			name:    "survives if the lost controller was already offline",
+			cluster: "controllers 1 2 3!",
+			lost:    []int32{3},
+			want:    true,
+		},
 		{name: "ZooKeeper", cluster: "zookeeper", lost: []int32{1, 2}, want: true},
 		{name: "ZooKeeper without a controller", cluster: "zookeeper\nno-controller"},
 		{name: "an unknown quorum"},
@@ -33,21 +42,29 @@ func TestQuorumSurvives(t *testing.T) {
 	}
 }
 
+// Controllers 1 to 4 are also brokers, in racks a to d. Controller 101 is in rack a. The rack of 200 is unknown.
 func TestControllerRacks(t *testing.T) {
 	placed := health.ControllerRacks{101: "a"}
 	tests := []struct {
 		name        string
 		controllers string
-		// losesQuorum refers to rack a.
+		// losesQuorum is whether losing rack a breaks the quorum.
 		losesQuorum kafka.Value[bool]
+		// least and most are the lower and upper bounds on the number of lost racks that the quorum survives.
 		least, most int
 	}{
-		{name: "a rack each", controllers: "1 2 3", losesQuorum: kafka.Known(false), least: 1, most: 1},
+		{name: "each controller has its own rack", controllers: "1 2 3", losesQuorum: kafka.Known(false), least: 1, most: 1},
 		{name: "a majority in one rack", controllers: "1 2 101", losesQuorum: kafka.Known(true)},
-		{name: "one is unplaced", controllers: "1 2 200", most: 1},
-		{name: "one of five is", controllers: "1 2 3 4 200", losesQuorum: kafka.Known(false), least: 1, most: 2},
+		{name: "one of three controllers is in an unknown rack", controllers: "1 2 200", most: 1},
 		{
-			name:        "the largest rack counts first",
+			name:        "one of five controllers is in an unknown rack",
+			controllers: "1 2 3 4 200",
+			losesQuorum: kafka.Known(false),
+			least:       1,
+			most:        2,
+		},
+		{
+			name:        "the rack with the most controllers is assumed to fail first",
 			controllers: "1 2 3 4 101",
 			losesQuorum: kafka.Known(false),
 			least:       1,

@@ -9,6 +9,13 @@ import (
 	"observer-patch/test/framework/kafkatest"
 )
 
+// Clusters are described in the text format of kafkatest.Snapshot. For example:
+//
+//	broker 1 a        broker 1 is in rack a
+//	config KEY=VALUE  sets observer.KEY
+//	min=3             min.insync.replicas (min ISR), which is 2 by default
+
+// The remote copies of a partition are the replicas that are meant to survive the loss of the leader's site.
 func TestRemoteCopies(t *testing.T) {
 	const cluster = `
 		broker 1 east
@@ -28,12 +35,26 @@ func TestRemoteCopies(t *testing.T) {
 	}{
 		{name: "no observer", partition: "replicas=1,2"},
 		{name: "a local and a remote observer", partition: "replicas=1,3,4", want: []int32{4}, stops: true},
-		{name: "stretched", partition: "replicas=1,2,3,4", want: []int32{2, 4}, stops: true},
-		{name: "stretched, led from west", partition: "replicas=1,2,3,4 leader=2", want: []int32{1, 3}, stops: true},
+		{
+			name:      "full replicas in both sites, with the leader in east",
+			partition: "replicas=1,2,3,4",
+			want:      []int32{2, 4},
+			stops:     true,
+		},
+		{
+			name:      "full replicas in both sites, with the leader in west",
+			partition: "replicas=1,2,3,4 leader=2",
+			want:      []int32{1, 3},
+			stops:     true,
+		},
 		{name: "one of two observers is promoted", partition: "replicas=1,7,2,4", want: []int32{2, 4}, stops: true},
 		{name: "a single rack", partition: "replicas=1,3", want: []int32{3}, stops: true},
 		{name: "a new observer is no full replica", partition: "replicas=1,3,4,5 adding=5", want: []int32{4, 5}, stops: true},
-		{name: "with ZooKeeper, a local observer is enough", partition: "replicas=1,3,4\nzookeeper", want: []int32{4}},
+		{
+			name:      "with ZooKeeper, a local observer satisfies the lag limit",
+			partition: "replicas=1,3,4\nzookeeper",
+			want:      []int32{4},
+		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -11,6 +11,16 @@ import (
 	"observer-patch/test/framework/kafkatest"
 )
 
+// Clusters are described in the text format of kafkatest.Snapshot. For example:
+//
+//	ends=1:9,4:8      the log ends at offset 9 on broker 1 and at 8 on broker 4; other logs are unknown
+//	diverged=4:5      the log of broker 4 differs from the leader's from offset 5 on
+//	stalled=4         broker 4 has stopped fetching
+//	offline=4         the log directory on broker 4 has failed
+//
+// observerctl marks its own throttle settings with a leading zero: "0:04" is its entry for partition 0 on broker 4.
+
+// TestReplica checks the condition and the lag that are reported for observer 4.
 func TestReplica(t *testing.T) {
 	lag := kafka.Known[int64]
 	lagging := health.Replica{Condition: health.Lagging, Lag: lag(1)}
@@ -24,28 +34,32 @@ func TestReplica(t *testing.T) {
 		want  health.Replica
 	}{
 		{name: "in sync", partition: "isr=1,4 ends=1:9,4:7", want: health.Replica{Condition: health.InSync, Lag: lag(2)}},
-		{name: "in sync, but not read", partition: "isr=1,4 ends=1:9", want: health.Replica{Condition: health.InSync}},
+		{
+			name:      "in the ISR, with an unknown log end offset",
+			partition: "isr=1,4 ends=1:9",
+			want:      health.Replica{Condition: health.InSync},
+		},
 		{
 			name:      "a failed log directory",
 			partition: "isr=1,4 offline=4",
 			want:      health.Replica{Condition: health.Offline, Cause: health.CauseLogDirectory},
 		},
 		{
-			name:      "a throttle does not matter once it is caught up",
+			name:      "a throttle is not reported for a caught-up observer",
 			partition: "ends=1:9,4:9 throttled=*",
 			want:      health.Replica{Condition: health.CaughtUp, Lag: lag(0)},
 		},
 		{name: "a throttle of other replicas", partition: "ends=1:9,4:8 throttled=1:4,0:44", want: lagging},
 		{name: "a throttle of this tool", partition: "ends=1:9,4:8 throttled=0:04", want: throttled},
 		{name: "a throttle of all replicas", partition: "ends=1:9,4:8 throttled=*", want: throttled},
-		{name: "a throttle of its leader", partition: "ends=1:9,4:8 leader-throttled=0:1", want: throttled},
+		{name: "a throttle on the leader", partition: "ends=1:9,4:8 leader-throttled=0:1", want: throttled},
 		{
 			name:      "stalled at the log end",
 			partition: "ends=1:9,4:9 stalled=4",
 			want:      health.Replica{Condition: health.Stalled, Lag: lag(0)},
 		},
 		{
-			name:      "in the ISR of an idle partition, but the leader does not answer it",
+			name:      "in the ISR of an idle partition, but the observer's fetches get no response",
 			partition: "isr=1,4 ends=1:9,4:9",
 			alter:     func(_, observer *kafka.Log) { observer.Detached = true },
 			want:      health.Replica{Condition: health.Stalled, Lag: lag(0)},
@@ -55,7 +69,7 @@ func TestReplica(t *testing.T) {
 			partition: "isr=1,4 ends=1:9,4:9 diverged=4:5",
 			want:      health.Replica{Condition: health.Diverged, Cause: "it has records that the leader lost"},
 		},
-		{name: "its log was not read", partition: "ends=1:9", want: unknown("not read")},
+		{name: "the observer's log was not read", partition: "ends=1:9", want: unknown("not read")},
 		{
 			name:      "the leader's log was not read",
 			partition: "ends=4:0",
@@ -63,7 +77,7 @@ func TestReplica(t *testing.T) {
 		},
 		{name: "no leader", partition: "ends=4:9 leader=none", want: unknown("no leader")},
 		{
-			name:      "only its log end was read",
+			name:      "only the observer's log end was read",
 			partition: "ends=1:9,4:9",
 			alter:     func(_, observer *kafka.Log) { observer.Problem = "denied" },
 			want:      unknown("denied"),
@@ -81,7 +95,7 @@ func TestReplica(t *testing.T) {
 			want:      health.Replica{Condition: health.Lagging, Lag: lag(4), Cause: health.CauseIncomplete},
 		},
 		{
-			name:      "and it never counts as caught up",
+			name:      "an observer that skipped records is lagging even at the leader's log end",
 			partition: "ends=1:9,4:9",
 			alter:     skip(2, 5),
 			want:      health.Replica{Condition: health.Lagging, Lag: lag(3), Cause: health.CauseIncomplete},

@@ -45,13 +45,18 @@ func TestConnectionErrorHints(t *testing.T) {
 		want     string
 	}{
 		{
-			name:     "a trust store",
+			name:     "the client has no trust store",
 			broker:   secure,
 			settings: "security.protocol=SSL",
 			want:     "signed by an unknown authority; specify a trust store with ssl.truststore.location",
 		},
-		{name: "TLS", broker: secure, settings: "", want: "this port expects TLS or SASL"},
-		{name: "a login", broker: kfake.EnableSASL(), settings: "", want: "this port expects TLS or SASL"},
+		{name: "the client does not use TLS", broker: secure, settings: "", want: "this port expects TLS or SASL"},
+		{
+			name:     "the client does not use SASL",
+			broker:   kfake.EnableSASL(),
+			settings: "",
+			want:     "this port expects TLS or SASL",
+		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -118,7 +123,8 @@ func TestAProxyOfADeadBrokerIsNoSecurityProblem(t *testing.T) {
 	require.NoError(t, err)
 	defer client.Close()
 
-	for range seeds { // kgo rotates
+	// kgo uses the seed brokers in turn, so send one request for each seed.
+	for range seeds {
 		_, err := kmsg.NewPtrApiVersionsRequest().RequestWith(t.Context(), client.transport)
 		require.NoError(t, err)
 	}

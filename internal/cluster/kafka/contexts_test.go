@@ -53,7 +53,7 @@ func TestResolvePrecedence(t *testing.T) {
 	assert.Equal(t, assumed, resolve(kafka.Settings{}), "the context saved first stays the current one")
 	assert.Equal(t, prod, resolve(kafka.Settings{Context: "prod"}))
 	other := kafka.Settings{Bootstrap: []string{"x:1"}}
-	assert.Equal(t, other, resolve(other), "another cluster takes nothing from the current context")
+	assert.Equal(t, other, resolve(other), "--bootstrap-server must not inherit settings from the current context")
 	t.Setenv(kafka.ContextVariable, "prod")
 	assert.Equal(t, prod, resolve(kafka.Settings{}))
 	assert.Equal(t, test, resolve(kafka.Settings{Context: "test"}))

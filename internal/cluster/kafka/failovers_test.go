@@ -7,8 +7,11 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
+// Failovers records unclean elections. When a replica returns, LostFrom uses these records to compute the first offset
+// at which its log differs from the current leader's. math.MaxInt64 means that the logs do not differ.
 func TestFailoversKnowWhereEachLogDiverges(t *testing.T) {
-	// In an election, the partition is leaderless in epoch, and the winner's log ends at offset end in lastEpoch.
+	// An election takes place in leader epoch epoch. The elected replica (the winner) has the log end offset end, and
+	// its last record is from lastEpoch.
 	type election struct {
 		epoch     int32
 		lastEpoch int32
@@ -29,7 +32,7 @@ func TestFailoversKnowWhereEachLogDiverges(t *testing.T) {
 			want:      map[int32]int64{0: 100, 2: math.MaxInt64},
 		},
 		{
-			name:      "the second winner has followed the first",
+			name:      "the second winner has replicated from the first winner",
 			elections: []election{toWest, {epoch: 3, lastEpoch: 2, end: 120}},
 			want:      map[int32]int64{0: 100, 2: 120},
 		},
@@ -44,7 +47,7 @@ func TestFailoversKnowWhereEachLogDiverges(t *testing.T) {
 			want:      map[int32]int64{0: 150, 2: 100, NoEpoch: 100},
 		},
 		{
-			name:      "a resumed run notes its election again",
+			name:      "a resumed command records the same election twice",
 			elections: []election{toWest, backToEast, backToEast},
 			want:      map[int32]int64{0: 150, 2: 100},
 		},
@@ -54,7 +57,7 @@ func TestFailoversKnowWhereEachLogDiverges(t *testing.T) {
 			want:      map[int32]int64{0: 110},
 		},
 		{
-			name:      "reversed twice",
+			name:      "failovers to west, to east, and to west again",
 			elections: []election{toWest, backToEast, {epoch: 5, lastEpoch: 2, end: 130}},
 			want:      map[int32]int64{0: 100, 2: 130, 4: 100},
 		},

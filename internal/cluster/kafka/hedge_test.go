@@ -15,7 +15,10 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// patient has timeouts that even a busy machine does not exceed. Straggler keeps its default, because a test checks it.
+// A hedged request is sent again, to another broker, if the first attempt has not succeeded after hedgeDelay.
+
+// patient contains timeouts that even a busy machine does not exceed. Timeouts.Straggler keeps its default, because a
+// test depends on that value.
 var patient = Timeouts{Request: 15 * time.Minute, Controller: 15 * time.Minute}
 
 func newFakeCluster(t *testing.T, brokers int) (*kfake.Cluster, *Client) {
@@ -62,8 +65,8 @@ type requestorFunc func() kmsg.Response
 
 func (f requestorFunc) Request(context.Context, kmsg.Request) (kmsg.Response, error) { return f(), nil }
 
-// twoBrokers sends the requests for a given broker to one broker, and those for any broker to another. The choice of
-// kgo is random, and a hedge that it sends to the slow broker waits behind the first attempt.
+// twoBrokers is a Transport with fixed routing. Requests for a specific broker go to given, and all other requests go
+// to the embedded requestorFunc. kgo would choose randomly, and could queue the second attempt behind the first.
 type twoBrokers struct {
 	requestorFunc
 	given requestorFunc
@@ -115,6 +118,8 @@ func TestSnapshotUnknownObservers(t *testing.T) {
 	require.True(t, s.Observers.Unknown)
 }
 
+// In each case, tries lists the duration and result of each attempt. want is the index of the attempt whose result is
+// returned, and took is the total time.
 func TestHedged(t *testing.T) {
 	failed := errors.New("failed")
 	type try struct {
@@ -129,31 +134,36 @@ func TestHedged(t *testing.T) {
 		want  int
 		err   error
 	}{
-		{name: "the first answers", tries: []try{{hedgeDelay / 2, nil}}, took: hedgeDelay / 2, want: 0},
-		{name: "the first hangs", tries: []try{{long, nil}, {hedgeDelay / 2, nil}}, took: hedgeDelay * 3 / 2, want: 1},
+		{name: "the first attempt succeeds quickly", tries: []try{{hedgeDelay / 2, nil}}, took: hedgeDelay / 2, want: 0},
 		{
-			name:  "the first is slower",
+			name:  "the first attempt hangs",
+			tries: []try{{long, nil}, {hedgeDelay / 2, nil}},
+			took:  hedgeDelay * 3 / 2,
+			want:  1,
+		},
+		{
+			name:  "the first attempt is slow, but finishes before the second",
 			tries: []try{{hedgeDelay * 3 / 2, nil}, {long, nil}},
 			took:  hedgeDelay * 3 / 2,
 			want:  0,
 		},
-		{name: "two hang", tries: []try{{long, nil}, {long, nil}, {0, nil}}, took: 2 * hedgeDelay, want: 2},
-		{name: "the first fails", tries: []try{{hedgeDelay / 2, failed}, {0, nil}}, took: hedgeDelay / 2, want: 1},
+		{name: "two attempts hang", tries: []try{{long, nil}, {long, nil}, {0, nil}}, took: 2 * hedgeDelay, want: 2},
+		{name: "the first attempt fails", tries: []try{{hedgeDelay / 2, failed}, {0, nil}}, took: hedgeDelay / 2, want: 1},
 		{
-			name:  "the first is refused",
+			name:  "an authorization error is not retried",
 			tries: []try{{hedgeDelay / 2, kerr.ClusterAuthorizationFailed}},
 			took:  hedgeDelay / 2,
 			want:  0,
 			err:   kerr.ClusterAuthorizationFailed,
 		},
 		{
-			name:  "the second fails",
+			name:  "the second attempt fails while the first is pending",
 			tries: []try{{3 * hedgeDelay, nil}, {0, failed}, {long, nil}},
 			took:  3 * hedgeDelay,
 			want:  0,
 		},
 		{
-			name:  "all fail",
+			name:  "all attempts fail",
 			tries: []try{{3 * hedgeDelay, failed}, {0, failed}, {0, failed}},
 			took:  3 * hedgeDelay,
 			want:  0,

@@ -19,12 +19,15 @@ import (
 
 // stubLog serves the same log for every partition. The record at offset n has the timestamp logCreated + n seconds.
 type stubLog struct {
-	epochs []int32 // by offset, expired records included
+	// epochs holds the leader epoch of the record at each offset, including expired records.
+	epochs []int32
 	start  int
-	led    int32 // the last epoch in which the broker led, if above 0
-	// ends are successive answers for the log end offset, of which the last repeats; by default len(epochs).
+	// led is the last epoch in which this broker was the leader, or 0.
+	led int32
+	// ends lists the log end offsets that successive requests return. The last value repeats. The default is
+	// len(epochs).
 	ends []int64
-	// watermark answers consumers, if it is set.
+	// watermark, if set, answers the ListOffsets requests of consumers, and so defines the high watermark.
 	watermark *stubLog
 	// redirects is the number of consumer fetches that are redirected to broker 0.
 	redirects int
@@ -130,7 +133,8 @@ func readStubs(t *testing.T, partitions, leader, epoch int32, logs ...*stubLog) 
 	return s.Topics[0].Partitions, in.changed.Load()
 }
 
-// randomLogs plays a history in which any of three brokers may lead, follow in part, or lose its tail.
+// randomLogs simulates random leader changes among three brokers. A new leader may have lost its last records, and
+// followers may replicate only part of its log.
 func randomLogs(r *rand.Rand) (logs []*stubLog, leader, epoch int32) {
 	logs = []*stubLog{{}, {}, {}}
 	for range 1 + r.IntN(8) {
@@ -211,8 +215,9 @@ func TestFollowerUnderConcurrentWrites(t *testing.T) {
 	none := Delay{Max: Known[time.Duration](0)} // requests take no time on the test's clock
 	estimated := func(age time.Duration) Delay { return Delay{Min: CatchUpWindow, Estimate: Known(age + CatchUpWindow)} }
 	tests := []struct {
-		name    string
-		samples []int64 // the leader's is 100
+		name string
+		// samples lists the follower's successive log end offsets. The leader's log ends at 100.
+		samples []int64
 		want    Log
 	}{
 		{name: "caught up", samples: []int64{100}, want: Log{End: Known[int64](100), Delay: none}},
@@ -256,15 +261,16 @@ func TestFollowerUnderConcurrentWrites(t *testing.T) {
 	}
 }
 
+// An observer is detached if it has lost contact with the leader. It then redirects consumers to the leader.
 func TestInspectFindsDetachedObserver(t *testing.T) {
 	tests := []struct {
 		name      string
 		redirects int
 		want      bool
 	}{
-		{name: "it serves consumers"},
-		{name: "it has just been listed, and refers them until its next fetch", redirects: 3},
-		{name: "it keeps referring them to the leader", redirects: 1000, want: true},
+		{name: "an observer that serves consumers is not detached"},
+		{name: "a new observer that redirects consumers briefly is not detached", redirects: 3},
+		{name: "an observer that keeps redirecting consumers is detached", redirects: 1000, want: true},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -311,8 +317,8 @@ func TestInspectFindsInSyncReplicasThatDoNotFetch(t *testing.T) {
 	}{
 		{name: "everything is committed", watermarks: []int64{5}},
 		{name: "the high watermark is behind, but moves", watermarks: []int64{2, 2, 2, 3}},
-		{name: "it rests", watermarks: []int64{3}, want: true},
-		{name: "it rests below min.insync.replicas", watermarks: []int64{3}, minISR: 4},
+		{name: "the high watermark is stuck", watermarks: []int64{3}, want: true},
+		{name: "a stuck high watermark is normal below min.insync.replicas", watermarks: []int64{3}, minISR: 4},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

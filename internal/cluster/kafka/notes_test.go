@@ -13,6 +13,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// A note is a JSON document that observerctl stores in the cluster's dynamic configuration. A large note is compressed
+// and split into chunks, with one configuration key per chunk.
+
 type testNote struct{ Words []string }
 
 func storeWords(t *testing.T, o Observers, count int) (Observers, testNote) {

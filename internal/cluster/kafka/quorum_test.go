@@ -17,8 +17,9 @@ func TestVoterLiveness(t *testing.T) {
 		name string
 		// Voter 102 does not fetch in this period, which is relative to the first request.
 		silentFrom, silentUntil time.Duration
-		// lag is how long before each fetch it last had the complete log.
-		lag              time.Duration
+		// lag is the time between the voter's LastCaughtUpTimestamp and its LastFetchTimestamp.
+		lag time.Duration
+		// alive is the expected result of recheckVoters, and confirmed is that of the stricter confirmNodes.
 		alive, confirmed bool
 	}{
 		{name: "running", silentFrom: never, alive: true, confirmed: true},

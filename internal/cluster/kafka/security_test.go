@@ -166,7 +166,7 @@ func TestKeyAndTrustStores(t *testing.T) {
 	_, err := tryConnect(t, address, ssl+trust["PEM"])
 	assert.Error(t, err, "the broker wants a client's certificate")
 	_, err = tryConnect(t, address, ssl+identity["PEM"])
-	assert.Error(t, err, "a certificate that nobody vouches for")
+	assert.Error(t, err, "the broker's certificate is not trusted")
 	for _, wrong := range []string{"trust.p12", "trust.jks"} {
 		_, err = tryConnect(t, address, ssl+"ssl.truststore.location="+k.file(wrong)+"\nssl.truststore.password=wrong\n")
 		assert.ErrorContains(t, err, "is the password right?")
@@ -184,5 +184,5 @@ func TestKeyAndTrustStores(t *testing.T) {
 	assert.NoError(t, err)
 	assert.Contains(t, warnings, "their host names are not")
 	_, err = tryConnect(t, "localhost:"+port, ssl+identity["PEM"]+"ssl.endpoint.identification.algorithm=\n")
-	assert.Error(t, err, "the chain is checked all the same")
+	assert.Error(t, err, "the chain must be verified even without host name verification")
 }

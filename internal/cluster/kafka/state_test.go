@@ -10,6 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// Patched brokers report their state as observer.state.* configuration entries. The formats are
+// saved.FROM.UNTIL.EPOCH.TOPIC_ID.PARTITION=BYTES, refused.PARTITION=SETTING, and
+// fencing.PARTITION=EPOCH:REMAINING_MS:UNCONFIRMED_BROKERS.
 func TestParseState(t *testing.T) {
 	state := parseState(map[string]string{
 		"observer.state.generation":                                  "4",
@@ -36,7 +39,7 @@ func TestParseState(t *testing.T) {
 	}, state.Leases)
 
 	renamed := parseState(map[string]string{"observer.state.generation": "4", "observer.state.saved.copy": "7"})
-	assert.False(t, renamed.Reported(), "it must not appear to have no saved records")
+	assert.False(t, renamed.Reported(), "a malformed entry must make the state unknown, not empty")
 }
 
 func TestCordoned(t *testing.T) {

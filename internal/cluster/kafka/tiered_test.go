@@ -10,6 +10,7 @@ import (
 	"observer-patch/internal/cluster/kafka/recordbatch"
 )
 
+// withinFirstEpoch drops the batches from tiered storage that lie beyond the end offset of their leader epoch.
 func TestRemoteSegmentEndsWhereTheLeaderEpochDoes(t *testing.T) {
 	const epoch = 3
 	var batches [][]byte

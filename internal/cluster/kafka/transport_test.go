@@ -27,6 +27,8 @@ func (b *failingBroker) Request(_ context.Context, req kmsg.Request) (kmsg.Respo
 	return nil, err
 }
 
+// Each case lists the request type, the errors of successive attempts, and the error that the caller receives. Only
+// read requests are retried, and only after a closed connection.
 func TestRetrying(t *testing.T) {
 	discarded := &net.OpError{Op: "read", Err: net.ErrClosed}
 	timeout := &net.OpError{Op: "read", Err: os.ErrDeadlineExceeded}

@@ -11,6 +11,14 @@ import (
 	"observer-patch/test/framework/kafkatest"
 )
 
+// The layout is stored as a note: a JSON document in the cluster's dynamic configuration. It contains each topic's
+// shape, which is the desired number and placement of its full replicas and observers.
+//
+// Clusters are described in the text format of kafkatest.Snapshot. [planFor] adds brokers 1 and 5 in rack a, 2 in b, 3
+// in c, and observers 4 and 6 in r. The notation includes:
+//
+//	config KEY=VALUE  sets observer.KEY
+
 func TestDamagedNotes(t *testing.T) {
 	tests := []struct {
 		name string
@@ -31,7 +39,8 @@ func TestDamagedNotes(t *testing.T) {
 	}
 }
 
-// A client cannot distinguish a deleted topic from a topic that an ACL hides.
+// A client cannot distinguish a deleted topic from a topic that an ACL hides. Prune therefore keeps the shapes of
+// topics that it cannot see, unless there are very many.
 func TestUnseenTopicsKeepTheirShapesUntilThereAreMany(t *testing.T) {
 	tests := []struct {
 		name         string
@@ -51,11 +60,13 @@ func TestUnseenTopicsKeepTheirShapesUntilThereAreMany(t *testing.T) {
 
 			assert.Len(t, pl.Shapes, 1+test.kept)
 			assert.True(t, pl.Has(orders(pl)))
-			assert.False(t, pl.Has(&kafka.Topic{Name: "orders", ID: [16]byte{1}}), "a new topic of that name")
+			assert.False(t, pl.Has(&kafka.Topic{Name: "orders", ID: [16]byte{1}}),
+				"a recreated topic must not inherit the shape")
 		})
 	}
 }
 
+// Rebase merges our change of the layout (ours) with a change that another client has stored in the meantime (theirs).
 func TestRebase(t *testing.T) {
 	const topics = protected + "audit-0 replicas=1,2,3,4"
 	shape := func(topic string, full int) func(*Planner) {
@@ -68,10 +79,14 @@ func TestRebase(t *testing.T) {
 		conflict     bool
 	}{
 		{name: "different topics", ours: shape("orders", 4), theirs: shape("audit", 2)},
-		{name: "they forget a topic", ours: shape("audit", 2), theirs: func(pl *Planner) { pl.Forget(orders(pl)) }},
+		{
+			name:   "the other client removes the shape of a different topic",
+			ours:   shape("audit", 2),
+			theirs: func(pl *Planner) { pl.Forget(orders(pl)) },
+		},
 		{name: "the same topic", ours: shape("orders", 4), theirs: shape("orders", 2), conflict: true},
-		{name: "they begin a drain", ours: shape("orders", 4), theirs: drain, conflict: true},
-		{name: "they change a topic that we drain", ours: drain, theirs: shape("audit", 2), conflict: true},
+		{name: "the other client begins a drain", ours: shape("orders", 4), theirs: drain, conflict: true},
+		{name: "the other client changes a topic that we drain", ours: drain, theirs: shape("audit", 2), conflict: true},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

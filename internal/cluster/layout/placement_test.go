@@ -125,7 +125,7 @@ func TestAssign(t *testing.T) {
 		{name: "an observer is missing", from: []int32{3, 1, 2}, to: []int32{3, 1, 2, 4}},
 		{name: "the present broker stays", from: []int32{2, 5, 3}, to: []int32{2, 5, 3, 4}},
 		{name: "a replica on an observer", from: []int32{1, 4, 2}, to: []int32{1, 2, 3, 4}},
-		{name: "two in one rack", from: []int32{5, 1, 2, 6}, to: []int32{5, 2, 3, 6}},
+		{name: "two full replicas share a rack", from: []int32{5, 1, 2, 6}, to: []int32{5, 2, 3, 6}},
 		{name: "two observers", from: []int32{1, 2, 3, 6, 4}, to: []int32{1, 2, 3, 6}},
 		{name: "a broker that has left", from: []int32{9, 2, 3, 4}, to: []int32{2, 3, 1, 4}},
 	}
@@ -143,7 +143,8 @@ func TestAssign(t *testing.T) {
 	assert.EqualError(t, err, `rack "a" needs 1 more online observer; make brokers observers with 'observerctl demote'`)
 	got, err := brokers().Assign([]int32{1}, parse(t, `{"replicas":[{"count":1},{"count":1,"constraints":{"rack":"a"}}]}`))
 	require.NoError(t, err)
-	assert.Equal(t, []int32{1, 2}, got, "a constraint without a rack leaves broker 1 to the other")
+	assert.Equal(t, []int32{1, 2}, got,
+		"broker 1 must satisfy the constraint for rack a, not the constraint without a rack")
 }
 
 func TestAssignBalancesReplicas(t *testing.T) {

@@ -10,7 +10,14 @@ import (
 	"observer-patch/test/framework/kafkatest"
 )
 
-// The rules of these tests are in docs/operate/operations.md.
+// A topic's shape is its desired number of replicas: "3+1" means three full replicas and one observer. Drift is a
+// difference between the shape and the assignments. docs/operate/operations.md specifies the rules.
+//
+// Clusters are described in the text format of kafkatest.Snapshot. For example:
+//
+//	broker 1 a        broker 1 is in rack a
+//	config KEY=VALUE  sets observer.KEY
+//	min=3             min.insync.replicas (min ISR), which is 2 by default
 
 // sites has full replicas in the racks a, b and c, and observers in rack r.
 const sites = `
@@ -40,7 +47,7 @@ func planFor(t *testing.T, earlier *Planner, lines string) *Planner {
 	return pl
 }
 
-// protect stores the shape of orders, as the command does.
+// protect stores the shape of orders, as observerctl protect does.
 func protect(t *testing.T, lines string) *Planner {
 	pl := planFor(t, nil, lines)
 	pl.Set(orders(pl), pl.ShapeOf(orders(pl)))
@@ -57,21 +64,30 @@ func TestTheShapeOfANewTopic(t *testing.T) {
 		want     string
 	}{
 		{name: "at least one observer", cluster: "orders-0 replicas=1,2,3", want: "3+1"},
-		{name: "it keeps what it has", cluster: "orders-0 replicas=1,2,3,5,4,6", want: "4+2"},
-		{name: "but only if all partitions have it", cluster: protected + "orders-1 replicas=1,2,3,5,4,6", want: "3+1"},
+		{name: "existing extra replicas are kept", cluster: "orders-0 replicas=1,2,3,5,4,6", want: "4+2"},
+		{
+			name:    "extra replicas of only some partitions are not kept",
+			cluster: protected + "orders-1 replicas=1,2,3,5,4,6",
+			want:    "3+1",
+		},
 		{
 			name:    "three full replicas if any partition has three",
 			cluster: "orders-0 min=1 replicas=1,2,3\n orders-1 replicas=2,3,4",
 			want:    "3+1",
 		},
-		{name: "one more than min.insync.replicas", cluster: "orders-0 min=3 replicas=1,2,3", want: "4+1"},
+		{name: "one more full replica than min.insync.replicas", cluster: "orders-0 min=3 replicas=1,2,3", want: "4+1"},
 		{
-			name:    "if there are enough brokers",
+			name:    "no spare full replica if too few brokers are available",
 			cluster: "broker 7 a dead\n broker 8 b cordoned\n orders-0 min=4 replicas=1,2,3",
 			want:    "4+1",
 		},
 		{name: "the cluster's observer.count", cluster: protected + "config count=2", want: "3+2"},
-		{name: "chosen numbers get no spare", cluster: protected, defaults: Counts{Full: 2, Observers: 2}, want: "2+2"},
+		{
+			name:     "no spare full replica is added to explicit defaults",
+			cluster:  protected,
+			defaults: Counts{Full: 2, Observers: 2},
+			want:     "2+2",
+		},
 		{
 			name:     "the topic's own observer.count wins",
 			cluster:  protected + "config topic.orders.count=1",
@@ -100,9 +116,9 @@ func TestASwitchoverSwapsTheNumbers(t *testing.T) {
 		observers string
 		want      string
 	}{
-		{name: "of a topic", stored: protect(t, topic), observers: "a,b,c", want: "2+3"},
-		{name: "of the default", stored: byDefault, observers: "a,b,c", want: "2+3"},
-		{name: "a demotion does not", stored: protect(t, topic), observers: "c,r", want: "3+2"},
+		{name: "a switchover swaps the counts of a topic", stored: protect(t, topic), observers: "a,b,c", want: "2+3"},
+		{name: "a switchover swaps the default counts", stored: byDefault, observers: "a,b,c", want: "2+3"},
+		{name: "demoting one rack does not swap the counts", stored: protect(t, topic), observers: "c,r", want: "3+2"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -117,16 +133,18 @@ func TestDrift(t *testing.T) {
 	tests := []struct {
 		name string
 		// cluster describes the current state of a topic that was stored with three full replicas and one observer.
-		cluster          string
-		ignored          []string
+		cluster string
+		ignored []string
+		// short counts the partitions that lack a replica, and misplaced those with a surplus or badly placed replica.
 		short, misplaced int
-		unmet, promoted  bool
+		// unmet is whether the brokers cannot satisfy the shape, and promoted whether an observer seems to be promoted.
+		unmet, promoted bool
 	}{
 		{name: "other brokers of the same racks", cluster: "orders-0 replicas=5,2,3,6"},
 		{name: "2+2", cluster: "orders-0 replicas=1,2,4,6", short: 1},
 		{name: "4+0, after a promotion", cluster: protected + "config racks=", short: 1, unmet: true, promoted: true},
 		{name: "a surplus replica", cluster: "orders-0 replicas=1,2,3,5,4", misplaced: 1},
-		{name: "two in one rack", cluster: "orders-0 replicas=1,5,2,4", misplaced: 1},
+		{name: "two full replicas share a rack", cluster: "orders-0 replicas=1,5,2,4", misplaced: 1},
 		{name: "a new partition", cluster: protected + "orders-1 replicas=1,2,3,5", short: 1},
 		{name: "a reassignment is under way", cluster: "orders-0 replicas=1,2,3 adding=3"},
 		{name: "a broker is offline", cluster: "broker 7 c dead\n orders-0 replicas=1,2,7"},

@@ -14,38 +14,52 @@ import (
 	"observer-patch/test/framework/kafkatest"
 )
 
+// Clusters are described in the text format of kafkatest.Snapshot. For example:
+//
+//	broker 1 a        broker 1 is in rack a
+//	config KEY=VALUE  sets observer.KEY
+//	listed 9          broker 9 is on the observer list
+//	text-file         no observer list is stored, so the brokers' observer.ids files apply
+//	min=3             min.insync.replicas (min ISR), which is 2 by default
+//	ends=1:9,4:8      the log ends at offset 9 on broker 1 and at 8 on broker 4; other logs are unknown
+//	diverged=4:5      the log of broker 4 differs from the leader's from offset 5 on
+
+// Each case promotes observer 4. refusal is part of the expected error, or empty if the promotion is allowed.
 func TestPlanPromotionRefusals(t *testing.T) {
 	tests := []struct {
 		name    string
 		cluster string
 		refusal string
 	}{
-		{name: "writes fail", cluster: racks + "orders-0 replicas=1,2,3,4 isr=1 ends=1:5,4:5"},
-		{name: "it is behind", cluster: racks + "orders-0 replicas=1,2,3,4 isr=1 ends=1:100,4:10"},
+		{name: "allowed while writes fail", cluster: racks + "orders-0 replicas=1,2,3,4 isr=1 ends=1:5,4:5"},
+		{name: "allowed for a lagging observer", cluster: racks + "orders-0 replicas=1,2,3,4 isr=1 ends=1:100,4:10"},
 		{
-			name:    "it is dead",
+			name:    "refused for an offline observer with replicas",
 			cluster: "broker 1 a\nbroker 4 d observer dead\norders-0 replicas=1,4 isr=1",
 			refusal: "broker 4 is not running",
 		},
-		{name: "it is gone", cluster: "broker 1 a\nbroker 4 d observer dead\norders-0 replicas=1"},
-		{name: "it is not registered", cluster: "broker 1 a\nlisted 4\norders-0 replicas=1"},
 		{
-			name:    "there is no such broker",
+			name:    "allowed for an offline observer without replicas",
+			cluster: "broker 1 a\nbroker 4 d observer dead\norders-0 replicas=1",
+		},
+		{name: "allowed for an unregistered observer", cluster: "broker 1 a\nlisted 4\norders-0 replicas=1"},
+		{
+			name:    "refused for an unknown broker",
 			cluster: "broker 1 a\nbroker 2 b",
 			refusal: "there is no broker 4; the cluster has 1 and 2",
 		},
 		{
-			name:    "nobody tells the list",
+			name:    "refused if the observer list cannot be read",
 			cluster: racks + "missing observers: REQUEST_TIMED_OUT",
 			refusal: "the current list of observers cannot be read, and would be lost: observers: REQUEST_TIMED_OUT",
 		},
 		{
-			name:    "a leader has lost records",
+			name:    "refused if the leader has lost records that the observer has",
 			cluster: racks + "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:62,4:100 diverged=4:60",
 			refusal: "has records of orders-0 that the leader lacks",
 		},
 		{
-			name:    "nobody leads one partition",
+			name:    "refused if a partition has no leader",
 			cluster: racks + "orders-1 replicas=1,2,3,4 isr=2 leader=none ends=4:5",
 			refusal: "has records of orders-1 that no remaining leader is known to have",
 		},
@@ -67,6 +81,8 @@ func TestPlanPromotionRefusals(t *testing.T) {
 	}
 }
 
+// Each case demotes broker 4. The fields of [operate.Cost] count the affected partitions. pending is the number of
+// partitions whose ISR the command waits for broker 4 to leave.
 func TestDemotionCost(t *testing.T) {
 	const four = "broker 1 a\nbroker 2 b\nbroker 3 c\nbroker 4 d\n"
 	tests := []struct {
@@ -75,12 +91,30 @@ func TestDemotionCost(t *testing.T) {
 		want      operate.Cost
 		pending   int
 	}{
-		{name: "others are enough", partition: "isr=1,2,3,4", want: operate.Cost{Shrunk: 1}, pending: 1},
-		{name: "just enough", partition: "isr=1,2,4", want: operate.Cost{Shrunk: 1, AtMinISR: 1}, pending: 1},
-		{name: "it leads", partition: "isr=4,1,2,3", want: operate.Cost{Shrunk: 1, LeaderChanges: 1}, pending: 1},
-		{name: "others are not enough", partition: "isr=1,4", want: operate.Cost{Deferred: 1}},
-		{name: "it is not in sync", partition: "isr=1,2,3", want: operate.Cost{}},
-		{name: "the only one that is led", partition: "isr=4", want: operate.Cost{Deferred: 1}},
+		{
+			name:      "the ISR shrinks and stays above min ISR",
+			partition: "isr=1,2,3,4",
+			want:      operate.Cost{Shrunk: 1},
+			pending:   1,
+		},
+		{name: "the ISR shrinks to min ISR", partition: "isr=1,2,4", want: operate.Cost{Shrunk: 1, AtMinISR: 1}, pending: 1},
+		{
+			name:      "demoting the leader changes the leader",
+			partition: "isr=4,1,2,3",
+			want:      operate.Cost{Shrunk: 1, LeaderChanges: 1},
+			pending:   1,
+		},
+		{
+			name:      "the broker stays in the ISR while min ISR depends on it",
+			partition: "isr=1,4",
+			want:      operate.Cost{Deferred: 1},
+		},
+		{name: "demoting a broker outside the ISR costs nothing", partition: "isr=1,2,3", want: operate.Cost{}},
+		{
+			name:      "the broker stays in the ISR while it is the only member",
+			partition: "isr=4",
+			want:      operate.Cost{Deferred: 1},
+		},
 		{name: "no leader", partition: "isr=4 leader=none", want: operate.Cost{}},
 		{name: "too few full replicas", partition: "replicas=1,4", want: operate.Cost{Permanent: 1}},
 		{name: "too few after a move", partition: "removing=2,3", want: operate.Cost{Permanent: 1}},
@@ -118,6 +152,7 @@ func TestPendingOfflineBroker(t *testing.T) {
 	assert.Equal(t, 1, left)
 }
 
+// Uncovered warns about the topics that automatic promotion cannot help.
 func TestUncovered(t *testing.T) {
 	const fine = "orders-0 replicas=1,2,3,4 isr=1,2,3\n"
 	tests := []struct {
@@ -125,23 +160,23 @@ func TestUncovered(t *testing.T) {
 		cluster string
 		want    []string
 	}{
-		{name: "none", cluster: racks + fine},
+		{name: "no warning if every partition has an observer", cluster: racks + fine},
 		{
-			name:    "nobody observes",
+			name:    "the cluster has no observers",
 			cluster: "broker 1 a\nbroker 2 b\norders-0 replicas=1,2 isr=1,2",
 			want: []string{
 				"Promotion cannot help topics that have partitions without an observer: orders",
 			},
 		},
 		{
-			name:    "no observer",
+			name:    "one topic has no observer",
 			cluster: racks + fine + "__consumer_offsets-0 replicas=1,2,3 isr=1,2,3",
 			want: []string{
 				"Promotion cannot help topics that have partitions without an observer: __consumer_offsets",
 			},
 		},
 		{
-			name:    "one is enough",
+			name:    "a topic has min.insync.replicas=1",
 			cluster: racks + fine + "logs-0 replicas=1,2,3,4 isr=1,2,3 min=1",
 			want: []string{
 				"Promotion cannot help topics that have min.insync.replicas=1, " +
@@ -149,7 +184,7 @@ func TestUncovered(t *testing.T) {
 			},
 		},
 		{
-			name:    "under-replicated",
+			name:    "no warning for min.insync.replicas=1 with the under-replicated policy",
 			cluster: racks + "config topic.logs.promotion=under-replicated\nlogs-0 replicas=1,2,4 min=1",
 		},
 		{
@@ -160,7 +195,10 @@ func TestUncovered(t *testing.T) {
 			},
 		},
 		{name: "the observer.ids file may list a replica", cluster: racks + "text-file\n" + fine},
-		{name: "nobody knows", cluster: racks + "missing observers: REQUEST_TIMED_OUT\n" + fine},
+		{
+			name:    "no warning if the observer list cannot be read",
+			cluster: racks + "missing observers: REQUEST_TIMED_OUT\n" + fine,
+		},
 	}
 	for _, c := range tests {
 		t.Run(c.name, func(t *testing.T) {

@@ -11,11 +11,18 @@ import (
 	"observer-patch/test/framework/kafkatest"
 )
 
-// The replica has diverged at offset 5, and its compacted topic keeps tombstones for a day.
+// Clusters are described in the text format of kafkatest.Snapshot. For example:
+//
+//	ends=1:9,4:8      the log ends at offset 9 on broker 1 and at 8 on broker 4; other logs are unknown
+//	diverged=4:5      the log of broker 4 differs from the leader's from offset 5 on
+
+// CopyReason explains why a diverged replica must be copied again from the leader, and is empty if truncating it is
+// enough. In each case, the replica has diverged at offset 5, and its compacted topic keeps tombstones for a day.
 func TestCopyReason(t *testing.T) {
 	const week = 7 * 24 * time.Hour
 	tests := []struct {
-		name        string
+		name string
+		// from is the offset to which the broker itself would truncate.
 		from        int64
 		logStart    int64
 		localStart  int64
@@ -23,13 +30,18 @@ func TestCopyReason(t *testing.T) {
 		recoveryAge time.Duration
 		want        operate.CopyReason
 	}{
-		{name: "the broker agrees with the export", from: 5},
-		{name: "it would truncate more", from: 4, want: operate.CopyOtherOffset},
-		{name: "it would keep a lost record", from: 6, want: operate.CopyOtherOffset},
-		{name: "the difference has expired", from: 0, logStart: 6},
-		{name: "only shared records are offloaded", from: 5, localStart: 5},
-		{name: "lost records are offloaded", from: 5, localStart: 6, want: operate.CopyOffloaded},
-		{name: "the lost site went on writing", from: 5, recoveryAge: week, want: operate.CopyMissedTombstones},
+		{name: "the broker would truncate exactly at the divergence", from: 5},
+		{name: "the broker would truncate before the divergence", from: 4, want: operate.CopyOtherOffset},
+		{name: "the broker would truncate after the divergence", from: 6, want: operate.CopyOtherOffset},
+		{name: "different truncation offsets do not matter below the log start", from: 0, logStart: 6},
+		{name: "only records before the divergence are in tiered storage", from: 5, localStart: 5},
+		{name: "diverged records are in tiered storage", from: 5, localStart: 6, want: operate.CopyOffloaded},
+		{
+			name:        "the recovery is older than the tombstone retention, although the last record is recent",
+			from:        5,
+			recoveryAge: week,
+			want:        operate.CopyMissedTombstones,
+		},
 		{name: "a timestamp in the future", from: 5, recordAge: -week, want: operate.CopyMissedTombstones},
 	}
 	for _, test := range tests {

@@ -17,6 +17,18 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+// Clusters are described in the text format of kafkatest.Snapshot. For example:
+//
+//	broker 1 a        broker 1 is in rack a
+//	min=3             min.insync.replicas (min ISR), which is 2 by default
+//	last=1            broker 1 is the last known leader
+//	ends=1:9,4:8      the log ends at offset 9 on broker 1 and at 8 on broker 4; other logs are unknown
+//	ends=1:9/2        the last record on broker 1 is from leader epoch 2
+//	offline=4         the log directory on broker 4 has failed
+
+// TestPlanElections checks which replica is chosen to lead a leaderless partition. In brokers, "o" marks an observer
+// and "!" an offline broker. safe is whether the election is known to lose no acknowledged record, and replicas is the
+// planned assignment.
 func TestPlanElections(t *testing.T) {
 	tests := []struct {
 		name      string
@@ -28,21 +40,21 @@ func TestPlanElections(t *testing.T) {
 		problem   string
 	}{
 		{
-			name:      "the epoch counts before the offset",
+			name:      "a higher leader epoch wins over a higher offset",
 			brokers:   "1! 2 3 4o!",
 			partition: "isr=1 ends=2:90/5,3:100/4",
 			leader:    2,
 			replicas:  []int32{1, 2, 3, 4},
 		},
 		{
-			name:      "the best is put first",
+			name:      "the replica with the best log moves to the front of the assignment",
 			brokers:   "1! 2 3 4o!",
 			partition: "isr=1 ends=2:90/4,3:100/4",
 			leader:    3,
 			replicas:  []int32{3, 1, 2, 4},
 		},
 		{
-			name:      "one dead replica of min 2",
+			name:      "safe with one offline replica and min ISR 2",
 			brokers:   "1! 2 3 4o",
 			partition: "isr=1 ends=2:90,3:100,4:80",
 			leader:    3,
@@ -50,7 +62,7 @@ func TestPlanElections(t *testing.T) {
 			replicas:  []int32{3, 1, 2, 4},
 		},
 		{
-			name:      "one dead replica of min 1",
+			name:      "unsafe with one offline replica and min ISR 1",
 			brokers:   "1! 2 3 4o",
 			partition: "min=1 isr=1 ends=2:90,3:100,4:80",
 			leader:    3,
@@ -64,7 +76,7 @@ func TestPlanElections(t *testing.T) {
 			replicas:  []int32{1, 2, 3, 4},
 		},
 		{
-			name:      "an observer as good as another",
+			name:      "a full replica wins a tie with an observer",
 			brokers:   "1! 2 3! 4o",
 			partition: "isr=1 ends=2:80,4:80",
 			leader:    2,
@@ -78,28 +90,28 @@ func TestPlanElections(t *testing.T) {
 			replicas:  []int32{4, 1, 2, 3},
 		},
 		{
-			name:      "Kafka would elect a new disk",
+			name:      "no election if Kafka would prefer the last leader, whose disk is empty",
 			brokers:   "1 2 3! 4o",
 			partition: "isr= last=1 ends=1:0,2:200,4:200",
 			leader:    kafka.None,
 			problem:   "broker 2 has the best log, but Kafka would prefer broker 1",
 		},
 		{
-			name:      "and does not when it is stopped",
+			name:      "the best log wins once the last leader is stopped",
 			brokers:   "1! 2 3! 4o",
 			partition: "isr= last=1 ends=2:200,4:200",
 			leader:    2,
 			replicas:  []int32{1, 2, 3, 4},
 		},
 		{
-			name:      "a new disk counts as dead",
+			name:      "unsafe with one offline replica and one empty replica",
 			brokers:   "1 2! 3 4o",
 			partition: "isr=2 ends=1:0,3:100,4:90",
 			leader:    3,
 			replicas:  []int32{3, 1, 2, 4},
 		},
 		{
-			name:      "the last in-sync one wins a tie",
+			name:      "an eligible leader replica wins a tie",
 			brokers:   "1 2 3 4o",
 			partition: "isr= elr=3 ends=1:9,2:9,3:9,4:9",
 			leader:    3,
@@ -128,28 +140,28 @@ func TestPlanElections(t *testing.T) {
 			replicas:  []int32{1, 2, 3, 4},
 		},
 		{
-			name:      "the ELR outranks a new disk",
+			name:      "an empty last leader does not block the election while the ELR has a member",
 			brokers:   "1 2! 3! 4o",
 			partition: "isr= elr=2 last=1 ends=1:0,4:9",
 			leader:    4,
 			replicas:  []int32{4, 1, 2, 3},
 		},
 		{
-			name:      "a reassignment fixes the order",
+			name:      "no election if a reassignment prevents reordering the replicas",
 			brokers:   "1! 2 3! 4o",
 			partition: "isr=1 adding=3 ends=2:7,4:8",
 			leader:    kafka.None,
 			problem:   "Kafka would prefer broker 2",
 		},
 		{
-			name:      "nobody is alive",
+			name:      "no election if all replicas are offline",
 			brokers:   "1! 2! 3! 4o!",
 			partition: "isr=1",
 			leader:    kafka.None,
 			problem:   "all replicas are offline",
 		},
 		{
-			name:      "one does not answer",
+			name:      "no election if the log of an online replica cannot be read",
 			brokers:   "1! 2 3 4o!",
 			partition: "isr=1 ends=2:70",
 			leader:    kafka.None,
@@ -312,7 +324,7 @@ func TestSafeElectionKeepsAckedRecords(t *testing.T) {
 			}
 		}
 	}
-	require.Greater(t, safe, int(seeds/4), "the rule was hardly tried")
+	require.Greater(t, safe, int(seeds/4), "too few histories contained a safe election")
 }
 
 func TestElectionsOnRandomClusters(t *testing.T) {

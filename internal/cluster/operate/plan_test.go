@@ -22,6 +22,14 @@ import (
 	"observer-patch/test/framework/kafkatest"
 )
 
+// Clusters are described in the text format of kafkatest.Snapshot. For example:
+//
+//	broker 1 a        broker 1 is in rack a; "?" is an unknown rack
+//	config KEY=VALUE  sets observer.KEY
+//	text-file         no observer list is stored, so the brokers' observer.ids files apply
+//	ends=1:9,4:8      the log ends at offset 9 on broker 1 and at 8 on broker 4; other logs are unknown
+//	diverged=4:5      the log of broker 4 differs from the leader's from offset 5 on
+
 // sites has no observer configuration.
 const sites = `text-file
 broker 1 a
@@ -68,6 +76,9 @@ const (
 	outsideISR  = "\nx-1 replicas=1,2,4,5 isr=1,2"
 )
 
+// TestPlannedUpdates checks the configuration changes that each command plans. Keys omit the prefix "observer.", and
+// "-KEY" in updates deletes the key. "The file" is the brokers' observer.ids file, which applies while the cluster
+// stores no observer list.
 func TestPlannedUpdates(t *testing.T) {
 	tests := []struct {
 		name    string
@@ -77,31 +88,31 @@ func TestPlannedUpdates(t *testing.T) {
 	}{
 		{name: "a whole rack", config: "racks=c", command: "promote --rack c", updates: "racks="},
 		{
-			name:    "a part of a rack leaves the ids of the others",
+			name:    "promoting one broker of a rack lists the remaining brokers by ID",
 			config:  "racks=c",
 			command: "promote 4",
 			updates: "broker.ids=5 racks=",
 		},
 		{
-			name:    "including an offline one",
+			name:    "promoting one broker of a rack also lists its offline brokers by ID",
 			config:  "racks=c\nbroker 6 c dead",
 			command: "promote 4",
 			updates: "broker.ids=5,6 racks=",
 		},
 		{
-			name:    "a whole rack despite an unknown one",
+			name:    "a rack can be promoted while a broker's rack is unknown",
 			config:  "racks=c" + unknownRack,
 			command: "promote --rack c",
 			updates: "racks=",
 		},
 		{
-			name:    "an id despite an unknown rack",
+			name:    "a broker can be promoted by ID while another broker's rack is unknown",
 			config:  "racks=c broker.ids=2" + unknownRack,
 			command: "promote 2",
 			updates: "broker.ids=",
 		},
 		{
-			name:    "a rack unlists the ids that are known to be in it",
+			name:    "promoting a rack removes the IDs of its brokers",
 			config:  "broker.ids=2,4,6" + unknownRack,
 			command: "promote --rack c",
 			updates: "broker.ids=2,6",
@@ -152,19 +163,19 @@ func TestPlannedUpdates(t *testing.T) {
 			updates: "broker.ids=",
 		},
 		{
-			name:    "the first list names all possible observers",
+			name:    "the first observer list may replace the file if it includes all possible observers",
 			config:  outsideISR,
 			command: "demote 4 5",
 			updates: "broker.ids=4,5",
 		},
 		{
-			name:    "or supersedes the file on request",
+			name:    "the first observer list may omit a possible observer with --ignore-file",
 			config:  outsideISR,
 			command: "demote 4 --ignore-file",
 			updates: "broker.ids=4",
 		},
 		{
-			name:    "or is for a topic without any",
+			name:    "a topic without possible observers can get its own list while the file applies",
 			config:  outsideISR,
 			command: "demote 4 --topic y",
 			updates: "topic.y.broker.ids=4",
@@ -213,13 +224,13 @@ func TestPlannedUpdates(t *testing.T) {
 			updates: "-count -topics",
 		},
 		{
-			name:    "an election unlists only for its topic",
+			name:    "an election promotes the winner only for the leaderless topic",
 			config:  "broker.ids=4,5" + unknownRack + leaderlessY + divergedX,
 			command: "elect",
 			updates: "topic.y.broker.ids=5",
 		},
 		{
-			name:    "with ZooKeeper for all topics",
+			name:    "with ZooKeeper, an election promotes the winner for all topics",
 			config:  "broker.ids=4,5\nzookeeper" + unknownRack + leaderlessY,
 			command: "elect",
 			updates: "broker.ids=5",
@@ -231,7 +242,7 @@ func TestPlannedUpdates(t *testing.T) {
 			updates: "topic.y.broker.ids=5",
 		},
 		{
-			name:    "an unknown rack is unlisted only for the elected topic",
+			name:    "if a broker's rack is unknown, an election promotes the winner's entire rack for the topic",
 			config:  "racks=c" + unknownRack + leaderlessY,
 			command: "elect",
 			updates: "topic.y.broker.ids=",
@@ -269,7 +280,7 @@ func TestPlanRefusals(t *testing.T) {
 		refusal string
 	}{
 		{
-			name:    "a rack cannot be split while one is unknown",
+			name:    "promoting part of a rack while a broker's rack is unknown",
 			config:  "racks=c" + unknownRack,
 			command: "promote 4",
 			refusal: "rack of offline broker 6. Start the offline brokers, or promote the whole",
@@ -287,13 +298,13 @@ func TestPlanRefusals(t *testing.T) {
 			refusal: "broker 4 has records of x-1",
 		},
 		{
-			name:    "a reset that unlists a diverged observer",
+			name:    "a reset that would promote a diverged observer",
 			config:  "racks= topic.x.racks=c" + divergedX,
 			command: "policy reset --topic x",
 			refusal: "broker 4 has records of x-1",
 		},
 		{
-			name:    "an election that unlists it with ZooKeeper",
+			name:    "an election with ZooKeeper that would promote a diverged observer",
 			config:  "broker.ids=4\nzookeeper" + unknownRack + leaderlessY + divergedX,
 			command: "elect",
 			refusal: "broker 4 has records of x-1",
@@ -304,7 +315,12 @@ func TestPlanRefusals(t *testing.T) {
 			command: "promote 4",
 			refusal: "broker 4 may be listed in the brokers' observer.ids file",
 		},
-		{name: "the same for one topic", config: outsideISR, command: "promote 4 --topic x", refusal: "observer.ids file"},
+		{
+			name:    "a promotion for one topic while the file applies",
+			config:  outsideISR,
+			command: "promote 4 --topic x",
+			refusal: "observer.ids file",
+		},
 		{
 			name:    "a first list that omits a possible observer",
 			config:  outsideISR,
@@ -312,7 +328,7 @@ func TestPlanRefusals(t *testing.T) {
 			refusal: "it may list broker 5",
 		},
 		{
-			name:    "one that may have joined automatically",
+			name:    "a first list that omits an ISR member that may be an automatically promoted observer",
 			config:  "promotion=under-min-isr\nx-1 replicas=1,2,4 isr=1,4",
 			command: "demote 2",
 			refusal: "it may list brokers 1 and 4",

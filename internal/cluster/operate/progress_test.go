@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
+// copyMeter estimates the progress of a reassignment from log sizes, which each case samples once per second.
 func TestCopyMeter(t *testing.T) {
 	// A log returns the sizes of the leader's log and of the copy, s seconds after the start.
 	type log func(s int64) (source, copied int64)
@@ -18,7 +19,7 @@ func TestCopyMeter(t *testing.T) {
 		name    string
 		brokers []log
 		seconds int64
-		// rate and remaining are -1 if they are unknown.
+		// The expected bytes left, bytes per second and seconds remaining. -1 means unknown.
 		left, rate, remaining int64
 		stuck                 []StuckCopy
 	}{
@@ -30,7 +31,13 @@ func TestCopyMeter(t *testing.T) {
 			brokers: []log{steady(0, 10), steady(0, 1)}, seconds: 10,
 			left: 1890, rate: 11, remaining: 990,
 		},
-		{name: "a pause of one quota window", brokers: []log{steady(0, 0)}, seconds: 11, left: 1000, remaining: -1},
+		{
+			name:      "a pause of one quota window is not reported as stuck",
+			brokers:   []log{steady(0, 0)},
+			seconds:   11,
+			left:      1000,
+			remaining: -1,
+		},
 		{
 			name:    "writes exceed the throttle",
 			brokers: []log{steady(30, 10)}, seconds: 20,

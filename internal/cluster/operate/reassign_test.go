@@ -22,6 +22,16 @@ import (
 	"observer-patch/test/framework/kafkatest"
 )
 
+// Clusters are described in the text format of kafkatest.Snapshot. For example:
+//
+//	broker 1 a        broker 1 is in rack a; "?" is an unknown rack
+//	config KEY=VALUE  sets observer.KEY
+//	listed 9          broker 9 is on the observer list
+//	text-file         no observer list is stored, so the brokers' observer.ids files apply
+//	min=3             min.insync.replicas (min ISR), which is 2 by default
+//	ends=1:9,4:8      the log ends at offset 9 on broker 1 and at 8 on broker 4; other logs are unknown
+//	diverged=4:5      the log of broker 4 differs from the leader's from offset 5 on
+
 const sixBrokers = `
 broker 1 a
 broker 2 b
@@ -43,6 +53,8 @@ func replicasOf(assignments []kafka.Assignment) []int32 {
 	return assignments[0].Replicas
 }
 
+// Each case reassigns orders-0 to the brokers in to. refused is part of the expected error, and copies lists the
+// brokers that must copy the log.
 func TestMoves(t *testing.T) {
 	tests := []struct {
 		name    string
@@ -54,7 +66,7 @@ func TestMoves(t *testing.T) {
 		step []int32
 	}{
 		{
-			name:   "a replica",
+			name:   "a full replica is replaced in one step",
 			state:  "orders-0 replicas=1,2,3 ends=1:9,2:9,3:9",
 			to:     []int32{6, 2, 3},
 			copies: []int32{6},
@@ -68,7 +80,7 @@ func TestMoves(t *testing.T) {
 			step:   []int32{1, 2, 3, 5, 4},
 		},
 		{
-			name:   "an observer that lags is still better than none",
+			name:   "a lagging observer stays until its replacement has caught up",
 			state:  "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,2:9,3:9,4:2",
 			to:     []int32{1, 2, 3, 5},
 			copies: []int32{5},
@@ -82,14 +94,14 @@ func TestMoves(t *testing.T) {
 			step:   []int32{1, 2, 3, 5, 7},
 		},
 		{
-			name:   "an unregistered observer goes first, in a step of its own",
+			name:   "an unregistered observer is removed first, in a separate step",
 			state:  "broker 7 ? dead\nlisted 7\norders-0 replicas=1,2,3,7 isr=1,2,3 ends=1:9,2:9,3:9",
 			to:     []int32{1, 2, 3, 5},
 			copies: []int32{5},
 			step:   []int32{1, 2, 3},
 		},
 		{
-			name:   "no step lifts a bound by leaving no observer",
+			name:   "with a lag limit, no step leaves the partition without an observer",
 			state:  "config max.lag.ms=5000\nbroker 7 ? dead\nlisted 7\norders-0 replicas=1,2,7 isr=1,2 ends=1:9,2:9",
 			to:     []int32{1, 2, 5},
 			copies: []int32{5},
@@ -128,7 +140,7 @@ func TestMoves(t *testing.T) {
 			step:   []int32{1, 3, 2},
 		},
 		{
-			name:   "all observers already join",
+			name:   "an observer in the ISR stays until its replacement has caught up",
 			state:  "orders-0 replicas=1,4 ends=1:9,4:9",
 			to:     []int32{1, 5},
 			copies: []int32{5},
@@ -167,7 +179,7 @@ func TestMoves(t *testing.T) {
 			refused: "only 1 of these replicas would be in sync",
 		},
 		{
-			name:    "too few that are not observers",
+			name:    "too few full replicas would remain",
 			state:   "orders-0 replicas=1,2,3 ends=1:9,2:9,3:9",
 			to:      []int32{1, 4, 5},
 			refused: "only 1 of its replicas would be full replicas, and min.insync.replicas is 2",
@@ -185,14 +197,14 @@ func TestMoves(t *testing.T) {
 			refused: "is being reassigned to [1 2 6]; wait, or cancel that with 'observerctl reassign --cancel orders'",
 		},
 		{
-			name:   "more brokers than another reassignment adds",
+			name:   "the target extends an ongoing reassignment",
 			state:  "orders-0 replicas=1,2,3,6 adding=6 isr=1,2,3 ends=1:9,2:9,3:9,6:4",
 			to:     []int32{1, 2, 3, 6, 5},
 			copies: []int32{6, 5},
 			step:   []int32{1, 2, 3, 6, 5},
 		},
 		{
-			name:    "without the broker that is being added",
+			name:    "the target omits a broker that an ongoing reassignment adds",
 			state:   "orders-0 replicas=1,2,6 adding=6 isr=1,2 ends=1:9,2:9,6:4",
 			to:      []int32{1, 2},
 			refused: "is being reassigned to [1 2 6]",
@@ -279,7 +291,8 @@ type model struct {
 	end                             map[int32]int
 	dead                            map[int32]bool
 	leader                          int32
-	// allInSync means that a reassignment waits for all replicas, as from 3.8 to 4.2; else only for new ones.
+	// allInSync makes a reassignment wait for all target replicas, as Kafka 3.8 to 4.2 do. Otherwise, a reassignment
+	// waits only for the added replicas.
 	allInSync bool
 }
 
@@ -375,8 +388,8 @@ func (m *model) tick(failures bool) {
 	m.complete()
 }
 
-// Every accepted move terminates, even if the command is restarted. It never removes the last caught-up observer before
-// its successor has caught up, nor ISR members that writes need.
+// Every accepted move terminates, even if the command is restarted. A move keeps the last caught-up observer until its
+// replacement has caught up, and never removes an ISR member that writes depend on.
 func TestRandomMovesTerminateSafely(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	moved := 0
@@ -490,7 +503,8 @@ func TestWaitDeletedTopic(t *testing.T) {
 }
 
 func deleteTopic(t *testing.T, client *kafka.Client, name string) {
-	for broker := range int32(3) { // only the controller accepts it
+	// Only the controller accepts DeleteTopics, so send the request to every broker.
+	for broker := range int32(3) {
 		_, err := client.Ask(t.Context(), broker,
 			&kmsg.DeleteTopicsRequest{Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: &name}}})
 		assert.NoError(t, err)
@@ -505,8 +519,8 @@ func TestThePolicyOfAPlacementFile(t *testing.T) {
 		notes           int
 		kind            errkind.Kind
 	}{
-		{name: "it becomes the topic's", policy: "under-replicated", want: new("under-replicated"), notes: 1},
-		{name: "the name for no promotion", policy: "leader-is-observer", want: new("none"), notes: 1},
+		{name: "the policy is stored for the topic", policy: "under-replicated", want: new("under-replicated"), notes: 1},
+		{name: "leader-is-observer is stored as none", policy: "leader-is-observer", want: new("none"), notes: 1},
 		{name: "the default needs no override", policy: "under-min-isr"},
 		{name: "ZooKeeper has no overrides", cluster: "zookeeper", policy: "under-replicated", notes: 1},
 		{name: "an unknown policy", policy: "sometimes", kind: errkind.Invalid},

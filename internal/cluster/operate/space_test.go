@@ -11,7 +11,12 @@ import (
 	"observer-patch/test/framework/kafkatest"
 )
 
-// In each case, broker 4 receives two logs of 100 bytes.
+// Clusters are described in the text format of kafkatest.Snapshot. For example:
+//
+//	broker 1 a        broker 1 is in rack a
+
+// In each case, broker 4 receives two logs of 100 bytes. free lists the free bytes of each of its log directories, and
+// copied is the number of bytes that it already has.
 func TestCheckSpace(t *testing.T) {
 	first := kafka.PartitionID{Topic: "orders"}
 	second := kafka.PartitionID{Topic: "orders", Partition: 1}
@@ -27,8 +32,8 @@ func TestCheckSpace(t *testing.T) {
 		want           operate.Space
 		kind           errkind.Kind
 	}{
-		{name: "a tenth remains", free: []int64{223}},
-		{name: "less remains", free: []int64{222}, kind: errkind.Refused},
+		{name: "accepted if a tenth of the free space remains", free: []int64{223}},
+		{name: "refused if less than a tenth of the free space remains", free: []int64{222}, kind: errkind.Refused},
 		{name: "a resumed copy needs only the rest", free: []int64{222}, copied: 50},
 		{name: "two directories may share a disk", free: []int64{150, 150}, want: operate.Space{NeedSeparateDisks: receiver}},
 		{name: "a log cannot span directories", free: []int64{90, 90, 90}, kind: errkind.Refused},

@@ -11,6 +11,8 @@ import (
 	"observer-patch/internal/cluster/recovery/state"
 )
 
+// StalenessOf reports when the logs that are about to be elected were last written. oldest and newest are hours of the
+// day.
 func TestStaleness(t *testing.T) {
 	hour := func(n int) time.Time { return time.Date(2026, time.March, 1, n, 0, 0, 0, time.UTC) }
 	election := func(topic string, end int64, last time.Time) operate.Election {
@@ -22,13 +24,13 @@ func TestStaleness(t *testing.T) {
 
 	tests := []struct {
 		name string
-		// second follows an election whose winner was last written at 12:00.
+		// second is the second of two elections. The log of the first election was last written at 12:00.
 		second                operate.Election
 		oldest, newest, risks int
 	}{
 		{name: "an older log", second: election("audit", 9, hour(9)), oldest: 9, newest: 12},
 		{name: "a newer log", second: election("audit", 9, hour(13)), oldest: 12, newest: 13},
-		{name: "an internal topic", second: election("__consumer_offsets", 9, hour(9)), oldest: 12, newest: 12},
+		{name: "an internal topic is ignored", second: election("__consumer_offsets", 9, hour(9)), oldest: 12, newest: 12},
 		{name: "an empty log has no age", second: election("audit", 0, time.Time{}), oldest: 12, newest: 12},
 		{name: "a log from before the last failover", second: election("moved", 9, hour(9)), oldest: 9, newest: 12, risks: 1},
 	}

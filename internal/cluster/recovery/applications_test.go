@@ -21,6 +21,13 @@ import (
 )
 
 // This file contains regression tests for defects that the randomized drills in test/robustness/drill have found.
+//
+// [withSites] simulates full replicas 1 and 2 in rack east, observers 3 and 4 in rack west, and a topic orders with
+// five records. toWest(fenced) is "failover --to west --fenced". elect is "failover --elect-only". c.lagOn stops west
+// from replicating the given topics.
+//
+// CommitOffset takes a group, topic, partition, offset and leader epoch. Truncate takes a topic, partition, broker and
+// offset.
 
 // publish commits one record, and restarts the producer after an error.
 func (c *sites) publish(producer *fakekafka.Producer, value string) {
@@ -51,11 +58,13 @@ func TestElectEndsTransactionsBeforeWritesWork(t *testing.T) {
 	})
 }
 
+// After the failover, the coordinator has lost the latest producer epochs. If it issued one of them again, the leader
+// could drop new records as duplicates. v2 selects transaction version 2, which bumps the epoch for each transaction.
 func TestAForgottenEpochSwallowsNoRecords(t *testing.T) {
 	tests := []struct {
 		name string
 		v2   bool
-		// lost is what the coordinator in west misses.
+		// lost performs the operations that the coordinator in west does not replicate.
 		lost func(c *sites, producer *fakekafka.Producer)
 	}{
 		{
@@ -119,7 +128,8 @@ func TestALaterCommitDoesNotPublishAnAbortedTransaction(t *testing.T) {
 	}
 }
 
-// abortUnseen aborts a transaction on orders, whose marker west misses. Its coordinator is in west, and survives.
+// abortUnseen aborts a transaction on orders, and kills east before west has replicated the abort marker. The
+// transaction coordinator is in west, and survives.
 func (c *sites) abortUnseen(v2 bool) *fakekafka.Producer {
 	c.SetDefault("observer.topic."+fakekafka.TransactionsTopic+".racks", "east")
 	producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "payments", V2: v2})
@@ -152,6 +162,8 @@ func TestALiveCoordinatorCannotPublishAnAbortedTransaction(t *testing.T) {
 	}
 }
 
+// If a failover is killed, the producer's next commit may make aborted records visible. The resumed failover must
+// report every such transaction.
 func TestAnAbortedTransactionIsNeverPublishedSilently(t *testing.T) {
 	reported := 0
 	for n, killed := int32(1), true; killed; n++ {
@@ -185,7 +197,8 @@ func TestElectDoesNotWaitForAnAbortThatCannotEnd(t *testing.T) {
 		c.lagOn(fakekafka.TransactionsTopic)
 		require.NoError(c.t, producer.Commit())
 		c.killEast()
-		assert.True(c.t, c.run(elect(fenced)).Recovery.Transactions, "orders accepts no marker")
+		assert.True(c.t, c.run(elect(fenced)).Recovery.Transactions,
+			"transactions must stay unrepaired while orders rejects writes")
 	})
 }
 
@@ -222,7 +235,7 @@ func TestASecondElectionHidesNoCommitOfTheFirstSite(t *testing.T) {
 		record := segment.Record{Value: "committed"}
 		require.NoError(c.t, producer.Send(orders, 0, record))
 		c.failOverLosing(func() { require.NoError(c.t, producer.Commit()) }, orders, fakekafka.TransactionsTopic)
-		require.NotContains(c.t, c.committed(), record, "west has aborted it")
+		require.NotContains(c.t, c.committed(), record, "west must have aborted the transaction")
 
 		c.Kill(4)
 		c.Kill(3)
@@ -293,6 +306,8 @@ func TestAReusedProducerEpochCommitsNoLostRecord(t *testing.T) {
 	})
 }
 
+// If the coordinator has lost two commits of a producer, its transactional ID becomes unusable, and the failover
+// reports the ID. One lost commit is harmless.
 func TestAStuckTransactionalIDIsNamed(t *testing.T) {
 	for lostEnds, want := range map[int][]string{1: nil, 2: {"payments"}} {
 		withSites(t, func(c *sites) {
@@ -330,10 +345,12 @@ func TestRestoredOffsetsRewindGroupsToTheDivergence(t *testing.T) {
 		c.run(elect(recovery.ElectionOptions{Fenced: true, Options: recovery.Options{ExportDir: "both"}}))
 		c.Start(east...)
 		c.run(salvage)
-		assert.EqualValues(c.t, 4, c.CommittedOffset("billing", orders, 0), "it has never read the observer's offset 4")
+		assert.EqualValues(c.t, 4, c.CommittedOffset("billing", orders, 0),
+			"the group has never read the observer's record at offset 4")
 	})
 }
 
+// The topic accepts no writes until its diverged replicas are truncated, so salvage must not wait for writes first.
 func TestSalvageDoesNotWaitForTheReplicasThatWaitForIt(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.CreateTopic("small", 1, []int32{1, 2, 3})
@@ -341,7 +358,8 @@ func TestSalvageDoesNotWaitForTheReplicasThatWaitForIt(t *testing.T) {
 		lost := c.Write("small", 1)
 		c.killEast()
 		c.run(toWest(fenced))
-		c.SetTopicConfig("small", "min.insync.replicas", "2") // as if the failover had not got that far
+		// Restore min.insync.replicas, as if the failover had stopped before lowering it.
+		c.SetTopicConfig("small", "min.insync.replicas", "2")
 		c.Start(east...)
 		c.run(salvage)
 		assert.Equal(c.t, lost, c.exported("small", export.NoTransaction))
@@ -353,7 +371,8 @@ func TestAdviceThatWouldBeRefusedIsWithheld(t *testing.T) {
 		c.killEast()
 		require.True(c.t, c.killAfter(1, toWest(fenced)))
 		one := recovery.ElectionOptions{Fenced: true, Options: recovery.Options{Selection: []string{orders}}}
-		assert.Equal(c.t, advice.Failover, c.run(elect(one)).Advice[0].Steps[0].Kind, "salvage would wait for it")
+		assert.Equal(c.t, advice.Failover, c.run(elect(one)).Advice[0].Steps[0].Kind,
+			"the interrupted failover must be finished before a salvage")
 		c.run(toWest(fenced))
 		c.Start(1)
 		steps := c.run(writeOff).Advice[0].Steps
@@ -372,6 +391,8 @@ func TestRestoringTheLagLimitWaitsForObservers(t *testing.T) {
 	})
 }
 
+// An election is killed after it has moved part of an export to a subdirectory. The recovery must still finish, and
+// count all exported records.
 func TestAKilledElectionAwaitsNoExportThatItHasMoved(t *testing.T) {
 	regain := elect(recovery.ElectionOptions{Fenced: true, Options: recovery.Options{ExportDir: "both"}})
 	withSites(t, func(c *sites) {

@@ -60,6 +60,8 @@ func planLargeFailover(t *testing.T, s *kafka.Snapshot) *election {
 	return e
 }
 
+// A failover stores its state in the cluster's dynamic configuration. It must refuse to start if that state would
+// exceed the size limit of a ZooKeeper node.
 func TestCapacity(t *testing.T) {
 	tier.Shard(t, "exhaustive")
 	for name, test := range map[string]struct {

@@ -20,19 +20,31 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
+// [withSites] simulates full replicas 1 and 2 in rack east, observers 3 and 4 in rack west, and a topic orders with
+// five records. toWest(fenced) is "failover --to west --fenced". elect is "failover --elect-only". c.lagOn stops west
+// from replicating the given topics.
+//
+// CommitOffset takes a group, topic, partition, offset and leader epoch.
+
 const lease = "observer.lease.ms"
 
+// Without --fenced, a failover proceeds only if a lease (observer.lease.ms) guarantees that east has stopped accepting
+// writes. The functions before and after run before and after east is disconnected.
 func TestFencing(t *testing.T) {
 	tests := []struct {
 		name          string
 		before, after func(*sites)
 		refused       bool
 	}{
-		{name: "a lease needs nobody's word", before: func(c *sites) { c.SetDefault(lease, "9000") }},
+		{name: "a lease makes --fenced unnecessary", before: func(c *sites) { c.SetDefault(lease, "9000") }},
 		{name: "no lease", refused: true},
-		{name: "a lease that east never heard of", after: func(c *sites) { c.SetDefault(lease, "1000") }, refused: true},
 		{
-			name:    "a lease that was shortened after the cut",
+			name:    "the lease was set after east was disconnected",
+			after:   func(c *sites) { c.SetDefault(lease, "1000") },
+			refused: true,
+		},
+		{
+			name:    "the lease was shortened after east was disconnected",
 			before:  func(c *sites) { c.SetDefault(lease, "60000") },
 			after:   func(c *sites) { c.SetDefault(lease, "1000") },
 			refused: true,
@@ -46,7 +58,7 @@ func TestFencing(t *testing.T) {
 			},
 		},
 		{
-			name: "east knows that the lease was lifted, but not that it was set again",
+			name: "east saw the lease being disabled, but not being enabled again",
 			before: func(c *sites) {
 				c.SetDefault(lease, "9000")
 				c.Cut([]int32{3, 4}, []int32{1, 2})
@@ -115,7 +127,8 @@ func TestLeadershipStaysAndTheRecoveryIsOpenUntilSalvage(t *testing.T) {
 		assert.NotNil(c.t, c.run(salvage).Recovery, "east has not returned")
 		alternatives := c.status().Advice
 		require.Len(c.t, alternatives, 2)
-		assert.Equal(c.t, advice.AcceptLoss, alternatives[1].Goal, "a write-off is no sequel to starting east")
+		assert.Equal(c.t, advice.AcceptLoss, alternatives[1].Goal,
+			"a write-off must be a separate alternative to starting east")
 		c.Heal()
 		assert.NotEqual(c.t, status.OK, c.status().Verdict)
 		result := c.run(salvage)
@@ -142,7 +155,7 @@ func TestNoGroupSkipsRecords(t *testing.T) {
 			lagging: []string{orders},
 		},
 		{
-			name:    "only the member's memory is beyond the log",
+			name:    "the member's position is beyond the new log end, but its commit was lost",
 			spec:    fakekafka.ConsumerSpec{NoEpochs: true},
 			lagging: []string{orders, fakekafka.OffsetsTopic},
 		},
@@ -171,18 +184,21 @@ func TestNoGroupSkipsRecords(t *testing.T) {
 	}
 }
 
+// A producer runs three transactions. West replicates the record of the second transaction, but not its marker. The
+// failover must end that transaction as the coordinator had decided.
 func TestTheCoordinatorsDecisionCounts(t *testing.T) {
 	commit := (*fakekafka.Producer).Commit
 	abort := (*fakekafka.Producer).Abort
 	both := []string{orders, fakekafka.TransactionsTopic}
 	tests := []struct {
 		name string
-		// West has the record of the second transaction, and then lags on these topics.
+		// lagging lists the topics that west stops replicating after that record.
 		lagging []string
-		// outcomes end the transactions before, with and after that record.
+		// outcomes commit or abort each of the three transactions.
 		outcomes [3]func(*fakekafka.Producer) error
 		visible  bool
-		// rapid transactions in one producer epoch cannot be distinguished, so only the salvage recovers the record.
+		// rapid omits the pauses between transactions. Within one producer epoch, the failover then cannot match the
+		// record to a decision by its timestamp, and only the salvage recovers the record.
 		rapid bool
 	}{
 		{name: "committed", lagging: []string{orders}, outcomes: [...]end{abort, commit, abort}, visible: true},
@@ -234,6 +250,8 @@ func containsRecord(records []segment.Record, record segment.Record) bool {
 	return false
 }
 
+// With one surviving broker, the failover relaxes min.insync.replicas and the lag limit. Salvage restores both
+// settings once enough brokers are back.
 func TestOneSurvivor(t *testing.T) {
 	const maxLag = "observer.max.lag.ms"
 	withSites(t, func(c *sites) {
@@ -256,6 +274,7 @@ func TestOneSurvivor(t *testing.T) {
 	})
 }
 
+// A failover of selected topics also moves __consumer_offsets, but no unrelated topic.
 func TestNamedTopicsTakeTheCoordinatorsAlong(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.CreateTopic("audit", 1, []int32{1, 2, 3, 4})
@@ -280,6 +299,8 @@ func TestFailbackLeavesOutTheTopicsOfWest(t *testing.T) {
 	})
 }
 
+// East leads again while the command waits at its prompt. --fenced referred to the earlier leader, so the command
+// refuses.
 func TestFencingDoesNotCoverALaterLeader(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.cutOffEast()

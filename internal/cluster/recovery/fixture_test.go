@@ -36,14 +36,14 @@ var (
 	fenced = recovery.ElectionOptions{Fenced: true}
 )
 
-// sites is a simulated cluster with full replicas on brokers 1 and 2 in east, and observers 3 and 4 in west. It is also
-// the operator of the runs on it. Each run starts in a new directory, as on another machine.
+// sites is a simulated cluster with full replicas on brokers 1 and 2 in east, and observers 3 and 4 in west. It also
+// implements [recovery.Operator], to record events and answer prompts.
 type sites struct {
 	*fakekafka.Cluster
 	t *testing.T
 	// acknowledged lists the records of orders that were acknowledged to a producer.
 	acknowledged []segment.Record
-	// events are those of the last run.
+	// events lists the events that the last command reported.
 	events []recovery.Event
 	// answer, if set, is called for each confirmation.
 	answer func() error
@@ -95,7 +95,7 @@ func (c *sites) Confirm(context.Context, operate.Prompt) error {
 	return c.answer()
 }
 
-// command is one of the package's runs, with its options.
+// command is a call of Failover, Elect or Salvage with fixed options.
 type command func(context.Context, *kafka.Client, *kafka.Snapshot, recovery.Operator) (recovery.Result, error)
 
 func toWest(o recovery.ElectionOptions) command {
@@ -130,7 +130,8 @@ type outcome struct {
 
 func (c *sites) try(run command) (o outcome, err error) {
 	c.events = nil
-	time.Sleep(time.Second) // on the fake clock, for a new export directory
+	// The default export directory is named after the time. Advance the fake clock, so that each run gets a new name.
+	time.Sleep(time.Second)
 	client := kafka.NewClient(c.Cluster)
 	s, err := client.Inspect(c.t.Context())
 	if err != nil {
@@ -277,7 +278,7 @@ func (c *sites) loseInEast(pairs ...string) {
 	c.Start(east...)
 }
 
-// loseInWest is a second incident, in the other direction.
+// loseInWest writes records to orders that only west receives, fails over to east, and restarts west.
 func (c *sites) loseInWest(pairs ...string) {
 	c.Pause(east...)
 	c.put(pairs...)

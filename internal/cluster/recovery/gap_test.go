@@ -20,6 +20,16 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
+// An offset gap is a range of offsets that the new leader skips after a failover, so that it does not reuse the
+// offsets of lost records. Its size is requested with a flag, stored in the configuration, or estimated from recent
+// traffic.
+//
+// [withSites] simulates full replicas 1 and 2 in rack east, observers 3 and 4 in rack west, and a topic orders with
+// five records. toWest(fenced) is "failover --to west --fenced". elect is "failover --elect-only". c.lagOn stops west
+// from replicating the given topics.
+//
+// CommitOffset takes a group, topic, partition, offset and leader epoch.
+
 const (
 	gapKey       = "observer.offset.gap"
 	ordersGapKey = "observer.topic.orders.offset.gap"
@@ -83,7 +93,7 @@ func TestGapEstimate(t *testing.T) {
 		{name: "an empty topic gets the minimum", write: func(*sites) {}, want: minGap},
 		{name: "old traffic does not count", write: func(c *sites) { steady(c, 10*time.Minute, 0) }, want: 200_000},
 		{
-			name:  "a longer time at risk",
+			name:  "the gap grows with the age of the last replicated record",
 			write: func(c *sites) { steady(c, 15*time.Minute, 5*time.Minute) },
 			want:  800_000,
 		},
@@ -95,7 +105,7 @@ func TestGapEstimate(t *testing.T) {
 		{name: "event times of last year", write: func(c *sites) { steady(c, year+3*time.Minute, year) }, want: 400_000},
 		{name: "event times of next year", write: func(c *sites) { steady(c, 3*time.Minute-year, -year) }, want: 400_000},
 		{
-			name: "retention is shorter than the time at risk",
+			name: "most of the recent traffic has expired",
 			write: func(c *sites) {
 				steady(c, 15*time.Minute, 7*time.Minute)
 				c.Expire(clicks)
@@ -104,7 +114,7 @@ func TestGapEstimate(t *testing.T) {
 			want: 1_600_000,
 		},
 		{
-			name: "an earlier gap is no traffic",
+			name: "an earlier gap does not count as traffic",
 			write: func(c *sites) {
 				c.killEast()
 				c.run(elect(withGaps(state.GapRequest{allTopics: 50_000_000})))
@@ -138,32 +148,40 @@ func TestGapPrecedence(t *testing.T) {
 		// want lists the gaps of orders and of another topic.
 		want [2]int64
 	}{
-		{name: "nobody asks"},
-		{name: "one topic asks by flag", request: state.GapRequest{orders: state.EstimatedGap}, want: [2]int64{minGap, 0}},
-		{name: "one topic has asked beforehand", stored: map[string]string{ordersGapKey: "70"}, want: [2]int64{70, 0}},
+		{name: "no gap by default"},
+		{
+			name:    "a flag requests a gap for one topic",
+			request: state.GapRequest{orders: state.EstimatedGap},
+			want:    [2]int64{minGap, 0},
+		},
+		{
+			name:   "a stored setting requests a gap for one topic",
+			stored: map[string]string{ordersGapKey: "70"},
+			want:   [2]int64{70, 0},
+		},
 		{name: "a stored size grows with the traffic", stored: map[string]string{ordersGapKey: "3"}, want: [2]int64{24, 0}},
 		{name: "a stored default", stored: map[string]string{gapKey: "70"}, want: [2]int64{70, 70}},
 		{name: "a stored default turns gaps off", stored: map[string]string{gapKey: "-1"}},
 		{
-			name:    "a general size does not end a stored opt-out",
+			name:    "a flag for all topics does not override a topic's stored opt-out",
 			stored:  map[string]string{gapKey: "70", ordersGapKey: "-1"},
 			request: state.GapRequest{allTopics: 90},
 			want:    [2]int64{0, 90},
 		},
 		{
-			name:    "naming the topic does",
+			name:    "a flag for one topic overrides its stored opt-out",
 			stored:  map[string]string{gapKey: "70", ordersGapKey: "-1"},
 			request: state.GapRequest{orders: state.EstimatedGap},
 			want:    [2]int64{minGap, 70},
 		},
 		{
-			name:    "a general size raises a stored minimum",
+			name:    "a flag for all topics increases a stored size",
 			stored:  map[string]string{ordersGapKey: "70"},
 			request: state.GapRequest{allTopics: 90},
 			want:    [2]int64{90, 90},
 		},
 		{
-			name:    "a general size does not lower it",
+			name:    "a flag for all topics does not decrease a stored size",
 			stored:  map[string]string{ordersGapKey: "70"},
 			request: state.GapRequest{allTopics: 50},
 			want:    [2]int64{70, 50},
@@ -279,7 +297,8 @@ func TestGapSettingsOutliveAFailedRun(t *testing.T) {
 		c.killEast()
 		c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
 			if _, isElection := req.(*kmsg.ElectLeadersRequest); isElection {
-				return assert.AnError // it may still reach the controller
+				// The command cannot know whether a failed request reached the controller, so it must keep the gap settings.
+				return assert.AnError
 			}
 			return nil
 		})
@@ -353,7 +372,8 @@ func TestTheGapIsCheckedWhenEastReturns(t *testing.T) {
 			},
 		},
 	}
-	// After a failover, east returns with diverged logs. After an election, it has only saved files.
+	// After toWest, east returns as observers with diverged logs. After elect, east truncates its logs, and has the lost
+	// records only in saved files.
 	commands := map[string]func(recovery.ElectionOptions) command{"failover": toWest, "elect": elect}
 	for _, test := range tests {
 		for name, election := range commands {
@@ -440,7 +460,8 @@ func TestAGapHasNoRecords(t *testing.T) {
 			withSites(t, func(c *sites) {
 				c.SetTopicConfig(orders, "min.insync.replicas", "1")
 				c.loseEastWith(4)
-				c.PauseTopics(3, orders) // either may become the follower
+				// Pause both brokers, because either broker may become the follower.
+				c.PauseTopics(3, orders)
 				c.PauseTopics(4, orders)
 				c.run(toWest(estimated))
 				c.write(written)

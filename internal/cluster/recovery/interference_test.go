@@ -19,7 +19,15 @@ import (
 )
 
 // These tests cover further failures and operator actions while a recovery is open.
+//
+// [withSites] simulates full replicas 1 and 2 in rack east, observers 3 and 4 in rack west, and a topic orders with
+// five records. toWest(fenced) is "failover --to west --fenced". elect is "failover --elect-only". c.lagOn stops west
+// from replicating the given topics.
+//
+// CommitOffset takes a group, topic, partition, offset and leader epoch. LoseTail(n, brokers...) removes the last n
+// records from the logs of those brokers.
 
+// writeOff is a salvage that stops waiting for the records of offline brokers.
 var writeOff = salvageWith(recovery.SalvageOptions{WriteOff: true})
 
 func TestAWriteOffStillRepairsGroups(t *testing.T) {
@@ -46,7 +54,7 @@ func TestAWriteOffStillRepairsTransactions(t *testing.T) {
 		require.NoError(c.t, producer.Send(orders, 0, segment.Record{Value: "open"}))
 		c.killEast()
 		c.run(toWest(fenced))
-		assert.NotNil(c.t, c.run(writeOff).Recovery, "without its coordinator, the transaction cannot be judged")
+		assert.NotNil(c.t, c.run(writeOff).Recovery, "the transaction's outcome is unknown while its coordinator is offline")
 
 		c.ReplaceDisk(east...)
 		c.Start(east...)
@@ -95,6 +103,8 @@ func TestAFailoverBackToTheLostSite(t *testing.T) {
 	}
 }
 
+// Two interrupted salvages leave two exports: "part" contains only orders, and "whole" also contains audit. The
+// recovery must stay open until a salvage has seen the second export.
 func TestPartOfAnExportDoesNotSettleTheRest(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.CreateTopic("audit", 1, []int32{1, 2, 3, 4})
@@ -164,7 +174,8 @@ func TestTheFailbackCoversEveryFailover(t *testing.T) {
 	}
 }
 
-// Any change of min.insync.replicas makes the controller forget the ELR and the last leader (ClearElrRecord).
+// Any change of min.insync.replicas makes the controller forget the ELR and the last leader (ClearElrRecord). That
+// leader may still accept writes, so the failover must still require fencing.
 func TestAForgottenLeaderMustBeFenced(t *testing.T) {
 	withSpec(t, fakekafka.Spec{ELR: true}, func(c *sites) {
 		c.cutOffEast()
@@ -202,6 +213,8 @@ func TestElectingAPartitionWhoseReplicasAreAllListed(t *testing.T) {
 	})
 }
 
+// After a quorum recovery, east may have its own quorum that renews its leaders' leases. A write-off before the
+// failover would discard that knowledge, so it is refused.
 func TestAWriteOffDoesNotRestoreTheTrustInLeases(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.cutOffEast()

@@ -14,7 +14,13 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
-// local is led by west, so a failover to west does not truncate it.
+// [withSites] simulates full replicas 1 and 2 in rack east, observers 3 and 4 in rack west, and a topic orders with
+// five records. toWest(fenced) is "failover --to west --fenced". elect is "failover --elect-only". c.lagOn stops west
+// from replicating the given topics.
+//
+// CommitOffset takes a group, topic, partition, offset and leader epoch.
+
+// local is a topic whose leader is in west, so a failover to west does not truncate it.
 const local = "local"
 
 // payments adds a transactional producer to [sites]. The producer and its coordinator are both in east.
@@ -57,7 +63,7 @@ func (c payments) transact(p *fakekafka.Producer, value string) {
 	time.Sleep(5 * time.Second)
 }
 
-// loseEastAfter lets east acknowledge decisions that west never sees.
+// loseEastAfter disconnects east, calls each function to commit or abort a transaction there, and then kills east.
 func (c payments) loseEastAfter(decisions ...func() error) {
 	c.cutOffEast()
 	require.NoError(c.t, c.ProduceNear(1, orders, 0, segment.Record{Value: "lost"}))
@@ -74,7 +80,8 @@ func (c payments) loseCommit() {
 	c.run(toWest(fenced))
 }
 
-// requireInDoubt requires that the report lists a transaction of local, and that the export has the values.
+// requireInDoubt requires that the report lists a transaction with an unknown outcome, and that the export contains
+// exactly the given values as undecided records of the topic local.
 func (c payments) requireInDoubt(values ...string) {
 	c.t.Helper()
 	require.NotEmpty(c.t, c.report().InDoubt)
@@ -83,6 +90,8 @@ func (c payments) requireInDoubt(values ...string) {
 	require.ElementsMatch(c.t, values, exported)
 }
 
+// The coordinator in east acknowledges a commit that never reaches west. The transaction must be reported, even though
+// its topic lost no records. want lists the values that must be exported.
 func TestALostCommitIsReportedWithoutATruncation(t *testing.T) {
 	tests := []struct {
 		name     string
@@ -135,7 +144,8 @@ func TestALostCommitIsReportedWithoutATruncation(t *testing.T) {
 		{
 			name: "the partition has no leader during the failover",
 			incident: func(c payments) {
-				// After an election alone, east has its lost records in saved files.
+				// elect leaves east as full replicas, which move their lost records to files. Mount lets salvage read these
+				// files.
 				c.Mount(1, c.t.TempDir())
 				require.NoError(c.t, c.Reassign(fakekafka.TransactionsTopic, 0, 1, 2, 3))
 				c.DeleteTopic(local)
@@ -167,7 +177,7 @@ func TestALostCommitIsReportedWithoutATruncation(t *testing.T) {
 
 func TestATransactionThatNoLossInterruptedRaisesNoAlarm(t *testing.T) {
 	for name, incident := range map[string]func(c payments){
-		"it begins after the failover": func(c payments) {
+		"the transaction begins after the failover": func(c payments) {
 			c.transact(c.payer, "earlier")
 			c.lagOn(fakekafka.TransactionsTopic)
 			c.transact(c.producer("other", 1), "makes the salvage search again")

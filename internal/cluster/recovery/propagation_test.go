@@ -14,6 +14,9 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
+// [withSites] simulates full replicas 1 and 2 in rack east, observers 3 and 4 in rack west, and a topic orders with
+// five records. toWest(fenced) is "failover --to west --fenced".
+
 // lateBroker is a cluster in which broker 3 learns of each reassignment a second late. Broker 3 answers half of the
 // requests that are not addressed to a specific broker.
 type lateBroker struct {

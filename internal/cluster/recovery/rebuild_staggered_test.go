@@ -13,8 +13,15 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
-// With three full replicas and one observer, min.insync.replicas can be restored once the first broker returns. The
-// other two then both need a full copy.
+// [withSites] simulates full replicas 1 and 2 in rack east, observers 3 and 4 in rack west, and a topic orders with
+// five records. toWest(fenced) is "failover --to west --fenced".
+//
+// CommitOffset takes a group, topic, partition, offset and leader epoch. LoseTail(n, brokers...) removes the last n
+// records from the logs of those brokers.
+
+// Three full replicas are lost, and the observer takes over. Broker 1 returns first, and salvage restores
+// min.insync.replicas. Brokers 2 and 3 return later, and must be removed from the assignment and added again to copy
+// the log. Salvage must remove only one replica at a time.
 func TestFullCopiesDoNotBlockEachOther(t *testing.T) {
 	t.Chdir(t.TempDir())
 	synctest.Test(t, func(t *testing.T) {
@@ -45,7 +52,8 @@ func TestFullCopiesDoNotBlockEachOther(t *testing.T) {
 	})
 }
 
-// With observer.max.lag.ms, no write succeeds until an observer has caught up. That includes the rewind of a group.
+// With observer.max.lag.ms, no write succeeds until an observer has caught up. Rewinding a group writes to
+// __consumer_offsets, so salvage must wait for the observers first.
 func TestASalvageWaitsForTheReplicasThatWritesNeed(t *testing.T) {
 	withSites(t, func(c *sites) {
 		commit := func(times int) {

@@ -14,6 +14,12 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
+// [withSites] simulates full replicas 1 and 2 in rack east, observers 3 and 4 in rack west, and a topic orders with
+// five records.
+//
+// CommitOffset takes a group, topic, partition, offset and leader epoch. Truncate takes a topic, partition, broker and
+// offset.
+
 func TestTheReportFollowsARecovery(t *testing.T) {
 	withSites(t, func(c *sites) {
 		lost := kafka.OffsetRange{From: 5, Until: 8}
@@ -86,6 +92,7 @@ func TestThePlanWarnsOfAnEarlierRecoveryInTheDirectory(t *testing.T) {
 	})
 }
 
+// The report lists a group whose offset commit was lost. Salvage does not commit that offset again.
 func TestALostCommitIsNamedAndNotRestored(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.failOverLosing(func() { require.NoError(c.t, c.CommitOffset("billing", orders, 0, 5, -1)) }, fakekafka.OffsetsTopic)
@@ -117,6 +124,7 @@ func TestReadersThatRememberLostRecordsMustRestart(t *testing.T) {
 	}
 }
 
+// The failover aborts a transaction whose outcome it cannot determine. The records must be exported and reported.
 func TestATransactionThatIsAbortedInDoubtIsKept(t *testing.T) {
 	withSites(t, func(c *sites) {
 		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "payments"})

@@ -25,6 +25,13 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
+// [withSites] simulates full replicas 1 and 2 in rack east, observers 3 and 4 in rack west, and a topic orders with
+// five records. toWest(fenced) is "failover --to west --fenced". elect is "failover --elect-only". c.lagOn stops west
+// from replicating the given topics.
+//
+// CommitOffset takes a group, topic, partition, offset and leader epoch. Truncate takes a topic, partition, broker and
+// offset.
+
 // loseTail simulates a power loss, after which east leads again without the last n records of orders.
 func (c *sites) loseTail(n int64) {
 	end := int64(len(c.Records(orders, 0, 1)))
@@ -35,12 +42,14 @@ func (c *sites) loseTail(n int64) {
 	c.Start(east...)
 }
 
+// East has test.lost records that west never received. West then writes test.expired records, and retention deletes
+// its entire log. Salvage must still export exactly the lost records.
 func TestLeaderExpiresTheTruncationOffset(t *testing.T) {
 	for name, test := range map[string]struct{ lost, expired int }{
-		"the leader starts within the lost tail": {lost: 4, expired: 2},
-		"at its end":                             {lost: 4, expired: 4},
-		"beyond it":                              {lost: 4, expired: 6},
-		"east was only away":                     {lost: 0, expired: 6},
+		"the leader's log starts within the lost offsets":      {lost: 4, expired: 2},
+		"the leader's log starts right after the lost offsets": {lost: 4, expired: 4},
+		"the leader's log starts beyond the lost offsets":      {lost: 4, expired: 6},
+		"no records were lost":                                 {lost: 0, expired: 6},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withSites(t, func(c *sites) {
@@ -61,6 +70,8 @@ func TestLeaderExpiresTheTruncationOffset(t *testing.T) {
 	}
 }
 
+// East restarts with empty disks and leads again. Salvage must export the observers' records, and rewind the group to
+// 0.
 func TestEmptyDisks(t *testing.T) {
 	tests := []struct {
 		name string
@@ -70,7 +81,7 @@ func TestEmptyDisks(t *testing.T) {
 		restarts bool
 	}{
 		{name: "the group has no commit left"},
-		{name: "nor with newer records", newer: 2},
+		{name: "the group has no commit left, and newer records exist", newer: 2},
 		{name: "the group has skipped the newer records already", newer: 2, restarts: true},
 	}
 	for _, test := range tests {
@@ -133,6 +144,8 @@ func TestSalvageAfterAFailoverLeavesGroupsAlone(t *testing.T) {
 	})
 }
 
+// East has moved its lost records to files in its log directories. Salvage can export them only on a machine with
+// access to these directories, which Mount simulates.
 func TestSavedFilesNeedTheirHost(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.lagOn(orders)
@@ -149,6 +162,8 @@ func TestSavedFilesNeedTheirHost(t *testing.T) {
 	})
 }
 
+// A write-off stops waiting for the records of offline brokers. If the brokers return, the records can still be
+// salvaged.
 func TestWriteOff(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.lagOn(orders)
@@ -176,7 +191,7 @@ func TestTheLagLimitDoesNotBlockTheSalvage(t *testing.T) {
 	})
 }
 
-// Two concurrent runs would both rewind the groups.
+// Two concurrent runs would both rewind the groups, so a run stops when another run takes ownership of the recovery.
 func TestALaterRunTakesOver(t *testing.T) {
 	withSites(t, func(c *sites) {
 		require.NoError(c.t, c.CommitOffset("billing", orders, 0, 5, -1))
@@ -298,7 +313,8 @@ func TestAnUnreadableTopicCanBeWrittenOffAlone(t *testing.T) {
 		audit := c.snapshot().Topic("audit")
 		c.Intercept(func(_ int, broker int32, req kmsg.Request) error {
 			fetch, is := req.(*kmsg.FetchRequest)
-			readsRecords := is && fetch.Topics[0].Partitions[0].PartitionMaxBytes > 1024 // and does not just compare epochs
+			// Small fetches only compare leader epochs, and must still succeed.
+			readsRecords := is && fetch.Topics[0].Partitions[0].PartitionMaxBytes > 1024
 			if readsRecords && slices.Contains(east, broker) && fetch.Topics[0].TopicID == audit.ID {
 				return kerr.CorruptMessage
 			}

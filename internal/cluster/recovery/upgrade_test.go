@@ -12,6 +12,9 @@ import (
 	"observer-patch/internal/cluster/recovery/state"
 )
 
+// [withSites] simulates full replicas 1 and 2 in rack east, observers 3 and 4 in rack west, and a topic orders with
+// five records. toWest(fenced) is "failover --to west --fenced".
+
 // frozenRecoveries contains the cluster defaults that release 0.1.0 stored in the scenario below. These files are never
 // regenerated.
 const frozenRecoveries = "../../../test/compat/testdata/0.1.0/open"
@@ -19,7 +22,8 @@ const frozenRecoveries = "../../../test/compat/testdata/0.1.0/open"
 func TestARecoveryOfAnEarlierReleaseIsFinished(t *testing.T) {
 	tests := []struct {
 		name state.Phase
-		// before reproduces the earlier release's changes to the partitions, and after finishes its failover.
+		// before lists the commands that bring the partitions into the state that release 0.1.0 left. after lists the
+		// commands that finish the failover once the stored defaults are loaded.
 		before, after []command
 	}{
 		{name: state.Electing, after: []command{toWest(fenced)}},
@@ -51,7 +55,7 @@ func TestARecoveryOfAnEarlierReleaseIsFinished(t *testing.T) {
 				c.run(salvage)
 
 				c.requireRecovered()
-				assert.Empty(c.t, c.report().Resume, "behind a gap")
+				assert.Empty(c.t, c.report().Resume, "the offset gap covers the lost records, so no consumer must be rewound")
 				assert.Equal(c.t, "5000", c.settings()["observer.max.lag.ms"])
 				assert.NotContains(c.t, c.settings(), "observer.saved.max.bytes")
 			})

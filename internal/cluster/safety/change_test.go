@@ -9,7 +9,13 @@ import (
 	"observer-patch/test/framework/kafkatest"
 )
 
-// An election that another replica would win truncates the best log, so Apply must refuse it.
+// Clusters are described in the text format of kafkatest.Snapshot. For example:
+//
+//	broker 1 a        broker 1 is in rack a
+//	offline=4         the log directory on broker 4 has failed
+
+// If the controller elected a different replica than planned, the best log would be truncated. checkWinners must
+// therefore accept only the broker that the controller would elect, which is want.
 func TestCheckWinners(t *testing.T) {
 	const brokers = "broker 1 a dead\nbroker 2 b\nbroker 3 c\nbroker 4 d observer\nbroker 5 e observer\n"
 	tests := []struct {
@@ -22,8 +28,12 @@ func TestCheckWinners(t *testing.T) {
 		{name: "the ELR outranks the order", partition: "leader=none replicas=2,3 isr= elr=3", want: 3},
 		{name: "a full replica in the ELR outranks an observer", partition: "leader=none replicas=4,3 isr= elr=3,4", want: 3},
 		{name: "an observer in the ELR outranks other replicas", partition: "leader=none replicas=2,4 isr= elr=4", want: 4},
-		{name: "no other observer wins", partition: "leader=none replicas=1,4 isr=1", want: kafka.None},
-		{name: "unless all replicas are listed", partition: "leader=none replicas=5,4 isr=5 offline=5", want: 4},
+		{name: "an observer outside the ELR is not elected", partition: "leader=none replicas=1,4 isr=1", want: kafka.None},
+		{
+			name:      "a broker on the observer list is elected if all replicas are on that list",
+			partition: "leader=none replicas=5,4 isr=5 offline=5",
+			want:      4,
+		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -19,12 +19,26 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
+// Clusters are described in the text format of kafkatest.Snapshot. For example:
+//
+//	broker 1 a        broker 1 is in rack a; "?" is an unknown rack
+//	silent            the broker is registered, but does not respond
+//	config KEY=VALUE  sets observer.KEY
+//	text-file         no observer list is stored, so the brokers' observer.ids files apply
+//	ends=1:9,4:8      the log ends at offset 9 on broker 1 and at 8 on broker 4; other logs are unknown
+//	diverged=4:5      the log of broker 4 differs from the leader's from offset 5 on
+//	offline=4         the log directory on broker 4 has failed
+//
+// LoseTail(n, brokers...) removes the last n records from the logs of those brokers.
+
 var orders = kafka.PartitionID{Topic: "orders"}
 
+// assign returns a plan that reassigns orders-0. Without replicas, the plan cancels the ongoing reassignment.
 func assign(replicas ...int32) safety.Plan {
 	return safety.Plan{Assignments: []kafka.Assignment{{PartitionID: orders, Replicas: replicas}}}
 }
 
+// list returns a plan that sets the observer list to ids.
 func list(ids string) safety.Plan {
 	return safety.Plan{Config: kafka.ConfigUpdates{"observer.broker.ids": &ids}}
 }
@@ -36,6 +50,8 @@ func elect(leader int32) safety.Plan {
 // threeReplicas has no final newline, so tests can append keys that override those of orders-0.
 const threeReplicas = "broker 1 a\nbroker 2 b\nbroker 4 d observer\norders-0 replicas=1,2,4 isr=1,2 "
 
+// Losses returns the records that a plan could destroy. want has the form "BROKER REASON FROM-UNTIL", or is empty if
+// the plan is harmless.
 func TestLosses(t *testing.T) {
 	const diverged = "ends=1:7,4:9 diverged=4:5"
 	tests := []struct {
@@ -47,12 +63,26 @@ func TestLosses(t *testing.T) {
 		{name: "remove a lagging replica", partition: "ends=1:7,4:3", plan: assign(1, 2)},
 		{name: "remove the leader", plan: assign(2, 4)},
 		{name: "remove a diverged replica", partition: diverged, plan: assign(1, 2), want: "4 diverged 5-9"},
-		{name: "remove an unreadable one", partition: "ends=1:7", plan: assign(1, 2), want: "4 unreadable 0-0"},
-		{name: "remove a failed one", partition: "offline=4", plan: assign(1, 2), want: "4 offline 0-0"},
-		{name: "cancel the only copy", partition: "adding=4 isr=4 ends=4:9", plan: assign(), want: "4 leaderless 0-9"},
-		{name: "cancel a redundant copy", partition: "adding=4 isr=4,1 ends=4:9", plan: assign()},
+		{name: "remove an unreadable replica", partition: "ends=1:7", plan: assign(1, 2), want: "4 unreadable 0-0"},
 		{
-			name:      "replace it with ZooKeeper",
+			name:      "remove a replica in a failed log directory",
+			partition: "offline=4",
+			plan:      assign(1, 2),
+			want:      "4 offline 0-0",
+		},
+		{
+			name:      "cancel a reassignment whose new replica is the only ISR member",
+			partition: "adding=4 isr=4 ends=4:9",
+			plan:      assign(),
+			want:      "4 leaderless 0-9",
+		},
+		{
+			name:      "cancel a reassignment while an old replica is in sync",
+			partition: "adding=4 isr=4,1 ends=4:9",
+			plan:      assign(),
+		},
+		{
+			name:      "with ZooKeeper, replace a reassignment whose new replica is the only ISR member",
 			partition: "adding=4 isr=4 ends=4:9\nzookeeper",
 			plan:      assign(2, 1),
 			want:      "4 leaderless 0-9",
@@ -176,43 +206,51 @@ func TestLossesOfUncertainRolesAndReassignments(t *testing.T) {
 		want []int32
 	}{
 		{
-			name:    "an unknown rack may be the unlisted one",
+			name:    "a broker in an unknown rack may be in the promoted rack",
 			cluster: unknownRack + "config racks=d\n" + partition,
 			plan:    unlistRacks(),
 			want:    []int32{4},
 		},
-		{name: "no rack is unlisted", cluster: unknownRack + "config racks=d\n" + partition, plan: list("2")},
-		{name: "the rack is known to be another", cluster: deadBroker + "config racks=d\n" + partition, plan: unlistRacks()},
+		{name: "no loss if no rack is promoted", cluster: unknownRack + "config racks=d\n" + partition, plan: list("2")},
+		{
+			name:    "no loss if the offline broker is outside the promoted rack",
+			cluster: deadBroker + "config racks=d\n" + partition,
+			plan:    unlistRacks(),
+		},
 		{name: "the observer.ids file stays in force", cluster: brokers + "text-file\n" + diverged, plan: promotion},
 		{name: "the first list ignores offline brokers", cluster: deadBroker + "text-file\n" + partition, plan: list("2")},
 		{
-			name:    "the only unlisted replica is leaving",
+			name:    "the only remaining full replica is being removed",
 			cluster: brokers + diverged + "removing=1",
 			plan:    list("2,4"),
 			want:    []int32{4},
 		},
-		{name: "a new assignment keeps it", cluster: brokers + diverged + "removing=1,2", plan: assign(1, 4)},
+		{
+			name:    "no loss if a new assignment keeps a full replica",
+			cluster: brokers + diverged + "removing=1,2",
+			plan:    assign(1, 4),
+		},
 		{
 			name:    "KRaft keeps a new replica until others are in sync",
 			cluster: brokers + partition + "adding=4 isr=4 ends=4:9",
 			plan:    assign(2, 1),
 		},
 		{
-			name:    "ZooKeeper keeps one that stays assigned",
+			name:    "ZooKeeper keeps a new replica that stays assigned",
 			cluster: brokers + "zookeeper\n" + partition + "adding=2 isr=2 ends=2:9,4:9",
 			plan:    assign(1, 2),
 		},
 		{
-			name:    "and an old one until others are in sync",
+			name:    "ZooKeeper keeps an old replica until the target replicas are in sync",
 			cluster: brokers + "zookeeper\n" + partition + "isr=1 ends=1:9",
 			plan:    assign(2, 4),
 		},
 		{
-			name:    "the leader vouches for an unresponsive replica",
+			name:    "no loss from removing an unresponsive ISR member",
 			cluster: "broker 1 a\nbroker 2 b silent\nbroker 4 d\n" + partition,
 			plan:    assign(1, 4),
 		},
-		{name: "an election has no effect on a led partition", cluster: brokers + diverged, plan: elect(1)},
+		{name: "an election has no effect on a partition with a leader", cluster: brokers + diverged, plan: elect(1)},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

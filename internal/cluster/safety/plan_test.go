@@ -17,6 +17,8 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
+// LoseTail(n, brokers...) removes the last n records from the logs of those brokers.
+
 // withDivergedObserver runs test on a cluster whose observer 4 has offsets 2 to 4, which its leader has lost.
 func withDivergedObserver(t *testing.T, test func(*testing.T, *fakekafka.Cluster, *kafka.Client)) {
 	synctest.Test(t, func(t *testing.T) {
@@ -34,16 +36,21 @@ func withDivergedObserver(t *testing.T, test func(*testing.T, *fakekafka.Cluster
 // The losses that the operator has accepted must include every record that is at risk when the plan is applied.
 func TestApplyRequiresThatAcceptedLossesCoverTheActualOnes(t *testing.T) {
 	tests := []struct {
-		name    string
+		name string
+		// accept turns the actual loss into the loss that the operator accepted earlier.
 		accept  func(*safety.Loss)
 		refused bool
 	}{
 		{name: "the same loss", accept: func(*safety.Loss) {}},
-		{name: "the first records have expired since", accept: func(l *safety.Loss) { l.From-- }},
-		{name: "the log has shrunk since", accept: func(l *safety.Loss) { l.Until++ }},
-		{name: "the log has grown since", accept: func(l *safety.Loss) { l.Until-- }, refused: true},
-		{name: "the leader has lost more since", accept: func(l *safety.Loss) { l.From++ }, refused: true},
-		{name: "the offsets have been reused since", accept: func(l *safety.Loss) { l.Epoch-- }, refused: true},
+		{name: "the first records expired after the confirmation", accept: func(l *safety.Loss) { l.From-- }},
+		{name: "the log shrank after the confirmation", accept: func(l *safety.Loss) { l.Until++ }},
+		{name: "the log grew after the confirmation", accept: func(l *safety.Loss) { l.Until-- }, refused: true},
+		{
+			name:    "the leader lost more records after the confirmation",
+			accept:  func(l *safety.Loss) { l.From++ },
+			refused: true,
+		},
+		{name: "the offsets were reused after the confirmation", accept: func(l *safety.Loss) { l.Epoch-- }, refused: true},
 		{name: "another reason", accept: func(l *safety.Loss) { l.Reason = safety.Leaderless }, refused: true},
 		{name: "another broker", accept: func(l *safety.Loss) { l.Broker = 2 }, refused: true},
 		{name: "another partition", accept: func(l *safety.Loss) { l.Partition = 1 }, refused: true},
@@ -71,10 +78,12 @@ func TestApplyRequiresThatAcceptedLossesCoverTheActualOnes(t *testing.T) {
 	}
 }
 
+// A diverged replica truncates its log once it is no longer an observer. Apply must refuse that change for every
+// setting that can define observers.
 func TestApplyChecksEveryPlanThatCanUnguard(t *testing.T) {
 	tests := []struct {
 		name string
-		// listedBy and listed replace the list of broker ids.
+		// listedBy and listed are the key and the value of the setting that makes broker 4 an observer.
 		listedBy, listed string
 	}{
 		{name: "by id", listedBy: "observer.broker.ids", listed: "4"},
@@ -125,11 +134,12 @@ func TestApplyNeedsTheObserverConfigurationToChangeIt(t *testing.T) {
 		err := safety.Apply(t.Context(), client, list("3,4"), nil)
 		assert.Equal(t, errkind.Refused, errkind.Of(err))
 		assert.Equal(t, "4", c.Defaults()["observer.broker.ids"])
-		assert.NoError(t, safety.Apply(t.Context(), client, assign(2, 1, 4), nil), "an assignment does not need it")
+		assert.NoError(t, safety.Apply(t.Context(), client, assign(2, 1, 4), nil),
+			"a reassignment does not need the observer configuration")
 	})
 }
 
-// electObserver elects observer 4 once brokers 1 and 2 are lost. It returns the losses that this causes.
+// electObserver kills brokers 1 and 2. It returns a plan that elects observer 4, and the losses of that plan.
 func electObserver(t *testing.T, c *fakekafka.Cluster, client *kafka.Client) (safety.Plan, []safety.Loss) {
 	c.Kill(1, 2)
 	p := elect(4)

@@ -10,13 +10,27 @@ import (
 	"observer-patch/test/framework/kafkatest"
 )
 
+// Clusters are described in the text format of kafkatest.Snapshot. For example:
+//
+//	broker 1 a        broker 1 is in rack a; "?" is an unknown rack; "-" is no rack
+//	silent            the broker is registered, but does not respond
+//	controllers 1 2!  the voters of the quorum; "!" marks an offline voter
+//	config KEY=VALUE  sets observer.KEY
+//	listed 9          broker 9 is on the observer list
+//	text-file         no observer list is stored, so the brokers' observer.ids files apply
+//	ends=1:9,4:8      the log ends at offset 9 on broker 1 and at 8 on broker 4; other logs are unknown
+//	diverged=4:5      the log of broker 4 differs from the leader's from offset 5 on
+//	offline=4         the log directory on broker 4 has failed
+//
+// observerctl marks its own throttle settings with a leading zero: "0:04" is its entry for partition 0 on broker 4.
+
 const (
 	brokers  = "broker 1 a\nbroker 2 b\nbroker 3 c\nbroker 4 d observer\n"
 	caughtUp = "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,2:9,3:9,4:9 "
 	noSpare  = "orders-0 replicas=1,2,4 isr=1,2 ends=1:9,2:9,4:9 "
 )
 
-// Each cluster adds to the four brokers above. [kafkatest.Snapshot] describes the format.
+// TestChecks checks the verdict, findings and advice of status. Each case's cluster is appended to brokers.
 func TestChecks(t *testing.T) {
 	type kinds = []advice.Kind
 	type ids = []status.ID
@@ -25,7 +39,7 @@ func TestChecks(t *testing.T) {
 		cluster string
 		ignored []string
 		verdict status.Severity
-		// findings omits the risks.
+		// findings lists the expected findings, except those of severity Risk.
 		findings ids
 		// nodes, if set, lists the nodes of the first finding.
 		nodes  []int32
@@ -96,7 +110,7 @@ func TestChecks(t *testing.T) {
 			advice:   kinds{advice.CancelReassignment},
 		},
 		{
-			name:     "removing that throttle would cancel a reassignment",
+			name:     "a throttle is not reported as leftover during a reassignment",
 			cluster:  caughtUp + "throttled=0:04 removing=3",
 			verdict:  status.OK,
 			findings: ids{"replicas-moving"},
@@ -122,7 +136,7 @@ func TestChecks(t *testing.T) {
 			findings: ids{"note-unreadable"},
 		},
 		{
-			name:     "maintenance",
+			name:     "promotion=always keeps the observer in the ISR",
 			cluster:  caughtUp + "isr=1,2,3,4\n config promotion=always",
 			verdict:  status.OK,
 			findings: ids{"observer-in-isr"},
@@ -148,7 +162,7 @@ func TestChecks(t *testing.T) {
 			advice:   kinds{advice.Promote},
 		},
 		{
-			name:     "that rack may be offline",
+			name:     "an observer rack is not reported as empty while a broker's rack is unknown",
 			cluster:  caughtUp + "\n config racks=west\n broker 5 ? dead",
 			verdict:  status.Degraded,
 			findings: ids{"broker-offline", "role-unknown"},
@@ -228,7 +242,11 @@ func TestRisksLeaveTheVerdictAlone(t *testing.T) {
 		risk    status.ID
 	}{
 		{name: "no spare replica", cluster: noSpare, risk: "no-spare-replica"},
-		{name: "a bound with one observer", cluster: caughtUp + "\n config max.lag.ms=5000", risk: "max-lag-one-copy"},
+		{
+			name:    "a lag limit with only one observer",
+			cluster: caughtUp + "\n config max.lag.ms=5000",
+			risk:    "max-lag-one-copy",
+		},
 		{name: "another tool's throttle", cluster: caughtUp + "throttled=0:4", risk: "leftover-throttle"},
 		{name: "a single controller", cluster: caughtUp + "\n controllers 1", risk: "rack-loss"},
 		{name: "controllers in unknown racks", cluster: caughtUp + "\n controllers 101 102 103", risk: "quorum-placement"},

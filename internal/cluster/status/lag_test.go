@@ -10,11 +10,16 @@ import (
 	"observer-patch/test/framework/kafkatest"
 )
 
+// Clusters are described in the text format of kafkatest.Snapshot. For example:
+//
+//	ends=1:9,4:8      the log ends at offset 9 on broker 1 and at 8 on broker 4; other logs are unknown
+
 const behindBy40 = brokers + "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:100,2:100,3:100,4:60"
 
 func TestLagColumnsAgreeUnderTraffic(t *testing.T) {
 	s := kafkatest.Snapshot(t, behindBy40)
-	s.Partition("orders", 0).Logs[3].End.Value = 100 // it has caught up during the inspection
+	// Simulate that the observer caught up during the inspection. The reported lag and log end must still add up to 100.
+	s.Partition("orders", 0).Logs[3].End.Value = 100
 
 	observer := status.Lag(s, []string{"orders"})[3]
 	require.True(t, observer.Condition.Healthy())
@@ -22,6 +27,7 @@ func TestLagColumnsAgreeUnderTraffic(t *testing.T) {
 	require.EqualValues(t, 60, observer.LogEnd.Value)
 }
 
+// If a lagging observer uses Kafka's small default socket buffers, status mentions these settings as a possible cause.
 func TestLaggingObserverGetsItsBuffersNamed(t *testing.T) {
 	causes := func(observer kafka.BrokerState) []string {
 		s := kafkatest.Snapshot(t, behindBy40)
@@ -37,6 +43,7 @@ func TestLaggingObserverGetsItsBuffersNamed(t *testing.T) {
 	require.Contains(t, withDefaults[1], kafka.SendBufferKey)
 }
 
+// The cluster's maximum lag in milliseconds (its RPO) is known only if the maximum lag of every partition is known.
 func TestRPOIsBoundedOnlyIfEveryPartitionIs(t *testing.T) {
 	const (
 		bounded    = " replicas=1,2,3,4 isr=1,2,3 ends=1:9,4:9\n"
@@ -47,10 +54,10 @@ func TestRPOIsBoundedOnlyIfEveryPartitionIs(t *testing.T) {
 		name, first, second string
 		want                bool
 	}{
-		{name: "both are bounded", first: bounded, second: bounded, want: true},
-		{name: "the first is behind", first: behind, second: bounded},
-		{name: "the second is behind", first: bounded, second: behind},
-		{name: "the first is unreadable", first: unreadable, second: bounded},
+		{name: "known if both partitions are caught up", first: bounded, second: bounded, want: true},
+		{name: "unknown if the first partition is behind", first: behind, second: bounded},
+		{name: "unknown if the second partition is behind", first: bounded, second: behind},
+		{name: "unknown if the first partition's observer is unreadable", first: unreadable, second: bounded},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -12,6 +12,13 @@ import (
 	"observer-patch/test/framework/kafkatest"
 )
 
+// Clusters are described in the text format of kafkatest.Snapshot. For example:
+//
+//	controllers 1 2!  the voters of the quorum; "!" marks an offline voter
+//	ends=1:9,4:8      the log ends at offset 9 on broker 1 and at 8 on broker 4; other logs are unknown
+
+// A quorum recovery leaves one controller, and stores the former number of voters in note.former-voters. Status is
+// degraded until the quorum can survive a failure again.
 func TestRecoveredQuorum(t *testing.T) {
 	const recovered = "\nconfig note.former-voters=3"
 	tests := []struct {
@@ -19,11 +26,23 @@ func TestRecoveredQuorum(t *testing.T) {
 		cluster string
 		want    status.Severity
 	}{
-		{name: "one controller is left", cluster: "controllers 103" + recovered, want: status.Degraded},
-		{name: "two survive no failure either", cluster: "controllers 102 103" + recovered, want: status.Degraded},
-		{name: "three of five are enough", cluster: "controllers 1 2 3\nconfig note.former-voters=5", want: status.OK},
-		{name: "the others are back", cluster: "controllers 101 102 103" + recovered, want: status.OK},
-		{name: "there never were others", cluster: "controllers 103", want: status.OK},
+		{
+			name:    "degraded with one of formerly three controllers",
+			cluster: "controllers 103" + recovered,
+			want:    status.Degraded,
+		},
+		{
+			name:    "degraded with two of formerly three controllers",
+			cluster: "controllers 102 103" + recovered,
+			want:    status.Degraded,
+		},
+		{
+			name:    "OK with three of formerly five controllers",
+			cluster: "controllers 1 2 3\nconfig note.former-voters=5",
+			want:    status.OK,
+		},
+		{name: "OK once all three controllers are back", cluster: "controllers 101 102 103" + recovered, want: status.OK},
+		{name: "OK with one controller if there was no recovery", cluster: "controllers 103", want: status.OK},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -45,17 +64,17 @@ func TestQuorum(t *testing.T) {
 		want    string
 	}{
 		{
-			name:    "a rack each",
+			name:    "each controller has its own rack",
 			cluster: "controllers 1 2 3",
 			want:    "3 controllers in racks a, b, c: survives one lost rack, not two",
 		},
 		{
-			name:    "one is offline",
+			name:    "one controller is offline",
 			cluster: "controllers 1 2 3!",
 			want:    "2 of 3 controllers online in racks a, b: one lost rack can break it",
 		},
 		{
-			name:    "two in one rack",
+			name:    "two controllers share a rack",
 			cluster: "controllers 1 2 101",
 			want:    "3 controllers in racks a, b, a: one lost rack can break it",
 		},
@@ -65,12 +84,12 @@ func TestQuorum(t *testing.T) {
 			want:    "5 controllers in racks a, b, c, d, e: survives 2 lost racks, not 3",
 		},
 		{
-			name:    "an unplaced controller",
+			name:    "a controller in an unknown rack",
 			cluster: "controllers 1 2 200",
 			want:    "3 controllers in racks a, b, ?; to check their racks, pass --controller-rack",
 		},
 		{
-			name:    "a single one",
+			name:    "a single controller",
 			cluster: "controllers 200",
 			want:    "1 controller: if it fails, no leader can be elected",
 		},

@@ -10,6 +10,21 @@ import (
 	"observer-patch/test/framework/kafkatest"
 )
 
+// Clusters are described in the text format of kafkatest.Snapshot. For example:
+//
+//	broker 1 a        broker 1 is in rack a; "-" is no rack
+//	controllers 1 2!  the voters of the quorum; "!" marks an offline voter
+//	config KEY=VALUE  sets observer.KEY
+//	min=3             min.insync.replicas (min ISR), which is 2 by default
+//	ends=1:9,4:8      the log ends at offset 9 on broker 1 and at 8 on broker 4; other logs are unknown
+//	diverged=4:5      the log of broker 4 differs from the leader's from offset 5 on
+//	stalled=4         broker 4 has stopped fetching
+//	refused=KEY       the leader rejects writes because of observer.KEY
+//
+// observerctl marks its own throttle settings with a leading zero: "0:04" is its entry for partition 0 on broker 4.
+
+// Each case asks whether node can be restarted safely. change is appended to a healthy snapshot with full replicas 1
+// to 3 and observer 4. blocker is the finding that forbids the restart, or empty if the restart is safe.
 func TestCanRestart(t *testing.T) {
 	const (
 		bound          = "\nconfig max.lag.ms=5000"
@@ -25,19 +40,33 @@ func TestCanRestart(t *testing.T) {
 		{name: "healthy", node: 1},
 		{name: "the only observer", node: 4},
 		{name: "a stalled observer itself", node: 4, change: "ends=1:9,4:1 stalled=4"},
-		{name: "the only observer of a bound", node: 4, change: bound, blocker: "restart-exceeds-max-lag"},
-		{name: "a full replica under a bound", node: 1, change: bound},
-		{name: "one of two observers of a bound", node: 4, change: secondObserver + "ends=1:9,4:9,5:9" + withFive + bound},
+		{name: "the only observer, with a lag limit", node: 4, change: bound, blocker: "restart-exceeds-max-lag"},
+		{name: "a full replica, with a lag limit", node: 1, change: bound},
 		{
-			name:    "the other observer of a bound is still being copied",
+			name:   "one of two observers, with a lag limit",
+			node:   4,
+			change: secondObserver + "ends=1:9,4:9,5:9" + withFive + bound,
+		},
+		{
+			name:    "one of two observers, with a lag limit, while the second is still copying",
 			node:    4,
 			change:  secondObserver + "ends=1:9,4:9,5:1 throttled=0:05" + withFive + bound,
 			blocker: "restart-exceeds-max-lag",
 		},
-		{name: "a restart is the remedy for a refusal", node: 4, change: "refused=max.lag.ms" + bound},
-		{name: "another node during a refusal", node: 1, change: "refused=max.lag.ms" + bound, blocker: "observer-behind"},
+		{name: "the observer, while the lag limit already rejects writes", node: 4, change: "refused=max.lag.ms" + bound},
+		{
+			name:    "the leader, while the lag limit rejects writes",
+			node:    1,
+			change:  "refused=max.lag.ms" + bound,
+			blocker: "observer-behind",
+		},
 		{name: "an expired lease", node: 2, change: "refused=lease.ms\nconfig lease.ms=9000", blocker: "lease-expired"},
-		{name: "that observer lags", node: 4, change: "ends=1:9,4:5" + bound, blocker: "restart-exceeds-max-lag"},
+		{
+			name:    "the only observer, which is lagging, with a lag limit",
+			node:    4,
+			change:  "ends=1:9,4:5" + bound,
+			blocker: "restart-exceeds-max-lag",
+		},
 		{name: "one of two stalled observers", node: 4, change: secondObserver + "ends=1:9,4:1,5:1 stalled=4,5" + withFive},
 		{
 			name:    "writes wait for a replica that was just copied",
@@ -46,7 +75,7 @@ func TestCanRestart(t *testing.T) {
 			blocker: "writes-hanging",
 		},
 		{
-			name:    "the previous one has lost its rack",
+			name:    "another broker has restarted without its rack",
 			node:    1,
 			change:  "replicas=1,2,3,5,4 isr=1,2,3,5\nbroker 5 -\nconfig racks=d",
 			blocker: "broker-without-rack",
@@ -59,22 +88,36 @@ func TestCanRestart(t *testing.T) {
 		{name: "the only controller", node: 1, change: "\ncontrollers 1", blocker: "restart-loses-quorum"},
 		{name: "a controller is down", node: 1, change: "\ncontrollers 101 102 103!", blocker: "controller-offline"},
 		{
-			name:    "the previous one is down",
+			name:    "another replica's broker is down",
 			node:    1,
 			change:  "replicas=1,2,3,5\nbroker 5 e dead",
 			blocker: "broker-offline",
 		},
-		{name: "the previous one lags", node: 1, change: "min=1 isr=1,2 ends=1:9,3:5,4:9", blocker: "follower-behind"},
-		{name: "it has not joined yet", node: 1, change: "min=1 isr=1,2 ends=1:9,3:9,4:9", blocker: "follower-behind"},
-		{name: "two plus one", node: 1, change: "replicas=1,2,4 isr=1,2\nauto-promotion", blocker: "restart-below-min-isr"},
-		{name: "two plus one, promoted", node: 1, change: "replicas=1,2,5 isr=1,2,5 ends=1:9\nbroker 5 e"},
+		{name: "another full replica lags", node: 1, change: "min=1 isr=1,2 ends=1:9,3:5,4:9", blocker: "follower-behind"},
+		{
+			name:    "another full replica has caught up but is not in the ISR yet",
+			node:    1,
+			change:  "min=1 isr=1,2 ends=1:9,3:9,4:9",
+			blocker: "follower-behind",
+		},
+		{
+			name:    "one of two full replicas, even with automatic promotion",
+			node:    1,
+			change:  "replicas=1,2,4 isr=1,2\nauto-promotion",
+			blocker: "restart-below-min-isr",
+		},
+		{
+			name:   "one of two full replicas, after the observer was promoted manually",
+			node:   1,
+			change: "replicas=1,2,5 isr=1,2,5 ends=1:9\nbroker 5 e",
+		},
 		{name: "a single replica", node: 1, change: "replicas=1 isr=1", blocker: "restart-below-min-isr"},
 		{name: "the last in-sync replica", node: 1, change: "min=1 isr=1", blocker: "restart-below-min-isr"},
 		{name: "a single replica, exempt", node: 1, change: "replicas=1 isr=1\nconfig topic.orders.count=0"},
 		{name: "a single replica, ignored", node: 1, change: "\nignored-0 replicas=1"},
 		{name: "two of two replicas, ignored", node: 1, change: "\nignored-0 replicas=1,2"},
 		{
-			name:    "an ignored topic that can recover",
+			name:    "an ignored topic blocks the restart if its ISR can still grow",
 			node:    1,
 			change:  "\nignored-0 replicas=1,2,3 isr=1,2",
 			blocker: "restart-below-min-isr",

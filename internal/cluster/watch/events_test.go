@@ -13,6 +13,10 @@ import (
 	"observer-patch/internal/cluster/watch"
 )
 
+// In the [fixture], orders is on brokers 1 to 4, and brokers 4 and 5 are observers. f.scan(d, ids) waits for d, lets
+// the watcher scan once, and requires that the observer list is then ids. For example, "5" means that broker 4 is
+// promoted.
+
 // Scripts rely on the names of events. test/compat checks their fields, and other tests cover the remaining names.
 func TestEventNames(t *testing.T) {
 	causes := map[string]func(f *fixture){

@@ -14,7 +14,12 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
-// failPromotion causes an outage, and fails the watcher's request with err. deliver applies the request nevertheless.
+// In the [fixture], orders is on brokers 1 to 4, and brokers 4 and 5 are observers. f.scan(d, ids) waits for d, lets
+// the watcher scan once, and requires that the observer list is then ids. For example, "5" means that broker 4 is
+// promoted.
+
+// failPromotion kills two full replicas, and fails the watcher's promotion request with err. Calling the returned
+// function applies that request to the cluster, as if it had arrived late.
 func (f *fixture) failPromotion(err error) (deliver func()) {
 	var held kmsg.Request
 	f.Intercept(func(_ int, _ int32, req kmsg.Request) error {
@@ -37,7 +42,8 @@ func (f *fixture) failPromotion(err error) (deliver func()) {
 var faults = map[string]func(f *fixture){
 	// Below min.insync.replicas the log does not grow, so a replica that does not fetch still appears caught up.
 	"a full replica that never rejoins": func(f *fixture) {
-		f.SetDefault(idsKey, "2,4,5") // takes broker 2 out of the ISR with a complete log
+		// Demote broker 2 briefly, so that it leaves the ISR with a complete log.
+		f.SetDefault(idsKey, "2,4,5")
 		f.Pause(2)
 		f.SetDefault(idsKey, "4,5")
 		f.Kill(1)

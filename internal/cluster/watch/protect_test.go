@@ -22,7 +22,12 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// withProtection enables --protect. The stored layout includes orders, but not the topic "new" on brokers 1 to 3.
+// In the [fixture], orders is on brokers 1 to 4, and brokers 4 and 5 are observers. f.scan(d, ids) waits for d, lets
+// the watcher scan once, and requires that the observer list is then ids. For example, "5" means that broker 4 is
+// promoted.
+
+// withProtection runs test with watch --protect, which adds observers to new topics. The watcher has already seen
+// orders, but not the topic "new" on brokers 1 to 3. That topic has 3 replicas until it is protected, and then 4.
 func withProtection(t *testing.T, test func(f *fixture)) {
 	withFixture(t, "4.1", func(f *fixture) {
 		f.options.Protect = true
@@ -70,7 +75,8 @@ func (f *fixture) mover() *operate.Mover {
 	return &operate.Mover{Client: client, Before: s}
 }
 
-// planSecondObserver plans 'protect --count 2' for the topics, or for all. confirm stores its layout.
+// planSecondObserver plans 'protect --count 2' for the given topics, or for all topics if there are none. Calling
+// confirm stores the planned replica counts, as if the operator had answered the prompt.
 func (f *fixture) planSecondObserver(topics ...string) (confirm func() error) {
 	m := f.mover()
 	request := operate.ProtectRequest{Topics: operate.TopicSelection{Named: topics}, Count: kafka.Known(2)}
@@ -108,7 +114,7 @@ var protectRules = map[string]func(f *fixture){
 		f.scans(2)
 		f.requireReplicas("new", 3)
 	},
-	"it does not imply --promote": func(f *fixture) {
+	"--protect does not imply --promote": func(f *fixture) {
 		f.options.Promote = false
 		f.restart()
 		f.Kill(1, 2)
@@ -134,7 +140,7 @@ var protectRules = map[string]func(f *fixture){
 		f.requireReplicas("new", 3)
 		f.requireReplicas("exempt", 3)
 	},
-	"a removed observer is drift": func(f *fixture) {
+	"a removed observer is reported, but not added again": func(f *fixture) {
 		f.scans(3)
 		require.NoError(f, f.Reassign("new", 0, 1, 2, 3))
 		f.restart()
@@ -176,7 +182,7 @@ var protectRules = map[string]func(f *fixture){
 		require.Equal(f, "5", f.Defaults()[idsKey])
 		require.EqualValues(f, 1, stalled.Load(), "one step at a time")
 	},
-	"an operator's promotion, also across a restart and after the outage": func(f *fixture) {
+	"a manual promotion blocks protection until it is undone, even across a restart": func(f *fixture) {
 		f.Kill(1)
 		f.SetDefault(idsKey, "5")
 		f.requireBlocked("seems to be promoted")
@@ -188,7 +194,7 @@ var protectRules = map[string]func(f *fixture){
 		f.scans(1)
 		f.requireReplicas("new", 4)
 	},
-	"a promotion for good, once the observer is replaced": func(f *fixture) {
+	"protection resumes once a permanently promoted observer is replaced": func(f *fixture) {
 		f.SetDefault(idsKey, "5")
 		f.requireBlocked("seems to be promoted")
 		for partition := range int32(2) {
@@ -197,14 +203,14 @@ var protectRules = map[string]func(f *fixture){
 		f.scans(1)
 		f.requireReplicas("new", 4)
 	},
-	"a promotion for one topic blocks no other": func(f *fixture) {
+	"a promotion for one topic does not block other topics": func(f *fixture) {
 		f.SetDefault(kafka.SettingIDs.Key("orders"), "5")
 		f.AddPartitions("orders", []int32{1, 2, 4})
 		f.requireBlocked("seems to be promoted")
 		require.Len(f, f.Partition("orders", 2).Replicas, 3)
 		f.requireReplicas("new", 4)
 	},
-	"a rebalance that takes most observers is no promotion": func(f *fixture) {
+	"a rebalance that removes most observer replicas is not mistaken for a promotion": func(f *fixture) {
 		f.SetDefault(idsKey, "4")
 		f.CreateAssigned("spread", []int32{1, 2, 3, 4}, []int32{2, 3, 5, 4}, []int32{1, 3, 5, 4})
 		f.scans(3)
@@ -216,14 +222,14 @@ var protectRules = map[string]func(f *fixture){
 		f.scans(1)
 		f.requireReplicas("later", 4)
 	},
-	"a topic whose writes would pause blocks no other": func(f *fixture) {
+	"a topic whose writes would pause does not block other topics": func(f *fixture) {
 		f.CreateTopic("lonely", 1, []int32{1})
 		f.SetTopicConfig("lonely", "min.insync.replicas", "2")
 		f.requireBlocked("writes would fail")
 		f.requireReplicas("lonely", 1)
 		f.requireReplicas("new", 4)
 	},
-	"a rejected topic blocks no other": func(f *fixture) {
+	"a rejected topic does not block other topics": func(f *fixture) {
 		f.CreateTopic("denied", 1, []int32{1, 2, 3})
 		f.Intercept(func(_ int, _ int32, req kmsg.Request) error {
 			denied := func(t kmsg.AlterPartitionAssignmentsRequestTopic) bool { return t.Topic == "denied" }
@@ -276,7 +282,7 @@ var protectRules = map[string]func(f *fixture){
 		f.requireReplicas("new", 5)
 		f.requireReplicas("orders", 5)
 	},
-	"added partitions get the shape, and older ones are left alone": func(f *fixture) {
+	"added partitions get an observer, and existing partitions are unchanged": func(f *fixture) {
 		f.scans(3)
 		require.NoError(f, f.Reassign("new", 0, 1, 2, 3))
 		f.AddPartitions("new", []int32{1, 2, 3})
@@ -308,7 +314,7 @@ var protectRules = map[string]func(f *fixture){
 		f.scans(1)
 		require.ElementsMatch(f, []int32{1, 2, 3, 4}, f.Partition("after", 0).Replicas)
 	},
-	"a command at its prompt is not refused, and both shapes stay": func(f *fixture) {
+	"protecting a topic does not conflict with an unconfirmed command for another topic": func(f *fixture) {
 		f.scans(3)
 		confirm := f.planSecondObserver("orders")
 		f.DeleteTopic("new")
@@ -320,7 +326,7 @@ var protectRules = map[string]func(f *fixture){
 		f.requireReplicas("later", 3)
 		require.Contains(f, f.metrics(), `drift_partitions{state="short"} 3`)
 	},
-	"a default that was at its prompt applies to topics created meanwhile": func(f *fixture) {
+	"a new default applies to topics that were created while its command awaited confirmation": func(f *fixture) {
 		f.scans(3)
 		confirm := f.planSecondObserver()
 		f.CreateTopic("later", 1, []int32{1, 2, 3})
@@ -329,12 +335,12 @@ var protectRules = map[string]func(f *fixture){
 		f.scans(1)
 		f.requireReplicas("later", 5)
 	},
-	"a command is refused if its own topic got another shape": func(f *fixture) {
+	"a command is refused if the watcher has protected the same topic in the meantime": func(f *fixture) {
 		confirm := f.planSecondObserver("new")
 		f.scans(3)
 		require.ErrorContains(f, confirm(), "another client has changed")
 	},
-	"a topic that is deleted after the scan delays no other": func(f *fixture) {
+	"a topic that is deleted after the scan does not delay other topics": func(f *fixture) {
 		f.CreateTopic("brief", 1, []int32{1, 2, 3})
 		var once sync.Once
 		f.Intercept(func(_ int, _ int32, req kmsg.Request) error {
@@ -346,7 +352,7 @@ var protectRules = map[string]func(f *fixture){
 		f.scans(2)
 		f.requireReplicas("new", 4)
 	},
-	"more partitions than one wave": func(f *fixture) {
+	"more partitions than one batch of reassignments holds": func(f *fixture) {
 		f.CreateTopic("wide", 501, []int32{1, 2, 3})
 		f.scans(5)
 		require.Len(f, f.Partition("wide", 500).Replicas, 4)

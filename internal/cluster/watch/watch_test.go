@@ -28,6 +28,8 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+// LoseTail(n, brokers...) removes the last n records from the logs of those brokers.
+
 const idsKey = "observer.broker.ids"
 
 var options = watch.Options{
@@ -87,7 +89,8 @@ func (f *fixture) watch(journal *watch.Journal, o watch.Options) {
 	f.watcher = watch.New(connect, journal, watch.NewLogger(&f.log), o)
 }
 
-// scan advances the fake clock, scans once, and requires the resulting default list.
+// scan advances the fake clock by after, and scans once. It then requires that observer.broker.ids equals observers:
+// "4,5" means that no observer is promoted, and "5" means that broker 4 is promoted.
 func (f *fixture) scan(after time.Duration, observers string) {
 	f.Helper()
 	<-time.After(after)
@@ -96,6 +99,7 @@ func (f *fixture) scan(after time.Duration, observers string) {
 	require.Equal(f, observers, f.Defaults()[idsKey])
 }
 
+// failOver kills two full replicas, and requires that the watcher promotes broker 4.
 func (f *fixture) failOver() {
 	f.Helper()
 	f.Kill(1, 2)
@@ -145,11 +149,11 @@ var rules = map[string]func(f *fixture){
 		require.Contains(f, f.log.String(), "would-demote")
 		require.Equal(f, "started promote promoted", f.audited())
 	},
-	"only below min ISR": func(f *fixture) {
+	"promotes only below min ISR": func(f *fixture) {
 		f.Kill(1)
 		f.scan(0, "4,5")
 	},
-	"only a caught-up observer": func(f *fixture) {
+	"promotes only a caught-up observer": func(f *fixture) {
 		f.Pause(4)
 		f.Write("orders", 5)
 		f.Kill(1, 2)
@@ -159,7 +163,7 @@ var rules = map[string]func(f *fixture){
 		f.scan(0, "5")
 		require.NotEmpty(f, f.Write("orders", 1))
 	},
-	"never a diverged observer, and no election": func(f *fixture) {
+	"never promotes a diverged observer or elects a leader": func(f *fixture) {
 		f.Kill(1, 2, 3)
 		f.scan(0, "4,5")
 		f.LoseTail(2, 1, 2, 3)
@@ -187,7 +191,7 @@ var rules = map[string]func(f *fixture){
 		f.scan(0, "5")
 		f.scan(0, "4,5")
 	},
-	"no more observers than needed": func(f *fixture) {
+	"promotes no more observers than needed": func(f *fixture) {
 		f.CreateTopic("payments", 1, []int32{1, 2, 3, 4, 5})
 		f.failOver()
 		f.scan(time.Hour, "5")
@@ -207,7 +211,7 @@ var rules = map[string]func(f *fixture){
 		})
 		f.failOver()
 	},
-	"only its own promotions": func(f *fixture) {
+	"does not undo an operator's promotion": func(f *fixture) {
 		f.Kill(1, 2)
 		f.SetDefault(idsKey, "5")
 		f.scan(0, "5")
@@ -244,7 +248,7 @@ var rules = map[string]func(f *fixture){
 		f.scan(time.Hour, "3")
 		require.Equal(f, "started promote promoted released", f.audited())
 	},
-	"not where brokers promote": func(f *fixture) {
+	"skips topics for which the brokers promote automatically": func(f *fixture) {
 		f.SetDefault("observer.promotion", "under-min-isr")
 		f.CreateTopic("manual", 1, []int32{1, 2, 3, 4})
 		f.SetDefault("observer.topic.manual.promotion", "none")

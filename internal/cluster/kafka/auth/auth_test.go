@@ -184,8 +184,12 @@ func TestRedact(t *testing.T) {
 		value, want string
 	}{
 		{name: "a path", value: "/etc/a.jks", want: "/etc/a.jks"},
-		{name: "a stray backslash appends a line", value: "a.jksssl.key.password=x", want: "a.jksssl.key.password..."},
-		{name: "that line has a colon", value: "a.jksssl.key.password:x", want: "a.jksssl.key..."},
+		{
+			name:  "a stray backslash has appended a key=value line",
+			value: "a.jksssl.key.password=x",
+			want:  "a.jksssl.key.password...",
+		},
+		{name: "a stray backslash has appended a key:value line", value: "a.jksssl.key.password:x", want: "a.jksssl.key..."},
 		{name: "a store in Base64", value: strings.Repeat("MIIK", 200), want: "..."},
 	}
 	for _, test := range tests {

@@ -15,7 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The expectations of these tests are in docs/operate/connecting.md. test/e2e/login compares them with Java.
+// docs/operate/connecting.md specifies the behavior that this package's tests expect. The tests in test/e2e/login
+// compare that behavior with Kafka's Java client.
 
 func tempFile(t *testing.T, text string) string {
 	file := filepath.Join(t.TempDir(), "file")

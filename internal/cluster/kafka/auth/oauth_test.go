@@ -101,7 +101,11 @@ func TestAnswersOfATokenEndpoint(t *testing.T) {
 		},
 		{name: "an echo of the secret", status: http.StatusBadRequest, body: `{"error": "hunter/2"}`, refusal: "HTTP 400"},
 		{name: "a login page", status: http.StatusOK, body: "<p>hunter/2", refusal: "access_token"},
-		{name: "a redirect would pass the secret on", status: http.StatusTemporaryRedirect, refusal: "HTTP 307"},
+		{
+			name:    "a redirect is not followed, because it would leak the secret",
+			status:  http.StatusTemporaryRedirect,
+			refusal: "HTTP 307",
+		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -151,9 +155,17 @@ func TestClientCredentialsGrant(t *testing.T) {
 		properties string
 		secret     string
 	}{
-		{name: "the JAAS option is sent as it is", secret: "hunter/2"},
-		{name: "unless it is to be encoded", properties: "sasl.oauthbearer.header.urlencode=true", secret: "hunter%2F2"},
-		{name: "a property wins", properties: "sasl.oauthbearer.client.credentials.client.secret=a", secret: "a"},
+		{name: "the secret is sent unencoded by default", secret: "hunter/2"},
+		{
+			name:       "the secret is URL-encoded on request",
+			properties: "sasl.oauthbearer.header.urlencode=true",
+			secret:     "hunter%2F2",
+		},
+		{
+			name:       "the client.secret property overrides the JAAS option",
+			properties: "sasl.oauthbearer.client.credentials.client.secret=a",
+			secret:     "a",
+		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

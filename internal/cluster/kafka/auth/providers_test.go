@@ -40,13 +40,22 @@ func TestConfigProviders(t *testing.T) {
 			provider:  configProvider("EnvVar", "allowlist.pattern=STORE"),
 			reference: "STORE_PASSWORD",
 		},
-		{name: "a default as in a shell", provider: configProvider("EnvVar"), reference: "A:-b", fails: true},
+		{
+			name:      "shell syntax for a default value is an error",
+			provider:  configProvider("EnvVar"),
+			reference: "A:-b",
+			fails:     true,
+		},
 		{name: "a file is in UTF-8", provider: restricted, reference: dir + "/in/a:k", want: "é"},
-		{name: "a path out of the allowed ones", provider: restricted, reference: dir + "/in/../out:k"},
+		{name: "a path outside allowed.paths is not resolved", provider: restricted, reference: dir + "/in/../out:k"},
 		{name: "a missing file", provider: restricted, reference: dir + "/in/b:k", fails: true},
 		{name: "a relative allowed path", provider: configProvider("File", "allowed.paths=."), fails: true},
 		{name: "a directory", provider: configProvider("Directory"), reference: dir + ":out", want: "k=v"},
-		{name: "a key out of the directory", provider: configProvider("Directory"), reference: dir + "/in:../out"},
+		{
+			name:      "a key outside the directory is not resolved",
+			provider:  configProvider("Directory"),
+			reference: dir + "/in:../out",
+		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

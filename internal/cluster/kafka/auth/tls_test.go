@@ -46,8 +46,13 @@ func TestServerCertificates(t *testing.T) {
 			ca:      cert{PermittedDNSDomains: []string{"other"}},
 			refusal: "Common Name",
 		},
-		{name: "host names are not checked", leaf: cert{DNSNames: []string{"other"}}, properties: anyHost},
-		{name: "the chain still is", ca: cert{NotAfter: time.Unix(1, 0)}, properties: anyHost, refusal: "expired"},
+		{name: "host name verification can be disabled", leaf: cert{DNSNames: []string{"other"}}, properties: anyHost},
+		{
+			name:       "the chain is verified even without host name verification",
+			ca:         cert{NotAfter: time.Unix(1, 0)},
+			properties: anyHost,
+			refusal:    "expired",
+		},
 		{name: "a key that must not sign", leaf: cert{KeyUsage: x509.KeyUsageKeyEncipherment}, refusal: "key usage"},
 		{name: "a client's certificate", leaf: netscapeClient, refusal: "key usage"},
 		{name: "mandatory revocation checks", leaf: criticalCRL, refusal: "revocation"},
@@ -122,11 +127,14 @@ func TestKeyStoreOfAListener(t *testing.T) {
 		{name: "inline PEM", properties: "ssl.keystore.type=PEM\n" + inline},
 		{name: "a separate key password", properties: store + "ssl.key.password=wrong", refusal: "ssl.key.password"},
 		{
-			name:       "the listener's own key wins",
+			name:       "a setting for this listener overrides the general setting",
 			properties: store + "listener.name.internal.ssl.keystore.location=/missing",
 			refusal:    "/missing",
 		},
-		{name: "that of another does not", properties: store + "listener.name.public.ssl.keystore.location=/missing"},
+		{
+			name:       "a setting for another listener is ignored",
+			properties: store + "listener.name.public.ssl.keystore.location=/missing",
+		},
 		{name: "no store", refusal: "no key store"},
 	}
 	for _, test := range tests {

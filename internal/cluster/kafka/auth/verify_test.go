@@ -28,6 +28,8 @@ func TestMatchesHost(t *testing.T) {
 	assert.False(t, matchesHost("", ""), "a certificate without names, for the address :9092")
 }
 
+// The public verifier trusts the system's CAs, and the private verifier has its own trust store. In each case, name is
+// the DNS name in the certificate, and host is the address that the client connects to.
 func TestVerifyHostname(t *testing.T) {
 	public := verifier{}
 	private := verifier{roots: x509.NewCertPool()}

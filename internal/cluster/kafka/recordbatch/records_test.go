@@ -8,7 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A consumer sees the same records in a detached batch, whatever its codec and timestamp type.
+// DetachedHeader makes a batch independent of its original producer and offsets. A consumer must see the same records
+// in the re-encoded batch, for every codec and timestamp type.
 func TestDetach(t *testing.T) {
 	consume := func(b Batch) (seen []kgo.Record) {
 		fetched, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{},

@@ -18,6 +18,15 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
+// newFixture(t, topic, common, lost, later) creates a partition with leader 1 and observer 2. Both brokers have the
+// records in common, only the observer has the records in lost, and the leader then writes the records in later.
+// f.export(from, until, ...) exports offset ranges of the observer's log.
+//
+// Each word in these strings is one record: "a" is non-transactional, "1a" is in a transaction of producer 1, and "1+"
+// and "1-" are the commit and abort markers of that producer.
+
+// Copy writes only committed and non-transactional records, and adds headers with their origin. A second run writes
+// the records again. The export itself is not modified.
 func TestCopy(t *testing.T) {
 	f := newFixture(t, "orders", "a", "1b 2c 3d 1+ 2- e", "")
 	e := f.export(1, 7, 1, 3)

@@ -21,13 +21,23 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
+// newFixture(t, topic, common, lost, later) creates a partition with leader 1 and observer 2. Both brokers have the
+// records in common, only the observer has the records in lost, and the leader then writes the records in later.
+// f.export(from, until, ...) exports offset ranges of the observer's log.
+//
+// Each word in these strings is one record: "a" is non-transactional, "1a" is in a transaction of producer 1, and "1+"
+// and "1-" are the commit and abort markers of that producer.
+
+// Only the owner can access an export, and a failed attempt to add records leaves the export unchanged.
 func TestExportIsPrivateAndAtomic(t *testing.T) {
 	f := newFixture(t, "orders", "", "1a 2b 2- \x01", "")
 	e := f.export(0, 4)
+	// The log ends at offset 4, so exporting up to offset 5 fails.
 	tooLong := []export.Range{{PartitionID: kafka.PartitionID{Topic: "orders"}, Broker: 2, Until: 5}}
 	_, err := export.FromBrokers(t.Context(), f.client, f.s, tooLong, e.Dir)
 	require.ErrorContains(t, err, "no records at offsets 4 to 4")
 	files, _ := filepath.Glob(filepath.Join(e.Dir, "*"))
+	// Only the data file and the manifest of the first export exist.
 	require.Len(t, files, 2)
 	for _, file := range append(files, e.Dir) {
 		info, err := os.Stat(file)
@@ -39,7 +49,10 @@ func TestExportIsPrivateAndAtomic(t *testing.T) {
 	require.Regexp(t, `^{"topic":"orders".*"open","key":"key","value":"1a"}\n.*"2b"}\n.*{"base64":"AQ=="}}\n$`, &view)
 }
 
+// A broker writes diverged records to "saved files" in its log directory. This test exports saved files that overlap
+// or are damaged. Each readable record must be exported exactly once.
 func TestSavedFiles(t *testing.T) {
+	// The topic name has 200 characters, so it is truncated in the file names.
 	f := newFixture(t, strings.Repeat("a.b-1", 40), "", "", "")
 	dir := t.TempDir()
 	log := script(t, "a 1b 1c 1+ d e f")
@@ -47,20 +60,27 @@ func TestSavedFiles(t *testing.T) {
 		binary.BigEndian.PutUint64(batch, uint64(offset))
 	}
 	id := base64.RawURLEncoding.EncodeToString(f.s.Topic(f.topic).ID[:])
+	// save writes a saved file. offsets is "FROM.UNTIL": "1.3" means that the file was saved for offsets 1 and 2.
 	save := func(offsets, extension string, content ...[]byte) {
 		name := fmt.Sprintf("%s.0.%s.%.120s-0.saved.%s", offsets, id, f.topic, extension)
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), slices.Concat(content...), 0o600))
 	}
-	save("1.3", "log", log[:3]...) // a link to a whole segment
+	// A saved file can be a hard link to an entire segment, and then also contains earlier offsets.
+	save("1.3", "log", log[:3]...)
+	// The broker did not finish writing this temporary file.
 	save("1.3", "log.tmp", log[1][:9])
+	// This file overlaps the first file.
 	save("2.3", "log", log[2])
-	save("3.5", "log", log[3:]...) // appended to since
+	// This file also contains offsets 5 and 6, which were appended after it was saved.
+	save("3.5", "log", log[3:]...)
+	// The last batch of this file is truncated.
 	save("5.7", "log", log[5], log[6][:30])
 	files, err := export.FindSaved(t.Context(), []string{dir, dir}, func(export.Origin) bool { return true })
 	require.NoError(t, err)
 	require.Len(t, files, 5)
 	require.Contains(t, files[4].Damage, "offsets 6 to 6 are unreadable")
 
+	// Lacks returns the files with records that an export does not contain. Export only the first file, then all files.
 	partial, err := export.FromFiles(t.Context(), files[:1], t.TempDir())
 	require.NoError(t, err)
 	lacking, err := partial.Lacks(t.Context(), files)
@@ -71,6 +91,7 @@ func TestSavedFiles(t *testing.T) {
 	require.NoError(t, err)
 	lacking, err = e.Lacks(t.Context(), files)
 	require.NoError(t, err)
+	// The damaged file never counts as completely exported.
 	require.Equal(t, files[4:], lacking)
 	require.Equal(t, "1b:committed 1c:committed d e", f.show(e))
 }

@@ -16,8 +16,8 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
-// script turns words into batches of one record with a fixed timestamp. "a" is a plain value, "1a" one in a transaction
-// of producer 1, and "1+" and "1-" are its commit and abort markers.
+// script returns one single-record batch for each word, with a fixed timestamp. "a" is a non-transactional record.
+// "1a" is a record in a transaction of producer 1. "1+" and "1-" are the commit and abort markers of producer 1.
 func script(t testing.TB, words string) (batches [][]byte) {
 	sequences := map[byte]int32{}
 	for _, word := range strings.Fields(words) {
@@ -101,7 +101,8 @@ func (f *fixture) export(offsets ...int) export.Export {
 	return e
 }
 
-// show returns the printed values, each followed by the state of its transaction. It requires that the summary agrees.
+// show returns the exported records as words of the form VALUE or VALUE:TRANSACTION_STATE. It also requires that
+// Summarize reports the same counts.
 func (f *fixture) show(e export.Export) string {
 	var out strings.Builder
 	require.NoError(f.t, e.WriteJSON(f.t.Context(), &out))

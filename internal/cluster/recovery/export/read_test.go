@@ -18,18 +18,44 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
+// newFixture(t, topic, common, lost, later) creates a partition with leader 1 and observer 2. Both brokers have the
+// records in common, only the observer has the records in lost, and the leader then writes the records in later.
+// f.export(from, until, ...) exports offset ranges of the observer's log.
+//
+// Each word in these strings is one record: "a" is non-transactional, "1a" is in a transaction of producer 1, and "1+"
+// and "1-" are the commit and abort markers of that producer.
+
+// A transaction can begin before the divergence, and continue in the lost records. The export then also includes the
+// beginning of the transaction, unless the leader has committed it.
 func TestTransactionsInAnExport(t *testing.T) {
 	tests := []struct{ name, common, lost, later, want string }{
 		{name: "equal records", common: "a", lost: "a a", want: "a a"},
 		{name: "interleaved", lost: "1a 2b 3c 2- 1+ 2d 2+", want: "1a:committed 2b:aborted 3c:open 2d:committed"},
 		{name: "after a transaction", common: "1a 1-", lost: "1b 1+", want: "1b:committed"},
-		{name: "beginning aborted", common: "1z 1- 1a x", lost: "1b 1+", later: "1c 1-", want: "1a:committed 1b:committed"},
-		{name: "beginning committed", common: "1a", lost: "1b 1+", later: "1+", want: "1b:committed"},
+		{
+			name:   "a beginning that the leader aborted is exported",
+			common: "1z 1- 1a x",
+			lost:   "1b 1+",
+			later:  "1c 1-",
+			want:   "1a:committed 1b:committed",
+		},
+		{
+			name:   "a beginning that the leader committed is not exported",
+			common: "1a",
+			lost:   "1b 1+",
+			later:  "1+",
+			want:   "1b:committed",
+		},
 		{name: "only the marker lost", common: "1a", lost: "1+", later: "1-", want: "1a:committed"},
 		{name: "aborted on both sides", common: "1a", lost: "1- 1b 1+", later: "1-", want: "1a:aborted 1b:committed"},
 		{name: "open on both sides", common: "1a", lost: "1b", want: "1a:open 1b:open"},
-		{name: "order of the tail", common: "1a", lost: "x 1b 1+", want: "1a:committed x 1b:committed"},
-		{name: "order of the beginnings", common: "1a 2b 1c", lost: "2+ 1+", want: "1a:committed 2b:committed 1c:committed"},
+		{name: "lost records keep their order", common: "1a", lost: "x 1b 1+", want: "1a:committed x 1b:committed"},
+		{
+			name:   "records before the divergence keep their order",
+			common: "1a 2b 1c",
+			lost:   "2+ 1+",
+			want:   "1a:committed 2b:committed 1c:committed",
+		},
 		{name: "beginning far back", common: "1a" + strings.Repeat(" x", 1100), lost: "1+", want: "1a:committed"},
 	}
 	for _, test := range tests {
@@ -59,7 +85,8 @@ func batchOf(values ...string) []byte {
 	return segment.Encode(time.Unix(1, 0), records...)
 }
 
-// exportBatches exports each batch from a saved file of another broker. All begin at offset 0 of the same leader epoch.
+// exportBatches writes each batch to a separate log directory, as a broker saves diverged records, and exports all of
+// them. Every batch begins at offset 0 of the same leader epoch.
 func (f *fixture) exportBatches(batches ...[]byte) export.Export {
 	var dirs []string
 	for _, batch := range batches {
@@ -80,6 +107,7 @@ func TestReplicasWithDifferentBatches(t *testing.T) {
 	assert.ElementsMatch(t, []string{"a", "b", "c"}, strings.Fields(f.show(e)))
 }
 
+// An abort marker from a later leader epoch may have replaced a lost commit marker, so the transaction counts as open.
 func TestAnAbortByALaterLeaderProvesNothing(t *testing.T) {
 	f := newFixture(t, "orders", "", "", "1a")
 	f.lose(0)

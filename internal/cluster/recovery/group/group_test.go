@@ -15,6 +15,7 @@ func TestPartitionOf(t *testing.T) {
 	assert.EqualValues(t, (31*0xD83D+0xDE00)%50, partitionOf("😀", 50), "a surrogate pair")
 }
 
+// A failover has truncated the log at offset cut. want is the offset that the repair commits for the group, if any.
 func TestChange(t *testing.T) {
 	const cut = 100
 	key := Key{Group: "billing", PartitionID: kafka.PartitionID{Topic: "orders"}}
@@ -25,16 +26,20 @@ func TestChange(t *testing.T) {
 		current kafka.Value[Commit]
 		want    kafka.Value[int64]
 	}{
-		{name: "beyond the cut", current: at(150), want: kafka.Known[int64](cut)},
-		{name: "at the cut", current: at(cut)},
+		{name: "a commit beyond the truncation offset is rewound", current: at(150), want: kafka.Known[int64](cut)},
+		{name: "a commit at the truncation offset is unchanged", current: at(cut)},
 		{name: "no commit"},
 		{
-			name:    "an open transaction would commit beyond the cut",
+			name:    "a pending transactional commit beyond the truncation offset is overwritten",
 			repair:  Repair{Pending: Commits{key: {Offset: 150}}},
 			current: at(60),
 			want:    kafka.Known[int64](60),
 		},
-		{name: "or below it", repair: Repair{Pending: Commits{key: {Offset: 80}}}, current: at(60)},
+		{
+			name:    "a pending transactional commit below the truncation offset needs no change",
+			repair:  Repair{Pending: Commits{key: {Offset: 80}}},
+			current: at(60),
+		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

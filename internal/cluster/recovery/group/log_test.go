@@ -34,8 +34,12 @@ func TestCommitsOfALog(t *testing.T) {
 			want:       []group.Commit{{Offset: 9}},
 		},
 		{name: "a tombstone deletes the offset", records: records{commit(9), {Key: key}}},
-		{name: "a group's metadata is no commit", records: records{{Key: groupKey}}},
-		{name: "nor is a marker", attributes: recordbatch.Control, records: records{{Key: []byte{0, 0, 0, 1}}}},
+		{name: "group metadata is ignored", records: records{{Key: groupKey}}},
+		{
+			name:       "a transaction marker is ignored",
+			attributes: recordbatch.Control,
+			records:    records{{Key: []byte{0, 0, 0, 1}}},
+		},
 		{name: "a truncated value", records: records{{Key: key, Value: []byte{0, 3}}}, err: recordbatch.ErrCorrupt},
 	}
 	for _, test := range tests {

@@ -17,7 +17,10 @@ import (
 	"observer-patch/test/framework/kafkatest"
 )
 
-// survivors is the number of records that orders has kept. The topic audit has lost none.
+// CommitOffset takes a group, topic, partition, offset and leader epoch.
+
+// survivors is the number of records of orders that survived a failover. Groups that have read further must be rewound
+// to this offset. The topic audit has lost no records.
 const survivors = 5
 
 var billing = group.Key{Group: "billing", PartitionID: kafka.PartitionID{Topic: "orders"}}
@@ -79,6 +82,7 @@ func (c *cluster) join(topic, protocol string) *fakekafka.Consumer {
 	return member
 }
 
+// before calls act before each request of type R.
 func before[R kmsg.Request](c *cluster, act func()) {
 	c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
 		if _, matches := req.(R); matches {
@@ -102,9 +106,9 @@ func TestApply(t *testing.T) {
 		{name: "a commit beyond the surviving log goes back", topic: "orders", committed: 8, want: survivors},
 		{name: "an earlier commit stays", topic: "orders", committed: 3, want: 3},
 		{name: "a classic member is removed", topic: "orders", member: "classic", committed: 8, want: survivors, evicted: 1},
-		{name: "so is one of KIP-848", topic: "orders", member: "consumer", committed: 8, want: survivors, evicted: 1},
+		{name: "a KIP-848 member is removed", topic: "orders", member: "consumer", committed: 8, want: survivors, evicted: 1},
 		{
-			name:      "a member may have read beyond its commit",
+			name:      "a member is removed despite an early commit, because it may have read further",
 			topic:     "orders",
 			member:    "classic",
 			committed: 3,
@@ -114,7 +118,7 @@ func TestApply(t *testing.T) {
 		{name: "a reader of another topic is undisturbed", topic: "audit", member: "classic", committed: 8, want: 8},
 		{name: "an exempt group", repair: group.Repair{Skip: []string{"billing"}}, topic: "orders", committed: 8, want: 8},
 		{
-			name:      "a busy group, if only idle ones are to change",
+			name:      "OnlyIdle skips a group with members",
 			repair:    group.Repair{OnlyIdle: true},
 			topic:     "orders",
 			member:    "classic",
@@ -178,7 +182,7 @@ func TestApplyWhileTheGroupWorks(t *testing.T) {
 }
 
 func TestNothingIsCommitted(t *testing.T) {
-	run(t, "by a plan", func(c *cluster) {
+	run(t, "Plan commits nothing", func(c *cluster) {
 		c.commit("orders", 8)
 
 		result, err := group.Repair{Resume: resume}.Plan(c.t.Context(), c.client, c.snapshot())
@@ -188,13 +192,13 @@ func TestNothingIsCommitted(t *testing.T) {
 		assert.EqualValues(c.t, 8, c.CommittedOffset("billing", "orders", 0))
 	})
 
-	run(t, "in a cluster that never had a group", func(c *cluster) {
+	run(t, "nothing is committed without __consumer_offsets", func(c *cluster) {
 		c.DeleteTopic(group.OffsetsTopic)
 
 		assert.Empty(c.t, c.apply(group.Repair{}).Changes)
 	})
 
-	run(t, "to a coordinator below min.insync.replicas", func(c *cluster) {
+	run(t, "nothing is committed to a coordinator below min.insync.replicas", func(c *cluster) {
 		c.commit("orders", 8)
 		c.Kill(3)
 
@@ -205,7 +209,7 @@ func TestNothingIsCommitted(t *testing.T) {
 		assert.Empty(c.t, result.Failed)
 	})
 
-	run(t, "for a share group", func(c *cluster) {
+	run(t, "nothing is committed for a share group", func(c *cluster) {
 		c.commit("orders", 8)
 		c.edit(kafkatest.On(func(r *kmsg.ListGroupsResponse) { r.Groups[0].GroupType = "share" }))
 
@@ -213,7 +217,7 @@ func TestNothingIsCommitted(t *testing.T) {
 	})
 
 	// Kafka keeps the commits of a topic that is deleted while their coordinator is offline.
-	run(t, "for a deleted topic", func(c *cluster) {
+	run(t, "nothing is committed for a deleted topic", func(c *cluster) {
 		c.commit("orders", 8)
 		withoutOrders, err := c.client.Snapshot(c.t.Context(), group.OffsetsTopic)
 		require.NoError(c.t, err)

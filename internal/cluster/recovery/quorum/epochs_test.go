@@ -8,6 +8,8 @@ import (
 	"observer-patch/internal/errkind"
 )
 
+// A batch's CRC does not cover its leader epoch, and a quorum recovery chooses the log with the highest epoch. A
+// flipped bit in the epoch must therefore be detected, or else make the log look older.
 func TestNoFlippedBitMakesALogNewer(t *testing.T) {
 	const epochAt = 12 // in a batch, after its offset and length
 	leaderChange := controlBatch(4, 3, leaderChangeControl, nil)

@@ -18,9 +18,13 @@ import (
 	"observer-patch/internal/errkind"
 )
 
+// These tests build KRaft metadata logs with the helpers in fixture_test.go. batch(epoch, offset, records...) encodes
+// a batch, Position{1, 3} is offset 3 in epoch 1, and newPartition takes a topic, a leader epoch and a partition
+// epoch. A torn write is an incomplete batch at the end of a segment.
+
 func topicNames(l *metadataLog) []string { return slices.Sorted(maps.Values(l.topics)) }
 
-// patched returns data with other bytes at a position.
+// patched returns a copy of data in which other overwrites the bytes at index at.
 func patched(data []byte, at int, other ...byte) []byte {
 	data = slices.Clone(data)
 	copy(data[at:], other)
@@ -158,12 +162,12 @@ func TestSnapshot(t *testing.T) {
 		want [][]byte
 	}{
 		{
-			name: "the changes of a partition count up to the start",
+			name: "partition epochs equal the start epoch after all changes are replayed",
 			log:  [][]byte{newTopic("a"), newPartition("a", 5, 9), changeLeader("a"), changeISR("a")},
 			want: [][]byte{newTopic("a"), newPartition("a", 999, 998), changeLeader("a"), changeISR("a")},
 		},
 		{
-			name: "a deleted topic leaves nothing, and its successor everything",
+			name: "a deleted topic's records are dropped, and a recreated topic's records are kept",
 			log: [][]byte{
 				newTopic("a"), newPartition("a", 0, 0), topicConfig("old"), changeISR("a"),
 				metadataRecord(clearELRRecord, kbin.AppendCompactString(nil, "a")), removeTopic("a"),
@@ -210,6 +214,8 @@ func TestSecondRecoveryKeepsTheFormerVoters(t *testing.T) {
 	assert.NotContains(t, values, note("2"))
 }
 
+// The recovered quorum must start above every epoch, offset and producer ID that the lost site may have used. Each
+// case makes one of these values very high.
 func TestStartExceedsWhatAnotherSiteCanHaveUsed(t *testing.T) {
 	const high = 900_000_000
 	tests := []struct {

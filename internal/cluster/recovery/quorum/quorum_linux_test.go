@@ -23,6 +23,10 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+// These tests recover a KRaft quorum on the machine of controller 103 (see [host]). Controllers 101 and 102 are lost,
+// and node 4 is a broker. A "copy" is another node's metadata directory, given with --from. A running broker "reports"
+// the end of its metadata log by sending a Fetch request. batch takes an epoch, an offset and records.
+
 func TestRefusalsChangeNothing(t *testing.T) {
 	kerberos := []string{
 		"listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT", "sasl.mechanism.controller.protocol=GSSAPI",
@@ -40,7 +44,8 @@ func TestRefusalsChangeNothing(t *testing.T) {
 				f, err := os.Create(filepath.Join(h.dir, ".lock"))
 				require.NoError(h, err)
 				h.Cleanup(func() { _ = f.Close() })
-				// Unlike Java's kind of lock, this one also conflicts within a process.
+				// Java's POSIX locks do not conflict within one process, so the test takes an open file description lock
+				// instead.
 				require.NoError(h, unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK}))
 			},
 			kind: errkind.Refused, mentions: "locked",
@@ -48,7 +53,7 @@ func TestRefusalsChangeNothing(t *testing.T) {
 		{name: "the port is in use", fault: func(h *host) { h.run(103) }, kind: errkind.Refused, mentions: "in use"},
 		{name: "a majority survives", fault: func(h *host) { h.run(101) }, kind: errkind.Refused, mentions: "2 of 3"},
 		{
-			name: "another controller runs, and this one is new",
+			name: "another controller is running, and the local controller has no data",
 			fault: func(h *host) {
 				h.run(101)
 				require.NoError(h, os.RemoveAll(h.dir))
@@ -96,7 +101,7 @@ func TestRefusalsChangeNothing(t *testing.T) {
 			kind:  errkind.Refused, mentions: "cluster other",
 		},
 		{
-			name:  "a copy without its cluster",
+			name:  "a copy without meta.properties",
 			fault: func(h *host) { h.addCopy(files{ownSegment: nil}) },
 			kind:  errkind.Invalid, mentions: identityName,
 		},
@@ -160,7 +165,7 @@ func TestRefusalsChangeNothing(t *testing.T) {
 		})
 	}
 
-	t.Run("a copy stands in for a report", func(t *testing.T) {
+	t.Run("a broker need not report if a copy of its log is given", func(t *testing.T) {
 		h := newHost(t)
 		h.run(4)
 		h.configure(kerberos...)
@@ -241,7 +246,8 @@ func TestCrashAtEveryChange(t *testing.T) {
 					return
 				}
 				if len(h.log().topics) < 2 {
-					require.Equal(t, h.voters(), h.configuredVoters(), "a stale log must not lead alone")
+					require.Equal(t, h.voters(), h.configuredVoters(),
+						"the controller must not become the only voter while its log is stale")
 				}
 				plan, result := h.recover()
 				require.Equal(t, h.voters(), plan.FormerVoters)

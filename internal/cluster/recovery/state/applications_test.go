@@ -9,7 +9,8 @@ import (
 	"observer-patch/internal/cluster/recovery/state"
 )
 
-// applications has a topic of each kind.
+// applications returns a snapshot with the typical topics of Schema Registry, Kafka Connect and Kafka Streams, and
+// with a tiered, a compacted and a plain topic.
 func applications() *kafka.Snapshot {
 	return &kafka.Snapshot{Topics: []kafka.Topic{
 		{Name: "_schemas", Compacted: true},

@@ -5,12 +5,21 @@ import (
 	"observer-patch/internal/cluster/recovery/state"
 )
 
+// Clusters are described in the text format of kafkatest.Snapshot. For example:
+//
+//	broker 1 a        broker 1 is in rack a
+//	min=3             min.insync.replicas (min ISR), which is 2 by default
+//	ends=1:9,4:8      the log ends at offset 9 on broker 1 and at 8 on broker 4; other logs are unknown
+//	ends=1:9/2        the last record on broker 1 is from leader epoch 2
+//	diverged=4:5      the log of broker 4 differs from the leader's from offset 5 on
+
 // noID is the ID of each topic in a snapshot of kafkatest.
 const noID = "none"
 
 var orders = kafka.PartitionID{Topic: "orders"}
 
-// Clusters after a failover from east to west, which has cut orders-0 at offset 100 of leader epoch 1.
+// These snapshots describe a cluster after a failover from east to west. West took over orders-0 at offset 100 of
+// leader epoch 1.
 const (
 	eastOffline = "broker 1 east observer dead\n broker 2 east observer dead\n broker 3 west\n"
 	eastOnline  = "broker 1 east observer\n broker 2 east observer\n broker 3 west\n"
@@ -32,7 +41,7 @@ func failedOver() *state.State {
 	}
 }
 
-// savedTail is a saved file with the five records that west lacks.
+// savedTail describes a file in which a broker in east has saved the five records that west lacks.
 var savedTail = kafka.SavedRecords{PartitionID: orders, TopicID: noID, Epoch: 1, From: 100, Until: 105}
 
 func save(s *kafka.Snapshot, broker int32, file kafka.SavedRecords) {

@@ -11,6 +11,9 @@ import (
 	"observer-patch/internal/cluster/kafka"
 )
 
+// The recovery state is stored as notes: JSON documents in the cluster's dynamic configuration. Before the state is
+// stored, bind replaces topic names with references to topic IDs. resolve turns the references back into names.
+
 // fill gives every list and map one element, and sets every string.
 func fill(v reflect.Value, text string) {
 	if !v.CanSet() {
@@ -47,7 +50,8 @@ func digestsWithOrders(id byte) digests {
 func TestNoFieldAppliesToANewTopicOfTheSameName(t *testing.T) {
 	var state State
 	fill(reflect.ValueOf(&state).Elem(), "orders")
-	// The texts in these fields are not topics. A new field belongs here, or in State.renamed.
+	// Clear the fields whose strings are not topic names. A new field of State must either be added to this list, or be
+	// handled by State.renamed.
 	for _, field := range []any{
 		&state.Phase, &state.Owner, &state.Exports, &state.Salvaged, &state.Rewinds.Done,
 		&state.Gaps.Settings, &state.TemporaryOverrides.Config, &state.MaxLag,
@@ -61,7 +65,8 @@ func TestNoFieldAppliesToANewTopicOfTheSameName(t *testing.T) {
 	require.NoError(t, err)
 	assert.NotContains(t, string(document), "orders")
 
-	assert.Equal(t, &state, digestsWithOrders(1).resolve(recreated.bind(loaded)), "a hidden topic keeps its entries")
+	assert.Equal(t, &state, digestsWithOrders(1).resolve(recreated.bind(loaded)),
+		"the entries of a temporarily invisible topic must survive")
 }
 
 func FuzzNotes(f *testing.F) {

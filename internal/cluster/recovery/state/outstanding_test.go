@@ -13,7 +13,17 @@ import (
 	"observer-patch/test/framework/kafkatest"
 )
 
-// The rules are in "Phases" of docs/maintain/recovery.md.
+// Clusters are described in the text format of kafkatest.Snapshot. For example:
+//
+//	broker 1 a        broker 1 is in rack a
+//	silent            the broker is registered, but does not respond
+//	min=3             min.insync.replicas (min ISR), which is 2 by default
+//	ends=1:9,4:8      the log ends at offset 9 on broker 1 and at 8 on broker 4; other logs are unknown
+//	ends=1:9/2        the last record on broker 1 is from leader epoch 2
+//	diverged=4:5      the log of broker 4 differs from the leader's from offset 5 on
+
+// Each case describes the work that remains after a failover. next and effect describe the first suggested step. A
+// write-off stops waiting for the records of offline brokers. See "Phases" in docs/maintain/recovery.md.
 func TestWhatKeepsARecoveryOpen(t *testing.T) {
 	const westIsShort = eastOnline + "broker 4 west dead\n" +
 		"orders-0 min=1 replicas=3,4,1,2 isr=3 ends=1:120/2,2:120/2,3:120/2"
@@ -34,7 +44,13 @@ func TestWhatKeepsARecoveryOpen(t *testing.T) {
 		effect   advice.Effect
 		finished bool
 	}{
-		{name: "nothing", cluster: eastFollows, next: advice.Salvage, effect: advice.FinishesRecovery, finished: true},
+		{
+			name:     "no work remains",
+			cluster:  eastFollows,
+			next:     advice.Salvage,
+			effect:   advice.FinishesRecovery,
+			finished: true,
+		},
 		{name: "offline brokers", cluster: eastAway, next: advice.WriteOff, effect: advice.DiscardsRecords},
 		{
 			name:    "logs that cannot be compared",
@@ -78,28 +94,28 @@ func TestWhatKeepsARecoveryOpen(t *testing.T) {
 			next:    advice.StopBrokers,
 		},
 		{
-			name:    "an interrupted salvage, before a write-off",
+			name:    "an interrupted salvage is resumed before a write-off is suggested",
 			cluster: eastAway,
 			change:  func(s *state.State) { s.Phase = state.Salvaging },
 			next:    advice.Salvage,
 			effect:  advice.ResumesRecovery,
 		},
 		{
-			name:    "groups, before a write-off",
+			name:    "groups are rewound before a write-off is suggested",
 			cluster: eastAway,
 			change:  func(s *state.State) { s.RequireRewind(orders, 100) },
 			next:    advice.Salvage,
 			effect:  advice.RepairsApplications,
 		},
 		{
-			name:    "transactions",
+			name:    "transactions may be hanging",
 			cluster: eastFollows,
 			change:  func(s *state.State) { s.Transactions.MayHang = true },
 			next:    advice.Salvage,
 			effect:  advice.RepairsApplications,
 		},
 		{
-			name:    "a min ISR that would stop writes",
+			name:    "restoring min ISR would stop writes",
 			cluster: westIsShort,
 			change:  lowered(2),
 			next:    advice.AddReplicas,
@@ -133,6 +149,7 @@ func TestWhatKeepsARecoveryOpen(t *testing.T) {
 	}
 }
 
+// Holders lists the brokers that may have the only copy of some records.
 func TestHolders(t *testing.T) {
 	tests := []struct {
 		name    string
@@ -143,7 +160,7 @@ func TestHolders(t *testing.T) {
 		{name: "the lost site", cluster: eastAway, open: failedOver(), want: []int32{1, 2}},
 		{name: "both sites, once the second is lost", cluster: allOffline, open: failedOver(), want: []int32{1, 2, 3}},
 		{
-			name:    "no broker that is written off",
+			name:    "brokers that were written off are omitted",
 			cluster: allOffline,
 			open:    &state.State{WrittenOff: []int32{1, 2}},
 			want:    []int32{3},
@@ -156,6 +173,8 @@ func TestHolders(t *testing.T) {
 	}
 }
 
+// An offset gap is a range of offsets that the new leader skipped. Lost offsets outside the gap are reported as
+// reused.
 func TestAGapMustCoverTheLostOffsets(t *testing.T) {
 	reusedFrom := func(from int64) state.OffsetCheck {
 		offsets := kafka.OffsetRange{From: from, Until: 107}
@@ -207,11 +226,11 @@ func TestReplicasThatMayHaveMissedTombstones(t *testing.T) {
 		want      []int32
 	}{
 		{name: "away beyond delete.retention.ms", cluster: eastFollows, compacted: true, away: 2 * day, want: []int32{1, 2}},
-		{name: "back in time", cluster: eastFollows, compacted: true, away: day / 2},
+		{name: "back within delete.retention.ms", cluster: eastFollows, compacted: true, away: day / 2},
 		{name: "not compacted", cluster: eastFollows, away: 2 * day},
 		{name: "still away", cluster: eastAway, compacted: true, away: 2 * day},
 		{
-			name:      "one is copied already",
+			name:      "a replica that was already copied again is omitted",
 			cluster:   eastFollows,
 			compacted: true,
 			away:      2 * day,
@@ -241,7 +260,7 @@ func TestRestoredMinISR(t *testing.T) {
 		inheritsAgain bool
 	}{
 		{name: "the topic had its own value", brokerDefault: 3},
-		{name: "it had the default", inherited: true, brokerDefault: 3, inheritsAgain: true},
+		{name: "the topic inherited the default", inherited: true, brokerDefault: 3, inheritsAgain: true},
 		{name: "the default is now below the lowered value", inherited: true, brokerDefault: 1},
 	}
 	for _, test := range tests {
@@ -255,15 +274,17 @@ func TestRestoredMinISR(t *testing.T) {
 	}
 }
 
+// A file of saved records is settled once it has been exported or written off. The state must remember that until the
+// broker confirms that the file is gone.
 func TestASettledFileIsForgottenOnlyOnceItIsGone(t *testing.T) {
 	tests := []struct {
 		name               string
 		cluster            string
 		listed, remembered bool
 	}{
-		{name: "the broker lists it", cluster: eastFollows, listed: true, remembered: true},
-		{name: "the broker is offline", cluster: eastAway, remembered: true},
-		{name: "it was deleted", cluster: eastFollows},
+		{name: "remembered while the broker reports the file", cluster: eastFollows, listed: true, remembered: true},
+		{name: "remembered while the broker is offline", cluster: eastAway, remembered: true},
+		{name: "forgotten once the file is deleted", cluster: eastFollows},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -10,7 +10,8 @@ import (
 )
 
 // A note is state that the tool stores in the cluster's configuration. Anybody with ALTER_CONFIGS on the cluster can
-// write one, and an administrator's command then acts on it.
+// write a note, and an administrator's command then acts on it, so invalid notes must be rejected. In the JSON,
+// "topics" encodes the ID of one topic, and "#0" refers to that topic.
 func TestUntrustedNotes(t *testing.T) {
 	recovery := func(fields string) map[string]string {
 		return map[string]string{"observer.note.recovery.0": `{"topics":"AAAAAAAA",` + fields + `}`}
@@ -42,12 +43,12 @@ func TestUntrustedNotes(t *testing.T) {
 		{name: "a repeated replica", note: rollback(`"original":[1,1],"temporary":[1]`), want: "repeats a broker"},
 		{name: "a lower min ISR", note: recovery(`"minIsr":[{"topic":"#0","original":1,"lowered":2}]`), want: "from 1 to 2"},
 		{
-			name: "a foreign setting",
+			name: "a setting that recoveries never change",
 			note: recovery(`"temporaryOverrides":{"config":[{"key":"log.retention.ms","original":"1"}]}`),
 			want: "no recovery changes",
 		},
 		{
-			name: "a lifted bound",
+			name: "a rollback that would disable the lag limit",
 			note: recovery(`"maxLag":[{"key":"observer.max.lag.ms","temporary":"5000"}]`),
 			want: "active lag limit",
 		},

@@ -16,6 +16,9 @@ import (
 	"observer-patch/test/framework/kafkatest"
 )
 
+// c.commit and c.abort each run a transaction with one record. It adds the record and a marker to orders, and three
+// records to the coordinator's log. c.lose(topic, n) removes the last n records of a topic. See [cluster].
+
 func loseCommitMarker(c *cluster) {
 	c.commit("a")
 	c.lose("orders", 1)
@@ -26,6 +29,7 @@ func loseAbortMarker(c *cluster) {
 	c.lose("orders", 1)
 }
 
+// loseDecision loses the commit marker, and also the coordinator's PrepareCommit and CompleteCommit records.
 func loseDecision(c *cluster) {
 	loseCommitMarker(c)
 	c.lose(txn.StateTopic, 2)
@@ -40,7 +44,9 @@ func loseEpochs(c *cluster) {
 	c.lose(txn.StateTopic, 8)
 }
 
-// The rules are in "Groups and transactions" of docs/maintain/recovery.md.
+// In each case, Find must return one transaction with the given outcome. hanging is whether the repair must write a
+// marker, and fenced is whether it must fence the producer. visible lists what a read_committed consumer then
+// receives. See "Groups and transactions" in docs/maintain/recovery.md.
 func TestRepair(t *testing.T) {
 	tests := []struct {
 		name            string
@@ -58,7 +64,7 @@ func TestRepair(t *testing.T) {
 		},
 		{name: "a lost abort marker", incident: loseAbortMarker, outcome: txn.Aborted, hanging: true},
 		{
-			name: "an earlier transaction of the epoch has ended otherwise",
+			name: "an earlier transaction in the same epoch had a different outcome",
 			incident: func(c *cluster) {
 				c.abort("earlier")
 				loseCommitMarker(c)
@@ -86,7 +92,12 @@ func TestRepair(t *testing.T) {
 			outcome: txn.Unknown,
 			hanging: true,
 		},
-		{name: "the coordinator considers it ongoing", incident: loseDecision, outcome: txn.Ongoing, fenced: true},
+		{
+			name:     "the coordinator considers the transaction ongoing",
+			incident: loseDecision,
+			outcome:  txn.Ongoing,
+			fenced:   true,
+		},
 		{
 			name:     "the coordinator has lost epochs",
 			incident: loseEpochs,
@@ -265,6 +276,8 @@ func TestEndFails(t *testing.T) {
 	})
 }
 
+// answer is the coordinator's response to InitProducerId. denied lists the transactional IDs that lack an ACL, and
+// behind counts the IDs whose epoch could not be advanced.
 func TestFenceIsRefused(t *testing.T) {
 	tests := []struct {
 		name   string
@@ -273,10 +286,14 @@ func TestFenceIsRefused(t *testing.T) {
 		behind int
 		err    error
 	}{
-		{name: "without WRITE on the ID", answer: kerr.TransactionalIDAuthorizationFailed, denied: []string{"payments"}},
-		{name: "during an abort that cannot end", answer: kerr.ConcurrentTransactions, behind: 1},
-		{name: "by a coordinator that never loads", answer: kerr.CoordinatorLoadInProgress, err: safety.ErrTimeout},
-		{name: "for another reason", answer: kerr.InvalidTransactionTimeout, err: kerr.InvalidTransactionTimeout},
+		{
+			name:   "WRITE on the transactional ID is missing",
+			answer: kerr.TransactionalIDAuthorizationFailed,
+			denied: []string{"payments"},
+		},
+		{name: "an abort never completes", answer: kerr.ConcurrentTransactions, behind: 1},
+		{name: "the coordinator never finishes loading", answer: kerr.CoordinatorLoadInProgress, err: safety.ErrTimeout},
+		{name: "any other error is returned", answer: kerr.InvalidTransactionTimeout, err: kerr.InvalidTransactionTimeout},
 	}
 	for _, test := range tests {
 		run(t, test.name, func(c *cluster) {
@@ -293,7 +310,7 @@ func TestFenceIsRefused(t *testing.T) {
 }
 
 func TestATransactionThatEndsDuringTheSearchDoesNotHang(t *testing.T) {
-	run(t, "although the clocks cannot identify it", func(c *cluster) {
+	run(t, "timestamps cannot distinguish the transaction from its predecessor", func(c *cluster) {
 		c.commit("a")
 		c.send("b")
 		commit := sync.OnceValue(c.producer.Commit)

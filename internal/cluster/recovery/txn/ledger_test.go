@@ -13,6 +13,11 @@ import (
 	"observer-patch/internal/cluster/kafka/recordbatch"
 )
 
+// A Ledger reads __transaction_state to find the outcome of a transaction whose marker was lost. Transactions in one
+// producer epoch have no IDs, so the Ledger identifies a transaction by the time of the producer's previous marker. In
+// the tables, log is the surviving coordinator log, lost contains records that only the lost site had, and open is the
+// transaction to look up.
+
 const producer = 7
 
 var orders = kafka.PartitionID{Topic: "orders"}
@@ -93,11 +98,16 @@ func TestOutcome(t *testing.T) {
 		open      Transaction
 		want      Outcome
 	}{
-		{name: "the first of its epoch", log: mixed, open: first, want: Committed},
-		{name: "the one after its previous marker", log: mixed, open: after(3060, Committed), want: Aborted},
+		{name: "the first transaction of a producer epoch", log: mixed, open: first, want: Committed},
+		{
+			name: "the transaction is identified by the previous marker",
+			log:  mixed,
+			open: after(3060, Committed),
+			want: Aborted,
+		},
 		{name: "the leader's clock is 900 ms ahead", log: mixed, open: after(3960, Committed), want: Aborted},
 		{name: "the leader's clock is 900 ms behind", log: mixed, open: after(2160, Committed), want: Aborted},
-		{name: "the coordinator has lost it", log: mixed, open: after(9060, Committed), want: Unknown},
+		{name: "the coordinator has lost the transaction", log: mixed, open: after(9060, Committed), want: Unknown},
 		{name: "the previous marker has expired", log: mixed, want: Unknown},
 		{
 			name: "a transaction on other partitions lies between",
@@ -111,9 +121,9 @@ func TestOutcome(t *testing.T) {
 			open: after(60_000, Committed),
 			want: Committed,
 		},
-		{name: "compaction may have removed it", log: mixed, compacted: true, open: first, want: Unknown},
+		{name: "compaction may have removed the transaction", log: mixed, compacted: true, open: first, want: Unknown},
 		{
-			name:      "compaction has kept its predecessor",
+			name:      "compaction has kept the previous transaction",
 			log:       mixed,
 			compacted: true,
 			open:      after(6060, Aborted),
@@ -137,7 +147,7 @@ func TestOutcome(t *testing.T) {
 		{name: "ongoing", log: [][]record{ended(100, Committed)[:1]}, open: first, want: Ongoing},
 		{name: "ongoing only in the lost site", lost: ended(100, Committed)[:1], open: first, want: Unknown},
 		{
-			name: "the lost site had committed what then timed out",
+			name: "a commit in the lost site overrides a later abort by timeout",
 			log:  [][]record{ended(100, Aborted)},
 			lost: ended(100, Committed)[1:2],
 			open: first,
@@ -197,63 +207,63 @@ func TestNoTransactionGetsTheOutcomeOfAnother(t *testing.T) {
 		want                     Outcome
 	}{
 		{
-			name: "the third was aborted, and the leader's clock is 100 ms behind",
+			name: "the third transaction was aborted, and the leader's clock is 100 ms behind",
 			log:  [][]record{ended(100, Committed), ended(200, Committed), ended(300, Aborted)},
 			open: after(160, Committed),
 			want: Unknown,
 		},
 		{
-			name: "the second was committed, and the leader's clock is 100 ms ahead",
+			name: "the second transaction was committed, and the leader's clock is 100 ms ahead",
 			log:  [][]record{ended(100, Committed), ended(200, Committed), ended(300, Aborted)},
 			open: after(260, Committed),
 			want: Unknown,
 		},
 		{
-			name: "the coordinator has lost the third, and the leader's clock is 100 ms behind",
+			name: "the coordinator has lost the third transaction, and the leader's clock is 100 ms behind",
 			log:  [][]record{ended(100, Committed), ended(200, Committed)},
 			open: after(160, Committed),
 			want: Unknown,
 		},
 		{
-			name: "all that it can be were committed",
+			name: "all candidate transactions were committed",
 			log:  [][]record{ended(100, Committed), ended(200, Committed), ended(3000, Committed), ended(3100, Aborted)},
 			open: after(160, Committed),
 			want: Committed,
 		},
 		{
-			name: "the first was aborted before it sent a record",
+			name: "the first transaction was aborted before it sent a record",
 			log:  [][]record{initialized, ended(100, Aborted), ended(3000, Committed)},
 			open: firstRecordsAfter(160, Aborted),
 			want: Committed,
 		},
 		{
-			name: "the first was committed without a record",
+			name: "the first transaction was committed without a record",
 			log:  [][]record{initialized, ended(100, Committed), ended(3000, Aborted)},
 			open: firstRecordsAfter(160, Committed),
 			want: Aborted,
 		},
 		{
-			name:        "compaction has removed the author of the previous marker",
+			name:        "compaction has removed the transaction that wrote the previous marker",
 			log:         [][]record{ended(200, Aborted), ended(300, Committed)},
 			firstOffset: 50,
 			open:        after(160, Aborted),
 			want:        Unknown,
 		},
 		{
-			name: "the coordinator's clock was set back after the first",
+			name: "the coordinator's clock was set back after the first transaction",
 			log:  [][]record{initialized, ended(500, Aborted), ended(100, Committed)},
 			open: Transaction{FirstOfEpoch: true},
 			want: Aborted,
 		},
 		{
-			name:        "the coordinator has lost it, and the producer has committed another since",
+			name:        "the coordinator has lost the transaction, and the producer has committed a later transaction",
 			log:         [][]record{ended(100, Committed), ended(30_000, Committed)},
 			truncatedAt: 3,
 			open:        after(160, Committed),
 			want:        Unknown,
 		},
 		{
-			name:        "the coordinator has lost its abort, and has applied the next commit to it",
+			name:        "the coordinator has lost the abort, and has applied the next commit to the aborted transaction",
 			log:         [][]record{initialized, ended(100, Committed)},
 			lost:        [][]record{ended(100, Aborted)[1:], ended(3000, Committed)[:1]},
 			truncatedAt: 2,

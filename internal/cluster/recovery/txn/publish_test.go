@@ -12,14 +12,16 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
+// If an abort marker is lost, the producer's next commit would publish the aborted records, that is, make them
+// visible. FindPublishers finds such producers, and fencing them makes the coordinator write the abort marker again.
 func TestALiveCoordinatorWritesTheLostAbortMarker(t *testing.T) {
 	tests := []struct {
 		name string
 		// fences is how often Fence is called with the same input. After the first call, its producer epoch is outdated.
 		fences int
 	}{
-		{name: "in the producer's epoch", fences: 1},
-		{name: "after that epoch has ended", fences: 2},
+		{name: "the producer is fenced in its current epoch", fences: 1},
+		{name: "the producer is fenced again with an outdated epoch", fences: 2},
 	}
 	for _, test := range tests {
 		run(t, test.name, func(c *cluster) {
@@ -36,7 +38,7 @@ func TestALiveCoordinatorWritesTheLostAbortMarker(t *testing.T) {
 		})
 	}
 
-	run(t, "but never for a committed transaction", func(c *cluster) {
+	run(t, "the producer of a committed transaction is not fenced", func(c *cluster) {
 		loseCommitMarker(c)
 
 		publishers, err := c.search().FindPublishers(c.t.Context(), c.find())

@@ -15,11 +15,11 @@ func TestReadProperties(t *testing.T) {
 		name       string
 		text, want string
 	}{
-		{name: "a colon", text: " k : v ", want: "v "},
-		{name: "only white space", text: "k\tv=w", want: "v=w"},
+		{name: "a colon as the separator", text: " k : v ", want: "v "},
+		{name: "white space as the separator", text: "k\tv=w", want: "v=w"},
 		{name: "a comment is not continued", text: "# a\\\nk=v\n! b", want: "v"},
 		{name: "a continuation", text: "k=a\\\r\n   #b", want: "a#b"},
-		{name: "an escaped backslash is none", text: "k=a\\\\\n", want: `a\`},
+		{name: "an escaped backslash does not continue the line", text: "k=a\\\\\n", want: `a\`},
 		{name: "escapes", text: `k=\t\b\ud83d\ude00`, want: "\tb😀"},
 		{name: "ISO 8859-1", text: "k=\xe9", want: "é"},
 	}

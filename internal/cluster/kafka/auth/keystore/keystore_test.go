@@ -19,7 +19,7 @@ import (
 	"observer-patch/internal/cluster/kafka/auth/keystore"
 )
 
-// The stores of Java and OpenSSL are covered by `make suite NAME=e2e/login`.
+// Key stores written by Java and OpenSSL are tested separately, by `make suite NAME=e2e/login`.
 func TestPKCS12(t *testing.T) {
 	key, der := selfSigned(t)
 	for _, encoder := range []*pkcs12.Encoder{pkcs12.LegacyRC2, pkcs12.LegacyDES, pkcs12.Modern2023, pkcs12.Modern2026} {
@@ -55,10 +55,11 @@ func FuzzParse(f *testing.F) {
 		data, err := encoder.WithIterations(2).Encode(key, &x509.Certificate{Raw: der}, nil, password)
 		require.NoError(f, err)
 		f.Add(data)
+		// Also add the store without its MAC. Otherwise, mutated inputs would fail the integrity check before decryption.
 		var withoutMAC struct {
 			Version  asn1.RawValue
 			AuthSafe asn1.RawValue
-		} // lets mutations reach the ciphers
+		}
 		_, err = asn1.Unmarshal(data, &withoutMAC)
 		require.NoError(f, err)
 		data, err = asn1.Marshal(withoutMAC)
