@@ -32,7 +32,7 @@ func TestCommandsNameAControllerClockThatIsBehind(t *testing.T) {
 		c.runReadOnly(exit.Done, "status --can-restart 101", warning)
 
 		c.Pause(4)
-		c.runReadOnly(exit.Failed, "status", warning, "compare its clock")
+		c.runReadOnly(exit.Failed, "status", warning, "compare the broker's clock")
 	})
 }
 

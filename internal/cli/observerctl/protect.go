@@ -52,7 +52,8 @@ status'.`,
 	f := cmd.Flags()
 	o.addFlags(cmd)
 	selectTopics(cmd, &o.request.Topics)
-	f.IntVar(&o.request.Count.Value, "count", 0, "observers per partition (default: the stored count, observer.count or 1)")
+	f.IntVar(&o.request.Count.Value, "count", 0,
+		"observers per partition (default: the stored count, observer.count or 1)")
 	f.IntVar(&o.request.Replicas, "replicas", 0, "full replicas per partition (default: the stored count, if any)")
 	f.Int32SliceVar(&o.request.Demote.Brokers, "observer", nil, "first demote this broker to an observer; repeatable")
 	f.StringSliceVar(&o.request.Demote.Racks, "rack", nil, "first demote the brokers of this rack; repeatable")

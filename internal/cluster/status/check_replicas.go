@@ -153,7 +153,8 @@ func checkObserverInISR(f *facts) *Finding {
 	return ifExplained(finding)
 }
 
-// checkProtectionUnknown keeps the verdict from being OK if no fault explains why a partition has no healthy observer.
+// checkProtectionUnknown reports partitions that lack a healthy observer for an unknown reason. Without this finding,
+// the cluster would be reported as OK.
 func checkProtectionUnknown(f *facts) *Finding {
 	isExplained := slices.ContainsFunc(f.faults, func(r fault) bool { return r.observer }) ||
 		len(f.offline())+len(f.unresponsive()) > 0 || f.UnderReplicated > 0 || f.Writable < f.Partitions
