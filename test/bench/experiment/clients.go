@@ -254,7 +254,7 @@ func (d clientData) headline() Headline {
 
 	return Headline{
 		Figures: []Figure{{
-			Name:        "the same, with only two client settings",
+			Name:        "outage after a site is cut off, with or without two client settings",
 			Observer:    outage(observerInWest),
 			Alternative: "stock, stretched ISR: " + outage(stockLedByEast),
 		}},

@@ -23,9 +23,10 @@ import (
 
 // scenario describes the brokers of each site, and any faults in addition to the loss of east.
 type scenario struct {
-	// east has the full replicas, and west the observers.
+	// east lists the brokers with the full replicas, and west lists the observer brokers.
 	east, west []int32
-	// losesTierMetadata makes west lack the end of __remote_log_metadata, which its brokers have consumed.
+	// losesTierMetadata makes the failover lose the last records of __remote_log_metadata, after the brokers in west have
+	// already consumed them.
 	losesTierMetadata bool
 }
 
@@ -50,7 +51,8 @@ type application interface {
 	start(s *sites)
 	// work writes the records of a phase, and waits until they are processed.
 	work(s *sites, p phase)
-	// destinations maps each topic whose lost records the owner wants to the topic that receives them.
+	// destinations maps a topic to the topic into which its lost records are copied. It omits the topics whose lost
+	// records the owner does not need.
 	destinations() map[string]string
 	// verify checks the application's result. If the result is wrong, 'salvage report' must list an action for the owner,
 	// and that action must correct the result.
@@ -98,7 +100,7 @@ func run(t *testing.T, sc scenario) {
 	s.step("failback", s.failBack)
 	s.step("writes in east", func() { work(backInEast) })
 	for _, a := range applications {
-		s.step(fmt.Sprintf("the verdict of %T", a), func() { a.verify(s) })
+		s.step(fmt.Sprintf("verify %T", a), func() { a.verify(s) })
 	}
 
 	s.awaitAllCopies()

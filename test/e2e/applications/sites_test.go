@@ -1,4 +1,6 @@
 // This file sets up the two-site cluster for recovery_test.go, and runs observerctl against it.
+//
+// The east site holds the full replicas, and the west site holds the observers.
 
 package applications
 
@@ -26,7 +28,7 @@ import (
 	"observer-patch/test/framework/clitest"
 )
 
-var binary = flag.String("binary", "", "the absolute path of an observerctl to judge instead of the working tree")
+var binary = flag.String("binary", "", "the absolute path of an observerctl to test instead of the working tree")
 
 const tierMetadata = "__remote_log_metadata"
 
@@ -55,7 +57,7 @@ type topic struct {
 	// partitions defaults to 1.
 	partitions int
 	settings   []string
-	// lags keeps the records of the phase [lost] from reaching west.
+	// lags is set if the records written during the phase [lost] must not be replicated to the west site.
 	lags    bool
 	cleanup cleanup
 }

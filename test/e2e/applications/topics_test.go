@@ -1,5 +1,7 @@
 // This file defines the workloads on compacted, size-limited and tiered topics that run through the recovery in
 // recovery_test.go, and checks the final contents of those topics.
+//
+// The east site fails, and the observers in the west site take over. "Lost" records had not reached west by then.
 
 package applications
 
@@ -99,7 +101,7 @@ func (changeData) verify(s *sites) {
 	}
 }
 
-// Ten records of [framework.RecordSize] fill a segment, and retention leaves between 15 and 24 of them.
+// Ten records of [framework.RecordSize] fill a segment. With these settings, retention keeps 15 to 24 records.
 const (
 	smallSegments = "segment.bytes=1048576"
 	retainedBytes = "1500000"
@@ -121,7 +123,7 @@ func (s *sites) fill(name string, p phase, brokers []int32) {
 	})
 }
 
-// The numbers of records in a phase that stays within the retained bytes, and in one that exceeds them.
+// The numbers of records to write in one phase: few records stay below retainedBytes, and many records exceed it.
 const (
 	few  = 7
 	many = 40

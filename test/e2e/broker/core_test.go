@@ -1,5 +1,9 @@
 // This file tests the basic behavior of the patch on a KRaft cluster with one full replica and two observers: config
 // handling, metrics, rolling restarts, and saving the records that a leader has lost.
+//
+// A framework.Ledger is a topic with one full replica on broker 1 and one observer. NewLedger(topic, observer) creates
+// it with framework.Written records, and PowerLoss(offset, ...) kills broker 1 and truncates its log to that offset,
+// usually framework.Kept.
 
 package broker
 
@@ -25,7 +29,7 @@ import (
 
 func TestObserversWithKRaft(t *testing.T) {
 	tier.CI(t)
-	// A busy machine must not shrink an ISR or move a leader.
+	// The long timeouts prevent ISR shrinks and leader changes on a busy machine.
 	f := start(t, localkafka.Spec{
 		Brokers: 3,
 		Properties: map[string]string{
@@ -99,6 +103,7 @@ func testRollingRestart(f framework.Fixture) {
 	require.Zero(f, rejected, "rejected writes")
 }
 
+// testSave makes the leader lose records. The observer must stop fetching, and save the lost records to files.
 func testSave(f framework.Fixture) {
 	l := f.NewLedger("ledger", 3)
 	f.PowerLoss(framework.Kept, l)

@@ -26,8 +26,8 @@ func TestRestartGate(t *testing.T) {
 
 	f.Set("observer.promotion", "always")
 	awaitGate := func() {
-		f.AwaitISR("gated", 1, 2, 3) // cheaper to poll than a JVM
-		f.Await("the gate opens", func(t *assert.CollectT) { require.Empty(t, listUnderReplicated(t, f)) })
+		f.AwaitISR("gated", 1, 2, 3) // wait here first, because each run of kafka-topics.sh starts a JVM
+		f.Await("the topic is fully replicated", func(t *assert.CollectT) { require.Empty(t, listUnderReplicated(t, f)) })
 	}
 	for _, broker := range f.Cluster.BrokerIDs() {
 		awaitGate()

@@ -1,6 +1,9 @@
 // This file tests the two settings that limit data loss during a network partition. With observer.max.lag.ms (the lag
 // limit), a leader must reject writes when its observer falls too far behind. With observer.lease.ms (the lease), a
 // leader must stop accepting writes when it is cut off.
+//
+// A probe sends requests to one broker continuously, and records each result. The topics "bounded" and "unbounded" are
+// configured with and without a lag limit.
 
 package broker
 
@@ -78,7 +81,7 @@ func TestGuarantees(t *testing.T) {
 		for _, probe := range accepting {
 			f.RequireAcknowledgments(probe, began, limit+time.Second)
 		}
-		// Fetch requests omit a partition without new records.
+		// Also check an idle partition, because incremental fetch requests omit partitions without new records.
 		f.RequireAcknowledgments(f.ProbeWrites(2, "idle"), began, 0)
 		assert.NotContains(f, f.ObserverState(1), "refused.bounded-0")
 	})
@@ -150,7 +153,8 @@ func TestGuarantees(t *testing.T) {
 		assert.Zero(f, f.Gauge(f, 1, "ObserverLeaseRefusedCount"))
 	})
 
-	// Broker 3 can fetch before it is unfenced, but losing a fenced follower does not make a lease expire.
+	// Broker 3 can fetch before it is unfenced. The last subtest kills it to make the leader's lease expire, which works
+	// only if the leader sees it as unfenced.
 	f.Await("the leader knows that broker 3 is unfenced", func(t *assert.CollectT) {
 		require.Empty(t, f.Describe(t, 1, "unbounded").Partitions[0].OfflineReplicas)
 	})

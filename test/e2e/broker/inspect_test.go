@@ -1,3 +1,7 @@
+// A framework.Ledger is a topic with one full replica on broker 1 and one observer. NewLedger(topic, observer) creates
+// it with framework.Written records, and PowerLoss(offset, ...) kills broker 1 and truncates its log to that offset,
+// usually framework.Kept.
+
 package broker
 
 import (
@@ -81,7 +85,7 @@ func TestInspect(t *testing.T) {
 			ResourceName: "2",
 			Configs:      []kafka.ConfigOp{{Name: "follower.replication.throttled.rate", Value: new("1")}},
 		}))
-		f.Stop(2) // a follower is throttled only once it lags
+		f.Stop(2) // Kafka throttles only lagging followers, so build up a backlog
 		f.Write(throttled.Topic, 20)
 		f.Restart(2)
 		f.Await("the throttle stalls the observer", func(t *assert.CollectT) {

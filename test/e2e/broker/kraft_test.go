@@ -81,7 +81,7 @@ func testThrottle(f framework.Fixture) {
 	f.Create(topic, []int32{1, 2, 3}, "leader.replication.throttled.replicas=*")
 	w := f.StartTraffic(topic, 10_000)
 	keepsUp := func(f framework.Fixture) {
-		for range 5 { // in all, longer than replica.lag.time.max.ms
+		for range 5 { // five rounds take longer than replica.lag.time.max.ms
 			f.AwaitWrites(w, 50)
 			want := w.Acknowledged.Load()
 			f.Await("the observer keeps up", func(t *assert.CollectT) {
@@ -130,11 +130,13 @@ func testOfflineObserver(f framework.Fixture) {
 	f.AwaitCommitted(4, "idle", 1)
 	f.AwaitGauges(1, framework.Gauges{underReplicated: 0})
 
+	// Broker 4 is a full replica of "excluded" and an observer of "included", so it can be elected only for "excluded".
 	clearObservers(f, "excluded")
 	f.Create("excluded", []int32{2, 4}, "unclean.leader.election.enable=true")
 	f.Create("included", []int32{2, 4}, "unclean.leader.election.enable=true")
 
-	// Offset 1 is the only record of its leader epoch. The cleaner would retain the batch of an idempotent producer.
+	// Make offset 1 the only record of its leader epoch, so that compaction removes the entire epoch. Idempotence is
+	// disabled, because the cleaner retains the last batch of an idempotent producer.
 	f.Create("compacted", []int32{2, 1, 4},
 		"cleanup.policy=compact", "segment.ms=100", "min.cleanable.dirty.ratio=0")
 	client := f.Client(kgo.DisableIdempotentWrite())
@@ -161,7 +163,7 @@ func testOfflineObserver(f framework.Fixture) {
 		require.Contains(t, log, int64(0))
 		require.NotContains(t, log, int64(1))
 	})
-	f.Reassign("compacted", 1, 4) // the new replica never learns of that epoch
+	f.Reassign("compacted", 1, 4) // the new replica on broker 1 never sees the epoch of offset 1
 	f.Stop(2)
 	f.Restart(4)
 	f.Subtest("CompactedEpochDoesNotStopObserver", func(f framework.Fixture) {

@@ -1,3 +1,7 @@
+// A framework.Ledger is a topic with one full replica on broker 1 and one observer. NewLedger(topic, observer) creates
+// it with framework.Written records, and PowerLoss(offset, ...) kills broker 1 and truncates its log to that offset,
+// usually framework.Kept.
+
 package broker
 
 import (
@@ -54,7 +58,7 @@ func testTruncationInPlace(f framework.Fixture, l framework.Ledger) {
 
 	f.AwaitReplicated(l.Observer, l.Topic, 0)
 	assert.EqualValues(f, len(l.Acknowledged)-framework.Kept, logEnd(f, 1, l.Topic)-end, "copied records")
-	// The removal of a replica would have begun a new leader epoch.
+	// The leader epoch must be unchanged. It would have increased if salvage had removed the replica.
 	assert.Equal(f, partition, f.Describe(f, 1, l.Topic).Partitions[0])
 
 	before, err := segment.Stat()
@@ -96,7 +100,7 @@ func testStaleApproval(f framework.Fixture, l framework.Ledger, stale kafka.Trun
 // ten records that the observer copies, but not for the twenty more that it saves as hard links.
 func testSavedLimit(f framework.Fixture) {
 	used := f.Gauge(f, 2, "ObserverSavedBytes")
-	require.Greater(f, used, int64(30*framework.RecordSize), "the limit must be one that the new files alone would meet")
+	require.Greater(f, used, int64(30*framework.RecordSize), "earlier saved files must be larger than the new files")
 	f.Set(kafka.SavedMaxBytesKey, fmt.Sprint(used+20*framework.RecordSize))
 	l := f.NewLedger("limited", 2)
 
@@ -126,7 +130,7 @@ func currentApproval(f framework.Fixture, l framework.Ledger) kafka.TruncationAp
 func awaitDiverged(f framework.Fixture, l framework.Ledger, tail kafka.Tail) (entry string) {
 	f.Helper()
 	f.AwaitLeader(l.Topic, 1)
-	f.Await(fmt.Sprintf("the tail of %s is %s", l.Topic, tail), func(t *assert.CollectT) {
+	f.Await(fmt.Sprintf("the diverged records of %s are reported as %s", l.Topic, tail), func(t *assert.CollectT) {
 		entry = fmt.Sprintf("%d:%d:%s", currentApproval(f, l).LeaderEpoch, framework.Kept, tail)
 		require.Equal(t, entry, f.ObserverState(l.Observer)["diverged."+l.Topic+"-0"])
 	})

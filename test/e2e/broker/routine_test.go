@@ -47,7 +47,8 @@ func TestRoutineWork(t *testing.T) {
 		})
 	})
 	f.Subtest("Protect", func(f framework.Fixture) {
-		// With both full replicas in one rack, protect would also move one, and that does expand the ISR.
+		// The full replicas are in different racks. Otherwise, protect would also move a full replica, which would expand the
+		// ISR and fail the check.
 		testAddedObserver(f, "protected", []int32{1, 3}, 4, func() {
 			slowDown(f, 1<<20)
 			f.Command(exit.Done, "protect", "protected", "--yes")
@@ -209,8 +210,9 @@ func testIdleCutOffObserver(f framework.Fixture) {
 	awaitCondition(health.Stalled)
 }
 
-// testRollingRestartUnderLoad makes the distant broker a full replica, and the successor of each leader. Observer 3
-// then has records that the new leader lacks.
+// testRollingRestartUnderLoad checks that a rolling restart does not make an observer save records as if they were
+// lost. The distant broker 4 is a full replica and takes over from each stopped leader, so the nearby observer 3 holds
+// uncommitted records that the new leader lacks.
 func testRollingRestartUnderLoad(f framework.Fixture) {
 	const topic = "restarted"
 	f.Set("observer.topic."+topic+".broker.ids", "3")
@@ -226,8 +228,8 @@ func testRollingRestartUnderLoad(f framework.Fixture) {
 	requireTruncatedWithoutSaving(f, topic, 3)
 }
 
-// testSwitchoverUnderLoad moves the leaders to the distant broker and back. The old leader becomes an observer, and has
-// records that the new one lacks.
+// testSwitchoverUnderLoad moves the leaders to the distant broker and back. Each old leader becomes an observer, and
+// must discard its uncommitted records without saving them.
 func testSwitchoverUnderLoad(f framework.Fixture) {
 	const topic = "switched"
 	f.Set("observer.topic."+topic+".racks", "west")
@@ -248,7 +250,7 @@ func requireTruncatedWithoutSaving(f framework.Fixture, topic string, observers 
 	for _, broker := range observers {
 		node := f.Cluster.Node(broker)
 		for partition := range racingPartitions {
-			// Kafka has no metric for this, and logs another line if the truncation removes nothing.
+			// Kafka has no metric for truncations. It logs this line only if a truncation removes records.
 			line := fmt.Sprintf("partition=%s-%d, dir=%s] Truncating to offset", topic, partition, node.DataDir())
 			count, err := node.CountLines(0, line)
 			require.NoError(f, err)
@@ -299,7 +301,7 @@ func testPromotion(f framework.Fixture) {
 		f.AwaitISR("maintained", 1, 2)
 		f.AwaitLeader("maintained", 1)
 	})
-	// The observer in the lost rack must be promoted, although the one near the leader usually fetches first.
+	// Observer 4 must be promoted, because it is in the stopped broker's rack. Observer 2 usually fetches first.
 	f.Subtest("RestoresTheLostRack", func(f framework.Fixture) { awaitISRs(f, "stretched", 1, 4) })
 
 	awaitISRs(f, "held", 1, 2)
@@ -307,7 +309,7 @@ func testPromotion(f framework.Fixture) {
 	f.Restart(3)
 	awaitISRs(f, "held", 1, 3)
 	f.Subtest("SecondOutageRefusesNoWrite", func(f framework.Fixture) {
-		defer f.Stop(3) // also if the test fails before it has done so
+		defer f.Stop(3) // the code below needs broker 3 stopped, even if this subtest fails early
 		returned := time.Now()
 		f.RequireAcknowledgments(probe, returned, time.Second) // long enough for the observer to fetch
 		for _, p := range f.Describe(f, 1, "held").Partitions {
@@ -352,7 +354,8 @@ func testPendingSave(f framework.Fixture) {
 		f.MoveLeader("other", replicas...)
 		f.Write("other", 1)
 	}
-	// The kernel breaks a lease after 45 s. If the leaders have waited for that, the log is truncated by now.
+	// The kernel breaks a file lease after 45 s. If the save had blocked the leader changes until then, the log would
+	// already be truncated.
 	require.Equal(f, l.Acknowledged, f.Replica(f, 2, l.Topic), "the truncation waits for the save")
 	assert.Zero(f, f.Gauge(f, 2, "ObserverDivergedCount"))
 

@@ -1,5 +1,9 @@
 // When a leader loses acknowledged records, an observer saves its copies to files before it truncates its log. These
 // tests cause such losses, and check that the saved files contain the lost records.
+//
+// A framework.Ledger is a topic with one full replica on broker 1 and one observer. NewLedger(topic, observer) creates
+// it with framework.Written records, and PowerLoss(offset, ...) kills broker 1 and truncates its log to that offset,
+// usually framework.Kept.
 
 package broker
 
@@ -40,6 +44,9 @@ func TestSavedRecordsSurvive(t *testing.T) {
 		all = append(all, f.NewLedger(topic, 2))
 		return all[len(all)-1]
 	}
+	// Each subtest below uses one of these topics. "unlisted" will lose its observer list. "higher" and "lower" will be
+	// truncated above and below the first saved offset. The leader's log start will pass the observer's log end in
+	// "passed".
 	plain := add("plain")
 	long := add(strings.Repeat("n", 249))
 	recreated := add("recreated")
@@ -78,14 +85,14 @@ func TestSavedRecordsSurvive(t *testing.T) {
 		f.AwaitSaved(expired, framework.Kept)
 	})
 
-	// The second topic of this name loses the same offsets in the same leader epoch.
+	// Recreate the topic. The new topic loses the same offsets in the same leader epoch as the deleted topic.
 	f.Delete(recreated.Topic)
 	successor := f.NewLedger(recreated.Topic, 2)
 	f.Stop(2)
 	f.PowerLoss(framework.Kept, successor)
 	f.PowerLoss(framework.Kept-10, lower)
 	f.Restart(1)
-	advanceLogStart(f, higher, framework.Kept+10) // into a segment that was saved as a hard link
+	advanceLogStart(f, higher, framework.Kept+10) // this offset is in a segment that was saved as a hard link
 	advanceLogStart(f, passed, framework.Written+1)
 	for _, l := range []framework.Ledger{unlisted, higher, lower} {
 		clearObservers(f, l.Topic)
@@ -169,7 +176,7 @@ func TestSavingUnderFaults(t *testing.T) {
 	links := linkSegments(f, copying, 4)
 	require.NoError(f, os.WriteFile(links[0]+".tmp", make([]byte, 7*framework.RecordSize), 0o644))
 	filler := filepath.Join(disk, "filler")
-	mounttest.Fill(f, disk, filler, 8*framework.RecordSize) // the copies need 10 records
+	mounttest.Fill(f, disk, filler, 8*framework.RecordSize) // leaves room for 8 records, but the save copies 10
 
 	// Broker 1 will later return with these records, which the observer has never fetched.
 	f.Write(stale.Topic, 20)
@@ -216,7 +223,8 @@ func TestSavingUnderFaults(t *testing.T) {
 		f.AwaitOverwritten(full, framework.Kept)
 		f.AwaitGauges(3, framework.Gauges{"ObserverDivergedCount": 0})
 	})
-	// To the observer, this looks like an epoch that compaction removed.
+	// The leader has returned with an old log that lacks the observer's last epoch. The observer cannot distinguish this
+	// from an epoch that compaction removed, so it saves the records and then truncates.
 	f.Subtest("StaleLeaderOfCompactedTopic", func(f framework.Fixture) { f.AwaitOverwritten(stale, framework.Written) })
 }
 
@@ -244,7 +252,8 @@ func divergeAcrossEpochs(f framework.Fixture, settings ...string) framework.Ledg
 	restoreComplete()
 	f.Restart(1)
 	f.Restart(2)
-	f.Write(l.Topic, 10) // the first round ends in neither the first nor the last saved segment
+	// Add another segment, so that the first round of truncation ends in one of the middle saved segments.
+	f.Write(l.Topic, 10)
 	f.AwaitCommitted(2, l.Topic, framework.Written+10)
 	l.Acknowledged = f.Replica(f, 1, l.Topic)
 

@@ -56,7 +56,8 @@ func rollThroughProfiles(t *testing.T, version string, mode versions.Mode) {
 			f.AwaitWrites(traffic, 20)
 		}
 
-		// The observer has restarted last, so it is outside the ISR on any jars until it has caught up.
+		// The observer has just restarted, so even unpatched brokers keep it out of the ISR until it has caught up. Wait for
+		// it to catch up before checking the ISR.
 		acknowledged := traffic.Acknowledged.Load()
 		f.Await("the observer has caught up", func(t *assert.CollectT) {
 			require.NotEmpty(t, f.Replica(t, observer, "orders").From(acknowledged))

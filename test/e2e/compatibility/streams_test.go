@@ -101,7 +101,7 @@ func (s *streamsApp) book(f framework.Fixture, r *kgo.Record) {
 
 // verify stops the load, and requires that each account has the sum of its payments.
 func (s *streamsApp) verify(f framework.Fixture) {
-	s.awaitProgress(f) // duplicates from the restart would precede these results
+	s.awaitProgress(f) // reads past any duplicates that the restart may have caused
 	s.load.stop()
 	s.awaitBooked(f, s.load.last.Load())
 	want := map[string]int64{}

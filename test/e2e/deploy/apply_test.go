@@ -51,7 +51,7 @@ func TestApplyFromGit(t *testing.T) {
 	assert.Equal(t, compile.GeneratedBuild, recorded.Gradle.Build)
 	assert.Contains(t, string(log), "Gradle "+recorded.Gradle.Version+"\n")
 
-	// outputs.lock may list the jars of the current patch only for a different JDK.
+	// outputs.lock records the expected jar digests for each JDK. Check them only if it has an entry for this JDK.
 	current, err := evidence.ReadCurrent(observerpatch.Data())
 	require.NoError(t, err)
 	if current.Locks(filepath.Base(dir), maventest.JDK(t).Major) {

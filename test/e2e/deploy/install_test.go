@@ -38,17 +38,17 @@ func TestInstall(t *testing.T) {
 	})
 	stock := digests(t, libs)
 	require.NoError(t, f.Cluster.Configure(t.Context(), map[string]*string{"observer.broker.ids": new("")}))
-	// A stock broker does not know the key, so it hides the value.
+	// An unpatched broker hides the values of unknown keys, so check only that the key is present.
 	f.Await("the broker has the key", func(t *assert.CollectT) {
 		require.Contains(t, f.Defaults(t, 1), "observer.broker.ids")
 	})
-	require.Zero(t, f.LogLines(t, 1, patchedLine), "stock jars")
+	require.Zero(t, f.LogLines(t, 1, patchedLine), "an unpatched broker must not log this line")
 	require.False(t, doctor(t, home).Patched)
 
 	refused := clitest.Run(t, "install", bundle, "--kafka-home", home)
 	require.Equal(t, exit.Refused, refused.Code, refused.Output())
 	require.Contains(t, refused.Stderr, "runs from")
-	require.Equal(t, stock, digests(t, libs), "nothing was changed below a running broker")
+	require.Equal(t, stock, digests(t, libs), "the jars of a running broker must not change")
 
 	f.Stop(1)
 	clitest.MustRun(t, "install", bundle, "--kafka-home", home)
@@ -63,7 +63,7 @@ func TestInstall(t *testing.T) {
 	require.Equal(t, exit.Refused, refused.Code, refused.Output())
 	f.Stop(1)
 	clitest.MustRun(t, "rollback", "--kafka-home", home)
-	require.Equal(t, stock, digests(t, libs), "stock jars, byte for byte")
+	require.Equal(t, stock, digests(t, libs), "rollback must restore the original jars exactly")
 }
 
 func digests(t *testing.T, dir string) map[string]string {

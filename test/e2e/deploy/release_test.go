@@ -147,7 +147,7 @@ func TestReleaseUnderAttack(t *testing.T) {
 	genuine := mustRelease(t)
 	stockDigest := digestOf(t, p.base)
 
-	t.Run("another image in the lock", func(t *testing.T) {
+	t.Run("a forged image digest in the lock file is refused", func(t *testing.T) {
 		forge(t, lockFile, genuine.Image.Digest, stockDigest)
 		require.NoError(t, crane.Copy(p.base, p.image))
 
@@ -166,7 +166,7 @@ func TestReleaseUnderAttack(t *testing.T) {
 		}
 	})
 
-	t.Run("another bundle, whose checksums and lock agree", func(t *testing.T) {
+	t.Run("a forged bundle is not reused even if its checksums match the lock file", func(t *testing.T) {
 		sum := func(name string) string { return strings.Fields(framework.Exec(t, "sha256sum", jarsDir+"/"+name))[0] }
 		signature := jarsDir + "/" + bundle.SignatureFile
 		require.NoError(t, os.Remove(signature))
@@ -178,11 +178,12 @@ func TestReleaseUnderAttack(t *testing.T) {
 		_, err := bundle.Open(jarsDir)
 		require.NoError(t, err, "the forgery is consistent")
 
+		// An error about the missing JDK shows that the command tried to compile the jars again.
 		noJDK := t.TempDir()
-		p.requireRefusal(t, noJDK, "release", "--jdk", noJDK) // the missing JDK shows that it tries to compile
+		p.requireRefusal(t, noJDK, "release", "--jdk", noJDK)
 	})
 
-	t.Run("a base with another jar of Kafka", func(t *testing.T) {
+	t.Run("a base image with a modified Kafka jar is refused", func(t *testing.T) {
 		const libs = "opt/kafka/libs/"
 		raft := "kafka-raft-" + framework.Version + ".jar"
 		files := registrytest.StockFiles(t, framework.Stock(t, framework.Version).Stock)
@@ -192,7 +193,7 @@ func TestReleaseUnderAttack(t *testing.T) {
 		p.requireRefusal(t, raft, "release", "--update")
 	})
 
-	t.Run("the lock cannot move a base that the recipe pins", func(t *testing.T) {
+	t.Run("the lock file cannot override a base image that the recipe pins", func(t *testing.T) {
 		forge(t, recipe.DefaultFile, p.base, p.base+"@"+stockDigest)
 		require.NotEmpty(t, mustRelease(t, "--update").Changes)
 

@@ -77,7 +77,7 @@ func (a *applications) events(t require.TestingT, kind, name string) []event {
 	var events []event
 	for line := range strings.Lines(string(text)) {
 		if !strings.HasSuffix(line, "\n") {
-			break // it is being written
+			break // the last line is still being written
 		}
 		var e event
 		var milliseconds int64

@@ -159,7 +159,7 @@ func (d *drill) send(p *producer) {
 		}
 		// A coordinator that has lost records can assign a producer epoch twice. The leader then mistakes a new batch for a
 		// retry, and acknowledges it without appending it.
-		if d.repaired && len(d.missingFrom(partition, []string{record.Value}, brokers...)) > 0 {
+		if d.failoverCompleted && len(d.missingFrom(partition, []string{record.Value}, brokers...)) > 0 {
 			d.violate(fmt.Errorf("%w: the leader of %s acknowledges %q without writing it",
 				ErrRecordsLost, partition, record.Value))
 		}

@@ -105,7 +105,7 @@ func (d *drill) checkProducer() error {
 // checkFailover verifies that writes and applications work right after a failover of all topics.
 func (d *drill) checkFailover() error {
 	d.countCheck(CheckFailover)
-	d.repaired = true
+	d.failoverCompleted = true
 	d.failedOver = d.layout.hasSites() && len(d.stranded) > 0 // otherwise, the site may have returned in time
 	protected := lo.Filter(d.partitions, func(p Partition, _ int) bool {
 		return lo.Some(d.cluster.Partition(p.Topic, p.Index).Replicas, d.running(d.observers))

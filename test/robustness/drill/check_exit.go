@@ -87,7 +87,7 @@ func (d *drill) checkExit(s step, o outcome) error {
 // or if an injected fault prevents the command from finishing.
 func (d *drill) checkFailure(s step, o outcome) error {
 	reportsHealth := s.runs("status", "lag")
-	if reportsHealth || o.isDisturbed || d.isObstructed(s, o.before) {
+	if reportsHealth || o.faultInjected || d.isObstructed(s, o.before) {
 		return nil
 	}
 	return fmt.Errorf("%w: it exits with 1, although nothing has disturbed it: %s", ErrBadAdvice, o.Error.Message)
@@ -143,7 +143,7 @@ func (d *drill) checkRefusal(s step, o outcome) error {
 	}
 
 	// The advice may predate the return of an observer, or an election that the operator has limited to one partition.
-	isOutdated := d.observerUnseen || d.narrowed
+	isOutdated := d.observerWasOffline || d.narrowed
 	if s.runs("salvage") && isOutdated && slices.ContainsFunc(o.before.selected, d.hasSoleCopy) {
 		return nil
 	}

@@ -96,7 +96,7 @@ func (d *drill) isObserver(defaults map[string]string, topic string, id int32) b
 
 // checkThrottles verifies that observerctl has preserved the replication throttles that other tools had set.
 func (d *drill) checkThrottles() error {
-	for topic, want := range d.foreignThrottles {
+	for topic, want := range d.injectedThrottles {
 		d.countCheck(CheckForeignThrottle)
 		if got := d.cluster.TopicConfigs(topic)[throttledReplicas]; !strings.HasPrefix(got, want) {
 			return fmt.Errorf("%w: it changed the foreign throttle of %s from %q to %q", ErrBadAdvice, topic, want, got)

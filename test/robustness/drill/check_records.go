@@ -130,6 +130,7 @@ func (d *drill) recordLeaderLoss() {
 	})
 }
 
+// requireKept returns an error unless each of the records is in a log, a saved file or an export.
 func (d *drill) requireKept(records recordSets) (err error) {
 	var exported map[string]bool
 	var affected []Partition

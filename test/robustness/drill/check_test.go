@@ -68,7 +68,7 @@ func advises(code int, kind advice.Kind, brokers ...int32) Runner {
 	return prints(status.Report{Summary: oneWritable, Advice: []advice.Procedure{procedure}}, code)
 }
 
-// succeeds lets all commands but status exit with 0.
+// succeeds wraps a runner so that every command except status exits with 0.
 func succeeds(run Runner) Runner {
 	return func(ctx context.Context, args []string) Output {
 		output := run(ctx, args)
@@ -79,6 +79,7 @@ func succeeds(run Runner) Runner {
 	}
 }
 
+// diverge makes the full replicas lose their last two records, which then exist only on the observer.
 func diverge(c *fakekafka.Cluster) {
 	c.Kill(1, 2, 3)
 	c.LoseTail(2, 1, 2, 3)
@@ -183,9 +184,11 @@ func TestWrongExportsAreRejected(t *testing.T) {
 	type lines = []shownRecord
 	tests := []struct {
 		name  string
+		// shown is the output of 'salvage show'.
 		shown lines
-		// records and open are the numbers in the report.
+		// records and open are the counts in 'salvage report': all exported records, and those in open transactions.
 		records, open          int64
+		// uncommitted means that the fourth record was never committed. hasMarker means that its commit marker survived.
 		uncommitted, hasMarker bool
 		want                   error
 	}{
@@ -290,6 +293,7 @@ func TestBadAdviceIsRejected(t *testing.T) {
 	}
 }
 
+// The drill must fail if a throttle that another admin tool has set is changed during the recovery.
 func TestChangedForeignThrottleIsRejected(t *testing.T) {
 	d, c := newHistory(t, dedicated)
 	d.throttle(orders, "*", "1000")
@@ -331,6 +335,8 @@ func loseEast(d *drill, topic string, missed func()) {
 	electWest(d, east)
 }
 
+// Each case prepares a cluster with its history function, and then runs one check. A case without a wanted error must
+// pass the check.
 func TestApplicationsJudgeARecovery(t *testing.T) {
 	// Brokers that return as full replicas save their diverged records to files, truncate, and resume fetching.
 	returnWithSavedFiles := func(d *drill) {
@@ -412,7 +418,7 @@ func TestApplicationsJudgeARecovery(t *testing.T) {
 					d.restartProducer()
 					d.work()
 				})
-				d.repaired = true
+				d.failoverCompleted = true
 				d.restartProducer()
 			},
 			check: (*drill).checkProducer,
@@ -482,12 +488,14 @@ func TestApplicationsJudgeARecovery(t *testing.T) {
 	}
 }
 
+// The drill must fail if status reports a healthy cluster on the isolated side of a network partition.
 func TestHealthyStatusBehindTheLinkIsRejected(t *testing.T) {
 	d := newSites(t)
 	d.cutLink(partitionKinds[0])
 	assert.ErrorIs(t, d.askOldSite(t.Context()), ErrFalseHealthy)
 }
 
+// A series of drills must fail if one of the required checks never ran.
 func TestUnfiredChecksFailARun(t *testing.T) {
 	summary := Summary{}
 	for _, c := range lo.Without(allChecks, CheckLossless) {
@@ -503,7 +511,9 @@ func TestUnfiredChecksFailARun(t *testing.T) {
 func TestWrongOffsetsAreRejected(t *testing.T) {
 	tests := []struct {
 		name   string
+		// resume is the offset at which observerctl tells consumers to resume. The first lost offset is 2.
 		resume kafka.Value[int64]
+		// refill is the number of records written after the loss.
 		refill int
 		want   error
 	}{

@@ -27,7 +27,7 @@ import (
 const (
 	// clientTimeout limits a call that blocks because a partition has no leader or too few in-sync replicas.
 	clientTimeout = 5 * time.Second
-	// sessionTimeout outlasts a drill, because a member sends heartbeats only when it polls.
+	// sessionTimeout is longer than any drill, because these consumers send heartbeats only when the drill calls Poll.
 	sessionTimeout = 30 * time.Minute
 )
 
@@ -239,7 +239,7 @@ func (c *realConsumer) fetch(ctx context.Context, l leaderLog, at position) (rec
 		if at, err = l.listOffset(ctx, reset); err != nil {
 			return nil
 		}
-		records, _, _ = l.read(ctx, &at) // the next poll continues
+		records, _, _ = l.read(ctx, &at) // after an error, the next poll tries again
 	}
 	if c.spec.NoEpochs {
 		at.Epoch = -1

@@ -60,7 +60,7 @@ type Cluster interface {
 	SavedRecords(topic string, partition, broker int32) []segment.Record
 	ReadCommitted(topic string, partition int32) (records []fakekafka.Consumed, blocked bool, err error)
 
-	// ProduceAll writes one record per partition with acks=all, and returns the partitions that acknowledged theirs.
+	// ProduceAll writes one record per partition with acks=all, and returns the partitions where the write succeeded.
 	ProduceAll(records map[Partition]segment.Record) []Partition
 	// ProduceAllAt is like ProduceAll, but writes only to the given broker, from that broker's own host.
 	ProduceAllAt(broker int32, records map[Partition]segment.Record) []Partition
@@ -69,7 +69,7 @@ type Cluster interface {
 	Consumer(spec fakekafka.ConsumerSpec) Consumer
 	Producer(spec fakekafka.ProducerSpec) Producer
 
-	// SetCut cuts these connections, and heals all others.
+	// SetCut blocks the given kinds of connections, and restores all other connections.
 	SetCut(cut Cut)
 	// Suspend keeps a broker from fetching for less than a session timeout.
 	Suspend(broker int32) (resume func())

@@ -74,8 +74,8 @@ type outcome struct {
 
 	code   int
 	before clusterState
-	// isDisturbed is set if the drill has killed the command, or has made its export fail.
-	isDisturbed bool
+	// faultInjected is set if the drill has killed the command, or has made its export fail.
+	faultInjected bool
 }
 
 const fencedFlag = "--fenced"
@@ -86,7 +86,8 @@ func (o *outcome) listed(p Partition) bool {
 	return slices.ContainsFunc(o.Elections, func(c operate.Election) bool { return c.PartitionID == id })
 }
 
-// status returns the report and the exit code of status. The report is nil if the command could not make one.
+// status runs 'observerctl status', and returns its report and exit code. The report is nil if the command failed
+// without printing anything.
 func (d *drill) status(ctx context.Context) (*report, int, error) {
 	output := d.command(ctx, "status", "-o", "json")
 	d.unsettled = false // status does not change the cluster

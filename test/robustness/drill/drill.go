@@ -60,66 +60,83 @@ func (d *drill) runIncident(ctx context.Context, causeIncident func() error) Res
 // recordSets maps partitions to record values. Every record in a drill has a unique value.
 type recordSets map[Partition][]string
 
+// drill holds the state of one running drill.
 type drill struct {
 	seed    uint64
 	layout  Layout
 	random  *rand.Rand
 	cluster Cluster
 	run     Runner
+	// root is the initial working directory. All exports are below it.
 	root    string
 	applications
 	habits
 	incidentState
+	// previous is the state of the first incident, once a second incident has followed its recovery.
 	previous incidentState
 	// postponed is the advice that a manual 'salvage export' printed. The operator follows it after the recovery.
 	postponed        []procedure
 	exportedManually bool
 
+	// full and observers are the IDs of the brokers that hold the full replicas and the observers.
 	full      []int32
 	observers []int32
 	// partitions lists the partitions of all topics except Kafka's internal topics.
 	partitions []Partition
 	// active are the partitions that producers write to.
 	active           []Partition
-	foreignThrottles map[string]string
+	// injectedThrottles maps a topic to the follower.replication.throttled.replicas value that the drill has set, as
+	// another admin tool would. observerctl must not change these values.
+	injectedThrottles map[string]string
+	// minISR maps a topic to the min.insync.replicas value that the drill has set.
 	minISR           map[string]string
+	// down lists the nodes that are not running.
 	down             []int32
+	// cut is the current network partition, if any.
 	cut              Cut
 	stall            stall
-	// stranded nodes are down or cut off, and cannot be started.
+	// stranded lists the stopped or isolated nodes that the operator currently cannot reach or start.
 	stranded []int32
 	// unsettled is set if the cluster may still be reacting to the last change.
 	unsettled bool
 	// traffic is set while producers write between the operator's steps.
 	traffic bool
-	// lastOutcome is the outcome of the command whose advice the operator is following. It is nil for status.
+	// lastOutcome is the outcome of the command whose advice the operator is following. It is nil if the advice came from
+	// 'observerctl status'.
 	lastOutcome *outcome
-	// followed is the previous advice of status, unless the operator followed only a part of it.
-	followed []procedure
-	// observerUnseen is set if an observer was offline at the last status.
-	observerUnseen bool
-	// narrowed is set if the operator has left partitions out of an election since the last status.
+	// previousAdvice is what the previous run of status recommended. If status repeats that advice, the operator is making
+	// no progress. The field is reset to nil when the operator skips a part of the advice, because a repetition is then
+	// expected.
+	previousAdvice []procedure
+	// observerWasOffline is set if an observer was offline when status last ran.
+	observerWasOffline bool
+	// narrowed is set if the operator has restricted an election to a single partition since status last ran.
 	narrowed bool
 	// second specifies when a second incident happens.
 	second timing
 	// recreation is nil unless a topic is deleted and created again during the recovery.
 	recreation *recreation
-	// failedOver is set from a completed failover until a switchover.
+	// failedOver is set when a failover completes, and cleared by a switchover or a second incident.
 	failedOver bool
-	// killedSwitchover is set from the interruption of a switchover until the cluster is healthy.
+	// killedSwitchover holds the targets of a switchover that the drill has killed. It is reset to nil when the cluster is
+	// healthy again.
 	killedSwitchover *advice.Targets
-	// killedFailover is set until the next status if the operator has abandoned a failover before all its elections.
+	// killedFailover is set if the drill killed a failover before it had elected all leaders, and the operator did not
+	// repeat the command. The next run of status clears it.
 	killedFailover bool
-	// repaired is set once a failover has been completed.
-	repaired bool
+	// failoverCompleted is like failedOver, but stays set after a switchover.
+	failoverCompleted bool
 	// inCommand is set while a command runs.
 	inCommand bool
 
+	// written counts the records created so far, and provides their unique values.
 	written      int
+	// ends maps each partition to its expected log end offset.
 	ends         map[Partition]int64
 	acknowledged recordSets
 	// survivors are the acknowledged records that the recovery must keep.
 	survivors     recordSets
+	// lostByLeaders is set if a leader has lacked any of the survivors at some point.
 	lostByLeaders bool
 	// lostEarlier are the acknowledged records that the leaders lacked when the second incident began.
 	lostEarlier recordSets
@@ -142,7 +159,7 @@ func newDrill(seed uint64, cluster Cluster, run Runner) *drill {
 		incidentState:    newIncidentState(),
 		full:             fullBrokers,
 		minISR:           map[string]string{},
-		foreignThrottles: map[string]string{},
+		injectedThrottles: map[string]string{},
 		ends:             map[Partition]int64{},
 		acknowledged:     recordSets{},
 		survivors:        recordSets{},
@@ -175,6 +192,7 @@ func (d *drill) shuffled(ids []int32) []int32 {
 	return ids
 }
 
+// settle waits until the cluster has finished reacting to the last change. It does not wait while a command runs.
 func (d *drill) settle() {
 	if d.unsettled && !d.inCommand {
 		d.cluster.Settle()
@@ -224,6 +242,7 @@ func (d *drill) start(ids ...int32) {
 	}
 }
 
+// wipe replaces the disks of the given brokers with empty disks.
 func (d *drill) wipe(ids ...int32) {
 	ids = lo.Intersect(brokers, ids) // dedicated controllers keep their disks
 	d.logf("# replace the disks of %v", ids)
@@ -231,7 +250,7 @@ func (d *drill) wipe(ids ...int32) {
 	d.damaged = true
 }
 
-// write produces n records to each partition, and returns the partitions that acknowledged their last one.
+// write produces n records to each partition, and returns the partitions that acknowledged the last record.
 func (d *drill) write(partitions []Partition, n int) (writable []Partition) {
 	for range n {
 		writable = d.produce(partitions, "", "")
@@ -240,7 +259,7 @@ func (d *drill) write(partitions []Partition, n int) (writable []Partition) {
 	return writable
 }
 
-// produce writes one record to each partition. Without a key, each gets a unique one.
+// produce writes one record to each partition. If key is empty, each record gets a unique key.
 func (d *drill) produce(partitions []Partition, key, padding string) (writable []Partition) {
 	d.settle()
 	records := d.newRecords(partitions, key, padding)

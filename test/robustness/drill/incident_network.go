@@ -23,8 +23,9 @@ var partitionKinds = []partitionKind{
 // loseSite crashes or isolates the east site while applications are running and the observers may be lagging.
 func (d *drill) loseSite() {
 	d.recordEvent("incident", "lost site")
+	// Usually open a transaction before the observers fall behind. They then hold its records, but may miss its marker.
 	if d.random.IntN(3) > 0 {
-		d.send(d.payments) // so that the observers have the records of a transaction, and may miss its marker
+		d.send(d.payments)
 	}
 	resumes := d.holdObserversBack()
 	d.write(d.active, 3)

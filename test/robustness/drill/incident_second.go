@@ -57,9 +57,9 @@ func (d *drill) beginSecond(name string) {
 	d.logf("# %s", name)
 	d.second = never
 	d.stranded = nil
-	d.followed = nil
+	d.previousAdvice = nil
 	d.failedOver = false
-	d.repaired = false
+	d.failoverCompleted = false
 
 	d.lostEarlier = recordSets{}
 	for _, p := range d.partitions {
@@ -67,8 +67,8 @@ func (d *drill) beginSecond(name string) {
 	}
 }
 
-// findRoles updates d.full and d.observers from the cluster's configuration. It returns false if the roles differ
-// between topics, or if they are neither the previous roles nor an exchange of the two sites.
+// findRoles updates d.full and d.observers from the cluster's configuration. It succeeds only if all topics have the
+// same full replicas, and the roles are either unchanged or swapped between the two sites.
 func (d *drill) findRoles() bool {
 	defaults := d.cluster.Defaults()
 	rolesOf := func(p Partition) (observers, full []int32) {

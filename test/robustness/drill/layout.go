@@ -10,7 +10,8 @@ import (
 // Layout describes the nodes, racks and Kafka version of the cluster on which a drill runs.
 type Layout struct {
 	fakekafka.Spec
-	// Linked are the nodes that a [Cut] separates from the others, from the applications and from the operator.
+	// Linked lists the nodes that a network partition (see [Cut]) isolates from the remaining nodes, the applications and
+	// the operator.
 	Linked []int32
 	// Applications is set if the drill has consumer groups and transactions.
 	Applications bool
@@ -72,6 +73,7 @@ func DefaultsLayout() Layout {
 	}
 }
 
+// spanSites puts brokers 1 to 3 and the controllers inTheEast in the east site, which a network partition can isolate.
 func (l *Layout) spanSites(controllers []int32, inTheEast ...int32) {
 	l.Racks = []string{east, east, east, west, west}
 	l.Controllers = controllers

@@ -81,7 +81,7 @@ const answers = "yes\nyes\nyes\n"
 func inProcess(transport kafka.Transport, bootstrap string) drill.Runner {
 	return func(ctx context.Context, args []string) drill.Output {
 		var stdout, stderr strings.Builder
-		// Each prompt buffers its input, and must not take the answers to later ones.
+		// Supply one byte at a time. Each prompt buffers its input, and would otherwise consume the answers to later prompts.
 		stdin := iotest.OneByteReader(strings.NewReader(answers))
 		env := &cli.Env{In: stdin, Out: &stdout, Err: &stderr}
 		code := execute(ctx, env, observerctl.Options{Transport: transport}, withBootstrap(args, bootstrap))
@@ -117,8 +117,9 @@ func withBootstrap(args []string, bootstrap string) []string {
 	return append(slices.Clone(args), "--bootstrap-server", bootstrap)
 }
 
-// formerFailures lists seeds that have revealed a bug. A seed reproduces its bug only until the drill's random choices
-// change, so prefer a dedicated test if the bug takes few steps to reproduce.
+// formerFailures lists seeds that have revealed a bug in observerctl or in the drill's checks. Each name describes the
+// former bug, and every seed must now pass. A seed reproduces its bug only until the drill's random choices change, so
+// prefer a dedicated test if the bug takes few steps to reproduce.
 var formerFailures = []struct {
 	name  string
 	seeds []uint64

@@ -1,4 +1,6 @@
 // This file implements the simulated operator, who runs 'observerctl status' and follows its advice.
+//
+// A stranded node is a stopped or isolated node that the operator currently cannot reach or start.
 
 package drill
 
@@ -37,7 +39,8 @@ type habits struct {
 	improvises bool
 	// takesFirst selects the first possible alternative instead of a random one.
 	takesFirst bool
-	// losesTrack makes the operator abandon a procedure after stopping the emptied leaders, and run status again.
+	// losesTrack makes the operator abandon a procedure halfway and run status again. This happens after the step that
+	// stops the leaders whose logs are empty.
 	losesTrack bool
 	// undisturbed prevents the drill from killing commands and from making their exports fail.
 	undisturbed bool
@@ -73,7 +76,7 @@ func (d *drill) operate(ctx context.Context) error {
 		d.traffic = d.keepsWriting
 		d.lastOutcome = nil
 		d.narrowed = false
-		d.observerUnseen = lo.Some(d.down, d.observers)
+		d.observerWasOffline = lo.Some(d.down, d.observers)
 		report, code, err := d.status(ctx)
 		if err != nil {
 			return err
@@ -157,11 +160,11 @@ func (d *drill) askOldSite(ctx context.Context) error {
 // bringBackIfStuck makes the stranded nodes available again if no advice can be followed without them, or if status
 // only repeats its previous advice.
 func (d *drill) bringBackIfStuck(alternatives []procedure) {
-	stuck := !slices.ContainsFunc(alternatives, d.applicable) || reflect.DeepEqual(alternatives, d.followed)
+	stuck := !slices.ContainsFunc(alternatives, d.applicable) || reflect.DeepEqual(alternatives, d.previousAdvice)
 	if stuck && len(d.stranded) > 0 {
 		d.bringBack()
 	}
-	d.followed = alternatives
+	d.previousAdvice = alternatives
 }
 
 // follow performs one of the alternative procedures. If its last command prints further advice, follow continues with
@@ -217,7 +220,7 @@ func (d *drill) follow(ctx context.Context, alternatives []procedure, depth int)
 
 func (d *drill) applicable(p procedure) bool { return slices.ContainsFunc(p.Steps, d.possible) }
 
-// possible reports whether a step can be done, and its condition holds.
+// possible reports whether the operator is able and willing to perform a step.
 func (d *drill) possible(s step) bool {
 	switch {
 	case s.Forecast.Condition == advice.IfDisksLost && len(d.inReach(s.Forecast.LostDisks)) > 0:
@@ -240,6 +243,7 @@ func (d *drill) possible(s step) bool {
 // improvise randomly decides whether the operator deviates from the advice, and records the deviation.
 func (d *drill) improvise(name string) bool { return d.improvises && d.vary(2, "operator", name) }
 
+// inReach returns the given nodes without the stranded nodes.
 func (d *drill) inReach(ids []int32) []int32 { return lo.Without(ids, d.stranded...) }
 
 func startsNodes(s advice.Step) bool {
@@ -260,6 +264,8 @@ func (d *drill) nodesOf(s advice.Step) []int32 {
 	return lo.Without(d.layout.Controllers, d.running(d.layout.Controllers)...)
 }
 
+// performAndCheck performs a step. It then checks the exit code, that no record was lost, and that the step had the
+// effect that observerctl predicted.
 func (d *drill) performAndCheck(ctx context.Context, s step) (outcome, error) {
 	if s.Forecast.Condition == advice.AfterStoppingProducers {
 		d.traffic = false
@@ -273,7 +279,7 @@ func (d *drill) performAndCheck(ctx context.Context, s step) (outcome, error) {
 	if failsOverAll && slices.Contains(d.leaderless(), d.active[0]) && d.improvise("one topic first") {
 		s.Targets.Topics = []string{d.active[0].Topic}
 		s.Args = slices.Concat(s.Args, s.Targets.Topics)
-		d.followed = nil
+		d.previousAdvice = nil
 	}
 	verify := d.expect(s.Step)
 	verifyLogs := d.expectLogsKept(s)
@@ -291,7 +297,8 @@ func (d *drill) performAndCheck(ctx context.Context, s step) (outcome, error) {
 	}
 	timedOut := stepCtx.Err() != nil
 	d.settle()
-	exitErr := d.checkExit(s, o) // before the applications and the drill change the cluster again
+	// Check the exit code now, before the applications and the drill change the cluster again.
+	exitErr := d.checkExit(s, o)
 	d.writeBehindLink()
 	d.applyWarnings(o)
 	d.unstallIfLeading()

@@ -37,7 +37,7 @@ var properties = map[string]string{
 	"log.retention.check.interval.ms":                             "300",
 	"log.segment.delete.delay.ms":                                 "1000",
 	"log.cleaner.backoff.ms":                                      "200",
-	"log.cleaner.min.cleanable.ratio":                             "1", // only on request
+	"log.cleaner.min.cleanable.ratio":                             "1", // compact only when a drill asks for it
 	"log.index.size.max.bytes":                                    "4096",
 	"metadata.log.max.snapshot.interval.ms":                       "20000",
 	"offsets.topic.num.partitions":                                fmt.Sprint(drill.CoordinatorPartitions),
@@ -108,8 +108,8 @@ func TestRealBrokers(t *testing.T) {
 	require.NoError(t, summary.Verify(drill.RequiredChecks(*firstSeed, *realCount)))
 }
 
-// startCluster uses the launcher directly, because the cluster outlives the subtest that starts it. Without
-// properties, it has Kafka's default settings.
+// startCluster uses the launcher directly, because the cluster outlives the subtest that starts it. If properties is
+// nil, the brokers use Kafka's default settings.
 func startCluster(
 	t *testing.T, launcher framework.Launcher, layout drill.Layout, properties map[string]string,
 ) *realCluster {
@@ -154,7 +154,8 @@ func (r *realCluster) reset() {
 	for _, id := range r.cluster.BrokerIDs() {
 		n := r.cluster.Node(id)
 		if failed, _ := filepath.Glob(filepath.Join(n.Dir, "*"+failedSuffix)); len(failed) > 0 || !n.Running() {
-			require.NoError(r.t, n.Kill()) // no replica was affected, so status did not recommend a restart
+			// A log directory can still be offline if it held no replica, because status then recommends no restart.
+			require.NoError(r.t, n.Kill())
 			r.Start(id)
 		}
 		for _, file := range r.glob(id, "*"+savedSuffix) {

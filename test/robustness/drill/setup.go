@@ -195,7 +195,7 @@ func (d *drill) createAssigned(name string, count int, full, observers []int32) 
 // throttle sets a follower throttle as another tool would.
 func (d *drill) throttle(topic, replicas, rate string, on ...int32) {
 	d.cluster.SetTopicConfig(topic, throttledReplicas, replicas)
-	d.foreignThrottles[topic] = replicas
+	d.injectedThrottles[topic] = replicas
 	for _, id := range d.running(on) {
 		d.cluster.SetBrokerConfig(id, throttledRate, rate)
 	}

@@ -1,4 +1,6 @@
-// This file performs a single step that observerctl has recommended, and sometimes interrupts it.
+// In a drill, a simulated operator recovers a cluster by following the steps that observerctl recommends. This file
+// performs a single step. At random, it also kills the step's command or deviates from the advice (see
+// drill.improvise), to test that the recovery still succeeds.
 
 package drill
 
@@ -19,6 +21,8 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
+// perform executes a step. It applies manual steps, such as starting a broker, directly to the cluster, and runs
+// observerctl for all other steps.
 func (d *drill) perform(ctx context.Context, s step) (outcome, error) {
 	switch s.Kind {
 	case advice.StartBrokers, advice.StartControllers:
@@ -76,7 +80,7 @@ func (d *drill) replace(ids []int32) {
 // removeThrottles removes the replication throttles that the drill has set on the topics.
 func (d *drill) removeThrottles(topics []string) {
 	for _, topic := range topics {
-		if d.foreignThrottles[topic] != "" {
+		if d.injectedThrottles[topic] != "" {
 			d.logf("# lift the throttle of %s", topic)
 			d.throttle(topic, "", ampleRate, brokers...)
 			d.unsettled = true
@@ -106,7 +110,7 @@ func (d *drill) performCommand(ctx context.Context, s step) (outcome, error) {
 	if s.Kind == advice.Elect && d.improvise("one partition first") && !d.repeatsNarrowing(s) {
 		s.Args = append(lo.Without(s.Args, s.Targets.Partitions...), d.narrow(s.Targets.Partitions)...)
 		d.narrowed = true
-		d.followed = nil
+		d.previousAdvice = nil
 	}
 	if slices.Contains(s.Args, fencedFlag) {
 		d.fence()
@@ -131,11 +135,12 @@ func (d *drill) performCommand(ctx context.Context, s step) (outcome, error) {
 			d.logf("# on the host of broker %d", host)
 			defer d.cluster.Visit(host)()
 		} else if d.lastOutcome == nil && d.improvise("a dry run of salvage") {
-			s.Args = append(slices.Clone(s.Args), "--dry-run") // a dry run can recommend restoring offsets
-			d.followed = nil
+			// A dry run prints its own advice, such as restoring offsets, which the operator then follows.
+			s.Args = append(slices.Clone(s.Args), "--dry-run")
+			d.previousAdvice = nil
 		}
 	}
-	return d.runDisturbed(ctx, s)
+	return d.runWithRandomFault(ctx, s)
 }
 
 // restoreAllNodes reconnects and starts all nodes, regardless of what the operator is doing.
@@ -144,8 +149,8 @@ func (d *drill) restoreAllNodes() {
 	d.start(d.down...)
 }
 
-// runDisturbed sometimes kills a command, or lets its export fail.
-func (d *drill) runDisturbed(ctx context.Context, s step) (outcome, error) {
+// runWithRandomFault runs the command of a step. At random, it kills the command or makes its export of records fail.
+func (d *drill) runWithRandomFault(ctx context.Context, s step) (outcome, error) {
 	switch n := d.random.IntN(8); {
 	case d.undisturbed:
 	case n < 2:
@@ -156,6 +161,8 @@ func (d *drill) runDisturbed(ctx context.Context, s step) (outcome, error) {
 	return d.runStep(ctx, s)
 }
 
+// runWithFailingExport runs a salvage step while an injected I/O error breaks its export. If the error occurs, the
+// command must not exit with 0.
 func (d *drill) runWithFailingExport(ctx context.Context, s step) (outcome, error) {
 	repair := d.cluster.(Model).breakExports()
 	o, err := d.runStep(ctx, s)
@@ -165,8 +172,8 @@ func (d *drill) runWithFailingExport(ctx context.Context, s step) (outcome, erro
 
 	d.recordEvent("incident", "a failing export")
 	d.countCheck(CheckFailedExport)
-	o.isDisturbed = true
-	d.followed = nil
+	o.faultInjected = true
+	d.previousAdvice = nil
 	if o.code == exit.Done {
 		return o, fmt.Errorf("%w: it exits with 0, although its export has failed", ErrBadAdvice)
 	}
@@ -184,7 +191,7 @@ func (d *drill) runInterrupted(ctx context.Context, s step) (outcome, error) {
 		points = 60
 	}
 	point := d.random.IntN(1 + d.random.IntN(points)) // early points are more likely, because most commands are short
-	tookEffect := d.watchRoles(s)
+	configChanged := d.snapshotConfig(s)
 	disarm := d.cluster.Interrupt(point, cancel)
 	o, err := d.runStep(attempt, s)
 	disarm()
@@ -192,16 +199,21 @@ func (d *drill) runInterrupted(ctx context.Context, s step) (outcome, error) {
 		return o, err
 	}
 
-	killed := outcome{code: exit.Failed, isDisturbed: true}
+	killed := outcome{code: exit.Failed, faultInjected: true}
 	d.applyWarnings(o)
-	if s.Kind == advice.Switchover && tookEffect() { // without an effect, mixed roles have an earlier cause
+	// A killed switchover can leave some topics with the new observers and other topics with the old observers. Record the
+	// switchover so that a later check can detect this, unless it was killed before it changed anything.
+	if s.Kind == advice.Switchover && configChanged() {
 		d.killedSwitchover = &s.Targets
 	}
-	if s.Kind == advice.Promote && lo.Some(d.down, s.Targets.Brokers) && tookEffect() {
-		return killed, nil // the offline broker has left the observer list, so a retry would not recognize its ID
+	// Do not repeat the promotion of an offline broker that was already removed from the observer list. observerctl would
+	// no longer recognize the broker's ID.
+	if s.Kind == advice.Promote && lo.Some(d.down, s.Targets.Brokers) && configChanged() {
+		return killed, nil
 	}
+	// If every partition has a leader, the failover may have finished. observerctl would refuse to repeat it.
 	if s.Kind == advice.Failover && len(d.stranded) == 0 && len(d.leaderless()) == 0 {
-		return killed, nil // the failover may have finished, in which case a retry would be refused
+		return killed, nil
 	}
 	if s.Kind == advice.Failover && d.vary(3, "operator", "the old site returns during a failover") {
 		d.mayExposeAborted = true
@@ -209,10 +221,10 @@ func (d *drill) runInterrupted(ctx context.Context, s step) (outcome, error) {
 		return killed, nil
 	}
 	if (s.recovers() || s.Kind == advice.Switchover) && d.vary(2, "operator", "interrupted, and asks status") {
-		d.followed = nil
+		d.previousAdvice = nil
 		if s.runs("failover") {
 			d.mayExposeAborted = true
-			d.killedFailover = s.Kind == advice.Failover && tookEffect() && d.lacksElection(o)
+			d.killedFailover = s.Kind == advice.Failover && configChanged() && d.lacksElection(o)
 			if d.vary(3, "incident", "the old site is within reach again") {
 				d.bringBack()
 			}
@@ -230,16 +242,18 @@ func (d *drill) runInterrupted(ctx context.Context, s step) (outcome, error) {
 	return d.runStep(ctx, s)
 }
 
-// lacksElection reports whether a partition that a command has selected has a working replica, but no leader.
+// lacksElection reports whether a command has left an election undone: one of the partitions that it selected still has
+// no leader, although a usable replica exists.
 func (d *drill) lacksElection(o outcome) bool {
 	return slices.ContainsFunc(lo.Intersect(o.before.selected, d.leaderless()), func(p Partition) bool {
 		return !d.isOnlyOn(p, d.unusable(o.before))
 	})
 }
 
-// watchRoles returns a function that reports whether a switchover, promotion or failover has changed any cluster
-// default. For other steps, the function returns false.
-func (d *drill) watchRoles(s step) (tookEffect func() bool) {
+// snapshotConfig saves the cluster-wide dynamic configuration, which includes the observer lists, before step s runs.
+// The returned function reports whether that configuration has changed. It always returns false unless s is a
+// switchover, a promotion or a failover.
+func (d *drill) snapshotConfig(s step) (configChanged func() bool) {
 	if s.Kind != advice.Switchover && s.Kind != advice.Promote && s.Kind != advice.Failover {
 		return func() bool { return false }
 	}
@@ -251,7 +265,8 @@ func (d *drill) watchRoles(s step) (tookEffect func() bool) {
 	}
 }
 
-// narrow picks one of the selected partitions. If none is selected, it picks one from the previous command's elections.
+// narrow returns a single random partition to which an election is restricted. It prefers the partitions in selected,
+// and falls back to the partitions that the previous command listed in its elections.
 func (d *drill) narrow(selected []string) []string {
 	var named, listed []string
 	for _, p := range d.partitions {
