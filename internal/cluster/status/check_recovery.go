@@ -23,6 +23,10 @@ func checkRecoveryOpen(f *facts) *Finding {
 	if !f.canRescue() {
 		finding.Details = slices.Concat(f.Recovery.Findings(), f.Recovery.Offsets.Findings())
 	}
+	if f.snapshot.Observers.ZooKeeper && !f.Recovery.Began.Known && !f.hasDiverged() {
+		finding.explain("With ZooKeeper, observers also save unacknowledged writes after an ordinary change of leader. " +
+			"If no broker has crashed or lost a disk, and no election was unclean, no acks=all write is missing.")
+	}
 	return finding
 }
 

@@ -285,7 +285,7 @@ func (f *facts) analyzeDivergence() {
 	d.expected = f.Recovery != nil && lo.EveryBy(d.replicas, func(r operate.DivergedReplica) bool {
 		return open.LeftBehind(r.PartitionID, r.Observer, r.Leader)
 	})
-	d.mayBeRoutine = f.Recovery == nil && lo.EveryBy(f.faultsWhere(isDiverged), func(r fault) bool {
+	d.mayBeRoutine = open == nil && lo.EveryBy(f.faultsWhere(isDiverged), func(r fault) bool {
 		_, isStopped := r.partition.Stopped(r.broker)
 		return !isStopped && r.partition.Log(r.broker).MayBeUncommitted
 	})
