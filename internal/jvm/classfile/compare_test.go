@@ -201,7 +201,7 @@ func TestCompareDebugAttributes(t *testing.T) {
 	assert.Equal(t, Result{Level: Identical}, same)
 }
 
-func TestCompareIgnoresPoolOrderAndLambdaNumbers(t *testing.T) {
+func TestCompareDetectsReorderedLambdas(t *testing.T) {
 	with := func(body string) variant {
 		v := original()
 		v.head = "public Object m(boolean x)"

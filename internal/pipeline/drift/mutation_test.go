@@ -474,7 +474,7 @@ func TestUpstreamMutations(t *testing.T) {
 					tried++
 					checkMutation(t, m, s, c, all, byPath[s.path], target)
 				}
-				t.Logf("%-55s %d places", m.name, tried)
+				assert.Positive(t, tried, "the mutation %q applies to no anchor", m.name)
 			}
 		})
 	}
