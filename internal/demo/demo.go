@@ -90,7 +90,7 @@ func spec(opt Options) localkafka.Spec {
 		Classpath: opt.Kafka.Patched,
 		Java:      opt.Kafka.JDK.Tool("java"),
 		Properties: map[string]string{
-			"replica.lag.time.max.ms":      "4000", // demotion takes up to half of this
+			"replica.lag.time.max.ms":      "4000", // demoting the observer takes up to half of this time
 			"broker.session.timeout.ms":    "3000",
 			"broker.heartbeat.interval.ms": "500",
 		},

@@ -73,8 +73,8 @@ func (h Home) Up(ctx context.Context, config Config, supervisor *exec.Cmd) (Stat
 		return state, nil
 	}
 
-	_ = supervisor.Process.Kill() // it may have exited
-	_ = supervisor.Wait()         // reports the signal
+	_ = supervisor.Process.Kill() // fails only if the supervisor has already exited
+	_ = supervisor.Wait()         // an error is expected, because the supervisor was killed
 	if ctx.Err() != nil {
 		return State{}, errors.Join(ctx.Err(), h.Down(context.WithoutCancel(ctx)))
 	}
@@ -169,7 +169,8 @@ func (h Home) Down(ctx context.Context) error {
 
 	lock, err := h.lock()
 	for errors.Is(err, errRunning) {
-		// The supervisor may exit before it responds. Only the lock shows that all processes have ended.
+		// Ignore the error, because the supervisor may exit before it responds. Instead, wait for the lock on the directory,
+		// which becomes free once all processes of the cluster have exited.
 		_, _ = h.send(ctx, request{Action: actionDown})
 
 		select {

@@ -113,7 +113,7 @@ func (s *supervisor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if p := s.practice.Load(); p != nil {
 		resp.State = p.state()
 	}
-	_ = json.NewEncoder(w).Encode(resp) // the command may have been interrupted
+	_ = json.NewEncoder(w).Encode(resp) // can fail if the client was interrupted and has disconnected
 }
 
 func (s *supervisor) handle(ctx context.Context, req request) error {

@@ -54,7 +54,7 @@ func (c *Cluster) Await(
 // startTimeout bounds node startup, allowing for a busy machine.
 const startTimeout = 240 * time.Second
 
-// AwaitBrokers waits until each of the brokers lists all of them in its metadata.
+// AwaitBrokers waits until the metadata of each given broker lists all of the given brokers.
 func (c *Cluster) AwaitBrokers(ctx context.Context, ids ...int32) error {
 	return c.Await(ctx, startTimeout, fmt.Sprintf("brokers %v are registered", ids), func(ctx context.Context) error {
 		for _, id := range ids {

@@ -47,8 +47,8 @@ func (c *Cluster) RequestPatiently(ctx context.Context, broker int32, req kmsg.R
 	return resp, nil
 }
 
-// forwardTimeout bounds requests that brokers forward to the controller. They use separate connections, to avoid
-// head-of-line blocking when the quorum is lost.
+// forwardTimeout limits requests that brokers forward to the controller. Such a request hangs if the controller quorum
+// is lost, so these requests use separate connections, where they cannot block other requests.
 const forwardTimeout = time.Second
 
 func (c *Cluster) requestBroker(

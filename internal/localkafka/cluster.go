@@ -249,7 +249,7 @@ func (c *Cluster) ids(want func(*Node) bool) []int32 {
 	return out
 }
 
-// kafkaNodes returns all nodes except ZooKeeper. In KRaft mode the first is a voter.
+// kafkaNodes returns all nodes except ZooKeeper. In KRaft mode, the first node is always a controller.
 func (c *Cluster) kafkaNodes() []*Node {
 	return slices.DeleteFunc(slices.Clone(c.Nodes), func(n *Node) bool { return n.role == roleZooKeeper })
 }

@@ -41,7 +41,7 @@ func (c *Cluster) properties(n *Node) map[string]string {
 	case c.Spec.Mode == versions.ZK && n.IsBroker() && n.phase != Migrated:
 		p["broker.id"] = fmt.Sprint(n.ID)
 		p["zookeeper.connect"] = c.byID[ZooKeeperID].Addr()
-		// The default, the session timeout, is too short for JVM startup on a busy machine.
+		// The connection timeout defaults to the session timeout, which is too short while JVMs start on a busy machine.
 		p["zookeeper.connection.timeout.ms"] = fmt.Sprint(startTimeout.Milliseconds())
 		p["listeners"] = client
 	default:

@@ -23,7 +23,8 @@ func (c *Cluster) format(ctx context.Context) error {
 	if c.Spec.DynamicQuorum {
 		return c.formatDynamicQuorum(ctx)
 	}
-	// To save JVM launches, StorageTool formats only the first node. The rest get copies with their own IDs.
+	// To save JVM launches, run Kafka's StorageTool only for the first node. Every other node gets a copy of the resulting
+	// files, with its own IDs.
 	first := c.kafkaNodes()[0]
 	if err := c.Format(ctx, first.ID); err != nil {
 		return err

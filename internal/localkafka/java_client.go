@@ -39,7 +39,7 @@ func (c *Cluster) startClient(java []string, logPath string, classpath, args []s
 		return nil, fmt.Errorf("start a client: %w", err)
 	}
 	return sync.OnceFunc(func() {
-		_ = cmd.Process.Kill() // it may have exited
+		_ = cmd.Process.Kill() // the JVM may already have exited
 		_ = cmd.Wait()
 	}), nil
 }

@@ -25,7 +25,8 @@ func (c *Cluster) CreateTopic(ctx context.Context, name string, assignment [][]i
 		return fmt.Errorf("create topic %s: %w", name, err)
 	}
 	for _, r := range resp.(*kmsg.CreateTopicsResponse).Topics {
-		// The client resends a request whose response was lost. After a timeout, the creation continues (KIP-4).
+		// Two errors count as success. TopicAlreadyExists can mean that the client resent a request whose response was lost.
+		// After RequestTimedOut, the controller still goes on to create the topic (KIP-4).
 		err := kerr.ErrorForCode(r.ErrorCode)
 		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) && !errors.Is(err, kerr.RequestTimedOut) {
 			return fmt.Errorf("create topic %s: %w", name, err)
@@ -190,8 +191,9 @@ func describePartition(topic string, p Partition) string {
 	return fmt.Sprintf("%s-%d: leader %d, replicas %v, ISR %v", topic, p.Partition, p.Leader, p.Replicas, p.ISR)
 }
 
-// checkReplica fails if the broker is a replica of an online partition and has not reached its leader epoch. A broker
-// updates its metadata cache separately from its replicas.
+// checkReplica returns an error if the broker's replica of p has not yet reached the leader epoch in p. This can happen
+// because a broker updates its metadata cache separately from its replicas. It returns nil if p has no leader, or if
+// the broker is not a replica of p.
 func (c *Cluster) checkReplica(ctx context.Context, broker int32, topic string, p Partition) error {
 	if p.Leader < 0 || !slices.Contains(p.Replicas, broker) {
 		return nil

@@ -26,7 +26,7 @@ type Node struct {
 	// JMXPort is the port of the JMX connector on 127.0.0.1, or 0 without Spec.JMX.
 	JMXPort int
 
-	quorumPort int // combined nodes only
+	quorumPort int // the controller port of a node that is both broker and controller
 	host       string
 	prefix     []string // command prefix, e.g. ip netns exec
 	link       *link    // nil unless the node is in Spec.Linked
@@ -123,7 +123,7 @@ func (n *Node) Start() error {
 	n.since = time.Now()
 	n.logFrom = info.Size()
 	go func(exited chan struct{}) {
-		_ = cmd.Wait() // nodes are killed on purpose
+		_ = cmd.Wait() // the exit status is ignored, because nodes are often killed on purpose
 		close(exited)
 	}(n.exited)
 	return nil

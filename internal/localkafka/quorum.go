@@ -81,9 +81,9 @@ func (c *Cluster) DescribeQuorum(ctx context.Context) (Quorum, error) {
 
 // awaitCommittedVoters waits until a new dynamic quorum has committed its first records, which list the voters.
 //
-// A broker must not fetch them earlier. If the leader changes, the broker truncates them, but Kafka's
-// KRaftControlRecordStateMachine does not rewind to read their replacement. The broker then knows no voter, and never
-// registers. This was seen with stock 3.9.2.
+// Brokers must not start before then. If a broker fetches these records while they are uncommitted and the quorum
+// leader changes, the broker truncates them. Kafka's KRaftControlRecordStateMachine does not rewind to read the records
+// that replace them, so the broker knows no voters and never registers. This was seen with unpatched Kafka 3.9.2.
 func (c *Cluster) awaitCommittedVoters(ctx context.Context) error {
 	addrs := lo.Map(c.ControllerIDs(), func(id int32, _ int) string { return c.byID[id].QuorumAddr() })
 	client, err := kgo.NewClient(kgo.SeedBrokers(addrs...), diagnostic)

@@ -7,8 +7,9 @@ import (
 	"observer-patch/internal/jvm/toolchain"
 )
 
-// spawner forks all children from one long-lived OS thread. Linux delivers the parent-death signal when the forking
-// thread exits, and the capability bounding set is per thread.
+// spawner starts all child processes from one long-lived OS thread, for two reasons. Linux sends a child the
+// parent-death signal as soon as the thread that started the child exits. Also, the children must inherit reduced
+// capabilities, and Linux tracks capabilities per thread.
 type spawner struct {
 	work chan func()
 	done chan struct{}
@@ -18,7 +19,7 @@ func newSpawner() (*spawner, error) {
 	s := &spawner{work: make(chan func()), done: make(chan struct{})}
 	ready := make(chan error)
 	go func() {
-		// Never unlocked: other goroutines must not inherit the reduced capabilities.
+		// The thread is never unlocked, so that no other goroutine runs with its reduced capabilities.
 		runtime.LockOSThread()
 		defer close(s.done)
 		ready <- dropDACOverride()

@@ -163,7 +163,8 @@ func FailoverProfile() map[string]string {
 		"broker.session.timeout.ms":    fmt.Sprint(FailoverSessionTimeout.Milliseconds()),
 		"broker.heartbeat.interval.ms": "500",
 		"replica.fetch.backoff.ms":     "200",
-		// A broker must find the successor of an unresponsive controller within its session, or it is fenced.
+		// If the active controller stops responding, a broker must time out and find the new controller before the broker's
+		// session expires. Otherwise the broker is fenced.
 		"controller.quorum.request.timeout.ms": "1000",
 		// A leader keeps sending AlterPartition to the previous controller until this timeout expires, which delays the
 		// promotion of an observer.

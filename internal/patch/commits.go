@@ -58,7 +58,8 @@ func (p *Plan) Commits(fsys fs.FS, catalog *anchor.Catalog) ([]Commit, error) {
 	return slices.DeleteFunc(commits, func(c Commit) bool { return len(c.Tree.Files) == 0 }), nil
 }
 
-// emptyCommit returns the commit of the extra patches, without its tree.
+// emptyCommit returns the commit for the user's extra patches, with its message but without any changes. The caller
+// sets Tree.
 func (s Series) emptyCommit() Commit {
 	message := "These patches were passed with --with-patch. Their changes to tests and\ndocumentation are left out.\n\n"
 	for _, extra := range s {

@@ -121,7 +121,7 @@ func (t Tree) conflict(fsys fs.FS, catalog *anchor.Catalog, target versions.Targ
 			"%s conflicts with this tool's patch: %s: hunk %s changes the code around line %d, which the hook %s needs%s",
 			name, mismatch.Path, nearest.Owner, line, mismatch.Hook, howToMerge)
 	}
-	return nil // the anchors do not match without the patch either: see Plan.Err
+	return nil // the extra patches are not the cause; Plan.Err reports any mismatches
 }
 
 // distance returns how many lines of the old text are between an edit and a line.
@@ -158,7 +158,8 @@ func compose(first, second File) (File, error) {
 			out.Edits = append(out.Edits, e)
 			extra = extra[1:]
 		case hooks[0].OldLines.Count == 0 && strings.HasPrefix(after[hooks[0].NewLines.start()], "import "):
-			// Our import may split a block of imports that the extra patch adds.
+			// The observer patch may insert an import in the middle of the imports that the extra patch adds. Split the extra
+			// patch's edit at that line.
 			rest := extra[0]
 			extra[0].NewLines.Count = hooks[0].OldLines.start() - extra[0].NewLines.start()
 			rest.OldLines = Lines{First: extra[0].OldLines.end() + 1}

@@ -107,7 +107,7 @@ func (p *Plan) Import(upstream, edited, data fs.FS, supported []versions.Release
 // readTree compares the edited tree with upstream's, and sets im.files and im.classes.
 func (im *importer) readTree(edited fs.FS) error {
 	err := walkFiles(im.upstream, func(name string) error {
-		// A tree from Maven has only some modules.
+		// Report a missing file only if its module is present, because a tree from Maven contains only some modules.
 		if anchor.IsMainSource(name) && !exists(edited, name) && exists(edited, sourceRoot(name)) {
 			return fmt.Errorf("%s is missing; the patch cannot delete upstream's files", name)
 		}
@@ -122,7 +122,7 @@ func (im *importer) readTree(edited fs.FS) error {
 		isNew := errors.Is(err, fs.ErrNotExist)
 		isByproduct := isNew && !anchor.IsMainSource(name) && !isHandwritten(name)
 		if name == suppressions || isByproduct {
-			return nil // the tool, a build or an editor wrote it
+			return nil // ignore files that this tool, a build or an editor generated
 		}
 		if err != nil && !isNew {
 			return err

@@ -100,7 +100,8 @@ type Build struct {
 	// InliningUnchecked is set if Scala classes may keep an inlined copy of a Java method that an extra patch
 	// changes; see [compile.Result]. It is false if Gradle ran, because Gradle compiles all of core.
 	InliningUnchecked bool
-	// MatchesLock is false if [Pipeline.Outputs] has nothing to compare the jars with.
+	// MatchesLock reports whether the jars were compared with [Pipeline.Outputs] and matched. It is false if Outputs has
+	// no entry for this build. A mismatch fails the build.
 	MatchesLock bool
 	// Files maps the name of each file in the bundle to its content.
 	Files map[string][]byte

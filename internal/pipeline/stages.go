@@ -26,6 +26,9 @@ import (
 	"observer-patch/internal/upstream/versions"
 )
 
+// This file implements the stages of a build. [Build.Run] lists them in order.
+
+// fetchSources implements the Source stage. It fetches Kafka's sources, unless the caller has already set b.Source.
 func (b *Build) fetchSources(ctx context.Context) (err error) {
 	r := b.Target.Release
 	if b.Source == nil {
@@ -44,6 +47,8 @@ func (b *Build) fetchSources(ctx context.Context) (err error) {
 	return nil
 }
 
+// checkAnchors implements the Check stage. An anchor is a pattern that locates one change of the observer patch in
+// Kafka's sources, and each anchor must match exactly once.
 func (b *Build) checkAnchors(context.Context) (err error) {
 	if err := b.requireModuleSources(); err != nil {
 		return err
@@ -79,6 +84,7 @@ func (b *Build) Conflicts() error {
 	return b.Plan.Err()
 }
 
+// applyHunks implements the Apply stage. It produces the patched source files and their diff.
 func (b *Build) applyHunks(context.Context) (err error) {
 	if custom := b.config.CustomPatch; custom != nil {
 		b.Diff = custom.Text
@@ -108,6 +114,8 @@ func (b *Build) applyHunks(context.Context) (err error) {
 	return err
 }
 
+// resolveInputs implements the Resolve stage. It selects a JDK, and fetches the Scala compiler and the jars to compile
+// against.
 func (b *Build) resolveInputs(ctx context.Context) error {
 	if err := b.Conflicts(); err != nil {
 		return err
@@ -222,6 +230,8 @@ func (b *Build) checkUnlockedTree(ctx context.Context) error {
 	return err
 }
 
+// compile implements the Compile stage. It runs javac and scalac on the patched files, and puts the classes into copies
+// of the published jars. If Gradle is enabled, it also runs Gradle, whose classes are used only for comparison.
 func (b *Build) compile(ctx context.Context) error {
 	cacheDir, err := cache.Dir()
 	if err != nil {
@@ -312,8 +322,9 @@ func treeOf(result *compile.Result) (tree patch.Tree) {
 	return tree
 }
 
+// verify implements the Verify stage. It verifies the patched classes, and compares the jars with outputs.lock.
 func (b *Build) verify(ctx context.Context) (err error) {
-	if err := b.prove(ctx); err != nil {
+	if err := b.verifyClasses(ctx); err != nil {
 		return fmt.Errorf("%s: %w", b.Name(), err)
 	}
 	if !b.CustomPatch {
@@ -322,7 +333,9 @@ func (b *Build) verify(ctx context.Context) (err error) {
 	return err
 }
 
-func (b *Build) prove(ctx context.Context) (err error) {
+// verifyClasses checks that the patched classes link, that they differ from the published classes only by the patch,
+// and that they match Gradle's output if Gradle ran.
+func (b *Build) verifyClasses(ctx context.Context) (err error) {
 	modules := b.direct.Modules
 	jars := b.JarPaths()
 	if err := proof.CheckLinkage(ctx, modules, slices.Concat(b.Classpath, b.ExtraClasspath)); err != nil {
@@ -341,8 +354,9 @@ func (b *Build) prove(ctx context.Context) (err error) {
 	return err
 }
 
-// checkLevel accepts the weaker [proof.SameCompiler] verification only if versions.lock pins the sources. It also
-// records which JDK a full verification would need.
+// checkLevel handles classes whose unpatched sources did not compile to the published bytecode; see
+// [proof.SameCompiler]. For such classes, only the digests in versions.lock show that the sources are genuine, so
+// checkLevel fails if the Kafka version is not in versions.lock. It also records which JDK might reproduce the classes.
 func (b *Build) checkLevel() error {
 	classes := b.Verdict.Unreproduced()
 	r := b.Target.Release
@@ -372,6 +386,7 @@ func (b *Build) checkLevel() error {
 	return nil
 }
 
+// bundle implements the Bundle stage. It checks the native libraries for arm64, and renders the output files in memory.
 func (b *Build) bundle(context.Context) (err error) {
 	if b.Natives, err = bundle.CheckARM64(b.Classpath); err != nil {
 		return err

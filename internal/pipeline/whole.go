@@ -55,7 +55,8 @@ func (b *Build) verifyWholeModule(ctx context.Context, patched compile.Inputs, m
 		return len(after.Classes), err
 	}
 
-	// A class that compiles to the same bytes without the patch differs only because upstream used another javac.
+	// Some classes differ from the jar. The cause may be that upstream used another javac, so compile the module again
+	// without the patch, and report only the classes that the patch changes.
 	unpatched := b.Inputs
 	unpatched.Tree = patch.Tree{}
 	before, err := compile.WholeModule(ctx, unpatched, b.Upstream, module)

@@ -17,7 +17,8 @@ func (r *Recipe) fixes() []string {
 	return lo.FlatMap(r.Patches, func(b Backport, _ int) []string { return b.Fixes })
 }
 
-// assess returns the CVEs that no backport fixes. An accepted CVE is still open.
+// assess returns the open CVEs, which affect the recipe's Kafka version and are not fixed by a backport. A CVE counts
+// as open even if it is on the recipe's accept list.
 func (p *Project) assess() advisory.Assessment {
 	return p.Advisories.Assess(p.Recipe.target.Release.Version, p.Recipe.fixes())
 }

@@ -12,15 +12,16 @@ import (
 type Change struct {
 	// Key is a path in the lock, such as image.base.
 	Key string `json:"key"`
-	// From is empty for a new key, and To for a removed one.
+	// From is the old value, and is empty for a new key. To is the new value, and is empty for a removed key.
 	From string `json:"from"`
 	To   string `json:"to"`
 }
 
 // compare returns the changes from l to next, sorted by key. It returns nil if there is no lock file yet.
 //
-// A change to a value that should be immutable, such as the digest of a Maven artifact, is an [errkind.Integrity]
-// error. If update is false, so is any other change, except to the key "signed".
+// A change to a value that should be immutable, such as the digest of a Maven artifact, is always an
+// [errkind.Integrity] error. Other values may change only if update (the --update flag) is set. The key "signed" is an
+// exception, and may change without update.
 func (l Lock) compare(next Lock, update bool) ([]Change, error) {
 	if l.file == nil {
 		return nil, nil
@@ -76,6 +77,7 @@ func (c Change) isAllowed(all []Change) bool {
 		return true
 	}
 
+	// followsChangeOf reports whether this run also changes another key that starts with one of the prefixes.
 	followsChangeOf := func(prefixes ...string) bool {
 		return slices.ContainsFunc(all, func(other Change) bool {
 			hasPrefix := func(prefix string) bool { return strings.HasPrefix(other.Key, prefix) }
@@ -90,8 +92,9 @@ func (c Change) isAllowed(all []Change) bool {
 	case "inputs.image.sha512", "inputs.tarball.sha512":
 		return followsChangeOf("inputs.kafka", "inputs.scala")
 	case "image.digest", "tarball.digest":
-		// These digests are reproducible, so they may change only if an input changed. jars.digest has no such rule, because
-		// it covers the provenance, which describes the build machine.
+		// These digests are reproducible, so they may change only if an input changed too. This rule does not apply to
+		// jars.digest, which includes a description of the build machine and can therefore change while the inputs stay the
+		// same.
 		return followsChangeOf("inputs.", "jars.digest", product+".")
 	default:
 		return !strings.HasPrefix(field, "artifacts.")

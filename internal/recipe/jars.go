@@ -60,7 +60,8 @@ func (r *releaseRun) reusableJars(build *pipeline.Build, dir string) map[string]
 
 // stageJars writes the bundle to the private directory of this run, where nobody can change it before it is signed.
 func (r *releaseRun) stageJars(ctx context.Context, files map[string][]byte, action Action) (err error) {
-	// ECDSA signatures are random, so an image that contained the bundle's signature could not be reproduced.
+	// Remove the bundle's signature. ECDSA signatures differ on every run, so an image that contained one could not be
+	// reproduced.
 	delete(files, bundle.SignatureFile)
 
 	dir := filepath.Join(r.temp, "bundle")

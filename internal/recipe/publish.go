@@ -153,7 +153,8 @@ func (r *releaseRun) writeTarball(ctx context.Context) error {
 	if err := prepareOutput(want.Out); err != nil {
 		return err
 	}
-	// The tarball comes last: if the run is interrupted before it, the next run writes both files again.
+	// Write the checksum file before the tarball. If the run is interrupted between them, the next run finds the tarball
+	// missing or outdated, and writes both files again.
 	for _, suffix := range []string{archive.ChecksumSuffix, ""} {
 		if err := copyFile(built.File+suffix, want.Out+suffix); err != nil {
 			return err

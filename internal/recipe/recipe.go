@@ -308,8 +308,9 @@ func (r *Recipe) checkTarball() {
 	}
 }
 
-// checksum validates and normalizes the SHA-512 of upstream's tarball. The digest must be written in the recipe itself,
-// because a checksum file comes from the same mirror as the tarball, and the lock is untrusted.
+// checksum validates and normalizes the SHA-512 of upstream's tarball. The user must write the digest in the recipe
+// itself. A downloaded checksum file would prove nothing, because it comes from the same mirror as the tarball. The
+// lock file is not trusted either; see [Lock].
 func (r *Recipe) checksum(key, value string) string {
 	digest := strings.ToLower(strings.Join(strings.Fields(value), ""))
 	if !sha512Digest.MatchString(digest) {

@@ -208,8 +208,9 @@ func (r *review) tryVersion(ctx context.Context, version *semver.Version) {
 	r.tryLibraries(target.Release)
 }
 
-// addVersion reports a newer Kafka version. A bug-fix version that the built-in advisories do not cover needs action.
-// It can be the only sign of a CVE, because OSV lags behind upstream's announcements.
+// addVersion reports a newer Kafka version. The finding needs action if the version is a bug-fix version that the
+// built-in advisory list does not cover. Such a version may fix a CVE that the OSV vulnerability database does not list
+// yet, because OSV lags behind upstream's announcements.
 func (r *review) addVersion(version *semver.Version, status string) {
 	finding := Finding{
 		Kind:    NewerRelease,

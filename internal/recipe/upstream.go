@@ -20,8 +20,8 @@ func (r *Recipe) checkUpstreamKey() {
 	if !digestPattern.MatchString(r.Upstream) {
 		r.file.failf("upstream", "expected sha256:HEX, found %q; run 'release' without this key to get the value", r.Upstream)
 	}
-	// The source must be fixed. Otherwise, a git outage would cause a fallback to Maven, and the different digest would
-	// look like tampering.
+	// The recipe must specify whether the sources come from git or Maven, because the digest differs between the two.
+	// Otherwise, a git outage would cause a fallback to Maven, and the different digest would look like tampering.
 	if r.Source == "" {
 		r.file.failf("upstream", "the digest depends on where the sources come from; add the key source")
 	}

@@ -169,7 +169,7 @@ func (c *Checker) checkOutputs(target string, got bundle.LockedOutput) error {
 	case !ok:
 		return c.unlocked(fmt.Sprintf("%s is not in %s for JDK %d", target, bundle.OutputsFile, got.JDK))
 	case want.SamePatch(got):
-		// The jars can be compared, even if hunks for other targets have changed.
+		// This target's patch is unchanged, so its jars can be compared even if the patch for other targets has changed.
 	case want.Catalog != got.Catalog || want.Generation != got.Generation:
 		return c.unlocked(fmt.Sprintf("%s is stale in %s: the patch has changed since it was locked",
 			target, bundle.OutputsFile))

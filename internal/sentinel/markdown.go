@@ -57,7 +57,7 @@ func (r Report) Text() string {
 	return b.String()
 }
 
-// passedText describes each step when it passes.
+// passedText maps each step to the phrase that a target's summary line shows if the step passed.
 var passedText = map[Step]string{
 	Check:   "the patch applies",
 	Build:   "built",

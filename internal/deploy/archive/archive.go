@@ -102,7 +102,7 @@ func (s Spec) checkOutput() error {
 		return errkind.Invalid.Errorf("the directory of the output must exist: %w", err)
 	}
 
-	base, _ := os.Stat(s.Base) // readBase reports the error
+	base, _ := os.Stat(s.Base) // if Base is unreadable, readBase reports the error later
 	for _, file := range []string{s.Out, s.Out + ChecksumSuffix} {
 		if info, err := os.Stat(file); err == nil && (info.IsDir() || os.SameFile(info, base)) {
 			return errkind.Invalid.Errorf("the output %s is a directory or the base itself; choose another file", file)
@@ -181,9 +181,11 @@ func (d *distribution) patch(ctx context.Context, spec Spec) (*Result, error) {
 	return result, d.addDocuments(result.Documents, template, documents)
 }
 
-// findCopies finds every copy in the archive of a jar that the patch replaces, and maps its path to the change for that
-// jar. This includes link targets and copies outside the class path directory dir. Those copies are compared by
-// content, because they may come from Maven, whose jars are built separately from the tarball's.
+// findCopies finds every copy in the archive of a jar that the patch replaces, including link targets and copies
+// outside the class path directory dir. It maps the path of each copy to the change for that jar.
+//
+// Jars outside dir are compared entry by entry, and not only by file digest. Such a jar may come from Maven, and
+// upstream's Maven jars are not byte-identical to the jars in its tarball.
 func (d *distribution) findCopies(changes []libs.Change, dir string) (map[string]libs.Change, error) {
 	copies := map[string]libs.Change{}
 	for name, file := range d.files {

@@ -61,7 +61,8 @@ func (r contextReader) Read(p []byte) (int, error) {
 	return r.in.Read(p)
 }
 
-// readBase reads and validates the base in one pass, so the bytes that are hashed are the bytes that are used.
+// readBase reads and validates the unpatched tarball spec.Base. It reads the file only once, so that the file cannot
+// change between the digest check and the extraction.
 func readBase(ctx context.Context, spec Spec, temp string) (*distribution, error) {
 	file, err := os.Open(spec.Base)
 	if err != nil {
@@ -127,7 +128,7 @@ func (d *distribution) readEntry(name string, h *tar.Header, content io.Reader) 
 	return nil
 }
 
-// put adds an entry, or replaces it in its position.
+// put adds an entry to the end of the archive. If the name already exists, put replaces that entry in place.
 func (d *distribution) put(name string, h *tar.Header) {
 	if d.tree[name] == nil {
 		d.order = append(d.order, name)

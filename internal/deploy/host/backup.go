@@ -162,8 +162,9 @@ func (op *operation) restore(installed *installation) error {
 	return errors.Join(op.remove(backupDir), op.syncDir("."))
 }
 
-// restoreJar renames a second hard link to the backup into libs. The backup remains until all jars are
-// restored, so that an interruption is detectable.
+// restoreJar atomically replaces a jar in libs with its backup, by creating a hard link to the backup and renaming the
+// link over the jar. The backup itself remains until all jars are restored, so that a later run can detect an
+// interrupted rollback.
 func (h *Home) restoreJar(name string) error {
 	staged := backupPath(name) + stagedSuffix
 	if err := h.remove(staged); err != nil {

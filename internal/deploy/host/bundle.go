@@ -31,7 +31,7 @@ func (set *installSet) has(name string) bool {
 type bundleJar struct {
 	name    string
 	content []byte
-	// sha256 and stock are the hex digests of the patched jar and of the published jar it derives from.
+	// sha256 is the hex digest of the patched jar. stock is the hex digest of the unpatched jar that it replaces.
 	sha256 string
 	stock  string
 	// entries lists the changed entries.

@@ -173,8 +173,8 @@ func (h *Home) checkInstalled(b *bundle.Bundle) error {
 	return errkind.Integrity.Wrap(errors.Join(problems...))
 }
 
-// compareContent checks an installed jar whose digest differs from that of the published jar. It succeeds if the two
-// are separate builds with equivalent entries; see [jar.EntryDigest].
+// compareContent checks an installed jar whose file digest differs from the stock jar's digest. It succeeds if both
+// jars have equivalent entries, as separate builds of the same sources do; see [jar.EntryDigest].
 func (h *Home) compareContent(j *bundleJar, log *slog.Logger) error {
 	name := h.path(j.name)
 	var present map[string]string

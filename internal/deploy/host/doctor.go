@@ -158,7 +158,8 @@ func (r *Report) checkModules(h *Home) {
 	}
 
 	for _, m := range modules {
-		if len(m.files) == 1 { // another file may shadow just a subset of its classes
+		// A second file may duplicate only some of the module's classes, so search for every class of the module.
+		if len(m.files) == 1 {
 			m.files = h.filesWith(slices.Collect(maps.Keys(m.files[0].classes))...)
 		}
 		switch {
@@ -215,7 +216,7 @@ func (r *Report) checkPatches() {
 // checkJVM reports a JVM that is too old for the core jar.
 func (r *Report) checkJVM(h *Home) {
 	for _, f := range h.filesWith(coreClass) {
-		// checkModules reports a jar that cannot be read.
+		// Ignore the error for an unreadable jar, because checkModules already reports it.
 		_ = jar.Inspect(h.path(f.name), func(entries jar.Reader) error {
 			if err := h.JVM.Check(f.name, entries); err != nil {
 				r.addFinding(Error, "java-too-old", newerJVMAdvice, "%v", err)
@@ -225,7 +226,8 @@ func (r *Report) checkJVM(h *Home) {
 	}
 }
 
-// checkARM64 reports jars whose native code does not load on arm64. Many fall back to Java, so this is only a note.
+// checkARM64 reports jars whose native code does not load on arm64. The finding is only informational, because many
+// libraries fall back to a pure Java implementation.
 func (r *Report) checkARM64(h *Home) {
 	for _, f := range h.files {
 		if f.readErr != nil || f.directory {
@@ -281,7 +283,8 @@ func (r *Report) checkProvenance(h *Home) {
 	const remedy = "extract the patched tarball again"
 	name := path.Join(bundle.DocumentsDir, bundle.ProvenanceFile)
 	text, err := safefs.ReadFollowing(filepath.Join(h.Dir, name), 16<<20)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) { // ENOTDIR: our binary is at that path
+	// ENOTDIR occurs if the home contains the observer-patch binary, which has the same name as the documents directory.
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
 		return
 	}
 

@@ -141,7 +141,7 @@ func (h *Home) checkWritable() error {
 		"to change it for all of them, pass --kafka-home %s", h.Dir, h.Libs, textutil.ShellQuote(name))
 }
 
-// linkTarget returns " to " and the file that a link leads to, or "" if it dangles.
+// linkTarget returns " to TARGET" for an error message about a symbolic link, or "" if the target does not exist.
 func linkTarget(link string) string {
 	target, err := filepath.EvalSymlinks(link)
 	if err != nil {

@@ -92,8 +92,9 @@ func (op *operation) step(what string) error {
 	return nil
 }
 
-// Install replaces the home's stock jars with those of b, and rolls back on failure. It is idempotent. A home that
-// is incompatible, in use or owned by another user is left unchanged, with an [errkind.Refused] error.
+// Install replaces the home's stock (unpatched) jars with the patched jars of b, and rolls back on failure. It is
+// idempotent. A home that is incompatible, in use or owned by another user is left unchanged, with an [errkind.Refused]
+// error.
 func (h *Home) Install(ctx context.Context, b *bundle.Bundle, options Options) (jars []Jar, err error) {
 	set, err := loadInstallSet(b)
 	if err != nil {
@@ -321,8 +322,8 @@ func (op *operation) stage(name string, content []byte) (err error) {
 	return f.Sync()
 }
 
-// Rollback restores the stock jars, including owner, mode and mtime. It is a no-op on an unpatched home. The error
-// is [errkind.Refused] if the jars were not patched by Install, or were replaced since.
+// Rollback restores the stock jars, including owner, mode and mtime. It is a no-op on an unpatched home. The error is
+// [errkind.Refused] if the jars were not patched by Install, or if something else replaced them after Install.
 func (h *Home) Rollback(ctx context.Context, options Options) (jars []Jar, err error) {
 	op, installed, unlock, err := h.begin(ctx, options)
 	if err != nil {

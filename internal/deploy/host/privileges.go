@@ -13,8 +13,9 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-// ActAsOwner permanently switches a root process to the owner of the home, so that files planted there cannot
-// escalate privileges. It is a no-op for other users.
+// ActAsOwner permanently switches a root process to the user who owns the Kafka home. Otherwise that user could place
+// links or files in the home that make this process act with root's privileges. It is a no-op if the process is not
+// root.
 func (h *Home) ActAsOwner() error {
 	info, err := h.home.Stat(".")
 	if err != nil || os.Geteuid() != 0 {

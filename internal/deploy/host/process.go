@@ -44,8 +44,9 @@ func (h *Home) Broker(proc, variable string) (*Process, string) {
 
 const newerJVMAdvice = "install a newer Java, or set JAVA_HOME to the JVM that the brokers use"
 
-// FindJVM returns the JVM that Kafka's scripts would start in this environment, or nil if its version is unknown. It
-// also returns nil while a broker is running, because its JVM evidently works. proc is the mount point of procfs.
+// FindJVM returns the JVM that Kafka's scripts would start in this environment, so that callers can check its version.
+// It returns nil if the version is unknown. It also returns nil while a broker is running, because a JVM that already
+// runs Kafka needs no check. proc is the mount point of procfs.
 func (h *Home) FindJVM(proc string) *toolchain.JVM {
 	if running, _ := h.findProcesses(proc, nil); len(running) > 0 {
 		return nil

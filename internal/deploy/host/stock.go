@@ -13,7 +13,7 @@ import (
 // digests.
 type Stock map[string]StockJar
 
-// StockJar holds two hex digests of a published jar: the SHA-256 of the file, and its [jar.ClassesDigest].
+// StockJar holds two hex digests of a stock jar: the SHA-256 of the file, and its [jar.ClassesDigest].
 type StockJar struct {
 	File    string
 	Classes string
@@ -24,7 +24,7 @@ type StockJar struct {
 var parsedJars sync.Map
 
 // classesDigest returns the [jar.ClassesDigest] of f. Hashing a file is far cheaper than parsing its classes, so if f
-// is byte for byte a published jar, the digest is taken from s.
+// is byte for byte a stock jar, the digest is taken from s.
 func (s Stock) classesDigest(h *Home, f *libFile) (digest string, err error) {
 	sum, err := h.digest(f.name)
 	if err != nil {
@@ -66,7 +66,7 @@ func (s Stock) versionsWith(digest string) (versions []string) {
 	return versions
 }
 
-// checkStock reports Kafka jars that are not marked as patched, but differ from the published jars.
+// checkStock reports Kafka jars that are not marked as patched, but differ from the stock jars.
 func (r *Report) checkStock(h *Home, stock Stock) {
 	const remedy = "restore it from the Kafka tarball; add your own changes with 'observer-patch apply --with-patch'"
 	version, _, _ := strings.Cut(r.Release, "-")
@@ -103,7 +103,9 @@ func (r *Report) checkStock(h *Home, stock Stock) {
 		case version != "" && len(versions) > 0 && !slices.Contains(versions, version):
 			r.addFinding(Error, "other-release", "restore it from the Kafka tarball",
 				"%s is from Kafka %s, but the core jar's file name has version %s", f.name, strings.Join(versions, " or "), version)
-		case known && digest != want.Classes, len(versions) == 0: // a stock jar may have been renamed
+		case known && digest != want.Classes, len(versions) == 0:
+			// The jar's classes differ from those of the stock jar with that name, or match no stock jar at all. An
+			// unknown file name alone is not reported, because a stock jar may have been renamed.
 			r.Modified = append(r.Modified, f.name)
 			r.addFinding(Warning, "modified-jar", remedy,
 				"%s is not the published jar: its classes differ, and observer-patch did not build it", f.name)

@@ -14,7 +14,8 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 )
 
-// Published holds the expected digests of the jars in a Kafka home, as recorded in the dependency lock.
+// Published holds the digests of the Kafka jars and third-party jars as they were published to Maven. The digests come
+// from versions.lock.
 type Published struct {
 	// Release is the version that Kafka's jars must have.
 	Release string
@@ -31,8 +32,9 @@ type Published struct {
 type Verdict struct {
 	// Genuine lists the jars that match the bundle or a published jar.
 	Genuine []string
-	// Rebuilt lists the genuine Kafka jars that have the published classes but are not byte-identical to the jars in
-	// Maven. That is normal in upstream's tarball, whose jars are built separately. Their resources cannot be compared.
+	// Rebuilt lists the Kafka jars in Genuine that contain the published classes, but are not byte-identical to the
+	// published jars. This is normal, because upstream builds the jars a second time for its tarball. Only the classes in
+	// these jars can be compared, and not the other entries.
 	Rebuilt []string
 	// ClassPath maps each jar to the URLs that it adds to the class path.
 	ClassPath map[string][]string
@@ -60,7 +62,10 @@ func DeclaredPatch(home string) (*Patch, error) {
 
 // Verify checks that home contains the patched jars of b, that every jar with a published file name has the published
 // content, and that no other file contains Kafka's classes. If b is nil, jars that are marked as patched are not
-// compared with anything. A mismatch is an [errkind.Integrity] error. See [CheckCompatible] for home and origin.
+// compared with anything. A mismatch is an [errkind.Integrity] error.
+//
+// home is a temporary copy of a Kafka home from an image or tarball. origin is the original path of its libs directory,
+// for error messages.
 func Verify(home, origin string, b *bundle.Bundle, published Published) (Verdict, error) {
 	h, err := Open(home)
 	if err != nil {

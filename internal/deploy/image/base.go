@@ -435,8 +435,8 @@ func refusef(format string, args ...any) error {
 	return errkind.Refused.Errorf(format, args...)
 }
 
-// collect recursively adds the images of an index, skipping artifacts. Each index is visited once; otherwise 40
-// nested indexes could expand to 2^40.
+// collect recursively adds the images of an index, skipping artifacts. It visits each index only once. Otherwise, a
+// malicious chain of 40 indexes that each list the next index twice would cause 2^40 visits.
 func (b *Base) collect(index v1.ImageIndex, seen map[v1.Hash]bool) error {
 	if err := checkUnambiguous(index); err != nil {
 		return err

@@ -31,7 +31,7 @@ func CheckOutput(file string) error {
 	}
 	dir := file + documentsSuffix
 	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
-		return foreignFile(dir, dir)
+		return unexpectedFileError(dir, dir)
 	}
 	return outdir.Check(dir, func() error { return requireDocuments(dir) })
 }
@@ -50,19 +50,19 @@ func requireDocuments(dir string) error {
 
 		platform := filepath.Join(dir, e.Name())
 		if !e.IsDir() {
-			return foreignFile(dir, platform)
+			return unexpectedFileError(dir, platform)
 		}
 
 		// A bundle directory also has valid checksums. Require the image provenance too, so that a bundle is never
 		// overwritten.
 		if files, err := bundle.ReadVerified(platform); err != nil || files[imageProvenance] == nil {
-			return foreignFile(dir, platform)
+			return unexpectedFileError(dir, platform)
 		}
 	}
 	return nil
 }
 
-func foreignFile(dir, name string) error {
+func unexpectedFileError(dir, name string) error {
 	return errkind.Refused.Errorf("the image's documents would replace %s, but %s was modified or was not written by "+
 		"observer-patch; move it away, or choose another --out", dir, name)
 }

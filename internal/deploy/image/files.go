@@ -110,7 +110,7 @@ func brokerLibs(files tartree.Tree, jars []string) (chosen string, others []stri
 		return "", nil, missingJarsError(files, jars)
 	}
 
-	// Subdirectories hold plugins, whose jars are not on the broker's class path.
+	// Ignore the subdirectories of a libs directory. They hold plugins, whose jars are not on the broker's class path.
 	homes := lo.Reject(found, func(dir string, _ int) bool {
 		return slices.ContainsFunc(tartree.Parents(dir), func(p string) bool {
 			return directories[p] && path.Base(p) == "libs"

@@ -72,7 +72,7 @@ type PlatformImage struct {
 	Jars     []Jar  `json:"jars"`
 	// Removed lists the class data sharing (CDS) archives that the new jars invalidated.
 	Removed []string `json:"removed"`
-	// Unchanged lists directories with stock jars that brokers do not use.
+	// Unchanged lists the directories whose Kafka jars were left unpatched, because brokers do not load them.
 	Unchanged []string `json:"unchanged"`
 	// Notices lists the NOTICE file of each patched Kafka home.
 	Notices []string `json:"notices"`
@@ -231,16 +231,16 @@ func (s Spec) buildLayer(
 
 	directories = lo.Map(directories, func(dir string, _ int) string { return below.Resolve(dir) })
 	slices.Sort(directories)
-	stock, err := extractJars(files, config.Config, slices.Compact(directories), filepath.Join(temp, filesDir))
+	unpatched, err := extractJars(files, config.Config, slices.Compact(directories), filepath.Join(temp, filesDir))
 	if err != nil {
 		return nil, err
 	}
 
 	top := layerBuilder{base: below, all: map[string]entry{}}
-	if err := s.replaceJars(ctx, top, report, files, stock); err != nil {
+	if err := s.replaceJars(ctx, top, report, files, unpatched); err != nil {
 		return nil, err
 	}
-	for _, dir := range stock.Dirs {
+	for _, dir := range unpatched.Dirs {
 		if err := s.addLicenseDocuments(top, report, files, libs.KafkaHome(below, dir)); err != nil {
 			return nil, err
 		}
@@ -252,7 +252,7 @@ func (s Spec) buildLayer(
 	}
 
 	replaceCDSArchives(top, report, stale, config.Config)
-	checkLibc(below, stock.Dirs, report)
+	checkLibc(below, unpatched.Dirs, report)
 	if err := s.addObserverctl(top, report); err != nil {
 		return nil, err
 	}
@@ -264,7 +264,7 @@ func (s Spec) buildLayer(
 	if err := applyLayer(ctx, files, layer); err != nil {
 		return nil, err
 	}
-	patched, err := extractJars(files, config.Config, stock.Dirs, stock.Temp)
+	patched, err := extractJars(files, config.Config, unpatched.Dirs, unpatched.Temp)
 	if err != nil {
 		return nil, err
 	}
@@ -276,9 +276,9 @@ func (s Spec) buildLayer(
 
 // replaceJars adds the patched jars and the replaced libraries to top, and describes the result in report.
 func (s Spec) replaceJars(
-	ctx context.Context, top layerBuilder, report *PlatformImage, files *tartree.Stack, stock libs.Base,
+	ctx context.Context, top layerBuilder, report *PlatformImage, files *tartree.Stack, unpatched libs.Base,
 ) error {
-	plan, err := libs.NewPlan(ctx, stock, s.Bundle, s.Options)
+	plan, err := libs.NewPlan(ctx, unpatched, s.Bundle, s.Options)
 	if errors.Is(err, host.ErrPatched) {
 		return refusef("the base image is already patched; use the stock image as --base")
 	}
@@ -318,7 +318,7 @@ func (s Spec) replaceJars(
 		return err
 	}
 	report.Report = plan.Report
-	return checkJava(files, stock.Env, slices.Concat(plan.Kafka, plan.Libraries), report)
+	return checkJava(files, unpatched.Env, slices.Concat(plan.Kafka, plan.Libraries), report)
 }
 
 // assemble appends top to base, converts to OCI media types, and replaces the base's descriptive labels.

@@ -47,12 +47,12 @@ type KafkaLayer struct {
 // NewKafkaLayer converts a Kafka tarball to an image layer. It returns the same errors as [archive.Extract]. temp must
 // outlive the result. The files are owned by root, so that a broker cannot change its own code.
 func NewKafkaLayer(ctx context.Context, tarball, sha512, temp string) (*KafkaLayer, error) {
-	stock, err := archive.Extract(ctx, tarball, sha512, temp)
+	unpatched, err := archive.Extract(ctx, tarball, sha512, temp)
 	if err != nil {
 		return nil, err
 	}
 
-	files, err := stock.Tree.Files(stock.KafkaHome)
+	files, err := unpatched.Tree.Files(unpatched.KafkaHome)
 	if err != nil {
 		return nil, err
 	}
@@ -61,15 +61,15 @@ func NewKafkaLayer(ctx context.Context, tarball, sha512, temp string) (*KafkaLay
 	}
 
 	builder := layerBuilder{all: map[string]entry{}}
-	released := stock.Tree[files[serverScript]].ModTime
+	released := unpatched.Tree[files[serverScript]].ModTime
 	for name, source := range files {
-		content, err := os.ReadFile(stock.Files[source])
+		content, err := os.ReadFile(unpatched.Files[source])
 		if err != nil {
 			return nil, err
 		}
 
 		mode := int64(0o644)
-		if isExecutable := stock.Tree[source].Mode&0o100 != 0; isExecutable {
+		if isExecutable := unpatched.Tree[source].Mode&0o100 != 0; isExecutable {
 			mode = 0o755
 		}
 		builder.add(path.Join(kafkaHome, name), tar.Header{Typeflag: tar.TypeReg, Mode: mode, ModTime: released}, content)
@@ -81,7 +81,7 @@ func NewKafkaLayer(ctx context.Context, tarball, sha512, temp string) (*KafkaLay
 	builder.add(dataDir, tar.Header{Typeflag: tar.TypeDir, Mode: 0o1777, Uid: kafkaUID, ModTime: released}, nil)
 
 	layer, err := builder.write(filepath.Join(temp, "kafka.tar.gz"))
-	return &KafkaLayer{layer: layer, sha512: stock.SHA512}, err
+	return &KafkaLayer{layer: layer, sha512: unpatched.SHA512}, err
 }
 
 // appendTo appends the layer to the image jre and to its unpacked files, and returns a runnable image with unpatched
@@ -115,11 +115,11 @@ func (k *KafkaLayer) appendTo(
 		Created:   v1.Time{Time: cmp.Or(created, file.Created.Time)},
 		CreatedBy: "observer-patch image --tarball",
 	}
-	stock, err := mutate.Append(jre, mutate.Addendum{Layer: k.layer, History: history})
+	unpatched, err := mutate.Append(jre, mutate.Addendum{Layer: k.layer, History: history})
 	if err != nil {
 		return nil, err
 	}
-	return mutate.Config(stock, config)
+	return mutate.Config(unpatched, config)
 }
 
 // withDefault adds a variable to env, unless the base image has set it.

@@ -62,7 +62,7 @@ func (b layerBuilder) write(file string) (v1.Layer, error) {
 	}
 	defer out.Close()
 
-	// Jars are already compressed.
+	// Use the fastest compression level, because jars are already compressed.
 	z, err := gzip.NewWriterLevel(out, gzip.BestSpeed)
 	if err != nil {
 		return nil, err

@@ -111,7 +111,7 @@ func staleCDSArchives(files *tartree.Stack, changed []string) (stale []string, e
 
 // containsAny reports whether the stream contains any of words.
 func containsAny(text io.Reader, words []string) (bool, error) {
-	const overlap = 255 // NAME_MAX
+	const overlap = 255 // the longest file name (NAME_MAX), so that a name that spans two reads is found
 	buffer := make([]byte, 1<<20)
 	kept := 0
 	for {

@@ -17,8 +17,9 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-// Push uploads the images and attachments to ref and returns the digest reference. Registries without the referrers
-// API get fallback tags. If key is non-nil, the index and each image are signed, since a policy may verify either.
+// Push uploads the images and their attachments, such as the SBOM, to ref, and returns the digest reference. If the
+// registry lacks the OCI referrers API, the attachments are listed under a fallback tag. If key is non-nil, Push signs
+// both the index and each image, because an admission policy may check either signature.
 //
 // Each tag is written at most once, as registries with immutable tags require. The tag ref is written last, so it never
 // points to an image whose signature or attachments are missing. The exception is an attachment that the registry

@@ -16,9 +16,9 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 )
 
-// replaceCDSArchives replaces stale class data sharing archives with links to the JDK's default archive. Deleting them
-// is worse, because the start scripts pass them in -XX:SharedArchiveFile. If that file is missing, the JVM disables
-// sharing, and Java 25 logs an error.
+// replaceCDSArchives replaces the class data sharing archives that refer to replaced jars with links to the JDK's
+// default archive. It avoids deleting the archives, because the start scripts pass them in -XX:SharedArchiveFile. If
+// that file is missing, the JVM disables sharing, and Java 25 logs an error.
 func replaceCDSArchives(top layerBuilder, report *PlatformImage, stale []string, config v1.Config) {
 	target := defaultCDSArchive(top.base, config.Env)
 	for _, name := range stale {

@@ -29,9 +29,10 @@ func (f Family) hasGroupOf(c bundle.Coordinates) bool {
 	return strings.HasPrefix(c.Group+".", f.Group+".")
 }
 
-// members returns the artifacts in all that belong to the family. A project publishes its modules together, so only
-// artifacts with one major version are members. That is the major version of the rule or, if no artifact has it, the
-// most common major version. This excludes separately versioned artifacts, such as Jetty's copy of the servlet API.
+// members returns the artifacts in all that belong to the family. A Maven group can contain separately versioned
+// artifacts, such as Jetty's copy of the servlet API, which must not be upgraded with the rest. To exclude them,
+// members returns only the artifacts with the same major version as f.Version. If no artifact has that major version,
+// it uses the most common major version in the group.
 func (f Family) members(all []bundle.Coordinates) []bundle.Coordinates {
 	major := func(c bundle.Coordinates) string { return digits.FindString(c.Version) }
 	inGroup := lo.Filter(all, func(c bundle.Coordinates, _ int) bool { return f.hasGroupOf(c) })

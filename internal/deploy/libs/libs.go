@@ -40,7 +40,7 @@ type Options struct {
 	AllowDowngrade bool
 	// ARM64Exceptions are patterns of [path.Match] for the names of jars that may fail the arm64 check.
 	ARM64Exceptions []string
-	// Catalog identifies jars. The bundle's own dependencies are always known.
+	// Catalog maps the digests of jars to their Maven coordinates. NewPlan adds the bundle's own dependencies to it.
 	Catalog bundle.Catalog
 	// Published holds the digests that [Base.Verify] compares the jars with.
 	Published host.Published

@@ -106,7 +106,8 @@ func (c contents) hasOtherCode(library contents) bool {
 	return !lo.Every(namespaces(library), namespaces(c))
 }
 
-// replaceLibraries plans the replacements in each class path. A replacement must match a jar in one of them.
+// replaceLibraries plans the replacements in each class path. Each replacement must match a jar in at least one class
+// path.
 func (p *Plan) replaceLibraries(ctx context.Context, classPaths []classPath) error {
 	if len(p.options.Families) > 0 {
 		members, err := p.expandFamilies(ctx, classPaths)
@@ -313,9 +314,9 @@ func (p *Plan) replaceIn(ctx context.Context, names classPath, libraries []conte
 	return p.checkLinkage(ctx, exchange)
 }
 
-// match returns the jars that library replaces. These are all versions of the same artifact, in any group. If there are
-// none, it is the jar that shares more than half of its classes with library. The artifact ID alone is not enough,
-// because Kafka 3 ships two unrelated jars named metrics-core.
+// match returns the jars that library replaces, which are all versions of the same artifact, in any Maven group. If no
+// such jar exists, match returns the jar that shares more than half of its classes with library. An equal artifact ID
+// alone does not make a match, because Kafka 3 ships two unrelated jars named metrics-core.
 func match(library contents, jars []contents) ([]contents, error) {
 	matches := lo.Filter(jars, func(old contents, _ int) bool {
 		sameGroup := old.Evidence != "" && old.Coordinates.Group == library.Coordinates.Group

@@ -14,12 +14,15 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 )
 
-// Coverage lists the files and settings that [Base.Verify] found but could not verify. They are not errors, because
-// legitimate images and tarballs also contain them.
+// Coverage describes the limits of a successful [Base.Verify]. It lists the files and settings of the image or tarball
+// that could affect a broker, but that Verify could not check. They are reported to the user and are not errors,
+// because legitimate images and tarballs also contain such files and settings.
 type Coverage struct {
-	// Unverified lists the files in libs whose digests are not in the dependency lock.
+	// Unverified lists the files in Kafka's libs directory for which versions.lock has no digest, such as plugins.
 	Unverified []string `json:"unverified"`
-	// Rebuilt lists the Kafka jars whose classes were compared, but not their resources.
+	// Rebuilt lists the Kafka jars that contain the same classes as the jars published to Maven, but are not
+	// byte-identical to them. This is normal, because upstream builds the jars a second time for its tarball. Only the
+	// classes in these jars were compared, and not the other entries.
 	Rebuilt []string `json:"classesOnly,omitempty"`
 	// Variables lists the environment variables that load code, such as a Java agent.
 	Variables []string `json:"variables,omitempty"`
@@ -29,8 +32,8 @@ type Coverage struct {
 	Copies []string `json:"otherCopies,omitempty"`
 }
 
-// Warnings returns a warning for each variable and class archive. The other fields cause no warning, because they can
-// be non-empty for upstream's own image and tarball.
+// Warnings returns a warning for each entry of c.Variables and c.Archives. The other fields cause no warning, because
+// they can be non-empty even for upstream's unmodified image and tarball.
 func (c Coverage) Warnings() (warnings []string) {
 	for _, name := range slices.Concat(c.Variables, c.Archives) {
 		warnings = append(warnings, "the base's "+name+" can change what a broker runs, and is not checked; review it")
@@ -38,14 +41,19 @@ func (c Coverage) Warnings() (warnings []string) {
 	return warnings
 }
 
-// Verify checks that Kafka's start scripts would load Kafka's classes only from the patched jars and the published
-// jars. If patched is nil, the patched jars are not compared; see [host.Verify]. The verify command runs this check,
-// and every image and tarball must pass it before it is written. A failure is an [errkind.Integrity] error.
+// Verify checks that a broker started from the image or tarball b would load Kafka's classes only from the patched jars
+// and the jars that upstream published. patched provides the expected patched jars. If patched is nil, the content of
+// the patched jars in b is not checked.
+//
+// The verify command runs this check, and so does every build of an image or tarball before it writes its output. A
+// failure is an [errkind.Integrity] error.
 func (b Base) Verify(patched *bundle.Bundle, options Options) (Coverage, error) {
 	published := options.Published
 	published.Libraries = maps.Clone(published.Libraries)
 	for _, library := range options.Libraries {
-		if library.Coordinates.Artifact == "" { // a local file may reuse the name of a published jar
+		// A library without Maven coordinates is a local file that the user supplied. It may have the name of a
+		// published jar but different content, so do not compare it with the published digest.
+		if library.Coordinates.Artifact == "" {
 			delete(published.Libraries, library.name())
 		}
 	}
@@ -86,8 +94,12 @@ func (b Base) Verify(patched *bundle.Bundle, options Options) (Coverage, error) 
 // relativeURL matches a URL that is a plain path below the directory of its jar.
 var relativeURL = regexp.MustCompile(`^\w[\w.+-]*(/\w[\w.+-]*)*/?$`)
 
-// checkClassPathEntry refuses an entry of libs that adds unchecked files to the class path. urls are the class path
-// entries that the jar declares. Entries that do not exist are allowed, because many libraries declare them.
+// checkClassPathEntry returns an error if entry, a file in the libs directory, adds unchecked files to the class path.
+//
+// A jar can add paths to the class path through the Class-Path attribute of its manifest, or through a jar index
+// (META-INF/INDEX.LIST). urls lists the paths that entry adds in these ways. A path is allowed if it is another jar in
+// the same libs directory, which Verify checks anyway. A path that does not exist is also allowed, because many
+// libraries declare such paths.
 func (b Base) checkClassPathEntry(entry string, urls []string) error {
 	if strings.Contains(entry, ":") {
 		return errkind.Integrity.Errorf("the colon in %q adds another path to the class path; rename it", b.Root+entry)
@@ -96,7 +108,8 @@ func (b Base) checkClassPathEntry(entry string, urls []string) error {
 		return nil
 	}
 
-	dir := path.Dir(b.Tree.Symlinks().Resolve(entry)) // a JVM resolves the links to a jar first
+	// If entry is a symbolic link, the JVM resolves the URLs relative to the link's target.
+	dir := path.Dir(b.Tree.Symlinks().Resolve(entry))
 	for _, url := range urls {
 		url = strings.TrimPrefix(url, "./")
 		first, _, _ := strings.Cut(url, "/")
@@ -185,8 +198,10 @@ func (b Base) checkAbsent(home, pattern string) error {
 		return errkind.Integrity.Errorf("the start scripts may load %s before the jars in libs; remove it", b.Root+found[0])
 	}
 
+	// Skip the link check if Kafka is installed in the root directory of an image. The pattern would then match the
+	// operating system's own links into /proc, such as /etc/mtab.
 	if home == "." && b.Root != "" {
-		return nil // the home is /, which always contains links into /proc, such as /etc/mtab
+		return nil
 	}
 	for _, parent := range tartree.Parents(pattern) {
 		for _, entry := range b.Tree.Glob(home, parent) {
@@ -198,7 +213,9 @@ func (b Base) checkAbsent(home, pattern string) error {
 	return nil
 }
 
-// These patterns match NAME=VALUE for variables that the JVM, bin/kafka-run-class.sh, bash or the dynamic linker read.
+// These patterns match environment variables, as NAME=VALUE, that the JVM, bin/kafka-run-class.sh, bash or the dynamic
+// linker read. The classPath patterns match settings that change the class path. The code patterns match settings that
+// load code in another way, such as a Java agent.
 var (
 	classPathVariable = regexp.MustCompile(`(?s)^(CLASSPATH|UPGRADE_KAFKA_STREAMS_TEST_VERSION)=.|^INCLUDE_TEST_JARS=true`)
 	classPathOption   = regexp.MustCompile(
@@ -212,13 +229,13 @@ var (
 // checkEnv refuses an environment variable that puts other classes before Kafka's on the class path. It adds variables
 // that load code in other ways to coverage.
 func (b Base) checkEnv(coverage *Coverage) error {
-	unquote := strings.NewReplacer(`"`, "", "'", "") // as the JVM does
+	unquote := strings.NewReplacer(`"`, "", "'", "") // the JVM also strips quotes from its options
 	for _, variable := range b.Env {
 		name, value, _ := strings.Cut(variable, "=")
 		options := unquote.Replace(variable)
 		isLibsWildcard := slices.ContainsFunc(b.Dirs, func(dir string) bool { return value == "/"+dir+"/*" })
 		switch {
-		case name == "CLASSPATH" && isLibsWildcard:
+		case name == "CLASSPATH" && isLibsWildcard: // allowed, because the jars in libs are verified
 		case classPathVariable.MatchString(variable), classPathOption.MatchString(options):
 			return errkind.Integrity.Errorf("the image sets %q, which can put other classes before Kafka's; "+
 				"move those jars to libs, or set the variable when you start the container", variable)

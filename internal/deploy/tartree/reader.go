@@ -103,7 +103,8 @@ func looksCompressed(header []byte) bool {
 	return slices.ContainsFunc([]string{gzip, bzip2, xz, zstd}, beginsWith) || string(header[1:4]) == skippable
 }
 
-// isComment recognizes the global header of 'git archive'. GNU tar applies other global records, and Go ignores them.
+// isComment reports whether h is a PAX global header that contains only a comment, as 'git archive' writes. Any other
+// global header is ambiguous, because GNU tar applies its records and Go ignores them.
 func isComment(h *tar.Header) bool {
 	return h.Typeflag == tar.TypeXGlobalHeader && len(h.PAXRecords) == 1 && h.PAXRecords["comment"] != ""
 }

@@ -167,7 +167,7 @@ func (l layer) whiteout(name string, h *tar.Header) error {
 func (l layer) removeLower(dir string) error {
 	for child := range l.children[dir] {
 		switch l.changes[child] {
-		case implied: // containerd would delete it with all its files, and overlayfs would keep it
+		case implied: // ambiguous: containerd would delete this directory and its files, but overlayfs would keep them
 			return ambiguousf(child, "has no entry, and its files precede an opaque whiteout")
 		case written:
 			if err := l.removeLower(child); err != nil {

@@ -14,12 +14,13 @@ type alignment struct {
 	labelA []int32
 	labelB []int32
 	idioms map[string]int
-	// failA and failB index the first mismatch, or are -1.
+	// failA and failB are the indexes of the first mismatching instructions in a and b, or -1 if there is no mismatch.
 	failA int
 	failB int
 }
 
-// align aligns a and b in one pass. pair reports whether two synthetic methods may correspond.
+// align pairs the instructions of a and b in one pass. The callback pair reports whether the compiler-generated method
+// x, which a refers to, may correspond to the method y, which b refers to.
 func align(a, b *code, pair func(x, y string) bool) *alignment {
 	al := &alignment{
 		a:      a,
@@ -84,7 +85,7 @@ func align(a, b *code, pair func(x, y string) bool) *alignment {
 func (al *alignment) checkJumps() {
 	paired := make(map[int32]int, len(al.a.instructions))
 	for i := range al.a.instructions {
-		paired[al.labelA[i]] = i // the last instruction with a label is the paired one
+		paired[al.labelA[i]] = i // a skipped cast shares the next instruction's label, so keep the last index
 	}
 
 	for j := range al.b.instructions {

@@ -123,7 +123,8 @@ func (c *comparison) inlineValues(enum, other *class, init *member, valuesKey st
 	c.result.Idioms[idiomEnumValues]++
 }
 
-// compareSynthetic compares the paired synthetic methods. Unreferenced ones are paired by name.
+// compareSynthetic compares the paired synthetic methods. A synthetic method that no code refers to has no call site to
+// pair it by, so it is paired by name.
 func (c *comparison) compareSynthetic(methodsA, methodsB map[string]*member) {
 	drain := func() {
 		for len(c.queue) > 0 {
@@ -150,8 +151,8 @@ func (c *comparison) compareSynthetic(methodsA, methodsB map[string]*member) {
 	}
 }
 
-// pair records that method x of a corresponds to method y of b. It returns false if either has another partner, or
-// if their stems or descriptors differ.
+// pair records that method x of class a corresponds to method y of class b. It returns false if x or y is already
+// paired with another method, if their descriptors differ, or if their names differ in more than the numeric suffix.
 func (c *comparison) pair(x, y string) bool {
 	if had, ok := c.pairs[x]; ok {
 		return had == y
@@ -298,8 +299,8 @@ func tail(s string) string {
 	return s[len(strings.TrimRight(s, ";]")):]
 }
 
-// describe renders the metadata of k with the alignment's labels. They equal the instruction indexes unless a cast was
-// skipped.
+// describe renders the metadata of k with the alignment's labels. The labels equal the instruction indexes, unless the
+// alignment skipped a redundant cast.
 func (al *alignment) describe(k *code, labels []int32) (attrs, debug []string, err error) {
 	if k.metadata != nil && al.idioms[idiomCheckcast] == 0 {
 		return k.metadata, k.debug, nil

@@ -36,9 +36,9 @@ const maxText = 8 << 20
 
 type constant struct {
 	tag  byte
-	a, b int    // indexes; for a method handle its kind and the reference
-	bits uint64 // numbers
-	text string // Utf8, as it is in the file (modified UTF-8)
+	a, b int    // indexes of other constants; for a method handle, a is the reference kind
+	bits uint64 // the value of a numeric constant
+	text string // the value of a Utf8 constant, still encoded as modified UTF-8
 }
 
 // operand is a fully resolved constant, rendered as text. shape is the same rendering without the numeric suffixes of
@@ -46,14 +46,14 @@ type constant struct {
 type operand struct {
 	text  string
 	shape string
-	refs  []string // name and descriptor
+	refs  []string // each element is a method's name and descriptor
 }
 
 // pool is a constant pool, with the bootstrap methods that its dynamic constants refer to.
 type pool struct {
 	constants  []constant
 	resolved   []*operand
-	bootstraps [][]int // method handle, then its arguments
+	bootstraps [][]int // for each bootstrap method, the indexes of its method handle and its arguments
 	this       string
 	synthetic  map[string]bool // generated methods of this class, name and descriptor
 }

@@ -4,10 +4,10 @@ import "slices"
 
 // Comparison describes how the entries of two jars differ. Names are sorted.
 type Comparison struct {
-	Identical []string `json:"identical"` // the same content in both
-	Replaced  []string `json:"replaced"`  // in both, with different content
-	Added     []string `json:"added"`     // in the second only
-	Removed   []string `json:"removed"`   // in the first only
+	Identical []string `json:"identical"` // in both jars, with the same content
+	Replaced  []string `json:"replaced"`  // in both jars, with different content
+	Added     []string `json:"added"`     // only in the second jar
+	Removed   []string `json:"removed"`   // only in the first jar
 }
 
 // Compare compares two results of [Digests]. Entry order, timestamps and compression are therefore ignored.

@@ -20,7 +20,8 @@ func WithoutBuild(manifest []byte) []byte {
 	var out []byte
 	skipped := false
 	for line := range bytes.Lines(manifest) {
-		// A leading space marks a continuation line. After a bare CR, the JVM would see another attribute in it.
+		// A leading space marks a continuation line. A line that contains a CR without an LF does not count as a
+		// continuation, because the JVM would read the text after the CR as a new attribute.
 		hasBareCR := bytes.Contains(bytes.TrimSuffix(line, []byte("\r\n")), []byte("\r"))
 		continues := bytes.HasPrefix(line, []byte(" ")) && !hasBareCR
 		skipped = buildAttribute.Match(line) || skipped && continues
@@ -37,11 +38,12 @@ var (
 	classPathAttribute = regexp.MustCompile(`(?i)(?:^|[\r\n])Class-Path:([^\r\n]*)`)
 )
 
-// indexEntry lists further jars, which Java 17 loads (JAR File Specification, "JAR Index").
+// indexEntry is the name of the jar index. The index lists other jars, from which Java 17 also loads classes (JAR File
+// Specification, "JAR Index").
 const indexEntry = "META-INF/INDEX.LIST"
 
-// ClassPath returns the URLs that a jar's manifest and index add to the class path. Like the JVM, it ignores the case
-// of names, and a slash at their end.
+// ClassPath returns the URLs that a jar's manifest and jar index add to the class path. Like the JVM, it ignores case
+// and a trailing slash when it looks for these two entries.
 func ClassPath(j Reader) ([]string, error) {
 	var urls []string
 	for _, name := range j.Names() {

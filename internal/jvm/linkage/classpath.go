@@ -175,7 +175,8 @@ func (p *ClassPath) resolve(user string, use classfile.Use) target {
 	return target{state: missing}
 }
 
-// mayAccess applies JVMS 5.4.4 to a member of another jar.
+// mayAccess reports whether the class user may access a member of the class owner, which is in another jar (JVMS
+// 5.4.4). access holds the member's access flags.
 func (p *ClassPath) mayAccess(user, owner string, access int) bool {
 	switch {
 	case access&classfile.Public != 0:

@@ -74,7 +74,8 @@ type Report struct {
 	JavaAfter  int
 }
 
-// Exchange describes a change to a class path, by the paths of its jars.
+// Exchange describes a change to a class path. It lists the paths of the jars that stay on the class path (Kept), that
+// are taken off it (Removed), and that are put on it (Added).
 type Exchange struct {
 	Kept    []string
 	Removed []string
@@ -401,10 +402,10 @@ func (c *checker) checkAdded(ctx context.Context, removed, added []*archive) err
 	})
 }
 
-// needs returns the linkage failures between class, which is in jar a, and the other jars. It omits undecided
-// references.
+// needs returns the linkage failures between class, which is in jar a, and the other jars. It omits references to
+// members that may be inherited from a supertype outside the class path.
 func (p *ClassPath) needs(a *archive, class *classfile.Linkage) []Cause {
-	isForeign := func(name string) bool { return p.providers[name] != a && !strings.HasPrefix(name, "java/") }
+	isOutsideJar := func(name string) bool { return p.providers[name] != a && !strings.HasPrefix(name, "java/") }
 	var causes []Cause
 	for _, ref := range class.Uses {
 		if strings.HasPrefix(ref.Class, "java/") {
@@ -412,7 +413,7 @@ func (p *ClassPath) needs(a *archive, class *classfile.Linkage) []Cause {
 		}
 
 		// A class of the jar itself may inherit the member from another jar.
-		leavesJar := isForeign(ref.Class) || ref.Name != "" && p.inheritsAcrossJars(ref.Class)
+		leavesJar := isOutsideJar(ref.Class) || ref.Name != "" && p.inheritsAcrossJars(ref.Class)
 		if !leavesJar {
 			continue
 		}
@@ -420,7 +421,7 @@ func (p *ClassPath) needs(a *archive, class *classfile.Linkage) []Cause {
 		switch state := p.resolve(class.Name, ref).state; {
 		case state == missing:
 			causes = append(causes, Cause{Kind: Missing, Target: ref})
-		case state == inaccessible && ref.Name != "" && isForeign(ref.Class): // InnerClasses may list private classes
+		case state == inaccessible && ref.Name != "" && isOutsideJar(ref.Class): // InnerClasses may list private classes
 			causes = append(causes, Cause{Kind: Inaccessible, Target: ref})
 		}
 	}
@@ -430,7 +431,7 @@ func (p *ClassPath) needs(a *archive, class *classfile.Linkage) []Cause {
 	}
 
 	return append(causes, lo.Filter(p.conflicts(class.Name), func(c Cause, _ int) bool {
-		return isForeign(c.Target.Class)
+		return isOutsideJar(c.Target.Class)
 	})...)
 }
 

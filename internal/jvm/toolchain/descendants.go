@@ -62,7 +62,7 @@ func (d descendants) list() []int {
 func (d descendants) signal(s syscall.Signal) int {
 	pids := d.list()
 	for _, pid := range pids {
-		_ = syscall.Kill(pid, s) // it may have exited
+		_ = syscall.Kill(pid, s) // the process may already have exited
 	}
 	return len(pids)
 }

@@ -24,9 +24,9 @@ type JDK struct {
 	Home string
 	// Version is JAVA_VERSION of the release file, e.g. 17.0.15.
 	Version string
-	// Major is its first number, e.g. 17 (8 for 1.8).
+	// Major is the major version, such as 17. For Java 1.8 it is 8.
 	Major int
-	// Vendor is IMPLEMENTOR of the release file, may be empty.
+	// Vendor is IMPLEMENTOR of the release file. It may be empty.
 	Vendor string
 	// Supported is false if the JDK was accepted only because of [JDKRequirement.AnyVersion].
 	Supported bool
@@ -52,7 +52,7 @@ var supportedJDKs = []struct {
 
 // JDKRequirement describes which JDK FindJDK looks for. The zero value accepts JDK 17, 21 and 25.
 type JDKRequirement struct {
-	// Oldest is the lowest acceptable major version (release.LockedRelease.Javac).
+	// Oldest is the lowest acceptable major version.
 	Oldest int
 	// Scalac is the version of the Scala compiler that must work on the JDK, e.g. 2.13.16. It is empty if no Scala is
 	// compiled.

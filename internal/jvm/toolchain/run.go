@@ -117,7 +117,8 @@ func Run(ctx context.Context, c Command) (r Result, err error) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		// Never unlocked: the restricted thread must exit with this goroutine.
+		// confine restricts the current OS thread. The thread is never unlocked, so that Go terminates it when this goroutine
+		// exits instead of reusing it for other goroutines.
 		runtime.LockOSThread()
 		user, retained, confineErr := confine(c)
 		if confineErr != nil {
@@ -189,7 +190,7 @@ func run(ctx context.Context, c Command, user *syscall.Credential) (Result, erro
 	err := cmd.Wait()
 	stdout.end()
 	if limited.Err() != nil || errors.Is(err, exec.ErrWaitDelay) {
-		// The group can outlive its leader. An error means that it is already empty.
+		// Kill any processes that remain in the command's process group. An error means that none remain.
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 	}
 

@@ -128,9 +128,10 @@ func (h Hook) PlaceIn(t versions.Target) Place {
 	return p
 }
 
-// Split splits the version range of h, so that the hook can be changed for Kafka version v alone. The hook repaired
-// applies from v up to, but not including, the next supported version. The hook rest applies to all other versions of
-// h, and is nil if there are none. supported must be sorted, oldest first.
+// Split divides h into two hooks with separate version ranges, so that its anchor can be changed for Kafka version v
+// without affecting other versions. The first result applies from v up to, but not including, the next supported
+// version. The second result applies to all other versions of h, and is nil if there are no other versions. supported
+// must be sorted, oldest first.
 func (h Hook) Split(v *semver.Version, supported []versions.Release) (repaired Hook, rest *Hook) {
 	repaired = h
 	repaired.Older = h.Older.For(v)

@@ -174,9 +174,9 @@ func (e *Editor) Update(file string, hook Hook) error {
 	return nil
 }
 
-// Add inserts an entry for hook before the entry whose [Hook.Pos] equals ahead. If there is no such entry, the new
-// entry goes after the entry at hook.Pos or, failing that, at the end. A hook without Modes or Releases inherits them
-// from the file.
+// Add inserts an entry for hook. The parameter ahead is the [Hook.Pos] of the entry before which to insert it. If no
+// entry has that position, the new entry goes after the entry at hook.Pos or, failing that, at the end. A hook without
+// Modes or Releases inherits them from the file.
 func (e *Editor) Add(file string, hook Hook, ahead string) error {
 	d, err := e.open(file)
 	if err != nil {

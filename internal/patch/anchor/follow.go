@@ -10,7 +10,8 @@ import (
 	"observer-patch/internal/upstream/versions"
 )
 
-// The further a line is from where the diff expects it, the more it must resemble the old line.
+// These are the minimum similarities, from 0 to 1, at which [Follow] accepts a line of the new file as the edited form
+// of a line of the old file. The further a line is from its expected position, the more similar it must be.
 const (
 	minSimilarityInPlace  = 0.4
 	minSimilarityInMethod = 0.6

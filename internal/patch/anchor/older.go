@@ -33,9 +33,9 @@ func (s Substitutions) Apply(text string) string {
 	return text
 }
 
-// Undo reverses the substitutions in text that a maintainer has edited. stored is the text in patches/, and edited is
-// s.Apply(stored) with the maintainer's changes. The result is stored with the same changes. Where the maintainer
-// changed substituted text, the result keeps what was typed.
+// Undo reverses the substitutions in text that a maintainer has edited. The argument stored is the text in patches/,
+// and the argument edited is s.Apply(stored) plus the maintainer's changes. Undo returns the text from patches/ with
+// those changes applied. Where the maintainer changed substituted text, the result keeps what the maintainer typed.
 func (s Substitutions) Undo(stored, edited string) string {
 	for i, o := range slices.Backward(s) {
 		edited = o.undo(s[:i].Apply(stored), edited)

@@ -43,7 +43,8 @@ func (l lookalike) score() float64 { return 2*l.anchor + l.scope + l.outer/4 }
 // or if several places tie.
 func Propose(path string, src []byte, hook Hook, t versions.Target) *Proposal {
 	found := newSourceFile(path, src).lookalikes(hook.PlaceIn(t))
-	// Upstream may have changed the anchored line or renamed its method. If both differ, the code is unrelated.
+	// Upstream may have changed the anchored line or renamed the enclosing method. Discard a candidate if both its line
+	// and its method name differ, because it is probably unrelated code.
 	found = slices.DeleteFunc(found, func(l lookalike) bool {
 		return l.anchor < containedSimilarity && l.scope < minRenameSimilarity
 	})

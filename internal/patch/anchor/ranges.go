@@ -46,7 +46,7 @@ func Boundary(v *semver.Version) string {
 	return strings.TrimSuffix(fmt.Sprintf("%d.%d.%d", v.Major(), v.Minor(), v.Patch()), ".0")
 }
 
-// and returns the versions in r that also satisfy a comparison, such as "<4.4".
+// The method and returns the versions in r that also satisfy a comparison, such as "<4.4".
 func (r Range) and(comparison string) Range {
 	alternatives := strings.Split(r.text, "||")
 	for i, text := range alternatives {

@@ -19,7 +19,7 @@ import (
 type Distribution struct {
 	Type cdx.ComponentType
 	Name string
-	// Base is the digest of the stock image or tarball, such as "sha256:<hex>".
+	// Base is the digest of the unpatched image or tarball, such as "sha256:<hex>".
 	Base string
 	// Scope tells readers what the SBOM covers and omits.
 	Scope string
@@ -138,7 +138,8 @@ func (l Library) component(built []cdx.Component) cdx.Component {
 	return part
 }
 
-// licensedComponent describes an artifact, with its license if that has been reviewed.
+// licensedComponent returns the SBOM component for an artifact. It includes the license if the artifact is in the table
+// of reviewed licenses in licenses.go.
 func licensedComponent(c Coordinates, sha256 string) cdx.Component {
 	part := component(maven.Artifact{Coordinates: c, SHA256: sha256})
 	if expression := reviewedLicense(c); expression != "" {

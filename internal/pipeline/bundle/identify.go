@@ -182,7 +182,8 @@ var (
 	numbers         = regexp.MustCompile(`\d+`)
 )
 
-// manifestAllows reports whether the manifest states no version, or one that begins with the same three numbers.
+// manifestAllows reports whether the manifest of j is consistent with version. That is the case if the manifest states
+// no version, or states a version with the same first three numbers.
 func manifestAllows(j jar.Reader, version string) bool {
 	leading := func(text string) []string { return append(numbers.FindAllString(text, 3), "0", "0", "0")[:3] }
 	stated := lo.Map(statedVersions(j), func(text string, _ int) []string { return leading(text) })

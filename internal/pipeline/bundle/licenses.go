@@ -89,7 +89,8 @@ func (c *Contents) ResolveLicenses(ctx context.Context, resolver *maven.Resolver
 	return nil
 }
 
-// licensesOf returns an artifact's licenses for the SBOM. It fails if there is none, to force a review.
+// licensesOf returns an artifact's licenses for the SBOM. It returns an error if no license is known, so that a
+// maintainer has to look the license up.
 func (c Contents) licensesOf(a maven.Coordinates) (*cdx.Licenses, error) {
 	if expression := reviewedLicense(a); expression != "" {
 		return &cdx.Licenses{{Expression: expression}}, nil

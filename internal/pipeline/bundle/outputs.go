@@ -19,7 +19,9 @@ import (
 // OutputsFile is the name of the lock file that pins build outputs.
 const OutputsFile = "outputs.lock"
 
-// Outputs is the content of outputs.lock: the expected digests of each target.
+// Outputs is the content of outputs.lock, which lists the expected digests of the patched jars for each target. A
+// target is a Kafka version with its build variant. Builds are compared with these digests to check that they are
+// reproducible.
 type Outputs struct {
 	// Targets maps a target name, such as "4.1.0-kraft", to one entry per JDK major version, in ascending order.
 	Targets map[string][]LockedOutput `yaml:"targets"`
@@ -28,7 +30,8 @@ type Outputs struct {
 // LockedOutput holds the expected digests of one target when it is built with one JDK major version.
 type LockedOutput struct {
 	// JDK is the major version, e.g. 17.
-	JDK        int `yaml:"jdk"`
+	JDK int `yaml:"jdk"`
+	// Generation is the revision number of the observer patch.
 	Generation int `yaml:"generation"`
 	// Catalog is the digest of the patches/ and anchors/ directories at the time of the build. If it differs from their
 	// current digest, the entry is stale. Unlike Diff, it can be checked without Kafka's sources.
@@ -133,8 +136,8 @@ func (o Outputs) Put(target string, result LockedOutput) {
 	o.Targets[target] = all
 }
 
-// Check compares got with the entry for the same target, JDK, generation and diff. compared is false if there is
-// none. Different jars are an [errkind.Integrity] error.
+// Check compares got with the entry for the same target, JDK, generation and diff. compared is false if no such entry
+// exists. If the digests of the jars differ, the error is [errkind.Integrity].
 func (o Outputs) Check(target string, got LockedOutput) (compared bool, err error) {
 	want, ok := o.Get(target, got.JDK)
 	if !ok || !want.SamePatch(got) {

@@ -14,7 +14,8 @@ import (
 	"observer-patch/internal/upstream/versions"
 )
 
-// Type URIs of in-toto Statement v1 and SLSA Provenance v1. Ours are URNs, because the project has no domain.
+// These are the type URIs for in-toto Statement v1 and SLSA Provenance v1. The URIs that this project defines are URNs,
+// because the project has no domain name.
 const (
 	statementType = "https://in-toto.io/Statement/v1"
 	predicateType = "https://slsa.dev/provenance/v1"
@@ -24,8 +25,8 @@ const (
 
 // Statement is the provenance of a bundle: an in-toto v1 statement with a SLSA v1 predicate.
 //
-// The in-toto module's own types serve only to validate it in tests. They need protojson, whose output is
-// deliberately unstable, and hold the parameters in untyped structs that accept unknown fields.
+// This package defines its own types, and uses the in-toto Go module only to validate statements in tests. That
+// module's types need protojson, whose output is deliberately unstable, and they accept unknown parameters.
 type Statement struct {
 	Type          string     `json:"_type"`
 	Subject       []Resource `json:"subject"`
@@ -69,7 +70,7 @@ type External struct {
 	With []Resource `json:"with,omitempty"`
 	// Replacements is set for images and tarballs only (--replace-library).
 	Replacements []Replacement `json:"replacedLibraries,omitempty"`
-	// Proof is always "proven".
+	// Proof records that the build passed verification. It is always "proven".
 	Proof string `json:"proof"`
 }
 

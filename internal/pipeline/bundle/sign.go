@@ -41,7 +41,7 @@ func CheckKey(ctx context.Context, key string) error {
 		return errkind.Invalid.Errorf("--sign %s: there is no such key file", key)
 	}
 
-	// Without a file, ssh-keygen signs its empty input.
+	// Without a file argument, ssh-keygen signs its standard input, which is empty here.
 	sign := []string{"-Y", "sign", "-q", "-f", key, "-n", namespace}
 	if _, err := toolchain.Run(ctx, toolchain.Command{Path: "ssh-keygen", Args: sign}); err != nil {
 		return errkind.Invalid.Errorf("--sign %s: %w\n"+

@@ -16,12 +16,14 @@ type Compiler interface {
 
 // Result is the output of a [Compiler].
 type Result struct {
-	// Modules are those that the patch affects, in dependency order. Gradle sets only Name and Patched.Classes.
+	// Modules lists the modules that the patch affects, in dependency order. The Gradle compiler sets only their Name and
+	// Patched.Classes.
 	Modules []Module
 	// Unconfined lists the privileges that the sandbox of [Direct] could not drop on this system.
 	Unconfined []string
-	// InliningUnchecked is set if a user's patch changes a Java method that scalac could inline, and the search for
-	// inlined copies covered only the Scala files that mention both the method and its class.
+	// InliningUnchecked is set if a user's patch changes a Java method that scalac could inline, and an outdated inlined
+	// copy may have been missed. The search for such copies covers only the Scala files that mention both the method and
+	// its class.
 	InliningUnchecked bool
 	// Gradle is nil if the compiler was [Direct].
 	Gradle *GradleRun
@@ -37,7 +39,7 @@ type GradleRun struct {
 	Unconfined []string `json:"unconfined,omitempty"`
 }
 
-// The two Gradle builds.
+// These are the values of [GradleRun.Build].
 const (
 	TreeBuild      = "source-tree" // the build scripts that came with the sources
 	GeneratedBuild = "generated"   // written by this tool for sources without build scripts

@@ -37,7 +37,7 @@ type Inputs struct {
 	ExtraNames []string
 	// Order is the result of [ModuleOrder]. If it is nil, the order is that of [versions.Modules].
 	Order []string
-	// Scalac is the pinned compiler's class path, Scala its version.
+	// Scalac is the class path of the Scala compiler, and Scala is the compiler's version.
 	Scalac []maven.Artifact
 	Scala  string
 	JDK    toolchain.JDK
@@ -54,7 +54,7 @@ type Inputs struct {
 // Module is the compiler output for one Gradle module.
 type Module struct {
 	Name string
-	// Jar is the upstream jar.
+	// Jar is the module's published jar.
 	Jar maven.Artifact
 	// Files lists the patched files of this module, and the unmodified files whose bytecode an extra patch changes.
 	Files []patch.File
@@ -62,12 +62,13 @@ type Module struct {
 	Extra map[string][]string
 	// Whole is set if all sources of the module were compiled together.
 	Whole bool
-	// Unpatched is nil if [Inputs.SkipUnpatched] is set.
+	// Unpatched and Patched are the results of compiling Files without and with the patch. Unpatched is nil if
+	// [Inputs.SkipUnpatched] is set.
 	Unpatched *Output
 	Patched   Output
 	// Changes turn the published jar into the patched one.
 	Changes jar.Changes
-	// Removed lists the upstream entries that the patched files no longer produce.
+	// Removed lists the entries of the published jar that the patched files no longer produce.
 	Removed []string
 }
 
@@ -110,7 +111,8 @@ func (Direct) Compile(ctx context.Context, in Inputs) (*Result, error) {
 	return result, nil
 }
 
-// compile compiles the unpatched modules concurrently, and meanwhile the patched ones in dependency order.
+// compile compiles each module without and with the patch. The unpatched compilations run concurrently in the
+// background, while the patched compilations run in dependency order.
 func (in Inputs) compile(ctx context.Context, server *Server, modules []Module) error {
 	g, ctx := errgroup.WithContext(ctx)
 	if !in.SkipUnpatched {

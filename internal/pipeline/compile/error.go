@@ -53,8 +53,8 @@ func (e *Error) Error() string {
 	return b.String()
 }
 
-// newDiagnostics returns the diagnostics that the patch introduces, matched by file and message. Without an
-// unpatched compile, it returns those within hunks.
+// newDiagnostics returns the diagnostics of the patched code that the unpatched code does not have, comparing them by
+// file and message. If the unpatched code was not compiled, it returns the diagnostics inside the patch's hunks.
 func newDiagnostics(m Module) []HunkDiagnostic {
 	type key struct {
 		path     string
@@ -70,7 +70,9 @@ func newDiagnostics(m Module) []HunkDiagnostic {
 	}
 
 	var added []HunkDiagnostic
-	for _, inHunk := range []bool{false, true} { // hunks come last, so that surplus duplicates are attributed to them
+	// Match the diagnostics outside the hunks first. If the patch adds another occurrence of an existing warning, the
+	// occurrence inside the hunk is then left over and reported as new.
+	for _, inHunk := range []bool{false, true} {
 		for _, d := range m.Patched.Diagnostics {
 			attributed := attribute(fileAt(m.Files, d.Path), d)
 			if (attributed.Owner != "") != inHunk {

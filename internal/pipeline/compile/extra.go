@@ -127,7 +127,7 @@ func (b *extraBuild) addDependents(m *Module, sources []Source) (added bool) {
 			continue
 		}
 
-		// A Scala dependent is never added on its own: if one is affected, the whole module is compiled.
+		// Scala files are never added individually. If any Scala file is affected, the whole module is compiled.
 		isDependent := m.Whole || !isScala(s.Path) && b.impact.usedBy(s)
 		if !isDependent {
 			continue

@@ -56,7 +56,7 @@ func impactOf(m *Module) (impact, error) {
 		class := strings.TrimRight(strings.TrimSuffix(entry, ".class"), "$")
 		class = class[strings.LastIndexAny(class, "/$")+1:]
 		if strings.IndexFunc(class, unicode.IsDigit) == 0 {
-			continue // anonymous or local
+			continue // other files cannot refer to an anonymous or local class
 		}
 		if before == nil || after == nil {
 			result.api[class] = true

@@ -9,8 +9,8 @@ import (
 	"observer-patch/internal/upstream/versions"
 )
 
-// Compiler options of upstream's build. Lint options do not affect bytecode, but upstream treats warnings as
-// errors, so hunks must not cause any.
+// These are the compiler options of upstream's build. The lint options do not affect bytecode. They are included
+// because upstream treats warnings as errors, so the patch must not cause a warning.
 var (
 	scalaCommon = []string{
 		"-deprecation:false", "-unchecked", "-encoding", "utf8", "-Xlog-reflective-calls", "-feature",
@@ -31,7 +31,7 @@ func optionsFor(module string, r versions.Release, scala string, scalac []maven.
 	java := r.ClassRelease
 	isLibrary := module == "clients" || module == "streams"
 	if isLibrary && java > 11 {
-		java = 11 // these support older Java versions than the broker
+		java = 11 // these modules support older Java versions than the broker does
 	}
 
 	options := Options{

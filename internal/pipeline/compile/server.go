@@ -42,7 +42,8 @@ var stableHashesSource []byte
 // Sources are untrusted: the JVM is sandboxed, and never executes the classes that it compiles.
 type Server struct {
 	jdk toolchain.JDK
-	// dir holds Compilers.java, the jars, one directory per unit, and out, the only writable directory.
+	// dir contains Compilers.java, the jars, and a subdirectory for each [Unit]. Its subdirectory "out" is the only place
+	// where the JVM can write.
 	dir      string
 	requests *os.File
 	exited   chan struct{}

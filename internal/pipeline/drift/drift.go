@@ -39,7 +39,8 @@ type Change struct {
 	new []string
 	// place is the anchor that does not match the new source.
 	place anchor.Place
-	// oldLine is the anchored line in old; oldSpan and newSpan cover the member. Lines are 1-based and inclusive.
+	// oldLine is the line of the old source that the anchor matched. oldSpan and newSpan are the lines of the enclosing
+	// member in the old and the new source. Lines are 1-based and inclusive.
 	oldLine int
 	oldSpan span
 	newSpan span
@@ -61,8 +62,8 @@ func (s span) of(lines []string) []string {
 	return out
 }
 
-// Explain analyzes the mismatch m of hook h in now, using old as the baseline. If the anchor does not match old
-// either, the result has m unchanged and no Member.
+// Explain analyzes why the anchor of hook h does not match the new source, now, by comparing now with old. m is the
+// reported mismatch. If the anchor does not match old either, the result contains m unchanged and an empty Member.
 func Explain(m anchor.Mismatch, h anchor.Hook, old, now Source) Change {
 	c := Change{Miss: m, old: trimEnds(old.Text), new: trimEnds(now.Text)}
 	place := h.PlaceIn(now.Target)

@@ -11,9 +11,11 @@ import (
 	"observer-patch/internal/upstream/versions"
 )
 
-// Elsewhere searches tree for code that hook used to patch in file, and that upstream may have moved. It returns
-// "path:line" for each other file in which the hook's anchor matches exactly once, and "path" for each Java or Scala
-// file with the same base name.
+// Elsewhere searches a Kafka source tree for code that upstream may have moved out of file. hook is the change of the
+// patch that no longer applies to file, and its anchor is the text that locates the change.
+//
+// The result contains "path:line" for each other file in which the anchor matches exactly once, and "path" for each
+// Java or Scala file with the same base name as file.
 func Elsewhere(tree fs.FS, file string, hook anchor.Hook, target versions.Target) ([]string, error) {
 	place := hook.PlaceIn(target)
 	name := baseName(file)

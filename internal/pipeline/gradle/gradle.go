@@ -165,7 +165,7 @@ func (c *Compiler) arguments(in compile.Inputs) []string {
 
 	for _, name := range projectPaths(in.Modules()) {
 		if name == "storage:api" && c.Tree.HasBuild {
-			settings, _ := fs.ReadFile(c.Tree.FS, "settings.gradle") // Gradle reports it if the file is unreadable
+			settings, _ := fs.ReadFile(c.Tree.FS, "settings.gradle") // if the file is unreadable, Gradle fails later
 			if bytes.Contains(settings, []byte("storage-api")) {     // the project's name in newer Kafka versions
 				name = "storage:storage-api"
 			}
@@ -177,7 +177,7 @@ func (c *Compiler) arguments(in compile.Inputs) []string {
 
 // classes returns the class files that Gradle compiled for a module, by jar entry name.
 func (w *workspace) classes(module string) (map[string][]byte, error) {
-	root, err := os.OpenRoot(w.dir) // the build may have left symbolic links
+	root, err := os.OpenRoot(w.dir) // os.Root keeps symbolic links left by the build from escaping w.dir
 	if err != nil {
 		return nil, err
 	}

@@ -38,14 +38,15 @@ type launcher struct {
 
 // Launcher returns the command with which a user would run Gradle in the tree.
 func (c *Compiler) Launcher() string {
-	launchers, _ := c.launchers() // without --gradle, there is no error
+	launchers, _ := c.launchers() // launchers can fail only if c.Path is set
 	if len(launchers) == 0 {
 		return "gradle"
 	}
-	return launchers[len(launchers)-1].path // a Gradle in the cache means that the one on PATH was too old
+	// Prefer the last candidate. Gradle is installed in the cache only if the Gradle on PATH is missing or too old.
+	return launchers[len(launchers)-1].path
 }
 
-// launchers returns the candidates in order of preference. There may be none.
+// launchers returns the commands that could start Gradle, in order of preference. The list may be empty.
 func (c *Compiler) launchers() ([]launcher, error) {
 	if c.Path != "" {
 		found := installed(c.Path, filepath.Join(c.Path, "bin", "gradle"))
@@ -57,7 +58,7 @@ func (c *Compiler) launchers() ([]launcher, error) {
 	}
 
 	if c.usesWrapper() {
-		properties, _ := fs.ReadFile(c.Tree.FS, wrapperProperties) // the wrapper reports it if the file is unreadable
+		properties, _ := fs.ReadFile(c.Tree.FS, wrapperProperties) // if the file is unreadable, the wrapper fails later
 		return []launcher{{path: wrapper, version: versionIn(distributionURL, string(properties))}}, nil
 	}
 	return installed("gradle", filepath.Join(c.CacheDir, "tools", "gradle", "bin", "gradle")), nil
@@ -68,7 +69,7 @@ func (c *Compiler) usesWrapper() bool {
 	return err == nil && c.Tree.HasBuild && c.Path == ""
 }
 
-// installed returns the launchers for those names that can be executed.
+// installed returns a launcher for each of names that is an executable program.
 func installed(names ...string) (found []launcher) {
 	for _, name := range names {
 		file, err := exec.LookPath(name)

@@ -120,7 +120,8 @@ func (w *workspace) populate(ctx context.Context, in compile.Inputs) error {
 func (w *workspace) close() error {
 	if root, err := os.OpenRoot(w.dir); err == nil {
 		defer root.Close()
-		// The build may have left read-only directories. RemoveAll reports any that this cannot repair.
+		// Make the directories writable, because the build may have left some read-only. If that fails, RemoveAll reports the
+		// error.
 		_ = fs.WalkDir(root.FS(), sandboxDir, func(name string, d fs.DirEntry, err error) error {
 			if err == nil && d.IsDir() {
 				_ = root.Chmod(name, 0o700)
@@ -219,7 +220,8 @@ func (w *workspace) environment() []string {
 		jvmOptions += " -Dorg.gradle.native=false -Dsbt.io.jdktimestamps=true"
 	}
 
-	// The client only relays the daemon's output, and its optimizing JIT would compete with the compilers.
+	// Disable the optimizing JIT in Gradle's client JVM. The client only relays the daemon's output, and its JIT would
+	// take CPU time from the compilers.
 	env = append(env, "GRADLE_OPTS=-XX:TieredStopAtLevel=1")
 	if w.Tree.HasBuild {
 		jvmOptions = os.Getenv("JAVA_TOOL_OPTIONS") + " " + jvmOptions

@@ -13,7 +13,8 @@ import (
 	"github.com/google/renameio/v2"
 )
 
-// wrapperJar is not in upstream's repository: its wrapper script downloads the file if it is missing.
+// wrapperJar is the path of the Gradle wrapper's jar in a source tree. Kafka's repository does not contain the jar, so
+// Kafka's gradlew script downloads it. The functions in this file cache that download between builds.
 const wrapperJar = "gradle/wrapper/gradle-wrapper.jar"
 
 // cachedWrapperJar returns the cache path of the wrapper jar, or "" if this build does not download the jar.
@@ -36,7 +37,7 @@ func (w *workspace) restoreWrapperJar() {
 	if err != nil {
 		return
 	}
-	root, err := os.OpenRoot(w.path(projectDir)) // the tree may have symbolic links
+	root, err := os.OpenRoot(w.path(projectDir)) // os.Root keeps symbolic links from escaping the project
 	if err != nil {
 		return
 	}

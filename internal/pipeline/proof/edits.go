@@ -7,9 +7,9 @@ import (
 	"observer-patch/internal/patch"
 )
 
-// strayLines checks that f.Before and f.After differ only within the line ranges of f.Edits. It returns a message for
-// the first difference outside those ranges, or nil if there is none.
-func strayLines(f patch.File) []string {
+// changesOutsideEdits checks that f.Before and f.After differ only within the line ranges of f.Edits. It returns a
+// message for the first difference outside those ranges, or nil if there is none.
+func changesOutsideEdits(f patch.File) []string {
 	if f.Before == nil {
 		return nil
 	}

@@ -11,8 +11,12 @@ import (
 	"observer-patch/internal/pipeline/compile"
 )
 
-// compareEntries compares the patched jar with the upstream jar, and returns a message for each difference that the
-// compiler output does not explain.
+// compareEntries compares the entries of a module's patched jar with the entries of the jar that upstream published. It
+// returns a summary of the differences, and a list of problems. The list is empty if the patched jar is exactly the
+// published jar updated with the compiler's output.
+//
+// patched is the path of the patched jar. properties is the name of the entry that identifies the patch, which is the
+// only file that may be added or replaced without coming from the compiler.
 func compareEntries(m compile.Module, patched, properties string) (Entries, []string, error) {
 	published, err := jar.Open(m.Jar.Path)
 	if err != nil {
@@ -31,13 +35,15 @@ func compareEntries(m compile.Module, patched, properties string) (Entries, []st
 	}
 
 	comparison := jar.Compare(before, after)
-	stock := map[string]string{}
+	// Record the published digest of each replaced or removed entry. The install command uses these digests to
+	// recognize the published jar.
+	publishedDigests := map[string]string{}
 	for _, name := range slices.Concat(comparison.Replaced, comparison.Removed) {
 		content, err := published.Read(name)
 		if err != nil {
 			return Entries{}, nil, err
 		}
-		stock[name] = jar.EntryDigest(name, content)
+		publishedDigests[name] = jar.EntryDigest(name, content)
 	}
 
 	entries := Entries{Replaced: []Change{}, Added: []Change{}, Removed: []Change{}}
@@ -49,23 +55,23 @@ func compareEntries(m compile.Module, patched, properties string) (Entries, []st
 
 	entries.Digest = hex.EncodeToString(digest.Sum(nil))
 	var problems []string
-	expect := func(name, what string) {
-		_, ours := m.Patched.Classes[name]
-		if name != properties && !ours {
+	requireCompiled := func(name, what string) {
+		_, isCompiled := m.Patched.Classes[name]
+		if name != properties && !isCompiled {
 			problems = append(problems, fmt.Sprintf("entry %s is %s, but is not a compiler output", name, what))
 		}
 	}
 
 	for _, name := range comparison.Replaced {
-		expect(name, "replaced")
-		entries.Replaced = append(entries.Replaced, Change{Entry: name, ReleaseDigest: stock[name]})
+		requireCompiled(name, "replaced")
+		entries.Replaced = append(entries.Replaced, Change{Entry: name, ReleaseDigest: publishedDigests[name]})
 	}
 
 	for _, name := range comparison.Added {
 		if strings.HasSuffix(name, "/") {
 			continue
 		}
-		expect(name, "added")
+		requireCompiled(name, "added")
 		entries.Added = append(entries.Added, Change{Entry: name})
 	}
 
@@ -73,7 +79,7 @@ func compareEntries(m compile.Module, patched, properties string) (Entries, []st
 		if !slices.Contains(m.Removed, name) {
 			problems = append(problems, fmt.Sprintf("entry %s was removed unexpectedly", name))
 		}
-		entries.Removed = append(entries.Removed, Change{Entry: name, ReleaseDigest: stock[name]})
+		entries.Removed = append(entries.Removed, Change{Entry: name, ReleaseDigest: publishedDigests[name]})
 	}
 
 	for name, class := range m.Patched.Classes {

@@ -15,12 +15,13 @@ import (
 // maxListed limits how many differing classes an error lists.
 const maxListed = 20
 
-// CompareGradle compares Gradle's output with the patched jars (paths by module), and returns how many classes it
-// compared. direct and gradle list the same modules in the same order.
+// CompareGradle compares the classes that Gradle compiled with the classes in the patched jars, and returns how many
+// classes it compared. direct is the output of running javac and scalac directly, and gradle is Gradle's output for the
+// same modules in the same order. jars maps each module to the path of its patched jar.
 //
-// Classes of patched files must be byte-identical, with two exceptions for which equivalent bytecode is enough: Scala
-// files that a user's patch affects, and files compiled by scalac 2.12, whose debug tables for inlined code depend on
-// whether the callee was read from a jar.
+// Classes of patched files must be byte-identical, except in two cases where equivalent bytecode is enough. The first
+// is a Scala file that a user's patch affects. The second is a file compiled by scalac 2.12, which writes different
+// debug tables for inlined code depending on whether it read that code from a jar.
 //
 // All other Scala classes are compared too, because scalac may have inlined patched code into them. They need only be
 // equivalent, because scalac's optimizer does not number local variables reproducibly.
@@ -75,8 +76,9 @@ func CompareGradle(direct, gradle []compile.Module, jars map[string]string) (com
 	return compared, nil
 }
 
-// isUnrelocated reports whether only the shipped class refers to relocated libraries. Upstream's build relocates them
-// when it packs the jar, not when it compiles.
+// isUnrelocated reports whether the class in the patched jar (shipped) refers to shaded libraries by their relocated
+// package names, while Gradle's class (built) does not. This difference is expected, because upstream's build relocates
+// the packages only when it packs the jar.
 func isUnrelocated(shipped, built []byte) bool {
 	return built != nil && compile.UsesShaded(shipped) && !compile.UsesShaded(built)
 }

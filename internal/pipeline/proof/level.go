@@ -31,7 +31,8 @@ func sameCompilerClasses(m compile.Module) map[string]bool {
 	return classes
 }
 
-// Unreproduced returns the top-level classes that have the level [SameCompiler], as sorted, qualified names.
+// Unreproduced returns the sorted, qualified names of the top-level classes whose unpatched source did not compile to
+// the published bytecode. These classes were verified only at the [SameCompiler] level.
 func (v *Verdict) Unreproduced() []string {
 	names := map[string]bool{}
 	for _, m := range v.Modules {

@@ -18,13 +18,13 @@ type methodDiff struct {
 // whose numbering is unstable and which are paired by digest.
 func diffMethods(before, after *classBuild) []methodDiff {
 	old := map[string]classfile.Method{}
-	used := map[string]bool{}
-	var pool []string // keys of generated methods
+	matched := map[string]bool{}
+	var oldSynthetic []string // names and descriptors of the synthetic methods in before
 	if before != nil {
 		for _, m := range before.outline.Methods {
 			old[m.Name+m.Descriptor] = m
 			if isSynthetic(m) {
-				pool = append(pool, m.Name+m.Descriptor)
+				oldSynthetic = append(oldSynthetic, m.Name+m.Descriptor)
 			}
 		}
 	}
@@ -34,11 +34,11 @@ func diffMethods(before, after *classBuild) []methodDiff {
 		for _, m := range after.outline.Methods {
 			key := m.Name + m.Descriptor
 			if isSynthetic(m) {
-				i := slices.IndexFunc(pool, func(k string) bool {
-					return !used[k] && old[k].Digest == m.Digest && old[k].Enclosing == m.Enclosing
+				i := slices.IndexFunc(oldSynthetic, func(k string) bool {
+					return !matched[k] && old[k].Digest == m.Digest && old[k].Enclosing == m.Enclosing
 				})
 				if i >= 0 {
-					used[pool[i]] = true
+					matched[oldSynthetic[i]] = true
 					continue
 				}
 				diffs = append(diffs, methodDiff{kind: "added", method: m, build: after})
@@ -46,7 +46,7 @@ func diffMethods(before, after *classBuild) []methodDiff {
 			}
 
 			o, had := old[key]
-			used[key] = true
+			matched[key] = true
 			switch {
 			case !had:
 				diffs = append(diffs, methodDiff{kind: "added", method: m, build: after})
@@ -58,7 +58,7 @@ func diffMethods(before, after *classBuild) []methodDiff {
 
 	if before != nil {
 		for _, m := range before.outline.Methods {
-			if !used[m.Name+m.Descriptor] {
+			if !matched[m.Name+m.Descriptor] {
 				diffs = append(diffs, methodDiff{kind: "removed", method: m, build: before})
 			}
 		}
@@ -70,9 +70,10 @@ func isSynthetic(m classfile.Method) bool {
 	return m.Enclosing != "" || strings.HasPrefix(m.Name, "access$") || strings.HasPrefix(m.Name, "lambda$")
 }
 
-// owners returns the names of the edits that lie within the method's source. The line numbers of a constructor or
-// static initializer are spread over the class, so it is attributed to an edit only if it includes the edited lines or
-// the edited field's initializer.
+// owners returns the names of the source edits that explain why the method changed, which are the edits within the
+// method's source lines. Constructors and static initializers are special, because their lines are spread over the
+// whole class. An edit owns such a method only if the method includes the edited lines or the edited field's
+// initializer.
 func (d methodDiff) owners() []string {
 	if d.build.newFile != "" {
 		return []string{d.build.newFile}

@@ -19,7 +19,7 @@ import (
 // problems describes the changes that have no owner.
 type ownership struct {
 	methods  []Method
-	owners   map[string][]string // by entry
+	owners   map[string][]string // maps a jar entry to the names of its owners
 	problems []string
 }
 
@@ -38,7 +38,7 @@ type classBuild struct {
 func attribute(m compile.Module) (ownership, error) {
 	o := ownership{owners: map[string][]string{}}
 	for _, f := range m.Files {
-		o.problems = append(o.problems, strayLines(f)...)
+		o.problems = append(o.problems, changesOutsideEdits(f)...)
 	}
 
 	entries := lo.Union(lo.Keys(m.Unpatched.Classes), lo.Keys(m.Patched.Classes))
@@ -141,7 +141,9 @@ func (o *ownership) attributeClass(m compile.Module, entry string, before, after
 	}
 
 	o.attributeFields(entry, before, after, owners)
-	if before != nil && extra == nil { // a user's patch may change constants, because their users are recompiled
+	// Compilers copy a constant into the classes that use it. Only a user's patch may change a constant, because only
+	// then are those classes recompiled.
+	if before != nil && extra == nil {
 		o.requireSameConstants(entry, before, after)
 	}
 

@@ -36,13 +36,13 @@ type Module struct {
 type Class struct {
 	Entry string          `json:"entry"`
 	Level classfile.Level `json:"level"`
-	// Idioms counts the known differences between compilers.
+	// Idioms counts, by kind, the places where two compiler versions emit different but equivalent bytecode.
 	Idioms map[string]int `json:"compilerDifferences,omitempty"`
 	// Debug means that debug attributes (line numbers, local variables) differ as well.
 	Debug bool `json:"debug,omitempty"`
 }
 
-// Entries compares the entries of the patched jar with those of the upstream jar.
+// Entries compares the entries of the patched jar with those of the published jar.
 type Entries struct {
 	// Identical counts the unchanged entries. Digest is the SHA-256 of their digests and names, sorted by name.
 	Identical int      `json:"identical"`
@@ -55,10 +55,11 @@ type Entries struct {
 // Change is a changed jar entry, with the hooks that caused the change.
 type Change struct {
 	Entry string `json:"entry"`
-	// Owners is empty for the properties entry, and for a class that was only recompiled to equivalent bytecode.
+	// Owners lists the hooks that changed the entry. It is empty for observer-patch.properties, and for a class that was
+	// only recompiled to equivalent bytecode.
 	Owners []string `json:"owners,omitempty"`
-	// ReleaseDigest is the [jar.EntryDigest] of the upstream content of a replaced or removed entry. The install
-	// command identifies the upstream jar by it.
+	// ReleaseDigest is the [jar.EntryDigest] that a replaced or removed entry has in the published jar. The install
+	// command uses this digest to recognize the published jar.
 	ReleaseDigest string `json:"releaseDigest,omitempty"`
 }
 

@@ -116,7 +116,8 @@ func withLock(ctx context.Context, dir string, f func() error) error {
 	return errors.Join(f(), lock.Unlock())
 }
 
-// newTemp creates and locks a temporary directory. It first removes unlocked ones, which killed runs left behind.
+// newTemp creates and locks a temporary directory in parent. It first removes any temporary directories that are not
+// locked, which were left behind by runs that were killed.
 func newTemp(parent string) (string, *flock.Flock, error) {
 	entries, err := os.ReadDir(parent)
 	if err != nil {

@@ -102,8 +102,8 @@ func (l *List) Covers(v *semver.Version) bool {
 	return slices.ContainsFunc(l.Advisories, func(a Advisory) bool { return slices.ContainsFunc(a.Fixed, v.Equal) })
 }
 
-// Assessment lists the known advisories of one build. An empty result does not show that the build has no
-// vulnerabilities, because the list ends at Date.
+// Assessment lists the open advisories of one build, which affect its Kafka version and are not fixed by a backport.
+// Even with no open advisories, the build may have vulnerabilities that were announced after Date.
 type Assessment struct {
 	Release *semver.Version `json:"release"`
 	// Date is [List.Date].

@@ -188,7 +188,8 @@ func fromOSV(id string, records []osvRecord) (a Advisory, err error) {
 	return a, nil
 }
 
-// threeNumbers cuts the fourth number off the versions before Kafka 1.0.
+// threeNumbers matches up to three leading numbers of a version. Some Kafka versions before 1.0 have a fourth number,
+// which is not valid in a semantic version.
 var threeNumbers = regexp.MustCompile(`^\d+(\.\d+){0,2}`)
 
 // intervalsOf turns OSV's events into semver ranges, and also returns the fixed versions.

@@ -18,7 +18,7 @@ func baseDir() string {
 		return dir
 	}
 
-	dir, _ := os.Getwd() // mvn reports it if the working directory is gone
+	dir, _ := os.Getwd() // if the working directory is gone, mvn fails later
 	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
 		if info, err := os.Stat(filepath.Join(dir, ".mvn")); err == nil && info.IsDir() {
 			return dir
@@ -63,8 +63,9 @@ func userOption(names ...string) string {
 	return ""
 }
 
-// safeBaseDir returns the value of MAVEN_BASEDIR. Maven would download the extensions in .mvn/extensions.xml and run
-// them unchecked. If that file exists, the result is a new directory in scratch with links to all the other files.
+// safeBaseDir returns the directory to pass to mvn as MAVEN_BASEDIR. If the user has a .mvn/extensions.xml, Maven would
+// download the extensions in that file and run them unverified. To prevent this, safeBaseDir then creates a directory
+// in scratch that links to all of the user's files except extensions.xml.
 func safeBaseDir(scratch string) (string, error) {
 	base, err := filepath.Abs(baseDir())
 	if err != nil {

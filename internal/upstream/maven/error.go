@@ -52,7 +52,7 @@ const maxReasonLines = 5
 
 // startupError describes a failure that the extension could not report, such as invalid settings.
 func startupError(result toolchain.Result) error {
-	log, _ := os.ReadFile(userOption("-l", "--log-file", "-Dorg.slf4j.simpleLogger.logFile")) // usually there is none
+	log, _ := os.ReadFile(userOption("-l", "--log-file", "-Dorg.slf4j.simpleLogger.logFile")) // the log file is optional
 	var text string
 	for _, output := range [][]byte{result.Stderr, result.Stdout, log} {
 		text += string(noise.ReplaceAll(color.ReplaceAll(output, nil), nil)) + "\n"

@@ -130,7 +130,7 @@ func writeWanted(dir string, files []Coordinates) error {
 
 // readFailure returns the error that the extension has reported in dir, or nil.
 func readFailure(dir string) error {
-	text, _ := os.ReadFile(filepath.Join(dir, failureFile)) // it exists only after a failure
+	text, _ := os.ReadFile(filepath.Join(dir, failureFile)) // the file exists only after a failure
 	kind, message, found := strings.Cut(strings.TrimSpace(string(text)), "\n")
 	if !found {
 		return nil

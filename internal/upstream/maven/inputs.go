@@ -40,8 +40,8 @@ func classified(artifact, version, classifier string) Coordinates {
 	return c
 }
 
-// withoutConnect excludes the Connect runtime from kafka-tools. Only the plugin tool needs it, it doubles the
-// dependencies, and not all of them were published for 4.0.1.
+// withoutConnect excludes the Connect runtime from the dependencies of kafka-tools. Only the Connect plugin tool needs
+// that runtime. Including it would double the number of dependencies, some of which were not published for Kafka 4.0.1.
 var withoutConnect = []string{kafka + ":connect-runtime"}
 
 // releaseProjects returns the Maven projects that resolve the class paths of the broker and the tools.

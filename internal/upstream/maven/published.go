@@ -13,8 +13,9 @@ import (
 	"observer-patch/internal/upstream/versions"
 )
 
-// Published returns all published versions of kafka_2.13, in repository order. To make mvn refresh its metadata, it
-// resolves the version range that starts at above, which must be an existing version. It fails in offline mode.
+// Published returns all published versions of kafka_2.13, in repository order. The argument above must be an existing
+// version. Published asks mvn to resolve a version range that starts there, which makes mvn download the current list
+// of versions. It fails in offline mode.
 func (r *Resolver) Published(ctx context.Context, above string) (versions []string, err error) {
 	if r.Offline {
 		return nil, errors.New("--offline: cannot list published versions")

@@ -147,8 +147,8 @@ func (r *Resolver) fetch(
 	return errkind.Integrity.Wrap(mismatch)
 }
 
-// download downloads artifacts into the cache and returns their paths. Those that differ from the lock have an empty
-// path and are reported in mismatch.
+// download downloads artifacts into the cache and returns their paths. An artifact that does not match its pinned
+// digest gets an empty path, and is reported in the result mismatch.
 func (r *Resolver) download(
 	ctx context.Context, dir string, locked []versions.LockedArtifact, fresh bool,
 ) (paths []string, mismatch, err error) {

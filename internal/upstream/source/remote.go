@@ -31,8 +31,8 @@ func (e *UnreachableError) Error() string { return e.Reason }
 // errSilent means that a repository neither answered nor refused the connection.
 var errSilent = errors.New("did not respond")
 
-// errLocal means that go-git was not tried, because the repository is a local directory. go-git would run the git
-// program for it anyway, and waits for that process forever after an error such as a full disk.
+// errLocal means that go-git was not tried, because the repository is a local directory. For a local repository, go-git
+// would itself run the git program, and would wait forever for that process after an error such as a full disk.
 var errLocal = errors.New("the repository is local")
 
 func isLocal(address string) bool {

@@ -80,7 +80,7 @@ func (l *Lock) Format() []byte {
 
 	text, err := yaml.Marshal(f)
 	if err != nil {
-		panic(err) // unreachable: only strings and numbers
+		panic(err) // unreachable, because f contains only strings and numbers
 	}
 	return append([]byte(lockHeader), text...)
 }

@@ -32,7 +32,7 @@ const (
 	Minimal Profile = "minimal"
 )
 
-// Profiles lists the profiles, the default first. Both are available for every Kafka version.
+// Profiles lists the profiles, the default first. Every profile is available for every Kafka version.
 var Profiles = []Profile{Full, Minimal}
 
 // Suffix returns what the profile adds to the name of an output: "-minimal", or nothing for the default.
@@ -49,7 +49,7 @@ type Release struct {
 	Version *semver.Version `yaml:"version" json:"version"`
 	// Tag is the tag of that version in upstream's git.
 	Tag string `yaml:"tag" json:"tag"`
-	// Modes are the modes it can be built in, the default first.
+	// Modes lists the modes in which this version can be built, the default first.
 	Modes []Mode `yaml:"modes,flow" json:"modes"`
 	// Scala are the Scala binary versions upstream published, the default first.
 	Scala []string `yaml:"scala,flow" json:"scala"`
