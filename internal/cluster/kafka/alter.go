@@ -29,7 +29,8 @@ func (id PartitionID) Compare(other PartitionID) int {
 	return cmp.Or(cmp.Compare(id.Topic, other.Topic), cmp.Compare(id.Partition, other.Partition))
 }
 
-// Assignment is the target of a reassignment, the preferred leader first. Nil Replicas cancel an ongoing one.
+// Assignment is the target of a reassignment, with the preferred leader first. If Replicas is nil, the partition's
+// ongoing reassignment is canceled.
 type Assignment struct {
 	PartitionID
 	Replicas []int32

@@ -11,7 +11,7 @@ import (
 // FollowerRateKey limits a broker's throttled followers, in bytes per second (KIP-73).
 const FollowerRateKey = "follower.replication.throttled.rate"
 
-// FollowerRate returns the broker's [FollowerRateKey] exactly as it was set, or "" if it is not.
+// FollowerRate returns the broker's [FollowerRateKey] exactly as it was set, or "" if it is not set.
 //
 // It needs DESCRIBE_CONFIGS on the cluster.
 func (c *Client) FollowerRate(ctx context.Context, broker int32) (string, error) {
@@ -33,7 +33,7 @@ func (c *Client) FollowerRate(ctx context.Context, broker int32) (string, error)
 		}
 		for _, entry := range r.Configs {
 			value := entry.Value
-			if len(entry.ConfigSynonyms) > 0 { // unlike the value, synonyms are never normalized
+			if len(entry.ConfigSynonyms) > 0 { // a synonym preserves the leading zero that OwnRate writes
 				value = entry.ConfigSynonyms[0].Value
 			}
 			if entry.Name == FollowerRateKey && entry.Source != kmsg.ConfigSourceDefaultConfig && value != nil {

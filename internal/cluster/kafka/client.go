@@ -51,8 +51,9 @@ type Timeouts struct {
 	Straggler time.Duration
 }
 
-// RoutineTimeouts give a busy or throttling node the whole request timeout before it counts as unresponsive. The
-// defaults are shorter, because during an outage every second of waiting prolongs it.
+// RoutineTimeouts are for commands that do not respond to an outage. They give a busy node the whole request timeout
+// before it counts as unresponsive. The default timeouts are shorter, so that waiting for dead nodes does not prolong
+// an outage.
 var RoutineTimeouts = Timeouts{Controller: requestTimeout, Straggler: requestTimeout}
 
 func (t Timeouts) request() time.Duration    { return cmp.Or(t.Request, requestTimeout) }
@@ -90,8 +91,8 @@ func Connect(s Settings, warn func(string)) (*Client, error) {
 		kgo.RetryBackoffFn(backoff),
 		kgo.RetryTimeout(retryTimeout),
 		kgo.DisableClientMetrics(),
-		// A proxy accepts a connection for a broker that is down, and closes it. By default, kgo takes that for a wrong
-		// security setting, and tries no other broker.
+		// A proxy in front of a stopped broker accepts a connection and then closes it. By default, kgo interprets that as a
+		// wrong security setting, and does not try another broker.
 		kgo.AlwaysRetryEOF(),
 	)
 	cl, err := kgo.NewClient(opts...)
@@ -113,8 +114,9 @@ func (c *Client) Close() { c.transport.Close() }
 // errClosed replaces the text of [kgo.ErrFirstReadEOF], which suggests only TLS and SASL as causes.
 var errClosed = errors.New("the connection was closed, as a proxy does when its broker is down or waits for a quorum")
 
-// isClosedConnection reports whether a request has failed because its connection was closed. The error is a matter of
-// timing: an EOF, a reset, or, if it was queued behind another request, an error that kgo does not export.
+// isClosedConnection reports whether a request has failed because its connection was closed. Depending on timing, the
+// error is an EOF or a connection reset. A request that was queued behind another request gets an unexported kgo error
+// instead.
 func isClosedConnection(err error) bool {
 	for _, closed := range []error{io.EOF, net.ErrClosed, syscall.ECONNRESET, syscall.EPIPE} {
 		if errors.Is(err, closed) {
@@ -147,7 +149,7 @@ func (c *Client) explainUnreachable(err error) error {
 	case errors.As(err, &unknown):
 		err = errors.New("the certificate is signed by an unknown authority; " +
 			"specify a trust store with ssl.truststore.location in --command-config")
-	case isClosedConnection(err) && c.brokerCount.Load() > 0: // the security settings have worked
+	case isClosedConnection(err) && c.brokerCount.Load() > 0: // an earlier request succeeded, so TLS and SASL are right
 		err = errClosed
 	case isClosedConnection(err):
 		err = fmt.Errorf("%w. Try another broker, or check whether this port expects TLS or SASL (--command-config) "+
@@ -167,7 +169,8 @@ func (c *Client) explainUnreachable(err error) error {
 	return fmt.Errorf("cannot reach any broker of %s: %w%s", where, err, hint)
 }
 
-// Ask sends a request to the given broker, without hedging. A request that changes something is sent only once.
+// Ask sends a request to the given broker, and never tries another broker. A request that changes something is sent
+// only once.
 func (c *Client) Ask(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := c.transport.Broker(broker).Request(ctx, req)
 	if err != nil {

@@ -30,7 +30,7 @@ type Settings struct {
 	CommandConfig string
 	// Context is the name of the context that the settings come from; empty when they come from flags.
 	Context string
-	// Assumed reports whether the context was chosen by default among several.
+	// Assumed is set if several contexts exist, and the current context was used because the user did not specify any.
 	Assumed bool
 	// ClusterID is the expected cluster ID; empty to accept any.
 	ClusterID string
@@ -111,7 +111,7 @@ func (c *Contexts) Use(name string) error {
 	return nil
 }
 
-// Delete removes a context, or fails if it does not exist. No other context takes the place of the current one.
+// Delete removes a context, or fails if it does not exist. After the current context is deleted, no context is current.
 func (c *Contexts) Delete(name string) error {
 	if err := c.checkExists(name); err != nil {
 		return err
@@ -204,7 +204,7 @@ func Resolve(flags Settings) (Settings, error) {
 
 // setsBootstrap reports whether a client.properties sets bootstrap.servers. [Connect] reports errors in the file.
 func setsBootstrap(path string) bool {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // a pipe can be read only once
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // do not consume a pipe that Connect must read
 		return false
 	}
 	props, err := auth.Load(path)

@@ -80,7 +80,8 @@ func (c *Client) Snapshot(ctx context.Context, topics ...string) (*Snapshot, err
 		wg.Wait()
 	}
 
-	// This goes last: a broker serves a connection in order, so a lost quorum would block the requests behind it.
+	// Send this request last. It blocks if the quorum is lost, and a broker serves the requests of a connection in order,
+	// so any later request would block too.
 	read("controllers", describeCluster, func() error {
 		if s.NoController {
 			return nil
@@ -120,8 +121,8 @@ func (c *Client) Metadata(ctx context.Context, broker int32, topics ...string) (
 
 const maxTopicName = 249
 
-// IsTopicName reports whether Kafka allows a topic with this name (Topic.validate). Names end up in commands that
-// operators paste into a shell.
+// IsTopicName reports whether Kafka allows a topic with this name (Topic.validate). Names from the cluster must be
+// checked, because they appear in suggested commands that operators paste into a shell.
 func IsTopicName(name string) bool {
 	const legal = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 	return name != "" && len(name) <= maxTopicName && strings.TrimLeft(name, legal) == ""
@@ -266,7 +267,7 @@ type features struct {
 func readFeatures(ctx context.Context, broker kmsg.Requestor) (features, error) {
 	var f features
 	req := kmsg.NewPtrApiVersionsRequest()
-	// Brokers require both (KIP-511), and kgo adds them only to requests that it routes.
+	// Brokers require the software name and version (KIP-511). kgo does not add them to a request for a specific broker.
 	req.ClientSoftwareName = softwareName
 	req.ClientSoftwareVersion = softwareVersion
 	resp, err := req.RequestWith(ctx, broker)
@@ -282,7 +283,8 @@ func readFeatures(ctx context.Context, broker kmsg.Requestor) (features, error) 
 		return k.ApiKey == describeQuorum
 	})
 
-	// Partition.effectiveMinIsr and version 16 of Fetch both arrived in Kafka 3.7.
+	// Before Kafka 3.7, leaders enforce a min.insync.replicas even above the replication factor. Detect those versions by
+	// the absence of Fetch version 16, which was also added in 3.7.
 	f.strictMinISR = slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
 		return k.ApiKey == kmsg.Fetch.Int16() && k.MaxVersion < 16
 	})
@@ -432,12 +434,12 @@ func (c *Client) elr(ctx context.Context, s *Snapshot) error {
 			req.Topics = append(req.Topics, kmsg.DescribeTopicPartitionsRequestTopic{Topic: t.Name})
 		}
 	}
-	if len(req.Topics) == 0 { // this would request all topics
+	if len(req.Topics) == 0 { // a request without topics would describe all topics
 		return nil
 	}
 
 	for {
-		page := *req // a copy, because a late attempt may still send it
+		page := *req // copy req, because hedgedRequest may still read it after returning
 		resp, err := hedgedRequest(ctx, &page, c.anyBroker, noCode[*kmsg.DescribeTopicPartitionsResponse])
 		if err != nil {
 			return err

@@ -52,10 +52,10 @@ func (in *inspection) compareEpochs(ctx context.Context, s *Snapshot) {
 	in.readOffsets(ctx, tiered, earliestLocal, func(r replica, offset int64) { r.LocalStart = offset })
 }
 
-// applyFailovers corrects Common where the epoch histories disagree with the stored [Failovers]. Either source can be
-// wrong, because retention and compaction distort a leader's epochs, and a stored election may never have happened. The
-// leader can resolve the conflict from its records, so applyFailovers sends it the same fetch request that the follower
-// would send.
+// applyFailovers corrects [Log.Common], the offset up to which a follower's log matches its leader's. The value
+// computed from the epoch histories may disagree with the election offsets stored in [Failovers]. Either can be wrong:
+// retention and compaction distort a leader's epoch history, and a stored election may never have happened. In that
+// case, applyFailovers lets the leader decide, by sending the fetch request that the follower would send.
 func (in *inspection) applyFailovers(ctx context.Context, followers []replica, failovers Failovers) {
 	disputed := lo.Filter(followers, func(r replica, _ int) bool {
 		lostFrom := failovers.LostFrom(r.topic, r.partition.ID, r.LastEpoch.Value)
@@ -89,7 +89,7 @@ func (l *Log) applyDivergingEpoch(answer *kmsg.FetchResponseTopicPartition) erro
 	switch {
 	case answer == nil:
 		return errOmitted
-	case answer.ErrorCode == kerr.OffsetOutOfRange.Code: // the log ends before the leader's starts
+	case answer.ErrorCode == kerr.OffsetOutOfRange.Code: // the follower's log ends below the leader's log start offset
 	case answer.ErrorCode != 0:
 		return kerr.ErrorForCode(answer.ErrorCode)
 	case answer.DivergingEpoch.Epoch == l.LastEpoch.Value:
@@ -100,8 +100,9 @@ func (l *Log) applyDivergingEpoch(answer *kmsg.FetchResponseTopicPartition) erro
 	return nil
 }
 
-// confirmPrefixes sets Common for the followers whose last offset has the same epoch in the leader's log. It walks the
-// leader's epochs backwards, which takes one step for an active partition, and two for an idle one.
+// confirmPrefixes sets Common for the followers whose logs are a prefix of the leader's log. That is the case if the
+// follower's last offset has the same epoch in both logs. It tries the leader's epochs from newest to oldest, which
+// usually takes one step for an active partition, and two for an idle partition.
 func (in *inspection) confirmPrefixes(ctx context.Context, followers []replica, failovers Failovers) {
 	for _, r := range followers {
 		r.candidate = EpochEnd{Epoch: r.partition.LeaderEpoch, End: r.leader().End.Value}
@@ -111,12 +112,12 @@ func (in *inspection) confirmPrefixes(ctx context.Context, followers []replica, 
 	}
 
 	epoch := func(r replica) int32 { return r.candidate.Epoch }
-	settled := func(r replica) bool {
+	finished := func(r replica) bool {
 		return r.Common.Known || r.Problem != "" || epoch(r) < 0 || r.candidate.End < r.End.Value
 	}
 
 	for pending := slices.Clone(followers); len(pending) > 0; {
-		pending = slices.DeleteFunc(pending, settled)
+		pending = slices.DeleteFunc(pending, finished)
 		in.probeEpochs(ctx, pending, itself, epoch, func(r replica, own Value[EpochEnd]) {
 			isPrefix := own.Known && own.Value.Epoch == epoch(r) && own.Value.End >= r.End.Value
 			if isPrefix && r.End.Value <= failovers.LostFrom(r.topic, r.partition.ID, epoch(r)) {
@@ -125,7 +126,7 @@ func (in *inspection) confirmPrefixes(ctx context.Context, followers []replica, 
 			r.candidate.Epoch--
 		})
 
-		pending = slices.DeleteFunc(pending, settled)
+		pending = slices.DeleteFunc(pending, finished)
 		in.probeEpochs(ctx, pending, itsLeader, epoch, func(r replica, previous Value[EpochEnd]) {
 			r.candidate = previous.Value
 			expiredOnLeader := previous.Value.End <= r.leader().Start.Value
@@ -145,7 +146,7 @@ func (in *inspection) confirmPrefixes(ctx context.Context, followers []replica, 
 func (c *Client) ReadLeaderless(ctx context.Context, s *Snapshot) {
 	unread := s.replicas(func(r replica) bool { return r.partition.Leader == None && !r.LastEpoch.Known })
 	for _, r := range unread {
-		r.Stalled = false // the log may have grown since
+		r.Stalled = false // the log may have grown since the snapshot, which is not an error here
 	}
 
 	in := inspection{Client: c}
@@ -170,8 +171,9 @@ func (in *inspection) readHistories(ctx context.Context, replicas []replica) {
 		}
 	}
 
-	// If all records of a log have expired, its last epoch may be an epoch in which it led without writing. Cap that
-	// epoch, so that the empty log does not win an election against a longer log.
+	// If all records of a log have expired, its last epoch may be an epoch in which the replica was the leader but wrote
+	// nothing. Elections rank logs by last epoch first, so this empty log could beat a longer log. Prevent that by
+	// lowering its last epoch to the last epoch of the longer log.
 	for _, r := range replicas {
 		for _, other := range r.partition.Logs {
 			if r.Empty() && other.LastEpoch.Known && other.End.Value > r.End.Value {
@@ -199,13 +201,13 @@ func (in *inspection) findLatestEpochs(ctx context.Context, replicas []replica) 
 		return b.low + (b.high-b.low)/2
 	}
 
-	settled := func(r replica) bool {
+	finished := func(r replica) bool {
 		b := searches[r.Log]
 		return r.End.Value == 0 || r.Problem != "" || b.low > b.high
 	}
 
 	for pending := slices.Clone(replicas); len(pending) > 0; {
-		pending = slices.DeleteFunc(pending, settled)
+		pending = slices.DeleteFunc(pending, finished)
 		in.probeEpochs(ctx, pending, itself, middle, func(r replica, e Value[EpochEnd]) {
 			switch {
 			case !e.Known:
@@ -243,12 +245,12 @@ func (in *inspection) readEarlierEpochs(ctx context.Context, replicas []replica)
 	}
 
 	previous := func(r replica) int32 { return r.Epochs[0].Epoch - 1 }
-	settled := func(r replica) bool {
+	finished := func(r replica) bool {
 		return *complete[r.Log] || r.Problem != "" || len(r.Epochs) == 0 || previous(r) < 0
 	}
 
 	for pending := slices.Clone(replicas); len(pending) > 0; {
-		pending = slices.DeleteFunc(pending, settled)
+		pending = slices.DeleteFunc(pending, finished)
 		in.probeEpochs(ctx, pending, itself, previous, func(r replica, e Value[EpochEnd]) {
 			switch {
 			case !e.Known:

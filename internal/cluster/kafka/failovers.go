@@ -16,7 +16,7 @@ const (
 	RecoveryNote = "recovery"
 	// FailoversNote is the name of the note that stores [Failovers]. Brokers read it, so it is a plain list and not JSON.
 	FailoversNote = "failovers"
-	// failoversPerKey keeps a value below the protocol's limit of 32,767 bytes. An entry takes at most 65.
+	// failoversPerKey keeps a config value below the protocol's limit of 32,767 bytes. An entry takes at most 65 bytes.
 	failoversPerKey = 500
 )
 
@@ -56,7 +56,8 @@ func (o *Observers) Failovers() Failovers {
 	return failovers
 }
 
-// Add records that winner is elected for a leaderless partition. It does nothing for a topic without an ID.
+// Add records an unclean election of a leaderless partition. winner is the log of the new leader. Add does nothing for
+// a topic without an ID.
 func (f Failovers) Add(t *Topic, p *Partition, winner Log) {
 	if t.ID == [16]byte{} {
 		return
@@ -69,7 +70,8 @@ func (f Failovers) Add(t *Topic, p *Partition, winner Log) {
 	}
 	f[key] = entries
 
-	// If the winner missed an earlier election, it shares only the records before that election with the other logs.
+	// Update the earlier entries, which must now describe where each log differs from the winner's log. If the winner
+	// never followed the leader of an earlier election, it shares with that leader only the records before that election.
 	own := entryFor(entries, winner.LastEpoch.Value)
 	if winner.Empty() || own == nil {
 		own = &entries[len(entries)-1]
@@ -86,12 +88,13 @@ func (f Failovers) Add(t *Topic, p *Partition, winner Log) {
 func (f Failovers) Explains(t *Topic, partition, epoch int32, from int64) bool {
 	entries := f[failoverKey(t, partition)]
 	own := entryFor(entries, epoch)
-	// A replica may have saved its diverged records and then won a later election, so check all entries.
+	// Also accept a loss that begins at the offset of any other entry. If the replica won a later election after it had
+	// saved its lost records, Add has overwritten the offset in the replica's own entry.
 	beginsAtElection := slices.ContainsFunc(entries, func(e EpochEnd) bool { return e.End == from })
 	return own != nil && (own.End <= from || beginsAtElection)
 }
 
-// entryFor returns the entry for a log that ends in lastEpoch, or nil if the log is newer than all of them.
+// entryFor returns the entry for a log that ends in lastEpoch, or nil if lastEpoch is newer than every entry.
 func entryFor(entries []EpochEnd, lastEpoch int32) *EpochEnd {
 	for i, entry := range entries {
 		if lastEpoch <= entry.Epoch {

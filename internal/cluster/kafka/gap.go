@@ -31,10 +31,12 @@ const markerFetchBytes = 128
 // brokers that read them cannot handle its markers.
 func TakesGap(topic string) bool { return !textutil.IsInternal(topic) }
 
-// KeepsGapMarkers reports whether the topic is compacted or never expires, or its configuration is unknown.
-// Applications read such a topic up to its last offset when they start, and some never finish if that is a marker.
+// KeepsGapMarkers reports whether the markers of a gap may stay in the topic indefinitely, because the topic is
+// compacted or never expires. It also returns true if the configuration is unknown. Applications often read such a
+// topic up to its last offset when they start, and some wait forever if the last offset is a marker.
 func (t *Topic) KeepsGapMarkers() bool {
-	// "Never" is not always -1: Debezium sets retention.ms to the largest number, and accepts five years.
+	// Treat a retention of more than a year as unlimited. Some applications, such as Debezium, use a very large
+	// retention.ms instead of -1.
 	const year = 365 * 24 * time.Hour
 	return !t.HasConfig() || t.Compacted || t.Retains(year)
 }
@@ -113,7 +115,8 @@ func (c *Client) readUnsharedGaps(ctx context.Context, s *Snapshot) {
 		}
 	}
 
-	// A replica joins the ISR only after it has passed a gap, so the lag of an in-sync full replica never includes one.
+	// Skip in-sync full replicas. A replica joins the ISR only after it has fetched past the gap, so its lag never
+	// includes a gap.
 	for _, r := range s.replicas(func(r replica) bool { return !r.trusted && r.comparable() }) {
 		leader := r.leader()
 		switch {
@@ -122,7 +125,7 @@ func (c *Client) readUnsharedGaps(ctx context.Context, s *Snapshot) {
 			extend(leader.Log, r.Common.Value)
 		case r.Incomplete:
 			extend(leader.Log, leader.Start.Value)
-		case r.Trail > 0 && (r.Delay.Min > 0 || !r.Delay.Max.Known): // under load, every follower trails for a moment
+		case r.Trail > 0 && (r.Delay.Min > 0 || !r.Delay.Max.Known): // ignore the momentary lag that is normal under load
 			extend(leader.Log, leader.End.Value-r.Trail)
 		}
 	}
@@ -175,7 +178,8 @@ func (c *Client) ReadLeaderGaps(ctx context.Context, s *Snapshot, from func(Part
 func (c *Client) readGaps(ctx context.Context, replicas []replica, from func(replica) int64) {
 	replicas = slices.DeleteFunc(replicas, func(r replica) bool { return !TakesGap(r.topic.Name) })
 
-	// The search works on copies that start at from. Its failure must not make a log count as unreadable.
+	// Search copies of the Log values, with Start moved up to from. A failed search then sets Problem only on the copy,
+	// and the original log still counts as readable.
 	var copies, withoutHistory []replica
 	for _, r := range replicas {
 		start := max(from(r), r.Start.Value)
@@ -199,8 +203,8 @@ func (c *Client) readGaps(ctx context.Context, replicas []replica, from func(rep
 }
 
 // findMarkers fetches the second offset of each leader epoch. If the epoch begins with a gap, the broker answers with
-// the marker at the gap's end. The search goes backwards and uses up Epochs, so a failure in the old, tiered part of a
-// log does not hide the newer gaps.
+// the marker at the gap's end. The search begins with the newest epoch, so that a failure to read old records from
+// tiered storage does not hide the newer gaps. It removes each searched epoch from Epochs.
 func (in *inspection) findMarkers(ctx context.Context, replicas []replica) {
 	fail := func(r replica, err error) { in.fail(r, err, readTopics) }
 	send := func(broker int32, batch []replica) error {
@@ -250,7 +254,7 @@ func (l *Log) addGap(answer *kmsg.FetchResponseTopicPartition) error {
 		return err
 	}
 
-	// A batch that is missing or cut off is larger than a marker.
+	// Ignore a read error. The fetch size is enough for a marker, so a batch that is missing or cut off is not a marker.
 	epoch := l.lastEpochRange()
 	b, err := recordbatch.NewReader(bytes.NewReader(answer.RecordBatches)).Next()
 	if err == nil && b.IsGapMarker() && b.LastOffset < epoch.Until {

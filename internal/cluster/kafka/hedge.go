@@ -9,8 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// An unresponsive broker stays in the metadata until its session expires, and would cost a full request timeout. Slow
-// requests are therefore hedged to other brokers.
+// An unresponsive broker stays in the metadata until its session expires, and a request to it would take the full
+// request timeout. Requests are therefore hedged: if there is no response after hedgeDelay, the request is also sent to
+// another broker, and the first successful response is used.
 const (
 	hedgeDelay    = time.Second
 	hedgeAttempts = 3
@@ -38,8 +39,9 @@ func noCode[R any](R) int16 { return 0 }
 // anyBroker picks the broker for attempt n of a request. Even attempts go to the broker that [Client.reach] has found,
 // and odd attempts leave the choice to kgo, which rotates.
 //
-// Returning to the first broker matters when the quorum is lost. The first attempt can fail merely because an abandoned
-// request has closed the connection, and kgo may pick only brokers of the lost site, which no controller has fenced.
+// The same broker is tried again because the first attempt can fail although the broker is healthy: kgo closes a shared
+// connection when another request on it is canceled. Relying on kgo's choice is not enough. While the quorum is lost,
+// dead brokers stay in the metadata, and kgo may pick only those.
 func (c *Client) anyBroker(n int) kmsg.Requestor {
 	if id := c.reached.Load(); n%2 == 0 && id != nil {
 		return c.transport.Broker(*id)
@@ -47,8 +49,9 @@ func (c *Client) anyBroker(n int) kmsg.Requestor {
 	return c.transport
 }
 
-// viaBroker routes requests for the active controller. In KRaft mode any broker forwards them, but kgo sticks to one,
-// so retries rotate explicitly. In ZooKeeper mode kgo locates the controller.
+// viaBroker picks the broker for attempt n of a request to the active controller. In KRaft mode, any broker forwards
+// such a request. kgo would use the same broker for every attempt, so viaBroker rotates through the live brokers
+// itself. In ZooKeeper mode, kgo locates the controller.
 func (c *Client) viaBroker(alive []int32, kraft bool) func(n int) kmsg.Requestor {
 	return func(n int) kmsg.Requestor {
 		switch {

@@ -13,17 +13,17 @@ import (
 )
 
 // CatchUpWindow is how long a follower may take to reach a sampled log end offset of its leader and still count as
-// caught up. It exceeds the two replica.fetch.backoff.ms that a leader change can cost.
+// caught up. It is longer than twice replica.fetch.backoff.ms, which is how long a leader change can delay a follower.
 const CatchUpWindow = 2500 * time.Millisecond
 
 const (
-	firstPause      = 10 * time.Millisecond // between samples of a follower; it doubles
-	suspectPause    = 8 * firstPause        // by now, most followers that fetch have caught up
+	firstPause      = 10 * time.Millisecond // the first pause between polls; each later pause is twice as long
+	suspectPause    = 8 * firstPause        // from this pause on, check whether lagging followers have stopped
 	longestPause    = 250 * time.Millisecond
 	inspectAttempts = 3
 )
 
-// ClockSkew is tolerated between this host and the timestamps of records.
+// ClockSkew is the tolerated difference between this host's clock and the timestamps of records.
 const ClockSkew = 5 * time.Minute
 
 var errChanged = errors.New("the partition changed while it was read")
@@ -213,8 +213,8 @@ func (in *inspection) resetLogs(s *Snapshot) {
 	}
 }
 
-// mixesRolesInRack reports whether a rack has a full replica and one that may be an observer. The RPO can then
-// depend on the full replicas of other racks.
+// mixesRolesInRack reports whether one rack contains both a full replica of the partition and a replica that may be an
+// observer. The RPO can then depend on the full replicas in other racks, so their logs must be read.
 func (s *Snapshot) mixesRolesInRack(t *Topic, p *Partition) bool {
 	return slices.ContainsFunc(p.Replicas, func(id int32) bool {
 		rack := s.Broker(id).Rack
@@ -228,7 +228,7 @@ func (s *Snapshot) mixesRolesInRack(t *Topic, p *Partition) bool {
 // ReplicaOffline reports whether the controller or the broker itself considers the replica offline. On a live broker,
 // that means a failed log directory (KIP-112).
 func (p *Partition) ReplicaOffline(broker int32) bool {
-	for i := range p.Logs { // by index, because copying each log would dominate the time of a prediction
+	for i := range p.Logs { // by index, because copying each Log is slow and this method is called often
 		if l := &p.Logs[i]; l.Broker == broker && l.Problem == kerr.KafkaStorageError.Message {
 			return true
 		}
@@ -249,13 +249,14 @@ func (in *inspection) fail(r replica, err error, acl string) {
 	r.Problem = Reason(err, acl)
 }
 
-// watchFollowers sets Trail, Delay and Stalled. It samples each follower whose end offset differs from its leader's,
-// until the two are equal or CatchUpWindow ends. That includes longer logs, which truncate unacknowledged records after
-// a leader change. It waits only briefly for trusted followers. It does not wait for followers that the patch's
-// truncation guard has stopped to preserve their diverged records.
+// watchFollowers sets Trail, Delay and Stalled. It polls each follower whose end offset differs from its leader's,
+// until the offsets are equal or CatchUpWindow ends. It also polls followers that are ahead of the leader, because they
+// normally truncate soon after a leader change. It waits only briefly for in-sync full replicas. It does not wait for
+// followers that the patch's truncation guard has stopped to preserve their diverged records.
 //
-// Every record beyond a leader's End was appended after leadersAsked. So a follower that has reached this offset
-// lacks nothing older than that, whatever the timestamps of the records are.
+// leadersAsked is the time just before the leaders' end offsets were read. A follower that reaches its leader's sampled
+// end offset has every record that was appended before that time. This limits the follower's delay without relying on
+// record timestamps.
 func (in *inspection) watchFollowers(ctx context.Context, s *Snapshot, leadersAsked time.Time) {
 	began := time.Now()
 	differs := func(r replica) bool { return r.comparable() && r.End != r.leader().End }
@@ -284,7 +285,7 @@ func (in *inspection) watchFollowers(ctx context.Context, s *Snapshot, leadersAs
 		})
 
 		pending = slices.DeleteFunc(pending, func(r replica) bool { return !differs(r) || r.trusted && wait == longestPause })
-		if wait >= suspectPause { // a broker that has just started stops its replicas one by one
+		if wait >= suspectPause { // check in every round, because a restarted broker stops its replicas one by one
 			pending = in.withoutStopped(ctx, pending)
 		}
 		if len(pending) == 0 || elapsed >= CatchUpWindow || !pause(ctx, min(wait, CatchUpWindow-time.Since(began))) {
@@ -309,8 +310,9 @@ func (in *inspection) withoutStopped(ctx context.Context, followers []replica) [
 	})
 }
 
-// findUncommitted sets [Partition.Uncommitted]. Until replica.lag.time.max.ms has passed, nothing else shows that a
-// member of the ISR has stopped fetching, and acks=all hangs meanwhile.
+// findUncommitted sets [Partition.Uncommitted] where the high watermark is stuck. This reveals an ISR member that has
+// stopped fetching. Kafka removes such a member only after replica.lag.time.max.ms, and writes with acks=all hang until
+// then.
 func (in *inspection) findUncommitted(ctx context.Context, s *Snapshot) {
 	leaders := s.replicas(func(r replica) bool {
 		// Below min.insync.replicas, Kafka holds the high watermark back on purpose (KIP-966).
@@ -390,10 +392,10 @@ func (in *inspection) findDetached(ctx context.Context, s *Snapshot) {
 
 // findIncomplete sets StartsLate and Incomplete.
 //
-// Each replica applies retention by itself, so a follower usually starts later than its leader because the retention
-// is, or once was, short. But a follower whose log has expired also keeps its end offset, and therefore skips records
-// if a leader loses its log and reuses offsets. The logs look the same in both cases. The second case is assumed only
-// while there is other evidence that records were lost.
+// A follower's log can start later than its leader's for two reasons. Usually the follower has simply applied retention
+// earlier, which is harmless. But the leader may also have lost its log and reused offsets. A follower whose records
+// had all expired then keeps its old end offset, and never fetches the new records below it. The logs look the same in
+// both cases, so Incomplete is set only if there is other evidence of a loss: a diverged replica or an open recovery.
 func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot) {
 	failovers := s.Observers.Failovers()
 	startsLater := s.replicas(func(r replica) bool {

@@ -31,7 +31,8 @@ type Log struct {
 	trusted bool
 	// watermark is the last sample of the replica's high watermark.
 	watermark int64
-	// Start is the log start offset, tiered records included. For in-sync followers, it is read with Epochs.
+	// Start is the log start offset, including records in tiered storage. For an in-sync full replica that does not lead,
+	// it is read only when Epochs is read.
 	Start Value[int64]
 	// LocalStart is the offset below which a diverged replica of a tiered topic has its records only in remote storage.
 	// It is zero for all other logs.
@@ -39,8 +40,8 @@ type Log struct {
 	// End is the log end offset. For a fetching follower it is capped at the leader's End, so that the two are
 	// comparable under concurrent writes.
 	End Value[int64]
-	// Common is the end offset of the prefix shared with the leader, unless the replica is an in-sync full replica.
-	// It can be below Start.
+	// Common is the end offset of the prefix that this log shares with the leader's log. It can be below Start. It is not
+	// set for in-sync full replicas.
 	Common Value[int64]
 	// Trail is an upper bound on the number of offsets that a follower lacked when the leader was sampled.
 	Trail int64

@@ -13,11 +13,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Replica IDs that read a broker's local log, even without a leader. ListOffsets returns the log end offset to the
-// debugging ID, and Fetch serves the future replica ID past the high watermark (FetchRequest.isConsumer and
-// FetchIsolation, 3.6.2 to 4.3.1).
+// Special replica IDs for ListOffsets and Fetch requests. Two of them read a broker's local log even if the partition
+// has no leader. With debuggingReplica, ListOffsets returns the log end offset. With futureLocalReplica, Fetch returns
+// records beyond the high watermark. See FetchRequest.isConsumer and FetchIsolation in Kafka 3.6.2 to 4.3.1.
 const (
-	consumerReplica    int32 = -1 // gets the high watermark instead
+	consumerReplica    int32 = -1 // an ordinary consumer, which sees only up to the high watermark
 	debuggingReplica   int32 = -2
 	futureLocalReplica int32 = -3
 )
@@ -41,7 +41,9 @@ type target func(replica) int32
 func itself(r replica) int32    { return r.Broker }
 func itsLeader(r replica) int32 { return r.partition.Leader }
 
-// currentEpoch returns the epoch that makes a deposed leader reject a request (KIP-320). Followers are not fenced.
+// currentEpoch returns the CurrentLeaderEpoch for a request to the broker. For the leader, it is the snapshot's epoch,
+// so that the request fails if the leader has changed (KIP-320). For a follower, it is NoEpoch, which disables the
+// check.
 func (p *Partition) currentEpoch(broker int32) int32 {
 	if broker == p.Leader {
 		return p.LeaderEpoch

@@ -87,7 +87,8 @@ func validateNote(v any) error {
 	return nil
 }
 
-// encodeNote keeps the stored text if its content is unchanged, because another build may compress differently.
+// encodeNote returns the text that stores v. If the stored text already has the same content, encodeNote returns it
+// unchanged, because another build of this tool may compress the same content to different bytes.
 func encodeNote(stored string, v any) (string, error) {
 	if err := validateNote(v); err != nil { // a later run could not read an invalid note
 		return "", err
@@ -129,7 +130,7 @@ func (o *Observers) NoteUpdates(name string, v any) (ConfigUpdates, error) {
 		updates[chunkKey(name, chunk)] = &value
 		text = text[end:]
 	}
-	// Readers stop at the first missing value.
+	// Readers stop at the first missing chunk. Delete the next key, in case another process has stored a longer note.
 	updates[chunkKey(name, chunk)] = nil
 	return updates, nil
 }

@@ -162,7 +162,9 @@ type ObserverSettings struct {
 	Promotion Policy
 	// Count is the number of observers among the replicas of a new partition.
 	Count Value[int]
-	// MaxLag bounds the RPO, and Lease fences an isolated leader. Each is known if it is set, and 0 if it is off.
+	// MaxLag is observer.max.lag.ms, which limits how far observers may lag before writes are rejected. Lease is
+	// observer.lease.ms, after which an isolated leader stops committing. Each is unknown if it is not set, and 0 if it is
+	// disabled.
 	MaxLag Value[time.Duration]
 	Lease  Value[time.Duration]
 	// OffsetGap is the number of offsets that an uncleanly elected leader skips, or [NoGap]. It is known if it is set.
@@ -217,14 +219,14 @@ func splitTrimmed(list string) []string {
 type Observers struct {
 	// Unknown reports that the configuration could not be read. It then appears empty.
 	Unknown bool
-	// ZooKeeper reports that racks, counts, leases and overrides are not supported.
+	// ZooKeeper is set in ZooKeeper mode, which does not support racks, counts, leases or topic overrides.
 	ZooKeeper bool
 	// Configs holds all stored observer.* keys.
 	Configs map[string]string
 	// Invalid maps the stored keys that brokers ignore to the reason.
 	Invalid map[string]string
 
-	// defaults are kept out of the map, because a report reads them dozens of times for each partition.
+	// defaults holds the cluster-wide settings. It is not an entry of overrides, to save a map lookup on a hot path.
 	defaults  ObserverSettings
 	overrides map[string]*ObserverSettings
 }
@@ -278,7 +280,7 @@ func ParseObservers(configs map[string]string, zooKeeper bool) Observers {
 	return o
 }
 
-// Own returns the settings that are stored for exactly this topic. Those that it inherits are zero.
+// Own returns the topic's own settings, without the cluster defaults. Settings that the topic inherits are zero.
 func (o *Observers) Own(topic string) ObserverSettings {
 	if topic == ClusterDefault {
 		return o.defaults
@@ -295,8 +297,8 @@ func (o *Observers) Sets(topic string, setting Setting) bool {
 // Exempt reports whether the topic is intentionally unprotected: its own observer count is 0.
 func (o *Observers) Exempt(topic string) bool { return o.Own(topic).Count == Known(0) }
 
-// Of returns the effective settings of a topic. If their list is unknown, brokers fall back to an observer.ids file
-// that clients cannot see.
+// Of returns the effective settings of a topic. List is unknown if no observer list is configured. Brokers then fall
+// back to their local observer.ids file, which clients cannot read.
 func (o *Observers) Of(topic string) ObserverSettings {
 	defaults := o.defaults
 	defaults.Promotion = cmp.Or(defaults.Promotion, Manual)
@@ -349,7 +351,8 @@ func (o *Observers) ListUpdates(topic string, list ObserverList) ConfigUpdates {
 	ids := list.joinIDs(",")
 	racks := strings.Join(list.Racks, ",")
 
-	// A topic has a list of its own only if one of the two keys is stored, if need be with an empty value.
+	// A topic overrides the default list only if its IDs key or its racks key is stored. To store an empty list, the IDs
+	// key must therefore be set to an empty value.
 	storesNeither := !own.Known && racks == ""
 	if !slices.Equal(own.Value.IDs, list.IDs) || storesNeither {
 		updates[SettingIDs.Key(topic)] = &ids

@@ -16,7 +16,7 @@ import (
 // Listed reports whether the broker is known to be on the topic's observer list.
 func (s *Snapshot) Listed(topic string, broker int32) bool {
 	list := &s.Observers.ListOf(topic).Value
-	if len(list.Racks) == 0 { // looking up the broker is most of the cost
+	if len(list.Racks) == 0 { // fast path that avoids looking up the broker's rack
 		return slices.Contains(list.IDs, broker)
 	}
 	return list.Contains(s.Broker(broker))

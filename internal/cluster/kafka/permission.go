@@ -71,8 +71,8 @@ func permissions(resource kmsg.ACLResourceType, names []string, operations ...km
 type grants map[string]int32
 
 // MissingPermissions returns the needed permissions that the principal lacks, without duplicates. It changes nothing,
-// and works without leaders and coordinators. Kafka discloses no permission on a resource without DESCRIBE, so all
-// count as missing there.
+// and works without leaders and coordinators. If the principal lacks DESCRIBE on a resource, Kafka does not disclose
+// its other permissions, so all permissions on that resource are reported as missing.
 func (c *Client) MissingPermissions(ctx context.Context, needed []Permission) ([]Permission, error) {
 	readers := map[kmsg.ACLResourceType]func(context.Context, []string) (grants, error){
 		kmsg.ACLResourceTypeCluster: c.clusterGrants,

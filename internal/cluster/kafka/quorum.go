@@ -80,7 +80,8 @@ func readQuorum(ctx context.Context, broker kmsg.Requestor) (*Quorum, error) {
 func newQuorum(p kmsg.DescribeQuorumResponseTopicPartition) *Quorum {
 	q := &Quorum{Leader: p.LeaderID, fetched: map[int32]time.Time{}, caughtUp: map[int32]time.Time{}}
 
-	// After a disk was replaced, a node appears twice. A voter's entry takes precedence, and otherwise the newer one.
+	// After its disk was replaced, a node appears twice in the response. Prefer its entry as a voter, and otherwise the
+	// entry with the latest fetch. In the loop below, later entries overwrite earlier ones.
 	slices.SortFunc(p.Observers, func(a, b kmsg.DescribeQuorumResponseTopicPartitionReplicaState) int {
 		return cmp.Compare(a.LastFetchTimestamp, b.LastFetchTimestamp)
 	})
@@ -131,8 +132,9 @@ func (c *Client) recheckVoters(ctx context.Context, s *Snapshot) {
 // confirmNodes returns the controllers and brokers that are proven to have run, with the complete metadata log, after
 // s was read. It takes about a second, or [CatchUpWindow] if a node is missing.
 //
-// A recent fetch is no proof, because the node may have stopped since. The next update of the fetch time is no proof
-// either, because the leader updates that time again when it answers a waiting fetch, even if the node has stopped.
+// A recent fetch is no proof, because the node may have stopped right after it. A single update of the fetch time is no
+// proof either: the leader also updates that time when it answers a waiting fetch, even if the node has stopped. The
+// time must therefore advance by more than metadataFetchInterval.
 func (c *Client) confirmNodes(ctx context.Context, s *Snapshot) []int32 {
 	if s.Quorum == nil {
 		return nil
@@ -141,7 +143,8 @@ func (c *Client) confirmNodes(ctx context.Context, s *Snapshot) []int32 {
 	nodes := lo.Union(s.alive(), lo.Map(s.Quorum.Voters, func(v Voter, _ int) int32 { return v.ID }))
 	confirmed := func(q *Quorum) []int32 {
 		return lo.Filter(nodes, func(id int32, _ int) bool {
-			// If the leader's clock was set back, the time of an old fetch lies in the future.
+			// Also compare with the node's previous fetch time. If the leader's clock was set back, that old time is later than
+			// s.Quorum.now, and would otherwise look like progress.
 			progress := min(q.caughtUp[id].Sub(s.Quorum.now), q.caughtUp[id].Sub(s.Quorum.fetched[id]))
 			return q.Leader == s.Quorum.Leader && progress > metadataFetchInterval
 		})
@@ -150,7 +153,7 @@ func (c *Client) confirmNodes(ctx context.Context, s *Snapshot) []int32 {
 }
 
 // watchQuorum describes the quorum until done returns true or [CatchUpWindow] has passed, and returns the last answer.
-// It also returns when the leader changes, because the new one has another clock.
+// It also returns when the leader changes, because timestamps from different leaders cannot be compared.
 func (c *Client) watchQuorum(ctx context.Context, s *Snapshot, done func(*Quorum) bool) *Quorum {
 	last := s.Quorum
 	for began := time.Now(); time.Since(began) < CatchUpWindow && !done(last) && pause(ctx, quorumPause); {

@@ -97,7 +97,8 @@ func askUntilAnswered[R any](
 		first = max(0, slices.Index(brokers, *last))
 	}
 
-	// In a small cluster, the further attempts repeat a broker, whose connection may just have been closed.
+	// With fewer than hedgeAttempts brokers, some broker is asked again. That is useful, because the first attempt may
+	// have failed only because of a closed connection.
 	attempts := max(hedgeAttempts, len(brokers))
 	result, err := hedged(ctx, attempts, max(1, len(brokers)-1), func(ctx context.Context, n int) (answer, error) {
 		broker := brokers[(first+n)%len(brokers)]
@@ -112,8 +113,9 @@ func askUntilAnswered[R any](
 	return result.value, nil
 }
 
-// toController routes a change through a broker that reaches the controller. Left to itself, kgo may pick a broker of
-// an isolated site, where the request hangs, and from where it can still arrive when the network heals.
+// toController returns a requestor that sends a change through a broker that is known to reach the controller. kgo
+// might otherwise pick a broker in an isolated site. The request would hang there, and could take effect much later,
+// when the network is repaired.
 //
 // The request may be sent more than once, so it must be idempotent.
 func (c *Client) toController() kmsg.Requestor {
@@ -124,7 +126,7 @@ func (c *Client) toController() kmsg.Requestor {
 	return fallback{first: c.transport.Broker(*id), second: c.transport}
 }
 
-// fallback sends a request another way if the first broker has failed since it was chosen.
+// fallback sends a request through first, and after a retriable error sends it again through second.
 type fallback struct{ first, second kmsg.Requestor }
 
 func (f fallback) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {

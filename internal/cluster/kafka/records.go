@@ -61,7 +61,7 @@ func (c *Client) fetchAs(
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID = replicaID
 	req.ReplicaState.ID = replicaID
-	req.MaxWaitMillis = remoteWaitMs // A local read never waits, because MinBytes is zero.
+	req.MaxWaitMillis = remoteWaitMs // affects only tiered storage; local reads do not wait, as MinBytes is 0
 	req.MaxBytes = fetchBytes
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.Partition = partition
@@ -80,7 +80,7 @@ func (c *Client) fetchAs(
 			result := resp.Topics[0].Partitions[0]
 			return result.RecordBatches, kerr.ErrorForCode(result.ErrorCode)
 		}
-		if resp.ThrottleMillis == 0 { // a client quota empties the response and delays the next one (KIP-219)
+		if resp.ThrottleMillis == 0 { // retry only if a client quota caused the empty response (KIP-219)
 			return nil, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errOmitted)
 		}
 	}

@@ -75,12 +75,12 @@ type Broker struct {
 	Unpatched bool
 	// Outdated reports that the broker's observer configuration differs from the most common one.
 	Outdated bool
-	// OutdatedSettings reports that the difference affects settings, and not just the state that this tool stores.
+	// OutdatedSettings is like Outdated, but ignores the keys in which this tool stores its own state.
 	OutdatedSettings bool
 }
 
-// RackUnknown reports that the cluster does not describe the broker. Before Kafka 4.0 (KIP-1073), that holds for every
-// offline broker, although the patch still knows its rack.
+// RackUnknown reports whether the broker's rack is unknown because the broker is offline. Before Kafka 4.0 (KIP-1073),
+// clients cannot read the rack of an offline broker, although the patched cluster still uses that rack.
 func (b Broker) RackUnknown() bool { return !b.Alive && b.Host == "" && b.Rack == "" }
 
 // Topic is a topic with its partitions.
@@ -96,13 +96,14 @@ type Topic struct {
 	Throttled string
 	// LeaderThrottled is the value of [LeaderThrottledReplicas].
 	LeaderThrottled string
-	// UncleanElection is the effective unclean.leader.election.enable. It is known if MinISR is.
+	// UncleanElection is the effective unclean.leader.election.enable. Like the other topic settings, it is valid only if
+	// [Topic.HasConfig] returns true.
 	UncleanElection bool
-	// Compacted reports that cleanup.policy includes compact. It is known if MinISR is.
+	// Compacted reports that cleanup.policy includes compact.
 	Compacted bool
-	// Tiered is remote.storage.enable (KIP-405). It is known if MinISR is.
+	// Tiered is remote.storage.enable (KIP-405).
 	Tiered bool
-	// DeleteRetention is delete.retention.ms, for which a compacted log keeps tombstones. It is known if MinISR is.
+	// DeleteRetention is delete.retention.ms, the time for which a compacted log keeps tombstones.
 	DeleteRetention time.Duration
 	// retentionMs and retentionBytes are retention.ms and retention.bytes. Negative values mean no limit.
 	retentionMs    int64
@@ -126,8 +127,8 @@ type Partition struct {
 	ISR         []int32
 	// Offline are the replicas whose broker or log directory is offline, according to the controller.
 	Offline []int32
-	// ELR are the eligible leader replicas, and LastLeader is the last known leader of a partition without one
-	// (KIP-966). Both are empty where the feature is off.
+	// ELR lists the eligible leader replicas. LastLeader is the last known leader of a leaderless partition. Both are
+	// empty unless the cluster has enabled KIP-966.
 	ELR        []int32
 	LastLeader []int32
 	// RefusedBy is the setting that makes the leader reject acks=all writes: [SettingMaxLag], [SettingLease], or empty if
@@ -149,7 +150,8 @@ func (s *Snapshot) Broker(id int32) Broker {
 }
 
 func (s *Snapshot) broker(id int32) *Broker {
-	// This lookup dominates the time of a large report. Most clusters number their brokers consecutively.
+	// Most clusters number their brokers consecutively, so try a direct index before the binary search. This lookup
+	// dominates the time of a large report.
 	if len(s.Brokers) > 0 {
 		if i := int(id - s.Brokers[0].ID); 0 <= i && i < len(s.Brokers) && s.Brokers[i].ID == id {
 			return &s.Brokers[i]

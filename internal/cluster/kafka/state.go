@@ -43,7 +43,7 @@ type BrokerState struct {
 	Problem string
 	// Answered is false if there is a Problem, and for a broker that was not asked.
 	Answered bool
-	// Generation is the generation of the broker's patch. It is 0 if the broker reports none.
+	// Generation is the version number of the patch that the broker runs. It is 0 if the broker does not report it.
 	Generation int
 	// Saved lists the broker's saved files, sorted by partition. They are unknown if Generation is 0.
 	Saved []SavedRecords
@@ -66,9 +66,9 @@ type BrokerState struct {
 	SessionTimeout time.Duration
 	// MetadataIdle is the value of [MetadataIdleKey], which has an effect only if the node is also a controller.
 	MetadataIdle Value[time.Duration]
-	// MetadataAge is the time since the controller wrote the newest metadata that the broker has applied.
-	// MetadataDelay is that age when it was applied, which is negative if the controller's clock is ahead. Both are 0
-	// unless a lease is set.
+	// MetadataAge is the time since the controller wrote the newest metadata record that the broker has applied.
+	// MetadataDelay is the time from writing that record to applying it, and can be negative if the controller's clock is
+	// ahead. Both are 0 unless observer.lease.ms is set.
 	MetadataAge   time.Duration
 	MetadataDelay time.Duration
 	// Leases holds the broker's reports for partitions with a [SettingLease]. It includes a partition only if it has no
@@ -226,7 +226,8 @@ func parseState(entries map[string]string) BrokerState {
 	return state
 }
 
-// add parses an entry KIND.SUBJECT. It returns false for a malformed entry whose omission would hide records.
+// add parses an entry KIND.SUBJECT. It returns false if a "saved" or "diverged" entry is malformed, because ignoring
+// that entry would hide lost records. Other malformed entries are ignored.
 func (b *BrokerState) add(entry, value string) bool {
 	kind, subject, _ := strings.Cut(entry, ".")
 	if kind == "saved" {

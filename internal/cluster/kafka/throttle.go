@@ -6,8 +6,10 @@ import (
 	"strings"
 )
 
-// Replication throttles (KIP-73) are shared with other tools, and Kafka does not record who set them. Ours are written
-// with a leading zero, which Kafka accepts and preserves: the entry 7:04, the rate 050000000.
+// Replication throttles (KIP-73) are shared with other tools, and Kafka does not record who set them. This tool marks
+// its own throttles with a leading zero, which Kafka accepts and preserves. For example, it writes partition 7 on
+// broker 4 as "7:04", and a rate of 50 MB/s as "050000000". A throttle without the zero is "foreign": another tool has
+// set it.
 
 // OwnThrottleEntry returns our entry for a list of [ThrottledReplicas].
 func OwnThrottleEntry(partition, broker int32) string {

@@ -53,7 +53,8 @@ func withinFirstEpoch(batches []byte, endOf func(epoch int32) (int64, error)) ([
 		return nil, err
 	}
 
-	// An invalid batch ends the response too. It is reported when it comes first in the next response.
+	// Also stop at an invalid batch, without an error. The caller's next fetch begins with that batch, and reports the
+	// error then.
 	var size int64
 	for ; err == nil && batch.LastOffset < end; batch, err = reader.Next() {
 		size = reader.Position()

@@ -61,8 +61,8 @@ var reads = []kmsg.Key{
 	kmsg.OffsetForLeaderEpoch,
 }
 
-// retrying repeats a read that was throttled, or whose connection was closed. Neither says anything about the
-// broker's health: requests share a connection, and kgo closes it when any of them is abandoned.
+// retrying repeats a read request that was throttled, or whose connection was closed. A closed connection does not mean
+// that the broker is down: requests share a connection, and kgo closes it when any of them is canceled.
 type retrying struct {
 	broker kmsg.Requestor
 	// timeout limits the retries, counting from the first attempt. When a request to a frozen broker times out, all

@@ -11,12 +11,13 @@ import (
 	"github.com/samber/lo"
 )
 
-// SavedMaxBytesKey is the cluster default that limits the saved files in each log directory.
+// SavedMaxBytesKey is the cluster default that limits the total size of the saved files in each log directory. A broker
+// saves records to such a file before it truncates them.
 const SavedMaxBytesKey = observerPrefix + "saved.max.bytes"
 
 const (
 	approvalPrefix = observerPrefix + "release."
-	// approvalsPerKey keeps a value below the protocol's limit of 32,767 bytes. An approval takes at most 56.
+	// approvalsPerKey keeps a config value below the protocol's limit of 32,767 bytes. An approval takes at most 56 bytes.
 	approvalsPerKey = 500
 )
 
@@ -34,7 +35,8 @@ const (
 	TailSaving Tail = "saving"
 	// TailUnsaved means that saving has failed, for example because of the free space or [SavedMaxBytesKey].
 	TailUnsaved Tail = "unsaved"
-	// TailCompacted means that the log cleaner may have dropped older values of keys in favor of those in the tail.
+	// TailCompacted means that the log cleaner may have removed older values of the keys in the tail. Truncating the tail
+	// would then leave these keys without a value.
 	TailCompacted Tail = "compacted"
 )
 

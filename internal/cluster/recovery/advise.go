@@ -13,7 +13,9 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// This file chooses the next steps that a failover or a salvage recommends to the operator.
+// This file chooses the next steps that a failover or a salvage recommends to the operator. A parameter named open
+// holds the work that the recovery still has to do, and is nil if no work is left. A broker is "written off" once the
+// operator has declared it permanently lost.
 
 func (r *run) advise(alternatives ...advice.Procedure) {
 	r.operator.Notify(Advised{Alternatives: alternatives})
@@ -52,7 +54,7 @@ func (r *run) nextSteps(open *state.Outstanding, needed ...int32) []advice.Step 
 
 	steps := r.startStopped(open, slices.Concat(open.Awaited, needed), advice.ReplicatesNewLeaders)
 	diverged, _ := operate.DivergedReplicas(r.snapshot, nil)
-	if len(operate.SoleCopies(diverged, r.state)) > 0 { // a plain salvage would refuse
+	if len(operate.SoleCopies(diverged, r.state)) > 0 { // salvage would refuse; see checkSoleCopies
 		return append(steps, advice.Step{Kind: advice.Status})
 	}
 
@@ -60,7 +62,8 @@ func (r *run) nextSteps(open *state.Outstanding, needed ...int32) []advice.Step 
 		steps = append(steps, advice.Step{Kind: advice.Status, Forecast: advice.Forecast{Effect: advice.ShowsReplacement}})
 	}
 
-	// The remaining work may need writes. If this run could not restore them, a second run cannot either.
+	// The remaining work may need partitions that accept writes. If writes still fail after this run, repeating the run
+	// would not help, so advise 'status', which shows the cause.
 	if len(steps) == 0 && health.AvailabilityOf(r.snapshot).Failing > 0 {
 		steps = append(steps, advice.Step{Kind: advice.Status})
 	}
@@ -91,7 +94,8 @@ func (e *election) adviseAfterElection(open *state.Outstanding) {
 }
 
 func (s *salvageRun) adviseAfterDryRun(open *state.Outstanding) {
-	// After a failover, electing the diverged replicas would undo that failover.
+	// adviseOnDiverged may suggest electing the diverged replicas. Skip it after a failover (Failback is then set),
+	// because that election would undo the failover.
 	if len(s.sources.diverged) > 0 && len(s.state.Failback.Brokers) == 0 {
 		s.adviseOnDiverged(open)
 	}
@@ -115,7 +119,8 @@ func (s *salvageRun) adviseAfterSalvage(open *state.Outstanding, problems []Prob
 	saving := s.snapshot.BrokersWhere(func(b kafka.Broker) bool { return len(s.snapshot.States[b.ID].Saved) > 0 })
 	s.operator.Notify(Closed{Saving: saving, LacksVoters: state.LacksVoters(s.snapshot)})
 
-	// A switchover needs writes.
+	// Failing back is a switchover, which requires that the partitions accept writes. If some do not, advise 'status'
+	// instead.
 	if health.AvailabilityOf(s.snapshot).Failing > 0 {
 		s.adviseToContinue(advice.Step{Kind: advice.Status})
 		return
@@ -187,8 +192,9 @@ func (r *run) adviseOnBlocked(blocked []operate.Election) {
 	r.advise(advice.Procedure{Goal: advice.Unblock, Steps: steps})
 }
 
-// adviseOnDiverged advises how to keep the records of both the leaders and the diverged observers: by a copy at new
-// offsets or, where possible, by electing the observers to restore the original offsets.
+// adviseOnDiverged advises how to recover the records that only diverged observers contain. The first alternative is to
+// export the records, so that they can be produced again at new offsets. The second, which is not always possible, is
+// to elect the observers, so that the records keep their original offsets.
 func (s *salvageRun) adviseOnDiverged(open *state.Outstanding) {
 	salvage := s.salvageStep(advice.Forecast{Effect: advice.RecoversRecords})
 	if s.options.EmptyObservers {

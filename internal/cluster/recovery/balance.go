@@ -13,6 +13,9 @@ import (
 	"observer-patch/internal/cluster/safety"
 )
 
+// This file spreads the partition leaders evenly over the brokers of a failover's target site. A "winner" is the
+// replica that the failover plans to elect. A "stale" replica of a compacted topic may have missed tombstones.
+
 // leaderCandidates returns the given leader, plus the other replicas in the failover's target site that could lead once
 // they have caught up. It returns nil if the partition must not be rebalanced.
 func (e *election) leaderCandidates(p health.Partition, leader int32, stale map[state.Replica]struct{}) []int32 {
@@ -22,7 +25,8 @@ func (e *election) leaderCandidates(p health.Partition, leader int32, stale map[
 	}
 
 	return lo.Filter(p.Replicas, func(broker int32, _ int) bool {
-		// Exclude replicas that lack the leader's oldest records or may have missed tombstones. Fetching repairs neither.
+		// Exclude replicas that lack the leader's oldest records or are stale. A follower fetches only new records, so
+		// catching up would not make such a replica complete.
 		isComplete := before.Log(broker).Start.Value <= before.Log(leader).Start.Value &&
 			!lo.HasKey(stale, state.Replica{PartitionID: p.PartitionID(), Broker: broker})
 		return broker == leader || slices.Contains(e.site.brokers, broker) && e.follows(p, broker) && isComplete
@@ -55,7 +59,8 @@ func (e *election) balanceWinners(s *kafka.Snapshot) {
 		planned.Logs[0], planned.Logs[position] = planned.Logs[position], planned.Logs[0]
 		planned.Leader = leader
 
-		// The replicas outside the site become observers, so they cannot win, wherever they are in the assignment.
+		// Reorder only the replicas in the target site. The other replicas become observers, so the controller does not elect
+		// them even if they come first in the assignment.
 		replicas := s.Partition(planned.Topic, planned.Partition).Replicas
 		planned.Replicas = operate.PreferInSite(replicas, lo.Without(e.site.brokers, planned.Offline...), leader)
 		e.keepsOrder[planned.PartitionID] = true
@@ -76,7 +81,8 @@ func (e *election) balancePreferred(ctx context.Context) error {
 		return e.leaderCandidates(p, p.Leader, stale)
 	})
 
-	// An offline broker keeps its position, and takes its share of the leaders when it returns.
+	// Reorder only the online brokers. An offline broker keeps its position in each assignment, so that it leads its share
+	// of the partitions when it returns.
 	online := lo.Filter(e.site.brokers, func(broker int32, _ int) bool { return s.Broker(broker).Alive })
 	leaders = lo.PickByValues(leaders, online)
 	plan := safety.Plan{Assignments: leaders.Assignments(s, online)}

@@ -25,6 +25,10 @@ import (
 	"observer-patch/internal/textutil"
 )
 
+// This file plans and performs the unclean elections of [Elect] and [Failover]. A partition's "winner" is the live
+// replica with the best log, which becomes the leader. The winner's log end offset is the "truncation offset": the
+// old leader's records from that offset on are lost.
+
 // ElectionOptions control [Elect] and [Failover].
 type ElectionOptions struct {
 	Options
@@ -42,14 +46,15 @@ type election struct {
 	options ElectionOptions
 	// site holds the changes of a failover that remain after the elections. It is zero for [Elect].
 	site Site
-	// possible and blocked are the leaderless partitions with and without a candidate.
+	// possible lists the leaderless partitions that have an electable replica. blocked lists the other leaderless
+	// partitions.
 	possible, blocked []operate.Election
 	// winners maps each partition in possible to its planned leader.
 	winners map[kafka.PartitionID]int32
 	// keepsOrder is set for the partitions whose new order of replicas is not rolled back after the elections.
 	keepsOrder map[kafka.PartitionID]bool
 	gaps       GapPlan
-	// resuming is set if a failover continues an interrupted failover, or an election an interrupted election.
+	// resuming is set if this run continues an interrupted run of the same kind ([Failover] or [Elect]).
 	resuming bool
 
 	// changes holds all planned changes to the metadata, and losses lists the records that these changes could destroy.
@@ -130,7 +135,7 @@ func runElection(
 	return result, err
 }
 
-// at returns the same plan with another snapshot.
+// at returns a copy of e that uses the snapshot s.
 func (e *election) at(s *kafka.Snapshot) *election {
 	later := *e
 	later.run = e.run.at(s)
@@ -278,8 +283,8 @@ func (p Proposal) question() string {
 		textutil.Count(len(p.Site.Topics), "topic"), textutil.JoinAnd(p.Site.Racks), p.Staleness.Clause())
 }
 
-// undoInterruptedElection rolls back an interrupted run. Restoring the order of the replicas can raise leader epochs,
-// so it returns the plan with the new epochs in its snapshot.
+// undoInterruptedElection rolls back an interrupted run. Restoring the order of the replicas can increase leader
+// epochs, so the result is a copy of e whose snapshot contains the new epochs.
 func (e *election) undoInterruptedElection(ctx context.Context) (*election, error) {
 	reorders := len(e.state.TemporaryOverrides.Assignments) > 0
 	if err := e.undoInterrupted(ctx); err != nil || !reorders {
@@ -337,8 +342,8 @@ func (e *election) exportEndangered(ctx context.Context) error {
 	return e.state.Exports.Remember(exported.Where(func(s export.Segment) bool { return !s.Salvaged() }))
 }
 
-// storePlan stores the truncation offsets and the open transactions. It must run before the elections, because new
-// writes make both impossible to determine.
+// storePlan stores the truncation offsets and the open transactions. It must run before the elections, because this
+// information cannot be derived from the logs once the new leaders accept writes.
 func (e *election) storePlan(ctx context.Context) (found openTransactions, err error) {
 	e.record(e.state)
 	if e.state.Transactions.MayHang {
@@ -385,8 +390,9 @@ func (e *election) recordTruncation(stored *state.State, id kafka.PartitionID, w
 		stored.RequireRewind(id, earlier)
 	}
 
-	// Groups must also be rewound if the winner diverged without an election. Divergence at offset 0 is an exception. The
-	// old leaders were then emptied and lost the offset commits too, so the restored commits match the winner's log.
+	// Groups must also be rewound if the winner had diverged from the old leader, because their commits refer to the old
+	// leader's records. Divergence at offset 0 is an exception. It means that the old leaders had lost their disks,
+	// including the offset commits. The election restores the earlier commits, which match the winner's log.
 	if from, hasDiverged := e.snapshot.DivergedAt(id, winner); hasDiverged {
 		stored.Resume.Lower(id, from)
 		if from > 0 {
@@ -437,11 +443,13 @@ func (e *election) electDataLeaders(ctx context.Context, open []txn.Open) (done 
 	if err := e.fenceWhenWritable(ctx, publishers, &done); err != nil {
 		return done, err
 	}
-	done.Left = false // once its transaction has a marker, a producer that was not fenced is harmless
+	// A producer that could not be fenced is not unfinished work. It can do no harm once the markers below are written.
+	done.Left = false
 
-	// A coordinator that was already ending a transaction could not add our partitions to it. That coordinator blocks
-	// its producer only until the transaction's own partitions have leaders. So first elect, and abort on, the
-	// partitions that will get no marker from a coordinator.
+	// Elect in two waves. The first wave consists of the partitions with a transaction that must be aborted, but that will
+	// get no marker from its coordinator. This happens if the coordinator was already ending another transaction of the
+	// same producer. The producer is blocked only until the partitions of that other transaction have leaders. Our abort
+	// markers must be written before then, or the producer's next commit would publish the records.
 	first := map[kafka.PartitionID]bool{}
 	for _, o := range open {
 		if len(publishers) > 0 && o.MustAbort() && !o.MarkerFollows {
@@ -515,9 +523,9 @@ func (e *election) fenceWhenWritable(ctx context.Context, outdated []txn.Outdate
 	return e.whileWritable(ctx, ids, func(s *kafka.Snapshot) error { return e.fenceProducers(ctx, s, outdated, done) })
 }
 
-// whileWritable waits for the ISRs of some partitions, and calls end, which ends transactions in them. Where
-// min.insync.replicas would reject the markers, it is lowered for the duration of the call. A failover has lowered it
-// already on the topics that it moves.
+// whileWritable waits for the ISRs of the given partitions to grow, and then calls end, which writes transaction
+// markers to them. If a partition is still below min.insync.replicas, the setting is lowered during the call. Topics
+// that a failover moves are exempt, because the failover has already lowered their setting.
 //
 // The transactions cannot be left to [Salvage]: as soon as writes work, a producer's next commit would publish its
 // hanging transaction, even if that transaction was aborted.
@@ -528,7 +536,8 @@ func (e *election) whileWritable(
 		return nil
 	}
 
-	// A replica that is far behind must not keep the transaction coordinators offline.
+	// Ignore a timeout of this wait. The transaction coordinators may not be elected yet, so returning an error because of
+	// one slow replica would leave them offline.
 	s, err := e.awaitWritable(ctx, func(p health.Partition) bool { return slices.Contains(ids, p.PartitionID()) })
 	if s == nil || ctx.Err() != nil {
 		return cmp.Or(err, ctx.Err())
@@ -579,7 +588,8 @@ func (e *election) futureLeader(id kafka.PartitionID) int32 {
 }
 
 func (e *election) apply(ctx context.Context, plan safety.Plan) error {
-	// The fencing holds only for the leaders that were known when it was established.
+	// establishFencing covered only the leaders that were known at planning time. If a partition has had another leader
+	// since then, that leader may still accept writes, so refuse to elect.
 	sameEpochs := func(now *kafka.Snapshot) error {
 		for _, planned := range slices.Concat(plan.Unclean, plan.Deferred) {
 			before := e.snapshot.Partition(planned.Topic, planned.Partition)
@@ -631,7 +641,8 @@ func (e *election) settleRegained(ctx context.Context) error {
 		return nil
 	}
 
-	// If the run is killed after the move, the recovery must not wait for these segments.
+	// Remove the segments from the stored state before moving them. Otherwise, a run that is killed after the move would
+	// leave the recovery waiting for segments that are no longer in the export directory.
 	e.state.Exports.Forget(regained.IDs())
 	if err := e.store.Save(ctx); err != nil {
 		return err
@@ -639,7 +650,7 @@ func (e *election) settleRegained(ctx context.Context) error {
 	return regained.MoveTo(filepath.Join(e.dir, PrecautionDir))
 }
 
-// checkWrites reports on how many of the selected partitions writes work. The snapshot must be current.
+// checkWrites counts and reports the selected partitions that accept writes. The snapshot must be current.
 func (e *election) checkWrites(ctx context.Context, began time.Time) Done {
 	done := Done{Leaders: len(e.possible), Took: time.Since(began)}
 	for p := range health.Partitions(e.snapshot) {
@@ -672,7 +683,8 @@ func (e *election) finish(ctx context.Context, done Done, waitErr error) (*state
 	}
 	e.adviseAfterElection(open)
 
-	// Without a live replica, there is nothing to elect. That is a failure only if the operator selected the partition.
+	// A partition without any live replica cannot get a leader. Count such a partition as a failure only if the operator
+	// selected it explicitly.
 	failed := lo.CountBy(e.blocked, func(planned operate.Election) bool {
 		return len(planned.Offline) < len(planned.Replicas) || len(e.Selection) > 0
 	})

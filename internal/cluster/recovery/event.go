@@ -39,7 +39,8 @@ type ExportUnreadable struct{ Err error }
 // TooManyElections reports that the cluster can store the offsets of only Limit elections; see [kafka.Failovers].
 type TooManyElections struct{ Limit int }
 
-// LogsCompared lists the elections of the leaderless partitions. Those without an electable replica come first.
+// LogsCompared lists the planned election of each leaderless partition. Partitions without an electable replica come
+// first.
 type LogsCompared struct{ Elections []operate.Election }
 
 // PlanRefused reports that the plan has failed the safety check. The run's error says why.
@@ -64,7 +65,8 @@ type Fenced struct {
 type Proposal struct {
 	// Undo holds the changes that roll back an interrupted run.
 	Undo safety.Plan
-	// Elections is the number of leaders to elect. Offline lists the brokers that may hold records which they lack.
+	// Elections is the number of leaders to elect. Offline lists the offline brokers that may hold records which the new
+	// leaders lack.
 	Elections int
 	Offline   []int32
 	// Regains is set if a new leader contains records that the offline brokers have lost. Restarting those brokers is then
@@ -76,7 +78,8 @@ type Proposal struct {
 	Tiered []string
 	// Losses lists the possible losses of records that the operator must accept.
 	Losses []safety.Loss
-	// ExportDir receives the exportable losses before any change. It is empty with [Options.SkipExport].
+	// ExportDir is the directory to which the records in Losses are exported before anything is changed. It is empty with
+	// [Options.SkipExport].
 	ExportDir string
 	// HasGroups and HasTransactions are set if clients have ever used these features in the cluster.
 	HasGroups, HasTransactions bool
@@ -101,20 +104,22 @@ type SalvagePlan struct {
 	InPlace  int
 	Copies   []FullCopy
 	CopyRate int64
-	// Unblocking lists the topics whose min.insync.replicas is lowered during the copies.
+	// Unblocking lists the topics whose min.insync.replicas is lowered, so that Kafka allows the replicas in Copies to be
+	// deleted.
 	Unblocking []state.MinISR
 	// Groups holds the planned rewinds of consumer groups. The actual rewinds may be smaller.
 	Groups group.Result
 	// ReadFromStart lists the topics whose leaders have lost an entire log. Groups that have also lost their commits will
 	// read such a log from the start. These groups are not known until the export has been read.
 	ReadFromStart []string
-	// MinISR and MaxLag are restored where enough replicas are back.
+	// MinISR and MaxLag are the min.insync.replicas and observer.max.lag.ms settings that a failover relaxed. The salvage
+	// restores them for the topics that have enough replicas again.
 	MinISR   []state.MinISR
 	MaxLag   kafka.ConfigUpdates
 	WriteOff bool
 }
 
-// Exported reports that endangered records are on disk, and have been read back.
+// Exported reports that the records which the run could destroy have been written to Dir and verified.
 type Exported struct {
 	Dir string
 	// Failed counts the partitions that could not be exported.
@@ -143,7 +148,7 @@ type TransactionsEnded struct {
 	Stuck []string `json:"stuckTransactionalIds,omitempty"`
 	// Denied lists the transactional IDs that the run lacks the permission to fence.
 	Denied []string `json:"-"`
-	// Left is set if transactions may still hang, or producers are not fenced yet.
+	// Left is set if work is left for a later run: transactions may still hang, or producers are not fenced yet.
 	Left bool `json:"-"`
 }
 
@@ -174,25 +179,26 @@ type Truncated struct{ Replicas int }
 // RebuildDeferred reports that some diverged replicas cannot be truncated or deleted now.
 type RebuildDeferred struct{ Reason error }
 
-// Rebuilding reports that the replicas were deleted and added again.
+// Rebuilding reports that replicas were deleted and added again, and are now copying their leaders' logs.
 type Rebuilding struct{ Replicas int }
 
-// Copying is the progress of a rebuild.
+// Copying reports the progress of the replicas that are catching up with their leaders.
 type Copying struct{ Progress operate.Progress }
 
-// SettingsRestored reports on how many topics min.insync.replicas was restored, and whether observer.max.lag.ms was.
+// SettingsRestored reports that settings which a failover relaxed have been restored. Topics counts the topics whose
+// min.insync.replicas was restored. MaxLag is set if observer.max.lag.ms was restored.
 type SettingsRestored struct {
 	Topics int
 	MaxLag bool
 }
 
-// LeftOpen reports that the recovery stays open.
+// LeftOpen reports that the recovery is unfinished, and which work remains.
 type LeftOpen struct {
 	Outstanding *state.Outstanding
 }
 
-// Closed reports that [Salvage] has finished the recovery. Saving lists the brokers that still store saved files, which
-// can now be deleted.
+// Closed reports that [Salvage] has finished the recovery. Saving lists the brokers that still have files of records
+// that they saved before truncating. The operator can now delete these files.
 type Closed struct {
 	Saving []int32
 	// LacksVoters is set if a recovered quorum has no redundancy yet.

@@ -16,15 +16,17 @@ import (
 // establishFencing returns once no former leader of the partitions can acknowledge a write. A broker that appears
 // offline may only be cut off from the controllers, and still lead for the producers that reach it.
 //
-// The proof is the expiry of the leases (observer.lease.ms), after which an isolated leader stops by itself. If there
-// is no such proof, and the operator has not passed --fenced, it returns an [errkind.Refused] error.
+// The method waits for the leaders' leases (observer.lease.ms) to expire, because an isolated leader then stops by
+// itself. If the leases cannot prove that the leaders have stopped, and the operator has not passed --fenced, it
+// returns an [errkind.Refused] error.
 func (e *election) establishFencing(ctx context.Context) error {
 	var fencing Fenced
 	var partitions []health.Partition
 	for _, planned := range e.possible {
 		p, _ := health.Find(e.snapshot, planned.PartitionID)
-		// Include offline replicas outside the last ISR. Such a replica may still act as the leader from before an unclean
-		// election, or under another quorum, and it needs no follower to acknowledge acks=1.
+		// Include offline replicas outside the last ISR. Such a replica may still consider itself the leader, because it
+		// missed an unclean election or follows another controller quorum. It could then acknowledge writes with acks=1,
+		// which need no follower.
 		unseen := lo.Reject(lo.Union(planned.Offline, p.LastInSync()), e.isAlive)
 		if len(unseen) > 0 {
 			partitions = append(partitions, p)
@@ -73,8 +75,8 @@ func (r *run) readStates(ctx context.Context) map[int32]kafka.BrokerState {
 	return states
 }
 
-// remainingLease returns the time until all former leaders have stopped, and the partitions for which no replica can
-// prove that.
+// remainingLease returns the time until the last lease of a former leader expires. unproven lists the partitions for
+// which no replica knows when the lease expires.
 func remainingLease(
 	partitions []health.Partition, states map[int32]kafka.BrokerState,
 ) (longest time.Duration, unproven []health.Partition) {

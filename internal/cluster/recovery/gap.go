@@ -18,7 +18,8 @@ import (
 )
 
 // This file plans and verifies offset gaps. A gap is a range of offsets that a newly elected leader (the winner) skips,
-// so that new records do not reuse the offsets of lost records. See docs/maintain/recovery.md.
+// so that new records do not reuse the offsets of lost records. A size is "requested" if it comes from --offset-gap,
+// and "stored" if it comes from the cluster's observer.offset.gap setting. See docs/maintain/recovery.md.
 
 // GapSource says where the size of an offset gap comes from.
 type GapSource string
@@ -41,7 +42,8 @@ type TopicGap struct {
 	Source GapSource `json:"source"`
 	// Capped is set if the topic needs a larger gap than brokers can write.
 	Capped bool `json:"capped,omitempty"`
-	// KeepsMarkers warns that the gap's markers may stay in the topic indefinitely; see [kafka.Topic.KeepsGapMarkers].
+	// KeepsMarkers warns that the control records which form the gap may stay in the topic indefinitely; see
+	// [kafka.Topic.KeepsGapMarkers].
 	KeepsMarkers bool `json:"keepsMarkers,omitempty"`
 }
 
@@ -57,7 +59,8 @@ type GapPlan struct {
 type GapOutcome struct {
 	// Written counts the partitions that have a gap.
 	Written int `json:"written"`
-	// Reusing lists the partitions that may reuse lost offsets, because they have no gap or lost records before it.
+	// Reusing lists the partitions that may reuse lost offsets, either because they have no gap, or because the lost
+	// records begin below the gap.
 	Reusing []Resumption `json:"reusing,omitempty"`
 	// Unchecked are the partitions whose leader's log could not be read.
 	Unchecked []Resumption `json:"unchecked,omitempty"`
@@ -149,9 +152,9 @@ func checkGapRequest(s *kafka.Snapshot, request state.GapRequest) error {
 // chooseGap picks a topic's gap from the first of these that exists: the request for the topic, its stored setting, the
 // request for all topics, the stored cluster default. Without any of them, the topic gets no gap.
 //
-// The request for all topics overrides a topic's stored setting in two cases. "--offset-gap off" does, so that the
-// operator can fail over with brokers that cannot write a gap. A larger size also does, because a stored size is only a
-// minimum.
+// The request for all topics overrides a topic's stored setting in two cases. The first is "--offset-gap off", which
+// lets the operator fail over with brokers that cannot write a gap. The second is a requested size above the stored
+// size, because a stored size is only a minimum.
 func chooseGap(topic string, request state.GapRequest, stored kafka.Observers) TopicGap {
 	general := request[kafka.ClusterDefault]
 	for _, scope := range []string{topic, kafka.ClusterDefault} {
@@ -279,8 +282,9 @@ func (r *run) plannedGapStart(id kafka.PartitionID) (offset int64, planned bool)
 
 // scheduleGapRollback adds the temporary gap settings to the next rollback. s must come from [run.readGaps].
 //
-// The settings stay if a winner has failed since its election. It may not have written its gap, and when it returns,
-// Kafka makes it the leader again without this tool.
+// Nothing is scheduled if a winner has failed since its election, unless the operator is declaring the offline brokers
+// permanently lost (writesOffBrokers). The winner may not have written its gap yet. When it returns, Kafka makes it the
+// leader again without this tool, and it then needs the settings to write the gap.
 func (r *run) scheduleGapRollback(s *kafka.Snapshot, writesOffBrokers bool) {
 	gaps := &r.state.Gaps
 	winnerFailed := false
@@ -312,8 +316,9 @@ func (r *run) scheduleGapRollback(s *kafka.Snapshot, writesOffBrokers bool) {
 	gaps.Settings = nil
 }
 
-// originalGapSettings returns the updates that undo the temporary settings. Several runs may have changed a key, each
-// of which may have been interrupted before its change. A value that somebody else has set since then stays.
+// originalGapSettings returns the updates that undo the temporary settings. Several runs may have recorded a change of
+// the same key, so the changes are undone from newest to oldest. A change is skipped if the key does not have its
+// temporary value: either the run was interrupted before it set the value, or somebody else has changed the key.
 func originalGapSettings(s *kafka.Snapshot, settings []state.ConfigOverride) kafka.ConfigUpdates {
 	originals := kafka.ConfigUpdates{}
 	for _, d := range slices.Backward(settings) {
@@ -378,7 +383,8 @@ func (e *election) resumeFrom(t *kafka.Topic, id kafka.PartitionID, tails []kafk
 	offset, _ := e.state.TruncationOffsets.Get(id)
 	epoch, _ := e.state.Epochs.Get(id)
 
-	// A winner that has missed an earlier election differs from its predecessor below its own log end.
+	// If the winner never followed the leader of an earlier election, the two logs differ from that election's offset on,
+	// which may be below the winner's log end offset.
 	offset = min(offset, e.state.Failovers.LostFrom(t, id.Partition, int32(epoch)))
 	if reused, found := e.state.Resume.Get(id); found {
 		offset = min(offset, reused)
@@ -409,8 +415,9 @@ func (r *run) restoreGapSettings(ctx context.Context, writesOffBrokers bool) err
 	return r.rollBack(ctx)
 }
 
-// rewindBeyondGaps schedules a rewind of consumer groups for each gap that has turned out too small. The election did
-// not rewind them, so a group whose position was beyond the gap may have skipped records.
+// rewindBeyondGaps schedules a rewind of consumer groups for each gap that has turned out smaller than the range of
+// lost offsets. The election relied on the gap and did not rewind the groups, so a group whose position was beyond the
+// gap may have skipped new records.
 func (r *run) rewindBeyondGaps() {
 	for _, reused := range r.state.Outstanding(r.snapshot, r.store.Settled).Offsets.Reused {
 		id := reused.PartitionID

@@ -45,13 +45,14 @@ func (e *election) estimateLosses(ctx context.Context, elections []operate.Elect
 // timeAtRisk returns the time of the log's last record, and how long the old leader may have accepted writes after it.
 func timeAtRisk(log kafka.Log, now time.Time) (last time.Time, atRisk time.Duration) {
 	last = log.LastTime
-	if last.IsZero() || last.After(now) { // producers choose the timestamps
+	if last.IsZero() || last.After(now) { // producers set the timestamps, which may be missing or wrong
 		last = now
 	}
 	return last, now.Sub(last) + riskAllowance
 }
 
-// recordsInWindow counts the records from the first one in the window to the end of the log.
+// recordsInWindow estimates the number of records in the time window that estimateLosses describes. first is the result
+// of looking up the window's start time in the log.
 func recordsInWindow(log kafka.Log, first kafka.TimeQuery, now time.Time) int64 {
 	if !first.Offset.Known { // without timestamps, every record may be recent
 		return log.Records(log.Start.Value, log.End.Value)
@@ -62,16 +63,16 @@ func recordsInWindow(log kafka.Log, first kafka.TimeQuery, now time.Time) int64 
 		return retained
 	}
 
-	// The window reaches beyond the start of the log. The expired part is assumed to have had the same rate, but it cannot
-	// have had more records than offsets.
+	// The window begins before the oldest retained record. Assume that the deleted part of the window had the same rate of
+	// records as the retained part. The number of deleted records cannot exceed the log start offset.
 	last, atRisk := timeAtRisk(log, now)
 	span := max(last.Sub(first.Time), riskAllowance)
 	expired := float64(retained) * float64(atRisk-span) / float64(span)
 	return retained + int64(min(expired, float64(log.Start.Value)))
 }
 
-// doubleUntil doubles a size until it is large enough. Unlike the estimate, the result does not change with every
-// record, so a rehearsal shows the gap that the failover will write.
+// doubleUntil doubles size until it reaches needed or exceeds [kafka.MaxGap]. These coarse steps keep the result stable
+// while the estimate changes, so that a dry run usually shows the gap that the real failover will write.
 func doubleUntil(size, needed int64) int64 {
 	for size < needed && size <= kafka.MaxGap {
 		size *= 2
@@ -87,8 +88,9 @@ func (e *election) neededGap(planned operate.Election, room int64) int64 {
 		used = max(used, log.End.Value)
 	}
 
-	// A saved file may be the result of an unclean election by Kafka itself. That election would have written a gap of the
-	// stored size, starting at the file's first offset.
+	// A broker saves records to a file before it truncates them. Such a file may be the result of an unclean election by
+	// Kafka itself. The leader of that election would have written a gap of observer.offset.gap offsets, starting at the
+	// file's first offset, so treat those offsets as used.
 	stored := e.snapshot.Observers.Of(planned.Topic).OffsetGap.Value
 	for _, log := range planned.Logs {
 		for _, f := range e.snapshot.States[log.Broker].Saved {
@@ -98,7 +100,8 @@ func (e *election) neededGap(planned operate.Election, room int64) int64 {
 		}
 	}
 
-	// Records can follow an earlier gap only if a leader was elected. An interrupted run may merely have planned the gap.
+	// Treat the gap of an earlier run as used only if the partition has had a leader since that run. An interrupted run
+	// may have planned a gap without electing anyone.
 	earlierEnd, _ := e.state.Gaps.Ends.Get(planned.PartitionID)
 	earlierEpoch, _ := e.state.Epochs.Get(planned.PartitionID)
 	if e.snapshot.Partition(planned.Topic, planned.Partition).HadLeaderSince(int32(earlierEpoch)) {

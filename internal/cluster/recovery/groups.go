@@ -31,9 +31,11 @@ func (e *election) repairGroupsAfterElection(
 	return append(moved, rewound.Changes...), rewound.Failed
 }
 
-// moveCommitsOutOfGaps finds idle groups whose committed offset lies inside a gap, and moves the offset to the start of
-// the gap. The groups read the same records either way. But the old commit has the old leader's epoch, so a consumer
-// with auto.offset.reset=none would fail at each start with LogTruncationException.
+// moveCommitsOutOfGaps finds groups without members whose committed offset lies inside an offset gap (a range of
+// offsets that the new leader skipped), and moves the offset to the start of the gap. This does not change which
+// records the groups read. It removes the old leader's epoch from the commit, which would make a consumer with
+// auto.offset.reset=none fail at each start with LogTruncationException. gaps is a snapshot that includes the leaders'
+// gaps.
 func (e *election) moveCommitsOutOfGaps(ctx context.Context, s, gaps *kafka.Snapshot) ([]group.Change, error) {
 	if len(e.state.Gaps.Ends) == 0 {
 		return nil, nil
@@ -160,7 +162,7 @@ func (r *run) pendingCommits(ctx context.Context, open []txn.Open, lost export.E
 	search := r.search(func(id kafka.PartitionID) int32 { return r.snapshot.Partition(id.Topic, id.Partition).Leader })
 	for _, o := range open {
 		endsNormally := o.Topic == group.OffsetsTopic && !o.Hanging && !o.IsEmpty()
-		if !endsNormally || !isWritable(r.snapshot, o.PartitionID) { // its groups are left to a later run
+		if !endsNormally || !isWritable(r.snapshot, o.PartitionID) { // a later run handles unwritable partitions
 			continue
 		}
 

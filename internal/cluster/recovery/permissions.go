@@ -45,8 +45,9 @@ func Permissions(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, o
 // listingTimeout keeps a broker that has just failed from delaying a failover.
 const listingTimeout = 2 * time.Second
 
-// listedGroups returns the groups whose coordinators respond, so that DENY rules for individual groups can be detected.
-// Groups with an offline coordinator cannot be listed, and are covered only by the check of the wildcard.
+// listedGroups returns the consumer groups that the responsive brokers report. Checking each group by name detects DENY
+// rules for individual groups. Groups with an offline coordinator are missing from the result, so for them
+// [Permissions] can only check the wildcard resource "*".
 func listedGroups(ctx context.Context, client *kafka.Client, s *kafka.Snapshot) []string {
 	ctx, cancel := context.WithTimeout(ctx, listingTimeout)
 	defer cancel()

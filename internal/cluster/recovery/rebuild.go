@@ -197,7 +197,8 @@ func (s *salvageRun) awaitInterruptedCopies(ctx context.Context) error {
 		}
 	}
 
-	// A replica that the earlier run did not get to delete never catches up.
+	// The earlier run may have stopped before it deleted a replica. Do not wait for such a replica, which will stay
+	// incomplete.
 	copying = slices.DeleteFunc(copying, func(d operate.DivergedReplica) bool { return d.Observer.Incomplete })
 	return s.awaitCatchUp(ctx, copying, s.options.CopyRate)
 }
@@ -272,7 +273,7 @@ func (s *salvageRun) deleteAndAdd(ctx context.Context, replicas []operate.Diverg
 		return err
 	}
 
-	// The rollback adds the replicas again, also after a failure.
+	// Roll back even if the deletion fails, because the rollback is what adds the replicas to their assignments again.
 	err = s.delete(ctx, plan, accepted, replicas)
 	if err := errors.Join(err, s.rollBack(context.WithoutCancel(ctx))); err != nil {
 		return err
@@ -296,8 +297,8 @@ func (s *salvageRun) delete(
 	return nil
 }
 
-// restoreSettings restores the settings that a failover relaxed, except where that would stop writes. It returns the
-// plan with a snapshot in which the replicas have caught up.
+// restoreSettings restores the settings that a failover relaxed, except where that would stop writes. If necessary, it
+// first waits for the truncated replicas in following to catch up. It returns a copy of s with a current snapshot.
 func (s *salvageRun) restoreSettings(ctx context.Context, following []operate.DivergedReplica) (*salvageRun, error) {
 	if err := s.restoreGapSettings(ctx, s.writesOffBrokers()); err != nil {
 		return nil, err
@@ -318,7 +319,7 @@ func (s *salvageRun) restoreSettings(ctx context.Context, following []operate.Di
 	if err := now.restoreDurability(ctx); err != nil || len(s.state.MinISR) == lowered {
 		return now, err
 	}
-	return s.refreshed(ctx) // whether a failback is possible depends on the restored values
+	return s.refreshed(ctx) // the advice on failing back needs a snapshot with the restored values
 }
 
 // restoreDurability restores min.insync.replicas and observer.max.lag.ms.

@@ -23,9 +23,10 @@ var ErrNoSiteLost = errors.New("no site is lost")
 // Check is one condition of a successful failover.
 type Check string
 
-// The checks of a rehearsal.
+// The checks of a rehearsal, which simulates a failover on a healthy cluster; see [Rehearse]. Each comment states when
+// the check passes. A partition is "stranded" if none of its replicas survives.
 const (
-	CheckPlan        Check = "plan"        // the failover does not refuse, and can elect wherever a replica survives
+	CheckPlan        Check = "plan"        // every partition with a surviving replica would get a leader
 	CheckQuorum      Check = "quorum"      // a majority of the controllers survives
 	CheckFencing     Check = "fencing"     // leases prove that the old leaders have stopped
 	CheckPermissions Check = "permissions" // this principal may run the failover
@@ -33,7 +34,8 @@ const (
 	CheckRPO         Check = "rpo"         // every new leader is caught up
 )
 
-// AcceptableChecks may fail by design, as the quorum does in a cluster with two sites.
+// AcceptableChecks lists the checks whose failure the operator may accept. For example, a cluster with only two sites
+// cannot pass CheckQuorum for both of them.
 var AcceptableChecks = []Check{CheckQuorum, CheckFencing, CheckPermissions, CheckStranded, CheckRPO}
 
 // RehearsalOptions control [Rehearse].
@@ -58,12 +60,12 @@ type Finding struct {
 	Text string `json:"text"`
 }
 
-// Rehearsal is what would happen if all other racks were lost now.
+// Rehearsal describes what would happen if all racks except [RehearsalOptions.Racks] were lost now.
 type Rehearsal struct {
 	// Ready is the verdict: each check has passed or is accepted.
 	Ready    bool      `json:"ready"`
 	Findings []Finding `json:"findings"`
-	// Lost are the brokers outside the racks, and the brokers that do not respond.
+	// Lost lists the brokers outside the surviving racks, and the brokers that do not respond.
 	Lost               []int32            `json:"lostBrokers"`
 	MissingPermissions []kafka.Permission `json:"missingPermissions,omitempty"`
 	// Stranded lists the topics in which some partition would have no replica online.
@@ -81,8 +83,8 @@ type Rehearsal struct {
 
 // RPO (recovery point objective) is the data that a failover would lose now. It excludes stranded partitions.
 type RPO struct {
-	// Records is the sum over all partitions, and MaxMs the delay of the worst. If any partition is Behind, the
-	// real loss can be larger, and MaxMs is unknown.
+	// Records is the total number of lost records. MaxMs is the largest replication delay of any partition. If Behind is
+	// not empty, the real loss can exceed Records, and MaxMs is unknown.
 	Records int64              `json:"records"`
 	MaxMs   kafka.Value[int64] `json:"maxMs"`
 	// Behind are the partitions whose new leader is not known to keep up.
@@ -157,14 +159,15 @@ func passed(format string, args ...any) Finding {
 func failed(format string, args ...any) Finding { return Finding{Text: fmt.Sprintf(format, args...)} }
 
 func (r *rehearsalRun) checkPlan(ctx context.Context, client *kafka.Client) Finding {
-	// Fencing and permissions have checks of their own, and must not hide the rest of the plan.
+	// Missing fencing and missing permissions are reported by other checks. Ignore them here, so that they do not hide
+	// other problems with the plan.
 	options := r.options.ElectionOptions
 	options.Fenced = true
 	options.DryRun = true
 
 	var err error
 	r.Plan, err = Failover(ctx, client, r.after, r.options.Racks, options, r)
-	onlyLacksPermissions := len(r.runner.MissingPermissions) > 0 // they are checked last
+	onlyLacksPermissions := len(r.runner.MissingPermissions) > 0 // the runner checks permissions after all else
 	if err != nil && !onlyLacksPermissions {
 		return failed("the failover would refuse: %v", err)
 	}
@@ -188,7 +191,7 @@ func (r *rehearsalRun) checkPlan(ctx context.Context, client *kafka.Client) Find
 	return finding
 }
 
-// endangeredVoters returns the controllers that are outside the racks, and the controllers whose rack is unknown.
+// endangeredVoters returns the controllers in the lost racks, and the controllers whose rack is unknown.
 func (r *rehearsalRun) endangeredVoters() (outside, unplaced []int32) {
 	for _, voter := range lo.FromPtr(r.before.Quorum).Voters {
 		rack := r.options.ControllerRacks.Of(r.before, voter.ID)

@@ -12,6 +12,9 @@ import (
 	"observer-patch/internal/cluster/recovery/txn"
 )
 
+// This file produces the report of a salvage, which summarizes the lost records that were exported. An export is a
+// directory of log segments; see package export.
+
 func isTransactionState(e export.Segment) bool { return e.Topic == txn.StateTopic }
 
 // readableSegments returns all exported segments of this recovery that can be read on this machine.
@@ -58,7 +61,8 @@ func (s *salvageRun) report(ctx context.Context, exports *exportResult) error {
 		return nil
 	}
 
-	// The paths of the other directories come from the cluster's configuration and are untrusted, so never write to them.
+	// Copy the segments of earlier runs to this run's directory, instead of marking them where they are. The paths of
+	// earlier exports come from the cluster's configuration and are untrusted, so never write to those directories.
 	collected, err := all.CollectIn(ctx, s.dir)
 	if err != nil {
 		return err

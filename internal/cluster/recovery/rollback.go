@@ -16,6 +16,10 @@ import (
 	"observer-patch/internal/cluster/safety"
 )
 
+// This file rolls back temporary overrides: the changes to observer settings and replica assignments that are needed
+// only during an election or while a replica is deleted. The original values are stored in the cluster, so that the
+// next run of the command can restore them if this run is interrupted.
+
 // newOverrides records the settings and assignments that p changes, with their original values in s, so that they can
 // be rolled back.
 func newOverrides(s *kafka.Snapshot, p safety.Plan) state.TemporaryOverrides {
@@ -83,9 +87,9 @@ func (r *run) undoInterrupted(ctx context.Context) error {
 	return r.rollBack(ctx)
 }
 
-// undoOnFailure rolls back the temporary overrides if a step has failed or was interrupted. Otherwise an observer could
-// stay off the observer list. The gap settings are left for the next run, because a broker may not have processed its
-// election yet.
+// undoOnFailure rolls back the temporary overrides if a step has failed or was interrupted. Otherwise an observer that
+// was promoted for an election could remain a full replica. The settings for offset gaps are not rolled back until the
+// next run, because a newly elected leader may still need them to write its gap.
 func (r *run) undoOnFailure(ctx context.Context, stepErr error) error {
 	if stepErr == nil {
 		return nil
@@ -111,14 +115,16 @@ func (r *run) rollBack(ctx context.Context) error {
 			return "", err
 		}
 
-		// The snapshot may predate the plan, so the first round also submits the values that appear unchanged.
+		// The snapshot may be too old to show the temporary values. The first attempt therefore also submits the original
+		// values that appear to be in place already.
 		p := rollbackPlan(s, r.state.TemporaryOverrides, !submitted)
 		submitted = true
 		if len(p.Config)+len(p.Assignments) == 0 {
 			return "", nil
 		}
 
-		// Accept the risk to offline replicas: they only get back the roles that they had when they went offline.
+		// The safety check reports a possible loss whenever an offline replica stops being protected from truncation. Accept
+		// these reports, because the rollback only restores the roles that the replicas had when they went offline.
 		offline := lo.Filter(safety.Losses(s, p), func(l safety.Loss, _ int) bool {
 			return l.Reason == safety.Offline && l.Effect == safety.Unguarded
 		})
@@ -141,8 +147,8 @@ func rollbackPlan(s *kafka.Snapshot, overrides state.TemporaryOverrides, include
 		return stored == (value != nil) && (!stored || current == *value)
 	}
 
-	// The IDs and the racks of a scope form one observer list. If somebody else has changed either key, leave both
-	// alone.
+	// An observer list consists of two keys, one for broker IDs and one for racks. If somebody else has changed either
+	// key, restore neither.
 	byList := lo.GroupBy(overrides.Config, func(d state.ConfigOverride) string {
 		return strings.TrimSuffix(strings.TrimSuffix(d.Key, string(kafka.SettingIDs)), string(kafka.SettingRacks))
 	})
@@ -171,7 +177,7 @@ func rollbackPlan(s *kafka.Snapshot, overrides state.TemporaryOverrides, include
 		switch {
 		case len(now.Removing) == 0 && needsRestoring:
 			p.Assignments = append(p.Assignments, kafka.Assignment{PartitionID: d.Key, Replicas: d.Original})
-		case temporary: // with KRaft, a pending removal outlives a new assignment, so it must be canceled
+		case temporary: // cancel the pending removal, which in KRaft mode would survive a new assignment
 			p.Assignments = append(p.Assignments, kafka.Assignment{PartitionID: d.Key})
 		}
 	}

@@ -28,16 +28,18 @@ import (
 )
 
 // PrecautionDir is the subdirectory of an export for safety copies of records that are not lost. It receives records
-// that are unprotected from truncation during an election, and exported records that an election has restored.
+// that a replica could truncate during an election. It also receives exported records that are back in a leader's log
+// after an election.
 const PrecautionDir = "precaution"
 
 // Options are common to [Elect], [Failover] and [Salvage].
 type Options struct {
 	// Selection limits the run to some topics or partitions. [Failover] accepts only topics.
 	Selection operate.Selector
-	// ExportDir receives endangered records. By default they go to a new directory below the current one.
+	// ExportDir receives the records that are lost, or that the run could destroy. The default is a new directory in the
+	// working directory.
 	ExportDir string
-	// SkipExport discards endangered records instead of exporting them. [Salvage] accepts it only with a write-off.
+	// SkipExport discards such records instead of exporting them. [Salvage] accepts it only with a write-off.
 	SkipExport bool
 	// SkipGroups lists consumer groups whose members and offsets are left alone.
 	SkipGroups []string
@@ -64,7 +66,7 @@ type Result struct {
 	GapOutcome GapOutcome `json:"gapOutcome,omitzero"`
 	// Offsets reports whether gaps cover the lost records that [Salvage] has found.
 	Offsets state.OffsetCheck `json:"offsets,omitzero"`
-	// Diverged lists the replicas that the run has compared, or rebuilt.
+	// Diverged lists the diverged replicas that the run has found.
 	Diverged []Divergence `json:"diverged,omitempty"`
 	// Copies lists the replicas that cannot be truncated in place.
 	Copies []FullCopy `json:"fullCopies,omitempty"`
@@ -75,7 +77,8 @@ type Result struct {
 	ApplicationsAtRisk []state.Action `json:"applicationsAtRisk,omitempty"`
 	// FailedGroups maps each group that could not be rewound to the reason.
 	FailedGroups map[string]string `json:"failedGroups,omitempty"`
-	// Groups are the new offsets; after a dry run of [Salvage], the planned ones.
+	// Groups lists the offsets to which consumer groups were rewound. After a dry run of [Salvage], it lists the planned
+	// offsets.
 	Groups []group.Change `json:"groups,omitempty"`
 	TransactionsEnded
 	// Recovery is what the run has left open. It is nil after an error or a dry run, and if nothing is left.
@@ -126,7 +129,7 @@ func newRun(client *kafka.Client, s *kafka.Snapshot, o Options, operator Operato
 	}, nil
 }
 
-// at returns the same run with another snapshot.
+// at returns a copy of r that uses the snapshot s.
 func (r *run) at(s *kafka.Snapshot) *run {
 	later := *r
 	later.snapshot = s
@@ -134,7 +137,8 @@ func (r *run) at(s *kafka.Snapshot) *run {
 	return &later
 }
 
-// approve shows a proposal, asks the plan's question, and runs its steps. It adds the permissions that every run needs.
+// approve shows the proposal, asks the operator for confirmation, and runs the plan's steps. It first adds the
+// permissions that every run needs to the plan.
 func (r *run) approve(ctx context.Context, p Proposal, plan operate.Plan) error {
 	if !r.SkipExport {
 		p.ExportDir = r.dir
@@ -160,7 +164,8 @@ func leaderLog(s *kafka.Snapshot, id kafka.PartitionID) kafka.Log {
 	return p.Log(p.Leader)
 }
 
-// conclude stores and returns what is outstanding, or closes the recovery if nothing is. The snapshot must be current.
+// conclude saves the state and returns the remaining work. If no work remains, it closes the recovery and returns nil.
+// The snapshot must be current.
 func (r *run) conclude(ctx context.Context) (*state.Outstanding, error) {
 	if r.state.Running == nil {
 		r.state.Phase = state.Waiting
@@ -216,7 +221,8 @@ func (r *run) joining(p health.Partition) int {
 	return count
 }
 
-// follows reports whether a replica is online, and not known to have stopped permanently.
+// follows reports whether a replica can be expected to fetch from its leader: its broker is online and responds, and
+// its log has not diverged.
 func (r *run) follows(p health.Partition, broker int32) bool {
 	before := r.snapshot.Partition(p.Topic.Name, p.ID)
 	diverged := before != nil && before.Log(broker).Diverged

@@ -21,7 +21,8 @@ import (
 // SalvageOptions control [Salvage].
 type SalvageOptions struct {
 	Options
-	// LogDirs are searched for saved files, in addition to the log directories of the brokers on this host.
+	// LogDirs are searched for the files in which brokers save records before truncating them. The log directories of the
+	// brokers on this host are searched in any case.
 	LogDirs []string
 	// WriteOff discards any lost records of the selected partitions that cannot be exported. Without a selection, it also
 	// stops waiting for offline brokers. Groups and transactions are still repaired.
@@ -105,7 +106,7 @@ func Salvage(
 	return result, cmp.Or(err, result.unfinishedError(), s.sources.uncompared)
 }
 
-// refreshed returns the same plan with a current snapshot.
+// refreshed returns a copy of s with a current snapshot.
 func (s *salvageRun) refreshed(ctx context.Context) (*salvageRun, error) {
 	snapshot, err := s.client.Inspect(ctx)
 	if err != nil {
@@ -120,8 +121,9 @@ func (s *salvageRun) refreshed(ctx context.Context) (*salvageRun, error) {
 // checkNotInterrupted refuses while an interrupted failover still has leaders to elect. Once all are elected, the
 // salvage can finish the failover's remaining work.
 func (s *salvageRun) checkNotInterrupted() error {
-	// Closing the recovery would erase the record of the quorum recovery. A later election would then rely on leases,
-	// although the old controllers can still renew them.
+	// After a quorum recovery, refuse a write-off while leaders can still be elected. The write-off could close the
+	// recovery, which clears QuorumRecovered. A later election would then assume that the old leaders have stopped when
+	// their leases expire, although the old controllers may still renew those leases.
 	electable := func(e operate.Election) bool { return e.Leader != kafka.None }
 	if s.state.QuorumRecovered && s.options.WriteOff && slices.ContainsFunc(operate.PlanElections(s.snapshot), electable) {
 		return advice.Refusef("the quorum was recovered, and partitions have no leader yet; first follow the steps in %s",

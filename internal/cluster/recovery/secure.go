@@ -19,7 +19,7 @@ import (
 
 // This file exports lost records, and stores the location of the export before any replica deletes them. The records
 // come from diverged replicas, and from the files in which brokers have saved them. A tail is one range of lost
-// records.
+// records. To write off records or brokers (--write-off) is to accept that they are permanently lost.
 
 // exportResult is the result of a run's exports.
 type exportResult struct {
@@ -95,7 +95,8 @@ func (s *salvageRun) mayDrop(exports *exportResult, id kafka.PartitionID) bool {
 	return !exports.unexported[id] || s.options.WriteOff
 }
 
-// recordLoss stores everything that can no longer be found out once the replicas have dropped their tails.
+// recordLoss stores the location of the export, and the offsets and epochs of the lost records. It must run before the
+// replicas truncate their tails, because the offsets and epochs cannot be determined afterwards.
 func (s *salvageRun) recordLoss(ctx context.Context, exports *exportResult) error {
 	s.state.UpdateResumeOffsets(s.snapshot, s.store.Settled)
 	s.recordTruncations()
@@ -136,8 +137,8 @@ func (s *salvageRun) unexplainedTails() []state.Loss {
 // firstReused returns the first offset of a tail that the leader reuses, which is where consumer groups must be rewound
 // to. It returns false if those offsets have expired on the leader, or if an election has already rewound the groups.
 //
-// It ignores offset gaps, even one that covers the tail. The tail ends where its replica stopped fetching, and the
-// leaders may have lost much more, including an earlier gap and the records after it.
+// An offset gap in the leader's log does not make the rewind unnecessary, even if the gap covers the whole tail. The
+// tail ends where its replica stopped fetching, so consumers may have read lost records far beyond it.
 func (s *salvageRun) firstReused(tail state.Loss) (offset int64, reused bool) {
 	t := s.snapshot.Topic(tail.Topic)
 	byElection := s.state.Failovers.Explains(t, tail.Partition, tail.Epoch, tail.From)

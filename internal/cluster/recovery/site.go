@@ -20,7 +20,8 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// The controller fences a silent broker after broker.session.timeout.ms, 9 s by default, or 18 s with ZooKeeper.
+// sessionTimeout is how long a failover waits for the controller to fence a broker that does not respond. By default,
+// fencing takes 9 s (broker.session.timeout.ms), or 18 s with ZooKeeper.
 const sessionTimeout = 30 * time.Second
 
 // Site describes the target site of a failover, and the settings that the failover changes.
@@ -131,8 +132,9 @@ func switchoverStep(racks, topics []string) advice.Step {
 	return advice.Step{Kind: advice.Switchover, Targets: advice.Targets{Racks: racks, Topics: topics}}
 }
 
-// supersedes reports whether this run replaces an interrupted command, so that the command need not be resumed.
-// It must cover the command's selection, and an election never replaces a failover.
+// supersedes reports whether this run replaces an interrupted command, so that the command need not be resumed. This
+// run must select everything that the command selected. If the command was a failover, this run must also be a
+// failover.
 func (e *election) supersedes(running *state.Command) bool {
 	covers := len(e.Selection) == 0 || len(running.Selection) > 0 && lo.Every(e.Selection, running.Selection)
 	return covers && (e.isFailover() || len(running.Racks) == 0)
@@ -177,7 +179,7 @@ func (e *election) planSite(racks []string) error {
 			"%s moves the leaders without losing a record", ErrNoSiteLost, textutil.JoinAnd(racks),
 			switchoverStep(racks, e.Selection))
 	}
-	if len(e.site.Topics) == 0 { // the site has returned before an interrupted run got far
+	if len(e.site.Topics) == 0 { // the lost site came back while an earlier run was interrupted
 		return nil
 	}
 
@@ -248,8 +250,8 @@ func (e *election) failback() state.Failback {
 		}
 	}
 
-	// The failover left some topics alone, and they may have no replica on these brokers. List the moved topics
-	// explicitly.
+	// An empty back.Topics means all topics. That would be wrong if the failover did not move every topic, because the
+	// other topics may have no replica on back.Brokers. In that case, list the moved topics explicitly.
 	if len(e.Selection) == 0 && len(e.site.Topics)+len(e.site.Stranded) < len(e.snapshot.Topics) {
 		back.Topics = lo.Without(e.site.Topics, back.IgnoredTopics...)
 		back.IgnoredTopics = nil
@@ -335,7 +337,7 @@ func recordMinISR(stored *state.State, lowered []state.MinISR) {
 	for _, m := range lowered {
 		if earlier, found := byTopic[m.Topic]; found {
 			earlier.Lowered = m.Lowered
-			earlier.Original = max(earlier.Original, m.Lowered) // somebody may have raised it in between
+			earlier.Original = max(earlier.Original, m.Lowered) // the setting may have been increased since the earlier run
 			m = earlier
 		}
 		byTopic[m.Topic] = m

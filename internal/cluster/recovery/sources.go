@@ -22,14 +22,16 @@ type Divergence struct {
 	kafka.PartitionID
 	Observer int32 `json:"observer"`
 	Leader   int32 `json:"leader"`
-	// OnlyObserver and OnlyLeader count the offsets outside of gaps that the other log lacks. They are unknown without
-	// READ on the topic, for the reason in Problem.
+	// OnlyObserver counts the records that only the observer's log contains, and OnlyLeader the records that only the
+	// leader's log contains. If the logs cannot be compared, for example without READ on the topic, the counts are unknown
+	// and Problem gives the reason.
 	OnlyObserver kafka.Value[int64] `json:"onlyObserver"`
 	OnlyLeader   kafka.Value[int64] `json:"onlyLeader"`
 	Problem      string             `json:"problem,omitempty"`
 }
 
-// sources lists the replicas, saved files and earlier exports from which a salvage can read lost records.
+// sources lists the places from which a salvage can read lost records: diverged replicas, the exports of earlier runs,
+// and saved files, which brokers write before they truncate a log.
 type sources struct {
 	// diverged replicas are read over the network.
 	diverged []operate.DivergedReplica
@@ -38,7 +40,8 @@ type sources struct {
 	inPlace, copied []operate.DivergedReplica
 	ranges          []export.Range
 	files           []export.SavedFile
-	// unreported and reported hold the segments that earlier runs exported. Only reported is already in the report.
+	// unreported and reported hold the segments that earlier runs exported. The salvage report already counts the segments
+	// in reported. This run must add the segments in unreported.
 	unreported, reported export.Export
 	// tails lists the ranges of lost records in diverged, files and unreported. Deleted topics are left out.
 	tails []state.Loss
@@ -168,8 +171,9 @@ func (s *salvageRun) selectsOrigin(o export.Origin) bool {
 	return s.Selection.HasPartition(id)
 }
 
-// findExports opens the run's export directory, and the local directories that the stored recovery refers
-// to. The stored paths are untrusted, so it takes only segments with a recorded ID from them.
+// findExports returns the segments that earlier runs exported. It searches this run's export directory, and the
+// directories that the recovery state lists. The listed paths are untrusted, so a segment from such a directory is used
+// only if the state also lists its ID.
 func (s *salvageRun) findExports(ctx context.Context) (unreported, reported export.Export, err error) {
 	awaited := lo.Keyify(s.state.Exports.Segments())
 	known := lo.Keyify(s.state.Salvaged.Segments())
@@ -218,7 +222,7 @@ func (s *salvageRun) isSettled(e export.Segment) bool {
 
 // reusesDir reports whether the run's directory contains segments of an earlier recovery.
 func (s *salvageRun) reusesDir() bool {
-	found, _ := openExport(s.dir) // findExports has reported the error
+	found, _ := openExport(s.dir) // findExports has already handled any error
 	return len(lo.Without(found.Where(export.Segment.Salvaged).IDs(), s.state.Salvaged.Segments()...)) > 0
 }
 

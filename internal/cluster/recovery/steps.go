@@ -17,7 +17,7 @@ func (e *election) steps(result *Result) []operate.Step {
 	var (
 		plan           operate.Plan
 		began          time.Time
-		now            *election // e, after an interrupted run is undone
+		now            *election // a copy of e that reflects the rollback of an interrupted run
 		found          openTransactions
 		gaps, writable *kafka.Snapshot
 		waitErr        error
@@ -41,8 +41,9 @@ func (e *election) steps(result *Result) []operate.Step {
 		result.TransactionsEnded, err = now.electDataLeaders(ctx, found.open)
 		return e.undoOnFailure(ctx, err)
 	})
-	// Coordinators come last. While markers are missing, a coordinator that times out a producer's later transaction
-	// would also end the earlier transaction, possibly with the wrong outcome.
+	// Elect the transaction coordinators only after the previous step has rewritten the lost transaction markers. A marker
+	// applies to all open records of its producer. If a coordinator aborted a producer's latest transaction first, it
+	// would also abort an earlier transaction whose commit marker was lost.
 	plan.Add("elect transaction coordinators", func(ctx context.Context) (err error) {
 		result.TransactionsEnded, err = now.electCoordinators(ctx, found, result.TransactionsEnded)
 		return e.undoOnFailure(ctx, err)
@@ -92,7 +93,7 @@ func (e *election) steps(result *Result) []operate.Step {
 func (s *salvageRun) steps(result *Result) []operate.Step {
 	var (
 		plan        operate.Plan
-		now         = s // s, with the latest snapshot
+		now         = s // replaced by a copy of s whenever a step takes a new snapshot
 		exports     *exportResult
 		following   []operate.DivergedReplica
 		untruncated []Problem

@@ -114,9 +114,10 @@ func (r *run) findTransactions(ctx context.Context, search txn.Search) (found op
 	return found, nil
 }
 
-// searchReturned records the partitions that cannot be searched for transactions, because they have no leader. If such
-// a partition has regained a leader since an earlier run, its producers may have continued already, so its log is read
-// for the transactions that were open at the time.
+// searchReturned handles the partitions that cannot be searched for open transactions because they have no leader, and
+// records them in the state. If a partition that an earlier run recorded has a leader again, producers may already have
+// ended its transactions. searchReturned then reads the log to find the transactions that were open when the partition
+// lost its leader.
 func (r *run) searchReturned(ctx context.Context, search txn.Search) error {
 	var unsearched state.Offsets
 	for _, id := range r.mayHang() {
@@ -127,7 +128,7 @@ func (r *run) searchReturned(ctx context.Context, search txn.Search) error {
 		case search.Source(id) == kafka.None:
 			unsearched.Set(id, int64(r.snapshot.Partition(id.Topic, id.Partition).LeaderEpoch))
 		case wasLeftOut && r.leaderOf(id) == kafka.None:
-			unsearched.Set(id, epoch) // its old leader could still return before this run's election
+			unsearched.Set(id, epoch) // keep the entry until this run has elected the partition's leader
 		case wasLeftOut:
 			open, err := search.OpenAtEndOf(ctx, id, int32(epoch))
 			if err != nil {
@@ -181,8 +182,9 @@ func (r *run) concludeTransactions(
 	return done, nil
 }
 
-// findPublished checks how the unmarked transactions have ended. If a producer's commit has published one by accident,
-// it is added to the report. That can even happen between this run's search and its abort marker.
+// findPublished checks how the transactions that may have lost an abort marker have ended. If the producer's next
+// commit has wrongly made such a transaction visible, the transaction is added to the report. The check includes
+// transactions that this run has aborted, because the commit may have arrived just before the run's abort marker.
 func (r *run) findPublished(ctx context.Context, search txn.Search, ended []txn.Open) ([]txn.Published, error) {
 	watched := lo.Reject(r.state.Transactions.Unmarked, func(t txn.Transaction, _ int) bool {
 		committedByRun := func(o txn.Open) bool { return o.Is(t) && o.Outcome == txn.Committed }
@@ -259,9 +261,9 @@ func (s *salvageRun) repairTransactions(
 	return found.open, done, err
 }
 
-// writesOffTransactions reports whether --write-off also stops waiting for the transactions that the run could not
-// repair. It is false while any leader rejects writes. Such a partition recovers without an election, so no later run
-// would search it again.
+// writesOffTransactions reports whether --write-off also abandons the transactions that the run could not repair. It
+// returns false while any partition has a leader but rejects writes. Such a partition becomes writable again without an
+// election, so nothing would trigger another search, and its transactions would hang permanently.
 func (s *salvageRun) writesOffTransactions() bool {
 	for p := range health.Partitions(s.snapshot) {
 		if p.HasLeader() && p.WritesFail() {

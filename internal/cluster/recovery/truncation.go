@@ -26,17 +26,17 @@ type approvalRound struct {
 	approvals []kafka.TruncationApproval
 	// awaited describes one of the replicas that have yet to truncate, or is empty.
 	awaited string
-	// silent replicas have diverged, but their brokers do not report that.
+	// silent lists the replicas whose logs have diverged, but whose brokers do not report the divergence.
 	silent []state.Replica
 	// refusal explains why a replica cannot be truncated in this run. If there are several, it describes the last.
 	refusal error
 }
 
-// truncateInPlace truncates diverged replicas, and returns those that follow their leaders again. replicas must come
-// from the run's snapshot, so that it describes exactly the records that the run has exported or written off.
+// truncateInPlace truncates diverged replicas, and returns the replicas that follow their leaders again. The replicas
+// argument must come from the snapshot that was used for the export, because it defines which records may be removed.
 //
-// An approval is valid for one leader epoch. Each round therefore compares the logs again, and approves a truncation
-// only if it would remove no other records.
+// An approval is valid for only one leader epoch, so it may have to be renewed. Each round compares the logs again, and
+// approves a truncation only if every record that it removes was exported or written off.
 func (s *salvageRun) truncateInPlace(
 	ctx context.Context, replicas []operate.DivergedReplica,
 ) (following []operate.DivergedReplica, problems []Problem, err error) {
@@ -62,7 +62,8 @@ func (s *salvageRun) truncateInPlace(
 
 	s.state.Stalled = nil
 
-	// A replica whose fetcher has died never learns that it has diverged. It must not hold up the other partitions.
+	// A replica whose fetcher thread has died never learns that it has diverged, so the wait times out. Report such
+	// replicas as problems, and continue with the other partitions.
 	if errors.Is(err, safety.ErrTimeout) && len(round.silent) > 0 {
 		for _, r := range round.silent {
 			reason := advice.Errorf("broker %d is not fetching this partition: %w; %s shows the next steps",

@@ -59,7 +59,7 @@ func (k *kerberos) Authenticate(ctx context.Context, host string) (sasl.Session,
 	if err != nil {
 		return nil, nil, err
 	}
-	defer cl.Destroy() // the session has its own key
+	defer cl.Destroy() // safe, because the SASL session keeps its own key
 	return krb.Auth{Client: cl, Service: k.service}.AsMechanism().Authenticate(ctx, strings.ToLower(host))
 }
 

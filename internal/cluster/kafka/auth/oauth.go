@@ -27,7 +27,8 @@ const (
 // tokenSource returns a currently valid token. It is safe for concurrent use.
 type tokenSource func(context.Context) (string, error)
 
-// The syntax of RFC 7628, section 3.1. A broker that rejects a malformed message may quote it.
+// These patterns implement RFC 7628, section 3.1. Values are checked before they are sent, because a broker's error
+// about a malformed message may quote the message, including the token.
 var (
 	saslExtension = regexp.MustCompile(`^[A-Za-z]+=[ -~\t\r\n]+$`)
 	bearerToken   = regexp.MustCompile(`^[\w.~+/-]+=*$`)
@@ -61,7 +62,7 @@ func newOAuthBearer(p, login Properties, warn func(string)) (sasl.Mechanism, err
 			err = errors.New("the token is empty or malformed")
 		}
 		if err != nil {
-			// Not wrapped: callers would attribute a network error to the broker.
+			// Do not wrap err. Callers would mistake a network error of the token endpoint for a failure of the broker.
 			return oauth.Auth{}, errors.New("cannot obtain an OAuth token: " + err.Error())
 		}
 		return oauth.Auth{Token: token, Extensions: extensions}, nil

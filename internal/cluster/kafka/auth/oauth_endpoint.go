@@ -23,7 +23,8 @@ const (
 	maxTokenResponse = 1 << 20
 )
 
-// oauthErrors are the codes of RFC 6749, section 5.2. Nothing else in a response is shown: it may echo credentials.
+// oauthErrors lists the error codes of RFC 6749, section 5.2. Only these codes are copied from a response into error
+// messages, because other text in the response may echo credentials.
 var oauthErrors = []string{
 	"invalid_request", "invalid_client", "invalid_grant", "unauthorized_client", "unsupported_grant_type", "invalid_scope",
 }
@@ -135,7 +136,7 @@ func (e *tokenEndpoint) request(ctx context.Context) (token string, retriable bo
 		Error       string `json:"error"`
 	}
 
-	_ = json.NewDecoder(io.LimitReader(resp.Body, maxTokenResponse)).Decode(&body) // reported as a missing token
+	_ = json.NewDecoder(io.LimitReader(resp.Body, maxTokenResponse)).Decode(&body) // invalid JSON leaves body empty
 	status := resp.StatusCode
 	if status != http.StatusOK && status != http.StatusCreated {
 		reason := http.StatusText(status)
@@ -184,7 +185,8 @@ func (e *tokenEndpoint) newRequest(ctx context.Context) (*http.Request, error) {
 	return req, nil
 }
 
-// explainHTTPError omits the URL and any malformed response, both of which net/http quotes.
+// explainHTTPError rewrites an error from net/http. The original quotes the URL and any malformed response, which may
+// contain secrets.
 func explainHTTPError(err error) error {
 	if cause, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return fmt.Errorf("%w; its trust store is the option ssl.truststore.location within sasl.jaas.config", cause)

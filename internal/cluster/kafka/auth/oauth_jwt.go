@@ -37,7 +37,7 @@ func unsecuredTokens(login Properties) (tokenSource, error) {
 
 	for name, value := range login.withPrefix("unsecuredLoginListClaim_") {
 		claims[name] = []string{}
-		if chars := []rune(value); len(chars) > 1 { // the first one is the delimiter
+		if chars := []rune(value); len(chars) > 1 { // the first character is the list's delimiter
 			claims[name] = strings.Split(string(chars[1:]), string(chars[0]))
 		}
 	}

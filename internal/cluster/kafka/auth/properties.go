@@ -14,8 +14,8 @@ import (
 
 // Properties is the content of a client.properties. The zero value is an empty file.
 type Properties struct {
-	written map[string]string // as in the file
-	values  map[string]string // after config providers
+	written map[string]string // the values as written in the file
+	values  map[string]string // the values with ${...} references resolved by config providers
 }
 
 // Load reads a client.properties in ISO 8859-1, as Kafka's scripts do, and applies its config providers. Errors include
@@ -97,15 +97,15 @@ func (p Properties) withPrefix(prefix string) map[string]string {
 	return entries
 }
 
-// errorf returns an error about a key that is not a secret. It shows the value as written, because config providers
-// return secrets.
+// errorf returns an error that quotes key and its value, so key must not hold a secret. It quotes the value as written
+// in the file, because a resolved ${...} reference may be a secret.
 func (p Properties) errorf(key, format string, args ...any) error {
 	return fmt.Errorf("%s=%s: %w", key, Redact(trim(p.written[key])), fmt.Errorf(format, args...))
 }
 
-// Redact shortens a value for an error message. A stray backslash appends the next line of a properties file to a
-// value, so whatever follows a separator may be a password. A very long word may be a store in Base64, in place of
-// its path.
+// Redact removes possible secrets from a value for an error message. It cuts the value at the first separator, because
+// a stray backslash in a properties file appends the next line, which may contain a password. It omits a very long
+// value entirely, because that may be a Base64-encoded key store that was pasted in place of a path.
 func Redact(value string) string {
 	const maxShown = 300
 	end := strings.IndexAny(value+"=", "= \t\n")

@@ -100,7 +100,7 @@ func restrictPaths(p Properties, key string, lookup provider) (provider, error) 
 	}, nil
 }
 
-// lookUpInFile reads UTF-8, unlike [Load].
+// lookUpInFile implements FileConfigProvider. It reads the file as UTF-8, whereas [Load] uses ISO 8859-1.
 func lookUpInFile(path, key string) (string, bool, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {

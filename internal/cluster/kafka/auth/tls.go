@@ -113,7 +113,9 @@ func protocolConfig(p Properties) (*tls.Config, error) {
 func (c *tlsClient) configFor(host string) *tls.Config {
 	config := c.config.Clone()
 	config.ServerName = host
-	config.InsecureSkipVerify = true // replaced by VerifyConnection, because crypto/tls ignores the common name
+	// VerifyConnection replaces the standard verification. Java accepts a host name in the certificate's common name,
+	// and crypto/tls does not.
+	config.InsecureSkipVerify = true
 	config.VerifyConnection = func(state tls.ConnectionState) error {
 		if err := c.verifier.verify(state, host); err != nil {
 			return &tls.CertificateVerificationError{UnverifiedCertificates: state.PeerCertificates, Err: err}

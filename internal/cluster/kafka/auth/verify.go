@@ -132,7 +132,8 @@ func (v verifier) verifyHostname(chain []*x509.Certificate, host string) error {
 	}
 
 	names := leaf.DNSNames
-	// crypto/x509 does not apply name constraints to the common name, so the fallback would bypass them.
+	// If the chain has name constraints, do not fall back to the common name. crypto/x509 does not check the common name
+	// against the constraints, so the fallback would bypass them.
 	constrained := slices.ContainsFunc(chain, func(c *x509.Certificate) bool {
 		return len(c.PermittedDNSDomains)+len(c.ExcludedDNSDomains) > 0
 	})
@@ -170,7 +171,7 @@ func coversPublicSuffix(name string) bool {
 // matchesHost allows one wildcard within the first of several labels, as in kafka-*.example.com.
 func matchesHost(pattern, host string) bool {
 	if strings.ContainsFunc(pattern, func(r rune) bool { return r > '~' }) {
-		return false // some other letters have an ASCII lowercase form
+		return false // ToLower maps some non-ASCII letters to ASCII, which could cause a false match
 	}
 
 	patternLabel, patternDomain, _ := strings.Cut(strings.ToLower(pattern), ".")

@@ -28,8 +28,8 @@ func NewReader(in io.Reader) *Reader { return &Reader{in: in} }
 func (r *Reader) Position() int64 { return r.at }
 
 // Next returns the next batch, which is valid until the following call. It returns io.EOF at the end of the input or at
-// preallocated zeros, and wraps [ErrCorrupt] for a CRC mismatch, an unsupported format or an incomplete batch. The last
-// also wraps [ErrIncomplete].
+// preallocated zeros. The error wraps [ErrCorrupt] for a CRC mismatch, an unsupported format or an incomplete batch.
+// For an incomplete batch, it also wraps [ErrIncomplete].
 func (r *Reader) Next() (Batch, error) {
 	r.buf.Reset()
 	if err := r.read(prefixSize); err != nil {
@@ -56,7 +56,8 @@ func (r *Reader) Next() (Batch, error) {
 	return b, nil
 }
 
-// read appends n bytes to the buffer, which grows with the data rather than with an unverified length.
+// read appends n bytes to the buffer. It does not allocate n bytes in advance, because n may come from a corrupt length
+// field.
 func (r *Reader) read(n int64) error {
 	_, err := io.CopyN(&r.buf, r.in, n)
 	if errors.Is(err, io.EOF) && r.buf.Len() > 0 {

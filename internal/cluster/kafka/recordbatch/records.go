@@ -84,7 +84,7 @@ func Encode(h kmsg.RecordBatch, records []Record) (Batch, error) {
 			Headers:          r.Headers,
 		}
 
-		body := record.AppendTo(nil)[1:] // without the zero length
+		body := record.AppendTo(nil)[1:] // drop the unset length field; the real length is written below
 		h.Records = binary.AppendVarint(h.Records, int64(len(body)))
 		h.Records = append(h.Records, body...)
 	}

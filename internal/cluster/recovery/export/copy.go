@@ -34,7 +34,8 @@ type Copy struct {
 	Counts
 	// Written counts the records that the destination has acknowledged.
 	Written int64 `json:"written"`
-	// ChangesPartitions is set if the destination lacks the original partition number of a record.
+	// ChangesPartitions is set if some records go to a different partition number, because the destination has fewer
+	// partitions than the original topic.
 	ChangesPartitions bool `json:"-"`
 
 	source      Export

@@ -47,7 +47,8 @@ func FromBrokers(
 	})
 }
 
-// CollectIn copies the segments that are in other directories to dir, and returns all segments as they are in dir.
+// CollectIn copies to dir each segment that is stored elsewhere. It returns an export in which all segments refer to
+// files in dir.
 func (e Export) CollectIn(ctx context.Context, dir string) (Export, error) {
 	inside, outside := lo.FilterReject(e.Segments, func(s Segment, _ int) bool { return s.Dir() == filepath.Clean(dir) })
 	copied, err := export(ctx, dir, outside, func(ctx context.Context, s Segment) (Segment, stream) {
@@ -171,8 +172,8 @@ func export[T any](
 	return e, nil
 }
 
-// MakeDir durably creates a private directory and its parents, unless it exists. It returns an [errkind.Refused] error
-// instead of creating one in a log directory.
+// MakeDir durably creates a directory and its parents with mode 0700, unless the directory exists. It returns an
+// [errkind.Refused] error if the new directory would be inside a broker's log directory.
 func MakeDir(dir string) error {
 	dir = filepath.Clean(dir)
 	parent := filepath.Dir(dir)

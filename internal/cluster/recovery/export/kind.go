@@ -23,7 +23,8 @@ const (
 
 var (
 	streamsName = regexp.MustCompile(`.-.*(changelog|repartition|subscription-(registration|response).*-topic)$`)
-	// Connect's topics can have any name. Those that this pattern misses are still compacted.
+	// Connect's topics can have any name. If this pattern misses such a topic, the topic is classified as Compacted, which
+	// also prevents copying records to it.
 	connectName = regexp.MustCompile(`(?i)(connect|mm2).*(config|offset|status)|\.checkpoints\.internal$`)
 	schemasName = regexp.MustCompile(`^_.*schemas|^kafkasql-journal$`)
 )
@@ -45,7 +46,8 @@ func KindOf(t *kafka.Topic) Kind {
 	return Plain
 }
 
-// copyHazards explains why exported records may only be copied to a [Plain] topic.
+// copyHazards explains why exported records may only be copied to a [Plain] topic. Each text completes the sentence
+// "TOPIC cannot be the destination: ...".
 var copyHazards = map[Kind]string{
 	Compacted: "it is compacted, so old records would replace newer values and bring back deleted keys",
 	Streams:   "it is an internal topic of Kafka Streams, and old records would corrupt the application's state",

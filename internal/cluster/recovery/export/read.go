@@ -46,10 +46,10 @@ func keyOf(b recordbatch.Batch) batchKey {
 func readOutcomes(ctx context.Context, segments []Segment) (map[batchKey]Outcome, error) {
 	outcomes := map[batchKey]Outcome{}
 	markers := map[batchKey]txn.Marker{}
-	previous := map[batchKey]batchKey{} // the preceding batch of the same transaction
+	previous := map[batchKey]batchKey{} // maps a batch to the preceding batch of its transaction
 
 	for _, s := range segments {
-		latest := map[int64]batchKey{} // by producer
+		latest := map[int64]batchKey{} // maps a producer ID to the last batch of its open transaction
 		err := s.read(ctx)(func(b recordbatch.Batch) error {
 			if !b.Is(recordbatch.Transactional) {
 				return nil
@@ -82,7 +82,9 @@ func readOutcomes(ctx context.Context, segments []Segment) (map[batchKey]Outcome
 			switch {
 			case marker.Committed && outcomes[key] != Aborted:
 				outcomes[key] = Committed
-			case !marker.Committed && end.epoch == key.epoch: // a later leader may have aborted because it lost the commit
+			case !marker.Committed && end.epoch == key.epoch:
+				// Trust an abort marker only from the same leader epoch. A later leader may have aborted a committed
+				// transaction, because the commit marker was lost.
 				outcomes[key] = Aborted
 			}
 		}

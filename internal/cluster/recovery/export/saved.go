@@ -181,8 +181,8 @@ func (f SavedFile) read(ctx context.Context, visit visitor) (damage string, err 
 	return "", nil
 }
 
-// Lacks returns the files that are damaged, or have a batch that is not in the export byte for byte. It verifies the
-// segments that it relies on.
+// Lacks returns the saved files that the export does not fully contain: files that are damaged, and files with a batch
+// of which the export has no identical copy. It also verifies the checksums of the segments that it compares.
 func (e Export) Lacks(ctx context.Context, files []SavedFile) ([]SavedFile, error) {
 	segments := lo.GroupBy(e.Segments, Segment.Key)
 

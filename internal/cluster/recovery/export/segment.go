@@ -95,7 +95,8 @@ type Segment struct {
 	path string
 }
 
-// ID is the same for all copies of a segment. It is short, because the cluster stores one for each segment.
+// ID returns an identifier that is the same for all copies of a segment. It is short, because the ID of every segment
+// is stored in the cluster's dynamic configuration.
 func (s Segment) ID() string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %s", s.TopicID, s.Partition, s.SHA256))
 	return base64.RawURLEncoding.EncodeToString(sum[:9])
@@ -207,7 +208,7 @@ func whilePending(name string, change func() error) error {
 	if err := change(); err != nil {
 		return err
 	}
-	return os.RemoveAll(name + ".pending") // the export of another replica may have removed it
+	return os.RemoveAll(name + ".pending") // a concurrent export of the same segment may have removed the file
 }
 
 // isHalfWritten reports whether an interrupted change has left a segment without one of its files.

@@ -103,7 +103,8 @@ func readSmallFile(path string) ([]byte, error) {
 // digest is the first half of a SHA-256.
 type digest [16]byte
 
-// identify distinguishes the batches of a partition. Replicas store a batch byte for byte, with its offset and epoch.
+// identify returns a hash that identifies a batch within its partition. The hash is the same on every replica, because
+// replicas store identical bytes, including the offset and the leader epoch.
 func identify(b recordbatch.Batch) digest {
 	sum := sha256.Sum256(b.Raw)
 	return digest(sum[:])

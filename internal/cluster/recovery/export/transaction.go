@@ -114,7 +114,8 @@ func (t Transaction) read(ctx context.Context, leader *kafka.ReplicaLog, visit v
 		return err
 	}
 
-	// One batch in common is enough for readOutcomes to connect the two segments.
+	// Append only the transaction's first batch from the continuation. That batch is then in both segments, which lets
+	// readOutcomes apply the continuation's commit or abort marker to the batches above.
 	connected := false
 	return t.continuation.read(ctx)(t.filter(func(b recordbatch.Batch) error {
 		if connected {
@@ -145,7 +146,8 @@ func openLeader(
 	return client.OpenLog(ctx, s.Topic(id.Topic), p.ID, p.Leader)
 }
 
-// continuingProducers returns the producers whose first transaction in a segment may have begun before it.
+// continuingProducers returns the producers whose first transaction in the segment may have begun before the segment's
+// first offset.
 func continuingProducers(segment stream) (map[int64]bool, error) {
 	seen := map[int64]bool{}
 	continuing := map[int64]bool{}

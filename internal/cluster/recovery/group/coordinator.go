@@ -45,8 +45,9 @@ func (c coordinators) of(group string) int32 {
 	return p.Leader
 }
 
-// awaitLoaded waits until the coordinators have read their logs. ListGroups silently omits the groups of a partition
-// that has not begun to load, so it asks each partition about a group that does not exist.
+// awaitLoaded waits until the coordinators have read their logs. ListGroups cannot be used for this, because it
+// silently omits the groups of a partition that has not begun to load. Instead, awaitLoaded fetches the offsets of one
+// made-up group per partition, which fails until the partition is loaded.
 func (c coordinators) awaitLoaded(ctx context.Context) error {
 	probes := map[int32]string{}
 	for n := 0; len(probes) < len(c.partitions); n++ {
@@ -211,7 +212,8 @@ func (c coordinators) evict(ctx context.Context, group, groupType string) (int, 
 	return len(members), nil
 }
 
-// commit stores offsets for a group without members. They have no leader epoch, so consumers do not validate them.
+// commit stores offsets for a group without members. The commits carry no leader epoch, so consumers do not check them
+// for log truncation.
 func (c coordinators) commit(ctx context.Context, group string, changes []Change) error {
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group = group

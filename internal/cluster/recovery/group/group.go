@@ -1,6 +1,6 @@
-// Package group repairs the offsets of consumer groups after a loss of records. A partition reuses the offsets that it
-// has lost, so a group that has committed one of them would skip the new records. Where the right offset is uncertain,
-// the group reads records twice.
+// Package group repairs the offsets of consumer groups after a loss of records. New records get the offsets of the lost
+// records, so a group that had already read the lost records would skip the new ones. To repair a group is to rewind
+// its committed offsets. If the right offset is uncertain, the lower one is used, so the group may read records twice.
 package group
 
 import (
@@ -53,8 +53,8 @@ type Change struct {
 
 // Repair specifies how to rewind consumer groups after a loss of records.
 type Repair struct {
-	// Resume maps an offset from before the loss to the one at which a consumer skips nothing. affected is false if the
-	// partition needs no repair.
+	// Resume maps an offset that was committed before the loss to the offset from which a consumer must read in order to
+	// skip no record. affected is false if the partition needs no repair.
 	Resume func(id kafka.PartitionID, offset int64) (resume int64, affected bool)
 	// Pending holds the commits that OffsetFetch does not return, because they were lost or are in open transactions.
 	// Their groups are rewound even if they have no other commit, because auto.offset.reset could skip to the end.
@@ -170,7 +170,7 @@ func (g *groupRepair) run(ctx context.Context, dryRun bool) error {
 	return safety.Await(ctx, func() (string, error) {
 		err := g.attempt(ctx, dryRun)
 
-		// A commit succeeds only while the group is empty, so every later member starts from it.
+		// The coordinator accepts our commit only while the group is empty. These errors mean that the group has members.
 		rejoined := errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.RebalanceInProgress) ||
 			errors.Is(err, kerr.IllegalGeneration) || errors.Is(err, kerr.StaleMemberEpoch)
 		mayRetry := rejoined || kerr.IsRetriable(err)
@@ -255,8 +255,9 @@ func (r Repair) change(key Key, current kafka.Value[Commit]) (change Change, nee
 		change.To = min(change.To, resume)
 	}
 
-	// An open transaction may be about to commit a lost offset. Commit again now, even the same offset: the later
-	// commit wins, even if the transaction completes afterwards.
+	// An open transaction may be about to commit a lost offset. To override that commit, write a new commit now, even if
+	// the offset does not change. The coordinator uses the commit that is later in its log, even if the transaction
+	// completes afterwards.
 	pending, isPending := r.Pending[key]
 	if resume, affected := r.Resume(key.PartitionID, pending.Offset); isPending && affected && resume < pending.Offset {
 		if !current.Known {

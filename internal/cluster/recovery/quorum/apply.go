@@ -25,7 +25,8 @@ type Result struct {
 	Start Start `json:"start"`
 	// Backup is a tar file with the controller's former metadata log and configuration.
 	Backup string `json:"backup"`
-	// ConfigError says why [VotersKey] of a static quorum could not be changed, so that the operator must do it.
+	// ConfigError explains why [VotersKey] could not be changed in the properties file of a static quorum. If it is set,
+	// the operator must edit the file manually.
 	ConfigError string `json:"configError,omitempty"`
 }
 
@@ -128,8 +129,8 @@ func newDirectoryID() [16]byte {
 	return id
 }
 
-// removeOthers deletes the old log. That includes quorum-state, whose voters Kafka 3.6 and 3.7 compare with the
-// configuration.
+// removeOthers deletes the old log: every file in logDir whose name does not start with keptPrefix. The quorum-state
+// file must go too, because it lists the old voters, and Kafka 3.6 and 3.7 require that these match the configuration.
 func removeOthers(logDir, keptPrefix string) error {
 	entries, err := os.ReadDir(logDir)
 	if err != nil {
@@ -224,7 +225,7 @@ func setVoters(path, voters string) error {
 	}
 
 	want[VotersKey] = voters
-	// The empty line ends a continuation.
+	// Start with an empty line, in case the file ends with a backslash that would continue its last value.
 	content = fmt.Appendf(content, "\n\n# From 'observerctl quorum recover'. It overrides the voters above.\n%s=%s\n",
 		VotersKey, voters)
 	got, err := javaconf.ReadProperties(content)

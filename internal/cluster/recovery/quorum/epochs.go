@@ -21,7 +21,7 @@ const epochCheckpointName = "leader-epoch-checkpoint"
 // checkLastEpoch compares the log's last epoch with quorum-state and the leader epoch checkpoint. The log alone cannot
 // reveal a corrupted epoch in a final LeaderChange record, because such a record may have any higher epoch.
 func (s *source) checkLastEpoch() error {
-	if !s.log.lastBatch.Known { // only a snapshot, whose epoch readSnapshot has checked
+	if !s.log.lastBatch.Known { // the log is only a snapshot, and readSnapshot has checked its epoch
 		return nil
 	}
 
@@ -43,7 +43,7 @@ func (s *source) checkLastEpoch() error {
 
 	for line := range strings.Lines(string(content)) {
 		var start Position
-		_, err := fmt.Sscanf(line, "%d %d", &start.Epoch, &start.Offset) // the two lines of the header have one number
+		_, err := fmt.Sscanf(line, "%d %d", &start.Epoch, &start.Offset) // fails on the two header lines, which are skipped
 		isLastBatch := err == nil && start.Offset == s.log.lastBatch.Value
 		if isLastBatch && start.Epoch != end.Epoch {
 			return explainUnreadable(path, fmt.Errorf("it has %s, but the log ends at %s", start, end))

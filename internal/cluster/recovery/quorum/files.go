@@ -46,7 +46,8 @@ func lockDir(dir string) (*dirLock, error) {
 		return nil, err
 	}
 
-	if lock.created { // if this process is killed, the file remains, and Kafka must be able to open it
+	// If this process is killed, the new lock file remains. Give it to Kafka's user, so that Kafka can still open it.
+	if lock.created {
 		if err := ownLikeParent(lock.file); err != nil {
 			lock.release()
 			return nil, err
@@ -65,7 +66,8 @@ func (l *dirLock) release() {
 	_ = l.file.Close() // nothing was written
 }
 
-// ownLike gives f the owner of another file, because Kafka rarely runs as the user who repairs it.
+// ownLike gives f the same owner as model. The operator often runs this command as root, and Kafka's user must be able
+// to use the new files.
 func ownLike(f *os.File, model fs.FileInfo) error {
 	owner := model.Sys().(*syscall.Stat_t)
 	err := f.Chown(int(owner.Uid), int(owner.Gid))

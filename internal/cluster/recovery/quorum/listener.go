@@ -58,7 +58,8 @@ func (n *node) secure() (*tls.Config, error) {
 		}
 	}
 
-	// The other mechanisms make the server prove that it knows the credentials.
+	// The listener can only pretend to check PLAIN and OAUTHBEARER logins. Other SASL mechanisms require the server to
+	// prove that it knows the credentials.
 	mechanism := n.config.Get("sasl.mechanism.controller.protocol")
 	if strings.HasPrefix(protocol, "SASL_") && mechanism != "PLAIN" && mechanism != "OAUTHBEARER" {
 		return nil, fmt.Errorf("sasl.mechanism.controller.protocol is %q, not PLAIN or OAUTHBEARER", auth.Redact(mechanism))
@@ -178,8 +179,9 @@ func (l *listener) handle(raw []byte) []byte {
 	return response.AppendTo(header)
 }
 
-// offeredVersions advertises every API, although the listener serves almost none. A broker retries a request after a
-// closed connection, but would pass UNSUPPORTED_VERSION on to its clients.
+// offeredVersions advertises every API, although the listener closes the connection on most requests. A broker simply
+// retries after a closed connection. If the API were not advertised, the broker would instead return
+// UNSUPPORTED_VERSION to the clients whose requests it forwards.
 func offeredVersions() (keys []kmsg.ApiVersionsResponseApiKey) {
 	for key := range int16(kmsg.MaxKey + 1) {
 		request := kmsg.RequestForKey(key)
@@ -196,6 +198,7 @@ func offeredVersions() (keys []kmsg.ApiVersionsResponseApiKey) {
 	return keys
 }
 
+// note updates the report of the node that sent the Fetch request.
 func (l *listener) note(fetch *kmsg.FetchRequest) {
 	ofThisCluster := fetch.ClusterID != nil && *fetch.ClusterID == l.clusterID
 	fromNode := fetch.ReplicaID >= 0

@@ -72,7 +72,8 @@ func readLog(dir string) (*metadataLog, error) {
 	}
 
 	l := &metadataLog{metadata: newMetadata(), end: snapshot}
-	// The snapshot at offset 0 comes from formatting. The first leader repeats its content in the log.
+	// Skip a snapshot at offset 0. It was written when the storage was formatted, and the first leader copies its content
+	// to the log.
 	if snapshot.Offset > 0 {
 		path := filepath.Join(dir, snapshot.fileName()+snapshotSuffix)
 		if err := l.readSnapshot(path); err != nil {
@@ -179,7 +180,7 @@ func (l *metadataLog) readSegment(path string, snapshot Position, isLast bool) e
 	}
 	defer f.Close()
 
-	// The node may be running, so what it appends from now on is left out.
+	// The node may still be appending to the file, so read only up to the current size.
 	info, err := f.Stat()
 	if err != nil {
 		return err
@@ -202,7 +203,8 @@ func (l *metadataLog) readSegment(path string, snapshot Position, isLast bool) e
 			continue
 		}
 
-		// The CRC covers neither the offset nor the epoch. A snapshot may end within a batch.
+		// Check the offset and the epoch explicitly, because the CRC does not cover them. The first batch may begin before
+		// the snapshot's end, because a snapshot can end within a batch.
 		follows := batch.BaseOffset == l.end.Offset || l.end == snapshot && batch.BaseOffset < snapshot.Offset
 		if !follows || epoch < l.end.Epoch {
 			return fmt.Errorf("a batch at offset %d in epoch %d follows %s", batch.BaseOffset, epoch, l.end)
@@ -222,8 +224,9 @@ func (l *metadataLog) readSegment(path string, snapshot Position, isLast bool) e
 	}
 }
 
-// checkTail examines what follows the last whole batch of a segment. A damaged length or a zeroed block looks like the
-// end of the log, except that intact batches follow.
+// checkTail examines the bytes after the last complete batch of a segment. An incomplete batch at the end of the last
+// segment is accepted. A damaged length field or a zeroed block looks the same to the reader, so checkTail searches the
+// remaining bytes, and reports damage if it finds an intact batch.
 func (l *metadataLog) checkTail(rest *io.SectionReader, isLast bool) error {
 	tail, err := io.ReadAll(rest)
 	if err != nil {

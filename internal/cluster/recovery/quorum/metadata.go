@@ -226,18 +226,18 @@ func (m *metadata) apply(value []byte) error {
 		id := r.Uuid()
 		delete(m.topicsByName, m.topics[id])
 		delete(m.topics, id)
-		keep = false // see isLive
+		keep = false // the snapshot omits deleted topics entirely; see isLive
 	case producerIDsRecord:
-		r.Int32() // the broker
-		r.Int64() // its epoch
+		r.Int32() // skip the broker ID
+		r.Int64() // skip the broker epoch
 		m.nextProducerID = max(m.nextProducerID, r.Int64())
-		keep = false // the snapshot gets a new one
+		keep = false // the new snapshot gets its own ProducerIdsRecord
 	case zkMigrationStateRecord:
 		const migration, preMigration = 1, 2
 		state := r.Int8()
 		m.migrating = state == migration || state == preMigration
 	case registerControllerRecord, unregisterControllerRecord:
-		keep = false // every controller registers when it starts, and clients must not be sent to the lost ones
+		keep = false // omit the lost controllers; a running controller registers again when it starts
 	}
 
 	if !r.Ok() {
@@ -249,8 +249,8 @@ func (m *metadata) apply(value []byte) error {
 	return nil
 }
 
-// isLive reports that the record does not belong to a deleted topic. A broker loads a snapshot as one delta, and
-// TopicsDelta fails on a ClearElrRecord if a topic was both created and deleted in it.
+// isLive returns false for the records of a deleted topic, which the new snapshot must omit. A broker loads a snapshot
+// as a single delta. If that delta both creates and deletes a topic, Kafka's TopicsDelta fails on a ClearElrRecord.
 func (m *metadata) isLive(r record) bool {
 	_, exists := m.topics[r.topic]
 	return exists || r.topic == topicID{}
@@ -354,8 +354,8 @@ func readVoters(r *kbin.Reader) (voters []Member) {
 			readTags(r)
 		}
 		r.Int32()   // the range of kraft.version
-		readTags(r) // of the range
-		readTags(r) // of the voter
+		readTags(r) // the tagged fields of the range
+		readTags(r) // the tagged fields of the voter
 		voters = append(voters, voter)
 	}
 	return voters

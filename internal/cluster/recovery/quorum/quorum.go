@@ -37,7 +37,7 @@ type Options struct {
 // Plan is what a recovery has found, and what it changes.
 type Plan struct {
 	ClusterID string `json:"clusterId"`
-	// Voter is the controller that becomes the only voter, and FormerVoters are those of the lost quorum.
+	// Voter is the controller that becomes the only voter. FormerVoters lists the voters of the lost quorum.
 	Voter        Member   `json:"voter"`
 	FormerVoters []Member `json:"formerVoters"`
 	// Dynamic reports that the voters are stored in the log (KIP-853), rather than in the configuration.
@@ -56,7 +56,7 @@ type Plan struct {
 	Topics  int       `json:"topics"`
 	// Unreachable are the controllers and brokers whose logs were not compared.
 	Unreachable []int32 `json:"unreachable"`
-	// Racks are those of the surviving brokers.
+	// Racks lists the racks of the surviving brokers.
 	Racks []string `json:"racks"`
 	// Warnings describe the checks that were skipped.
 	Warnings []string `json:"warnings,omitempty"`
@@ -66,7 +66,7 @@ type Plan struct {
 type Log struct {
 	Node int32    `json:"node"`
 	End  Position `json:"end"`
-	// Dir is empty for a running node, which has only reported its end.
+	// Dir is empty if the log was not read from disk, and End was reported by the running node instead.
 	Dir string `json:"dir,omitempty"`
 	// TornBytes is the size of an incomplete last batch, which is left out.
 	TornBytes int64 `json:"tornBytes,omitempty"`
@@ -77,13 +77,14 @@ type Recovery struct {
 	Plan Plan
 
 	node *node
-	// own is nil if the controller's directory is not formatted.
+	// own is the controller's own log. It is nil if the controller's directory is not formatted.
 	own     *source
 	sources []*source
 	newest  *source
 	lock    *dirLock
 	socket  net.Listener
-	// listener is nil if brokers cannot report, for the reason in cannotListen.
+	// listener learns from the running brokers where their metadata logs end. If it could not be started, it is nil, and
+	// cannotListen holds the reason.
 	listener     *listener
 	cannotListen error
 }
@@ -94,9 +95,9 @@ var quietPeriod = 3 * time.Second
 
 // Prepare checks that the quorum is lost, and finds the newest metadata log. It changes nothing.
 //
-// It returns [errkind.Refused] if this or another controller runs, if a running broker has or may have newer metadata,
-// and for another cluster's log or an unknown version of a record; [errkind.Integrity] for a damaged log; and
-// [errkind.Invalid] for the configuration. The caller must close the recovery.
+// It returns an [errkind.Refused] error if any controller is running, if a running broker may have newer metadata, if a
+// log belongs to another cluster, or if a record has an unknown version. A damaged log is an [errkind.Integrity] error,
+// and an invalid configuration is an [errkind.Invalid] error. The caller must close the recovery.
 func Prepare(ctx context.Context, o Options) (*Recovery, error) {
 	n, err := loadNode(o.Config)
 	if err != nil {
@@ -210,7 +211,8 @@ func (r *Recovery) describe() (err error) {
 	p.FormerVoters = r.newest.origin.Voters
 	if !p.Dynamic {
 		p.FormerVoters = n.voters
-		// An earlier run may have changed the configuration already.
+		// An earlier run may have reduced the configured voters to this controller. If so, use the voters that the earlier
+		// run saved.
 		if r.own != nil && len(r.own.origin.Voters) > len(n.voters) {
 			p.FormerVoters = r.own.origin.Voters
 		}
@@ -281,9 +283,9 @@ func (r *Recovery) warn(format string, args ...any) {
 	r.Plan.Warnings = append(r.Plan.Warnings, fmt.Sprintf(format, args...))
 }
 
-// surveyBrokers refuses unless the metadata log of every running broker is known, from a report or a copy, and no
-// report is newer than the source. A broker with newer metadata would delete the topics that the recovered metadata
-// lacks.
+// surveyBrokers checks that no running broker has newer metadata than Plan.Source, because such a broker would delete
+// the topics that the recovered metadata lacks. The end of a broker's log is known from the listener, or from a copy in
+// [Options.From]. surveyBrokers also refuses if the end of a running broker's log is unknown.
 func (r *Recovery) surveyBrokers(ctx context.Context, o Options) error {
 	quiet := time.After(quietPeriod)
 	brokers, err := r.askBrokers(ctx, o.Client)
@@ -297,7 +299,7 @@ func (r *Recovery) surveyBrokers(ctx context.Context, o Options) error {
 	if r.listener != nil {
 		limited, cancel := context.WithTimeout(ctx, o.Timeout)
 		defer cancel()
-		r.listener.await(limited, expected) // includes brokers with a copy, since the copy may be old
+		r.listener.await(limited, expected) // also wait for brokers in Options.From, whose copies may be old
 		select {
 		case <-quiet:
 		case <-ctx.Done():
@@ -350,7 +352,7 @@ func (r *Recovery) askBrokers(ctx context.Context, client *kafka.Client) (broker
 	defer cancel()
 	s, err := client.Overview(ctx)
 	switch {
-	case err != nil: // no broker may be running, as with combined nodes
+	case err != nil: // possibly all brokers are stopped, for example if they are also the controllers
 		r.warn("no broker was asked whether the quorum has a leader: %v", err)
 		return nil, nil
 	case s.ClusterID != r.Plan.ClusterID:

@@ -58,8 +58,8 @@ func chooseStart(l *metadataLog, quorumEpoch int32, now time.Time) (Start, error
 
 func (s Start) position() Position { return Position{Epoch: s.Epoch, Offset: s.Offset} }
 
-// snapshot is the only content of the recovered log (KIP-630). Every other node's log ends before it, so that each
-// must download it and discard its own, whatever it had.
+// snapshot is the only content of the recovered log (KIP-630). Its offset is beyond the end of every other node's log,
+// which forces those nodes to discard their logs and download the snapshot.
 type snapshot struct {
 	metadata  *metadata
 	start     Start
@@ -134,8 +134,8 @@ func (s snapshot) values() (values [][]byte) {
 		}
 
 		value := r.value
-		// Each later PartitionChangeRecord increments the epochs. Start lower by that much, so that both end at
-		// s.start.Epoch.
+		// When Kafka loads the snapshot, the PartitionChangeRecords that follow increment the leader epoch and the partition
+		// epoch. Subtract those increments here, so that the final value of each epoch is s.start.Epoch.
 		if p := r.partition; p != nil {
 			value = slices.Clone(value)
 			binary.BigEndian.PutUint32(value[p.epochsAt:], uint32(s.start.Epoch-p.leaderChanges))
@@ -144,8 +144,8 @@ func (s snapshot) values() (values [][]byte) {
 		values = append(values, value)
 	}
 
-	// Store the size of the lost quorum, unless it was too small to be redundant. That preserves the original size if a
-	// quorum is lost again soon after its first recovery.
+	// Store the size of the lost quorum, so that the operator can be reminded to add voters again. A very small quorum may
+	// itself be the result of a recent recovery. Do not store its size, which would overwrite the original size.
 	if s.formerVoters >= state.MinRedundantVoters {
 		count := strconv.Itoa(s.formerVoters)
 		values = append(values, encodeConfig(kmsg.ConfigResourceTypeBroker, "", state.FormerVotersKey, count))

@@ -17,8 +17,9 @@ type source struct {
 	identity
 	dir string
 	log *metadataLog
-	// origin describes the end of the log. If the log is the result of a recovery and the controller has not started
-	// since, it describes that recovery's source instead. The command can then be repeated with a newer source.
+	// origin is used to decide which source is the newest. Normally it describes log. If log was written by an earlier
+	// recovery and the controller has not started yet, origin describes the input of that recovery. Otherwise the
+	// recovered log would always look newest, and the operator could not repeat the command with a better copy.
 	origin origin
 	// quorumEpoch is the Raft epoch in quorum-state. After failed elections, it exceeds the log's last epoch.
 	quorumEpoch int32
@@ -29,7 +30,7 @@ type source struct {
 type origin struct {
 	End     Position  `json:"end"`
 	Written time.Time `json:"written"`
-	// Voters are those of the lost quorum.
+	// Voters lists the voters of the lost quorum.
 	Voters []Member `json:"voters"`
 }
 
@@ -71,7 +72,8 @@ func readSource(dir string) (*source, error) {
 	var state struct {
 		LeaderEpoch int32 `json:"leaderEpoch"`
 	}
-	// A missing or unreadable file is no error: the recovered quorum starts epochMargin beyond the known epochs.
+	// Ignore a missing or unreadable quorum-state. The recovery adds epochMargin to the highest known epoch, which covers
+	// the failed elections that only this file records.
 	if readJSON(filepath.Join(logDir, StateName), &state) == nil {
 		s.quorumEpoch = state.LeaderEpoch
 	}

@@ -12,6 +12,8 @@ import (
 	"observer-patch/internal/textutil"
 )
 
+// This file turns the state of a recovery into advice: the commands that the operator should run next.
+
 // Step returns the step that resumes the command.
 func (c *Command) Step() advice.Step {
 	forecast := advice.Forecast{Effect: advice.ResumesRecovery}
@@ -52,7 +54,8 @@ func (o *Outstanding) DueElection(s *kafka.Snapshot) []advice.Step {
 		}
 	}
 
-	// After a quorum recovery, the metadata lists the lost brokers as leaders until their sessions expire.
+	// After a quorum recovery, the metadata lists the lost brokers as leaders until their sessions expire. Advise the
+	// failover now, although the partitions still appear to have leaders.
 	isSilent := func(broker int32) bool { return s.Broker(broker).Unresponsive }
 	if racks := health.ObserverSite(s); len(racks) > 0 && o.QuorumRecovered && slices.ContainsFunc(o.Awaited, isSilent) {
 		forecast := advice.Forecast{Condition: advice.IfSiteLost, Effect: advice.ComparesRemainingLogs}
@@ -87,7 +90,7 @@ func (o *Outstanding) Steps(s *kafka.Snapshot) []advice.Step {
 		return []advice.Step{salvage(advice.Targets{}, advice.CopiesStale)}
 	case o.NeedsRepair():
 		return []advice.Step{salvage(advice.Targets{}, advice.RepairsApplications)}
-	case o.InDoubt: // retention and compaction remove aborted records, so this does not wait for the lost site
+	case o.InDoubt: // export these aborted records now, before retention or compaction removes them
 		return []advice.Step{salvage(advice.Targets{}, advice.RecoversRecords)}
 	}
 
@@ -101,13 +104,13 @@ func (o *Outstanding) Steps(s *kafka.Snapshot) []advice.Step {
 	canRestore := len(restorable) > 0 || o.MaxLag && len(unobserved) == 0
 	switch {
 	case slices.ContainsFunc(o.Awaited, func(broker int32) bool { return s.Broker(broker).Unresponsive }):
-		return []advice.Step{{Kind: advice.Status}} // check again once the controller has fenced them
+		return []advice.Step{{Kind: advice.Status}} // check again after the unresponsive brokers are fenced
 	case len(o.Awaited) > 0:
 		return []advice.Step{{
 			Kind:     advice.WriteOff,
 			Forecast: advice.Forecast{Condition: advice.IfDisksLost, LostDisks: o.Awaited, Effect: advice.DiscardsRecords},
 		}}
-	case len(o.WrittenOff) > 0 && !canRestore: // 'status' explains how to replace these brokers
+	case len(o.WrittenOff) > 0 && !canRestore: // 'status' explains how to replace written-off brokers
 		return nil
 	case len(lacking) > 0 && !canRestore:
 		return []advice.Step{{

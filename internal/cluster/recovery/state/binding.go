@@ -15,9 +15,10 @@ import (
 	"observer-patch/internal/cluster/recovery/txn"
 )
 
-// In memory, a [State] refers to topics by name. Its stored form, a note in the cluster's dynamic configuration, uses a
-// digest of the topic ID and the name instead. An entry for a deleted topic therefore never applies to a new topic of
-// the same name, and long names do not enlarge the note.
+// This file converts between the two ways in which a [State] refers to topics. In memory, it uses topic names. Its
+// stored form is a note, a document in the cluster's dynamic configuration. The note contains a list of digests, each a
+// hash of a topic's ID and name, and refers to a topic by its index in that list, such as "#00003". An entry for a
+// deleted topic therefore never applies to a new topic of the same name, and long names do not enlarge the note.
 const (
 	digestBytes = 6
 	// referencePrefix begins a reference, which is an index into the note's digests. It is illegal in topic names.
@@ -50,10 +51,11 @@ func (all digests) add(s *kafka.Snapshot) {
 // boundState is the content of the note. Its State has references in place of topic names.
 type boundState struct {
 	State
-	// Digests are concatenated.
+	// Digests is the concatenation of the topics' digests, in the order of their indexes.
 	Digests []byte `json:"topics,omitempty"`
 }
 
+// bind returns the stored form of state, in which references replace the topic names.
 func (all digests) bind(state *State) *boundState {
 	bound := &boundState{}
 	references := map[string]string{}
@@ -68,7 +70,8 @@ func (all digests) bind(state *State) *boundState {
 	return bound
 }
 
-// resolve is the inverse of bind, for a valid note. It adds the placeholders of unseen topics.
+// resolve replaces the references in a validated note with topic names. If a digest matches no known topic, resolve
+// uses a placeholder name, and adds that name to the map.
 func (all digests) resolve(bound *boundState) *State {
 	names := map[digest]string{}
 	for name, d := range all {

@@ -8,8 +8,9 @@ import (
 	"observer-patch/internal/cluster/kafka"
 )
 
-// The state of a recovery is stored in the cluster's dynamic configuration, whose size is limited. How much a salvage
-// adds is known only after its export, so these estimates are used beforehand.
+// The state of a recovery is stored in the cluster's dynamic configuration, whose size is limited. A salvage must check
+// that its state will fit before it exports the lost records, but the exact size is known only afterwards. The check
+// therefore uses these estimates.
 const (
 	// TailBytes is the stored size for each partition with exported records.
 	TailBytes = 60
@@ -17,7 +18,8 @@ const (
 	ApprovalBytes = 40
 )
 
-// MaxApprovals returns how many truncation approvals may be stored at a time.
+// MaxApprovals returns how many truncation approvals may be stored at a time. An approval permits one diverged replica
+// to truncate its log.
 func (st *Store) MaxApprovals() int {
 	if st.zooKeeper {
 		return 2000

@@ -48,8 +48,9 @@ type ReusedOffsets struct {
 	kafka.OffsetRange
 }
 
-// checkOffsets checks the lost records in diverged replicas, and in saved files that are not [Settled]. It relies on
-// the logs alone, so it also covers elections that Kafka has made by itself.
+// checkOffsets determines whether the leaders' gaps cover the offsets of the lost records. It finds those records in
+// diverged replicas, and in the brokers' saved files that are not exported yet (see [Settled]). It does not use the
+// stored state, so it also works after unclean elections that Kafka has made by itself.
 func checkOffsets(s *kafka.Snapshot, settled Settled) OffsetCheck {
 	tails := s.LostTails(settled.Lacks)
 

@@ -24,16 +24,17 @@ func LossOn(id kafka.PartitionID, replica kafka.Log) Loss {
 	return Loss{PartitionID: id, OffsetRange: offsets, Epoch: replica.LastEpoch.Value}
 }
 
-// Explains reports whether the loss belongs to a truncation that the state has already recorded, such as a failover.
-// The lost records may begin after the truncation offset, because retention keeps deleting records at the old site.
+// Explains reports whether the state has already recorded the event that caused the loss, such as a failover. The loss
+// may begin above the recorded truncation offset, because retention may have deleted the first lost records at the old
+// site.
 func (state *State) Explains(loss Loss) bool {
 	truncatedAt, truncated := state.TruncationOffsets.Get(loss.PartitionID)
 	return truncated && truncatedAt <= loss.From && !state.truncatedBefore(loss)
 }
 
-// truncatedBefore reports whether the records were written after a recorded truncation of their partition, according to
-// their leader epoch. It returns false after a quorum recovery, because the old site may have kept its own quorum and
-// continued to increase its epochs.
+// truncatedBefore reports whether the lost records were written after the recorded truncation of their partition, and
+// so belong to a second loss. It decides by leader epoch. After a quorum recovery it always returns false: the old site
+// may have kept its own quorum and increased its epochs, so a higher epoch proves nothing.
 func (state *State) truncatedBefore(loss Loss) bool {
 	epoch, truncated := state.Epochs.Get(loss.PartitionID)
 	return truncated && int64(loss.Epoch) > epoch && !state.QuorumRecovered
@@ -73,7 +74,8 @@ func findUnexported(s *kafka.Snapshot, settled Settled) []Unexported {
 	return lo.Uniq(all)
 }
 
-// UpdateResumeOffsets lowers [State.Resume] to cover the lost records that the brokers have now.
+// UpdateResumeOffsets lowers [State.Resume], the offsets to which consumers must seek back, to account for the lost
+// records that are currently in diverged replicas and saved files.
 func (state *State) UpdateResumeOffsets(s *kafka.Snapshot, settled Settled) {
 	check := checkOffsets(s, settled)
 	for _, reused := range check.Reused {

@@ -12,9 +12,13 @@ import (
 )
 
 // Outstanding describes the work that remains before a recovery can be closed.
+//
+// A saved file contains records that a broker saved before truncating them. The file is settled once its records are
+// exported or written off (declared permanently lost by the operator).
 type Outstanding struct {
 	Phase Phase `json:"phase"`
-	// Began is unknown if brokers have saved records, and no command has worked on them yet.
+	// Began is the time at which the recovery began. It is unknown if brokers have saved files, but no failover or salvage
+	// has run yet.
 	Began kafka.Value[time.Time] `json:"began"`
 	// Interrupted is a failover or an election that has not finished. It may still be running.
 	Interrupted *Command `json:"interrupted,omitempty"`
@@ -23,10 +27,11 @@ type Outstanding struct {
 	// QuorumRecovered is set after a quorum recovery, while the lost site's controllers must not start with their old
 	// metadata. It is cleared once the quorum has as many voters as before.
 	QuorumRecovered bool `json:"quorumRecovered,omitempty"`
-	// Awaited brokers may hold acknowledged records, and cannot be compared with the leaders yet.
+	// Awaited lists the brokers that the recovery waits for. They may hold acknowledged records, and their logs cannot be
+	// compared with the leaders' logs yet.
 	Awaited []int32 `json:"awaited,omitempty"`
-	// Holders lists the brokers that may hold the only copy of acknowledged records. It equals Awaited, unless a partition
-	// has no leader. It then lists the offline brokers that are awaited or host such a partition.
+	// Holders lists the brokers that may hold the only copy of acknowledged records. Normally it equals Awaited. While a
+	// partition has no leader, it lists that partition's offline brokers and the offline brokers in Awaited.
 	Holders []int32 `json:"holders,omitempty"`
 	// WrittenOff lists the offline brokers that the operator has declared lost, but that are still registered or assigned.
 	WrittenOff []int32 `json:"writtenOff,omitempty"`
@@ -126,9 +131,9 @@ func (state *State) Awaited(s *kafka.Snapshot) []int32 {
 	return lo.Filter(state.Brokers, func(broker int32, _ int) bool { return awaited[broker] })
 }
 
-// ReturnedEarly detects that an old broker has returned during a failover and become a leader, although it lacks
-// records of a promoted observer. The observer would truncate those records when the failover ends. In that case, it
-// returns all old brokers that are online, and otherwise nil.
+// ReturnedEarly checks whether a broker of the lost site has returned during a failover, and leads a partition with
+// fewer records than a promoted observer has. The observer would truncate its extra records when the failover ends. If
+// so, ReturnedEarly returns all online brokers of the lost site. Otherwise it returns nil.
 func (state *State) ReturnedEarly(s *kafka.Snapshot) []int32 {
 	if state.Running == nil || len(state.Running.Racks) == 0 {
 		return nil
@@ -168,8 +173,8 @@ func (state *State) holders(s *kafka.Snapshot) []int32 {
 	})
 }
 
-// LeftBehind reports whether a replica has diverged because an election of this recovery went ahead without it, as
-// opposed to a loss on the leader's disk. The receiver may be nil.
+// LeftBehind reports whether a replica has diverged because it was offline during an election of this recovery. It
+// returns false for other causes, such as a leader that has lost its disk. The receiver may be nil.
 func (state *State) LeftBehind(id kafka.PartitionID, replica, leader kafka.Log) bool {
 	if state == nil {
 		return false
@@ -237,7 +242,7 @@ func (m MinISR) Restorable(s *kafka.Snapshot) bool {
 	if t == nil {
 		return true
 	}
-	if !t.MinISR.Known { // it may still be lowered
+	if !t.MinISR.Known { // the current value cannot be read, so leave the restore to a later run
 		return false
 	}
 

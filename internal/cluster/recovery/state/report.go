@@ -21,7 +21,8 @@ const reportNote = "report"
 type Findings struct {
 	// Began is zero if the cluster has had no recovery.
 	Began time.Time `json:"began,omitzero"`
-	// Exports has more than one entry only if a salvage could not read the export of an earlier one.
+	// Exports lists the directories of exported records. Each salvage copies the earlier exports into its own directory,
+	// so there is only one entry unless an earlier export could not be read.
 	Exports []ExportSummary `json:"exports,omitempty"`
 	// Partial is set if the note was damaged or deleted during the recovery.
 	Partial bool `json:"partial,omitempty"`
@@ -55,8 +56,8 @@ func LoadFindings(s *kafka.Snapshot) (*Findings, error) {
 	return findings, nil
 }
 
-// next returns the initial findings of a new recovery. They are marked as partial if a run has already saved the state,
-// because the findings of that run must have been lost.
+// next returns the initial findings for the recovery that state describes. If the state has an Owner, an earlier run
+// has saved it together with findings that are now missing, so the result is marked as Partial.
 func (f *Findings) next(state *State) *Findings {
 	return &Findings{Began: state.Began, Partial: state.Owner != "", Failback: f.Failback}
 }
@@ -94,7 +95,7 @@ type Report struct {
 	Unexported []Unexported `json:"unexported,omitempty"`
 	// Uncounted lists the directories with exported records that the next salvage adds to the report.
 	Uncounted []string `json:"uncounted,omitempty"`
-	// Applications lists what the owners of the affected topics must do if those have lost records.
+	// Applications lists what application owners must do if their topics have lost records.
 	Applications []Action `json:"applications,omitempty"`
 }
 
@@ -108,7 +109,7 @@ func NewReport(s *kafka.Snapshot) (*Report, error) {
 	}
 
 	switch {
-	case open != nil && !open.Began.Equal(findings.Began): // a quorum recovery stores no findings
+	case open != nil && !open.Began.Equal(findings.Began): // the findings are not from this recovery
 		findings = findings.next(open)
 	case open != nil:
 	case countDiverged(s)+len(unsettled(s, settled)) > 0:

@@ -24,7 +24,8 @@ const (
 	settledNote = "settled"
 	// QuorumRecoveredKey is the cluster default that a quorum recovery adds. Its value is the time, in RFC 3339.
 	QuorumRecoveredKey = kafka.NotePrefix + "quorum-recovered"
-	// FormerVotersKey is the number of voters that a redundant quorum had before its recovery. It outlives the recovery.
+	// FormerVotersKey is the cluster default that stores the number of voters before a quorum recovery, if there were at
+	// least [MinRedundantVoters]. The key remains after the recovery is closed.
 	FormerVotersKey = kafka.NotePrefix + "former-voters"
 )
 
@@ -44,13 +45,14 @@ type State struct {
 	// Failback describes the switchover that would undo the failover.
 	Failback Failback `json:"failback,omitzero"`
 
-	// Brokers were offline during an election, and may hold acknowledged records.
+	// Brokers lists the brokers that were offline during an election, and may hold acknowledged records.
 	Brokers []int32 `json:"brokers,omitempty"`
 	// WrittenOff lists the brokers that an operator has declared lost. The recovery stays open until they are replaced.
 	WrittenOff []int32 `json:"writtenOff,omitempty"`
 	// Stalled lists the brokers on which a diverged replica could not be truncated, because it did not fetch.
 	Stalled []int32 `json:"stalled,omitempty"`
-	// Exports lists the exported segments that a salvage has yet to process, and Salvaged those that are in the report.
+	// Exports lists the exported segments that a salvage has yet to process. Salvaged lists the segments that the report
+	// already counts.
 	Exports  Exports `json:"exports,omitempty"`
 	Salvaged Exports `json:"salvaged,omitempty"`
 
@@ -64,21 +66,23 @@ type State struct {
 	Failovers kafka.Failovers `json:"-"`
 	// Gaps describes the offset gaps, which prevent new records from reusing lost offsets.
 	Gaps Gaps `json:"gaps,omitzero"`
-	// Resume is the first offset of each partition that may be reused. A reader that stores its own offsets must go back
-	// to it, if it has read further.
+	// Resume maps each partition to the first lost offset that new records may reuse. A consumer that stores its own
+	// offsets must seek back to this offset if it has read further.
 	Resume Offsets `json:"resume,omitempty"`
 
 	Rewinds      Rewinds      `json:"rewinds,omitzero"`
 	Transactions Transactions `json:"transactions,omitzero"`
 	Copies       Copies       `json:"copies,omitzero"`
 
-	// TemporaryOverrides are rolled back at the end of an election or a rebuild.
+	// TemporaryOverrides are rolled back after an election, or after a replica was deleted in order to be copied again.
 	TemporaryOverrides TemporaryOverrides `json:"temporaryOverrides,omitzero"`
-	// MinISR and MaxLag are relaxed until enough replicas are back.
+	// MinISR and MaxLag record the min.insync.replicas and observer.max.lag.ms settings that were relaxed to allow writes.
+	// They are restored when enough replicas are back.
 	MinISR []MinISR         `json:"minIsr,omitempty"`
 	MaxLag []ConfigOverride `json:"maxLag,omitempty"`
 
-	// QuorumRecovered is set if the lost site may have kept a quorum of its own.
+	// QuorumRecovered is set after 'quorum recover'. The lost site may then still be running with its own controller
+	// quorum.
 	QuorumRecovered bool `json:"-"`
 }
 
@@ -99,7 +103,8 @@ type Transactions struct {
 	// Unsearched holds the partitions that could not be searched for hanging transactions, because they had no leader. The
 	// values are their leader epochs at that time.
 	Unsearched Offsets `json:"unsearched,omitempty"`
-	// Unmarked are the transactions that may have lost an abort marker, until a run has seen how they ended.
+	// Unmarked lists the transactions whose abort marker may have been lost. An entry is removed once a run has found the
+	// marker that ended the transaction.
 	Unmarked []txn.Transaction `json:"unmarked,omitempty"`
 }
 
@@ -184,14 +189,14 @@ func (o *Offsets) Set(id kafka.PartitionID, offset int64) {
 	(*o)[id.Topic][id.Partition] = offset
 }
 
-// Lower is like [Offsets.Set], but keeps a lower offset.
+// Lower stores the minimum of offset and the partition's current entry, if any.
 func (o *Offsets) Lower(id kafka.PartitionID, offset int64) {
 	if stored, found := o.Get(id); !found || offset < stored {
 		o.Set(id, offset)
 	}
 }
 
-// Raise is like [Offsets.Set], but keeps a higher offset.
+// Raise stores the maximum of offset and the partition's current entry, if any.
 func (o *Offsets) Raise(id kafka.PartitionID, offset int64) {
 	if stored, found := o.Get(id); !found || offset > stored {
 		o.Set(id, offset)

@@ -89,7 +89,8 @@ func Open(client *kafka.Client, s *kafka.Snapshot) (*Store, error) {
 // AddTopics lets the state refer to the topics of a later snapshot.
 func (st *Store) AddTopics(s *kafka.Snapshot) { st.topics.add(s) }
 
-// Save stores the state, and waits until the brokers report it. It returns [ErrTakenOver] if another run has saved one.
+// Save stores the state, and waits until the brokers report it. It returns [ErrTakenOver] if another run has saved the
+// state in the meantime.
 //
 // It needs ALTER_CONFIGS on the cluster.
 func (st *Store) Save(ctx context.Context) error {
@@ -178,7 +179,8 @@ func (st *Store) read(ctx context.Context) (stored kafka.Observers, err error) {
 	if err != nil {
 		return stored, fmt.Errorf("read the state of the recovery: %w", err)
 	}
-	// A write of this run may have succeeded without an answer.
+	// Also accept this run's own ID. A write of this run may have succeeded although its response was lost, in which case
+	// st.owner was not updated.
 	if state.Owner != st.owner && state.Owner != st.self {
 		return stored, ErrTakenOver
 	}
@@ -191,7 +193,7 @@ func (st *Store) read(ctx context.Context) (stored kafka.Observers, err error) {
 	return stored, nil
 }
 
-// await waits for the brokers that still answer, so that the next command cannot start from an older state.
+// await waits until every responsive broker reports the updates, so that the next command cannot read an older state.
 func (st *Store) await(ctx context.Context, updates kafka.ConfigUpdates) error {
 	pending := slices.Clone(st.brokers)
 	err := safety.Await(ctx, func() (string, error) {

@@ -18,7 +18,7 @@ import (
 // on it. Validation therefore accepts only what this program could have written. The effects of a valid note are shown
 // in the plan that the operator confirms.
 
-// maxOffset leaves room to add an offset gap.
+// maxOffset is the highest valid offset. It is low enough that adding an offset gap cannot overflow.
 const maxOffset = math.MaxInt64 / 2
 
 // validator keeps the first violation.
@@ -102,7 +102,8 @@ func oneOf[T ~string](v *validator, value T, known ...T) {
 	v.requiref(slices.Contains(known, value), "%w: %q is not one of %q", kafka.ErrNewerNote, value, known)
 }
 
-// command checks the arguments of a command line that status suggests.
+// command checks the stored arguments of an interrupted command. 'status' prints them in a command line that the
+// operator may copy and run.
 func (v *validator) command(c Command) {
 	v.texts(c.Racks...)
 	v.texts(c.Selection...)

@@ -20,10 +20,11 @@ import (
 
 // Outdated is a transactional ID whose coordinator has lost records, and may be behind its producer in two ways:
 //
-//   - A transaction was ongoing at the truncation offset, and still is. The producer may have moved on to a later
-//     transaction. Its commit would succeed, but would apply to the earlier transaction.
-//   - Partitions have seen later epochs. They would reject a restarted producer, and then the markers that abort its
-//     transaction, after which the ID is [Open.Stuck].
+//   - The coordinator may have lost the end of a transaction, and still considers it ongoing. The producer may be in a
+//     later transaction by now. The producer's commit would succeed, but would apply to the earlier transaction.
+//   - Data partitions have seen higher producer epochs than the coordinator knows. A restarted producer would get an
+//     old epoch, so the partitions would reject its records. They would also reject the markers that abort its
+//     transaction, which makes the transactional ID unusable; see [Open.Stuck].
 type Outdated struct {
 	// PartitionID is the coordinator's partition of [StateTopic].
 	kafka.PartitionID
@@ -97,7 +98,7 @@ func (s Search) findIDs(
 
 type lastState struct {
 	kmsg.TxnMetadataValue
-	// interrupted is set if the transaction has been ongoing since before the truncation offset.
+	// interrupted is set if the transaction began before the coordinator lost records, and is still ongoing.
 	interrupted bool
 }
 
@@ -202,7 +203,8 @@ func (t Outdated) catchUp(ctx context.Context, client *kafka.Client) (incarnatio
 
 		resp := answer.(*kmsg.InitProducerIDResponse)
 		err = kerr.ErrorForCode(resp.ErrorCode)
-		// After the last epoch, the coordinator starts over with another producer ID.
+		// Also stop if the epoch has decreased. When the epoch overflows, the coordinator assigns a new producer ID with
+		// epoch 0.
 		if err != nil || resp.ProducerEpoch >= t.epoch || resp.ProducerEpoch < previous {
 			return incarnation{id: resp.ProducerID, epoch: resp.ProducerEpoch}, err
 		}

@@ -55,7 +55,8 @@ type Open struct {
 	needsNextEpoch bool
 }
 
-// IsEmpty reports that the producer has no records in a transaction, and is listed only for its epoch.
+// IsEmpty reports whether o describes a producer without an open transaction. [Search.Find] returns such an entry if
+// the coordinator has lost the producer's epoch.
 func (o Open) IsEmpty() bool { return o.FirstOffset < 0 }
 
 func (o Open) markerEpoch() int16 {
@@ -203,7 +204,7 @@ func (s Search) isInterrupted(h *history, o Open) bool {
 	return h.active != nil && h.active.ongoingAtLoss
 }
 
-// isLive reports whether the coordinator is going to end a transaction, or has done so while its log was read.
+// isLive reports whether the coordinator is going to end the transaction, or has ended it since the search found it.
 func (s Search) isLive(ctx context.Context, h *history, o Open) (bool, error) {
 	if h.willEnd(o.Transaction) {
 		return true, nil
@@ -212,7 +213,7 @@ func (s Search) isLive(ctx context.Context, h *history, o Open) (bool, error) {
 	return stillOpen == 0, err
 }
 
-// openLog opens the log of a partition on its source.
+// openLog opens the log of a partition on the broker that [Search.Source] returns.
 func (s Search) openLog(ctx context.Context, id kafka.PartitionID) (*kafka.ReplicaLog, error) {
 	return s.Client.OpenLog(ctx, s.Snapshot.Topic(id.Topic), id.Partition, s.Source(id))
 }
@@ -246,8 +247,8 @@ func (s Search) readBeginning(ctx context.Context, t *Transaction) error {
 	return err
 }
 
-// Ledger reads the transactions of the producers from all of [StateTopic]. complete is false if one of its partitions
-// has no source.
+// Ledger reads the transactions of the producers from all of [StateTopic]. complete is false if [Search.Source] returns
+// no broker for one of that topic's partitions.
 func (s Search) Ledger(ctx context.Context, producers []int64) (ledger *Ledger, complete bool, err error) {
 	ledger = NewLedger(producers)
 	complete = true
@@ -323,8 +324,8 @@ func MarkerOf(b recordbatch.Batch) (marker kafka.Value[Marker], err error) {
 	}), nil
 }
 
-// describe asks one broker for the open transactions of its replicas (KIP-664), and adds an empty one for each other
-// transactional producer that the replica knows.
+// describe asks one broker for the open transactions of its replicas (KIP-664). The result also contains an entry for
+// each transactional producer without an open transaction; see [Open.IsEmpty].
 func describe(ctx context.Context, client *kafka.Client, broker int32, ids []kafka.PartitionID) ([]Open, error) {
 	req := kmsg.NewPtrDescribeProducersRequest()
 	for topic, partitions := range byTopic(ids) {
@@ -417,7 +418,7 @@ func recheck(
 
 		sameEpoch := current.ProducerEpoch == o.ProducerEpoch
 		if o.IsEmpty() && !sameEpoch {
-			continue // the producer has passed the forgotten epoch
+			continue // the producer has a newer epoch by now, so no marker is needed
 		}
 
 		stillOpen++

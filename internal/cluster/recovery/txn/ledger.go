@@ -64,7 +64,7 @@ type Transaction struct {
 	Previous kafka.Value[Marker] `json:"-"`
 }
 
-// Is reports whether both describe the same transaction, although maybe at different times.
+// Is reports whether t and other describe the same transaction, possibly at different times.
 func (t Transaction) Is(other Transaction) bool { return t.key() == other.key() }
 
 // key returns a copy with only the fields that identify the transaction.
@@ -137,7 +137,8 @@ func (l *Ledger) Reader(lost bool) func(recordbatch.Batch) error {
 	return l.reader(lost, math.MaxInt64)
 }
 
-// reader is like [Ledger.Reader], for a log whose records from truncatedAt on have replaced lost ones.
+// reader is like [Ledger.Reader]. truncatedAt is the offset at which the log lost records, so the records from that
+// offset on were written after the loss. It is math.MaxInt64 if the log lost nothing.
 func (l *Ledger) reader(lost bool, truncatedAt int64) func(recordbatch.Batch) error {
 	next := int64(0)
 	compacted := false
@@ -149,7 +150,9 @@ func (l *Ledger) reader(lost bool, truncatedAt int64) func(recordbatch.Batch) er
 			compacted = compacted || r.Offset != next
 			next = r.Offset + 1
 			if h := byID[id]; h != nil && !lost {
-				h.active = nil // the transaction of a producer's last epoch is completed under its next producer ID
+				// Clear active by transactional ID, and let add set it again. When a producer epoch overflows, the record
+				// that completes the transaction has a new producer ID, and so is not added to this history.
+				h.active = nil
 			}
 			if state == nil {
 				return
@@ -231,7 +234,7 @@ func (h *history) add(state kmsg.TxnMetadataValue, record origin) {
 		return
 	}
 	if state.ClientTransactionVersion >= 2 && state.State != kmsg.TransactionStateOngoing {
-		epoch-- // the decision has bumped it
+		epoch-- // in transaction version 2, a commit or abort increments the epoch
 	}
 	// Compaction removes a producer's oldest records first. This record has survived, so all later epochs are complete.
 	h.completeFrom = min(h.completeFrom, int(epoch)+1)
@@ -275,7 +278,7 @@ func (a *attempt) decide(state kmsg.TransactionState, record origin) (complete b
 		return false
 	}
 
-	if !record.afterLoss { // otherwise, an earlier decision may be lost
+	if !record.afterLoss { // after a loss, this record may repeat an earlier decision, so its time is unreliable
 		a.decided = min(cmp.Or(a.decided, record.time), record.time)
 	}
 	complete = state == kmsg.TransactionStateCompleteCommit || state == kmsg.TransactionStateCompleteAbort
@@ -314,13 +317,13 @@ func (a *attempt) matches(t Transaction) bool {
 	return a.epoch == t.ProducerEpoch && a.partitions[t.PartitionID]
 }
 
-// isSame reports whether a matching attempt and t certainly began with no loss of records between them. This matters
-// because a coordinator that has lost records assigns the same producer epochs again. Every loss starts a new leader
-// epoch, so it is enough that neither the partition's epoch nor the coordinator's has changed since t's previous
-// marker.
+// isSame reports whether it is certain that a and t are the same transaction. Equal producer epochs do not prove that,
+// because a coordinator that has lost records assigns the same epochs again. So isSame checks that no loss happened
+// between the starts of a and t. Every loss starts a new leader epoch, so it is enough that the partition's leader
+// epoch and the coordinator epoch are unchanged since t's previous marker.
 func (h *history) isSame(a *attempt, t Transaction) bool {
 	if a.first.afterLoss {
-		return false // an old site with a quorum of its own can have reached the same leader epochs
+		return false // epochs prove nothing here: an old site with its own quorum may have used the same epochs
 	}
 	if t.FirstOfEpoch && t.ProducerEpoch == 0 { // epoch 0 comes with a new producer ID, and is never reused
 		return h.createdIn == kafka.Known(a.first.coordinatorEpoch)
@@ -359,7 +362,8 @@ func (h *history) identify(t Transaction) []*attempt {
 		return unrecorded
 	}
 
-	// Even the epoch's first records can follow a marker, because an earlier attempt may have sent no records.
+	// Look for a previous marker even if t contains the first records of its producer epoch. An earlier attempt in the
+	// same epoch may have written a marker without any records.
 	marker := t.Previous.Value
 	hasPredecessor := t.Previous.Known && marker.ProducerEpoch == t.ProducerEpoch && !candidates[0].ownsEpoch
 	complete := h.completeFrom <= int(t.ProducerEpoch)
@@ -382,8 +386,8 @@ func (h *history) identify(t Transaction) []*attempt {
 	return possible
 }
 
-// successors finds each attempt that may have written the marker, and returns the attempt after it. The last attempt is
-// followed by nil, because the coordinator may have lost the next one.
+// successors finds each attempt that may have written the marker, and returns the attempts that directly follow them.
+// The successor of the last attempt is nil, which represents an attempt that the coordinator may have lost.
 func successors(marker Marker, attempts []*attempt) (next []*attempt) {
 	precedes := func(a *attempt) bool { return a.mayHaveWritten(marker) }
 	if !slices.ContainsFunc(attempts, precedes) { // an earlier recovery wrote the marker

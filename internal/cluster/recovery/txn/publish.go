@@ -46,9 +46,11 @@ func (s Search) FindPublishers(ctx context.Context, open []Open) ([]Outdated, er
 	})
 }
 
-// addAborts adds the partitions to the producer's transaction, or begins one.
+// addAborts adds the partitions in t.aborts to the producer's transaction, so that aborting the transaction writes
+// markers to them. It begins a transaction if none is open.
 func (t Outdated) addAborts(ctx context.Context, client *kafka.Client) error {
-	// Leaders would reject the markers of an earlier epoch, and the coordinator would wait for them forever.
+	// Use the coordinator's current producer epoch only if it has reached t.epoch. Otherwise increase it first: the
+	// leaders would reject markers with an older epoch, and the transaction would never complete.
 	if t.producer.epoch >= t.epoch {
 		err := t.addPartitions(ctx, client, t.producer)
 		superseded := []error{kerr.ProducerFenced, kerr.InvalidProducerEpoch, kerr.InvalidProducerIDMapping}

@@ -10,7 +10,8 @@ import (
 	"strings"
 )
 
-// pemBlock does not require line breaks, unlike encoding/pem: continuation lines in a properties file lose them.
+// pemBlock matches a PEM block. Unlike encoding/pem, it does not require line breaks, because a multi-line value in a
+// properties file is joined into one line.
 var pemBlock = regexp.MustCompile(`-+BEGIN([^-]*)-+(?:\s*[\w-]+:.*\n)*([a-zA-Z0-9/+=\s]*)-+END`)
 
 // decodePEM returns the blocks whose label contains label. It fails if there is none.
@@ -52,7 +53,8 @@ func ParsePEMCertificates(text string) (*Store, error) {
 	return store, nil
 }
 
-// ParsePEMKeyPair returns a store with one private key and its chain, leaf first. Both may be the same text.
+// ParsePEMKeyPair returns a store with one private key and its certificate chain, leaf first. chain and key may be the
+// same text.
 func ParsePEMKeyPair(chain, key string) (*Store, error) {
 	certs, err := ParsePEMCertificates(chain)
 	if err != nil {

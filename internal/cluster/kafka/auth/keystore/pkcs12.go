@@ -41,7 +41,8 @@ func parsePKCS12(data []byte, password *string) (_ *Store, err error) {
 
 	store, err := parsePKCS12Key(data, lo.FromPtr(password))
 	if err != nil {
-		// keytool ignores -srckeypass for the type PKCS12, but its JKS reader accepts PKCS12 files too.
+		// The message suggests -srcstoretype JKS even for a PKCS12 file. keytool ignores -srckeypass if the type is PKCS12,
+		// and its JKS reader can read PKCS12 files too.
 		return nil, fmt.Errorf("%w. For a key with its own password, "+
 			"add '-srcstoretype JKS -srcalias ALIAS -srckeypass PASSWORD'. "+
 			"If 'keytool -list' shows no trusted certificate and no key, create a new store with "+
