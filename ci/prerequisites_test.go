@@ -89,12 +89,12 @@ func TestGradleVersionDetection(t *testing.T) {
 		gradle   string
 		installs bool
 	}{
-		{name: "Debian's own is too old", jdk: "17.0.15", gradle: "4.4.1", installs: true},
-		{name: "the last one before JDK 21", jdk: "21.0.4", gradle: "8.4", installs: true},
-		{name: "the first one for JDK 21", jdk: "21.0.4", gradle: "8.5"},
+		{name: "Debian's Gradle 4.4.1 is too old", jdk: "17.0.15", gradle: "4.4.1", installs: true},
+		{name: "Gradle 8.4 is too old for JDK 21", jdk: "21.0.4", gradle: "8.4", installs: true},
+		{name: "Gradle 8.5 is accepted for JDK 21", jdk: "21.0.4", gradle: "8.5"},
 		{name: "versions compare as numbers", jdk: "21.0.4", gradle: "8.10.2"},
-		{name: "the last one before JDK 25", jdk: "25", gradle: "9.0.0", installs: true},
-		{name: "the first one for JDK 25", jdk: "25", gradle: "9.1.0"},
+		{name: "Gradle 9.0 is too old for JDK 25", jdk: "25", gradle: "9.0.0", installs: true},
+		{name: "Gradle 9.1 is accepted for JDK 25", jdk: "25", gradle: "9.1.0"},
 	}
 	for _, c := range tests {
 		t.Run(c.name, func(t *testing.T) {
@@ -147,7 +147,7 @@ func TestGradleMirrorWithLogin(t *testing.T) {
 	require.NoError(t, err, out)
 }
 
-// enablingAptGet imitates a package's postinst script.
+// enablingAptGet is a fake apt-get that enables and starts a service, as a package's postinst script would.
 const enablingAptGet = `#!/bin/sh
 [ "$1" = install ] || exit 0
 [ "$SYSTEMD_OFFLINE$RUNLEVEL" = 11 ] || touch "$DPKG_ROOT/started"
@@ -167,7 +167,7 @@ func TestInstallationEnablesNoService(t *testing.T) {
 		os.MkdirAll(filepath.Join(root, "etc/rc2.d"), 0o755),
 		os.Symlink("/lib/users.service", filepath.Join(wants, "users.service")),
 		os.WriteFile(filepath.Join(m.dir, "bin/apt-get"), []byte(enablingAptGet), 0o755),
-		os.WriteFile(filepath.Join(m.dir, "bin/python3"), []byte("#!/bin/sh\nexit 1"), 0o755), // so a package is missing
+		os.WriteFile(filepath.Join(m.dir, "bin/python3"), []byte("#!/bin/sh\nexit 1"), 0o755), // forces an installation
 	))
 
 	cmd := exec.CommandContext(t.Context(), "./prerequisites", "docs")
@@ -212,7 +212,7 @@ func TestPackageManagers(t *testing.T) {
 		{name: "Amazon Linux", manager: "dnf", want: "install_weak_deps=False maven openssh curl"},
 		{name: "another system", manager: "apk", want: "missing: mvn, ssh-keygen, curl;", fails: true},
 		{name: "sudo asks on a terminal", manager: "dnf", uid: 1000, terminal: true, want: "ran install"},
-		{name: "sudo cannot ask", manager: "dnf", uid: 1000, want: "'dnf install maven openssh curl'", fails: true},
+		{name: "sudo needs a terminal", manager: "dnf", uid: 1000, want: "'dnf install maven openssh curl'", fails: true},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

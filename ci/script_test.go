@@ -1,5 +1,8 @@
 //go:build linux
 
+// These tests run the scripts of the sentinel, the weekly CI job that tries the patch on new Kafka versions and reports
+// failures in a GitHub issue.
+
 package ci
 
 import (

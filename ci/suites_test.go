@@ -1,5 +1,8 @@
 //go:build linux
 
+// A test selects its suite by calling package tier. A shard is a named suite of slow tests that runs as its own CI job.
+// These tests check that the CI scripts run every test.
+
 package ci
 
 import (
@@ -35,7 +38,7 @@ const (
 // The test derives the expected suites with Go's parser, independently of how ci/select-tests reads the source.
 func TestEveryTestIsInExactlyOneSuite(t *testing.T) {
 	t.Chdir("..")
-	require.FileExists(t, "ci/select-tests") // also makes it an input of Go's test cache
+	require.FileExists(t, "ci/select-tests") // lets Go's test cache notice changes to the script
 	selections := map[string]selection{}
 	for _, suite := range append(shards(t), defaultSuite, "ci", "bench") {
 		if suite != fuzzSuite {

@@ -23,5 +23,5 @@ func TestSBOMListsModules(t *testing.T) {
 	}
 	require.Contains(t, strings.Join(urls, "\n"), "pkg:golang/github.com/CycloneDX/cyclonedx-go@v")
 	_, err = sbom("main.go", "1.2.3")
-	require.Error(t, err, "not a binary")
+	require.Error(t, err, "a file that is not a Go binary must be rejected")
 }

@@ -84,16 +84,16 @@ var unpromised = map[string]string{
 	"democmd: []demo.NodeState":  "everything about demo can change",
 	"democmd: demo.State":        "everything about demo can change",
 	"deploycmd: []table.Row":     "doctor prints these rows only as a table",
-	"kafka: any":                 "a note is listed where it is read",
+	"kafka: any":                 "stored cluster state is listed under the type that it is decoded into",
 	"kafka: kmsg.Request":        "the debug log is for people",
 	"state: T":                   "a copy in memory",
-	"state: map[string]any":      "a note is listed where it is read",
+	"state: map[string]any":      "stored cluster state is listed under the type that it is decoded into",
 }
 
 func TestFormats(t *testing.T) {
 	product := loadSource(t)
 
-	t.Run("no document escapes", func(t *testing.T) {
+	t.Run("every serialized type is listed", func(t *testing.T) {
 		found := lo.Keys(product.documents)
 		listed := append(lo.Values(formats), lo.Keys(unpromised)...)
 		unknown := lo.Without(found, listed...)
@@ -102,19 +102,19 @@ func TestFormats(t *testing.T) {
 		assert.Empty(t, gone, "nothing serializes these types; if one was renamed or moved, change its row")
 	})
 
-	t.Run("no list is abandoned", func(t *testing.T) {
+	t.Run("every field list belongs to a format", func(t *testing.T) {
 		lists, err := os.ReadDir(listDir)
 		require.NoError(t, err)
 		for _, list := range lists {
 			name := strings.TrimSuffix(list.Name(), ".txt")
-			assert.True(t, lo.HasKey(formats, name), "%s is promised; restore its row in formats", name)
+			assert.True(t, lo.HasKey(formats, name), "%s must stay compatible; restore its row in formats", name)
 		}
 	})
 
 	for _, name := range slices.Sorted(maps.Keys(formats)) {
 		t.Run(name, func(t *testing.T) {
 			parts := product.documents[formats[name]]
-			require.NotEmpty(t, parts, "nothing serializes %q; name the present type in formats", formats[name])
+			require.NotEmpty(t, parts, "nothing serializes %q; put the type's current name in formats", formats[name])
 
 			present := &shape{source: product, tag: "json"}
 			if slices.Contains(inYAML, name) {

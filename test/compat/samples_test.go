@@ -55,6 +55,8 @@ func TestOpenRecoveryFindsItsTopic(t *testing.T) {
 	assert.True(t, recovery.QuorumRecovered)
 }
 
+// A file of records that a broker has saved is "settled" once it is exported or discarded. A newer release must still
+// recognize such a file.
 func TestSavedRecordsStaySettled(t *testing.T) {
 	logDirs := []string{filepath.Join(samples, "saved")}
 	files, err := export.FindSaved(t.Context(), logDirs, func(export.Origin) bool { return true })
@@ -112,7 +114,8 @@ func TestContextsStayInTheirFile(t *testing.T) {
 	assert.Equal(t, filepath.Join(dir, "observer-patch/config.yaml"), path)
 }
 
-// The field lists in testdata/formats omit these values, because they come from a method instead of constants.
+// The levels describe how closely two class files match. The field lists in testdata/formats omit these values, because
+// they come from a method instead of constants.
 func TestLevelsOfAProof(t *testing.T) {
 	levels := []classfile.Level{classfile.Identical, classfile.Equivalent, classfile.Idioms, classfile.Different}
 	text, err := json.Marshal(levels)

@@ -141,7 +141,7 @@ func (s *shape) addConstants(path string, t types.Type) {
 			continue
 		}
 		value := c.Val().ExactString()
-		if c.Val().Kind() == constant.Int { // only the names show that an iota has been reordered
+		if c.Val().Kind() == constant.Int { // include the name, to detect reordered iota constants
 			value = fmt.Sprintf("%s (%s)", value, name)
 		}
 		s.addLine(path, "= "+value)

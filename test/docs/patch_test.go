@@ -30,8 +30,8 @@ import (
 
 // The Kafka versions that the pages use as examples.
 const (
-	kraftRelease     = "4.1.0"
-	zooKeeperRelease = "3.9.2"
+	kraftVersion     = "4.1.0"
+	zooKeeperVersion = "3.9.2"
 )
 
 func readMatrix(t *testing.T) *versions.Matrix {
@@ -96,10 +96,10 @@ func hookTable(t *testing.T) string {
 		}
 		return lines
 	}
-	kraft := addedLines(kraftRelease)
-	zooKeeper := addedLines(zooKeeperRelease)
+	kraft := addedLines(kraftVersion)
+	zooKeeper := addedLines(zooKeeperVersion)
 
-	table := report.NewTable("layer", "lines in "+kraftRelease, "lines in "+zooKeeperRelease, "new classes", "hooks")
+	table := report.NewTable("layer", "lines in "+kraftVersion, "lines in "+zooKeeperVersion, "new classes", "hooks")
 	for _, layer := range layers {
 		classes := lo.Map(layer.Classes, func(class string, _ int) string { return "`" + class + "`" })
 		table.Row(
@@ -123,7 +123,7 @@ func patchSize(t *testing.T, profile versions.Profile) string {
 		return humanize.Comma(int64(planOf(t, version, profile).Tree.Summary().Inserted))
 	}
 	return fmt.Sprintf("%s lines to Kafka %s, and %s to %s with ZooKeeper",
-		addedLines(kraftRelease), kraftRelease, addedLines(zooKeeperRelease), zooKeeperRelease)
+		addedLines(kraftVersion), kraftVersion, addedLines(zooKeeperVersion), zooKeeperVersion)
 }
 
 // applyOutput returns the output of 'apply'. The first stages depend on the patch, and come from a dry run. Gradle
@@ -132,13 +132,13 @@ func applyOutput(t *testing.T) string {
 	tier.Full(t)
 	var screen, errs bytes.Buffer
 	env := &cli.Env{Out: &screen, Err: &errs}
-	args := []string{"apply", "--version", kraftRelease, "--source", "maven", "--dry-run", "--out", t.TempDir()}
+	args := []string{"apply", "--version", kraftVersion, "--source", "maven", "--dry-run", "--out", t.TempDir()}
 	args = append(args, "--install-gradle", "false") // a dry run never calls it, and then needs no Gradle
 	require.Zero(t, builder.Run(t.Context(), env, args), errs.String())
 
 	stages, _, _ := strings.Cut(screen.String(), "\n\n") // what follows says that nothing was written
 	recording := readText(t, "test/docs/testdata/apply-gradle.txt")
-	return report.Code("console", "$ observer-patch apply --version "+kraftRelease+"\n"+stages+"\n"+recording)
+	return report.Code("console", "$ observer-patch apply --version "+kraftVersion+"\n"+stages+"\n"+recording)
 }
 
 func TestPatchesReadmeLinksEveryFile(t *testing.T) {

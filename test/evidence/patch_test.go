@@ -8,6 +8,8 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 )
 
+// A stored result is fresh only if every patch that it measured matches the digests in outputs.lock, either by its jars
+// or by its diff.
 func TestStaleness(t *testing.T) {
 	jars := map[string]string{"core.jar": "aa", "metadata.jar": "bb"}
 	current := Current{Outputs: bundle.Outputs{Targets: map[string][]bundle.LockedOutput{
@@ -21,21 +23,21 @@ func TestStaleness(t *testing.T) {
 		measured []Patch
 		want     Staleness
 	}{
-		{name: "the jars of any locked JDK", measured: []Patch{{Release: "3.9.2", Jars: jars}}, want: Fresh},
-		{name: "the locked diff", measured: []Patch{{Release: "3.9.2", Diff: "dd"}}, want: Fresh},
-		{name: "the diff of another release", measured: []Patch{{Release: "3.9.1", Diff: "dd"}}, want: PatchChanged},
+		{name: "the jars of any locked JDK are fresh", measured: []Patch{{Release: "3.9.2", Jars: jars}}, want: Fresh},
+		{name: "a matching diff is fresh", measured: []Patch{{Release: "3.9.2", Diff: "dd"}}, want: Fresh},
+		{name: "another version's diff is stale", measured: []Patch{{Release: "3.9.1", Diff: "dd"}}, want: PatchChanged},
 		{
-			name:     "only one of the jars",
+			name:     "an incomplete set of jars is stale",
 			measured: []Patch{{Release: "3.9.2", Jars: map[string]string{"core.jar": "aa"}}},
 			want:     PatchChanged,
 		},
 		{
-			name:     "one of two diffs",
+			name:     "one outdated diff makes the result stale",
 			measured: []Patch{{Release: "3.9.2", Diff: "dd"}, {Release: "3.9.2", Diff: "ee"}},
 			want:     PatchChanged,
 		},
-		{name: "a patch without digests", measured: []Patch{{Release: "3.9.2"}}, want: PatchChanged},
-		{name: "no patch", want: PatchChanged},
+		{name: "a patch without digests is stale", measured: []Patch{{Release: "3.9.2"}}, want: PatchChanged},
+		{name: "a result without a patch is stale", want: PatchChanged},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			assert.Equal(t, tc.want, current.Staleness(tc.measured...))

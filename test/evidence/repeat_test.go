@@ -12,6 +12,8 @@ import (
 	"observer-patch/test/robustness/scenario"
 )
 
+// WhyRepeat returns the reason why a stored run of a fault scenario must be recorded again. Each case modifies an
+// up-to-date run. In a case without a reason, the run is still valid.
 func TestWhyRepeat(t *testing.T) {
 	jars := map[string]string{"kafka.jar": "aa"}
 	current := Current{
@@ -70,6 +72,7 @@ func TestWhyRepeat(t *testing.T) {
 	}
 }
 
+// InRepository must recognize only the repository's evidence/ directory and its subdirectories.
 func TestInRepository(t *testing.T) {
 	root := t.TempDir()
 	require.NoError(t, WriteFile(filepath.Join(root, "go.mod"), nil))

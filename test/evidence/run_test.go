@@ -1,3 +1,6 @@
+// A run is one execution of a fault scenario, such as S17. It is stored as a history of events and the outcome computed
+// from them. These tests cover storing runs, and detecting edited or deleted runs.
+
 package evidence
 
 import (
@@ -34,7 +37,7 @@ func storeRun(t *testing.T, root, id string) Run {
 func TestEvaluateRoundTrip(t *testing.T) {
 	root := t.TempDir()
 	stored := storeRun(t, root, "S17")
-	require.Equal(t, scenario.Fail, stored.Outcome.Verdict, "nothing was recorded that shows anything")
+	require.Equal(t, scenario.Fail, stored.Outcome.Verdict, "a run without any traffic must fail")
 
 	runs, err := Load(root)
 	require.NoError(t, err)
@@ -168,6 +171,7 @@ func TestStoredEvidenceIsSmall(t *testing.T) {
 	require.Less(t, size, int64(5_000_000), "bytes on disk")
 }
 
+// With 0 hits in n samples, the 95% upper confidence bound is about 3/n, which is known as the rule of three.
 func TestProfileUpperBound(t *testing.T) {
 	require.Equal(t, "0.00 %, at most 0.30 % (0 of 1000 samples)", Profile{Samples: 1000}.String(), "the rule of three")
 }

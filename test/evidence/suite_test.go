@@ -8,6 +8,8 @@ import (
 	"observer-patch/test/evidence/worktree"
 )
 
+// A stored test result can be reused only if it was recorded from a clean commit, with the current patch for the same
+// Kafka version. The field reused is the expected number of reusable results.
 func TestReusableResults(t *testing.T) {
 	present := []Patch{{Release: "3.9.2", Diff: "other"}, {Release: "4.1.0", Diff: "present"}}
 	for _, tc := range []struct {
@@ -18,7 +20,7 @@ func TestReusableResults(t *testing.T) {
 	}{
 		{name: "the present patch", diff: "present", commit: "0123456789ab", reused: 1},
 		{name: "an earlier patch", diff: "earlier", commit: "0123456789ab"},
-		{name: "the patch of another release", diff: "other", commit: "0123456789ab"},
+		{name: "the patch of another Kafka version", diff: "other", commit: "0123456789ab"},
 		{name: "a dirty tree", diff: "present", commit: "0123456789ab-dirty"},
 		{name: "no commit", diff: "present"},
 	} {

@@ -29,7 +29,8 @@ func newCluster(spec fakekafka.Spec) *fakekafka.Cluster {
 
 func TestPromotionPolicies(t *testing.T) {
 	for _, tc := range []struct {
-		name           string // of the policy
+		name string // the value of the promotion policy
+		// The expected ISR after one and after two full replicas have been killed.
 		afterOneLoss   []int32
 		afterTwoLosses []int32
 	}{
@@ -48,7 +49,7 @@ func TestPromotionPolicies(t *testing.T) {
 				acknowledged := len(c.Write("orders", 1)) == 1
 				assert.Equal(t, len(tc.afterTwoLosses) >= 2, acknowledged)
 				c.Start(2, 3)
-				assert.Subset(t, c.Partition("orders", 0).ISR, tc.afterTwoLosses, "the hold")
+				assert.Subset(t, c.Partition("orders", 0).ISR, tc.afterTwoLosses, "a promoted observer stays for 30 s")
 				time.Sleep(31 * time.Second)
 				assert.Equal(t, []int32{1, 2, 3}, c.Partition("orders", 0).ISR)
 			})
@@ -56,6 +57,7 @@ func TestPromotionPolicies(t *testing.T) {
 	}
 }
 
+// TestStretchedPromotion checks which observers are promoted when the replicas span two racks.
 func TestStretchedPromotion(t *testing.T) {
 	newStretched := func(key, observers string) *fakekafka.Cluster {
 		c := fakekafka.New(fakekafka.Spec{Racks: []string{"east", "west", "east", "west"}})
@@ -66,15 +68,16 @@ func TestStretchedPromotion(t *testing.T) {
 	c := newStretched("observer.broker.ids", "3,4")
 	c.CreateTopic("orders", 1, []int32{1, 2, 3, 4})
 	c.Kill(2)
-	assert.Equal(t, []int32{1, 3, 4}, c.Partition("orders", 0).ISR, "4 restores its rack, although 3 was faster")
+	assert.Equal(t, []int32{1, 3, 4}, c.Partition("orders", 0).ISR, "observer 4 must join to cover the lost rack")
 
 	c = newStretched("observer.racks", "west")
 	c.CreateTopic("orders", 1, []int32{1, 3, 2, 4})
 	c.Kill(4)
 	c.Unregister(4)
-	assert.Equal(t, []int32{1, 3}, c.Partition("orders", 0).ISR, "2 does not stand in for a former observer")
+	assert.Equal(t, []int32{1, 3}, c.Partition("orders", 0).ISR, "losing observer 4 must not promote observer 2")
 }
 
+// When the leader loses records, the observer stops fetching and keeps its log instead of truncating it.
 func TestTruncationGuard(t *testing.T) {
 	for _, elr := range []bool{false, true} {
 		c := newCluster(fakekafka.Spec{ELR: elr})
@@ -84,9 +87,9 @@ func TestTruncationGuard(t *testing.T) {
 		c.Start(1, 2, 3)
 		require.Len(t, c.Write("orders", 5), 5)
 		c.SetDefault("observer.broker.ids", "")
-		assert.Equal(t, kept, c.Records("orders", 0, 4), "a promoted replica stays stopped")
+		assert.Equal(t, kept, c.Records("orders", 0, 4), "removal from the observer list must not truncate the log")
 		c.Stop(c.Partition("orders", 0).Leader)
-		assert.Equal(t, c.Records("orders", 0, 1), c.Records("orders", 0, 4), "until the next leader epoch")
+		assert.Equal(t, c.Records("orders", 0, 1), c.Records("orders", 0, 4), "a new leader epoch truncates the log")
 	}
 }
 
@@ -138,8 +141,8 @@ func TestHookFailsRequest(t *testing.T) {
 }
 
 func TestClientOverTCP(t *testing.T) {
-	for _, release := range []string{"3.6", "4.1"} {
-		bootstrap, err := newCluster(fakekafka.Spec{Version: release}).Listen(t.Context())
+	for _, version := range []string{"3.6", "4.1"} {
+		bootstrap, err := newCluster(fakekafka.Spec{Version: version}).Listen(t.Context())
 		require.NoError(t, err)
 		client, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(bootstrap, ",")...))
 		require.NoError(t, err)

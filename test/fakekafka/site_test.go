@@ -34,7 +34,7 @@ func newSites() *fakekafka.Cluster {
 	return c
 }
 
-// electWest makes the observers the leaders, without the other steps of a failover.
+// electWest sets the observer racks to observers, and elects west's brokers without the other steps of a failover.
 func electWest(t *testing.T, c *fakekafka.Cluster, observers string) {
 	c.SetDefault("observer.racks", observers)
 	_, err := c.Request(t.Context(), &kmsg.ElectLeadersRequest{ElectionType: 1})
@@ -53,23 +53,24 @@ func TestIsolatedLeaderAcknowledgesUntilItsLeaseEnds(t *testing.T) {
 		name  string
 		lease string
 		cut   func(c *fakekafka.Cluster)
-		want  error
+		// want is the result of a write to the old leader, one second after the cut.
+		want error
 	}{
 		{name: "no lease", lease: "-1", cut: func(c *fakekafka.Cluster) { c.Isolate(1, 2) }},
 		{
-			name:  "site from site",
+			name:  "the lease expires when the site is isolated",
 			lease: "1000",
 			cut:   func(c *fakekafka.Cluster) { c.Isolate(1, 2) },
 			want:  kerr.NotLeaderForPartition,
 		},
 		{
-			name:  "from the controllers only",
+			name:  "the lease expires when only the controllers are unreachable",
 			lease: "1000",
 			cut:   func(c *fakekafka.Cluster) { c.Cut([]int32{1, 2}, []int32{101, 102, 103}) },
 			want:  kerr.NotLeaderForPartition,
 		},
 		{
-			name:  "with the old quorum",
+			name:  "the lease does not expire while the isolated site has its own quorum",
 			lease: "1000",
 			cut: func(c *fakekafka.Cluster) {
 				c.Isolate(1, 2, 101, 102)
@@ -83,7 +84,7 @@ func TestIsolatedLeaderAcknowledgesUntilItsLeaseEnds(t *testing.T) {
 				c.SetDefault("observer.lease.ms", tc.lease)
 				tc.cut(c)
 				assert.EqualValues(t, -1, c.Partition("orders", 0).Leader)
-				c.SetDefault("observer.lease.ms", "60000") // too late for the east
+				c.SetDefault("observer.lease.ms", "60000") // the isolated brokers never receive this change
 				electWest(t, c, "east")
 				time.Sleep(999 * time.Millisecond)
 				assert.NoError(t, c.ProduceNear(1, "orders", 0, record))
@@ -105,6 +106,7 @@ func TestIsolatedBrokerCommitsNothingWithoutItsISR(t *testing.T) {
 	assert.Empty(t, c.SavedRecords("orders", 0, 1))
 }
 
+// A client that is isolated together with east sees east's stale metadata, and cannot reach the other nodes.
 func TestToolSeesItsOwnSide(t *testing.T) {
 	c := newSites()
 	c.Isolate(1, 2, fakekafka.Tool)
@@ -118,6 +120,8 @@ func TestToolSeesItsOwnSide(t *testing.T) {
 	assert.ErrorIs(t, err, os.ErrDeadlineExceeded)
 }
 
+// A returning leader always saves its diverged record to a file. It also keeps the record in its log, but only if it
+// has become an observer.
 func TestOldSiteReturns(t *testing.T) {
 	for observers, wantKept := range map[string]bool{"east": true, "": false} {
 		c := newSites()
@@ -125,7 +129,7 @@ func TestOldSiteReturns(t *testing.T) {
 		require.NoError(t, c.ProduceNear(1, "orders", 0, record))
 		electWest(t, c, observers)
 		c.Heal()
-		assert.Equal(t, wantKept, slices.Contains(c.Records("orders", 0, 1), record), "only an observer stops")
+		assert.Equal(t, wantKept, slices.Contains(c.Records("orders", 0, 1), record), "whether the log keeps the record")
 
 		dirs := c.Mount(1, t.TempDir())
 		file := filepath.Join(dirs[0], "10.11.0.AAAAAAAAAAEAAAAAAAAAAA.orders-0.saved.log")
@@ -137,6 +141,8 @@ func TestOldSiteReturns(t *testing.T) {
 	}
 }
 
+// A group has committed offset 15, but a failover truncates the log to offset 10. Each case then writes refill new
+// records, and expects the consumer to receive want records.
 func TestGroupBeyondTheLogEnd(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
@@ -145,11 +151,16 @@ func TestGroupBeyondTheLogEnd(t *testing.T) {
 		refill  int
 		want    int
 	}{
-		{name: "an epoch reveals the truncation", refill: 8, want: 8},
-		{name: "also a committed one", restart: true, refill: 8, want: 8},
-		{name: "without one it skips", spec: fakekafka.ConsumerSpec{NoEpochs: true}, refill: 8, want: 3},
-		{name: "or resets to the end", spec: fakekafka.ConsumerSpec{NoEpochs: true}, refill: 2},
-		{name: "or to the start", spec: fakekafka.ConsumerSpec{NoEpochs: true, Earliest: true}, refill: 2, want: 12},
+		{name: "a running consumer detects the truncation by its leader epoch", refill: 8, want: 8},
+		{name: "a restarted consumer detects the truncation by its committed epoch", restart: true, refill: 8, want: 8},
+		{name: "without epochs, new records are skipped", spec: fakekafka.ConsumerSpec{NoEpochs: true}, refill: 8, want: 3},
+		{name: "without epochs, the consumer resets to the end", spec: fakekafka.ConsumerSpec{NoEpochs: true}, refill: 2},
+		{
+			name:   "without epochs and with Earliest, the consumer resets to the start",
+			spec:   fakekafka.ConsumerSpec{NoEpochs: true, Earliest: true},
+			refill: 2,
+			want:   12,
+		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			c := newSites()
@@ -179,7 +190,7 @@ func TestLostMarkerBlocksConsumers(t *testing.T) {
 		lagging     []string
 		wantBlocked bool
 	}{
-		{name: "the coordinator is done", lagging: []string{"orders"}, wantBlocked: true},
+		{name: "the coordinator never resends a completed marker", lagging: []string{"orders"}, wantBlocked: true},
 		{name: "the coordinator aborts after the timeout", lagging: []string{"orders", fakekafka.TransactionsTopic}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -7,8 +7,10 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
+// Linux sends the parent-death signal when the thread that started a process exits. A daemon must survive the exit of
+// the thread that called StartDaemon.
 func TestADaemonOutlivesTheThreadOfItsCaller(t *testing.T) {
-	// One of the goroutines may get the main thread, which never ends.
+	// Try twice, because one goroutine may run on the main thread, which never exits.
 	for range 2 {
 		started := make(chan *Daemon)
 		go func() {

@@ -1,3 +1,7 @@
+// The tests pass macros to lease.pml. CHANGES selects the kinds of cluster changes to explore, and WITHOUT disables one
+// safeguard. FIND_FAILOVER and FIND_OUTAGE make Spin report a failover or an outage as a violation, so that it prints
+// the events that lead there.
+
 // Package model_test uses the Spin model checker to verify the design of the lease, which stops a leader that is cut
 // off from its cluster. The model is lease.pml, and docs/maintain/recovery.md explains it. An "ingredient" is a
 // safeguard of the protocol that a test can disable.

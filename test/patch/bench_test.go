@@ -37,7 +37,7 @@ func pinned(group, artifact, version, sha256 string, size int64) versions.Locked
 
 // BenchmarkObserverCheck runs JMH once, and prints its results.
 func BenchmarkObserverCheck(t *testing.B) {
-	h := newCoreHarness(t, brokerRelease)
+	h := newCoreHarness(t, brokerVersion)
 	for _, a := range maventest.Fetch(t.Context(), t, jmh) {
 		h.classPath = append(h.classPath, a.Path)
 	}
@@ -81,10 +81,10 @@ func BenchmarkObserverCheck(t *testing.B) {
 // that costs.
 func BenchmarkFencing(t *testing.B) {
 	type cost struct{ CPUNanos, Bytes float64 }
-	patched := newMetadataHarness(t, brokerRelease, "")
+	patched := newMetadataHarness(t, brokerVersion, "")
 	patched.compileTests(t, "rules", "controller", "fencing")
 	stock := *patched
-	stock.classPath = slices.Delete(slices.Clone(patched.classPath), 1, 2) // the patched classes follow the tests
+	stock.classPath = slices.Delete(slices.Clone(patched.classPath), 1, 2) // entry 1 holds the patched classes
 	measure := func(h *harness) (c cost) {
 		cmd := exec.CommandContext(t.Context(), h.jdk.Tool("java"), "-Xms2g", "-Xmx2g", "-XX:+UseSerialGC",
 			"-cp", h.path(), "org.apache.kafka.controller.Fencing")

@@ -8,9 +8,11 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+// TestController runs the Java unit tests of the patched KRaft controller. It also runs random histories, which are
+// simulated sequences of failures and requests during which invariants are checked.
 func TestController(t *testing.T) {
 	t.Parallel()
-	h := newMetadataHarness(t, brokerRelease, "")
+	h := newMetadataHarness(t, brokerVersion, "")
 	h.compileTests(t, "rules", "controller")
 	h.compileHistories(t)
 

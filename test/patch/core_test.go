@@ -19,8 +19,8 @@ import (
 
 // The Java tests of the core module are written for these Kafka versions.
 const (
-	brokerRelease    = "4.1.0"
-	zooKeeperRelease = "3.9.2"
+	brokerVersion    = "4.1.0"
+	zooKeeperVersion = "3.9.2"
 )
 
 // newCoreHarness returns a harness for the patched jars of a Kafka version. Other test suites share the same build.
@@ -45,14 +45,14 @@ func (h *harness) prependClasses(t *testing.T, classes map[string][]byte) {
 
 func TestZooKeeperController(t *testing.T) {
 	tier.CI(t)
-	h := newCoreHarness(t, zooKeeperRelease)
+	h := newCoreHarness(t, zooKeeperVersion)
 	h.compileTests(t, "rules", "zookeeper")
 	h.requirePass(t, "ZooKeeperTest")
 }
 
 // TestLeader tests only one Kafka version, because the patch changes the leader in the same way in all versions.
 func TestLeader(t *testing.T) {
-	h := newCoreHarness(t, brokerRelease)
+	h := newCoreHarness(t, brokerVersion)
 	h.compileTests(t, "rules", "controller", "partition")
 	h.requirePass(t, "PartitionTest", "WriteGateTest", "OffsetGapTest", "FencingTest", "IsolationTest", "NodeTest")
 }

@@ -89,5 +89,5 @@ func TestEveryPatchedFileHasUpstreamTests(t *testing.T) {
 	}
 	mapped := slices.Sorted(maps.Keys(upstreamTests))
 	assert.Equal(t, mapped, patchedFiles(slices.Collect(maps.Keys(maventest.Lock(t).Releases))), "update upstreamTests")
-	assert.Equal(t, mapped, patchedFiles(withTestJars), "each file must be patched in a release with test jars")
+	assert.Equal(t, mapped, patchedFiles(withTestJars), "each file must be patched in a version with test jars")
 }

@@ -61,7 +61,7 @@ func newMetadataHarness(t testing.TB, version, without string) *harness {
 	}
 	testsOf := version
 	if _, known := maventest.Lock(t).Releases[version].Uses["test"]; !known {
-		testsOf = withTestJars[0] // only for JUnit
+		testsOf = withTestJars[0] // this version has no pinned test jars, so borrow JUnit from another version
 	}
 	for _, a := range maventest.Resolve(t.Context(), t, testsOf, "test", nil) {
 		if testsOf == version || strings.HasPrefix(a.Coordinates.Artifact, "junit-platform-console") {

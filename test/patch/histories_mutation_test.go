@@ -17,7 +17,7 @@ func TestRandomHistoriesKillMutants(t *testing.T) {
 	play := func(t *testing.T, h *harness, omittedBrokerHook string) []string {
 		return h.runHistories(t, "random", "1", "6000", "all", omittedBrokerHook).Violated
 	}
-	unmutated := newMetadataHarness(t, brokerRelease, "")
+	unmutated := newMetadataHarness(t, brokerVersion, "")
 	unmutated.compileHistories(t)
 	baseline := play(t, unmutated, "")
 	tests := []struct {
@@ -49,7 +49,7 @@ func TestRandomHistoriesKillMutants(t *testing.T) {
 			require.NotContains(t, baseline, test.violates, "violated without a mutation")
 			h := unmutated
 			if test.controllerHook != "" {
-				h = newMetadataHarness(t, brokerRelease, test.controllerHook)
+				h = newMetadataHarness(t, brokerVersion, test.controllerHook)
 				h.compileHistories(t)
 			}
 			require.Contains(t, play(t, h, test.brokerHook), test.violates)

@@ -61,7 +61,7 @@ func randomHistories(t *testing.T, h harness, count int) {
 	result := h.runHistories(t, "random", fmt.Sprint(*seed), fmt.Sprint(count))
 	require.Empty(t, result.Violated)
 	require.Subset(t, upstreamDefects(t, h.version), result.Defects,
-		"the patch has a defect that the release does not have")
+		"the patch has a defect that unpatched Kafka does not have")
 }
 
 // upstreamDefects returns the defects that docs/maintain/patch.md documents for a Kafka version.

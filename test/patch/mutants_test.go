@@ -33,7 +33,7 @@ type mutant struct {
 
 // mutants lists the mutants for each Kafka version. 'make mutation' runs them.
 var mutants = map[string][]mutant{
-	zooKeeperRelease: {
+	zooKeeperVersion: {
 		{hook: "zk-config", test: "ZooKeeperTest#clusterDefaultsSelectTheObservers"},
 		{hook: "zk-config-check", test: "ZooKeeperTest#invalidConfigsAreRejected"},
 		{hook: "zk-handover", test: "ZooKeeperTest#anObserverHandsOverLeadership"},
@@ -52,7 +52,7 @@ var mutants = map[string][]mutant{
 		{hook: "zk-reassignment-add", test: "ZooKeeperTest#anAddedObserverIsOnlineAtOnce"},
 		{hook: "reassignment", test: "ReassignmentTest#aReassignmentWaitsForTheReplicasThatItAdds"},
 	},
-	brokerRelease: {
+	brokerVersion: {
 		{hook: "read-replica", test: "PartitionTest#consumersMayFetchFromACaughtUpObserver"},
 		{hook: "throttle", test: "PartitionTest#onlyALaggingObserverIsThrottled"},
 		{

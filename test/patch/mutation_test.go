@@ -19,8 +19,9 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// TestHookMutants checks that a Java test fails for every [mutant]. With -update, it stores the results in evidence/,
-// and skips the mutants that are already recorded there as killed with the current patch and tests.
+// TestHookMutants injects each [mutant], a deliberate defect, into the patch, and checks that a Java test then fails.
+// Such a mutant is "killed". With -update, the test stores the results in evidence/, and skips the mutants that are
+// already recorded there as killed with the current patch and tests.
 func TestHookMutants(t *testing.T) {
 	tier.Shard(t, "mutants")
 	t.Parallel()
@@ -36,7 +37,7 @@ func TestHookMutants(t *testing.T) {
 			runner := newMutantRunner(t, version, pending)
 			for _, m := range pending {
 				t.Run(m.hook, func(t *testing.T) {
-					outcome := evidence.Invalid // unless run returns
+					outcome := evidence.Invalid // recorded if runner.run aborts the test
 					defer func() { results.record(t, m.on(version), outcome) }()
 					outcome = runner.run(t, m)
 					require.Equal(t, evidence.Killed, outcome, m.test)
@@ -64,7 +65,7 @@ func newMutantRunner(t *testing.T, version string, pending []mutant) *mutantRunn
 	r := &mutantRunner{harness: h, inputs: in, plan: plan, server: server}
 	r.baseline = r.compile(t, plan.Tree.Files)
 	h.prependClasses(t, r.baseline)
-	extra := map[string][]string{brokerRelease: {"controller", "partition"}, zooKeeperRelease: {"zookeeper"}}
+	extra := map[string][]string{brokerVersion: {"controller", "partition"}, zooKeeperVersion: {"zookeeper"}}
 	h.compileTests(t, append(extra[version], "rules")...)
 	var tests []string
 	for _, m := range pending {

@@ -21,7 +21,7 @@ func TestEveryPrefixOfTheSeriesCompiles(t *testing.T) {
 	layers, err := catalog.Layers()
 	require.NoError(t, err)
 
-	for _, version := range []string{brokerRelease, zooKeeperRelease} {
+	for _, version := range []string{brokerVersion, zooKeeperVersion} {
 		for i, layer := range layers {
 			t.Run(version+"/"+layer.Name, func(t *testing.T) {
 				_, in, _ := compileInputs(t, version)

@@ -1,3 +1,6 @@
+// The patch also fixes three defects in Kafka's handling of eligible leader replicas (ELR). Each fix is a hook, which
+// is a named change to Kafka's source. These tests check that each hook applies to exactly the affected versions.
+
 package patch_test
 
 import (
@@ -74,8 +77,8 @@ func TestFixesForUpstreamDefects(t *testing.T) {
 	if !tier.All() {
 		targets = newestOfEachLine(targets)
 	}
-	t.Run("only where needed", func(t *testing.T) { testRangesOfFixes(t, catalog, targets, tests) })
-	t.Run("beside upstream's own fix", func(t *testing.T) { testIndexFixIsIdempotent(t, catalog, patched) })
+	t.Run("applied only where needed", func(t *testing.T) { testRangesOfFixes(t, catalog, targets, tests) })
+	t.Run("harmless if Kafka adds the same fix", func(t *testing.T) { testIndexFixIsIdempotent(t, catalog, patched) })
 }
 
 func newestOfEachLine(targets []versions.Target) []versions.Target {
@@ -101,7 +104,7 @@ func testRangesOfFixes(t *testing.T, catalog *anchor.Catalog, targets []versions
 			stock := newStockHarness(t, target.Release.String())
 			stock.classPath = append(stock.classPath, tests...)
 			assert.ElementsMatch(t, stock.neededFixes(t), lo.Intersect(lo.Values(fixedBy), lo.Uniq(hooks)),
-				"the release needs the fixes in A, but gets those in B; correct 'releases' of these hooks in anchors/")
+				"this version needs the fixes in list A, but gets list B; correct 'releases' of these hooks in anchors/")
 		})
 	}
 }

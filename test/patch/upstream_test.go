@@ -25,7 +25,7 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-var everyRelease = flag.Bool("every-release", false, "run upstream's tests of all releases with pinned test jars")
+var everyRelease = flag.Bool("every-release", false, "run upstream's tests of all versions with pinned test jars")
 
 // Kafka's own tests must pass on the patched jars when no observers are configured. With -update, this test runs all
 // Kafka versions that a release of this project requires, stores the result of each module in evidence/, and skips the
@@ -47,7 +47,7 @@ func TestUpstreamSuite(t *testing.T) {
 	}
 	store(t) // removes outdated results, even those of a version that does not run below
 
-	versions := []string{brokerRelease}
+	versions := []string{brokerVersion}
 	switch {
 	case *everyRelease:
 		versions = withTestJars
@@ -78,7 +78,7 @@ func TestUpstreamSuite(t *testing.T) {
 func TestUpstreamSuiteOnTheMinimalProfile(t *testing.T) {
 	tier.Shard(t, "upstream")
 	t.Parallel()
-	stock, in, _ := compileInputs(t, brokerRelease)
+	stock, in, _ := compileInputs(t, brokerVersion)
 	in.Target.Profile = versions.Minimal
 	plan := planWith(t, readCatalog(t), in)
 	in.Tree = plan.Tree
@@ -163,7 +163,7 @@ func runUpstream(t *testing.T, h harness, classes []string) []outcome {
 	// A missing class makes a test fail on the unpatched jars too, which would hide that the test never ran.
 	for _, c := range result.failures() {
 		assert.NotEqual(t, "java.lang.NoClassDefFoundError", c.exception().Type,
-			"%s %s: %s; add its jar to the release's test class path", c.Class, c.Name, c.exception().Message)
+			"%s %s: %s; add its jar to this version's test class path", c.Class, c.Name, c.exception().Message)
 	}
 	return lo.Map(result.cases, func(c testCase, _ int) outcome {
 		return outcome{Class: c.Class, Test: c.Name, Result: resultOf(c)}

@@ -1,5 +1,8 @@
 // These tests check how experiments are evaluated, using the runs stored in evidence/ and hand-written samples. They
 // start no cluster.
+//
+// An experiment makes claims about its measurements. An invariant is a claim about correctness, and a target is a claim
+// about performance.
 
 package experiment
 
@@ -32,7 +35,7 @@ func eachStored(t *testing.T, test func(*testing.T, Experiment, Data)) {
 	for _, e := range All {
 		d, err := e.Load(stored)
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // an experiment is optional
+			continue // not every experiment has a stored run
 		}
 		t.Run(e.Name, func(t *testing.T) {
 			require.NoError(t, err)
@@ -157,6 +160,7 @@ func TestEveryClaimRejectsBadData(t *testing.T) {
 	})
 }
 
+// tally compares the expected records (first argument) with the records that were found (second argument).
 func TestTally(t *testing.T) {
 	d := Data{Samples: map[string][]float64{}}
 	d.tally([]string{"a", "b", "c"}, []string{"a", "a", "c", "a"}, "x")
@@ -164,11 +168,13 @@ func TestTally(t *testing.T) {
 		d.Samples)
 }
 
+// The arguments of longestGap are the times of the acknowledgments, and the time of the fault.
 func TestLongestGap(t *testing.T) {
 	assert.EqualValues(t, 7, longestGap([]int64{0, 90, 107, 108}, 100), "counts from the fault")
 	assert.EqualValues(t, 50, longestGap([]int64{101, 103, 153, 154}, 100), "an early recovery hides no later outage")
 }
 
+// outage takes the IDs of the leader and of the active controller, and returns the nodes to take down.
 func TestOutageIncludesLeaderAndActiveController(t *testing.T) {
 	assert.ElementsMatch(t, []int32{3, 1, 105, 101}, topologies[0].outage(3, 105))
 	assert.ElementsMatch(t, []int32{2, 4, 101}, topologies[3].outage(2, 101))
@@ -184,10 +190,10 @@ func TestAnIntervalAroundTheLimitIsInconclusive(t *testing.T) {
 		low, high float64
 		want      Claim
 	}{
-		{name: "it ends at the limit", low: 1, high: 3, want: Claim{Holds: true}},
-		{name: "it includes the limit", low: 2, high: 4, want: Claim{Inconclusive: true}},
-		{name: "it is above the limit", low: 4, high: 5},
-		{name: "nothing was measured", low: math.NaN(), high: math.NaN()},
+		{name: "an interval that ends at the limit holds", low: 1, high: 3, want: Claim{Holds: true}},
+		{name: "an interval around the limit is inconclusive", low: 2, high: 4, want: Claim{Inconclusive: true}},
+		{name: "an interval above the limit fails", low: 4, high: 5},
+		{name: "a missing measurement fails", low: math.NaN(), high: math.NaN()},
 	}
 	for _, test := range tests {
 		var r Report
@@ -199,7 +205,7 @@ func TestAnIntervalAroundTheLimitIsInconclusive(t *testing.T) {
 func TestAnApplicationWorksOnceEveryPartitionHasANewRecord(t *testing.T) {
 	cut := time.UnixMilli(100)
 	events := []event{
-		{partition: 1, sentAt: 99, at: 101}, // it was in flight
+		{partition: 1, sentAt: 99, at: 101}, // sent before the cut, so it does not count
 		{partition: 0, sentAt: 101, at: 200},
 		{partition: 0, sentAt: 102, at: 300},
 		{partition: 1, sentAt: 103, at: 400},

@@ -41,7 +41,8 @@ const (
 
 func topic(i int) string { return fmt.Sprint("topic-", i%topics) }
 
-// TestFailoverTime alternates between failovers with and without an offset gap, each on a new cluster.
+// TestFailoverTime alternates between failovers with and without an offset gap, each on a new cluster. With a gap, the
+// new leader skips the offsets of lost records, so that consumer groups do not have to be rewound.
 func TestFailoverTime(t *testing.T) {
 	tier.Benchmark(t, *measure)
 	table := report.NewTable("failover: partitions", "groups", "live members", "offset gap",
@@ -65,7 +66,7 @@ func TestFailoverTime(t *testing.T) {
 }
 
 func median(times []time.Duration) time.Duration {
-	if len(times) == 0 { // -run has left these failovers out
+	if len(times) == 0 { // the -run flag has excluded these failovers
 		return 0
 	}
 	return slices.Sorted(slices.Values(times))[len(times)/2]
@@ -82,7 +83,8 @@ func failOver(t *testing.T, gap string) (returned, written time.Duration) {
 			"log.index.size.max.bytes":         "4096",
 			"replica.lag.time.max.ms":          "30000",
 			"group.initial.rebalance.delay.ms": "3000", // Kafka's default
-			// Brokers that start before the topic exists route groups by this number, not by the topic's.
+			// Brokers that start before __consumer_offsets exists use this setting to find a group's coordinator, so it must
+			// match the topic's partition count.
 			"offsets.topic.num.partitions": fmt.Sprint(coordinators),
 		},
 	})
@@ -141,7 +143,8 @@ func failOver(t *testing.T, gap string) (returned, written time.Duration) {
 		return returned, written
 	}
 
-	// Without a gap, all groups must be rewound. The fixture's client remembers the coordinators in east.
+	// Without an offset gap, all groups must be rewound. Use a new client, because the fixture's client has cached the
+	// coordinators in east.
 	admin := kadm.NewClient(f.Client(kgo.SeedBrokers(f.Cluster.Node(3).Addr())))
 	for i := range groups {
 		offsets, err := admin.FetchOffsets(f.Context(), fmt.Sprint("group-", i))

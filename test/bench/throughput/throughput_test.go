@@ -29,11 +29,11 @@ import (
 	"observer-patch/test/robustness/lab"
 )
 
-var series = flag.Int("series", 0, "how often the cluster is started; each takes about two minutes")
+var series = flag.Int("series", 0, "number of measurements, each on a new cluster and taking about two minutes")
 
 const (
 	rounds = 150
-	turn   = 800 // records of 1,000 bytes: less than a tenth of a second
+	turn   = 800 // the number of 1,000-byte records that a producer sends per round
 	batch  = 16 << 10
 	// observer hosts no replica of the measured topics.
 	observer = 7

@@ -26,7 +26,7 @@ func TestBoundWithoutRemoteSite(t *testing.T) {
 	tier.Shard(t, "broker")
 	const (
 		// expiry is the lag limit of the topic "expiring". It is long enough to move the leader before the deadline.
-		expiry   = 40 * time.Second
+		expiry = 40 * time.Second
 		// inFlight is a tolerance, because the leader may process broker 3's last fetch shortly after the kill.
 		inFlight = time.Second
 	)
@@ -71,6 +71,7 @@ func TestBoundWithoutRemoteSite(t *testing.T) {
 	for _, probe := range busy {
 		f.AwaitAnswer(probe, time.Now().Add(2*time.Second), nil)
 	}
+	// Apart from the patch generation, the broker's state lists only problems, such as partitions that reject writes.
 	problems := f.ObserverState(1)
 	delete(problems, "generation")
 	require.Empty(f, problems, "no partition may reject writes while broker 3 is running")

@@ -30,7 +30,7 @@ const (
 	quickly = "4"
 )
 
-// variant is how a failover differs from that of [TestSiteFailover].
+// variant describes one failover scenario. The zero value is the scenario of [TestSiteFailover].
 type variant struct {
 	name    string
 	mode    versions.Mode
@@ -61,7 +61,7 @@ func TestSiteFailoverVariants(t *testing.T) {
 	tier.Shard(t, "failover")
 	for _, v := range []variant{
 		{
-			name:   "ZooKeeper, and east crashes under a static member",
+			name:   "ZooKeeper, and east crashes while a static group member consumes",
 			mode:   versions.ZK,
 			killed: east,
 			args:   []string{"--fenced"},
@@ -74,7 +74,7 @@ func TestSiteFailoverVariants(t *testing.T) {
 			killed:  []int32{4},
 		},
 		{
-			name:        "the command is killed, under a member of KIP-848",
+			name:        "the command is killed while a KIP-848 group member consumes",
 			interrupted: true,
 			member:      []string{"group.protocol=consumer"},
 		},
@@ -101,8 +101,11 @@ func run(t *testing.T, v variant) {
 	s.switchBack()
 }
 
-// startApplications starts the producer "early", the groups "live" and "stopped" on its records, and two groups that
-// read committed transactions.
+// startApplications starts the producer "early", the consumer groups "live" and "stopped" that read its records, and
+// two read_committed groups. "live" runs throughout the test, while "stopped" is offline during the failover.
+//
+// The commands for the Java clients are "produce NAME TOPIC PAUSE", "consume GROUP TOPIC", "stop NAME", "begin ID TOPIC
+// VALUE", "commit ID" and "abort ID", where ID is a transactional ID.
 func (s sites) startApplications(v variant) {
 	s.ExhaustQuota(west...)
 	s.inWest.do(append([]string{"consume", "live", "orders"}, v.member...)...)
@@ -119,16 +122,18 @@ func (s sites) startApplications(v variant) {
 	s.Command(exit.Refused, "failover", "--to", "west", "--yes")
 }
 
-// fallBehind lets the observers miss records and transaction markers, but nothing that the coordinators write.
+// fallBehind makes the observers miss records and transaction markers. The internal topics keep replicating.
 func (s sites) fallBehind() {
-	// A reader that had seen these transactions end would not notice if they hung.
+	// Stop the read_committed consumers. If they read past the next transactions in east, they could not detect that those
+	// transactions hang in west after the failover.
 	s.inWest.do("stop", "payments")
 	s.inWest.do("stop", "refunds")
 	s.inEast.do("begin", "payer", "payments", "marker-lost")
 	s.inEast.do("begin", "refunder", "refunds", "aborted")
 	s.awaitReplicated("payments", "refunds")
 
-	// The leaders move, and a record in flight could otherwise reach the observers but not the next leader.
+	// Stop the producer before stopReplication moves the leaders. A record in flight could otherwise reach the observers
+	// but not the next leader.
 	s.inEast.do("stop", "early")
 	s.stopReplication()
 	s.inEast.do("produce", "east", "orders", slowly)
@@ -191,7 +196,8 @@ func (s sites) requireServiceInWest(v variant) {
 	if v.gap {
 		s.requireNoReusedOffsets("orders")
 	}
-	if v.cutsLink() { // otherwise, the producer in east follows the new leader
+	if v.cutsLink() {
+		// The isolated leader's last acknowledgment must precede the new leader's first acknowledgment.
 		inWest := s.inWest.events(s, acknowledged, "west")
 		inEast := s.inEast.events(s, acknowledged, "east")
 		require.Less(s, inEast[len(inEast)-1].at, inWest[0].at, "two leaders have acknowledged records")
@@ -212,7 +218,7 @@ func (s sites) requireServiceInWest(v variant) {
 func (s sites) regainEast(v variant) {
 	require.NoError(s, s.Cluster.SetCut(localkafka.CutNothing))
 	s.Restart(v.killed...)
-	s.inEast.do("stop", "east") // it first resends the records that the old leader rejected
+	s.inEast.do("stop", "east") // the producer first resends the records that the old leader rejected
 	s.Command(exit.Failed, "status")
 }
 
@@ -299,12 +305,12 @@ func TestNobodyFetches(t *testing.T) {
 	f.Create("orders", []int32{1, 2, 3, 4})
 	f.AwaitAnswer(f.ProbeWrites(1, "orders"), time.Time{}, nil)
 	require.NoError(f, f.Cluster.SetCut(localkafka.CutInbound))
-	defer func() { assert.NoError(f, f.Cluster.SetCut(localkafka.CutNothing)) }() // the probe waits for its answer
+	defer func() { assert.NoError(f, f.Cluster.SetCut(localkafka.CutNothing)) }() // unblocks the pending write
 
-	// Only from the leader's side of the link do all brokers respond.
+	// Run status in the leader's network, because the leader cannot be reached from outside.
 	line := f.Cluster.Node(1).Beside(framework.Observerctl(f), "status", "-o", "json", "--bootstrap-server", f.Bootstrap())
-	f.Await("status names the leader", func(t *assert.CollectT) {
-		output, _ := exec.CommandContext(f.Context(), line[0], line[1:]...).Output() // it exits with 1
+	f.Await("status reports the leader", func(t *assert.CollectT) {
+		output, _ := exec.CommandContext(f.Context(), line[0], line[1:]...).Output() // status is expected to exit with 1
 		var report status.Report
 		require.NoError(t, json.Unmarshal(output, &report))
 		require.Equal(t, 1, report.Hanging)

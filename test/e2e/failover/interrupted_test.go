@@ -38,7 +38,7 @@ func TestOnlyTheLostCoordinatorHasTheCommit(t *testing.T) {
 	require.Len(s, s.Replica(s, 3, "local"), 1, "west must have the record without a marker")
 
 	outcome := s.outcomeOf(exit.Done, "failover", "--to", "west", "--fenced", "--yes")
-	require.Contains(s, outcome.Fenced, "payer", "west must lack the decision")
+	require.Contains(s, outcome.Fenced, "payer", "west must lack the coordinator's commit decision")
 	s.inWest.transact("west-payer", "local", "new")
 	s.inWest.awaitConsumed("local", "new")
 	require.Equal(s, []string{"new"}, s.inWest.values(s, consumed, "local"), "the failover must abort the transaction")
@@ -56,6 +56,8 @@ func TestOnlyTheLostCoordinatorHasTheCommit(t *testing.T) {
 	require.Regexp(s, `^{.*"transaction":"open".*"value":"paid".*}\n$`, shown.Stdout)
 }
 
+// requireInDoubtWithoutRewind requires that 'salvage report' lists one transaction of the topic whose outcome is
+// unknown, and does not tell the topic's consumers to rewind.
 func (s sites) requireInDoubtWithoutRewind(topic string) {
 	s.Helper()
 	var report state.Report

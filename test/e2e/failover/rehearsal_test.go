@@ -47,7 +47,8 @@ func (s sites) requireAsRehearsed(v variant, r *recovery.Rehearsal, outcome obse
 	forecast := lo.Map(r.Plan.Elections, partition)
 	elected := lo.Map(outcome.Elections, partition)
 
-	if v.inStages || v.interrupted || lo.Some(v.killed, west) { // not the failover that was rehearsed
+	// These variants differ from the rehearsed failover, so the last command may elect only some of the partitions.
+	if v.inStages || v.interrupted || lo.Some(v.killed, west) {
 		require.Subset(s, forecast, elected)
 		return
 	}

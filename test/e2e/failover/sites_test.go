@@ -57,7 +57,7 @@ func startSites(t *testing.T, mode versions.Mode, version string) sites {
 		},
 	}
 	if mode == versions.ZK {
-		spec.First = 4 // the controller
+		spec.First = 4 // the broker that starts first becomes the controller
 	}
 	s := sites{Fixture: framework.StartVersion(t, version, spec)}
 	s.inEast = startApplications(s.Fixture, version, "east", 1)
@@ -130,7 +130,8 @@ func (s sites) requireLeaders(site []int32, topics ...string) {
 // that begins the offset gap.
 func (s sites) requireNoReusedOffsets(topic string) {
 	s.Helper()
-	s.Await("west has skipped the lost offsets", func(t *assert.CollectT) { // a broker may be in the middle of a write
+	// Retry, because a broker may be writing to a segment while the test reads it.
+	s.Await("west has skipped the lost offsets", func(t *assert.CollectT) {
 		inEast := s.Replica(t, 1, topic)
 		require.NotEmpty(t, inEast)
 		lastInEast := slices.Max(lo.Keys(inEast))

@@ -1,5 +1,8 @@
 // These tests check that a lease does not stop a healthy leader. The leader's metadata appears stale, because the
 // controller is down or its clock is behind, and an observer has been shut down. The leader must keep serving clients.
+//
+// With a lease (observer.lease.ms), a leader rejects requests if its metadata is stale and an unfenced follower has
+// stopped fetching, because it may then be isolated.
 
 package fencing
 
@@ -26,12 +29,12 @@ func TestAStoppedObserverEndsNoLease(t *testing.T) {
 	f, probe := startUnderALease(t, nil)
 	stopObserver(f)
 
-	// To a leader, this is the same as metadata that takes long to apply.
+	// Killing the controller makes the leader's metadata stale, just as slow metadata processing would.
 	f.Kill(localkafka.FirstController)
 	requireService(f, probe)
 
 	f.Kill(3)
-	f.Await("a broker that is not fenced still ends the lease", func(t *assert.CollectT) {
+	f.Await("the lease expires after an unfenced observer is killed", func(t *assert.CollectT) {
 		require.Equal(t, "observer.lease.ms", f.ObserverState(1)["refused.orders-0"])
 	})
 }
@@ -40,7 +43,7 @@ func TestAControllerWhoseClockIsBehind(t *testing.T) {
 	tier.Shard(t, "fencing")
 	f, probe := startUnderALease(t, clockBehind(t, shortLease+time.Second))
 
-	f.Subtest("TheToolNamesTheClock", func(f framework.Fixture) {
+	f.Subtest("CommandsWarnAboutTheClock", func(f framework.Fixture) {
 		const warning = "controller's clock"
 		assert.Contains(f, f.Command(exit.Done, "policy"), warning)
 		assert.Contains(f, f.TryCommand("status").Output(), warning)
@@ -66,7 +69,7 @@ func clockBehind(t *testing.T, by time.Duration) []string {
 	return []string{
 		"LD_PRELOAD=" + libraries[0],
 		fmt.Sprintf("FAKETIME=-%.0f", by.Seconds()),
-		// Without these two, a JVM's timed waits hang or spin.
+		// Without the next two variables, a JVM's timed waits hang or spin.
 		"FAKETIME_DONT_FAKE_MONOTONIC=1",
 		"FAKETIME_FORCE_MONOTONIC_FIX=0",
 	}
@@ -106,5 +109,5 @@ func requireService(f framework.Fixture, probe *framework.Probe) {
 
 	age, err := time.ParseDuration(f.ObserverState(1)["metadata.age.ms"] + "ms")
 	require.NoError(f, err)
-	require.Greater(f, age, shortLease, "the fault has taken effect")
+	require.Greater(f, age, shortLease, "the metadata must be older than the lease")
 }

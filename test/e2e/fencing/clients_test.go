@@ -76,7 +76,7 @@ type clients struct {
 	consumers map[string]string
 }
 
-// startClients starts several clients of each kind, because each picks its broker for metadata at random.
+// startClients starts several clients of each kind, because each client requests metadata from a random broker.
 func (s sites) startClients() clients {
 	c := clients{consumers: map[string]string{}}
 	java := []string{framework.RepositoryPath(s, "test/e2e/fencing/testdata/Clients.java"), s.Bootstrap(), orders}
@@ -121,7 +121,7 @@ func (s sites) awaitWorking(c clients, phase string, broker int32) map[string]ti
 	began := time.Now()
 	witness := s.Client(
 		kgo.SeedBrokers(s.Cluster.Node(broker).Addr()),
-		kgo.DisableIdempotentWrite(), // a producer ID may need the controller
+		kgo.DisableIdempotentWrite(), // allocating a producer ID may need the controller, which may be down
 		kgo.ConsumeTopics(orders),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()),
 	)

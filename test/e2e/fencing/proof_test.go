@@ -1,5 +1,8 @@
 // Without --fenced, 'observerctl failover' must prove that the old leaders' leases have expired. These tests create
 // situations in which the old leaders may still accept writes, and check that the command then refuses.
+//
+// A lease (observer.lease.ms) makes an isolated leader stop accepting writes. It is "confirmed" once the observers know
+// that the leader has applied it. The leaders are in the east site, and the observers in the west site.
 
 package fencing
 
@@ -29,12 +32,14 @@ func TestChangesAroundACut(t *testing.T) {
 	tests := []struct {
 		// name is the name of both the subtest and its topic.
 		name string
-		// The settings to apply in each stage. healthy is applied and confirmed before any fault. unreplicated is applied
-		// after replication has stopped, and still reaches all brokers. isolated reaches only west.
+		// The settings to apply in each stage. healthy is applied before any fault. unreplicated is applied after replication
+		// has stopped, but while all brokers still receive metadata. isolated is applied after east has lost the controller,
+		// so only west receives it. A lease of -1 means no lease.
 		healthy      overrides
 		unreplicated overrides
 		isolated     overrides
-		refused      bool
+		// refused is set if the failover must refuse to run.
+		refused bool
 		// eastWrites is set if east keeps accepting writes, which shows that the failover was right to refuse.
 		eastWrites bool
 	}{

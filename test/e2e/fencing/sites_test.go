@@ -20,8 +20,8 @@ const (
 	aroundEast = betweenSites | localkafka.CutControllers
 )
 
-// replicas makes broker 1 the leader of every partition, so that broker 2 cannot rely on a lease of its own to notice
-// that it is isolated.
+// replicas makes broker 1 the leader of every partition. Broker 2 then holds no lease, which tests that a broker
+// without leaderships also detects that it is isolated.
 var replicas = []int32{1, 2, 3, 4}
 
 // sites is a cluster with full replicas in east and observers in west. The controller is outside both sites.

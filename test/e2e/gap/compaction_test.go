@@ -1,3 +1,6 @@
+// east, west and bystander are the broker IDs of the old leader, its observer and a third broker. The failover loses
+// the offsets from cut to eastEnd; see fixture_test.go.
+
 package gap
 
 import (
@@ -27,12 +30,13 @@ func TestLeaderWithACompactedCopy(t *testing.T) {
 	loseEast(f, compacted)
 	run(f, toWest()...)
 
-	// The cleaner would keep the last batch of an idempotent producer.
+	// Let the cleaner remove the first new records. Idempotence is disabled, because the cleaner keeps the last batch of
+	// an idempotent producer.
 	f.ConfigureTopics("segment.bytes", "1048576", compacted)
 	f.ConfigureTopics("min.cleanable.dirty.ratio", "0", compacted)
 	client := f.Client(kgo.DisableIdempotentWrite(), kgo.ProducerBatchMaxBytes(20*valueBytes))
 	produce(f, client, compacted, slices.Concat(fresh, fresh, fresh))
-	f.Await("the cleaner has removed the offsets that east has too", func(t *assert.CollectT) {
+	f.Await("the cleaner has removed the new records at the lost offsets", func(t *assert.CollectT) {
 		requireNoOffsetOfLostRecords(t, f, west)
 	})
 

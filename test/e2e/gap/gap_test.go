@@ -26,7 +26,7 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// The topics.
+// The topics. No offset gap is requested for notAsked, and the gap of tooSmall does not cover all lost offsets.
 const (
 	plain         = "plain"
 	notAsked      = "not-asked"
@@ -46,6 +46,8 @@ func toWest(more ...string) []string {
 	return append([]string{"failover", "--to", "west", "--fenced"}, more...)
 }
 
+// TestReaders checks that consumers of several client libraries receive every new record if the topic has an offset
+// gap, and skip new records if it does not.
 func TestReaders(t *testing.T) {
 	tier.Shard(t, "guard")
 	clients := libraries(t)
@@ -92,6 +94,7 @@ func TestReaders(t *testing.T) {
 	})
 }
 
+// TestKindsOfTopics checks offset gaps on transactional, tiered and compacted topics, and across a second election.
 func TestKindsOfTopics(t *testing.T) {
 	tier.Shard(t, "guard")
 	dir := framework.ClusterDir(t)
@@ -173,7 +176,8 @@ func remoteSegmentsHaveTheGap(f framework.Fixture) {
 func markersSurviveTheCleaner(f framework.Fixture) {
 	franzGo(f, compacted, eastEnd).requireExactly(f, fresh)
 
-	// The cleaner removes an ordinary marker in its second pass. Each round overwrites the previous one.
+	// Overwrite all keys three times to force several cleaner passes, because the cleaner removes an ordinary control
+	// record only in its second pass.
 	previous := int64(gapEnd)
 	for range 3 {
 		next := logEnd(f, f, west, compacted)
@@ -236,7 +240,7 @@ func TestGapWithZooKeeper(t *testing.T) {
 	tier.Shard(t, "guard")
 	f := start(t, framework.ClusterDir(t), localkafka.Spec{
 		Mode:       versions.ZK,
-		First:      bystander, // the controller
+		First:      bystander, // the broker that starts first becomes the controller
 		Properties: map[string]string{"zookeeper.session.timeout.ms": "9000"},
 	})
 	f.Create(plain, replicas)

@@ -1,6 +1,8 @@
 // This test restarts the old leader, east, after a failover and after DeleteRecords has moved the log start offsets.
 // Kafka alone can then miss that the logs have diverged. East must still save its lost records, and salvage must export
 // them.
+//
+// The new leader is west. The lost records, called the "tail" in topic names, have the offsets from cut to eastEnd.
 
 package gap
 
@@ -111,7 +113,7 @@ func TestReturningReplica(t *testing.T) {
 	assert.NotContains(f, f.Defaults(f, west), "observer.note.failovers.0")
 }
 
-// ageCheckpoints gives east the checkpoints of a broker that was killed just before it would have written them.
+// ageCheckpoints makes east's checkpoint files outdated, as if the broker had been killed just before updating them.
 func ageCheckpoints(f framework.Fixture) {
 	logStarts := "0\n1" + framework.CheckpointLine(emptied, eastEnd)
 	require.NoError(f, os.WriteFile(f.Path(east, "log-start-offset-checkpoint"), []byte(logStarts), 0o600))

@@ -22,7 +22,7 @@ import (
 const javaPackages = "default-jre-headless,base-files,bash,coreutils,dash,findutils,grep,sed"
 
 // kafkaBase returns the name of a cached image with Java and the stock jars, building it on first use.
-func kafkaBase(t *testing.T, release, arch string) string {
+func kafkaBase(t *testing.T, version, arch string) string {
 	t.Helper()
 	sum := sha256.New()
 	fmt.Fprintln(sum, javaPackages)
@@ -35,9 +35,9 @@ func kafkaBase(t *testing.T, release, arch string) string {
 		fmt.Fprintf(sum, "%s %q\n", name, text)
 		return err
 	}))
-	image := fmt.Sprintf("localhost/observer-patch-test/kafka:%s-%s-%x", release, arch, sum.Sum(nil)[:6])
+	image := fmt.Sprintf("localhost/observer-patch-test/kafka:%s-%s-%x", version, arch, sum.Sum(nil)[:6])
 	if exec.CommandContext(t.Context(), "podman", "image", "exists", image).Run() != nil {
-		buildBase(t, release, arch, image)
+		buildBase(t, version, arch, image)
 	}
 	return image
 }
@@ -52,7 +52,7 @@ func cacheDir(t *testing.T) string {
 	return dir
 }
 
-func buildBase(t *testing.T, release, arch, image string) {
+func buildBase(t *testing.T, version, arch, image string) {
 	t.Helper()
 	dir := t.TempDir()
 	var sources string
@@ -69,7 +69,7 @@ func buildBase(t *testing.T, release, arch, image string) {
 	run(t, "podman", "import", "--os=linux", "--arch="+arch, filepath.Join(dir, "java.tar"), java)
 
 	require.NoError(t, os.CopyFS(filepath.Join(dir, "context"), os.DirFS("testdata/base")))
-	framework.CopyStockJars(t, release, filepath.Join(dir, "context", "libs"))
+	framework.CopyStockJars(t, version, filepath.Join(dir, "context", "libs"))
 	emulated := ""
 	if arch != runtime.GOARCH {
 		emulated = "yes"

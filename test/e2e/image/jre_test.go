@@ -37,7 +37,7 @@ func requireImageFromJRE(t *testing.T, arch string) string {
 	requireContainers(t)
 	dir := t.TempDir()
 
-	kafkaBase(t, framework.Version, arch) // makes the image with only Java
+	kafkaBase(t, framework.Version, arch) // as a side effect, builds the Java-only image used below
 	jre := filepath.Join(dir, "jre")
 	const name = "localhost/observer-patch-test/jre"
 	derive(t, "--platform=linux/"+arch+" localhost/observer-patch-test/java:"+arch, name,
@@ -51,7 +51,7 @@ func requireImageFromJRE(t *testing.T, arch string) string {
 	clitest.MustRun(t, append(command, "--base", jre, "--out", archive, "--push", image)...)
 
 	refused := clitest.Run(t, append(command, "--base", archive, "--dry-run")...)
-	require.Equal(t, exit.Refused, refused.Code, "that base has Kafka already: %s", refused.Output())
+	require.Equal(t, exit.Refused, refused.Code, "a base that contains Kafka must be refused: %s", refused.Output())
 
 	run(t, "podman", "pull", "--tls-verify=false", "--platform=linux/"+arch, image)
 	t.Cleanup(func() { remove(t, image) })

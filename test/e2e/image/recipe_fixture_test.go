@@ -35,7 +35,7 @@ import (
 
 // The example's Kafka version, and the CVEs in the test's advisory file.
 const (
-	exampleRelease = "4.3.1"
+	exampleVersion = "4.3.1"
 	backportedCVE  = "CVE-2026-83525"
 	acceptedCVE    = "CVE-2026-112375"
 	advisories     = `date: "2026-10-28"
@@ -55,7 +55,7 @@ type example struct {
 	tarball string
 	// data is the directory for --data. It omits newer Kafka versions and CVEs, so that they cannot affect the test.
 	data string
-	// tool runs the real binary with that data, and prints JSON.
+	// tool is a script that runs the real observer-patch binary with --data and JSON output.
 	tool string
 	// inOSV is the ID of the one CVE that OSV knows.
 	inOSV atomic.Value
@@ -65,7 +65,7 @@ func newExample(t *testing.T) *example {
 	registry := startDistribution(t, "ci", "secret")
 	e := &example{
 		repository: registry + "/kafka",
-		image:      registry + "/kafka:" + exampleRelease + "-observer",
+		image:      registry + "/kafka:" + exampleVersion + "-observer",
 		base:       registry + "/jre:21",
 		key:        filepath.Join(t.TempDir(), "key"),
 		data:       clitest.Data(t),
@@ -81,7 +81,7 @@ func newExample(t *testing.T) *example {
 		File:  "metadata/src/main/java/org/apache/kafka/controller/ClientQuotaControlManager.java",
 		After: "    public void replay(ClientQuotaRecord record) {\n",
 		Text:  "        java.util.Objects.requireNonNull(record);\n",
-	}.Diff(t, exampleRelease)
+	}.Diff(t, exampleVersion)
 
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.CopyFS(".", os.DirFS(framework.RepositoryPath(t, "examples/graviton"))))
@@ -92,9 +92,8 @@ func newExample(t *testing.T) *example {
 	editRecipe(t, `docker\.io/.*`, e.base)
 	editRecipe(t, `\S+\.amazonaws\.com`, registry)
 	editRecipe(t, `until: [\d-]+`, "until: 9999-12-31")
-	// Gradle takes minutes, and upstream's own build needs GitHub. The tests of apply cover it.
+	// Build from Maven's sources without Gradle, which is slow and needs GitHub. The tests of 'apply' cover Gradle.
 	editRecipe(t, `\z`, "source: maven\ngradle: false\n")
-	// The tool for arm64 would take minutes to compile.
 	e.publishTool(t)
 	e.startOSV(t)
 	framework.Exec(t, "./download-kafka")
@@ -124,7 +123,7 @@ func restoreAfter(t *testing.T, file string) {
 func (e *example) publishTool(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(e.data, advisory.FileName), []byte(advisories), 0o644))
 	clitest.ReplaceInFile(t, filepath.Join(e.data, "versions.yaml"),
-		`(- version: `+exampleRelease+`\n(  .*\n)*)(?s:.*)`, "$1")
+		`(- version: `+exampleVersion+`\n(  .*\n)*)(?s:.*)`, "$1")
 
 	makefile := fmt.Sprintf("%%:\n\t$(MAKE) -C '%s' --dry-run $@ GO_COMMAND=go\n", framework.RepositoryPath(t, "."))
 	script := fmt.Sprintf(`#!/bin/sh
@@ -146,7 +145,7 @@ func (e *example) startOSV(t *testing.T) {
 	e.inOSV.Store(acceptedCVE)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, `{"vulns": [{"id": %q, "affected": [
-			{"package": {"name": "org.apache.kafka:kafka-clients"}, "versions": [%q]}]}]}`, e.inOSV.Load(), exampleRelease)
+			{"package": {"name": "org.apache.kafka:kafka-clients"}, "versions": [%q]}]}]}`, e.inOSV.Load(), exampleVersion)
 	}))
 	t.Cleanup(server.Close)
 	clitest.ReplaceInFile(t, workflowFile, advisory.OSV, server.URL)
@@ -176,13 +175,13 @@ func (e *example) publishKafka(t *testing.T) {
 	isWanted := func(c maven.Coordinates) bool { return groups.MatchString(c.Group) }
 
 	files := fstest.MapFS{"kafka/bin/kafka-server-start.sh": {}}
-	for _, jar := range maventest.Resolve(t.Context(), t, exampleRelease, "classpath/2.13", isWanted) {
+	for _, jar := range maventest.Resolve(t.Context(), t, exampleVersion, "classpath/2.13", isWanted) {
 		files["kafka/libs/"+jar.Coordinates.File()] = &fstest.MapFile{Data: []byte(clitest.ReadFile(t, jar.Path))}
 	}
 
 	archive := t.TempDir()
 	t.Setenv("KAFKA_ARCHIVE", "file://"+archive)
-	e.tarball = filepath.Join(archive, exampleRelease, "kafka_2.13-"+exampleRelease+".tgz")
+	e.tarball = filepath.Join(archive, exampleVersion, "kafka_2.13-"+exampleVersion+".tgz")
 	require.NoError(t, os.CopyFS(filepath.Dir(e.tarball), files))
 	e.packKafka(t)
 }

@@ -1,3 +1,6 @@
+// A recipe is the YAML file from which 'observer-patch release' builds an image. The sentinel is the command that
+// checks a recipe for new CVEs, Kafka versions and base images.
+
 package image
 
 import (
@@ -27,17 +30,17 @@ func TestGravitonExample(t *testing.T) {
 		name string
 		run  func(*testing.T)
 	}{
-		{name: "refusals before any work", run: e.refusesEarly},
+		{name: "a bad key or missing credentials are reported before compiling", run: e.refusesEarly},
 		{name: "the first release", run: e.firstRelease},
 		{name: "trivy applies the VEX", run: e.trivyAppliesVEX},
-		{name: "a quiet week", run: e.quietWeek},
-		{name: "a new CVE", run: e.newCVE},
-		{name: "an expired acceptance", run: e.expiredAcceptance},
-		{name: "a changed tarball", run: e.changedTarball},
-		{name: "the lock alone gives the same bytes", run: e.reproduces},
-		{name: "a new base", run: e.newBase},
-		{name: "what an upgrade makes obsolete", run: e.obsoleteAfterUpgrade},
-		{name: "an untested release", run: e.untestedRelease},
+		{name: "a run without changes publishes nothing", run: e.quietWeek},
+		{name: "a new CVE fails the workflow", run: e.newCVE},
+		{name: "an expired CVE acceptance fails the workflow", run: e.expiredAcceptance},
+		{name: "a modified Kafka tarball is not published", run: e.changedTarball},
+		{name: "a build with an empty cache reproduces the image", run: e.reproduces},
+		{name: "a new base image causes a rebuild", run: e.newBase},
+		{name: "backports and libraries that an upgrade makes obsolete are reported", run: e.obsoleteAfterUpgrade},
+		{name: "an untested Kafka version needs a pinned digest", run: e.untestedVersion},
 	}
 	for _, step := range steps {
 		require.True(t, t.Run(step.name, step.run))
@@ -84,7 +87,7 @@ func (e *example) quietWeek(t *testing.T) {
 	require.Equal(t, attestation, digestOf(t, e.attestationOf(t, e.image)))
 
 	require.Equal(t, exit.Failed, e.run(t, "sentinel", "recipe", "--osv-url", "http://"+e.repository).Code,
-		"a week in which OSV does not answer is not known to be quiet")
+		"the check must fail if the OSV vulnerability database is unavailable")
 }
 
 func (e *example) newCVE(t *testing.T) {
@@ -97,7 +100,7 @@ func (e *example) newCVE(t *testing.T) {
 
 	// OSV keeps reporting the CVE, so the later runs verify that an accepted CVE no longer fails the workflow.
 	editRecipe(t, `accept:\n`, "accept:\n  - {cve: "+id+", reason: It is made up}\n")
-	require.Equal(t, recipe.Unchanged, e.release(t).Lock.Action, "an acceptance is no input")
+	require.Equal(t, recipe.Unchanged, e.release(t).Lock.Action, "accepting a CVE must not change the lock file")
 }
 
 func (e *example) expiredAcceptance(t *testing.T) {
@@ -141,7 +144,7 @@ func (e *example) reproduces(t *testing.T) {
 func (e *example) newBase(t *testing.T) {
 	old := digestOf(t, e.image)
 	e.pushBase(t, "patched operating system")
-	require.Contains(t, e.review(t, exampleRelease), recipe.NewerBase)
+	require.Contains(t, e.review(t, exampleVersion), recipe.NewerBase)
 
 	elsewhere := e.repository + "/rebuilt/kafka:1"
 	require.Equal(t, recipe.Pushed, e.release(t, "--push", elsewhere).Image.Action)
@@ -154,23 +157,23 @@ func (e *example) newBase(t *testing.T) {
 
 // obsoleteAfterUpgrade sets the recipe to an older Kafka version, whose CVEs the example's version fixes.
 func (e *example) obsoleteAfterUpgrade(t *testing.T) {
-	clitest.ReplaceInFile(t, filepath.Join(e.data, advisory.FileName), `4\.3\.2`, exampleRelease)
+	clitest.ReplaceInFile(t, filepath.Join(e.data, advisory.FileName), `4\.3\.2`, exampleVersion)
 	editRecipe(t, `(?m)^kafka: .*`, "kafka: 4.2.1")
 	editRecipe(t, `lz4:lz4-java: .*`, "lz4: 1.10.2")
 	e.requireRefusal(t, exit.Usage, "observer-patch.yaml:2: kafka:", "--sign", e.key)
 
-	findings := e.review(t, exampleRelease)
+	findings := e.review(t, exampleVersion)
 	require.Equal(t, "patches[0].file", findings[recipe.ObsoleteBackport].Key)
 	require.Equal(t, "libraries.at.yawk.lz4", findings[recipe.ObsoleteLibrary].Key)
 }
 
-// untestedRelease upgrades, as the sentinel recommends, to a Kafka version that the tool knows only as the fix for a
+// untestedVersion upgrades, as the sentinel recommends, to a Kafka version that the tool knows only as the fix for a
 // CVE.
-func (e *example) untestedRelease(t *testing.T) {
-	clitest.RemoveVersion(t, e.data, exampleRelease)
-	require.Equal(t, 1, e.review(t, exampleRelease)[recipe.NewerRelease].Fixes)
+func (e *example) untestedVersion(t *testing.T) {
+	clitest.RemoveVersion(t, e.data, exampleVersion)
+	require.Equal(t, 1, e.review(t, exampleVersion)[recipe.NewerRelease].Fixes)
 
-	editRecipe(t, `(?m)^kafka: .*`, "kafka: "+exampleRelease)
+	editRecipe(t, `(?m)^kafka: .*`, "kafka: "+exampleVersion)
 	editRecipe(t, `patches:\n.*\n`, "")
 	refusal := e.requireRefusal(t, exit.Refused, "\nupstream: ", "--update", "--no-push")
 	_, linesToPaste, _ := strings.Cut(refusal, "\nsource: ")

@@ -146,7 +146,7 @@ func createTrivyDatabases(t *testing.T, all []vulnerability) {
 	for id, v := range all {
 		group, artifact, _ := strings.Cut(v.Package, ":")
 		jars += fmt.Sprintf("INSERT INTO artifacts VALUES(%d, '%s', '%s');", id, group, artifact)
-		jars += fmt.Sprintf("INSERT INTO indices VALUES(%d, '%s', x'00', 'jar');", id, exampleRelease)
+		jars += fmt.Sprintf("INSERT INTO indices VALUES(%d, '%s', x'00', 'jar');", id, exampleVersion)
 	}
 	framework.Exec(t, "sqlite3", filepath.Join(dir, "java-db/trivy-java.db"), jars)
 
@@ -162,7 +162,7 @@ func createTrivyDatabases(t *testing.T, all []vulnerability) {
 		for _, v := range all {
 			ranges, err := packages.CreateBucketIfNotExists([]byte(v.Package))
 			require.NoError(t, err)
-			require.NoError(t, ranges.Put([]byte(v.CVE), []byte(`{"VulnerableVersions": ["<= `+exampleRelease+`"]}`)))
+			require.NoError(t, ranges.Put([]byte(v.CVE), []byte(`{"VulnerableVersions": ["<= `+exampleVersion+`"]}`)))
 			require.NoError(t, details.Put([]byte(v.CVE), []byte(`{"Severity": "HIGH"}`)))
 		}
 		return nil

@@ -87,7 +87,7 @@ func (w week) requireSuccess(t *testing.T) recipe.Result {
 	require.Equal(t, clitest.ReadFile(t, "observer-patch.lock"), committed)
 
 	result := outputOf[recipe.Result](t, w.steps["publish"])
-	require.NotEqual(t, recipe.Compiled, result.Jars.Action, "Gradle must not run next to the key")
+	require.NotEqual(t, recipe.Compiled, result.Jars.Action, "the step with the signing key must not compile")
 	return result
 }
 

@@ -85,6 +85,7 @@ func issueCertificates(t *testing.T) (servers []string) {
 	}
 	localhost := []string{"localhost"}
 	loopback := []net.IP{net.IPv4(127, 0, 0, 1)}
+	// The first two arguments are the names of the new certificate and of its issuer.
 	issue("ca", "ca", &cert{IsCA: true})
 	issue("other", "other", &cert{IsCA: true})
 	issue("intermediate", "ca", &cert{IsCA: true})
@@ -127,6 +128,8 @@ func issueCertificates(t *testing.T) (servers []string) {
 
 // writeStores uses Java and OpenSSL to package the certificates in key stores.
 func writeStores(t *testing.T, java oracle) {
+	// Each entry is "FILE TYPE PASSWORD ENTRY...". An ENTRY is either the name of a trusted certificate, or NAME:PASSWORD
+	// for a private key.
 	for _, store := range []string{
 		"trust.jks JKS hunter2 other ca", "trust.p12 PKCS12 hunter2 other ca", "trust.jceks JCEKS hunter2 ca",
 		"user.jks JKS hunter2 user:hunter2", "user.p12 PKCS12 hunter2 user:hunter2", "tls.p12 PKCS12 hunter2 tls:hunter2",

@@ -41,8 +41,8 @@ func tryConnect(t *testing.T, properties string) (warnings []string, err error) 
 	return warnings, err
 }
 
-// kdc starts a Kerberos server of its own, with the principals kafka/localhost and ann, whose keys are in keys.tab. It
-// returns its directory, and points the environment to it.
+// kdc starts a temporary Kerberos server with the principals kafka/localhost and ann, whose keys are in keys.tab. It
+// sets the KRB5 environment variables, and returns the server's directory.
 func kdc(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -101,7 +101,7 @@ func newLoginFixture(t *testing.T) *loginFixture {
 	t.Setenv("KAFKA_OPTS", "")
 	framework.Exec(t, "kinit", "-k", "-t", f.Kerberos+"/keys.tab", "-c", "tickets", "ann")
 	writeFile(t, "truncated.tab", "\x05\x02\x00\x00\x01\x00"+secret)
-	require.NoError(t, os.Mkdir("data", 0o755)) // for the cases that try to leave it through ".."
+	require.NoError(t, os.Mkdir("data", 0o755)) // some cases try to escape this directory with ".."
 	f.Certificates = issueCertificates(t)
 	f.HTTP, f.HTTPS = startTokenEndpoints(t)
 	for _, name := range append([]string{"plain", "mutual", "sasl", "oauth", "gssapi"}, f.Certificates...) {

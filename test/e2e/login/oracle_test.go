@@ -78,7 +78,8 @@ func (o oracle) ask(t *testing.T, request ...string) (map[string]string, error) 
 	return result, nil
 }
 
-// compareParser inserts random fragments into a valid text. Java and parse must agree on validity and on every value.
+// compareParser inserts random fragments into a valid text, at its ends and at the positions marked with "|". Java and
+// parse must agree on whether the result is valid, and on every value.
 func (o oracle) compareParser(t *testing.T, kind, valid string, parse func(string) (map[string]string, error)) {
 	fragments := append(strings.Split(" \t\f\v\r\n\\=:#!;\"'/*-._$07anu{é\u0085\u00a0€", ""),
 		"\r\n", "\\\n", "\\\r\n", `\\`, `\u00e9`, `\u`, `\101`, `\477`, "/*", "*/", "//", "/* c */", " k=v ", "😀")

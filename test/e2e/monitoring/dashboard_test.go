@@ -15,7 +15,8 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// lostSite is a test for promtool. The cluster is healthy, loses its site a minute later, and has then failed over.
+// lostSite is a test for promtool. The cluster is healthy at minute 0, loses a site at minute 1, and has failed over at
+// minute 2. The three format arguments are the queries of the panels for status, recovery and observer lag.
 const lostSite = `
 tests:
   - interval: 1m

@@ -127,7 +127,8 @@ func TestMonitoring(t *testing.T) {
 	}
 }
 
-// inject requires that the alerts are neither pending nor firing before the fault, and fire together after it.
+// inject causes a fault. The alerts must be inactive before the fault, and must all fire after it. Each alert is given
+// as SOURCE/NAME, where the source of the metrics is "watch" (observerctl watch) or "jmx" (the JMX exporter).
 func (m *monitored) inject(name string, fault func(), alerts ...string) {
 	m.Helper()
 	m.Await("silence before: "+name, func(t *assert.CollectT) {
@@ -150,9 +151,9 @@ func (m *monitored) injectRejections() {
 	m.Set("observer.topic.orders.lease.ms", "5000")
 	const backoff = 100 * time.Millisecond // every scrape must see new rejections
 	producer := m.Client(kgo.MetadataMinAge(backoff), kgo.RetryBackoffFn(func(int) time.Duration { return backoff }))
-	m.inject("offline observer under a bound", func() {
+	m.inject("offline observer with a lag limit", func() {
 		m.Stop(4)
-		m.Await("the bound runs out", func(t *assert.CollectT) {
+		m.Await("the lag limit is exceeded", func(t *assert.CollectT) {
 			require.NotEmpty(t, m.query(t, `observer_patch_partitions{state="max_lag_exceeded"} > 0`))
 		})
 		producer.Produce(m.Context(), &kgo.Record{Topic: "orders"}, nil)

@@ -60,6 +60,7 @@ func replaceEveryBroker(t *testing.T, mode versions.Mode) {
 
 	for old := int32(1); old <= 4; old++ {
 		drain := []string{"drain", fmt.Sprint(old), "--to", fmt.Sprint(old + 4), "--yes"}
+		// Interrupt every second drain at its first progress line, to check that it can be resumed.
 		if old%2 == 0 {
 			o.interrupt(" left, ", append(drain, "--throttle", "1")...)
 		}
@@ -73,7 +74,7 @@ func replaceEveryBroker(t *testing.T, mode versions.Mode) {
 	o.RequireAcknowledged("ledger", traffic)
 	o.Logf("the longest write took %s", time.Duration(traffic.LongestWait.Load()))
 
-	o.AwaitPartitions("small", "2+1", func(p localkafka.Partition) bool {
+	o.AwaitPartitions("small", "replicas 6, 7 and 8", func(p localkafka.Partition) bool {
 		return slices.Equal(slices.Sorted(slices.Values(p.Replicas)), []int32{6, 7, 8})
 	})
 	var leaders []int32

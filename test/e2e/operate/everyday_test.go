@@ -28,7 +28,7 @@ func TestStatusOnOrdinaryDays(t *testing.T) {
 		Brokers:       3,
 		Controllers:   3,
 		KafkaDefaults: true,
-		// Brokers apply retention at different times. Here, the observer is always first.
+		// Brokers apply retention at different times. These intervals make the observer delete its records first.
 		Properties:     map[string]string{"log.retention.check.interval.ms": "3600000", "log.initial.task.delay.ms": "0"},
 		NodeProperties: map[int32]map[string]string{3: {"log.retention.check.interval.ms": "500"}},
 	})
@@ -51,6 +51,7 @@ func TestStatusOnOrdinaryDays(t *testing.T) {
 	withTopic("missing-rack", testMissingRack)
 }
 
+// testStoppedController checks that --can-restart fails for a controller while another controller is down.
 func testStoppedController(o operator, _ string) {
 	active, err := o.Cluster.ActiveController(o.Context())
 	require.NoError(o, err)
@@ -65,6 +66,7 @@ func testStoppedController(o operator, _ string) {
 	require.Equal(o, exit.Failed, result.Code, result.Output())
 }
 
+// testBusyBroker checks that a broker that pauses for five seconds is not reported as a failure.
 func testBusyBroker(o operator, _ string) {
 	busy := o.Cluster.Node(2)
 	require.NoError(o, busy.Pause())
@@ -92,6 +94,7 @@ func testQuota(o operator, _ string) {
 	}
 }
 
+// testLoweredRetention checks that the cluster stays healthy if retention deletes records only on the observer.
 func testLoweredRetention(o operator, topic string) {
 	o.ConfigureTopics("retention.ms", "1", topic)
 	o.Await("the observer deletes its records", func(t *assert.CollectT) { assert.Empty(t, o.Replica(t, 3, topic)) })
@@ -106,6 +109,8 @@ func testLoweredRetention(o operator, topic string) {
 	assert.Empty(o, report.Advice)
 }
 
+// testFutureTimestamp checks that the lag in milliseconds is reported as unknown if the observer holds a record with a
+// future timestamp.
 func testFutureTimestamp(o operator, topic string) {
 	record := &kgo.Record{Topic: topic, Timestamp: time.Now().Add(30 * time.Minute)}
 	require.NoError(o, o.Client().ProduceSync(o.Context(), record).FirstErr())
@@ -128,6 +133,7 @@ func testFutureTimestamp(o operator, topic string) {
 	assert.False(o, report.ObserverLag.EstimatedMs.Known)
 }
 
+// testMissingRack checks that status reports an observer that restarts without broker.rack, and so joins the ISR.
 func testMissingRack(o operator, topic string) {
 	o.Stop(3)
 	path := o.Cluster.Node(3).ConfigPath()

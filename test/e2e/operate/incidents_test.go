@@ -1,3 +1,6 @@
+// awaitVerdict(verdict, n) waits until status reports the verdict and n partitions with a caught-up observer.
+// awaitOutage(step, brokers...) waits until status reports those brokers as offline and recommends the step.
+
 package operate
 
 import (
@@ -23,7 +26,7 @@ func TestIncidents(t *testing.T) {
 	o := newOperator(t, versions.KRaft)
 	o.commonIncidents()
 	o.salvageDivergedRecords()
-	o.Subtest("bounded RPO", func(f framework.Fixture) { operator{f}.exceedLagLimit() })
+	o.Subtest("lag limit", func(f framework.Fixture) { operator{f}.exceedLagLimit() })
 	o.racksAndOverrides()
 }
 
@@ -84,7 +87,7 @@ func (o operator) replaceLastInSyncDisk() {
 	o.Command(exit.Refused, "promote", "1", "--yes")
 	require.NoError(o, o.Cluster.ReplaceDisk(1))
 	o.Restart(1)
-	o.Restart(2) // with ELR, Kafka elects broker 1 when the others have come back after it
+	o.Restart(2) // with eligible leader replicas (KIP-966), broker 1 is elected only after broker 2 has returned too
 	o.AwaitISR("orders", 1, 2)
 	o.awaitDiverged()
 	require.Contains(o, o.Command(exit.Failed, "status"), "Do not promote observer 4")
@@ -152,7 +155,7 @@ func (o operator) salvageDivergedRecords() {
 // exceedLagLimit sets observer.max.lag.ms and stops the only observer. It then follows the advice to remove the limit.
 func (o operator) exceedLagLimit() {
 	report := o.awaitVerdict(status.OK, 2)
-	require.NotEmpty(o, broker(report, 4).SavedRecords.Value, "from the divergence before")
+	require.NotEmpty(o, broker(report, 4).SavedRecords.Value, "the records saved in the previous step")
 	require.Equal(o, "orders", broker(report, 4).SavedRecords.Value[0].Topic)
 
 	o.Command(exit.Done, "status", "--can-restart", "4")
@@ -161,13 +164,13 @@ func (o operator) exceedLagLimit() {
 	o.Command(exit.Failed, "status", "--can-restart", "4")
 
 	o.Stop(4)
-	o.awaitStatus("the refusal", func(t *assert.CollectT, r status.Report) {
+	o.awaitStatus("rejected writes", func(t *assert.CollectT, r status.Report) {
 		require.Equal(t, status.Refusals{MaxLag: 2}, r.Refused)
 	})
 	report = o.awaitOutage(advice.StartBrokers, 4)
 	require.False(o, broker(report, 4).SavedRecords.Known)
-	lift := report.Advice[len(report.Advice)-1].Steps[0]
-	o.Command(exit.Done, append(lift.Args(advice.Connection{}), "--yes")...)
+	removeLimit := report.Advice[len(report.Advice)-1].Steps[0]
+	o.Command(exit.Done, append(removeLimit.Args(advice.Connection{}), "--yes")...)
 	o.produce(1)
 	o.Command(exit.Refused, "policy", "--max-lag", "5s", "--yes")
 	o.Restart(4)
@@ -186,7 +189,7 @@ func (o operator) racksAndOverrides() {
 	o.AwaitISR("orders.racks", 1, 2)
 	o.awaitVerdict(status.OK, 3)
 
-	// With a single full replica, all observers join.
+	// Only one full replica remains, which is below min.insync.replicas, so all observers join the ISR.
 	require.Contains(o, o.Command(exit.Done, "demote", "4", "--topic", "orders", "--yes"),
 		"observers stay in the ISR of 2 partitions")
 	o.AwaitISR("orders", 1, 2, 4)

@@ -25,7 +25,8 @@ import (
 type operator struct{ framework.Fixture }
 
 func newOperator(t *testing.T, mode versions.Mode) operator {
-	// Sessions last 9 s, the default of KRaft. Shorter ones expire on a busy machine, which adds unplanned failovers.
+	// Use KRaft's default session timeout of 9 s in both modes. Shorter sessions expire on a busy machine, which causes
+	// unplanned leader changes.
 	spec := localkafka.Spec{Mode: mode, Brokers: 4, Users: map[string]string{localkafka.Admin: "secret", "ops": "secret"}}
 	if mode == versions.ZK {
 		spec.First = 4 // the controller must survive the loss of brokers 1 and 2

@@ -67,7 +67,7 @@ func testSalvage(f framework.Fixture) {
 	logDir := "--log-dir=" + f.Path(2, "")
 	fromBroker := filepath.Join(f.TempDir(), "broker")
 	fromFiles := filepath.Join(f.TempDir(), "files")
-	// A write-off still exports the records before it truncates the observer.
+	// Even with --write-off, salvage exports the reachable records before it truncates the observer.
 	f.Command(exit.Done, "salvage", "--write-off", "--yes", "--export-dir", fromBroker)
 	clitest.MustRun(f, "salvage", "export", logDir, "--export-dir", fromFiles)
 
@@ -112,7 +112,8 @@ func writeVariety(f framework.Fixture, topic string) {
 	}
 }
 
-// readCommitted appends an end mark, and describes the records that precede it, except for other marks.
+// readCommitted writes a record with the key "mark-"+mark, and consumes the topic up to that record. It returns a
+// description of each record, omitting the marks of earlier calls.
 func readCommitted(f framework.Fixture, topic, mark string) (records []string) {
 	ctx, cancel := context.WithTimeout(f.Context(), framework.Patience)
 	defer cancel()

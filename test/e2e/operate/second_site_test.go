@@ -44,6 +44,7 @@ func startTwoSites(t *testing.T, spec localkafka.Spec) framework.Fixture {
 	return f
 }
 
+// copyTooSlowly checks that protect warns if its throttle is below the topic's write rate.
 func copyTooSlowly(f framework.Fixture) {
 	f.Create("busy", []int32{1, 2}, "compression.type=uncompressed")
 	defer f.Delete("busy")
@@ -62,6 +63,7 @@ func changeSites(f framework.Fixture) {
 		f.Write(topic, 10)
 		f.Command(exit.Done, "protect", "--all", "--count", "2", "--yes")
 	}
+	// These map each broker to the number of partitions that it must lead.
 	east := map[int32]int{1: 4, 2: 4}
 	west := map[int32]int{3: 4, 4: 4}
 
@@ -71,7 +73,7 @@ func changeSites(f framework.Fixture) {
 	f.Command(exit.Done, "switchover", "--to", "east", "--all", "--yes")
 	requireLeaders(f, "orders", east)
 
-	create("payments") // no switchover has reordered its replicas
+	create("payments") // unlike orders, this topic fails over without an earlier switchover
 	f.AwaitSameLogs()
 	f.Kill(1, 2)
 	f.Command(exit.Done, "failover", "--to", "west", "--fenced", "--yes")

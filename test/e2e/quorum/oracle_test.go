@@ -1,5 +1,6 @@
-// This file checks the metadata snapshot that 'quorum recover' writes. It decodes the snapshot and the original
-// metadata with Kafka's own kafka-dump-log.sh, and compares the records.
+// When most KRaft controllers are lost, 'observerctl quorum recover' converts a surviving copy of the metadata log into
+// a snapshot, from which a single controller can start. This file decodes both the original metadata and the new
+// snapshot with Kafka's own kafka-dump-log.sh, and checks that they differ only in the intended ways.
 
 package quorum
 
@@ -29,29 +30,34 @@ type dumped struct {
 	Data    map[string]any
 }
 
-// recoverAndCompare recovers the quorum, and compares the snapshot with its source, both as Kafka decodes them.
+// recoverAndCompare runs 'quorum recover', and compares the records in the new snapshot with the original metadata.
 func (s *sites) recoverAndCompare() observerctl.QuorumOutcome {
+	// A dry run reports which copy of the metadata the recovery will read.
 	planned, from := s.commandWithCopies("--dry-run")
 	before := s.dump(planned.Plan.Source.Dir)
 	outcome, code := s.command(append(from, "--fenced", "--yes")...)
 	require.Equal(s, exit.Done, code)
 	require.Empty(s, outcome.Result.ConfigError)
 	after := s.dump(outcome.Plan.Dir)
+	// The recovery appends two final records. The first advances the next producer ID, and the second is a config that
+	// marks the quorum as recovered. Check both records, and exclude them from the comparison.
 	start := outcome.Result.Start
 
 	producerIDs := after[len(after)-2]
-	note := after[len(after)-1]
+	recoveredMarker := after[len(after)-1]
 	require.EqualValues(s, start.ProducerID, producerIDs.Data["nextProducerId"])
-	require.Equal(s, state.QuorumRecoveredKey, note.Data["name"])
+	require.Equal(s, state.QuorumRecoveredKey, recoveredMarker.Data["name"])
 	after = after[:len(after)-2]
-	// Only the first recovery appends a config with the former voters. A second one starts from one voter, and keeps it.
+	// If the lost quorum had enough voters to be redundant, the recovery also appends a config that lists those voters. It
+	// omits this record when the test recovers a second time, because the quorum then has only one voter.
 	if len(outcome.Plan.FormerVoters) >= state.MinRedundantVoters {
 		require.Equal(s, state.FormerVotersKey, after[len(after)-1].Data["name"])
 		after = after[:len(after)-1]
 	}
 
-	// Compute the leader epochs as Kafka does: start from the PartitionRecord, and add one for each leader change. Every
-	// topic has one partition.
+	// The recovery must raise the leader epoch of every partition to start.Epoch. Compute the epochs as Kafka does: start
+	// from the PartitionRecord, and add one for each leader change. The topic ID identifies a partition, because every
+	// topic in this test has only one.
 	leaderEpochs := map[any]float64{}
 	for _, r := range after {
 		if r.Type == "PARTITION_RECORD" {
@@ -63,6 +69,7 @@ func (s *sites) recoverAndCompare() observerctl.QuorumOutcome {
 	}
 	require.Equal(s, []float64{float64(start.Epoch)}, lo.Uniq(lo.Values(leaderEpochs)))
 
+	// Apart from the epochs, all remaining records must be unchanged.
 	for _, r := range slices.Concat(before, after) {
 		delete(r.Data, "leaderEpoch")
 		delete(r.Data, "partitionEpoch")
@@ -71,7 +78,8 @@ func (s *sites) recoverAndCompare() observerctl.QuorumOutcome {
 	return outcome
 }
 
-// withoutObsolete returns the records that a recovery must keep.
+// withoutObsolete removes the records that a recovery is expected to drop: the record types listed below, and all
+// records of the topic named "deleted", which the test's setup creates and deletes.
 func withoutObsolete(records []dumped) []dumped {
 	obsolete := []string{
 		"NO_OP_RECORD", "BEGIN_TRANSACTION_RECORD", "END_TRANSACTION_RECORD", "REGISTER_CONTROLLER_RECORD",
@@ -85,7 +93,8 @@ func withoutObsolete(records []dumped) []dumped {
 	})
 }
 
-// newestSnapshot returns the path and the end offset of the newest snapshot below dir, or offset 0.
+// newestSnapshot returns the path and the end offset of the newest snapshot below dir. If there is no snapshot, it
+// returns an empty path and offset 0.
 func newestSnapshot(t require.TestingT, dir string) (path string, offset int64) {
 	paths, err := filepath.Glob(filepath.Join(dir, quorum.LogName, "*.checkpoint"))
 	require.NoError(t, err)
@@ -100,7 +109,7 @@ func newestSnapshot(t require.TestingT, dir string) (path string, offset int64) 
 
 var dumpedLine = regexp.MustCompile(`(?m)^\| offset: (\d+) .* payload: (.*)$`)
 
-// dump decodes the newest snapshot below dir, and the log after it.
+// dump decodes the newest snapshot below dir, followed by the log records that are newer than the snapshot.
 func (s *sites) dump(dir string) (records []dumped) {
 	snapshot, end := newestSnapshot(s, dir)
 	if end > 0 {
@@ -115,10 +124,11 @@ func (s *sites) dump(dir string) (records []dumped) {
 	return records
 }
 
+// dumpFile decodes the records of a snapshot or log segment, starting at offset from.
 func (s *sites) dumpFile(path string, from int64) (records []dumped) {
-	release := cmp.Or(s.version, framework.Version)
+	version := cmp.Or(s.version, framework.Version)
 	class := "kafka.tools.DumpLogSegments"
-	if release >= "4.3" {
+	if version >= "4.3" {
 		class = "org.apache.kafka.tools.DumpLogSegments"
 	}
 	out, err := s.Cluster.Node(s.recovered).RunTool(s.Context(), class, "--cluster-metadata-decoder", "--files", path)

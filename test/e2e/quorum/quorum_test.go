@@ -43,7 +43,7 @@ func TestOldSiteReturnsWithItsQuorum(t *testing.T) {
 	tier.Shard(t, "fencing")
 	s := start(t, layout{dynamic: true, controllers: 3, survivors: 1, keepsRunning: true})
 	s.loseEast()
-	// East's brokers are still in the metadata, and drop all packets.
+	// Status must recommend a recovery although east's brokers are still in the metadata and never respond.
 	status := s.TryCommand("status", "-o", "json")
 	assert.Contains(t, status.Stdout, strconv.Quote(string(advice.RecoverQuorum)), status.Output())
 	outcome := s.recoverAndCompare()
@@ -52,7 +52,7 @@ func TestOldSiteReturnsWithItsQuorum(t *testing.T) {
 	s.write(80)
 
 	s.returnEast()
-	require.NotEqual(t, exit.Done, s.TryCommand("status").Code, "east's records are not back yet")
+	require.NotEqual(t, exit.Done, s.TryCommand("status").Code, "status must fail until east's records are salvaged")
 	dir := filepath.Join(s.Cluster.Dir, "export")
 	s.Command(exit.Done, "salvage", "--yes", "--export-dir", dir)
 	s.CopyBack(dir, topic)

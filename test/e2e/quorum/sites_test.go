@@ -36,8 +36,10 @@ const topic = "orders"
 // layout describes a cluster in two sites, and how east is lost.
 type layout struct {
 	// version selects an unpatched Kafka version. If it is empty, the jars are patched, and west has an observer.
-	version     string
-	dynamic     bool
+	version string
+	// dynamic selects a dynamic quorum (KIP-853) instead of a static voter list.
+	dynamic bool
+	// combined makes each node both a broker and a controller.
 	combined    bool
 	controllers int
 	// survivors is the number of controllers in west.
@@ -48,16 +50,17 @@ type layout struct {
 	snapshots bool
 	// stale makes the surviving controllers miss the creation of a topic.
 	stale bool
-	// keepsRunning cuts east off instead of killing it. It then changes a leader, and accepts writes.
+	// keepsRunning isolates east instead of killing it. East then elects another partition leader, and accepts writes.
 	keepsRunning bool
-	twice        bool
+	// twice makes the test kill the recovered controller, and recover the quorum a second time.
+	twice bool
 }
 
 // sites is a running cluster with the given layout.
 type sites struct {
 	framework.Fixture
 	layout
-	// east lists all nodes of that site. west is the surviving broker that holds a replica.
+	// east lists all nodes of the site that is lost. west is the surviving broker that holds a replica.
 	east []int32
 	west int32
 	// replicas is the topic's assignment. diverged is the last broker that led the topic in east.
@@ -252,7 +255,8 @@ func (s *sites) failOver(outcome observerctl.QuorumOutcome) {
 	require.Equal(s, exit.Done, result.Code)
 }
 
-// electWest makes west the leader on stock jars. A combined node has restarted, and may have left the ISR.
+// electWest makes west's broker the leader on an unpatched cluster. An unclean election may be needed, because a
+// combined node restarts during the recovery and may have left the ISR.
 func (s *sites) electWest() {
 	s.Converge()
 	if s.Describe(s, s.west, topic).Partitions[0].Leader == -1 {
@@ -327,7 +331,7 @@ func (s *sites) requireRedundancy() {
 	s.awaitNewTopic("after", s.diverged)
 }
 
-// awaitVoters waits until a responsive controller leads exactly these voters, and the brokers have found it.
+// awaitVoters waits until the brokers report a quorum with exactly these voters and a responsive leader.
 func (s *sites) awaitVoters(voters ...int32) {
 	s.Helper()
 	s.Await(fmt.Sprint("the voters are ", voters), func(t *assert.CollectT) {
@@ -338,7 +342,7 @@ func (s *sites) awaitVoters(voters ...int32) {
 	})
 }
 
-// awaitNewTopic shows that the quorum commits changes. Creation fails until it has elected a leader.
+// awaitNewTopic checks that the quorum can commit changes, by retrying the creation of a topic until it succeeds.
 func (s *sites) awaitNewTopic(name string, broker int32) {
 	s.Await("a topic can be created", func(t *assert.CollectT) {
 		require.NoError(t, s.Cluster.CreateTopic(s.Context(), name, [][]int32{{broker}}))

@@ -22,15 +22,15 @@ import (
 	"observer-patch/test/framework"
 )
 
-// release is the Kafka version that 'make kafka' builds and 'demo up' runs by default.
-const release = "4.1.0"
+// kafkaVersion is the Kafka version that 'make kafka' builds and 'demo up' runs by default.
+const kafkaVersion = "4.1.0"
 
 // reader is a user with a terminal, in a directory that looks like a clone after 'make kafka'.
 type reader struct {
 	testing.TB
 	dir  string
 	tool string
-	// variables are the export and unset commands so far. Each command gets a new shell, which repeats them.
+	// variables holds the export and unset commands entered so far. They are replayed in the new shell of each command.
 	variables string
 }
 
@@ -43,9 +43,9 @@ func ownContexts() *kafka.Contexts {
 func newReader(t testing.TB) *reader {
 	r := &reader{TB: t, dir: framework.ClusterDir(t), tool: framework.Tool(t)}
 	require.NoError(t, os.Symlink(filepath.Dir(framework.Observerctl(t)), r.path("bin")))
-	require.NoError(t, os.Symlink(framework.Dist(t, release), r.path("dist")))
+	require.NoError(t, os.Symlink(framework.Dist(t, kafkaVersion), r.path("dist")))
 	require.NoError(t, ownContexts().Write(r.path("contexts.yaml")))
-	framework.Stock(t, release) // download the jars now, so that it affects neither output nor timing
+	framework.Stock(t, kafkaVersion) // download the jars now, so that the commands do not have to
 
 	t.Setenv("XDG_STATE_HOME", r.path("state"))
 	t.Setenv(kafka.ConfigVariable, r.path("contexts.yaml"))

@@ -1,3 +1,7 @@
+// These tests check the pages that are generated from the results in evidence/. A run is one execution of a fault
+// scenario such as S17, and the soak is the scenario with random faults. A run is stale if the patch or the settings
+// have changed since it was recorded.
+
 package inventory
 
 import (
@@ -174,10 +178,10 @@ func TestClaimsQuoteTheWorstRun(t *testing.T) {
 		runs Runs
 		want string
 	}{
-		{name: "the only one", runs: Runs{good}, want: "| 1.2 s | [S17 on 4.1.0-kraft](4.1.0.md#s17-kraft) | 1 of 1 |"},
-		{name: "the slowest", runs: Runs{good, slow, good}, want: "| 1.9 s |"},
-		{name: "one that failed", runs: Runs{good, failed, good}, want: "| **not shown: fail** |"},
-		{name: "a stale one, with its label", runs: Runs{stale, good}, want: "| 1.9 s (stale) |"},
+		{name: "a single run", runs: Runs{good}, want: "| 1.2 s | [S17 on 4.1.0-kraft](4.1.0.md#s17-kraft) | 1 of 1 |"},
+		{name: "the slowest run is quoted", runs: Runs{good, slow, good}, want: "| 1.9 s |"},
+		{name: "a failed run hides the figure", runs: Runs{good, failed, good}, want: "| **not shown: fail** |"},
+		{name: "a stale run is labeled", runs: Runs{stale, good}, want: "| 1.9 s (stale) |"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			assert.Contains(t, renderIndex(t, tc.runs...), tc.want)

@@ -57,6 +57,8 @@ func (f *releaseFixture) addRun(p scenario.Plan, verdict string) *Run {
 	return &f.Runs[len(f.Runs)-1]
 }
 
+// ReleaseTasks lists the work that remains before this project can be released. Each case modifies a complete set of
+// test results. want lists the expected make targets, and is empty if the change does not block a release.
 func TestReleaseTasks(t *testing.T) {
 	optionalRun := column("4.3.1", versions.KRaft, versions.Full)[0]
 	violation := experiment.Report{Invariants: []experiment.Claim{{Holds: false}}}

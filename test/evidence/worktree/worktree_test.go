@@ -39,6 +39,8 @@ var repository = files{
 	"versions.lock":          "before",
 }
 
+// The digest must change only for edits that can affect the behavior of the Go code. Each case is named after what it
+// edits.
 func TestCodeDigest(t *testing.T) {
 	digestWith := func(t *testing.T, change files) string {
 		root := t.TempDir()
@@ -71,7 +73,7 @@ func TestCodeDigest(t *testing.T) {
 		{name: "a package that is not imported", change: files{"other/other.go": "package other\n\nfunc init() {}\n"}},
 		{name: "an embedded page", change: files{"docs/operate/tuning.md": "after"}},
 		{name: "the locked digests", change: files{"outputs.lock": "after"}},
-		{name: "the patch, which the jars identify", change: files{"patches/Partition.java": "after"}},
+		{name: "the patch, which has its own digest", change: files{"patches/Partition.java": "after"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			assert.Equal(t, tc.differs, digestWith(t, tc.change) != original)
@@ -97,6 +99,7 @@ func TestOtherModulesAreIdentifiedByVersion(t *testing.T) {
 	}
 }
 
+// A checkout counts as clean if only ignored files and the outputs of recording evidence have changed.
 func TestReadCommit(t *testing.T) {
 	t.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)
 	for _, tc := range []struct {

@@ -22,6 +22,8 @@ func (r *failureRecorder) Errorf(string, ...any) { r.failed = true }
 
 func (r *failureRecorder) FailNow() { runtime.Goexit() }
 
+// AssertBlock compares the marked block "a" of a page with the generated text, got. With -update, it rewrites the block
+// instead.
 func TestAssertBlock(t *testing.T) {
 	const (
 		start = "<!-- generated: a -->"
@@ -39,7 +41,7 @@ func TestAssertBlock(t *testing.T) {
 		{name: "up to date", page: start + "1" + blockEnd + other, got: "1"},
 		{name: "out of date", page: start + "0" + blockEnd, got: "1", fails: true},
 		{name: "no such block", page: other, got: "1", update: true, fails: true},
-		{name: "an end is missing", page: start + "0" + other, got: "1", update: true, fails: true},
+		{name: "the end marker is missing", page: start + "0" + other, got: "1", update: true, fails: true},
 		{
 			name:   "an update leaves the rest alone",
 			page:   start + "0" + blockEnd + other,
@@ -47,7 +49,7 @@ func TestAssertBlock(t *testing.T) {
 			update: true,
 			want:   start + "$1" + blockEnd + other,
 		},
-		{name: "lines are set off", page: start + blockEnd, got: "1\n", update: true, want: start + "\n\n1\n\n" + blockEnd},
+		{name: "adds blank lines", page: start + blockEnd, got: "1\n", update: true, want: start + "\n\n1\n\n" + blockEnd},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "page.md")

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// An archived history must load unchanged. Truncated archives and times finer than 0.1 ms must be rejected.
 func TestArchive(t *testing.T) {
 	h := History{
 		{At: 0.1, Mark: &Mark{Name: "plan", Value: 7}},

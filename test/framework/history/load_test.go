@@ -11,7 +11,7 @@ import (
 
 func TestLoadRefusesInvalidEvents(t *testing.T) {
 	for name, c := range map[string]struct{ text, want string }{
-		"as written":       {`{"t":1,"mark":{"name":"a","value":1}}` + "\n" + `{"t":1,"mark":{"name":"b","value":2}}`, ""},
+		"valid events":     {`{"t":1,"mark":{"name":"a","value":1}}` + "\n" + `{"t":1,"mark":{"name":"b","value":2}}`, ""},
 		"an unknown event": {`{"t":1,"verdict":{"ok":true}}`, "unknown field"},
 		"an unknown field": {`{"t":1,"mark":{"name":"a","value":1,"colour":"red"}}`, "unknown field"},
 		"no kind":          {`{"t":1}`, "0 kinds"},
@@ -19,9 +19,9 @@ func TestLoadRefusesInvalidEvents(t *testing.T) {
 		"decreasing timestamp": {
 			`{"t":2,"mark":{"name":"a","value":1}}` + "\n" + `{"t":1,"mark":{"name":"b","value":1}}`, "order of time",
 		},
-		"truncated":           {`{"t":1,"mark":{"na`, "unexpected EOF"},
-		"something else":      {`hello`, "invalid character"},
-		"an event of no type": {`[1]`, "cannot unmarshal"},
+		"truncated":         {`{"t":1,"mark":{"na`, "unexpected EOF"},
+		"not JSON":          {`hello`, "invalid character"},
+		"not a JSON object": {`[1]`, "cannot unmarshal"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "events")

@@ -38,11 +38,12 @@ func TestRecorderRoundTrip(t *testing.T) {
 	require.IsNonDecreasing(t, []float64{h[0].At, h[1].At, h[2].At})
 }
 
-func TestLoadRefusesTruncatedFile(t *testing.T) {
+func TestLoadFailsOnMissingFile(t *testing.T) {
 	_, err := Load(filepath.Join(t.TempDir(), "missing"))
 	require.Error(t, err)
 }
 
+// WhenAllPartitions returns the time by which every partition has had a sample that meets the condition.
 func TestWhenAllPartitions(t *testing.T) {
 	at := func(t float64, id, leader int32) Event {
 		return Event{At: t, View: &View{From: t - 1, Partitions: []Partition{{Topic: "t", ID: id, Leader: leader}}}}
@@ -53,9 +54,9 @@ func TestWhenAllPartitions(t *testing.T) {
 	require.True(t, ok)
 	require.InDelta(t, 40, got, 0)
 	_, ok = h[:4].WhenAllPartitions("t", 0, led)
-	require.False(t, ok, "one partition never did")
+	require.False(t, ok, "broker 2 never leads partition 1 in these samples")
 	_, ok = h.WhenAllPartitions("t", 25, led)
-	require.False(t, ok, "one did so only before the time asked from")
+	require.False(t, ok, "partition 0 has no matching sample after time 25")
 	_, ok = History{}.WhenAllPartitions("t", 0, led)
 	require.False(t, ok, "nothing was sampled")
 }

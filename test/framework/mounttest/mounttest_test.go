@@ -12,7 +12,8 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// waits makes the test binary mount a tmpfs, print its path and wait to be killed.
+// waits is an environment variable that holds a file path. If it is set, the test runs as the child process: it mounts
+// a tmpfs, writes the mount point to that file, and waits to be killed.
 const waits = "MOUNTTEST_WAITS"
 
 func TestMain(m *testing.M) { os.Exit(Main(m)) }
@@ -61,7 +62,7 @@ func TestKilledTestLeavesNoMount(t *testing.T) {
 	if strings.Contains(mounts(t, "1"), where) {
 		t.Errorf("the mount at %s is still there", where)
 	}
-	// A mount point cannot be removed.
+	// Removing the directory would fail if it were still a mount point.
 	if err := os.Remove(where); err != nil {
 		t.Errorf("the directory is in use: %v", err)
 	}

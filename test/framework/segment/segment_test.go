@@ -1,3 +1,5 @@
+// In these tests, batch(base, count, body) builds a record batch that covers count offsets, starting at base.
+
 package segment
 
 import (
@@ -38,6 +40,7 @@ func TestSummaryRefusesBatchesOutOfOrder(t *testing.T) {
 	require.ErrorContains(t, err, "base offset 0 after a batch that ends at 12")
 }
 
+// Each case compares a replica with a log of three batches. Only batches missing from the start are tolerated.
 func TestComparison(t *testing.T) {
 	first := batch(0, 1, "a")
 	second := batch(1, 1, "b")
@@ -67,6 +70,7 @@ func TestComparison(t *testing.T) {
 	}
 }
 
+// Each case truncates the log at offset, and expects the given log end. Truncate removes only entire batches.
 func TestTruncate(t *testing.T) {
 	tests := []struct {
 		name   string
@@ -92,7 +96,7 @@ func TestTruncate(t *testing.T) {
 			s, err := Summarize(dir)
 			require.NoError(t, err)
 			require.Equal(t, c.end, s.End)
-			require.NoFileExists(t, filepath.Join(dir, "00000000000000000012.index"), "it has to be built again")
+			require.NoFileExists(t, filepath.Join(dir, "00000000000000000012.index"), "the stale index must be deleted")
 		})
 	}
 }

@@ -19,7 +19,8 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// A killed coordinator refuses connections, and has no successor until its session has expired.
+// The producer must keep retrying a commit while its coordinator refuses connections, because Kafka replaces a killed
+// coordinator only after its session has expired.
 func TestCommitOutlastsTheCoordinatorsOutage(t *testing.T) {
 	tier.Slow(t) // waits for the retries
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(1, "ledger"))

@@ -1,5 +1,8 @@
 // These tests pass hand-written histories of faults, writes and metadata samples to the availability checks, and verify
 // which histories are reported as violations.
+//
+// Times are in milliseconds. Nodes 1 to 3 are full replicas, 4 is the observer, and 101 to 103 are controllers. A view
+// is one sample of the cluster's metadata.
 
 package check
 
@@ -17,6 +20,8 @@ func faultAt(at float64, phase string, node int32) history.Event {
 	return history.Event{At: at, Fault: &history.Fault{Phase: phase, Began: at, Targets: []int32{node}}}
 }
 
+// WritesResume limits how long writes may fail, here to 100 ms. A fault or a repair restarts that period, but cannot
+// extend an outage indefinitely.
 func TestWritesResume(t *testing.T) {
 	op := func(start, end float64, outcome string) history.Event {
 		return history.Event{At: end, Op: &history.Op{Start: start, End: end, Outcome: outcome}}
@@ -59,6 +64,7 @@ func TestWritesResume(t *testing.T) {
 	}
 }
 
+// A failover is false if a broker loses its leadership or its session although no injected fault explains that.
 func TestNoFalseFailover(t *testing.T) {
 	led := func(at float64, epoch, leader int32, brokers ...int32) history.Event {
 		e := view(at, history.Partition{Epoch: epoch, Leader: leader})
@@ -143,6 +149,7 @@ func TestNoFalseFailover(t *testing.T) {
 	}
 }
 
+// An election is false if the active controller changes although no fault was injected into that controller.
 func TestNoFalseElection(t *testing.T) {
 	active := func(at float64, controller int32) history.Event {
 		return history.Event{At: at, View: &history.View{From: at, Controller: controller}}
@@ -192,6 +199,7 @@ func TestNothingHoldsWithoutData(t *testing.T) {
 	require.Equal(t, NotExercised, checkIsolation(append(read(run(0, 0, 1)), acked(0, 0))).Status)
 }
 
+// A phantom is a record that is in the log although it was never sent, or although its write was rejected.
 func TestRejectedRecordIsPhantom(t *testing.T) {
 	h := history.History(append(read(run(0, 0, 2)), acked(1, 1)))
 	require.True(t, checkPhantoms(h.Ops(), h.Reads(false)).Violated(), "a gap in what was sent")

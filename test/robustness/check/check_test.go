@@ -1,5 +1,9 @@
 // These tests pass hand-written histories to the checks for records, high watermarks, leader epochs, replica logs and
 // observers, and verify which rules are reported as violated.
+//
+// acked(seq, offset) is an acknowledged write, and unknown(seq) is a write with an unknown outcome. run(offset, seq, n)
+// is n consecutive records that a consumer has read. bound(at, n) allows an election at that time to lose n records.
+// Times are in milliseconds.
 
 package check
 
@@ -183,6 +187,9 @@ func TestReplicas(t *testing.T) {
 	require.True(t, Replicas(nil, topic).Violated(), "nothing sampled")
 }
 
+// Each case name describes what an observer does, and holds says whether the check must accept it. An observer that is
+// no longer needed for min.insync.replicas=2 must leave the ISR within 1000 ms. hold is the additional time for which
+// it may stay after a full replica has returned. The first argument of each helper is the time of the event.
 func TestObservers(t *testing.T) {
 	config := func(at float64, promote bool, ids ...int32) history.Event {
 		return history.Event{At: at, Config: &history.Config{Observers: ids, Promote: promote}}

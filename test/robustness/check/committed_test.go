@@ -1,5 +1,8 @@
 // These tests use hand-written histories to verify the checks on what read_committed consumers receive from a leader
 // and from a follower.
+//
+// acked(seq, offset), aborted(seq) and unknown(seq) are writes with those outcomes. run(offset, seq, n) is n
+// consecutive records that a consumer has read.
 
 package check
 
@@ -50,6 +53,8 @@ func TestReadCommittedExcludesAborted(t *testing.T) {
 	require.True(t, checkIsolation(append(ops, all)).Violated(), "not read")
 }
 
+// A consumer in rack "z" must be served only by broker 4, and must receive the same records as a consumer of the
+// leader. Broker 0 means that several brokers served the consumer.
 func TestFollowerFetch(t *testing.T) {
 	leader := history.Event{Read: &history.Read{Topic: topic, Committed: true, End: 3, Runs: []history.Run{run(0, 0, 2)}}}
 	rack := func(broker int32, end int64, runs ...history.Run) history.Event {

@@ -28,6 +28,7 @@ const (
 // applications holds a transactional producer that writes to the topic "ledger", and two consumer groups that read the
 // topics "orders" and "ledger".
 type applications struct {
+	// The partitions of the topic "ledger", of Kafka's internal topics, and of the topics that the groups consume.
 	ledger   []Partition
 	internal []Partition
 	consumed []Partition

@@ -362,7 +362,7 @@ func (r *realCluster) produce(
 	var wg sync.WaitGroup
 	for leader, topics := range byLeader {
 		client, err := kgo.NewClient(kgo.SeedBrokers(r.cluster.Node(leader).Addr()), kgo.ProduceRequestTimeout(timeout),
-			kgo.Dialer(r.cluster.DialLocally), kgo.MaxVersions(kversion.V3_6_0())) // responses have topic names
+			kgo.Dialer(r.cluster.DialLocally), kgo.MaxVersions(kversion.V3_6_0())) // newer versions omit topic names
 		require.NoError(r.t, err)
 		req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: int32(timeout.Milliseconds())}
 		for topic, partitions := range topics {

@@ -106,7 +106,8 @@ func (d *drill) checkProducer() error {
 func (d *drill) checkFailover() error {
 	d.countCheck(CheckFailover)
 	d.failoverCompleted = true
-	d.failedOver = d.layout.hasSites() && len(d.stranded) > 0 // otherwise, the site may have returned in time
+	// If all nodes are reachable again, the old site may have returned before the elections and kept its leaders.
+	d.failedOver = d.layout.hasSites() && len(d.stranded) > 0
 	protected := lo.Filter(d.partitions, func(p Partition, _ int) bool {
 		return lo.Some(d.cluster.Partition(p.Topic, p.Index).Replicas, d.running(d.observers))
 	})

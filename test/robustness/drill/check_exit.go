@@ -136,13 +136,14 @@ func (d *drill) unusable(before clusterState) []int32 {
 	return before.offline
 }
 
-// checkRefusal accepts a refusal only for a reason that the tool could not know when it advised the step.
+// checkRefusal accepts a refused command only if observerctl could not know the reason when it recommended the step.
 func (d *drill) checkRefusal(s step, o outcome) error {
 	if s.runs("failover") && d.nothingElectable(o.before, d.unusable(o.before)) {
 		return nil
 	}
 
-	// The advice may predate the return of an observer, or an election that the operator has limited to one partition.
+	// Salvage refuses to truncate a replica that holds the only copy of a log. Status could not foresee this if the
+	// observer was offline at the time, or if the operator later restricted an election to one partition.
 	isOutdated := d.observerWasOffline || d.narrowed
 	if s.runs("salvage") && isOutdated && slices.ContainsFunc(o.before.selected, d.hasSoleCopy) {
 		return nil

@@ -53,6 +53,8 @@ func TestExitCodeNeedsACurrentFault(t *testing.T) {
 	narrow := func(d *drill) { d.narrowed = true }
 
 	type history []func(*drill)
+	// Each case applies the faults in history, and pretends that the step exited with code. The last column says whether
+	// the check must accept that code. A "sole copy" is a replica with records of which the leader holds none.
 	tests := []struct {
 		name     string
 		history  history
@@ -105,6 +107,7 @@ func TestExitCodeNeedsACurrentFault(t *testing.T) {
 	}
 }
 
+// A command may fail without output only if the cluster is unreachable.
 func TestSilenceNeedsAnUnreachableCluster(t *testing.T) {
 	d, _ := newHistory(t, dedicated)
 	d.run = func(context.Context, []string) Output { return Output{Code: exit.Failed} }

@@ -68,7 +68,7 @@ type drill struct {
 	cluster Cluster
 	run     Runner
 	// root is the initial working directory. All exports are below it.
-	root    string
+	root string
 	applications
 	habits
 	incidentState
@@ -84,17 +84,17 @@ type drill struct {
 	// partitions lists the partitions of all topics except Kafka's internal topics.
 	partitions []Partition
 	// active are the partitions that producers write to.
-	active           []Partition
+	active []Partition
 	// injectedThrottles maps a topic to the follower.replication.throttled.replicas value that the drill has set, as
 	// another admin tool would. observerctl must not change these values.
 	injectedThrottles map[string]string
 	// minISR maps a topic to the min.insync.replicas value that the drill has set.
-	minISR           map[string]string
+	minISR map[string]string
 	// down lists the nodes that are not running.
-	down             []int32
+	down []int32
 	// cut is the current network partition, if any.
-	cut              Cut
-	stall            stall
+	cut   Cut
+	stall stall
 	// stranded lists the stopped or isolated nodes that the operator currently cannot reach or start.
 	stranded []int32
 	// unsettled is set if the cluster may still be reacting to the last change.
@@ -116,7 +116,8 @@ type drill struct {
 	second timing
 	// recreation is nil unless a topic is deleted and created again during the recovery.
 	recreation *recreation
-	// failedOver is set when a failover completes, and cleared by a switchover or a second incident.
+	// failedOver is set while the leaders must stay in the site to which a failover has moved them. A switchover or a
+	// second incident clears it.
 	failedOver bool
 	// killedSwitchover holds the targets of a switchover that the drill has killed. It is reset to nil when the cluster is
 	// healthy again.
@@ -124,18 +125,18 @@ type drill struct {
 	// killedFailover is set if the drill killed a failover before it had elected all leaders, and the operator did not
 	// repeat the command. The next run of status clears it.
 	killedFailover bool
-	// failoverCompleted is like failedOver, but stays set after a switchover.
+	// failoverCompleted is set once a failover of all topics has succeeded. Only a second incident clears it.
 	failoverCompleted bool
 	// inCommand is set while a command runs.
 	inCommand bool
 
 	// written counts the records created so far, and provides their unique values.
-	written      int
+	written int
 	// ends maps each partition to its expected log end offset.
 	ends         map[Partition]int64
 	acknowledged recordSets
 	// survivors are the acknowledged records that the recovery must keep.
-	survivors     recordSets
+	survivors recordSets
 	// lostByLeaders is set if a leader has lacked any of the survivors at some point.
 	lostByLeaders bool
 	// lostEarlier are the acknowledged records that the leaders lacked when the second incident began.
@@ -149,20 +150,20 @@ type drill struct {
 
 func newDrill(seed uint64, cluster Cluster, run Runner) *drill {
 	return &drill{
-		seed:             seed,
-		layout:           NewLayout(seed),
-		random:           rand.New(rand.NewPCG(seed, 1)),
-		cluster:          cluster,
-		run:              run,
-		root:             lo.Must(os.Getwd()),
-		applications:     newApplications(),
-		incidentState:    newIncidentState(),
-		full:             fullBrokers,
-		minISR:           map[string]string{},
+		seed:              seed,
+		layout:            NewLayout(seed),
+		random:            rand.New(rand.NewPCG(seed, 1)),
+		cluster:           cluster,
+		run:               run,
+		root:              lo.Must(os.Getwd()),
+		applications:      newApplications(),
+		incidentState:     newIncidentState(),
+		full:              fullBrokers,
+		minISR:            map[string]string{},
 		injectedThrottles: map[string]string{},
-		ends:             map[Partition]int64{},
-		acknowledged:     recordSets{},
-		survivors:        recordSets{},
+		ends:              map[Partition]int64{},
+		acknowledged:      recordSets{},
+		survivors:         recordSets{},
 	}
 }
 

@@ -1,4 +1,6 @@
 // These tests evaluate small hand-written histories, and check the resulting verdicts and outage measurements.
+//
+// The first argument of each event helper is its time in milliseconds. Broker 1 is the leader, and 4 is the observer.
 
 package scenario
 
@@ -57,6 +59,8 @@ func TestLongestOutage(t *testing.T) {
 	require.Zero(t, longestOutage(nil, "t", 0, 1))
 }
 
+// Writes must resume within 2000 ms after the ISR falls below min.insync.replicas. While a broker is paused, clients
+// may hang on it, so a timely promotion is enough. A history without a measurable failover is inconclusive.
 func TestMeasureFailover(t *testing.T) {
 	all := []int32{1, 2, 3, 4}
 	two := []int32{1, 4}
@@ -158,6 +162,7 @@ func TestMeasureFailover(t *testing.T) {
 	}
 }
 
+// An observer flaps if it joins the ISR more often than a test cycle has faults and config changes.
 func TestFlaps(t *testing.T) {
 	p := Plan{Topic: "t", Observers: []int32{4}}
 	cycle := history.Event{Mark: &history.Mark{Name: cycleMark}}
@@ -173,6 +178,8 @@ func TestFlaps(t *testing.T) {
 	require.Empty(t, flaps(history.History{cycle, lost, out, elected, out, elected}, p), "a stale sample")
 }
 
+// The observer must keep all ten records when the leader returns with a shorter log. The arguments of verdict are the
+// log end offsets of the leader and of the observer.
 func TestCheckRecovery(t *testing.T) {
 	p := Plan{Topic: "t"}
 	verdict := func(leader, observer int64) string {

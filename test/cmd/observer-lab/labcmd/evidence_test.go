@@ -42,6 +42,7 @@ func storeStaleRun(t *testing.T, dir string) evidence.Run {
 	return run
 }
 
+// 'recheck' accepts a run that was recorded with an earlier patch, unless --fresh is given.
 func TestOnlyFreshRejectsAStaleRun(t *testing.T) {
 	dir := t.TempDir()
 	storeStaleRun(t, dir)
