@@ -132,7 +132,7 @@ func TestElectChecksAgainAfterPrompt(t *testing.T) {
 		c.Kill(1, 2, 3)
 		c.ReplaceDisk(1, 2, 3)
 		c.answer = atPrompt(func() { c.Start(1, 2, 3) })
-		require.Contains(c.t, c.run(exit.Refused, "failover --elect-only --fenced"), "the cluster has changed")
+		require.Contains(c.t, c.run(exit.Refused, "failover --elect-only --fenced"), "no longer known to be safe")
 		require.Equal(c.t, c.acknowledged, c.Records("orders", 0, 4))
 	})
 }

@@ -92,7 +92,7 @@ func recheck(ctx context.Context, client *kafka.Client, p Plan, accepted []Loss,
 
 	unaccepted := exceeding(Losses(s, p), accepted)
 	if err := cmp.Or(Refuse(unaccepted), checkWinners(s, p)); err != nil {
-		return fmt.Errorf("the cluster has changed since the plan was made: %w", err)
+		return fmt.Errorf("the plan is no longer known to be safe: %w", err)
 	}
 	if precondition != nil {
 		return precondition(s)

@@ -117,7 +117,7 @@ func (b Base) checkClassPathEntry(entry string, urls []string) error {
 		isHarmless := isChecked || len(b.Tree.Glob(dir, first)) == 0
 		if !relativeURL.MatchString(url) || !isHarmless {
 			return errkind.Integrity.Errorf("%s adds %q to the class path, which may shadow Kafka's classes; "+
-				"use a jar without that Class-Path or index", b.Root+entry, url)
+				"remove that path from the jar's manifest or META-INF/INDEX.LIST", b.Root+entry, url)
 		}
 	}
 	return nil

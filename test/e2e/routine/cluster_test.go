@@ -38,6 +38,9 @@ type cluster struct {
 	// writers maps each topic under load to its producer.
 	writers map[string]*writer
 	counts  *counts
+	// samplerConfig is the --command-config of the commands that sample the lag. They run without a pause, so they have
+	// their own client ID. Otherwise they would use up the quota of the commands that change the cluster.
+	samplerConfig string
 }
 
 func startCluster(t *testing.T, mode versions.Mode) cluster {
@@ -59,7 +62,7 @@ func startCluster(t *testing.T, mode versions.Mode) cluster {
 	f.Create(past, []int32{3, 1, 2})
 	f.Command(exit.Done, "protect", "--all", observers, "--count", "2", "--yes")
 
-	c := cluster{Fixture: f, counts: newCounts(t)}
+	c := cluster{Fixture: f, counts: newCounts(t), samplerConfig: f.File("sampler.properties", "client.id=sampler")}
 	c.writers = map[string]*writer{
 		present: startWriter(f, present, 0),
 		future:  startWriter(f, future, 50*time.Minute), // Kafka 4 accepts up to an hour

@@ -47,7 +47,7 @@ type replicaReport struct {
 
 // report decodes the JSON output of a command into result, and returns the output. It may be called in the background.
 func (c cluster) report(result any, args ...string) (output string, ok bool) {
-	out := c.TryCommand(append(args, "-o", "json")...)
+	out := c.TryCommand(append(args, "-o", "json", "--command-config", c.samplerConfig)...)
 	if c.Context().Err() != nil {
 		return "", false
 	}
