@@ -56,8 +56,7 @@ func newUserEnv(home string) []string {
 func TestGuideMavenMirror(t *testing.T) {
 	tier.Shard(t, "deploy")
 	settings, commands := guideBlocks(t, "Corporate Maven mirror")
-	// The mirror serves the local Maven repository. A run with an empty cache first downloads any missing artifacts into
-	// it.
+	// The mirror serves the local Maven repository. To fill that repository, first run the commands with an empty cache.
 	out, err := runIn(t, t.TempDir(), []string{cache.Variable + "=" + t.TempDir()}, "sh", "-ec", commands)
 	require.NoError(t, err, out)
 	files := http.FileServer(http.Dir(maven.LocalRepositories()[0]))
@@ -114,7 +113,7 @@ func TestGuideAirGap(t *testing.T) {
 	env := append(newUserEnv(t.TempDir()), "PATH="+bin, "JAVA_HOME="+maventest.JDK(t).Home)
 	out, err = runIn(t, isolated, env, append(isolate, "/bin/sh", "-ec", build)...)
 	require.NoError(t, err, out)
-	// outputs.lock may contain the digests of the current patch only for another JDK.
+	// The expected output depends on whether outputs.lock has digests for this machine's JDK.
 	current, err := evidence.ReadCurrent(os.DirFS(".."))
 	require.NoError(t, err)
 	if current.Locks("4.1.0-kraft", maventest.JDK(t).Major) {

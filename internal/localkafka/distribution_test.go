@@ -22,7 +22,8 @@ func TestOverlay(t *testing.T) {
 	require.Equal(t, patched[1:2], Distribution{Stock: stock, Patched: patched}.PatchedJars())
 
 	_, err = overlay(stock[:1], "dist")
-	require.ErrorContains(t, err, "replaces 0 jars", "a patched jar must have a counterpart on the class path")
+	require.ErrorContains(t, err, "replaces 0 of the published jars",
+		"a patched jar must have a counterpart on the class path")
 	_, err = overlay(append(stock, "/n/kafka_2.13-4.1.0.jar"), "dist")
 	require.ErrorContains(t, err, "replaces 2 jars", "a duplicate jar on the class path is an error")
 	_, err = overlay(stock, t.TempDir())

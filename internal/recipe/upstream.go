@@ -23,7 +23,7 @@ func (r *Recipe) checkUpstreamKey() {
 	// The recipe must specify whether the sources come from git or Maven, because the digest differs between the two.
 	// Otherwise, a git outage would cause a fallback to Maven, and the different digest would look like tampering.
 	if r.Source == "" {
-		r.file.failf("upstream", "the digest depends on where the sources come from; add the key source")
+		r.file.failf("upstream", "the digest depends on where the sources come from; add 'source: git' or 'source: maven'")
 	}
 }
 
@@ -36,9 +36,10 @@ func upstreamDigest(commit string, downloads []bundle.Resource) string {
 	return digestOf(list)
 }
 
-// checkDownloads calls [Recipe.checkUpstream] for the downloads of a build. For an untested Kafka version, it also
-// includes all digests that were recorded when that version was first used on this machine. The jars of the base image
-// or tarball are verified against those digests, so a mirror must not be able to change them unnoticed.
+// checkDownloads calls [Recipe.checkUpstream] for the downloads of a build. For an untested Kafka version, it first
+// extends the list of downloads with the digests that were recorded when this machine first used that version. The jars
+// of the base image or tarball are verified against those digests, so a mirror must not be able to change them
+// unnoticed.
 func (p *Project) checkDownloads(ctx context.Context, commit string, downloads []bundle.Resource) error {
 	kafka := p.Recipe.target.Release
 	if kafka.Status != versions.Untested {

@@ -210,16 +210,17 @@ func (f Fixture) AwaitSaved(l Ledger, offset int64) {
 	})
 }
 
-// AwaitStopped waits until the observer's current process has stopped fetching, and requires its log to be intact.
-func (f Fixture) AwaitStopped(l Ledger) {
+// AwaitFetchingStopped waits until the observer's current process has stopped fetching, and requires its log to be
+// intact.
+func (f Fixture) AwaitFetchingStopped(l Ledger) {
 	f.Helper()
 	f.AwaitLogLine(l.Observer, "error occurred during truncation for "+l.Topic+"-0")
 	require.Equal(f, l.Acknowledged, f.Replica(f, l.Observer, l.Topic))
 }
 
-// AwaitOverwritten writes new records at the lost offsets. It then waits until the observer has replicated them, and
-// its saved files contain the original records at and after offset.
-func (f Fixture) AwaitOverwritten(l Ledger, offset int64) {
+// AwaitSavedAndFollowing writes new records at the lost offsets. It then waits until the observer has replicated them,
+// and its saved files contain the original records at and after offset.
+func (f Fixture) AwaitSavedAndFollowing(l Ledger, offset int64) {
 	f.Helper()
 	f.Write(l.Topic, 3)
 	f.AwaitReplicated(l.Observer, l.Topic, 0)

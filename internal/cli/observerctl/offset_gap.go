@@ -52,7 +52,7 @@ func parseGapSize(text string) (int64, error) {
 }
 
 // setOffsetGap parses the --offset-gap flag of the policy command. The stored size is a minimum, which a failover
-// increases if the topic's traffic requires it. "auto" is therefore stored as the smallest estimated size.
+// increases if the topic's traffic requires it. "auto" is therefore stored as [recovery.MinEstimatedGap].
 func (o *policyOptions) setOffsetGap(text string) error {
 	size, err := parseGapSize(text)
 	if err != nil {
@@ -74,6 +74,8 @@ func describeGap(settings kafka.ObserverSettings) string {
 	return "on: an uncleanly elected leader skips at least " + textutil.Count(size, "offset")
 }
 
+// warnOfGapMarkers warns about topics that keep a gap indefinitely. A gap is written as two abort markers. Consumers
+// never receive markers, so an application that waits for the record at the end of the log can wait forever.
 func warnOfGapMarkers(w io.Writer, topics string) {
 	if topics == "" {
 		return

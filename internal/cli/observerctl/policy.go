@@ -178,7 +178,7 @@ func runPolicy(ctx context.Context, env *Env, o *policyOptions) error {
 }
 
 func (o *policyOptions) warnOfGaps(env *Env, s *kafka.Snapshot, topics []string) {
-	o.outcome.KeepGapMarkers = operate.KeepingGapMarkers(s, topics)
+	o.outcome.KeepGapMarkers = operate.TopicsWithPermanentGap(s, topics)
 	warnOfGapMarkers(env.Out, textutil.JoinAnd(o.outcome.KeepGapMarkers))
 }
 

@@ -47,9 +47,9 @@ func TestRemoteCopies(t *testing.T) {
 			want:      []int32{1, 3},
 			stops:     true,
 		},
-		{name: "one of two observers is promoted", partition: "replicas=1,7,2,4", want: []int32{2, 4}, stops: true},
+		{name: "a remote full replica and an observer", partition: "replicas=1,7,2,4", want: []int32{2, 4}, stops: true},
 		{name: "a single rack", partition: "replicas=1,3", want: []int32{3}, stops: true},
-		{name: "a new observer is no full replica", partition: "replicas=1,3,4,5 adding=5", want: []int32{4, 5}, stops: true},
+		{name: "an observer is being added", partition: "replicas=1,3,4,5 adding=5", want: []int32{4, 5}, stops: true},
 		{
 			name:      "with ZooKeeper, a local observer satisfies the lag limit",
 			partition: "replicas=1,3,4\nzookeeper",

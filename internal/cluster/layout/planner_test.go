@@ -11,7 +11,7 @@ import (
 )
 
 // A topic's shape is its desired number of replicas: "3+1" means three full replicas and one observer. Drift is a
-// difference between the shape and the assignments. docs/operate/operations.md specifies the rules.
+// difference between the shape and the assignments.
 //
 // Clusters are described in the text format of kafkatest.Snapshot. For example:
 //
@@ -32,8 +32,8 @@ const sites = `
 
 const protected = "orders-0 replicas=1,2,3,4\n"
 
-// planFor returns a planner for the snapshot sites, extended by lines. If earlier is not nil, its layout is stored in
-// the snapshot.
+// planFor returns a planner for the cluster in the constant "sites", with the given lines appended. If an earlier
+// planner is given, its layout is stored in the cluster first.
 func planFor(t *testing.T, earlier *Planner, lines string) *Planner {
 	s := kafkatest.Snapshot(t, sites+lines)
 	if earlier != nil {
@@ -151,7 +151,7 @@ func TestDrift(t *testing.T) {
 		{name: "an ignored topic", cluster: "orders-0 replicas=1,2,3", ignored: []string{"orders"}},
 		{name: "an exempt topic", cluster: "orders-0 replicas=1,2,3,5\n config topic.orders.count=0"},
 		{name: "a topic without a shape", cluster: "audit-0 replicas=1"},
-		{name: "a spare replica has become possible", cluster: "orders-0 min=3 replicas=1,2,3,4"},
+		{name: "a higher min ISR is not drift", cluster: "orders-0 min=3 replicas=1,2,3,4"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

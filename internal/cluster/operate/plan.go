@@ -247,7 +247,7 @@ func (c *Change) store(s *kafka.Snapshot, topic string, list kafka.ObserverList)
 
 	maps.Copy(c.Updates, s.Observers.ListUpdates(topic, list))
 	if !before.Known {
-		c.note("If you list observers in a file on the brokers (observer.ids), this replaces it.")
+		c.note("If the brokers have an observer.ids file, they will ignore it after this change.")
 	}
 	if inherits(s, topic) {
 		c.note("A topic with its own list no longer follows the cluster default.")

@@ -37,7 +37,7 @@ func TestAWriteOffStillRepairsGroups(t *testing.T) {
 		require.NoError(c.t, c.CommitOffset("billing", orders, 0, 8, -1))
 		c.killEast()
 		c.run(elect(fenced))
-		assert.NotNil(c.t, c.run(writeOff).Recovery, "the coordinator accepts no commit yet")
+		assert.NotNil(c.t, c.run(writeOff).Recovery, "the recovery must stay open until offsets can be committed")
 
 		c.ReplaceDisk(east...)
 		c.Start(east...)
@@ -142,7 +142,7 @@ func TestAQuorumRecoveryAwaitsTheSilentBrokers(t *testing.T) {
 	})
 }
 
-func TestAnUnreadableMinISRIsNotTakenForRestored(t *testing.T) {
+func TestUnknownMinISRDoesNotCountAsRestored(t *testing.T) {
 	withSites(t, func(c *sites) {
 		s := c.snapshot()
 		lowered := state.MinISR{Topic: orders, Original: 2, Lowered: 1}
@@ -200,8 +200,9 @@ func TestAResumedFailoverThatMovesNothingReportsFailingWrites(t *testing.T) {
 	})
 }
 
-// A partition whose replicas are all on the observer list has no observers. When an election removes the candidate from
-// the list, the other replicas temporarily become observers.
+// If all replicas of a partition are on the observer list, the patch ignores the list for that partition. When an
+// election removes the candidate from the list, the list applies again and the other replicas temporarily become
+// observers.
 func TestElectingAPartitionWhoseReplicasAreAllListed(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.Kill(4)
@@ -213,8 +214,8 @@ func TestElectingAPartitionWhoseReplicasAreAllListed(t *testing.T) {
 	})
 }
 
-// After a quorum recovery, east may have its own quorum that renews its leaders' leases. A write-off before the
-// failover would discard that knowledge, so it is refused.
+// After a quorum recovery, east may have its own quorum that renews its leaders' leases, so the recovery state records
+// that leases cannot be trusted. A write-off before the failover would delete that state, so it is refused.
 func TestAWriteOffDoesNotRestoreTheTrustInLeases(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.cutOffEast()

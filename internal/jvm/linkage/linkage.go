@@ -221,8 +221,8 @@ func (c *checker) scan(
 	return group.Wait()
 }
 
-// recordUses records which JDK members a class uses, and rewrites its references to array types. An array of objects
-// becomes its element class, and an array of primitives becomes the class itself, which always resolves.
+// recordUses records which JDK members a class uses, and rewrites its references to array types. An array of objects is
+// replaced by its element class. An array of primitives is replaced by the referring class, which always resolves.
 func (c *checker) recordUses(class *classfile.Linkage) {
 	for i, ref := range class.Uses {
 		if element, isArray := strings.CutPrefix(ref.Class, "["); isArray {
@@ -284,8 +284,8 @@ func (c *checker) checkKept(ctx context.Context, kept, removed []*archive) error
 	return nil
 }
 
-// changedMembers returns the declared or inherited members of the classes that the exchange removes, or whose access
-// flags it changes.
+// changedMembers compares the given classes before and after the exchange. It returns the members, declared or
+// inherited, that were removed or have different access flags.
 func (c *checker) changedMembers(classes map[string]*archive) map[classfile.Member]bool {
 	members := func(p *ClassPath, name string) map[classfile.Member]int {
 		all := map[classfile.Member]int{}
@@ -364,7 +364,7 @@ func (c *checker) checkAdded(ctx context.Context, removed, added []*archive) err
 		if err != nil {
 			return nil // skip unreadable classes
 		}
-		for _, cause := range c.before.needs(a, class) {
+		for _, cause := range c.before.externalFailures(a, class) {
 			tolerated[cause] = true
 			optional[path.Dir(cause.Target.Class)] = true
 		}
@@ -386,7 +386,7 @@ func (c *checker) checkAdded(ctx context.Context, removed, added []*archive) err
 			return fmt.Errorf("%s: %w", a.name, err)
 		}
 
-		for _, cause := range c.after.needs(a, class) {
+		for _, cause := range c.after.externalFailures(a, class) {
 			target := cause.Target.Class
 			name := path.Dir(target)
 			existed := c.before.providers[target] != nil
@@ -402,9 +402,9 @@ func (c *checker) checkAdded(ctx context.Context, removed, added []*archive) err
 	})
 }
 
-// needs returns the linkage failures between class, which is in jar a, and the other jars. It omits references to
-// members that may be inherited from a supertype outside the class path.
-func (p *ClassPath) needs(a *archive, class *classfile.Linkage) []Cause {
+// externalFailures returns the linkage failures between class, which is in jar a, and the other jars. It omits
+// references to members that may be inherited from a supertype outside the class path.
+func (p *ClassPath) externalFailures(a *archive, class *classfile.Linkage) []Cause {
 	isOutsideJar := func(name string) bool { return p.providers[name] != a && !strings.HasPrefix(name, "java/") }
 	var causes []Cause
 	for _, ref := range class.Uses {

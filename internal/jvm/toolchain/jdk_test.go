@@ -103,7 +103,7 @@ func TestFindJDKErrorListsCandidates(t *testing.T) {
 	require.ErrorContains(t, err, `JAVA_VERSION "early"`)
 	require.ErrorContains(t, err, "--jdk DIR")
 	_, err = findJDK(JDKRequirement{Scalac: "2.13.11"}, nil)
-	require.ErrorContains(t, err, "have no JDK")
+	require.ErrorContains(t, err, "contain no JDK")
 }
 
 func TestFindJDKUnsupportedHome(t *testing.T) {

@@ -104,7 +104,7 @@ func TestFindJDK(t *testing.T) {
 			only21:    true,
 			wantJDK:   21,
 		},
-		{name: "the fallback fails if no Gradle is installed", wrapper: "8.2.1", only21: true, wantErr: "help install-tool"},
+		{name: "the fallback fails if no Gradle is installed", wrapper: "8.2.1", only21: true, wantErr: "help build"},
 		{
 			name:       "an old wrapper without JDK 17 fails if the fallback is disabled",
 			wrapper:    "8.2.1",

@@ -108,7 +108,7 @@ func testSave(f framework.Fixture) {
 	l := f.NewLedger("ledger", 3)
 	f.PowerLoss(framework.Kept, l)
 	f.Restart(1)
-	f.AwaitStopped(l)
+	f.AwaitFetchingStopped(l)
 	f.AwaitSaved(l, framework.Kept)
 	var size int64
 	entries := map[string]string{}

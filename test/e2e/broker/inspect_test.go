@@ -62,7 +62,7 @@ func TestInspect(t *testing.T) {
 		})
 	})
 	f.Restart(1)
-	f.AwaitStopped(diverged)
+	f.AwaitFetchingStopped(diverged)
 	f.Subtest("DivergedAtEqualLength", func(f framework.Fixture) {
 		f.Write(diverged.Topic, framework.Written-framework.Kept)
 		_, log, replica := inspect(f, diverged.Topic)

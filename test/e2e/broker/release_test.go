@@ -89,7 +89,7 @@ func testStaleApproval(f framework.Fixture, l framework.Ledger, stale kafka.Trun
 	// Both approvals are in one config value. Once the topic "witness" is truncated, the broker has read the stale one
 	// too.
 	f.Set(key, fmt.Sprintf("%s,%s", stale, currentApproval(f, witness)))
-	f.AwaitOverwritten(witness, framework.Kept)
+	f.AwaitSavedAndFollowing(witness, framework.Kept)
 	require.Equal(f, intact, f.Replica(f, l.Observer, l.Topic))
 
 	f.Set(key, currentApproval(f, l).String())

@@ -362,7 +362,7 @@ func testPendingSave(f framework.Fixture) {
 	require.NoError(f, leased.Close())
 	f.AwaitReplicated(2, l.Topic, 0)
 	require.NoError(f, os.Remove(leased.Name()))
-	f.AwaitOverwritten(l, framework.Kept)
+	f.AwaitSavedAndFollowing(l, framework.Kept)
 }
 
 // testRestartAfterMinISRChange makes nodes replay a ClearElrRecord after the creation and deletion of a topic. Stock

@@ -45,8 +45,8 @@ func TestSavedRecordsSurvive(t *testing.T) {
 		return all[len(all)-1]
 	}
 	// Each subtest below uses one of these topics. "unlisted" will lose its observer list. "higher" and "lower" will be
-	// truncated above and below the first saved offset. The leader's log start will pass the observer's log end in
-	// "passed".
+	// truncated above and below the first saved offset. In the topic "passed", the leader's log start offset will move
+	// beyond the observer's log end offset.
 	plain := add("plain")
 	long := add(strings.Repeat("n", 249))
 	recreated := add("recreated")
@@ -59,7 +59,7 @@ func TestSavedRecordsSurvive(t *testing.T) {
 	f.PowerLoss(framework.Kept, all...)
 	f.Restart(1)
 	for _, l := range all {
-		f.AwaitStopped(l)
+		f.AwaitFetchingStopped(l)
 	}
 
 	f.Subtest("SeveralSegments", func(f framework.Fixture) {
@@ -99,7 +99,7 @@ func TestSavedRecordsSurvive(t *testing.T) {
 	}
 	f.Restart(2)
 	f.Subtest("Restart", func(f framework.Fixture) {
-		f.AwaitStopped(plain)
+		f.AwaitFetchingStopped(plain)
 		f.AwaitSaved(plain, framework.Kept)
 		require.Len(f, f.SavedFiles(plain), 4)
 	})
@@ -107,8 +107,8 @@ func TestSavedRecordsSurvive(t *testing.T) {
 		f.AwaitSaved(successor, framework.Kept)
 		f.AwaitSaved(recreated, framework.Kept)
 	})
-	f.Subtest("Unlisting", func(f framework.Fixture) { f.AwaitOverwritten(unlisted, framework.Kept) })
-	f.Subtest("TruncationAtLowerOffset", func(f framework.Fixture) { f.AwaitOverwritten(lower, framework.Kept-10) })
+	f.Subtest("Unlisting", func(f framework.Fixture) { f.AwaitSavedAndFollowing(unlisted, framework.Kept) })
+	f.Subtest("TruncationAtLowerOffset", func(f framework.Fixture) { f.AwaitSavedAndFollowing(lower, framework.Kept-10) })
 	f.Subtest("TruncationAtHigherOffset", func(f framework.Fixture) {
 		f.AwaitReplicated(2, higher.Topic, framework.Kept+10)
 		f.AwaitSaved(higher, framework.Kept)
@@ -119,7 +119,7 @@ func TestSavedRecordsSurvive(t *testing.T) {
 	})
 	f.Subtest("RollbackToStockJars", func(f framework.Fixture) {
 		f.RestartOnStockJars(2)
-		f.AwaitOverwritten(plain, framework.Kept)
+		f.AwaitSavedAndFollowing(plain, framework.Kept)
 	})
 }
 
@@ -188,16 +188,16 @@ func TestSavingUnderFaults(t *testing.T) {
 		clearObservers(f, l.Topic)
 	}
 	f.Restart(2)
-	f.Subtest("UnlistedWhileOffline", func(f framework.Fixture) { f.AwaitOverwritten(unlisted, framework.Kept) })
-	f.Subtest("StaleHighWatermark", func(f framework.Fixture) { f.AwaitOverwritten(checkpoint, framework.Kept) })
-	f.Subtest("CrashWhileLinking", func(f framework.Fixture) { f.AwaitOverwritten(linking, framework.Kept) })
-	f.Subtest("CrashWhileCopying", func(f framework.Fixture) { f.AwaitOverwritten(copying, framework.Kept) })
+	f.Subtest("UnlistedWhileOffline", func(f framework.Fixture) { f.AwaitSavedAndFollowing(unlisted, framework.Kept) })
+	f.Subtest("StaleHighWatermark", func(f framework.Fixture) { f.AwaitSavedAndFollowing(checkpoint, framework.Kept) })
+	f.Subtest("CrashWhileLinking", func(f framework.Fixture) { f.AwaitSavedAndFollowing(linking, framework.Kept) })
+	f.Subtest("CrashWhileCopying", func(f framework.Fixture) { f.AwaitSavedAndFollowing(copying, framework.Kept) })
 	f.Subtest("LossOnCompactedTopic", func(f framework.Fixture) {
-		f.AwaitStopped(compacted)
+		f.AwaitFetchingStopped(compacted)
 		f.AwaitSaved(compacted, framework.Kept)
 	})
 	f.Subtest("FullDisk", func(f framework.Fixture) {
-		f.AwaitStopped(full)
+		f.AwaitFetchingStopped(full)
 		f.AwaitLogLine(3, "free bytes")
 		awaitDiverged(f, full, kafka.TailUnsaved)
 		require.Empty(f, f.SavedFiles(full))
@@ -210,7 +210,8 @@ func TestSavingUnderFaults(t *testing.T) {
 	})
 
 	// The observer retries the save in the next leader epoch, and must count the temporary files of a crashed attempt as
-	// free space. Create such a file for both segments, because either may be copied first.
+	// free space. It has two partial segments to copy, with the offsets 15 to 20 and 40 to 45. Create a temporary file for
+	// each, because either may be copied first.
 	require.NoError(f, os.Truncate(filler, 8<<20))
 	require.NoError(f, os.Rename(filler, f.Path(3, "15.20.0"+full.Suffix+".tmp")))
 	mounttest.Fill(f, disk, f.Path(3, "40.45.0"+full.Suffix+".tmp"), 8*framework.RecordSize)
@@ -220,12 +221,14 @@ func TestSavingUnderFaults(t *testing.T) {
 	restoreStale()
 	f.Restart(1)
 	f.Subtest("SpaceFreed", func(f framework.Fixture) {
-		f.AwaitOverwritten(full, framework.Kept)
+		f.AwaitSavedAndFollowing(full, framework.Kept)
 		f.AwaitGauges(3, framework.Gauges{"ObserverDivergedCount": 0})
 	})
 	// The leader has returned with an old log that lacks the observer's last epoch. The observer cannot distinguish this
 	// from an epoch that compaction removed, so it saves the records and then truncates.
-	f.Subtest("StaleLeaderOfCompactedTopic", func(f framework.Fixture) { f.AwaitOverwritten(stale, framework.Written) })
+	f.Subtest("StaleLeaderOfCompactedTopic", func(f framework.Fixture) {
+		f.AwaitSavedAndFollowing(stale, framework.Written)
+	})
 }
 
 func TestSavingAcrossEpochs(t *testing.T) {
@@ -234,9 +237,9 @@ func TestSavingAcrossEpochs(t *testing.T) {
 	f.Set("observer.broker.ids", "2")
 	l := divergeAcrossEpochs(f)
 
-	// An unpatched broker truncates a segment in place in each round, which must not damage the saved files.
+	// An unpatched broker truncates segments in place, which must not damage the saved files.
 	f.RestartOnStockJars(2)
-	f.AwaitOverwritten(l, framework.Kept)
+	f.AwaitSavedAndFollowing(l, framework.Kept)
 }
 
 // divergeAcrossEpochs gives each log a leader epoch that the other lacks, so that truncation takes two rounds.
@@ -259,7 +262,7 @@ func divergeAcrossEpochs(f framework.Fixture, settings ...string) framework.Ledg
 
 	restoreDiverged()
 	f.Restart(1)
-	f.AwaitStopped(l)
+	f.AwaitFetchingStopped(l)
 	f.AwaitSaved(l, framework.Kept)
 	return l
 }

@@ -183,11 +183,11 @@ func TestWrongExportsAreRejected(t *testing.T) {
 
 	type lines = []shownRecord
 	tests := []struct {
-		name  string
+		name string
 		// shown is the output of 'salvage show'.
 		shown lines
 		// records and open are the counts in 'salvage report': all exported records, and those in open transactions.
-		records, open          int64
+		records, open int64
 		// uncommitted means that the fourth record was never committed. hasMarker means that its commit marker survived.
 		uncommitted, hasMarker bool
 		want                   error
@@ -510,7 +510,7 @@ func TestUnfiredChecksFailARun(t *testing.T) {
 
 func TestWrongOffsetsAreRejected(t *testing.T) {
 	tests := []struct {
-		name   string
+		name string
 		// resume is the offset at which observerctl tells consumers to resume. The first lost offset is 2.
 		resume kafka.Value[int64]
 		// refill is the number of records written after the loss.

@@ -24,7 +24,7 @@ import (
 
 func topicNames(l *metadataLog) []string { return slices.Sorted(maps.Values(l.topics)) }
 
-// patched returns a copy of data in which other overwrites the bytes at index at.
+// patched returns a copy of data with the given bytes written at the given index.
 func patched(data []byte, at int, other ...byte) []byte {
 	data = slices.Clone(data)
 	copy(data[at:], other)
@@ -51,7 +51,7 @@ func TestReadLog(t *testing.T) {
 			topics: "a b c", end: Position{1, 3},
 		},
 		{
-			name:   "the snapshot from formatting is repeated in the log",
+			name:   "the bootstrap snapshot is ignored",
 			files:  files{snapshotAt(0, 0): snapshotOf(newTopic("x")), segmentAt(0): a},
 			topics: "a", end: Position{1, 1},
 		},

@@ -21,7 +21,9 @@ import (
 //	ends=1:9,4:8      the log ends at offset 9 on broker 1 and at 8 on broker 4; other logs are unknown
 //	ends=1:9/2        the last record on broker 1 is from leader epoch 2
 //	diverged=4:5      the log of broker 4 differs from the leader's from offset 5 on
-
+//	saved 1 orders 99 broker 1 has saved diverged records of orders to a file, before truncating them
+//
+// An export is "unreported" until its records have been counted for 'salvage report'.
 // Each case describes the work that remains after a failover. next and effect describe the first suggested step. A
 // write-off stops waiting for the records of offline brokers. See "Phases" in docs/maintain/recovery.md.
 func TestWhatKeepsARecoveryOpen(t *testing.T) {
@@ -144,7 +146,8 @@ func TestWhatKeepsARecoveryOpen(t *testing.T) {
 			assert.Equal(t, test.next, steps[0].Kind)
 			assert.Equal(t, test.effect, steps[0].Forecast.Effect)
 			assert.Equal(t, test.finished, outstanding.Finished())
-			assert.Equal(t, test.finished, len(outstanding.Findings())+outstanding.Diverged == 0, "the reason is shown")
+			assert.Equal(t, test.finished, len(outstanding.Findings())+outstanding.Diverged == 0,
+				"an open recovery must explain why it is open")
 		})
 	}
 }

@@ -56,15 +56,18 @@ func LoadFindings(s *kafka.Snapshot) (*Findings, error) {
 	return findings, nil
 }
 
-// next returns the initial findings for the recovery that state describes. If the state has an Owner, an earlier run
-// has saved it together with findings that are now missing, so the result is marked as Partial.
+// next returns empty findings for the recovery that state describes.
+//
+// A state has an Owner once it has been saved, and findings are always saved along with the state. In that case, the
+// earlier findings must have been lost, so the result is marked as Partial.
 func (f *Findings) next(state *State) *Findings {
 	return &Findings{Began: state.Began, Partial: state.Owner != "", Failback: f.Failback}
 }
 
-// SetExport stores the summary of the last directory in current, and drops the directories that are no longer current.
-func (f *Findings) SetExport(current Exports, partitions []export.Summary) {
-	latest, earlier := current[len(current)-1], current[:len(current)-1]
+// SetExport stores the partition summaries of the latest export, which is the last element of exports. It deletes the
+// summaries of directories that are not in exports.
+func (f *Findings) SetExport(exports Exports, partitions []export.Summary) {
+	latest, earlier := exports[len(exports)-1], exports[:len(exports)-1]
 	f.Exports = slices.DeleteFunc(f.Exports, func(old ExportSummary) bool {
 		isSame := func(e Export) bool { return e.Host == old.Host && e.Dir == old.Dir }
 		return isSame(latest) || !slices.ContainsFunc(earlier, isSame)
@@ -93,7 +96,7 @@ type Report struct {
 	Awaited []int32 `json:"awaited,omitempty"`
 	// Unexported lists the lost records that wait for a salvage.
 	Unexported []Unexported `json:"unexported,omitempty"`
-	// Uncounted lists the directories with exported records that the next salvage adds to the report.
+	// Uncounted lists the export directories whose records are missing from this report. The next salvage counts them.
 	Uncounted []string `json:"uncounted,omitempty"`
 	// Applications lists what application owners must do if their topics have lost records.
 	Applications []Action `json:"applications,omitempty"`
@@ -101,7 +104,7 @@ type Report struct {
 
 // NewReport combines the notes in a snapshot with the state of its replicas. It fails if a note is damaged.
 func NewReport(s *kafka.Snapshot) (*Report, error) {
-	open, stateErr := Load(s)
+	state, stateErr := Load(s)
 	findings, findingsErr := LoadFindings(s)
 	settled, settledErr := LoadSettled(s)
 	if err := cmp.Or(stateErr, findingsErr, settledErr); err != nil {
@@ -109,16 +112,16 @@ func NewReport(s *kafka.Snapshot) (*Report, error) {
 	}
 
 	switch {
-	case open != nil && !open.Began.Equal(findings.Began): // the findings are not from this recovery
-		findings = findings.next(open)
-	case open != nil:
+	case state != nil && !state.Began.Equal(findings.Began): // the findings are not from this recovery
+		findings = findings.next(state)
+	case state != nil:
 	case countDiverged(s)+len(unsettled(s, settled)) > 0:
-		open = &State{Phase: Waiting, Resume: findings.Resume}
+		state = &State{Phase: Waiting, Resume: findings.Resume}
 	default:
-		open = &State{Phase: Finished, Resume: findings.Resume}
+		state = &State{Phase: Finished, Resume: findings.Resume}
 	}
-	open.UpdateResumeOffsets(s, settled)
-	return findings.Report(s, open, settled), nil
+	state.UpdateResumeOffsets(s, settled)
+	return findings.Report(s, state, settled), nil
 }
 
 // Report combines the findings with the recovery's state and the current state of the replicas.

@@ -29,11 +29,12 @@ type record struct {
 	epoch     int16
 	version   int16
 	topic     string
-	// nextID is 1 once the transactional ID has its next producer ID.
+	// nextID is added to the producer ID. The value 1 simulates that the coordinator has assigned a new one.
 	nextID int64
 }
 
-// ended returns the records of a transaction on orders that takes 50 ms, and writes its markers 60 ms after its start.
+// ended returns the coordinator's records for a finished transaction on the topic orders. The outcome is decided 55 ms
+// after the start, and the transaction is complete 10 ms later.
 func ended(start int64, outcome Outcome) []record {
 	prepare := kmsg.TransactionStatePrepareAbort
 	complete := kmsg.TransactionStateCompleteAbort
@@ -201,7 +202,7 @@ func TestNoTransactionGetsTheOutcomeOfAnother(t *testing.T) {
 	tests := []struct {
 		name      string
 		log, lost [][]record
-		// The log begins at firstOffset, and has replaced lost records from truncatedAt on.
+		// firstOffset is the log start offset. truncatedAt is the offset at which a failover truncated the log.
 		firstOffset, truncatedAt int64
 		open                     Transaction
 		want                     Outcome
