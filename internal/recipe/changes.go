@@ -17,11 +17,11 @@ type Change struct {
 	To   string `json:"to"`
 }
 
-// compare returns the changes from l to next, sorted by key. It returns nil if there is no lock file yet.
+// compare returns the changes from l to the given lock, sorted by key. It returns nil if there is no lock file yet.
 //
 // A change to a value that should be immutable, such as the digest of a Maven artifact, is always an
-// [errkind.Integrity] error. Other values may change only if update (the --update flag) is set. The key "signed" is an
-// exception, and may change without update.
+// [errkind.Integrity] error. Other values may change only with the --update flag, which is the last argument. The key
+// "signed" is an exception, and may change without that flag.
 func (l Lock) compare(next Lock, update bool) ([]Change, error) {
 	if l.file == nil {
 		return nil, nil

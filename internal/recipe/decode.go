@@ -51,8 +51,9 @@ type document struct {
 	mistakes []error
 }
 
-// decode fills the struct that into points to. Unlike the YAML library's decoder, it records the line of every key,
-// reports all errors together, and keeps scalars as written, so that version 2.20 does not become the number 2.2.
+// decode parses YAML into a struct, which is passed by pointer. Unlike the YAML library's decoder, it records the line
+// of every key, reports all errors together, and keeps scalars as written, so that version 2.20 does not become the
+// number 2.2.
 func decode(name string, text []byte, into any) (*document, error) {
 	d := &document{name: name, lines: map[string]int{"": 1}, values: map[string]string{}}
 	file, err := parser.ParseBytes(bytes.TrimPrefix(text, []byte("\ufeff")), 0)
@@ -191,7 +192,7 @@ func (d *document) line(key string) int {
 	return d.lines[key]
 }
 
-// at wraps err in an [*Error] with the position of key. It returns nil if err is nil.
+// at wraps err in an [*Error] with the position of the given key. It returns nil if err is nil.
 func (d *document) at(key string, err error) error {
 	if err == nil {
 		return nil

@@ -43,7 +43,9 @@ func (r *releaseRun) provideJars(ctx context.Context) error {
 	return r.stageJars(ctx, build.Files, Compiled)
 }
 
-// reusableJars returns the files of the bundle in dir if they can be used instead of running build, and otherwise nil.
+// reusableJars returns the files of the bundle in dir if they make the given build unnecessary, and otherwise nil. This
+// machine must have built them from the same inputs. They must also match the lock, unless the lock is being updated
+// and the user has not selected a JDK.
 func (r *releaseRun) reusableJars(build *pipeline.Build, dir string) map[string][]byte {
 	files, err := bundle.ReadVerified(dir)
 	if err != nil || !build.WasBuiltLocally(files) {

@@ -123,8 +123,8 @@ func (p *Packager) resolveLibraries(ctx context.Context, l Libraries) (libs.Opti
 	return options, nil
 }
 
-// addRules parses rules, and adds them to options. It downloads individual libraries immediately. The members of a
-// family are downloaded later, when the jars of the base are known.
+// addRules parses the rules, and adds them to the options. It downloads individual libraries immediately. The artifacts
+// of a GROUP=VERSION rule are downloaded later, once it is known which of them the base image or tarball contains.
 func addRules(
 	ctx context.Context, options *libs.Options, rules []string, parse func(string) (libs.Library, error),
 ) error {

@@ -89,7 +89,8 @@ func (l Lock) format() ([]byte, error) {
 	return append([]byte(lockHeader), text...), err
 }
 
-// write writes the lock to file, unless the file is already up to date. It reports whether it wrote the file.
+// write writes the lock to the given file, unless that file is already up to date. It reports whether it wrote the
+// file.
 func (l Lock) write(file string) (bool, error) {
 	text, err := l.format()
 	if err != nil {
@@ -112,7 +113,8 @@ func (p *Project) inputs() map[string]string {
 		inputs[key] += " " + digest
 	}
 
-	// The VEX document contains the date of the advisory list and part of the image's name, so these are inputs too.
+	// If backports fix CVEs, the outputs include a VEX document that lists these fixes for vulnerability scanners. It
+	// contains the date of the advisory list and part of the image's name, so these are inputs too.
 	if len(r.fixes()) > 0 {
 		inputs["advisories.date"] = p.Advisories.Date
 	}
@@ -173,7 +175,7 @@ func fileDigest(name string) (string, error) {
 	return "sha256:" + digest, err
 }
 
-// hasDigest reports whether a file exists and has that digest.
+// hasDigest reports whether the named file exists and has the given digest.
 func hasDigest(name, digest string) bool {
 	found, err := fileDigest(name)
 	return err == nil && found == digest

@@ -126,7 +126,8 @@ func (p *Packager) Image(ctx context.Context, b *bundle.Bundle, want Image, l Li
 	return p.publishImage(ctx, built, want)
 }
 
-// buildImage builds an image in temp, which must outlive the result. epoch is a value of SOURCE_DATE_EPOCH.
+// buildImage builds an image in the given temporary directory, which must exist for as long as the result is used. The
+// epoch argument is a value of SOURCE_DATE_EPOCH.
 func (p *Packager) buildImage(
 	ctx context.Context, b *bundle.Bundle, want Image, l Libraries, epoch, temp string,
 ) (*image.Result, error) {

@@ -47,7 +47,7 @@ const signer = "release"
 
 func (r *releaseRun) allowedSigners() string { return filepath.Join(r.temp, "allowed_signers") }
 
-// lacksSignature reports whether this run has a signing key, and file has no valid signature by that key.
+// lacksSignature reports whether this run has a signing key, and the given file has no valid signature by that key.
 func (r *releaseRun) lacksSignature(ctx context.Context, file string) bool {
 	return r.KeyFile != "" && bundle.CheckFileSignature(ctx, file, r.allowedSigners(), signer) != nil
 }
@@ -165,7 +165,7 @@ func (r *releaseRun) writeTarball(ctx context.Context) error {
 	return r.sign(ctx, want.Out)
 }
 
-// prepareOutput creates the parent directory of file, and removes any old signature of the file.
+// prepareOutput creates the file's parent directory, and removes any old signature of the file.
 func prepareOutput(file string) error {
 	if err := os.Remove(file + bundle.SignatureSuffix); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
@@ -215,8 +215,8 @@ func (r *releaseRun) push(ctx context.Context) error {
 		r.result.Image.Action = Pushed
 	}
 
-	// Push even if the image is already published, because an attachment may be missing. Existing content is not uploaded
-	// again.
+	// Push even if the image is already published, because the registry may lack a document that is attached to the image.
+	// Existing content is not uploaded again.
 	_, err = r.image.Push(ctx, want.Push, want.Registry(), r.key)
 	return r.Recipe.file.at("image.push", err)
 }

@@ -139,7 +139,8 @@ func (r *Recipe) locate(name string) string {
 	return filepath.Join(filepath.Dir(r.file.name), name)
 }
 
-// input records the digest of the file name under key, and returns the file's resolved path.
+// input registers a local input file that the given recipe key refers to. It stores the file's digest in r.digests, and
+// returns the file's resolved path.
 func (r *Recipe) input(key, name string) string {
 	if name == "" {
 		r.file.failf(key, "missing; specify a file")
@@ -232,7 +233,7 @@ func (r *Recipe) checkLibraries() {
 	}
 }
 
-// libraryInput is like [Recipe.input] if value is the path of a jar. It returns Maven coordinates unchanged.
+// libraryInput is like [Recipe.input] if the value is the path of a jar. It returns Maven coordinates unchanged.
 func (r *Recipe) libraryInput(key, value string) string {
 	file, _, _ := strings.Cut(value, "@sha256:")
 	if !libs.IsJar(file) {

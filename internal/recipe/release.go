@@ -87,9 +87,10 @@ type releaseRun struct {
 	temp     string
 	result   Result
 
-	// locked is the lock on disk. next is the lock to write, and describes only outputs that this machine has built.
+	// locked is the lock that was read from disk.
 	locked Lock
-	next   Lock
+	// next is the lock to write. It describes only outputs that this machine has built.
+	next Lock
 
 	// key is nil unless this run signs.
 	key  *ecdsa.PrivateKey
@@ -166,8 +167,8 @@ func (r *releaseRun) check(ctx context.Context) (err error) {
 }
 
 // pinCreationTime sets the creation time of the image. It reads SOURCE_DATE_EPOCH only with --update, and otherwise
-// keeps the locked value. The variable is often set to the time of the last commit, so committing the lock would
-// otherwise make the lock stale.
+// keeps the value in the lock. The variable is often set to the time of the last commit. If every run read it,
+// committing the lock would change this input, and immediately make the lock stale.
 func (r *releaseRun) pinCreationTime() {
 	epoch := r.locked.Inputs[epochVariable]
 	if r.Update {
@@ -232,8 +233,8 @@ func (r *releaseRun) pushes() bool {
 	return r.Recipe.Image != nil && r.Recipe.Image.Push != "" && !r.NoPush
 }
 
-// builtRecord returns the cache record that marks product as built by this machine, from the inputs and jars of this
-// run.
+// builtRecord returns a record for the local cache. If the record is stored, this machine has built the given product
+// from the same inputs and jars as this run uses.
 func (r *releaseRun) builtRecord(kind string, product Product) cache.Record {
 	return cache.Record{kind, r.next.Inputs, r.next.Jars.Digest, product}
 }
@@ -344,8 +345,8 @@ func (r *releaseRun) compareWithLock(context.Context) (err error) {
 	return err
 }
 
-// pinLibraries returns a Product that lists the downloaded libraries and the obsolete rules in reports. It omits local
-// jars, which are recorded in [Lock.Inputs].
+// pinLibraries returns a Product that lists the downloaded libraries in the given reports, and the library rules that
+// all of the reports found unnecessary. It omits local jars, which are recorded in [Lock.Inputs].
 func (r *releaseRun) pinLibraries(reports ...libs.Report) Product {
 	product := Product{Artifacts: map[string]string{}}
 	local := lo.Values(r.Recipe.digests)

@@ -83,7 +83,7 @@ func (p *Project) Review(ctx context.Context, osvURL string) ([]Finding, error) 
 
 func sameMinor(a, b *semver.Version) bool { return a.Major() == b.Major() && a.Minor() == b.Minor() }
 
-// addf adds a finding. The finding needs action if version is the recipe's own Kafka version.
+// addf adds a finding about the given Kafka version. The finding needs action if the recipe uses that version.
 func (r *review) addf(kind FindingKind, key string, version *semver.Version, format string, args ...any) {
 	r.findings = append(r.findings, Finding{
 		Kind:        kind,

@@ -27,7 +27,7 @@ func (r *Recipe) checkUpstreamKey() {
 	}
 }
 
-// upstreamDigest computes the value of [Recipe.Upstream]. commit is empty if the sources came from Maven.
+// upstreamDigest computes the value of [Recipe.Upstream]. The commit ID is empty if the sources came from Maven.
 func upstreamDigest(commit string, downloads []bundle.Resource) string {
 	list := fmt.Appendln(nil, "commit", commit)
 	for _, download := range downloads {
@@ -36,10 +36,11 @@ func upstreamDigest(commit string, downloads []bundle.Resource) string {
 	return digestOf(list)
 }
 
-// checkDownloads calls [Recipe.checkUpstream] for the downloads of a build. For an untested Kafka version, it first
-// extends the list of downloads with the digests that were recorded when this machine first used that version. The jars
-// of the base image or tarball are verified against those digests, so a mirror must not be able to change them
-// unnoticed.
+// checkDownloads calls [Recipe.checkUpstream] for the downloads of a build.
+//
+// For an untested Kafka version, the jars of the base image or tarball are verified against digests that this machine
+// recorded when it first downloaded that version. A mirror could have served altered jars at that time. checkDownloads
+// therefore adds those digests to the downloads, so that [Recipe.Upstream] pins them too.
 func (p *Project) checkDownloads(ctx context.Context, commit string, downloads []bundle.Resource) error {
 	kafka := p.Recipe.target.Release
 	if kafka.Status != versions.Untested {

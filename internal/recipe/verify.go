@@ -84,7 +84,7 @@ type verification struct {
 	pipeline pipeline.Pipeline
 	temp     string
 
-	// These are set by rebuild.
+	// These fields are set by [verification.rebuild].
 	rebuilt *bundle.Bundle
 	options libs.Options
 }
@@ -181,8 +181,8 @@ func (v *verification) explainMismatch(err error) error {
 		"version of observer-patch or of your patches, or they were altered", err, used)
 }
 
-// rebuild builds the patched jars for the target that the jars in files declare. It first runs the checks that need no
-// compiler.
+// rebuild builds the patched jars for the Kafka version and variant that the given jars declare. It first runs the
+// checks that need no compiler.
 func (v *verification) rebuild(ctx context.Context, files libs.Base) error {
 	target, err := v.declaredTarget(files)
 	if err != nil {
@@ -269,7 +269,7 @@ func publishedJars(ctx context.Context, client *upstream.Client, target versions
 	return published, nil
 }
 
-// StockJars returns the digests of the unpatched Kafka jars of all versions in lock.
+// StockJars returns the digests of the unpatched Kafka jars of all versions in the given lock.
 func StockJars(lock *versions.Lock) host.Stock {
 	stock := host.Stock{}
 	for name, digest := range lock.ClassDigests() {

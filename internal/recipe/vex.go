@@ -114,7 +114,8 @@ func fixedProducts(built []bundle.Resource, jars []bundle.Library, images []stri
 	return products
 }
 
-// hasOtherCopy reports whether a different jar has or embeds the same coordinates. Such a copy is still vulnerable.
+// hasOtherCopy reports whether the list contains a different jar that has the given jar's Maven coordinates, or embeds
+// a library with those coordinates. Such a copy is not patched, so it is still vulnerable.
 func hasOtherCopy(jar bundle.Library, all []bundle.Library) bool {
 	c := jar.Coordinates
 	isSame := func(other bundle.Coordinates) bool {

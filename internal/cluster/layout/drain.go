@@ -27,6 +27,8 @@ type Run struct {
 	To      []int32 `json:"to,omitempty"`
 }
 
+// topicCounts stores the replica counts of a topic's partitions. Usual applies to every partition that is not in
+// Others.
 type topicCounts struct {
 	Usual Counts `json:"usual"`
 	// Others contains the counts that differ from Usual, by partition number.
@@ -40,9 +42,9 @@ func (d *Drain) Brokers() []int32 {
 
 // Remove removes the brokers from the runs.
 //
-// If Brokers and To have the same length, To[i] inherits the role of Brokers[i]. To keep these pairs aligned, Remove
-// also removes the matching entries of To. If the lengths differ, it clears To in the affected run, so that the shorter
-// list cannot form pairs by accident.
+// If [Run.Brokers] and [Run.To] have the same length, they form pairs: To[i] inherits the role of Brokers[i]. To keep
+// these pairs aligned, Remove also removes the matching entries of To. If the lengths differ, Remove clears To in the
+// affected run. Otherwise, the lengths could become equal, and the two lists would be mistaken for pairs.
 func (d *Drain) Remove(brokers []int32) {
 	if d == nil {
 		return

@@ -58,9 +58,10 @@ func (pl *Planner) Drift(ignored []string) Drift {
 	return d
 }
 
-// requiredShape returns the shape against which drift is measured. When a broker is added to the cluster, wanted can
-// include a spare full replica that the stored shape lacks. requiredShape omits that replica, so that starting a new
-// broker does not cause drift.
+// requiredShape returns the shape against which the partition's drift is measured. That is normally the given shape,
+// which comes from [Planner.ShapeOf]. However, ShapeOf increases the number of full replicas to min.insync.replicas + 1
+// as soon as the cluster has enough brokers. requiredShape does not require those extra replicas for a topic with a
+// stored shape, so that merely starting a new broker does not cause drift.
 func (pl *Planner) requiredShape(p health.Partition, pool Pool, wanted Shape) Shape {
 	full := pool.Count(p.Replicas).Full
 	if full >= wanted.Counts().Full || !pl.Has(p.Topic) {

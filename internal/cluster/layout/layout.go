@@ -26,8 +26,8 @@ const note = "layout"
 
 // Layout is the stored layout of a cluster. Create one with [Load].
 type Layout struct {
-	// Default applies to topics without a shape of their own. It is nil before the first 'protect --all'. Zero counts
-	// are derived from each topic; see [Planner.ShapeOf].
+	// Default applies to topics without a shape of their own. It is nil before the first 'protect --all'. If one of its
+	// counts is 0, that count is derived from each topic's existing replicas; see [Planner.ShapeOf].
 	Default *Counts `json:"default,omitempty"`
 	// Home lists the racks that held the full replicas when Default was stored; see [Shape.Home].
 	Home   []string `json:"home,omitempty"`
@@ -52,7 +52,7 @@ type shapes map[topicKey]Shape
 
 type shapeGroup struct {
 	Shape
-	// Topics are keys, separated by commas.
+	// Topics is a comma-separated list with the [topicKey] of each topic that has this shape.
 	Topics string `json:"topics"`
 }
 

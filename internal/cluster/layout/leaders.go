@@ -128,9 +128,9 @@ func (b *balancer) balanceTopics() (moved bool) {
 	return moved
 }
 
-// balanceBrokers is like balanceTopics, for each broker's total over all topics. The topics must already be balanced.
-// They stay balanced, because a leadership moves only to a broker with fewer leaders in the same topic, which swaps the
-// two brokers' counts.
+// balanceBrokers is like balanceTopics, but balances each broker's total over all topics. The topics must already be
+// balanced. A leadership then moves only to a broker that leads one partition fewer of the same topic. Such a move
+// merely swaps the two brokers' counts for the topic, so the topic stays balanced.
 func (b *balancer) balanceBrokers() (moved bool) {
 	// Start with the busiest broker. If its search fails, the nodes that it visited cannot help a less busy broker either,
 	// so the visited sets are shared by all searches.
@@ -164,9 +164,10 @@ func (b *balancer) balanceBrokers() (moved bool) {
 	return false
 }
 
-// moveAlongChain searches one topic, depth first, for a chain of leadership moves. The chain takes one leader away at
-// the node from, and adds one at a node for which accepts returns true. The nodes in between keep their counts. If
-// there is such a chain, it makes the moves and returns true.
+// moveAlongChain searches one topic, depth first, for a chain of leadership moves that begins at the given node. The
+// chain ends at a node that satisfies the given predicate. The first node loses one leadership, the last node gains
+// one, and the nodes in between keep their counts. If there is such a chain, moveAlongChain makes the moves and returns
+// true.
 func moveAlongChain(from *topicLoad, seen map[*topicLoad]bool, accepts func(*topicLoad) bool) bool {
 	if seen[from] {
 		return false

@@ -97,7 +97,8 @@ func (pl *Planner) ShapeOf(t *kafka.Topic) Shape {
 	return pl.shapeWithin(t, pl.Pool(t.Name).FullBrokers())
 }
 
-// shapeWithin is like [Planner.ShapeOf], but adds spare full replicas only up to a total of fullBrokers.
+// shapeWithin is like [Planner.ShapeOf], but assumes that only the given number of brokers can hold full replicas. That
+// number limits only the automatic increase to min.insync.replicas + 1 full replicas.
 func (pl *Planner) shapeWithin(t *kafka.Topic, fullBrokers int) Shape {
 	pool := pl.Pool(t.Name)
 	shape, stored := pl.Shapes[keyOf(t)]
@@ -109,7 +110,7 @@ func (pl *Planner) shapeWithin(t *kafka.Topic, fullBrokers int) Shape {
 	}
 
 	shape.Home = fullRacks(pool)
-	// Add a spare full replica, so that a broker can restart without interrupting writes.
+	// Use one more full replica than min.insync.replicas, so that a broker can restart without interrupting writes.
 	if spare := min(int(t.MinISR.Value)+1, fullBrokers); !shape.Exact && shape.Counts().Full < spare {
 		shape.Replicas = AnyRack(spare)
 	}
@@ -119,6 +120,7 @@ func (pl *Planner) shapeWithin(t *kafka.Topic, fullBrokers int) Shape {
 	return shape
 }
 
+// derive computes a shape for a topic that has no stored shape, as described at [Planner.ShapeOf].
 func (pl *Planner) derive(t *kafka.Topic) Shape {
 	// Limit the counts to the number of brokers that are not drained. Kafka can place a new partition on both a drained
 	// broker and its replacement, and only one of these two replicas will remain.
@@ -164,7 +166,7 @@ func (pl *Planner) defaults(pool Pool) Counts {
 	return counts
 }
 
-// SetDefault makes the layout apply to all topics. Non-zero fields of counts replace the stored defaults.
+// SetDefault makes the layout apply to all topics. Each given count replaces the stored default, unless it is 0.
 func (pl *Planner) SetDefault(counts Counts) {
 	if pl.Default != nil && counts == (Counts{}) {
 		return
@@ -179,9 +181,12 @@ func (pl *Planner) SetDefault(counts Counts) {
 	pl.Home = fullRacks(pool)
 }
 
-// ExtendHome updates [Shape.Home] of the topic, and the default's Home, when a drain moves replicas to new racks.
-// Otherwise a switchover would no longer be recognized once the old racks are gone. It adds the racks of the full
-// replicas or, after a switchover or a failover, the racks of the observers.
+// ExtendHome adds racks to the topic's [Shape.Home] and to [Layout.Home] when a drain moves a partition to the given
+// replicas. The home racks are those of the original active site. The planner detects a switchover by finding only
+// observers in them, which would stop working once the drained racks have no brokers left.
+//
+// Normally, the racks of the full replicas are added. After a switchover or a failover, the original site holds the
+// observers, so the observers' racks are added instead.
 func (pl *Planner) ExtendHome(t *kafka.Topic, replicas []int32) {
 	wanted := pl.Shapes[keyOf(t)].Counts()
 	swapped := pl.Pool(t.Name).Count(replicas) == Counts{Full: wanted.Observers, Observers: wanted.Full}

@@ -97,8 +97,8 @@ func (p Pool) Assign(current []int32, shape Shape, unhealthy ...int32) ([]int32,
 	return c.commit(), nil
 }
 
-// Extend keeps all replicas that are not leaving, and adds replicas until the counts reach want. It prefers the racks
-// of the leaving replicas. It fails if there are too few brokers.
+// Extend keeps all replicas that are not on a [Broker.Leaving] broker, and adds replicas until the partition has the
+// given counts. It prefers the racks of the replicas that it drops. It fails if there are too few brokers.
 func (p Pool) Extend(current []int32, want Counts) ([]int32, error) {
 	c := p.newChoice(current)
 	c.chosen = lo.Reject(c.current, func(b *Broker, _ int) bool { return b.Leaving })
@@ -157,7 +157,7 @@ func (p Pool) newChoice(current []int32) choice {
 	return c
 }
 
-// add chooses n more brokers of a role in the rack, or in any rack if that is empty.
+// add chooses n more brokers with the given role in the given rack. An empty rack name matches any rack.
 func (c *choice) add(n int, rack string, observer bool) error {
 	for ; n > 0; n-- {
 		var best *Broker
@@ -177,8 +177,8 @@ func (c *choice) add(n int, rack string, observer bool) error {
 			consider(b)
 		}
 
-		// A current replica in a rack that its role does not use yet outranks every new broker. Most partitions can therefore
-		// skip searching the pool.
+		// bestRank[0] counts the replicas of this role that are already chosen in the best candidate's rack. If it is 0 for a
+		// current replica, no new broker can rank better, so the search of the whole pool is skipped.
 		if best == nil || bestRank[0] > 0 {
 			for i := range c.pool {
 				if c.pool[i].Closed == "" {

@@ -10,9 +10,10 @@ import (
 	"observer-patch/internal/cluster/kafka"
 )
 
-// Rebase performs a three-way merge of the stored [Layout]. plan contains updates that were computed from the snapshot
-// before. Another client may have stored topic shapes since then, as the watch command does for every new topic. Rebase
-// returns updates that combine plan with the changes in latest, which must contain all topics.
+// Rebase performs a three-way merge of the stored [Layout]. The given updates ("ours") were planned from the first
+// snapshot. Another client may have stored topic shapes since then ("theirs"), as the watch command does for every new
+// topic. Rebase reads those changes from the second snapshot, which must contain all topics, and returns updates that
+// combine both sides.
 //
 // It returns nil if only one side has changed the layout, or if the changes conflict.
 func Rebase(before, latest *kafka.Snapshot, plan kafka.ConfigUpdates) kafka.ConfigUpdates {

@@ -42,7 +42,7 @@ func (s Shape) Counts() Counts {
 // Counts is a number of full replicas and of observers. In text and JSON, three and one are written as "3+1".
 type Counts struct{ Full, Observers int }
 
-// Covers reports whether c has at least as many full replicas and observers as other.
+// Covers reports whether c has at least the given number of full replicas, and at least the given number of observers.
 func (c Counts) Covers(other Counts) bool {
 	return c.Full >= other.Full && c.Observers >= other.Observers
 }

@@ -38,9 +38,9 @@ func BalancedLeaders(s *kafka.Snapshot, candidates func(health.Partition) []int3
 	return leaders
 }
 
-// PreferInSite returns the replicas reordered so that leader comes first among the brokers of site. The patched
-// controller prefers the first replica that is not an observer. The other site's replicas can therefore keep their
-// positions, and a switchover back restores their previous preferred leader.
+// PreferInSite reorders the replicas so that the given leader comes first among the given site's brokers. The patched
+// controller prefers the first replica that is not an observer, so the other site's replicas can keep their positions
+// while they are observers. A switchover back to that site then restores its previous preferred leader.
 func PreferInSite(replicas, site []int32, leader int32) []int32 {
 	first := slices.IndexFunc(replicas, func(broker int32) bool { return slices.Contains(site, broker) })
 	reordered := slices.Clone(replicas)
@@ -49,8 +49,8 @@ func PreferInSite(replicas, site []int32, leader int32) []int32 {
 	return reordered
 }
 
-// Assignments returns the reordered assignments that make the brokers in l the preferred leaders within site. All
-// brokers in l must belong to site.
+// Assignments returns the reordered assignments that make the chosen brokers the preferred leaders within the given
+// site. All chosen brokers must belong to that site.
 func (l Leaders) Assignments(s *kafka.Snapshot, site []int32) (changed []kafka.Assignment) {
 	for p := range health.Partitions(s) {
 		leader, chosen := l[p.PartitionID()]

@@ -62,9 +62,9 @@ func StandbyRack(s *kafka.Snapshot) (targets advice.Targets, found bool) {
 	return targets, len(s.Brokers)-len(brokers) >= max(2, minISR)
 }
 
-// Successors returns a broker without replicas to replace each lost broker. It prefers brokers outside the surviving
-// racks, so that the cluster gets a second site again. It returns nil if there are too few such brokers, or if the
-// stored layout is damaged.
+// Successors chooses a replacement for each lost broker from the running brokers that have no replicas. It prefers
+// brokers outside the surviving racks, so that the cluster gets a second site again. It returns nil if there are too
+// few such brokers, or if the stored layout is damaged.
 func Successors(s *kafka.Snapshot, lost []int32) []int32 {
 	stored, err := layout.Load(s)
 	if err != nil {

@@ -32,7 +32,7 @@ type Change struct {
 	Brokers []int32
 	// join and leave map topics to the brokers that are expected to join and leave their ISRs.
 	join, leave map[string][]int32
-	// topics limits the first poll of [Wait]. Nil means all topics.
+	// topics lists the topics that [Wait] reads in its first poll. Nil means all topics.
 	topics []string
 }
 
@@ -52,9 +52,12 @@ func (c *Change) note(format string, args ...any) {
 	}
 }
 
-// resolve derives the resulting configuration and the expected ISR changes from c.Updates. A scope is a topic name or
-// [kafka.ClusterDefault]. Brokers that r selects in the scopes are included even if their role does not change, so that
-// repeating an interrupted command waits for them again.
+// resolve derives the resulting configuration and the expected ISR changes from c.Updates. Each scope is a topic name
+// or [kafka.ClusterDefault].
+//
+// Within these scopes, an ISR change is expected for every broker that the request selects, even if the broker already
+// has the requested role. An interrupted command may have stored the role before the ISRs changed, and repeating the
+// command must still wait for them.
 func (c *Change) resolve(s *kafka.Snapshot, scopes []string, r Request) {
 	c.After = s.Observers.With(c.Updates)
 	c.Brokers = s.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && r.selects(b) })
@@ -91,7 +94,7 @@ type Cost struct {
 	// Permanent counts the partitions whose ISR keeps a demoted broker because they have fewer full replicas than
 	// min.insync.replicas.
 	Permanent int
-	// Maintenance counts the partitions whose ISR keeps a demoted broker because their promotion policy is always.
+	// Maintenance counts the partitions whose ISR keeps a demoted broker because their promotion policy is "always".
 	Maintenance int
 	// LeaderChanges counts the partitions whose leadership moves.
 	LeaderChanges int

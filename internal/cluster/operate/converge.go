@@ -98,8 +98,8 @@ func brokersAgree(ctx context.Context, client *kafka.Client, brokers []kafka.Bro
 	return true
 }
 
-// awaitAgreement waits until every responsive broker reports all partitions of the topics as done, so that the next
-// command cannot plan from stale metadata.
+// awaitAgreement waits until all partitions of the topics satisfy the given condition in the metadata of every
+// responsive broker, so that the next command cannot plan from stale metadata.
 func awaitAgreement(
 	ctx context.Context, client *kafka.Client, topics []string, done func(health.Partition) bool,
 ) error {

@@ -16,7 +16,8 @@ const (
 	CopyIncomplete CopyReason = "incomplete"
 	// CopyNoTopicID means that the topic has no ID, which a [kafka.TruncationApproval] requires.
 	CopyNoTopicID CopyReason = "no-topic-id"
-	// CopyUnsaved means that the broker could not save the diverged records to a file.
+	// CopyUnsaved means that the broker failed to save the diverged records to a file, which it must do before it
+	// truncates them.
 	CopyUnsaved CopyReason = "unsaved"
 	// CopyCompacted means that compaction may have dropped older values of keys in favor of the diverged records.
 	CopyCompacted CopyReason = "compacted"
@@ -26,7 +27,8 @@ const (
 	// CopyOffloaded means that the replica diverged before its first local segment. Truncating would advance its log start
 	// offset. If the replica later became the leader, it would delete all earlier segments from tiered storage.
 	CopyOffloaded CopyReason = "offloaded"
-	// CopyOtherOffset means that the broker would not truncate exactly where the export begins.
+	// CopyOtherOffset means that the broker would truncate at a different offset than the one from which this tool exports
+	// the diverged records.
 	CopyOtherOffset CopyReason = "other-offset"
 )
 
@@ -55,9 +57,9 @@ func (d DivergedReplica) CopyReason(s *kafka.Snapshot, recoveryBegan time.Time) 
 	return ""
 }
 
-// awayLessThan reports whether the replica is known to have been following its leader less than limit ago. The age of
-// its newest record is not sufficient, because an isolated site can keep writing after a failover. The age of the
-// recovery is therefore checked as well.
+// awayLessThan reports whether the replica is known to have followed the current leaders within the given duration. A
+// recent last record does not prove that, because the replica's isolated site may have kept writing after a failover.
+// The recovery must therefore have begun within that duration as well.
 func (d DivergedReplica) awayLessThan(limit time.Duration, recoveryBegan time.Time) bool {
 	age := time.Since(d.Observer.LastTime)
 	if age < -kafka.ClockSkew {
@@ -66,8 +68,8 @@ func (d DivergedReplica) awayLessThan(limit time.Duration, recoveryBegan time.Ti
 	return max(age, time.Since(recoveryBegan)) < limit
 }
 
-// In returns the state of the same replica in p, which comes from a later snapshot. covered reports whether all records
-// that are diverged in p were already diverged in d, so that an export of d contains them.
+// In returns the state of the same replica in p, which comes from a later snapshot. The boolean reports whether all
+// records that are diverged in p were already diverged in d, so that an export of d contains them.
 func (d DivergedReplica) In(p health.Partition) (later DivergedReplica, covered bool) {
 	later = NewDivergedReplica(p, d.Observer.Broker)
 	before := d.Unshared(d.Observer)

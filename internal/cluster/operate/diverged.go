@@ -25,14 +25,15 @@ type DivergedReplica struct {
 	Observer, Leader kafka.Log
 }
 
-// NewDivergedReplica describes any replica that is to be truncated or copied again.
+// NewDivergedReplica describes the broker's replica of the partition. It does not check that the replica has diverged,
+// because the type is also used for other replicas that must be copied again.
 func NewDivergedReplica(p health.Partition, broker int32) DivergedReplica {
 	return DivergedReplica{PartitionID: p.PartitionID(), Observer: p.Log(broker), Leader: p.Log(p.Leader)}
 }
 
-// Unshared returns the range of offsets in log that the other log lacks. log must be d.Observer or d.Leader. The result
-// is meaningful only if d.Observer.Common is known. It excludes offsets that have expired or that exist only in tiered
-// storage.
+// Unshared returns the range of offsets that only the given log contains. The argument must be d.Observer or d.Leader.
+// The result is meaningful only if d.Observer.Common is known. It excludes offsets that have expired or that exist only
+// in tiered storage.
 func (d DivergedReplica) Unshared(log kafka.Log) export.Range {
 	return export.Range{
 		PartitionID: d.PartitionID,
@@ -151,8 +152,8 @@ func PlanDiscard(s *kafka.Snapshot, diverged []DivergedReplica) (safety.Plan, er
 }
 
 // PlanCatchUp returns moves for replicas that follow their leaders again, so that a [Mover] can throttle them and wait
-// for them to catch up. The target of each move is the current assignment, so partitions that are being reassigned are
-// skipped.
+// for them to catch up. The target of each move is the current assignment. Partitions that are being reassigned are
+// skipped, because submitting that target would replace their reassignment.
 func PlanCatchUp(s *kafka.Snapshot, replicas []DivergedReplica) Reassignment {
 	var r Reassignment
 	for _, a := range removals(s, byPartition(replicas)) {
@@ -175,8 +176,8 @@ func PlanCatchUp(s *kafka.Snapshot, replicas []DivergedReplica) Reassignment {
 	return r
 }
 
-// AwaitDeleted waits until the brokers no longer host the replicas. A broker that sees a replica removed and added in
-// one metadata update would keep its log.
+// AwaitDeleted waits until the brokers no longer host the replicas. Call it before adding the replicas again.
+// Otherwise, a broker could see the removal and the addition in one metadata update, and would keep the old log.
 func AwaitDeleted(ctx context.Context, client *kafka.Client, diverged []DivergedReplica) error {
 	return safety.Await(ctx, func() (string, error) {
 		for ; len(diverged) > 0; diverged = diverged[1:] {

@@ -84,9 +84,9 @@ func PlanDrain(s *kafka.Snapshot, r DrainRequest) (Reassignment, error) {
 	return plan, plan.store(s, planner.Layout)
 }
 
-// IsDone reports whether each of the brokers has either left the cluster, or is empty and marked as drained. The
-// snapshot must be newer than the drain's last change, because a client that had not seen the mark may have added a
-// replica in the meantime, or stored a layout without the mark.
+// IsDone reports whether each of the brokers has either left the cluster, or is empty and listed in
+// [layout.Layout.Drained]. The snapshot must be newer than the drain's last change. Another client that did not know of
+// the drain may have added a replica in the meantime, or may have overwritten the list of drained brokers.
 func (r DrainRequest) IsDone(s *kafka.Snapshot) bool {
 	l, err := layout.Load(s)
 	if err != nil {
@@ -122,7 +122,8 @@ func replaceLeaving(p health.Partition, planner *layout.Planner) ([]int32, error
 	if err != nil {
 		return to, err
 	}
-	// A move that is under way temporarily spans extra racks. Its spread was checked when it began.
+	// The lengths differ if the partition is in the middle of a move. Its racks are then temporary, so do not compare
+	// them. They were compared when the move began.
 	if len(to) != len(from) {
 		return to, nil
 	}

@@ -98,7 +98,8 @@ func planElection(p health.Partition) Election {
 	return e
 }
 
-// CompareLogs orders the better candidate for an election first. Ties go to the kind of replica that Kafka would elect.
+// CompareLogs sorts the better candidate for an election first: by last leader epoch, and then by log end offset. Among
+// equal logs, the replicas in [health.Partition.Favored] come first, and observers come last.
 func CompareLogs(p health.Partition, a, b kafka.Log) int {
 	rank := func(l kafka.Log) int {
 		switch {
@@ -172,13 +173,15 @@ func PlanUnclean(s *kafka.Snapshot, elections []Election) (safety.Plan, error) {
 	return p, nil
 }
 
-// SuspendMaxLag returns the updates that disable observer.max.lag.ms on the topics where an observer wins. While the
-// winner is temporarily off the observer list, the limit could reject the writes that repair transactions. Disabling it
-// costs no protection, because an observer that leads would satisfy the limit anyway.
+// SuspendMaxLag returns the updates that disable observer.max.lag.ms on the topics where an observer wins.
+//
+// [PlanUnclean] temporarily takes the winner off the observer list, so it no longer counts toward that limit. The
+// leader could then reject the writes with which this tool repairs transactions after the election. Disabling the limit
+// costs no protection, because the winner would satisfy it if it were still an observer.
 func SuspendMaxLag(s *kafka.Snapshot, elections []Election) kafka.ConfigUpdates {
 	updates := kafka.ConfigUpdates{}
 	for _, e := range elections {
-		// With ZooKeeper, any other observer satisfies the limit, and topics cannot override it.
+		// Skip ZooKeeper clusters. Topics cannot override the limit there, and any other observer satisfies it.
 		if s.Listed(e.Topic, e.Leader) && s.Observers.Of(e.Topic).MaxLag.Value > 0 && !s.Observers.ZooKeeper {
 			updates[kafka.SettingMaxLag.Key(e.Topic)] = new("-1")
 		}
@@ -186,9 +189,11 @@ func SuspendMaxLag(s *kafka.Snapshot, elections []Election) kafka.ConfigUpdates 
 	return updates
 }
 
-// unlistByDefault returns an alternative to the per-topic lists in p.Config that changes the default list instead. A
-// topic still gets its own list if the new default would affect it without need, or would endanger more of its
-// replicas. It returns nil if the default cannot be changed.
+// unlistByDefault returns an alternative to the per-topic lists in p.Config, which removes the winners from the default
+// list instead. It returns nil if the default cannot be changed.
+//
+// A topic still gets its own list in two cases. Either it needs no election but has a replica on a removed broker, or
+// the new default would put more of its replicas at risk than p.Config does.
 func unlistByDefault(s *kafka.Snapshot, p safety.Plan, requests map[string]Request) kafka.ConfigUpdates {
 	if s.Observers.ZooKeeper || !s.Observers.Of(kafka.ClusterDefault).List.Known {
 		return nil

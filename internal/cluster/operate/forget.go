@@ -31,8 +31,8 @@ var forgettingRisks = map[string]string{
 // Notes returns the names of the notes. A note is state that this tool stores in the cluster's dynamic configuration.
 func Notes() []string { return slices.Sorted(maps.Keys(forgettingRisks)) }
 
-// PlanToForget returns a plan that saves one of the [Notes] to a new file in the current directory, calls saved, and
-// deletes the note. The plan has no steps if the cluster has no such note.
+// PlanToForget returns a plan that deletes one of the [Notes]. The plan first writes the note to a new file in the
+// current directory, and passes the file's name to the callback. It has no steps if the cluster has no such note.
 func PlanToForget(client *kafka.Client, s *kafka.Snapshot, name string, saved func(file string)) (*Plan, error) {
 	if err := CheckTopics(s, nil); err != nil {
 		return nil, err

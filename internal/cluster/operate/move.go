@@ -65,8 +65,9 @@ func (m *Mover) Configure(ctx context.Context, updates kafka.ConfigUpdates) erro
 	return err
 }
 
-// Run carries out the moves, removes their throttle and returns how many completed, excluding deleted topics. If ctx
-// ends first, submitted reassignments continue in Kafka, and a later call resumes the rest.
+// Run carries out the moves, and removes their throttle. It returns the number of completed moves, not counting those
+// of topics that were deleted in the meantime. If ctx ends first, submitted reassignments continue in Kafka, and a
+// later call resumes the rest.
 func (m *Mover) Run(ctx context.Context, moves []Move) (moved int, err error) {
 	for start := 0; start < len(moves); start += WaveSize {
 		end := min(start+WaveSize, len(moves))
@@ -90,7 +91,7 @@ func (m *Mover) Throttle(ctx context.Context, moves []Move) error {
 	return setThrottle(ctx, m.Client, m.Topics, moves, m.Rate)
 }
 
-// runWave polls until the moves of a wave are complete. queued is the number of moves in later waves.
+// runWave polls until the moves of a wave are complete. The last argument is the number of moves in later waves.
 func (m *Mover) runWave(ctx context.Context, wave, all []Move, queued int) error {
 	pause := pollInterval // start short, because a small replica catches up almost immediately
 	meter := &copyMeter{limit: m.Rate}
@@ -187,8 +188,8 @@ func Next(s *kafka.Snapshot, moves []Move) (next []kafka.Assignment, progress Pr
 	return next, progress
 }
 
-// Cancel carries out the result of [PlanCancel], and removes our throttle. Copies that continue keep it, unless m.Rate
-// is 0.
+// Cancel carries out the result of [PlanCancel], and removes this tool's throttle. Adding an observer cannot be
+// canceled, so a new observer keeps catching up. It stays throttled unless m.Rate is 0.
 func (m *Mover) Cancel(ctx context.Context, r Reassignment) error {
 	if err := safety.Apply(ctx, m.Client, r.Plan(), m.Accepted); err != nil {
 		return err
@@ -197,7 +198,8 @@ func (m *Mover) Cancel(ctx context.Context, r Reassignment) error {
 		return err
 	}
 
-	// setThrottle keeps the throttle of a running copy, unless its partition is among the moves that it is given.
+	// setThrottle keeps the throttle of a replica that is still catching up, unless it is given a move for that partition.
+	// To remove all of this tool's throttles, pass an empty move for every partition of a throttled topic.
 	var unthrottled []Move
 	for p := range health.Partitions(m.Before) {
 		if m.Rate == 0 && p.Topic.Throttled != "" {

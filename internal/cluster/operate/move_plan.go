@@ -46,8 +46,8 @@ type MovePreview struct {
 	ForeignRates string
 }
 
-// Plan returns the plan for a reassignment. It refuses moves for which a broker lacks the disk space. named lists the
-// topics that the operator has specified, and is empty for all topics.
+// Plan returns the plan for a reassignment. It refuses moves for which a broker lacks the disk space. The last argument
+// lists the topics that the operator has specified, and is empty if the command applies to all topics.
 func (mp *MovePlanner) Plan(ctx context.Context, s *kafka.Snapshot, r Reassignment, named []string) (*Plan, error) {
 	preview := MovePreview{Reassignment: r, Snapshot: s}
 	if len(r.Moves) > 0 {
@@ -175,9 +175,9 @@ func writeBackup(path string, moves []Move) error {
 	return outdir.WriteFile(path, append(text, '\n'))
 }
 
-// Drain returns a plan that moves replicas until the brokers are empty, and then calls drained. Kafka keeps placing new
-// partitions on the brokers, so further rounds of moves may be needed. Those rounds are checked, confirmed and run by
-// the Runner passed as later.
+// Drain returns a plan that moves replicas until the brokers are empty, and then passes the final snapshot to the
+// callback. Kafka keeps placing new partitions on the brokers, so further rounds of moves may be needed. The given
+// Runner checks, confirms and runs those rounds.
 func (mp *MovePlanner) Drain(
 	ctx context.Context, s *kafka.Snapshot, request DrainRequest, later Runner, drained func(*kafka.Snapshot),
 ) (*Plan, error) {
@@ -215,7 +215,8 @@ func (mp *MovePlanner) Drain(
 	return plan, nil
 }
 
-// drainRound plans for the replicas that the brokers have now. A round without moves marks the brokers as drained.
+// drainRound plans to move the replicas that the brokers have now. If there are none, the plan still updates the stored
+// layout, which lists the brokers as drained. The boolean reports whether the plan has any moves.
 func (mp *MovePlanner) drainRound(
 	ctx context.Context, s *kafka.Snapshot, request DrainRequest,
 ) (plan *Plan, moving bool, err error) {

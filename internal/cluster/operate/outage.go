@@ -30,15 +30,17 @@ func (o Outage) AutomaticPromotion() (forecast advice.Forecast, happens bool) {
 	return forecast, len(joining) > 0
 }
 
-// StartSteps suggests starting the offline brokers whose return recovers the most partitions. The forecast covers data
-// loss only for leaderless partitions. A partition that has a leader may have had an unclean election, after which a
-// returning replica truncates the records that the leader lacks.
+// StartSteps suggests starting the offline brokers whose return recovers the most partitions.
+//
+// The forecast calls the start lossless only if it gives leaderless partitions a leader again. It cannot promise that
+// for a partition that already has a leader. That leader may have won an unclean election, and a returning replica
+// would then truncate the records that the leader lacks.
 func (o Outage) StartSteps() []advice.Step {
 	offline := o.Startable
 	start, impact := minimalSet(o.Snapshot, offline, func(b []int32) health.Event { return health.Event{Started: b} })
 	if len(start) == 0 {
-		// The prediction assumes that a broker with an unknown rack is an observer. It may be a full replica, so suggest
-		// starting it anyway.
+		// No start is predicted to help. However, the prediction assumes that a broker with an unknown rack is an observer.
+		// Such a broker may be a full replica, so suggest starting it anyway.
 		unknown := lo.Intersect(offline, o.Snapshot.BrokersWhere(kafka.Broker.RackUnknown))
 		if len(unknown) > 0 && len(o.Snapshot.Observers.Union().Racks) > 0 {
 			forecast := advice.Forecast{Effect: advice.FullReplicasRejoin}
@@ -142,8 +144,8 @@ func (o Outage) promotionOf(s *kafka.Snapshot, byPolicy, byTopic bool) []advice.
 	return []advice.Step{{Kind: advice.Promote, Targets: targets, Forecast: forecast}}
 }
 
-// onlyBelowMinISR returns a copy of the snapshot with only the partitions that are below min.insync.replicas and for
-// which [health.Partition.AutoPromotes] equals automatic.
+// onlyBelowMinISR returns a copy of the snapshot with only the partitions that are below min.insync.replicas. The
+// argument selects either the partitions with automatic promotion (true), or those without it (false).
 func (o Outage) onlyBelowMinISR(automatic bool) *kafka.Snapshot {
 	narrowed := *o.Snapshot
 	narrowed.Topics = nil
@@ -174,7 +176,8 @@ func (o Outage) bestPromotion(s *kafka.Snapshot, keepRoles bool) ([]int32, advic
 	})
 
 	forecast := advice.Forecast{WritesAwaitCatchUp: max(0, later.Resumes-now.Resumes)}
-	// On an idle partition, a stalled observer looks caught up for replica.lag.time.max.ms.
+	// On an idle partition, an observer that has stopped fetching looks caught up for replica.lag.time.max.ms. If a chosen
+	// observer is stalled on any partition, predict only that writes may resume.
 	forecast.StalledObservers = lo.Intersect(o.Stalled, healthy)
 
 	if len(forecast.StalledObservers) > 0 {
@@ -188,8 +191,8 @@ func (o Outage) bestPromotion(s *kafka.Snapshot, keepRoles bool) ([]int32, advic
 // maxUnits is the number of brokers above which minimalSet considers whole racks instead of single brokers.
 const maxUnits = 8
 
-// minimalSet returns a minimal subset of brokers that recovers as many partitions as all of them together. event builds
-// the hypothetical change, such as a start or a promotion, for a subset.
+// minimalSet returns a minimal subset of the brokers that recovers as many partitions as all of them together. The
+// callback builds the hypothetical change, such as a start or a promotion, for a subset.
 func minimalSet(s *kafka.Snapshot, brokers []int32, event func([]int32) health.Event) ([]int32, health.Impact) {
 	units := slices.Collect(slices.Chunk(brokers, 1))
 	if len(brokers) > maxUnits {

@@ -54,8 +54,8 @@ func describeResources(alike []kafka.Permission) string {
 	return fmt.Sprintf("the %ss %s", kind, textutil.JoinFirst(names))
 }
 
-// NeedsToConfigure returns the permissions needed to change the observer settings of the named topics. If named is
-// empty, the change affects all topics, so the principal must be able to see every topic.
+// NeedsToConfigure returns the permissions needed to change the observer settings of the given topics. If no topic is
+// given, the change affects all topics, so the principal must be able to see every topic.
 func NeedsToConfigure(named []string) []kafka.Permission {
 	needs := kafka.OnCluster(kafka.OpDescribe, kafka.OpDescribeConfigs, kafka.OpAlterConfigs)
 	if len(named) == 0 {
@@ -64,8 +64,8 @@ func NeedsToConfigure(named []string) []kafka.Permission {
 	return append(needs, kafka.OnTopics(named, kafka.OpDescribe)...)
 }
 
-// Needs returns the permissions needed to run the reassignment at rate bytes per second, where 0 is unlimited. For
-// named, see [NeedsToConfigure].
+// Needs returns the permissions needed to run the reassignment at the given rate in bytes per second, where 0 is
+// unlimited. The given topics are those that the operator has specified; see [NeedsToConfigure].
 func (r *Reassignment) Needs(s *kafka.Snapshot, named []string, rate int64) []kafka.Permission {
 	// Throttles left by earlier runs are removed even if rate is 0, which also needs ALTER_CONFIGS.
 	throttled := lo.Filter(r.Topics, func(name string, _ int) bool {

@@ -61,7 +61,7 @@ func scopes(topics []string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(topics)))
 }
 
-// governs reports whether a list that is stored for scope applies to the topic.
+// governs reports whether the observer list of the given scope applies to the topic.
 func governs(s *kafka.Snapshot, scope, topic string) bool {
 	return scope == topic || scope == kafka.ClusterDefault && inherits(s, topic)
 }
@@ -276,8 +276,8 @@ func (c *Change) addUndo(s *kafka.Snapshot, topic string, kind advice.Kind, r Re
 	c.Undo = append(c.Undo, r.Step(kind))
 }
 
-// PlanReset plans the deletion of the topics' overrides of the given settings and, if invalid is set, of all keys that
-// brokers ignore.
+// PlanReset plans the deletion of the topics' overrides of the given settings. If the last argument is true, it also
+// deletes all invalid observer settings, which brokers ignore.
 func PlanReset(s *kafka.Snapshot, topics []string, settings []kafka.Setting, invalid bool) (Change, error) {
 	if err := CheckTopics(s, topics); err != nil {
 		return Change{}, err
@@ -318,8 +318,9 @@ func PlanReset(s *kafka.Snapshot, topics []string, settings []kafka.Setting, inv
 	return c, nil
 }
 
-// possibleFileObservers returns the brokers that satisfy f and behave like observers in the topics that scope governs:
-// they are outside an ISR, or may be in it through automatic promotion.
+// possibleFileObservers returns the brokers that satisfy f and may be listed in the observer.ids file. It looks at the
+// partitions in the given scope that have a replica outside the ISR. Any such replica may be an observer. With
+// automatic promotion, so may the members of that ISR.
 func possibleFileObservers(s *kafka.Snapshot, scope string, f func(kafka.Broker) bool) []int32 {
 	possible := map[int32]bool{}
 	for p := range health.Partitions(s) {
@@ -354,7 +355,8 @@ func CheckTopics(s *kafka.Snapshot, topics []string) error {
 	return nil
 }
 
-// checkRequest validates the topics, and refuses brokers and racks that are neither in the cluster nor in extra.
+// checkRequest validates the request's topics. It refuses brokers and racks that are neither in the cluster nor on the
+// given observer list.
 func checkRequest(s *kafka.Snapshot, r Request, extra kafka.ObserverList) error {
 	if err := CheckTopics(s, r.Topics); err != nil {
 		return err

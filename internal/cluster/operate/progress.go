@@ -53,13 +53,14 @@ type replicaID struct {
 // copySize is one measurement of a new replica.
 type copySize struct {
 	leader int32
-	// source and copied are the sizes of the leader's log and of the replica's, and left is the backlog, all in bytes.
+	// source is the size of the leader's log, and copied is the size of the new replica's log. left is the amount that the
+	// replica has yet to copy. All are in bytes.
 	source, copied, left int64
 	// started is false while the replica waits for its reassignment.
 	started bool
 }
 
-// measureCopies returns the sizes of the new replicas. known is false if a broker has not reported a size.
+// measureCopies returns the sizes of the new replicas. It returns false if a broker has not reported a size.
 func measureCopies(s *kafka.Snapshot, disks kafka.Disks, moves []Move) (sizes map[replicaID]copySize, known bool) {
 	sizes = map[replicaID]copySize{}
 	for _, move := range moves {

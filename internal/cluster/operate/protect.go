@@ -115,8 +115,8 @@ func PlanProtection(s *kafka.Snapshot, r ProtectRequest) (Protection, error) {
 			tiered = append(tiered, t.Name)
 		}
 
-		// Unknown broker roles matter only if the topic has to change. Check for them before returning the error of assign,
-		// because an unknown role may be the cause of that error.
+		// Unknown broker roles matter only if the topic has to change. If r.assign fails, check the roles before returning
+		// its error, because an unknown role may be the cause of the failure.
 		changed, err := r.assign(partitions, planner.Pool(t.Name), shape)
 		if isNew || len(changed) > 0 || err != nil {
 			if err := checkRolesKnown(health.PartitionsOf(&after, t)); err != nil {
@@ -171,7 +171,7 @@ func (r ProtectRequest) updateShape(planner *layout.Planner, t *kafka.Topic) lay
 		shape.Observers = layout.AnyRack(r.Count.Value)
 	}
 
-	// Surplus full replicas are removed only after their number was given explicitly.
+	// If the operator has chosen the number of full replicas, the planner must not increase it later.
 	shape.Exact = shape.Exact || r.Replicas > 0
 
 	// The replica counts that an unfinished drain has recorded do not apply to the new shape.
@@ -208,7 +208,8 @@ func (r ProtectRequest) assign(
 			return nil, err
 		}
 
-		// Skip a move that only reorders followers. If it changes the preferred leader, skip it while replicas are offline.
+		// If the brokers stay the same and only their order changes, the move is useful only if it changes the preferred
+		// leader. Even then, skip it while a replica is offline, because [Moves] would refuse it.
 		onlyReordered := len(to) == len(from) && lo.Every(to, from)
 		if onlyReordered && (to[0] == from[0] || slices.ContainsFunc(from, p.IsOffline)) {
 			to = from
@@ -227,7 +228,8 @@ func isUnfinished(p health.Partition, broker int32, unthrottled bool) bool {
 	return p.IsCopying(broker) || unthrottled && p.IsObserver(broker) && p.IsCatchingUp(broker)
 }
 
-// protectionConfig plans the demotion that r asks for, and sets or clears the mark of intentionally unprotected topics.
+// protectionConfig plans the demotion that r asks for. For the topics that the operator has specified, it also sets or
+// deletes observer.count=0, which declares a topic intentionally unprotected.
 func protectionConfig(s *kafka.Snapshot, r ProtectRequest) (c Change, err error) {
 	c = newChange()
 	if len(r.Demote.Brokers)+len(r.Demote.Racks) > 0 {

@@ -12,8 +12,8 @@ import (
 )
 
 // SoleCopies returns the names of the partitions whose leader has none of a diverged observer's records, for example
-// after a restart with an empty disk. Truncating that observer would delete its entire log. A partition is omitted if a
-// failover deliberately continued without those records. open is the unfinished recovery, or nil.
+// after a restart with an empty disk. Truncating that observer would delete its entire log. A partition is omitted if
+// the given recovery state, which may be nil, shows that a failover deliberately continued without those records.
 func SoleCopies(diverged []DivergedReplica, open *state.State) []string {
 	var names []string
 	for _, d := range diverged {
@@ -27,7 +27,7 @@ func SoleCopies(diverged []DivergedReplica, open *state.State) []string {
 }
 
 // KeepSoleCopies returns the procedure that preserves the records found by [SoleCopies]. It elects the observers if
-// possible, and otherwise exports their entire logs. For scope, see [ElectDiverged].
+// possible, and otherwise exports their entire logs. The arguments are the same as for [ElectDiverged].
 func KeepSoleCopies(s *kafka.Snapshot, diverged []DivergedReplica, scope advice.Targets) advice.Procedure {
 	if steps := ElectDiverged(s, diverged, scope); steps != nil {
 		return advice.Procedure{Goal: advice.KeepSoleCopies, Steps: steps}
@@ -40,8 +40,10 @@ func KeepSoleCopies(s *kafka.Snapshot, diverged []DivergedReplica, scope advice.
 }
 
 // ElectDiverged returns the steps that make diverged observers the leaders, and export the present leaders' records.
-// scope holds the selected partitions and the export's directory. It returns nil if the [CompetingBrokers] cannot stop,
-// because the quorum needs them or because they have diverged replicas themselves.
+// The given targets specify the selected partitions and the export's directory.
+//
+// The other running replicas (the [CompetingBrokers]) must be shut down for the election. ElectDiverged returns nil if
+// that is impossible, because the quorum needs those brokers or because they have diverged replicas themselves.
 func ElectDiverged(s *kafka.Snapshot, diverged []DivergedReplica, scope advice.Targets) []advice.Step {
 	outage := CompetingBrokers(s, diverged)
 	stops := func(d DivergedReplica) bool { return slices.Contains(outage, d.Observer.Broker) }
@@ -60,7 +62,8 @@ func ElectDiverged(s *kafka.Snapshot, diverged []DivergedReplica, scope advice.T
 	return append(steps, advice.Step{Kind: advice.Salvage, Forecast: advice.Forecast{Effect: advice.FinishesRecovery}})
 }
 
-// DuringOutage returns three steps: stop the brokers, run command against survivor, and start the brokers again.
+// DuringOutage returns three steps: stop the brokers, run the given command through the surviving broker, and start the
+// brokers again.
 func DuringOutage(brokers []int32, survivor kafka.Broker, command advice.Step) []advice.Step {
 	command.Targets.Via = net.JoinHostPort(survivor.Host, strconv.Itoa(int(survivor.Port)))
 	return []advice.Step{

@@ -32,8 +32,8 @@ func (w ISRWait) limit(ctx context.Context, wait func(context.Context) error) er
 	return err
 }
 
-// Plan returns a plan that stores the change and then waits for the ISRs. named lists the topics that the operator has
-// specified, and is empty for all topics.
+// Plan returns a plan that stores the change and then waits for the ISRs. The given topics are those that the operator
+// has specified. An empty list means all topics.
 func (c Change) Plan(client *kafka.Client, named []string, wait ISRWait) *Plan {
 	progress := func(left int) { wait.Progress("waiting for the ISRs of " + textutil.Count(left, "partition")) }
 
@@ -44,7 +44,7 @@ func (c Change) Plan(client *kafka.Client, named []string, wait ISRWait) *Plan {
 	return plan
 }
 
-// Plan is like [Change.Plan], but has a single step.
+// Plan returns a plan whose only step runs the switchover. The arguments are the same as for [Change.Plan].
 func (sw *Switchover) Plan(client *kafka.Client, named []string, wait ISRWait) *Plan {
 	plan := &Plan{Needs: append(NeedsToConfigure(named), kafka.OnCluster(kafka.OpAlter)...), Safety: &sw.Promote}
 	plan.Add("move the ISRs and the leaders", func(ctx context.Context) error {

@@ -16,7 +16,7 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-// The last lines of a plan that is not applied.
+// One of these notices is printed after a plan that is not applied.
 const (
 	DryRunNotice  = "dry run: nothing was changed"
 	RefusalNotice = "refused: this plan was not applied"
@@ -35,7 +35,8 @@ type Plan struct {
 	// Safety is the change to the metadata. The runner refuses it if it endangers the records of an online replica, or
 	// stops writes through observer.max.lag.ms. It is nil if the planner has done its own review.
 	Safety *safety.Plan
-	// Accepted is set by the runner to the losses of Safety that the operator has confirmed; see [safety.Apply].
+	// Accepted lists the possible data losses that the runner has found in [Plan.Safety], and that the operator accepts by
+	// confirming the plan. The runner sets it, and the steps pass it to [safety.Apply].
 	Accepted []safety.Loss
 	Steps    []Step
 }
@@ -93,7 +94,7 @@ func DeclineRisks(_ context.Context, prompt Prompt) error {
 
 // Cluster identifies the target of a plan.
 type Cluster struct {
-	// Name is the context, or else the bootstrap servers.
+	// Name is the name of the selected connection context. Without a context, it lists the bootstrap servers.
 	Name string `json:"clusterName,omitempty"`
 	ID   string `json:"cluster"`
 }
@@ -116,7 +117,7 @@ type Record struct {
 	Cluster
 	// DryRun stops before the confirmation.
 	DryRun bool `json:"dryRun"`
-	// Confirmed is false if nothing was changed.
+	// Confirmed is set once the plan has been confirmed. If it is false, nothing was changed.
 	Confirmed          bool               `json:"confirmed"`
 	MissingPermissions []kafka.Permission `json:"missingPermissions,omitempty"`
 	Risks              []string           `json:"risks,omitempty"`
@@ -146,7 +147,7 @@ const (
 )
 
 // Run checks, prints, confirms and runs a plan that was made from the snapshot s. It stops at the first step that
-// fails. done is false after an error or a dry run.
+// fails. It returns false after an error or a dry run.
 func (r *Runner) Run(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, p *Plan) (done bool, err error) {
 	return r.RunLocal(ctx, ClusterOf(client, s), p, func() error {
 		if err := r.CheckPermissions(ctx, client, p.Needs); err != nil {
@@ -156,8 +157,8 @@ func (r *Runner) Run(ctx context.Context, client *kafka.Client, s *kafka.Snapsho
 	})
 }
 
-// RunLocal is like [Runner.Run], for a plan that changes a node's files instead of sending requests. check takes the
-// place of the plan's Needs and Safety.
+// RunLocal is like [Runner.Run], for a plan that changes a node's files instead of sending requests. It calls the given
+// function instead of checking [Plan.Needs] and [Plan.Safety].
 func (r *Runner) RunLocal(ctx context.Context, cluster Cluster, p *Plan, check func() error) (done bool, err error) {
 	r.Cluster = cluster
 	r.Steps = nil

@@ -39,7 +39,8 @@ func (sel Selector) HasPartition(id kafka.PartitionID) bool {
 // Selects is [Selector.HasPartition] for a partition of a snapshot.
 func (sel Selector) Selects(p health.Partition) bool { return sel.HasPartition(p.PartitionID()) }
 
-// Validate returns an [errkind.Invalid] error if an element matches nothing in s, else [ErrNoTopics] if s is empty.
+// Validate returns an [errkind.Invalid] error if an element matches nothing in s. If the selector is empty and s has no
+// partitions, it returns [ErrNoTopics].
 func (sel Selector) Validate(s *kafka.Snapshot) error {
 	var partitions []kafka.PartitionID
 	for p := range health.Partitions(s) {

@@ -30,7 +30,7 @@ type SettingsRequest struct {
 	OffsetGap kafka.Value[int64]
 }
 
-// PlanSettings plans to change the settings of the topics, or the cluster defaults if topics is empty. It returns an
+// PlanSettings plans to change the settings of the topics, or the cluster defaults if no topic is given. It returns an
 // [errkind.Refused] error for a setting that a broker would ignore, or that even a healthy cluster could not satisfy.
 // See also [CheckMaxLag].
 func PlanSettings(s *kafka.Snapshot, topics []string, r SettingsRequest) (safety.Plan, error) {

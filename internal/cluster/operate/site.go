@@ -34,11 +34,12 @@ func outsideOf(s *kafka.Snapshot, racks []string) kafka.ObserverList {
 	return outside
 }
 
-// PlanSiteLists returns the updates that make the topics' replicas in the racks full replicas, and all their other
-// replicas observers. topics must be sorted. A list that already has that effect is left alone.
+// PlanSiteLists returns the observer list updates that move the given topics, which must be sorted, to the given racks.
+// Replicas in these racks become full replicas, and all other replicas become observers. A list that already has that
+// effect is left alone.
 //
-// If all is set, the cluster default changes too, so that new topics start in the racks. If the new default would
-// affect a topic that is not in topics, that topic gets the old default as its own list.
+// If the last argument is true, the cluster default changes too, so that new topics start in the racks. If the new
+// default would affect any other existing topic, that topic gets the old default as its own list.
 func PlanSiteLists(s *kafka.Snapshot, racks, topics []string, all bool) (kafka.ConfigUpdates, error) {
 	outside := outsideOf(s, racks)
 	onSite := func(broker int32) bool { return slices.Contains(racks, s.Broker(broker).Rack) }
@@ -74,8 +75,8 @@ func PlanSiteLists(s *kafka.Snapshot, racks, topics []string, all bool) (kafka.C
 	return updates, nil
 }
 
-// SetMinISR sets min.insync.replicas for each topic in values, and waits until a broker reports the change. A value
-// that is not Known removes the topic's override.
+// SetMinISR sets min.insync.replicas for each topic in the map, and waits until a broker reports the change. An entry
+// whose Known field is false removes the topic's override.
 //
 // It needs ALTER_CONFIGS on the topics.
 func SetMinISR(ctx context.Context, client *kafka.Client, values map[string]kafka.Value[int32]) error {

@@ -9,9 +9,9 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// Staleness describes how old the logs of the new leaders in unclean elections are, ignoring internal topics. The
-// records that the elections lose are on offline brokers and cannot be counted, so this age is the only indication of
-// how much is lost.
+// Staleness describes the age of the last records on the replicas that win unclean elections. It ignores internal
+// topics. The records that the elections lose are on offline brokers and cannot be counted, so this age is the only
+// indication of how much is lost.
 type Staleness struct {
 	// Newest and Oldest are the latest and earliest timestamps among the logs' last records, or zero if there are no
 	// timestamps. An old timestamp can mean that the replica was behind, or only that the partition was idle.

@@ -34,8 +34,9 @@ type Switchover struct {
 	// SiteHasQuorum reports that the site is known to hold a majority of the controllers.
 	SiteHasQuorum bool
 
-	// site lists the brokers in the target racks. from lists the racks that Undo switches back to.
-	site   []int32
+	// site lists the brokers in the target racks.
+	site []int32
+	// from lists the racks that Undo switches back to.
 	from   []string
 	topics []string
 	// withinSite maps partitions to new leaders. It covers the partitions whose leader is already in the target site, and
@@ -43,8 +44,9 @@ type Switchover struct {
 	withinSite Leaders
 }
 
-// PlanSwitchover plans a switchover of the topics to the site that consists of the given racks. It refuses unless each
-// partition has at least min.insync.replicas replicas there, all of them caught up, and the controller quorum is sound.
+// PlanSwitchover plans a switchover of the topics to the site that consists of the given racks. Each partition must
+// have at least min.insync.replicas replicas there, and all of them must be caught up. The controller quorum must pass
+// [CheckQuorumMargin]. Otherwise, PlanSwitchover refuses.
 func PlanSwitchover(s *kafka.Snapshot, racks []string, sel TopicSelection) (Switchover, error) {
 	topics, err := sel.resolve(s)
 	if err != nil {
@@ -139,7 +141,7 @@ func (sw *Switchover) replicasInSite(p health.Partition) []int32 {
 	return lo.Filter(p.Replicas, func(broker int32, _ int) bool { return sw.inSite(broker) })
 }
 
-// canTakeOver reports whether some of a partition's replicas are enough for min.insync.replicas.
+// canTakeOver reports whether the given replicas alone are enough to satisfy the partition's min.insync.replicas.
 func canTakeOver(p health.Partition, replicas []int32) bool {
 	return len(replicas) >= min(max(1, int(p.Topic.MinISR.Value)), len(p.Replicas))
 }
@@ -336,7 +338,8 @@ func (sw *Switchover) Run(
 	return sw.withinSite.Elect(ctx, client)
 }
 
-// await polls until all selected partitions are done, and calls progress with the number of remaining partitions.
+// await polls until all selected partitions satisfy the given condition. It passes the number of remaining partitions
+// to the progress callback.
 func (sw *Switchover) await(
 	ctx context.Context, client *kafka.Client, done func(health.Partition) bool, progress func(left int),
 ) error {

@@ -14,8 +14,9 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// throttledReplicas returns the topic's new list of throttled replicas. It keeps the entries of other tools, and this
-// tool's entries for other partitions that are still being copied. If limited is set, it adds the copies of the moves.
+// throttledReplicas returns the topic's new list of throttled replicas. It keeps the entries of other tools. It keeps
+// this tool's entries only for replicas that are still being copied and are not part of the given moves. If the last
+// argument is true, it adds an entry for each replica that the moves copy.
 func throttledReplicas(s *kafka.Snapshot, t *kafka.Topic, moves []Move, limited bool) string {
 	if strings.TrimSpace(t.Throttled) == "*" {
 		return t.Throttled
@@ -42,9 +43,9 @@ func throttledReplicas(s *kafka.Snapshot, t *kafka.Topic, moves []Move, limited 
 	return strings.Join(entries, ",")
 }
 
-// setThrottle limits the moves to rate bytes per second per receiving broker, where 0 is unlimited. It also removes the
-// throttles that finished moves have left on the topics. It never changes another tool's entries or rates. It throttles
-// only followers, because a leader throttle would also slow down existing observers.
+// setThrottle limits the moves to the given rate, in bytes per second per receiving broker, where 0 is unlimited. It
+// also removes the throttles that finished moves have left on the topics. It never changes another tool's entries or
+// rates. It throttles only followers, because a leader throttle would also slow down existing observers.
 func setThrottle(ctx context.Context, client *kafka.Client, topics []string, moves []Move, rate int64) error {
 	s, err := client.Snapshot(ctx)
 	if err != nil {
@@ -109,7 +110,8 @@ func setThrottle(ctx context.Context, client *kafka.Client, topics []string, mov
 	return client.AlterConfigs(ctx, lists...)
 }
 
-// ForeignRates describes the rate limits that other tools have set on the receiving brokers. They take precedence.
+// ForeignRates describes the rate limits that other tools have set on the receiving brokers. This tool does not
+// overwrite those limits, so they apply instead of its own rate.
 func ForeignRates(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, moves []Move) (string, error) {
 	var found []string
 	for _, b := range s.BrokersWhere(func(b kafka.Broker) bool { return receives(moves, b.ID) }) {

@@ -19,8 +19,8 @@ const (
 // ErrTimeout is wrapped by the error that [Await] returns when it times out.
 var ErrTimeout = errors.New("timed out")
 
-// Await calls pending repeatedly until it returns "" or an error. Any other result describes what is still being waited
-// for, and is included in the error if Await times out after a minute.
+// Await calls the given function repeatedly until it returns "" or an error. Any other result describes what is still
+// being waited for, and is included in the error if Await times out after a minute.
 func Await(ctx context.Context, pending func() (string, error)) error {
 	start := time.Now()
 	for {
@@ -40,8 +40,8 @@ func Await(ctx context.Context, pending func() (string, error)) error {
 	}
 }
 
-// AwaitConfig waits until all responsive brokers have applied the updates, and returns that snapshot. It does not wait
-// for unpatched brokers, which hide the values.
+// AwaitConfig waits until all responsive brokers have applied the updates, and returns the last snapshot that it read.
+// It does not wait for unpatched brokers, because they do not report the values of observer settings.
 func AwaitConfig(ctx context.Context, client *kafka.Client, updates kafka.ConfigUpdates) (*kafka.Snapshot, error) {
 	var s *kafka.Snapshot
 	err := Await(ctx, func() (_ string, err error) {

@@ -13,14 +13,14 @@ import (
 // change is what a plan does to one partition.
 type change struct {
 	health.Partition
-	// before and after are the topic's observer list.
+	// These fields hold the topic's observer list before and after the plan.
 	before, after kafka.Value[kafka.ObserverList]
 	// reassigned is set if the plan has an assignment or a cancellation.
 	reassigned bool
 	// remaining is the resulting assignment.
 	remaining []int32
-	// reverts is set if Kafka immediately drops replicas that an ongoing reassignment is adding, without waiting for other
-	// replicas to be in sync.
+	// reverts is set if the plan undoes the additions of any ongoing reassignment. If the plan omits a replica that was
+	// being added, Kafka then drops that replica immediately, without waiting for other replicas to be in sync.
 	reverts bool
 	// elected is the planned winner of an unclean election.
 	elected kafka.Value[int32]
@@ -108,7 +108,7 @@ func (c change) removesGuard(broker int32) bool {
 // diverged observer can remain in the ISR for a while.
 func (c change) inSync(broker int32) bool { return c.InISR(broker) && !c.Log(broker).Diverged }
 
-// keepsLeaderLog reports whether the partition has a leader, and Kafka keeps an in-sync copy of its log.
+// keepsLeaderLog reports whether the partition has a leader, and still has an in-sync replica after the plan.
 func (c change) keepsLeaderLog() bool {
 	return c.HasLeader() && slices.ContainsFunc(c.ISR, func(broker int32) bool {
 		droppedAtOnce := c.reverts && c.deletes(broker) && c.IsAdding(broker)

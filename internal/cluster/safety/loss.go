@@ -61,7 +61,7 @@ func (l Loss) Exportable() bool { return l.Reason == Diverged || l.Reason == Lea
 // the actual number can be lower.
 func (l Loss) RecordCount() int64 { return l.Until - l.From - l.Skipped }
 
-// covers reports whether accepting l implies accepting other, a loss of the same partition.
+// covers reports whether accepting l implies accepting the given loss, which must belong to the same partition.
 func (l Loss) covers(other Loss) bool {
 	// Under another epoch, the same offsets can hold other records.
 	sameLog := l.Broker == other.Broker && l.Epoch == other.Epoch
@@ -142,7 +142,7 @@ func (c change) loss(broker int32) (Loss, bool) {
 	return loss, loss.From < loss.Until
 }
 
-// exceeding returns the losses that go beyond what the operator has accepted. It reuses the memory of losses.
+// exceeding returns the losses that go beyond what the operator has accepted. It modifies the first slice in place.
 func exceeding(losses, accepted []Loss) []Loss {
 	byPartition := lo.GroupBy(accepted, func(l Loss) kafka.PartitionID { return l.PartitionID })
 	return slices.DeleteFunc(losses, func(l Loss) bool {
@@ -200,8 +200,9 @@ func Refuse(losses []Loss) error {
 	return advice.Refusef("%s; %s shows the next steps", finding, advice.Step{Kind: advice.Status})
 }
 
-// Review returns the losses of p for the operator to accept. A loss is acceptable if the replica is offline, or if its
-// records are exportable and the caller exports them first. For any other loss, Review returns the error of [Refuse].
+// Review returns the losses of p for the operator to accept. A loss on an offline replica is always acceptable. An
+// exportable loss is acceptable if the last argument is true, which means that the caller will export the records
+// first. For any other loss, Review returns the error of [Refuse].
 func Review(s *kafka.Snapshot, p Plan, exports bool) ([]Loss, error) {
 	losses := Losses(s, p)
 	unacceptable := lo.Reject(losses, func(l Loss, _ int) bool { return l.Reason == Offline || exports && l.Exportable() })

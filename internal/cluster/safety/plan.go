@@ -44,8 +44,8 @@ func Apply(ctx context.Context, client *kafka.Client, p Plan, accepted []Loss) e
 // Precondition is a caller's own check of the snapshot that [ApplyIf] takes.
 type Precondition func(*kafka.Snapshot) error
 
-// ApplyIf is like [Apply], but calls precondition, unless it is nil, after all other checks and immediately before the
-// first change. Its error is returned unchanged.
+// ApplyIf is like [Apply], but also checks the given precondition, which may be nil. The precondition runs after all
+// other checks, immediately before the first change. Its error is returned unchanged.
 func ApplyIf(ctx context.Context, client *kafka.Client, p Plan, accepted []Loss, precondition Precondition) error {
 	if err := recheck(ctx, client, p, accepted, precondition); err != nil {
 		return err
@@ -100,8 +100,8 @@ func recheck(ctx context.Context, client *kafka.Client, p Plan, accepted []Loss,
 	return nil
 }
 
-// scope returns the topics whose logs p can affect, or nil if it can affect all topics. harmless is true if p cannot
-// affect any log.
+// scope returns the topics whose logs p can affect, or nil if it can affect all topics. If p cannot affect any log, it
+// returns nil and true.
 func (p Plan) scope() (topics []string, harmless bool) {
 	for key := range p.Config {
 		if strings.HasSuffix(key, string(kafka.SettingIDs)) || strings.HasSuffix(key, string(kafka.SettingRacks)) {

@@ -79,8 +79,8 @@ func checkMaxLagIneffective(f *facts) *Finding {
 }
 
 func checkRackLoss(f *facts) *Finding {
-	// With one rack, the risk is obvious. While replicas are behind, the predictions would reflect that temporary fault
-	// rather than the placement of the replicas.
+	// Skip the check if there is only one rack, because the risk is then obvious. Also skip it while replicas are behind,
+	// because the predictions would reflect that temporary fault rather than the placement of the replicas.
 	if len(f.Racks) == 1 || f.UnderReplicated > 0 || len(f.topicsWhere(isNearMaxLag)) > 0 {
 		return nil
 	}

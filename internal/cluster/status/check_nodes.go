@@ -91,8 +91,9 @@ func checkLeaderNotFetched(f *facts) *Finding {
 	return finding
 }
 
-// checkLeaderIsolated finds unresponsive leaders that have shrunk an ISR. They may still reach the controller, which
-// then does not replace them.
+// checkLeaderIsolated finds unresponsive leaders that are alone in an ISR, although another replica responds. Such a
+// leader may be cut off from clients and followers, but still reach the controller. The controller then considers it
+// alive, and elects no other leader.
 func checkLeaderIsolated(f *facts) *Finding {
 	leaders, names := f.leadersWhere(func(p health.Partition) bool {
 		return len(p.ISR) == 1 && f.snapshot.Broker(p.Leader).Unresponsive && slices.ContainsFunc(p.Replicas, f.responds)
@@ -253,8 +254,9 @@ func checkBrokerStateUnknown(f *facts) *Finding {
 	return ifExplained(finding)
 }
 
-// checkClockBehind finds brokers on which clock skew prevents metadata from renewing the leader lease; see
-// [health.Clocks]. Only follower fetches renew it there, so the leader changes of any restart would interrupt clients.
+// checkClockBehind finds brokers that cannot renew their leader lease (observer.lease.ms) from the controller's
+// metadata, because the controller's clock is behind theirs; see [health.Clocks]. Their lease then depends on follower
+// fetches alone. Restarting any broker moves leaders and interrupts those fetches, so clients would be rejected.
 func checkClockBehind(f *facts) *Finding {
 	clocks := health.Clocks{Behind: health.ClocksOf(f.snapshot).Behind}
 	return ifExplained(&Finding{Nodes: clocks.Behind.Brokers, Details: clocks.Warnings()})

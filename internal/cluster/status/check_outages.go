@@ -13,8 +13,8 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// failingWrites returns a finding about partitions that reject writes. one and more are the singular and plural forms
-// of the verb in its summary.
+// failingWrites returns a finding about partitions that reject writes. The last three arguments complete its summary: a
+// singular verb, its plural, and the rest of the clause, as in "has", "have", "no leader".
 func failingWrites(f *facts, names []string, one, more, problem string) *Finding {
 	summary := fmt.Sprintf("%s %s %s", fraction(len(names), f.Partitions), plural(len(names), one, more), problem)
 	return &Finding{title: writesFailing, Partitions: names, Summary: summary}
@@ -150,7 +150,7 @@ func checkReplicaDiverged(f *facts) *Finding {
 		finding.explain("These may be unacknowledged writes from a change of leader, which the replica discards when it " +
 			"fetches again. First wait for any restart to finish, and remove any replication throttle.")
 	}
-	// Until a recovery has begun, exporting the records is more urgent than any restart.
+	// Advise restarts only after a recovery has begun. Before that, exporting the diverged records is more urgent.
 	if f.Recovery != nil && f.Recovery.Began.Known {
 		finding.Advice = f.restartSteps(salvageBlockers(f), advice.IfStillStalled)
 	}
@@ -161,17 +161,20 @@ func checkReplicaDiverged(f *facts) *Finding {
 	return finding
 }
 
-// salvageBlockers returns the brokers to restart, because salvage can truncate a replica only while it fetches.
+// salvageBlockers returns the brokers that must be restarted before the salvage command can finish. That command
+// exports diverged records and then lets the replicas truncate them, which a replica does only when it fetches.
 func salvageBlockers(f *facts) []int32 {
 	brokers := f.stalledBrokers(f.faults)
 	for _, d := range f.divergence.replicas {
 		id := d.Observer.Broker
 		p, _ := health.Find(f.snapshot, d.PartitionID)
 		stopped, hasNoticed := p.Stopped(id)
-		// If a replica has not detected its divergence during an entire salvage, it is not fetching.
+		// A replica detects its divergence when it fetches, and its broker then reports it as stopped. If an earlier salvage
+		// waited for the broker and there is still no such report, the replica is not fetching.
 		isStuck := !hasNoticed && slices.Contains(f.Recovery.Stalled, id)
-		// Full replicas that stopped because they could not save their diverged records prevent each other from being
-		// rebuilt. After a restart, they try to save the records again.
+		// A replica that failed to save its diverged records to a file cannot truncate, and must be copied again. That
+		// requires the other full replicas to be in sync, so two full replicas in this state block each other. After a
+		// restart, they try again to save the records.
 		isUnsaved := stopped.Tail == kafka.TailUnsaved && !p.IsObserver(id)
 		if isStuck || isUnsaved && len(operate.BlockingBrokers(f.snapshot, []operate.DivergedReplica{d})) > 0 {
 			brokers = insert(brokers, id)

@@ -118,8 +118,8 @@ func cordonedObservers(f *facts) []int32 {
 	return cordoned
 }
 
-// chooseObservers advises on topics whose observer list includes no broker, because they never had an observer or a
-// promotion was not undone.
+// chooseObservers returns advice on which brokers to make the observers of the given topics, whose observer lists
+// include no broker. Either these topics never had an observer, or a promotion was not undone.
 func chooseObservers(f *facts, topics []string) (advice.Kind, advice.Targets, advice.Forecast) {
 	if f.listsBroker(kafka.ClusterDefault) {
 		defaults := f.snapshot.Observers.Of(kafka.ClusterDefault).List.Value
@@ -129,7 +129,8 @@ func chooseObservers(f *facts, topics []string) (advice.Kind, advice.Targets, ad
 
 	candidates := operate.ObserverCandidates(f.snapshot)
 	protects := advice.Forecast{GainObserver: f.Protection.Unprotected}
-	// Prefer the observers of other topics. They may have no replica of these topics yet, so demote would not suffice.
+	// Prefer brokers that are already observers of other topics. They may have no replica of these topics yet, so advise
+	// the protect command, which adds replicas. The demote command would only change their role.
 	if observing := lo.Filter(candidates, func(id int32, _ int) bool { return f.byID[id].Observer }); len(observing) > 0 {
 		targets := f.topicsToProtect()
 		targets.Brokers = slices.Sorted(slices.Values(observing))
@@ -178,6 +179,8 @@ func checkLayoutDrift(f *facts) *Finding {
 	return finding.advise(advice.Protect, targets, advice.Forecast{Effect: advice.RestoresLayout})
 }
 
+// checkNoSpareReplica finds partitions that have observers and exactly min.insync.replicas full replicas. A "spare" is
+// a full replica beyond that minimum, which lets a broker restart without failing writes.
 func checkNoSpareReplica(f *facts) *Finding {
 	finding := aboutPartitions(f.partitionsWhere(health.Partition.HasNoSpareReplica),
 		"A restart makes writes to %s fail, because there is no spare full replica.")
@@ -200,7 +203,9 @@ func checkOneFullReplica(f *facts) *Finding {
 	}
 
 	finding.Summary = countOf(len(finding.Partitions), "has", "have") + " only one full replica"
-	if len(lo.FromPtr(f.Recovery).MinISR) > 0 { // the recovery restores min.insync.replicas, which has the same effect
+	// Give no advice if a failover has lowered min.insync.replicas. Finishing the recovery restores that setting,
+	// so that writes need more than one broker again.
+	if len(lo.FromPtr(f.Recovery).MinISR) > 0 {
 		return finding
 	}
 	return finding.advise(advice.SetPolicy, f.alwaysFor(f.topicsWhere(match)),

@@ -71,8 +71,11 @@ func checkElectionDue(f *facts) *Finding {
 }
 
 // leaderlessSoleCopies returns the partitions that are halfway through [operate.KeepSoleCopies]: their leaders had lost
-// their logs, and the operator has stopped them. Without a leader, the logs cannot be compared. Instead, it looks for
-// an observer that has saved its entire log to a file as diverged, and still has that log.
+// their logs, and the operator has shut those leaders down.
+//
+// Without a leader, the logs cannot be compared. However, a broker saves records to a file when it finds that its
+// leader lacks them. If such a file covers an observer's entire log, and the observer still has that log, the observer
+// holds the only copy.
 func leaderlessSoleCopies(f *facts) []string {
 	if f.Recovery == nil || f.Leaderless == 0 || f.snapshot.NoController {
 		return nil
@@ -96,6 +99,8 @@ func leaderlessSoleCopies(f *facts) []string {
 	return lo.Uniq(operate.SoleCopies(diverged, open))
 }
 
+// checkRecordsUnsaved finds replicas that have records which their leader lacks, and have failed to save these records
+// to a file. Such a replica stops fetching, because following the leader would truncate the records.
 func checkRecordsUnsaved(f *facts) *Finding {
 	stopping := f.snapshot.BrokersWhere(func(b kafka.Broker) bool { return len(f.snapshot.States[b.ID].Stopped) > 0 })
 	brokers, names := f.replicasWhere(func(p health.Partition, id int32) bool {

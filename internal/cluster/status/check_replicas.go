@@ -13,7 +13,8 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// checkOwnThrottle finds a throttle that this tool has set, and that no reassignment needs.
+// checkOwnThrottle finds a throttle that this tool has set, while Kafka reports no reassignment. The throttle is either
+// a leftover, or limits a new observer that is still catching up.
 func checkOwnThrottle(f *facts) *Finding {
 	// The advice is 'reassign --cancel', which also cancels reassignments. Report nothing if a reassignment is running, or
 	// if the snapshot is too incomplete to rule that out.

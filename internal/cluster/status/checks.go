@@ -42,7 +42,7 @@ const (
 	outageStage                 // rejected writes and lost records
 	replicaStage                // replicas on running brokers
 	recoveryStage               // unfinished commands
-	placementStage              // where the replicas are; only the first advice of this stage is given
+	placementStage              // where the replicas are; only one finding of this stage gives advice
 	configStage                 // settings
 )
 

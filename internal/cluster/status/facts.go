@@ -33,7 +33,8 @@ type facts struct {
 	patchErr error
 	// faults is sorted by broker.
 	faults []fault
-	// fromFile lists the brokers that behave as observers of topics for which the cluster stores no list.
+	// fromFile lists the brokers that are probably in the observer.ids file. They behave as observers of topics for which
+	// the cluster stores no observer list.
 	fromFile []int32
 	// lastInSync lists the offline brokers that could win a clean election of a leaderless partition.
 	lastInSync []int32
@@ -60,12 +61,13 @@ type divergence struct {
 	replicas   []operate.DivergedReplica
 	// expected is set if all these replicas diverged because of a known failover, so that they are not a new loss.
 	expected bool
-	// mayBeRoutine is set if nothing shows that any diverged record was committed. After a change of leader, a replica
-	// keeps such records until it fetches again, which a shutdown or a throttle can delay.
+	// mayBeRoutine is set if the diverged records may all be uncommitted writes from an ordinary change of leader. A
+	// replica keeps such records until it fetches again, which a shutdown or a throttle can delay.
 	mayBeRoutine bool
-	// soleCopies is the result of [operate.SoleCopies], and rescue is the procedure that preserves those copies.
+	// soleCopies lists the partitions whose leader has none of a diverged observer's records; see [operate.SoleCopies].
 	soleCopies []string
-	rescue     advice.Procedure
+	// rescue is the procedure that preserves the records of those partitions.
+	rescue advice.Procedure
 }
 
 // bothSidesDir is the export directory that two steps of [operate.ElectDiverged] share.
@@ -299,7 +301,8 @@ func (f *facts) analyzeDivergence() {
 func (f *facts) forgetRoles() {
 	f.Protection = Protection{Unknown: f.Partitions, UnprotectedTopics: []string{}}
 	f.ObserverLag = ObserverLag{Unknown: f.Partitions}
-	// The predictions assume that a replica outside the ISR can join it, which an observer does not.
+	// The outage predictions assume that a replica outside the ISR can join it. That is too optimistic if the replica is
+	// an undetected observer. Drop the predictions for racks, and assume for brokers that no replica joins.
 	f.Racks = []RackImpact{}
 	for _, b := range f.byID {
 		b.Stops = max(b.Stops, b.AtMinISR)

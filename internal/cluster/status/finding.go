@@ -62,8 +62,8 @@ func (f *Finding) advise(kind advice.Kind, targets advice.Targets, forecast advi
 	return f
 }
 
-// explainPartitions adds the partitions and a sentence, in which %s is replaced by their names. It does nothing if
-// names is empty.
+// explainPartitions adds the partitions and a sentence, in which %s is replaced by their names. It does nothing if no
+// partition is given.
 func (f *Finding) explainPartitions(names []string, sentence string) *Finding {
 	if len(names) > 0 {
 		f.Partitions = lo.Union(f.Partitions, names)
@@ -80,8 +80,8 @@ func ifExplained(f *Finding) *Finding {
 	return f
 }
 
-// aboutPartitions returns a finding with one sentence, in which %s is replaced by the names. It returns nil if names is
-// empty.
+// aboutPartitions returns a finding with one sentence, in which %s is replaced by the partitions' names. It returns nil
+// if no partition is given.
 func aboutPartitions(names []string, sentence string) *Finding {
 	return ifExplained(new(Finding).explainPartitions(names, sentence))
 }

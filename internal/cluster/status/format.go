@@ -14,7 +14,7 @@ import (
 // roleName maps whether a broker is an observer to the word used for it in messages.
 var roleName = map[bool]string{false: "broker", true: "observer"}
 
-// joinTruncated joins the first names, and counts the rest.
+// joinTruncated joins up to eight names with commas, and replaces the rest with "and N more".
 func joinTruncated(names []string) string {
 	const most = 8
 	if len(names) > most {

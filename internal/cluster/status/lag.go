@@ -94,16 +94,19 @@ func role(p health.Partition, broker int32) string {
 // ObserverLag describes how much data a failover would lose now (the RPO). A partition's lag is the lag of its most
 // up-to-date remote copy; see [health.Partition.RemoteCopies]. The fields report the maximum over all partitions.
 type ObserverLag struct {
-	// MaxRecords is an upper bound for the Measured partitions at the moment when their leaders were read.
+	// MaxRecords is an upper bound on the lag in records, at the moment when the leaders were read. It covers only the
+	// partitions whose lag is known.
 	MaxRecords kafka.Value[int64] `json:"maxRecords"`
 	// MaxMs is an upper bound on the age of the oldest missing record. It is known only if it holds for all partitions.
 	MaxMs kafka.Value[int64] `json:"maxMs"`
 	// EstimatedMs is that age according to record timestamps, for the partitions that have no such bound.
 	EstimatedMs kafka.Value[int64] `json:"estimatedMs"`
-	Measured    int                `json:"measured"`
+	// Measured counts the partitions whose lag is known.
+	Measured int `json:"measured"`
 	// Unknown counts the partitions that have observers, but no remote copy whose lag is known.
 	Unknown int `json:"unknown"`
-	// Stretched counts the partitions whose lag describes the loss of the leader's rack, rather than of the whole ISR.
+	// Stretched counts the partitions whose remote copies include full replicas in other racks. Their lag is what would be
+	// lost with the leader's rack, rather than with the whole ISR.
 	Stretched int `json:"stretched,omitempty"`
 }
 
@@ -135,7 +138,8 @@ func (l *ObserverLag) add(p health.Partition) {
 	l.MaxMs.Known = allBounded && best.Delay.Max.Known
 }
 
-// isBetterCopy prefers a replica that has caught up, and then the one that lacks fewer records.
+// isBetterCopy reports whether the first replica is more up to date than the second. A replica whose lag in time has a
+// known upper bound is better than one without. Otherwise, the replica that lacks fewer records is better.
 func isBetterCopy(r, than health.Replica) bool {
 	if r.Delay.Max.Known != than.Delay.Max.Known {
 		return r.Delay.Max.Known

@@ -62,7 +62,7 @@ func partitionsOf(faults []fault) []string {
 	return lo.Uniq(lo.Map(faults, func(r fault, _ int) string { return r.partition.Name() }))
 }
 
-// stalledBrokers returns the brokers among the faults that do not fetch, for no known reason.
+// stalledBrokers returns the brokers of those faults in which a replica has stopped fetching for an unknown reason.
 func (f *facts) stalledBrokers(faults []fault) []int32 {
 	return brokersOf(lo.Filter(faults, func(r fault, _ int) bool {
 		// Skip a broker that also has lagging replicas. It is fetching, but may not have reached every partition during the
@@ -84,7 +84,7 @@ func (f *facts) offline() []int32 {
 	return f.snapshot.BrokersWhere(func(b kafka.Broker) bool { return !b.Alive })
 }
 
-// startable returns the offline brokers that the operator has not written off.
+// startable returns the offline brokers, except those that the operator has declared permanently lost (written off).
 func (f *facts) startable() []int32 {
 	return lo.Without(f.offline(), lo.FromPtr(f.Recovery).WrittenOff...)
 }
@@ -129,7 +129,8 @@ func (f *facts) alwaysFor(topics []string) advice.Targets {
 	return advice.Targets{Policy: string(kafka.Always), Topics: topics}
 }
 
-// canAddSpareTo reports whether 'protect --all' would add a spare full replica to a topic that has none.
+// canAddSpareTo reports whether 'protect --all' would give the topic a spare full replica, that is, more full replicas
+// than min.insync.replicas.
 func (f *facts) canAddSpareTo(topic string) bool {
 	t := f.snapshot.Topic(topic)
 	p := health.PartitionsOf(f.snapshot, t)[0]
@@ -170,8 +171,8 @@ func (f *facts) restartSteps(brokers []int32, condition advice.Condition) []advi
 	})
 }
 
-// isPlacedLikeObserver reports whether the broker comes after all other full replicas in each of its assignments. It
-// ignores intentionally unprotected topics.
+// isPlacedLikeObserver reports whether, in each of its assignments, the broker is preceded by at least
+// min.insync.replicas replicas and followed only by observers. It ignores intentionally unprotected topics.
 func (f *facts) isPlacedLikeObserver(broker int32) bool {
 	exceptions := f.topicsWhere(func(p health.Partition) bool {
 		i := slices.Index(p.Replicas, broker)
@@ -208,7 +209,7 @@ func hasThrottledCopy(p health.Partition) bool {
 	return p.Topic.Throttled != "" && !p.IsReassigning() && slices.ContainsFunc(p.Replicas, p.IsCopying)
 }
 
-// missingFromISR reports whether an established full replica is outside the ISR.
+// missingFromISR reports whether a full replica is outside the ISR. It ignores replicas that a reassignment is adding.
 func missingFromISR(p health.Partition, id int32) bool {
 	return !p.InISR(id) && !p.IsAdding(id) && !p.IsObserver(id) && !p.PresumedObserver(id)
 }

@@ -19,7 +19,8 @@ type Report struct {
 	Headline string   `json:"headline"`
 	Findings Findings `json:"findings"`
 	// Advice says what to do now. While writes fail or the quorum is lost, its procedures are alternatives, the safest
-	// first. Otherwise one procedure contains all repairs. A write-off is always a separate alternative.
+	// first. Otherwise one procedure contains all repairs. A write-off, which declares brokers permanently lost, is always
+	// a separate alternative.
 	Advice []advice.Procedure `json:"advice"`
 	DoNot  []string           `json:"doNot"`
 	// SurvivesRackLoss reports that the cluster is healthy, and that all writes continue after any one rack is lost.
@@ -120,8 +121,8 @@ func whileWritesWork(f *facts, problem string) string {
 	return "writes work, but " + problem
 }
 
-// withoutDistractions removes the risks during an incident. It also removes the findings about placement while a broker
-// has no rack, because they would describe the wrong roles.
+// withoutDistractions removes the findings of severity [Risk] during an incident. It also removes the findings about
+// placement if an observer seems to have lost its broker.rack, because they would count it as a full replica.
 func withoutDistractions(f *facts, findings Findings) Findings {
 	inIncident := len(findings.With(Failing)) > 0 || f.hasDiverged() || f.switchover != nil || findings.has(electionDue)
 	return lo.Reject(findings, func(finding Finding, _ int) bool {
@@ -138,7 +139,8 @@ func chooseAdvice(f *facts, findings Findings) []advice.Procedure {
 		return []advice.Procedure{f.divergence.rescue}
 	}
 
-	// During an outage, each step is another way to end it. Otherwise, all steps are needed.
+	// During an outage, the steps are alternative ways to end it, so each becomes its own procedure. Otherwise, all steps
+	// are needed, and they form one procedure.
 	steps, writeOff := advice.SplitWriteOff(withoutRepetitions(chooseSteps(f, findings)))
 	stepsPerProcedure := max(1, len(steps))
 	if f.rejecting() > 0 || f.snapshot.NoController {
@@ -180,13 +182,14 @@ func chooseSteps(f *facts, findings Findings) []advice.Step {
 		return slices.Concat(repairs, cleanup)
 	}
 
-	// One change of placement usually solves several findings, and changes the advice for the others.
+	// Give only the first piece of advice on placement. Following it usually solves several findings, and changes the
+	// advice for the remaining ones.
 	placement, _ := lo.Find(findings.in(placementStage), func(finding Finding) bool { return len(finding.Advice) > 0 })
 	return slices.Concat(repairs, placement.Advice, cleanup)
 }
 
-// needsRepair reports whether replicas must be repaired before any are moved. Offline and stalled replicas block
-// reassignments, and a promoted observer may still be needed.
+// needsRepair reports whether advice on placement must wait until the replicas are healthy. Offline and stalled
+// replicas would block a reassignment. The advice could also demote a promoted observer that an ISR still needs.
 func needsRepair(f *facts) bool {
 	return f.UnderReplicated > 0 || slices.ContainsFunc(f.Brokers, func(b Broker) bool {
 		return b.Conditions[health.Offline]+b.Conditions[health.Stalled] > 0 || b.InSync > 0 && !f.responds(b.ID)

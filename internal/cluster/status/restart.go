@@ -118,7 +118,8 @@ func checkRestartWithoutLeader(f *facts, node int32) *Finding {
 
 func checkRestartExceedsMaxLag(f *facts, node int32) *Finding {
 	exceeds := atStake(f, node, func(p health.Partition) bool {
-		// A remote copy that lags still satisfies the lag limit for as long as the leader accepts writes.
+		// If no remote copy keeps up but the leader still accepts writes, some lagging copy is still within the lag limit.
+		// That may be this node's replica, so block the restart if it is a remote copy that still fetches.
 		if isNearMaxLag(p) {
 			r := p.Replica(node)
 			stillFetches := r.Condition.Healthy() || r.Condition == health.Lagging || r.Cause == health.CauseThrottle
@@ -191,7 +192,7 @@ func checkRestartPausesProtection(f *facts, node int32) *Finding {
 	return aboutPartitions(names, "It is the only observer of %s: protection pauses until it is back.")
 }
 
-// atStake limits match to the node's partitions that must stay writable during its restart.
+// atStake narrows the given predicate to the node's partitions that must stay writable during its restart.
 func atStake(f *facts, node int32, match func(health.Partition) bool) func(health.Partition) bool {
 	return func(p health.Partition) bool { return hosts(p, node) && !acceptsOutage(f, p) && match(p) }
 }
@@ -200,6 +201,8 @@ func hosts(p health.Partition, node int32) bool {
 	return slices.Contains(p.Replicas, node) && p.Snapshot.Broker(node).Alive
 }
 
+// survivesNoRestart reports whether the partition has no spare replica: it needs all of its replicas to reach
+// min.insync.replicas, so restarting any of them stops writes.
 func survivesNoRestart(p health.Partition) bool { return len(p.Replicas) <= p.MinISR() }
 
 func acceptsOutage(f *facts, p health.Partition) bool { return survivesNoRestart(p) && f.exempt(p) }

@@ -38,7 +38,7 @@ type Summary struct {
 	Brokers   []Broker           `json:"brokers"`
 	Racks     []RackImpact       `json:"racks"`
 	Observers ObserverSettings   `json:"observers"`
-	// Overrides lists the effective settings of each topic that overrides any.
+	// Overrides lists the effective observer settings of each topic that overrides a cluster default.
 	Overrides []ObserverSettings `json:"overrides"`
 	// Trouble lists the partitions that reject writes or have diverged observers.
 	Trouble []Partition `json:"trouble"`
@@ -81,7 +81,8 @@ type Broker struct {
 	// Stops and Leaderless count the partitions that would reject writes, or have no leader, without the broker.
 	Stops      int `json:"stops"`
 	Leaderless int `json:"leaderless"`
-	// AtMinISR counts the partitions whose ISR would fall below min.insync.replicas, at least until an observer joins.
+	// AtMinISR counts the partitions whose ISR would fall below min.insync.replicas without the broker, at least until an
+	// observer joins.
 	AtMinISR int `json:"atMinIsr"`
 	// Conditions counts the broker's replicas by their health.
 	Conditions map[health.Condition]int `json:"conditions"`

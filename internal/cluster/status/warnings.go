@@ -17,7 +17,9 @@ func warnings(f *facts, advised []advice.Step) []string {
 
 	all := []string{}
 	warn := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
-	if !f.canRescue() && !f.isOvertaken() { // these procedures stop the leaders
+	// Do not warn against restarts if the advice is to shut down the current leaders. That is the case when observers
+	// must be elected to keep their records, and when the old site has returned during a failover.
+	if !f.canRescue() && !f.isOvertaken() {
 		warnAgainstRestarts(f, advised, warn)
 	}
 	if len(f.lastInSync) > 0 {

@@ -21,8 +21,8 @@ const recheckDelay = 5 * time.Second
 // errObsolete reports that the second check of an action disagrees with the first.
 var errObsolete = errors.New("the cluster has changed since the scan")
 
-// act performs the next promotion or demotion. If the watcher is read-only or the action is blocked, it only logs that.
-// It reports whether the [Journal] could be reconciled with the cluster.
+// act performs the next promotion or demotion. If the watcher is read-only or the action is blocked, act only writes a
+// log entry. It reports whether the [Journal] could be reconciled with the cluster.
 func (w *Watcher) act(ctx context.Context, s *kafka.Snapshot) (reconciled bool) {
 	const subject = "action"
 	if err := operate.CheckFullPatch(s); err != nil {
@@ -67,7 +67,8 @@ func (w *Watcher) policy(s *kafka.Snapshot) policy {
 	}
 }
 
-// reconcile updates the journal with the outcome of an interrupted action, and with the changes of operators.
+// reconcile updates the journal with the outcome of an interrupted action, and with any changes that operators have
+// made to the observer lists.
 func (w *Watcher) reconcile(s *kafka.Snapshot) error {
 	next, events, err := w.journal.state.reconcile(s, time.Now())
 	if err != nil || reflect.DeepEqual(next, w.journal.state) {

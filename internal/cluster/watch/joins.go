@@ -20,9 +20,10 @@ type replicaID struct {
 }
 
 // joins tracks the full replicas that are caught up but not yet in the ISR, in partitions below min.insync.replicas.
-// since maps each replica to the time when a scan first saw it in that state. now is the time of the latest scan.
 type joins struct {
-	now   time.Time
+	// now is the time of the latest scan.
+	now time.Time
+	// since maps each tracked replica to the time when a scan first saw it caught up.
 	since map[replicaID]time.Time
 }
 
@@ -39,7 +40,7 @@ func (j joins) update(s *kafka.Snapshot, now time.Time) joins {
 	return next
 }
 
-// expected counts the replicas that are about to join the ISR, and are not overdue.
+// expected counts the replicas that are about to join the ISR. It omits those that have not joined within joinTimeout.
 func (j joins) expected(p health.Partition) int {
 	return len(slices.DeleteFunc(joining(p), func(id replicaID) bool {
 		since, seen := j.since[id]

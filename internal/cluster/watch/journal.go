@@ -32,8 +32,8 @@ type Journal struct {
 	auditLog string
 	lock     *flock.Flock // nil if read-only
 
-	// mu guards the files and the fields below. The scan goroutine is the only writer of state, and the [protector] is the
-	// only writer of copying, so each may read its own field without the lock.
+	// mu guards the files and the fields below. Only the scan goroutine writes Journal.state, and only the [protector]
+	// writes Journal.copying, so each of them may read its own field without the lock.
 	mu    sync.Mutex
 	state state
 	// copying lists the topics that the protector may have throttled.

@@ -281,8 +281,11 @@ func (all *series) addRoles(s *kafka.Snapshot, r *status.Report) {
 	}
 }
 
+// addRecovery adds the series about an unfinished recovery, and about the files to which brokers have saved diverged
+// records. Such a file is "unsettled" until the operator has exported it or written it off.
 func (all *series) addRecovery(s *kafka.Snapshot) {
-	// The recovery state is stored in the dynamic configuration, whose values brokers without the full patch hide.
+	// The recovery state is stored in the dynamic configuration, and only brokers with the full patch return its values.
+	// Add no series if the state cannot be read.
 	if with, _ := s.FullPatchBrokers(); len(with) == 0 || s.Observers.Unknown {
 		return
 	}

@@ -102,10 +102,10 @@ func inIncident(s *kafka.Snapshot, broker int32) bool {
 	return false
 }
 
-// nextPromotion prefers the observer that the most partitions need.
+// nextPromotion returns the promotion to make now, if any. It prefers the observer that the most partitions need.
 func (pol policy) nextPromotion() (*action, error) {
 	var blocked error
-	topics := map[int32][]string{} // by observer, one entry per partition
+	topics := map[int32][]string{} // maps each observer to the topic of every partition that needs it
 	for p := range health.Partitions(pol.s) {
 		if !pol.needsPromotion(p) {
 			continue

@@ -23,7 +23,8 @@ import (
 )
 
 const (
-	// planningTime is how long a step looks for further topics to protect. The next step continues from there.
+	// planningTime limits how long one [protector.step] spends on planning. The next step continues with the remaining
+	// topics.
 	planningTime = time.Second
 	// retryDelay is the time to wait after a failed attempt to protect a topic.
 	retryDelay = time.Minute
@@ -192,8 +193,9 @@ func (p *protector) findNewTopics(s *kafka.Snapshot, l *layout.Layout) []string 
 	return slices.Concat(after, before)
 }
 
-// checkNoIncident returns an error during an incident, or if the snapshot is incomplete. Roles can be temporary then,
-// and a topic's stored shape must not be derived from them.
+// checkNoIncident returns an error during an incident, or if the snapshot is incomplete. Protecting a topic derives its
+// numbers of full replicas and observers from the brokers' current roles, and stores them permanently. During an
+// incident, those roles may be temporary.
 func (p *protector) checkNoIncident(s *kafka.Snapshot) error {
 	open, err := recoverystate.Assess(s)
 	switch {
@@ -290,7 +292,8 @@ func (pl topicPlanner) plan(topics ...string) (r operate.Reassignment, err error
 		if slices.ContainsFunc(pl.s.Topic(topic).Partitions, draining) {
 			return r, errors.New("it has a replica on a drained broker; finish the drain")
 		}
-		// A promotion is temporary, but the replicas that are chosen now would stay after it.
+		// A promoted observer looks like a full replica, so the plan would choose the wrong brokers. These replicas would
+		// remain after the promotion is reverted.
 		if slices.ContainsFunc(pl.promoted, pl.s.Observers.Of(topic).List.Value.Equal) {
 			return r, errors.New("an observer seems to be promoted; once the incident is over, demote it, " +
 				"or run 'observerctl protect' to replace it")

@@ -8,7 +8,8 @@ import (
 	"observer-patch/internal/cluster/recovery"
 )
 
-// scansPerRehearsal makes rehearsals rarer than scans, because a rehearsal reads the epoch history of every partition.
+// scansPerRehearsal is the number of scan intervals between two rehearsals, which are dry runs of a failover. They are
+// rarer than scans, because a rehearsal reads the epoch history of every partition.
 const scansPerRehearsal = 12
 
 var (

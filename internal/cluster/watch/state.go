@@ -73,7 +73,7 @@ type state struct {
 	// Pending is the action that was submitted at PendingSince, until its outcome is known.
 	Pending      *action   `json:"pending,omitempty"`
 	PendingSince time.Time `json:"pendingSince,omitzero"`
-	// LastAction is the start of each broker's cooldown.
+	// LastAction maps each broker to the time of its last promotion or demotion, which starts [Options.Cooldown].
 	LastAction map[int32]time.Time `json:"lastAction"`
 	// Overridden lists the brokers whose promotion an operator changed. They are left alone until the incident ends.
 	Overridden []int32 `json:"overridden"`

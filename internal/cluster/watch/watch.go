@@ -25,9 +25,9 @@ import (
 type Options struct {
 	// Interval is the pause between scans. Timeout bounds one scan, and one action.
 	Interval, Timeout time.Duration
-	// Promote and Protect enable the two kinds of action.
+	// Promote enables promoting and demoting observers. Protect enables adding observers to new topics.
 	Promote, Protect bool
-	// Throttle limits the copies of Protect, in bytes per second per receiving broker; 0 is unlimited.
+	// Throttle limits the replication to added replicas, in bytes per second per receiving broker; 0 is unlimited.
 	Throttle int64
 	// Cooldown is the minimum time between two actions on the same broker.
 	Cooldown time.Duration
@@ -50,7 +50,7 @@ type Watcher struct {
 	joins   joins
 	changeLog
 
-	// While protecting is set, only the background goroutine may access protector.
+	// While Watcher.protecting is true, only the background goroutine may access the protector.
 	protector  *protector
 	protecting atomic.Bool
 	background sync.WaitGroup
@@ -58,9 +58,9 @@ type Watcher struct {
 	reconnected bool
 }
 
-// New returns a watcher, which the caller must close. It changes the cluster only if the journal comes from
-// [OpenJournal]. It calls connect again after each failed scan, which picks up rotated credentials, and
-// concurrently for each rehearsal.
+// New returns a watcher, which the caller must close. The watcher changes the cluster only if the journal comes from
+// [OpenJournal]. It calls the connect function again after each failed scan, which picks up rotated credentials. Each
+// failover dry run also calls that function, so it must be safe for concurrent use.
 func New(connect func() (*kafka.Client, error), journal *Journal, log *slog.Logger, o Options) *Watcher {
 	metrics := newMetrics(o)
 	return &Watcher{
@@ -143,8 +143,9 @@ func (w *Watcher) Scan(ctx context.Context) {
 			w.startProtector(ctx, s)
 		}
 		if s.NoController {
-			// A broker is still processing the unanswered quorum request, which blocks that connection. Reconnect, so that the
-			// broker does not appear unresponsive in the next scan.
+			// Without a controller, a broker keeps waiting for an answer to this scan's request for the quorum's state, which
+			// blocks later requests on that connection. Reconnect, so that the broker does not appear unresponsive in the next
+			// scan.
 			w.disconnect()
 		}
 	}
