@@ -37,15 +37,16 @@ func (r *run) salvageStep(forecast advice.Forecast) advice.Step {
 	return advice.Step{Kind: advice.Salvage, Targets: targets, Forecast: forecast}
 }
 
-// nextSteps returns the steps that advance the recovery. They begin with starting any offline brokers that the recovery
-// waits for, or that are listed in needed.
+// nextSteps returns the steps that advance the recovery. The first step normally starts the offline brokers that the
+// recovery waits for, and any of the given brokers that are offline.
 func (r *run) nextSteps(open *state.Outstanding, needed ...int32) []advice.Step {
 	if due := open.DueElection(r.snapshot); due != nil {
 		return due
 	}
 
-	// If a partition has a live replica but no leader, do not advise starting the old brokers. They would lead it again,
-	// perhaps with empty disks. 'status' helps the operator choose between that and an election.
+	// If a partition has a live replica but no leader, do not advise starting the old brokers, because they would lead the
+	// partition again, perhaps with empty disks. Advise 'status', which helps the operator choose between restarting the
+	// old brokers and electing the live replica.
 	for p := range health.Partitions(r.snapshot) {
 		if !p.HasLeader() && !lo.EveryBy(p.Replicas, p.IsOffline) {
 			return []advice.Step{{Kind: advice.Status}}
@@ -94,8 +95,8 @@ func (e *election) adviseAfterElection(open *state.Outstanding) {
 }
 
 func (s *salvageRun) adviseAfterDryRun(open *state.Outstanding) {
-	// adviseOnDiverged may suggest electing the diverged replicas. Skip it after a failover (Failback is then set),
-	// because that election would undo the failover.
+	// adviseOnDiverged may suggest electing the diverged replicas. After a failover, those replicas are the old leaders,
+	// so electing them would undo the failover. Failback.Brokers is empty if there was no failover.
 	if len(s.sources.diverged) > 0 && len(s.state.Failback.Brokers) == 0 {
 		s.adviseOnDiverged(open)
 	}
@@ -128,7 +129,8 @@ func (s *salvageRun) adviseAfterSalvage(open *state.Outstanding, problems []Prob
 	s.adviseToContinue(s.failbackSteps()...)
 }
 
-// failbackSteps returns the switchover that undoes a failover, if there was one and its site is back.
+// failbackSteps returns the steps that move leadership back to the site that was lost. It returns nil if there was no
+// failover, or if that site has not returned.
 func (s *salvageRun) failbackSteps() []advice.Step {
 	switchover, possible := operate.FailbackStep(s.snapshot, s.state.Failback)
 	if !possible {
@@ -181,8 +183,8 @@ func (r *run) adviseOnBlocked(blocked []operate.Election) {
 		Forecast: advice.Forecast{Effect: advice.ElectsBestLog},
 	}
 
-	// A stopped broker may have the best log of some other partition. Limit the election to the partitions that need
-	// exactly these brokers stopped.
+	// A broker that is stopped for this election may have the best log of another partition, which would then get a worse
+	// leader. Limit the election to the partitions that need exactly these brokers stopped.
 	for _, e := range blocked {
 		if slices.Equal(e.Stop, first.Stop) {
 			election.Targets.Partitions = append(election.Targets.Partitions, operate.PartitionArgument(e.PartitionID))

@@ -58,8 +58,9 @@ func TestElectEndsTransactionsBeforeWritesWork(t *testing.T) {
 	})
 }
 
-// After the failover, the coordinator has lost the latest producer epochs. If it issued one of them again, the leader
-// could drop new records as duplicates. v2 selects transaction version 2, which bumps the epoch for each transaction.
+// After the failover, the coordinator has lost the latest producer epochs. If it issued one of them again, the sequence
+// numbers would repeat, and the leader could drop new records as duplicates. The v2 field selects transaction version
+// 2, which bumps the epoch for each transaction.
 func TestAForgottenEpochSwallowsNoRecords(t *testing.T) {
 	tests := []struct {
 		name string
@@ -146,7 +147,7 @@ func TestALiveCoordinatorCannotPublishAnAbortedTransaction(t *testing.T) {
 			withSites(t, func(c *sites) {
 				producer := c.abortUnseen(v2)
 				c.AfterChange(func() {
-					for range 2 { // the second attempt is a restart
+					for range 2 { // the producer restarts after an error, so try twice
 						record := segment.Record{Value: "eager"}
 						if c.Partition(orders, 0).Leader >= 0 && producer.Send(orders, 0, record) == nil && producer.Commit() == nil {
 							c.acknowledged = append(c.acknowledged, record)
@@ -350,7 +351,8 @@ func TestRestoredOffsetsRewindGroupsToTheDivergence(t *testing.T) {
 	})
 }
 
-// The topic accepts no writes until its diverged replicas are truncated, so salvage must not wait for writes first.
+// The topic has only one replica in west, so it needs the diverged replicas in east to reach min.insync.replicas. Those
+// replicas cannot catch up until salvage truncates them, so salvage must not wait for writes to work first.
 func TestSalvageDoesNotWaitForTheReplicasThatWaitForIt(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.CreateTopic("small", 1, []int32{1, 2, 3})

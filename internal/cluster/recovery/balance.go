@@ -67,9 +67,9 @@ func (e *election) balanceWinners(s *kafka.Snapshot) {
 	}
 }
 
-// balancePreferred reorders replicas to spread the preferred leaders evenly. The elections alone cannot achieve that if
-// the logs differed, or if a partition already had a leader in the target site. Leaders that this run elected keep
-// leading until Kafka's next preferred election, so that their clients are not interrupted again.
+// balancePreferred reorders replicas to spread the preferred leaders evenly. The elections alone may leave the leaders
+// uneven, because they must choose the best log, and they skip partitions that already have a leader. Leaders that this
+// run elected keep leading until Kafka's next preferred election, so that their clients are not interrupted again.
 func (e *election) balancePreferred(ctx context.Context) error {
 	s, err := operate.SnapshotAfterChange(ctx, e.client)
 	if err != nil {

@@ -50,7 +50,7 @@ func lostSite(topics, partitions int, zooKeeper bool) *kafka.Snapshot {
 	return s
 }
 
-// planLargeFailover leaves out the parts of the plan that send requests.
+// planLargeFailover plans a failover to west. It skips the planning steps that send requests, so it needs no cluster.
 func planLargeFailover(t *testing.T, s *kafka.Snapshot) *election {
 	r, err := newRun(nil, s, Options{}, silentOperator{})
 	require.NoError(t, err)

@@ -27,7 +27,8 @@ import (
 
 // This file plans and performs the unclean elections of [Elect] and [Failover]. A partition's "winner" is the live
 // replica with the best log, which becomes the leader. The winner's log end offset is the "truncation offset": the
-// old leader's records from that offset on are lost.
+// old leader's records from that offset on are lost. A "marker" is the control record that commits or aborts a
+// transaction in a partition. A commit marker "publishes" records by making them visible to read_committed consumers.
 
 // ElectionOptions control [Elect] and [Failover].
 type ElectionOptions struct {
@@ -49,7 +50,7 @@ type election struct {
 	// possible lists the leaderless partitions that have an electable replica. blocked lists the other leaderless
 	// partitions.
 	possible, blocked []operate.Election
-	// winners maps each partition in possible to its planned leader.
+	// winners maps each partition that has an electable replica to its planned leader.
 	winners map[kafka.PartitionID]int32
 	// keepsOrder is set for the partitions whose new order of replicas is not rolled back after the elections.
 	keepsOrder map[kafka.PartitionID]bool
@@ -60,14 +61,15 @@ type election struct {
 	// changes holds all planned changes to the metadata, and losses lists the records that these changes could destroy.
 	changes safety.Plan
 	losses  []safety.Loss
-	// overrides and gapSettings are the parts of changes that are rolled back after the elections.
+	// overrides and gapSettings hold the planned changes that are temporary, and are rolled back after the elections.
 	overrides   state.TemporaryOverrides
 	gapSettings kafka.ConfigUpdates
 }
 
-// Elect elects the best log of each selected partition that has no leader, and leaves observer lists, assignments and
-// min.insync.replicas as they were. It repairs groups and transactions as far as partitions accept writes, and leaves
-// the rest to [Salvage]. The snapshot must come from [kafka.Client.Inspect].
+// Elect makes the replica with the best log the leader of each selected partition that has no leader. It leaves
+// observer lists, assignments and min.insync.replicas as they were. It repairs consumer groups and transactions where
+// the partitions accept writes, and leaves the other repairs to [Salvage]. The snapshot must come from
+// [kafka.Client.Inspect].
 //
 // The result is valid even with an error. An [errkind.Refused] error means that no leader was elected.
 func Elect(
@@ -145,9 +147,9 @@ func (e *election) at(s *kafka.Snapshot) *election {
 // mustBlockTruncation reports whether replicas must be prevented from truncating until the leaders are elected.
 //
 // An observer has to become a full replica before it can be elected. If an old leader returned with an empty disk at
-// that moment, the replica would truncate its log. Setting observer.saved.max.bytes to 0 prevents this, because a
-// replica that cannot save its records does not truncate them. The setting cannot be used if a live replica has to
-// truncate before writes can resume.
+// that moment, the replica would follow that leader and truncate its own log. A replica truncates records only after it
+// has copied them to a file, so setting the space for such files (observer.saved.max.bytes) to 0 prevents this. The
+// setting cannot be used if a live replica has to truncate before writes can resume.
 func (e *election) mustBlockTruncation() bool {
 	truncates := func(l safety.Loss) bool { return l.Reason == safety.Diverged }
 	return e.isFailover() && len(e.possible) > 0 && !slices.ContainsFunc(e.losses, truncates)
@@ -309,7 +311,7 @@ func (e *election) undoInterruptedElection(ctx context.Context) (*election, erro
 	return e.at(rebased), nil
 }
 
-// exportEndangered saves the records that live replicas could lose in the elections.
+// exportEndangered exports the records that live replicas could lose in the elections.
 func (e *election) exportEndangered(ctx context.Context) error {
 	if e.SkipExport {
 		return nil
@@ -334,7 +336,8 @@ func (e *election) exportEndangered(ctx context.Context) error {
 		e.operator.Notify(Exported{Dir: dir})
 	}
 
-	// Also record any segments that 'salvage export' wrote to the directory before the brokers were stopped.
+	// The operator may have run 'salvage export' into the same directory before stopping the old leaders. Add all
+	// unprocessed segments in the directory to the recovery state, so that a later salvage finds those segments too.
 	exported, err := openExport(e.dir)
 	if err != nil {
 		return err
@@ -354,7 +357,7 @@ func (e *election) storePlan(ctx context.Context) (found openTransactions, err e
 	return found, e.store.Save(ctx)
 }
 
-// record adds the plan to a state.
+// record adds the plan to the given recovery state, in memory only.
 func (e *election) record(stored *state.State) {
 	stored.Phase = state.Electing
 	if stored.Running == nil || e.supersedes(stored.Running) {
@@ -382,8 +385,8 @@ func (e *election) record(stored *state.State) {
 }
 
 func (e *election) recordTruncation(stored *state.State, id kafka.PartitionID, winner kafka.Log) {
-	// The partition may have had an earlier election whose leader this winner never followed. Groups have then read
-	// records that the winner lacks, and must go back to the earlier truncation offset.
+	// The partition may have had an earlier election whose leader this winner never followed. Consumer groups may have
+	// read that leader's records, which the winner lacks, so they must be rewound to the earlier truncation offset.
 	epoch, elected := stored.Epochs.Get(id)
 	earlier, _ := stored.TruncationOffsets.Get(id)
 	if elected && int64(winner.LastEpoch.Value) <= epoch {
@@ -434,8 +437,9 @@ func (e *election) configure(ctx context.Context) error {
 // electDataLeaders elects the leaders of all topics except __transaction_state, and immediately writes the transaction
 // markers that those partitions have lost.
 func (e *election) electDataLeaders(ctx context.Context, open []txn.Open) (done TransactionsEnded, err error) {
-	// Some coordinators already accept commits: they survived, or a failover of other topics brought them back. Fence
-	// their producers first, or a commit could publish records that must be aborted.
+	// Some transaction coordinators already accept commits, because they survived or were elected in an earlier failover.
+	// Fence their producers first. Otherwise, as soon as a partition has a leader, a commit could publish records whose
+	// abort marker was lost.
 	publishers, err := e.search(e.leaderOf).FindPublishers(ctx, open)
 	if err != nil {
 		return done, err
@@ -443,13 +447,16 @@ func (e *election) electDataLeaders(ctx context.Context, open []txn.Open) (done 
 	if err := e.fenceWhenWritable(ctx, publishers, &done); err != nil {
 		return done, err
 	}
-	// A producer that could not be fenced is not unfinished work. It can do no harm once the markers below are written.
+	// Do not leave work for a later run if a producer could not be fenced. Once the code below has written the abort
+	// markers, that producer's commits can no longer publish the aborted records.
 	done.Left = false
 
-	// Elect in two waves. The first wave consists of the partitions with a transaction that must be aborted, but that will
-	// get no marker from its coordinator. This happens if the coordinator was already ending another transaction of the
-	// same producer. The producer is blocked only until the partitions of that other transaction have leaders. Our abort
-	// markers must be written before then, or the producer's next commit would publish the records.
+	// Fencing normally makes the coordinator write the missing abort markers. That fails if the coordinator is still
+	// ending a later transaction of the same producer. The producer is then blocked, but only until the partitions of the
+	// later transaction have leaders. After that, its next commit would publish the aborted records.
+	//
+	// Therefore elect in two waves. The first wave covers the partitions that need an abort marker from this tool, so that
+	// those markers are written while the producer is still blocked.
 	first := map[kafka.PartitionID]bool{}
 	for _, o := range open {
 		if len(publishers) > 0 && o.MustAbort() && !o.MarkerFollows {
@@ -472,7 +479,7 @@ func (e *election) electDataLeaders(ctx context.Context, open []txn.Open) (done 
 	return done, nil
 }
 
-// elect elects the planned leaders of some partitions, and waits for them.
+// elect elects the planned leaders of the partitions that match the given filter, and waits until they lead.
 func (e *election) elect(ctx context.Context, selected func(kafka.PartitionID) bool) error {
 	var wave safety.Plan
 	wave.Unclean = lo.Filter(e.changes.Unclean, func(p safety.Election, _ int) bool { return selected(p.PartitionID) })
@@ -523,9 +530,9 @@ func (e *election) fenceWhenWritable(ctx context.Context, outdated []txn.Outdate
 	return e.whileWritable(ctx, ids, func(s *kafka.Snapshot) error { return e.fenceProducers(ctx, s, outdated, done) })
 }
 
-// whileWritable waits for the ISRs of the given partitions to grow, and then calls end, which writes transaction
-// markers to them. If a partition is still below min.insync.replicas, the setting is lowered during the call. Topics
-// that a failover moves are exempt, because the failover has already lowered their setting.
+// whileWritable waits for the ISRs of the given partitions to grow, and then calls the given function, which ends
+// transactions in those partitions. If a partition is still below min.insync.replicas, the setting is lowered during
+// the call. Topics that a failover moves are exempt, because the failover has already lowered their setting.
 //
 // The transactions cannot be left to [Salvage]: as soon as writes work, a producer's next commit would publish its
 // hanging transaction, even if that transaction was aborted.
@@ -610,8 +617,9 @@ func (e *election) apply(ctx context.Context, plan safety.Plan) error {
 }
 
 // settleRegained stops treating records as lost if a new leader contains them. That happens when a diverged observer is
-// elected after its records were saved or exported. Its saved files are added to [state.Settled], and the exported
-// segments move to [PrecautionDir], so that 'salvage copy' does not duplicate them.
+// elected after its diverged records were exported, or were copied to a file on a broker. Such files are added to
+// [state.Settled], so that they need no export. The exported segments move to [PrecautionDir], so that 'salvage copy'
+// does not produce their records a second time.
 func (e *election) settleRegained(ctx context.Context) error {
 	logOf := func(o export.Origin) kafka.Log {
 		winner, elected := e.winners[o.PartitionID()]

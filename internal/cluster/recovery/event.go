@@ -30,13 +30,15 @@ type NothingToElect struct {
 // NothingToSalvage reports that no recovery is open, and that no replica has records which its leader lacks.
 type NothingToSalvage struct{}
 
-// Unreadable reports that a local log directory, which may contain saved files, cannot be read.
+// Unreadable reports that a local log directory cannot be read. The directory may contain files to which its broker
+// copied lost records before truncating them.
 type Unreadable struct{ Err error }
 
 // ExportUnreadable reports that an earlier run's export is damaged, or that this user may not read it.
 type ExportUnreadable struct{ Err error }
 
-// TooManyElections reports that the cluster can store the offsets of only Limit elections; see [kafka.Failovers].
+// TooManyElections reports that there are more elections than the cluster can keep track of. Limit is the maximum
+// number of elections whose offsets can be stored; see [kafka.Failovers].
 type TooManyElections struct{ Limit int }
 
 // LogsCompared lists the planned election of each leaderless partition. Partitions without an electable replica come
@@ -52,7 +54,7 @@ type AwaitingLeases struct {
 	Remaining time.Duration
 }
 
-// Fenced reports that the former leaders have stopped.
+// Fenced reports that the former leaders can no longer acknowledge writes.
 type Fenced struct {
 	Brokers []int32
 	// ByLease is true if expired leases prove the fencing, and false if the operator asserted it with --fenced.
@@ -81,11 +83,11 @@ type Proposal struct {
 	// ExportDir is the directory to which the records in Losses are exported before anything is changed. It is empty with
 	// [Options.SkipExport].
 	ExportDir string
-	// HasGroups and HasTransactions are set if clients have ever used these features in the cluster.
+	// HasGroups and HasTransactions are set if clients have ever used consumer groups or transactions, respectively.
 	HasGroups, HasTransactions bool
 	// MayLowerMinISR is set if the election may briefly lower min.insync.replicas to end a hanging transaction.
 	MayLowerMinISR bool
-	// Site is set by [Failover], and Salvage by [Salvage].
+	// Site is set only for a failover, and Salvage only for a salvage.
 	Site    *Site
 	Salvage *SalvagePlan
 }
@@ -109,8 +111,9 @@ type SalvagePlan struct {
 	Unblocking []state.MinISR
 	// Groups holds the planned rewinds of consumer groups. The actual rewinds may be smaller.
 	Groups group.Result
-	// ReadFromStart lists the topics whose leaders have lost an entire log. Groups that have also lost their commits will
-	// read such a log from the start. These groups are not known until the export has been read.
+	// ReadFromStart lists the topics in which a leader has lost its entire log. Consumer groups whose offset commits were
+	// also lost will be rewound to the start of such a log. These groups are missing from the Groups field, because their
+	// names are known only after the lost commits have been exported.
 	ReadFromStart []string
 	// MinISR and MaxLag are the min.insync.replicas and observer.max.lag.ms settings that a failover relaxed. The salvage
 	// restores them for the topics that have enough replicas again.
@@ -201,7 +204,7 @@ type LeftOpen struct {
 // that they saved before truncating. The operator can now delete these files.
 type Closed struct {
 	Saving []int32
-	// LacksVoters is set if a recovered quorum has no redundancy yet.
+	// LacksVoters is set if the controller quorum was recovered, and still has too few voters to survive a failure.
 	LacksVoters bool
 }
 

@@ -29,7 +29,7 @@ import (
 const lease = "observer.lease.ms"
 
 // Without --fenced, a failover proceeds only if a lease (observer.lease.ms) guarantees that east has stopped accepting
-// writes. The functions before and after run before and after east is disconnected.
+// writes. Each case runs test.before, disconnects east, and then runs test.after.
 func TestFencing(t *testing.T) {
 	tests := []struct {
 		name          string
@@ -184,21 +184,22 @@ func TestNoGroupSkipsRecords(t *testing.T) {
 	}
 }
 
-// A producer runs three transactions. West replicates the record of the second transaction, but not its marker. The
-// failover must end that transaction as the coordinator had decided.
+// A producer runs three transactions. West replicates the record of the second transaction, but not its commit or abort
+// marker. The failover must end that transaction as the coordinator had decided.
 func TestTheCoordinatorsDecisionCounts(t *testing.T) {
 	commit := (*fakekafka.Producer).Commit
 	abort := (*fakekafka.Producer).Abort
 	both := []string{orders, fakekafka.TransactionsTopic}
 	tests := []struct {
 		name string
-		// lagging lists the topics that west stops replicating after that record.
+		// lagging lists the topics that west stops replicating after the record of the second transaction.
 		lagging []string
-		// outcomes commit or abort each of the three transactions.
+		// outcomes holds the function that ends each of the three transactions.
 		outcomes [3]func(*fakekafka.Producer) error
 		visible  bool
-		// rapid omits the pauses between transactions. Within one producer epoch, the failover then cannot match the
-		// record to a decision by its timestamp, and only the salvage recovers the record.
+		// rapid omits the pauses between transactions. If the transactions share a producer epoch, only timestamps can
+		// distinguish them. The failover then cannot determine the outcome and aborts the transaction, and the salvage
+		// exports its record.
 		rapid bool
 	}{
 		{name: "committed", lagging: []string{orders}, outcomes: [...]end{abort, commit, abort}, visible: true},
@@ -299,8 +300,8 @@ func TestFailbackLeavesOutTheTopicsOfWest(t *testing.T) {
 	})
 }
 
-// East leads again while the command waits at its prompt. --fenced referred to the earlier leader, so the command
-// refuses.
+// While the command waits at its prompt, east becomes the leader again and is disconnected a second time. --fenced only
+// asserted that the earlier leader had stopped, so the command refuses to elect.
 func TestFencingDoesNotCoverALaterLeader(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.cutOffEast()
@@ -404,7 +405,8 @@ func TestATopicsNameSelectsNoPartitionOfAnotherTopic(t *testing.T) {
 	})
 }
 
-// A new ZooKeeper controller raises the leader epoch for each lost broker that it removes from an ISR.
+// A new ZooKeeper controller increases the leader epoch for each lost broker that it removes from an ISR. An election
+// must wait for these removals, or it would mistake the higher epoch for a new leader and refuse to continue.
 func TestAnElectionWaitsUntilTheISRsHaveShrunk(t *testing.T) {
 	for _, run := range []command{toWest(fenced), elect(fenced)} {
 		withSites(t, func(c *sites) {

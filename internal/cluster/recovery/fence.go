@@ -16,9 +16,9 @@ import (
 // establishFencing returns once no former leader of the partitions can acknowledge a write. A broker that appears
 // offline may only be cut off from the controllers, and still lead for the producers that reach it.
 //
-// The method waits for the leaders' leases (observer.lease.ms) to expire, because an isolated leader then stops by
-// itself. If the leases cannot prove that the leaders have stopped, and the operator has not passed --fenced, it
-// returns an [errkind.Refused] error.
+// The method waits for the leaders' leases (observer.lease.ms) to expire, because an isolated leader then rejects
+// writes. It returns an [errkind.Refused] error if the expiry cannot be confirmed. With --fenced, the operator asserts
+// that the leaders are no longer accepting writes, and the method returns immediately.
 func (e *election) establishFencing(ctx context.Context) error {
 	var fencing Fenced
 	var partitions []health.Partition
@@ -75,7 +75,7 @@ func (r *run) readStates(ctx context.Context) map[int32]kafka.BrokerState {
 	return states
 }
 
-// remainingLease returns the time until the last lease of a former leader expires. unproven lists the partitions for
+// remainingLease returns the time until the last lease of a former leader expires. It also returns the partitions for
 // which no replica knows when the lease expires.
 func remainingLease(
 	partitions []health.Partition, states map[int32]kafka.BrokerState,
@@ -103,7 +103,7 @@ func (e *election) refuseUnfenced(
 		textutil.Brokers(brokers), reason)
 }
 
-// whyUnproven explains why no lease fences the former leaders of the partitions.
+// whyUnproven explains why leases cannot guarantee that the former leaders of the given partitions reject writes.
 func whyUnproven(s *kafka.Snapshot, unproven []health.Partition, states map[int32]kafka.BrokerState) string {
 	names := func(partitions []health.Partition) string {
 		return textutil.JoinFirst(lo.Map(partitions, func(p health.Partition, _ int) string { return p.Name() }))

@@ -154,7 +154,8 @@ func (c *sites) run(run command) outcome {
 	return result
 }
 
-// killAfter fails every request that follows the nth change, as if the process had been killed.
+// killAfter runs a command, and fails every request after the command's nth change to the cluster, as if the process
+// had been killed. It returns false if the command made fewer than n changes.
 func (c *sites) killAfter(n int32, run command) (killed bool) {
 	var sent atomic.Int32
 	c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
@@ -228,7 +229,8 @@ func (c *sites) report() *state.Report {
 	return report
 }
 
-// exported returns a topic's records in the report's exports, if their transactions have one of the outcomes.
+// exported returns the exported records of a topic whose transactions have one of the given outcomes. It reads all
+// export directories that the recovery report lists.
 func (c *sites) exported(topic string, outcomes ...export.Outcome) (records []segment.Record) {
 	var out bytes.Buffer
 	for _, summary := range c.report().Exports {
@@ -256,7 +258,8 @@ func (c *sites) snapshot() *kafka.Snapshot {
 	return s
 }
 
-// failOverLosing stops west from replicating the topics, calls write, and then fails over to west.
+// failOverLosing stops west from replicating the given topics, and calls the given function, whose writes to those
+// topics reach only east. It then kills east and fails over to west.
 func (c *sites) failOverLosing(write func(), topics ...string) outcome {
 	c.lagOn(topics...)
 	write()

@@ -72,8 +72,8 @@ type Resumption struct {
 	ResumeFrom int64 `json:"resumeFrom"`
 }
 
-// chooseGaps decides which topics get a gap, and refuses if the cluster cannot write it. Sizes may still be
-// [state.EstimatedGap], until [election.sizeGaps].
+// chooseGaps decides which topics get a gap, and refuses if the cluster cannot write the gaps. A size that must be
+// estimated is left as [state.EstimatedGap], for [election.sizeGaps] to fill in.
 func (e *election) chooseGaps() error {
 	if err := checkGapRequest(e.snapshot, e.options.Gaps); err != nil {
 		return err
@@ -109,8 +109,8 @@ func (e *election) chooseGaps() error {
 	return e.checkGapSupport()
 }
 
-// inheritedGaps returns the request of an interrupted run, because the advised command for resuming it has no
-// --offset-gap flags.
+// inheritedGaps returns the gap sizes that an interrupted run requested. They must carry over to this run, because the
+// command that the tool suggests for resuming does not repeat the --offset-gap flags.
 func (e *election) inheritedGaps(stored kafka.Observers) state.GapRequest {
 	running := e.state.Running
 	if running == nil || e.options.Gaps[kafka.ClusterDefault] == kafka.NoGap {
@@ -280,7 +280,7 @@ func (r *run) plannedGapStart(id kafka.PartitionID) (offset int64, planned bool)
 	return r.state.TruncationOffsets.Get(id)
 }
 
-// scheduleGapRollback adds the temporary gap settings to the next rollback. s must come from [run.readGaps].
+// scheduleGapRollback adds the temporary gap settings to the next rollback. The snapshot must come from [run.readGaps].
 //
 // Nothing is scheduled if a winner has failed since its election, unless the operator is declaring the offline brokers
 // permanently lost (writesOffBrokers). The winner may not have written its gap yet. When it returns, Kafka makes it the
@@ -294,7 +294,8 @@ func (r *run) scheduleGapRollback(s *kafka.Snapshot, writesOffBrokers bool) {
 			continue
 		}
 
-		// A leader that changes its epoch before a follower has joined writes a second gap.
+		// The gaps may end later than planned, because a leader writes a second gap if its leader epoch changes before a
+		// follower has joined.
 		for _, gap := range p.Log(p.Leader).Gaps {
 			gaps.Ends.Raise(id, gap.Until)
 		}
@@ -393,15 +394,17 @@ func (e *election) resumeFrom(t *kafka.Topic, id kafka.PartitionID, tails []kafk
 		return offset
 	}
 
-	// While the run was interrupted, Kafka may have elected a shorter log than the planned one.
+	// This partition's election was planned by an interrupted run. Kafka may since have elected a replica with a shorter
+	// log than planned, so the lost records may begin below the stored truncation offset.
 	for _, tail := range tails {
 		offset = min(offset, tail.From)
 	}
 	return offset
 }
 
-// restoreGapSettings rolls back the gap settings that an election had to leave in place. The run must save its state
-// first. Saving waits for every broker, which ensures that their metadata includes the earlier elections.
+// restoreGapSettings rolls back the gap settings that an election had to leave in place. The caller must first call
+// [state.Store.Save], which waits until every responsive broker has received the new state. The brokers have then also
+// received the earlier elections, so their metadata shows the new leaders.
 func (r *run) restoreGapSettings(ctx context.Context, writesOffBrokers bool) error {
 	if len(r.state.Gaps.Settings) == 0 {
 		return nil

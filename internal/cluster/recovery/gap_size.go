@@ -21,11 +21,13 @@ const (
 	riskAllowance = time.Minute
 )
 
-// estimateLosses returns the number of records that each winner may lack. The old leaders must be fenced by now.
+// estimateLosses returns the number of records that each winner may lack. It assumes that the old leaders accept no
+// more writes.
 //
-// The time at risk runs from the winner's last record until now. The estimate is the number of records in an equally
-// long window before that record. Multiplying a rate by the time at risk would instead give huge results for a topic
-// that has been idle since a burst, or whose timestamps are old event times.
+// The old leader may have accepted writes from the time of the winner's last record until now. The estimate is the
+// number of records in an equally long window that ends at the winner's last record. Multiplying a recent write rate by
+// the elapsed time would instead give huge results for a topic that has been idle since a burst, or whose timestamps
+// are old event times.
 func (e *election) estimateLosses(ctx context.Context, elections []operate.Election) map[kafka.PartitionID]int64 {
 	now := time.Now()
 	queries := map[kafka.PartitionID]*kafka.TimeQuery{}
@@ -51,8 +53,8 @@ func timeAtRisk(log kafka.Log, now time.Time) (last time.Time, atRisk time.Durat
 	return last, now.Sub(last) + riskAllowance
 }
 
-// recordsInWindow estimates the number of records in the time window that estimateLosses describes. first is the result
-// of looking up the window's start time in the log.
+// recordsInWindow estimates the number of records in the time window that estimateLosses describes. The given query
+// holds the offset and timestamp of the first record in that window.
 func recordsInWindow(log kafka.Log, first kafka.TimeQuery, now time.Time) int64 {
 	if !first.Offset.Known { // without timestamps, every record may be recent
 		return log.Records(log.Start.Value, log.End.Value)
@@ -71,8 +73,9 @@ func recordsInWindow(log kafka.Log, first kafka.TimeQuery, now time.Time) int64 
 	return retained + int64(min(expired, float64(log.Start.Value)))
 }
 
-// doubleUntil doubles size until it reaches needed or exceeds [kafka.MaxGap]. These coarse steps keep the result stable
-// while the estimate changes, so that a dry run usually shows the gap that the real failover will write.
+// doubleUntil doubles the given size until it reaches the needed size or exceeds [kafka.MaxGap]. These coarse steps
+// keep the result stable while the estimate changes, so that a dry run usually shows the gap that the real failover
+// will write.
 func doubleUntil(size, needed int64) int64 {
 	for size < needed && size <= kafka.MaxGap {
 		size *= 2
@@ -80,8 +83,9 @@ func doubleUntil(size, needed int64) int64 {
 	return size
 }
 
-// neededGap returns the size of a gap that extends room offsets beyond the highest offset known to be in use. Both live
-// replicas and the gaps of earlier elections use offsets.
+// neededGap returns the size of a gap that starts at the winner's log end offset, and ends the given number of offsets
+// beyond the highest used offset. An offset counts as used if it is in a live replica's log, or in the gap of an
+// earlier election.
 func (e *election) neededGap(planned operate.Election, room int64) int64 {
 	var used int64
 	for _, log := range planned.Logs {

@@ -58,7 +58,7 @@ func (c *sites) loseEastWith(n int) {
 	c.killEast()
 }
 
-// produceAt writes one batch of n records to a topic, with a timestamp that is relative to now.
+// produceAt writes one batch of n records to a topic, with timestamps that lie the given duration in the past.
 func (c *sites) produceAt(topic string, age time.Duration, n int) {
 	client := kafka.NewClient(c.Cluster)
 	s, err := client.Snapshot(c.t.Context())
@@ -77,7 +77,8 @@ func (c *sites) produceAt(topic string, age time.Duration, n int) {
 
 func TestGapEstimate(t *testing.T) {
 	const clicks = "clicks"
-	// steady writes 20,000 records a minute, from one age to another.
+	// steady writes 20,000 records for each minute of a period. The two durations say how long ago the period began and
+	// ended.
 	steady := func(c *sites, first, last time.Duration) {
 		for age := first; age >= last; age -= time.Minute {
 			c.produceAt(clicks, age, 20_000)
@@ -372,8 +373,8 @@ func TestTheGapIsCheckedWhenEastReturns(t *testing.T) {
 			},
 		},
 	}
-	// After toWest, east returns as observers with diverged logs. After elect, east truncates its logs, and has the lost
-	// records only in saved files.
+	// After a failover, the brokers in east return as observers, and keep their diverged logs. After "failover
+	// --elect-only", they are still full replicas, so they copy the lost records to files and truncate their logs.
 	commands := map[string]func(recovery.ElectionOptions) command{"failover": toWest, "elect": elect}
 	for _, test := range tests {
 		for name, election := range commands {
@@ -482,7 +483,8 @@ func TestAGapHasNoRecords(t *testing.T) {
 	}
 }
 
-// A transaction is matched to its coordinator's decision through the previous marker, which may precede a gap.
+// To find a transaction's outcome, the failover searches backwards for the producer's previous commit or abort marker.
+// The search must find that marker even if a large offset gap lies in between.
 func TestATransactionIsIdentifiedAcrossAnEarlierGap(t *testing.T) {
 	withSites(t, func(c *sites) {
 		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "payments"})

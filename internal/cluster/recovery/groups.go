@@ -32,10 +32,11 @@ func (e *election) repairGroupsAfterElection(
 }
 
 // moveCommitsOutOfGaps finds groups without members whose committed offset lies inside an offset gap (a range of
-// offsets that the new leader skipped), and moves the offset to the start of the gap. This does not change which
-// records the groups read. It removes the old leader's epoch from the commit, which would make a consumer with
-// auto.offset.reset=none fail at each start with LogTruncationException. gaps is a snapshot that includes the leaders'
-// gaps.
+// offsets that the new leader skipped), and moves the offset to the start of the gap. The second snapshot must include
+// the leaders' gaps.
+//
+// The move does not change which records the groups read. Its purpose is to remove the old leader's epoch from the
+// commit. With that epoch, a consumer with auto.offset.reset=none would fail at each start with LogTruncationException.
 func (e *election) moveCommitsOutOfGaps(ctx context.Context, s, gaps *kafka.Snapshot) ([]group.Change, error) {
 	if len(e.state.Gaps.Ends) == 0 {
 		return nil, nil
@@ -112,14 +113,15 @@ func (r *run) rewindOf(pending *state.State) group.Repair {
 	}
 }
 
-// clampToLogStart returns offset, or the leader's log start offset if that is higher. An offset below the log start
-// would trigger auto.offset.reset, which could skip to the end.
+// clampToLogStart returns the given offset, or the leader's log start offset if that is higher. An offset below the log
+// start would trigger auto.offset.reset, which could skip to the end.
 func (r *run) clampToLogStart(id kafka.PartitionID, offset int64) int64 {
 	return max(offset, leaderLog(r.snapshot, id).Start.Value)
 }
 
-// rewindGroups applies the pending rewinds, using the coordinators in s. open lists the open transactions, and lost
-// contains the exported records. If any group cannot be reached, the rewinds stay in the state for a later run.
+// rewindGroups applies the pending rewinds, using the coordinators in the given snapshot. It also takes into account
+// the offset commits in the given open transactions and in the given export of lost records. If any group cannot be
+// reached, the rewinds stay in the recovery state for a later run.
 func (r *run) rewindGroups(
 	ctx context.Context, s *kafka.Snapshot, open []txn.Open, lost export.Export,
 ) (result group.Result, err error) {
@@ -153,8 +155,9 @@ func (r *run) pendingCommits(ctx context.Context, open []txn.Open, lost export.E
 		return nil, err
 	}
 
-	// A lost commit may belong to a deleted topic with the same name. Use it only where the rewind goes to the start of
-	// the log, which cannot skip records.
+	// A lost commit may refer to a topic that has since been deleted and re-created, so it does not prove that the group
+	// has read any of the current records. Use the commit only if the group is rewound to the start of the log, where it
+	// cannot skip records.
 	maps.DeleteFunc(pending, func(key group.Key, _ group.Commit) bool {
 		return !r.rewindsToStart(r.state.Rewinds.Offsets, key.PartitionID)
 	})
@@ -173,8 +176,8 @@ func (r *run) pendingCommits(ctx context.Context, open []txn.Open, lost export.E
 	return pending, nil
 }
 
-// repairAndStoreGroups rewinds the groups and immediately saves the state. Writing the report can take long, and if it
-// is interrupted, the next run must not rewind the groups again.
+// repairAndStoreGroups rewinds the groups, and immediately records that in the stored recovery state. The later steps
+// of a salvage can take long, and if they are interrupted, the next run must not rewind the groups again.
 func (s *salvageRun) repairAndStoreGroups(
 	ctx context.Context, exports *exportResult, open []txn.Open,
 ) (rewound group.Result, err error) {

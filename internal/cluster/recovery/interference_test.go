@@ -103,8 +103,8 @@ func TestAFailoverBackToTheLostSite(t *testing.T) {
 	}
 }
 
-// Two interrupted salvages leave two exports: "part" contains only orders, and "whole" also contains audit. The
-// recovery must stay open until a salvage has seen the second export.
+// Two interrupted salvages leave two export directories: "part" contains only the topic orders, and "whole" also
+// contains the topic audit. The recovery must stay open until a salvage has processed the second directory.
 func TestPartOfAnExportDoesNotSettleTheRest(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.CreateTopic("audit", 1, []int32{1, 2, 3, 4})
@@ -130,7 +130,8 @@ func TestPartOfAnExportDoesNotSettleTheRest(t *testing.T) {
 	})
 }
 
-// After a quorum recovery, the metadata lists the lost brokers as alive until their sessions expire.
+// After a quorum recovery, the metadata lists the lost brokers as alive until their sessions expire. The recovery must
+// therefore also wait for the records of a broker that is listed as alive but does not respond.
 func TestAQuorumRecoveryAwaitsTheSilentBrokers(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.SetDefault(state.QuorumRecoveredKey, "2000-01-01T00:00:00Z")

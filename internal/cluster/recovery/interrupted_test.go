@@ -80,8 +80,8 @@ func (c payments) loseCommit() {
 	c.run(toWest(fenced))
 }
 
-// requireInDoubt requires that the report lists a transaction with an unknown outcome, and that the export contains
-// exactly the given values as undecided records of the topic local.
+// requireInDoubt requires that the report lists a transaction with an unknown outcome. It also requires that the
+// exported records of the topic "local" whose outcome is unknown have exactly the given values.
 func (c payments) requireInDoubt(values ...string) {
 	c.t.Helper()
 	require.NotEmpty(c.t, c.report().InDoubt)
@@ -144,8 +144,8 @@ func TestALostCommitIsReportedWithoutATruncation(t *testing.T) {
 		{
 			name: "the partition has no leader during the failover",
 			incident: func(c payments) {
-				// elect leaves east as full replicas, which move their lost records to files. Mount lets salvage read these
-				// files.
+				// After "failover --elect-only", the brokers in east are still full replicas, so they move their lost records to
+				// files when they return. Mount lets salvage read these files.
 				c.Mount(1, c.t.TempDir())
 				require.NoError(c.t, c.Reassign(fakekafka.TransactionsTopic, 0, 1, 2, 3))
 				c.DeleteTopic(local)

@@ -26,8 +26,9 @@ type FullCopy struct {
 	Reason operate.CopyReason `json:"reason"`
 }
 
-// planRebuild decides how each diverged or incomplete replica will follow its leader again. It leaves out the replicas
-// whose records cannot be exported.
+// planRebuild decides which replicas are truncated in place, and which are deleted and copied again. Besides the given
+// diverged replicas, it covers replicas that lack the leader's oldest records or may have missed tombstones. It skips a
+// diverged replica if the offset of the divergence is unknown, because its records cannot be exported.
 func (s *salvageRun) planRebuild(diverged []operate.DivergedReplica) (inPlace, copied []operate.DivergedReplica) {
 	exportable := lo.Filter(diverged, func(d operate.DivergedReplica, _ int) bool { return d.Observer.Common.Known })
 
@@ -152,8 +153,9 @@ func (s *salvageRun) copyReplicas(ctx context.Context, exports *exportResult) er
 }
 
 // planUnblocking returns the topics whose min.insync.replicas must be lowered to avoid a deadlock. While a partition
-// has fewer full replicas than min.insync.replicas, Kafka removes a replica only when all others are in sync. Two
-// diverged replicas would therefore block each other's removal. With a lower value, Kafka does not wait for observers.
+// has fewer full replicas than min.insync.replicas, Kafka removes a replica only when all other replicas are in sync. A
+// diverged replica never catches up, so two diverged replicas would block each other's removal. With a lower
+// min.insync.replicas, Kafka does not wait for observers.
 func (s *salvageRun) planUnblocking() []state.MinISR {
 	diverged := map[kafka.PartitionID]int{}
 	lowered := lowering{}
@@ -197,14 +199,14 @@ func (s *salvageRun) awaitInterruptedCopies(ctx context.Context) error {
 		}
 	}
 
-	// The earlier run may have stopped before it deleted a replica. Do not wait for such a replica, which will stay
-	// incomplete.
+	// The earlier run may have been interrupted before it deleted a replica that lacks the leader's oldest records. Such a
+	// replica is not being copied, so waiting for it would never end.
 	copying = slices.DeleteFunc(copying, func(d operate.DivergedReplica) bool { return d.Observer.Incomplete })
 	return s.awaitCatchUp(ctx, copying, s.options.CopyRate)
 }
 
-// nextRound picks one queued replica of each partition, up to [operate.WaveSize], and returns the rest as later. A
-// partition whose replica cannot be deleted now is dropped from the queue, and left to another run.
+// nextRound picks one queued replica of each partition, up to [operate.WaveSize], and also returns the remaining queue.
+// A partition whose replica cannot be deleted now is dropped from the queue, and left to another run.
 func (s *salvageRun) nextRound(queue []operate.DivergedReplica) (round, later []operate.DivergedReplica) {
 	var refusal error
 	partitionOf := func(d operate.DivergedReplica) kafka.PartitionID { return d.PartitionID }
@@ -261,7 +263,8 @@ func (s *salvageRun) deleteAndAdd(ctx context.Context, replicas []operate.Diverg
 	if err != nil {
 		return err
 	}
-	// deletable has made sure that these losses are exported.
+	// Accept the losses that the safety check finds. [salvageRun.deletable] has confirmed that these replicas contain no
+	// lost records beyond those that were exported or written off.
 	accepted, err := safety.Review(s.snapshot, plan, true)
 	if err != nil {
 		return err
@@ -298,7 +301,8 @@ func (s *salvageRun) delete(
 }
 
 // restoreSettings restores the settings that a failover relaxed, except where that would stop writes. If necessary, it
-// first waits for the truncated replicas in following to catch up. It returns a copy of s with a current snapshot.
+// first waits for the given replicas, which were just truncated, to catch up. It returns a copy of the run with a
+// current snapshot.
 func (s *salvageRun) restoreSettings(ctx context.Context, following []operate.DivergedReplica) (*salvageRun, error) {
 	if err := s.restoreGapSettings(ctx, s.writesOffBrokers()); err != nil {
 		return nil, err

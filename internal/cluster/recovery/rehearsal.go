@@ -34,8 +34,8 @@ const (
 	CheckRPO         Check = "rpo"         // every new leader is caught up
 )
 
-// AcceptableChecks lists the checks whose failure the operator may accept. For example, a cluster with only two sites
-// cannot pass CheckQuorum for both of them.
+// AcceptableChecks lists the checks whose failure the operator may accept. For example, with only two sites, at most
+// one site has a majority of the controllers, so CheckQuorum always fails for a failover to the other site.
 var AcceptableChecks = []Check{CheckQuorum, CheckFencing, CheckPermissions, CheckStranded, CheckRPO}
 
 // RehearsalOptions control [Rehearse].
@@ -87,7 +87,7 @@ type RPO struct {
 	// not empty, the real loss can exceed Records, and MaxMs is unknown.
 	Records int64              `json:"records"`
 	MaxMs   kafka.Value[int64] `json:"maxMs"`
-	// Behind are the partitions whose new leader is not known to keep up.
+	// Behind lists the partitions whose planned leader is not known to be caught up with the current leader.
 	Behind []string `json:"behind,omitempty"`
 }
 
@@ -167,7 +167,7 @@ func (r *rehearsalRun) checkPlan(ctx context.Context, client *kafka.Client) Find
 
 	var err error
 	r.Plan, err = Failover(ctx, client, r.after, r.options.Racks, options, r)
-	onlyLacksPermissions := len(r.runner.MissingPermissions) > 0 // the runner checks permissions after all else
+	onlyLacksPermissions := len(r.runner.MissingPermissions) > 0 // permissions are checked last, so the plan is valid
 	if err != nil && !onlyLacksPermissions {
 		return failed("the failover would refuse: %v", err)
 	}

@@ -54,15 +54,15 @@ func (s *salvageRun) exportTransactions(ctx context.Context, exports *exportResu
 	return nil
 }
 
-// report collects the exports of this recovery in the run's directory, and counts the records there.
+// report copies all exported segments of this recovery to the run's export directory, and counts their records.
 func (s *salvageRun) report(ctx context.Context, exports *exportResult) error {
 	all := s.readableSegments(exports)
 	if len(all.Segments) == 0 || len(exports.fresh.Segments) == 0 && s.ExportDir == "" {
 		return nil
 	}
 
-	// Copy the segments of earlier runs to this run's directory, instead of marking them where they are. The paths of
-	// earlier exports come from the cluster's configuration and are untrusted, so never write to those directories.
+	// MarkSalvaged, below, creates a file beside each segment. The paths of earlier exports come from the cluster's
+	// configuration and are untrusted, so this run must not write there. Copy the segments to its own directory first.
 	collected, err := all.CollectIn(ctx, s.dir)
 	if err != nil {
 		return err
@@ -98,7 +98,8 @@ func (s *salvageRun) summarize(ctx context.Context) error {
 	findings := s.store.Findings
 	findings.SetExport(s.state.Salvaged, partitions)
 
-	// Lost offset commits are reported but not restored, because the output that the consumers produced may be lost too.
+	// Lost offset commits are reported but not restored. The output that the consumers produced may have been lost too,
+	// and restoring their commits would keep them from processing the input again.
 	commits := group.Commits{}
 	err = exported.ReadTopic(ctx, group.OffsetsTopic, commits.Add)
 	groups := lo.Map(lo.Keys(commits), func(key group.Key, _ int) string { return key.Group })

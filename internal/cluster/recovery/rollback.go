@@ -20,8 +20,8 @@ import (
 // only during an election or while a replica is deleted. The original values are stored in the cluster, so that the
 // next run of the command can restore them if this run is interrupted.
 
-// newOverrides records the settings and assignments that p changes, with their original values in s, so that they can
-// be rolled back.
+// newOverrides records the settings and assignments that the plan changes, with their original values from the
+// snapshot, so that they can be rolled back.
 func newOverrides(s *kafka.Snapshot, p safety.Plan) state.TemporaryOverrides {
 	var overrides state.TemporaryOverrides
 	for _, key := range slices.Sorted(maps.Keys(p.Config)) {
@@ -80,7 +80,8 @@ func (r *run) undoInterrupted(ctx context.Context) error {
 		return nil
 	}
 
-	// The earlier run may still be alive. Saving takes over the state, which makes that run stop.
+	// The earlier run may still be running. Storing the state makes this run the owner of the recovery, and the earlier
+	// run stops when it notices the new owner.
 	if err := r.store.Save(ctx); err != nil {
 		return err
 	}
@@ -123,8 +124,8 @@ func (r *run) rollBack(ctx context.Context) error {
 			return "", nil
 		}
 
-		// The safety check reports a possible loss whenever an offline replica stops being protected from truncation. Accept
-		// these reports, because the rollback only restores the roles that the replicas had when they went offline.
+		// The safety check reports a possible loss whenever an offline observer becomes a full replica, because it may then
+		// truncate its log when it returns. Accept these reports, because the rollback only restores the original roles.
 		offline := lo.Filter(safety.Losses(s, p), func(l safety.Loss, _ int) bool {
 			return l.Reason == safety.Offline && l.Effect == safety.Unguarded
 		})
@@ -138,8 +139,8 @@ func (r *run) rollBack(ctx context.Context) error {
 	return r.store.Save(ctx)
 }
 
-// rollbackPlan returns the changes that are still needed to undo the overrides. With includeUnchanged, it also sets the
-// values that s already shows as original, in case s is stale.
+// rollbackPlan returns the changes that are still needed to undo the overrides. If includeUnchanged is true, it also
+// sets the values that already appear to be restored, in case the snapshot is stale.
 func rollbackPlan(s *kafka.Snapshot, overrides state.TemporaryOverrides, includeUnchanged bool) safety.Plan {
 	p := safety.Plan{Config: kafka.ConfigUpdates{}}
 	has := func(key string, value *string) bool {

@@ -5,10 +5,11 @@
 // A run is one execution of a command. Each run stores its plan in the cluster's dynamic configuration before it acts,
 // so the next run can finish one that was killed at any point.
 //
-// The winner of an election is the replica that becomes the leader. Lost records are those that a partition's leader
-// lacks. A replica that contains lost records has diverged, and these records are its tail. Brokers copy a tail to a
-// saved file before they truncate it. An export is a directory to which this package copies lost records. A write-off
-// is the operator's decision to continue without records or brokers that cannot be recovered.
+// The "winner" of an election is the replica that becomes the leader. "Lost records" are records that a partition's
+// leader lacks. A replica that contains lost records has "diverged", and these records are its "tail". Before a broker
+// truncates a tail, it copies the records to a "saved file" in its log directory. An "export" is a directory to which
+// this package copies lost records. A "write-off" is the operator's decision to continue without records or brokers
+// that cannot be recovered.
 package recovery
 
 import (
@@ -64,7 +65,7 @@ type Result struct {
 	// GapPlan lists the planned offset gaps, and GapOutcome reports which of them the new leaders have written.
 	GapPlan    GapPlan    `json:"gapPlan,omitzero"`
 	GapOutcome GapOutcome `json:"gapOutcome,omitzero"`
-	// Offsets reports whether gaps cover the lost records that [Salvage] has found.
+	// Offsets reports whether new records reuse the offsets of the lost records that [Salvage] has found.
 	Offsets state.OffsetCheck `json:"offsets,omitzero"`
 	// Diverged lists the diverged replicas that the run has found.
 	Diverged []Divergence `json:"diverged,omitempty"`
@@ -81,11 +82,12 @@ type Result struct {
 	// offsets.
 	Groups []group.Change `json:"groups,omitempty"`
 	TransactionsEnded
-	// Recovery is what the run has left open. It is nil after an error or a dry run, and if nothing is left.
+	// Recovery describes the work that remains after the run. It is nil after an error or a dry run, and if no work
+	// remains.
 	Recovery *state.Outstanding `json:"recovery,omitempty"`
 }
 
-// run is one execution of a command, with one snapshot of the cluster. Steps modify only the contents of store.
+// run is one execution of a command, with one snapshot of the cluster. Its steps modify only the [state.Store].
 type run struct {
 	Options
 	client   *kafka.Client
@@ -94,7 +96,7 @@ type run struct {
 	store    *state.Store
 	// state is a shortcut for store.State.
 	state *state.State
-	// dir receives exports.
+	// dir is the export directory.
 	dir string
 }
 
@@ -155,7 +157,7 @@ func (r *run) approve(ctx context.Context, p Proposal, plan operate.Plan) error 
 	return err
 }
 
-// leaderLog returns the log of a partition's leader. Its values are unknown if there is none.
+// leaderLog returns the log of a partition's leader. Its values are unknown if the partition has no leader.
 func leaderLog(s *kafka.Snapshot, id kafka.PartitionID) kafka.Log {
 	p := s.Partition(id.Topic, id.Partition)
 	if p == nil {

@@ -190,7 +190,8 @@ func firstProblems(ofSteps ...[]Problem) []Problem {
 	return first
 }
 
-// finish stops waiting for the brokers whose records are all accounted for, and closes the recovery if no work remains.
+// finish stops waiting for the brokers that have returned and need no further export or repair. It closes the recovery
+// if no work remains.
 func (s *salvageRun) finish(ctx context.Context, problems []Problem) (*state.Report, *state.Outstanding, error) {
 	s.store.Settled.Prune(s.snapshot)
 

@@ -75,9 +75,9 @@ func TestLeaderExpiresTheTruncationOffset(t *testing.T) {
 func TestEmptyDisks(t *testing.T) {
 	tests := []struct {
 		name string
-		// newer is the number of records that are written before the salvage.
+		// newer is the number of records that are written between the restart and the salvage.
 		newer int
-		// restarts makes the group start over at the end of the log before the salvage.
+		// restarts makes the group commit the new log end offset before the salvage, as with auto.offset.reset=latest.
 		restarts bool
 	}{
 		{name: "the group has no commit left"},

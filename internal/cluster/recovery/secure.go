@@ -18,12 +18,14 @@ import (
 )
 
 // This file exports lost records, and stores the location of the export before any replica deletes them. The records
-// come from diverged replicas, and from the files in which brokers have saved them. A tail is one range of lost
-// records. To write off records or brokers (--write-off) is to accept that they are permanently lost.
+// come from diverged replicas, and from "saved files", to which brokers copy records before truncating them. A "tail"
+// is one range of lost records. To "write off" records or brokers (--write-off) is to accept that they are permanently
+// lost.
 
 // exportResult is the result of a run's exports.
 type exportResult struct {
-	// fresh holds the segments that still need processing, from this run or from an unfinished earlier run.
+	// fresh holds the exported segments that are not in the salvage report yet. They come from this run, or from an
+	// unfinished earlier run.
 	fresh export.Export
 	// unexported is the set of partitions whose lost records were not exported.
 	unexported map[kafka.PartitionID]bool
@@ -112,8 +114,8 @@ func (s *salvageRun) recordLoss(ctx context.Context, exports *exportResult) erro
 	return s.store.Save(ctx)
 }
 
-// recordTruncations stores the truncation offsets of losses that no failover caused, such as when a leader has lost its
-// disk.
+// recordTruncations adds losses that no failover caused to the recovery state, such as when a leader has lost its disk.
+// It records the first lost offset of each partition, and schedules the repair of groups and transactions.
 func (s *salvageRun) recordTruncations() {
 	var firstLost state.Offsets
 	for _, tail := range s.unexplainedTails() {
@@ -129,7 +131,7 @@ func (s *salvageRun) recordTruncations() {
 	}
 }
 
-// unexplainedTails returns the lost tails that no recorded truncation accounts for.
+// unexplainedTails returns the tails whose cause, such as a failover, is not recorded in the recovery state yet.
 func (s *salvageRun) unexplainedTails() []state.Loss {
 	return lo.Reject(s.sources.tails, func(tail state.Loss, _ int) bool { return s.state.Explains(tail) })
 }
@@ -137,8 +139,9 @@ func (s *salvageRun) unexplainedTails() []state.Loss {
 // firstReused returns the first offset of a tail that the leader reuses, which is where consumer groups must be rewound
 // to. It returns false if those offsets have expired on the leader, or if an election has already rewound the groups.
 //
-// An offset gap in the leader's log does not make the rewind unnecessary, even if the gap covers the whole tail. The
-// tail ends where its replica stopped fetching, so consumers may have read lost records far beyond it.
+// The rewind is needed even if the leader has skipped all offsets of the tail with an offset gap. The tail ends where
+// its replica stopped fetching, so the old leader may have had more records, and consumers may have read beyond the
+// gap.
 func (s *salvageRun) firstReused(tail state.Loss) (offset int64, reused bool) {
 	t := s.snapshot.Topic(tail.Topic)
 	byElection := s.state.Failovers.Explains(t, tail.Partition, tail.Epoch, tail.From)
@@ -156,7 +159,7 @@ func (s *salvageRun) settle(exports *exportResult) {
 		if !s.mayDrop(exports, s.partitionOf(f.Origin)) {
 			continue
 		}
-		// A file with the same name on another broker contains the same records, so settle it too.
+		// A file with the same name on another broker contains the same records, so mark it for every broker.
 		for broker := range s.snapshot.States {
 			s.store.Settled.Add(broker, f.Reported())
 		}
@@ -191,7 +194,8 @@ func (s *salvageRun) writeOffBrokers(exports *exportResult) {
 	awaited := s.state.Awaited(s.snapshot)
 	outOfReach := lo.Without(s.state.Exports.Segments(), exports.fresh.IDs()...)
 
-	// Without the lost records, it is unknown whether an offset gap was large enough, so assume that offsets are reused.
+	// The logs of these brokers will never be read, so it is unknown whether the new leader skipped enough offsets to
+	// cover their records. Assume that it reuses offsets, and report that consumers must seek back.
 	for p := range health.Partitions(s.snapshot) {
 		if offset, truncated := s.state.TruncationOffsets.Get(p.PartitionID()); truncated && lo.Some(p.Replicas, awaited) {
 			s.state.Resume.Lower(p.PartitionID(), offset)

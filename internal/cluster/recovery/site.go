@@ -34,7 +34,8 @@ type Site struct {
 	Stranded []string
 	// MinISR lists the topics that are left with fewer replicas than their min.insync.replicas.
 	MinISR []state.MinISR
-	// MaxLag lists the values of observer.max.lag.ms that would stop writes, now that the observers are offline.
+	// MaxLag lists the observer.max.lag.ms settings that the failover turns off. They would stop writes, because the
+	// brokers of the lost site become the observers, and are offline.
 	MaxLag []state.ConfigOverride
 
 	// brokers lists the IDs of the brokers in Racks.
@@ -140,8 +141,9 @@ func (e *election) supersedes(running *state.Command) bool {
 	return covers && (e.isFailover() || len(running.Racks) == 0)
 }
 
-// failoverHasCandidates reports whether an unfinished failover can still elect one of its planned leaders. If so, its
-// temporary settings must remain, because they protect that replica's log; see [election.mustBlockTruncation].
+// failoverHasCandidates reports whether an unfinished failover can still elect a replica in its target site. If so, the
+// failover's temporary settings must remain, because they keep that replica from truncating its log; see
+// [election.mustBlockTruncation].
 func (r *run) failoverHasCandidates(s *kafka.Snapshot) bool {
 	racks := lo.FromPtr(r.state.Running).Racks
 	for p := range health.Partitions(s) {
@@ -259,8 +261,8 @@ func (e *election) failback() state.Failback {
 	return back
 }
 
-// extendFailback merges this failover's failback with the failback of earlier failovers. If this failover returns to
-// brokers that an earlier failover left, the earlier failback is dropped.
+// extendFailback merges the result of [election.failback] with the given result from earlier failovers. If this
+// failover moves leadership back to brokers that an earlier failover moved it away from, the earlier result is dropped.
 func (e *election) extendFailback(earlier state.Failback) state.Failback {
 	back := e.failback()
 	switch {
@@ -278,7 +280,7 @@ func (e *election) extendFailback(earlier state.Failback) state.Failback {
 }
 
 // relax plans to lower min.insync.replicas and to turn off observer.max.lag.ms, where they would stop a topic's writes
-// with the surviving replicas. s must already have the observer lists that the failover will store.
+// with the surviving replicas. The snapshot must already contain the observer lists that the failover will store.
 func (e *election) relax(s *kafka.Snapshot, t *kafka.Topic) error {
 	if !t.HasConfig() {
 		return errkind.Refused.Errorf("the min.insync.replicas of %s cannot be read: %s",
@@ -323,7 +325,7 @@ func (st Site) changesAnything() bool { return len(st.Config)+len(st.MinISR) > 0
 // lowering maps each topic to the lower min.insync.replicas that a run needs.
 type lowering map[string]state.MinISR
 
-// add plans to lower the topic's min.insync.replicas to inSync, unless a lower value is already planned.
+// add plans to lower the topic's min.insync.replicas to the given value, unless a lower value is already planned.
 func (l lowering) add(t *kafka.Topic, inSync int) {
 	if m, found := l[t.Name]; !found || int32(inSync) < m.Lowered {
 		l[t.Name] = state.MinISR{Topic: t.Name, Original: t.MinISR.Value, Inherited: !t.OwnMinISR, Lowered: int32(inSync)}

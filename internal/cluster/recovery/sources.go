@@ -31,25 +31,26 @@ type Divergence struct {
 }
 
 // sources lists the places from which a salvage can read lost records: diverged replicas, the exports of earlier runs,
-// and saved files, which brokers write before they truncate a log.
+// and "saved files", to which brokers copy records before truncating them.
 type sources struct {
-	// diverged replicas are read over the network.
+	// diverged lists the replicas that contain records which their leaders lack. They are read over the network.
 	diverged []operate.DivergedReplica
-	// After the export, the replicas in inPlace are truncated, and the replicas in copied are deleted and copied again.
-	// copied also includes replicas that lack the leader's first records.
+	// inPlace lists the replicas to truncate after the export. copied lists the replicas to delete and copy again from
+	// their leaders, including replicas that lack the leader's first records.
 	inPlace, copied []operate.DivergedReplica
 	ranges          []export.Range
 	files           []export.SavedFile
-	// unreported and reported hold the segments that earlier runs exported. The salvage report already counts the segments
-	// in reported. This run must add the segments in unreported.
+	// These fields hold the segments that earlier runs exported. A segment is "reported" if the output of 'salvage report'
+	// already counts its records, and "unreported" if this run still has to count them.
 	unreported, reported export.Export
-	// tails lists the ranges of lost records in diverged, files and unreported. Deleted topics are left out.
+	// tails lists the ranges of lost records in the diverged replicas, the saved files and the unreported segments.
+	// Deleted topics are left out.
 	tails []state.Loss
 	// uncompared is set if some replicas could not be compared with their leaders.
 	uncompared error
 }
 
-// topics returns the sorted topics of the tails.
+// topics returns the sorted names of the topics that have lost records.
 func (src sources) topics() []string {
 	topics := lo.Map(src.tails, func(tail state.Loss, _ int) string { return tail.Topic })
 	slices.Sort(topics)
@@ -116,8 +117,8 @@ func compare(d operate.DivergedReplica, _ int) Divergence {
 	return divergence
 }
 
-// findFiles returns the saved files that are neither exported nor written off. It searches the --log-dir directories,
-// and the log directories of brokers on this host.
+// findFiles returns the saved files that have been neither exported nor discarded with --write-off. It searches the
+// --log-dir directories, and the log directories of brokers on this host.
 func (s *salvageRun) findFiles(ctx context.Context) ([]export.SavedFile, error) {
 	dirs := slices.Clone(s.options.LogDirs)
 	for _, broker := range s.state.Outstanding(s.snapshot, s.store.Settled).SavingBrokers() {
@@ -157,8 +158,8 @@ func (s *salvageRun) findFiles(ctx context.Context) ([]export.SavedFile, error) 
 	}), err
 }
 
-// partitionOf returns the origin's partition with the full topic name. If the topic was deleted, the name may remain
-// shortened.
+// partitionOf returns the origin's partition with the full topic name, because the names of saved files contain only
+// the start of a long topic name. If the topic was deleted, the name is returned as it is.
 func (s *salvageRun) partitionOf(o export.Origin) kafka.PartitionID {
 	if t := o.Find(s.snapshot); t != nil {
 		o.Topic = t.Name

@@ -41,9 +41,9 @@ func (e *election) steps(result *Result) []operate.Step {
 		result.TransactionsEnded, err = now.electDataLeaders(ctx, found.open)
 		return e.undoOnFailure(ctx, err)
 	})
-	// Elect the transaction coordinators only after the previous step has rewritten the lost transaction markers. A marker
-	// applies to all open records of its producer. If a coordinator aborted a producer's latest transaction first, it
-	// would also abort an earlier transaction whose commit marker was lost.
+	// Elect the transaction coordinators only after the previous step has rewritten the lost commit and abort markers. A
+	// marker applies to all open records of its producer. If a coordinator aborted a producer's latest transaction first,
+	// it would also abort an earlier transaction whose commit marker was lost.
 	plan.Add("elect transaction coordinators", func(ctx context.Context) (err error) {
 		result.TransactionsEnded, err = now.electCoordinators(ctx, found, result.TransactionsEnded)
 		return e.undoOnFailure(ctx, err)
@@ -107,7 +107,8 @@ func (s *salvageRun) steps(result *Result) []operate.Step {
 	})
 	plan.Add("record what was lost", func(ctx context.Context) error { return s.recordLoss(ctx, exports) })
 
-	// Truncate early, because min.insync.replicas or observer.max.lag.ms may block writes until these replicas catch up.
+	// Truncate before repairing transactions and groups. Those repairs write to partitions, and min.insync.replicas or
+	// observer.max.lag.ms may block writes until the diverged replicas have caught up.
 	plan.Add("truncate diverged replicas", func(ctx context.Context) (err error) {
 		following, untruncated, err = s.truncate(ctx, exports)
 		if err != nil {
@@ -137,7 +138,9 @@ func (s *salvageRun) steps(result *Result) []operate.Step {
 		return err
 	})
 	plan.Add("close the recovery", func(ctx context.Context) (err error) {
-		now.settle(exports) // a replica may have finished saving its diverged records during the run
+		// Brokers copy diverged records to files, and may have created more files during this run. If the export contains
+		// their records, mark those files as exported, so that they do not keep the recovery open.
+		now.settle(exports)
 		result.Problems = firstProblems(exports.problems, untruncated)
 		result.Report, result.Recovery, err = now.finish(ctx, result.Problems)
 		return err

@@ -52,7 +52,8 @@ func isWritable(s *kafka.Snapshot, id kafka.PartitionID) bool {
 	return exists && p.State() == health.Writable
 }
 
-// endTransactions ends the hanging transactions of the partitions that accept writes in s, and adds them to done.
+// endTransactions ends the hanging transactions of the partitions that accept writes according to the snapshot. It adds
+// the ended transactions to the given [TransactionsEnded].
 func (r *run) endTransactions(ctx context.Context, s *kafka.Snapshot, open []txn.Open, done *TransactionsEnded) error {
 	hanging := lo.Filter(open, func(o txn.Open, _ int) bool { return o.Hanging })
 	writable := lo.Filter(hanging, func(o txn.Open, _ int) bool { return isWritable(s, o.PartitionID) })
@@ -63,7 +64,8 @@ func (r *run) endTransactions(ctx context.Context, s *kafka.Snapshot, open []txn
 	return err
 }
 
-// fenceProducers fences the producers whose coordinators accept writes in s, and adds them to done.
+// fenceProducers fences the producers whose coordinators accept writes according to the snapshot. It adds their
+// transactional IDs to the given [TransactionsEnded].
 func (r *run) fenceProducers(
 	ctx context.Context, s *kafka.Snapshot, all []txn.Outdated, done *TransactionsEnded,
 ) error {
@@ -87,9 +89,9 @@ type openTransactions struct {
 	complete bool
 }
 
-// findTransactions classifies the open transactions, and records two kinds in the state. Unmarked transactions may have
-// lost an abort marker, so a later commit could publish them. InDoubt transactions may have been committed, and could
-// now be aborted.
+// findTransactions classifies the open transactions, and updates two lists in the recovery state. The Unmarked list
+// gets the transactions that may have lost an abort marker, so that a later commit could make their records visible.
+// The InDoubt list gets the transactions that could now be aborted although their producers committed them.
 func (r *run) findTransactions(ctx context.Context, search txn.Search) (found openTransactions, err error) {
 	if found.open, found.complete, err = search.Find(ctx, r.mayHang()); err != nil {
 		return found, err
@@ -235,7 +237,8 @@ func (s *salvageRun) repairTransactions(
 		return nil, done, err
 	}
 
-	// Save first. Once the markers are written, the logs no longer show which transactions were in doubt.
+	// Store the recovery state first. Once the markers are written, the logs no longer show which transactions were in
+	// doubt, so the next run could not find them if this run were interrupted.
 	if err := s.store.Save(ctx); err != nil {
 		return nil, done, err
 	}

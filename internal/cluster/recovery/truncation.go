@@ -26,14 +26,16 @@ type approvalRound struct {
 	approvals []kafka.TruncationApproval
 	// awaited describes one of the replicas that have yet to truncate, or is empty.
 	awaited string
-	// silent lists the replicas whose logs have diverged, but whose brokers do not report the divergence.
+	// silent lists the replicas whose logs have diverged, but whose brokers have not noticed. A broker that notices a
+	// divergence stops fetching the partition, and reports the replica as "stopped".
 	silent []state.Replica
 	// refusal explains why a replica cannot be truncated in this run. If there are several, it describes the last.
 	refusal error
 }
 
-// truncateInPlace truncates diverged replicas, and returns the replicas that follow their leaders again. The replicas
-// argument must come from the snapshot that was used for the export, because it defines which records may be removed.
+// truncateInPlace truncates the given diverged replicas, and returns the replicas that follow their leaders again. The
+// given replicas must come from the snapshot that was used for the export, because their offset ranges define which
+// records may be removed.
 //
 // An approval is valid for only one leader epoch, so it may have to be renewed. Each round compares the logs again, and
 // approves a truncation only if every record that it removes was exported or written off.
@@ -87,7 +89,8 @@ func (s *salvageRun) truncateInPlace(
 	return round.following, problems, nil
 }
 
-// examine adds one replica to a round.
+// examine compares a replica's current state with its state at the time of the export, and adds the result to the given
+// round.
 func (s *salvageRun) examine(round *approvalRound, current *kafka.Snapshot, exported operate.DivergedReplica) {
 	broker := exported.Observer.Broker
 	p, exists := health.Find(current, exported.PartitionID)

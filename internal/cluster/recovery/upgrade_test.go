@@ -15,15 +15,15 @@ import (
 // [withSites] simulates full replicas 1 and 2 in rack east, observers 3 and 4 in rack west, and a topic orders with
 // five records. toWest(fenced) is "failover --to west --fenced".
 
-// frozenRecoveries contains the cluster defaults that release 0.1.0 stored in the scenario below. These files are never
-// regenerated.
+// frozenRecoveries is a directory with the cluster defaults that release 0.1.0 stored in the scenario below. Its files
+// are never regenerated.
 const frozenRecoveries = "../../../test/compat/testdata/0.1.0/open"
 
 func TestARecoveryOfAnEarlierReleaseIsFinished(t *testing.T) {
 	tests := []struct {
 		name state.Phase
-		// before lists the commands that bring the partitions into the state that release 0.1.0 left. after lists the
-		// commands that finish the failover once the stored defaults are loaded.
+		// The test first runs the "before" commands, which bring the partitions into the state that release 0.1.0 left. It
+		// then loads that release's cluster defaults, and runs the "after" commands, which finish the failover.
 		before, after []command
 	}{
 		{name: state.Electing, after: []command{toWest(fenced)}},

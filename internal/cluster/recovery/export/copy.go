@@ -30,7 +30,8 @@ const minCopyLifetime = time.Hour
 
 // Copy writes exported records to a topic. It keeps no state, so running it twice writes duplicates.
 type Copy struct {
-	// Counts describes the source. Records of aborted and open transactions are not written.
+	// Counts holds the numbers of records in the export. Records of aborted and open transactions are counted, but are not
+	// written to the destination.
 	Counts
 	// Written counts the records that the destination has acknowledged.
 	Written int64 `json:"written"`

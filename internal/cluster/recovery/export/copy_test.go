@@ -18,9 +18,9 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
-// newFixture(t, topic, common, lost, later) creates a partition with leader 1 and observer 2. Both brokers have the
-// records in common, only the observer has the records in lost, and the leader then writes the records in later.
-// f.export(from, until, ...) exports offset ranges of the observer's log.
+// newFixture creates a partition with leader 1 and observer 2. It takes a topic name and three strings of records: the
+// records that both brokers have, the records that the leader has lost, and the records that the leader writes after
+// the loss. f.export(from, until, ...) exports offset ranges of the observer's log.
 //
 // Each word in these strings is one record: "a" is non-transactional, "1a" is in a transaction of producer 1, and "1+"
 // and "1-" are the commit and abort markers of that producer.

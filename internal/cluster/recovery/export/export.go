@@ -79,8 +79,8 @@ func (e Export) MoveTo(dir string) error {
 	return nil
 }
 
-// FromFiles is like [FromBrokers], but exports the result of [FindSaved]. If a file is damaged, it exports the valid
-// prefix.
+// FromFiles is like [FromBrokers], but reads the files to which brokers copied records before truncating them; see
+// [FindSaved]. If a file is damaged, FromFiles exports the records before the damage.
 func FromFiles(ctx context.Context, files []SavedFile, dir string) (Export, error) {
 	return export(ctx, dir, chains(files), func(ctx context.Context, chain []SavedFile) (Segment, stream) {
 		return Segment{Origin: chain[0].Origin}, func(visit visitor) error {
@@ -98,7 +98,8 @@ func FromFiles(ctx context.Context, files []SavedFile, dir string) (Export, erro
 	})
 }
 
-// chains groups files with consecutive offsets of the same log, so that transactions stay with their markers.
+// chains groups files with consecutive offsets of the same log. Each group becomes one segment, so that the records of
+// a transaction are in the same segment as its commit or abort marker.
 func chains(files []SavedFile) [][]SavedFile {
 	var out [][]SavedFile
 	for _, f := range files {

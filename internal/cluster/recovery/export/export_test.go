@@ -21,9 +21,9 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
-// newFixture(t, topic, common, lost, later) creates a partition with leader 1 and observer 2. Both brokers have the
-// records in common, only the observer has the records in lost, and the leader then writes the records in later.
-// f.export(from, until, ...) exports offset ranges of the observer's log.
+// newFixture creates a partition with leader 1 and observer 2. It takes a topic name and three strings of records: the
+// records that both brokers have, the records that the leader has lost, and the records that the leader writes after
+// the loss. f.export(from, until, ...) exports offset ranges of the observer's log.
 //
 // Each word in these strings is one record: "a" is non-transactional, "1a" is in a transaction of producer 1, and "1+"
 // and "1-" are the commit and abort markers of that producer.
@@ -60,7 +60,7 @@ func TestSavedFiles(t *testing.T) {
 		binary.BigEndian.PutUint64(batch, uint64(offset))
 	}
 	id := base64.RawURLEncoding.EncodeToString(f.s.Topic(f.topic).ID[:])
-	// save writes a saved file. offsets is "FROM.UNTIL": "1.3" means that the file was saved for offsets 1 and 2.
+	// save writes a saved file. Its first argument is the offset range in the file name: "1.3" means offsets 1 and 2.
 	save := func(offsets, extension string, content ...[]byte) {
 		name := fmt.Sprintf("%s.0.%s.%.120s-0.saved.%s", offsets, id, f.topic, extension)
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), slices.Concat(content...), 0o600))
@@ -96,7 +96,8 @@ func TestSavedFiles(t *testing.T) {
 	require.Equal(t, "1b:committed 1c:committed d e", f.show(e))
 }
 
-// endlessLog answers each Fetch with a new batch of 1 MiB and the start of another, and samples the heap.
+// endlessLog answers each Fetch with a new batch of 1 MiB, followed by a partial batch. It also tracks the peak heap
+// size.
 type endlessLog struct {
 	*fakekafka.Cluster
 	peak uint64

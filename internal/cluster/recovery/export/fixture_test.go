@@ -51,7 +51,9 @@ type fixture struct {
 	s      *kafka.Snapshot
 }
 
-// newFixture writes the records in common and lost, removes lost from the leader, and then writes the records in later.
+// newFixture creates a partition whose observer has diverged. The last three arguments use the notation of [script].
+// They list the records that both brokers have, the records that the leader has lost, and the records that the leader
+// writes after the loss.
 func newFixture(t *testing.T, topic, common, lost, later string) *fixture {
 	f := &fixture{Cluster: fakekafka.New(fakekafka.Spec{Racks: []string{"a", "b"}}), t: t, topic: topic}
 	f.SetDefault("observer.broker.ids", "2")

@@ -17,7 +17,7 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-// Outcome is the result of a record's transaction, according to the markers in an export.
+// Outcome is the result of a record's transaction, according to the commit and abort markers in an export.
 type Outcome string
 
 // The outcomes.
@@ -83,8 +83,8 @@ func readOutcomes(ctx context.Context, segments []Segment) (map[batchKey]Outcome
 			case marker.Committed && outcomes[key] != Aborted:
 				outcomes[key] = Committed
 			case !marker.Committed && end.epoch == key.epoch:
-				// Trust an abort marker only from the same leader epoch. A later leader may have aborted a committed
-				// transaction, because the commit marker was lost.
+				// Trust an abort marker only if it has the same leader epoch as the batch. After a leader change, the original
+				// commit marker may have been lost, and the transaction aborted although its producer had committed it.
 				outcomes[key] = Aborted
 			}
 		}
@@ -97,7 +97,7 @@ type exportedBatch struct {
 	recordbatch.Batch
 	origin  Origin
 	outcome Outcome
-	// records omits the records that were visited in another segment. It is never empty.
+	// records holds the batch's records, except for duplicates of records in another segment. It is never empty.
 	records []recordbatch.Record
 }
 
@@ -137,7 +137,8 @@ func (e Export) readDistinct(ctx context.Context, visit func(exportedBatch) erro
 }
 
 // readMerged visits the batches of a partition's segments in the order in which they were written: by leader epoch and
-// offset. Segments can interleave, because a compacted log and a single transaction both skip offsets.
+// offset. The segments cannot be read one after another, because one segment may contain offsets that another skips. A
+// segment skips offsets if it comes from a compacted log, or contains only one transaction.
 func readMerged(ctx context.Context, segments []Segment, visit func(Segment, recordbatch.Batch) error) error {
 	type cursor struct {
 		segment Segment
@@ -183,9 +184,10 @@ func readMerged(ctx context.Context, segments []Segment, visit func(Segment, rec
 	return nil
 }
 
-// recordSet identifies records by position and content. Whole batches cannot be compared, because each replica compacts
-// its own log. The position alone is not enough either, because two sites with separate quorums can use the same leader
-// epochs.
+// recordSet detects duplicate records by their leader epoch, offset and content. Comparing whole batches would miss
+// duplicates, because each replica compacts its own log, and may keep different records of the same batch. The epoch
+// and offset alone are not enough, because two sites with separate quorums can write different records with the same
+// epoch and offset.
 type recordSet map[digest]bool
 
 // addNew adds the records, and returns those that were not in the set yet.

@@ -18,9 +18,9 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
-// newFixture(t, topic, common, lost, later) creates a partition with leader 1 and observer 2. Both brokers have the
-// records in common, only the observer has the records in lost, and the leader then writes the records in later.
-// f.export(from, until, ...) exports offset ranges of the observer's log.
+// newFixture creates a partition with leader 1 and observer 2. It takes a topic name and three strings of records: the
+// records that both brokers have ("common"), the records that the leader has lost ("lost"), and the records that the
+// leader writes after the loss ("later"). f.export(from, until, ...) exports offset ranges of the observer's log.
 //
 // Each word in these strings is one record: "a" is non-transactional, "1a" is in a transaction of producer 1, and "1+"
 // and "1-" are the commit and abort markers of that producer.
@@ -85,8 +85,8 @@ func batchOf(values ...string) []byte {
 	return segment.Encode(time.Unix(1, 0), records...)
 }
 
-// exportBatches writes each batch to a separate log directory, as a broker saves diverged records, and exports all of
-// them. Every batch begins at offset 0 of the same leader epoch.
+// exportBatches writes each batch to a file in a separate log directory, as a broker does before it truncates records,
+// and exports all the files. Every batch begins at offset 0 of the same leader epoch.
 func (f *fixture) exportBatches(batches ...[]byte) export.Export {
 	var dirs []string
 	for _, batch := range batches {

@@ -26,7 +26,7 @@ const metaProperties = "meta.properties"
 // savedName matches FROM.UNTIL.EPOCH.TOPICID.TOPIC-PARTITION.saved.log; see docs/maintain/patch.md.
 var savedName = regexp.MustCompile(`^(\d+)\.(\d+)\.(-?\d+)\.([\w-]+)\.([\w.-]+)-(\d+)\.saved\.log(?:\.tmp)?$`)
 
-// SavedFile holds records that a broker saved before truncating them.
+// SavedFile is a file in a broker's log directory, to which the broker copied records before truncating them.
 type SavedFile struct {
 	Origin
 	Path string `json:"path"`
@@ -45,7 +45,7 @@ type SavedFile struct {
 	Leftover bool `json:"leftover,omitempty"`
 }
 
-// Reported returns the file as its broker reports it, without the size.
+// Reported converts the file to the form in which brokers list their saved files in responses. The size is not set.
 func (f SavedFile) Reported() kafka.SavedRecords {
 	return kafka.SavedRecords{
 		PartitionID: f.PartitionID(),
@@ -56,8 +56,9 @@ func (f SavedFile) Reported() kafka.SavedRecords {
 	}
 }
 
-// FindSaved reads and verifies the saved files of the partitions that selected accepts, and sorts them by partition and
-// offset. The topic names passed to selected come from the file names, and may be shortened.
+// FindSaved reads and verifies the saved files in the given log directories, and sorts them by partition and offset. It
+// skips partitions that do not match the given filter. The filter receives topic names as they appear in the file
+// names, where long names are shortened.
 func FindSaved(ctx context.Context, logDirs []string, selected func(Origin) bool) ([]SavedFile, error) {
 	files := []SavedFile{}
 	for _, dir := range logDirs {
@@ -150,7 +151,7 @@ func OwnerOf(dir string) (cluster string, broker int32, err error) {
 	return meta["cluster.id"], broker, nil
 }
 
-// read visits the saved batches up to the first damage, which it describes.
+// read visits the file's batches. If the file is damaged, read stops there and returns a description of the damage.
 func (f SavedFile) read(ctx context.Context, visit visitor) (damage string, err error) {
 	in, err := openFile(f.Path)
 	if err != nil {
@@ -221,7 +222,8 @@ func (e Export) Lacks(ctx context.Context, files []SavedFile) ([]SavedFile, erro
 	return lacking, nil
 }
 
-// Delete unlinks the result of [FindSaved]. A live segment that a file is linked to is not affected.
+// Delete removes files that [FindSaved] returned. If a file is a hard link to a log segment, that segment is not
+// affected.
 func Delete(files []SavedFile) error {
 	for _, f := range slices.Backward(files) { // remove each temporary file before its finished file
 		if err := os.Remove(f.Path); err != nil {

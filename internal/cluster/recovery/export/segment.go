@@ -63,7 +63,8 @@ func (o Origin) PartitionID() kafka.PartitionID {
 // String returns the partition name, such as "orders-0".
 func (o Origin) String() string { return o.PartitionID().String() }
 
-// Find returns the topic that the records come from, or nil if it was deleted or s is another cluster.
+// Find returns the topic that the records come from. It returns nil if the topic was deleted, or if the snapshot is of
+// another cluster.
 func (o Origin) Find(s *kafka.Snapshot) *kafka.Topic {
 	if o.ClusterID != "" && o.ClusterID != s.ClusterID {
 		return nil
@@ -71,7 +72,8 @@ func (o Origin) Find(s *kafka.Snapshot) *kafka.Topic {
 	return s.TopicOfFile(o.Topic, o.TopicID)
 }
 
-// Key is equal for the origins of one partition, whether they come from a broker or from saved files.
+// Key returns a map key for the partition. It shortens long topic names as the names of saved files do, so the key is
+// the same whether the records come from a live replica or from a saved file.
 func (o Origin) Key() string {
 	return fmt.Sprintf("%.*s %s %010d", maxTopicLength, o.Topic, o.TopicID, o.Partition)
 }
@@ -85,7 +87,7 @@ type Segment struct {
 	// Epoch is the leader epoch of the first batch, and LastEpoch that of the last.
 	Epoch     int32 `json:"epoch"`
 	LastEpoch int32 `json:"lastEpoch,omitempty"`
-	// Records includes those of aborted and open transactions, but no control records.
+	// Records counts the data records, including the records of aborted and open transactions.
 	Records int64  `json:"records"`
 	Bytes   int64  `json:"bytes"`
 	SHA256  string `json:"sha256"`
@@ -131,14 +133,14 @@ func (s Segment) read(ctx context.Context) stream {
 	}
 }
 
-// markPath is the file that exists once the segment has been salvaged.
+// markPath returns the path of the file that [Export.MarkSalvaged] creates for the segment.
 func (s Segment) markPath() string { return strings.TrimSuffix(s.path, ".log") + ".salvaged" }
 
-// Salvaged reports whether [Export.MarkSalvaged] has covered the segment.
+// Salvaged reports whether a recovery has finished processing the segment; see [Export.MarkSalvaged].
 func (s Segment) Salvaged() bool { return exists(s.markPath()) }
 
-// MarkSalvaged creates a marker file beside each segment, to record that a recovery has reported it. A later recovery
-// that uses the same directory then does not mistake the segment for a new loss.
+// MarkSalvaged creates an empty file, NAME.salvaged, beside each segment, to record that a recovery has finished
+// processing the segment. A later recovery that uses the same directory then does not mistake it for a new loss.
 func (e Export) MarkSalvaged() error {
 	for _, s := range e.Segments {
 		if err := touch(s.markPath()); err != nil {
@@ -148,8 +150,9 @@ func (e Export) MarkSalvaged() error {
 	return nil
 }
 
-// writeSegment stores batches in dir, which the caller must sync, and reads them back. It writes no empty file.
-// The caller sets Origin and OneTransaction in s, and the other fields are derived from the batches.
+// writeSegment writes the batches to a new segment in the given directory, and reads the segment back to verify it. It
+// creates no files if there are no batches. The given Segment supplies Origin and OneTransaction, and the other fields
+// of the result are derived from the batches. The caller must sync the directory.
 func writeSegment(ctx context.Context, dir string, s Segment, batches stream) (Segment, error) {
 	f, err := os.CreateTemp(dir, ".segment-*.tmp")
 	if err != nil {

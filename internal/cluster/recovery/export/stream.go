@@ -24,7 +24,7 @@ type (
 	stream func(visitor) error
 )
 
-// all is the stream as an iterator. If the stream fails, the last element has the error.
+// all adapts the stream to an iterator. If the stream fails, the iterator yields the error as its last element.
 func (s stream) all(yield func(recordbatch.Batch, error) bool) {
 	more := true
 	err := s(func(b recordbatch.Batch) error {

@@ -114,8 +114,9 @@ func (t Transaction) read(ctx context.Context, leader *kafka.ReplicaLog, visit v
 		return err
 	}
 
-	// Append only the transaction's first batch from the continuation. That batch is then in both segments, which lets
-	// readOutcomes apply the continuation's commit or abort marker to the batches above.
+	// Of the rest of the transaction, which is already exported in t.continuation, append only the first batch. That batch
+	// is then in both segments. readOutcomes uses this overlap to apply the commit or abort marker in t.continuation to
+	// the batches that were read from the leader.
 	connected := false
 	return t.continuation.read(ctx)(t.filter(func(b recordbatch.Batch) error {
 		if connected {
@@ -163,8 +164,9 @@ func continuingProducers(segment stream) (map[int64]bool, error) {
 	return continuing, err
 }
 
-// openAt returns the first offset of each producer's transaction that is open at an offset. It searches backwards in
-// growing windows, until it has seen a marker or the first sequence number of each producer.
+// openAt finds the given producers' transactions that are open at the given offset, and maps each producer ID to the
+// first offset of its transaction. It searches backwards in growing windows, until it has found where each transaction
+// begins: after a commit or abort marker, or at sequence number 0.
 func openAt(ctx context.Context, r *kafka.ReplicaLog, offset int64, producers map[int64]bool) (map[int64]int64, error) {
 	for window := int64(1024); len(producers) > 0; window *= 8 {
 		first := map[int64]int64{}
@@ -192,8 +194,8 @@ func openAt(ctx context.Context, r *kafka.ReplicaLog, offset int64, producers ma
 	return nil, nil
 }
 
-// precedes reports whether the segment continues the log. The log must contain the offset just before the segment, with
-// a leader epoch no newer than the segment's.
+// precedes reports whether the segment is a continuation of the given log. The log must contain the offset just before
+// the segment, with a leader epoch no newer than the segment's.
 func precedes(ctx context.Context, r *kafka.ReplicaLog, s Segment) (bool, error) {
 	if s.From > r.End {
 		return false, nil

@@ -28,7 +28,7 @@ func partitionOf(group string, partitions int) int32 {
 	return max(hash, -hash) % int32(partitions)
 }
 
-// coordinators sends the requests of groups to the leaders of [OffsetsTopic] in a snapshot.
+// coordinators sends requests to the group coordinators, which are the leaders of [OffsetsTopic] in a snapshot.
 type coordinators struct {
 	client *kafka.Client
 	s      *kafka.Snapshot
@@ -36,7 +36,7 @@ type coordinators struct {
 	partitions []health.Partition
 }
 
-// of returns the coordinator of a group, or [kafka.None] if it cannot store a commit.
+// of returns the coordinator of a group, or [kafka.None] if the group's partition of [OffsetsTopic] rejects writes.
 func (c coordinators) of(group string) int32 {
 	p := c.partitions[partitionOf(group, len(c.partitions))]
 	if p.State() != health.Writable {
@@ -133,7 +133,8 @@ func (c coordinators) offsets(ctx context.Context, broker int32, groups ...strin
 	return commits, nil
 }
 
-// topicName returns name, or looks up the topic ID that replaces it in responses from Kafka 4.2 on.
+// topicName returns the given name, or looks up the topic ID if the name is empty. From Kafka 4.2 on, responses contain
+// only the ID.
 func (c coordinators) topicName(name string, id [16]byte) string {
 	if name != "" {
 		return name
@@ -181,7 +182,8 @@ func (c coordinators) members(ctx context.Context, group, groupType string) ([]k
 		}
 	}
 
-	// The group may exist with another type. Treating it as empty is safe, because the commit fails if it has members.
+	// Kafka also returns this error if the group exists, but uses another protocol than the request expects. Treating the
+	// group as empty is safe, because the coordinator rejects our commit if the group has members.
 	if code == kerr.GroupIDNotFound.Code {
 		return nil, nil
 	}

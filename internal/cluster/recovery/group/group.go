@@ -54,10 +54,11 @@ type Change struct {
 // Repair specifies how to rewind consumer groups after a loss of records.
 type Repair struct {
 	// Resume maps an offset that was committed before the loss to the offset from which a consumer must read in order to
-	// skip no record. affected is false if the partition needs no repair.
+	// skip no record. Its second result is false if the partition needs no repair.
 	Resume func(id kafka.PartitionID, offset int64) (resume int64, affected bool)
 	// Pending holds the commits that OffsetFetch does not return, because they were lost or are in open transactions.
-	// Their groups are rewound even if they have no other commit, because auto.offset.reset could skip to the end.
+	// Their groups are rewound even if they have no other commit. Without a committed offset, a consumer would use
+	// auto.offset.reset, which could skip to the end of the log.
 	Pending map[Key]Commit
 	// Skip lists groups that must not be changed.
 	Skip []string
@@ -91,10 +92,10 @@ func (r Repair) Plan(ctx context.Context, client *kafka.Client, s *kafka.Snapsho
 	return r.run(ctx, client, s, true)
 }
 
-// Apply repairs the groups that have a commit in an affected partition. Unless OnlyIdle is set, it
-// first removes their members, even if the commits are right, because a member's position in memory may be wrong. It
-// cannot reach consumers that assign partitions themselves. Repeating it is harmless until the affected partitions have
-// new records.
+// Apply repairs the groups that have a commit in an affected partition. Unless OnlyIdle is set, it first removes their
+// members, even if the commits are right, because a member may have read beyond its last commit. Consumers that assign
+// partitions manually are not members, so their positions are not reset. Calling Apply again makes the groups reread
+// any records that they have consumed from the affected partitions since the first rewind.
 //
 // It also needs READ on the groups and on their topics.
 func (r Repair) Apply(ctx context.Context, client *kafka.Client, s *kafka.Snapshot) (Result, error) {
@@ -224,7 +225,7 @@ func (g *groupRepair) plan(ctx context.Context) (changes []Change, affected bool
 	}
 
 	for _, key := range lo.Union(slices.Collect(maps.Keys(commits)), g.extra) {
-		// Kafka keeps the commits of a topic that was deleted while their coordinator was offline.
+		// Skip the commits of deleted topics. Kafka keeps them if the coordinator was offline during the deletion.
 		if g.s.Partition(key.Topic, key.Partition) == nil {
 			continue
 		}

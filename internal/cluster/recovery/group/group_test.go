@@ -15,7 +15,8 @@ func TestPartitionOf(t *testing.T) {
 	assert.EqualValues(t, (31*0xD83D+0xDE00)%50, partitionOf("😀", 50), "a surrogate pair")
 }
 
-// A failover has truncated the log at offset cut. want is the offset that the repair commits for the group, if any.
+// A failover has truncated the log at offset 100. In each case, test.current is the group's committed offset, and
+// test.want is the offset that the repair must commit, if any.
 func TestChange(t *testing.T) {
 	const cut = 100
 	key := Key{Group: "billing", PartitionID: kafka.PartitionID{Topic: "orders"}}

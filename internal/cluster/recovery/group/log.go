@@ -14,7 +14,7 @@ import (
 // group metadata.
 const lastCommitKey = 1
 
-// Commits maps each group and partition to its latest commit in the records of [OffsetsTopic] that were added.
+// Commits maps each group and partition to its latest commit. [Commits.Add] fills it from batches of [OffsetsTopic].
 type Commits map[Key]Commit
 
 // Add applies the commits and deletions in a batch. Errors wrap [recordbatch.ErrCorrupt].

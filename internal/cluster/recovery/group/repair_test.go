@@ -71,7 +71,7 @@ func (c *cluster) commit(topic string, offset int64) {
 	require.NoError(c.t, c.CommitOffset("billing", topic, 0, offset, -1))
 }
 
-// join gives billing a member, which reads all of a topic and commits nothing.
+// join adds a member to the group "billing". The member reads the entire topic and commits nothing.
 func (c *cluster) join(topic, protocol string) *fakekafka.Consumer {
 	member := c.NewConsumer(fakekafka.ConsumerSpec{
 		Group:            "billing",
@@ -82,7 +82,7 @@ func (c *cluster) join(topic, protocol string) *fakekafka.Consumer {
 	return member
 }
 
-// before calls act before each request of type R.
+// before arranges for the given function to be called before each request of type R.
 func before[R kmsg.Request](c *cluster, act func()) {
 	c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
 		if _, matches := req.(R); matches {

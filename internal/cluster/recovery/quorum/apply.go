@@ -30,7 +30,8 @@ type Result struct {
 	ConfigError string `json:"configError,omitempty"`
 }
 
-// Apply makes the controller the only voter. The caller must have established that the old site is fenced.
+// Apply makes the controller the only voter. The caller must have established that the nodes of the lost site are shut
+// down or isolated.
 //
 // The recovery takes effect when the new snapshot is renamed into place, because Kafka discards a log that ends before
 // its newest snapshot. The configuration changes only after that, so that the controller cannot become the only voter
@@ -49,7 +50,8 @@ func (r *Recovery) Apply() (Result, error) {
 
 	result := Result{
 		Start: start,
-		// The backup is a single file, because a broker does not start with an unknown directory among its partitions.
+		// The backup is a tar file and not a directory, because a broker fails to start if its log directory contains a
+		// subdirectory that is not a partition.
 		Backup: filepath.Join(r.node.dir, "quorum-backup-"+now.UTC().Format("20060102T150405.000Z")+".tar"),
 	}
 

@@ -11,7 +11,7 @@ import (
 // A batch's CRC does not cover its leader epoch, and a quorum recovery chooses the log with the highest epoch. A
 // flipped bit in the epoch must therefore be detected, or else make the log look older.
 func TestNoFlippedBitMakesALogNewer(t *testing.T) {
-	const epochAt = 12 // in a batch, after its offset and length
+	const epochAt = 12 // the byte position of the leader epoch in a batch
 	leaderChange := controlBatch(4, 3, leaderChangeControl, nil)
 
 	for name, test := range map[string]struct {

@@ -66,8 +66,8 @@ func (l *dirLock) release() {
 	_ = l.file.Close() // nothing was written
 }
 
-// ownLike gives f the same owner as model. The operator often runs this command as root, and Kafka's user must be able
-// to use the new files.
+// ownLike gives the open file the owner and group from the given FileInfo. The operator often runs this command as
+// root, and Kafka's user must be able to use the new files.
 func ownLike(f *os.File, model fs.FileInfo) error {
 	owner := model.Sys().(*syscall.Stat_t)
 	err := f.Chown(int(owner.Uid), int(owner.Gid))
@@ -94,7 +94,7 @@ func ownLikeParent(f *os.File) error {
 	return ownLike(f, model)
 }
 
-// makeDir creates a directory and its parents durably, with the owner of the nearest one that exists.
+// makeDir durably creates a directory and its missing parents. [modelIn] determines the owner of each new directory.
 func makeDir(path string) error {
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
 		return err

@@ -155,7 +155,7 @@ type host struct {
 
 const (
 	clusterID = "RwVznys9Q8Oaq1qFYzfIBw"
-	// ownSegment ends at offset 3 in epoch 2.
+	// ownSegment is the path of a node's only log segment. By default, the segment ends at offset 3 in epoch 2.
 	ownSegment = LogName + "/00000000000000000000.log"
 )
 
@@ -179,7 +179,8 @@ func (h *host) voters() (voters []Member) {
 	return voters
 }
 
-// nodeFiles returns a log directory with the topic orders, followed by more batches from offset 3 on.
+// nodeFiles returns the files of a node's log directory. The metadata log registers broker 4 and creates the topic
+// orders at offsets 0 to 2, and continues with the given batches.
 func (h *host) nodeFiles(id int32, more ...[]byte) files {
 	first := batch(2, 0, registerBroker(4, h.endpoints[4], "west"), newTopic("orders"), newPartition("orders", 0, 0))
 	return files{

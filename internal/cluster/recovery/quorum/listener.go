@@ -46,8 +46,8 @@ type listener struct {
 	reports map[int32]report
 }
 
-// secure returns the TLS configuration of the node's first controller listener, or nil for plaintext. It fails if
-// brokers could not log in to a [listener].
+// secure returns the TLS configuration of the node's first controller listener, or nil for plaintext. It fails if that
+// listener uses a SASL mechanism that the [listener] type cannot imitate.
 func (n *node) secure() (*tls.Config, error) {
 	name := n.bound[0].Listener
 	protocol := name
@@ -101,7 +101,7 @@ func (l *listener) heard() map[int32]report {
 	return maps.Clone(l.reports)
 }
 
-// await returns when all of the nodes have reported, or at the end of ctx.
+// await returns when each of the given nodes has sent a Fetch request, or when the context is done.
 func (l *listener) await(ctx context.Context, ids []int32) {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
@@ -138,7 +138,7 @@ func (l *listener) serve(conn net.Conn) {
 	}
 }
 
-// handle returns the response to a request, both without their size, or nil to close the connection.
+// handle returns the response to a request, or nil to close the connection. Neither message includes its size prefix.
 func (l *listener) handle(raw []byte) []byte {
 	r := &kbin.Reader{Src: raw}
 	request := kmsg.RequestForKey(r.Int16())
@@ -162,8 +162,8 @@ func (l *listener) handle(raw []byte) []byte {
 	case *kmsg.SASLHandshakeRequest:
 		response.(*kmsg.SASLHandshakeResponse).SupportedMechanisms = []string{"PLAIN", "OAUTHBEARER"}
 	case *kmsg.SASLAuthenticateRequest:
-		// Accept any credentials. The listener gives access to nothing, and a forged report cannot lower the log end
-		// offset that a node has reported.
+		// Accept any credentials. The listener serves no data. It also keeps only the highest log end for each node, so a
+		// forged request cannot hide that a broker has newer metadata.
 	case *kmsg.FetchRequest:
 		if version == fetchVersion && request.ReadFrom(r.Src) == nil {
 			l.note(request)

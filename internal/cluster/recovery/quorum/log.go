@@ -40,7 +40,7 @@ func (p Position) Compare(other Position) int {
 
 func (p Position) String() string { return fmt.Sprintf("offset %d in epoch %d", p.Offset, p.Epoch) }
 
-// fileName returns the name of the snapshot that ends here, without its suffix.
+// fileName returns the name of a snapshot that ends at this position, without its suffix.
 func (p Position) fileName() string { return fmt.Sprintf("%020d-%010d", p.Offset, p.Epoch) }
 
 const snapshotSuffix = ".checkpoint"
@@ -197,7 +197,8 @@ func (l *metadataLog) readSegment(path string, snapshot Position, isLast bool) e
 		}
 
 		epoch := batch.Header.PartitionLeaderEpoch
-		// A follower that has downloaded a snapshot may still have a diverged log from an earlier epoch.
+		// Skip the batches that the snapshot replaces. These include batches from an earlier epoch at any offset, because a
+		// follower that has downloaded a snapshot may still have its old, diverged log.
 		precedesSnapshot := batch.LastOffset < snapshot.Offset || epoch < snapshot.Epoch
 		if l.end == snapshot && precedesSnapshot {
 			continue
@@ -225,8 +226,8 @@ func (l *metadataLog) readSegment(path string, snapshot Position, isLast bool) e
 }
 
 // checkTail examines the bytes after the last complete batch of a segment. An incomplete batch at the end of the last
-// segment is accepted. A damaged length field or a zeroed block looks the same to the reader, so checkTail searches the
-// remaining bytes, and reports damage if it finds an intact batch.
+// segment is accepted. A damaged length field or a zeroed block in the middle of a segment also looks like the end of
+// the log. checkTail therefore searches the remaining bytes, and reports damage if they contain an intact batch.
 func (l *metadataLog) checkTail(rest *io.SectionReader, isLast bool) error {
 	tail, err := io.ReadAll(rest)
 	if err != nil {
@@ -258,7 +259,7 @@ func hasBatch(data []byte) bool {
 	return false
 }
 
-// replayBatch replays the records from an offset on. For a control batch, it returns their types.
+// replayBatch replays the batch's records at or after the given offset. For a control batch, it returns their types.
 func (l *metadataLog) replayBatch(batch recordbatch.Batch, from int64) (controls []int16, err error) {
 	if batch.LastOffset == math.MaxInt64 {
 		return nil, errors.New("a batch has the highest possible offset")

@@ -142,7 +142,7 @@ func TestReadLog(t *testing.T) {
 	}
 }
 
-// rewritten writes the snapshot of m, and reads it.
+// rewritten writes the given metadata to a snapshot, as a recovery does, and reads the snapshot back.
 func rewritten(t *testing.T, m *metadata, start Start) *metadataLog {
 	var content bytes.Buffer
 	require.NoError(t, snapshot{metadata: m, start: start, time: lastWrite}.write(&content))
@@ -271,8 +271,8 @@ func FuzzReadLog(f *testing.F) {
 	})
 }
 
-// FuzzRecords replays records directly, bypassing the checksums. Accepted records must survive a recovery, in the new
-// epoch.
+// FuzzRecords replays records directly, bypassing the checksums. If the records are accepted, a snapshot written from
+// them must contain the same topics, and every partition must have the new epoch.
 func FuzzRecords(f *testing.F) {
 	voters := controlRecord(votersControl, encodeOnlyVoter(Member{Endpoints: []Endpoint{{Host: "h"}}}, [16]byte{}))
 	f.Add(voters.Value, newPartition("a", 1, 2), changeLeader("a"), registerBroker(1, Endpoint{}, "west"))

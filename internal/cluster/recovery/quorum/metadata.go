@@ -180,7 +180,7 @@ func (m *metadata) replay(value []byte) error {
 	return nil
 }
 
-// apply adds a committed record, and takes ownership of value.
+// apply adds a committed record. It retains the given slice, so the caller must not modify it.
 func (m *metadata) apply(value []byte) error {
 	kind, version, r, err := readFrame(value)
 	if err != nil {
@@ -298,7 +298,8 @@ func readPartitionID(r *kbin.Reader) partitionID {
 	return partitionID{index: index, topic: r.Uuid()}
 }
 
-// readPartition reads a PartitionRecord of size bytes, after its ID.
+// readPartition reads the fields of a PartitionRecord that follow the partition and topic IDs. The size argument is the
+// length of the entire record in bytes.
 func readPartition(r *kbin.Reader, size int) *partition {
 	for range 4 { // replicas, ISR, removing and adding replicas
 		r.Span(4 * int(r.CompactArrayLen()))
@@ -310,8 +311,8 @@ func readPartition(r *kbin.Reader, size int) *partition {
 	return p
 }
 
-// changesLeader reads a PartitionChangeRecord after its ID, and reports whether it increments the leader epoch
-// (PartitionRegistration.merge).
+// changesLeader reads the fields of a PartitionChangeRecord that follow the partition and topic IDs, and reports
+// whether the record increments the leader epoch (PartitionRegistration.merge).
 func changesLeader(r *kbin.Reader) bool {
 	const leaderTag, noChange = 1, -2
 	field, present := readTags(r)[leaderTag]
@@ -344,7 +345,7 @@ func readBroker(r *kbin.Reader, version uint32) Member {
 	return broker
 }
 
-// readVoters reads a VotersRecord after its version.
+// readVoters reads the fields of a VotersRecord that follow the version.
 func readVoters(r *kbin.Reader) (voters []Member) {
 	for range r.CompactArrayLen() {
 		voter := Member{ID: r.Int32()}

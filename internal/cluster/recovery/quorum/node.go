@@ -36,11 +36,11 @@ type node struct {
 	configPath string
 	config     auth.Properties
 	isBroker   bool
-	// dir is metadata.log.dir. dirs lists all log directories, starting with dir.
+	// dir is metadata.log.dir. dirs lists all log directories, with metadata.log.dir first.
 	dir  string
 	dirs []string
-	// bound and advertised list the controller listeners, in the order of controller.listener.names. An advertised
-	// host may be empty.
+	// bound holds the addresses on which the controller listens, and advertised holds the addresses that it announces.
+	// Both are in the order of controller.listener.names. An advertised host may be empty.
 	bound      []Endpoint
 	advertised []Endpoint
 	// voters is controller.quorum.voters.
@@ -121,7 +121,7 @@ func (n *node) parseListeners() error {
 	return nil
 }
 
-// listeners parses a list of NAME://HOST:PORT, by name.
+// listeners parses the given property as a list of NAME://HOST:PORT, and returns the endpoints by listener name.
 func (n *node) listeners(key string) (map[string]Endpoint, error) {
 	endpoints := map[string]Endpoint{}
 	for _, entry := range n.config.List(key) {
@@ -152,7 +152,7 @@ func parseID(text string) (int32, error) {
 	return int32(id), nil
 }
 
-// asVoter returns the node with the endpoints at which other nodes reach it. voters lists the lost quorum's voters.
+// asVoter returns the node's ID and the endpoints at which other nodes reach it, given the voters of the lost quorum.
 func (n *node) asVoter(voters []Member, dynamic bool) (Member, error) {
 	former, wasVoter := lo.Find(voters, func(voter Member) bool { return voter.ID == n.id })
 	if !dynamic {
@@ -238,8 +238,9 @@ func (id identity) encode() []byte {
 }
 
 // unformatted returns the log directories that have no meta.properties, and that the recovery must format. It refuses
-// if such a directory has a metadata log. It also refuses if the node is a broker, which would return without its
-// partitions while it is still in their ISRs.
+// if such a directory contains a metadata log, because the log's cluster is unknown. It also refuses to format any
+// directory of a node that is also a broker, because the broker would start without its partitions while it is still in
+// their ISRs.
 func (n *node) unformatted() (dirs []string, err error) {
 	for _, dir := range n.dirs {
 		_, err := os.Stat(filepath.Join(dir, identityName))

@@ -26,7 +26,8 @@ import (
 type Options struct {
 	// Config is the path of the controller's properties.
 	Config string
-	// From are copies of other nodes' metadata.log.dir. Each needs only meta.properties and the metadata log.
+	// From lists directories with copies of other nodes' metadata.log.dir. Each needs only meta.properties and the
+	// metadata log.
 	From []string
 	// Client, if not nil, asks the brokers whether the quorum has a leader, and which brokers there are.
 	Client *kafka.Client
@@ -89,8 +90,9 @@ type Recovery struct {
 	cannotListen error
 }
 
-// quietPeriod is how long the listener waits for nodes that it does not expect, such as brokers that this host
-// may not connect to. Tests shorten it.
+// quietPeriod is the minimum time for which the listener collects Fetch requests. It allows for brokers that can
+// connect to this host, but that were not detected as running because this host cannot connect to them. Tests shorten
+// it.
 var quietPeriod = 3 * time.Second
 
 // Prepare checks that the quorum is lost, and finds the newest metadata log. It changes nothing.
@@ -211,8 +213,8 @@ func (r *Recovery) describe() (err error) {
 	p.FormerVoters = r.newest.origin.Voters
 	if !p.Dynamic {
 		p.FormerVoters = n.voters
-		// An earlier run may have reduced the configured voters to this controller. If so, use the voters that the earlier
-		// run saved.
+		// An earlier run may have reduced the configured voters to this controller. If so, use the original voters, which
+		// that run wrote to a file beside its snapshot; see [origin].
 		if r.own != nil && len(r.own.origin.Voters) > len(n.voters) {
 			p.FormerVoters = r.own.origin.Voters
 		}
@@ -365,7 +367,8 @@ func (r *Recovery) askBrokers(ctx context.Context, client *kafka.Client) (broker
 		r.warn("the brokers did not report whether the quorum has a leader: %s", textutil.JoinAnd(s.Missing))
 	}
 
-	// Accept a cluster in which only some brokers are patched, because a rolling upgrade cannot finish without a quorum.
+	// Refuse only if no broker runs the full patch. If some brokers do, a rolling upgrade may be under way, and the
+	// operator cannot finish it until the quorum is recovered.
 	client.ReadStates(ctx, s)
 	if with, without := s.FullPatchBrokers(); len(with) == 0 && len(without) > 0 {
 		return nil, operate.CheckFullPatch(s)

@@ -44,8 +44,8 @@ func TestRefusalsChangeNothing(t *testing.T) {
 				f, err := os.Create(filepath.Join(h.dir, ".lock"))
 				require.NoError(h, err)
 				h.Cleanup(func() { _ = f.Close() })
-				// Java's POSIX locks do not conflict within one process, so the test takes an open file description lock
-				// instead.
+				// Kafka takes a POSIX record lock, but two such locks do not conflict within one process. The test takes an open
+				// file description lock instead, which does conflict with the recovery's lock.
 				require.NoError(h, unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK}))
 			},
 			kind: errkind.Refused, mentions: "locked",
@@ -260,7 +260,8 @@ func TestCrashAtEveryChange(t *testing.T) {
 	}
 }
 
-// crashAfter abandons a recovery after some changes, and reports whether it had more to make.
+// crashAfter runs a recovery, and simulates a crash after the given number of file system changes. It returns false if
+// the recovery finished before the crash.
 func (h *host) crashAfter(changes int) (crashed bool) {
 	beforeChange = func() {
 		if changes == 0 {

@@ -20,7 +20,8 @@ import (
 type Start struct {
 	// Epoch is the Raft epoch, and the leader epoch and partition epoch of every partition.
 	Epoch int32 `json:"epoch"`
-	// Offset is the first offset of the metadata log. It also determines broker epochs, which are registration offsets.
+	// Offset is the first offset of the metadata log. It also determines new broker epochs, because a broker's epoch is
+	// the offset of its registration record.
 	Offset     int64 `json:"offset"`
 	ProducerID int64 `json:"producerId"`
 }
@@ -201,7 +202,7 @@ func encodeOnlyVoter(voter Member, directory [16]byte) []byte {
 		b = append(b, noTags)
 	}
 
-	b = kbin.AppendInt16(b, 0) // the lowest and highest kraft.version that it supports
+	b = kbin.AppendInt16(b, 0) // the lowest and highest kraft.version that the voter supports
 	b = kbin.AppendInt16(b, 1)
 	return append(b, noTags, noTags)
 }

@@ -17,9 +17,10 @@ type source struct {
 	identity
 	dir string
 	log *metadataLog
-	// origin is used to decide which source is the newest. Normally it describes log. If log was written by an earlier
-	// recovery and the controller has not started yet, origin describes the input of that recovery. Otherwise the
-	// recovered log would always look newest, and the operator could not repeat the command with a better copy.
+	// origin is used to decide which source is the newest. Normally it describes this source's own log. If an earlier
+	// recovery wrote that log and the controller has not started since, it describes the log that the earlier recovery
+	// read. Otherwise the recovered log, with its much higher epoch, would always look newest, and the operator could not
+	// repeat the command with a better copy.
 	origin origin
 	// quorumEpoch is the Raft epoch in quorum-state. After failed elections, it exceeds the log's last epoch.
 	quorumEpoch int32
@@ -40,7 +41,8 @@ const (
 	StateName = "quorum-state"
 )
 
-// readCopy reads a directory that has meta.properties and the metadata log. It also accepts the log's own directory.
+// readCopy reads a copy of another node's metadata.log.dir, which must contain meta.properties and the metadata log.
+// The given path may also point to the __cluster_metadata-0 directory inside the copy.
 func readCopy(dir string) (*source, error) {
 	dir = filepath.Clean(dir)
 	if filepath.Base(dir) == LogName {

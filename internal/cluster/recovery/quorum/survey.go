@@ -40,8 +40,9 @@ func running(ctx context.Context, members []Member) []int32 {
 	return slices.Compact(ids)
 }
 
-// responds reports whether a server runs at the address. That needs no credentials, because ApiVersions and the
-// server's certificate precede authentication. A connection alone proves nothing: a proxy accepts it for a dead node.
+// responds reports whether a server runs at the address. It needs no credentials, because a server answers ApiVersions
+// and presents its certificate before authentication. Merely connecting would not be enough, because a proxy accepts
+// connections even if the node behind it is down.
 func responds(ctx context.Context, address string) bool {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()

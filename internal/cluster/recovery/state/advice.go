@@ -123,8 +123,9 @@ func (o *Outstanding) Steps(s *kafka.Snapshot) []advice.Step {
 }
 
 // DivergenceStep returns the salvage step for diverged replicas. Their records can be read over the network, so the
-// step normally runs on any machine. If a broker also has saved files of other partitions, the step runs on that
-// broker's host, because the files may hold the rest of a transaction. o may be nil.
+// step normally runs on any machine. But a broker may already have truncated other partitions, and moved their lost
+// records to local files. The step then runs on that broker's host, because a transaction may span both kinds of
+// partition. The receiver may be nil.
 func (o *Outstanding) DivergenceStep(s *kafka.Snapshot) advice.Step {
 	step := advice.Step{Kind: advice.Salvage, Forecast: advice.Forecast{Effect: advice.RecoversRecords}}
 	if o == nil {
@@ -156,7 +157,7 @@ func unobservedTopics(s *kafka.Snapshot) (topics []string) {
 	return slices.Compact(topics)
 }
 
-// Findings describes what is outstanding in sentences, the most urgent first. It leaves out the diverged replicas.
+// Findings returns one message for each kind of remaining work, the most urgent first. It omits diverged replicas.
 func (o *Outstanding) Findings() []string {
 	var lines []string
 	add := func(applies bool, format string, args ...any) {

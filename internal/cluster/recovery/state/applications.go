@@ -49,8 +49,9 @@ func streamsOwner(topic string, groups []string) (owner string) {
 	return owner
 }
 
-// ApplicationsAtRisk returns what application owners must do if the topics lose records. The subjects are topic names.
-// For Kafka Streams, the subject is the application ID instead, if groups contains it.
+// ApplicationsAtRisk returns what application owners must do if the given topics lose records. [Action.Subjects] lists
+// topic names. For a Kafka Streams topic, it lists the application ID instead, if that ID is among the given consumer
+// groups.
 func ApplicationsAtRisk(s *kafka.Snapshot, topics, groups []string) []Action {
 	subjects := map[ActionKind][]string{}
 	for _, name := range topics {

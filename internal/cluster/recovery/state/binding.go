@@ -55,7 +55,7 @@ type boundState struct {
 	Digests []byte `json:"topics,omitempty"`
 }
 
-// bind returns the stored form of state, in which references replace the topic names.
+// bind returns the stored form of the given state, in which references replace the topic names.
 func (all digests) bind(state *State) *boundState {
 	bound := &boundState{}
 	references := map[string]string{}
@@ -107,8 +107,8 @@ func (state *State) partitionOffsets() []*Offsets {
 	}
 }
 
-// renamed returns a copy in which rename has been applied to the topic names. It skips the operator's arguments and the
-// keys of observer settings, because those also apply to a recreated topic with the same name.
+// renamed returns a copy of the state in which the given function has replaced each topic name. It skips the operator's
+// arguments and the keys of observer settings, because those also apply to a recreated topic with the same name.
 func (state *State) renamed(rename func(topic string) string) State {
 	out := *state
 	for _, field := range out.partitionOffsets() {

@@ -28,8 +28,9 @@ func (st *Store) MaxApprovals() int {
 }
 
 // Check returns a [kafka.CapacityError] if the cluster cannot hold what a run is about to store. It sends no request.
-// record must apply the run's changes to the state, and is called with a copy. config holds the run's other changes to
-// the cluster defaults, and bytes estimates any further growth.
+//
+// Check calls the given function on a copy of the state, to apply the run's changes. To the size of the result, it adds
+// the given configuration updates, and the given number of bytes as an estimate of further growth.
 func (st *Store) Check(s *kafka.Snapshot, record func(*State), config kafka.ConfigUpdates, bytes int) error {
 	state, err := clone(st.State)
 	if err != nil {

@@ -41,7 +41,8 @@ func failedOver() *state.State {
 	}
 }
 
-// savedTail describes a file in which a broker in east has saved the five records that west lacks.
+// savedTail describes a file to which a broker in east has copied the five records that west lacks, before truncating
+// them.
 var savedTail = kafka.SavedRecords{PartitionID: orders, TopicID: noID, Epoch: 1, From: 100, Until: 105}
 
 func save(s *kafka.Snapshot, broker int32, file kafka.SavedRecords) {

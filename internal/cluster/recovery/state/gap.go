@@ -21,9 +21,9 @@ const EstimatedGap int64 = 0
 
 // Gaps is the part of a recovery that concerns offset gaps.
 type Gaps struct {
-	// Ends holds the offsets at which the planned gaps end. The gap of a later election must extend beyond this offset,
-	// even if the new leader never saw the earlier gap. If a gap has turned out too small, the entry is the end of the
-	// lost records.
+	// Ends maps each partition to the offset at which its planned gap ends. The gap of a later election must extend beyond
+	// this offset, even if the new leader never saw the earlier gap. If a gap has turned out too small, the entry is the
+	// end of the lost records.
 	Ends Offsets `json:"ends,omitempty"`
 	// Settings lists the temporary values of observer.offset.gap and observer.saved.max.bytes. They must stay in effect
 	// until the brokers have processed their elections, even if the run fails. They are then moved to
@@ -49,8 +49,9 @@ type ReusedOffsets struct {
 }
 
 // checkOffsets determines whether the leaders' gaps cover the offsets of the lost records. It finds those records in
-// diverged replicas, and in the brokers' saved files that are not exported yet (see [Settled]). It does not use the
-// stored state, so it also works after unclean elections that Kafka has made by itself.
+// diverged replicas, and in the files to which brokers copy records before truncating them. It skips files that are
+// already exported (see [Settled]). It does not use the stored state, so it also works after unclean elections that
+// Kafka has made by itself.
 func checkOffsets(s *kafka.Snapshot, settled Settled) OffsetCheck {
 	tails := s.LostTails(settled.Lacks)
 

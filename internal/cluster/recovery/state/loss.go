@@ -10,7 +10,8 @@ import (
 	"observer-patch/internal/cluster/kafka"
 )
 
-// Loss is a range of records that a partition's leader lacks, and that a replica, a saved file or an export contains.
+// Loss is a range of records that a partition's leader lacks. The records are in a diverged replica, in an export, or
+// in a "saved file", to which a broker copied them before truncating its log.
 type Loss struct {
 	kafka.PartitionID
 	kafka.OffsetRange
@@ -46,7 +47,8 @@ type Unexported struct {
 	Broker int32 `json:"broker"`
 }
 
-// findUnexported returns the lost records in diverged replicas and in saved files that are not [Settled], sorted.
+// findUnexported returns the sorted ranges of lost records in diverged replicas and saved files. It skips files that
+// need no export; see [Settled].
 func findUnexported(s *kafka.Snapshot, settled Settled) []Unexported {
 	var all []Unexported
 	for broker, files := range unsettled(s, settled) {

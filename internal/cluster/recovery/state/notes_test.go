@@ -14,7 +14,7 @@ import (
 // The recovery state is stored as notes: JSON documents in the cluster's dynamic configuration. Before the state is
 // stored, bind replaces topic names with references to topic IDs. resolve turns the references back into names.
 
-// fill gives every list and map one element, and sets every string.
+// fill recursively gives every slice and map one element, and sets every string to the given text.
 func fill(v reflect.Value, text string) {
 	if !v.CanSet() {
 		return

@@ -13,16 +13,17 @@ import (
 
 // Outstanding describes the work that remains before a recovery can be closed.
 //
-// A saved file contains records that a broker saved before truncating them. The file is settled once its records are
-// exported or written off (declared permanently lost by the operator).
+// A "saved file" is a file to which a broker copied records before truncating them. The file is "settled" once its
+// records are exported or "written off", that is, declared permanently lost by the operator.
 type Outstanding struct {
 	Phase Phase `json:"phase"`
-	// Began is the time at which the recovery began. It is unknown if brokers have saved files, but no failover or salvage
-	// has run yet.
+	// Began is the time at which the recovery began. It is unknown if saved files exist, but no failover or salvage has
+	// run yet.
 	Began kafka.Value[time.Time] `json:"began"`
 	// Interrupted is a failover or an election that has not finished. It may still be running.
 	Interrupted *Command `json:"interrupted,omitempty"`
-	// ReturnedEarly lists the brokers that must stop before Interrupted can resume; see [State.ReturnedEarly].
+	// ReturnedEarly lists the brokers that must be shut down before the interrupted failover can resume; see
+	// [State.ReturnedEarly].
 	ReturnedEarly []int32 `json:"-"`
 	// QuorumRecovered is set after a quorum recovery, while the lost site's controllers must not start with their old
 	// metadata. It is cleared once the quorum has as many voters as before.
@@ -39,11 +40,12 @@ type Outstanding struct {
 	Diverged int `json:"diverged,omitempty"`
 	// Stalled lists the brokers on which a diverged replica could not be truncated, because it did not fetch.
 	Stalled []int32 `json:"-"`
-	// Stale brokers have replicas that may keep deleted keys; see [State.StaleReplicas].
+	// Stale lists the brokers whose replicas may have missed tombstones; see [State.StaleReplicas].
 	Stale []int32 `json:"stale,omitempty"`
 	// Saved maps each broker to its saved files that are neither exported nor written off.
 	Saved map[int32][]kafka.SavedRecords `json:"saved,omitempty"`
-	// Offsets reports whether offset gaps cover the records of Diverged and Saved. It does not keep the recovery open.
+	// Offsets reports whether new records reuse the offsets of the lost records. Reused offsets do not keep the recovery
+	// open.
 	Offsets OffsetCheck `json:"offsets,omitzero"`
 	// Exports lists the exports that a salvage has not added to the report yet.
 	Exports []Export `json:"exports,omitempty"`
@@ -82,7 +84,7 @@ func Assess(s *kafka.Snapshot) (*Outstanding, error) {
 	return nil, nil
 }
 
-// Outstanding compares the state with a snapshot from [kafka.Client.Inspect].
+// Outstanding returns the work that remains. The snapshot must come from [kafka.Client.Inspect].
 func (state *State) Outstanding(s *kafka.Snapshot, settled Settled) *Outstanding {
 	stale := lo.Uniq(lo.Map(state.StaleReplicas(s), func(r Replica, _ int) int32 { return r.Broker }))
 	return &Outstanding{
@@ -131,9 +133,10 @@ func (state *State) Awaited(s *kafka.Snapshot) []int32 {
 	return lo.Filter(state.Brokers, func(broker int32, _ int) bool { return awaited[broker] })
 }
 
-// ReturnedEarly checks whether a broker of the lost site has returned during a failover, and leads a partition with
-// fewer records than a promoted observer has. The observer would truncate its extra records when the failover ends. If
-// so, ReturnedEarly returns all online brokers of the lost site. Otherwise it returns nil.
+// ReturnedEarly detects that a broker of the lost site has returned during a failover, and leads a partition with fewer
+// records than a promoted observer has. That is dangerous, because the promoted observer would truncate its extra
+// records when the failover ends. The result lists all online brokers of the lost site, or is nil if there is no such
+// partition.
 func (state *State) ReturnedEarly(s *kafka.Snapshot) []int32 {
 	if state.Running == nil || len(state.Running.Racks) == 0 {
 		return nil
@@ -215,7 +218,7 @@ func unsettled(s *kafka.Snapshot, settled Settled) map[int32][]kafka.SavedRecord
 	return saved
 }
 
-// SavingBrokers returns the sorted keys of Saved.
+// SavingBrokers returns the sorted IDs of the brokers with saved files that are neither exported nor written off.
 func (o *Outstanding) SavingBrokers() []int32 { return slices.Sorted(maps.Keys(o.Saved)) }
 
 // NeedsRepair reports whether there is work that a salvage can do on any machine, without waiting for a broker.
@@ -258,8 +261,8 @@ func (m MinISR) Restorable(s *kafka.Snapshot) bool {
 }
 
 // Restored returns the min.insync.replicas to restore. An unknown value means that the topic's override should be
-// deleted. The override is never deleted if a broker's default is below the lowered value, so that a forged state
-// cannot reduce durability.
+// deleted, so that the topic inherits the brokers' default again. The override is kept if a broker's default is below
+// the lowered value. Otherwise, someone could forge the stored state to make a salvage reduce the setting.
 func (m MinISR) Restored(s *kafka.Snapshot) kafka.Value[int32] {
 	inherits := m.Inherited
 	for _, broker := range s.States {

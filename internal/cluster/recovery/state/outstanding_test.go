@@ -23,9 +23,9 @@ import (
 //	diverged=4:5      the log of broker 4 differs from the leader's from offset 5 on
 //	saved 1 orders 99 broker 1 has saved diverged records of orders to a file, before truncating them
 //
-// An export is "unreported" until its records have been counted for 'salvage report'.
-// Each case describes the work that remains after a failover. next and effect describe the first suggested step. A
-// write-off stops waiting for the records of offline brokers. See "Phases" in docs/maintain/recovery.md.
+// Each case describes the work that remains after a failover. test.next and test.effect describe the first suggested
+// step. An export is "unreported" until its records have been counted for 'salvage report'. A write-off stops waiting
+// for the records of offline brokers. See "Phases" in docs/maintain/recovery.md.
 func TestWhatKeepsARecoveryOpen(t *testing.T) {
 	const westIsShort = eastOnline + "broker 4 west dead\n" +
 		"orders-0 min=1 replicas=3,4,1,2 isr=3 ends=1:120/2,2:120/2,3:120/2"
@@ -277,8 +277,8 @@ func TestRestoredMinISR(t *testing.T) {
 	}
 }
 
-// A file of saved records is settled once it has been exported or written off. The state must remember that until the
-// broker confirms that the file is gone.
+// A broker copies records to a file before truncating them. The file is "settled" once it has been exported or written
+// off. The state must remember a settled file until the broker confirms that the file is gone.
 func TestASettledFileIsForgottenOnlyOnceItIsGone(t *testing.T) {
 	tests := []struct {
 		name               string

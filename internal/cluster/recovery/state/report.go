@@ -56,16 +56,16 @@ func LoadFindings(s *kafka.Snapshot) (*Findings, error) {
 	return findings, nil
 }
 
-// next returns empty findings for the recovery that state describes.
+// next returns new findings for the given recovery. Only Failback is carried over from the previous findings.
 //
-// A state has an Owner once it has been saved, and findings are always saved along with the state. In that case, the
-// earlier findings must have been lost, so the result is marked as Partial.
+// If the state has an Owner, a run has already stored it, together with findings for this recovery. New findings are
+// then needed only because the stored findings were lost, so the result is marked as Partial.
 func (f *Findings) next(state *State) *Findings {
 	return &Findings{Began: state.Began, Partial: state.Owner != "", Failback: f.Failback}
 }
 
-// SetExport stores the partition summaries of the latest export, which is the last element of exports. It deletes the
-// summaries of directories that are not in exports.
+// SetExport stores the given partition summaries for the last of the given export directories. It deletes the summary
+// of any directory that is not in the given list.
 func (f *Findings) SetExport(exports Exports, partitions []export.Summary) {
 	latest, earlier := exports[len(exports)-1], exports[:len(exports)-1]
 	f.Exports = slices.DeleteFunc(f.Exports, func(old ExportSummary) bool {

@@ -1,8 +1,9 @@
 // Package state tracks a recovery, which is the work that remains after an unclean election or another loss of records.
 // The state is stored in the cluster's dynamic configuration, so that any machine can report or resume the recovery.
 //
-// A run is one execution of 'failover' or 'salvage'. A salvage exports the records that the leaders have lost. It reads
-// them from diverged replicas, and from the saved files that brokers write before they truncate a log.
+// A "run" is one execution of 'failover' or 'salvage'. A salvage exports the records that the leaders have lost. It
+// reads them from diverged replicas, and from "saved files", to which brokers copy records before truncating them.
+// Records or brokers are "written off" once the operator has declared them permanently lost.
 package state
 
 import (
@@ -18,7 +19,7 @@ import (
 )
 
 // The names of the notes, which are documents that this tool stores in the cluster's default broker configuration.
-// Brokers also look for stateNote; see ObserverConfig.java.
+// Brokers also check whether stateNote exists; see ObserverTruncationGuard.java.
 const (
 	stateNote   = kafka.RecoveryNote
 	settledNote = "settled"
@@ -96,7 +97,7 @@ type Rewinds struct {
 
 // Transactions is the remaining work on transactions.
 type Transactions struct {
-	// MayHang is set while transactions may hang, or producers are ahead of their coordinators.
+	// MayHang is set while transactions may hang, or while coordinators may have lost the latest state of a producer.
 	MayHang bool `json:"mayHang,omitempty"`
 	// InDoubt lists the transactions of [Findings.InDoubt] whose records are not exported yet.
 	InDoubt []txn.Transaction `json:"inDoubt,omitempty"`
@@ -110,7 +111,7 @@ type Transactions struct {
 
 // Copies tracks the replicas that a salvage deletes and copies again from their leaders.
 type Copies struct {
-	// Running copies must be complete before another replica is deleted.
+	// Running lists the replicas that are being copied. They must catch up before another replica is deleted.
 	Running []Replica `json:"running,omitempty"`
 	// Done lists the replicas that were copied since their broker returned; see [State.StaleReplicas].
 	Done []Replica `json:"done,omitempty"`
@@ -189,14 +190,14 @@ func (o *Offsets) Set(id kafka.PartitionID, offset int64) {
 	(*o)[id.Topic][id.Partition] = offset
 }
 
-// Lower stores the minimum of offset and the partition's current entry, if any.
+// Lower sets the partition's entry to the given offset, unless the entry is already lower.
 func (o *Offsets) Lower(id kafka.PartitionID, offset int64) {
 	if stored, found := o.Get(id); !found || offset < stored {
 		o.Set(id, offset)
 	}
 }
 
-// Raise stores the maximum of offset and the partition's current entry, if any.
+// Raise sets the partition's entry to the given offset, unless the entry is already higher.
 func (o *Offsets) Raise(id kafka.PartitionID, offset int64) {
 	if stored, found := o.Get(id); !found || offset > stored {
 		o.Set(id, offset)
@@ -224,7 +225,7 @@ func readState(o kafka.Observers) (bound *boundState, stored bool, err error) {
 	return bound, stored, err
 }
 
-// load is like [Load], and also adds the topics of the snapshot and of the note to topics.
+// load is like [Load]. It also adds the digest of each topic in the snapshot or in the stored state to the given map.
 func load(s *kafka.Snapshot, topics digests) (*State, error) {
 	bound, stored, err := readState(s.Observers)
 	if err != nil {
@@ -244,12 +245,14 @@ func load(s *kafka.Snapshot, topics digests) (*State, error) {
 	}
 
 	state.Began, _ = time.Parse(time.RFC3339, recoveredAt) // zero if it is malformed
-	// After a quorum recovery, the metadata lists the lost brokers as alive until their sessions expire.
+	// Treat unresponsive brokers as offline too. After a quorum recovery, the metadata lists the lost brokers as alive
+	// until their sessions expire.
 	state.Brokers = s.BrokersWhere(func(b kafka.Broker) bool { return !b.Alive || b.Unresponsive })
 	return state, nil
 }
 
-// LacksVoters reports whether a quorum recovery has left a redundant quorum with too few voters to survive a failure.
+// LacksVoters reports whether the quorum could survive the failure of a voter before a quorum recovery, and now has too
+// few voters for that.
 func LacksVoters(s *kafka.Snapshot) bool {
 	_, wasRedundant := s.Observers.Configs[FormerVotersKey]
 	return wasRedundant && s.Quorum != nil && len(s.Quorum.Voters) < MinRedundantVoters
@@ -289,7 +292,7 @@ func (s Settled) Has(broker int32, f kafka.SavedRecords) bool { return s[fileID(
 // Lacks is the opposite of [Settled.Has].
 func (s Settled) Lacks(broker int32, f kafka.SavedRecords) bool { return !s.Has(broker, f) }
 
-// Add settles a broker's saved file.
+// Add marks a broker's saved file as exported or written off.
 func (s Settled) Add(broker int32, f kafka.SavedRecords) { s[fileID(broker, f)] = true }
 
 // Prune forgets the files that have been deleted, provided that every broker has reported its files.

@@ -16,7 +16,7 @@ import (
 	"observer-patch/internal/cluster/safety"
 )
 
-// watchInterval is how often [Store.Exclusively] checks the owner.
+// watchInterval is how often [Store.Exclusively] checks whether another run has taken over.
 const watchInterval = 200 * time.Millisecond
 
 // ErrTakenOver ends a run after another one has begun to work on the recovery.
@@ -30,13 +30,14 @@ type Store struct {
 	State    *State
 	Findings *Findings
 	Settled  Settled
-	// Approvals replaces all stored truncation approvals on each write, including any that an interrupted run has left.
+	// Approvals permit diverged replicas to truncate their logs. Each write replaces all stored approvals with this list,
+	// which also removes any approvals that an interrupted run has left.
 	Approvals []kafka.TruncationApproval
 
 	client *kafka.Client
 	topics digests
-	// written is the state note that this run wrote last. While the stored note equals it, the owner is known without
-	// decoding the note, which can be large.
+	// written is the state note that this run wrote last. If the stored note is still the same, this run is still the
+	// owner, and need not decode the note, which can be large.
 	written atomic.Pointer[map[string]string]
 	// brokers lists the brokers from which notes can be read.
 	brokers   []int32
@@ -161,7 +162,7 @@ func (st *Store) updates(stored kafka.Observers, state *State) (kafka.ConfigUpda
 	return updates, nil
 }
 
-// read returns the notes from the first broker that answers, and checks their owner.
+// read returns the notes from the first broker that answers. It returns [ErrTakenOver] if another run has written them.
 func (st *Store) read(ctx context.Context) (stored kafka.Observers, err error) {
 	for _, broker := range st.brokers {
 		if stored, err = st.client.ReadObservers(ctx, broker, st.zooKeeper); err == nil {
@@ -185,8 +186,8 @@ func (st *Store) read(ctx context.Context) (stored kafka.Observers, err error) {
 		return stored, ErrTakenOver
 	}
 
-	// Another run may have started and finished while this run waited for its confirmation. A finished run leaves no
-	// owner, but it replaces the report.
+	// Another run may have started and finished while this run waited for the operator's confirmation. Closing a recovery
+	// deletes the state and its Owner, so the only sign of that run is a changed report.
 	if st.claimed.IsZero() && state.Owner == "" && !maps.Equal(stored.NoteConfigs(reportNote), st.reportAtOpen) {
 		return stored, ErrTakenOver
 	}
@@ -209,8 +210,9 @@ func (st *Store) await(ctx context.Context, updates kafka.ConfigUpdates) error {
 	return errors.Join(err, ctx.Err())
 }
 
-// Exclusively calls work, which two runs must not do at the same time, and cancels it if another run takes over. It
-// first waits long enough for the previous owner to notice the takeover. The state must have been saved.
+// Exclusively calls the given function, which two runs must not execute at the same time, and cancels it if another run
+// takes over. It first waits long enough for the previous owner to notice that this run has taken over. The caller must
+// have called [Store.Save], which makes this run the owner.
 func (st *Store) Exclusively(ctx context.Context, work func(context.Context) error) error {
 	select {
 	case <-ctx.Done():

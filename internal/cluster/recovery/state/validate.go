@@ -21,7 +21,7 @@ import (
 // maxOffset is the highest valid offset. It is low enough that adding an offset gap cannot overflow.
 const maxOffset = math.MaxInt64 / 2
 
-// validator keeps the first violation.
+// validator runs a series of checks, and keeps the error of the first check that fails.
 type validator struct{ err error }
 
 func (v *validator) requiref(holds bool, format string, args ...any) {
@@ -34,7 +34,7 @@ func (v *validator) requiref(holds bool, format string, args ...any) {
 func (bound *boundState) Validate() error {
 	v := &validator{}
 
-	// renamed is called only to visit each reference to a topic.
+	// Use State.renamed to visit each topic reference. The copy that it returns is not needed.
 	bound.renamed(func(reference string) string {
 		_, valid := bound.lookUp(reference)
 		v.requiref(valid, "the topic %q has no ID", reference)

@@ -32,7 +32,7 @@ type Outdated struct {
 
 	broker    int32
 	timeoutMs int32
-	// epoch is the producer epoch that the coordinator must reach, or 0 if it only has to abort.
+	// epoch is the producer epoch that the coordinator must reach, or 0 if it only has to abort the open transaction.
 	epoch int16
 	// aborts are partitions that the coordinator must write abort markers to; see [Search.FindPublishers].
 	aborts []kafka.PartitionID
@@ -45,8 +45,8 @@ type incarnation struct {
 	epoch int16
 }
 
-// FindOutdated returns the outdated transactional IDs. It reads only the partitions of [StateTopic] that have lost
-// records and have a [Search.Source]. open is the result of [Search.Find].
+// FindOutdated returns the outdated transactional IDs, given the result of [Search.Find]. It reads only the partitions
+// of [StateTopic] that have lost records, and for which [Search.Source] returns a broker.
 func (s Search) FindOutdated(ctx context.Context, open []Open) ([]Outdated, error) {
 	epochs := map[int64]int16{}
 	stuck := map[string]bool{}
@@ -65,8 +65,8 @@ func (s Search) FindOutdated(ctx context.Context, open []Open) ([]Outdated, erro
 	})
 }
 
-// findIDs returns the transactional IDs for which match returns true. It reads only the partitions of [StateTopic] for
-// which reads returns true. match may fill in further fields of its argument.
+// findIDs searches [StateTopic] for transactional IDs. The first function selects the partitions to read. The second
+// function selects the IDs to return, and may fill in further fields of the [Outdated] that it receives.
 func (s Search) findIDs(
 	ctx context.Context, reads func(kafka.PartitionID) bool, match func(*Outdated, lastState) bool,
 ) ([]Outdated, error) {
@@ -124,11 +124,10 @@ func (s Search) lastStates(ctx context.Context, id kafka.PartitionID) (map[strin
 const abortTimeout = 3 * time.Second
 
 // Fence fences producers: it makes their coordinators abort the open transactions and catch up with the producer
-// epochs. The coordinators must be elected already. Fence waits up to a minute for them to load their state. behind
-// counts the IDs that cannot catch up until their transaction has ended.
+// epochs. The coordinators must be elected already. Fence waits up to a minute for them to load their state.
 //
-// It needs WRITE on the transactional IDs and on the topics that get abort markers. denied lists the IDs for which that
-// permission is missing.
+// It needs WRITE on the transactional IDs and on the topics that get abort markers. It returns the IDs for which that
+// permission is missing, and the number of IDs that could not be fenced because a transaction did not end in time.
 func Fence(ctx context.Context, client *kafka.Client, pending []Outdated) (denied []string, behind int, err error) {
 	abortingSince := map[string]time.Time{}
 	err = safety.Await(ctx, func() (string, error) {

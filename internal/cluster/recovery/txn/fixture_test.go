@@ -16,10 +16,11 @@ import (
 
 var orders = kafka.PartitionID{Topic: "orders"}
 
-// cluster has orders on broker 1, the coordinator on broker 2, and a producer with the transactional ID payments.
+// cluster has the topic orders on broker 1, the transaction coordinator on broker 2, and a producer with the
+// transactional ID "payments".
 //
 // The coordinator's log gets one record when a producer starts, and three for each transaction: Ongoing, Prepare and
-// Complete. orders gets two for each transaction: the record and its marker.
+// Complete. The topic orders gets two records for each transaction: the data record and the commit or abort marker.
 type cluster struct {
 	*fakekafka.Cluster
 	t           *testing.T
@@ -59,7 +60,7 @@ func (c *cluster) abort(value string) {
 	require.NoError(c.t, c.producer.Abort())
 }
 
-// lose removes the last records of a topic.
+// lose removes the given number of records from the end of a topic.
 func (c *cluster) lose(topic string, records int64) {
 	broker := c.Partition(topic, 0).Leader
 	c.truncatedAt[topic] = c.LogEnd(topic, 0, broker) - records

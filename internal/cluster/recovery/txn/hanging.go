@@ -21,13 +21,15 @@ import (
 const (
 	// parallelism is the number of logs that are read concurrently.
 	parallelism = 16
-	// The search for a previous marker reads growing windows of offsets, until it has seen maxSearched records.
+	// previousMarker reads a log backwards, in windows that grow from firstWindow to lastWindow offsets. It stops after
+	// maxSearched records.
 	firstWindow = 1 << 10
 	lastWindow  = 1 << 20
 	maxSearched = 1 << 22
 )
 
-// Open is a transaction without a marker, and what to do about it.
+// Open describes an open transaction, and how to repair it. A transaction is open in a partition until the partition
+// contains its "marker", the control record that commits or aborts it.
 type Open struct {
 	Transaction
 	Outcome Outcome `json:"outcome"`
@@ -50,8 +52,9 @@ type Open struct {
 	coordinatorEpoch int32
 	// forgottenEpoch is set if the coordinator has lost the producer's epoch, and will hand it out again.
 	forgottenEpoch bool
-	// needsNextEpoch is set if reusing the forgotten epoch would make the leader mistake new batches for retries, and
-	// acknowledge them without writing them. A marker with the next epoch prevents that.
+	// needsNextEpoch is set if the marker must use the next producer epoch. Otherwise, a producer that is given the lost
+	// epoch again would repeat sequence numbers. The leader would mistake its batches for retries, and acknowledge them
+	// without writing them.
 	needsNextEpoch bool
 }
 
@@ -83,7 +86,7 @@ func byTopic(ids []kafka.PartitionID) map[string][]int32 {
 type Search struct {
 	Client   *kafka.Client
 	Snapshot *kafka.Snapshot
-	// Source returns the broker that leads a partition or is about to, or [kafka.None].
+	// Source returns the broker from which to read a partition: its current or planned leader, or else [kafka.None].
 	Source func(kafka.PartitionID) int32
 	// TruncationOffset returns the first lost offset of a partition, or false if the partition has lost nothing.
 	TruncationOffset func(kafka.PartitionID) (int64, bool)
@@ -92,8 +95,9 @@ type Search struct {
 }
 
 // Find returns the open transactions of the partitions, sorted. A transaction is marked as hanging only if it is
-// certain that no coordinator will end it. complete is false if a needed partition of [StateTopic] could not be read.
-// If that topic has lost records, the result can also list producers without a transaction; see [Open.IsEmpty].
+// certain that no coordinator will end it correctly. The boolean result is false if a needed partition of [StateTopic]
+// could not be read. If that topic has lost records, Find can also return producers without a transaction; see
+// [Open.IsEmpty].
 //
 // It needs READ on the topics, and on [StateTopic] if there is an open transaction.
 func (s Search) Find(ctx context.Context, partitions []kafka.PartitionID) (open []Open, complete bool, err error) {
@@ -123,8 +127,9 @@ func (s Search) Find(ctx context.Context, partitions []kafka.PartitionID) (open 
 		return cmp.Or(a.Compare(b.PartitionID), cmp.Compare(a.FirstOffset, b.FirstOffset))
 	})
 
-	// Read the coordinators' logs after the partitions. A coordinator records a transaction before its first write, so
-	// this order cannot miss a transaction that has just begun.
+	// Read the coordinators' logs after the partitions. A coordinator records a transaction before its first write. In the
+	// opposite order, a transaction that began between the two reads would be missing from the ledger, and would appear to
+	// hang.
 	ledger, complete, err := s.Ledger(ctx, lo.Map(open, func(o Open, _ int) int64 { return o.ProducerID }))
 	if err != nil {
 		return nil, false, err
@@ -247,8 +252,8 @@ func (s Search) readBeginning(ctx context.Context, t *Transaction) error {
 	return err
 }
 
-// Ledger reads the transactions of the producers from all of [StateTopic]. complete is false if [Search.Source] returns
-// no broker for one of that topic's partitions.
+// Ledger reads the transactions of the given producers from all of [StateTopic]. The boolean result is false if a
+// partition was skipped, because [Search.Source] returned no broker for it.
 func (s Search) Ledger(ctx context.Context, producers []int64) (ledger *Ledger, complete bool, err error) {
 	ledger = NewLedger(producers)
 	complete = true
@@ -276,8 +281,9 @@ func (s Search) Ledger(ctx context.Context, producers []int64) (ledger *Ledger, 
 	return ledger, complete, err
 }
 
-// previousMarker returns the producer's last marker before an offset. It is unknown if there is none within about four
-// million records. Offset gaps do not count.
+// previousMarker returns the producer's last marker before the given offset. The result is unknown if there is no
+// marker within about four million records. Offsets that a leader skipped after a failover do not count toward that
+// limit.
 func previousMarker(
 	ctx context.Context, log *kafka.ReplicaLog, producer, offset int64,
 ) (marker kafka.Value[Marker], err error) {
@@ -372,8 +378,9 @@ func describe(ctx context.Context, client *kafka.Client, broker int32, ids []kaf
 // End writes the markers of hanging transactions, and returns the transactions that it has ended. The partitions'
 // leaders must be elected already. End waits up to a minute for them to accept writes.
 //
-// It skips a transaction that has ended or grown since it was found, because the marker would apply to records that
-// were not examined. grown counts the transactions that have grown, and may still hang.
+// It skips a transaction that has ended or received more records since it was found, because the marker would apply to
+// records that were not examined. The second result counts the skipped transactions that are still open, and may still
+// hang.
 //
 // It needs ALTER on the cluster, or CLUSTER_ACTION before Kafka 3.8.
 func End(ctx context.Context, client *kafka.Client, pending []Open) (ended []Open, grown int, err error) {
@@ -471,7 +478,8 @@ func endOn(ctx context.Context, client *kafka.Client, broker int32, open []Open)
 	return done, retry, nil
 }
 
-// writeMarker writes one decision of one producer to the partitions of the transactions.
+// writeMarker writes a marker to the partition of each given transaction, in one request. The transactions must all
+// have the same producer, epochs and outcome.
 func writeMarker(
 	ctx context.Context, client *kafka.Client, broker int32, same []Open,
 ) (map[kafka.PartitionID]error, error) {

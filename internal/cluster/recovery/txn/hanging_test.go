@@ -16,8 +16,9 @@ import (
 	"observer-patch/test/framework/kafkatest"
 )
 
-// c.commit and c.abort each run a transaction with one record. It adds the record and a marker to orders, and three
-// records to the coordinator's log. c.lose(topic, n) removes the last n records of a topic. See [cluster].
+// c.commit and c.abort each run a transaction with one record. Each transaction adds its record and a commit or abort
+// marker to the topic orders, and three records to the coordinator's log. c.lose(topic, n) removes the last n records
+// of a topic. See [cluster].
 
 func loseCommitMarker(c *cluster) {
 	c.commit("a")
@@ -35,7 +36,8 @@ func loseDecision(c *cluster) {
 	c.lose(txn.StateTopic, 2)
 }
 
-// loseEpochs leaves the coordinator at the producer's first epoch, and orders at its third.
+// loseEpochs commits a transaction in each of three producer epochs. The coordinator then loses the last two epochs,
+// while the topic orders keeps all three.
 func loseEpochs(c *cluster) {
 	for _, value := range []string{"a", "b", "c"} {
 		c.restartProducer()
@@ -44,8 +46,8 @@ func loseEpochs(c *cluster) {
 	c.lose(txn.StateTopic, 8)
 }
 
-// In each case, Find must return one transaction with the given outcome. hanging is whether the repair must write a
-// marker, and fenced is whether it must fence the producer. visible lists what a read_committed consumer then
+// In each case, Find must return one transaction with the given outcome. test.hanging is set if the repair must write a
+// marker, and test.fenced if it must fence the producer. test.visible lists what a read_committed consumer then
 // receives. See "Groups and transactions" in docs/maintain/recovery.md.
 func TestRepair(t *testing.T) {
 	tests := []struct {
@@ -276,8 +278,8 @@ func TestEndFails(t *testing.T) {
 	})
 }
 
-// answer is the coordinator's response to InitProducerId. denied lists the transactional IDs that lack an ACL, and
-// behind counts the IDs whose epoch could not be advanced.
+// In each case, the coordinator responds to InitProducerId with the error in test.answer. test.denied lists the
+// transactional IDs that lack an ACL, and test.behind counts the IDs whose epoch could not be advanced.
 func TestFenceIsRefused(t *testing.T) {
 	tests := []struct {
 		name   string

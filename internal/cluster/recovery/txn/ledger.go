@@ -39,7 +39,7 @@ const (
 // maxSkewMs is how far the clocks of a coordinator and of a partition's leader may differ.
 const maxSkewMs = 1000
 
-// Marker is the end of a transaction in a partition.
+// Marker is the control record that commits or aborts a transaction in a partition.
 type Marker struct {
 	// Time is in Unix milliseconds, by the leader's clock.
 	Time          int64
@@ -57,14 +57,14 @@ type Transaction struct {
 	FirstOffset   int64 `json:"firstOffset"`
 	// LeaderEpoch is the leader epoch of the transaction's first batch.
 	LeaderEpoch int32 `json:"-"`
-	// FirstOfEpoch is set if the producer had written no records to the partition in this epoch before.
+	// FirstOfEpoch is set if the transaction contains the first records of its producer epoch in the partition.
 	FirstOfEpoch bool `json:"-"`
 	// Previous is the marker of the producer's previous transaction in the partition. It distinguishes transactions
 	// that share a producer epoch.
 	Previous kafka.Value[Marker] `json:"-"`
 }
 
-// Is reports whether t and other describe the same transaction, possibly at different times.
+// Is reports whether both values describe the same transaction, possibly at different times.
 func (t Transaction) Is(other Transaction) bool { return t.key() == other.key() }
 
 // key returns a copy with only the fields that identify the transaction.
@@ -80,7 +80,8 @@ type attempt struct {
 	epoch      int16
 	partitions map[kafka.PartitionID]bool
 	outcome    Outcome
-	// The markers were written between decided and completed. Each is 0 if it is unknown.
+	// decided is the time of the decision to commit or abort, and completed is the time by which all markers were written.
+	// Each is 0 if it is unknown.
 	decided, completed int64
 	// ownsEpoch is set from transaction version 2 on (KIP-890), where each transaction has its own producer epoch.
 	ownsEpoch bool
@@ -108,10 +109,11 @@ type history struct {
 	active *attempt
 	// epoch is the last producer epoch that the present coordinator has handed out.
 	epoch kafka.Value[int16]
-	// markerEpoch is the producer epoch that the markers of active will have. Aborting an ongoing transaction bumps the
-	// epoch.
+	// markerEpoch is the producer epoch that the markers of the active transaction will have. For an ongoing transaction,
+	// it assumes that the coordinator aborts the transaction, which increments the epoch.
 	markerEpoch int
-	// completeFrom is the lowest producer epoch from which compaction has not removed any transaction.
+	// completeFrom is the producer epoch from which on the history is complete. Compaction may have removed transactions
+	// of earlier epochs.
 	completeFrom int
 }
 
@@ -122,7 +124,7 @@ type Ledger struct {
 	producers map[int64]*history
 }
 
-// NewLedger returns an empty ledger, which ignores all other producers.
+// NewLedger returns an empty ledger that tracks only the given producer IDs.
 func NewLedger(producers []int64) *Ledger {
 	l := &Ledger{producers: map[int64]*history{}}
 	for _, id := range producers {
@@ -131,8 +133,8 @@ func NewLedger(producers []int64) *Ledger {
 	return l
 }
 
-// Reader returns a function that adds the batches of one partition of [StateTopic], in order. Set lost if the current
-// coordinator lacks these batches. The function's errors wrap [recordbatch.ErrCorrupt].
+// Reader returns a function that adds the batches of one partition of [StateTopic], in order. Pass true if the batches
+// are lost records, which the current coordinator lacks. The function's errors wrap [recordbatch.ErrCorrupt].
 func (l *Ledger) Reader(lost bool) func(recordbatch.Batch) error {
 	return l.reader(lost, math.MaxInt64)
 }
@@ -150,8 +152,9 @@ func (l *Ledger) reader(lost bool, truncatedAt int64) func(recordbatch.Batch) er
 			compacted = compacted || r.Offset != next
 			next = r.Offset + 1
 			if h := byID[id]; h != nil && !lost {
-				// Clear active by transactional ID, and let add set it again. When a producer epoch overflows, the record
-				// that completes the transaction has a new producer ID, and so is not added to this history.
+				// Clear h.active for every record of the transactional ID. history.add sets it again if the transaction is still
+				// incomplete. A lookup by producer ID would miss one case: when the producer epoch overflows, the record that
+				// completes the transaction already has a new producer ID.
 				h.active = nil
 			}
 			if state == nil {
@@ -174,7 +177,8 @@ func (l *Ledger) reader(lost bool, truncatedAt int64) func(recordbatch.Batch) er
 	}
 }
 
-// eachState decodes a batch of [StateTopic]. state is nil once the transactional ID has expired.
+// eachState decodes a batch of [StateTopic], and visits each record. The visitor gets a nil state for a tombstone,
+// which means that the transactional ID has expired.
 func eachState(b recordbatch.Batch, visit func(r recordbatch.Record, id string, state *kmsg.TxnMetadataValue)) error {
 	records, err := b.Records()
 	if err != nil || b.Is(recordbatch.Control) {
@@ -261,7 +265,7 @@ func (h *history) add(state kmsg.TxnMetadataValue, record origin) {
 	}
 }
 
-// decide applies a state, and reports whether all markers have been written.
+// decide updates the attempt's outcome from a coordinator record, and reports whether all markers have been written.
 func (a *attempt) decide(state kmsg.TransactionState, record origin) (complete bool) {
 	switch state {
 	case kmsg.TransactionStatePrepareCommit, kmsg.TransactionStateCompleteCommit:
@@ -317,10 +321,10 @@ func (a *attempt) matches(t Transaction) bool {
 	return a.epoch == t.ProducerEpoch && a.partitions[t.PartitionID]
 }
 
-// isSame reports whether it is certain that a and t are the same transaction. Equal producer epochs do not prove that,
-// because a coordinator that has lost records assigns the same epochs again. So isSame checks that no loss happened
-// between the starts of a and t. Every loss starts a new leader epoch, so it is enough that the partition's leader
-// epoch and the coordinator epoch are unchanged since t's previous marker.
+// isSame reports whether the given attempt is certainly the given transaction. Equal producer epochs do not prove that,
+// because a coordinator that has lost records assigns the same epochs again. isSame therefore checks that no records
+// were lost between the transaction's previous marker and its start. Every loss starts a new leader epoch, so it is
+// enough that the partition's leader epoch and the coordinator epoch are the same as in that marker.
 func (h *history) isSame(a *attempt, t Transaction) bool {
 	if a.first.afterLoss {
 		return false // epochs prove nothing here: an old site with its own quorum may have used the same epochs
@@ -390,7 +394,9 @@ func (h *history) identify(t Transaction) []*attempt {
 // The successor of the last attempt is nil, which represents an attempt that the coordinator may have lost.
 func successors(marker Marker, attempts []*attempt) (next []*attempt) {
 	precedes := func(a *attempt) bool { return a.mayHaveWritten(marker) }
-	if !slices.ContainsFunc(attempts, precedes) { // an earlier recovery wrote the marker
+	if !slices.ContainsFunc(attempts, precedes) {
+		// No attempt matches the marker, so assume that this tool wrote it in an earlier recovery. The marker can then
+		// belong to any attempt that started before it.
 		precedes = func(a *attempt) bool { return a.start <= marker.Time+maxSkewMs }
 	}
 

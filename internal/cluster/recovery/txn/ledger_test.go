@@ -13,10 +13,10 @@ import (
 	"observer-patch/internal/cluster/kafka/recordbatch"
 )
 
-// A Ledger reads __transaction_state to find the outcome of a transaction whose marker was lost. Transactions in one
-// producer epoch have no IDs, so the Ledger identifies a transaction by the time of the producer's previous marker. In
-// the tables, log is the surviving coordinator log, lost contains records that only the lost site had, and open is the
-// transaction to look up.
+// A Ledger reads __transaction_state to find the outcome of a transaction whose commit or abort marker was lost.
+// Transactions in one producer epoch have no IDs, so the Ledger identifies a transaction by the time of the producer's
+// previous marker. In the tables, test.log is the surviving coordinator log, test.lost contains the records that only
+// the lost site had, and test.open is the transaction to look up.
 
 const producer = 7
 
@@ -73,7 +73,7 @@ func add(t *testing.T, read func(recordbatch.Batch) error, offset int64, logs ..
 	}
 }
 
-// after returns a transaction that follows a marker of its own producer epoch.
+// after returns a transaction whose previous marker has the given time and outcome, and the same producer epoch.
 func after(time int64, outcome Outcome) Transaction {
 	return Transaction{Previous: kafka.Known(Marker{Time: time, Committed: outcome == Committed})}
 }
@@ -93,7 +93,7 @@ func TestOutcome(t *testing.T) {
 	tests := []struct {
 		name string
 		log  [][]record
-		// compacted makes the log begin after a gap.
+		// compacted makes the log begin at offset 50, as if compaction had removed the earlier records.
 		compacted bool
 		lost      []record
 		open      Transaction

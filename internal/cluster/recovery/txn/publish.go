@@ -22,11 +22,11 @@ import (
 func (o Open) MustAbort() bool { return o.Hanging && !o.IsEmpty() && o.Outcome != Committed }
 
 // FindPublishers returns the producers whose next commit would publish a transaction that must be aborted. It skips
-// coordinators without a [Search.Source].
+// coordinators for which [Search.Source] returns no broker.
 //
-// [Fence] makes each coordinator abort a transaction on the affected partitions. The coordinator accepts no new
-// transaction from the producer until the abort markers are written. That protection works before the partitions have
-// leaders, and lasts after this command has ended.
+// Pass the result to [Fence], which makes each coordinator abort a transaction on the affected partitions. The
+// coordinator accepts no new transaction from the producer until the abort markers are written. The producer is thus
+// blocked even before the partitions have leaders, and even if this command exits.
 func (s Search) FindPublishers(ctx context.Context, open []Open) ([]Outdated, error) {
 	byProducer := map[int64][]Open{}
 	for _, o := range open {
@@ -96,8 +96,8 @@ type Published struct {
 	MarkerOffset int64 `json:"markerOffset"`
 }
 
-// FindPublished returns the watched transactions that were committed by accident. open lists the watched transactions
-// that still have no marker, or whose partition has no [Search.Source].
+// FindPublished returns those of the given transactions that a later commit has wrongly published. Its second result
+// lists the transactions that still have no marker, or for whose partition [Search.Source] returns no broker.
 //
 // It needs READ on their topics, and on [StateTopic].
 func (s Search) FindPublished(

@@ -17,7 +17,8 @@ import (
 func TestALiveCoordinatorWritesTheLostAbortMarker(t *testing.T) {
 	tests := []struct {
 		name string
-		// fences is how often Fence is called with the same input. After the first call, its producer epoch is outdated.
+		// fences is the number of calls to Fence with the same input. The first call increments the producer epoch, so a
+		// second call uses an outdated epoch.
 		fences int
 	}{
 		{name: "the producer is fenced in its current epoch", fences: 1},
