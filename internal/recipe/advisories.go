@@ -131,5 +131,5 @@ func (p *Project) checkAdvisories() error {
 		fmt.Fprintf(&list, "  %s\n", finding.Message)
 	}
 	return p.Recipe.file.at("advisories", errkind.Refused.Errorf(
-		"open in Kafka %s: %s\n%s%s", p.Recipe.Kafka, assessment.Brief(), list.String(), AdvisoryHint))
+		"unfixed CVEs in Kafka %s: %s\n%s%s", p.Recipe.Kafka, assessment.Brief(), list.String(), AdvisoryHint))
 }

@@ -138,7 +138,7 @@ func (c *Change) unlist(s *kafka.Snapshot, topic string, r Request) error {
 		case len(named) == 0:
 			racks = append(racks, rack)
 		case len(unknown) > 0:
-			return fmt.Errorf("broker %d is an observer through rack %q, whose other brokers cannot be listed instead: "+
+			return fmt.Errorf("cannot promote only broker %d: all of rack %q is on the observer list, and "+
 				"the cluster does not report the rack of offline %s", named[0], rack, textutil.Brokers(unknown))
 		default:
 			ids = append(ids, members...)

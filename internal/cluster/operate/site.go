@@ -66,8 +66,8 @@ func PlanSiteLists(s *kafka.Snapshot, racks, topics []string, all bool) (kafka.C
 			maps.Copy(updates, s.Observers.ListUpdates(t.Name, outside))
 		case !changesByAccident:
 		case s.Observers.ZooKeeper:
-			return nil, advice.Refusef("%s has not lost its site, but with ZooKeeper all topics move together; "+
-				"%s elects leaders for the others", t.Name, advice.Step{Kind: advice.Elect})
+			return nil, advice.Refusef("%s needs no failover, but with ZooKeeper all topics move together; "+
+				"%s elects leaders only where they are missing", t.Name, advice.Step{Kind: advice.Elect})
 		default:
 			maps.Copy(updates, s.Observers.ListUpdates(t.Name, defaults.Value))
 		}

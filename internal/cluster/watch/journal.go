@@ -66,7 +66,7 @@ func ReadJournal(dir string) (*Journal, error) {
 	j.state = stored.state
 	j.copying = stored.Copying
 	if j.state.revertsUnknownPromotion() {
-		err = errors.New("the pending demotion has no promotion")
+		err = errors.New("the pending demotion refers to a promotion that is not in the file")
 	}
 	if err != nil {
 		return nil, errkind.Refused.Errorf("%s is corrupt: %w; remove it, and manually demote what the audit log shows "+

@@ -188,7 +188,7 @@ func checkTopic(s *kafka.Snapshot, t *kafka.Topic, broker int32) error {
 			continue
 		}
 		if s.Observers.Of(t.Name).Promotion != kafka.Manual {
-			return fmt.Errorf("the brokers promote the observers of %s", t.Name)
+			return fmt.Errorf("topic %s uses automatic promotion by the brokers", t.Name)
 		}
 		if r := p.Replica(broker); !r.Condition.Healthy() {
 			return fmt.Errorf("its replica of %s is not caught up: %s", p.Name(), cmp.Or(r.Cause, string(r.Condition)))

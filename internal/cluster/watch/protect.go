@@ -269,7 +269,7 @@ func (p *protector) logTopic(topic, key, name string, attrs ...any) {
 	}
 }
 
-var errNoRoom = errors.New("cannot copy it")
+var errNoRoom = errors.New("cannot add the topic's new replicas")
 
 // topicPlanner plans for the new topics of one snapshot.
 type topicPlanner struct {
@@ -310,8 +310,8 @@ func (pl topicPlanner) plan(topics ...string) (r operate.Reassignment, err error
 		return r, err
 	}
 	if len(operate.PausedWrites(pl.s, r.Moves)) > 0 {
-		return r, errors.New("writes would fail during the copy, because min.insync.replicas exceeds its replicas; " +
-			"run 'observerctl protect' at a quiet time")
+		return r, errors.New("writes would fail during the copy, because min.insync.replicas exceeds the " +
+			"replication factor; run 'observerctl protect' at a quiet time")
 	}
 
 	if len(r.Moves) > 0 {
