@@ -16,8 +16,8 @@ import (
 	"observer-patch/internal/upstream/versions"
 )
 
-// Reproduce builds the bundle claimed again from source, verifies the new build, and compares every file of the two
-// bundles. The caller closes the returned build.
+// Reproduce rebuilds the given bundle from source, verifies the new build, and compares every file of the two bundles.
+// The caller closes the returned build.
 //
 // The bundle is untrusted, so the expected patches come from p. Only the target and the description of the build
 // machine are taken from the bundle. Reproduce runs no build script and uses no cached classes.

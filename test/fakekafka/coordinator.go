@@ -36,7 +36,8 @@ func (c *Cluster) partitionFor(topic, key string) TopicPartition {
 	return name
 }
 
-// coordinatorNear finds the coordinator of a group or transactional id for an application.
+// coordinatorNear finds the coordinator of a group or transactional ID. As in [Cluster.leaderNear], the first argument
+// is a broker on the client's side of a network partition.
 func (c *Cluster) coordinatorNear(near int32, topic, key string) (leader, *kerr.Error) {
 	l, err := c.leaderNear(near, c.partitionFor(topic, key))
 	if err != nil {

@@ -112,7 +112,7 @@ func TestSwitchoverLeavesIgnoredTopics(t *testing.T) {
 	}
 }
 
-func TestSwitchoverDuringMaintenance(t *testing.T) {
+func TestSwitchoverKeepsBothSitesInISRWithPolicyAlways(t *testing.T) {
 	withTwoRacks(t, func(c console) {
 		c.run(exit.Done, "policy always")
 		c.run(exit.Done, "switchover --to west --all")
@@ -151,7 +151,7 @@ func TestSiteChangesNeedNoOverridePerTopic(t *testing.T) {
 			overrides: []string{"payments"},
 		},
 		{
-			name: "the advice of status, if one topic has an override",
+			name: "the promotion that status advises, when a topic has its own observer count",
 			act: func(c console) {
 				c.SetDefault("observer.topic.orders.count", "2")
 				c.Kill(2)

@@ -17,16 +17,15 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// DivergedReplica is an observer with records that its leader has lost. The patched broker has stopped the replica's
-// fetcher instead of truncating these records.
+// DivergedReplica is a replica whose log does not match its leader's. Usually it is an observer with records that the
+// leader has lost, and the patched broker has stopped its fetcher instead of truncating those records.
 type DivergedReplica struct {
 	kafka.PartitionID
-	// The two logs differ from the offset Observer.Common on. That offset is unknown without READ on the topic.
+	// Observer.Common is the first offset at which the two logs differ. It is unknown without READ on the topic.
 	Observer, Leader kafka.Log
 }
 
-// NewDivergedReplica describes the broker's replica of the partition. It does not check that the replica has diverged,
-// because the type is also used for other replicas that must be copied again.
+// NewDivergedReplica describes the broker's replica of the partition. It does not compare the logs.
 func NewDivergedReplica(p health.Partition, broker int32) DivergedReplica {
 	return DivergedReplica{PartitionID: p.PartitionID(), Observer: p.Log(broker), Leader: p.Log(p.Leader)}
 }

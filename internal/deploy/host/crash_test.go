@@ -199,34 +199,35 @@ func TestCrashAtRandomTimes(t *testing.T) {
 	t.Cleanup(func() { t.Logf("seed %d", seed) })
 	random := rand.New(rand.NewPCG(seed, 0))
 	for _, action := range []string{"install", "rollback"} {
-		var takes time.Duration
+		var runTime time.Duration
 		kills := 0
-		open := 0
-		for try := 0; kills < tier.Choose(0, 15, 60) || open == 0; try++ {
-			require.Less(t, try, 600, "of %d kills in runs of %v, %d left an interrupted installation", kills, takes, open)
+		interrupted := 0
+		for try := 0; kills < tier.Choose(0, 15, 60) || interrupted == 0; try++ {
+			require.Less(t, try, 600, "of %d kills in runs of %v, %d left an interrupted installation",
+				kills, runTime, interrupted)
 			if action == "rollback" {
 				require.NoError(t, s.install())
 			}
 			after := time.Duration(0)
-			if takes > 0 {
-				after = 1 + time.Duration(random.Int64N(int64(takes)))
+			if runTime > 0 {
+				after = 1 + time.Duration(random.Int64N(int64(runTime)))
 			}
 			out, err := s.command(action, 0, after).Output()
 			if wasKilled(err) {
 				kills++
-				takes += takes / 20
+				runTime += runTime / 20
 			} else {
 				require.NoError(t, err)
 				took, err := time.ParseDuration(string(out) + "ns")
 				require.NoError(t, err)
-				takes = took
+				runTime = took
 			}
 			s.requireConsistent()
 			if s.diagnose().Installation == "interrupted" {
-				open++
+				interrupted++
 			}
 			s.requireRecovery([]string{"install", "rollback"}[try%2], before)
 		}
-		t.Logf("%s takes %v; %d kills, %d left an interrupted installation", action, takes, kills, open)
+		t.Logf("%s runTime %v; %d kills, %d left an interrupted installation", action, runTime, kills, interrupted)
 	}
 }

@@ -104,7 +104,7 @@ func (copier) verify(s *sites) {
 // counter is an exactly-once Streams application that counts its inputs. Its changelog loses records.
 type counter struct {
 	id string
-	// lagsEverywhere makes the input and the output lose records too.
+	// lagsEverywhere makes the observers of the input and output topics lag too, so that a failover loses their records.
 	lagsEverywhere bool
 	inputs         int
 }
@@ -143,7 +143,8 @@ func (c *counter) work(s *sites, p phase) {
 	}
 }
 
-// destinations selects only the input topic, because the application can compute the other topics from it again.
+// destinations maps each topic to the topic into which 'salvage copy' writes its lost records. Only the input topic is
+// restored, because the application can compute the other topics from it again.
 func (c *counter) destinations() map[string]string {
 	if c.lagsEverywhere {
 		return map[string]string{c.input(): c.input()}
@@ -155,6 +156,7 @@ func (c *counter) verify(s *sites) {
 	want := fmt.Sprint(c.inputs)
 	count := s.readTable(c.output())[countedKey]
 	s.Logf("%s has counted %s of %s inputs", c.id, count, want)
+	// A wrong count is acceptable only if the report tells the owner to reset the application.
 	if count == want || !s.assertAction(c.changelog(), state.ResetStreams) {
 		return
 	}

@@ -11,16 +11,17 @@ import (
 // observerctl's output could disable a check without anyone noticing.
 type Check string
 
-// The checks.
+// The checks. The prefix "forecast:" marks a check of a prediction that observerctl has printed, and "exit 0:" marks a
+// check of what a successful command promises.
 const (
-	CheckSurvivors       Check = "records: all survivors are kept"
+	CheckSurvivors       Check = "records: every record that survived the incident is kept"
 	CheckExportedOnly    Check = "records: some are only in an export"
 	CheckHealthy         Check = "exit 0: observers replicate"
 	CheckSavedOnly       Check = "records: some are only in a saved file"
 	CheckReturned        Check = "exit 0: lost records are readable again, or exported"
 	CheckLeadershipStays Check = "exit 0: leadership stays at the new site"
 	CheckOneLeader       Check = "applications: one leader acknowledges"
-	CheckLease           Check = "applications: the lease stops a site that is running"
+	CheckLease           Check = "applications: the lease stops a site that is cut off"
 	CheckGroups          Check = "applications: no group skips a record"
 	CheckTransactions    Check = "applications: no transaction hangs or leaks"
 	CheckFailover        Check = "forecast: a failover restores writes"
@@ -36,9 +37,9 @@ const (
 	CheckShown           Check = "export: each lost record is printed once"
 	CheckCopied          Check = "export: a copy appends exactly the committed records"
 	CheckReplicas        Check = "exit 0: all replicas have the same records"
-	CheckRecreated       Check = "applications: a new topic gets no commit of its predecessor"
+	CheckRecreated       Check = "applications: a recreated topic gets no old committed offset"
 	CheckFailedExport    Check = "a failed export fails its command"
-	CheckUnfinished      Check = "an unfinished failover comes first"
+	CheckUnfinished      Check = "status advises finishing an interrupted failover first"
 	CheckSwitchover      Check = "exit 0: a killed switchover is not half done"
 	CheckResumption      Check = "applications: an external reader goes back far enough"
 )
@@ -59,8 +60,8 @@ const FullRun = 300
 const divergenceSeed = 1
 
 // RequiredChecks returns the checks that must run at least once in count drills with consecutive seeds. For fewer than
-// [FullRun] drills, it omits the checks that depend on the operator's choices, because those vary with the timing on
-// real brokers.
+// [FullRun] drills, it omits the checks that depend on which advice the drill follows, because that varies with the
+// timing on real brokers.
 func RequiredChecks(firstSeed, count uint64) []Check {
 	if count >= FullRun {
 		return allChecks

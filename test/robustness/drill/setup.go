@@ -26,7 +26,8 @@ const (
 	ampleRate         = "10000000" // bytes per second
 )
 
-// A drill has a topic with largePartitions partitions if its seed modulo largeEvery is firstLarge or firstLargeSites.
+// Two of every 5,000 seeds create a topic with many partitions. firstLarge and firstLargeSites are the first such
+// seeds, and the latter produces a cluster with two sites.
 const (
 	largeEvery      = 5000
 	firstLarge      = 50
@@ -84,7 +85,7 @@ func (d *drill) configureObservers() {
 	twoObservers := d.random.IntN(3) == 0
 	if d.layout.hasSites() {
 		d.recordEvent("cluster", "two sites")
-		twoObservers = !twoObservers
+		twoObservers = !twoObservers // raises the probability from one third to two thirds
 		d.full = fullBrokers[:pick(d, 2, 3)]
 	}
 	if twoObservers {

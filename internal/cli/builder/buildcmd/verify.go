@@ -163,7 +163,7 @@ func (v *verifyOptions) runOnArtifact(ctx context.Context, env *cmdutil.Env, p *
 		notCovered("Kafka versions whose inputs were trusted on first use", []string{found.Release.String()})
 	}
 	notCovered("files that are not in versions.lock", found.Unverified)
-	notCovered("non-class files in Kafka jars that were rebuilt by others", found.Rebuilt)
+	notCovered("resources in Kafka jars that differ from the published jars", found.Rebuilt)
 	notCovered("environment variables that load code", found.Variables)
 	notCovered("class data archives", found.Archives)
 	notCovered("other copies of Kafka", found.Copies)

@@ -42,7 +42,7 @@ func TestSentinelFullMatrix(t *testing.T) {
 		assert.Len(t, target.Diff, 64, target.Target)
 	}
 
-	// The second of five shards has the targets 1, 6, 11 and so on, with the same digests.
+	// The second of five shards gets the targets at index 1, 6, 11 and so on. Their diffs must have the same SHA-256.
 	out = t.TempDir()
 	clitest.MustRun(t, "sentinel", "--until", "generate", "--shard", "2/5", "--out", out)
 	shard := readReport(t, out)
@@ -63,7 +63,7 @@ func TestSentinelOutputsLockMismatch(t *testing.T) {
 		"--update-outputs-lock", lockFile)
 	lock, err := bundle.ReadOutputs(os.DirFS(data))
 	require.NoError(t, err)
-	// Find the entry for this build, which patches one jar. Entries for the complete patch list two jars.
+	// Without the Scala changes, this build patches only one jar. Entries for the complete patch list two jars.
 	built, found := lo.Find(lock.Targets["4.1.0-kraft"], func(l bundle.LockedOutput) bool { return len(l.Jars) == 1 })
 	require.True(t, found)
 	for name := range built.Jars {
