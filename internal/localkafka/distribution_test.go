@@ -25,7 +25,7 @@ func TestOverlay(t *testing.T) {
 	require.ErrorContains(t, err, "replaces 0 of the published jars",
 		"a patched jar must have a counterpart on the class path")
 	_, err = overlay(append(stock, "/n/kafka_2.13-4.1.0.jar"), "dist")
-	require.ErrorContains(t, err, "replaces 2 jars", "a duplicate jar on the class path is an error")
+	require.ErrorContains(t, err, "replaces 2 of the published jars", "a duplicate jar on the class path is an error")
 	_, err = overlay(stock, t.TempDir())
 	require.ErrorContains(t, err, "no jar in")
 }

@@ -125,7 +125,7 @@ func TestBuildReplacesEveryCopy(t *testing.T) {
 
 func TestBuildRefusesEntries(t *testing.T) {
 	tier.Slow(t)
-	const leaves = "points outside the archive"
+	const leaves = "in its path or link target"
 	symlink := func(name, target string) entry { return link(tar.TypeSymlink, name, target) }
 	tests := []struct {
 		name  string

@@ -228,6 +228,6 @@ func TestCrashAtRandomTimes(t *testing.T) {
 			}
 			s.requireRecovery([]string{"install", "rollback"}[try%2], before)
 		}
-		t.Logf("%s runTime %v; %d kills, %d left an interrupted installation", action, runTime, kills, interrupted)
+		t.Logf("%s takes %v; %d kills, %d left an interrupted installation", action, runTime, kills, interrupted)
 	}
 }
