@@ -57,9 +57,11 @@ func (c twoSites) electPreferred() {
 func (c twoSites) requireBalanced(brokers []int32) {
 	c.t.Helper()
 	byTopic := c.leaders()
-	for _, leaders := range append(byTopic, lo.Flatten(byTopic)) {
+	for _, leaders := range append(byTopic, slices.Concat(byTopic...)) {
 		require.Subset(c.t, brokers, leaders)
-		counts := lo.Map(brokers, func(broker int32, _ int) int { return lo.Count(leaders, broker) })
+		counts := lo.Map(brokers, func(broker int32, _ int) int {
+			return lo.CountBy(leaders, func(leader int32) bool { return leader == broker })
+		})
 		require.LessOrEqual(c.t, slices.Max(counts)-slices.Min(counts), 1, "leaders %v", byTopic)
 	}
 
@@ -117,7 +119,7 @@ func TestFailoverNeverElectsAShorterLogForBalance(t *testing.T) {
 		c.Start(3)
 
 		c.run(exit.Done, "failover --to west --fenced")
-		require.Equal(c.t, map[int32]int{4: 3, 5: 3}, lo.CountValues(c.leaders()[0]))
+		require.ElementsMatch(c.t, []int32{4, 4, 4, 5, 5, 5}, c.leaders()[0])
 		c.electPreferred() // broker 3 has caught up
 		c.requireBalanced(westBrokers)
 	})

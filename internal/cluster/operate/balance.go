@@ -3,6 +3,7 @@ package operate
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/samber/lo"
@@ -104,7 +105,7 @@ func OnlyReorders(assignments []kafka.Assignment) safety.Precondition {
 	return func(s *kafka.Snapshot) error {
 		for _, a := range assignments {
 			p, exists := health.Find(s, a.PartitionID)
-			if exists && (p.IsReassigning() || !lo.ElementsMatch(p.Replicas, a.Replicas)) {
+			if exists && (p.IsReassigning() || !maps.Equal(lo.Keyify(p.Replicas), lo.Keyify(a.Replicas))) {
 				return fmt.Errorf("%s %w", a.PartitionID, errReassigned)
 			}
 		}

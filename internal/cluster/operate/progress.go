@@ -132,7 +132,10 @@ func (m *copyMeter) record(now time.Time, sizes map[replicaID]copySize) (backlog
 			history = history[1:]
 		}
 
-		totals := lo.LastOrEmpty(history)
+		var totals copyTotals
+		if len(history) > 0 {
+			totals = history[len(history)-1]
+		}
 		totals.at = now
 		totals.copied += copied[broker]
 		totals.written += written[broker]
@@ -149,8 +152,9 @@ func (m *copyMeter) update(p *Progress, now time.Time, sizes map[replicaID]copyS
 	var shrinking int
 	var totalGain, slowest float64
 	for _, broker := range slices.Sorted(maps.Keys(backlogs)) {
-		first := m.history[broker][0]
-		last := lo.LastOrEmpty(m.history[broker])
+		history := m.history[broker]
+		first := history[0]
+		last := history[len(history)-1]
 		period := now.Sub(first.at)
 		if period < estimateAfter {
 			continue

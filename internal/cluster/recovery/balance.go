@@ -84,7 +84,7 @@ func (e *election) balancePreferred(ctx context.Context) error {
 	// Reorder only the online brokers. An offline broker keeps its position in each assignment, so that it leads its share
 	// of the partitions when it returns.
 	online := lo.Filter(e.site.brokers, func(broker int32, _ int) bool { return s.Broker(broker).Alive })
-	leaders = lo.PickByValues(leaders, online)
+	leaders = lo.PickBy(leaders, func(_ kafka.PartitionID, leader int32) bool { return slices.Contains(online, leader) })
 	plan := safety.Plan{Assignments: leaders.Assignments(s, online)}
 	if err := safety.ApplyIf(ctx, e.client, plan, e.losses, operate.OnlyReorders(plan.Assignments)); err != nil {
 		return err

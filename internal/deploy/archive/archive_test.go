@@ -125,14 +125,14 @@ func TestBuildReplacesEveryCopy(t *testing.T) {
 
 func TestBuildRefusesEntries(t *testing.T) {
 	tier.Slow(t)
-	const leaves = "in its path or link target"
+	const leaves = "points outside the archive"
 	symlink := func(name, target string) entry { return link(tar.TypeSymlink, name, target) }
 	tests := []struct {
 		name  string
 		want  string
 		extra []entry
 	}{
-		{name: "parent path", want: leaves, extra: []entry{file("k/../../x", "")}},
+		{name: "parent path", want: `has ".." in its path`, extra: []entry{file("k/../../x", "")}},
 		{name: "absolute path", want: leaves, extra: []entry{file("/x", "")}},
 		{name: "absolute link", want: leaves, extra: []entry{symlink("k/x", "/etc")}},
 		{name: "parent link", want: leaves, extra: []entry{symlink("k/bin/x", "../..")}},
