@@ -170,7 +170,8 @@ func (d fileDiff) belongsToOther(to, from int) bool {
 func (d fileDiff) endOfWrappedLine(from, first int) int {
 	open := 0
 	for to := first; to < len(d.new.trimmed); to++ {
-		if open += openParentheses(d.new.trimmed[to]); open <= openParentheses(d.old.trimmed[from]) {
+		open += openParentheses(d.new.trimmed[to])
+		if open <= openParentheses(d.old.trimmed[from]) {
 			return to
 		}
 	}
