@@ -210,8 +210,8 @@ func SettingCosts(s *kafka.Snapshot, topics Selector) []string {
 			"The loss of a site can therefore lose more than the limit on: "+textutil.JoinFirst(slices.Compact(local)))
 	}
 	if leased {
-		lines = append(lines, "With a lease, a leader also stops if it loses the controllers and one other "+
-			"broker. If the controllers have "+kafka.MetadataIdleKey+"=0, losing the broker is enough.")
+		lines = append(lines, "With a lease, a leader also stops if it is cut off from both the controllers and any one "+
+			"broker. If the controllers have "+kafka.MetadataIdleKey+"=0, being cut off from one broker is enough.")
 	}
 	if len(unobserved) > 0 {
 		lines = append(lines, "The lag limit has no effect on partitions without an observer, in: "+

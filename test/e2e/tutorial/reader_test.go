@@ -92,7 +92,7 @@ func (r *reader) enter(code int, line string) string {
 	if strings.HasPrefix(line, "export ") || strings.HasPrefix(line, "unset ") {
 		r.variables += line + "\n"
 	}
-	return strings.ReplaceAll(string(output), "Type yes: ", "Type yes: yes\n")
+	return regexp.MustCompile(`Type\syes: `).ReplaceAllString(string(output), "${0}yes\n")
 }
 
 // anonymize removes this machine's paths and name from output.
