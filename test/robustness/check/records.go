@@ -48,7 +48,7 @@ func Recovered(h history.History) (finding Finding, displaced []history.Op) {
 			displaced = append(displaced, op)
 		}
 	}
-	return found.finding("%d acknowledged, %d replayed", len(acked), len(displaced)).Exercised(len(acked) > 0), displaced
+	return found.finding("%d acknowledged, %d copied", len(acked), len(displaced)).Exercised(len(acked) > 0), displaced
 }
 
 // Duplicated returns the writes whose records are in a log more than once.
