@@ -150,12 +150,14 @@ func (d drill) changeQuotas() {
 // uses up the quota, and the given topic stops replicating when its leader changes.
 func (d drill) throttle(topic string) {
 	const throttledReplicas = "follower.replication.throttled.replicas"
+
+	// Kafka's periodic rebalance must not move present once it is throttled, so give it a preferred leader first.
+	d.changeLeader(present)
+	d.awaitMoreRecords(present, "the observers replicate from the new leader")
+
 	d.SetOnBrokers("follower.replication.throttled.rate", "1", west...)
 	d.ConfigureTopics(throttledReplicas, "0:4,0:5", present, topic)
-	for _, observer := range west {
-		end := d.logEnd(present, observer)
-		d.Await("the quota is used up", func(t *assert.CollectT) { require.Greater(t, d.logEnd(present, observer), end+5) })
-	}
+	d.awaitMoreRecords(present, "the quota is used up")
 
 	statusBefore := d.counts.get("status: " + reportsOfLongLag)
 	lagBefore := d.counts.get("lag: " + reportsOfLongLag)
@@ -167,6 +169,15 @@ func (d drill) throttle(topic string) {
 	d.ConfigureTopics(throttledReplicas, "", present, topic)
 }
 
+// awaitMoreRecords waits until each observer has replicated a few more records of a topic under load.
+func (d drill) awaitMoreRecords(topic, what string) {
+	for _, observer := range west {
+		end := d.logEnd(topic, observer)
+		d.Await(what, func(t *assert.CollectT) { require.Greater(t, d.logEnd(topic, observer), end+5) })
+	}
+}
+
+// changeLeader makes another full replica the preferred leader of a topic, and elects it.
 func (d drill) changeLeader(topic string) {
 	leader := d.Describe(d, east[0], topic).Partitions[0].Leader
 	d.Reassign(topic, slices.Concat(lo.Without(east, leader), []int32{leader}, west)...)
