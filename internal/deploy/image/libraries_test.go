@@ -213,7 +213,9 @@ func TestBuildDescribesEveryJar(t *testing.T) {
 		archive := filepath.Join(t.TempDir(), "image.tar")
 		hashable := &struct{ v1.Image }{Image: images(t, r.Index)[0]}
 		require.NoError(t, tarball.WriteToFile(archive, name.MustParseReference("kafka:1"), hashable))
-		scan := exec.Command(syft, "scan", "docker-archive:"+archive, "-o", "syft-json")
+		// The other catalogers would also report the JVM, which is not a jar.
+		scan := exec.Command(syft, "scan", "docker-archive:"+archive, "-o", "syft-json",
+			"--override-default-catalogers", "java-archive-cataloger")
 		scan.Env = append(os.Environ(), "SYFT_CHECK_FOR_APP_UPDATE=false")
 		text, err := scan.Output()
 		require.NoError(t, err)
