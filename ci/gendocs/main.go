@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
+	"github.com/spf13/pflag"
 
 	"observer-patch/internal/cli"
 	"observer-patch/internal/cli/builder"
@@ -36,6 +37,7 @@ func writeDocs(dir string) error {
 
 func writeProgramDocs(dir string, root *cobra.Command) error {
 	root.DisableAutoGenTag = true
+	convertToMarkdown(root)
 	name := root.Name()
 	man := filepath.Join(dir, "man")
 	return errors.Join(
@@ -45,4 +47,19 @@ func writeProgramDocs(dir string, root *cobra.Command) error {
 		root.GenZshCompletionFile(filepath.Join(dir, "_"+name)),
 		root.GenFishCompletionFile(filepath.Join(dir, name+".fish"), true),
 	)
+}
+
+// markdownEscaper also removes the backquotes around the name of a flag's value, as --help does.
+var markdownEscaper = strings.NewReplacer("`", "", `\`, `\\`, `<`, `\<`, `*`, `\*`, `_`, `\_`, `[`, `\[`)
+
+// convertToMarkdown rewrites the plain help texts of a command and its subcommands, because cobra reads them as
+// Markdown when it writes a man page. Otherwise it would drop text such as "<4.2", and reflow tables.
+func convertToMarkdown(command *cobra.Command) {
+	if command.Long != "" {
+		command.Long = "```\n" + command.Long + "\n```"
+	}
+	command.LocalFlags().VisitAll(func(flag *pflag.Flag) { flag.Usage = markdownEscaper.Replace(flag.Usage) })
+	for _, subcommand := range command.Commands() {
+		convertToMarkdown(subcommand)
+	}
 }
