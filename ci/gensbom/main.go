@@ -43,7 +43,7 @@ func sbom(binary, version string) ([]byte, error) {
 		url := "pkg:golang/" + name + "@" + version
 		return cdx.Component{BOMRef: url, Type: cdx.ComponentTypeLibrary, Name: name, Version: version, PackageURL: url}
 	}
-	components := []cdx.Component{library("std", info.GoVersion[2:])}
+	components := []cdx.Component{library("stdlib", info.GoVersion[2:])}
 	for _, m := range info.Deps {
 		if m.Replace != nil {
 			m = m.Replace

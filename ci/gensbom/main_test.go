@@ -22,6 +22,7 @@ func TestSBOMListsModules(t *testing.T) {
 		urls = append(urls, c.PackageURL)
 	}
 	require.Contains(t, strings.Join(urls, "\n"), "pkg:golang/github.com/CycloneDX/cyclonedx-go@v")
+	require.Contains(t, strings.Join(urls, "\n"), "pkg:golang/stdlib@1.", "the name in vulnerability databases")
 	_, err = sbom("main.go", "1.2.3")
 	require.Error(t, err, "a file that is not a Go binary must be rejected")
 }
