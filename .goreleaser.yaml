@@ -68,6 +68,9 @@ nfpms:
       - {src: examples, dst: /usr/share/observer-patch/examples}
       - {src: ci/Containerfile, dst: /usr/share/observer-patch/ci/}
       - {src: CHANGELOG.md, dst: /usr/share/doc/observer-patch/}
+      - {src: README.md, dst: /usr/share/doc/observer-patch/}
+      - {src: SECURITY.md, dst: /usr/share/doc/observer-patch/}
+      - {src: evidence/README.md, dst: /usr/share/doc/observer-patch/evidence/} # the changelog's known limits
       - {src: docs, dst: /usr/share/doc/observer-patch/docs} # the alerts link to these pages
       - {src: LICENSE, dst: /usr/share/doc/observer-patch/copyright}
       - {src: NOTICE, dst: /usr/share/doc/observer-patch/}
