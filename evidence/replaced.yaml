@@ -60,3 +60,12 @@
 - run: Transactions on a leader and an observer
   cause: Its producer never began, because the experiment's transaction timeout was above `transaction.max.timeout.ms`.
   action: It now has the default timeout. The run was repeated.
+
+- run: S25 on 4.1.0-kraft
+  cause: >-
+    Writes paused for 5.0 s, and the limit is 2 s. The observer had joined the ISR after 0.2 s, but one write was
+    waiting for replication when the leader's log directory failed. Kafka answers such a write only when it times out,
+    which takes 5 s in the lab. No record was lost.
+  action: >-
+    The run was repeated, and the runbook now mentions the pause. The scenario is unchanged, so **it passes only if no
+    write is waiting at that moment**.
