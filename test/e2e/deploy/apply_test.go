@@ -41,7 +41,8 @@ func TestApplyFromGit(t *testing.T) {
 	dir := filepath.Join(out, maventest.Target(t, version).String())
 	log, err := os.ReadFile(dir + "-gradle.log")
 	require.NoError(t, err)
-	assert.Contains(t, string(log), "> Task :core:compileScala\n")
+	// A task that did not run has a suffix, such as " NO-SOURCE". Gradle's standard error can interrupt the line.
+	assert.Regexp(t, `> Task :core:compileScala[^ ]`, string(log))
 	assert.FileExists(t, filepath.Join(dir+"-source", "source", "build.gradle"))
 	applied, err := bundle.Open(dir)
 	require.NoError(t, err)
