@@ -54,8 +54,9 @@
     faster machine, every trial had lost 6 to 15 records, and MirrorMaker was much closer: its p99 lag at 50 ms was
     94 ms, against the observer's 78 ms.
   action: >-
-    **The run was kept, and the requirement relaxed afterwards.** For Kafka's defaults, a loss is now a target, which is
-    listed above as missed. The trials with and without the offset gap must still have one.
+    **The requirement was relaxed afterwards.** For Kafka's defaults, a loss is now only a target. The trials with and
+    without the offset gap must still have one. The experiment was repeated for 0.1.0 because the failback had changed,
+    and that run had a loss with each of its settings.
 
 - run: Transactions on a leader and an observer
   cause: Its producer never began, because the experiment's transaction timeout was above `transaction.max.timeout.ms`.
