@@ -55,9 +55,15 @@ var markdownEscaper = strings.NewReplacer("`", "", `\`, `\\`, `<`, `\<`, `*`, `\
 // convertToMarkdown rewrites the plain help texts of a command and its subcommands, because cobra reads them as
 // Markdown when it writes a man page. Otherwise it would drop text such as "<4.2", and reflow tables.
 func convertToMarkdown(command *cobra.Command) {
-	if command.Long != "" {
-		command.Long = "```\n" + command.Long + "\n```"
+	paragraphs := strings.Split(command.Long, "\n\n")
+	for i, paragraph := range paragraphs {
+		if strings.Contains("\n"+paragraph, "\n ") { // indented lines are a list, a table or an example
+			paragraphs[i] = "```\n" + paragraph + "\n```"
+		} else {
+			paragraphs[i] = markdownEscaper.Replace(strings.ReplaceAll(paragraph, "\n", " "))
+		}
 	}
+	command.Long = strings.Join(paragraphs, "\n\n")
 	command.LocalFlags().VisitAll(func(flag *pflag.Flag) { flag.Usage = markdownEscaper.Replace(flag.Usage) })
 	for _, subcommand := range command.Commands() {
 		convertToMarkdown(subcommand)

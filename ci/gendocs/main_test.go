@@ -19,7 +19,8 @@ func TestWriteDocs(t *testing.T) {
 		{name: "man/observer-patch.1", want: "observer-patch-apply(1)"},
 		{name: "man/observer-patch-apply.1", want: "--out"},
 		{name: "man/observer-patch-check.1", want: ">=3.6.2 <4.2"},
-		{name: "man/observerctl-failover.1", want: ".SH DESCRIPTION\n.EX\n"},
+		{name: "man/observerctl-failover.1", want: ".SH DESCRIPTION\nRestore"}, // man reflows a paragraph
+		{name: "man/observerctl-failover.1", want: ".EX\n  quorum  "},          // but not a table
 		{name: "man/observerctl-failover.1", want: " [TOPIC=]SIZE"},
 		{name: "man/observerctl-status.1", want: "--can-restart"},
 		{name: "observerctl.bash", want: "__complete"},
