@@ -107,8 +107,8 @@ throughput:
 
 ## vuln: known vulnerabilities in the libraries that are used; needs Go's vulnerability database, which CI can reach
 vuln:
-	@$(GO_TOOL) govulncheck $(if $(GOVULNDB),-db '$(GOVULNDB)') ./... || { code=$$?; \
-	  [ $$code -eq 3 ] || echo 'NOT CHECKED for known vulnerabilities, see above. Set GOVULNDB to the URL of a mirror of the database' >&2; exit $$code; }
+	@$(GO_TOOL) govulncheck ./... || { code=$$?; \
+	  [ $$code -eq 3 ] || echo 'NOT CHECKED for known vulnerabilities, see above. Run this on a machine that can reach the database' >&2; exit $$code; }
 
 ## examples: check the syntax of examples/; needs Packer 1.7 or later and Ansible on PATH
 examples:
