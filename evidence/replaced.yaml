@@ -56,7 +56,8 @@
   action: >-
     **The requirement was relaxed afterwards.** For Kafka's defaults, a loss is now only a target. The trials with and
     without the offset gap must still have one. The experiment was repeated for 0.1.0 because the failback had changed,
-    and that run had a loss with each of its settings.
+    and that run had a loss with each of its settings. The replaced run had also missed the CPU target at 150 ms, with
+    36 ms per MB against MirrorMaker's 54. The new run is too noisy to decide that target.
 
 - run: Transactions on a leader and an observer
   cause: Its producer never began, because the experiment's transaction timeout was above `transaction.max.timeout.ms`.

@@ -5,7 +5,6 @@ package experiment
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/samber/lo"
@@ -60,10 +59,10 @@ func halfOf(rtt time.Duration) float64 { return rtt.Seconds() * 500 }
 
 func evaluateComparison(data Data) Report {
 	d := comparisonData{data}
-	conclusions := []string{d.advantages(viaObserver, viaMirror), d.advantages(viaMirror, viaObserver), d.effectOfGap()}
-	r := Report{chart: d.lagChart(), Conclusion: strings.Join(conclusions, "\n\n")}
+	r := Report{chart: d.lagChart(), Conclusion: d.effectOfGap()}
 	d.evaluateCopying(&r)
 	d.evaluateSiteLoss(&r)
+	r.FurtherTables = append(r.FurtherTables, d.summaryTable())
 
 	r.notes = []string{
 		r.Conclusion,
@@ -191,21 +190,27 @@ func (d comparisonData) lagChart() chart {
 	return c
 }
 
-// advantages lists the figures in which one replicator is better than the other.
-func (d comparisonData) advantages(replicator, other string) string {
-	var wins []string
-	compare := func(name string, conditions []string, p float64, samples func(condition, via string) []float64) {
-		won := lo.Filter(conditions, func(condition string, _ int) bool {
-			return quantile(p, samples(condition, replicator)) < quantile(p, samples(condition, other))
-		})
-		if len(won) == len(conditions) {
-			wins = append(wins, name)
-		} else if len(won) > 0 {
-			wins = append(wins, fmt.Sprintf("%s (only for %s)", name, strings.Join(won, ", ")))
+// summaryTable counts, for each figure, the round trips or settings with which each replicator has the lower value.
+// A tie counts for neither.
+func (d comparisonData) summaryTable() *report.Table {
+	table := report.NewTable("figure", "cases in which the observer is better", "cases in which MirrorMaker is better")
+	type sampler func(condition, via string) []float64
+	compare := func(name string, conditions []string, p float64, samples sampler) {
+		wins := func(replicator, other string) string {
+			count := lo.CountBy(conditions, func(condition string) bool {
+				return quantile(p, samples(condition, replicator)) < quantile(p, samples(condition, other))
+			})
+			return fmt.Sprintf("%d of %d", count, len(conditions))
 		}
+		table.Row(name, wins(viaObserver, viaMirror), wins(viaMirror, viaObserver))
 	}
-	stored := func(name string) func(condition, via string) []float64 {
+	stored := func(name string) sampler {
 		return func(condition, via string) []float64 { return d.samples(condition, via, name) }
+	}
+	failback := func(way, name string) sampler {
+		return func(condition, via string) []float64 {
+			return d.samples(condition, lo.Ternary(via == viaMirror, way, via), name)
+		}
 	}
 
 	links := d.lagChart().groups
@@ -214,26 +219,17 @@ func (d comparisonData) advantages(replicator, other string) string {
 	compare("CPU in east", links, 0.5, func(link, via string) []float64 { return d.addedCPU(link, via, "east") })
 	compare("CPU in both sites", links, 0.5, d.totalCPU)
 
-	timeouts := []string{defaults, recommended}
-	compare("the time until applications work", timeouts, 0.5, d.untilWorking)
-	compare("lost records", timeouts, 0.5, stored("lost"))
-	compare("duplicates", timeouts, 0.5, stored("duplicated"))
+	settings := lo.Map(lossProfiles, func(p profile, _ int) string { return p.name })
+	compare("time until applications work", settings, 0.5, d.untilWorking)
+	compare("records lost", settings, 0.5, stored("lost"))
+	compare("records duplicated", settings, 0.5, stored("duplicated"))
+	compare("records skipped by a reader with its own offsets", settings, 0.5, stored("skipped by the reader"))
 
-	toSecondTopic := func(name string) func(condition, via string) []float64 {
-		return func(condition, via string) []float64 {
-			if via == viaMirror {
-				via = viaSecondTopic
-			}
-			return d.samples(condition, via, name)
-		}
-	}
-	compare("the bytes of a failback to a second topic", timeouts, 0.5, toSecondTopic("failback MB"))
-	compare("the time of that failback", timeouts, 0.5, toSecondTopic("failback"))
-
-	if len(wins) == 0 {
-		wins = []string{"none of these figures"}
-	}
-	return fmt.Sprintf("**Better with %s, by the medians:** %s.", replicator, strings.Join(wins, "; "))
+	compare("failback bytes, if MirrorMaker copies the whole topic", settings, 0.5, failback(viaSameTopic, "failback MB"))
+	compare("failback time, if MirrorMaker copies the whole topic", settings, 0.5, failback(viaSameTopic, "failback"))
+	compare("failback bytes, if MirrorMaker uses a second topic", settings, 0.5, failback(viaSecondTopic, "failback MB"))
+	compare("failback time, if MirrorMaker uses a second topic", settings, 0.5, failback(viaSecondTopic, "failback"))
+	return table
 }
 
 // effectOfGap describes how the results differ with and without an offset gap.
