@@ -209,7 +209,10 @@ func (d comparisonData) summaryTable() *report.Table {
 	}
 	failback := func(way, name string) sampler {
 		return func(condition, via string) []float64 {
-			return d.samples(condition, lo.Ternary(via == viaMirror, way, via), name)
+			if via == viaMirror {
+				via = way
+			}
+			return d.samples(condition, via, name)
 		}
 	}
 
