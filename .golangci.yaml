@@ -44,7 +44,7 @@ linters:
     depguard:
       rules:
         base:
-          files: ["**/internal/errkind/**", "**/internal/safefs/**", "**/internal/textutil/**", "!$test"]
+          files: ["**/internal/errkind/**", "**/internal/safefs/**", "**/internal/stall/**", "**/internal/textutil/**", "!$test"]
           list-mode: lax
           deny: &layers
             - {pkg: observer-patch/internal, desc: see docs/maintain/architecture.md}
@@ -73,6 +73,7 @@ linters:
             - observer-patch/internal/jvm
             - observer-patch/internal/errkind
             - observer-patch/internal/safefs
+            - observer-patch/internal/stall
             - observer-patch/internal/textutil
         patch:
           files: ["**/internal/patch/**", "!$test"]
@@ -119,6 +120,7 @@ linters:
             - observer-patch/internal/pipeline/proof
             - observer-patch/internal/errkind
             - observer-patch/internal/safefs
+            - observer-patch/internal/stall
             - observer-patch/internal/textutil
         recipe:
           files: ["**/internal/recipe/**", "!$test"]
