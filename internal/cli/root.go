@@ -66,7 +66,7 @@ func Execute(ctx context.Context, env *Env, commands func(*Env) *cobra.Command, 
 // errorText formats err for the terminal. It wraps lines only for commands that connect to a cluster, because the
 // errors of other commands may quote source code or compiler output.
 func errorText(cmd *cobra.Command, err error, width int) string {
-	text := cmd.Root().Name() + ": " + textutil.Sanitize(err.Error())
+	text := cmd.Root().Name() + ": " + textutil.Sanitize(err.Error()+remediesText(cmd, err))
 	if cmd.Flag("bootstrap-server") == nil {
 		return text
 	}

@@ -1,8 +1,9 @@
 package cmdutil
 
 import (
-	"github.com/spf13/pflag"
+	"github.com/spf13/cobra"
 
+	"observer-patch/internal/cli"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/recipe"
 )
@@ -14,7 +15,9 @@ type RecipeFlags struct {
 }
 
 // AddFlags registers --file, --git-url and --offline.
-func (r *RecipeFlags) AddFlags(f *pflag.FlagSet) {
+func (r *RecipeFlags) AddFlags(cmd *cobra.Command) {
+	cmd.Annotations = map[string]string{cli.ReadsRecipe: ""}
+	f := cmd.Flags()
 	f.StringVarP(&r.File, "file", "f", recipe.DefaultFile, "path of the recipe file")
 	f.StringVar(&r.source.GitURL, "git-url", "", "URL or path of Kafka's git repository")
 	f.BoolVar(&r.source.Offline, "offline", false,

@@ -49,7 +49,7 @@ run.`,
 	}
 
 	cmd.Flags().StringVar(&osvURL, "osv-url", "", "also query this OSV server for CVEs newer than the built-in list")
-	file.AddFlags(cmd.Flags())
+	file.AddFlags(cmd)
 	format.AddFlag(cmd)
 	return cmd
 }
