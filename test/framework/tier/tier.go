@@ -4,13 +4,21 @@
 // Java nor a network. [Slow] and [Full] leave a test out of 'make quick'. [CI], [Shard] and [Benchmark] move it to
 // another suite. These three must be the first statement of a top-level test, because ci/select-tests finds them by
 // reading the source.
+//
+// A plain 'go test' installs nothing, so it skips [Full] and [CI] tests unless they are selected with -run.
 package tier
 
 import (
 	"errors"
+	"flag"
+	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"sync"
 	"testing"
+
+	landlock "github.com/landlock-lsm/go-landlock/landlock/syscall"
 )
 
 // The environment variables that ci/test sets.
@@ -36,6 +44,7 @@ func Slow(t testing.TB) {
 func Full(t testing.TB) {
 	t.Helper()
 	Slow(t)
+	requireSuite(t, "test")
 	_ = os.Getenv(runVariable) // Go's test cache is keyed on the environment variables that a test reads
 }
 
@@ -43,6 +52,7 @@ func Full(t testing.TB) {
 // program that 'make kafka' does not install, and for a few essential tests on real clusters.
 func CI(t testing.TB) {
 	t.Helper()
+	requireSuite(t, "test-ci")
 	Full(t)
 }
 
@@ -51,9 +61,39 @@ func CI(t testing.TB) {
 func Shard(t testing.TB, name string) {
 	t.Helper()
 	if !All() {
+		reportSkipped("test-" + name)
 		t.Skipf("runs in 'make test-%s', or with TIER=all", name)
 	}
 	Full(t)
+}
+
+// isPlainRun reports whether neither a make target nor the user has chosen the tests.
+func isPlainRun() bool {
+	selection := flag.Lookup("test.run").Value.String() + flag.Lookup("test.bench").Value.String()
+	return os.Getenv(tierVariable) == "" && selection == "" && !testing.Short()
+}
+
+// requireSuite skips a test of the given make target in a plain run.
+func requireSuite(t testing.TB, target string) {
+	t.Helper()
+	if isPlainRun() {
+		reportSkipped(target)
+		t.Skipf("needs more than Go; runs in 'make %s', or with -run", target)
+	}
+}
+
+var reportedTargets sync.Map
+
+// reportSkipped says once per package that a plain run skips the tests of a make target. It writes to the terminal,
+// because 'go test ./...' discards the output of a package that passes. Without a terminal, only -v shows the skips.
+func reportSkipped(target string) {
+	if _, isReported := reportedTargets.LoadOrStore(target, true); isReported || !isPlainRun() {
+		return
+	}
+	if terminal, err := os.OpenFile("/dev/tty", os.O_WRONLY, 0); err == nil {
+		defer terminal.Close()
+		fmt.Fprintf(terminal, "skip\t%s: the tests of 'make %s'\n", filepath.Base(os.Args[0]), target)
+	}
 }
 
 // Benchmark marks a test that only measures, and runs in 'make bench' or 'make throughput'. It skips the test unless
@@ -107,6 +147,14 @@ func Program(t testing.TB, name string) string {
 	path, err := exec.LookPath(name)
 	Requires(t, err)
 	return path
+}
+
+// Landlock skips the test as [Requires] does unless the kernel can sandbox a build.
+func Landlock(t testing.TB) {
+	t.Helper()
+	if _, err := landlock.LandlockGetABIVersion(); err != nil {
+		Requires(t, fmt.Errorf("needs Landlock: %w", err))
+	}
 }
 
 // Root skips the test as [Requires] does unless it runs as root. In 'make test' it fails the test even for root,
