@@ -6,11 +6,9 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"syscall"
-	"unsafe"
 
 	"github.com/landlock-lsm/go-landlock/landlock"
 	ll "github.com/landlock-lsm/go-landlock/landlock/syscall"
@@ -48,16 +46,15 @@ func confine(c Command) (user *syscall.Credential, retained []string, err error)
 		}
 	}
 
-	complete, err := restrictFiles(c.Writable, c.Secrets)
+	restricted, err := restrictFiles(c.Writable, c.Secrets)
 	if err != nil {
 		return nil, nil, err
 	}
-	if !complete {
+	isolated := c.Network != Loopback || isolateNetwork() == nil
+	filtered := filterSystemCalls(c.Network) == nil
+	if !filtered || !restricted {
 		retained = append(retained, PrivilegeWrite)
 	}
-
-	isolated := c.Network != Loopback || isolateNetwork() == nil
-	filtered := denySockets(c.Network) == nil
 	if !filtered || !isolated {
 		retained = append(retained, PrivilegeNetwork)
 	}
@@ -65,8 +62,8 @@ func confine(c Command) (user *syscall.Credential, retained []string, err error)
 	switch {
 	case len(c.Secrets) == 0:
 		return user, retained, nil
-	case !complete || !filtered:
-		return nil, nil, fmt.Errorf("%w: it needs seccomp and Landlock, on Linux 6.2 or later", ErrUnconfined)
+	case slices.Contains(retained, PrivilegeWrite):
+		return nil, nil, fmt.Errorf("%w: it needs Linux 5.13 or later, with Landlock and seccomp enabled", ErrUnconfined)
 	case slices.Contains(retained, PrivilegeRoot):
 		return nil, nil, fmt.Errorf("%w: to drop root, it needs permission to switch users, and a JDK and TMPDIR "+
 			"that other users can access", ErrUnconfined)
@@ -87,15 +84,16 @@ func capable(need uint32) bool {
 }
 
 // restrictFiles uses Landlock to restrict writes to one directory and /dev/null, and to deny reading the secrets. It
-// reports whether the restriction is complete; covering truncation needs Linux 6.2.
-func restrictFiles(below string, secrets []string) (complete bool, err error) {
+// returns false if Landlock is unavailable.
+func restrictFiles(below string, secrets []string) (restricted bool, err error) {
 	abi, _ := ll.LandlockGetABIVersion()
 	if abi < 1 { // the kernel lacks Landlock, or has it disabled
 		return false, nil
 	}
 
 	// The library's best-effort mode is not used, because it would restrict nothing on version 1 of the ABI.
-	config := []landlock.Config{landlock.V1, landlock.V2, landlock.V3}[min(abi, 3)-1]
+	// Versions after 2 are not needed, because of [denyTruncation]. The sandbox is thus the same from Linux 5.19 on.
+	config := []landlock.Config{landlock.V1, landlock.V2}[min(abi, 2)-1]
 	config.HandledAccessFS &^= ll.AccessFSExecute | ll.AccessFSReadDir
 	if len(secrets) == 0 {
 		config.HandledAccessFS &^= ll.AccessFSReadFile
@@ -115,48 +113,7 @@ func restrictFiles(below string, secrets []string) (complete bool, err error) {
 	if err := ll.LandlockRestrictSelf(ruleset, flags); err != nil {
 		return false, fmt.Errorf("apply a Landlock ruleset: %w", err)
 	}
-	return abi >= 3, nil
-}
-
-// denySockets makes the creation of sockets fail, except for IP and netlink sockets where network allows them.
-func denySockets(network Network) error {
-	arch, ok := map[string]uint32{"amd64": unix.AUDIT_ARCH_X86_64, "arm64": unix.AUDIT_ARCH_AARCH64}[runtime.GOARCH]
-	if !ok {
-		return unix.ENOTSUP
-	}
-
-	const (
-		load     = unix.BPF_LD | unix.BPF_W | unix.BPF_ABS
-		equal    = unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K
-		atLeast  = unix.BPF_JMP | unix.BPF_JGE | unix.BPF_K
-		ret      = unix.BPF_RET | unix.BPF_K
-		otherABI = 0x40000000 // marks amd64's x32 system calls, which have other numbers
-	)
-	const deny = unix.SECCOMP_RET_ERRNO | uint32(unix.EACCES)
-	ipSockets := uint32(unix.SECCOMP_RET_ALLOW)
-	if network == NoNetwork {
-		ipSockets = deny
-	}
-
-	// Offsets in seccomp_data (linux/seccomp.h): 0 is the system call, 4 the architecture, 16 the first argument.
-	filter := []unix.SockFilter{
-		{Code: load, K: 4},
-		{Code: equal, K: arch, Jf: 9}, // 32-bit programs
-		{Code: load, K: 0},
-		{Code: atLeast, K: otherABI, Jt: 7},
-		{Code: equal, K: unix.SYS_IO_URING_SETUP, Jt: 6}, // io_uring can also open sockets
-		{Code: equal, K: unix.SYS_SOCKET, Jt: 1},
-		{Code: ret, K: unix.SECCOMP_RET_ALLOW},
-		{Code: load, K: 16},
-		{Code: equal, K: unix.AF_INET, Jt: 3},
-		{Code: equal, K: unix.AF_INET6, Jt: 2},
-		{Code: equal, K: unix.AF_NETLINK, Jt: 1}, // getaddrinfo uses netlink to list interfaces
-		{Code: ret, K: deny},
-		{Code: ret, K: ipSockets},
-	}
-
-	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
-	return unix.Prctl(unix.PR_SET_SECCOMP, unix.SECCOMP_MODE_FILTER, uintptr(unsafe.Pointer(&program)), 0, 0)
+	return true, nil
 }
 
 // isolateNetwork moves the calling thread into a new network namespace that has only a loopback interface.

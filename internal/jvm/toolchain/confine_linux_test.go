@@ -17,6 +17,7 @@ import (
 // A command with access to /dev/tty could inject input into the user's shell. The test re-executes itself in a
 // terminal.
 func TestSandboxHasNoTerminal(t *testing.T) {
+	tier.Landlock(t)
 	if os.Getenv("OBSERVER_PATCH_TEST_TERMINAL") == "" {
 		self, err := os.Executable()
 		require.NoError(t, err)

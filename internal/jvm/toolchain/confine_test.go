@@ -21,6 +21,10 @@ id -u
 (echo x >/dev/null) 2>/dev/null && echo wrote to /dev/null
 (echo x >"$1/other/new") 2>/dev/null && echo created another file
 (: >"$1/other/old") 2>/dev/null && echo truncated another file
+perl -e 'truncate(shift, 0) or exit 1' "$1/other/old" && echo truncated it by name
+for mode in 0 3; do # neither access mode opens the file for writing
+	perl -MFcntl -e 'sysopen(F, shift, O_TRUNC | shift) or exit 1' "$1/other/old" $mode && echo truncated it in mode $mode
+done
 rm "$1/other/old" 2>/dev/null && echo removed another file
 perl -MSocket -e 'socket(S, PF_INET, SOCK_STREAM, 0) or exit 1' && echo opened a network socket
 perl -MSocket -e 'socket(S, PF_UNIX, SOCK_STREAM, 0) or exit 1' && echo opened a local socket
@@ -29,6 +33,7 @@ true`
 // confinedDirectory creates the sandbox's writable directory, and a world-writable one outside it.
 func confinedDirectory(t *testing.T) string {
 	t.Helper()
+	tier.Landlock(t)
 	dir := t.TempDir()
 	require.NoError(t, os.Chmod(filepath.Dir(dir), 0o755))
 	for _, name := range []string{"out", "other"} {
@@ -57,7 +62,8 @@ func try(t *testing.T, dir, writable string) (string, Result) {
 func TestSandboxDropsPrivileges(t *testing.T) {
 	dir := confinedDirectory(t)
 	free, _ := try(t, dir, "")
-	require.Contains(t, free, "created another file; truncated another file; removed another file; "+
+	require.Contains(t, free, "created another file; truncated another file; truncated it by name; "+
+		"truncated it in mode 0; truncated it in mode 3; removed another file; "+
 		"opened a network socket; opened a local socket", "without confinement")
 
 	dir = confinedDirectory(t)

@@ -4,12 +4,16 @@ package toolchain
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/Masterminds/semver/v3"
 	"github.com/dustin/go-humanize/english"
@@ -20,13 +24,13 @@ import (
 
 // JDK is an installed Java development kit.
 type JDK struct {
-	// Home is the directory that contains bin/javac and the JDK's "release" file.
+	// Home is the directory that contains bin/javac, without symbolic links.
 	Home string
-	// Version is JAVA_VERSION of the release file, e.g. 17.0.15.
+	// Version is the property java.version, e.g. 17.0.15.
 	Version string
 	// Major is the major version, such as 17. For Java 1.8 it is 8.
 	Major int
-	// Vendor is IMPLEMENTOR of the release file. It may be empty.
+	// Vendor is the property java.vendor. It may be empty.
 	Vendor string
 	// Supported is false if the JDK was accepted only because of [JDKRequirement.AnyVersion].
 	Supported bool
@@ -49,6 +53,9 @@ var supportedJDKs = []struct {
 	{major: 21, scalac: "~2.12.18 || >=2.13.11"},
 	{major: 25, scalac: "~2.12.21 || >=2.13.17"},
 }
+
+// OldestScalac is the oldest Scala compiler in versions.lock. A JDK that can run it can build every Kafka version.
+const OldestScalac = "2.12.18"
 
 // JDKRequirement describes which JDK FindJDK looks for. The zero value accepts JDK 17, 21 and 25.
 type JDKRequirement struct {
@@ -98,14 +105,17 @@ func (w JDKRequirement) Majors() ([]int, error) {
 	return majors, nil
 }
 
-// FindJDK returns the JDK in want.Home, or else the first suitable one in JAVA_HOME, PATH and the usual
-// directories. The error lists the JDKs found and required; it is [errkind.Invalid] if want.Home is unsuitable.
+// FindJDK returns the JDK in want.Home, or else the first suitable one in JAVA_HOME, PATH and the usual directories, or
+// else the JDK that mvn uses. The error lists the JDKs found and required; it is [errkind.Invalid] if want.Home is
+// unsuitable.
 func FindJDK(want JDKRequirement) (JDK, error) {
+	const macOS = "/Library/Java/JavaVirtualMachines/*/Contents/Home"
+	home := os.Getenv("HOME")
 	return findJDK(want, []string{
 		"/usr/lib/jvm/*", "/usr/java/*", "/opt/java/*", "/opt/jdk*",
-		"/Library/Java/JavaVirtualMachines/*/Contents/Home",
-		filepath.Join(os.Getenv("HOME"), ".sdkman/candidates/java/*"),
-		filepath.Join(os.Getenv("HOME"), ".jdks/*"),
+		macOS, home + macOS,
+		cmp.Or(os.Getenv("HOMEBREW_PREFIX"), "/opt/homebrew") + "/opt/openjdk*", "/usr/local/opt/openjdk*",
+		home + "/.sdkman/candidates/java/*", home + "/.jdks/*",
 	})
 }
 
@@ -122,13 +132,13 @@ func findJDK(want JDKRequirement, patterns []string) (JDK, error) {
 			return JDK{}, errkind.Integrity.Errorf("the recorded JDK %w", err)
 		}
 		if !slices.Contains(majors, major) && !want.AnyVersion {
-			return JDK{}, fmt.Errorf("the jars were built with JDK %d, but this Kafka version supports JDK %s; "+
-				"pass --any-jdk to verify them with JDK %[1]d", major, alternatives(majors))
+			return JDK{}, errkind.WithRemedies(fmt.Errorf(
+				"the jars were built with JDK %d, but this Kafka version supports JDK %s", major, alternatives(majors)), anyJDK)
 		}
 		required = []int{major}
 	}
 
-	jdks, found, err := installedJDKs(want.Home, patterns)
+	jdks, found, err := installedJDKs(want.Home, patterns, required)
 	if err != nil {
 		return JDK{}, err
 	}
@@ -159,11 +169,14 @@ func findJDK(want JDKRequirement, patterns []string) (JDK, error) {
 	return JDK{}, want.notFoundError(required, found, len(jdks) > 0)
 }
 
+var (
+	otherJDK = errkind.Remedy{Purpose: "select a JDK in another directory", Flag: "--jdk DIR"}
+	anyJDK   = errkind.Remedy{Purpose: "try an unsupported JDK", Flag: "--any-jdk"}
+)
+
 // notFoundError explains that none of the JDKs found has a required major version.
 func (w JDKRequirement) notFoundError(required []int, found string, others bool) error {
 	need := "JDK " + alternatives(required) + " is required"
-	next := fmt.Sprintf("install it (Debian: apt-get install %s; "+
-		"conda-forge: openjdk=%d) or select it with --jdk DIR", debianPackage(required), required[0])
 	switch {
 	case w.Recorded != "":
 		need += " to verify these jars, which were built with it"
@@ -171,22 +184,15 @@ func (w JDKRequirement) notFoundError(required []int, found string, others bool)
 		need += " for this Kafka version (scalac " + w.Scalac + ")"
 	}
 
-	if others && w.Recorded == "" {
-		next += "; --any-jdk tries an unsupported JDK"
-	}
+	next := jdkPackage(required).Advice()
+	err := fmt.Errorf("%s, but JAVA_HOME, PATH and the usual directories contain %s; %s", need, found, next)
 	if w.Home != "" {
-		return errkind.Invalid.Errorf("%s, but --jdk is %s; %s", need, found, next)
+		err = errkind.Invalid.Errorf("%s, but --jdk is %s; %s", need, found, next)
 	}
-	return fmt.Errorf("%s, but JAVA_HOME, PATH and the usual directories contain %s; %s", need, found, next)
-}
-
-// debianPackage returns the name of a Debian package that provides one of the major versions. It prefers the default
-// JDK package, because Debian 12 lacks JDK 21 and Debian 13 lacks JDK 17.
-func debianPackage(majors []int) string {
-	if lo.Every(majors, []int{17, 21}) {
-		return "default-jdk-headless"
+	if others && w.Recorded == "" {
+		return errkind.WithRemedies(err, otherJDK, anyJDK)
 	}
-	return fmt.Sprintf("openjdk-%d-jdk-headless", majors[0])
+	return errkind.WithRemedies(err, otherJDK)
 }
 
 // alternatives formats one or more numbers as "17, 21 or 25".
@@ -196,12 +202,9 @@ func alternatives(numbers []int) string {
 
 // installedJDKs returns the JDK in home or, if home is empty, all JDKs that it can find. found describes them for error
 // messages, and includes broken installations.
-func installedJDKs(home string, patterns []string) (jdks []JDK, found string, err error) {
+func installedJDKs(home string, patterns []string, required []int) (jdks []JDK, found string, err error) {
 	if home != "" {
-		if home, err = filepath.Abs(home); err != nil {
-			return nil, "", err
-		}
-		jdk, err := readJDK(home)
+		jdk, err := identifyJDK(JDK{Home: home}.Tool("javac"))
 		if err != nil {
 			return nil, "", errkind.Invalid.Errorf("--jdk: %w", err)
 		}
@@ -209,8 +212,8 @@ func installedJDKs(home string, patterns []string) (jdks []JDK, found string, er
 	}
 
 	var seen []string
-	for _, home := range candidates(patterns) {
-		jdk, err := readJDK(home)
+	for _, javac := range compilers(patterns) {
+		jdk, err := identifyJDK(javac)
 		if err != nil {
 			seen = append(seen, err.Error())
 			continue
@@ -218,61 +221,80 @@ func installedJDKs(home string, patterns []string) (jdks []JDK, found string, er
 		jdks = append(jdks, jdk)
 		seen = append(seen, jdk.String())
 	}
-	return jdks, cmp.Or(strings.Join(seen, ", "), "no JDK"), nil
-}
 
-// candidates returns existing directories in the order they are tried, each once.
-func candidates(patterns []string) []string {
-	var out []string
-	add := func(home string) {
-		resolved, err := filepath.EvalSymlinks(home)
-		if err == nil && !slices.Contains(out, resolved) {
-			out = append(out, resolved)
+	// A wrapper script or a mavenrc file can give mvn a JDK of its own. Asking takes a second, so it is the last resort.
+	if !slices.ContainsFunc(jdks, func(j JDK) bool { return slices.Contains(required, j.Major) }) {
+		if jdk, err := askJVM("mvn", "--version"); err == nil {
+			jdks = append(jdks, jdk)
+			seen = append(seen, jdk.String())
 		}
 	}
+	return jdks, cmp.Or(strings.Join(lo.Uniq(seen), ", "), "no JDK"), nil
+}
 
+// compilers returns the paths of javac in the order in which they are tried.
+func compilers(patterns []string) (paths []string) {
 	if home := os.Getenv("JAVA_HOME"); home != "" {
-		add(home)
+		paths = append(paths, JDK{Home: home}.Tool("javac"))
 	}
-
 	for _, dir := range filepath.SplitList(os.Getenv("PATH")) {
-		if javac, err := filepath.EvalSymlinks(filepath.Join(dir, "javac")); err == nil {
-			add(filepath.Dir(filepath.Dir(javac)))
+		if javac, err := exec.LookPath(filepath.Join(dir, "javac")); err == nil && filepath.IsAbs(dir) {
+			paths = append(paths, javac)
 		}
 	}
-
-	for _, p := range patterns {
-		// The patterns are fixed and well formed; no match is not an error.
-		homes, _ := filepath.Glob(p)
-		for _, home := range homes {
-			if _, err := os.Stat(filepath.Join(home, "bin", "javac")); err == nil {
-				add(home)
-			}
-		}
+	for _, pattern := range patterns {
+		matches, _ := filepath.Glob(JDK{Home: pattern}.Tool("javac")) // a malformed pattern matches nothing
+		paths = append(paths, matches...)
 	}
-	return out
+	return lo.Uniq(paths)
 }
 
-// readJDK identifies a JDK from its "release" file, which exists since JDK 7.
-func readJDK(home string) (JDK, error) {
-	if _, err := os.Stat(filepath.Join(home, "bin", "javac")); err != nil {
-		return JDK{}, fmt.Errorf("%s is not a JDK: expected bin/javac: %w", home, err)
+// identifyJDK returns the JDK that a javac command runs. The command may be a link into the JDK, as with Homebrew, or a
+// program that selects a JDK, as with macOS and version managers.
+func identifyJDK(javac string) (JDK, error) {
+	javac, err := filepath.Abs(javac)
+	if err != nil {
+		return JDK{}, err
+	}
+	resolved, err := filepath.EvalSymlinks(javac)
+	if err != nil {
+		return JDK{}, fmt.Errorf("%s is not a JDK: expected bin/javac: %w", filepath.Dir(filepath.Dir(javac)), err)
 	}
 
-	text, err := os.ReadFile(filepath.Join(home, "release"))
+	home := filepath.Dir(filepath.Dir(resolved))
+	release := filepath.Join(home, "release")
+	text, err := os.ReadFile(release)
 	if err != nil {
-		return JDK{}, fmt.Errorf("%s is not a JDK: expected its release file: %w", home, err)
+		return askJVM(javac, "-J"+showProperties, "-version")
 	}
+
+	jdk := JDK{Home: home, Version: property(text, "JAVA_VERSION"), Vendor: property(text, "IMPLEMENTOR")}
+	if jdk.Major, err = majorOf(jdk.Version); err != nil {
+		return JDK{}, fmt.Errorf("%s: JAVA_VERSION %w", release, err)
+	}
+	return jdk, nil
+}
+
+// showProperties makes the launcher of a JVM print the system properties to standard error.
+const showProperties = "-XshowSettings:properties"
+
+// askJVM runs a program that starts a JVM, and returns the JDK to which that JVM belongs.
+func askJVM(program string, args ...string) (JDK, error) {
+	env := append(os.Environ(), "JDK_JAVA_OPTIONS="+showProperties)
+	// The error is dropped, because it would quote the properties, which may include passwords.
+	result, _ := Run(context.Background(), Command{Path: program, Args: args, Env: env, Timeout: time.Minute})
+	output := slices.Concat(result.Stderr, result.Stdout)
 
 	jdk := JDK{
-		Home:    home,
-		Version: property(string(text), "JAVA_VERSION"),
-		Vendor:  property(string(text), "IMPLEMENTOR"),
+		Home:    property(output, "java.home"),
+		Version: property(output, "java.version"),
+		Vendor:  property(output, "java.vendor"),
 	}
-
-	if jdk.Major, err = majorOf(jdk.Version); err != nil {
-		return JDK{}, fmt.Errorf("%s: JAVA_VERSION %w", filepath.Join(home, "release"), err)
+	major, versionErr := majorOf(jdk.Version)
+	if _, err := os.Stat(jdk.Tool("javac")); err != nil || versionErr != nil {
+		return JDK{}, fmt.Errorf("%s does not start a JDK", program)
 	}
+	jdk.Major = major
 	return jdk, nil
 }
 
@@ -289,11 +311,11 @@ func majorOf(version string) (int, error) {
 	return major, nil
 }
 
-func property(text, name string) string {
-	for line := range strings.Lines(text) {
-		if value, ok := strings.CutPrefix(strings.TrimSpace(line), name+"="); ok {
-			return strings.Trim(value, `"`)
-		}
+// property returns a value from a release file or from the output of [showProperties], or "" if it is missing.
+func property(text []byte, name string) string {
+	match := regexp.MustCompile(`(?m)^ *` + regexp.QuoteMeta(name) + ` ?=(.*)`).FindSubmatch(text)
+	if match == nil {
+		return ""
 	}
-	return ""
+	return strings.Trim(strings.TrimSpace(string(match[1])), `"`)
 }

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/fstest"
 
 	"github.com/stretchr/testify/require"
 
@@ -101,7 +102,7 @@ func TestFindJDKErrorListsCandidates(t *testing.T) {
 	require.ErrorContains(t, err, "JDK 17 or 21 is required for this Kafka version (scalac 2.13.11)")
 	require.ErrorContains(t, err, "JDK 25.0.3 Maker in ")
 	require.ErrorContains(t, err, `JAVA_VERSION "early"`)
-	require.ErrorContains(t, err, "--jdk DIR")
+	require.Contains(t, errkind.Remedies(err), otherJDK)
 	_, err = findJDK(JDKRequirement{Scalac: "2.13.11"}, nil)
 	require.ErrorContains(t, err, "contain no JDK")
 }
@@ -126,12 +127,41 @@ func TestFindJDKUnsupportedHome(t *testing.T) {
 	require.Equal(t, errkind.Invalid, errkind.Of(err))
 }
 
-func TestFindJDKOnHost(t *testing.T) {
+// Each case reaches the real JDK of this machine in a way that also works for mvn.
+func TestFindJDKBehindLinksAndScripts(t *testing.T) {
 	tier.Full(t)
-	jdk, err := FindJDK(JDKRequirement{Scalac: "2.13.11"})
+	want, err := FindJDK(JDKRequirement{Scalac: OldestScalac})
 	require.NoError(t, err)
-	require.True(t, jdk.Supported)
-	require.FileExists(t, jdk.Tool("javac"))
+
+	script := func(tool string) *fstest.MapFile {
+		return &fstest.MapFile{Mode: 0o755, Data: []byte("#!/bin/sh\nexec '" + want.Tool(tool) + `' "$@"`)}
+	}
+	root := t.TempDir()
+	require.NoError(t, os.CopyFS(root, fstest.MapFS{
+		"homebrew/bin/javac": {Mode: os.ModeSymlink, Data: []byte(want.Tool("javac"))},
+		"usr/bin/javac":      script("javac"),
+		"shims/javac":        script("javac"),
+		"broken/javac":       {Mode: 0o755, Data: []byte("#!/bin/sh\nexit 1")},
+		"maven/mvn":          script("java"),
+	}))
+	t.Chdir(root)
+
+	tests := []struct{ name, javaHome, path, flag string }{
+		{name: "JAVA_HOME contains links, as with Homebrew", javaHome: root + "/homebrew"},
+		{name: "JAVA_HOME contains launchers, as /usr on macOS", javaHome: root + "/usr"},
+		{name: "JAVA_HOME is relative", javaHome: "homebrew"},
+		{name: "the flag accepts what JAVA_HOME accepts", flag: "homebrew"},
+		{name: "a version manager is on PATH", path: root + "/broken:" + root + "/shims"},
+		{name: "only mvn knows the JDK", path: root + "/maven"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			setJDKEnv(t, map[string]string{"JAVA_HOME": test.javaHome, "PATH": test.path})
+			jdk, err := findJDK(JDKRequirement{Home: test.flag}, nil)
+			require.NoError(t, err)
+			require.Equal(t, want, jdk)
+		})
+	}
 }
 
 func TestFindJDKAnyVersion(t *testing.T) {
@@ -139,7 +169,7 @@ func TestFindJDKAnyVersion(t *testing.T) {
 	setJDKEnv(t, map[string]string{"JAVA_HOME": fakeJDK(t, filepath.Join(root, "8"), "1.8.0_412")})
 	_, err := findJDK(JDKRequirement{}, nil)
 	require.ErrorContains(t, err, "JDK 17, 21 or 25 is required")
-	require.ErrorContains(t, err, "--any-jdk")
+	require.Contains(t, errkind.Remedies(err), anyJDK)
 
 	jdk, err := findJDK(JDKRequirement{AnyVersion: true}, nil)
 	require.NoError(t, err)
@@ -165,9 +195,9 @@ func TestFindJDKRecordedVersion(t *testing.T) {
 
 	for message, want := range map[string]JDKRequirement{
 		"JDK 25 is required to verify": {Recorded: "25.0.1"},
-		"openjdk-25-jdk-headless":      {Recorded: "25.0.1", AnyVersion: true},
+		"JDK 25 is required":           {Recorded: "25.0.1", AnyVersion: true},
 		"but --jdk is JDK 17.0.15":     {Recorded: "21.0.4", Home: filepath.Join(root, "17.0.15"), AnyVersion: true},
-		"pass --any-jdk":               {Recorded: "23"},
+		"were built with JDK 23":       {Recorded: "23"},
 	} {
 		_, err := findJDK(want, patterns)
 		require.ErrorContains(t, err, message)
@@ -206,12 +236,22 @@ func TestFindJDKPreferred(t *testing.T) {
 	}
 }
 
-func TestDebianPackage(t *testing.T) {
-	for want, majors := range map[string][]int{
-		"default-jdk-headless":    {17, 21, 25},
-		"openjdk-17-jdk-headless": {17},
-		"openjdk-21-jdk-headless": {21, 25},
-	} {
-		require.Equal(t, want, debianPackage(majors))
+func TestAdviceFitsThePackageManager(t *testing.T) {
+	tests := []struct {
+		manager string
+		missing Package
+		want    string
+	}{
+		{manager: "apt-get", missing: jdkPackage([]int{17, 21, 25}), want: "apt-get install default-jdk-headless"},
+		{manager: "apt-get", missing: jdkPackage([]int{21, 25}), want: "apt-get install openjdk-21-jdk-headless"},
+		{manager: "brew", missing: jdkPackage([]int{17, 21}), want: "brew install openjdk@17"},
+		{manager: "dnf", missing: MavenPackage, want: "dnf install maven"},
+		{manager: "apk", missing: MavenPackage, want: "this system's package manager"},
+	}
+	for _, test := range tests {
+		bin := t.TempDir()
+		require.NoError(t, os.WriteFile(filepath.Join(bin, test.manager), nil, 0o755))
+		t.Setenv("PATH", bin)
+		require.Contains(t, test.missing.Advice(), test.want)
 	}
 }

@@ -31,7 +31,7 @@ func IdentifyJVM(java string, readFile func(name string) ([]byte, error)) *JVM {
 		if err != nil {
 			continue
 		}
-		if major, err := majorOf(property(string(text), "JAVA_VERSION")); err == nil {
+		if major, err := majorOf(property(text, "JAVA_VERSION")); err == nil {
 			return &JVM{Home: home, Major: major}
 		}
 	}

@@ -274,10 +274,13 @@ func (t *tailBuffer) end() {
 	}
 }
 
+// Locale is the environment entry with which a JVM can open files whose names are not ASCII.
+const Locale = "LC_ALL=C.UTF-8"
+
 // CompilerEnv returns a minimal environment for reproducible compilation: PATH, HOME, the C.UTF-8 locale and UTC.
 // In particular, it omits JAVA_TOOL_OPTIONS, JDK_JAVA_OPTIONS and CLASSPATH.
 func CompilerEnv() []string {
-	return []string{"PATH=" + os.Getenv("PATH"), "HOME=" + os.Getenv("HOME"), "LC_ALL=C.UTF-8", "TZ=UTC"}
+	return []string{"PATH=" + os.Getenv("PATH"), "HOME=" + os.Getenv("HOME"), Locale, "TZ=UTC"}
 }
 
 // CompilerFlags returns JVM flags that fix the encoding, locale and time zone. Prefix each with -J for javac.

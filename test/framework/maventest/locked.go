@@ -63,14 +63,11 @@ func Sources(t testing.TB, version string) fs.FS {
 	return tree.FS // in memory
 }
 
-// OldestScalac is the oldest Scala compiler in versions.lock. A JDK that can run it can also run the newer compilers.
-const OldestScalac = "2.12.18"
-
 // JDK returns a JDK that can build every Kafka version.
 func JDK(t testing.TB) toolchain.JDK {
 	t.Helper()
 	tier.Full(t)
-	jdk, err := toolchain.FindJDK(toolchain.JDKRequirement{Scalac: OldestScalac})
+	jdk, err := toolchain.FindJDK(toolchain.JDKRequirement{Scalac: toolchain.OldestScalac})
 	require.NoError(t, err)
 	return jdk
 }
