@@ -78,8 +78,11 @@ func (c *Client) Fetch(ctx context.Context, r versions.Release, scope Scope) (*s
 	if c.Policy == PreferGit || c.Policy == OnlyGit {
 		tree, err := c.fromTag(ctx, r)
 		unreachable, ok := errors.AsType[*source.UnreachableError](err)
-		if !ok || c.Policy == OnlyGit || isFinal(err) {
+		if !ok || isFinal(err) {
 			return tree, err
+		}
+		if c.Policy == OnlyGit {
+			return nil, errkind.WithRemedies(err, source.UseMirror, source.UseMaven)
 		}
 		gitErr = err
 		if c.unreachable.Swap(unreachable) == nil && c.OnFallback != nil {
@@ -102,7 +105,8 @@ func (c *Client) Fetch(ctx context.Context, r versions.Release, scope Scope) (*s
 			return tree, gitErr
 		}
 	}
-	return nil, &UnavailableError{Release: r, Maven: mavenErr, Git: gitErr}
+	unavailable := &UnavailableError{Release: r, Maven: mavenErr, Git: gitErr}
+	return nil, errkind.WithRemedies(unavailable, source.UseDir, source.UseMirror)
 }
 
 // FetchLocked is like [Client.Fetch], but uses Maven regardless of the policy if versions.lock does not pin the tag.
@@ -235,12 +239,6 @@ type UnavailableError struct {
 
 // Error implements error.
 func (e *UnavailableError) Error() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "the sources of Kafka %s could not be fetched\n", e.Release)
-	fmt.Fprintf(&b, "  from Maven: %v\n  from git: %v\n", e.Maven, e.Git)
-
-	b.WriteString("Fix either cause, or provide the sources with one of these flags:\n")
-	fmt.Fprintf(&b, "  --dir TREE      the unpacked source archive, kafka-%s-src.tgz\n", e.Release)
-	fmt.Fprintf(&b, "  --git-url URL   a copy of upstream's repository with the tag %s", e.Release.Tag)
-	return b.String()
+	return fmt.Sprintf("the sources of Kafka %s could not be fetched; fix either cause\n  from Maven: %v\n  from git: %v",
+		e.Release, e.Maven, e.Git)
 }

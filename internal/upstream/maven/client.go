@@ -1,21 +1,30 @@
 package maven
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
+	"os/user"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
+
+	"github.com/samber/lo"
+	"golang.org/x/sys/unix"
 
 	"observer-patch/internal/jvm/toolchain"
 )
 
 // timeout bounds one run of mvn.
 const timeout = 30 * time.Minute
+
+// silenceLimit is how long a repository may send nothing. Maven's default is 30 minutes. Tests change it.
+var silenceLimit = time.Minute
 
 // quickJIT disables the optimizing JIT compiler, which saves a short run of mvn about a quarter of its CPU time.
 const quickJIT = "-XX:TieredStopAtLevel=1"
@@ -67,30 +76,57 @@ func run(ctx context.Context, dir string, line func(string), args ...string) err
 func command(dir string) (toolchain.Command, error) {
 	path, err := exec.LookPath("mvn")
 	if err != nil {
-		return toolchain.Command{}, fmt.Errorf("mvn is not on PATH (%w): install Maven 3.6 or later (on Debian: "+
-			"apt-get install maven), or use --offline with a populated cache", err)
+		return toolchain.Command{}, fmt.Errorf("downloads need Maven, but mvn is not on PATH; %s",
+			toolchain.MavenPackage.Advice())
 	}
 	base, err := safeBaseDir(dir)
 	if err != nil {
 		return toolchain.Command{}, err
 	}
-	env := append(environment(), "MAVEN_BASEDIR="+base, projectVariable+"="+dir)
+	env := append(environment(dir), "MAVEN_BASEDIR="+base, projectVariable+"="+dir)
 	return toolchain.Command{Path: path, Env: env, Timeout: timeout}, nil
 }
 
 // environment returns the environment for mvn. The user's JVM options take precedence over the options added here.
-func environment() []string {
-	env := append(os.Environ(), "MAVEN_OPTS="+quickJIT+" "+os.Getenv("MAVEN_OPTS"))
+func environment(scratch string) []string {
+	// Unlike MAVEN_OPTS, JAVA_TOOL_OPTIONS can quote a path with spaces, and survives a typical mavenrc file. The two
+	// timeouts are for the HTTP clients of Maven 3.9 and of earlier versions.
+	options := fmt.Sprintf(`"-Duser.home=%s" -Daether.connector.requestTimeout=%d -Dmaven.wagon.rto=%[2]d`,
+		cmp.Or(userHome(), scratch), silenceLimit.Milliseconds())
+	return append(os.Environ(),
+		"JAVA_TOOL_OPTIONS="+options+" "+os.Getenv("JAVA_TOOL_OPTIONS"),
+		"MAVEN_OPTS="+quickJIT+" "+os.Getenv("MAVEN_OPTS"),
+		toolchain.Locale,
+	)
+}
 
-	// Set user.home so that mvn finds the settings in $HOME. By default Java takes the home directory from the passwd
-	// entry, which a user in a CI container often lacks.
-	home := os.Getenv("HOME")
-	if _, err := os.Stat(filepath.Join(home, ".m2", "settings.xml")); err != nil || !filepath.IsAbs(home) {
-		return env
+// userHome returns the parent directory of .m2, or "" if the user has no usable home directory.
+//
+// Java ignores $HOME and reads the passwd entry, which a user in a container often lacks. $HOME is therefore preferred,
+// unless only the other directory has settings. Ignoring those would bypass the user's mirror.
+func userHome() string {
+	homes := []string{os.Getenv("HOME")}
+	if account, err := user.LookupId(strconv.Itoa(os.Getuid())); err == nil {
+		homes = append(homes, account.HomeDir)
 	}
+	return chooseHome(homes)
+}
 
-	// Unlike MAVEN_OPTS, this variable can quote a path with spaces.
-	return append(env, `JAVA_TOOL_OPTIONS="-Duser.home=`+home+`" `+os.Getenv("JAVA_TOOL_OPTIONS"))
+// chooseHome returns the first directory that has Maven settings, or else the first that is writable, or else "".
+func chooseHome(homes []string) string {
+	configured, _ := lo.Find(homes, func(home string) bool {
+		return filepath.IsAbs(home) && exists(filepath.Join(home, ".m2", "settings.xml"))
+	})
+	writable, _ := lo.Find(homes, func(home string) bool {
+		return filepath.IsAbs(home) && isWritable(filepath.Join(home, ".m2"))
+	})
+	return cmp.Or(configured, writable)
+}
+
+// isWritable reports whether the user can write to an absolute path, or create it.
+func isWritable(path string) bool {
+	err := unix.Access(path, unix.W_OK)
+	return err == nil || errors.Is(err, unix.ENOENT) && isWritable(filepath.Dir(path))
 }
 
 // fetchFiles downloads files without their dependencies, and returns the paths in the same order. fresh selects an

@@ -69,3 +69,20 @@ func TestMvnRunsNoCodeFromTheMirror(t *testing.T) {
 	_, err = fetchFiles(t.Context(), t.TempDir(), []Coordinates{jar("org.example", "library", "2")}, false, nil)
 	assert.True(t, IsNotPublished(err), err)
 }
+
+func TestChooseHome(t *testing.T) {
+	empty := t.TempDir()
+	configured := t.TempDir()
+	require.NoError(t, os.CopyFS(configured, fstest.MapFS{".m2/settings.xml": {}}))
+	const unusable = os.DevNull
+	tests := []struct{ name, variable, passwd, want string }{
+		{name: "HOME needs no settings", variable: empty, passwd: t.TempDir(), want: empty},
+		{name: "HOME need not exist yet", variable: empty + "/new", passwd: unusable, want: empty + "/new"},
+		{name: "the mirror of the user's own mvn applies", variable: empty, passwd: configured, want: configured},
+		{name: "HOME is not set", passwd: empty, want: empty},
+		{name: "there is no home", variable: unusable, passwd: unusable},
+	}
+	for _, test := range tests {
+		assert.Equal(t, test.want, chooseHome([]string{test.variable, test.passwd}), test.name)
+	}
+}

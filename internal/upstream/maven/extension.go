@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/Masterminds/semver/v3"
+
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/jvm/toolchain"
 )
@@ -66,6 +68,10 @@ func findHomes(ctx context.Context, mvn toolchain.Command) (mavenHome, javaHome 
 		}
 	}
 
+	if err := checkVersion(mvn.Path, result.Stdout); err != nil {
+		return "", "", err
+	}
+
 	homes := map[string]string{}
 	for _, match := range homeProperty.FindAllStringSubmatch(properties, -1) {
 		homes[match[1]] = match[2]
@@ -80,7 +86,28 @@ func findHomes(ctx context.Context, mvn toolchain.Command) (mavenHome, javaHome 
 		return "", "", startupError(result)
 	}
 	return "", "", fmt.Errorf("%s did not start a JVM with the property maven.home; "+
-		"put the bin directory of Maven 3.6 or later first on PATH", mvn.Path)
+		"put the bin directory of Maven 3.9 first on PATH", mvn.Path)
+}
+
+// oldestMaven is the oldest version that 'make test-maven' tests. Maven 4 is rejected, because it loads extensions from
+// more places than [safeBaseDir] hides.
+var oldestMaven = semver.MustParse("3.6.3")
+
+// versionLine matches the output of 'mvn --version', with and without --quiet.
+var versionLine = regexp.MustCompile(`(?m)^(?:Apache Maven )?(\d+\.\d+\.\d+)`)
+
+// checkVersion returns an error if the output of 'mvn --version' shows an unsupported version.
+func checkVersion(mvn string, output []byte) error {
+	match := versionLine.FindSubmatch(color.ReplaceAll(output, nil))
+	if match == nil {
+		return nil
+	}
+	version, err := semver.NewVersion(string(match[1]))
+	if err == nil && (version.LessThan(oldestMaven) || version.Major() != oldestMaven.Major()) {
+		return fmt.Errorf("%s is Maven %s, but downloads need %s to 3.x; put the bin directory of Maven 3.9 first on PATH",
+			mvn, version, oldestMaven)
+	}
+	return nil
 }
 
 // compileExtension compiles the extension into dir, against the libraries that mvn uses.
@@ -113,7 +140,7 @@ func compileExtension(ctx context.Context, mvn toolchain.Command, dir string) er
 		"-source", "8", "-target", "8", // Maven silently ignores class files with a version that it does not support
 		source,
 	}
-	env := append(os.Environ(), "JDK_JAVAC_OPTIONS=") // the user's options can conflict with ours
+	env := append(os.Environ(), toolchain.Locale, "JDK_JAVAC_OPTIONS=") // the user's options can conflict with ours
 	if _, err := toolchain.Run(ctx, toolchain.Command{Path: java, Args: args, Env: env}); err != nil {
 		return fmt.Errorf("compile the Maven download extension: %w; set JAVA_HOME to a JDK 17", err)
 	}

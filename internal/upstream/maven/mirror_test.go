@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/fstest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -19,15 +20,19 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// The versions of Maven that these tests run.
+// The versions of Maven that these tests run. The first and the last are just outside the supported range.
 const (
-	maven38 = "3.8.8"
-	maven39 = "3.9.11"
+	maven35 = "3.5.4"
+	maven36 = "3.6.3"
+	maven39 = "3.9.16"
+	maven4  = "4.0.0-rc-5"
 )
 
 var mavenDigests = map[string]versions.Digest{
-	maven38: {SHA256: "17811e108701af5985bf5167abbd47c06e92c6c6bd1c13a1a1c095c9b4ecc32a", Size: 8296049},
-	maven39: {SHA256: "4b7195b6a4f5c81af4c0212677a32ee8143643401bc6e1e8412e6b06ea82beac", Size: 9160848},
+	maven35: {SHA256: "ce50b1c91364cb77efe3776f756a6d92b76d9038b0a0782f7d53acf1e997a14d", Size: 8842660},
+	maven36: {SHA256: "26ad91d751b3a9a53087aefa743f4e16a17741d3915b219cf74112bf87a438c5", Size: 9506321},
+	maven39: {SHA256: "80ffca22aed9e8b9713a232f3394fd81d7f20322df75efdb2b047dbd3e3a23bb", Size: 9278065},
+	maven4:  {SHA256: "ece6a5c99d3d041c76e7fed1814eb9ea3a20a120bcb3c235a73d2c4e8db16ca1", Size: 14873186},
 }
 
 const (
@@ -43,9 +48,14 @@ const (
 // library is the only artifact on the mirror, so mvn fails if it needs a plugin or an extension.
 var library = jar("org.example", "library", "1")
 
-// forEachMaven runs test with each version of Maven first on PATH.
+// forEachMaven runs test with the oldest and the newest supported Maven.
 func forEachMaven(t *testing.T, test func(t *testing.T, version string)) {
-	for _, version := range []string{maven38, maven39} {
+	withMaven(t, []string{maven36, maven39}, test)
+}
+
+// withMaven runs test with each of the given versions first on PATH.
+func withMaven(t *testing.T, selected []string, test func(t *testing.T, version string)) {
+	for _, version := range selected {
 		t.Run(version, func(t *testing.T) {
 			store, err := cache.Open(t.TempDir())
 			require.NoError(t, err)
@@ -203,7 +213,7 @@ func TestCISetups(t *testing.T) {
 	}
 	forEachMaven(t, func(t *testing.T, version string) {
 		for _, test := range tests {
-			if test.needs39 && version == maven38 {
+			if test.needs39 && version == maven36 {
 				continue
 			}
 			t.Run(test.name, func(t *testing.T) {
@@ -293,5 +303,37 @@ func TestMavenErrorIsShown(t *testing.T) {
 				assert.False(t, IsNotPublished(err))
 			})
 		}
+	})
+}
+
+func TestUnsupportedMavenIsRejected(t *testing.T) {
+	tier.Shard(t, "maven")
+	withMaven(t, []string{maven35, maven4}, func(t *testing.T, _ string) {
+		job{files: map[string]string{"home/.m2/settings.xml": mirrorSettings}}.start(t)
+		_, err := fetchLibrary(t)
+		require.ErrorContains(t, err, maven36)
+	})
+}
+
+func TestSilentMirrorIsAbandoned(t *testing.T) {
+	tier.Shard(t, "maven")
+	forEachMaven(t, func(t *testing.T, _ string) {
+		before := silenceLimit
+		silenceLimit = time.Second
+		defer func() { silenceLimit = before }()
+		silent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			_ = http.NewResponseController(w).Flush()
+			<-r.Context().Done()
+		}))
+		defer silent.Close()
+		job{
+			files: map[string]string{"home/.m2/settings.xml": mirrorSettings},
+			env:   map[string]string{"MIRROR_URL": silent.URL},
+		}.start(t)
+
+		_, err := fetchLibrary(t)
+		var failed *DownloadError
+		require.ErrorAs(t, err, &failed)
+		assert.False(t, failed.NotFound)
 	})
 }

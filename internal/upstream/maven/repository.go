@@ -27,7 +27,7 @@ func LocalRepositories() []string {
 	}
 
 	add(userOption("-Dmaven.repo.local"))
-	if home := os.Getenv("HOME"); home != "" {
+	if home := cmp.Or(userHome(), os.Getenv("HOME")); home != "" {
 		// Missing or unreadable settings select the default.
 		text, err := os.ReadFile(cmp.Or(userOption("-s", "--settings"), filepath.Join(home, ".m2", "settings.xml")))
 		if err == nil {
@@ -69,7 +69,7 @@ func settingsRepository(text []byte) string {
 	dir := placeholder.ReplaceAllStringFunc(strings.TrimSpace(settings.LocalRepository), func(p string) string {
 		name := p[2 : len(p)-1]
 		if name == "user.home" {
-			return os.Getenv("HOME")
+			return cmp.Or(userHome(), os.Getenv("HOME"))
 		}
 		if variable, ok := strings.CutPrefix(name, "env."); ok {
 			return os.Getenv(variable)

@@ -1,6 +1,7 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -16,6 +17,7 @@ import (
 	"testing/fstest"
 
 	"observer-patch/internal/errkind"
+	"observer-patch/internal/stall"
 
 	"github.com/go-git/go-git/v5"
 	"github.com/go-git/go-git/v5/plumbing"
@@ -37,7 +39,7 @@ type GitSpec struct {
 	Cache string
 	// Offline allows only cached clones.
 	Offline bool
-	// Required means that the caller has no fallback, so an unresponsive server is not abandoned after responseTimeout.
+	// Required means that the caller has no fallback, so a silent server gets more time.
 	Required bool
 	// Progress receives the server's progress messages. It may be nil.
 	Progress io.Writer
@@ -92,8 +94,9 @@ func Git(ctx context.Context, spec GitSpec) (*Tree, error) {
 			return nil, errors.Join(fmt.Errorf("%s of %s moved to %s while it was fetched, expected %s; try again",
 				what, Redacted(spec.URL), hash, spec.Commit), os.RemoveAll(dir))
 		}
-		err := fmt.Errorf("tag %s of %s is commit %s, expected %s; the tag was moved, or this is not upstream. "+
-			"Pass another repository with --git-url, or use --source maven", spec.Tag, Redacted(spec.URL), hash, spec.Commit)
+		err := fmt.Errorf("tag %s of %s is commit %s, expected %s; the tag was moved, or this is not upstream",
+			spec.Tag, Redacted(spec.URL), hash, spec.Commit)
+		err = errkind.WithRemedies(err, UseMirror, UseMaven)
 		return nil, errkind.Integrity.Wrap(errors.Join(err, os.RemoveAll(dir))) // so that a corrected tag is cloned again
 	}
 
@@ -176,7 +179,7 @@ var errMissingRef = errors.New("not found in the repository; if the repository i
 // go-git's transports and the git program do not report causes in a consistent way.
 func fetch(ctx context.Context, spec GitSpec, ref plumbing.ReferenceName, dir string) error {
 	err := cloneWithLibrary(ctx, spec, ref, dir)
-	if err != nil {
+	if err != nil && !errors.Is(err, stall.ErrStalled) { // the program would wait for the same server again
 		err = cloneWithProgram(ctx, spec, ref, dir, err)
 	}
 	if err == nil || ctx.Err() != nil || errors.Is(err, errMissingRef) {
@@ -194,14 +197,16 @@ func cloneWithLibrary(ctx context.Context, spec GitSpec, ref plumbing.ReferenceN
 		return err
 	}
 
-	_, err := interruptible(ctx, func() (*git.Repository, error) {
-		return git.PlainCloneContext(ctx, dir, true, &git.CloneOptions{
+	watched, watchdog := watchTransfer(ctx, spec.silenceLimit(), dir)
+	defer watchdog.Stop()
+	_, err := interruptible(watched, func() (*git.Repository, error) {
+		return git.PlainCloneContext(watched, dir, true, &git.CloneOptions{
 			URL:           spec.URL,
 			ReferenceName: ref,
 			SingleBranch:  true,
 			Depth:         1,
 			Tags:          git.NoTags,
-			Progress:      spec.Progress,
+			Progress:      io.MultiWriter(watchdog, cmp.Or(spec.Progress, io.Discard)),
 		})
 	})
 	if ctx.Err() != nil {
@@ -215,7 +220,7 @@ func cloneWithLibrary(ctx context.Context, spec GitSpec, ref plumbing.ReferenceN
 		return errors.New("that repository has a detached HEAD; check out a branch there, for example 'git checkout trunk'")
 	}
 	if err != nil {
-		return briefError(err, spec.URL)
+		return briefError(watchdog.Explain(err), spec.URL)
 	}
 	return nil
 }

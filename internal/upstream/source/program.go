@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +17,7 @@ import (
 	"github.com/go-git/go-git/v5/plumbing"
 
 	"observer-patch/internal/jvm/toolchain"
+	"observer-patch/internal/stall"
 )
 
 // go-git does not support credential helpers, remote helpers, or git's settings for proxies, certificates and SSH. When
@@ -23,8 +26,8 @@ import (
 
 // listWithProgram lists the tags and branches after go-git has failed with libraryErr. If the program fails too, the
 // error wraps libraryErr.
-func listWithProgram(ctx context.Context, url string, libraryErr error) ([]*plumbing.Reference, error) {
-	output, err := runProgram(ctx, url, "ls-remote", "--heads", "--tags", "--", url)
+func listWithProgram(ctx context.Context, spec GitSpec, libraryErr error) ([]*plumbing.Reference, error) {
+	output, err := runProgram(ctx, spec, "", "ls-remote", "--heads", "--tags", "--", spec.URL)
 	if err != nil && errors.Is(libraryErr, errLocal) {
 		return nil, cmp.Or(ctx.Err(), err)
 	}
@@ -49,11 +52,11 @@ func cloneWithProgram(
 		// Probe with a short timeout first, because git would wait for minutes behind a firewall that drops packets.
 		args := []string{"ls-remote", "--heads", "--tags", "--", spec.URL}
 		if _, err := toolchain.Run(ctx, toolchain.Command{Path: "git", Args: args, Timeout: responseTimeout}); err != nil {
-			return cmp.Or(ctx.Err(), fmt.Errorf("%w; --source git waits longer", libraryErr))
+			return cmp.Or(ctx.Err(), libraryErr)
 		}
 	}
 
-	refs, err := listWithProgram(ctx, spec.URL, libraryErr)
+	refs, err := listWithProgram(ctx, spec, libraryErr)
 	if err != nil {
 		return err
 	}
@@ -70,29 +73,41 @@ func cloneWithProgram(
 	}
 
 	fetch := []string{
-		"--git-dir", dir, "-c", "maintenance.auto=false", "-c", "fetch.unpackLimit=1", "fetch", "--quiet", "--no-tags",
+		"--git-dir", dir, "-c", "maintenance.auto=false", "-c", "fetch.unpackLimit=1", "fetch", "--progress", "--no-tags",
 	}
 	what := []string{"--", spec.URL, string(ref + ":" + ref)}
-	_, err = runProgram(ctx, spec.URL, slices.Concat(fetch, []string{"--depth=1"}, what)...)
-	if err != nil { // a plain file server cannot serve a shallow clone
-		_, err = runProgram(ctx, spec.URL, slices.Concat(fetch, what)...)
+	_, err = runProgram(ctx, spec, dir, slices.Concat(fetch, []string{"--depth=1"}, what)...)
+	if err != nil && !errors.Is(err, stall.ErrStalled) { // a plain file server cannot serve a shallow clone
+		_, err = runProgram(ctx, spec, dir, slices.Concat(fetch, what)...)
 	}
 	return cmp.Or(ctx.Err(), err)
 }
 
-// runProgram runs git and returns its output. The credentials in url are removed from any error. Unlike
-// [toolchain.Run], it leaves git in the terminal's process group, so that git and ssh can ask for a password.
-func runProgram(ctx context.Context, url string, args ...string) (string, error) {
+// progressLine matches a line that git overwrites with the next one.
+var progressLine = regexp.MustCompile(`[^\r\n]*\r\b`)
+
+// runProgram runs git and returns its output. It stops git if it neither prints anything nor writes to dir for too long.
+// The credentials in spec.URL are removed from any error. Unlike [toolchain.Run], it leaves git in the terminal's
+// process group, so that git and ssh can ask for a password.
+func runProgram(ctx context.Context, spec GitSpec, dir string, args ...string) (string, error) {
+	limit := spec.silenceLimit()
+	watched, watchdog := watchTransfer(ctx, limit, dir)
+	defer watchdog.Stop()
+
 	var stderr strings.Builder
-	cmd := exec.CommandContext(ctx, "git", args...)
-	cmd.Stderr = &stderr
+	cmd := exec.CommandContext(watched, "git", args...)
+	// git's HTTP helper does not exit with git while it waits for the server, so it needs a limit of its own.
+	cmd.Env = append(os.Environ(),
+		"GIT_HTTP_LOW_SPEED_LIMIT=1", fmt.Sprintf("GIT_HTTP_LOW_SPEED_TIME=%.0f", 2*limit.Seconds()))
+	cmd.Stderr = io.MultiWriter(&stderr, watchdog)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = 3 * time.Second
 
 	output, err := cmd.Output()
-	if err != nil && !errors.Is(err, exec.ErrWaitDelay) { // a shared SSH connection keeps the pipes open
-		reason := cmp.Or(strings.Join(strings.Fields(stderr.String()), " "), err.Error())
-		return "", errors.New("the git program failed: " + redact(reason, rewriteURL(ctx, url)))
+	if err == nil || errors.Is(err, exec.ErrWaitDelay) { // a shared SSH connection keeps the pipes open
+		return string(output), nil
 	}
-	return string(output), nil
+	message := strings.Fields(progressLine.ReplaceAllString(stderr.String(), ""))
+	reason := redact(cmp.Or(strings.Join(message, " "), err.Error()), rewriteURL(ctx, spec.URL))
+	return "", fmt.Errorf("the git program failed: %w", watchdog.Explain(errors.New(reason)))
 }

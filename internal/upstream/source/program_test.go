@@ -3,6 +3,7 @@ package source_test
 import (
 	"context"
 	"crypto/rand"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/cgi"
@@ -10,11 +11,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/stall"
 	"observer-patch/internal/upstream/source"
 	"observer-patch/test/framework/mounttest"
 	"observer-patch/test/framework/tier"
@@ -102,6 +105,59 @@ func TestSilentServerCanBeInterrupted(t *testing.T) {
 
 			_, err = source.ListRefs(ctx, scheme+"://"+listener.Addr().String()+"/kafka.git")
 			require.ErrorIs(t, err, context.Canceled)
+		})
+	}
+}
+
+func TestStalledTransferIsUnreachable(t *testing.T) {
+	tier.Slow(t)
+	source.ShortenStallTimeout(t)
+	origin, _ := repository(t, "9.9.9")
+	backend := httpBackend(t, origin)
+	tests := []struct {
+		name string
+		// The server sends half of its response to requests with this method, and then nothing.
+		method string
+		// onlyProgram makes the server reject go-git.
+		onlyProgram bool
+	}{
+		{name: "go-git lists the tags", method: http.MethodGet},
+		{name: "go-git fetches", method: http.MethodPost},
+		{name: "the program lists the tags", method: http.MethodGet, onlyProgram: true},
+		{name: "the program fetches", method: http.MethodPost, onlyProgram: true},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			t.Parallel()
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				r.Header.Del("Git-Protocol") // version 2 would also use POST to list the tags
+				switch {
+				case test.onlyProgram && !strings.HasPrefix(r.UserAgent(), "git/2"):
+					w.WriteHeader(http.StatusForbidden)
+				case r.Method != test.method:
+					backend.ServeHTTP(w, r)
+				default:
+					response := httptest.NewRecorder()
+					backend.ServeHTTP(response, r)
+					maps.Copy(w.Header(), response.Header())
+					_, _ = w.Write(response.Body.Next(response.Body.Len() / 2))
+					_ = http.NewResponseController(w).Flush()
+					<-t.Context().Done()
+				}
+			}))
+			t.Cleanup(server.Close)
+
+			spec := source.GitSpec{URL: server.URL + "/.git", Tag: "9.9.9", Cache: t.TempDir()}
+			_, err := source.Git(t.Context(), spec)
+			var unreachable *source.UnreachableError
+			require.ErrorAs(t, err, &unreachable)
+			assert.Contains(t, unreachable.Reason, stall.ErrStalled.Error())
+			assert.Empty(t, clonesIn(t, spec.Cache))
+
+			if test.method == http.MethodGet {
+				_, err = source.ListRefs(t.Context(), spec.URL)
+				assert.ErrorIs(t, err, stall.ErrStalled)
+			}
 		})
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/go-git/go-git/v5/config"
 	"github.com/go-git/go-git/v5/plumbing"
 	"github.com/go-git/go-git/v5/storage/memory"
+
+	"observer-patch/internal/stall"
 )
 
 // Refs maps short tag and branch names to 40-digit commit IDs.
@@ -25,7 +27,7 @@ func ListRefs(ctx context.Context, url string) (Refs, error) {
 	address := rewriteURL(ctx, url)
 	list, err := listWithLibrary(ctx, address)
 	if err != nil {
-		list, err = listWithProgram(ctx, url, briefError(err, address))
+		list, err = listWithProgram(ctx, GitSpec{URL: url}, briefError(err, address))
 	}
 	if err != nil {
 		return Refs{}, fmt.Errorf("list tags and branches of %s: %w", Redacted(url), err)
@@ -51,7 +53,10 @@ func listWithLibrary(ctx context.Context, url string) ([]*plumbing.Reference, er
 		return nil, errLocal
 	}
 	remote := git.NewRemote(memory.NewStorage(), &config.RemoteConfig{Name: "upstream", URLs: []string{url}})
-	return interruptible(ctx, func() ([]*plumbing.Reference, error) {
+	ctx, watchdog := stall.Watch(ctx, stallTimeout)
+	defer watchdog.Stop()
+	refs, err := interruptible(ctx, func() ([]*plumbing.Reference, error) {
 		return remote.ListContext(ctx, &git.ListOptions{PeelingOption: git.AppendPeeled})
 	})
+	return refs, watchdog.Explain(err)
 }

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"net/http/httptrace"
+	"path/filepath"
 	"strings"
 	"sync"
 	"time"
@@ -13,10 +15,49 @@ import (
 	"github.com/go-git/go-git/v5/plumbing/transport"
 
 	"observer-patch/internal/jvm/toolchain"
+	"observer-patch/internal/stall"
 )
 
 // responseTimeout is how long a remote repository may take to send its first byte. Tests extend it.
 var responseTimeout = 5 * time.Second
+
+// stallTimeout is how long a transfer may make no progress if the caller has a fallback. Tests change it.
+var stallTimeout = 30 * time.Second
+
+// silenceLimit returns how long a transfer may make no progress.
+func (s GitSpec) silenceLimit() time.Duration {
+	if s.Required {
+		return 4 * stallTimeout
+	}
+	return stallTimeout
+}
+
+// watchTransfer is like [stall.Watch], but also counts it as progress when the files below dir grow. This works for
+// go-git and the git program, and for all their protocols. dir is empty if the transfer writes no files.
+func watchTransfer(ctx context.Context, limit time.Duration, dir string) (context.Context, *stall.Watchdog) {
+	ctx, watchdog := stall.Watch(ctx, limit)
+	go func() {
+		var previous int64
+		for tick := time.Tick(limit / 30); ctx.Err() == nil; <-tick {
+			if size := totalSize(dir); size != previous {
+				previous = size
+				watchdog.Reset()
+			}
+		}
+	}()
+	return ctx, watchdog
+}
+
+// totalSize returns the size in bytes of the files below dir. It ignores errors, because git renames files meanwhile.
+func totalSize(dir string) (size int64) {
+	_ = filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error {
+		if err == nil {
+			size += info.Size()
+		}
+		return nil
+	})
+	return size
+}
 
 // UnreachableError reports that neither go-git nor the git program could fetch from a repository. A missing or moved
 // tag is reported with a different error.
@@ -109,7 +150,7 @@ func awaitResponse(ctx context.Context, address string) error {
 
 // briefError shortens an error of go-git to one line without credentials.
 func briefError(err error, address string) error {
-	if errors.Is(err, errLocal) {
+	if errors.Is(err, errLocal) || errors.Is(err, stall.ErrStalled) {
 		return err
 	}
 	if dns, ok := errors.AsType[*net.DNSError](err); ok {

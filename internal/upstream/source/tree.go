@@ -5,7 +5,19 @@ package source
 import (
 	"io/fs"
 
+	"observer-patch/internal/errkind"
 	"observer-patch/internal/upstream/maven"
+)
+
+// The remedies that select other sources.
+var (
+	UseMaven = errkind.Remedy{
+		Purpose: "use Maven's sources, which need neither git nor Gradle plugins",
+		Flag:    "--source maven",
+		Setting: "source: maven",
+	}
+	UseMirror = errkind.Remedy{Purpose: "use another copy of Kafka's repository", Flag: "--git-url URL"}
+	UseDir    = errkind.Remedy{Purpose: "use Kafka's unpacked source archive", Flag: "--dir TREE"}
 )
 
 // Tree is a complete or partial Kafka source tree.
