@@ -1,8 +1,12 @@
 package pipeline
 
 import (
+	"bytes"
 	"context"
+	"io/fs"
+	"path/filepath"
 
+	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline/compile"
 	"observer-patch/internal/upstream"
 	"observer-patch/internal/upstream/source"
@@ -28,3 +32,25 @@ func (p *Pipeline) Scope(r versions.Release) upstream.Scope {
 }
 
 func (b *Build) scope() upstream.Scope { return b.config.Scope(b.Target.Release) }
+
+// requireLF rejects a checkout whose line endings were converted, as git does by default on Windows. The anchors would
+// match, but the files would differ from the locked sources, and Gradle's wrapper script would not run.
+func (b *Build) requireLF() error {
+	if len(b.Source.Jars) > 0 {
+		return nil
+	}
+
+	var names []string
+	for _, f := range b.config.Catalog.For(b.Target) {
+		names = append(names, f.Path)
+	}
+	for _, name := range append(names, "gradlew") {
+		text, _ := fs.ReadFile(b.Source.FS, name) // a missing file is reported where it is needed
+		if bytes.Contains(text, []byte("\r\n")) {
+			return errkind.Invalid.Errorf("%s has CRLF line endings, but Kafka's sources have LF; clone the repository "+
+				"again with 'git clone -c core.autocrlf=false -c core.eol=lf', or convert its files with dos2unix",
+				filepath.Join(b.config.Upstream.Dir, name))
+		}
+	}
+	return nil
+}

@@ -50,7 +50,7 @@ func (b *Build) fetchSources(ctx context.Context) (err error) {
 // checkAnchors implements the Check stage. An anchor is a pattern that locates one change of the observer patch in
 // Kafka's sources, and each anchor must match exactly once.
 func (b *Build) checkAnchors(context.Context) (err error) {
-	if err := b.requireModuleSources(); err != nil {
+	if err := cmp.Or(b.requireModuleSources(), b.requireLF()); err != nil {
 		return err
 	}
 
@@ -218,9 +218,10 @@ func (b *Build) checkUnlockedTree(ctx context.Context) error {
 	}
 	for _, f := range b.Tree.Files {
 		if want, _ := fs.ReadFile(locked.FS, f.Path); !bytes.Equal(want, f.Before) {
-			return errkind.Integrity.Errorf(
-				"%s differs from the locked sources of Kafka %s; restore it, and pass your changes with --with-patch",
+			err := errkind.Integrity.Errorf("%s differs from the locked sources of Kafka %s; restore it",
 				filepath.Join(client.Dir, f.Path), r)
+			return errkind.WithRemedies(err,
+				errkind.Remedy{Purpose: "build your own changes", Flag: "--with-patch FILE", Setting: "patches"})
 		}
 	}
 	b.Upstream = locked.FS

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 
 	"observer-patch/internal/errkind"
@@ -41,11 +42,15 @@ func CheckKey(ctx context.Context, key string) error {
 		return errkind.Invalid.Errorf("--sign %s: there is no such key file", key)
 	}
 
+	if _, err := exec.LookPath("ssh-keygen"); err != nil {
+		return errkind.Invalid.Errorf("signing needs ssh-keygen, which is not on PATH; %s", toolchain.OpenSSHPackage.Advice())
+	}
+
 	// Without a file argument, ssh-keygen signs its standard input, which is empty here.
 	sign := []string{"-Y", "sign", "-q", "-f", key, "-n", namespace}
 	if _, err := toolchain.Run(ctx, toolchain.Command{Path: "ssh-keygen", Args: sign}); err != nil {
 		return errkind.Invalid.Errorf("--sign %s: %w\n"+
-			"Signing needs ssh-keygen, a key that only you can read, and a passwd entry for your user ID", key, err)
+			"Signing needs OpenSSH 8.1 or later, a key that only you can read, and a passwd entry for your user ID", key, err)
 	}
 	return nil
 }

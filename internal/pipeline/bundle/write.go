@@ -47,7 +47,7 @@ func requireBundle(dir string) func() error {
 			ours := listed[name] != "" || name == SumsFile || name == SignatureFile || outdir.IsTemp(e)
 			if !ours || listed[ProvenanceFile] == "" {
 				return errkind.Refused.Errorf(
-					"output %s contains %s, which is not a bundle's file; remove it or choose another with --out",
+					"output %s contains %s, which is not a bundle's file; move it away, or choose another directory",
 					dir, name)
 			}
 		}

@@ -98,15 +98,15 @@ func (w *workspace) diagnose(result toolchain.Result) *BuildError {
 	case w.Tree.HasBuild && downloadError.MatchString(output):
 		e.unavailable = fmt.Sprintf("a download failed: %s; see %s", strings.Join(strings.Fields(e.Reason), " "), e.LogFile)
 		e.Advice = "Gradle, a plugin or a library could not be downloaded. Configure a proxy or mirror in your " +
-			"Gradle user home, or add --source maven: that build needs no plugins."
+			"Gradle user home."
 		if sandbox != "" {
 			e.unavailable += ". " + sandbox
-			e.Advice = sandbox + "\nAlternatively, add --source maven: that build needs no plugins."
+			e.Advice = sandbox
 		}
 	case memoryError.MatchString(output):
-		e.Advice = "Gradle ran out of memory or was killed. It needs up to 4 GB. Free some memory, or " + withoutGradle
+		e.Advice = "Gradle ran out of memory or was killed. It needs up to 4 GB. Free some memory."
 	default:
-		e.Advice = "Fix the cause that the log shows, or " + withoutGradle
+		e.Advice = "Fix the cause that the log shows."
 		if w.Tree.HasBuild && sandbox != "" {
 			e.Advice += "\n" + sandbox
 		}

@@ -35,7 +35,7 @@ type Options struct {
 	// SigningKey is the path of a key that Gradle must not read. If it is set and this system cannot confine Gradle,
 	// the build fails with an [errkind.Refused] error before Gradle starts.
 	SigningKey string
-	// LogFile receives all of Gradle's output. It is kept whether or not the build succeeds.
+	// LogFile receives all of Gradle's output. Unless it is empty, it is kept even if the build fails.
 	LogFile string
 	// Progress, if not nil, is called with the path of each task that Gradle reports, such as ":core:compileScala".
 	Progress func(task string)
@@ -64,7 +64,7 @@ func (c *Compiler) Compile(ctx context.Context, in compile.Inputs) (_ *compile.R
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, log.Close()) }()
+	defer func() { err = errors.Join(err, closeLog(log, err != nil)) }()
 
 	result, err := c.build(ctx, in, log)
 	if ctx.Err() != nil || !c.mayFallBack(err) {

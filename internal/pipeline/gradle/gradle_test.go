@@ -96,7 +96,10 @@ func TestFindJDK(t *testing.T) {
 		{name: "a recent wrapper takes the first JDK", wrapper: "8.10.2", wantJDK: 21},
 		{name: "a locked JDK overrides the search order", wrapper: "8.10.2", locked: 17, wantJDK: 17},
 		{name: "an old wrapper selects JDK 17", wrapper: "8.2.1", installed: "9.2.1", wantJDK: 17},
-		{name: "an old installed Gradle selects JDK 17", installed: "8.2.1", wantJDK: 17},
+		{name: "the oldest Gradle for the generated build", installed: "8.9", wantJDK: 21},
+		{name: "versions compare as numbers", installed: "8.10.2", wantJDK: 21},
+		{name: "an older Gradle is untested", installed: "8.8", wantErr: "needs 8.9 to 9.x"},
+		{name: "the next major version is untested", installed: "10.0.0-rc-1", wantErr: "needs 8.9 to 9.x"},
 		{
 			name:      "an old wrapper without JDK 17 falls back to the installed Gradle",
 			wrapper:   "8.2.1",

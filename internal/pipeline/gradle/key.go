@@ -59,7 +59,12 @@ func realPath(name string) (string, error) {
 	return filepath.EvalSymlinks(dir + "/" + name)
 }
 
+var signLater = errkind.Remedy{
+	Purpose: "build while the key is not on this machine, and sign in a second run",
+	Flag:    "--no-push instead of --sign",
+}
+
 func keyExposed(cause error) error {
-	return errkind.Refused.Errorf("a Gradle plugin could read the signing key: %w\nFix this, or %s",
-		cause, withoutGradle)
+	err := errkind.Refused.Errorf("a Gradle plugin could read the signing key: %w", cause)
+	return errkind.WithRemedies(err, signLater, withoutGradle)
 }

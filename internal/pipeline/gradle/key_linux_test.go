@@ -12,6 +12,7 @@ import (
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/jvm/toolchain"
+	"observer-patch/test/framework/tier"
 )
 
 const privateKey = "the private key"
@@ -20,6 +21,7 @@ const privateKey = "the private key"
 // the path of the key. The files are readable and writable by everyone, so only the sandbox can stop the script.
 func hostileCompiler(t *testing.T) (*Compiler, string) {
 	t.Helper()
+	tier.Landlock(t)
 	dir, err := toolchain.MkdirTemp("hostile-")
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, os.RemoveAll(dir)) })
@@ -86,9 +88,7 @@ func TestKeyThatCannotBeHiddenIsRefused(t *testing.T) {
 
 			_, err := c.Compile(t.Context(), onJDK21)
 			assert.Equal(t, errkind.Refused, errkind.Of(err), err)
-			log, err := os.ReadFile(c.LogFile)
-			require.NoError(t, err)
-			assert.Empty(t, log, "the script has not run")
+			assert.NoFileExists(t, c.LogFile, "the script has not run")
 		})
 	}
 }

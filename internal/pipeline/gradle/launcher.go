@@ -3,7 +3,6 @@ package gradle
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -24,10 +23,29 @@ import (
 const (
 	wrapper           = "./gradlew"
 	wrapperProperties = "gradle/wrapper/gradle-wrapper.properties"
-	howToInstall      = "install Gradle 9 (see 'observer-patch help build'), pass its path with --gradle, " +
-		"or " + withoutGradle
-	withoutGradle = "get the same jars without Gradle: --no-gradle, or 'gradle: false' in a recipe"
 )
+
+// The generated build accepts Gradle from oldestGradle up to, but not including, the major version nextGradle. 'make
+// test-hosts' tests both ends. The range does not apply to Kafka's own build, which may need an older Gradle.
+const (
+	oldestGradle = "8.9"
+	nextGradle   = 10
+)
+
+var (
+	withoutGradle = errkind.Remedy{
+		Purpose: "get the same jars without Gradle",
+		Flag:    "--no-gradle",
+		Setting: "gradle: false",
+	}
+	otherGradle = errkind.Remedy{Purpose: "select an installed Gradle", Flag: "--gradle PATH"}
+)
+
+// unusableError returns the error for a missing or unsuitable installation of Gradle.
+func unusableError(reason string) error {
+	err := fmt.Errorf("%s; put Gradle 9 on PATH (see 'observer-patch help build')", reason)
+	return errkind.WithRemedies(err, otherGradle, withoutGradle)
+}
 
 // launcher is a command that starts Gradle.
 type launcher struct {
@@ -118,17 +136,27 @@ func versionIn(pattern *regexp.Regexp, text string) string {
 	return match[1]
 }
 
-// checkJDK returns an error if the launcher is known to be too old for a major version of the JDK.
-func (l launcher) checkJDK(jdk int) error {
+// check returns an error if the launcher is known to be unsuitable for the build or for a major version of the JDK.
+func (c *Compiler) check(l launcher, jdk int) error {
+	if l.version == "" {
+		return nil
+	}
+	version := semver.MustParse(l.version)
+	isInRange := !version.LessThan(semver.MustParse(oldestGradle)) && version.Major() < nextGradle
+	if !c.Tree.HasBuild && !isInRange {
+		return unusableError(fmt.Sprintf("%s is Gradle %s, but the generated build needs %s to %d.x",
+			l.path, l.version, oldestGradle, nextGradle-1))
+	}
+
 	oldest := oldestFor(jdk)
-	if l.version == "" || !semver.MustParse(l.version).LessThan(semver.MustParse(oldest)) {
+	if !version.LessThan(semver.MustParse(oldest)) {
 		return nil
 	}
 	reason := fmt.Sprintf("%s is Gradle %s, which is too old: JDK %d needs %s or newer", l.path, l.version, jdk, oldest)
 	if l.path == wrapper {
-		return &unavailableError{reason: reason, advice: "Install JDK 17, or build Maven's sources with --source maven"}
+		return errkind.WithRemedies(&unavailableError{reason: reason, advice: "Install JDK 17."}, source.UseMaven)
 	}
-	return fmt.Errorf("%s; %s", reason, howToInstall)
+	return unusableError(reason)
 }
 
 // oldestFor returns the oldest Gradle that we accept on a JDK, following Gradle's compatibility matrix.
@@ -151,7 +179,7 @@ func (c *Compiler) FindJDK(want toolchain.JDKRequirement) (toolchain.JDK, error)
 	}
 
 	runsGradle := func(jdk int) bool {
-		return slices.ContainsFunc(launchers, func(l launcher) bool { return l.checkJDK(jdk) == nil })
+		return slices.ContainsFunc(launchers, func(l launcher) bool { return c.check(l, jdk) == nil })
 	}
 
 	// Try the caller's preference first, such as the JDK that observer-patch.lock records.
@@ -168,7 +196,7 @@ func (c *Compiler) FindJDK(want toolchain.JDKRequirement) (toolchain.JDK, error)
 		return jdk, errNoGradle
 	}
 
-	err = launchers[0].checkJDK(jdk.Major)
+	err = c.check(launchers[0], jdk.Major)
 	if c.mayFallBack(err) {
 		generated := *c
 		generated.Tree = &source.Tree{FS: c.Tree.FS}
@@ -178,7 +206,7 @@ func (c *Compiler) FindJDK(want toolchain.JDKRequirement) (toolchain.JDK, error)
 	return jdk, err
 }
 
-var errNoGradle = errors.New("no Gradle on PATH, and no wrapper to use; " + howToInstall)
+var errNoGradle = unusableError("no Gradle on PATH, and no wrapper to use")
 
 func (c *Compiler) mayInstall() bool { return c.Install != nil && c.Path == "" && !c.usesWrapper() }
 
@@ -208,7 +236,7 @@ func (w *workspace) firstUsable(ctx context.Context) (launcher, error) {
 		if l.version == "" {
 			l.version, err = w.askVersion(ctx, l)
 		}
-		err = cmp.Or(err, l.checkJDK(w.jdk.Major))
+		err = cmp.Or(err, w.check(l, w.jdk.Major))
 		if err == nil || ctx.Err() != nil {
 			return l, err
 		}
@@ -224,7 +252,7 @@ func (w *workspace) askVersion(ctx context.Context, l launcher) (string, error) 
 	}
 	version := versionIn(versionLine, string(output.Stdout))
 	if version == "" {
-		return "", fmt.Errorf("'%s --version' printed no Gradle version; %s", l.path, howToInstall)
+		return "", unusableError(fmt.Sprintf("'%s --version' printed no Gradle version", l.path))
 	}
 	return version, nil
 }

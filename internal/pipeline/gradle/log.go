@@ -3,12 +3,16 @@ package gradle
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"sync"
 	"syscall"
+
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/upstream/source"
 )
 
 // curlUnreachable matches curl's errors for an unknown proxy or host, a refused connection and a timeout. Upstream's
@@ -23,6 +27,15 @@ func createLog(file string) (*os.File, error) {
 		return nil, err
 	}
 	return os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_TRUNC|syscall.O_NOFOLLOW, 0o644)
+}
+
+// closeLog closes the log, and removes it if the build has failed without any output.
+func closeLog(log *os.File, failed bool) error {
+	info, err := log.Stat()
+	if err == nil && failed && info.Size() == 0 {
+		err = os.Remove(log.Name())
+	}
+	return errors.Join(err, log.Close())
 }
 
 // watchedLog writes Gradle's output to a file, and aborts a run that cannot succeed.
@@ -45,10 +58,10 @@ func (l *watchedLog) Write(p []byte) (int, error) {
 
 	l.partial = append(l.partial, p...)
 	if m := curlUnreachable.FindSubmatch(l.partial); m != nil {
-		l.abort(&unavailableError{
+		l.abort(errkind.WithRemedies(&unavailableError{
 			reason: "the Gradle wrapper could not be downloaded: " + string(m[1]),
-			advice: "Set https_proxy, specify an installed Gradle with --gradle, or add --source maven",
-		})
+			advice: "If you use a proxy, set https_proxy.",
+		}, otherGradle, source.UseMaven))
 	}
 
 	lastLine := bytes.LastIndexByte(l.partial, '\n') + 1

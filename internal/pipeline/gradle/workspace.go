@@ -16,8 +16,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"observer-patch/internal/errkind"
 	"observer-patch/internal/jvm/toolchain"
 	"observer-patch/internal/pipeline/compile"
+	"observer-patch/internal/upstream/source"
 )
 
 // timeout stops a build that hangs. Upstream's build takes about five CPU minutes, and far more under emulation.
@@ -198,7 +200,10 @@ func (w *workspace) run(ctx context.Context, program string, args ...string) (to
 		return result, keyExposed(err)
 	}
 	if _, failed := errors.AsType[*toolchain.ExitError](err); failed {
-		return result, w.diagnose(result)
+		err = errkind.WithRemedies(w.diagnose(result), withoutGradle)
+	}
+	if unavailableReason(err) != "" {
+		err = errkind.WithRemedies(err, source.UseMaven)
 	}
 	return result, err
 }

@@ -8,7 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/errkind"
 	"observer-patch/internal/jvm/toolchain"
+	"observer-patch/internal/upstream/source"
 	"observer-patch/test/framework/tier"
 )
 
@@ -33,8 +35,8 @@ func TestWrapperAbortsOnUnreachableHost(t *testing.T) {
 	err := runScript(t, filepath.Join(t.TempDir(), "log"),
 		"echo 'curl: (6) Could not resolve host: example.invalid' >&2; exec sleep 20")
 	require.ErrorContains(t, err, "example.invalid")
-	require.ErrorContains(t, err, "--gradle")
-	require.ErrorContains(t, err, "--source maven")
+	require.Contains(t, errkind.Remedies(err), otherGradle)
+	require.Contains(t, errkind.Remedies(err), source.UseMaven)
 }
 
 func TestLogOnFullDisk(t *testing.T) {

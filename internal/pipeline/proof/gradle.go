@@ -69,8 +69,8 @@ func CompareGradle(direct, gradle []compile.Module, jars map[string]string) (com
 	if len(problems) > 0 {
 		return 0, errkind.Integrity.Errorf(
 			"the Gradle build and the verified jars disagree on %d of %d classes:\n  %s\n"+
-				"Look for Gradle settings or init scripts that change the compiler or its options; --source maven "+
-				"uses none. An extra patch causes this if it changes a method that scalac inlines into other files",
+				"Look for Gradle settings or init scripts that change the compiler or its options; a build of Maven's "+
+				"sources uses none. An extra patch causes this if it changes a method that scalac inlines elsewhere",
 			len(problems), compared, strings.Join(problems[:min(len(problems), maxListed)], "\n  "))
 	}
 	return compared, nil

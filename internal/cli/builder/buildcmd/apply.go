@@ -21,9 +21,12 @@ func NewApply(env *cmdutil.Env) *cobra.Command {
 	var o buildOptions
 	cmd := &cobra.Command{
 		Use:   "apply VERSION",
-		Short: "Clone, patch and build Kafka with Gradle, and verify the jars",
-		Long: `Download the sources of a Kafka version, apply the observer patch, and build the jars with Gradle. Then
-verify that they differ from the published jars only by the patch, and that they support arm64.
+		Short: "Clone, patch and compile Kafka, and verify the jars",
+		Long: `Download the sources of a Kafka version, apply the observer patch, and build the jars. Then verify that
+they differ from the published jars only by the patch, and that they support arm64.
+
+The patched files are compiled directly with javac and scalac, and their classes are put into copies of the
+published jars. Gradle builds the same sources, and its classes must agree. Nothing that Gradle writes is shipped.
 
 The output is a bundle: a directory with the jars, NOTICE, SBOM and provenance. It is named after the target
 (the Kafka version and mode), for example dist/4.1.0-kraft. The patched sources and Gradle's log are written
@@ -59,7 +62,7 @@ generated build is used. --source git disables both fallbacks.`,
 	f.BoolVar(&o.dryRun, "dry-run", false, "only check the JDK and that the patch applies")
 	f.StringVar(&o.lockTo, "update-outputs-lock", "", "for maintainers: write the digests of the jars to this `file`")
 
-	f.BoolVar(&o.noGradle, "no-gradle", false, "build the same jars faster, by compiling only the patched files")
+	f.BoolVar(&o.noGradle, "no-gradle", false, "build the same jars faster, without the comparison with Gradle")
 	f.StringVar(&o.gradle, "gradle", "", "Gradle executable or directory; default: Kafka's gradlew, then PATH")
 	f.StringVar(&o.installGradle, "install-gradle", "",
 		"shell `command` that installs Gradle if it is missing")
