@@ -6,12 +6,14 @@ ARGS    ?=
 export VERSION
 
 # Resolved when first used: installs what is missing and prints the Go command.
-GO = $(or $(GO_COMMAND),$(eval GO_COMMAND := $(shell ci/prerequisites))$(GO_COMMAND),$(error ci/prerequisites failed, see above))
+GO = "$(or $(GO_COMMAND),$(eval GO_COMMAND := $(shell ci/prerequisites))$(GO_COMMAND),$(error ci/prerequisites failed, see above))"
 STAMP = -ldflags "-X main.stamp=$(shell git rev-parse --short=12 HEAD 2>/dev/null)$(shell git diff --quiet HEAD -- ':!evidence' 2>/dev/null || echo -dirty)"
 TOOL = bin/observer-patch
 OBSERVERCTL = bin/observerctl
 # -trimpath lets all clones share Go's build cache, and keeps local paths out of programs and logs.
 export GOFLAGS += -trimpath
+# $(GO) may not be the Go for which the user has set GOROOT.
+unexport GOROOT
 # The programs are statically linked. Disabling cgo for all targets lets them share compiled packages.
 export CGO_ENABLED = 0
 # Collecting garbage less often saves a third of the CPU time of Go's tools and the tests.
@@ -25,7 +27,7 @@ endif
 # Installs the given groups of ci/prerequisites. Outside CI, a failure is ignored, and the affected tests are skipped.
 install-for-tests = ci/prerequisites $(1) >/dev/null || [ "$$CI" != true ]
 # A command prefix that puts $(GO) first on PATH, and stops nested make calls from searching for Go again.
-WITH_GO = PATH="$(dir $(GO)):$$PATH" GO_COMMAND=$(GO)
+WITH_GO = PATH="$$(dirname $(GO)):$$PATH" GO_COMMAND=$(GO)
 # gotestsum, the linters and the plots have a module of their own, so that go.mod lists only what the product and its tests import.
 GO_TOOL = $(GO) tool -modfile ci/tools/go.mod
 # $(call list-targets,FILE) prints the help lines of a makefile.
@@ -35,7 +37,7 @@ list-targets = sed -n 's/^\#\# //p' $(1) | awk -F ': ' '{ printf "%-18s %s\n", $
 
 ## kafka: build the patched jars of a Kafka version into dist/ (make kafka VERSION=4.1.0)
 kafka: build
-	$(TOOL) apply --version '$(VERSION)' --install-gradle 'ci/prerequisites gradle' $(ARGS)
+	$(TOOL) apply --version '$(VERSION)' --install-gradle 'ci/prerequisites own-gradle' $(ARGS)
 	@echo 'The programs are in bin/. Read docs/operate/tutorial.md, or docs/ship/minimal-profile.md for the minimal profile.' >&2
 
 ## build: observer-patch and observerctl, in bin/
@@ -85,6 +87,7 @@ update: build
 
 ## bench: how long builds, status, watch, switchover, protect and the broker's observer check take
 # Users run the tool with the default garbage collection.
+bench: export TIER = bench
 bench: GOGC = 100
 bench: GOMEMLIMIT = off
 bench: build

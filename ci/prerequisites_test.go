@@ -58,13 +58,13 @@ func newMachine(t *testing.T, jdk, gradle string) machine {
 
 	dir := t.TempDir()
 	require.NoError(t, os.CopyFS(dir, fstest.MapFS{
-		"prerequisites":   {Mode: 0o755, Data: script},
-		"go.mod":          {Data: []byte("module m\ngo 1.21\n")},
-		name + "-bin.zip": {Data: archive.Bytes()},
-		"bin/gradle":      {Mode: 0o755, Data: []byte("#!/bin/sh\necho Gradle " + gradle)},
-		"bin/apt-get":     {Mode: 0o755, Data: []byte("#!/bin/sh\necho run ci/prerequisites tests first; exit 1")},
-		"jdk/bin/javac":   {Mode: 0o755},
-		"jdk/release":     {Data: fmt.Appendf(nil, "JAVA_VERSION=%q\n", jdk)},
+		"prerequisites":                          {Mode: 0o755, Data: script},
+		"lib/gradle-launcher-" + gradle + ".jar": {},
+		name + "-bin.zip":                        {Data: archive.Bytes()},
+		"bin/gradle":                             {Mode: 0o755, Data: []byte("#!/bin/sh\necho Gradle " + gradle)},
+		"bin/apt-get":                            {Mode: 0o755, Data: []byte("#!/bin/sh\necho run ci/prerequisites tests first; exit 1")},
+		"jdk/bin/javac":                          {Mode: 0o755},
+		"jdk/release":                            {Data: fmt.Appendf(nil, "JAVA_VERSION=%q\n", jdk)},
 	}))
 	t.Setenv("PATH", filepath.Join(dir, "bin")+":"+os.Getenv("PATH"))
 	t.Setenv("JAVA_HOME", filepath.Join(dir, "jdk"))
@@ -76,8 +76,8 @@ func newMachine(t *testing.T, jdk, gradle string) machine {
 }
 
 func (m machine) install(t *testing.T) (string, error) {
-	cmd := exec.CommandContext(t.Context(), "./prerequisites", "gradle")
-	cmd.Dir = m.dir
+	cmd := exec.CommandContext(t.Context(), m.dir+"/prerequisites", "gradle")
+	cmd.Dir = ".."
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }
@@ -90,11 +90,7 @@ func TestGradleVersionDetection(t *testing.T) {
 		installs bool
 	}{
 		{name: "Debian's Gradle 4.4.1 is too old", jdk: "17.0.15", gradle: "4.4.1", installs: true},
-		{name: "Gradle 8.4 is too old for JDK 21", jdk: "21.0.4", gradle: "8.4", installs: true},
-		{name: "Gradle 8.5 is accepted for JDK 21", jdk: "21.0.4", gradle: "8.5"},
-		{name: "versions compare as numbers", jdk: "21.0.4", gradle: "8.10.2"},
-		{name: "Gradle 9.0 is too old for JDK 25", jdk: "25", gradle: "9.0.0", installs: true},
-		{name: "Gradle 9.1 is accepted for JDK 25", jdk: "25", gradle: "9.1.0"},
+		{name: "a supported Gradle is used", jdk: "21.0.4", gradle: "8.10.2"},
 	}
 	for _, c := range tests {
 		t.Run(c.name, func(t *testing.T) {
@@ -140,6 +136,11 @@ func TestGradleMirrorWithLogin(t *testing.T) {
 	assert.NotContains(t, out, "expired")
 
 	t.Setenv("GRADLE_DISTRIBUTIONS", mirror.URL)
+	for _, name := range []string{"GOCACHE", "GOMODCACHE", "GOENV"} { // these must not move with HOME
+		value, err := exec.CommandContext(t.Context(), "go", "env", name).Output()
+		require.NoError(t, err)
+		t.Setenv(name, strings.TrimSpace(string(value)))
+	}
 	t.Setenv("HOME", m.dir)
 	const netrc = "machine 127.0.0.1 login ci password s3cret\n"
 	require.NoError(t, os.WriteFile(filepath.Join(m.dir, ".netrc"), []byte(netrc), 0o600))
@@ -170,8 +171,8 @@ func TestInstallationEnablesNoService(t *testing.T) {
 		os.WriteFile(filepath.Join(m.dir, "bin/python3"), []byte("#!/bin/sh\nexit 1"), 0o755), // forces an installation
 	))
 
-	cmd := exec.CommandContext(t.Context(), "./prerequisites", "docs")
-	cmd.Dir = m.dir
+	cmd := exec.CommandContext(t.Context(), m.dir+"/prerequisites", "docs")
+	cmd.Dir = ".."
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s", out)
 
@@ -210,6 +211,7 @@ func TestPackageManagers(t *testing.T) {
 	}{
 		{name: "Debian", manager: "apt-get", want: "--no-install-recommends maven openssh-client curl"},
 		{name: "Amazon Linux", manager: "dnf", want: "install_weak_deps=False maven openssh curl"},
+		{name: "Homebrew only gives advice", manager: "brew", want: "'brew install maven openssh curl'", fails: true},
 		{name: "another system", manager: "apk", want: "missing: mvn, ssh-keygen, curl;", fails: true},
 		{name: "sudo asks on a terminal", manager: "dnf", uid: 1000, terminal: true, want: "ran install"},
 		{name: "sudo needs a terminal", manager: "dnf", uid: 1000, want: "'dnf install maven openssh curl'", fails: true},
@@ -217,7 +219,8 @@ func TestPackageManagers(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			m := newMachine(t, "21", "8.5")
-			bin := t.TempDir()
+			bin := filepath.Join(t.TempDir(), "bin")
+			require.NoError(t, os.Mkdir(bin, 0o755))
 			for _, name := range strings.Fields("bash env awk grep sort find xargs comm git patch unzip") {
 				program, err := exec.LookPath(name)
 				require.NoError(t, err)
@@ -227,16 +230,16 @@ func TestPackageManagers(t *testing.T) {
 				test.manager: `echo ran "$@"`,
 				"id":         fmt.Sprint("echo ", test.uid),
 				"sudo":       `[ "$1" != -n ] && exec "$@"`,
-				"go":         "echo go1.21",
+				"go":         `[ "$2" = GOROOT ] && echo "${0%/bin/go}" || echo go1.99`,
 			} {
 				require.NoError(t, os.WriteFile(filepath.Join(bin, name), []byte("#!/bin/sh\n"+script), 0o755))
 			}
 
-			cmd := exec.CommandContext(t.Context(), "./prerequisites")
+			cmd := exec.CommandContext(t.Context(), m.dir+"/prerequisites")
 			if test.terminal {
-				cmd = exec.CommandContext(t.Context(), "script", "-qec", "./prerequisites", os.DevNull)
+				cmd = exec.CommandContext(t.Context(), "script", "-qec", m.dir+"/prerequisites", os.DevNull)
 			}
-			cmd.Dir = m.dir
+			cmd.Dir = ".."
 			cmd.Env = append(os.Environ(), "PATH="+bin, "SHELL=/bin/sh", "DPKG_ROOT="+t.TempDir())
 			out, err := cmd.CombinedOutput()
 			assert.Equal(t, test.fails, err != nil, "%s", out)

@@ -5,7 +5,8 @@
 
 ## test-pipeline: builds with Gradle and its sandbox, and the comparison with upstream's jars
 ## test-backports: builds with extra patches
-## test-maven: Maven 3.8 and 3.9 behind a mirror with a login, set up as in common CI templates
+## test-maven: Maven 3.6 and 3.9 behind a mirror with a login, set up as in common CI templates
+## test-hosts: builds with the oldest and newest supported tools, as other users, and with the sandboxes of older kernels
 ## test-sentinel: the weekly workflow, drifted anchors and their repair
 ## test-deploy: installation, tarballs, signed releases, and builds behind a mirror or without a network
 ## test-images: images and recipes in podman, with a real registry
@@ -24,12 +25,13 @@
 ## test-fencing: leases while clients reach both sites, and the recovery of the controller quorum
 ## test-exhaustive: the tests that sample their inputs, with more seeds and Kafka versions, and very large clusters on the model
 ## test-fuzz: every fuzz target, for five seconds
-SHARDS = pipeline backports maven sentinel deploy images emulation patch mutants upstream broker guard operate layout routine integrations failover drills fencing exhaustive fuzz
+SHARDS = pipeline backports maven hosts sentinel deploy images emulation patch mutants upstream broker guard operate layout routine integrations failover drills fencing exhaustive fuzz
 
 # The groups of ci/prerequisites that each shard needs.
 test-pipeline:     PREREQUISITES = gradle
 test-backports:    PREREQUISITES = gradle
 test-maven:        PREREQUISITES =
+test-hosts:        PREREQUISITES = hosts interop
 test-sentinel:     PREREQUISITES = gradle tests
 test-deploy:       PREREQUISITES = gradle sbom
 test-images:       PREREQUISITES = tests containers interop arm64 sbom
