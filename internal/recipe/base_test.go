@@ -1,8 +1,6 @@
 package recipe
 
 import (
-	"io"
-	"log"
 	"net/http"
 	"net/http/httptest"
 	"path"
@@ -12,7 +10,6 @@ import (
 	"github.com/Masterminds/semver/v3"
 	"github.com/google/go-containerregistry/pkg/crane"
 	"github.com/google/go-containerregistry/pkg/name"
-	"github.com/google/go-containerregistry/pkg/registry"
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/random"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
@@ -20,9 +17,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/deploy/image"
+	"observer-patch/test/framework/registrytest"
 )
-
-func quietRegistry() http.Handler { return registry.New(registry.Logger(log.New(io.Discard, "", 0))) }
 
 // pushIndex moves a tag to a new index, and returns its digest.
 func pushIndex(t *testing.T, ref string) string {
@@ -40,7 +36,7 @@ func pushIndex(t *testing.T, ref string) string {
 // A malicious registry serves the genuine index for a pinned digest, but a forged manifest for the image that the index
 // lists. Open must detect the forgery.
 func TestARegistryCannotReplaceAnImageOfAPinnedIndex(t *testing.T) {
-	honest := quietRegistry()
+	honest := registrytest.New()
 	server := httptest.NewServer(honest)
 	defer server.Close()
 	pinned := pushIndex(t, server.Listener.Addr().String()+"/base:1")
@@ -69,7 +65,7 @@ func TestARegistryCannotReplaceAnImageOfAPinnedIndex(t *testing.T) {
 
 // If the base image is given as TAG@DIGEST, the review must report when the tag moves to a different digest.
 func TestReviewFollowsTheTagOfAPinnedBase(t *testing.T) {
-	server := httptest.NewServer(quietRegistry())
+	server := httptest.NewServer(registrytest.New())
 	defer server.Close()
 	repository := server.Listener.Addr().String() + "/base"
 	tag := repository + ":1"

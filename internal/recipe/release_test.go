@@ -24,6 +24,7 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/upstream/advisory"
 	"observer-patch/internal/upstream/cache"
+	"observer-patch/test/framework/registrytest"
 )
 
 const lockFile = "observer-patch.lock"
@@ -39,7 +40,7 @@ type workspace struct {
 func newWorkspace(t *testing.T, stock smallKafka, catalog *anchor.Catalog) *workspace {
 	t.Chdir(t.TempDir())
 	t.Setenv(cache.Variable, t.TempDir())
-	server := httptest.NewServer(quietRegistry())
+	server := httptest.NewServer(registrytest.New())
 	t.Cleanup(server.Close)
 
 	address := server.Listener.Addr().String()

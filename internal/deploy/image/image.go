@@ -84,6 +84,8 @@ type PlatformImage struct {
 	Documents string `json:"documents"`
 	// Unattached lists the media types of the attachments that the registry rejected. [Result.Push] sets it.
 	Unattached []string `json:"unattached,omitempty"`
+	// MissingDocuments lists the files that are in none of the accepted attachments. [Result.Push] sets it.
+	MissingDocuments []string `json:"-"`
 	libs.Report
 
 	inventory []bundle.Library
@@ -101,7 +103,7 @@ type Result struct {
 	// VEX is the OpenVEX document of the index and of all its platforms, or nil.
 	VEX []byte
 
-	// attestations maps the digest of the index and of each platform image to its OpenVEX document.
+	// attestations maps the digest of each platform image to its OpenVEX document.
 	attestations map[string][]byte
 
 	images []v1.Image
@@ -349,6 +351,7 @@ func assemble(base v1.Image, top v1.Layer, labels map[string]string, created tim
 		return nil, err
 	}
 
+	config.RootFS.Type = "layers" // the OCI schema requires it, even if the base omits it
 	config.RootFS.DiffIDs = append(config.RootFS.DiffIDs, content)
 	config.History = append(config.History, v1.History{
 		Created:   config.Created,

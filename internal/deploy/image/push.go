@@ -5,6 +5,7 @@ import (
 	"crypto/ecdsa"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"path"
 	"slices"
@@ -53,22 +54,25 @@ func (r *Result) push(ctx context.Context, to name.Reference, registry Registry,
 		}
 		err = pushReferrers(repo.Digest(i.Digest), attached, options)
 		if isRejected(err) {
-			i.recordRejection(string(types.OCIImageIndex), err)
+			i.warnf("the registry stores the attachments, but rejected the list by which scanners find them (%v); "+
+				"download them by digest", err)
 		} else if err != nil {
 			return fmt.Errorf("list the attachments of %s: %w", i.Platform, err)
+		}
+
+		err = attest(key, repo.Digest(i.Digest), r.attestations[i.Digest], options)
+		if isRejected(err) {
+			i.recordRejection(envelopeType, err, vexAdvice)
+		} else if err != nil {
+			return fmt.Errorf("attach the VEX document to %s: %w", i.Digest, err)
 		}
 		digests = append(digests, i.Digest)
 	}
 
-	for digest, document := range r.attestations {
-		err := attest(key, repo.Digest(digest), document, options)
-		if isRejected(err) {
-			for n := range r.Images {
-				r.Images[n].recordRejection(envelopeType, err)
-			}
-		} else if err != nil {
-			return fmt.Errorf("attach the VEX document to %s: %w", digest, err)
-		}
+	if err := attest(key, repo.Digest(r.Digest), r.VEX, options); isRejected(err) {
+		r.Images[0].warnf("the registry rejected the VEX document of the index %s (%v); %s", r.Digest, err, vexAdvice)
+	} else if err != nil {
+		return fmt.Errorf("attach the VEX document to %s: %w", r.Digest, err)
 	}
 
 	if key != nil {
@@ -91,6 +95,8 @@ func (r *Result) push(ctx context.Context, to name.Reference, registry Registry,
 // pushAttachments uploads the attachments of an image, and returns those that the registry has accepted.
 func (p *PlatformImage) pushAttachments(repo name.Repository, options []remote.Option) ([]v1.Descriptor, error) {
 	var accepted []v1.Descriptor
+	rejected := map[string]error{}
+	missing := maps.Clone(p.documents)
 	for _, attachment := range p.attachments {
 		manifest, err := attachment.Manifest()
 		if err != nil {
@@ -105,13 +111,27 @@ func (p *PlatformImage) pushAttachments(repo name.Repository, options []remote.O
 
 		err = remote.Write(repo.Digest(d.Digest.String()), attachment, options...)
 		if isRejected(err) {
-			p.recordRejection(d.ArtifactType, err)
+			rejected[d.ArtifactType] = err
 			continue
 		}
 		if err != nil {
 			return nil, err
 		}
 		accepted = append(accepted, *d)
+		for _, layer := range manifest.Layers {
+			delete(missing, layer.Annotations[titleAnnotation])
+		}
+	}
+
+	// A document can be in two attachments, so a rejection does not imply that it is missing.
+	p.MissingDocuments = slices.Sorted(maps.Keys(missing))
+	for _, artifactType := range slices.Sorted(maps.Keys(rejected)) {
+		advice := "scanners will not find it"
+		if artifactType == DocumentsType {
+			advice = "to get the missing files (" + strings.Join(p.MissingDocuments, ", ") +
+				"), write an archive with 'observer-patch image --out', or with image.out in a recipe"
+		}
+		p.recordRejection(artifactType, rejected[artifactType], advice)
 	}
 	return accepted, nil
 }
@@ -123,13 +143,15 @@ func isRejected(err error) bool {
 		hasStatus(err, http.StatusUnsupportedMediaType)
 }
 
-func (p *PlatformImage) recordRejection(mediaType string, err error) {
-	if slices.Contains(p.Unattached, mediaType) {
-		return
-	}
+const vexAdvice = "give your scanner the .openvex.json file instead"
+
+func (p *PlatformImage) recordRejection(mediaType string, err error, advice string) {
 	p.Unattached = append(p.Unattached, mediaType)
-	p.Warnings = append(p.Warnings, fmt.Sprintf("the registry rejected the attachment %s (%v); "+
-		"to get the documents as files, use --out, or image.out in a recipe", mediaType, err))
+	p.warnf("the registry rejected the attachment %s (%v); %s", mediaType, err, advice)
+}
+
+func (p *PlatformImage) warnf(format string, args ...any) {
+	p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...))
 }
 
 // pushReferrers makes the attachments of subject discoverable. If the registry does not list them as referrers, it adds

@@ -4,16 +4,23 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"errors"
+	"net/http"
+	"path"
+	"strings"
 	"testing"
 
 	"github.com/google/go-containerregistry/pkg/crane"
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/validate"
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/deploy/image"
+	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/test/framework/registrytest"
 	"observer-patch/test/framework/tier"
 )
@@ -59,6 +66,68 @@ func TestPushToRegistryWithAListOfMediaTypes(t *testing.T) {
 		require.Len(t, img.Warnings, len(img.Unattached))
 		require.Len(t, referrersOf(t, host+"/kafka@"+img.Digest), 1, "the SBOM can still be found")
 	}
+}
+
+// emptyVEX implements libs.VEX.
+type emptyVEX struct{}
+
+func (emptyVEX) Fixes() []string { return nil }
+
+func (emptyVEX) Document(*bundle.Bundle, []bundle.Library, ...string) ([]byte, error) {
+	return []byte("{}"), nil
+}
+
+func TestPushReportsOnlyWhatIsMissing(t *testing.T) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	require.NoError(t, err)
+	// push pushes to a registry that enforces the schemas, and rejects the manifest whose tag or digest
+	// rejected returns. It returns the first platform, which must be the only one with a warning.
+	push := func(t *testing.T, rejected func(*image.Result) string) image.PlatformImage {
+		spec := image.Spec{Bundle: newBundle(t), Base: baseOf(t, "libs"), Temp: t.TempDir()}
+		spec.VEX = emptyVEX{}
+		r, err := image.Build(t.Context(), spec)
+		require.NoError(t, err)
+		host := registrytest.WithCheck(t, startRegistry(t, false), func(request *http.Request, _ []byte) error {
+			if path.Base(request.URL.Path) == rejected(r) {
+				return errors.ErrUnsupported
+			}
+			return nil
+		})
+		_, err = r.Push(t.Context(), host+"/kafka:1", image.Registry{}, key)
+		require.NoError(t, err)
+		require.Len(t, r.Images[0].Warnings, 1)
+		require.Empty(t, r.Images[1].Warnings)
+		require.Empty(t, r.Images[1].Unattached)
+		return r.Images[0]
+	}
+	tag := strings.NewReplacer(":", "-").Replace
+
+	t.Run("the SBOM arrives without the other documents", func(t *testing.T) {
+		img := push(t, func(r *image.Result) string { return r.Images[0].Documents })
+		require.Equal(t, []string{image.DocumentsType}, img.Unattached)
+		require.Contains(t, img.MissingDocuments, bundle.NoticeFile)
+		require.NotContains(t, img.MissingDocuments, bundle.SBOMFile)
+		require.NotContains(t, img.MissingDocuments, bundle.ProvenanceFile)
+	})
+	t.Run("the attachments arrive without their list", func(t *testing.T) {
+		require.Empty(t, push(t, func(r *image.Result) string { return tag(r.Images[0].Digest) }).Unattached)
+	})
+	t.Run("one platform lacks its VEX document", func(t *testing.T) {
+		require.Len(t, push(t, func(r *image.Result) string { return tag(r.Images[0].Digest) + ".att" }).Unattached, 1)
+	})
+	t.Run("only the index lacks its VEX document", func(t *testing.T) {
+		require.Empty(t, push(t, func(r *image.Result) string { return tag(r.Digest) + ".att" }).Unattached)
+	})
+}
+
+func TestBaseWithoutRootFSTypeGivesAValidImage(t *testing.T) {
+	base := baseOf(t, "libs")
+	config := lo.Must(base.Images[0].ConfigFile()).DeepCopy()
+	config.RootFS.Type = ""
+	base.Images[0] = lo.Must(mutate.ConfigFile(base.Images[0], config))
+	r, err := makeImage(t, base, newBundle(t))
+	require.NoError(t, err)
+	requireValid(t, r)
 }
 
 func TestImageCopiesToRegistryThatKnowsOnlyImages(t *testing.T) {

@@ -23,8 +23,11 @@ const (
 	SBOMType       = "application/vnd.cyclonedx+json"
 	ProvenanceType = "application/vnd.in-toto+json"
 	DocumentsType  = "application/vnd.observer-patch.documents.v1"
-	plainType      = "text/plain; charset=utf-8"
+	plainType      = "text/plain" // the OCI schemas allow no parameters, such as a charset
 )
+
+// titleAnnotation is the title of an attachment, or the file name of one of its layers.
+const titleAnnotation = "org.opencontainers.image.title"
 
 const sbomScope = "Covers every .jar file of the image, and the artifacts that they declare as embedded. It omits " +
 	"the base image's operating system and JDK, jars inside other archives, and observerctl: scan the " +
@@ -131,7 +134,7 @@ func (r referrer) artifact(files map[string][]byte) (v1.Image, error) {
 		if text, ok := files[name]; ok {
 			layers = append(layers, mutate.Addendum{
 				Layer:       static.NewLayer(text, cmp.Or(mediaTypes[name], plainType)),
-				Annotations: map[string]string{"org.opencontainers.image.title": name},
+				Annotations: map[string]string{titleAnnotation: name},
 			})
 		}
 	}
@@ -150,7 +153,7 @@ func (r referrer) artifact(files map[string][]byte) (v1.Image, error) {
 	if err != nil {
 		return nil, err
 	}
-	return mutate.Annotations(artifact, map[string]string{"org.opencontainers.image.title": Title}).(v1.Image), nil
+	return mutate.Annotations(artifact, map[string]string{titleAnnotation: Title}).(v1.Image), nil
 }
 
 // provenance derives the image's SLSA statement from the bundle's, adding the base image as a dependency.

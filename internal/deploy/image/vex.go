@@ -50,7 +50,6 @@ func (s Spec) addVEX(r *Result) (err error) {
 	}
 
 	r.VEX, err = s.VEX.Document(s.Bundle, jars, digests...)
-	r.attestations[r.Digest] = r.VEX
 	return err
 }
 
@@ -117,8 +116,12 @@ func (e envelope) isIn(layer v1.Layer, key *ecdsa.PrivateKey) bool {
 	return key == nil || slices.ContainsFunc(found.Signatures, isByKey)
 }
 
-// attest pushes an OpenVEX document as an attestation of subject, unless it is already in the registry. key may be nil.
+// attest pushes an OpenVEX document as an attestation of subject, unless it is nil or already in the registry. key may
+// be nil.
 func attest(key *ecdsa.PrivateKey, subject name.Digest, document []byte, options []remote.Option) error {
+	if document == nil {
+		return nil
+	}
 	attestation, err := newEnvelope(key, subject, document)
 	if err != nil {
 		return err

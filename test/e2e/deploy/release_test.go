@@ -6,8 +6,6 @@ package deploy
 import (
 	"encoding/json"
 	"fmt"
-	"io"
-	"log"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -17,7 +15,6 @@ import (
 	"testing"
 
 	"github.com/google/go-containerregistry/pkg/crane"
-	"github.com/google/go-containerregistry/pkg/registry"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/stretchr/testify/require"
 
@@ -49,7 +46,7 @@ func newProject(t *testing.T) *project {
 	jars := framework.Bundle(t, framework.Version)
 	p := &project{stock: registrytest.Image(t, registrytest.StockFiles(t, framework.Stock(t, framework.Version).Stock))}
 
-	handler := registry.New(registry.Logger(log.New(io.Discard, "", 0)))
+	handler := registrytest.New()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPut {
 			p.uploads.Add(1)

@@ -3,8 +3,6 @@
 package image
 
 import (
-	"io"
-	"log"
 	"net/http/httptest"
 	"os"
 	"os/exec"
@@ -15,10 +13,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/google/go-containerregistry/pkg/registry"
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/registrytest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -143,7 +141,7 @@ cat "$0/NOTICE"`
 // startRegistry runs a registry for the test and returns its host:port.
 func startRegistry(t *testing.T) string {
 	t.Helper()
-	s := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
+	s := httptest.NewServer(registrytest.New())
 	t.Cleanup(s.Close)
 	return strings.TrimPrefix(s.URL, "http://")
 }

@@ -2,9 +2,7 @@
 package registrytest
 
 import (
-	"bytes"
 	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -42,25 +40,22 @@ func WithMediaTypes(t *testing.T, registry string, prefixes ...string) string {
 	t.Helper()
 	known := append([]string{"application/vnd.oci.image.", "application/vnd.docker."}, prefixes...)
 	mediaType := regexp.MustCompile(`"(?:media|artifact)Type":\s*"([^"]*)"`)
-	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: registry})
-
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method != http.MethodPut || !strings.Contains(r.URL.Path, "/manifests/") {
-			proxy.ServeHTTP(w, r)
-			return
-		}
-
-		manifest, _ := io.ReadAll(r.Body) // after a read error, the registry rejects the truncated manifest
+	return WithCheck(t, registry, func(_ *http.Request, manifest []byte) error {
 		for _, match := range mediaType.FindAllStringSubmatch(string(manifest), -1) {
 			if !slices.ContainsFunc(known, func(prefix string) bool { return strings.HasPrefix(match[1], prefix) }) {
-				w.WriteHeader(http.StatusBadRequest)
-				fmt.Fprintf(w, `{"errors": [{"code": "MANIFEST_INVALID", "detail": "unknown media type: %s"}]}`, match[1])
-				return
+				return fmt.Errorf("unknown media type: %s", match[1])
 			}
 		}
-		r.Body = io.NopCloser(bytes.NewReader(manifest))
-		proxy.ServeHTTP(w, r)
-	}))
+		return nil
+	})
+}
+
+// WithCheck starts a proxy in front of a registry, and returns its address. The proxy rejects the upload of each
+// manifest for which check returns an error.
+func WithCheck(t *testing.T, registry string, check func(r *http.Request, manifest []byte) error) string {
+	t.Helper()
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: registry})
+	s := httptest.NewServer(checkManifests(proxy, check))
 	t.Cleanup(s.Close)
 	return s.Listener.Addr().String()
 }

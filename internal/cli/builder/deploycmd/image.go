@@ -6,7 +6,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -140,8 +139,9 @@ func (r imageResult) printDocuments(b *strings.Builder) {
 		switch {
 		case r.File != "":
 			fmt.Fprintf(b, "  %s/\n", image.DocumentsDir(r.File, img.Platform))
-		case slices.Contains(img.Unattached, image.DocumentsType):
-			fmt.Fprintf(b, "  %s: not in the registry; add --out FILE to get them\n", img.Platform)
+		case len(img.MissingDocuments) > 0:
+			fmt.Fprintf(b, "  %s: the registry lacks %s; add --out FILE to get them\n",
+				img.Platform, textutil.JoinAnd(img.MissingDocuments))
 		default:
 			fmt.Fprintf(b, "  %s -o %s %s@%s\n",
 				pull, textutil.ShellQuote(image.DocumentsDir("image", img.Platform)), repository, img.Documents)

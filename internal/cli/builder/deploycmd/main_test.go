@@ -4,9 +4,7 @@ import (
 	"archive/tar"
 	"crypto/sha256"
 	"fmt"
-	"io"
 	"io/fs"
-	"log"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -15,7 +13,6 @@ import (
 	"testing/fstest"
 
 	"github.com/google/go-containerregistry/pkg/name"
-	"github.com/google/go-containerregistry/pkg/registry"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
@@ -26,6 +23,7 @@ import (
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/hosttest"
+	"observer-patch/test/framework/registrytest"
 )
 
 func TestMain(m *testing.M) { clitest.Main(m, clitest.Programs{"attacker": swapJar}) }
@@ -45,7 +43,7 @@ func startRegistry(ts *testscript.TestScript, negated bool, args []string) {
 	if negated || len(args) != 0 {
 		ts.Fatalf("usage: registry")
 	}
-	server := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
+	server := httptest.NewServer(registrytest.New())
 	ts.Defer(server.Close)
 	ts.Setenv("REGISTRY", server.Listener.Addr().String())
 }
