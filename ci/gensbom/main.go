@@ -8,9 +8,12 @@ import (
 	"encoding/hex"
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
+	"strings"
 
 	cdx "github.com/CycloneDX/cyclonedx-go"
+	"github.com/package-url/packageurl-go"
 )
 
 func main() {
@@ -39,10 +42,6 @@ func sbom(binary, version string) ([]byte, error) {
 		return nil, err
 	}
 	sum := sha256.Sum256(content)
-	library := func(name, version string) cdx.Component {
-		url := "pkg:golang/" + name + "@" + version
-		return cdx.Component{BOMRef: url, Type: cdx.ComponentTypeLibrary, Name: name, Version: version, PackageURL: url}
-	}
 	components := []cdx.Component{library("stdlib", info.GoVersion[2:])}
 	for _, m := range info.Deps {
 		if m.Replace != nil {
@@ -67,4 +66,11 @@ func sbom(binary, version string) ([]byte, error) {
 	var out bytes.Buffer
 	err = cdx.NewBOMEncoder(&out, cdx.BOMFileFormatJSON).SetPretty(true).EncodeVersion(bom, cdx.SpecVersion1_6)
 	return out.Bytes(), err
+}
+
+// library describes a Go module. The canonical package URL has its path in lower case.
+func library(module, version string) cdx.Component {
+	namespace, name := path.Split(strings.ToLower(module))
+	url := packageurl.NewPackageURL(packageurl.TypeGolang, namespace, name, version, nil, "").String()
+	return cdx.Component{BOMRef: url, Type: cdx.ComponentTypeLibrary, Name: module, Version: version, PackageURL: url}
 }

@@ -18,6 +18,7 @@ import (
 	"observer-patch/internal/deploy/libs"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/test/framework/hosttest"
+	"observer-patch/test/framework/purltest"
 )
 
 // The Kafka home is the directory k. hosttest.Library(coordinates, class, methods...) returns a jar with one class. A
@@ -92,6 +93,9 @@ func TestBuildReplacesLibraries(t *testing.T) {
 				text, err := os.ReadFile(filepath.Join(home, name))
 				require.NoError(t, err)
 				assert.Contains(t, string(text), "pkg:maven/new/", name)
+				if filepath.Ext(name) == ".json" {
+					purltest.RequireCanonical(t, text)
+				}
 				assert.Contains(t, string(text), r.Replacements[0].New.Digest["sha256"], name)
 			}
 		})

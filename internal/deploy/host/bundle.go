@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/package-url/packageurl-go"
 	"github.com/samber/lo"
 
 	"observer-patch/internal/errkind"
@@ -106,11 +107,11 @@ func readChangedEntries(text []byte) (map[string]proof.Entries, error) {
 
 // jarNameFromPURL returns the file name for the package URL of a Kafka jar, or "" for any other URL.
 func jarNameFromPURL(uri string) string {
-	rest, ok := strings.CutPrefix(uri, "pkg:maven/org.apache.kafka/")
-	if !ok || strings.Contains(rest, "?") {
+	p, err := packageurl.FromString(uri)
+	if err != nil || p.Type != packageurl.TypeMaven || p.Namespace != bundle.KafkaGroup || len(p.Qualifiers) > 0 {
 		return ""
 	}
-	return strings.Replace(rest, "@", "-", 1) + ".jar"
+	return p.Name + "-" + p.Version + ".jar"
 }
 
 // classes returns the class entries of the patched jar.

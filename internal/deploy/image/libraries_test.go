@@ -24,6 +24,7 @@ import (
 	"observer-patch/internal/deploy/libs"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/test/framework/hosttest"
+	"observer-patch/test/framework/purltest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -74,6 +75,8 @@ func TestBuildReplacesLibrary(t *testing.T) {
 	for _, name := range []string{"NOTICE", "sbom.cdx.json", "image.provenance.intoto.json"} {
 		assert.Contains(t, documents[name], "pkg:maven/new/codec@2", name)
 	}
+	purltest.RequireCanonical(t, []byte(documents["sbom.cdx.json"]))
+	purltest.RequireCanonical(t, []byte(documents["image.provenance.intoto.json"]))
 	assert.NotContains(t, documents["sbom.cdx.json"], "pkg:maven/old/codec")
 	assert.Contains(t, documents["sbom.cdx.json"], "pkg:maven/x/plugin@3", "a jar that the bundle does not know")
 

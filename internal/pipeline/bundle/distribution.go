@@ -10,6 +10,7 @@ import (
 
 	cdx "github.com/CycloneDX/cyclonedx-go"
 	"github.com/google/uuid"
+	"github.com/package-url/packageurl-go"
 	"github.com/samber/lo"
 
 	"observer-patch/internal/upstream/maven"
@@ -50,7 +51,7 @@ func (l Library) Resource() Resource {
 // so that scanners find upstream's advisories. It includes a checksum, so that a VEX statement can apply to the patched
 // jar only.
 func (l Library) PatchedURL() string {
-	return purl(l.Coordinates) + "?checksum=sha256:" + l.SHA256
+	return purl(l.Coordinates, packageurl.Qualifier{Key: "checksum", Value: "sha256:" + l.SHA256})
 }
 
 // undeclaredScope describes a limitation of every distribution's SBOM: without a pom.properties, the version of a

@@ -13,9 +13,9 @@ import (
 	"observer-patch/internal/upstream/maven"
 )
 
-// purl returns the package URL of a Maven artifact.
-func purl(a maven.Coordinates) string {
-	qualifiers := map[string]string{}
+// purl returns the package URL of a Maven artifact, with any extra qualifiers.
+func purl(a maven.Coordinates, extra ...packageurl.Qualifier) string {
+	qualifiers := packageurl.Qualifiers(extra).Map()
 	if a.Classifier != "" {
 		qualifiers["classifier"] = a.Classifier
 	}

@@ -3,6 +3,7 @@ package bundle
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,6 +18,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"observer-patch/internal/upstream/versions"
+	"observer-patch/test/framework/purltest"
 )
 
 // cycloneDX loads the CycloneDX 1.6 JSON schema that ships with cyclonedx-go.
@@ -119,6 +121,8 @@ func TestDocumentsMatchSchemas(t *testing.T) {
 			files := readBundle(t, dir)
 			assert.Empty(t, schemaErrors(t, parts, []byte(files[SBOMFile])))
 			assert.Empty(t, schemaErrors(t, provenance, []byte(files[ProvenanceFile])))
+			purltest.RequireCanonical(t, rendered[SBOMFile])
+			purltest.RequireCanonical(t, rendered[ProvenanceFile])
 			for _, damage := range [][3]string{
 				{SBOMFile, `"SHA-256"`, `"SHA-255"`}, {SBOMFile, `"Apache-2.0"`, `7`}, {SBOMFile, `"specVersion"`, `"spec"`},
 				{ProvenanceFile, `"_type"`, `"type"`}, {ProvenanceFile, `"buildType": "urn:`, `"buildType": " urn:`},
@@ -218,12 +222,15 @@ func TestProvenanceIsValidInToto(t *testing.T) {
 func TestPackageURL(t *testing.T) {
 	for coordinates, want := range map[string]string{
 		"a.b:c_2.13:1.0-2":    "pkg:maven/a.b/c_2.13@1.0-2",
+		"a.b:c:1+2":           "pkg:maven/a.b/c@1%2B2",
 		"a.b:c:1:pom":         "pkg:maven/a.b/c@1?type=pom",
 		"a.b:c:1:jar:sources": "pkg:maven/a.b/c@1?classifier=sources&type=jar",
 	} {
 		parsed, err := versions.ParseCoordinates(coordinates)
 		require.NoError(t, err)
 		assert.Equal(t, want, purl(parsed))
+		patched := Library{Coordinates: parsed, SHA256: "ab"}.PatchedURL()
+		purltest.RequireCanonical(t, fmt.Appendf(nil, "[%q, %q]", want, patched))
 	}
 }
 
