@@ -36,6 +36,7 @@ import (
 	"observer-patch/internal/deploy/tartree"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/safefs"
+	"observer-patch/internal/stall"
 )
 
 // Limits that keep a crafted base image from exhausting disk, memory or time.
@@ -64,7 +65,7 @@ type Base struct {
 type Registry struct {
 	// Insecure allows plain HTTP. Loopback addresses do not need it.
 	Insecure bool
-	// Timeout bounds the wait for response headers. Zero means two minutes.
+	// Timeout limits how long an upload or a download may make no progress. Zero means two minutes.
 	Timeout time.Duration
 }
 
@@ -108,9 +109,8 @@ func (r Registry) parse(ref string) (name.Reference, error) {
 }
 
 func (r Registry) transport() http.RoundTripper {
-	transport := remote.DefaultTransport.(*http.Transport).Clone()
-	transport.ResponseHeaderTimeout = cmp.Or(r.Timeout, 2*time.Minute)
-	return noClaimedDigests{RoundTripper: transport}
+	limited := stall.Transport{Base: remote.DefaultTransport, Limit: cmp.Or(r.Timeout, 2*time.Minute)}
+	return noClaimedDigests{RoundTripper: limited}
 }
 
 // noClaimedDigests removes the Docker-Content-Digest header from downloads. If the Content-Type is that of a signed
@@ -138,8 +138,11 @@ func hasStatus(err error, status int) bool {
 	return ok && response.StatusCode == status
 }
 
-// withLoginHint adds login instructions to an HTTP 401 error.
-func withLoginHint(err error) error {
+// withAdvice adds advice to an HTTP 401 error, and to the error of a stalled transfer.
+func withAdvice(err error) error {
+	if errors.Is(err, stall.ErrStalled) {
+		return fmt.Errorf("%w; check the connection to the registry, and try again", err)
+	}
 	if hasStatus(err, http.StatusUnauthorized) {
 		return fmt.Errorf("%w; log in with 'docker login', or set REGISTRY_AUTH_FILE to Podman's auth.json", err)
 	}
@@ -173,7 +176,7 @@ func Open(ctx context.Context, ref string, r Registry, temp string) (*Base, erro
 	found, err := remote.Get(parsed, r.options(ctx)...)
 	if err != nil {
 		return nil, fmt.Errorf("base image %[1]s: %[2]w; if the image exists only on this machine, "+
-			"run 'podman save -o base.tar %[1]s' and use --base base.tar", ref, withLoginHint(err))
+			"run 'podman save -o base.tar %[1]s' and use --base base.tar", ref, withAdvice(err))
 	}
 
 	b := &Base{Name: ref, Digest: found.Digest.String()}
@@ -240,7 +243,7 @@ func download(img v1.Image, dir string) (v1.Image, error) {
 		return nil, err
 	}
 	if err := to.AppendImage(img); err != nil {
-		return nil, fmt.Errorf("download the base image: %w", err)
+		return nil, fmt.Errorf("download the base image: %w", withAdvice(err))
 	}
 	return to.Image(digest)
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/deploy/image"
+	"observer-patch/internal/stall"
 	"observer-patch/test/framework/tier"
 )
 
@@ -172,5 +173,37 @@ func TestRegistryTimeout(t *testing.T) {
 			image.Registry{Timeout: 50 * time.Millisecond}, t.TempDir())
 		return err
 	})
-	require.ErrorContains(t, err, "timeout awaiting response headers")
+	require.ErrorIs(t, err, stall.ErrStalled)
+}
+
+func TestRegistryStallsDuringATransfer(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path == "/v2/":
+		case r.Method == http.MethodHead:
+			w.WriteHeader(http.StatusNotFound)
+		case r.Method == http.MethodPost:
+			w.Header().Set("Location", "/upload")
+			w.WriteHeader(http.StatusAccepted)
+		case r.Method == http.MethodGet:
+			w.(http.Flusher).Flush()
+			<-t.Context().Done()
+		default:
+			<-t.Context().Done()
+		}
+	}))
+	t.Cleanup(server.Close)
+	ref := server.Listener.Addr().String() + "/kafka:1"
+	impatient := image.Registry{Timeout: 200 * time.Millisecond}
+	r, err := makeImage(t, baseOf(t, "libs"), newBundle(t))
+	require.NoError(t, err)
+
+	require.ErrorIs(t, withDeadline(t, func() error {
+		_, err := image.Open(t.Context(), ref, impatient, t.TempDir())
+		return err
+	}), stall.ErrStalled)
+	require.ErrorIs(t, withDeadline(t, func() error {
+		_, err := r.Push(t.Context(), ref, impatient, nil)
+		return err
+	}), stall.ErrStalled)
 }

@@ -21,7 +21,7 @@ func (r Registry) Resolve(ctx context.Context, ref string) (string, error) {
 
 	found, err := remote.Get(parsed, r.options(ctx)...)
 	if err != nil {
-		return "", withLoginHint(err)
+		return "", withAdvice(err)
 	}
 	return found.Digest.String(), nil
 }
@@ -32,7 +32,7 @@ func (r Registry) CheckPush(ref string) error {
 	if err != nil {
 		return err
 	}
-	return withLoginHint(remote.CheckPushPermission(parsed, authn.DefaultKeychain, r.transport()))
+	return withAdvice(remote.CheckPushPermission(parsed, authn.DefaultKeychain, r.transport()))
 }
 
 // IsPublished reports whether ref points to the index with the given digest, and all manifests of that index exist in
@@ -47,7 +47,7 @@ func (r Registry) IsPublished(ctx context.Context, ref, digest string, key *ecds
 	if hasStatus(err, http.StatusNotFound) {
 		return false, nil
 	}
-	return published, withLoginHint(err)
+	return published, withAdvice(err)
 }
 
 func isPublished(ref name.Reference, digest string, key *ecdsa.PrivateKey, options []remote.Option) (bool, error) {

@@ -31,7 +31,7 @@ func (r *Result) Push(ctx context.Context, ref string, registry Registry, key *e
 		return "", err
 	}
 	if err := r.push(ctx, to, registry, key); err != nil {
-		return "", fmt.Errorf("push %s: %w", ref, withLoginHint(err))
+		return "", fmt.Errorf("push %s: %w", ref, withAdvice(err))
 	}
 	return to.Context().Digest(r.Digest).String(), nil
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/goccy/go-yaml"
 	"github.com/samber/lo"
 
+	"observer-patch/internal/stall"
 	"observer-patch/internal/textutil"
 )
 
@@ -27,6 +28,7 @@ const OSV = "https://api.osv.dev"
 const (
 	mavenGroup   = "org.apache.kafka:"
 	queryTimeout = 5 * time.Minute
+	silenceLimit = time.Minute
 )
 
 // artifacts lists the Maven artifacts under which Kafka's CVEs can be filed.
@@ -140,7 +142,8 @@ func queryPage(ctx context.Context, server string, request map[string]any) (page
 	}
 	req.Header.Set("Content-Type", "application/json")
 
-	resp, err := http.DefaultClient.Do(req)
+	client := http.Client{Transport: stall.Transport{Base: http.DefaultTransport, Limit: silenceLimit}}
+	resp, err := client.Do(req)
 	if err != nil {
 		return page, err
 	}
