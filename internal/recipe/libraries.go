@@ -86,12 +86,36 @@ func parseJar(text string) (l libs.Library, err error) {
 		return l, nil
 	}
 
-	l.Coordinates, err = versions.ParseCoordinates(source)
+	l.Coordinates, err = parseCoordinates(source)
 	if err != nil || l.Coordinates.Extension != "jar" {
 		return l, fmt.Errorf("expected a .jar file or GROUP:ARTIFACT:VERSION[:jar:CLASSIFIER], such as "+
 			"at.yawk.lz4:lz4-java:1.10.1, or GROUP=VERSION for an entire group; found %q", source)
 	}
 	return l, nil
+}
+
+// jarTypes maps the Maven types whose files are jars to their default classifiers.
+var jarTypes = map[string]string{"jar": "", "bundle": "", "test-jar": "tests"}
+
+var mavenScope = regexp.MustCompile(`:(compile|provided|runtime|test|system)$`)
+
+// parseCoordinates parses GROUP:ARTIFACT:VERSION[:TYPE[:CLASSIFIER]], which 'mvn dependency:get' takes, or
+// GROUP:ARTIFACT:TYPE[:CLASSIFIER]:VERSION[:SCOPE], which 'mvn dependency:tree' prints.
+func parseCoordinates(text string) (maven.Coordinates, error) {
+	parts := strings.Split(mavenScope.ReplaceAllString(text, ""), ":")
+	if last := len(parts) - 1; last >= 2 && lo.HasKey(jarTypes, parts[2]) {
+		if last == 2 {
+			return maven.Coordinates{}, fmt.Errorf("coordinates %q: the version is missing", text)
+		}
+		text = strings.Join(slices.Concat(parts[:2], parts[last:], parts[2:last]), ":")
+	}
+
+	c, err := versions.ParseCoordinates(text)
+	if classifier, isJar := jarTypes[c.Extension]; isJar {
+		c.Extension = "jar"
+		c.Classifier = cmp.Or(c.Classifier, classifier)
+	}
+	return c, err
 }
 
 // resolveLibraries validates the rules, downloads the libraries that are given by coordinates, and checks all of them.

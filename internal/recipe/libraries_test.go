@@ -76,3 +76,30 @@ func TestImageValidatesInputsBeforeReadingBase(t *testing.T) {
 		})
 	}
 }
+
+func TestCoordinatesAsMavenPrintsThem(t *testing.T) {
+	for text, want := range map[string]string{
+		"g:a:1:jar":                 "g:a:1",
+		"g:a:1:jar:linux":           "g:a:1:jar:linux",
+		"g:a:1:jar:test":            "g:a:1:jar:test",
+		"g:a:1:test-jar":            "g:a:1:jar:tests",
+		"g:a:jar:1":                 "g:a:1",
+		"g:a:jar:1:compile":         "g:a:1",
+		"g:a:bundle:1:provided":     "g:a:1",
+		"g:a:jar:linux:1":           "g:a:1:jar:linux",
+		"g:a:jar:test:1:test":       "g:a:1:jar:test",
+		"g:old=g:a:jar:1:runtime":   "g:a:1",
+		"g:a:jar":                   "",
+		"g:a:jar:compile":           "",
+		"g:a:pom:1:compile":         "",
+		"g:a:jar:linux:1:sometimes": "",
+		"g:a:jar:..:compile":        "",
+	} {
+		l, err := parseLibrary(text)
+		if want == "" {
+			assert.Error(t, err, text)
+		} else if assert.NoError(t, err, text) {
+			assert.Equal(t, want, l.Coordinates.String(), text)
+		}
+	}
+}
