@@ -10,7 +10,6 @@ before:
   hooks:
     - env SOURCE_DATE_EPOCH={{ .CommitTimestamp }} go run -trimpath ./ci/gendocs bin/docs
     - go build -trimpath -o bin/gensbom ./ci/gensbom
-    - ci/third-party-licenses bin/THIRD_PARTY_LICENSES
 
 builds:
   - &program
@@ -74,7 +73,7 @@ nfpms:
       - {src: docs, dst: /usr/share/doc/observer-patch/docs} # the alerts link to these pages
       - {src: LICENSE, dst: /usr/share/doc/observer-patch/copyright}
       - {src: NOTICE, dst: /usr/share/doc/observer-patch/}
-      - {src: bin/THIRD_PARTY_LICENSES, dst: /usr/share/doc/observer-patch/}
+      - {src: licenses/THIRD_PARTY_LICENSES, dst: /usr/share/doc/observer-patch/}
 
 # Not the default, syft: its timestamp and random serial number would make two builds differ.
 sboms:
@@ -88,7 +87,7 @@ checksum:
   extra_files: # for those who download a binary instead of a package
     - glob: LICENSE
     - glob: NOTICE
-    - glob: bin/THIRD_PARTY_LICENSES
+    - glob: licenses/THIRD_PARTY_LICENSES
 
 snapshot:
   version_template: 0.0.0+g{{ slice .FullCommit 0 12 }}

@@ -2,20 +2,28 @@ package image
 
 import (
 	"archive/tar"
+	"bytes"
 	"crypto/sha256"
+	"debug/buildinfo"
 	"debug/elf"
 	"fmt"
 	"os"
 	"path"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
+
+	"observer-patch/licenses"
 )
 
 // binaryPath is the location of observerctl in the image, on the default PATH.
 const binaryPath = "usr/local/bin/observerctl"
 
-// addObserverctl adds the observerctl binary to the layer, and returns an error if the binary is missing. For a
+// licensesDir is the location of observerctl's licenses in the image.
+const licensesDir = "usr/share/licenses/observerctl"
+
+// addObserverctl adds observerctl and its licenses to the layer, and returns an error if the binary is missing. For a
 // platform that observerctl does not support, such as s390x, it only warns.
 func (s Spec) addObserverctl(top layerBuilder, report *PlatformImage) error {
 	if s.ObserverctlDir == "" {
@@ -40,10 +48,31 @@ func (s Spec) addObserverctl(top layerBuilder, report *PlatformImage) error {
 		return err
 	}
 
+	if info, err := buildinfo.Read(bytes.NewReader(content)); err != nil {
+		report.warnf("cannot check that /%s covers the libraries in %s: %v", licensesDir, file, err)
+	} else if err := checkLicenses(file, info.Deps); err != nil {
+		return err
+	}
+	for name, text := range licenses.Files() {
+		header := tar.Header{Typeflag: tar.TypeReg, Mode: 0o644, ModTime: fixedModTime}
+		top.add(path.Join(top.base.Resolve(licensesDir), name), header, []byte(text))
+	}
+
 	name := top.base.Resolve(binaryPath)
 	top.add(name, tar.Header{Typeflag: tar.TypeReg, Mode: 0o755, ModTime: fixedModTime}, content)
 	report.Binary = "/" + name
 	report.BinarySHA256 = fmt.Sprintf("%x", sha256.Sum256(content))
+	return nil
+}
+
+// checkLicenses refuses a binary that links a module whose license is not embedded in this program.
+func checkLicenses(file string, modules []*debug.Module) error {
+	for _, module := range modules {
+		if !licenses.Covers(module.Path) {
+			return refusef("%s contains the module %s, whose license this observer-patch does not include; use both "+
+				"programs from the same release or, if you added the module, run 'make update'", file, module.Path)
+		}
+	}
 	return nil
 }
 
