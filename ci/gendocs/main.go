@@ -2,6 +2,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -49,13 +50,13 @@ func writeProgramDocs(dir string, root *cobra.Command) error {
 	)
 }
 
-// markdownEscaper also removes the backquotes around the name of a flag's value, as --help does.
+// markdownEscaper also removes backquotes.
 var markdownEscaper = strings.NewReplacer("`", "", `\`, `\\`, `<`, `\<`, `*`, `\*`, `_`, `\_`, `[`, `\[`)
 
 // convertToMarkdown rewrites the plain help texts of a command and its subcommands, because cobra reads them as
 // Markdown when it writes a man page. Otherwise it would drop text such as "<4.2", and reflow tables.
 func convertToMarkdown(command *cobra.Command) {
-	paragraphs := strings.Split(command.Long, "\n\n")
+	paragraphs := strings.Split(cmp.Or(command.Long, command.Short), "\n\n")
 	for i, paragraph := range paragraphs {
 		if strings.Contains("\n"+paragraph, "\n ") { // indented lines are a list, a table or an example
 			paragraphs[i] = "```\n" + paragraph + "\n```"
@@ -63,9 +64,31 @@ func convertToMarkdown(command *cobra.Command) {
 			paragraphs[i] = markdownEscaper.Replace(strings.ReplaceAll(paragraph, "\n", " "))
 		}
 	}
-	command.Long = strings.Join(paragraphs, "\n\n")
-	command.LocalFlags().VisitAll(func(flag *pflag.Flag) { flag.Usage = markdownEscaper.Replace(flag.Usage) })
+	command.InitDefaultHelpFlag()
+	command.Long = strings.Join(paragraphs, "\n\n") + options("OPTIONS", command.LocalFlags()) +
+		options("OPTIONS INHERITED FROM PARENT COMMANDS", command.InheritedFlags())
 	for _, subcommand := range command.Commands() {
 		convertToMarkdown(subcommand)
 	}
+
+	// Suppress cobra's own list of options, which shows zero values such as "[]" and "0s" as defaults.
+	command.Use = command.Name() + strings.TrimPrefix(command.UseLine(), command.CommandPath())
+	command.LocalFlags().VisitAll(func(flag *pflag.Flag) { flag.Hidden = true })
+}
+
+// options returns a Markdown section that describes flags as --help does, or "" if there are none.
+func options(title string, flags *pflag.FlagSet) string {
+	if !flags.HasAvailableFlags() {
+		return ""
+	}
+	section := "\n\n# " + title + "\n"
+	flags.VisitAll(func(flag *pflag.Flag) {
+		var single pflag.FlagSet
+		single.AddFlag(flag)
+		line := markdownEscaper.Replace(strings.TrimSpace(single.FlagUsages()))
+		if syntax, usage, visible := strings.Cut(line, "   "); visible {
+			section += fmt.Sprintf("**%s**\n\t%s\n\n", syntax, usage)
+		}
+	})
+	return section
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 )
 
@@ -33,5 +34,28 @@ func TestWriteDocs(t *testing.T) {
 			require.NoError(t, err)
 			require.Contains(t, strings.ReplaceAll(string(page), `\-`, "-"), tc.want)
 		})
+	}
+}
+
+func TestManPagesShowOnlyNonzeroDefaults(t *testing.T) {
+	root := &cobra.Command{Use: "tool"}
+	root.PersistentFlags().Bool("inherited", false, "text")
+	command := &cobra.Command{Use: "run", Short: "Summary", Run: func(*cobra.Command, []string) {}}
+	command.Flags().String("name", "", "text")
+	command.Flags().Int("count", 0, "text")
+	command.Flags().Duration("wait", 0, "text")
+	command.Flags().StringSlice("list", nil, "text")
+	command.Flags().Int("limit", 77, "text")
+	root.AddCommand(command)
+	dir := t.TempDir()
+
+	require.NoError(t, writeProgramDocs(dir, root))
+
+	page, err := os.ReadFile(filepath.Join(dir, "man", "tool-run.1"))
+	require.NoError(t, err)
+	_, options, _ := strings.Cut(string(page), ".SH OPTIONS")
+	require.NotRegexp(t, `false|0|""|\[\]`, options)
+	for _, want := range []string{"inherited", "name", "count", "wait", "list", "help", "77"} {
+		require.Contains(t, options, want)
 	}
 }
