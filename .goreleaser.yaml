@@ -51,6 +51,20 @@ nfpms:
       rpm:
         recommends: [java-17-openjdk-devel, git, maven, openssh-clients]
     contents:
+      # rpm removes only the directories that a package owns. An entry of the type "tree" includes its directories.
+      - {dst: /usr/lib/observer-patch, type: dir, packager: rpm}
+      - {dst: /usr/share/observer-patch, type: dir, packager: rpm}
+      - {dst: /usr/share/observer-patch/ci, type: dir, packager: rpm}
+      - {dst: /usr/share/observer-patch/monitoring, type: dir, packager: rpm}
+      - {dst: /usr/share/doc/observer-patch, type: dir, packager: rpm}
+      - {dst: /usr/share/doc/observer-patch/evidence, type: dir, packager: rpm}
+      # The shells may not be installed.
+      - {dst: /usr/share/bash-completion, type: dir, packager: rpm}
+      - {dst: /usr/share/bash-completion/completions, type: dir, packager: rpm}
+      - {dst: /usr/share/fish, type: dir, packager: rpm}
+      - {dst: /usr/share/fish/vendor_completions.d, type: dir, packager: rpm}
+      - {dst: /usr/share/zsh, type: dir, packager: rpm}
+      - {dst: /usr/share/zsh/site-functions, type: dir, packager: rpm}
       # 'observer-patch image --with-observerctl' needs observerctl for both architectures, next to its own binary.
       - src: bin/goreleaser/observerctl-linux-{{ if eq .Arch "amd64" }}arm64{{ else }}amd64{{ end }}
         dst: /usr/lib/observer-patch/
@@ -64,13 +78,13 @@ nfpms:
       - {src: bin/docs/_*, dst: /usr/share/zsh/vendor-completions/, packager: deb}
       - {src: bin/docs/_*, dst: /usr/share/zsh/site-functions/, packager: rpm}
       - {src: monitoring/*, dst: /usr/share/observer-patch/monitoring/}
-      - {src: examples, dst: /usr/share/observer-patch/examples}
+      - {src: examples, dst: /usr/share/observer-patch/examples, type: tree}
       - {src: ci/Containerfile, dst: /usr/share/observer-patch/ci/}
       - {src: CHANGELOG.md, dst: /usr/share/doc/observer-patch/}
       - {src: README.md, dst: /usr/share/doc/observer-patch/}
       - {src: SECURITY.md, dst: /usr/share/doc/observer-patch/}
       - {src: evidence/README.md, dst: /usr/share/doc/observer-patch/evidence/} # the changelog's known limits
-      - {src: docs, dst: /usr/share/doc/observer-patch/docs} # the alerts link to these pages
+      - {src: docs, dst: /usr/share/doc/observer-patch/docs, type: tree} # the alerts link to these pages
       - {src: LICENSE, dst: /usr/share/doc/observer-patch/copyright}
       - {src: NOTICE, dst: /usr/share/doc/observer-patch/}
       - {src: licenses/THIRD_PARTY_LICENSES, dst: /usr/share/doc/observer-patch/}
