@@ -73,7 +73,6 @@ var policies = map[string]upstream.Policy{
 }
 
 var (
-	platformName = regexp.MustCompile(`^[a-z0-9]+(/[a-z0-9]+){1,2}$`)
 	sha512Digest = regexp.MustCompile(`^[0-9a-f]{128}$`)
 	exactVersion = regexp.MustCompile(`^\d+\.\d+\.\d+$`)
 )
@@ -258,15 +257,14 @@ func (r *Recipe) checkImage() {
 		r.file.failf("image", "the image has no destination; add 'push' for a registry, or 'out' for a file")
 	}
 	if want.Push != "" {
-		r.file.check("image.push", want.Registry().Check(want.Push))
+		r.file.check("image.push", want.Registry().CheckDestination(want.Push))
 	}
 	if want.Out != "" {
 		r.file.check("image.out", cmp.Or(r.checkOutput(want.Out), image.CheckOutput(want.Out)))
 	}
 	for i, platform := range want.Platforms {
-		if !platformName.MatchString(platform) {
-			r.file.failf(fmt.Sprintf("image.platforms[%d]", i), "expected a value such as linux/arm64, found %q", platform)
-		}
+		_, err := image.ParsePlatforms(platform)
+		r.file.check(fmt.Sprintf("image.platforms[%d]", i), err)
 	}
 }
 

@@ -71,6 +71,23 @@ func TestRecipeHasTheDefaultsOfApply(t *testing.T) {
 	}
 }
 
+func TestRecipeAcceptsDockerSpellings(t *testing.T) {
+	digest := "@sha256:" + strings.Repeat("a", 64)
+	for _, base := range []string{"apache/kafka:4.1.0", "kafka" + digest, "apache/kafka:4.1.0" + digest} {
+		text := minimal + "image: {base: '" + base + "', out: b, platforms: [all, 'ARM64, linux/x86_64']}"
+		_, err := readText(t, text)
+		assert.NoError(t, err)
+		assert.True(t, matchesSchema(t, text))
+		assert.True(t, IsArtifact(base))
+	}
+	assert.False(t, IsArtifact("dist/4.1.0-kraft"), "a missing bundle is not an image on Docker Hub")
+
+	for _, push := range []string{"team/kafka:1", "registry.example/kafka:1" + digest} {
+		_, err := readText(t, minimal+"image: {base: a.tgz, push: '"+push+"'}")
+		assert.Error(t, err, push)
+	}
+}
+
 func TestAddedLibrariesAreLocked(t *testing.T) {
 	recipe, err := readText(t, minimal+"add-libraries: [a.jar, 'g:agent:1']\nimage: {base: a.tgz, out: b.tar}")
 	require.NoError(t, err)
@@ -147,8 +164,8 @@ func TestErrorsIncludeLineNumber(t *testing.T) {
 		},
 		{name: "an invalid image reference", text: minimal + "image: {base: a.tgz, push: A B}", line: 2, key: "image.push"},
 		{
-			name: "a platform without an OS",
-			text: minimal + "image: {base: a.tgz, out: b, platforms: [arm64]}",
+			name: "an unknown platform",
+			text: minimal + "image: {base: a.tgz, out: b, platforms: [graviton]}",
 			line: 2,
 			key:  "image.platforms[0]",
 		},

@@ -41,7 +41,7 @@ type Verified struct {
 func IsArtifact(ref string) bool {
 	info, err := os.Stat(ref)
 	if err != nil {
-		return !strings.HasPrefix(ref, ".") && image.Registry{}.Check(ref) == nil
+		return !strings.HasPrefix(ref, ".") && !filepath.IsAbs(ref) && image.Registry{}.Check(ref) == nil
 	}
 
 	_, err = os.Stat(filepath.Join(ref, "oci-layout"))

@@ -69,10 +69,30 @@ type Registry struct {
 	Timeout time.Duration
 }
 
-// Check returns an [errkind.Invalid] error unless ref is a valid reference with an explicit registry.
+// Check returns an [errkind.Invalid] error unless ref is a valid reference to read from. It may omit the registry,
+// which then is Docker Hub, if it has a tag or a digest.
 func (r Registry) Check(ref string) error {
 	_, err := r.parse(ref)
 	return err
+}
+
+// CheckDestination is like [Registry.Check] for a reference to push to. It requires a registry, so that a private build
+// is never published on Docker Hub by accident.
+func (r Registry) CheckDestination(ref string) error {
+	parsed, err := r.parse(ref)
+	switch {
+	case err != nil:
+		return err
+	case strings.Contains(ref, "@"):
+		return errkind.Invalid.Errorf("image %q: the digest is a result of the build; specify only a tag", ref)
+	case parsed.String() != ref:
+		return missingRegistryError(ref, parsed.String())
+	}
+	return nil
+}
+
+func missingRegistryError(ref, example string) error {
+	return errkind.Invalid.Errorf("image %q: include the registry, for example %s", ref, example)
 }
 
 // IsPlainHTTP reports whether the registry of ref responds only to plain HTTP. It is false if it does not respond.
@@ -85,9 +105,9 @@ func (r Registry) IsPlainHTTP(ctx context.Context, ref string) bool {
 	return err == nil && challenge.Insecure
 }
 
-// parse parses a fully qualified reference.
+// parse parses a reference; see [Registry.Check]. The String method of the result includes the registry.
 func (r Registry) parse(ref string) (name.Reference, error) {
-	var options []name.Option
+	options := []name.Option{name.WithDefaultRegistry("")}
 	if r.Insecure {
 		options = append(options, name.Insecure)
 	}
@@ -97,15 +117,19 @@ func (r Registry) parse(ref string) (name.Reference, error) {
 		return nil, errkind.Invalid.Errorf("image %q: %w", ref, err)
 	}
 
-	// ParseReference would silently assume a default registry.
-	host, _, hasPath := strings.Cut(ref, "/")
-	isHost := strings.ContainsAny(host, ".:") || host == "localhost"
-	if !hasPath || !isHost {
-		repository := strings.TrimPrefix(parsed.Context().RepositoryStr(), "index.docker.io/")
-		return nil, errkind.Invalid.Errorf("image %q: include the registry, for example docker.io/%s",
-			ref, repository+":"+parsed.Identifier())
+	if parsed.Context().RegistryStr() != "" {
+		return parsed, nil
 	}
-	return parsed, nil
+
+	qualified := "docker.io/" + ref
+	if !strings.Contains(ref, "/") {
+		qualified = "docker.io/library/" + ref
+	}
+	if !strings.Contains(ref, ":") {
+		// This may be a misspelled path, such as build/base, and anybody could publish an image under that name.
+		return nil, missingRegistryError(ref, qualified+":"+name.DefaultTag)
+	}
+	return r.parse(qualified)
 }
 
 func (r Registry) transport() http.RoundTripper {
@@ -179,7 +203,7 @@ func Open(ctx context.Context, ref string, r Registry, temp string) (*Base, erro
 			"run 'podman save -o base.tar %[1]s' and use --base base.tar", ref, withAdvice(err))
 	}
 
-	b := &Base{Name: ref, Digest: found.Digest.String()}
+	b := &Base{Name: parsed.String(), Digest: found.Digest.String()}
 	if err := b.addRemote(found); err != nil {
 		return nil, fmt.Errorf("base image %s: %w", ref, err)
 	}
@@ -509,62 +533,4 @@ func isAttachment(index v1.ImageIndex, d v1.Descriptor) bool {
 // config media type.
 func isArtifact(d v1.Descriptor) bool {
 	return d.ArtifactType != "" && !types.MediaType(d.ArtifactType).IsConfig()
-}
-
-// Platform returns the image's os/arch[/variant], e.g. linux/arm64 or linux/arm/v7.
-func Platform(img v1.Image) (string, error) {
-	manifest, err := img.Manifest()
-	if err != nil {
-		return "", fmt.Errorf("manifest of the base image: %w", err)
-	}
-	if manifest.Config.Size < 0 || manifest.Config.Size > maxConfigBytes {
-		return "", refusef("the configuration of the base image has %d bytes; at most %d are accepted",
-			manifest.Config.Size, maxConfigBytes)
-	}
-
-	config, err := img.ConfigFile()
-	if err != nil {
-		return "", fmt.Errorf("configuration of the base image: %w", err)
-	}
-
-	platform := config.OS + "/" + config.Architecture
-	if config.Architecture == "arm" && config.Variant != "" {
-		platform += "/" + config.Variant
-	}
-	return platform, nil
-}
-
-// SelectPlatforms returns one image per platform, in order, or all images if platforms is empty. A missing or
-// ambiguous platform is an [errkind.Refused] error.
-func (b *Base) SelectPlatforms(platforms []string) ([]v1.Image, error) {
-	byPlatform := map[string][]v1.Image{}
-	var names []string
-	for _, img := range b.Images {
-		platform, err := Platform(img)
-		if err != nil {
-			return nil, err
-		}
-		byPlatform[platform] = append(byPlatform[platform], img)
-		names = append(names, platform)
-	}
-
-	if len(names) == 0 {
-		return nil, refusef("the base has no image")
-	}
-	if len(platforms) == 0 {
-		platforms = names
-	}
-
-	var out []v1.Image
-	for _, platform := range platforms {
-		switch len(byPlatform[platform]) {
-		case 0:
-			return nil, refusef("the base has no image for %s, only for %s", platform, strings.Join(names, ", "))
-		case 1:
-			out = append(out, byPlatform[platform][0])
-		default:
-			return nil, refusef("the base has %d images for %s; expected one", len(byPlatform[platform]), platform)
-		}
-	}
-	return out, nil
 }

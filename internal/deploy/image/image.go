@@ -41,7 +41,7 @@ type Spec struct {
 	Base   *Base
 	// Kafka, if not nil, adds upstream's distribution to a base that contains only a JRE.
 	Kafka *KafkaLayer
-	// Platforms selects platforms, e.g. linux/arm64. Empty means all platforms of the base.
+	// Platforms selects platforms; see [ParsePlatforms]. Empty means all platforms of the base.
 	Platforms []string
 	// Libs lists the directories in the base to patch. Empty means autodetect.
 	Libs []string
@@ -288,7 +288,7 @@ func (s Spec) replaceJars(
 		return fmt.Errorf("base image: %w", err)
 	}
 
-	switch report.Platform {
+	switch withoutVariant(report.Platform) {
 	case "linux/arm64":
 		err = plan.CheckARM64()
 	case "linux/amd64":

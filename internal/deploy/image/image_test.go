@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -39,6 +38,7 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/test/framework/hosttest"
+	"observer-patch/test/framework/registrytest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -121,6 +121,7 @@ func newBaseImage(t *testing.T, platform string, files []file) v1.Image {
 	require.NoError(t, err)
 	c = c.DeepCopy()
 	c.OS, c.Architecture, _ = strings.Cut(platform, "/")
+	c.Architecture, c.Variant, _ = strings.Cut(c.Architecture, "/")
 	c.Created = v1.Time{Time: time.Unix(1700000000, 0).UTC()}
 	c.Author = "somebody"
 	c.Config.Labels = map[string]string{
@@ -179,6 +180,7 @@ func writeAndExtract(t *testing.T, r *image.Result) string {
 	require.NoError(t, r.Write(t.Context(), file, "localhost/kafka:x"))
 	out, err := exec.Command("tar", "-xf", file, "-C", dir).CombinedOutput()
 	require.NoError(t, err, "%s", out)
+	registrytest.RequireValidLayout(t, dir)
 	return dir
 }
 
@@ -626,6 +628,13 @@ func TestBuildAddsObserverctl(t *testing.T) {
 	h := flatten(t, images(t, r.Index)[0])["usr/bin/observerctl"]
 	require.NotNil(t, h)
 	require.Equal(t, int64(0o755), h.Mode)
+	for _, img := range images(t, r.Index) {
+		files := flatten(t, img)
+		for _, name := range []string{"LICENSE", "NOTICE", "THIRD_PARTY_LICENSES"} {
+			require.Contains(t, files, "usr/share/licenses/observerctl/"+name)
+			require.NotZero(t, files["usr/share/licenses/observerctl/"+name].Size)
+		}
+	}
 }
 
 func TestOpenSources(t *testing.T) {
@@ -695,12 +704,11 @@ func TestOpenErrors(t *testing.T) {
 	junk := filepath.Join(t.TempDir(), "junk")
 	require.NoError(t, os.WriteFile(junk, []byte("junk"), 0o644))
 	for from, want := range map[string]string{
-		"kafka:4.1.0":        `image "kafka:4.1.0": include the registry, for example docker.io/library/kafka:4.1.0`,
-		"apache/kafka:4.1.0": `image "apache/kafka:4.1.0": include the registry, for example docker.io/apache/kafka:4.1.0`,
-		"/missing":           "base image: stat /missing: no such file or directory",
-		"./missing":          "base image: stat ./missing: no such file or directory",
-		junk:                 "expected an archive from 'podman save' or 'docker save'",
-		filepath.Dir(junk):   "the directory is not an OCI layout",
+		"build/layout":     "docker.io/build/layout:latest",
+		"/missing":         "base image: stat /missing: no such file or directory",
+		"./missing":        "base image: stat ./missing: no such file or directory",
+		junk:               "expected an archive from 'podman save' or 'docker save'",
+		filepath.Dir(junk): "the directory is not an OCI layout",
 	} {
 		_, err := image.Open(t.Context(), from, image.Registry{}, t.TempDir())
 		require.ErrorContains(t, err, want)
@@ -786,8 +794,5 @@ func TestWriteDockerManifest(t *testing.T) {
 // startRegistry runs a registry for the test and returns its host:port.
 func startRegistry(t *testing.T, referrers bool) string {
 	t.Helper()
-	s := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0)),
-		registry.WithReferrersSupport(referrers)))
-	t.Cleanup(s.Close)
-	return strings.TrimPrefix(s.URL, "http://")
+	return registrytest.Start(t, registry.WithReferrersSupport(referrers))
 }

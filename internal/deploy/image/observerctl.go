@@ -30,17 +30,18 @@ func (s Spec) addObserverctl(top layerBuilder, report *PlatformImage) error {
 		return nil
 	}
 
-	if _, supported := machines[report.Platform]; !supported {
+	platform := withoutVariant(report.Platform)
+	if _, supported := machines[platform]; !supported {
 		report.Warnings = append(report.Warnings,
 			"there is no observerctl binary for this platform; use --platform to build only the platforms that you need")
 		return nil
 	}
 
-	file := FindObserverctl(s.ObserverctlDir, report.Platform)
+	file := FindObserverctl(s.ObserverctlDir, platform)
 	if file == "" {
 		return refusef("cannot add observerctl to the image, because there is no static %s in %s.\n"+
 			"In a clone, run 'make binary-%s'. Otherwise, download that file from the release",
-			binaryName(report.Platform), s.ObserverctlDir, path.Base(report.Platform))
+			binaryName(platform), s.ObserverctlDir, path.Base(platform))
 	}
 
 	content, err := os.ReadFile(file)
@@ -83,6 +84,7 @@ func binaryName(platform string) string {
 
 // FindObserverctl returns the path of an observerctl in dir that is statically linked for platform, or "".
 func FindObserverctl(dir, platform string) string {
+	platform = withoutVariant(platform)
 	for _, file := range []string{filepath.Join(dir, "observerctl"), filepath.Join(dir, binaryName(platform))} {
 		if isStatic(file, platform) {
 			return file

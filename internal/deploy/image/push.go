@@ -26,6 +26,9 @@ import (
 // points to an image whose signature or attachments are missing. The exception is an attachment that the registry
 // rejects, as GitLab does for unknown media types; see [PlatformImage.Unattached].
 func (r *Result) Push(ctx context.Context, ref string, registry Registry, key *ecdsa.PrivateKey) (string, error) {
+	if err := registry.CheckDestination(ref); err != nil {
+		return "", err
+	}
 	to, err := registry.parse(ref)
 	if err != nil {
 		return "", err

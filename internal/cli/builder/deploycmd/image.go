@@ -84,8 +84,11 @@ func (o *imageOptions) validate() error {
 			o.Out, filepath.Join(o.Out, "kafka.tar"))
 	}
 
+	if _, err := image.ParsePlatforms(o.Platforms...); err != nil {
+		return err
+	}
 	if o.Push != "" {
-		if err := o.Registry().Check(o.Push); err != nil {
+		if err := o.Registry().CheckDestination(o.Push); err != nil {
 			return err
 		}
 	}

@@ -81,7 +81,7 @@ func (o *releaseOptions) run(ctx context.Context, env *cmdutil.Env) error {
 		if want == nil {
 			return errkind.Invalid.Errorf("--push needs an image, but %s defines none; add an 'image' section", o.file.File)
 		}
-		if err := want.Registry().Check(o.push); err != nil {
+		if err := want.Registry().CheckDestination(o.push); err != nil {
 			return fmt.Errorf("--push: %w", err)
 		}
 		want.Push = o.push
