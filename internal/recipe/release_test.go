@@ -24,6 +24,7 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/upstream/advisory"
 	"observer-patch/internal/upstream/cache"
+	"observer-patch/test/framework/purltest"
 	"observer-patch/test/framework/registrytest"
 )
 
@@ -288,6 +289,9 @@ func TestARecipeGetsOnlyTheOutputsThatItNames(t *testing.T) {
 
 			assert.Equal(t, test.want, touched(first))
 			assert.Empty(t, second.BuiltImages)
+			if file := first.VEX.Location; file != "" {
+				purltest.RequireCanonical(t, []byte(w.read(file)))
+			}
 		})
 	}
 }
