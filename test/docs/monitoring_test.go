@@ -55,7 +55,7 @@ func TestAlertsWithTheSameNameAgree(t *testing.T) {
 
 func TestAlertsHaveRunbooksAndUnitTests(t *testing.T) {
 	const installed = "/usr/share/doc/observer-patch/docs"
-	require.Contains(t, readText(t, ".goreleaser.yaml"), "{src: docs, dst: "+installed+"}")
+	require.Contains(t, readText(t, ".goreleaser.yaml"), "{src: docs, dst: "+installed+", type: tree}")
 	sections := anchors(readText(t, "docs/operate/monitoring.md"))
 	unitTests := readText(t, "monitoring/alerts_test.yaml")
 	for _, r := range alertRules(t) {
