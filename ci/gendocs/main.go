@@ -85,7 +85,8 @@ func options(title string, flags *pflag.FlagSet) string {
 	flags.VisitAll(func(flag *pflag.Flag) {
 		var single pflag.FlagSet
 		single.AddFlag(flag)
-		line := markdownEscaper.Replace(strings.TrimSpace(single.FlagUsages()))
+		// pflag does not recognize the zero value of every kind of slice.
+		line := markdownEscaper.Replace(strings.TrimSuffix(strings.TrimSpace(single.FlagUsages()), " (default [])"))
 		if syntax, usage, visible := strings.Cut(line, "   "); visible {
 			section += fmt.Sprintf("**%s**\n\t%s\n\n", syntax, usage)
 		}

@@ -44,7 +44,7 @@ func TestManPagesShowOnlyNonzeroDefaults(t *testing.T) {
 	command.Flags().String("name", "", "text")
 	command.Flags().Int("count", 0, "text")
 	command.Flags().Duration("wait", 0, "text")
-	command.Flags().StringSlice("list", nil, "text")
+	command.Flags().Int32Slice("list", nil, "text")
 	command.Flags().Int("limit", 77, "text")
 	root.AddCommand(command)
 	dir := t.TempDir()
