@@ -123,7 +123,7 @@ func (p *Packager) resolveLibraries(ctx context.Context, l Libraries) (libs.Opti
 	options := libs.Options{VEX: p.vex, ARM64Exceptions: l.ARM64Exceptions, AllowDowngrade: l.AllowDowngrade}
 	for _, pattern := range l.ARM64Exceptions {
 		if _, err := path.Match(pattern, ""); err != nil || pattern == "" || strings.Contains(pattern, "/") {
-			return options, errkind.Invalid.Errorf("--arm64-exception %q: expected the name of a jar without its "+
+			return options, errkind.Invalid.Errorf("arm64 exception %q: expected the name of a jar without its "+
 				"directory, or a pattern such as 'bc-fips-*'", pattern)
 		}
 	}
@@ -139,10 +139,10 @@ func (p *Packager) resolveLibraries(ctx context.Context, l Libraries) (libs.Opti
 	}
 
 	if err := addRules(ctx, &options, l.Replace, parseLibrary); err != nil {
-		return options, fmt.Errorf("--replace-library: %w", err)
+		return options, fmt.Errorf("replace a library: %w", err)
 	}
 	if err := addRules(ctx, &options, l.Add, parseAddition); err != nil {
-		return options, fmt.Errorf("--add-library: %w", err)
+		return options, fmt.Errorf("add a library: %w", err)
 	}
 	return options, nil
 }

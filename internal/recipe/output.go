@@ -12,7 +12,7 @@ func checkOutsideBundle(bundle, out string) error {
 	relative, err := filepath.Rel(resolved(bundle), resolved(filepath.Dir(out)))
 	if err == nil && filepath.IsLocal(relative) {
 		return errkind.Invalid.Errorf(
-			"--out %s is inside the bundle %s, which must hold only its own files; choose another directory", out, bundle)
+			"the output %s is inside the bundle %s, which must hold only its own files; choose another directory", out, bundle)
 	}
 	return nil
 }
@@ -21,7 +21,7 @@ func checkOutsideBundle(bundle, out string) error {
 func checkNoInput(out string, inputs ...string) error {
 	for _, input := range inputs {
 		if resolved(input) == resolved(out) {
-			return errkind.Invalid.Errorf("--out %s is the input %s; choose another file", out, input)
+			return errkind.Invalid.Errorf("the output %s is the input %s; choose another file", out, input)
 		}
 	}
 	return nil

@@ -200,7 +200,7 @@ func Open(ctx context.Context, ref string, r Registry, temp string) (*Base, erro
 	found, err := remote.Get(parsed, r.options(ctx)...)
 	if err != nil {
 		return nil, fmt.Errorf("base image %[1]s: %[2]w; if the image exists only on this machine, "+
-			"run 'podman save -o base.tar %[1]s' and use --base base.tar", ref, withAdvice(err))
+			"run 'podman save -o base.tar %[1]s' and use that file", ref, withAdvice(err))
 	}
 
 	b := &Base{Name: parsed.String(), Digest: found.Digest.String()}

@@ -64,7 +64,7 @@ func requireDocuments(dir string) error {
 
 func unexpectedFileError(dir, name string) error {
 	return errkind.Refused.Errorf("the image's documents would replace %s, but %s was modified or was not written by "+
-		"observer-patch; move it away, or choose another --out", dir, name)
+		"observer-patch; move it away, or choose another output file", dir, name)
 }
 
 // writeDocuments replaces dir with the documents of all platforms. On error, dir is left unchanged.

@@ -131,15 +131,16 @@ func brokerLibs(files tartree.Tree, jars []string) (chosen string, others []stri
 		homes = lo.Filter(homes, func(dir string, _ int) bool { return inHome(dir) })
 	}
 	if len(homes) != 1 {
-		return "", nil, refusef("the base image contains the jars to patch in several directories: /%s. "+
-			"Use --libs to select the directory that the brokers load", strings.Join(found, ", /"))
+		return "", nil, errkind.WithRemedies(refusef("the base image contains the jars to patch in several directories: /%s",
+			strings.Join(found, ", /")), libs.SelectDirs)
 	}
 
 	chosen = homes[0]
 	for _, core := range cores {
 		if !inHome(chosen) && inHome(path.Dir(core)) {
-			return "", nil, refusef("brokers run %s, but the jars that the bundle replaces are in /%s; "+
-				"build the bundle for the brokers' Kafka version, or select the directory with --libs", core, chosen)
+			err := refusef("brokers run %s, but the jars that the bundle replaces are in /%s; "+
+				"build the bundle for the brokers' Kafka version", core, chosen)
+			return "", nil, errkind.WithRemedies(err, libs.SelectDirs)
 		}
 	}
 	return chosen, lo.Without(found, chosen), nil
@@ -163,6 +164,9 @@ func missingJarsError(files tartree.Tree, jars []string) error {
 		}
 	}
 
-	return refusef("the base image has no Kafka: found no %s; if it has only a JRE, add upstream's "+
-		"distribution with --tarball, or image.tarball in a recipe", jars[0])
+	return errkind.WithRemedies(refusef("the base image has no Kafka: found no %s", jars[0]), errkind.Remedy{
+		Purpose: "add upstream's distribution to a base that has only a JRE",
+		Flag:    "--tarball FILE",
+		Setting: "image.tarball",
+	})
 }

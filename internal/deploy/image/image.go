@@ -282,7 +282,7 @@ func (s Spec) replaceJars(
 ) error {
 	plan, err := libs.NewPlan(ctx, unpatched, s.Bundle, s.Options)
 	if errors.Is(err, host.ErrPatched) {
-		return refusef("the base image is already patched; use the stock image as --base")
+		return refusef("the base image is already patched; use the stock image as the base")
 	}
 	if err != nil {
 		return fmt.Errorf("base image: %w", err)

@@ -408,7 +408,7 @@ func TestBuildRefusesIncompatibleBase(t *testing.T) {
 		{
 			name: "two directories",
 			edit: copied("opt/old/" + hosttest.Core),
-			want: "in several directories: /opt/kafka/libs, /opt/old. Use --libs to select the directory",
+			want: "in several directories: /opt/kafka/libs, /opt/old",
 		},
 		{
 			name: "no Kafka",

@@ -132,7 +132,7 @@ func TestReplacementKeepsNativeCode(t *testing.T) {
 		{
 			name:     "a jar without native code is refused for an arm64 image",
 			platform: "linux/arm64",
-			wantErr:  "--arm64-exception codec-2.jar",
+			wantErr:  "codec-2.jar fails the arm64 check",
 		},
 		{
 			name:       "an arm64 exception allows a jar without native code",

@@ -33,7 +33,7 @@ func (s Spec) addObserverctl(top layerBuilder, report *PlatformImage) error {
 	platform := withoutVariant(report.Platform)
 	if _, supported := machines[platform]; !supported {
 		report.Warnings = append(report.Warnings,
-			"there is no observerctl binary for this platform; use --platform to build only the platforms that you need")
+			"there is no observerctl binary for this platform; select only the platforms that you need")
 		return nil
 	}
 

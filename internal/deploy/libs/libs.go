@@ -26,7 +26,6 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/jvm/jar"
 	"observer-patch/internal/pipeline/bundle"
-	"observer-patch/internal/textutil"
 )
 
 // Options holds the settings that are common to images and tarballs.
@@ -282,9 +281,9 @@ func (p *Plan) CheckARM64() error {
 		case err != nil && isExcepted:
 			p.Excepted = append(p.Excepted, p.base.Root+name)
 		case err != nil:
-			problems = append(problems, errkind.Refused.Errorf("%s fails the arm64 check: %s; use --replace-library, "+
-				"or --arm64-exception %s if it works without its native code",
-				p.base.Root+name, strings.ReplaceAll(err.Error(), p.files[name], file), textutil.ShellQuote(file)))
+			err = errkind.Refused.Errorf("%s fails the arm64 check: %s",
+				p.base.Root+name, strings.ReplaceAll(err.Error(), p.files[name], file))
+			problems = append(problems, errkind.WithRemedies(err, replaceLibrary, exceptFromARM64(file)))
 		case slices.ContainsFunc(natives, jar.Native.ARM64):
 			p.ARM64 = append(p.ARM64, p.base.Root+name)
 		}
@@ -297,8 +296,8 @@ func (p *Plan) CheckARM64() error {
 func (p *Plan) CheckAMD64() error {
 	var problems []error
 	for _, name := range slices.Sorted(maps.Keys(p.lostAMD64)) {
-		problems = append(problems, errkind.Refused.Errorf("%s%s: %w; choose a build for all platforms, or pass "+
-			"--platform linux/arm64", p.base.Root, name, p.lostAMD64[name]))
+		err := errkind.Refused.Errorf("%s%s: %w; choose a build for all platforms", p.base.Root, name, p.lostAMD64[name])
+		problems = append(problems, errkind.WithRemedies(err, onlyARM64))
 	}
 	return errors.Join(problems...)
 }

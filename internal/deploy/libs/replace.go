@@ -138,9 +138,9 @@ func (p *Plan) replaceLibraries(ctx context.Context, classPaths []classPath) err
 		if err := p.refuseShaded(library.name, classPaths, isLibrary); err != nil {
 			return err
 		}
-		return errkind.Refused.Errorf("%s matches no jar in %s%s: no jar is another version of it or contains mostly the "+
-			"same classes. Check the artifact id; for a new jar, use --add-library, or add-libraries in a recipe",
-			library.name, p.base.Root, strings.Join(p.base.Dirs, ", "+p.base.Root))
+		err := errkind.Refused.Errorf("%s matches no jar in %s%s: no jar is another version of it or contains mostly the "+
+			"same classes. Check the artifact id", library.name, p.base.Root, strings.Join(p.base.Dirs, ", "+p.base.Root))
+		return errkind.WithRemedies(err, addLibrary)
 	}
 	return p.checkLinks()
 }

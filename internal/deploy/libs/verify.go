@@ -172,8 +172,9 @@ func CoreJars(files tartree.Tree) (cores []string) {
 func (b Base) checkHomes() error {
 	for _, dir := range ScriptLibs(b.Tree) {
 		if !slices.Contains(b.Dirs, dir) {
-			return errkind.Integrity.Errorf("a Kafka start script loads the jars in %s, which are not checked; "+
-				"remove that Kafka home or, in an image, patch it too with --libs", b.Root+dir)
+			err := errkind.Integrity.Errorf("a Kafka start script loads the jars in %s, which are not checked; "+
+				"remove that Kafka home, or patch it too", b.Root+dir)
+			return errkind.WithRemedies(err, SelectDirs)
 		}
 	}
 

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/errkind"
+	"observer-patch/internal/jvm/toolchain"
 	"observer-patch/internal/upstream/cache"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/tier"
@@ -286,7 +287,7 @@ func TestResolveWithoutMvn(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	_, err := b.resolver.Resolve(context.Background(), []versions.LockedArtifact{l})
 	require.ErrorContains(t, err, "mvn is not on PATH")
-	require.ErrorContains(t, err, "apt-get install maven")
+	require.ErrorContains(t, err, toolchain.MavenPackage.Advice())
 }
 
 func TestResolveCancellation(t *testing.T) {
