@@ -9,7 +9,7 @@ updates:
       go:
         update-types: [minor, patch]
   - package-ecosystem: github-actions
-    directory: /
+    directories: [/, /examples/graviton/.github/workflows]
     schedule:
       interval: weekly
     groups:

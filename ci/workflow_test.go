@@ -1,7 +1,6 @@
 package ci
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -40,32 +39,65 @@ func TestSentinelRerunReplacesEveryReport(t *testing.T) {
 	}
 }
 
-// Actions must be pinned by commit. Otherwise anyone who can move an action's tag could read the signing key.
-func TestJobsWithSecretsPinTheirActions(t *testing.T) {
-	ours, _ := filepath.Glob("../.github/workflows/*.yml")
-	examples, _ := filepath.Glob("../examples/*/.github/workflows/*.yml")
+// actionStep is a step of a workflow that runs an action.
+type actionStep struct {
+	Uses string
+	With map[string]any
+	file string
+}
 
-	checked := 0
+// actionSteps returns the uses of other repositories' actions and workflows, in our workflows and in the examples.
+func actionSteps(t *testing.T) []actionStep {
+	t.Helper()
+	ours, _ := filepath.Glob("../.github/workflows/*.y*ml")
+	examples, _ := filepath.Glob("../examples/*/.github/workflows/*.y*ml")
+
+	var steps []actionStep
 	for _, path := range slices.Concat(ours, examples) {
 		text, err := os.ReadFile(path)
 		require.NoError(t, err)
 
 		var workflow struct {
 			Jobs map[string]struct {
-				Env   map[string]any
-				Steps []map[string]any
+				Uses  string
+				Steps []actionStep
 			}
 		}
 		require.NoError(t, yaml.Unmarshal(text, &workflow))
 
-		for name, job := range workflow.Jobs {
-			for _, step := range job.Steps {
-				if action, isAction := step["uses"]; isAction && strings.Contains(fmt.Sprint(job), "secrets.") {
-					assert.Regexp(t, `@[0-9a-f]{40}$`, action, "job %s of %s", name, path)
-					checked++
+		for _, job := range workflow.Jobs {
+			for _, step := range append(job.Steps, actionStep{Uses: job.Uses}) {
+				if step.Uses != "" && !strings.HasPrefix(step.Uses, "./") {
+					step.file = path
+					steps = append(steps, step)
 				}
 			}
 		}
 	}
-	assert.Positive(t, checked)
+	require.NotEmpty(t, steps)
+	return steps
+}
+
+// Anyone who can move the tag of an unpinned action could read the signing key, or push to the repository.
+func TestEachActionIsPinnedToOneCommit(t *testing.T) {
+	commits := map[string]string{}
+	for _, step := range actionSteps(t) {
+		action, commit, _ := strings.Cut(step.Uses, "@")
+		assert.Regexp(t, `^[0-9a-f]{40}$`, commit, "%s in %s", action, step.file)
+		if previous, seen := commits[action]; seen {
+			assert.Equal(t, previous, commit, "%s in %s", action, step.file)
+		}
+		commits[action] = commit
+	}
+}
+
+// The version in go.mod is only the minimum, and may have known vulnerabilities.
+func TestWorkflowsUseThePreferredGo(t *testing.T) {
+	require.FileExists(t, "../.go-version")
+	for _, step := range actionSteps(t) {
+		if strings.HasPrefix(step.Uses, "actions/setup-go@") {
+			assert.Equal(t, ".go-version", step.With["go-version-file"], step.file)
+			assert.NotContains(t, step.With, "go-version", step.file)
+		}
+	}
 }

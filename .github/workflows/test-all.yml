@@ -15,6 +15,7 @@ jobs:
           - test-pipeline
           - test-backports
           - test-maven
+          - test-hosts
           - test-sentinel
           - test-deploy
           - test-images
@@ -43,15 +44,15 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 150
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+      - uses: actions/setup-go@b7ad1dad31e06c5925ef5d2fc7ad053ef454303e # v7.0.0
         with:
-          go-version-file: go.mod
-      - uses: actions/setup-java@v4
+          go-version-file: .go-version
+      - uses: actions/setup-java@b6effb05e454b25005698d916606bdc6ffcbf961 # v5.7.0
         with:
           distribution: temurin
           java-version: "17"
-      - uses: actions/cache@v4
+      - uses: actions/cache@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
         with:
           path: |
             ~/.m2/repository
@@ -62,7 +63,7 @@ jobs:
       - name: Let the cache read what root wrote
         if: always()
         run: sudo chown -R "$USER" ~/.m2 ~/.cache bin
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         if: failure()
         with:
           name: test-events-${{ strategy.job-index }}
