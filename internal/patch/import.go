@@ -330,11 +330,7 @@ func (im *importer) importBlock(b *block, above, below []*block) error {
 	case hook.Why == known.Why && hook.Place.Body == known.Place.Body:
 		return im.editor.Add(file, hook, ahead)
 	}
-	separator := "/"
-	if strings.Contains(hook.Hunk, "/") {
-		separator = "-"
-	}
-	hook.Hunk += separator + "since-" + anchor.Boundary(version)
+	hook.Hunk = anchor.HunkSince(hook.Hunk, version)
 	return im.addHook(b, hook, ahead)
 }
 

@@ -22,6 +22,8 @@ type Plan struct {
 	Target     versions.Target
 	Matches    []anchor.Match
 	Mismatches []anchor.Mismatch
+	// Lost lists the hunks that an untested Kafka version does not get. They are not an error.
+	Lost anchor.LostHunks
 	// Tree holds the patched files. It omits files that have a mismatch.
 	Tree Tree
 	// ExtraPatches are the user's patches that Tree includes.
@@ -39,7 +41,7 @@ func NewPlan(fsys fs.FS, catalog *anchor.Catalog, target versions.Target) (*Plan
 		}
 	}
 
-	plan := &Plan{Target: target}
+	plan := &Plan{Target: target, Lost: catalog.Lost(target)}
 	for _, f := range catalog.For(target) {
 		src, err := fs.ReadFile(fsys, f.Path)
 		missing := errors.Is(err, fs.ErrNotExist)

@@ -37,7 +37,7 @@ func (b *Build) fetchSources(ctx context.Context) (err error) {
 		}
 		if r.Status == versions.Untested {
 			b.Log.Warn("the patch is untested on this Kafka version",
-				"version", r.String(), "using the patch for", b.config.Upstream.Matrix.Before(r.Version).String())
+				"version", r.String(), "using the patch for", r.Baseline.String())
 		}
 	}
 

@@ -16,6 +16,7 @@ import (
 	"observer-patch/internal/deploy/archive"
 	"observer-patch/internal/deploy/image"
 	"observer-patch/internal/deploy/libs"
+	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/pipeline"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/safefs/outdir"
@@ -72,6 +73,8 @@ type Result struct {
 	Tarball    Output              `json:"tarball,omitzero"`
 	Lock       Output              `json:"lock"`
 	Signed     bool                `json:"signed"`
+	// Lost lists the hunks that the preceding supported version gets, but this untested version does not.
+	Lost anchor.LostHunks `json:"lostHunks,omitempty"`
 	// Changes lists the values in the lock file that this run changed.
 	Changes []Change `json:"changes,omitempty"`
 	// BuiltImages and BuiltTarball describe the outputs that this run built.
@@ -121,6 +124,7 @@ func (p *Project) Release(ctx context.Context, options Options) (*Result, error)
 		packager: Packager{Upstream: p.Pipeline.Upstream, Tool: p.Pipeline.Tool, vex: p.vex()},
 		result:   Result{Target: p.Recipe.target.String(), Advisories: p.assess(), Signed: options.KeyFile != ""},
 	}
+	run.result.Lost = p.Pipeline.Catalog.Lost(p.Recipe.target)
 	steps := []func(context.Context) error{
 		run.check,
 		run.checkTarballs,

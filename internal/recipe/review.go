@@ -30,6 +30,7 @@ const (
 	ObsoleteBackport  FindingKind = "obsolete-backport"
 	ObsoleteLibrary   FindingKind = "obsolete-library"
 	Conflict          FindingKind = "conflict" // the patches do not apply
+	LostHunks         FindingKind = "lost-hunks"
 	Unchecked         FindingKind = "unchecked"
 )
 
@@ -242,6 +243,10 @@ func (r *review) addVersion(version *semver.Version, status string) {
 // backports and the observer patch apply.
 func (r *review) tryPatches(ctx context.Context, target versions.Target) {
 	version := target.Release.Version
+	if lost := r.Pipeline.Catalog.Lost(target); len(lost) > 0 {
+		r.addf(LostHunks, "kafka", version, "Kafka %s: %s", version, lost)
+	}
+
 	sources, err := r.Pipeline.Sources(ctx, target.Release)
 	if err != nil {
 		reason, _, _ := strings.Cut(err.Error(), "\n")

@@ -138,6 +138,11 @@ func (c *Candidate) Evaluate() {
 	switch {
 	case len(c.Targets) == 0:
 		c.Status = Failed
+	case len(c.lost()) > 0:
+		c.Verdict = "needs work: " + c.lost().String()
+		if len(c.Drifts) > 0 {
+			c.Verdict += "; " + c.driftVerdict()
+		}
 	case len(c.Drifts) > 0:
 		c.Verdict = c.driftVerdict()
 	case c.Status != Passed && c.Status != Skipped:
@@ -149,6 +154,11 @@ func (c *Candidate) Evaluate() {
 	default:
 		c.Verdict = "would work as is: every anchor matches once; not built"
 	}
+}
+
+// lost returns the distinct lost hunks of all targets.
+func (c Candidate) lost() anchor.LostHunks {
+	return lo.Uniq(lo.FlatMap(c.Targets, func(t Result, _ int) []anchor.LostHunk { return t.Lost }))
 }
 
 // Verified reports whether every target was built and verified.
@@ -219,6 +229,10 @@ func (c Candidate) markdown(b *strings.Builder) {
 		fmt.Fprintf(b, "\nThis tag is a candidate for %s, which can be added once it is released.\n", c.Version)
 	}
 	if c.Entry != "" {
-		fmt.Fprintf(b, "\nThe entry for versions.yaml, which `sentinel discover --add` writes:\n\n```yaml\n%s```\n", c.Entry)
+		how := "`sentinel discover --add` writes"
+		if len(c.lost()) > 0 {
+			how = "you can add manually if this version does not need the lost hunks"
+		}
+		fmt.Fprintf(b, "\nThe entry for versions.yaml, which %s:\n\n```yaml\n%s```\n", how, c.Entry)
 	}
 }

@@ -125,6 +125,7 @@ func (c *Checker) checkTarget(ctx context.Context, t versions.Target, tree *sour
 
 	if b.Plan != nil {
 		r.Mismatches = b.Plan.Mismatches
+		r.Lost = b.Plan.Lost
 	}
 	if b.Verdict != nil {
 		r.Level = b.Verdict.Level.String()
@@ -141,7 +142,12 @@ func (c *Checker) checkTarget(ctx context.Context, t versions.Target, tree *sour
 func (c *Checker) advance(ctx context.Context, b *pipeline.Build, step Step) (string, error) {
 	switch step {
 	case Check:
-		if err := b.Run(ctx, pipeline.Check); err != nil {
+		err := b.Run(ctx, pipeline.Check)
+		if b.Plan != nil && len(b.Plan.Lost) > 0 {
+			// Only a maintainer can decide whether the version is safe without these hunks.
+			err = errors.Join(errkind.Drift.Errorf("%s", b.Plan.Lost), err)
+		}
+		if err != nil {
 			return "", err
 		}
 		return fmt.Sprintf("%d anchors", len(b.Plan.Matches)), nil

@@ -51,7 +51,7 @@ func (d *Discoverer) try(ctx context.Context, c *Candidate) error {
 		rel.Sources = []string{"git"}
 	}
 
-	c.Against = d.Matrix.Before(rel.Version).String()
+	c.Against = rel.Baseline.String()
 	one := versions.Matrix{Releases: []versions.Release{rel}}
 	targets, err := one.Targets([]string{versions.All}, versions.AllVariants)
 	if err != nil {

@@ -71,7 +71,7 @@ func (r Result) summary() string {
 	var list []string
 	for _, s := range r.Steps {
 		switch {
-		case s.Status == Drifted && len(r.Mismatches) > 0:
+		case s.Status == Drifted && len(r.Mismatches) > 0 && len(r.Lost) == 0:
 			return fmt.Sprintf("the patch does not apply: %s did not match exactly once",
 				english.Plural(len(r.Mismatches), "anchor", ""))
 		case s.Status == Skipped:
@@ -204,7 +204,7 @@ func (r Report) findings() []finding {
 			add(t.Target, "`"+m.Pos+"` "+escapeText(text))
 		}
 		for _, s := range t.Steps {
-			listedAbove := s.Status == Drifted && len(t.Mismatches) > 0
+			listedAbove := s.Status == Drifted && len(t.Mismatches) > 0 && len(t.Lost) == 0
 			if s.failed() && !listedAbove {
 				add(t.Target, escapeText(string(s.Step)+": "+firstLine(s.Detail)))
 			}

@@ -58,7 +58,7 @@ const (
 	Passed Status = "passed"
 	// Skipped means that the step did not run; [StepResult.Detail] has the reason.
 	Skipped Status = "skipped"
-	// Drifted means that the patch does not apply ([errkind.Drift]).
+	// Drifted means that the patch does not apply, or loses hunks ([errkind.Drift]).
 	Drifted Status = "drift"
 	// IntegrityFailed means that a verification or digest check failed ([errkind.Integrity]).
 	IntegrityFailed Status = "integrity"
@@ -100,6 +100,8 @@ type Result struct {
 	Steps   []StepResult     `json:"steps"`
 	// Mismatches lists the anchors that did not match exactly once.
 	Mismatches []anchor.Mismatch `json:"misses,omitempty"`
+	// Lost lists the hunks that the preceding supported version gets, but this untested version does not.
+	Lost anchor.LostHunks `json:"lostHunks,omitempty"`
 	// Diff is the SHA-256 of the diff without its header. Jars maps the name of each jar to its SHA-256.
 	Diff string            `json:"diff,omitempty"`
 	Jars map[string]string `json:"jars,omitempty"`

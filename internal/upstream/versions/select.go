@@ -89,6 +89,7 @@ func (m *Matrix) Untested(v *semver.Version) (Release, error) {
 			v, m.Releases[0])
 	}
 	r := m.Before(v)
+	r.Baseline = r.Version
 	r.Version = v
 	r.Tag = v.String()
 	r.Status = Untested

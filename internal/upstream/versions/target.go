@@ -60,6 +60,8 @@ type Release struct {
 	Sources []string `yaml:"sources,flow" json:"sources"`
 	// Status is supported, or Untested for a Kafka version that versions.yaml does not have.
 	Status string `yaml:"status" json:"status"`
+	// Baseline is the supported version that precedes an untested one. It is nil for a supported version.
+	Baseline *semver.Version `yaml:"-" json:"-"`
 }
 
 // Untested is the status of a Kafka version that is not in versions.yaml.

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"observer-patch/internal/patch"
+	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/pipeline"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/pipeline/compile"
@@ -70,6 +71,8 @@ type buildResult struct {
 	Inputs inputs   `json:"inputs"`
 	// Untested is true if versions.yaml does not list the Kafka version.
 	Untested bool `json:"untested,omitempty"`
+	// Lost lists the hunks that the preceding supported version gets, but this untested version does not.
+	Lost anchor.LostHunks `json:"lostHunks,omitempty"`
 	// Advisories lists the CVEs of the unpatched Kafka version, including any that the extra patches fix.
 	Advisories advisory.Assessment `json:"advisories"`
 	// With lists the --with-patch files. Skipped lists the paths in those patches that cannot affect the jars.
@@ -98,6 +101,7 @@ func newBuildResult(b *pipeline.Build, paths outputPaths, extraPatches []string)
 
 	if b.Plan != nil {
 		r.Skipped = b.Plan.Skipped
+		r.Lost = b.Plan.Lost
 	}
 	if b.Verdict != nil {
 		r.Proof = b.Verdict.LevelName()
@@ -145,6 +149,9 @@ func (s *buildPrinter) printStage(b *pipeline.Build, stage pipeline.Stage) {
 			s.warnf("anchors", "%d of %d do not match, and are marked as conflicts", failed, failed+len(b.Plan.Matches))
 		} else {
 			s.passf("anchors", "%d of %[1]d match exactly once", len(b.Plan.Matches))
+		}
+		if b.Plan != nil && len(b.Plan.Lost) > 0 {
+			s.warnf("hunks", "%s", b.Plan.Lost)
 		}
 	case pipeline.Apply:
 		summary := addedLines(b.Tree.Summary())

@@ -14,6 +14,7 @@ import (
 	"observer-patch/internal/cli/builder/cmdutil"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/patch"
+	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/pipeline"
 	"observer-patch/internal/safefs/outdir"
 	"observer-patch/internal/textutil"
@@ -25,6 +26,8 @@ type generateResult struct {
 	// Out is the path of the diff, or of the directory of the series.
 	Out string `json:"out,omitempty"`
 	patch.Summary
+	// Lost lists the hunks that the preceding supported version gets, but this untested version does not.
+	Lost anchor.LostHunks `json:"lostHunks,omitempty"`
 	// Patches are the files of the series, in order.
 	Patches []pipeline.SeriesPatch `json:"patches,omitempty"`
 }
@@ -57,7 +60,7 @@ func NewGenerate(env *cmdutil.Env) *cobra.Command {
 					return err
 				}
 
-				row := generateResult{Target: b.Name(), Summary: b.Tree.Summary()}
+				row := generateResult{Target: b.Name(), Summary: b.Tree.Summary(), Lost: b.Plan.Lost}
 				var err error
 				switch {
 				case series:
@@ -115,6 +118,9 @@ func printGenerated(env *cmdutil.Env, f cli.Format, rows []generateResult) error
 	var out strings.Builder
 	for _, r := range rows {
 		fmt.Fprintf(&out, "✓ %-29s %s   %s\n", r.Target, addedLines(r.Summary), r.Out)
+		if len(r.Lost) > 0 {
+			fmt.Fprintf(&out, "! %-29s %s\n", r.Target, r.Lost)
+		}
 		for _, p := range r.Patches {
 			fmt.Fprintf(&out, "  %-32s %+5d  %s\n", p.File, p.Inserted, p.Subject)
 		}

@@ -101,6 +101,9 @@ func (o *releaseOptions) run(ctx context.Context, env *cmdutil.Env) error {
 func releaseText(want *recipe.Recipe, result *recipe.Result) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Kafka %s, patched\n", want.Kafka)
+	if len(result.Lost) > 0 {
+		fmt.Fprintf(&b, "  ! %s\n", result.Lost)
+	}
 	for _, img := range result.BuiltImages {
 		printPlatform(&b, img)
 	}

@@ -34,8 +34,10 @@ type anchorRow struct {
 	Line  int    `json:"line"`
 	Count int    `json:"count"`
 	Place string `json:"place"`
-	// Miss describes what happened when Count is not 1.
+	// Miss is set if the anchor does not match exactly once.
 	Miss *anchor.Mismatch `json:"miss,omitempty"`
+	// Lost is set if the anchor was not tried, because its version range ends before this untested version.
+	Lost *anchor.LostHunk `json:"lostHunk,omitempty"`
 }
 
 // NewCheck returns the check command.
@@ -118,6 +120,9 @@ func (c *checker) check(ctx context.Context, b *pipeline.Build) error {
 
 func (c *checker) addPlan(plan *patch.Plan) {
 	c.rows = append(c.rows, anchorRows(plan)...)
+	if len(plan.Lost) > 0 {
+		fmt.Fprintf(&c.summary, "! %-29s %s\n", plan.Target, plan.Lost)
+	}
 	if len(plan.Mismatches) > 0 {
 		fmt.Fprintf(&c.summary, "✗ %-29s does not apply: %d of %d anchors do not match exactly once\n",
 			plan.Target, len(plan.Mismatches), len(plan.Mismatches)+len(plan.Matches))
@@ -189,6 +194,10 @@ func anchorRows(p *patch.Plan) []anchorRow {
 			Place:  string(m.Cause),
 			Miss:   &m,
 		})
+	}
+
+	for _, lost := range p.Lost {
+		rows = append(rows, anchorRow{Target: target, Hook: lost.Hook, Path: lost.Path, Place: "lost", Lost: &lost})
 	}
 
 	slices.SortStableFunc(rows, func(a, b anchorRow) int {
