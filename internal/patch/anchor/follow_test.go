@@ -81,6 +81,41 @@ func TestFollow(t *testing.T) {
 	}
 }
 
+func TestProposalKeepsADeclarationWithItsPreamble(t *testing.T) {
+	class := func(members string) []byte {
+		return []byte("class Barn {\n  " + strings.ReplaceAll(members, "\n", "\n  ") + "\n}\n")
+	}
+	hook := anchor.Hook{Place: anchor.Place{Op: anchor.Before, Anchor: anchor.Lines{"def feedCows("}, Body: "val x = 1"}}
+	old := class("def feedCows() = 1")
+	matches, _ := anchor.Locate("Barn.scala", old, []anchor.Hook{hook}, farmTarget)
+	require.Len(t, matches, 1)
+
+	for name, preamble := range map[string]string{
+		"the annotation belongs to the previous member": "",
+		"several annotations":                           "@Override\n@a.B @throws[Fox](\"(\")\n",
+		"an annotation of several lines":                "@SuppressWarnings({\n  \"a\",\n  \"b\"\n})\n",
+		"a text block":                                  "@nowarn(\"\"\"\n  a)\n\"\"\")\n",
+		"comments and a blank line":                     "@Override // why\n// more\n\n",
+		"a modifier on its own line":                    "@inline\nprivate[farm]\n",
+		"a long doc comment":                            "/**\n * Hay.\n" + strings.Repeat(" * It's (\n", 60) + " */\n",
+		"a doc comment and an annotation":               "/** Hay. */\n@Override\n",
+	} {
+		t.Run(name, func(t *testing.T) {
+			src := class("@volatile var hens = 0\n" + preamble + "def feedCow() = 1")
+			for _, proposal := range []*anchor.Proposal{
+				anchor.Propose("Barn.scala", src, hook, farmTarget),
+				anchor.Follow(matches[0], old, src, farmTarget).Proposal,
+			} {
+				require.NotNil(t, proposal)
+				assert.Equal(t, 3, proposal.Match.Start)
+			}
+		})
+	}
+
+	hook.Place.Op = anchor.After
+	assert.Nil(t, anchor.Propose("Barn.scala", class("/**\ndef feedCow()\n*/\ndef rest() = 1"), hook, farmTarget))
+}
+
 // For each pair of consecutive Kafka versions, Follow must derive the newer version's real anchors from the anchors of
 // the older version.
 func TestFollowOurHistory(t *testing.T) {

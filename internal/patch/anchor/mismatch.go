@@ -27,8 +27,8 @@ const (
 	Duplicated Cause = "duplicated"
 	// Deleted means that the scope contains no similar line.
 	Deleted Cause = "deleted"
-	// NoBlock means that the anchor matches once, but the hunk would add a statement to a body without braces, or in
-	// the middle of an expression.
+	// NoBlock means that the anchor matches once, but the hunk would add a statement to a body without braces, in
+	// the middle of an expression, or between an annotation and its declaration.
 	NoBlock Cause = "not in a block"
 )
 
@@ -88,7 +88,8 @@ func (m Mismatch) String() string {
 	}
 
 	if m.Cause == NoBlock {
-		b.WriteString(", but a statement cannot be added there; move the hunk into braces, or make it an expression")
+		b.WriteString(", but a statement cannot be added there; move the hunk into braces or above any annotation, " +
+			"or make it an expression")
 	}
 
 	fmt.Fprintf(&b, " (%s)", m.Pos)

@@ -142,9 +142,18 @@ func best(found []lookalike, hook Hook, t versions.Target) *Proposal {
 	return found[0].file.proposeAt(found[0].at, hook.PlaceIn(t).Fragment, hook, t)
 }
 
-// proposeAt returns the proposal that anchors the hook at line index at, or nil if the hunk does not apply there.
+// proposeAt returns the proposal that anchors the hook at line index at, or nil if the hunk does not apply there. It
+// never separates a declaration from its annotations or doc comment: a hunk that goes before it is anchored above them.
 func (f sourceFile) proposeAt(at int, fragment string, hook Hook, t versions.Target) *Proposal {
 	old := hook.PlaceIn(t)
+	if old.Op == After && openPreamble(strings.Join(f.lines[:at+1], "")) >= 0 {
+		return nil
+	}
+	isAnnotation := openPreamble(old.Body) == 0
+	if first := openPreamble(strings.Join(f.lines[:at], "")); first >= 0 && old.Op == Before && !isAnnotation {
+		at = first
+	}
+
 	place, ok := f.derive(at, old.Op)
 	if !ok {
 		return nil

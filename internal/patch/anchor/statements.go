@@ -74,13 +74,14 @@ func unclosedBracket(text string) int {
 	return -1
 }
 
-// isUnfinished reports whether the code ends within an expression, or with the header of a body without braces.
+// isUnfinished reports whether the code ends within an expression, with an annotation, or with the header of a body
+// without braces.
 func (c codeLines) isUnfinished() bool {
 	if len(c) == 0 {
 		return false
 	}
 	last := c[len(c)-1]
-	if unfinishedEnd.MatchString(last) {
+	if unfinishedEnd.MatchString(last) || c.endsWithAnnotation() {
 		return true
 	}
 
@@ -96,6 +97,11 @@ func (c codeLines) isUnfinished() bool {
 	}
 	open := unclosedBracket(inside)
 	return open >= 0 && conditionKeyword.MatchString(inside[:open])
+}
+
+func (c codeLines) endsWithAnnotation() bool {
+	first := slices.IndexFunc(c, func(line string) bool { return strings.HasPrefix(line, "@") })
+	return first >= 0 && openPreamble(strings.Join(c[first:], "\n")) >= 0
 }
 
 // isDependent reports whether the code continues the statement above it.
@@ -140,7 +146,8 @@ func (f sourceFile) allowsStatement(match Match) bool {
 
 	// The hunk extends the anchored statement, which must not be the whole body of a method, a branch or a loop.
 	isOneLineBody := len(line) == 1 && bodyHeader.MatchString(line[0]) && !line.opensBlock()
-	return !isOneLineBody && !f.codeAbove(f.startOfStatement(last)).isUnfinished()
+	above := f.codeAbove(f.startOfStatement(last))
+	return !isOneLineBody && (above.endsWithAnnotation() || !above.isUnfinished())
 }
 
 // isBetweenStatements reports whether a statement can be inserted in front of the line with the given index.
@@ -165,4 +172,34 @@ func (f sourceFile) startOfStatement(last int) int {
 		}
 	}
 	return 0
+}
+
+var (
+	preambleToken = regexp.MustCompile(
+		`(?s:""".*?(?:"""|$)|/\*.*?(?:\*/|$))|` + literalOrComment.String() + `|@[\w.]*|\w+|\S`)
+)
+
+// openPreamble looks for a preamble, the doc comment and annotations of a declaration, at the end of text. It returns
+// the index of the preamble's first line, or -1 if there is none or the declaration has already begun.
+func openPreamble(text string) int {
+	start := -1
+	depth := 0 // of the brackets around an annotation's arguments
+	for _, at := range preambleToken.FindAllStringIndex(text, -1) {
+		token := text[at[0]:at[1]]
+		switch {
+		case start < 0:
+			lineStart := strings.LastIndexByte(text[:at[0]], '\n') + 1
+			beginsLine := strings.TrimSpace(text[lineStart:at[0]]) == ""
+			if beginsLine && (token[0] == '@' || strings.HasPrefix(token, "/**")) {
+				start = strings.Count(text[:lineStart], "\n")
+			}
+		case token == "(" || token == "[":
+			depth++
+		case depth > 0 && (token == ")" || token == "]"):
+			depth--
+		case depth == 0 && token[0] != '@' && !isComment(token) && !modifiers.MatchString(token+" "):
+			start = -1
+		}
+	}
+	return start
 }
