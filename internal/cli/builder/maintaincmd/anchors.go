@@ -175,7 +175,7 @@ command refuses unmarked changes. See 'observer-patch help anchors.md'.`,
 				if err != nil {
 					return err
 				}
-				if err := sentinel.CheckMovedHunks(cmd.Context(), p, changed, b.Target.Release); err != nil {
+				if err := sentinel.CheckImport(cmd.Context(), p, changed, b.Target.Release); err != nil {
 					return err
 				}
 				if err := writeChanges(env, changes); err != nil {
