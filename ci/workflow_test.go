@@ -93,10 +93,10 @@ func TestEachActionIsPinnedToOneCommit(t *testing.T) {
 
 // The version in go.mod is only the minimum, and may have known vulnerabilities.
 func TestWorkflowsUseThePreferredGo(t *testing.T) {
-	require.FileExists(t, "../.go-version")
+	require.FileExists(t, "../ci/go-version")
 	for _, step := range actionSteps(t) {
 		if strings.HasPrefix(step.Uses, "actions/setup-go@") {
-			assert.Equal(t, ".go-version", step.With["go-version-file"], step.file)
+			assert.Equal(t, "ci/go-version", step.With["go-version-file"], step.file)
 			assert.NotContains(t, step.With, "go-version", step.file)
 		}
 	}
