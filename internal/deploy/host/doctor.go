@@ -257,7 +257,7 @@ func (r *Report) checkBackups(h *Home, installed *installation) error {
 
 	if installed.interrupted {
 		r.addFinding(Error, "interrupted",
-			"run 'observer-patch rollback', which restores the stock jars, or 'install' again",
+			"run "+h.rollbackCommand()+", which restores the stock jars, or 'install' again",
 			"an install or a rollback did not finish")
 	}
 

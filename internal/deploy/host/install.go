@@ -142,10 +142,15 @@ func (h *Home) Install(ctx context.Context, b *bundle.Bundle, options Options) (
 	return jars, op.replace(set, jars)
 }
 
+// rollbackCommand returns the command that restores the stock jars, in quotation marks.
+func (h *Home) rollbackCommand() string {
+	return "'observer-patch rollback --kafka-home " + textutil.ShellQuote(h.Dir) + "'"
+}
+
 // undoInterrupted restores the stock jars after an interrupted run, so that the install of set can start over.
 func (op *operation) undoInterrupted(set *installSet, interrupted *installation) error {
 	if op.DryRun {
-		return refusef("an install or rollback of %s was interrupted: run 'observer-patch rollback' first", op.Dir)
+		return refusef("an install or rollback of %s was interrupted: run %s first", op.Dir, op.rollbackCommand())
 	}
 
 	var affected []Jar
@@ -173,8 +178,7 @@ func (op *operation) checkSameBundle(set *installSet, before *installation) ([]J
 		now, err := op.digest(j.name)
 		sameJars := len(before.names) == len(set.jars) && slices.Contains(before.names, j.name)
 		if err != nil || now != j.sha256 || !sameJars {
-			return nil, refusef("%s already has a patch; run 'observer-patch rollback --kafka-home %s' first",
-				op.Libs, textutil.ShellQuote(op.Dir))
+			return nil, refusef("%s already has a patch; run %s first", op.Libs, op.rollbackCommand())
 		}
 		jars = append(jars, Jar{Name: j.name, Action: "installed already", Before: now, After: now})
 	}
@@ -209,8 +213,8 @@ func (op *operation) replace(set *installSet, jars []Jar) error {
 		return nil
 	}
 	if undoErr := op.undo(); undoErr != nil {
-		return fmt.Errorf("install into %s: %w; undoing it failed as well, run 'observer-patch rollback': %w",
-			op.Libs, err, undoErr)
+		return fmt.Errorf("install into %s: %w; undoing it failed as well, run %s: %w",
+			op.Libs, err, op.rollbackCommand(), undoErr)
 	}
 	return fmt.Errorf("install into %s: %w; nothing was changed", op.Libs, err)
 }
