@@ -72,9 +72,11 @@ test-all:
 
 ## lint: run golangci-lint and actionlint, and check that go.mod is tidy
 # Each clone has its own cache, because cached findings refer to the files of the clone in which they were made.
+# The pinned linter cannot read packages that a newer Go has compiled, so it uses the version in go.mod.
 lint:
 	ci/prerequisites lint >/dev/null
-	$(WITH_GO) GOGC=200 GOMEMLIMIT=3GiB GOLANGCI_LINT_CACHE="$(CURDIR)/bin/lint-cache" bin/tools/golangci-lint run
+	$(WITH_GO) GOGC=200 GOMEMLIMIT=3GiB GOTOOLCHAIN=go$$($(GO) list -m -f '{{.GoVersion}}') \
+	  GOLANGCI_LINT_CACHE="$(CURDIR)/bin/lint-cache" bin/tools/golangci-lint run
 	$(GO_TOOL) actionlint .github/workflows/*.yml examples/graviton/.github/workflows/*.yml
 	$(GO) mod tidy -diff
 	$(GO) -C ci/tools mod tidy -diff
