@@ -272,7 +272,8 @@ func (r *Recipe) checkImage() {
 func (r *Recipe) checkBase(base string) string {
 	const key = "image.base"
 	if base == "" {
-		r.file.failf(key, "missing; specify an image, for example docker.io/apache/kafka:%s", r.Kafka)
+		r.file.failf(key, "missing; specify an image, for example %s",
+			cmp.Or(r.target.UpstreamImage(), "one with Java, together with Kafka's tarball in image.tarball"))
 		return ""
 	}
 

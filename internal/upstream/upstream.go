@@ -137,7 +137,8 @@ func (c *Client) Pins(ctx context.Context, r versions.Release) (*versions.Locked
 		return nil, err
 	}
 	if lock.Releases[r.String()] == nil {
-		return nil, fmt.Errorf("versions.lock does not list Kafka %s; add it with 'observer-patch sentinel --add'", r)
+		return nil, fmt.Errorf("versions.lock does not list Kafka %s; add it in a clone of observer-patch with "+
+			"'observer-patch sentinel --data . --add --until check --version %[1]s'", r)
 	}
 	return lock.Releases[r.String()], nil
 }

@@ -30,6 +30,8 @@ type List struct {
 	Date string `yaml:"date"`
 	// Advisories is ordered by importance, most important first.
 	Advisories []Advisory `yaml:"advisories"`
+	// Supported lists the versions in versions.yaml. Any other version that fixes a CVE is labeled as untested.
+	Supported []*semver.Version `yaml:"-"`
 }
 
 // Advisory is one CVE.
@@ -118,6 +120,21 @@ type Upgrade struct {
 	Release *semver.Version `json:"release"`
 	// Fixes counts the open advisories that Release fixes.
 	Fixes int `json:"fixes"`
+	// Untested is true if versions.yaml does not list Release.
+	Untested bool `json:"untested,omitempty"`
+}
+
+// UpgradeTo describes Kafka version v as an upgrade. It does not set Fixes.
+func (l *List) UpgradeTo(v *semver.Version) Upgrade {
+	return Upgrade{Release: v, Untested: !slices.ContainsFunc(l.Supported, v.Equal)}
+}
+
+// String returns the version, such as "4.1.2" or "4.4.0 (untested)".
+func (u Upgrade) String() string {
+	if u.Untested {
+		return u.Release.String() + " (untested)"
+	}
+	return u.Release.String()
 }
 
 // Assess returns the advisories that affect Kafka version v. It omits the IDs in fixed, which the user has backported
@@ -131,10 +148,11 @@ func (l *List) Assess(v *semver.Version, fixed []string) Assessment {
 
 	most := 0
 	for _, candidate := range candidates {
-		fixes := assessment.FixedBy(candidate)
-		if candidate.GreaterThan(v) && fixes > most {
-			assessment.Upgrades = append(assessment.Upgrades, Upgrade{Release: candidate, Fixes: fixes})
-			most = fixes
+		upgrade := l.UpgradeTo(candidate)
+		upgrade.Fixes = assessment.FixedBy(candidate)
+		if candidate.GreaterThan(v) && upgrade.Fixes > most {
+			assessment.Upgrades = append(assessment.Upgrades, upgrade)
+			most = upgrade.Fixes
 		}
 	}
 	return assessment
@@ -158,7 +176,7 @@ func (a Assessment) Brief() string {
 	}
 
 	for _, u := range lo.Uniq([]Upgrade{a.Upgrades[0], a.Upgrades[len(a.Upgrades)-1]}) {
-		text += fmt.Sprintf("; %s fixes %d", u.Release, u.Fixes)
+		text += fmt.Sprintf("; %s fixes %d", u, u.Fixes)
 	}
 	return text
 }

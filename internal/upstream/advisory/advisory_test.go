@@ -62,6 +62,16 @@ func TestAssess(t *testing.T) {
 	}
 }
 
+func TestAssessMarksUntestedUpgrades(t *testing.T) {
+	list := read(t, sample)
+	list.Supported = []*semver.Version{semver.MustParse("4.1.2")}
+
+	upgrades := list.With(advisory.Proposal{}).Assess(semver.MustParse("4.1.0"), nil).Upgrades
+	require.Len(t, upgrades, 2)
+	assert.False(t, upgrades[0].Untested)
+	assert.True(t, upgrades[1].Untested)
+}
+
 func TestReadRejects(t *testing.T) {
 	for valid, invalid := range map[string]string{
 		"2026-01-01":          "yesterday",

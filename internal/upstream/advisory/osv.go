@@ -237,5 +237,5 @@ func (l *List) With(p Proposal) *List {
 	kept := slices.DeleteFunc(slices.Clone(l.Advisories), func(a Advisory) bool {
 		return slices.Contains(idsOf(p.Wider), a.ID)
 	})
-	return &List{Date: l.Date, Advisories: slices.Concat(p.New, p.Wider, kept)}
+	return &List{Date: l.Date, Advisories: slices.Concat(p.New, p.Wider, kept), Supported: l.Supported}
 }

@@ -203,7 +203,8 @@ func (l *Lock) parseUse(uses map[string][]string, use string) ([]Coordinates, er
 func (l *Lock) Artifacts(version, use string) ([]LockedArtifact, error) {
 	r, ok := l.Releases[version]
 	if !ok {
-		return nil, fmt.Errorf("version %s is not in versions.lock; 'observer-patch sentinel --add --version %s' adds it",
+		return nil, fmt.Errorf("version %s is not in versions.lock; in a clone of observer-patch, "+
+			"'observer-patch sentinel --data . --add --until check --version %s' adds it",
 			version, version)
 	}
 

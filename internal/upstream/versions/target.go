@@ -87,3 +87,13 @@ func (t Target) String() string {
 	}
 	return s + t.Profile.Suffix()
 }
+
+// UpstreamImage returns the name of upstream's image for the target, or "" if none is known to exist. Upstream's images
+// begin with Kafka 3.7.0, and are built only for Scala 2.13 and KRaft.
+func (t Target) UpstreamImage() string {
+	hasVariant := t.Scala == "2.13" && t.Mode.Includes(KRaft)
+	if !hasVariant || t.Release.Status == Untested || t.Release.Version.LessThan(semver.MustParse("3.7.0")) {
+		return ""
+	}
+	return "docker.io/apache/kafka:" + t.Release.String()
+}

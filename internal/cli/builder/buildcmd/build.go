@@ -54,7 +54,13 @@ func (o *buildOptions) run(ctx context.Context, env *cmdutil.Env) error {
 			return err
 		}
 	}
-	printer := &buildPrinter{w: env.Out, progress: textutil.Progress{Out: env.Err}, flags: o, several: len(targets) > 1}
+	printer := &buildPrinter{
+		env:      env,
+		w:        env.Out,
+		progress: textutil.Progress{Out: env.Err},
+		flags:    o,
+		several:  len(targets) > 1,
+	}
 	if o.format != "table" {
 		printer.w = io.Discard
 	}

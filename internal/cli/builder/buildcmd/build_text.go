@@ -1,6 +1,7 @@
 package buildcmd
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"observer-patch/internal/cli/builder/cmdutil"
 	"observer-patch/internal/patch"
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/pipeline"
@@ -111,6 +113,7 @@ func newBuildResult(b *pipeline.Build, paths outputPaths, extraPatches []string)
 
 // buildPrinter prints the text output of apply.
 type buildPrinter struct {
+	env        *cmdutil.Env
 	w          io.Writer
 	progress   textutil.Progress
 	flags      *buildOptions
@@ -250,9 +253,9 @@ func (s *buildPrinter) printOutputs(b *pipeline.Build, paths outputPaths) error 
 func (s *buildPrinter) nextSteps(b *pipeline.Build, paths outputPaths) string {
 	if s.flags.partial {
 		return fmt.Sprintf("edit the tree, then run:\n"+
-			"  observer-patch --data . anchors import %s --mode %s --from %s%s",
-			b.Target.Release, b.Target.Mode, textutil.ShellQuote(filepath.Join(paths.Tree, "source")),
-			s.flags.src.OriginFlags())
+			"  observer-patch --data %s anchors import %s --mode %s --from %s%s",
+			textutil.ShellQuote(cmp.Or(s.env.DataDir, ".")), b.Target.Release, b.Target.Mode,
+			textutil.ShellQuote(filepath.Join(paths.Tree, "source")), s.flags.src.OriginFlags())
 	}
 
 	if paths.Bundle == "" {
@@ -261,8 +264,8 @@ func (s *buildPrinter) nextSteps(b *pipeline.Build, paths outputPaths) string {
 
 	dir := textutil.ShellQuote(paths.Bundle)
 	steps := fmt.Sprintf("observer-patch install %[1]s --kafka-home /opt/kafka\n"+
-		"  or: observer-patch image %[1]s --base docker.io/apache/kafka:%[2]s --push REGISTRY/kafka:%[2]s-observer",
-		dir, b.Target.Release)
+		"  or: %[2]s image %[1]s %[3]s --push REGISTRY/kafka:%[4]s-observer",
+		dir, s.env.Invocation(), baseFlags(b.Target), b.Target.Release)
 	if b.Target.Profile == versions.Minimal {
 		steps += "\nthen: observer-patch help minimal-profile"
 	}
@@ -271,8 +274,19 @@ func (s *buildPrinter) nextSteps(b *pipeline.Build, paths outputPaths) string {
 		for _, file := range s.flags.src.ExtraPatches {
 			files = append(files, textutil.ShellQuote(file))
 		}
-		return fmt.Sprintf("observer-patch verify %s --with-patch %s --whole   # checks inlining; takes minutes\nthen: %s",
-			dir, strings.Join(files, " --with-patch "), steps)
+		return fmt.Sprintf("%s verify %s --with-patch %s --whole   # checks inlining; takes minutes\nthen: %s",
+			s.env.Invocation(), dir, strings.Join(files, " --with-patch "), steps)
 	}
 	return steps
+}
+
+// baseFlags returns the flags of the image command that provide Kafka for a target.
+func baseFlags(t versions.Target) string {
+	if image := t.UpstreamImage(); image != "" {
+		return "--base " + image
+	}
+	// Every supported Kafka version runs on Java 17.
+	const java = "docker.io/library/amazoncorretto:17-al2023-headless"
+	return fmt.Sprintf("--base %s --tarball %s --sha512 %[2]s.sha512", java,
+		fmt.Sprintf("kafka_%s-%s.tgz", t.Scala, t.Release))
 }

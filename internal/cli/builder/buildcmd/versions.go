@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/Masterminds/semver/v3"
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/samber/lo"
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli"
 	"observer-patch/internal/cli/builder/cmdutil"
+	"observer-patch/internal/textutil"
 	"observer-patch/internal/upstream/advisory"
 	"observer-patch/internal/upstream/versions"
 )
@@ -71,7 +73,8 @@ func listVersions(env *cmdutil.Env, format cli.Format, exprs []string) error {
 	}
 
 	for _, a := range rows[0].Advisories.Open {
-		fixedIn := cmp.Or(cli.Join(a.Fixed), fmt.Sprintf("no code change; it applies to %s", a.Affected))
+		fixed := lo.Map(a.Fixed, func(v *semver.Version, _ int) string { return advisories.UpgradeTo(v).String() })
+		fixedIn := cmp.Or(textutil.JoinAnd(fixed), fmt.Sprintf("no code change; it applies to %s", a.Affected))
 		fmt.Fprintf(env.Out, "\n%s  %s.\n  fixed in: %s\n  %s\n", a.ID, a.Summary, fixedIn, a.Source)
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 
 	"observer-patch/internal/cli"
 	"observer-patch/internal/patch/anchor"
+	"observer-patch/internal/textutil"
 	"observer-patch/internal/upstream/advisory"
 	"observer-patch/internal/upstream/versions"
 )
@@ -47,6 +48,14 @@ func (e *Env) AddDataFlag(root *cobra.Command) {
 		e.DataDir = dir
 		return nil
 	})
+}
+
+// Invocation returns the beginning of a suggested command that must use the same data as this one.
+func (e *Env) Invocation() string {
+	if e.DataDir == "" {
+		return "observer-patch"
+	}
+	return "observer-patch --data " + textutil.ShellQuote(e.DataDir)
 }
 
 // Matrix parses versions.yaml in e.Data.
@@ -89,5 +98,17 @@ func (e *Env) Advisories() (*advisory.List, error) {
 	if err != nil {
 		return nil, err
 	}
-	return advisory.Read(text)
+	list, err := advisory.Read(text)
+	if err != nil {
+		return nil, err
+	}
+
+	matrix, err := e.Matrix()
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range matrix.Releases {
+		list.Supported = append(list.Supported, r.Version)
+	}
+	return list, nil
 }

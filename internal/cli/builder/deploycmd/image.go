@@ -74,8 +74,8 @@ func (o *imageOptions) validate() error {
 	out, statErr := os.Stat(o.Out)
 	switch {
 	case o.Base == "":
-		return errkind.Invalid.Errorf(
-			"--base is missing; specify the Kafka image to patch, for example --base docker.io/apache/kafka:4.1.0")
+		return errkind.Invalid.Errorf("--base is missing; specify the Kafka image to patch, with the bundle's Kafka and " +
+			"Scala versions, or an image with Java together with --tarball")
 	case o.Out == "" && o.Push == "" && !o.dryRun:
 		return errkind.Invalid.Errorf(
 			"no destination for the image; use --push NAME to push it to a registry, or --out FILE to write a file")

@@ -54,7 +54,7 @@ and provenance. The result is a reproducible .tgz file that runs on arm64 and am
 func (o *tarballOptions) validate() error {
 	switch {
 	case o.Base == "":
-		return errkind.Invalid.Errorf("--base is missing; specify upstream's tarball, for example kafka_2.13-4.1.0.tgz")
+		return errkind.Invalid.Errorf("--base is missing; specify upstream's tarball for the bundle, kafka_SCALA-VERSION.tgz")
 	case o.Out == "":
 		return errkind.Invalid.Errorf("--out is missing; specify the file to write, for example kafka-observer.tgz")
 	}

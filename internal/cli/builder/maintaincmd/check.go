@@ -61,11 +61,7 @@ exits with 3.`,
 				return err
 			}
 
-			c := checker{originFlags: src.OriginFlags(), rows: []anchorRow{}}
-			if env.DataDir != "" {
-				c.dataFlag = " --data " + textutil.ShellQuote(env.DataDir)
-			}
-
+			c := checker{invocation: env.Invocation(), originFlags: src.OriginFlags(), rows: []anchorRow{}}
 			checkErr := p.ForEach(cmd.Context(), targets, func(b *pipeline.Build) error { return c.check(cmd.Context(), b) })
 			if format != "table" || verbose {
 				header := table.Row{"target", "hook", "count", "file", "line"}
@@ -88,8 +84,8 @@ exits with 3.`,
 
 // checker collects the results of all targets.
 type checker struct {
-	// dataFlag and originFlags repeat the user's flags in a suggested command.
-	dataFlag    string
+	// invocation and originFlags repeat the user's flags in a suggested command.
+	invocation  string
 	originFlags string
 
 	rows    []anchorRow
@@ -112,8 +108,8 @@ func (c *checker) check(ctx context.Context, b *pipeline.Build) error {
 
 	// 'anchors explain' does not apply extra patches, so suggest it only if there are none.
 	if errkind.Of(err) == errkind.Drift && len(b.ExtraPatches) == 0 && c.explain == "" {
-		c.explain = fmt.Sprintf("observer-patch%s anchors explain --version %s --mode %s%s",
-			c.dataFlag, b.Target.Release, b.Target.Mode, c.originFlags)
+		c.explain = fmt.Sprintf("%s anchors explain --version %s --mode %s%s",
+			c.invocation, b.Target.Release, b.Target.Mode, c.originFlags)
 	}
 	return err
 }
