@@ -100,8 +100,16 @@ func (c codeLines) isUnfinished() bool {
 }
 
 func (c codeLines) endsWithAnnotation() bool {
-	first := slices.IndexFunc(c, func(line string) bool { return strings.HasPrefix(line, "@") })
-	return first >= 0 && openPreamble(strings.Join(c[first:], "\n")) >= 0
+	for i, line := range slices.Backward(c) {
+		// Tokenizing is slow, so stop at a line that cannot be a part of an annotation.
+		if strings.HasSuffix(line, ";") || strings.Contains(line, "def ") || strings.Contains(line, " var ") {
+			return false
+		}
+		if strings.HasPrefix(line, "@") && openPreamble(strings.Join(c[i:], "\n")) >= 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // isDependent reports whether the code continues the statement above it.
