@@ -63,8 +63,7 @@ func TestNewestTools(t *testing.T) {
 	const kafka = "4.3.1" // the Scala compiler of 4.1.0 does not run on JDK 25
 	h := newHost(t, nobody)
 	h.install("gradle=9.3.1")
-	jdk := h.install("openjdk=25")
-	h.setenv("JAVA_HOME=" + jdk)
+	jdk := h.useJDK("25")
 	h.useTurkish()
 
 	h.mustRun("observer-patch apply --source maven " + kafka)

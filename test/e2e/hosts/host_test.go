@@ -18,6 +18,7 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/maventest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -88,6 +89,15 @@ func (h *host) install(spec string) string {
 	framework.Exec(h.t, conda, args...)
 	h.path = prefix + "/bin:" + h.path
 	return prefix
+}
+
+// useJDK installs a major version of the JDK as JAVA_HOME, and returns that directory.
+func (h *host) useJDK(major string) string {
+	home := h.install("openjdk=" + major)
+	// A Maven mirror may need a certificate authority that only the machine's own JDK trusts.
+	trust := "-Djavax.net.ssl.trustStore=" + maventest.JDK(h.t).Home + "/lib/security/cacerts"
+	h.setenv("JAVA_HOME="+home, "MAVEN_OPTS="+trust+" "+os.Getenv("MAVEN_OPTS"))
+	return home
 }
 
 // useBusyBox replaces the GNU utilities.

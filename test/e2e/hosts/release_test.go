@@ -43,8 +43,7 @@ func TestReleaseWithoutSandbox(t *testing.T) {
 	h := newHost(t, root)
 	h.kernel = withoutLandlock
 	h.install("gradle=8.9")
-	jdk := h.install("openjdk=21")
-	h.setenv("JAVA_HOME=" + jdk)
+	jdk := h.useJDK("21")
 	image := h.writeRecipe()
 
 	refused := h.run(guideCommands(t, "The first release"))
