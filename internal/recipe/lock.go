@@ -23,7 +23,7 @@ import (
 
 const (
 	lockHeader = "# Written by 'observer-patch release'. Commit this file, and change it only with --update.\n"
-	updateHint = "if the change is intended, run 'observer-patch release --update' and commit the lock"
+	updateHint = "if the change is intended, add --update to the command, and commit the lock"
 )
 
 // Lock is the content of observer-patch.lock. It records the inputs and outputs of a [Recipe]. Digests have the form

@@ -130,7 +130,7 @@ func (r *review) checkBase(ctx context.Context, locked string) {
 		return
 	}
 
-	next := "run 'observer-patch release --update'"
+	next := "run 'observer-patch release' with --update"
 	if isPinned {
 		next = "review that image, put its digest into the recipe, and " + next
 	}

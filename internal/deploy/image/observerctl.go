@@ -40,7 +40,8 @@ func (s Spec) addObserverctl(top layerBuilder, report *PlatformImage) error {
 	file := FindObserverctl(s.ObserverctlDir, platform)
 	if file == "" {
 		return refusef("cannot add observerctl to the image, because there is no static %s in %s.\n"+
-			"In a clone, run 'make binary-%s'. Otherwise, download that file from the release",
+			"Download it from the release, or build it in a clone with 'make binary-%s' or with\n"+
+			"  CGO_ENABLED=0 GOOS=linux GOARCH=%[3]s go build -o bin/%[1]s ./cmd/observerctl",
 			binaryName(platform), s.ObserverctlDir, path.Base(platform))
 	}
 

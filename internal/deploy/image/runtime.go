@@ -56,7 +56,7 @@ func checkJava(files *tartree.Stack, env []string, jars []libs.Change, report *P
 	}
 	if jvm == nil {
 		report.Warnings = append(report.Warnings,
-			"the Java version of the base was not checked, because no JVM with a 'release' file is in JAVA_HOME or PATH")
+			"the Java version of the base was not checked, because its JAVA_HOME and PATH have no JVM with a 'release' file")
 		return nil
 	}
 

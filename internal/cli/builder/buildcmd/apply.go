@@ -29,8 +29,8 @@ The patched files are compiled directly with javac and scalac, and their classes
 published jars. Gradle builds the same sources, and its classes must agree. Nothing that Gradle writes is shipped.
 
 The output is a bundle: a directory with the jars, NOTICE, SBOM and provenance. It is named after the target
-(the Kafka version and mode), for example dist/4.1.0-kraft. The patched sources and Gradle's log are written
-next to it.
+(the Kafka version and mode), for example dist/4.1.0-kraft. If Gradle runs, its log and the patched sources
+are written next to it.
 
 If git is unreachable, the sources are downloaded from Maven. If Kafka's own Gradle build cannot run, a
 generated build is used. --source git disables both fallbacks.`,
@@ -59,7 +59,7 @@ generated build is used. --source git disables both fallbacks.`,
 	f.StringVar(&o.src.CustomPatch, "only-patch", "",
 		"apply the unified diff in this `file` instead of the observer patch")
 	f.StringVar(&o.sign, "sign", "", "sign SHA256SUMS with this SSH key")
-	f.BoolVar(&o.dryRun, "dry-run", false, "only check the JDK and that the patch applies")
+	f.BoolVar(&o.dryRun, "dry-run", false, "only fetch the inputs, and check the tools and that the patch applies")
 	f.StringVar(&o.lockTo, "update-outputs-lock", "", "for maintainers: write the digests of the jars to this `file`")
 
 	f.BoolVar(&o.noGradle, "no-gradle", false, "build the same jars faster, without the comparison with Gradle")
