@@ -97,7 +97,7 @@ func parseJar(text string) (l libs.Library, err error) {
 // jarTypes maps the Maven types whose files are jars to their default classifiers.
 var jarTypes = map[string]string{"jar": "", "bundle": "", "test-jar": "tests"}
 
-var mavenScope = regexp.MustCompile(`:(compile|provided|runtime|test|system)$`)
+var mavenScope = regexp.MustCompile(`:(compile|provided|runtime|test|system)( \(optional\))?$`)
 
 // parseCoordinates parses GROUP:ARTIFACT:VERSION[:TYPE[:CLASSIFIER]], which 'mvn dependency:get' takes, or
 // GROUP:ARTIFACT:TYPE[:CLASSIFIER]:VERSION[:SCOPE], which 'mvn dependency:tree' prints.

@@ -84,6 +84,7 @@ func TestCoordinatesAsMavenPrintsThem(t *testing.T) {
 		"g:a:1:jar:test":            "g:a:1:jar:test",
 		"g:a:1:test-jar":            "g:a:1:jar:tests",
 		"g:a:jar:1":                 "g:a:1",
+		"g:a:jar:1:test (optional)": "g:a:1",
 		"g:a:jar:1:compile":         "g:a:1",
 		"g:a:bundle:1:provided":     "g:a:1",
 		"g:a:jar:linux:1":           "g:a:1:jar:linux",

@@ -113,7 +113,7 @@ type releaseRun struct {
 func (p *Project) Release(ctx context.Context, options Options) (*Result, error) {
 	temp, err := os.MkdirTemp("", "observer-patch-release-")
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w; set TMPDIR to a writable directory", err)
 	}
 	defer os.RemoveAll(temp)
 
@@ -125,6 +125,9 @@ func (p *Project) Release(ctx context.Context, options Options) (*Result, error)
 		result:   Result{Target: p.Recipe.target.String(), Advisories: p.assess(), Signed: options.KeyFile != ""},
 	}
 	run.result.Lost = p.Pipeline.Catalog.Lost(p.Recipe.target)
+	if len(run.result.Lost) > 0 { // the result is printed only after the push
+		p.Pipeline.Log.Warn(run.result.Lost.String())
+	}
 	steps := []func(context.Context) error{
 		run.check,
 		run.checkTarballs,

@@ -19,6 +19,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -105,8 +106,16 @@ func (r Registry) IsPlainHTTP(ctx context.Context, ref string) bool {
 	return err == nil && challenge.Insecure
 }
 
+// transportPrefix matches the prefixes with which podman, skopeo and buildx say where an image is. They would be
+// mistaken for the name of a registry or of an image on Docker Hub.
+var transportPrefix = regexp.MustCompile(`^([a-z-]+://|(?:oci|dir|oci-archive|docker-archive):)\D`)
+
 // parse parses a reference; see [Registry.Check]. The String method of the result includes the registry.
 func (r Registry) parse(ref string) (name.Reference, error) {
+	if match := transportPrefix.FindStringSubmatch(ref); match != nil {
+		return nil, errkind.Invalid.Errorf("image %q: omit the prefix %q", ref, match[1])
+	}
+
 	options := []name.Option{name.WithDefaultRegistry("")}
 	if r.Insecure {
 		options = append(options, name.Insecure)
@@ -119,6 +128,10 @@ func (r Registry) parse(ref string) (name.Reference, error) {
 
 	if parsed.Context().RegistryStr() != "" {
 		return parsed, nil
+	}
+
+	if strings.Contains(ref, ".tar:") {
+		return nil, errkind.Invalid.Errorf("image %q: specify an archive by its path, without a tag", ref)
 	}
 
 	qualified := "docker.io/" + ref

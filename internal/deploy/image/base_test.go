@@ -148,3 +148,10 @@ func TestOpenRefusesSparseArchive(t *testing.T) {
 	require.ErrorContains(t, err, "unpacks to more than")
 	require.Equal(t, errkind.Refused, errkind.Of(err))
 }
+
+func TestLocalImageIsNotLookedUpInARegistry(t *testing.T) {
+	for _, ref := range []string{"oci:base", "docker-archive:base.tar", "oci-layout://base", "build/base.tar:latest"} {
+		require.Equal(t, errkind.Invalid, errkind.Of(Registry{}.Check(ref)), ref)
+	}
+	require.NoError(t, Registry{}.Check("oci:5000/kafka:1"), "a registry may be named oci")
+}

@@ -14,7 +14,7 @@ var (
 	onlyARM64      = errkind.Remedy{
 		Purpose: "build only for arm64",
 		Flag:    "--platform linux/arm64",
-		Setting: "platforms: [linux/arm64]",
+		Setting: "image.platforms",
 	}
 )
 
