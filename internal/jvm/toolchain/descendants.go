@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"syscall"
@@ -28,6 +29,17 @@ type descendants struct {
 func newDescendants() descendants { return descendants{mark: rand.Text(), proc: "/proc"} }
 
 func (d descendants) variable() string { return markVariable + "=" + d.mark }
+
+// InterruptAllOnCancel makes the cancellation of cmd interrupt the command and, on Linux, terminate its descendants. It
+// is for a command that must stay in the caller's process group. cmd must come from [exec.CommandContext].
+func InterruptAllOnCancel(cmd *exec.Cmd) {
+	children := newDescendants()
+	cmd.Env = append(cmd.Environ(), children.variable())
+	cmd.Cancel = func() error {
+		defer children.signal(syscall.SIGTERM)
+		return cmd.Process.Signal(os.Interrupt)
+	}
+}
 
 // list returns the IDs of the running descendants whose environment is readable.
 func (d descendants) list() []int {

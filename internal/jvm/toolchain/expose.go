@@ -2,9 +2,11 @@ package toolchain
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 )
 
 // MkdirTemp creates a temporary directory that a sandboxed command (see [Command.Writable]) can enter, and returns its
@@ -14,11 +16,25 @@ func MkdirTemp(prefix string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if err := CheckJavaPath(parent); err != nil {
+		return "", fmt.Errorf("%w; set TMPDIR to another directory", err)
+	}
 	dir, err := os.MkdirTemp(parent, prefix)
-	if err != nil || os.Geteuid() != 0 {
-		return dir, err
+	if err != nil {
+		return "", fmt.Errorf("create a temporary directory: %w; set TMPDIR to a writable directory", err)
+	}
+	if os.Geteuid() != 0 {
+		return dir, nil
 	}
 	return dir, os.Chmod(dir, 0o755)
+}
+
+// CheckJavaPath returns an error if the files in dir cannot be passed to a JVM, in a class path or a quoted option.
+func CheckJavaPath(dir string) error {
+	if i := strings.IndexAny(dir, `:"`); i >= 0 {
+		return fmt.Errorf("the JVM cannot use the directory %s, because its path contains %q", dir, dir[i])
+	}
+	return nil
 }
 
 // Expose returns a path at which a sandboxed command can read the directory dir. Normally that is dir itself. Under

@@ -204,6 +204,9 @@ func alternatives(numbers []int) string {
 // messages, and includes broken installations.
 func installedJDKs(home string, patterns []string, required []int) (jdks []JDK, found string, err error) {
 	if home != "" {
+		if _, err := os.Stat(home + "/Contents/Home"); err == nil { // a macOS bundle
+			home += "/Contents/Home"
+		}
 		jdk, err := identifyJDK(JDK{Home: home}.Tool("javac"))
 		if err != nil {
 			return nil, "", errkind.Invalid.Errorf("--jdk: %w", err)

@@ -138,11 +138,12 @@ func TestFindJDKBehindLinksAndScripts(t *testing.T) {
 	}
 	root := t.TempDir()
 	require.NoError(t, os.CopyFS(root, fstest.MapFS{
-		"homebrew/bin/javac": {Mode: os.ModeSymlink, Data: []byte(want.Tool("javac"))},
-		"usr/bin/javac":      script("javac"),
-		"shims/javac":        script("javac"),
-		"broken/javac":       {Mode: 0o755, Data: []byte("#!/bin/sh\nexit 1")},
-		"maven/mvn":          script("java"),
+		"homebrew/bin/javac":   {Mode: os.ModeSymlink, Data: []byte(want.Tool("javac"))},
+		"17.jdk/Contents/Home": {Mode: os.ModeSymlink, Data: []byte(want.Home)},
+		"usr/bin/javac":        script("javac"),
+		"shims/javac":          script("javac"),
+		"broken/javac":         {Mode: 0o755, Data: []byte("#!/bin/sh\nexit 1")},
+		"maven/mvn":            script("java"),
 	}))
 	t.Chdir(root)
 
@@ -151,6 +152,7 @@ func TestFindJDKBehindLinksAndScripts(t *testing.T) {
 		{name: "JAVA_HOME contains launchers, as /usr on macOS", javaHome: root + "/usr"},
 		{name: "JAVA_HOME is relative", javaHome: "homebrew"},
 		{name: "the flag accepts what JAVA_HOME accepts", flag: "homebrew"},
+		{name: "the flag accepts a macOS bundle", flag: "17.jdk"},
 		{name: "a version manager is on PATH", path: root + "/broken:" + root + "/shims"},
 		{name: "only mvn knows the JDK", path: root + "/maven"},
 	}

@@ -196,3 +196,13 @@ func awaitFile(t *testing.T, path string) {
 	}
 	require.Eventually(t, exists, time.Minute, 5*time.Millisecond, "%s was not created", path)
 }
+
+func TestUnusableTemporaryDirectory(t *testing.T) {
+	withColon := filepath.Join(t.TempDir(), "a:b")
+	require.NoError(t, os.Mkdir(withColon, 0o755))
+	for _, dir := range []string{withColon, filepath.Join(t.TempDir(), "missing")} {
+		t.Setenv("TMPDIR", dir)
+		_, err := MkdirTemp("")
+		require.ErrorContains(t, err, "TMPDIR", dir)
+	}
+}

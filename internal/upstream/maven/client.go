@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"observer-patch/internal/jvm/toolchain"
+	"observer-patch/internal/upstream/cache"
 )
 
 // timeout bounds one run of mvn.
@@ -79,6 +80,9 @@ func command(dir string) (toolchain.Command, error) {
 		return toolchain.Command{}, fmt.Errorf("downloads need Maven, but mvn is not on PATH; %s",
 			toolchain.MavenPackage.Advice())
 	}
+	if err := toolchain.CheckJavaPath(dir); err != nil {
+		return toolchain.Command{}, fmt.Errorf("%w; set %s to another directory", err, cache.Variable)
+	}
 	base, err := safeBaseDir(dir)
 	if err != nil {
 		return toolchain.Command{}, err
@@ -93,6 +97,11 @@ func environment(scratch string) []string {
 	// timeouts are for the HTTP clients of Maven 3.9 and of earlier versions.
 	options := fmt.Sprintf(`"-Duser.home=%s" -Daether.connector.requestTimeout=%d -Dmaven.wagon.rto=%[2]d`,
 		cmp.Or(userHome(), scratch), silenceLimit.Milliseconds())
+
+	// Docker creates .m2 as root in order to mount a settings.xml into it. The downloads are cached elsewhere anyway.
+	if dirs := LocalRepositories(); len(dirs) == 1 && !isWritable(dirs[0]) {
+		options += ` "-Dmaven.repo.local=` + filepath.Join(scratch, "repository") + `"`
+	}
 	return append(os.Environ(),
 		"JAVA_TOOL_OPTIONS="+options+" "+os.Getenv("JAVA_TOOL_OPTIONS"),
 		"MAVEN_OPTS="+quickJIT+" "+os.Getenv("MAVEN_OPTS"),
@@ -123,7 +132,7 @@ func chooseHome(homes []string) string {
 	return cmp.Or(configured, writable)
 }
 
-// isWritable reports whether the user can write to an absolute path, or create it.
+// isWritable reports whether the user can write to a path, or create it.
 func isWritable(path string) bool {
 	err := unix.Access(path, unix.W_OK)
 	return err == nil || errors.Is(err, unix.ENOENT) && isWritable(filepath.Dir(path))

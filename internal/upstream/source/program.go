@@ -86,21 +86,17 @@ func cloneWithProgram(
 // progressLine matches a line that git overwrites with the next one.
 var progressLine = regexp.MustCompile(`[^\r\n]*\r\b`)
 
-// runProgram runs git and returns its output. It stops git if it neither prints anything nor writes to dir for too long.
+// runProgram runs git and returns its output. It stops git if it neither prints nor writes to dir for too long.
 // The credentials in spec.URL are removed from any error. Unlike [toolchain.Run], it leaves git in the terminal's
 // process group, so that git and ssh can ask for a password.
 func runProgram(ctx context.Context, spec GitSpec, dir string, args ...string) (string, error) {
-	limit := spec.silenceLimit()
-	watched, watchdog := watchTransfer(ctx, limit, dir)
+	watched, watchdog := watchTransfer(ctx, spec.silenceLimit(), dir)
 	defer watchdog.Stop()
 
 	var stderr strings.Builder
 	cmd := exec.CommandContext(watched, "git", args...)
-	// git's HTTP helper does not exit with git while it waits for the server, so it needs a limit of its own.
-	cmd.Env = append(os.Environ(),
-		"GIT_HTTP_LOW_SPEED_LIMIT=1", fmt.Sprintf("GIT_HTTP_LOW_SPEED_TIME=%.0f", 2*limit.Seconds()))
 	cmd.Stderr = io.MultiWriter(&stderr, watchdog)
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	toolchain.InterruptAllOnCancel(cmd) // ssh and git's HTTP helper would keep waiting for the server
 	cmd.WaitDelay = 3 * time.Second
 
 	output, err := cmd.Output()

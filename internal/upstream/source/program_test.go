@@ -110,7 +110,7 @@ func TestSilentServerCanBeInterrupted(t *testing.T) {
 }
 
 func TestStalledTransferIsUnreachable(t *testing.T) {
-	tier.Slow(t)
+	tier.Full(t)
 	source.ShortenStallTimeout(t)
 	origin, _ := repository(t, "9.9.9")
 	backend := httpBackend(t, origin)
@@ -142,7 +142,7 @@ func TestStalledTransferIsUnreachable(t *testing.T) {
 					maps.Copy(w.Header(), response.Header())
 					_, _ = w.Write(response.Body.Next(response.Body.Len() / 2))
 					_ = http.NewResponseController(w).Flush()
-					<-t.Context().Done()
+					<-r.Context().Done() // server.Close waits for this, so the test hangs if a client process survives
 				}
 			}))
 			t.Cleanup(server.Close)
