@@ -137,7 +137,7 @@ func (b *Build) resolveInputs(ctx context.Context) error {
 	if len(b.ExtraPatches) > 0 {
 		want.Preferred = cmp.Or(want.Preferred, b.Target.Release.UpstreamJDK())
 	}
-	if b.JDK, err = b.findJDK(want); err != nil {
+	if b.JDK, err = b.findTools(ctx, want); err != nil {
 		return fmt.Errorf("%s: %w", b.Target, err)
 	}
 	if !b.JDK.Supported {
@@ -157,7 +157,8 @@ func (b *Build) resolveInputs(ctx context.Context) error {
 	return b.ResolveLicenses(ctx, resolver)
 }
 
-func (b *Build) findJDK(want toolchain.JDKRequirement) (toolchain.JDK, error) {
+// findTools selects the JDK, and checks that Gradle works with it if the build uses Gradle.
+func (b *Build) findTools(ctx context.Context, want toolchain.JDKRequirement) (toolchain.JDK, error) {
 	if b.gradleOptions == nil {
 		return toolchain.FindJDK(want)
 	}
@@ -165,7 +166,12 @@ func (b *Build) findJDK(want toolchain.JDKRequirement) (toolchain.JDK, error) {
 	if err != nil {
 		return toolchain.JDK{}, err
 	}
-	return b.gradleCompiler(cacheDir).FindJDK(want)
+	compiler := b.gradleCompiler(cacheDir)
+	jdk, err := compiler.FindJDK(want)
+	if err != nil {
+		return jdk, err
+	}
+	return jdk, compiler.CheckInstallation(ctx, jdk)
 }
 
 func (b *Build) gradleCompiler(cacheDir string) *gradle.Compiler {

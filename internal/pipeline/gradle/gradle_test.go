@@ -374,3 +374,15 @@ func TestInitScriptLogsIn(t *testing.T) {
 	_, err = c.Compile(t.Context(), in)
 	require.NoError(t, err)
 }
+
+func TestLauncherScriptIsAskedForItsVersion(t *testing.T) {
+	scripts := map[string]bool{"echo Gradle 8.10.2": true, "echo Gradle 7.4.2": false, "exit 1": false}
+	for script, isUsable := range scripts {
+		c := newCompiler(t, &source.Tree{FS: fstest.MapFS{}})
+		c.Path = filepath.Join(t.TempDir(), "gradle")
+		require.NoError(t, os.WriteFile(c.Path, []byte("#!/bin/sh\n"+script), 0o755))
+
+		err := c.CheckInstallation(t.Context(), onJDK21.JDK)
+		assert.Equal(t, isUsable, err == nil, "%s: %v", script, err)
+	}
+}

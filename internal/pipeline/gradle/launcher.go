@@ -3,7 +3,9 @@ package gradle
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -204,6 +206,28 @@ func (c *Compiler) FindJDK(want toolchain.JDKRequirement) (toolchain.JDK, error)
 		return jdk, fallbackError(err, fallbackErr)
 	}
 	return jdk, err
+}
+
+// CheckInstallation returns an error if the installed Gradle is unsuitable. Unlike [Compiler.FindJDK], it also runs a
+// launcher whose version is unknown, such as Homebrew's script.
+func (c *Compiler) CheckInstallation(ctx context.Context, jdk toolchain.JDK) (err error) {
+	if c.usesWrapper() || c.mayInstall() {
+		return nil
+	}
+	w, err := newWorkspace(c, jdk, io.Discard)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, w.close()) }()
+	if err := cmp.Or(w.mkdirs(projectDir, tempDir), w.hideKey()); err != nil {
+		return err
+	}
+
+	_, err = w.firstUsable(ctx)
+	if failed, ok := errors.AsType[*BuildError](err); ok {
+		return unusableError("Gradle does not start in the sandbox, which has its own HOME: " + failed.Reason)
+	}
+	return err
 }
 
 var errNoGradle = unusableError("no Gradle on PATH, and no wrapper to use")

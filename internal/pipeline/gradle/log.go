@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -40,7 +41,7 @@ func closeLog(log *os.File, failed bool) error {
 
 // watchedLog writes Gradle's output to a file, and aborts a run that cannot succeed.
 type watchedLog struct {
-	file  *os.File
+	file  io.Writer
 	abort context.CancelCauseFunc
 
 	mu      sync.Mutex

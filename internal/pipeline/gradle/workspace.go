@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -54,14 +55,14 @@ type workspace struct {
 	*Compiler
 	jdk toolchain.JDK
 	dir string
-	log *os.File
+	log io.Writer
 	// noexec is set if nothing in dir can be executed, or loaded as a native library.
 	noexec bool
 	// secrets is the value of [toolchain.Command.Secrets].
 	secrets []string
 }
 
-func newWorkspace(c *Compiler, jdk toolchain.JDK, log *os.File) (*workspace, error) {
+func newWorkspace(c *Compiler, jdk toolchain.JDK, log io.Writer) (*workspace, error) {
 	dir, err := toolchain.MkdirTemp("observer-patch-gradle-")
 	if err != nil {
 		return nil, err
@@ -79,12 +80,17 @@ func (w *workspace) cachePath(download string) string {
 	return filepath.Join(w.CacheDir, "gradle", path.Base(download))
 }
 
+func (w *workspace) mkdirs(dirs ...string) (err error) {
+	for _, dir := range dirs {
+		err = cmp.Or(err, os.MkdirAll(w.path(dir), 0o700)) // the settings may hold credentials
+	}
+	return err
+}
+
 // populate writes the project and, for a tree's own build, the user's settings and earlier downloads.
 func (w *workspace) populate(ctx context.Context, in compile.Inputs) error {
-	for _, dir := range []string{tempDir, userHomeDir} {
-		if err := os.MkdirAll(w.path(dir), 0o700); err != nil { // the settings may hold credentials
-			return err
-		}
+	if err := w.mkdirs(tempDir, userHomeDir); err != nil {
+		return err
 	}
 
 	if err := WriteProject(ctx, w.Tree, in, w.path(projectDir)); err != nil || !w.Tree.HasBuild {
