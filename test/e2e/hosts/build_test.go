@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -134,4 +135,17 @@ func TestOldGradleIsRejectedBeforeTheBuild(t *testing.T) {
 	assert.Equal(t, exit.Failed, result.Code)
 	assert.Contains(t, result.Stderr, "7.4.2")
 	assert.Empty(t, h.mustRun("ls -A"))
+}
+
+func TestMavenWithoutWritableDirectory(t *testing.T) {
+	tier.Shard(t, "hosts")
+	h := newHost(t, unlisted)
+	mounted := h.mkdir("mounted")
+	require.NoError(t, os.CopyFS(mounted, fstest.MapFS{".m2/settings.xml": {Data: []byte("<settings/>")}}))
+
+	for i, home := range []string{mounted, "/", ""} {
+		h.setenv("HOME="+home, "OBSERVER_PATCH_CACHE="+h.mkdir(fmt.Sprint("cache", i)))
+		h.mustRun("observer-patch check 4.1.0 --source maven")
+		assert.Empty(t, h.mustRun("ls -A"))
+	}
 }
