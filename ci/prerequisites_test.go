@@ -58,13 +58,14 @@ func newMachine(t *testing.T, jdk, gradle string) machine {
 
 	dir := t.TempDir()
 	require.NoError(t, os.CopyFS(dir, fstest.MapFS{
-		"prerequisites":                          {Mode: 0o755, Data: script},
+		"prerequisites":   {Mode: 0o755, Data: script},
+		name + "-bin.zip": {Data: archive.Bytes()},
+		"bin/gradle":      {Mode: 0o755, Data: []byte("#!/bin/sh\necho Gradle " + gradle)},
+		"bin/apt-get":     {Mode: 0o755, Data: []byte("#!/bin/sh\necho run ci/prerequisites tests first; exit 1")},
+		"jdk/bin/javac":   {Mode: 0o755},
+		"jdk/release":     {Data: fmt.Appendf(nil, "JAVA_VERSION=%q\n", jdk)},
+
 		"lib/gradle-launcher-" + gradle + ".jar": {},
-		name + "-bin.zip":                        {Data: archive.Bytes()},
-		"bin/gradle":                             {Mode: 0o755, Data: []byte("#!/bin/sh\necho Gradle " + gradle)},
-		"bin/apt-get":                            {Mode: 0o755, Data: []byte("#!/bin/sh\necho run ci/prerequisites tests first; exit 1")},
-		"jdk/bin/javac":                          {Mode: 0o755},
-		"jdk/release":                            {Data: fmt.Appendf(nil, "JAVA_VERSION=%q\n", jdk)},
 	}))
 	t.Setenv("PATH", filepath.Join(dir, "bin")+":"+os.Getenv("PATH"))
 	t.Setenv("JAVA_HOME", filepath.Join(dir, "jdk"))

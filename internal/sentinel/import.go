@@ -69,7 +69,8 @@ func hasChanged(h anchor.Hook, before []anchor.Hook, t versions.Target) bool {
 }
 
 func countSubstitutions(hooks []anchor.Hook, hunk string) int {
-	return lo.SumBy(hooks, func(h anchor.Hook) int { return lo.Ternary(h.Hunk == hunk, len(h.Older), 0) })
+	selected := lo.Filter(hooks, func(h anchor.Hook, _ int) bool { return h.Hunk == hunk })
+	return lo.SumBy(selected, func(h anchor.Hook) int { return len(h.Older) })
 }
 
 func requireApplies(ctx context.Context, sources SourceFunc, t versions.Target, path string, h anchor.Hook) error {

@@ -151,7 +151,7 @@ func TestOpenRefusesSparseArchive(t *testing.T) {
 
 func TestLocalImageIsNotLookedUpInARegistry(t *testing.T) {
 	for _, ref := range []string{"oci:base", "docker-archive:base.tar", "oci-layout://base", "build/base.tar:latest"} {
-		require.Equal(t, errkind.Invalid, errkind.Of(Registry{}.Check(ref)), ref)
+		require.Equal(t, errkind.Invalid, errkind.Of(image.Registry{}.Check(ref)), ref)
 	}
-	require.NoError(t, Registry{}.Check("oci:5000/kafka:1"), "a registry may be named oci")
+	require.NoError(t, image.Registry{}.Check("oci:5000/kafka:1"), "a registry may be named oci")
 }

@@ -62,7 +62,10 @@ func (c *Catalog) Lost(t versions.Target) LostHunks {
 		return hunks
 	}
 
-	ended, begun := lo.Difference(hunksIn(t.Release.Baseline), hunksIn(t.Release.Version))
+	before := hunksIn(t.Release.Baseline)
+	after := hunksIn(t.Release.Version)
+	ended := lo.Without(before, after...)
+	begun := lo.Without(after, before...)
 	// Hunks in different files may have the same name, so look for successors in the same file first.
 	for _, anyFile := range []bool{false, true} {
 		ended = slices.DeleteFunc(ended, func(old LostHunk) bool {
