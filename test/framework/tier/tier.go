@@ -17,8 +17,6 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
-
-	landlock "github.com/landlock-lsm/go-landlock/landlock/syscall"
 )
 
 // The environment variables that ci/test sets.
@@ -147,14 +145,6 @@ func Program(t testing.TB, name string) string {
 	path, err := exec.LookPath(name)
 	Requires(t, err)
 	return path
-}
-
-// Landlock skips the test as [Requires] does unless the kernel can sandbox a build.
-func Landlock(t testing.TB) {
-	t.Helper()
-	if _, err := landlock.LandlockGetABIVersion(); err != nil {
-		Requires(t, fmt.Errorf("needs Landlock: %w", err))
-	}
 }
 
 // Root skips the test as [Requires] does unless it runs as root. In 'make test' it fails the test even for root,
