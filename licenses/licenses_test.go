@@ -38,7 +38,7 @@ func TestCopiesAreCurrent(t *testing.T) {
 
 func TestThirdPartyLicensesAreCurrent(t *testing.T) {
 	modules := linkedModules(t)
-	// Go has the same license files as its x repositories. Those in GOROOT depend on the installation.
+	// Go has the same license files as its x repositories. The files in GOROOT vary by installation.
 	require.Contains(t, modules, "golang.org/x/sys")
 	modules["The Go standard library and runtime"] = modules["golang.org/x/sys"]
 

@@ -386,3 +386,9 @@ func TestLauncherScriptIsAskedForItsVersion(t *testing.T) {
 		assert.Equal(t, isUsable, err == nil, "%s: %v", script, err)
 	}
 }
+
+func TestJDK25NeedsGradle91(t *testing.T) {
+	c := newCompiler(t, &source.Tree{FS: fstest.MapFS{}})
+	assert.Error(t, c.check(launcher{version: "9.0.0"}, 25))
+	assert.NoError(t, c.check(launcher{version: "9.1.0"}, 25))
+}

@@ -38,7 +38,7 @@ func TestOldestTools(t *testing.T) {
 	h.requireBundle("dist/4.1.0-kraft", "8.9", framework.Bundle(t, "4.1.0"))
 }
 
-// The tools are like those of CodeBuild on Amazon Linux, and JAVA_HOME is like Homebrew's.
+// This host imitates CodeBuild on Amazon Linux. JAVA_HOME contains only links, as with Homebrew.
 func TestUserWithoutPasswdEntry(t *testing.T) {
 	tier.Shard(t, "hosts")
 	h := newHost(t, unlisted)
