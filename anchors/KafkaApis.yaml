@@ -1,5 +1,5 @@
 file: core/src/main/scala/kafka/server/KafkaApis.scala
-import: org.apache.kafka.metadata.observer.{ObserverGossip, ObserverIsolation}
+import: org.apache.kafka.metadata.observer.{ObserverGossip, ObserverHold, ObserverIsolation}
 anchors:
 - hunk: isolation
   in: "override def handle("
@@ -18,3 +18,12 @@ anchors:
   older:
   - {releases: "<3.9", from: fetchResponse, to: createResponse(0)}
   - {releases: ">=3.9 <4", from: fetchResponse, to: "createResponse(0, unconvertedFetchResponse)"}
+- hunk: hold/declare
+  before: "def close(): Unit ="
+  older: [{releases: "<4.4", from: "body()", to: "body[AbstractRequest]"}]
+- hunk: hold
+  in: "override def handle("
+  before: "case ApiKeys.PRODUCE =>"
+- hunk: hold-markers
+  in: "def handleWriteTxnMarkersRequest("
+  before: "case Some("

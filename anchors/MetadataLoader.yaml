@@ -1,6 +1,7 @@
 file: metadata/src/main/java/org/apache/kafka/image/loader/MetadataLoader.java
 import:
 - org.apache.kafka.metadata.observer.ObserverConfig
+- org.apache.kafka.metadata.observer.ObserverHold
 - org.apache.kafka.metadata.observer.ObserverLeaseClock
 - org.apache.kafka.metadata.observer.ObserverLeaseTerms
 modes: [kraft]
@@ -9,6 +10,9 @@ anchors:
   in: "private void maybePublishMetadata("
   after: "this.image = image;"
 - hunk: config
+  in: "private void maybePublishMetadata("
+  after: "this.image = image;"
+- hunk: hold-config
   in: "private void maybePublishMetadata("
   after: "this.image = image;"
 - hunk: lease-clock

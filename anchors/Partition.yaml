@@ -104,3 +104,5 @@ anchors:
   before: "leaderEpochStartOffsetOpt = Some(leaderEpochStartOffset)"
 - hunk: fencing/follower
   before: "// We must restart the fetchers when the leader epoch changed"
+- hunk: hold-fetch
+  before: "def readFromLocalLog(log: UnifiedLog)"

@@ -228,3 +228,23 @@ layers:
   - isolation
   - isolation-metadata
   - isolation-read
+
+- name: hold
+  subject: Hold clients while a failover repairs their state
+  message: |
+    After an unclean election, open transactions may lack records, and
+    consumer groups may be beyond the end of the log. Clients are retrying
+    at that moment, so they reach the new leaders before any tool can
+    repair them. A producer then commits half a transaction, and a consumer
+    reads new records that it reads again after its group is rewound.
+
+    Let the tool list partitions, transactional ids and groups in cluster
+    defaults before it elects. Their producers and new members get the
+    errors of a loading coordinator, and their consumers find no records.
+    Writes outside transactions are not held. The hold expires after two
+    minutes unless the tool renews it.
+
+    A coordinator that has lost records does not know its producers' latest
+    epochs. InitProducerId for a held id therefore skips to the last epoch.
+  classes: [ObserverHold]
+  hooks: [hold, hold-config, hold-fence, hold-fetch, hold-markers, zk-hold-config]

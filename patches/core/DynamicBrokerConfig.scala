@@ -13,3 +13,8 @@ private[server] def dynamicDefaultConfigsNamed(names: List[String]): Map[String,
 }
 
 // endregion
+
+// region zk-hold-config: a hold takes effect before the broker reports its configs
+if (kafkaConfig.requiresZookeeper)
+  org.apache.kafka.metadata.observer.ObserverHold.update(org.apache.kafka.common.utils.Time.SYSTEM)
+// endregion

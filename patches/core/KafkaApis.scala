@@ -29,3 +29,22 @@ def withGossip(response: FetchResponse): FetchResponse = {
 // region gossip: the leader adds its lease and lag data to the fetch response
 withGossip(UPSTREAM)
 // endregion
+
+// region hold/declare: clients wait while a failover repairs their transactions and groups; see ObserverHold
+private def rejectIfHeld(request: RequestChannel.Request): Boolean = {
+  val error = ObserverHold.admit(request.context, request.body(),
+    group => groupCoordinator.partitionFor(group), id => txnCoordinator.partitionFor(id))
+  if (error != Errors.NONE) requestHelper.sendErrorResponseMaybeThrottle(request, error.exception)
+  error != Errors.NONE
+}
+
+// endregion
+
+// region hold: a held request is not handled
+case _ if ObserverHold.isSet && rejectIfHeld(request) =>
+// endregion
+
+// region hold-markers: the coordinator sends a held marker again, as it does if the partition has moved
+case _ if ObserverHold.isSet && ObserverHold.holdsMarker(request.context, marker.producerId) =>
+  currentErrors.put(partition, Errors.NOT_LEADER_OR_FOLLOWER)
+// endregion

@@ -148,12 +148,12 @@ val savedRecords = new ObserverSavedRecords(topicPartition)
 
 // region succession/leader: the truncation guard tracks whether each leader election was clean
 val isUncleanElection = partitionRegistration.leaderRecoveryState == LeaderRecoveryState.RECOVERING
-truncationGuard.onPartitionState(leaderEpoch, true, isUncleanElection)
+truncationGuard.onPartitionState(leaderEpoch, true, isUncleanElection, true)
 // endregion
 
 // region succession/follower: the truncation guard tracks whether each leader election was clean
 truncationGuard.onPartitionState(leaderEpoch, leaderReplicaIdOpt.exists(_ >= 0),
-  this.partitionState.leaderRecoveryState == LeaderRecoveryState.RECOVERING)
+  this.partitionState.leaderRecoveryState == LeaderRecoveryState.RECOVERING, false)
 
 // endregion
 
@@ -311,5 +311,19 @@ observerFencing.onNewLeaderEpoch(leaderEpoch, true)
 
 // region fencing/follower: start counting down the former leader's lease when the partition loses its leader
 if (isNewLeaderEpoch) observerFencing.onNewLeaderEpoch(leaderEpoch, leaderReplicaIdOpt.exists(_ >= 0))
+
+// endregion
+
+// Layer: hold
+
+// region hold-fetch: a held consumer waits as if there were no new records, even if its offset is out of range
+if (ObserverHold.isSet && fetchParams.isFromConsumer &&
+  ObserverHold.holdsFetch(topicPartition, fetchParams.clientMetadata)) {
+  val offsets = fetchOffsetSnapshot(fetchPartitionData.currentLeaderEpoch, fetchParams.fetchOnlyLeader)
+  // A delayed fetch does not complete early because of a partition whose offset is unknown.
+  val nothing = new FetchDataInfo(LogOffsetMetadata.UNKNOWN_OFFSET_METADATA, MemoryRecords.EMPTY)
+  return new LogReadInfo(nothing, Optional.empty(), offsets.highWatermark.messageOffset, offsets.logStartOffset,
+    offsets.logEndOffset.messageOffset, offsets.lastStableOffset.messageOffset)
+}
 
 // endregion

@@ -77,8 +77,8 @@ private def guardTruncation(tp: TopicPartition, state: OffsetTruncationState, ma
     case _: java.util.concurrent.CompletionException if mayTruncate => true
     case e: Exception =>
       val fetchedEpoch = fetchState(tp).fold(partition.getLeaderEpoch)(_.currentLeaderEpoch)
-      val isHeld = guard.isHeld(partition.observerRoles)
-      guard.onStop(fetchedEpoch, from, () => truncateAndFollow(partition, from), stopped => if (!isHeld) {
+      val isBlocked = guard.isBlocked(partition.observerRoles)
+      guard.onStop(fetchedEpoch, from, () => truncateAndFollow(partition, from), stopped => if (!isBlocked) {
         if (mayTruncate) guard.release(stopped)
         else if (saved.hasFailed) {
           saved.allowRetry()

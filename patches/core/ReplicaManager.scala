@@ -78,6 +78,9 @@ ObserverState.register(config.brokerId, "diverged", entries => onlinePartitionsI
   val stop = partition.truncationGuard.stop
   if (stop != null) entries.add(partition.topicPartition, stop.describe(partition.tailOf(stop)))
 })
+ObserverState.register(config.brokerId, ObserverState.CLEAN_SINCE, entries => onlinePartitionsIterator
+  .filter(partition => partition.truncationGuard.cleanSinceEpoch < partition.getLeaderEpoch)
+  .foreach(partition => entries.add(partition.topicPartition, partition.truncationGuard.cleanSinceEpoch)))
 
 // endregion
 
@@ -144,9 +147,7 @@ val observerIsolation =
 // endregion
 
 // region isolation-read: reject consumer fetches if this broker is cut off and the leader may have been replaced
-if (params.replicaId == FetchRequest.CONSUMER_REPLICA_ID && ObserverIsolation.isPossible) {
-  val clientId = if (params.clientMetadata.isPresent) params.clientMetadata.get.clientId else ""
-  observerIsolation.checkRead(partition.observerWriteGate, clientId)
-}
+if (params.replicaId == FetchRequest.CONSUMER_REPLICA_ID && ObserverIsolation.isPossible)
+  observerIsolation.checkRead(partition.observerWriteGate, params.clientMetadata)
 
 // endregion

@@ -14,3 +14,7 @@ ObserverLeaseClock.onPublished(time, image.offset(), image.provenance().lastCont
 // region lease-terms: record lease changes before publishing, or other brokers could appear to have applied them
 ObserverLeaseTerms.onImage(delta, image, manifest.type() == LoaderManifestType.SNAPSHOT);
 // endregion
+
+// region hold-config: a hold takes effect before the elections that follow it
+ObserverHold.update(time);
+// endregion

@@ -4,6 +4,7 @@ package org.apache.kafka.metadata.observer;
 import org.apache.kafka.common.errors.NotLeaderOrFollowerException;
 import org.apache.kafka.common.message.MetadataResponseData.MetadataResponseTopic;
 import org.apache.kafka.common.protocol.Errors;
+import org.apache.kafka.common.replica.ClientMetadata;
 import org.apache.kafka.common.requests.AbstractRequest;
 import org.apache.kafka.common.requests.MetadataRequest;
 import org.apache.kafka.common.requests.MetadataResponse;
@@ -14,6 +15,7 @@ import java.util.Arrays;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.HashSet;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 
@@ -33,7 +35,7 @@ import static org.apache.kafka.metadata.observer.ObserverSettings.OFF;
  */
 public final class ObserverIsolation {
     /** A client with this id or software name (KIP-511) is always served, so that it can diagnose the broker. */
-    private static final String DIAGNOSTIC_CLIENT = "observer-patch";
+    private static final String OBSERVERCTL = "observer-patch";
     /** The requests that find or contact a coordinator. These are strings because older Kafka versions lack some. */
     private static final Set<String> COORDINATOR_APIS = new HashSet<>(Arrays.asList("FIND_COORDINATOR", "HEARTBEAT",
         "JOIN_GROUP", "CONSUMER_GROUP_HEARTBEAT", "SHARE_GROUP_HEARTBEAT", "STREAMS_GROUP_HEARTBEAT"));
@@ -85,16 +87,23 @@ public final class ObserverIsolation {
     }
 
     /** Rejects a consumer's fetch if the leader may have been replaced, as no new records would arrive here. */
-    public void checkRead(ObserverWriteGate gate, String clientId) {
-        if (!DIAGNOSTIC_CLIENT.equals(clientId) && isInDoubt(gate, gossip.broker.nowMs())) {
+    public void checkRead(ObserverWriteGate gate, Optional<ClientMetadata> client) {
+        if (!isObserverctl(client) && isInDoubt(gate, gossip.broker.nowMs())) {
             throw new NotLeaderOrFollowerException("The lease of partition " + gate.partition + " has expired");
         }
     }
 
+    static boolean isObserverctl(RequestContext context) {
+        return OBSERVERCTL.equals(context.clientId()) || OBSERVERCTL.equals(context.clientInformation.softwareName());
+    }
+
+    /** The software name is not available while a fetch is served, so observerctl also sends it as its rack. */
+    static boolean isObserverctl(Optional<ClientMetadata> client) {
+        return client.isPresent() && OBSERVERCTL.equals(client.get().rackId());
+    }
+
     private boolean mayTurnAway(RequestContext context) {
-        return gossip.broker.nowMs() - ObserverLeaseClock.writtenMs > MIN_LEASE_MS &&
-            !DIAGNOSTIC_CLIENT.equals(context.clientId()) &&
-            !DIAGNOSTIC_CLIENT.equals(context.clientInformation.softwareName());
+        return gossip.broker.nowMs() - ObserverLeaseClock.writtenMs > MIN_LEASE_MS && !isObserverctl(context);
     }
 
     private boolean isIsolatedFor(String topic) {

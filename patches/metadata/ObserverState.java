@@ -19,10 +19,13 @@ import java.util.function.Consumer;
  * There is one entry per partition or file, because the protocol limits the length of a value.
  *
  * <p>Entries are named observer.state.KIND.SUBJECT. A request for the key observer.state returns all of them, plus
- * observer.state.generation (the revision of this patch), so that clients can recognize a patched broker.
+ * observer.state.generation (the revision of this patch), so that clients can recognize a patched broker, and
+ * observer.state.time.ms (the broker's clock).
  */
 public final class ObserverState {
-    public static final int GENERATION = 4;
+    public static final int GENERATION = 5;
+    /** This kind has an entry for most partitions, so it is returned only if observer.state.clean-since is requested. */
+    public static final String CLEAN_SINCE = "clean-since";
     private static final String KEY = "observer.state";
     /** The reporters by broker id and kind. The id is needed because Kafka's tests run several brokers in one JVM. */
     private static final Map<String, Map<String, Consumer<Entries>>> REPORTERS = new ConcurrentHashMap<>();
@@ -51,9 +54,14 @@ public final class ObserverState {
         if (reporters == null || filtered && !keys.contains(KEY)) return;
 
         Map<String, Object> entries = new TreeMap<>();
-        if (filtered) entries.put("generation", GENERATION);
-        reporters.forEach((kind, reporter) ->
-            reporter.accept((subject, value) -> entries.put(kind + "." + subject, value)));
+        if (filtered) {
+            entries.put("generation", GENERATION);
+            entries.put("time.ms", System.currentTimeMillis());
+        }
+        reporters.forEach((kind, reporter) -> {
+            boolean isWanted = !kind.equals(CLEAN_SINCE) || filtered && keys.contains(KEY + "." + kind);
+            if (isWanted) reporter.accept((subject, value) -> entries.put(kind + "." + subject, value));
+        });
 
         // The source is DEFAULT_CONFIG, because tools that reconcile a broker's configs leave defaults alone.
         List<DescribeConfigsResourceResult> configs = new ArrayList<>(result.configs());

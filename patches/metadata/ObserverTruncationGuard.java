@@ -58,7 +58,8 @@ public final class ObserverTruncationGuard {
 
     private volatile int leaderEpoch = NO_EPOCH;
     private volatile boolean hasLeader;
-    /** Since this epoch, the broker has seen every leader take over from its predecessor in a clean election. */
+    private volatile boolean isCleanSuccession;
+    /** Since this epoch, every leader is known to have taken over from its predecessor in a clean election. */
     private volatile int cleanSinceEpoch;
     private volatile Stop stop;
 
@@ -66,18 +67,26 @@ public final class ObserverTruncationGuard {
      * Call on every partition state change, on both leaders and followers, under the partition's write lock.
      *
      * @param recovering whether the controller has marked the election as unclean (KIP-704)
+     * @param leads whether this broker is the new leader. If so, it cannot have missed an unclean election in the
+     *     epochs that it has not seen, because that would have removed it from the ISR.
      */
-    public void onPartitionState(int newEpoch, boolean newHasLeader, boolean recovering) {
+    public void onPartitionState(int newEpoch, boolean newHasLeader, boolean recovering, boolean leads) {
         if (newEpoch == leaderEpoch) return;
-        boolean succeedsDirectly = newEpoch == leaderEpoch + 1 && hasLeader && newHasLeader;
-        if (!succeedsDirectly || recovering) cleanSinceEpoch = newEpoch;
+        boolean isClean = hasLeader && newHasLeader && !recovering;
+        isCleanSuccession = isClean && newEpoch == leaderEpoch + 1;
+        if (!isCleanSuccession && !(isClean && leads)) cleanSinceEpoch = newEpoch;
         leaderEpoch = newEpoch;
         hasLeader = newHasLeader;
     }
 
     /** Whether this broker has seen the current leader take over from its predecessor in a clean election. */
     public boolean isCleanSuccession() {
-        return cleanSinceEpoch < leaderEpoch;
+        return isCleanSuccession;
+    }
+
+    /** In KRaft mode, the leader has all records that were committed in this leader epoch or later. */
+    public int cleanSinceEpoch() {
+        return cleanSinceEpoch;
     }
 
     /**
@@ -156,7 +165,7 @@ public final class ObserverTruncationGuard {
     }
 
     /** Whether a failover has set observer.saved.max.bytes to 0, so that saving fails and replicas keep their logs. */
-    public boolean isHeld(ObserverRoles roles) {
+    public boolean isBlocked(ObserverRoles roles) {
         return roles.topic.settings.savedMaxBytes == 0 && isRecoveryOpen(roles.topic.config);
     }
 

@@ -1,0 +1,273 @@
+// Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
+package org.apache.kafka.metadata.observer;
+
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.internals.Topic;
+import org.apache.kafka.common.message.JoinGroupRequestData;
+import org.apache.kafka.common.message.OffsetCommitRequestData;
+import org.apache.kafka.common.message.TxnOffsetCommitRequestData;
+import org.apache.kafka.common.protocol.ApiMessage;
+import org.apache.kafka.common.protocol.Errors;
+import org.apache.kafka.common.replica.ClientMetadata;
+import org.apache.kafka.common.requests.AbstractRequest;
+import org.apache.kafka.common.requests.AddOffsetsToTxnRequest;
+import org.apache.kafka.common.requests.AddPartitionsToTxnRequest;
+import org.apache.kafka.common.requests.EndTxnRequest;
+import org.apache.kafka.common.requests.InitProducerIdRequest;
+import org.apache.kafka.common.requests.ProduceRequest;
+import org.apache.kafka.common.requests.RequestContext;
+import org.apache.kafka.common.requests.SyncGroupRequest;
+import org.apache.kafka.common.utils.Time;
+
+import java.nio.charset.StandardCharsets;
+import java.util.Collections;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.ToIntFunction;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import java.util.zip.CRC32;
+
+/**
+ * Makes clients wait while observerctl repairs transactions and consumer groups after an unclean election. Without the
+ * hold, a client that is already retrying gets there first:
+ *
+ * <ol>
+ * <li>A transaction writes a debit and a credit, and only the debit reaches the observers.
+ * <li>The leaders are lost, and the producer keeps retrying its commit.
+ * <li>The observers are elected, and the commit succeeds before observerctl has aborted the transaction.
+ * </ol>
+ *
+ * <p>The cluster defaults observer.note.hold.KIND.N list what is held. Each entry is the hexadecimal CRC-32 of a name,
+ * because names can be long and can contain any character. The hold ends at observer.note.hold.expiry, in Unix
+ * milliseconds, and at the latest two minutes after this broker has seen that value.
+ *
+ * <p>The hold is not a security boundary. Any client can claim to be observerctl.
+ */
+public final class ObserverHold {
+    /**
+     * TOPIC or TOPIC:PARTITION. Consumers get no records. If it is a coordinator's partition, all of its groups or
+     * transactional ids are held.
+     */
+    private static final String PARTITIONS = "partitions";
+    /** Their producers cannot start, write, or end a transaction. */
+    private static final String TRANSACTIONAL_IDS = "transactional-ids";
+    /** Producer ids whose coordinators cannot write markers, because the marker of an earlier transaction is missing. */
+    private static final String MARKERS = "markers";
+    /** They accept no new members, and no offsets in a transaction. */
+    private static final String GROUPS = "groups";
+    /** Groups whose members were removed. They accept no commit without a member id until a member has joined. */
+    private static final String EVICTED = "evicted";
+    /** CLIENT_ID/ADDRESS of removed members that may not know it yet. They get no records. */
+    private static final String CONSUMERS = "consumers";
+
+    private static final String EXPIRY_KEY = "observer.note.hold.expiry";
+    private static final Pattern LIST_KEY = Pattern.compile("observer\\.note\\.hold\\.([a-z-]+)\\.\\d+");
+    private static final long MAX_DURATION_MS = 120_000;
+
+    /** False unless a hold may be in force. Every hook checks this first. */
+    private static volatile boolean isSet;
+    private static volatile ObserverHold current = new ObserverHold(Collections.emptyMap(), Time.SYSTEM, 0);
+
+    private final Map<String, String> configs;
+    private final Time time;
+    /** By the monotonic clock. */
+    private final long deadlineMs;
+    private final Map<String, Set<String>> digestsByKind = new HashMap<>();
+    /** The evicted groups that a member has joined since. */
+    private Set<String> rejoined = ConcurrentHashMap.newKeySet();
+
+    private ObserverHold(Map<String, String> configs, Time time, long deadlineMs) {
+        this.configs = configs;
+        this.time = time;
+        this.deadlineMs = deadlineMs;
+        configs.forEach((key, value) -> {
+            Matcher parts = LIST_KEY.matcher(key);
+            if (!parts.matches()) return;
+            Collections.addAll(digestsByKind.computeIfAbsent(parts.group(1), kind -> new HashSet<>()), value.split(","));
+        });
+    }
+
+    public static boolean isSet() {
+        return isSet;
+    }
+
+    /** Call after {@link ObserverConfig#update}. */
+    public static synchronized void update(Time time) {
+        Map<String, String> configs = ObserverConfig.current().configs;
+        ObserverHold previous = current;
+        if (configs == previous.configs) return;
+
+        String expiry = configs.getOrDefault(EXPIRY_KEY, "");
+        long remainingMs = expiry.matches("\\d{1,18}") ? Long.parseLong(expiry) - time.milliseconds() : 0;
+        long deadlineMs = expiry.equals(previous.configs.get(EXPIRY_KEY)) ? previous.deadlineMs
+            : time.hiResClockMs() + Math.min(remainingMs, MAX_DURATION_MS);
+
+        ObserverHold next = new ObserverHold(configs, time, deadlineMs);
+        next.rejoined = previous.rejoined;
+        next.rejoined.removeIf(group -> next.has(GROUPS, group) || !next.has(EVICTED, group));
+        current = next;
+        refresh();
+    }
+
+    private static synchronized void refresh() {
+        if (isSet == current.isInForce()) return;
+        isSet = !isSet;
+        ObserverConfig.LOG.info(isSet ? "Holding clients while observerctl repairs transactions and groups"
+            : "The hold on clients has ended");
+    }
+
+    /**
+     * Returns the error with which to answer a request, or NONE. Clients retry as they do while a coordinator loads.
+     *
+     * @param groupPartition maps a group id to its partition of __consumer_offsets
+     * @param transactionPartition maps a transactional id to its partition of __transaction_state
+     */
+    public static Errors admit(RequestContext context, AbstractRequest request, ToIntFunction<String> groupPartition,
+                               ToIntFunction<String> transactionPartition) {
+        ObserverHold hold = current;
+        if (!hold.isInForce()) refresh();
+        if (!hold.isInForce() || ObserverIsolation.isObserverctl(context)) return Errors.NONE;
+
+        if (hold.hasTransactionalId(transactionalIdOf(request), transactionPartition)) {
+            return request instanceof ProduceRequest ? Errors.NOT_ENOUGH_REPLICAS : Errors.COORDINATOR_LOAD_IN_PROGRESS;
+        }
+        return hold.admitToGroup(request, groupPartition);
+    }
+
+    /** Whether a consumer's fetch must find no records. The client is unknown before version 11 of the request. */
+    public static boolean holdsFetch(TopicPartition partition, Optional<ClientMetadata> client) {
+        ObserverHold hold = current;
+        if (!hold.isInForce() || ObserverIsolation.isObserverctl(client)) return false;
+        return hold.hasPartition(partition.topic(), partition.partition()) || client.isPresent() &&
+            hold.has(CONSUMERS, client.get().clientId() + "/" + client.get().clientAddress().getHostAddress());
+    }
+
+    /** Whether a coordinator must send its marker again later, because it would also end an earlier transaction. */
+    public static boolean holdsMarker(RequestContext context, long producerId) {
+        ObserverHold hold = current;
+        return hold.isInForce() && !ObserverIsolation.isObserverctl(context) && hold.has(MARKERS, "" + producerId);
+    }
+
+    /**
+     * Returns the producer epoch that InitProducerId is to increment. For a held id, the request is from observerctl,
+     * and uses up all epochs, so that the next producer gets a new producer id. One increment would not be enough:
+     *
+     * <ol>
+     * <li>A producer commits in epoch 5, and continues in epoch 6 (KIP-890).
+     * <li>The coordinator loses that commit, and fences the producer by moving from epoch 5 to 6.
+     * <li>The producer's epoch is valid again, and it commits a transaction whose first records are lost.
+     * </ol>
+     */
+    public static short epochToFence(String transactionalId, int partition, short epoch) {
+        ObserverHold hold = current;
+        boolean isHeld = hold.isInForce() && hold.hasTransactionalId(transactionalId, id -> partition);
+        return isHeld ? (short) Math.max(epoch, Short.MAX_VALUE - 2) : epoch;
+    }
+
+    /** Returns null for other requests, and for a producer without transactions. */
+    private static String transactionalIdOf(AbstractRequest request) {
+        switch (request.apiKey()) {
+            case PRODUCE:
+                return ((ProduceRequest) request).transactionalId();
+            case INIT_PRODUCER_ID:
+                return ((InitProducerIdRequest) request).data().transactionalId();
+            case ADD_PARTITIONS_TO_TXN: // empty in a broker's request
+                return ((AddPartitionsToTxnRequest) request).data().v3AndBelowTransactionalId();
+            case ADD_OFFSETS_TO_TXN:
+                return ((AddOffsetsToTxnRequest) request).data().transactionalId();
+            case TXN_OFFSET_COMMIT:
+                return ((TxnOffsetCommitRequestData) request.data()).transactionalId();
+            case END_TXN:
+                return ((EndTxnRequest) request).data().transactionalId();
+            default:
+                return null;
+        }
+    }
+
+    /** Lets the requests of existing members pass, because the answers tell a member that it has been removed. */
+    private Errors admitToGroup(AbstractRequest request, ToIntFunction<String> partition) {
+        // The names are strings, and heartbeats are read by reflection, because older Kafka versions lack a type.
+        switch (request.apiKey().name()) {
+            case "JOIN_GROUP":
+                JoinGroupRequestData join = (JoinGroupRequestData) request.data();
+                return retryIf(join.memberId().isEmpty() && hasGroup(join.groupId(), partition));
+            case "SYNC_GROUP":
+                onJoined(((SyncGroupRequest) request).data().groupId());
+                return Errors.NONE;
+            case "CONSUMER_GROUP_HEARTBEAT":
+            case "STREAMS_GROUP_HEARTBEAT":
+                return admitHeartbeat(request.data(), partition);
+            case "OFFSET_COMMIT":
+                OffsetCommitRequestData commit = (OffsetCommitRequestData) request.data();
+                return admitCommit(commit.groupId(), commit.generationIdOrMemberEpoch());
+            case "TXN_OFFSET_COMMIT":
+                TxnOffsetCommitRequestData offsets = (TxnOffsetCommitRequestData) request.data();
+                Errors error = admitCommit(offsets.groupId(), offsets.memberId().isEmpty() ? -1 : 0);
+                return error != Errors.NONE ? error : retryIf(hasGroup(offsets.groupId(), partition));
+            default:
+                return Errors.NONE;
+        }
+    }
+
+    private Errors admitHeartbeat(ApiMessage heartbeat, ToIntFunction<String> partition) {
+        String group = (String) field(heartbeat, "groupId");
+        boolean joins = field(heartbeat, "memberEpoch").equals(0);
+        if (joins) onJoined(group);
+        return retryIf(joins && hasGroup(group, partition));
+    }
+
+    /**
+     * Kafka accepts a commit without a generation while a group is empty. Some clients, such as aiokafka, send one after
+     * their removal, which would undo the rewind.
+     */
+    private Errors admitCommit(String group, int generation) {
+        return generation < 0 && has(EVICTED, group) && !rejoined.contains(group) ? Errors.UNKNOWN_MEMBER_ID : Errors.NONE;
+    }
+
+    private void onJoined(String group) {
+        if (has(EVICTED, group) && !has(GROUPS, group)) rejoined.add(group);
+    }
+
+    private static Errors retryIf(boolean isHeld) {
+        return isHeld ? Errors.COORDINATOR_LOAD_IN_PROGRESS : Errors.NONE;
+    }
+
+    private static Object field(ApiMessage message, String name) {
+        try {
+            return message.getClass().getMethod(name).invoke(message);
+        } catch (ReflectiveOperationException e) {
+            throw new IllegalStateException(message.getClass().getName() + " has no field " + name, e);
+        }
+    }
+
+    private boolean isInForce() {
+        return time.hiResClockMs() < deadlineMs;
+    }
+
+    private boolean hasTransactionalId(String id, ToIntFunction<String> partition) {
+        if (id == null || id.isEmpty()) return false;
+        return has(TRANSACTIONAL_IDS, id) || hasPartition(Topic.TRANSACTION_STATE_TOPIC_NAME, partition.applyAsInt(id));
+    }
+
+    private boolean hasGroup(String group, ToIntFunction<String> partition) {
+        return has(GROUPS, group) || hasPartition(Topic.GROUP_METADATA_TOPIC_NAME, partition.applyAsInt(group));
+    }
+
+    private boolean hasPartition(String topic, int partition) {
+        return has(PARTITIONS, topic) || has(PARTITIONS, topic + ":" + partition);
+    }
+
+    private boolean has(String kind, String name) {
+        Set<String> digests = digestsByKind.get(kind);
+        if (digests == null) return false;
+
+        CRC32 digest = new CRC32();
+        digest.update(name.getBytes(StandardCharsets.UTF_8));
+        return digests.contains(Long.toHexString(digest.getValue()));
+    }
+}
