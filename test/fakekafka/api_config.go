@@ -114,8 +114,12 @@ func (c *Cluster) describeState(r kmsg.DescribeConfigsRequestResource) []kmsg.De
 			Source:   kmsg.ConfigSourceDefaultConfig,
 		})
 	}
-	if selected {
+	switch {
+	case selected && slices.Contains(c.spec.WithoutHold, b.id):
 		add("generation", "4")
+	case selected:
+		add("generation", "5")
+		add("time.ms", fmt.Sprint(c.brokerTime().UnixMilli()))
 	}
 	for _, f := range b.savedFiles() {
 		if !slices.Contains(b.failedDirs, f.dir) {
@@ -132,6 +136,11 @@ func (c *Cluster) describeState(r kmsg.DescribeConfigsRequestResource) []kmsg.De
 		}
 		if p.Leader == b.id && view.rejectionReason(p) != "" {
 			add(fmt.Sprintf("refused.%s-%d", p.topic.name, p.index), view.rejectionReason(p))
+		}
+		if p.Leader == b.id && slices.Contains(r.ConfigNames, "observer.state.clean-since") {
+			if since := p.logs[b.id].cleanSince; since < p.LeaderEpoch {
+				add(fmt.Sprintf("clean-since.%s-%d", p.topic.name, p.index), fmt.Sprint(since))
+			}
 		}
 		if fencing := view.describeFencing(p, b.id); fencing != "" {
 			add(fmt.Sprintf("fencing.%s-%d", p.topic.name, p.index), fencing)

@@ -55,7 +55,12 @@ func (c *Cluster) NewConsumer(spec ConsumerSpec) *Consumer {
 }
 
 // Poll sends a heartbeat, joins the group if necessary, and returns all records that are available.
-func (m *Consumer) Poll() (records []Consumed) {
+func (m *Consumer) Poll() []Consumed {
+	m.heartbeat()
+	return m.Fetch()
+}
+
+func (m *Consumer) heartbeat() {
 	defer m.cluster.lock()()
 	if coordinator, g, err := m.coordinator(); err == nil {
 		if m.member == "" || g.acceptsCommit(m.member, m.generation) != nil {
@@ -63,6 +68,11 @@ func (m *Consumer) Poll() (records []Consumed) {
 		}
 		m.loadOffsets(g)
 	}
+}
+
+// Fetch is like [Consumer.Poll] between two heartbeats, when the consumer does not notice that it has been removed.
+func (m *Consumer) Fetch() (records []Consumed) {
+	defer m.cluster.lock()()
 	for _, name := range m.assigned {
 		if l, err := m.cluster.leaderNear(m.spec.Near, name); err == nil {
 			records = append(records, m.fetch(l)...)
@@ -102,6 +112,8 @@ func (m *Consumer) Close() {
 	m.forget()
 }
 
+func (m *Consumer) clientID() string { return "consumer-" + m.spec.Group }
+
 func (m *Consumer) forget() {
 	m.member = ""
 	m.assigned = nil
@@ -120,6 +132,9 @@ func (m *Consumer) coordinator() (leader, *group, *kerr.Error) {
 // join makes this consumer the only member of the group. On failure, the consumer has no assigned partitions.
 func (m *Consumer) join(coordinator leader, g *group) {
 	m.forget()
+	if coordinator.holdsGroup(g.name) {
+		return
+	}
 	m.cluster.members++
 	id := fmt.Sprint("member-", m.cluster.members)
 	var assigned []TopicPartition
@@ -139,7 +154,7 @@ func (m *Consumer) join(coordinator leader, g *group) {
 	}
 	err := coordinator.rebalance(g, kmsg.GroupMetadataValueMember{
 		MemberID:     id,
-		ClientID:     "consumer",
+		ClientID:     m.clientID(),
 		ClientHost:   "/" + host,
 		Subscription: (&kmsg.ConsumerMemberMetadata{Topics: m.spec.Topics}).AppendTo(nil),
 		Assignment:   assignment.AppendTo(nil),
@@ -172,7 +187,7 @@ func (m *Consumer) loadOffsets(g *group) {
 
 func (m *Consumer) fetch(from leader) (records []Consumed) {
 	at, known := m.positions[from.name()]
-	if !known {
+	if !known || from.holdsPartition(from.name()) || from.holds("consumers", m.clientID()+"/"+host) {
 		return nil
 	}
 	l := from.log()

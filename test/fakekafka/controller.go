@@ -85,6 +85,7 @@ func (c *Cluster) unfence(b *node) {
 	for p := range c.partitions() {
 		if l := p.logs[b.id]; l != nil {
 			l.missedElection = true
+			l.cleanSince = p.LeaderEpoch + 1
 			l.caughtUp = false
 			l.confirmed = nil // a leader may still consider this broker fenced
 		}
@@ -131,6 +132,11 @@ func (c *Cluster) commit(p *partition, next Partition, kind election) {
 	next.Leader = leader
 	switch {
 	case unclean:
+		for _, l := range p.logs {
+			if l != nil {
+				l.cleanSince = p.LeaderEpoch + 1
+			}
+		}
 		p.recovering = true
 		next.ISR = []int32{leader}
 		next.ELR = nil

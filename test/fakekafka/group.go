@@ -162,6 +162,9 @@ func (c *Cluster) CommitOffset(group, topic string, partition int32, offset int6
 	if err != nil {
 		return err
 	}
+	if l.holds("evicted", group) {
+		return kerr.UnknownMemberID
+	}
 	g, _ := l.group(group)
 	if err := g.acceptsCommit("", none); err != nil {
 		return err

@@ -67,6 +67,8 @@ type log struct {
 	// missedElection is true if an unclean election may have happened since the replica's last fetch, because the replica
 	// was fenced or the partition had no leader.
 	missedElection bool
+	// cleanSince is the leader epoch since which this broker has been running, and has seen only clean elections.
+	cleanSince int32
 	// confirmed maps broker IDs to the lease terms that each broker is known to have applied.
 	confirmed map[int32]leaseTerms
 	// leaderlessSince is when the replica learned that the partition has no leader, or zero if it has one.

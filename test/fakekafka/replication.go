@@ -69,12 +69,13 @@ func (c *Cluster) applyMetadata(p *partition) {
 		case !slices.Contains(p.Replicas, b.id):
 			p.logs[b.id] = nil
 		case p.logs[b.id] == nil:
-			p.logs[b.id] = &log{stoppedIn: none}
+			p.logs[b.id] = &log{stoppedIn: none, cleanSince: p.LeaderEpoch}
 		case p.Leader != none:
 			p.logs[b.id].leaderlessSince = time.Time{}
 		default:
 			l := p.logs[b.id]
 			l.missedElection = true
+			l.cleanSince = p.LeaderEpoch + 1
 			l.leaderlessSince = cmp.Or(l.leaderlessSince, time.Now())
 		}
 	}

@@ -2,6 +2,7 @@ package fakekafka
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -85,16 +86,20 @@ func (l leader) fence(t transaction) *kerr.Error {
 // abort it and returns an error. It models TransactionCoordinator.handleInitProducerId.
 func (l leader) initProducer(id string, timeoutMs int32) (producer, *kerr.Error) {
 	t := l.transactions()[id]
+	if l.holdsTransactionalID(id) {
+		t.ProducerEpoch = max(t.ProducerEpoch, lastEpoch-1)
+	}
 	switch {
 	case t.State == kmsg.TransactionStateOngoing:
 		return producer{}, cmp.Or(l.fence(t), kerr.ConcurrentTransactions)
 	case t.isPrepared():
 		return producer{}, kerr.ConcurrentTransactions
-	case t.record == nil:
+	case t.record == nil || t.ProducerEpoch >= lastEpoch:
 		l.view.producers++
 		t.Default()
 		t.id = id
 		t.ProducerID = l.view.producers
+		t.ProducerEpoch = 0
 	default:
 		t.ProducerEpoch++
 	}
@@ -116,22 +121,15 @@ func (c *Cluster) initProducerID(to route, req *kmsg.InitProducerIDRequest) kmsg
 	return &kmsg.InitProducerIDResponse{ProducerID: p.producerID, ProducerEpoch: p.producerEpoch, ErrorCode: code(err)}
 }
 
-func (c *Cluster) addPartitionsToTxn(to route, req *kmsg.AddPartitionsToTxnRequest) kmsg.Response {
-	client := Producer{
-		cluster:  c,
-		spec:     ProducerSpec{TransactionalID: req.TransactionalID, Near: to.broker},
-		producer: producer{producerID: req.ProducerID, producerEpoch: req.ProducerEpoch},
-	}
-	resp := &kmsg.AddPartitionsToTxnResponse{}
-	for _, t := range req.Topics {
-		results := kmsg.AddPartitionsToTxnResponseTopic{Topic: t.Topic}
-		for _, index := range t.Partitions {
-			results.Partitions = append(results.Partitions, kmsg.AddPartitionsToTxnResponseTopicPartition{
-				Partition: index,
-				ErrorCode: code(client.addPartition(TopicPartition{Topic: t.Topic, Partition: index})),
-			})
+func (c *Cluster) describeTransactions(to route, req *kmsg.DescribeTransactionsRequest) kmsg.Response {
+	resp := &kmsg.DescribeTransactionsResponse{}
+	for _, id := range req.TransactionalIDs {
+		out := kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id, ErrorCode: kerr.NotCoordinator.Code}
+		if l, err := c.leaderFor(to, c.partitionFor(TransactionsTopic, id)); err == nil {
+			t := l.transactions()[id]
+			out.ErrorCode, out.ProducerID, out.ProducerEpoch = 0, t.ProducerID, t.ProducerEpoch
 		}
-		resp.Topics = append(resp.Topics, results)
+		resp.TransactionStates = append(resp.TransactionStates, out)
 	}
 	return resp
 }
@@ -201,6 +199,10 @@ func (l leader) complete(t transaction) {
 		if err != nil || destination.log().highWatermark < destination.log().end {
 			continue // a marker would time out, and every retry would add another
 		}
+		if destination.holds("markers", fmt.Sprint(t.ProducerID)) {
+			l.view.nextTimeout = time.Now() // the hold can expire without a change to the cluster
+			continue
+		}
 		switch destination.appendMarker(t.producer(), m) {
 		case nil:
 			progress.done = append(progress.done, name)
@@ -230,6 +232,8 @@ type ProducerSpec struct {
 	Near int32
 	// ClockAhead is added to the timestamps of its records.
 	ClockAhead time.Duration
+	// RetriesCommit keeps the transaction open if Commit returns a retriable error, so that the caller can repeat it.
+	RetriesCommit bool
 }
 
 // Producer simulates a transactional producer. It does not retry, and returns errors of type [kerr.Error]. After an
@@ -272,7 +276,11 @@ func (p *Producer) SendOffset(group, topic string, partition int32, offset int64
 // markers as soon as the partitions are available.
 func (p *Producer) Commit() error {
 	defer p.cluster.lock()()
-	return p.check(p.end(kmsg.TransactionStatePrepareCommit))
+	err := p.end(kmsg.TransactionStatePrepareCommit)
+	if err != nil && err.Retriable && p.spec.RetriesCommit {
+		return err
+	}
+	return p.check(err)
 }
 
 // Abort is like [Producer.Commit], but aborts the transaction.
@@ -300,6 +308,9 @@ func (p *Producer) coordinator() (leader, transaction, *kerr.Error) {
 	l, err := p.cluster.coordinatorNear(p.spec.Near, TransactionsTopic, p.spec.TransactionalID)
 	if err != nil {
 		return l, transaction{}, err
+	}
+	if l.holdsTransactionalID(p.spec.TransactionalID) {
+		return l, transaction{}, kerr.CoordinatorLoadInProgress
 	}
 	return l, l.transactions()[p.spec.TransactionalID], nil
 }
@@ -372,6 +383,9 @@ func (p *Producer) send(name TopicPartition, records ...segment.Record) *kerr.Er
 	if err != nil {
 		return err
 	}
+	if l.holdsTransactionalID(p.spec.TransactionalID) {
+		return kerr.NotEnoughReplicas
+	}
 	if err := p.verify(l); err != nil {
 		return err
 	}
@@ -403,14 +417,26 @@ func (p *Producer) end(state kmsg.TransactionState) *kerr.Error {
 	if err != nil {
 		return err
 	}
-	if t.State != kmsg.TransactionStateOngoing {
+
+	// Without an epoch per transaction, a commit after a commit looks like a retry.
+	isRetry := !p.spec.V2 && t.State == kmsg.TransactionStateCompleteCommit && state == kmsg.TransactionStatePrepareCommit
+	switch {
+	case isRetry:
+	case t.State != kmsg.TransactionStateOngoing:
 		return kerr.InvalidTxnState
-	}
-	if p.spec.V2 {
+	case p.spec.V2:
 		t.ProducerEpoch++
+		fallthrough
+	default:
+		if err := l.transition(t, state); err != nil {
+			return err
+		}
+	}
+
+	if p.spec.V2 {
 		p.producerEpoch++
 		clear(p.sequences)
 	}
 	p.added = nil
-	return l.transition(t, state)
+	return nil
 }

@@ -44,7 +44,7 @@ func Mutates(req kmsg.Request) bool {
 	}
 	return slices.Contains([]kmsg.Key{
 		kmsg.AlterPartitionAssignments, kmsg.ElectLeaders, kmsg.Produce,
-		kmsg.LeaveGroup, kmsg.OffsetCommit, kmsg.WriteTxnMarkers, kmsg.AddPartitionsToTxn,
+		kmsg.LeaveGroup, kmsg.OffsetCommit, kmsg.WriteTxnMarkers,
 	}, kmsg.Key(req.Key()))
 }
 
@@ -194,8 +194,8 @@ func (c *Cluster) serve(to route, req kmsg.Request) kmsg.Response {
 		return c.describeLogDirs(to.broker, req)
 	case *kmsg.InitProducerIDRequest:
 		return c.initProducerID(to, req)
-	case *kmsg.AddPartitionsToTxnRequest:
-		return c.addPartitionsToTxn(to, req)
+	case *kmsg.DescribeTransactionsRequest:
+		return c.describeTransactions(to, req)
 	case *kmsg.ProduceRequest:
 		return c.produce(to.broker, req)
 	case *kmsg.DescribeProducersRequest:

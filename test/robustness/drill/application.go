@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/samber/lo"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cluster/recovery/txn"
@@ -38,10 +39,13 @@ type applications struct {
 
 	// uncommitted are the values that were sent in a transaction whose commit was never requested.
 	uncommitted map[string]bool
-	// mayExposeAborted is set if producers kept running during an interrupted failover. A later commit marker can then
-	// make aborted records visible, which is tolerated only if observerctl reports those records. The field is reset when
-	// the cluster is healthy again.
-	mayExposeAborted bool
+	// holdExpired is set if the hold of a killed failover has expired. A later commit marker can then make aborted records
+	// visible, which is tolerated only if observerctl reports those records. It is reset when the cluster is healthy again.
+	holdExpired bool
+	// writtenAtFault is the number of records that were written before the last fault, and spanned lists the transactions
+	// that a failover has found open since then.
+	writtenAtFault int
+	spanned        []*spanning
 	// published lists the aborted values that observerctl has reported as visible. Consumers may skip them.
 	published []string
 	// decisions maps each value of a committed transaction to the coordinator's PrepareCommit record.
@@ -64,6 +68,9 @@ type group struct {
 	// batchJob makes the consumer leave the group after each poll, so that it resumes from its committed offsets.
 	batchJob bool
 	seen     map[string]bool
+	// processed holds the values that the group must not receive again; see [drill.checkReadOnce].
+	processed map[string]bool
+	rewinding bool
 }
 
 type producer struct {
@@ -72,6 +79,11 @@ type producer struct {
 	// open holds the records of the current transaction.
 	open    recordSets
 	commits int
+	// committing is set while the producer retries a commit. earlierDecision is the coordinator's last decision before it.
+	committing      bool
+	earlierDecision string
+	// spanning is set if the current transaction was open during a failover.
+	spanning *spanning
 }
 
 func (d *drill) startApplications() {
@@ -84,7 +96,8 @@ func (d *drill) startApplications() {
 	topics := []string{d.active[0].Topic, d.ledger[0].Topic}
 	d.consumed = lo.Filter(d.partitions, func(p Partition, _ int) bool { return slices.Contains(topics, p.Topic) })
 	for i, name := range []string{"billing", "audit"} {
-		g := &group{seen: map[string]bool{}, batchJob: d.vary(3, "cluster", "a group without members")}
+		g := &group{seen: map[string]bool{}, processed: map[string]bool{}}
+		g.batchJob = d.vary(3, "cluster", "a group without members")
 		g.spec = fakekafka.ConsumerSpec{
 			Group:            name,
 			Topics:           topics,
@@ -111,15 +124,18 @@ func (d *drill) newProducer(id string, near int32) *producer {
 		Timeout:         d.timeout,
 		V2:              d.random.IntN(3) > 0 && d.layout.Version >= "4.0",
 		Near:            near,
+		RetriesCommit:   true,
 	}
 	d.logf("# producer %+v", spec)
 	return &producer{Producer: d.cluster.Producer(spec), id: id}
 }
 
-// work lets each application make some progress. It leaves no transaction open.
+// work lets each application make some progress.
 func (d *drill) work() {
 	if d.payments != nil {
-		d.send(d.payments)
+		if d.payments.open == nil || d.written%3 == 0 { // usually, an open transaction is already complete
+			d.send(d.payments)
+		}
 		d.commit(d.payments)
 		d.consume()
 	}
@@ -129,16 +145,19 @@ func (d *drill) work() {
 func (d *drill) consume() {
 	d.settle()
 	for _, g := range d.groups {
-		for _, r := range g.Poll() {
+		records := g.Poll()
+		for _, r := range records {
 			g.seen[r.Value] = true
-			if g.spec.ReadCommitted && d.uncommitted[r.Value] && !d.mayExposeAborted {
+			if g.spec.ReadCommitted && d.uncommitted[r.Value] && !d.holdExpired {
 				d.violate(fmt.Errorf("%w: group %s has received %q at offset %d of %s-%d",
 					ErrAbortedVisible, g.spec.Group, r.Value, r.Offset, r.Topic, r.Partition))
 			}
 		}
-		if err := g.Commit(); err != nil {
+		err := g.Commit()
+		if err != nil {
 			d.logf("# %s cannot commit: %v", g.spec.Group, err)
 		}
+		d.checkReadOnce(g, records, err == nil)
 		if g.batchJob {
 			g.Close()
 		}
@@ -148,8 +167,11 @@ func (d *drill) consume() {
 // send writes a record to each partition of the ledger. After an error, the producer abandons its transaction.
 func (d *drill) send(p *producer) {
 	d.settle()
+	if p.committing {
+		return
+	}
 	if p.open == nil {
-		p.open = recordSets{}
+		p.open, p.spanning = recordSets{}, nil
 	}
 	for _, partition := range d.ledger {
 		record := d.newRecord("", "")
@@ -179,12 +201,22 @@ func (d *drill) commit(p *producer) {
 	for _, value := range slices.Concat(lo.Values(records)...) {
 		delete(d.uncommitted, value)
 	}
+	if !p.committing && d.isSimulated() {
+		p.earlierDecision = d.lastDecision(p.id).Value
+	}
 	err := p.Commit()
+	if p.committing = kerr.IsRetriable(err) && d.isSimulated(); p.committing { // a real client has already retried
+		p.open = records
+		return
+	}
 	d.logf("# %s commits %v: %v", p.id, records, err)
 	if err != nil {
 		return
 	}
 	p.commits++
+	if slices.Contains(d.spanned, p.spanning) {
+		d.checkComplete(p.spanning)
+	}
 	decision := d.lastDecision(p.id)
 	for partition, values := range records {
 		destroyed := missing(partition, values, brokers, d.onDisk)
@@ -197,7 +229,7 @@ func (d *drill) commit(p *producer) {
 }
 
 func (d *drill) abort(p *producer) {
-	if p.open != nil {
+	if p.open != nil && !p.committing {
 		d.logf("# %s aborts %v: %v", p.id, p.open, p.Abort())
 		p.open = nil
 	}
@@ -252,9 +284,9 @@ func (d *drill) applyWarnings(o outcome) {
 }
 
 // acceptPublished tolerates aborted records that a command has reported as visible to read_committed consumers, but
-// only if observerctl could not have prevented that; see mayExposeAborted.
+// only if observerctl could not have prevented that; see holdExpired.
 func (d *drill) acceptPublished(published txn.Published) {
-	if !d.mayExposeAborted {
+	if !d.holdExpired {
 		return
 	}
 

@@ -24,6 +24,7 @@ const (
 	CheckLease           Check = "applications: the lease stops a site that is cut off"
 	CheckGroups          Check = "applications: no group skips a record"
 	CheckTransactions    Check = "applications: no transaction hangs or leaks"
+	CheckAtomic          Check = "applications: an open transaction is complete or invisible"
 	CheckFailover        Check = "forecast: a failover restores writes"
 	CheckForeignThrottle Check = "foreign throttles are kept"
 	CheckWritable        Check = "forecast: N partitions accept writes"
@@ -49,7 +50,7 @@ var allChecks = []Check{
 	CheckLeadersReturn, CheckLossless, CheckIntactDisks, CheckElection, CheckRackLoss, CheckSavedOnly, CheckReturned,
 	CheckLeadershipStays, CheckOneLeader, CheckLease, CheckGroups, CheckTransactions, CheckFailover, CheckCounts,
 	CheckShown, CheckCopied, CheckReplicas, CheckRecreated, CheckFailedExport, CheckUnfinished, CheckSwitchover,
-	CheckResumption,
+	CheckResumption, CheckAtomic,
 }
 
 // FullRun is the number of drills that is large enough to require that every check runs at least once.

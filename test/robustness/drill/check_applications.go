@@ -69,6 +69,7 @@ func (d *drill) checkApplications() error {
 		}
 		readable[p] = values
 	}
+	d.checkSpanned(readable)
 	d.consume()
 	for _, g := range d.groups {
 		for _, p := range d.consumed {
@@ -118,8 +119,8 @@ func (d *drill) checkFailover() error {
 
 	// Skip checkApplications in half of the drills, because it ends all transactions, and open transactions must be tested
 	// too. Also skip it if the old site returned during the failover: its brokers may then lead with empty disks until
-	// salvage has run.
-	if d.random.IntN(2) == 0 || len(d.stranded) == 0 {
+	// salvage has run. The same goes for groups after an expired hold.
+	if d.random.IntN(2) == 0 || len(d.stranded) == 0 || d.holdExpired {
 		return nil
 	}
 	return d.checkApplications()

@@ -128,7 +128,9 @@ func (d *drill) runStep(ctx context.Context, s step) (outcome, error) {
 
 func (d *drill) command(ctx context.Context, args ...string) Output {
 	d.settle()
-	stop := d.interleave()
+	d.noteRewinds(args)
+	defer d.noteRewinds(nil)
+	stop := d.interleave(args)
 	output := d.run(ctx, args)
 	stop()
 	d.logf("$ observerctl %s (exit %d)", strings.Join(args, " "), output.Code)
@@ -138,7 +140,7 @@ func (d *drill) command(ctx context.Context, args ...string) Output {
 }
 
 // interleave lets the applications run between the changes that a command makes to a simulated cluster.
-func (d *drill) interleave() (stop func()) {
+func (d *drill) interleave(args []string) (stop func()) {
 	model, simulated := d.cluster.(Model)
 	if !simulated || d.payments == nil {
 		return func() {}
@@ -146,9 +148,6 @@ func (d *drill) interleave() (stop func()) {
 	// Use a separate random source. The number of requests can vary, and must not affect the operator's choices.
 	random := rand.New(rand.NewPCG(d.seed, uint64(len(d.events))))
 	odds := 3 + len(d.active)/2
-	// If a transaction was open during the loss, its producer could commit before observerctl has repaired it. This is a
-	// known limitation (see docs/maintain/recovery.md), so such a producer does not run during commands.
-	producerOutrunsRepair := d.payments.open != nil
 	var mu sync.Mutex
 	d.inCommand = true
 	model.AfterChange(func() {
@@ -157,13 +156,16 @@ func (d *drill) interleave() (stop func()) {
 		if !d.inCommand {
 			return // the command has already exited
 		}
+		if args[0] == "failover" {
+			d.noteOpenTransaction()
+		}
 		d.writeBehindLink()
+		if d.payments.committing {
+			d.commit(d.payments)
+		}
 		if d.traffic && random.IntN(odds) == 0 {
 			d.write(d.active, 1)
-			if !producerOutrunsRepair {
-				d.work()
-			}
-			d.consume()
+			d.work()
 		}
 	})
 	return func() {

@@ -52,6 +52,7 @@ func (d *drill) runIncident(ctx context.Context, causeIncident func() error) Res
 	err := causeIncident()
 	if err == nil {
 		d.findSurvivors()
+		d.noteFault()
 		err = d.operate(ctx)
 	}
 	return Result{Err: err, Events: d.events, Transcript: d.transcript.String()}
@@ -223,6 +224,7 @@ func (d *drill) kill(ids ...int32) {
 func (d *drill) takeDown(how string, apply func(...int32), ids []int32) {
 	d.settle()
 	d.readExternally()
+	d.noteFault()
 	ids = d.running(ids)
 	d.logf("# %s %v", how, ids)
 	apply(ids...)

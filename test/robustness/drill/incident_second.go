@@ -49,6 +49,7 @@ func (d *drill) injectAfterRecovery() (injected bool) {
 		d.losePower()
 	}
 	d.findSurvivors()
+	d.noteFault()
 	return true
 }
 

@@ -131,7 +131,7 @@ func (d *drill) conclude(ctx context.Context, r *report) error {
 	if err := d.checkExports(ctx); err != nil {
 		return err
 	}
-	d.mayExposeAborted = false
+	d.holdExpired = false
 
 	if d.injectAfterRecovery() {
 		return d.operate(ctx)

@@ -22,6 +22,8 @@ var (
 	ErrUnreadable     = errors.New("status exits with 0, but surviving records are neither readable nor exported")
 	ErrTwoLeaders     = errors.New("two leaders")
 	ErrSkipped        = errors.New("a group has skipped records")
+	ErrRepeated       = errors.New("a group has read a new record twice")
+	ErrIncomplete     = errors.New("a transaction that was open during a failover has committed in part")
 	ErrBlocked        = errors.New("read_committed consumers stay blocked")
 	ErrAbortedVisible = errors.New("a record of an aborted transaction is visible")
 	ErrBadAdvice      = errors.New("bad advice")

@@ -216,14 +216,14 @@ func (d *drill) runInterrupted(ctx context.Context, s step) (outcome, error) {
 		return killed, nil
 	}
 	if s.Kind == advice.Failover && d.vary(3, "operator", "the old site returns during a failover") {
-		d.mayExposeAborted = true
 		d.restoreAllNodes()
+		d.outlastHold()
 		return killed, nil
 	}
 	if (s.recovers() || s.Kind == advice.Switchover) && d.vary(2, "operator", "interrupted, and asks status") {
 		d.previousAdvice = nil
 		if s.runs("failover") {
-			d.mayExposeAborted = true
+			d.outlastHold()
 			d.killedFailover = s.Kind == advice.Failover && configChanged() && d.lacksElection(o)
 			if d.vary(3, "incident", "the old site is within reach again") {
 				d.bringBack()
