@@ -88,13 +88,15 @@ old site still works, use 'observerctl switchover', which loses no data.
 First stop the old leaders, and pass --fenced. If you have set a lease (see 'observerctl policy'), the command
 can wait for it to expire instead. The command then:
 
-  1. turns the brokers in all other racks into observers;
-  2. relaxes min.insync.replicas and observer.max.lag.ms where necessary;
-  3. elects the most up-to-date replicas, and ends hanging transactions;
-  4. rewinds the consumer groups that would skip new records.
+  1. makes the brokers hold the affected consumers and transactional producers;
+  2. turns the brokers in all other racks into observers;
+  3. relaxes min.insync.replicas and observer.max.lag.ms where necessary;
+  4. elects the most up-to-date replicas, which accept writes outside transactions at once;
+  5. ends hanging transactions, and fences the producers that may have lost records;
+  6. rewinds the consumer groups that would skip new records, and releases the hold.
 
 Consumers that store offsets outside Kafka may still skip records; see 'observerctl help offset-gap'. If the
-command is interrupted, run it again.
+command is interrupted, run it again within two minutes. After that, the hold expires.
 
 --rehearse changes nothing, and exits with 1 unless the cluster is ready for a failover. On a healthy cluster,
 --dry-run does the same. The checks are:
@@ -109,7 +111,7 @@ command is interrupted, run it again.
 still have their disks, start them instead.
 
 Requires ALTER, ALTER_CONFIGS and CLUSTER_ACTION on the cluster, ALTER_CONFIGS on the topics, READ on all
-groups, and the ACLs of 'observerctl status'.`,
+groups, WRITE on all transactional IDs, and the ACLs of 'observerctl status'.`,
 		Example: `  observerctl failover --to west --dry-run
   observerctl failover --to west --fenced orders payments
   observerctl failover --to west --offset-gap clicks=auto

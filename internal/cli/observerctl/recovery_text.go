@@ -29,6 +29,8 @@ type recoveryScreen struct {
 	*recoveryOptions
 	env      *Env
 	progress textutil.Progress
+	// unheld is set if clients may have raced with the repairs.
+	unheld bool
 	// err is the first failure to print a table.
 	err error
 }
@@ -43,6 +45,8 @@ func (s *recoveryScreen) Notify(event recovery.Event) {
 		s.progress.Show(fmt.Sprintf("waiting %s for the leases of %s", seconds(e.Remaining), textutil.Brokers(e.Brokers)))
 	case recovery.AwaitingISRs:
 		s.progress.Show("waiting for the ISRs of " + textutil.Count(e.Partitions, "partition"))
+	case recovery.AwaitingMembers:
+		s.progress.Show("waiting for consumers to rejoin their groups")
 	case recovery.Copying:
 		s.copies.show(s.env.Out, &s.progress, e.Progress, func(int64) string {
 			return fmt.Sprintf("To remove the limit, run %s with --throttle 0 in another terminal.",
@@ -53,6 +57,7 @@ func (s *recoveryScreen) Notify(event recovery.Event) {
 		s.progress.Clear()
 		s.printPlanning(event)
 		s.printOutcome(event)
+		s.printHold(event)
 	}
 }
 
@@ -93,7 +98,7 @@ func (s *recoveryScreen) printOutcome(event recovery.Event) {
 	case recovery.Reported:
 		s.printSummary(e)
 	case recovery.GroupsRepaired:
-		s.printGroups(e.Result)
+		s.printGroups(e)
 	case recovery.TransactionsEnded:
 		s.printTransactions(e)
 	case recovery.GapsChecked:
@@ -119,6 +124,28 @@ func (s *recoveryScreen) printOutcome(event recovery.Event) {
 		s.printClosed(e)
 	case recovery.Advised:
 		s.advise(s.env, e.Alternatives...)
+	}
+}
+
+// unheldRisks is what can happen to clients that are not held during a failover.
+const unheldRisks = "a transaction that was open can commit without some of its records, and consumer groups can " +
+	"skip new records or read them twice"
+
+// printHold prints the events that limit what the hold guarantees.
+func (s *recoveryScreen) printHold(event recovery.Event) {
+	switch e := event.(type) {
+	case recovery.HoldExpired:
+		s.unheld = true
+		s.printStep(false, "hold", "expired before the repairs were finished, so %s", unheldRisks)
+	case recovery.StillHeld:
+		s.printStep(false, "hold", "consumers and transactions wait for up to %.0f minutes, and then continue without "+
+			"their repairs. Run the command again before that", kafka.HoldDuration.Minutes())
+	case recovery.MembersAbsent:
+		if len(e.Groups) > 0 {
+			s.printStep(false, "groups", "not all members have rejoined %s. A member that is still running may read "+
+				"records twice, or overwrite the rewind after %.0f minutes; restart it",
+				textutil.Sanitize(s.join(e.Groups)), kafka.HoldDuration.Minutes())
+		}
 	}
 }
 
@@ -223,19 +250,13 @@ func (s *recoveryScreen) printElectionPlan(p recovery.Proposal) {
 	}
 
 	printGapPlan(s.env.Out, p.Gaps, s.verbose)
-	hasNoGap := func(gap recovery.TopicGap) bool { return gap.Size == kafka.NoGap }
-	if slices.ContainsFunc(p.Gaps.Topics, hasNoGap) && p.HasGroups {
-		s.printf("Groups beyond the new log end are rewound, and may read records twice.")
-	}
-	if p.Elections > 0 && p.HasTransactions {
-		s.printf("Transactional producers may need a restart.")
-	}
+	s.printClientPlan(p)
 
 	if len(p.Tiered) > 0 {
 		s.printf("%s", advice.TieredRisk(s.join(p.Tiered)))
 	}
 	if p.MayLowerMinISR {
-		s.printf("To end a hanging transaction, min.insync.replicas of its topic may be lowered for a moment.")
+		s.printf("To repair transactions and groups, min.insync.replicas may be lowered for a moment.")
 	}
 	if p.Site != nil && len(p.Site.Topics) > 0 {
 		s.printSite(p.Site)
@@ -244,6 +265,33 @@ func (s *recoveryScreen) printElectionPlan(p recovery.Proposal) {
 	asks := !s.yes && !s.dryRun // the confirmation prompt includes the same dates
 	if !asks && !p.Staleness.Newest.IsZero() {
 		s.printf("The new leaders' last records are dated %s; later records will be missing.", p.Staleness.Dates())
+	}
+}
+
+// printClientPlan prints what a failover means for the applications.
+func (s *recoveryScreen) printClientPlan(p recovery.Proposal) {
+	if len(p.WithoutHold) > 0 {
+		s.unheld = true
+		s.printf("The patch on %s cannot hold clients during the repairs, so %s. "+
+			"To prevent that, stop the applications first.", textutil.Brokers(p.WithoutHold), unheldRisks)
+	}
+
+	hasNoGap := func(gap recovery.TopicGap) bool { return gap.Size == kafka.NoGap }
+	if slices.ContainsFunc(p.Gaps.Topics, hasNoGap) && p.HasGroups {
+		s.printf("Reads resume after groups beyond the new log end are rewound.")
+	}
+	s.printGroupPlan("These groups rejoin, and resume from", p.Groups)
+	if p.Elections > 0 && p.HasTransactions {
+		s.printf("Affected transactional producers are fenced, and their open transactions aborted.")
+	}
+}
+
+// printGroupPlan lists every group that will be changed. The table of offsets may be shortened.
+func (s *recoveryScreen) printGroupPlan(action string, changes []group.Change) {
+	if len(changes) > 0 {
+		groups := lo.Uniq(lo.Map(changes, func(c group.Change, _ int) string { return textutil.Sanitize(c.Group) }))
+		s.printf("%s the offsets below: %s.", action, textutil.JoinAnd(groups))
+		printTable(s, changes, groupHeader, groupRow)
 	}
 }
 
@@ -277,20 +325,21 @@ func groupRow(c group.Change) table.Row {
 	return table.Row{textutil.Sanitize(c.Group), c.PartitionID, from, c.To}
 }
 
-func (s *recoveryScreen) printGroups(r group.Result) {
+func (s *recoveryScreen) printGroups(r recovery.GroupsRepaired) {
+	groups := lo.UniqBy(r.Changes, func(c group.Change) string { return c.Group })
 	text := "none needed a rewind"
 	if len(r.Changes) > 0 {
-		text = fmt.Sprintf("%s of %s set", textutil.Count(len(r.Changes), "offset"), textutil.Count(r.Groups(), "group"))
+		text = fmt.Sprintf("%s of %s set", textutil.Count(len(r.Changes), "offset"), textutil.Count(len(groups), "group"))
 	}
-	if r.Evicted > 0 {
-		text += "; " + textutil.Count(r.Evicted, "member") + " forced to rejoin"
+	if r.Members > 0 {
+		text += "; " + textutil.Count(r.Members, "member") + " forced to rejoin"
 	}
 	if r.Unavailable > 0 {
 		text = fmt.Sprintf("not all repaired yet: writes fail on %s of %s",
 			textutil.Count(r.Unavailable, "partition"), group.OffsetsTopic)
 	}
-	if len(r.Changes)+r.Evicted+r.Unavailable > 0 {
-		s.printStep(r.Unavailable == 0, "groups", "%s", text)
+	if len(r.Changes)+r.Members+r.Unavailable > 0 {
+		s.printStep(r.IsComplete() && !s.unheld, "groups", "%s", text)
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(r.Failed)) {
@@ -317,9 +366,9 @@ func (s *recoveryScreen) printTransactions(e recovery.TransactionsEnded) {
 	add(outcomes[txn.Committed] > 0, "%d committed, as the coordinator had decided", outcomes[txn.Committed])
 	add(outcomes[txn.Aborted] > 0, "%d aborted, as the coordinator had decided", outcomes[txn.Aborted])
 	add(outcomes[txn.Unknown] > 0, "%d aborted, because the outcome is unknown", outcomes[txn.Unknown])
-	add(e.Left, "some may hang until all partitions accept writes")
+	add(e.Left, "not all can be repaired until all partitions accept writes")
 	if len(parts) > 0 {
-		s.printStep(!e.Left, "transactions", "%s", strings.Join(parts, "; "))
+		s.printStep(!e.Left && !s.unheld, "transactions", "%s", strings.Join(parts, "; "))
 	}
 	for _, t := range e.Published {
 		s.printStep(false, "transactions", "check offsets %d to %d of %s: producer %d has committed records that should "+
@@ -327,7 +376,11 @@ func (s *recoveryScreen) printTransactions(e recovery.TransactionsEnded) {
 	}
 
 	if len(e.Fenced) > 0 {
-		s.printStep(true, "producers", "fenced, and must restart: %s", textutil.JoinFirst(e.Fenced))
+		s.printStep(!s.unheld, "producers", "fenced, and must restart: %s", textutil.Sanitize(s.join(e.Fenced)))
+	}
+	if len(e.Unfenced) > 0 {
+		s.printStep(false, "producers", "restart %s, or they may commit the wrong records: fencing needs more partitions "+
+			"to accept writes", textutil.Sanitize(s.join(e.Unfenced)))
 	}
 	if len(e.Denied) > 0 {
 		s.printStep(false, "producers", "restart %s, or they may commit the wrong records: fencing needs WRITE on them",

@@ -37,8 +37,11 @@ safe to repeat. It:
   1. exports the lost records to a directory, and verifies the export;
   2. truncates or rebuilds the diverged replicas, so that they replicate again;
   3. ends hanging transactions;
-  4. rewinds the consumer groups that may have skipped records;
+  4. rewinds the idle consumer groups that would skip records;
   5. restores the settings that the failover has relaxed.
+
+A group that is running, or has consumed since the loss, would read all of those records again. The command
+shows how many, and the recovery stays open until you pass --rewind-group or --skip-group for that group.
 
 To write the exported records to a topic, use 'observerctl salvage copy'.
 
@@ -71,6 +74,8 @@ Requires the ACLs of 'observerctl failover'.`,
 	o.addFlags(cmd)
 	f.StringSliceVar(&request.LogDirs, "log-dir", nil,
 		"also read the saved files in this log `directory`, such as a copy of a broker's disk; repeatable")
+	f.StringArrayVar(&request.RewindGroups, "rewind-group", nil,
+		"rewind this consumer `GROUP`, even though it is running or has consumed since the loss; repeatable")
 	f.BoolVar(&request.WriteOff, "write-off", false,
 		"permanently discard the records that cannot be exported")
 	f.BoolVar(&request.EmptyObservers, "empty-observers", false,

@@ -24,7 +24,7 @@ func newSalvageCopy(env *Env) *cobra.Command {
 		Short: "Write one topic's exported records to a topic",
 		Long: `Append the exported records of one topic to the same or another topic. The destination must not be
 compacted or internal. Added headers record where each record came from. Records of aborted and open
-transactions are skipped.
+transactions are skipped. An open transaction may have been committed in other partitions.
 
 Running the command twice writes duplicates. Producers may also have resent some of the records.
 
@@ -72,6 +72,9 @@ func (o *copyOptions) run(ctx context.Context, env *Env, dir, source string) err
 			if job.Aborted+job.Open > 0 {
 				fmt.Fprintf(env.Out, "Skipped: %s of aborted transactions, and %s of open transactions.\n",
 					textutil.Count(job.Aborted, "record"), textutil.Count(job.Open, "record"))
+			}
+			if job.Open > 0 {
+				fmt.Fprintln(env.Out, openNotice)
 			}
 			return nil
 		},

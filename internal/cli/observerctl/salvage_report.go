@@ -82,6 +82,7 @@ func readReport(ctx context.Context, env *Env, c *connection) (*state.Report, er
 const (
 	lostDiskNotice = "If a disk was lost, records that existed only there cannot be found or counted."
 	resentNotice   = "Producers may already have sent some of these records again."
+	openNotice     = "An open record can belong to a transaction that was committed, and is visible in other partitions."
 )
 
 func printReport(env *Env, r *state.Report, verbose bool) error {
@@ -128,6 +129,11 @@ func summarizeReport(r *state.Report, verbose bool) []string {
 	add(true, lostDiskNotice)
 	add(len(r.Exports) > 0, resentNotice)
 
+	hasOpen := func(e state.ExportSummary) bool {
+		return slices.ContainsFunc(e.Partitions, func(p export.Summary) bool { return p.Open > 0 })
+	}
+	add(slices.ContainsFunc(r.Exports, hasOpen), openNotice)
+	add(r.HoldExpired, "The failover's hold expired before the repairs were finished, so "+unheldRisks+".")
 	add(len(r.InDoubt) > 0, "The outcome of %s is in doubt.", textutil.Count(len(r.InDoubt), "transaction"))
 	add(len(r.Published) > 0, "Consumers can read %s that should have been aborted.",
 		textutil.Count(len(r.Published), "transaction"))
@@ -181,10 +187,8 @@ func printReportTables(env *Env, r *state.Report, verbose bool) (err error) {
 		}))
 
 	var resume []table.Row
-	for topic, partitions := range r.Resume {
-		for partition, offset := range partitions {
-			resume = append(resume, table.Row{kafka.PartitionID{Topic: topic, Partition: partition}, offset})
-		}
+	for id, offset := range r.Resume.All() {
+		resume = append(resume, table.Row{id, offset})
 	}
 	section("Rewind offsets stored outside Kafka if they had passed these before the loss:",
 		table.Row{"partition", "resume offset"}, resume)

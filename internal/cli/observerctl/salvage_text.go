@@ -10,7 +10,6 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
-	"observer-patch/internal/cluster/recovery/group"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/textutil"
 )
@@ -45,18 +44,33 @@ func (s *recoveryScreen) printSalvagePlan(p *recovery.SalvagePlan, dir string) {
 			s.join(topics), alike[0].Lowered)
 	}
 	s.printRestores(p)
+	s.printRewinds(p)
+}
 
-	if len(p.Groups.Changes) > 0 {
-		groups := lo.Uniq(lo.Map(p.Groups.Changes, func(c group.Change, _ int) string { return textutil.Sanitize(c.Group) }))
-		s.printf("These groups may have skipped records at reused offsets. They rebalance and rewind: %s.", s.join(groups))
-		if s.verbose {
-			printTable(s, p.Groups.Changes, groupHeader, groupRow)
+func (s *recoveryScreen) printRewinds(p *recovery.SalvagePlan) {
+	s.printGroupPlan("These groups would skip records, and are rewound to", p.Groups)
+	if len(p.NotRewound) > 0 {
+		s.printf("--rewind-group has no effect on %s, which is not waiting for a rewind.", textutil.JoinAnd(p.NotRewound))
+	}
+
+	for _, alike := range lo.PartitionBy(p.LateRewinds, func(r recovery.LateRewind) bool { return r.Requested }) {
+		groups := lo.Uniq(lo.Map(alike, func(r recovery.LateRewind, _ int) string { return textutil.Sanitize(r.Group) }))
+		decision := "They are left alone until you choose --rewind-group or --skip-group for each"
+		if alike[0].Requested {
+			decision = "They rejoin and are rewound, as you have asked"
 		}
+		s.printf("These groups may have skipped records, but are running or have consumed since the loss: %s. %s.",
+			textutil.JoinAnd(groups), decision)
+		printTable(s, alike, table.Row{"group", "partition", "may have skipped", "a rewind repeats"}, lateRewindRow)
 	}
-	if len(p.ReadFromStart) > 0 {
-		s.printf("Groups that lost their commits are reset to the start of the emptied logs of %s (see --skip-group).",
-			s.join(p.ReadFromStart))
+}
+
+func lateRewindRow(r recovery.LateRewind) table.Row {
+	skipped := fmt.Sprintf("offsets from %d", r.SkippedFrom)
+	if r.SkippedUntil.Known {
+		skipped = fmt.Sprintf("offsets %d to %d", r.SkippedFrom, r.SkippedUntil.Value-1)
 	}
+	return table.Row{textutil.Sanitize(r.Group), r.PartitionID, skipped, textutil.Count(r.Repeated, "record")}
 }
 
 // printSources prints where lost records were found. It prints no record counts, because replicas and saved files can

@@ -93,6 +93,8 @@ type Targets struct {
 
 	// Fenced confirms that the offline brokers have stopped, because an earlier step stops them.
 	Fenced bool `json:"fenced,omitempty"`
+	// Groups are the consumer groups that [Salvage] rewinds although they may have consumed since the loss.
+	Groups []string `json:"groups,omitempty"`
 	// EmptyObservers lets [Salvage] truncate observers with which their leaders have no record in common.
 	EmptyObservers bool `json:"emptyObservers,omitempty"`
 	// DefaultOnly skips the topics that have their own observer list.

@@ -114,6 +114,7 @@ const (
 	EmptiesObservers    Effect = "empties-observers"
 	FinishesRecovery    Effect = "finishes-recovery"
 	RepairsApplications Effect = "repairs-applications"
+	RewindsGroups       Effect = "rewinds-groups"
 	ResumesRecovery     Effect = "resumes-recovery"
 	DiscardsRecords     Effect = "gives-up-records"
 	CopiesStale         Effect = "copies-stale"

@@ -131,6 +131,9 @@ func (s Step) arguments() arguments {
 		return command("failover").flag("--to", t.Racks...).flagIf(t.Fenced, "--fenced").with(t.Topics...)
 	case Salvage:
 		args := command("salvage").flagIf(t.EmptyObservers, "--empty-observers")
+		for _, group := range t.Groups {
+			args = append(args, "--rewind-group", group)
+		}
 		return args.flag("--export-dir", t.Path).with(t.Partitions...)
 	case WriteOff:
 		return command("salvage", "--write-off").with(t.Partitions...)
@@ -251,6 +254,7 @@ var effectTexts = map[Effect]string{
 	EmptiesObservers:    "exports the observers' logs and empties them; afterwards, only the export has the records",
 	FinishesRecovery:    "closes the recovery",
 	RepairsApplications: "repairs groups and transactions, as soon as writes work",
+	RewindsGroups:       "repeats what these groups have read since the loss; --skip-group leaves a group as it is",
 	ResumesRecovery:     "resumes the earlier command, unless it is still running",
 	DiscardsRecords:     "discards the missing records permanently",
 	CopiesStale:         "rebuilds the replicas that may have missed tombstones, one at a time",

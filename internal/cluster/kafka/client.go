@@ -82,10 +82,8 @@ func Connect(s Settings, warn func(string)) (*Client, error) {
 	}
 
 	backoff := func(int) time.Duration { return retryBackoff }
-	versions := kversion.Stable()
-	versions.SetMaxKeyVersion(kmsg.AddPartitionsToTxn.Int16(), 3) // later versions are only for brokers (KIP-890)
 	opts = append(opts,
-		kgo.MaxVersions(versions),
+		kgo.MaxVersions(kversion.Stable()),
 		kgo.SoftwareNameAndVersion(softwareName, softwareVersion),
 		kgo.RequestRetries(requestRetries),
 		kgo.RetryBackoffFn(backoff),

@@ -244,14 +244,20 @@ func (c *Client) fetchBeyondEnd(
 	})
 }
 
+func newFetchRequest(replicaID int32) *kmsg.FetchRequest {
+	req := kmsg.NewPtrFetchRequest()
+	req.ReplicaID = replicaID
+	req.ReplicaState.ID = replicaID // replaces ReplicaID from version 15 on
+	req.Rack = softwareName         // exempts the request from a hold; see ObserverIsolation.isObserverctl
+	return req
+}
+
 // fetch sends one Fetch request that does not wait. position sets what to read of each replica.
 func (c *Client) fetch(
 	ctx context.Context, replicaID, broker int32, batch []replica,
 	position func(replica, *kmsg.FetchRequestTopicPartition),
 ) (map[PartitionID]*kmsg.FetchResponseTopicPartition, error) {
-	req := kmsg.NewPtrFetchRequest()
-	req.ReplicaID = replicaID
-	req.ReplicaState.ID = replicaID // replaces ReplicaID from version 15 on
+	req := newFetchRequest(replicaID)
 	names := map[[16]byte]string{}
 	for t, run := range byTopic(batch) {
 		partitions := make([]kmsg.FetchRequestTopicPartition, len(run))

@@ -58,9 +58,7 @@ func (c *Client) FetchLog(
 func (c *Client) fetchAs(
 	ctx context.Context, replicaID, broker int32, t *Topic, partition int32, offset int64,
 ) (batches []byte, err error) {
-	req := kmsg.NewPtrFetchRequest()
-	req.ReplicaID = replicaID
-	req.ReplicaState.ID = replicaID
+	req := newFetchRequest(replicaID)
 	req.MaxWaitMillis = remoteWaitMs // affects only tiered storage; local reads do not wait, as MinBytes is 0
 	req.MaxBytes = fetchBytes
 	p := kmsg.NewFetchRequestTopicPartition()

@@ -71,11 +71,14 @@ type BrokerState struct {
 	// ahead. Both are 0 unless observer.lease.ms is set.
 	MetadataAge   time.Duration
 	MetadataDelay time.Duration
+	// ClockAhead is how far the broker's clock is ahead of this machine's.
+	ClockAhead Value[time.Duration]
 	// Leases holds the broker's reports for partitions with a [SettingLease]. It includes a partition only if it has no
 	// leader, or if a replica has not confirmed the lease.
 	Leases map[PartitionID]Lease
 
-	refused map[PartitionID]Setting
+	refused    map[PartitionID]Setting
+	cleanSince map[PartitionID]int32
 }
 
 // Reported returns true if the response included the patch's state, such as saved files and rejected writes.
@@ -108,6 +111,25 @@ type SavedRecords struct {
 // State reads one broker's state. Unlike [Client.ReadStates], it does not wait to see whether writes stay rejected.
 func (c *Client) State(ctx context.Context, broker int32) BrokerState {
 	return c.brokerState(ctx, broker)
+}
+
+// CleanSince returns, for each partition where a broker knows it, the leader epoch since which all elections have been
+// clean. The leader has every record that was committed in that epoch or later. The result is empty with ZooKeeper,
+// where a broker can lose records and remain in the ISR.
+func (c *Client) CleanSince(ctx context.Context, s *Snapshot) map[PartitionID]int32 {
+	epochs := map[PartitionID]int32{}
+	if s.Observers.ZooKeeper {
+		return epochs
+	}
+	for _, broker := range s.responsive() {
+		for id, epoch := range c.brokerState(ctx, broker, stateKey+".clean-since").cleanSince {
+			p := s.Partition(id.Topic, id.Partition)
+			if earlier, found := epochs[id]; p != nil && slices.Contains(p.ISR, broker) && (!found || epoch < earlier) {
+				epochs[id] = epoch
+			}
+		}
+	}
+	return epochs
 }
 
 // ReadStates fills [Snapshot.States] and [Partition.RefusedBy]. A new leader may briefly reject writes until an
@@ -152,7 +174,7 @@ func (c *Client) lastingState(ctx context.Context, s *Snapshot, broker int32) Br
 	return state
 }
 
-func (c *Client) brokerState(ctx context.Context, broker int32) BrokerState {
+func (c *Client) brokerState(ctx context.Context, broker int32, moreKeys ...string) BrokerState {
 	const acl = "DESCRIBE_CONFIGS on the cluster"
 	ctx, cancel := context.WithTimeout(ctx, c.settings.Timeouts.request())
 	defer cancel()
@@ -160,10 +182,10 @@ func (c *Client) brokerState(ctx context.Context, broker int32) BrokerState {
 	req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeBroker,
 		ResourceName: fmt.Sprint(broker),
-		ConfigNames: []string{
+		ConfigNames: append([]string{
 			stateKey, FetchWaitKey, MetadataIdleKey, CordonedKey, logDirsKey, logDirKey, protocolKey, MinISRKey,
 			ReceiveBufferKey, SendBufferKey, SessionTimeoutKey,
-		},
+		}, moreKeys...),
 	}}}
 
 	resp, err := c.Ask(ctx, broker, req)
@@ -202,8 +224,12 @@ func parseState(entries map[string]string) BrokerState {
 		MetadataDelay: milliseconds(stateKey + ".metadata.delay.ms").Value,
 		Leases:        map[PartitionID]Lease{},
 		refused:       map[PartitionID]Setting{},
+		cleanSince:    map[PartitionID]int32{},
 	}
 
+	if ms, err := strconv.ParseInt(entries[stateKey+".time.ms"], 10, 64); err == nil {
+		state.ClockAhead = Known(time.Until(time.UnixMilli(ms)))
+	}
 	if n, err := strconv.ParseInt(entries[MinISRKey], 10, 32); err == nil {
 		state.MinISR = Known(int32(n))
 	}
@@ -249,6 +275,10 @@ func (b *BrokerState) add(entry, value string) bool {
 	case "fencing":
 		if lease, valid := parseLease(value); valid {
 			b.Leases[id] = lease
+		}
+	case "clean-since":
+		if epoch, err := strconv.ParseInt(value, 10, 32); err == nil {
+			b.cleanSince[id] = int32(epoch)
 		}
 	case "refused":
 		b.refused[id] = SettingMaxLag

@@ -71,27 +71,27 @@ func (r *run) nextSteps(open *state.Outstanding, needed ...int32) []advice.Step 
 	return append(steps, open.Steps(r.snapshot)...)
 }
 
-func (e *election) adviseAfterElection(open *state.Outstanding) {
+func (f *failover) adviseAfterElection(open *state.Outstanding) {
 	if open == nil {
 		return
 	}
 
 	// If the lost site has already returned, its disks may be empty. The next step then depends on a comparison of the
 	// logs, which 'status' performs.
-	isBack := len(open.Awaited) > 0 && len(lo.Reject(open.Awaited, e.isAlive)) == 0
-	movedNothing := len(e.site.Topics) == 0
-	if e.isFailover() && (isBack || movedNothing) {
-		e.adviseToContinue(advice.Step{Kind: advice.Status})
+	isBack := len(open.Awaited) > 0 && len(lo.Reject(open.Awaited, f.isAlive)) == 0
+	movedNothing := len(f.plan.site.Topics) == 0
+	if f.plan.isFailover() && (isBack || movedNothing) {
+		f.adviseToContinue(advice.Step{Kind: advice.Status})
 		return
 	}
 
 	// Seconds after an outage, it is too early to advise writing off the offline brokers as lost. Show what to do after
 	// they return instead.
-	steps, writeOff := advice.SplitWriteOff(e.nextSteps(open))
+	steps, writeOff := advice.SplitWriteOff(f.nextSteps(open))
 	if len(writeOff) > 0 {
-		steps = append(steps, open.DivergenceStep(e.snapshot))
+		steps = append(steps, open.DivergenceStep(f.snapshot))
 	}
-	e.adviseToContinue(steps...)
+	f.adviseToContinue(steps...)
 }
 
 func (s *salvageRun) adviseAfterDryRun(open *state.Outstanding) {

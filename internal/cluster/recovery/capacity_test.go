@@ -51,11 +51,11 @@ func lostSite(topics, partitions int, zooKeeper bool) *kafka.Snapshot {
 }
 
 // planLargeFailover plans a failover to west. It skips the planning steps that send requests, so it needs no cluster.
-func planLargeFailover(t *testing.T, s *kafka.Snapshot) *election {
-	r, err := newRun(nil, s, Options{}, silentOperator{})
+func planLargeFailover(t *testing.T, s *kafka.Snapshot) *planner {
+	r, err := newRun(t.Context(), nil, s, Options{}, silentOperator{}, &Result{})
 	require.NoError(t, err)
-	e := &election{run: r}
-	_, err = e.plan([]string{"west"})
+	e := &planner{run: r, failoverPlan: failoverPlan{before: s}}
+	_, err = e.chooseLeaders([]string{"west"})
 	require.NoError(t, err)
 	return e
 }

@@ -85,8 +85,11 @@ type Proposal struct {
 	ExportDir string
 	// HasGroups and HasTransactions are set if clients have ever used consumer groups or transactions, respectively.
 	HasGroups, HasTransactions bool
-	// MayLowerMinISR is set if the election may briefly lower min.insync.replicas to end a hanging transaction.
+	// MayLowerMinISR is set if the election may briefly lower min.insync.replicas for a repair.
 	MayLowerMinISR bool
+	// WithoutHold lists the brokers that cannot hold clients. Groups is known only in a dry run.
+	WithoutHold []int32
+	Groups      []group.Change
 	// Site is set only for a failover, and Salvage only for a salvage.
 	Site    *Site
 	Salvage *SalvagePlan
@@ -109,12 +112,12 @@ type SalvagePlan struct {
 	// Unblocking lists the topics whose min.insync.replicas is lowered, so that Kafka allows the replicas in Copies to be
 	// deleted.
 	Unblocking []state.MinISR
-	// Groups holds the planned rewinds of consumer groups. The actual rewinds may be smaller.
-	Groups group.Result
-	// ReadFromStart lists the topics in which a leader has lost its entire log. Consumer groups whose offset commits were
-	// also lost will be rewound to the start of such a log. These groups are missing from the Groups field, because their
-	// names are known only after the lost commits have been exported.
-	ReadFromStart []string
+	// Groups holds the planned offsets of consumer groups, and LateRewinds those that need the operator's consent.
+	// NotRewound lists the groups of [SalvageOptions.RewindGroups] that need no rewind.
+	Groups      []group.Change
+	LateRewinds []LateRewind
+	NotRewound  []string
+	groups      []string
 	// MinISR and MaxLag are the min.insync.replicas and observer.max.lag.ms settings that a failover relaxed. The salvage
 	// restores them for the topics that have enough replicas again.
 	MinISR   []state.MinISR
@@ -133,7 +136,33 @@ type Exported struct {
 type AwaitingISRs struct{ Partitions int }
 
 // GroupsRepaired reports the new offsets of consumer groups.
-type GroupsRepaired struct{ Result group.Result }
+type GroupsRepaired struct {
+	Changes []group.Change
+	// Members counts the members that were removed from their groups.
+	Members int
+	// Unavailable counts the coordinators' partitions that accept no writes. Their groups are not repaired.
+	Unavailable int
+	// Failed maps each group that could not be repaired to the reason.
+	Failed map[string]string
+
+	done    []string
+	evicted []group.Group
+}
+
+// IsComplete reports whether all groups were repaired.
+func (g GroupsRepaired) IsComplete() bool { return g.Unavailable+len(g.Failed) == 0 }
+
+// AwaitingMembers reports that removed members have not rejoined their groups yet.
+type AwaitingMembers struct{}
+
+// MembersAbsent lists the groups that still lack members when a failover stops waiting for them.
+type MembersAbsent struct{ Groups []string }
+
+// HoldExpired reports that clients were admitted before their transactions and groups were repaired.
+type HoldExpired struct{}
+
+// StillHeld reports that a failed run leaves its hold in place, so that the next run can finish the repairs.
+type StillHeld struct{}
 
 // GroupsUnreachable reports that a failover could not rewind the consumer groups. [Salvage] will try again.
 type GroupsUnreachable struct{ Reason error }
@@ -145,12 +174,14 @@ type TransactionsEnded struct {
 	// Published are the transactions that should have been aborted, but that their producer's next commit made visible
 	// first, for example while the run was interrupted.
 	Published []txn.Published `json:"publishedTransactions,omitempty"`
-	// Fenced are the transactional IDs whose producers must restart; see [txn.Outdated].
+	// Fenced are the transactional IDs whose producers must restart; see [txn.Search.FindProducers].
 	Fenced []string `json:"fencedTransactionalIds,omitempty"`
 	// Stuck are the transactional IDs that producers cannot use any more; see [txn.Open.Stuck].
 	Stuck []string `json:"stuckTransactionalIds,omitempty"`
-	// Denied lists the transactional IDs that the run lacks the permission to fence.
-	Denied []string `json:"-"`
+	// Denied lists the transactional IDs that the run lacks the permission to fence. Unfenced lists those that
+	// cannot be fenced until more partitions accept writes.
+	Denied   []string `json:"deniedTransactionalIds,omitempty"`
+	Unfenced []string `json:"unfencedTransactionalIds,omitempty"`
 	// Left is set if work is left for a later run: transactions may still hang, or producers are not fenced yet.
 	Left bool `json:"-"`
 }
@@ -162,7 +193,7 @@ type GapsChecked struct{ Outcome GapOutcome }
 type Done struct {
 	Leaders              int
 	Partitions, Writable int
-	// Took is the time since the operator confirmed the plan.
+	// Took is the time from the confirmation of the plan until writes worked.
 	Took   time.Duration
 	AtRisk []state.Action
 }

@@ -13,14 +13,13 @@ import (
 	"observer-patch/internal/cluster/safety"
 )
 
-// This file spreads the partition leaders evenly over the brokers of a failover's target site. A "winner" is the
-// replica that the failover plans to elect. A "stale" replica of a compacted topic may have missed tombstones.
-
 // leaderCandidates returns the given leader, plus the other replicas in the failover's target site that could lead once
 // they have caught up. It returns nil if the partition must not be rebalanced.
-func (e *election) leaderCandidates(p health.Partition, leader int32, stale map[state.Replica]struct{}) []int32 {
-	before := e.snapshot.Partition(p.Topic.Name, p.ID)
-	if before == nil || !e.selects(p) || p.IsReassigning() || !slices.Contains(e.site.brokers, leader) {
+func (plan *failoverPlan) leaderCandidates(
+	p health.Partition, leader int32, stale map[state.Replica]struct{},
+) []int32 {
+	before := plan.before.Partition(p.Topic.Name, p.ID)
+	if before == nil || !plan.selects(p) || p.IsReassigning() || !slices.Contains(plan.site.brokers, leader) {
 		return nil
 	}
 
@@ -29,27 +28,27 @@ func (e *election) leaderCandidates(p health.Partition, leader int32, stale map[
 		// catching up would not make such a replica complete.
 		isComplete := before.Log(broker).Start.Value <= before.Log(leader).Start.Value &&
 			!lo.HasKey(stale, state.Replica{PartitionID: p.PartitionID(), Broker: broker})
-		return broker == leader || slices.Contains(e.site.brokers, broker) && e.follows(p, broker) && isComplete
+		return broker == leader || slices.Contains(plan.site.brokers, broker) && follows(plan.before, p, broker) && isComplete
 	})
 }
 
 // balanceWinners spreads the planned leaders of a failover evenly, wherever several replicas have equally good logs.
-func (e *election) balanceWinners(s *kafka.Snapshot) {
-	stale := lo.Keyify(e.state.StaleReplicas(e.snapshot))
-	best := leadersOf(e.possible)
+func (pl *planner) balanceWinners(s *kafka.Snapshot) {
+	stale := lo.Keyify(pl.state.StaleReplicas(pl.snapshot))
+	best := leadersOf(pl.possible)
 	leaders := operate.BalancedLeaders(s, func(p health.Partition) []int32 {
 		winner, elected := best[p.PartitionID()]
 		if !elected {
-			return e.leaderCandidates(p, p.Leader, stale)
+			return pl.leaderCandidates(p, p.Leader, stale)
 		}
-		return lo.Filter(e.leaderCandidates(p, winner, stale), func(broker int32, _ int) bool {
+		return lo.Filter(pl.leaderCandidates(p, winner, stale), func(broker int32, _ int) bool {
 			return operate.CompareLogs(p, p.Log(broker), p.Log(winner)) == 0
 		})
 	})
 
-	e.keepsOrder = map[kafka.PartitionID]bool{}
-	for i := range e.possible {
-		planned := &e.possible[i]
+	pl.keepsOrder = map[kafka.PartitionID]bool{}
+	for i := range pl.possible {
+		planned := &pl.possible[i]
 		leader, chosen := leaders[planned.PartitionID]
 		if !chosen {
 			continue
@@ -62,37 +61,37 @@ func (e *election) balanceWinners(s *kafka.Snapshot) {
 		// Reorder only the replicas in the target site. The other replicas become observers, so the controller does not elect
 		// them even if they come first in the assignment.
 		replicas := s.Partition(planned.Topic, planned.Partition).Replicas
-		planned.Replicas = operate.PreferInSite(replicas, lo.Without(e.site.brokers, planned.Offline...), leader)
-		e.keepsOrder[planned.PartitionID] = true
+		planned.Replicas = operate.PreferInSite(replicas, lo.Without(pl.site.brokers, planned.Offline...), leader)
+		pl.keepsOrder[planned.PartitionID] = true
 	}
 }
 
 // balancePreferred reorders replicas to spread the preferred leaders evenly. The elections alone may leave the leaders
 // uneven, because they must choose the best log, and they skip partitions that already have a leader. Leaders that this
 // run elected keep leading until Kafka's next preferred election, so that their clients are not interrupted again.
-func (e *election) balancePreferred(ctx context.Context) error {
-	s, err := operate.SnapshotAfterChange(ctx, e.client)
+func (f *failover) balancePreferred(ctx context.Context) error {
+	s, err := operate.SnapshotAfterChange(ctx, f.client)
 	if err != nil {
 		return err
 	}
 
-	stale := lo.Keyify(e.state.StaleReplicas(e.snapshot))
+	stale := lo.Keyify(f.state.StaleReplicas(f.plan.before))
 	leaders := operate.BalancedLeaders(s, func(p health.Partition) []int32 {
-		return e.leaderCandidates(p, p.Leader, stale)
+		return f.plan.leaderCandidates(p, p.Leader, stale)
 	})
 
 	// Reorder only the online brokers. An offline broker keeps its position in each assignment, so that it leads its share
 	// of the partitions when it returns.
-	online := lo.Filter(e.site.brokers, func(broker int32, _ int) bool { return s.Broker(broker).Alive })
+	online := lo.Filter(f.plan.site.brokers, func(broker int32, _ int) bool { return s.Broker(broker).Alive })
 	leaders = lo.PickBy(leaders, func(_ kafka.PartitionID, leader int32) bool { return slices.Contains(online, leader) })
 	plan := safety.Plan{Assignments: leaders.Assignments(s, online)}
-	if err := safety.ApplyIf(ctx, e.client, plan, e.losses, operate.OnlyReorders(plan.Assignments)); err != nil {
+	if err := safety.ApplyIf(ctx, f.client, plan, f.plan.losses, operate.OnlyReorders(plan.Assignments)); err != nil {
 		return err
 	}
 
 	return lo.PickBy(leaders, func(id kafka.PartitionID, leader int32) bool {
 		p := s.Partition(id.Topic, id.Partition)
-		first, _ := lo.Find(p.Replicas, func(broker int32) bool { return slices.Contains(e.site.brokers, broker) })
-		return p.Leader != leader && !lo.HasKey(e.winners, id) && slices.Contains(online, first)
-	}).Elect(ctx, e.client)
+		first, _ := lo.Find(p.Replicas, func(broker int32) bool { return slices.Contains(f.plan.site.brokers, broker) })
+		return p.Leader != leader && !lo.HasKey(f.plan.winners, id) && slices.Contains(online, first)
+	}).Elect(ctx, f.client)
 }

@@ -19,15 +19,15 @@ import (
 // The method waits for the leaders' leases (observer.lease.ms) to expire, because an isolated leader then rejects
 // writes. It returns an [errkind.Refused] error if the expiry cannot be confirmed. With --fenced, the operator asserts
 // that the leaders are no longer accepting writes, and the method returns immediately.
-func (e *election) establishFencing(ctx context.Context) error {
+func (pl *planner) establishFencing(ctx context.Context) error {
 	var fencing Fenced
 	var partitions []health.Partition
-	for _, planned := range e.possible {
-		p, _ := health.Find(e.snapshot, planned.PartitionID)
+	for _, planned := range pl.possible {
+		p, _ := health.Find(pl.snapshot, planned.PartitionID)
 		// Include offline replicas outside the last ISR. Such a replica may still consider itself the leader, because it
 		// missed an unclean election or follows another controller quorum. It could then acknowledge writes with acks=1,
 		// which need no follower.
-		unseen := lo.Reject(lo.Union(planned.Offline, p.LastInSync()), e.isAlive)
+		unseen := lo.Reject(lo.Union(planned.Offline, p.LastInSync()), pl.isAlive)
 		if len(unseen) > 0 {
 			partitions = append(partitions, p)
 			fencing.Brokers = append(fencing.Brokers, unseen...)
@@ -38,26 +38,26 @@ func (e *election) establishFencing(ctx context.Context) error {
 	if len(partitions) == 0 {
 		return nil
 	}
-	if e.options.Fenced {
-		e.operator.Notify(fencing)
+	if pl.options.Fenced {
+		pl.operator.Notify(fencing)
 		return nil
 	}
 
 	fencing.ByLease = true
-	for states := e.snapshot.States; ; states = e.readStates(ctx) {
+	for states := pl.snapshot.States; ; states = pl.readStates(ctx) {
 		remaining, unproven := remainingLease(partitions, states)
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case len(unproven) > 0 || e.state.QuorumRecovered:
-			return e.refuseUnfenced(fencing.Brokers, unproven, states)
-		case remaining == 0 || e.DryRun:
+		case len(unproven) > 0 || pl.state.QuorumRecovered:
+			return pl.refuseUnfenced(fencing.Brokers, unproven, states)
+		case remaining == 0 || pl.DryRun:
 			fencing.Remaining = remaining
-			e.operator.Notify(fencing)
+			pl.operator.Notify(fencing)
 			return nil
 		}
 
-		e.operator.Notify(AwaitingLeases{Brokers: fencing.Brokers, Remaining: remaining})
+		pl.operator.Notify(AwaitingLeases{Brokers: fencing.Brokers, Remaining: remaining})
 		select {
 		case <-ctx.Done():
 		case <-time.After(remaining):
@@ -90,11 +90,11 @@ func remainingLease(
 	return longest, unproven
 }
 
-func (e *election) refuseUnfenced(
+func (pl *planner) refuseUnfenced(
 	brokers []int32, unproven []health.Partition, states map[int32]kafka.BrokerState,
 ) error {
-	reason := whyUnproven(e.snapshot, unproven, states)
-	if e.state.QuorumRecovered {
+	reason := whyUnproven(pl.snapshot, unproven, states)
+	if pl.state.QuorumRecovered {
 		reason = "the quorum was recovered, and leaders that still reach the old one keep their leases"
 	}
 

@@ -73,51 +73,51 @@ type Resumption struct {
 }
 
 // chooseGaps decides which topics get a gap, and refuses if the cluster cannot write the gaps. A size that must be
-// estimated is left as [state.EstimatedGap], for [election.sizeGaps] to fill in.
-func (e *election) chooseGaps() error {
-	if err := checkGapRequest(e.snapshot, e.options.Gaps); err != nil {
+// estimated is left as [state.EstimatedGap], for [planner.sizeGaps] to fill in.
+func (pl *planner) chooseGaps() error {
+	if err := checkGapRequest(pl.snapshot, pl.options.Gaps); err != nil {
 		return err
 	}
 
-	stored := e.snapshot.Observers.With(originalGapSettings(e.snapshot, e.state.Gaps.Settings))
-	e.options.Gaps = lo.Assign(e.inheritedGaps(stored), e.options.Gaps)
-	e.gaps.OneSize = stored.ZooKeeper
+	stored := pl.snapshot.Observers.With(pl.plannedUndo().Config)
+	pl.options.Gaps = lo.Assign(pl.inheritedGaps(stored), pl.options.Gaps)
+	pl.gaps.OneSize = stored.ZooKeeper
 
-	topics := lo.Map(e.possible, func(planned operate.Election, _ int) string { return planned.Topic })
+	topics := lo.Map(pl.possible, func(planned operate.Election, _ int) string { return planned.Topic })
 	var withGap []string
 	for _, topic := range slices.Compact(topics) {
 		if !kafka.TakesGap(topic) {
 			continue
 		}
 
-		gap := chooseGap(topic, e.options.Gaps, stored)
+		gap := chooseGap(topic, pl.options.Gaps, stored)
 		if gap.Size != kafka.NoGap {
-			gap.KeepsMarkers = e.snapshot.Topic(topic).KeepsGapMarkers()
+			gap.KeepsMarkers = pl.snapshot.Topic(topic).KeepsGapMarkers()
 			withGap = append(withGap, topic)
 		}
-		e.gaps.Topics = append(e.gaps.Topics, gap)
+		pl.gaps.Topics = append(pl.gaps.Topics, gap)
 	}
 
 	if len(withGap) == 0 {
 		return nil
 	}
-	if e.gaps.OneSize && len(withGap) < len(e.gaps.Topics) {
+	if pl.gaps.OneSize && len(withGap) < len(pl.gaps.Topics) {
 		return errkind.Refused.Errorf("with ZooKeeper, either all topics of one run get an offset gap or none. "+
 			"First run 'observerctl failover --elect-only %s' with --offset-gap, and then this command without it",
 			strings.Join(withGap, " "))
 	}
-	return e.checkGapSupport()
+	return pl.checkGapSupport()
 }
 
 // inheritedGaps returns the gap sizes that an interrupted run requested. They must carry over to this run, because the
 // command that the tool suggests for resuming does not repeat the --offset-gap flags.
-func (e *election) inheritedGaps(stored kafka.Observers) state.GapRequest {
-	running := e.state.Running
-	if running == nil || e.options.Gaps[kafka.ClusterDefault] == kafka.NoGap {
+func (pl *planner) inheritedGaps(stored kafka.Observers) state.GapRequest {
+	running := pl.state.Running
+	if running == nil || pl.options.Gaps[kafka.ClusterDefault] == kafka.NoGap {
 		return nil
 	}
 
-	_, replacesGeneralSize := e.options.Gaps[kafka.ClusterDefault]
+	_, replacesGeneralSize := pl.options.Gaps[kafka.ClusterDefault]
 	if len(running.Selection) == 0 || replacesGeneralSize {
 		return running.Gaps
 	}
@@ -126,7 +126,7 @@ func (e *election) inheritedGaps(stored kafka.Observers) state.GapRequest {
 	// the default to one entry per topic.
 	inherited := maps.Clone(running.Gaps)
 	delete(inherited, kafka.ClusterDefault)
-	for _, t := range e.snapshot.Topics {
+	for _, t := range pl.snapshot.Topics {
 		gap := chooseGap(t.Name, running.Gaps, stored)
 		byFlag := gap.Source == GapRequested || gap.Source == GapEstimated
 		if byFlag && operate.Selector(running.Selection).HasTopic(t.Name) {
@@ -175,9 +175,9 @@ func chooseGap(topic string, request state.GapRequest, stored kafka.Observers) T
 }
 
 // checkGapSupport refuses if the cluster cannot write offset gaps.
-func (e *election) checkGapSupport() error {
-	for _, broker := range slices.Sorted(maps.Keys(e.snapshot.States)) {
-		if protocol := e.snapshot.States[broker].OldProtocol; protocol != "" && e.snapshot.Observers.ZooKeeper {
+func (pl *planner) checkGapSupport() error {
+	for _, broker := range slices.Sorted(maps.Keys(pl.snapshot.States)) {
+		if protocol := pl.snapshot.States[broker].OldProtocol; protocol != "" && pl.snapshot.Observers.ZooKeeper {
 			return errkind.Refused.Errorf("broker %d has inter.broker.protocol.version %s, but an offset gap needs 3.2. "+
 				"To continue without a gap, pass --offset-gap off", broker, protocol)
 		}
@@ -186,19 +186,19 @@ func (e *election) checkGapSupport() error {
 }
 
 // sizeGaps gives each topic the largest gap that one of its partitions needs.
-func (e *election) sizeGaps(ctx context.Context) {
-	byTopic := lo.GroupBy(e.possible, func(planned operate.Election) string { return planned.Topic })
+func (pl *planner) sizeGaps(ctx context.Context) {
+	byTopic := lo.GroupBy(pl.possible, func(planned operate.Election) string { return planned.Topic })
 
 	var estimated []operate.Election
-	for _, gap := range e.gaps.Topics {
+	for _, gap := range pl.gaps.Topics {
 		if gap.Size != kafka.NoGap && gap.Source != GapRequested {
 			estimated = append(estimated, byTopic[gap.Topic]...)
 		}
 	}
-	losses := e.estimateLosses(ctx, estimated)
+	losses := pl.estimateLosses(ctx, estimated)
 
 	largest := kafka.NoGap
-	for i, gap := range e.gaps.Topics {
+	for i, gap := range pl.gaps.Topics {
 		if gap.Size == kafka.NoGap {
 			continue
 		}
@@ -206,16 +206,16 @@ func (e *election) sizeGaps(ctx context.Context) {
 		var size int64
 		for _, planned := range byTopic[gap.Topic] {
 			room := doubleUntil(cmp.Or(gap.Size, MinEstimatedGap), gapMargin*losses[planned.PartitionID])
-			size = max(size, e.neededGap(planned, room))
+			size = max(size, pl.neededGap(planned, room))
 		}
-		e.gaps.Topics[i].Capped = size > kafka.MaxGap
-		e.gaps.Topics[i].Size = min(size, kafka.MaxGap)
-		largest = max(largest, e.gaps.Topics[i].Size)
+		pl.gaps.Topics[i].Capped = size > kafka.MaxGap
+		pl.gaps.Topics[i].Size = min(size, kafka.MaxGap)
+		largest = max(largest, pl.gaps.Topics[i].Size)
 	}
 
-	if e.gaps.OneSize {
-		for i := range e.gaps.Topics {
-			e.gaps.Topics[i].Size = largest
+	if pl.gaps.OneSize {
+		for i := range pl.gaps.Topics {
+			pl.gaps.Topics[i].Size = largest
 		}
 	}
 }
@@ -237,123 +237,65 @@ func (p GapPlan) updates(current kafka.Observers) kafka.ConfigUpdates {
 	return updates
 }
 
-// recordGaps adds the planned gaps and their settings to the state.
-func (e *election) recordGaps(gaps *state.Gaps) {
-	byTopic := lo.KeyBy(e.gaps.Topics, func(gap TopicGap) string { return gap.Topic })
-	for _, planned := range e.possible {
-		if size := byTopic[planned.Topic].Size; size > 0 {
-			gaps.Ends.Raise(planned.PartitionID, planned.Logs[0].End.Value+size)
-		}
-	}
-
-	for _, key := range slices.Sorted(maps.Keys(e.gapSettings)) {
-		gaps.Settings = append(gaps.Settings, newConfigOverride(e.snapshot, key, e.gapSettings[key]))
-	}
-}
-
 // readGaps waits until the leaders of the partitions with a planned gap have handled their elections, and returns a
 // snapshot with their gaps.
-func (r *run) readGaps(ctx context.Context) (*kafka.Snapshot, error) {
-	var s *kafka.Snapshot
-	err := safety.Await(ctx, func() (_ string, err error) {
+//
+// It also reports whether a winner has failed since its election, and so may not have written its gap. When it returns,
+// Kafka makes it the leader again without this tool, and it then still needs the temporary settings.
+func (r *run) readGaps(ctx context.Context) (s *kafka.Snapshot, winnerFailed bool, err error) {
+	err = safety.Await(ctx, func() (_ string, err error) {
 		if s, err = r.client.Snapshot(ctx); err != nil {
 			return "", err
 		}
 		r.client.ReadLeaderGaps(ctx, s, r.plannedGapStart)
 
-		for t, p := range s.Partitions() {
-			id := kafka.PartitionID{Topic: t.Name, Partition: p.ID}
-			_, planned := r.state.Gaps.Ends.Get(id)
-			if log := p.Log(p.Leader); planned && p.Leader != kafka.None && !log.End.Known {
+		winnerFailed = false
+		for id := range r.state.GapEnds.All() {
+			epoch, _ := r.state.Epochs.Get(id)
+			p, log := s.Partition(id.Topic, id.Partition), leaderLog(s, id)
+			switch {
+			case p == nil:
+			case p.Leader == kafka.None:
+				winnerFailed = winnerFailed || p.HadLeaderSince(int32(epoch))
+			case !log.End.Known:
 				return "the leader of " + id.String() + " to write its offset gap: " + log.Problem, nil
+			}
+
+			// A leader writes a second gap if its leader epoch changes before a follower has joined.
+			for _, gap := range log.Gaps {
+				r.state.GapEnds.Raise(id, gap.Until)
 			}
 		}
 		return "", nil
 	})
-	return s, err
+	return s, winnerFailed, err
 }
 
 func (r *run) plannedGapStart(id kafka.PartitionID) (offset int64, planned bool) {
-	if _, planned := r.state.Gaps.Ends.Get(id); !planned {
+	if _, planned := r.state.GapEnds.Get(id); !planned {
 		return 0, false
 	}
 	return r.state.TruncationOffsets.Get(id)
 }
 
-// scheduleGapRollback adds the temporary gap settings to the next rollback. The snapshot must come from [run.readGaps].
-//
-// Nothing is scheduled if a winner has failed since its election, unless the operator is declaring the offline brokers
-// permanently lost (writesOffBrokers). The winner may not have written its gap yet. When it returns, Kafka makes it the
-// leader again without this tool, and it then needs the settings to write the gap.
-func (r *run) scheduleGapRollback(s *kafka.Snapshot, writesOffBrokers bool) {
-	gaps := &r.state.Gaps
-	winnerFailed := false
-	for t, p := range s.Partitions() {
-		id := kafka.PartitionID{Topic: t.Name, Partition: p.ID}
-		if _, planned := gaps.Ends.Get(id); !planned {
-			continue
-		}
-
-		// The gaps may end later than planned, because a leader writes a second gap if its leader epoch changes before a
-		// follower has joined.
-		for _, gap := range p.Log(p.Leader).Gaps {
-			gaps.Ends.Raise(id, gap.Until)
-		}
-
-		epoch, _ := r.state.Epochs.Get(id)
-		if p.Leader == kafka.None && p.HadLeaderSince(int32(epoch)) {
-			winnerFailed = true
-		}
-	}
-	if winnerFailed && !writesOffBrokers {
-		return
-	}
-
-	originals := originalGapSettings(s, gaps.Settings)
-	for _, key := range slices.Sorted(maps.Keys(originals)) {
-		r.state.TemporaryOverrides.Config = append(r.state.TemporaryOverrides.Config,
-			state.ConfigOverride{Key: key, Original: originals[key], Temporary: storedValue(s, key)})
-	}
-	gaps.Settings = nil
-}
-
-// originalGapSettings returns the updates that undo the temporary settings. Several runs may have recorded a change of
-// the same key, so the changes are undone from newest to oldest. A change is skipped if the key does not have its
-// temporary value: either the run was interrupted before it set the value, or somebody else has changed the key.
-func originalGapSettings(s *kafka.Snapshot, settings []state.ConfigOverride) kafka.ConfigUpdates {
-	originals := kafka.ConfigUpdates{}
-	for _, d := range slices.Backward(settings) {
-		current, restored := originals[d.Key]
-		if !restored {
-			current = storedValue(s, d.Key)
-		}
-		if lo.FromPtr(current) == lo.FromPtr(d.Temporary) {
-			originals[d.Key] = d.Original
-		}
-	}
-	return originals
-}
-
-// confirmGaps reports which of the new leaders have written a gap, and schedules the rollback of the gap settings. It
-// returns a snapshot with the gaps.
-func (e *election) confirmGaps(ctx context.Context) (outcome GapOutcome, s *kafka.Snapshot, err error) {
-	s, err = e.readGaps(ctx)
+// confirmGaps reports which of the new leaders have written a gap, cancels the rewinds that those gaps make unnecessary,
+// and rolls back the temporary settings.
+func (f *failover) confirmGaps(ctx context.Context) error {
+	s, winnerFailed, err := f.readGaps(ctx)
 	if err != nil {
-		return outcome, nil, err
-	}
-	if e.supersedes(e.state.Running) || !e.failoverHasCandidates(s) {
-		e.scheduleGapRollback(s, false)
+		return err
 	}
 
-	tails := e.snapshot.LostTails(e.store.Settled.Lacks)
+	outcome := &f.result.GapOutcome
+	tails := f.plan.before.LostTails(f.store.Settled.Lacks)
 	for t, p := range s.Partitions() {
 		id := kafka.PartitionID{Topic: t.Name, Partition: p.ID}
-		truncatedAt, truncated := e.state.TruncationOffsets.Get(id)
-		electedEarlier := e.resuming && truncated && !slices.Contains(e.state.Brokers, p.Leader)
-		elected := lo.HasKey(e.winners, id) || electedEarlier
-		_, planned := e.plannedGapStart(id)
+		truncatedAt, truncated := f.state.TruncationOffsets.Get(id)
+		electedEarlier := f.plan.resuming && truncated && !slices.Contains(f.state.Brokers, p.Leader)
+		elected := lo.HasKey(f.plan.winners, id) || electedEarlier
+		_, planned := f.plannedGapStart(id)
 
-		resume := Resumption{PartitionID: id, ResumeFrom: e.resumeFrom(t, id, tails[id])}
+		resume := Resumption{PartitionID: id, ResumeFrom: f.resumeFrom(t, id, tails[id])}
 		switch log := p.Log(p.Leader); {
 		case !elected || !kafka.TakesGap(t.Name):
 		case planned && log.GapsFrom != kafka.Known(truncatedAt):
@@ -364,33 +306,38 @@ func (e *election) confirmGaps(ctx context.Context) (outcome GapOutcome, s *kafk
 			outcome.Reusing = append(outcome.Reusing, resume)
 		}
 	}
-	e.operator.Notify(GapsChecked{Outcome: outcome})
+	f.operator.Notify(GapsChecked{Outcome: *outcome})
 
 	needsNoRewind := func(id kafka.PartitionID, truncatedAt int64) bool {
 		p := s.Partition(id.Topic, id.Partition)
 		beginsAtTruncation := func(gap kafka.OffsetRange) bool { return gap.From == truncatedAt }
 		return p == nil || !kafka.TakesGap(id.Topic) || slices.ContainsFunc(p.Log(p.Leader).Gaps, beginsAtTruncation)
 	}
-	e.state.Rewinds.Offsets.DeleteFunc(needsNoRewind)
-	e.state.Resume.DeleteFunc(needsNoRewind)
+	f.state.Rewinds.Held.DeleteFunc(needsNoRewind)
+	f.state.Rewinds.Late.DeleteFunc(needsNoRewind)
+	f.state.Resume.DeleteFunc(needsNoRewind)
 	for _, r := range slices.Concat(outcome.Reusing, outcome.Unchecked) {
-		e.state.Resume.Lower(r.PartitionID, r.ResumeFrom)
+		f.state.Resume.Lower(r.PartitionID, r.ResumeFrom)
 	}
-	return outcome, s, nil
+
+	if winnerFailed || !f.plan.supersedes(f.state.Running) && f.failoverHasCandidates(s) {
+		return f.rollBack(ctx, onlyRoles)
+	}
+	return f.rollBack(ctx, everything)
 }
 
 // resumeFrom returns the first offset at which the new leader of a partition may differ from what readers have seen.
-func (e *election) resumeFrom(t *kafka.Topic, id kafka.PartitionID, tails []kafka.LostTail) int64 {
-	offset, _ := e.state.TruncationOffsets.Get(id)
-	epoch, _ := e.state.Epochs.Get(id)
+func (f *failover) resumeFrom(t *kafka.Topic, id kafka.PartitionID, tails []kafka.LostTail) int64 {
+	offset, _ := f.state.TruncationOffsets.Get(id)
+	epoch, _ := f.state.Epochs.Get(id)
 
 	// If the winner never followed the leader of an earlier election, the two logs differ from that election's offset on,
 	// which may be below the winner's log end offset.
-	offset = min(offset, e.state.Failovers.LostFrom(t, id.Partition, int32(epoch)))
-	if reused, found := e.state.Resume.Get(id); found {
+	offset = min(offset, f.state.Failovers.LostFrom(t, id.Partition, int32(epoch)))
+	if reused, found := f.state.Resume.Get(id); found {
 		offset = min(offset, reused)
 	}
-	if _, electedNow := e.winners[id]; electedNow {
+	if _, electedNow := f.plan.winners[id]; electedNow {
 		return offset
 	}
 
@@ -400,34 +347,4 @@ func (e *election) resumeFrom(t *kafka.Topic, id kafka.PartitionID, tails []kafk
 		offset = min(offset, tail.From)
 	}
 	return offset
-}
-
-// restoreGapSettings rolls back the gap settings that an election had to leave in place. The caller must first call
-// [state.Store.Save], which waits until every responsive broker has received the new state. The brokers have then also
-// received the earlier elections, so their metadata shows the new leaders.
-func (r *run) restoreGapSettings(ctx context.Context, writesOffBrokers bool) error {
-	if len(r.state.Gaps.Settings) == 0 {
-		return nil
-	}
-
-	s, err := r.readGaps(ctx)
-	if err != nil {
-		return err
-	}
-	r.scheduleGapRollback(s, writesOffBrokers)
-	return r.rollBack(ctx)
-}
-
-// rewindBeyondGaps schedules a rewind of consumer groups for each gap that has turned out smaller than the range of
-// lost offsets. The election relied on the gap and did not rewind the groups, so a group whose position was beyond the
-// gap may have skipped new records.
-func (r *run) rewindBeyondGaps() {
-	for _, reused := range r.state.Outstanding(r.snapshot, r.store.Settled).Offsets.Reused {
-		id := reused.PartitionID
-		end, planned := r.state.Gaps.Ends.Get(id)
-		if planned && reused.Until > end && r.Selection.HasPartition(id) {
-			r.state.RequireRewind(id, reused.From)
-			r.state.Gaps.Ends.Set(id, reused.Until) // so that the next run does not rewind the groups again
-		}
-	}
 }

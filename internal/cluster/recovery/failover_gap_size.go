@@ -28,14 +28,14 @@ const (
 // number of records in an equally long window that ends at the winner's last record. Multiplying a recent write rate by
 // the elapsed time would instead give huge results for a topic that has been idle since a burst, or whose timestamps
 // are old event times.
-func (e *election) estimateLosses(ctx context.Context, elections []operate.Election) map[kafka.PartitionID]int64 {
+func (pl *planner) estimateLosses(ctx context.Context, elections []operate.Election) map[kafka.PartitionID]int64 {
 	now := time.Now()
 	queries := map[kafka.PartitionID]*kafka.TimeQuery{}
 	for _, planned := range elections {
 		last, atRisk := timeAtRisk(planned.Logs[0], now)
 		queries[planned.PartitionID] = &kafka.TimeQuery{Broker: planned.Leader, Since: last.Add(-atRisk)}
 	}
-	e.client.LookUpTimes(ctx, e.snapshot, queries)
+	pl.client.LookUpTimes(ctx, pl.snapshot, queries)
 
 	losses := map[kafka.PartitionID]int64{}
 	for _, planned := range elections {
@@ -86,7 +86,7 @@ func doubleUntil(size, needed int64) int64 {
 // neededGap returns the size of a gap that starts at the winner's log end offset, and ends the given number of offsets
 // beyond the highest used offset. An offset counts as used if it is in a live replica's log, or in the gap of an
 // earlier election.
-func (e *election) neededGap(planned operate.Election, room int64) int64 {
+func (pl *planner) neededGap(planned operate.Election, room int64) int64 {
 	var used int64
 	for _, log := range planned.Logs {
 		used = max(used, log.End.Value)
@@ -95,9 +95,9 @@ func (e *election) neededGap(planned operate.Election, room int64) int64 {
 	// A broker saves records to a file before it truncates them. Such a file may be the result of an unclean election by
 	// Kafka itself. The leader of that election would have written a gap of observer.offset.gap offsets, starting at the
 	// file's first offset, so treat those offsets as used.
-	stored := e.snapshot.Observers.Of(planned.Topic).OffsetGap.Value
+	stored := pl.snapshot.Observers.Of(planned.Topic).OffsetGap.Value
 	for _, log := range planned.Logs {
-		for _, f := range e.snapshot.States[log.Broker].Saved {
+		for _, f := range pl.snapshot.States[log.Broker].Saved {
 			if f.PartitionID == planned.PartitionID {
 				used = max(used, f.From+stored)
 			}
@@ -106,9 +106,9 @@ func (e *election) neededGap(planned operate.Election, room int64) int64 {
 
 	// Treat the gap of an earlier run as used only if the partition has had a leader since that run. An interrupted run
 	// may have planned a gap without electing anyone.
-	earlierEnd, _ := e.state.Gaps.Ends.Get(planned.PartitionID)
-	earlierEpoch, _ := e.state.Epochs.Get(planned.PartitionID)
-	if e.snapshot.Partition(planned.Topic, planned.Partition).HadLeaderSince(int32(earlierEpoch)) {
+	earlierEnd, _ := pl.state.GapEnds.Get(planned.PartitionID)
+	earlierEpoch, _ := pl.state.Epochs.Get(planned.PartitionID)
+	if pl.snapshot.Partition(planned.Topic, planned.Partition).HadLeaderSince(int32(earlierEpoch)) {
 		used = max(used, earlierEnd)
 	}
 

@@ -539,7 +539,7 @@ func TestACommitThatIsMovedOutOfAGapIsReported(t *testing.T) {
 		reported := 0
 		for _, event := range c.events {
 			if repaired, isRepair := event.(recovery.GroupsRepaired); isRepair {
-				reported += len(repaired.Result.Changes)
+				reported += len(repaired.Changes)
 			}
 		}
 		assert.EqualValues(c.t, 5, c.CommittedOffset("billing", orders, 0))

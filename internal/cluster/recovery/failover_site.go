@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -42,26 +41,6 @@ type Site struct {
 	brokers []int32
 	// Config sets the new observer lists, and turns off observer.max.lag.ms where necessary.
 	Config kafka.ConfigUpdates
-}
-
-// Failover makes the given racks the active site of the selected topics, after the other racks were lost. Like [Elect],
-// it elects new leaders. It also makes all other brokers observers, so that they cannot regain leadership before a
-// switchover. Where min.insync.replicas or observer.max.lag.ms would stop writes, it relaxes them until [Salvage]
-// restores them.
-//
-// The result is valid even with an error. An [errkind.Refused] error means that no leader was elected.
-func Failover(
-	ctx context.Context, client *kafka.Client, s *kafka.Snapshot, racks []string, o ElectionOptions, operator Operator,
-) (Result, error) {
-	if err := cmp.Or(o.Selection.Validate(s), operate.CheckSite(s, racks, o.Selection)); err != nil {
-		return Result{}, err
-	}
-
-	s, err := awaitSessions(ctx, client, s, racks, o.Selection, operator)
-	if err != nil {
-		return Result{}, err
-	}
-	return runElection(ctx, client, s, racks, o, operator)
 }
 
 // awaitSessions waits until the controller has fenced the leaders that do not respond, because an unclean election is
@@ -136,14 +115,14 @@ func switchoverStep(racks, topics []string) advice.Step {
 // supersedes reports whether this run replaces an interrupted command, so that the command need not be resumed. This
 // run must select everything that the command selected. If the command was a failover, this run must also be a
 // failover.
-func (e *election) supersedes(running *state.Command) bool {
-	covers := len(e.Selection) == 0 || len(running.Selection) > 0 && lo.Every(e.Selection, running.Selection)
-	return covers && (e.isFailover() || len(running.Racks) == 0)
+func (plan *failoverPlan) supersedes(running *state.Command) bool {
+	covers := len(plan.options.Selection) == 0 || len(running.Selection) > 0 && lo.Every(plan.options.Selection, running.Selection)
+	return covers && (plan.isFailover() || len(running.Racks) == 0)
 }
 
 // failoverHasCandidates reports whether an unfinished failover can still elect a replica in its target site. If so, the
 // failover's temporary settings must remain, because they keep that replica from truncating its log; see
-// [election.mustBlockTruncation].
+// [failoverPlan.mustBlockTruncation].
 func (r *run) failoverHasCandidates(s *kafka.Snapshot) bool {
 	racks := lo.FromPtr(r.state.Running).Racks
 	for p := range health.Partitions(s) {
@@ -157,43 +136,43 @@ func (r *run) failoverHasCandidates(s *kafka.Snapshot) bool {
 }
 
 // planSite selects the topics that have lost their site, and plans their settings.
-func (e *election) planSite(racks []string) error {
-	s := e.snapshot
-	e.site.Racks = racks
-	e.site.brokers = s.BrokersWhere(func(b kafka.Broker) bool { return slices.Contains(racks, b.Rack) })
-	if !slices.ContainsFunc(e.site.brokers, func(b int32) bool { return s.Broker(b).Alive }) {
+func (pl *planner) planSite(racks []string) error {
+	s := pl.snapshot
+	pl.site.Racks = racks
+	pl.site.brokers = s.BrokersWhere(func(b kafka.Broker) bool { return slices.Contains(racks, b.Rack) })
+	if !slices.ContainsFunc(pl.site.brokers, func(b int32) bool { return s.Broker(b).Alive }) {
 		return advice.Refusef("no broker in %s is online; %s lists the online brokers",
 			textutil.JoinAnd(racks), advice.Step{Kind: advice.StatusDetails})
 	}
 
 	for i := range s.Topics {
-		e.selectTopic(&s.Topics[i])
+		pl.selectTopic(&s.Topics[i])
 	}
 
-	requested := func(topic string) bool { return e.Selection.HasTopic(topic) }
+	requested := func(topic string) bool { return pl.Selection.HasTopic(topic) }
 	switch {
-	case slices.ContainsFunc(e.site.Topics, requested) || e.state.Running != nil:
-	case slices.ContainsFunc(e.site.Stranded, requested):
+	case slices.ContainsFunc(pl.site.Topics, requested) || pl.state.Running != nil:
+	case slices.ContainsFunc(pl.site.Stranded, requested):
 		return advice.Refusef("%s has no replica of %s; %s shows the next steps",
-			textutil.JoinAnd(racks), textutil.JoinFirst(e.site.Stranded), advice.Step{Kind: advice.Status})
+			textutil.JoinAnd(racks), textutil.JoinFirst(pl.site.Stranded), advice.Step{Kind: advice.Status})
 	default:
 		return advice.Refusef("%w: writes work, and brokers outside %s are online. "+
 			"%s moves the leaders without losing a record", ErrNoSiteLost, textutil.JoinAnd(racks),
-			switchoverStep(racks, e.Selection))
+			switchoverStep(racks, pl.Selection))
 	}
-	if len(e.site.Topics) == 0 { // the lost site came back while an earlier run was interrupted
+	if len(pl.site.Topics) == 0 { // the lost site came back while an earlier run was interrupted
 		return nil
 	}
 
 	var err error
-	if e.site.Config, err = operate.PlanSiteLists(s, racks, e.site.Topics, len(e.Selection) == 0); err != nil {
+	if pl.site.Config, err = operate.PlanSiteLists(s, racks, pl.site.Topics, len(pl.Selection) == 0); err != nil {
 		return err
 	}
 
 	moved := *s
-	moved.Observers = s.Observers.With(e.site.Config)
-	for _, topic := range e.site.Topics {
-		if err := e.relax(&moved, moved.Topic(topic)); err != nil {
+	moved.Observers = s.Observers.With(pl.site.Config)
+	for _, topic := range pl.site.Topics {
+		if err := pl.relax(&moved, moved.Topic(topic)); err != nil {
 			return err
 		}
 	}
@@ -206,67 +185,67 @@ func movesWith(selection operate.Selector, topic string) bool {
 	return selection.HasTopic(topic) || topic == group.OffsetsTopic || topic == txn.StateTopic
 }
 
-func (e *election) selectTopic(t *kafka.Topic) {
-	if !movesWith(e.Selection, t.Name) {
+func (pl *planner) selectTopic(t *kafka.Topic) {
+	if !movesWith(pl.Selection, t.Name) {
 		return
 	}
 
-	partitions := health.PartitionsOf(e.snapshot, t)
+	partitions := health.PartitionsOf(pl.snapshot, t)
 	lost := func(p health.Partition) bool {
-		outside := lo.Without(p.Replicas, e.site.brokers...)
+		outside := lo.Without(p.Replicas, pl.site.brokers...)
 		allOffline := len(outside) > 0 && lo.EveryBy(outside, p.IsOffline)
 		failing := p.State() == health.Leaderless || p.State() == health.BelowMinISR
 		refusesWrites := p.State() == health.Refused && slices.ContainsFunc(outside, p.IsOffline)
 		return allOffline || failing || refusesWrites
 	}
 
-	onSite := func(p health.Partition) bool { return lo.Some(p.Replicas, e.site.brokers) }
+	onSite := func(p health.Partition) bool { return lo.Some(p.Replicas, pl.site.brokers) }
 	switch {
 	case !slices.ContainsFunc(partitions, lost):
 	case slices.ContainsFunc(partitions, onSite):
-		e.site.Topics = append(e.site.Topics, t.Name)
+		pl.site.Topics = append(pl.site.Topics, t.Name)
 	default:
-		e.site.Stranded = append(e.site.Stranded, t.Name)
+		pl.site.Stranded = append(pl.site.Stranded, t.Name)
 	}
 }
 
 // failback returns what a later switchover needs to undo this failover: the brokers whose full replicas become
 // observers, and which topics to move back. A topic that had no full replica on these brokers does not move back,
 // unless the operator selected it.
-func (e *election) failback() state.Failback {
-	back := state.Failback{Topics: e.Selection}
-	for _, topic := range e.site.Topics {
+func (plan *failoverPlan) failback() state.Failback {
+	back := state.Failback{Topics: plan.options.Selection}
+	for _, topic := range plan.site.Topics {
 		var left []int32
-		for _, p := range health.PartitionsOf(e.snapshot, e.snapshot.Topic(topic)) {
-			left = lo.Union(left, lo.Reject(lo.Without(p.Replicas, e.site.brokers...), func(b int32, _ int) bool {
+		for _, p := range health.PartitionsOf(plan.before, plan.before.Topic(topic)) {
+			left = lo.Union(left, lo.Reject(lo.Without(p.Replicas, plan.site.brokers...), func(b int32, _ int) bool {
 				return p.Lists(b)
 			}))
 		}
 
 		back.Brokers = sortedSet(slices.Concat(back.Brokers, left))
 		switch {
-		case len(e.Selection) == 0 && len(left) == 0:
+		case len(plan.options.Selection) == 0 && len(left) == 0:
 			back.IgnoredTopics = append(back.IgnoredTopics, topic)
-		case len(e.Selection) > 0 && len(left) > 0:
+		case len(plan.options.Selection) > 0 && len(left) > 0:
 			back.Topics = lo.Union(back.Topics, []string{topic})
 		}
 	}
 
 	// An empty back.Topics means all topics. That would be wrong if the failover did not move every topic, because the
 	// other topics may have no replica on back.Brokers. In that case, list the moved topics explicitly.
-	if len(e.Selection) == 0 && len(e.site.Topics)+len(e.site.Stranded) < len(e.snapshot.Topics) {
-		back.Topics = lo.Without(e.site.Topics, back.IgnoredTopics...)
+	if len(plan.options.Selection) == 0 && len(plan.site.Topics)+len(plan.site.Stranded) < len(plan.before.Topics) {
+		back.Topics = lo.Without(plan.site.Topics, back.IgnoredTopics...)
 		back.IgnoredTopics = nil
 	}
 	return back
 }
 
-// extendFailback merges the result of [election.failback] with the given result from earlier failovers. If this
+// extendFailback merges the result of [failoverPlan.failback] with the given result from earlier failovers. If this
 // failover moves leadership back to brokers that an earlier failover moved it away from, the earlier result is dropped.
-func (e *election) extendFailback(earlier state.Failback) state.Failback {
-	back := e.failback()
+func (plan *failoverPlan) extendFailback(earlier state.Failback) state.Failback {
+	back := plan.failback()
 	switch {
-	case len(earlier.Brokers) == 0 || lo.Some(earlier.Brokers, e.site.brokers):
+	case len(earlier.Brokers) == 0 || lo.Some(earlier.Brokers, plan.site.brokers):
 		return back
 	case len(earlier.Topics) == 0 || len(back.Brokers) == 0:
 		return earlier
@@ -281,7 +260,7 @@ func (e *election) extendFailback(earlier state.Failback) state.Failback {
 
 // relax plans to lower min.insync.replicas and to turn off observer.max.lag.ms, where they would stop a topic's writes
 // with the surviving replicas. The snapshot must already contain the observer lists that the failover will store.
-func (e *election) relax(s *kafka.Snapshot, t *kafka.Topic) error {
+func (pl *planner) relax(s *kafka.Snapshot, t *kafka.Topic) error {
 	if !t.HasConfig() {
 		return errkind.Refused.Errorf("the min.insync.replicas of %s cannot be read: %s",
 			t.Name, textutil.JoinFirst(s.Missing))
@@ -290,27 +269,27 @@ func (e *election) relax(s *kafka.Snapshot, t *kafka.Topic) error {
 	lowered := lowering{}
 	unobserved := false
 	for _, p := range health.PartitionsOf(s, t) {
-		if left := e.joining(p); left > 0 && left < p.MinISR() {
+		if left := joining(s, p); left > 0 && left < p.MinISR() {
 			lowered.add(t, left)
 		}
-		follows := func(broker int32) bool { return e.follows(p, broker) }
-		unobserved = unobserved || p.MaxLagUnmetAfter(health.Event{}, follows)
+		fetches := func(broker int32) bool { return follows(s, p, broker) }
+		unobserved = unobserved || p.MaxLagUnmetAfter(health.Event{}, fetches)
 	}
 
-	e.site.MinISR = append(e.site.MinISR, sortedValues(lowered)...)
+	pl.site.MinISR = append(pl.site.MinISR, sortedValues(lowered)...)
 	if !unobserved || s.Observers.Of(t.Name).MaxLag.Value == 0 {
 		return nil
 	}
 
 	scope := t.Name
-	if len(e.Selection) == 0 && !s.Observers.Sets(t.Name, kafka.SettingMaxLag) {
+	if len(pl.Selection) == 0 && !s.Observers.Sets(t.Name, kafka.SettingMaxLag) {
 		scope = kafka.ClusterDefault
 	}
 
 	key := kafka.SettingMaxLag.Key(scope)
-	if !lo.HasKey(e.site.Config, key) {
-		e.site.Config[key] = new("-1")
-		e.site.MaxLag = append(e.site.MaxLag, newConfigOverride(s, key, e.site.Config[key]))
+	if !lo.HasKey(pl.site.Config, key) {
+		pl.site.Config[key] = new("-1")
+		pl.site.MaxLag = append(pl.site.MaxLag, newConfigOverride(s, key, pl.site.Config[key]))
 	}
 	return nil
 }

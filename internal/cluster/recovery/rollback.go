@@ -2,7 +2,6 @@ package recovery
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -53,15 +52,27 @@ func storedValue(s *kafka.Snapshot, key string) *string {
 // plannedUndo returns the changes that roll back an interrupted run. The values come from the stored state, which
 // anybody with ALTER_CONFIGS can write, so the operator must see them before they are applied.
 func (r *run) plannedUndo() safety.Plan {
-	undo := rollbackPlan(r.snapshot, r.state.TemporaryOverrides, false)
-	maps.Copy(undo.Config, originalGapSettings(r.snapshot, r.state.Gaps.Settings))
-	return undo
+	return rollbackPlan(r.snapshot, r.state.TemporaryOverrides, false)
+}
+
+// A rollbackScope splits the temporary overrides into those to undo now, and those to keep.
+type rollbackScope func(state.TemporaryOverrides) (due, kept state.TemporaryOverrides)
+
+func everything(all state.TemporaryOverrides) (due, kept state.TemporaryOverrides) { return all, kept }
+
+// onlyRoles keeps the settings that brokers need until they have handled their elections, even if the run has failed.
+func onlyRoles(all state.TemporaryOverrides) (due, kept state.TemporaryOverrides) {
+	kept.Config, all.Config = lo.FilterReject(all.Config, func(d state.ConfigOverride, _ int) bool {
+		return d.Key == kafka.SavedMaxBytesKey || kafka.SettingOf(d.Key) == kafka.SettingOffsetGap
+	})
+	return all, kept
 }
 
 // afterUndo returns the snapshot as [run.undoInterrupted] will leave it, for planning. A replica that the undo adds
 // is left out, because it has no log yet.
 func (r *run) afterUndo() *kafka.Snapshot {
-	undo := rollbackPlan(r.snapshot, r.state.TemporaryOverrides, false)
+	due, _ := onlyRoles(r.state.TemporaryOverrides)
+	undo := rollbackPlan(r.snapshot, due, false)
 	s := r.snapshot.Clone()
 	s.Observers = s.Observers.With(undo.Config)
 
@@ -76,7 +87,7 @@ func (r *run) afterUndo() *kafka.Snapshot {
 
 // undoInterrupted rolls back the temporary changes of an interrupted run, if there are any.
 func (r *run) undoInterrupted(ctx context.Context) error {
-	if r.state.TemporaryOverrides.IsZero() {
+	if due, _ := onlyRoles(r.state.TemporaryOverrides); due.IsZero() {
 		return nil
 	}
 
@@ -85,24 +96,41 @@ func (r *run) undoInterrupted(ctx context.Context) error {
 	if err := r.store.Save(ctx); err != nil {
 		return err
 	}
-	return r.rollBack(ctx)
+	return r.rollBack(ctx, onlyRoles)
 }
 
-// undoOnFailure rolls back the temporary overrides if a step has failed or was interrupted. Otherwise an observer that
-// was promoted for an election could remain a full replica. The settings for offset gaps are not rolled back until the
-// next run, because a newly elected leader may still need them to write its gap.
-func (r *run) undoOnFailure(ctx context.Context, stepErr error) error {
-	if stepErr == nil {
-		return nil
+// undoInterruptedElection rolls back an interrupted run. Restoring the order of the replicas can increase leader
+// epochs, so it updates them in the run's snapshot.
+func (f *failover) undoInterruptedElection(ctx context.Context) error {
+	reorders := len(f.state.TemporaryOverrides.Assignments) > 0
+	if err := f.undoInterrupted(ctx); err != nil || !reorders {
+		return err
 	}
-	return errors.Join(stepErr, r.rollBack(context.WithoutCancel(ctx)))
+
+	now, err := f.client.Snapshot(ctx)
+	if err != nil {
+		return err
+	}
+
+	f.use(f.snapshot.Clone())
+	for id := range f.plan.winners {
+		planned := f.snapshot.Partition(id.Topic, id.Partition)
+		p := now.Partition(id.Topic, id.Partition)
+		if p == nil || !slices.Equal(p.Replicas, planned.Replicas) || p.HadLeaderSince(planned.LeaderEpoch) {
+			return fmt.Errorf("the interrupted run was rolled back, but %s has changed since the plan was made; "+
+				"run the command again", id)
+		}
+		planned.LeaderEpoch = p.LeaderEpoch
+	}
+	return nil
 }
 
 // rollBack undoes the temporary overrides, even if only some were applied. It waits until the cluster reports the
 // original values, and then removes the overrides from the stored state. It skips values that somebody else has changed
 // in the meantime.
-func (r *run) rollBack(ctx context.Context) error {
-	if r.state.TemporaryOverrides.IsZero() {
+func (r *run) rollBack(ctx context.Context, scope rollbackScope) error {
+	due, kept := scope(r.state.TemporaryOverrides)
+	if due.IsZero() {
 		return nil
 	}
 
@@ -118,7 +146,7 @@ func (r *run) rollBack(ctx context.Context) error {
 
 		// The snapshot may be too old to show the temporary values. The first attempt therefore also submits the original
 		// values that appear to be in place already.
-		p := rollbackPlan(s, r.state.TemporaryOverrides, !submitted)
+		p := rollbackPlan(s, due, !submitted)
 		submitted = true
 		if len(p.Config)+len(p.Assignments) == 0 {
 			return "", nil
@@ -135,7 +163,7 @@ func (r *run) rollBack(ctx context.Context) error {
 		return fmt.Errorf("roll back the temporary lists and assignments: %w; run the same command again to finish", err)
 	}
 
-	r.state.TemporaryOverrides = state.TemporaryOverrides{}
+	r.state.TemporaryOverrides = kept
 	return r.store.Save(ctx)
 }
 
@@ -144,26 +172,33 @@ func (r *run) rollBack(ctx context.Context) error {
 func rollbackPlan(s *kafka.Snapshot, overrides state.TemporaryOverrides, includeUnchanged bool) safety.Plan {
 	p := safety.Plan{Config: kafka.ConfigUpdates{}}
 	has := func(key string, value *string) bool {
-		current, stored := s.Observers.Configs[key]
-		return stored == (value != nil) && (!stored || current == *value)
+		current, restored := p.Config[key]
+		if !restored {
+			current = storedValue(s, key)
+		}
+		return (current == nil) == (value == nil) && lo.FromPtr(current) == lo.FromPtr(value)
 	}
+	changedByOthers := func(d state.ConfigOverride) bool { return !has(d.Key, d.Temporary) && !has(d.Key, d.Original) }
 
 	// An observer list consists of two keys, one for broker IDs and one for racks. If somebody else has changed either
 	// key, restore neither.
 	byList := lo.GroupBy(overrides.Config, func(d state.ConfigOverride) string {
 		return strings.TrimSuffix(strings.TrimSuffix(d.Key, string(kafka.SettingIDs)), string(kafka.SettingRacks))
 	})
-
 	for _, list := range byList {
-		changedByOthers := slices.ContainsFunc(list, func(d state.ConfigOverride) bool {
-			return !has(d.Key, d.Temporary) && !has(d.Key, d.Original)
-		})
-		for _, d := range list {
-			needsRestoring := includeUnchanged || !has(d.Key, d.Original)
-			if !changedByOthers && needsRestoring {
+		for _, d := range slices.Backward(list) {
+			blocks := func(other state.ConfigOverride) bool {
+				return (other == d || other.Key != d.Key) && changedByOthers(other)
+			}
+			if !slices.ContainsFunc(list, blocks) && (includeUnchanged || !has(d.Key, d.Original)) {
 				p.Config[d.Key] = d.Original
 			}
 		}
+	}
+	if !includeUnchanged { // a later run may have overridden a setting with its original value
+		maps.DeleteFunc(p.Config, func(key string, value *string) bool {
+			return s.Observers.Reflects(kafka.ConfigUpdates{key: value})
+		})
 	}
 
 	for _, d := range overrides.Assignments {

@@ -1,6 +1,6 @@
 // Package recovery recovers from the loss of a site or of an ISR. [Failover] and [Elect] restore writes, and open a
 // recovery. [Salvage] exports the lost records, lets the replicas rejoin, and closes the recovery.
-// Begin with steps.go; docs/maintain/recovery.md explains the design.
+// Begin with failover.go and salvage.go; docs/maintain/recovery.md explains the design.
 //
 // A run is one execution of a command. Each run stores its plan in the cluster's dynamic configuration before it acts,
 // so the next run can finish one that was killed at any point.
@@ -9,13 +9,17 @@
 // leader lacks. A replica that contains lost records has "diverged", and these records are its "tail". Before a broker
 // truncates a tail, it copies the records to a "saved file" in its log directory. An "export" is a directory to which
 // this package copies lost records. A "write-off" is the operator's decision to continue without records or brokers
-// that cannot be recovered.
+// that cannot be recovered. The "truncation offset" of a partition is its first lost offset. A "marker" is the control
+// record that commits or aborts a transaction in a partition.
 package recovery
 
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
+
+	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
@@ -78,21 +82,28 @@ type Result struct {
 	ApplicationsAtRisk []state.Action `json:"applicationsAtRisk,omitempty"`
 	// FailedGroups maps each group that could not be rewound to the reason.
 	FailedGroups map[string]string `json:"failedGroups,omitempty"`
-	// Groups lists the offsets to which consumer groups were rewound. After a dry run of [Salvage], it lists the planned
-	// offsets.
+	// Groups lists the offsets to which consumer groups were rewound. After a dry run, it lists the planned offsets.
 	Groups []group.Change `json:"groups,omitempty"`
+	// LateRewinds lists the rewinds that [Salvage] makes only on request.
+	LateRewinds []LateRewind `json:"lateRewinds,omitempty"`
+	// AbsentGroups lists the groups whose members have not all rejoined after a failover has removed them.
+	AbsentGroups []string `json:"absentGroups,omitempty"`
+	// WithoutHold lists the brokers that cannot hold clients. HoldExpired is set if the hold ended before the repairs.
+	WithoutHold []int32 `json:"brokersWithoutHold,omitempty"`
+	HoldExpired bool    `json:"holdExpired,omitempty"`
 	TransactionsEnded
 	// Recovery describes the work that remains after the run. It is nil after an error or a dry run, and if no work
 	// remains.
 	Recovery *state.Outstanding `json:"recovery,omitempty"`
 }
 
-// run is one execution of a command, with one snapshot of the cluster. Its steps modify only the [state.Store].
+// run is one execution of a command, with the latest snapshot of the cluster that it has taken.
 type run struct {
 	Options
 	client   *kafka.Client
 	operator Operator
 	snapshot *kafka.Snapshot
+	result   *Result
 	store    *state.Store
 	// state is a shortcut for store.State.
 	state *state.State
@@ -100,7 +111,9 @@ type run struct {
 	dir string
 }
 
-func newRun(client *kafka.Client, s *kafka.Snapshot, o Options, operator Operator) (*run, error) {
+func newRun(
+	ctx context.Context, client *kafka.Client, s *kafka.Snapshot, o Options, operator Operator, result *Result,
+) (*run, error) {
 	if err := o.Selection.Validate(s); err != nil {
 		return nil, err
 	}
@@ -120,7 +133,8 @@ func newRun(client *kafka.Client, s *kafka.Snapshot, o Options, operator Operato
 			"%s shows how to keep them", textutil.Brokers(returned), advice.Step{Kind: advice.Status})
 	}
 
-	return &run{
+	r := &run{
+		result:   result,
 		Options:  o,
 		client:   client,
 		operator: operator,
@@ -128,15 +142,16 @@ func newRun(client *kafka.Client, s *kafka.Snapshot, o Options, operator Operato
 		store:    store,
 		state:    store.State,
 		dir:      cmp.Or(o.ExportDir, export.NewDirName()),
-	}, nil
+	}
+	r.forgetUnelected(ctx)
+	r.checkHold()
+	return r, nil
 }
 
-// at returns a copy of r that uses the snapshot s.
-func (r *run) at(s *kafka.Snapshot) *run {
-	later := *r
-	later.snapshot = s
+// use replaces the run's snapshot with a later one.
+func (r *run) use(s *kafka.Snapshot) {
+	r.snapshot = s
 	r.store.AddTopics(s)
-	return &later
 }
 
 // approve shows the proposal, asks the operator for confirmation, and runs the plan's steps. It first adds the
@@ -153,7 +168,11 @@ func (r *run) approve(ctx context.Context, p Proposal, plan operate.Plan) error 
 
 	runner := r.operator.Runner()
 	runner.DryRun = r.DryRun
+	defer r.store.KeepHold(ctx)()
 	_, err := runner.Run(ctx, r.client, r.snapshot, &plan)
+	if err != nil && runner.Confirmed && r.store.Hold.BlocksClients() {
+		r.operator.Notify(StillHeld{})
+	}
 	return err
 }
 
@@ -186,17 +205,18 @@ func (r *run) conclude(ctx context.Context) (*state.Outstanding, error) {
 }
 
 // awaitWritable waits until the selected partitions have min.insync.replicas in sync, and returns a snapshot of all
-// topics. It does not wait for partitions that have too few live replicas to get there.
-func (r *run) awaitWritable(ctx context.Context, selected func(health.Partition) bool) (*kafka.Snapshot, error) {
-	var s *kafka.Snapshot
-	err := safety.Await(ctx, func() (_ string, err error) {
+// topics. It does not wait for partitions that have too few live replicas to get there; see [follows].
+func (r *run) awaitWritable(
+	ctx context.Context, inspected *kafka.Snapshot, selected func(health.Partition) bool,
+) (s *kafka.Snapshot, err error) {
+	err = safety.Await(ctx, func() (_ string, err error) {
 		if s, err = r.client.Snapshot(ctx); err != nil {
 			return "", err
 		}
 
 		waiting := 0
 		for p := range health.Partitions(s) {
-			if selected(p) && p.State() == health.BelowMinISR && r.joining(p) >= p.MinISR() {
+			if selected(p) && p.State() == health.BelowMinISR && joining(inspected, p) >= p.MinISR() {
 				waiting++
 			}
 		}
@@ -212,23 +232,23 @@ func (r *run) awaitWritable(ctx context.Context, selected func(health.Partition)
 }
 
 // joining counts the replicas that can be expected in the ISR once they have caught up.
-func (r *run) joining(p health.Partition) int {
-	count := 0
-	for _, broker := range p.Replicas {
-		mayJoin := p.InISR(broker) || !p.TreatsAsObserver(broker) || p.AutoPromotes()
-		if r.follows(p, broker) && mayJoin {
-			count++
-		}
-	}
-	return count
+func joining(inspected *kafka.Snapshot, p health.Partition) int {
+	return lo.CountBy(p.Replicas, func(broker int32) bool {
+		return follows(inspected, p, broker) && (p.InISR(broker) || !p.TreatsAsObserver(broker) || p.AutoPromotes())
+	})
 }
 
 // follows reports whether a replica can be expected to fetch from its leader: its broker is online and responds, and
-// its log has not diverged.
-func (r *run) follows(p health.Partition, broker int32) bool {
-	before := r.snapshot.Partition(p.Topic.Name, p.ID)
+// its log had not diverged in the given snapshot from [kafka.Client.Inspect].
+func follows(inspected *kafka.Snapshot, p health.Partition, broker int32) bool {
+	before := inspected.Partition(p.Topic.Name, p.ID)
 	diverged := before != nil && before.Log(broker).Diverged
 	return !p.IsOffline(broker) && !p.Snapshot.Broker(broker).Unresponsive && !diverged
 }
 
 func sortedSet(ids []int32) []int32 { return slices.Compact(slices.Sorted(slices.Values(ids))) }
+
+// sortedValues returns the values in the order of their keys.
+func sortedValues[V any](m map[string]V) []V {
+	return lo.Map(slices.Sorted(maps.Keys(m)), func(key string, _ int) V { return m[key] })
+}

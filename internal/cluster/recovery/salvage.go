@@ -3,6 +3,7 @@ package recovery
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery/group"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
@@ -29,6 +31,8 @@ type SalvageOptions struct {
 	WriteOff bool
 	// EmptyObservers permits truncating observers that hold the only copy of a partition; see [operate.SoleCopies].
 	EmptyObservers bool
+	// RewindGroups lists the groups to rewind even if they are running, or have consumed since the loss.
+	RewindGroups []string
 	// Rate throttles truncated replicas as they catch up, and CopyRate throttles full copies. Both are in bytes per
 	// second per broker, and 0 is unlimited. The run waits for throttled replicas.
 	Rate, CopyRate int64
@@ -45,13 +49,16 @@ func newProblem(id kafka.PartitionID, err error) Problem {
 	return Problem{PartitionID: id, Message: err.Error(), err: err}
 }
 
-// salvageRun is the plan of one run of [Salvage]. It is read-only once the steps have begun.
+// salvageRun is one run of [Salvage]. Its own fields are the plan, and do not change once the steps have begun.
 type salvageRun struct {
 	*run
 	options SalvageOptions
 	sources sources
 	// unblocking lists the lowered values of min.insync.replicas that are needed while replicas are copied.
-	unblocking []state.MinISR
+	unblocking  []state.MinISR
+	lostCommits group.Commits
+	// lostUntil holds the ends of the lost records, unless brokers that may have more are missing.
+	lostUntil state.Offsets
 }
 
 // Salvage exports the lost records that are accessible from this machine, and repairs replicas, consumer groups and
@@ -64,8 +71,11 @@ func Salvage(
 	if o.SkipExport && !o.WriteOff {
 		return result, errkind.Invalid.Errorf("--skip-export discards the lost records, so it needs --write-off")
 	}
+	if both := lo.Intersect(o.SkipGroups, o.RewindGroups); len(both) > 0 {
+		return result, errkind.Invalid.Errorf("group %q is given to both --rewind-group and --skip-group", both[0])
+	}
 
-	r, err := newRun(client, snapshot, o.Options, operator)
+	r, err := newRun(ctx, client, snapshot, o.Options, operator, &result)
 	if err != nil {
 		return result, err
 	}
@@ -98,24 +108,64 @@ func Salvage(
 
 	s.state.Phase = state.Salvaging
 	err = s.approve(ctx, Proposal{Salvage: plan, Undo: s.plannedUndo()},
-		operate.Plan{Question: plan.question(), Steps: s.steps(&result)})
+		operate.Plan{Question: plan.question(), Steps: s.steps(plan.groups)})
 	if s.DryRun {
-		result.Groups = plan.Groups.Changes
+		result.Groups = plan.Groups
 		s.adviseAfterDryRun(plan.Outstanding)
 	}
 	return result, cmp.Or(err, result.unfinishedError(), s.sources.uncompared)
 }
 
-// refreshed returns a copy of s with a current snapshot.
-func (s *salvageRun) refreshed(ctx context.Context) (*salvageRun, error) {
-	snapshot, err := s.client.Inspect(ctx)
-	if err != nil {
-		return nil, err
-	}
+// steps returns the steps of a salvage. They export the lost records and repair the cluster.
+func (s *salvageRun) steps(groups []string) []operate.Step {
+	var (
+		plan        operate.Plan
+		exports     *exportResult
+		following   []operate.DivergedReplica
+		untruncated []Problem
+	)
 
-	later := *s
-	later.run = s.at(snapshot)
-	return &later, nil
+	plan.Add("check for an interrupted run", s.undoInterrupted)
+	plan.Add("export and verify lost records", func(ctx context.Context) (err error) {
+		exports, err = s.export(ctx)
+		return err
+	})
+	plan.Add("record what was lost", func(ctx context.Context) error { return s.recordLoss(ctx, exports) })
+
+	// Truncate before repairing transactions and groups. Those repairs write to partitions, and min.insync.replicas or
+	// observer.max.lag.ms may block writes until the diverged replicas have caught up.
+	plan.Add("truncate diverged replicas", func(ctx context.Context) (err error) {
+		following, untruncated, err = s.truncate(ctx, exports)
+		if err != nil {
+			return err
+		}
+		return s.refresh(ctx)
+	})
+	plan.Add("end hanging transactions", func(ctx context.Context) error { return s.repairTransactions(ctx, exports) })
+	plan.Add("repair consumer groups", func(ctx context.Context) error { return s.repairGroups(ctx, groups) })
+	plan.Add("export aborted transactions", func(ctx context.Context) error { return s.exportTransactions(ctx, exports) })
+	plan.Add("write the report", func(ctx context.Context) error { return s.report(ctx, exports) })
+
+	plan.Add("copy replicas, one at a time", func(ctx context.Context) error { return s.copyReplicas(ctx, exports) })
+	plan.Add("restore settings", func(ctx context.Context) error { return s.restoreSettings(ctx, following) })
+	plan.Add("close the recovery", func(ctx context.Context) (err error) {
+		// Brokers copy diverged records to files, and may have created more files during this run. If the export contains
+		// their records, mark those files as exported, so that they do not keep the recovery open.
+		s.settle(exports)
+		s.result.Problems = firstProblems(exports.problems, untruncated)
+		s.result.Report, s.result.Recovery, err = s.finish(ctx, s.result.Problems)
+		return err
+	})
+	return plan.Steps
+}
+
+// refresh replaces the run's snapshot with a current one.
+func (s *salvageRun) refresh(ctx context.Context) error {
+	snapshot, err := s.client.Inspect(ctx)
+	if err == nil {
+		s.use(snapshot)
+	}
+	return err
 }
 
 // checkNotInterrupted refuses while an interrupted failover still has leaders to elect. Once all are elected, the
@@ -131,6 +181,10 @@ func (s *salvageRun) checkNotInterrupted() error {
 	}
 	if s.state.Running == nil {
 		return nil
+	}
+	if len(s.state.Rewinds.Held) > 0 && s.state.Outstanding(s.snapshot, s.store.Settled).DueElection(s.snapshot) != nil {
+		return advice.Refusef("an earlier command still holds clients for its repairs; resume it with %s",
+			s.state.Running.Step())
 	}
 	if s.options.WriteOff && !s.failoverHasCandidates(s.snapshot) {
 		return nil
@@ -149,7 +203,9 @@ func (s *salvageRun) checkNotInterrupted() error {
 func (s *salvageRun) plan(ctx context.Context) (plan *SalvagePlan, err error) {
 	s.state.Phase = state.Waiting
 	s.state.Running = nil
-	s.rewindBeyondGaps()
+	s.state.Rewinds.Postpone(nil)
+	s.store.Hold = kafka.Hold{kafka.EvictedGroups: s.store.Hold[kafka.EvictedGroups]}
+	s.requireRewinds(ctx)
 	s.unblocking = s.planUnblocking()
 
 	plan = &SalvagePlan{
@@ -166,11 +222,38 @@ func (s *salvageRun) plan(ctx context.Context) (plan *SalvagePlan, err error) {
 		WriteOff:    s.options.WriteOff,
 		ReusesDir:   s.reusesDir(),
 	}
-	if plan.Groups, plan.ReadFromStart, err = s.planRewinds(ctx); err != nil {
+	if len(plan.Outstanding.Awaited) == 0 {
+		for _, tail := range slices.Concat(s.sources.tails, s.tailsOf(sources{unreported: s.sources.reported})) {
+			s.lostUntil.Raise(tail.PartitionID, tail.Until)
+		}
+	}
+	if s.lostCommits, err = s.readLostCommits(ctx); err != nil {
 		return nil, err
 	}
-
+	_, groups, err := s.planRewinds(ctx)
+	if err != nil {
+		return nil, err
+	}
+	groups = lo.Filter(groups, func(g group.Group, _ int) bool { return g.NeedsRepair() })
+	plan.groups = group.Names(groups)
+	plan.Groups = lo.FlatMap(groups, func(g group.Group, _ int) []group.Change { return g.Changes })
+	plan.LateRewinds = s.result.LateRewinds
+	plan.NotRewound = lo.Without(s.options.RewindGroups, plan.groups...)
 	return plan, s.checkCapacity()
+}
+
+// checkCapacity refuses a salvage whose state is estimated to be too large for the cluster's dynamic configuration.
+func (s *salvageRun) checkCapacity() error {
+	partitions := lo.UniqBy(s.sources.tails, func(tail state.Loss) kafka.PartitionID { return tail.PartitionID })
+	bytes := len(partitions)*state.TailBytes + min(len(s.sources.inPlace), s.store.MaxApprovals())*state.ApprovalBytes
+
+	err := s.store.Check(s.snapshot, func(*state.State) {}, nil, bytes)
+	if _, full := errors.AsType[*kafka.CapacityError](err); !full {
+		return err
+	}
+	return advice.Refusef("the cluster cannot store the state of this salvage: %w. Select fewer topics. If that is not "+
+		"enough, save the output of %s, and make room with %s",
+		err, advice.Step{Kind: advice.Report}, advice.ForgetStep("report"))
 }
 
 func (p *SalvagePlan) question() string {

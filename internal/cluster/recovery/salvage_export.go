@@ -14,13 +14,7 @@ import (
 	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/errkind"
-	"observer-patch/internal/textutil"
 )
-
-// This file exports lost records, and stores the location of the export before any replica deletes them. The records
-// come from diverged replicas, and from "saved files", to which brokers copy records before truncating them. A "tail"
-// is one range of lost records. To "write off" records or brokers (--write-off) is to accept that they are permanently
-// lost.
 
 // exportResult is the result of a run's exports.
 type exportResult struct {
@@ -115,14 +109,10 @@ func (s *salvageRun) recordLoss(ctx context.Context, exports *exportResult) erro
 }
 
 // recordTruncations adds losses that no failover caused to the recovery state, such as when a leader has lost its disk.
-// It records the first lost offset of each partition, and schedules the repair of groups and transactions.
+// It records the first lost offset of each partition, and schedules the repair of transactions.
 func (s *salvageRun) recordTruncations() {
 	var firstLost state.Offsets
 	for _, tail := range s.unexplainedTails() {
-		if from, reused := s.firstReused(tail); reused {
-			s.state.RequireRewind(tail.PartitionID, from)
-		}
-
 		firstLost.Lower(tail.PartitionID, tail.From)
 		truncatedAt, _ := firstLost.Get(tail.PartitionID)
 		s.state.TruncationOffsets.Set(tail.PartitionID, truncatedAt)
@@ -134,23 +124,6 @@ func (s *salvageRun) recordTruncations() {
 // unexplainedTails returns the tails whose cause, such as a failover, is not recorded in the recovery state yet.
 func (s *salvageRun) unexplainedTails() []state.Loss {
 	return lo.Reject(s.sources.tails, func(tail state.Loss, _ int) bool { return s.state.Explains(tail) })
-}
-
-// firstReused returns the first offset of a tail that the leader reuses, which is where consumer groups must be rewound
-// to. It returns false if those offsets have expired on the leader, or if an election has already rewound the groups.
-//
-// The rewind is needed even if the leader has skipped all offsets of the tail with an offset gap. The tail ends where
-// its replica stopped fetching, so the old leader may have had more records, and consumers may have read beyond the
-// gap.
-func (s *salvageRun) firstReused(tail state.Loss) (offset int64, reused bool) {
-	t := s.snapshot.Topic(tail.Topic)
-	byElection := s.state.Failovers.Explains(t, tail.Partition, tail.Epoch, tail.From)
-	if textutil.IsInternal(t.Name) || byElection {
-		return 0, false
-	}
-
-	offset = s.clampToLogStart(tail.PartitionID, tail.From)
-	return offset, offset < tail.Until
 }
 
 // settle marks the saved files that are exported or written off, so that they no longer keep the recovery open.

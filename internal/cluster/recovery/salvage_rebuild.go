@@ -130,20 +130,19 @@ func (s *salvageRun) copyReplicas(ctx context.Context, exports *exportResult) er
 	}
 
 	for len(queue) > 0 {
-		now, err := s.refreshed(ctx)
-		if err != nil {
+		if err := s.refresh(ctx); err != nil {
 			return err
 		}
 
 		var round []operate.DivergedReplica
-		round, queue = now.nextRound(queue)
-		if err := now.throttle(ctx, round, s.options.CopyRate); err != nil {
+		round, queue = s.nextRound(queue)
+		if err := s.throttle(ctx, round, s.options.CopyRate); err != nil {
 			return err
 		}
-		if err := now.deleteAndAdd(ctx, round); err != nil {
+		if err := s.deleteAndAdd(ctx, round); err != nil {
 			return err
 		}
-		if err := now.awaitCatchUp(ctx, round, s.options.CopyRate); err != nil {
+		if err := s.awaitCatchUp(ctx, round, s.options.CopyRate); err != nil {
 			return err
 		}
 	}
@@ -270,7 +269,9 @@ func (s *salvageRun) deleteAndAdd(ctx context.Context, replicas []operate.Diverg
 		return err
 	}
 
-	s.state.TemporaryOverrides = newOverrides(s.snapshot, plan)
+	overrides := newOverrides(s.snapshot, plan)
+	s.state.TemporaryOverrides.Config = append(s.state.TemporaryOverrides.Config, overrides.Config...)
+	s.state.TemporaryOverrides.Assignments = overrides.Assignments
 	s.state.Copies.Running = lo.Map(replicas, func(d operate.DivergedReplica, _ int) state.Replica { return replicaOf(d) })
 	if err := s.store.Save(ctx); err != nil {
 		return err
@@ -278,7 +279,7 @@ func (s *salvageRun) deleteAndAdd(ctx context.Context, replicas []operate.Diverg
 
 	// Roll back even if the deletion fails, because the rollback is what adds the replicas to their assignments again.
 	err = s.delete(ctx, plan, accepted, replicas)
-	if err := errors.Join(err, s.rollBack(context.WithoutCancel(ctx))); err != nil {
+	if err := errors.Join(err, s.rollBack(context.WithoutCancel(ctx), onlyRoles)); err != nil {
 		return err
 	}
 
@@ -301,29 +302,32 @@ func (s *salvageRun) delete(
 }
 
 // restoreSettings restores the settings that a failover relaxed, except where that would stop writes. If necessary, it
-// first waits for the given replicas, which were just truncated, to catch up. It returns a copy of the run with a
-// current snapshot.
-func (s *salvageRun) restoreSettings(ctx context.Context, following []operate.DivergedReplica) (*salvageRun, error) {
-	if err := s.restoreGapSettings(ctx, s.writesOffBrokers()); err != nil {
-		return nil, err
+// first waits for the given replicas, which were just truncated, to catch up.
+func (s *salvageRun) restoreSettings(ctx context.Context, following []operate.DivergedReplica) error {
+	if !s.state.TemporaryOverrides.IsZero() {
+		_, winnerFailed, err := s.readGaps(ctx)
+		if err == nil && (!winnerFailed || s.writesOffBrokers()) {
+			err = s.rollBack(ctx, everything)
+		}
+		if err != nil {
+			return err
+		}
 	}
 
 	if s.options.Rate > 0 || len(s.state.MinISR)+len(s.state.MaxLag) > 0 {
 		if err := s.awaitCatchUp(ctx, following, s.options.Rate); err != nil {
-			return nil, err
+			return err
 		}
 	}
-
-	now, err := s.refreshed(ctx)
-	if err != nil {
-		return nil, err
+	if err := s.refresh(ctx); err != nil {
+		return err
 	}
 
 	lowered := len(s.state.MinISR)
-	if err := now.restoreDurability(ctx); err != nil || len(s.state.MinISR) == lowered {
-		return now, err
+	if err := s.restoreDurability(ctx); err != nil || len(s.state.MinISR) == lowered {
+		return err
 	}
-	return s.refreshed(ctx) // the advice on failing back needs a snapshot with the restored values
+	return s.refresh(ctx) // the advice on failing back needs a snapshot with the restored values
 }
 
 // restoreDurability restores min.insync.replicas and observer.max.lag.ms.
@@ -363,6 +367,6 @@ func (s *salvageRun) restoreDurability(ctx context.Context) error {
 	}
 
 	s.operator.Notify(SettingsRestored{Topics: len(values), MaxLag: len(limits.Config) > 0})
-	_, err := s.awaitWritable(ctx, func(p health.Partition) bool { return lo.HasKey(values, p.Topic.Name) })
+	_, err := s.awaitWritable(ctx, s.snapshot, func(p health.Partition) bool { return lo.HasKey(values, p.Topic.Name) })
 	return err
 }

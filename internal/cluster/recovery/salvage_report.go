@@ -12,9 +12,6 @@ import (
 	"observer-patch/internal/cluster/recovery/txn"
 )
 
-// This file produces the report of a salvage, which summarizes the lost records that were exported. An export is a
-// directory of log segments; see package export.
-
 func isTransactionState(e export.Segment) bool { return e.Topic == txn.StateTopic }
 
 // readableSegments returns all exported segments of this recovery that can be read on this machine.

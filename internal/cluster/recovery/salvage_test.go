@@ -92,21 +92,19 @@ func TestEmptyDisks(t *testing.T) {
 				c.ReplaceDisk(east...)
 				c.Start(east...)
 				c.write(test.newer)
+				options := recovery.SalvageOptions{EmptyObservers: true}
 				if test.restarts {
 					require.NoError(c.t, c.CommitOffset("billing", orders, 0, 2, -1))
+					options.RewindGroups = []string{"billing"}
 				}
-				c.run(salvageWith(recovery.SalvageOptions{EmptyObservers: true}))
+				options.DryRun = true
+				planned := c.run(salvageWith(options))
+				options.DryRun = false
+				c.run(salvageWith(options))
 				c.requireRecovered()
 				assert.Equal(c.t, []string{"billing"}, c.report().LostCommits)
 				assert.Zero(c.t, c.CommittedOffset("billing", orders, 0))
-
-				var announced []string
-				for _, event := range c.events {
-					if proposal, ok := event.(recovery.Proposal); ok {
-						announced = proposal.Salvage.ReadFromStart
-					}
-				}
-				assert.Equal(c.t, []string{orders}, announced)
+				assert.Len(c.t, planned.Groups, 1)
 			})
 		})
 	}

@@ -3,6 +3,7 @@ package recovery
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/samber/lo"
 
@@ -52,56 +53,54 @@ func isWritable(s *kafka.Snapshot, id kafka.PartitionID) bool {
 	return exists && p.State() == health.Writable
 }
 
-// endTransactions ends the hanging transactions of the partitions that accept writes according to the snapshot. It adds
-// the ended transactions to the given [TransactionsEnded].
-func (r *run) endTransactions(ctx context.Context, s *kafka.Snapshot, open []txn.Open, done *TransactionsEnded) error {
+// markerTimeout is how long a producer's coordinator may take to finish a transaction that it has already decided.
+const markerTimeout = 10 * time.Second
+
+// endTransactions ends the hanging transactions of the partitions that accept writes.
+func (r *run) endTransactions(ctx context.Context, open []txn.Open) error {
 	hanging := lo.Filter(open, func(o txn.Open, _ int) bool { return o.Hanging })
-	writable := lo.Filter(hanging, func(o txn.Open, _ int) bool { return isWritable(s, o.PartitionID) })
+	writable := lo.Filter(hanging, func(o txn.Open, _ int) bool { return isWritable(r.snapshot, o.PartitionID) })
 
 	ended, grown, err := txn.End(ctx, r.client, writable)
-	done.Transactions = append(done.Transactions, slices.DeleteFunc(ended, txn.Open.IsEmpty)...)
-	done.Left = done.Left || grown > 0 || len(writable) < len(hanging)
+	r.result.Transactions = slices.DeleteFunc(ended, txn.Open.IsEmpty)
+	r.result.Left = grown > 0 || len(writable) < len(hanging)
 	return err
 }
 
-// fenceProducers fences the producers whose coordinators accept writes according to the snapshot. It adds their
-// transactional IDs to the given [TransactionsEnded].
-func (r *run) fenceProducers(
-	ctx context.Context, s *kafka.Snapshot, all []txn.Outdated, done *TransactionsEnded,
-) error {
-	writable := lo.Filter(all, func(t txn.Outdated, _ int) bool { return isWritable(s, t.PartitionID) })
-	denied, behind, err := txn.Fence(ctx, r.client, writable)
+// fenceProducers fences producers, and returns those for which a later attempt may succeed; see [txn.Fence].
+func (r *run) fenceProducers(ctx context.Context, all []txn.Producer, patience time.Duration) ([]txn.Producer, error) {
+	writable, blocked := lo.FilterReject(all, func(p txn.Producer, _ int) bool {
+		return isWritable(r.snapshot, p.PartitionID)
+	})
+	busy, denied, err := txn.Fence(ctx, r.client, writable, patience)
 	if err != nil {
-		return err
+		return nil, err
 	}
 
-	ids := lo.Map(writable, func(t txn.Outdated, _ int) string { return t.TransactionalID })
-	done.Denied = lo.Union(done.Denied, denied)
-	done.Fenced = lo.Union(done.Fenced, lo.Without(ids, denied...))
-	done.Left = done.Left || behind > 0 || len(writable) < len(all)
-	return nil
+	fenced := lo.Without(writable, slices.Concat(busy, denied)...)
+	r.result.Fenced = append(r.result.Fenced, transactionalIDs(fenced)...)
+	r.result.Denied = append(r.result.Denied, transactionalIDs(denied)...)
+	return append(busy, blocked...), nil
 }
 
-// openTransactions is the result of a run's search.
-type openTransactions struct {
-	open []txn.Open
-	// complete is false if a coordinator or a partition could not be read.
-	complete bool
+func transactionalIDs(producers []txn.Producer) []string {
+	return lo.Map(producers, func(p txn.Producer, _ int) string { return p.TransactionalID })
+}
+
+func (r *run) isUnfenced(id kafka.PartitionID) bool {
+	return lo.HasKey(r.state.Transactions.Unfenced[id.Topic], id.Partition)
 }
 
 // findTransactions classifies the open transactions, and updates two lists in the recovery state. The Unmarked list
 // gets the transactions that may have lost an abort marker, so that a later commit could make their records visible.
 // The InDoubt list gets the transactions that could now be aborted although their producers committed them.
-func (r *run) findTransactions(ctx context.Context, search txn.Search) (found openTransactions, err error) {
-	if found.open, found.complete, err = search.Find(ctx, r.mayHang()); err != nil {
-		return found, err
+func (r *run) findTransactions(ctx context.Context, search txn.Search) ([]txn.Open, error) {
+	open, err := search.Find(ctx, r.mayHang())
+	if err != nil {
+		return nil, err
 	}
 
-	if err := r.searchReturned(ctx, search); err != nil {
-		return found, err
-	}
-
-	for _, o := range found.open {
+	for _, o := range open {
 		truncatedAt, truncated := r.state.TruncationOffsets.Get(o.PartitionID)
 		mayLackAbort := o.MustAbort() || truncated && o.FirstOffset < truncatedAt && o.Outcome == txn.Ongoing
 		if mayLackAbort && !slices.ContainsFunc(r.state.Transactions.Unmarked, o.Is) {
@@ -113,7 +112,7 @@ func (r *run) findTransactions(ctx context.Context, search txn.Search) (found op
 			r.recordInDoubt(o.Transaction)
 		}
 	}
-	return found, nil
+	return open, r.searchReturned(ctx, search)
 }
 
 // searchReturned handles the partitions that cannot be searched for open transactions because they have no leader, and
@@ -158,19 +157,22 @@ func (r *run) recordInDoubt(t txn.Transaction) {
 	}
 }
 
-// concludeTransactions updates the state after transactions were ended, and reports the result to the operator.
+// concludeTransactions records what remains of the repair, reports the result, and admits the producers. With
+// writesOff, only the transactions that are known to hang remain.
 func (r *run) concludeTransactions(
-	ctx context.Context, search txn.Search, found openTransactions, done TransactionsEnded,
-) (_ TransactionsEnded, err error) {
-	for _, o := range found.open {
-		if o.Stuck != "" {
+	ctx context.Context, search txn.Search, open []txn.Open, unfenced []txn.Producer, writesOff bool,
+) (err error) {
+	done := &r.result.TransactionsEnded
+	for _, o := range open {
+		if o.Stuck != "" && !slices.Contains(done.Fenced, o.Stuck) {
 			done.Stuck = lo.Union(done.Stuck, []string{o.Stuck})
 		}
 	}
-	done.Left = done.Left || !found.complete
-	done.Published, err = r.findPublished(ctx, search, done.Transactions)
-	if err != nil {
-		return done, err
+	done.Unfenced = lo.Without(transactionalIDs(unfenced), done.Stuck...)
+	incomplete := !search.IsComplete() || len(done.Unfenced)+len(r.state.Transactions.Unsearched) > 0
+	done.Left = done.Left || incomplete && !writesOff
+	if done.Published, err = r.findPublished(ctx, search, done.Transactions); err != nil {
+		return err
 	}
 
 	for _, o := range done.Transactions {
@@ -180,8 +182,11 @@ func (r *run) concludeTransactions(
 		}
 	}
 	r.state.Transactions.MayHang = done.Left
-	r.operator.Notify(done)
-	return done, nil
+	if !done.Left {
+		r.state.Transactions.Unfenced = nil
+	}
+	r.operator.Notify(*done)
+	return r.admitProducers(ctx)
 }
 
 // findPublished checks how the transactions that may have lost an abort marker have ended. If the producer's next
@@ -218,50 +223,37 @@ func (s *salvageRun) transactionSearch(ctx context.Context, exports *exportResul
 	return search
 }
 
-// repairTransactions writes the markers that a failover could not write, following the coordinators' decisions. It
-// returns the transactions that it found open.
-func (s *salvageRun) repairTransactions(
-	ctx context.Context, exports *exportResult,
-) (open []txn.Open, done TransactionsEnded, err error) {
+// repairTransactions writes the markers that a failover could not write, following the coordinators' decisions.
+func (s *salvageRun) repairTransactions(ctx context.Context, exports *exportResult) error {
+	pending := &s.state.Transactions
 	hasNewDecisions := slices.ContainsFunc(exports.fresh.Segments, isTransactionState)
-	if hasNewDecisions || len(s.state.Transactions.Unmarked)+len(s.state.Transactions.Unsearched) > 0 {
-		s.state.Transactions.MayHang = true
-	}
-	if !s.state.Transactions.MayHang {
-		return nil, done, nil
+	pending.MayHang = pending.MayHang || hasNewDecisions || len(pending.Unmarked)+len(pending.Unsearched) > 0
+	if !pending.MayHang {
+		return nil
 	}
 
 	search := s.transactionSearch(ctx, exports)
-	found, err := s.findTransactions(ctx, search)
+	open, err := s.findTransactions(ctx, search)
 	if err != nil {
-		return nil, done, err
+		return err
+	}
+	producers, err := search.FindProducers(ctx, open, s.isUnfenced)
+	if err != nil {
+		return err
 	}
 
-	// Store the recovery state first. Once the markers are written, the logs no longer show which transactions were in
-	// doubt, so the next run could not find them if this run were interrupted.
+	// Store the state first. Once the markers are written, the logs no longer show which transactions were in doubt.
+	s.holdProducers(producers, nil)
 	if err := s.store.Save(ctx); err != nil {
-		return nil, done, err
+		return err
 	}
-
-	if err := s.endTransactions(ctx, s.snapshot, found.open, &done); err != nil {
-		return nil, done, err
+	if err := s.endTransactions(ctx, open); err != nil {
+		return err
 	}
-	stillHang := done.Left
-
-	outdated, err := search.FindOutdated(ctx, found.open)
-	if err != nil {
-		return nil, done, err
+	if producers, err = s.fenceProducers(ctx, producers, markerTimeout); err != nil {
+		return err
 	}
-	if err := s.fenceProducers(ctx, s.snapshot, outdated, &done); err != nil {
-		return nil, done, err
-	}
-
-	done.Left = done.Left || len(s.state.Transactions.Unsearched) > 0
-	if s.writesOffTransactions() {
-		done.Left = stillHang
-	}
-	done, err = s.concludeTransactions(ctx, search, found, done)
-	return found.open, done, err
+	return s.concludeTransactions(ctx, search, open, producers, s.writesOffTransactions())
 }
 
 // writesOffTransactions reports whether --write-off also abandons the transactions that the run could not repair. It

@@ -92,6 +92,7 @@ var checks = [][]check{
 		{"replicas-moving", Note, checkReplicasMoving, noRestart},
 	},
 	recoveryStage: {
+		{"clients-held", Degraded, checkClientsHeld, noRestart},
 		{"recovery-open", Degraded, checkRecoveryOpen, noRestart},
 		{electionDue, Note, checkElectionDue, noRestart},
 		{"records-unsaved", Degraded, checkRecordsUnsaved, noRestart},

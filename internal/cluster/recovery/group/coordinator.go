@@ -1,10 +1,12 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math"
+	"path"
 	"unicode/utf16"
 
 	"github.com/samber/lo"
@@ -28,27 +30,42 @@ func partitionOf(group string, partitions int) int32 {
 	return max(hash, -hash) % int32(partitions)
 }
 
-// coordinators sends requests to the group coordinators, which are the leaders of [OffsetsTopic] in a snapshot.
-type coordinators struct {
+// Coordinators sends requests to the group coordinators, which are the leaders of [OffsetsTopic] in a snapshot.
+type Coordinators struct {
 	client *kafka.Client
 	s      *kafka.Snapshot
 	// partitions lists the partitions of [OffsetsTopic], indexed by number.
 	partitions []health.Partition
 }
 
-// of returns the coordinator of a group, or [kafka.None] if the group's partition of [OffsetsTopic] rejects writes.
-func (c coordinators) of(group string) int32 {
-	p := c.partitions[partitionOf(group, len(c.partitions))]
-	if p.State() != health.Writable {
-		return kafka.None
+// NewCoordinators returns the coordinators of a snapshot. There are none if [OffsetsTopic] does not exist.
+func NewCoordinators(client *kafka.Client, s *kafka.Snapshot) Coordinators {
+	c := Coordinators{client: client, s: s}
+	if t := s.Topic(OffsetsTopic); t != nil {
+		c.partitions = health.PartitionsOf(s, t)
 	}
-	return p.Leader
+	return c
+}
+
+// Partitions returns all partitions of [OffsetsTopic].
+func (c Coordinators) Partitions() []kafka.PartitionID {
+	return lo.Map(c.partitions, func(p health.Partition, _ int) kafka.PartitionID { return p.PartitionID() })
+}
+
+// PartitionOf returns the partition of [OffsetsTopic] that stores a group.
+func (c Coordinators) PartitionOf(group string) kafka.PartitionID {
+	return kafka.PartitionID{Topic: OffsetsTopic, Partition: partitionOf(group, len(c.partitions))}
+}
+
+// of returns the coordinator of a group, or [kafka.None].
+func (c Coordinators) of(group string) int32 {
+	return c.partitions[c.PartitionOf(group).Partition].Leader
 }
 
 // awaitLoaded waits until the coordinators have read their logs. ListGroups cannot be used for this, because it
 // silently omits the groups of a partition that has not begun to load. Instead, awaitLoaded fetches the offsets of one
 // made-up group per partition, which fails until the partition is loaded.
-func (c coordinators) awaitLoaded(ctx context.Context) error {
+func (c Coordinators) awaitLoaded(ctx context.Context) error {
 	probes := map[int32]string{}
 	for n := 0; len(probes) < len(c.partitions); n++ {
 		name := fmt.Sprintf("observer-patch-probe-%d", n)
@@ -74,7 +91,7 @@ func (c coordinators) awaitLoaded(ctx context.Context) error {
 
 // list returns the type of each group that the coordinators know: "classic", "consumer" or another one, or "" before
 // Kafka 3.8.
-func (c coordinators) list(ctx context.Context) (map[string]string, error) {
+func (c Coordinators) list(ctx context.Context) (map[string]string, error) {
 	types := map[string]string{}
 	leaders := lo.Map(c.partitions, func(p health.Partition, _ int) int32 { return p.Leader })
 	for _, broker := range lo.Without(lo.Uniq(leaders), kafka.None) {
@@ -99,7 +116,7 @@ func (c coordinators) list(ctx context.Context) (map[string]string, error) {
 }
 
 // offsets returns the committed offsets of groups that share a coordinator. It omits commits in open transactions.
-func (c coordinators) offsets(ctx context.Context, broker int32, groups ...string) (map[Key]Commit, error) {
+func (c Coordinators) offsets(ctx context.Context, broker int32, groups ...string) (map[Key]Commit, error) {
 	req := kmsg.NewPtrOffsetFetchRequest()
 	for _, name := range groups {
 		g := kmsg.NewOffsetFetchRequestGroup()
@@ -135,7 +152,7 @@ func (c coordinators) offsets(ctx context.Context, broker int32, groups ...strin
 
 // topicName returns the given name, or looks up the topic ID if the name is empty. From Kafka 4.2 on, responses contain
 // only the ID.
-func (c coordinators) topicName(name string, id [16]byte) string {
+func (c Coordinators) topicName(name string, id [16]byte) string {
 	if name != "" {
 		return name
 	}
@@ -143,41 +160,50 @@ func (c coordinators) topicName(name string, id [16]byte) string {
 	return t.Name
 }
 
-// members returns the members of a group, in the form that a LeaveGroup request needs.
-func (c coordinators) members(ctx context.Context, group, groupType string) ([]kmsg.LeaveGroupRequestMember, error) {
-	var members []kmsg.LeaveGroupRequestMember
-	reason := "observerctl rewinds the group after a loss of records"
-	add := func(id string, instance *string) {
-		members = append(members, kmsg.LeaveGroupRequestMember{MemberID: id, InstanceID: instance, Reason: &reason})
+// Member is a member of a group.
+type Member struct {
+	// Client identifies the member's fetches; see [kafka.HeldConsumers].
+	Client string
+
+	id         string
+	instanceID *string
+}
+
+func (c Coordinators) members(ctx context.Context, g Group) (members []Member, err error) {
+	add := func(id string, instanceID *string, clientID, host string) {
+		members = append(members, Member{Client: clientID + "/" + path.Base(host), id: id, instanceID: instanceID})
 	}
 
-	var code int16
-	if groupType == "consumer" { // KIP-848
-		resp, err := c.client.Ask(ctx, c.of(group), &kmsg.ConsumerGroupDescribeRequest{Groups: []string{group}})
-		if err != nil {
-			return nil, err
-		}
-		for _, g := range resp.(*kmsg.ConsumerGroupDescribeResponse).Groups {
-			code = g.ErrorCode
-			for _, m := range g.Members {
-				add(m.MemberID, m.InstanceID)
-			}
-		}
-	} else {
-		resp, err := c.client.Ask(ctx, c.of(group), &kmsg.DescribeGroupsRequest{Groups: []string{group}})
-		if err != nil {
-			return nil, err
-		}
+	var req kmsg.Request = &kmsg.DescribeGroupsRequest{Groups: []string{g.Name}}
+	switch g.groupType {
+	case "consumer": // KIP-848
+		req = &kmsg.ConsumerGroupDescribeRequest{Groups: []string{g.Name}}
+	case "streams": // KIP-1071
+		req = &kmsg.StreamsGroupDescribeRequest{Groups: []string{g.Name}}
+	}
+	resp, err := c.client.Ask(ctx, c.of(g.Name), req)
 
-		for _, g := range resp.(*kmsg.DescribeGroupsResponse).Groups {
-			// Wait until the group is stable. During a rebalance, a member learns of its removal immediately, and rejoins before
-			// we can commit. A member of a stable group learns of it only with its next heartbeat.
-			if g.State == "PreparingRebalance" || g.State == "CompletingRebalance" {
-				return nil, kerr.RebalanceInProgress
-			}
+	var code int16
+	switch resp := resp.(type) {
+	case *kmsg.DescribeGroupsResponse:
+		for _, g := range resp.Groups {
 			code = g.ErrorCode
 			for _, m := range g.Members {
-				add(m.MemberID, m.InstanceID)
+				add(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost)
+			}
+		}
+	case *kmsg.ConsumerGroupDescribeResponse:
+		for _, g := range resp.Groups {
+			code = g.ErrorCode
+			for _, m := range g.Members {
+				add(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost)
+			}
+		}
+	case *kmsg.StreamsGroupDescribeResponse:
+		for _, g := range resp.Groups {
+			code = g.ErrorCode
+			for _, m := range g.Members {
+				add(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost)
 			}
 		}
 	}
@@ -187,36 +213,54 @@ func (c coordinators) members(ctx context.Context, group, groupType string) ([]k
 	if code == kerr.GroupIDNotFound.Code {
 		return nil, nil
 	}
-	return members, kerr.ErrorForCode(code)
+	return members, cmp.Or(err, kerr.ErrorForCode(code))
 }
 
-// evict removes the members of a group, and returns their number. They rejoin, and start from the committed offsets.
-func (c coordinators) evict(ctx context.Context, group, groupType string) (int, error) {
-	members, err := c.members(ctx, group, groupType)
-	if err != nil || len(members) == 0 {
-		return 0, err
+// evict removes members of a group. They rejoin, and start from the committed offsets.
+func (c Coordinators) evict(ctx context.Context, g Group, members []Member) error {
+	if len(members) == 0 {
+		return nil
+	}
+	if g.groupType == "streams" { // Kafka has no request that removes these members, so leave on their behalf
+		resp, err := c.client.Ask(ctx, c.of(g.Name),
+			&kmsg.StreamsGroupHeartbeatRequest{Group: g.Name, MemberID: members[0].id, MemberEpoch: -1})
+		if err != nil {
+			return err
+		}
+		return cmp.Or(leaveError(resp.(*kmsg.StreamsGroupHeartbeatResponse).ErrorCode), c.evict(ctx, g, members[1:]))
 	}
 
-	resp, err := c.client.Ask(ctx, c.of(group), &kmsg.LeaveGroupRequest{Group: group, Members: members})
+	req := &kmsg.LeaveGroupRequest{Group: g.Name}
+	reason := "observerctl rewinds the group after a loss of records"
+	for _, m := range members {
+		req.Members = append(req.Members,
+			kmsg.LeaveGroupRequestMember{MemberID: m.id, InstanceID: m.instanceID, Reason: &reason})
+	}
+	resp, err := c.client.Ask(ctx, c.of(g.Name), req)
 	if err != nil {
-		return 0, err
+		return err
 	}
 
 	left := resp.(*kmsg.LeaveGroupResponse)
-	codes := []int16{left.ErrorCode}
 	for _, m := range left.Members {
-		codes = append(codes, m.ErrorCode)
+		err = cmp.Or(err, leaveError(m.ErrorCode))
 	}
-
-	for _, code := range lo.Without(codes, 0, kerr.UnknownMemberID.Code) {
-		return 0, kerr.ErrorForCode(code)
-	}
-	return len(members), nil
+	return cmp.Or(leaveError(left.ErrorCode), err)
 }
+
+// leaveError ignores that a member has already left.
+func leaveError(code int16) error {
+	if code == kerr.UnknownMemberID.Code {
+		return nil
+	}
+	return kerr.ErrorForCode(code)
+}
+
+var errNotEmpty = errors.New("its members rejoin before the new offsets can be committed")
 
 // commit stores offsets for a group without members. The commits carry no leader epoch, so consumers do not check them
 // for log truncation.
-func (c coordinators) commit(ctx context.Context, group string, changes []Change) error {
+func (c Coordinators) commit(ctx context.Context, group string, changes []Change) error {
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group = group
 	for _, change := range changes {
@@ -239,10 +283,11 @@ func (c coordinators) commit(ctx context.Context, group string, changes []Change
 
 	for _, t := range resp.(*kmsg.OffsetCommitResponse).Topics {
 		for _, p := range t.Partitions {
-			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-				return err
-			}
+			err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
 		}
 	}
-	return nil
+	if errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.IllegalGeneration) {
+		return errNotEmpty
+	}
+	return err
 }

@@ -4,6 +4,7 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -14,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"golang.org/x/sync/errgroup"
 
-	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/safety"
 )
@@ -25,9 +25,9 @@ const OffsetsTopic = "__consumer_offsets"
 // parallelism is the number of groups that are repaired concurrently.
 const parallelism = 16
 
-// repairTimeout is how long a repair retries one group. Members rejoin within a heartbeat and the initial rebalance
-// delay, which take 3 s each by default, so this allows several attempts.
-const repairTimeout = 25 * time.Second
+// emptyTimeout is how long a group may take to accept a commit after its members were removed. A rebalance that has
+// just begun still waits for group.initial.rebalance.delay.ms, which is 3 s by default.
+const emptyTimeout = 10 * time.Second
 
 // Key identifies the committed offset of a group in a partition.
 type Key struct {
@@ -35,10 +35,18 @@ type Key struct {
 	kafka.PartitionID
 }
 
+// Compare orders keys by group and partition.
+func (k Key) Compare(other Key) int {
+	return cmp.Or(cmp.Compare(k.Group, other.Group), k.PartitionID.Compare(other.PartitionID))
+}
+
 // Commit is a committed offset, which is the offset of the next record to read.
 type Commit struct {
 	Offset   int64
 	Metadata string
+	// Time is in Unix milliseconds. It and LeaderEpoch are known only for a commit that was read from a log.
+	Time        int64
+	LeaderEpoch int32
 }
 
 // Change is a new committed offset.
@@ -51,196 +59,159 @@ type Change struct {
 	metadata string
 }
 
+// Group is a consumer group that a [Repair] has examined.
+type Group struct {
+	Name string
+	// Affected holds its commits in the partitions that need a repair. Changes are sorted by partition.
+	Affected Commits
+	Changes  []Change
+	// Members are known only if the group is affected. After [Repair.Apply], they are the members that were removed.
+	Members []Member
+	// OnlyIfIdle makes [Repair.Apply] fail instead of removing members.
+	OnlyIfIdle bool
+	// Err is why the group could not be examined or repaired.
+	Err error
+
+	groupType string
+}
+
+// NeedsRepair reports whether the group could skip records. That is possible even if its commits are right, because a
+// member may have read beyond them.
+func (g Group) NeedsRepair() bool { return g.Err == nil && len(g.Changes)+len(g.Members) > 0 }
+
+// Names returns the names of the groups.
+func Names(groups []Group) []string {
+	return lo.Map(groups, func(g Group, _ int) string { return g.Name })
+}
+
 // Repair specifies how to rewind consumer groups after a loss of records.
 type Repair struct {
+	Coordinators
 	// Resume maps an offset that was committed before the loss to the offset from which a consumer must read in order to
 	// skip no record. Its second result is false if the partition needs no repair.
 	Resume func(id kafka.PartitionID, offset int64) (resume int64, affected bool)
 	// Pending holds the commits that OffsetFetch does not return, because they were lost or are in open transactions.
 	// Their groups are rewound even if they have no other commit. Without a committed offset, a consumer would use
 	// auto.offset.reset, which could skip to the end of the log.
-	Pending map[Key]Commit
-	// Skip lists groups that must not be changed.
-	Skip []string
-	// OnlyIdle leaves groups with members alone, instead of removing the members.
-	OnlyIdle bool
+	Pending Commits
 }
 
-// Result is what a repair changes.
-type Result struct {
-	// Changes are sorted by group and partition.
-	Changes []Change `json:"changes,omitempty"`
-	// Evicted counts the members that were removed from their groups.
-	Evicted int `json:"evicted,omitempty"`
-	// Unavailable counts the partitions of [OffsetsTopic] that accept no writes. Their groups are not repaired.
-	Unavailable int `json:"unavailable,omitempty"`
-	// Failed maps each group that could not be repaired to the reason. The other groups are still repaired.
-	Failed map[string]string `json:"failed,omitempty"`
-	// Repaired lists the groups that have not failed, including groups that needed no change.
-	Repaired []string `json:"-"`
-}
-
-// Groups counts the groups with a change.
-func (r Result) Groups() int {
-	return len(lo.UniqBy(r.Changes, func(c Change) string { return c.Group }))
-}
-
-// Plan returns what [Repair.Apply] would change now.
+// Plan examines all groups that have a coordinator, except the given ones, and returns them sorted by name.
 //
 // It needs DESCRIBE on the cluster and on all groups.
-func (r Repair) Plan(ctx context.Context, client *kafka.Client, s *kafka.Snapshot) (Result, error) {
-	return r.run(ctx, client, s, true)
-}
-
-// Apply repairs the groups that have a commit in an affected partition. Unless OnlyIdle is set, it first removes their
-// members, even if the commits are right, because a member may have read beyond its last commit. Consumers that assign
-// partitions manually are not members, so their positions are not reset. Calling Apply again makes the groups reread
-// any records that they have consumed from the affected partitions since the first rewind.
-//
-// It also needs READ on the groups and on their topics.
-func (r Repair) Apply(ctx context.Context, client *kafka.Client, s *kafka.Snapshot) (Result, error) {
-	return r.run(ctx, client, s, false)
-}
-
-func (r Repair) run(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, dryRun bool) (Result, error) {
-	result := Result{Failed: map[string]string{}}
-	topic := s.Topic(OffsetsTopic)
-	if topic == nil {
-		return result, nil
+func (r Repair) Plan(ctx context.Context, except []string) ([]Group, error) {
+	if err := r.awaitLoaded(ctx); err != nil {
+		return nil, err
 	}
-
-	c := coordinators{client: client, s: s, partitions: health.PartitionsOf(s, topic)}
-	result.Unavailable = lo.CountBy(c.partitions, func(p health.Partition) bool { return p.State() != health.Writable })
-	if err := c.awaitLoaded(ctx); err != nil {
-		return result, err
-	}
-	types, err := c.list(ctx)
+	types, err := r.list(ctx)
 	if err != nil {
-		return result, err
+		return nil, err
 	}
-
-	keys := map[string][]Key{}
 	for key := range r.Pending {
-		if c.of(key.Group) != kafka.None {
-			keys[key.Group] = append(keys[key.Group], key)
+		if !lo.HasKey(types, key.Group) && len(r.partitions) > 0 && r.of(key.Group) != kafka.None {
+			types[key.Group] = ""
 		}
 	}
-	names := lo.Without(lo.Union(lo.Keys(types), lo.Keys(keys)), r.Skip...)
-	slices.Sort(names)
 
-	repairs := make([]groupRepair, len(names))
-	var g errgroup.Group
-	g.SetLimit(parallelism)
-	for i, name := range names {
-		repairs[i] = groupRepair{Repair: r, coordinators: c, name: name, groupType: types[name], extra: keys[name]}
-		g.Go(func() error {
-			repairs[i].err = repairs[i].run(ctx, dryRun)
-			return ctx.Err()
-		})
+	var groups []Group
+	for _, name := range lo.Without(slices.Sorted(maps.Keys(types)), except...) {
+		groups = append(groups, Group{Name: name, groupType: types[name]})
 	}
-	err = g.Wait()
-
-	for _, repair := range repairs {
-		if repair.err != nil {
-			result.Failed[repair.name] = kafka.Reason(repair.err, "DESCRIBE and READ on the group and on its topics")
-		} else {
-			result.Repaired = append(result.Repaired, repair.name)
+	return each(ctx, groups, func(g *Group) (err error) {
+		if err = r.plan(ctx, g); err == nil && len(g.Affected) > 0 {
+			g.Members, err = r.members(ctx, *g)
 		}
-
-		result.Changes = append(result.Changes, repair.changes...)
-		result.Evicted += repair.evicted
-	}
-	return result, err
-}
-
-// groupRepair is the repair of one group.
-type groupRepair struct {
-	Repair
-	coordinators
-	name, groupType string
-	// extra lists the group's keys in Pending.
-	extra []Key
-
-	changes []Change
-	evicted int
-	err     error
-}
-
-func (g *groupRepair) run(ctx context.Context, dryRun bool) error {
-	began := time.Now()
-	return safety.Await(ctx, func() (string, error) {
-		err := g.attempt(ctx, dryRun)
-
-		// The coordinator accepts our commit only while the group is empty. These errors mean that the group has members.
-		rejoined := errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.RebalanceInProgress) ||
-			errors.Is(err, kerr.IllegalGeneration) || errors.Is(err, kerr.StaleMemberEpoch)
-		mayRetry := rejoined || kerr.IsRetriable(err)
-		switch {
-		case rejoined && g.OnlyIdle:
-			return "", nil
-		case mayRetry && time.Since(began) < repairTimeout:
-			return "the group to be empty, and to accept a commit", nil
-		case rejoined:
-			return "", errors.New("its members rejoin before the new offsets can be committed")
-		}
-		return "", err
+		return err
 	})
 }
 
-func (g *groupRepair) attempt(ctx context.Context, dryRun bool) error {
-	changes, affected, err := g.plan(ctx)
-	if err != nil || dryRun || !affected {
-		g.changes = changes
+// Apply removes the members of the groups, commits the new offsets, and returns the updated groups. The groups should
+// be held, or their members may rejoin first. Consumers that assign partitions manually are not members, so they keep
+// their positions.
+//
+// It also needs READ on the groups and on their topics.
+func (r Repair) Apply(ctx context.Context, groups []Group) ([]Group, error) {
+	return each(ctx, groups, func(g *Group) error {
+		members, err := r.members(ctx, *g)
+		if err != nil {
+			return err
+		}
+		if len(members) > 0 && g.OnlyIfIdle {
+			return errors.New("a consumer has joined it")
+		}
+		g.Members = lo.UniqBy(slices.Concat(members, g.Members), func(m Member) string { return m.id })
+		if err := r.evict(ctx, *g, members); err != nil {
+			return err
+		}
+
+		// Plan again, because the members may have committed in the meantime.
+		if err := r.plan(ctx, g); err != nil || len(g.Changes) == 0 {
+			return err
+		}
+		return r.commit(ctx, g.Name, g.Changes)
+	})
+}
+
+// Absent returns the groups that have fewer members than [Repair.Apply] has removed, and the [Member.Client] of each
+// member that is missing.
+func (c Coordinators) Absent(ctx context.Context, evicted []Group) (groups []Group, clients map[string][]string) {
+	clients = map[string][]string{}
+	clientOf := func(m Member, _ int) string { return m.Client }
+	for _, g := range evicted {
+		if members, _ := c.members(ctx, g); len(members) < len(g.Members) { // after an error, all count as missing
+			groups = append(groups, g)
+			clients[g.Name] = lo.Without(lo.Map(g.Members, clientOf), lo.Map(members, clientOf)...)
+		}
+	}
+	return groups, clients
+}
+
+// each concurrently calls visit for copies of the groups, retries temporary errors, and stores others in [Group.Err].
+func each(ctx context.Context, groups []Group, visit func(*Group) error) ([]Group, error) {
+	groups = slices.Clone(groups)
+	var all errgroup.Group
+	all.SetLimit(parallelism)
+	for i := range groups {
+		all.Go(func() error {
+			began := time.Now()
+			groups[i].Err = safety.Await(ctx, func() (string, error) {
+				err := visit(&groups[i])
+				if (kerr.IsRetriable(err) || errors.Is(err, errNotEmpty)) && time.Since(began) < emptyTimeout {
+					return "the group's coordinator", nil
+				}
+				return "", err
+			})
+			return ctx.Err()
+		})
+	}
+	return groups, all.Wait()
+}
+
+// plan sets [Group.Affected] and [Group.Changes].
+func (r Repair) plan(ctx context.Context, g *Group) error {
+	commits, err := r.offsets(ctx, r.of(g.Name), g.Name)
+	if err != nil {
 		return err
 	}
 
-	evicted := 0
-	if !g.OnlyIdle {
-		if evicted, err = g.evict(ctx, g.name, g.groupType); err != nil {
-			return err
-		}
-	}
-	g.evicted = max(g.evicted, evicted)
-
-	// The members may have committed between the plan and their removal.
-	if evicted > 0 {
-		if changes, _, err = g.plan(ctx); err != nil {
-			return err
-		}
-	}
-
-	if len(changes) > 0 {
-		if err := g.commit(ctx, g.name, changes); err != nil {
-			return err
-		}
-	}
-	g.changes = changes
-	return nil
-}
-
-func (g *groupRepair) plan(ctx context.Context) (changes []Change, affected bool, err error) {
-	commits, err := g.offsets(ctx, g.of(g.name), g.name)
-	if err != nil {
-		return nil, false, err
-	}
-
-	for _, key := range lo.Union(slices.Collect(maps.Keys(commits)), g.extra) {
+	g.Affected, g.Changes = Commits{}, nil
+	for _, key := range lo.Union(lo.Keys(commits), lo.Keys(r.Pending)) {
 		// Skip the commits of deleted topics. Kafka keeps them if the coordinator was offline during the deletion.
-		if g.s.Partition(key.Topic, key.Partition) == nil {
+		if key.Group != g.Name || r.s.Partition(key.Topic, key.Partition) == nil {
 			continue
 		}
 
 		current, committed := commits[key]
-		change, needed := g.change(key, kafka.Value[Commit]{Value: current, Known: committed})
+		change, needed := r.change(key, kafka.Value[Commit]{Value: current, Known: committed})
 		if needed {
-			changes = append(changes, change)
+			g.Changes = append(g.Changes, change)
 		}
-
-		_, reused := g.Resume(key.PartitionID, current.Offset)
-		affected = affected || needed || committed && reused
+		if _, affected := r.Resume(key.PartitionID, current.Offset); needed || committed && affected {
+			g.Affected[key] = current
+		}
 	}
-	slices.SortFunc(changes, func(a, b Change) int { return a.Compare(b.PartitionID) })
-	return changes, affected, nil
+	slices.SortFunc(g.Changes, func(a, b Change) int { return a.Compare(b.Key) })
+	return nil
 }
 
 // change returns the offset that a group must commit, if any.

@@ -40,7 +40,7 @@ func (c Commits) Add(b recordbatch.Batch) error {
 		}
 
 		k := Key{Group: key.Group, PartitionID: kafka.PartitionID{Topic: key.Topic, Partition: key.Partition}}
-		c[k] = Commit{Offset: value.Offset}
+		c[k] = Commit{Offset: value.Offset, Time: value.CommitTimestamp, LeaderEpoch: value.LeaderEpoch}
 		if r.Value == nil {
 			delete(c, k)
 		}

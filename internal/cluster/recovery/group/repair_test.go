@@ -56,11 +56,30 @@ func (c *cluster) snapshot() *kafka.Snapshot {
 	return s
 }
 
-func (c *cluster) apply(repair group.Repair) group.Result {
-	repair.Resume = resume
-	result, err := repair.Apply(c.t.Context(), c.client, c.snapshot())
+// options vary a repair.
+type options struct {
+	pending    group.Commits
+	except     []string
+	onlyIfIdle bool
+}
+
+// try repairs all groups of a snapshot, and returns the outcome for billing.
+func (c *cluster) try(s *kafka.Snapshot, o options) (group.Group, error) {
+	repair := group.Repair{Coordinators: group.NewCoordinators(c.client, s), Resume: resume, Pending: o.pending}
+	groups, err := repair.Plan(c.t.Context(), o.except)
+	if len(groups) == 0 {
+		return group.Group{}, err
+	}
+	if groups[0].OnlyIfIdle = o.onlyIfIdle; groups[0].NeedsRepair() {
+		groups, err = repair.Apply(c.t.Context(), groups)
+	}
+	return groups[0], err
+}
+
+func (c *cluster) apply(o options) group.Group {
+	g, err := c.try(c.snapshot(), o)
 	require.NoError(c.t, err)
-	return result
+	return g
 }
 
 func (c *cluster) edit(edit func(kmsg.Response)) {
@@ -96,7 +115,7 @@ func before[R kmsg.Request](c *cluster, act func()) {
 func TestApply(t *testing.T) {
 	tests := []struct {
 		name   string
-		repair group.Repair
+		repair options
 		topic  string
 		// member is the group.protocol of the group's member, if it has one.
 		member          string
@@ -116,15 +135,7 @@ func TestApply(t *testing.T) {
 			evicted:   1,
 		},
 		{name: "a reader of another topic is undisturbed", topic: "audit", member: "classic", committed: 8, want: 8},
-		{name: "an exempt group", repair: group.Repair{Skip: []string{"billing"}}, topic: "orders", committed: 8, want: 8},
-		{
-			name:      "OnlyIdle skips a group with members",
-			repair:    group.Repair{OnlyIdle: true},
-			topic:     "orders",
-			member:    "classic",
-			committed: 8,
-			want:      8,
-		},
+		{name: "an exempt group", repair: options{except: []string{"billing"}}, topic: "orders", committed: 8, want: 8},
 	}
 	for _, test := range tests {
 		run(t, test.name, func(c *cluster) {
@@ -136,9 +147,9 @@ func TestApply(t *testing.T) {
 			result := c.apply(test.repair)
 
 			assert.Equal(c.t, test.want, c.CommittedOffset("billing", test.topic, 0))
-			assert.Equal(c.t, test.want != test.committed, result.Groups() == 1)
-			assert.Equal(c.t, test.evicted, result.Evicted)
-			assert.Empty(c.t, result.Failed)
+			assert.Equal(c.t, test.want != test.committed, len(result.Changes) == 1)
+			assert.Len(c.t, result.Members, test.evicted)
+			assert.NoError(c.t, result.Err)
 		})
 	}
 }
@@ -149,7 +160,7 @@ func TestApplyWhileTheGroupWorks(t *testing.T) {
 		member := c.join("orders", "classic")
 		before[*kmsg.LeaveGroupRequest](c, func() { assert.NoError(c.t, member.Commit()) })
 
-		result := c.apply(group.Repair{})
+		result := c.apply(options{})
 
 		assert.Equal(c.t, []group.Change{{Key: billing, From: kafka.Known[int64](8), To: survivors}}, result.Changes)
 	})
@@ -158,7 +169,7 @@ func TestApplyWhileTheGroupWorks(t *testing.T) {
 		c.commit("orders", 8)
 		before[*kmsg.OffsetCommitRequest](c, sync.OnceFunc(func() { c.join("orders", "classic") }))
 
-		assert.Equal(c.t, 1, c.apply(group.Repair{}).Evicted)
+		assert.Len(c.t, c.apply(options{}).Members, 1)
 		assert.EqualValues(c.t, survivors, c.CommittedOffset("billing", "orders", 0))
 	})
 
@@ -168,52 +179,49 @@ func TestApplyWhileTheGroupWorks(t *testing.T) {
 		member := c.join("orders", "classic")
 		before[*kmsg.OffsetCommitRequest](c, func() { member.Poll() })
 
-		result := c.apply(group.Repair{})
+		result := c.apply(options{})
 
-		assert.Contains(c.t, result.Failed, "billing")
-		assert.Equal(c.t, []string{"shipping"}, result.Repaired)
+		assert.Error(c.t, result.Err)
+		assert.EqualValues(c.t, survivors, c.CommittedOffset("shipping", "orders", 0))
 	})
 
 	run(t, "an open transaction has the group's first commit", func(c *cluster) {
-		c.apply(group.Repair{Pending: group.Commits{billing: {Offset: 8}}})
+		c.apply(options{pending: group.Commits{billing: {Offset: 8}}})
 
 		assert.EqualValues(c.t, survivors, c.CommittedOffset("billing", "orders", 0))
 	})
 }
 
 func TestNothingIsCommitted(t *testing.T) {
-	run(t, "Plan commits nothing", func(c *cluster) {
+	run(t, "a group that must be idle has a member", func(c *cluster) {
 		c.commit("orders", 8)
+		member := c.join("orders", "classic")
 
-		result, err := group.Repair{Resume: resume}.Plan(c.t.Context(), c.client, c.snapshot())
-
-		require.NoError(c.t, err)
-		assert.Len(c.t, result.Changes, 1)
+		assert.Error(c.t, c.apply(options{onlyIfIdle: true}).Err)
 		assert.EqualValues(c.t, 8, c.CommittedOffset("billing", "orders", 0))
+		assert.NoError(c.t, member.Commit())
 	})
 
 	run(t, "nothing is committed without __consumer_offsets", func(c *cluster) {
 		c.DeleteTopic(group.OffsetsTopic)
 
-		assert.Empty(c.t, c.apply(group.Repair{}).Changes)
+		assert.Empty(c.t, c.apply(options{}).Changes)
 	})
 
 	run(t, "nothing is committed to a coordinator below min.insync.replicas", func(c *cluster) {
 		c.commit("orders", 8)
 		c.Kill(3)
 
-		result := c.apply(group.Repair{Pending: group.Commits{billing: {Offset: 8}}})
+		result := c.apply(options{pending: group.Commits{billing: {Offset: 8}}})
 
-		assert.Equal(c.t, 1, result.Unavailable)
-		assert.Empty(c.t, result.Repaired)
-		assert.Empty(c.t, result.Failed)
+		assert.ErrorIs(c.t, result.Err, kerr.CoordinatorNotAvailable)
 	})
 
 	run(t, "nothing is committed for a share group", func(c *cluster) {
 		c.commit("orders", 8)
 		c.edit(kafkatest.On(func(r *kmsg.ListGroupsResponse) { r.Groups[0].GroupType = "share" }))
 
-		assert.Empty(c.t, c.apply(group.Repair{}).Changes)
+		assert.Empty(c.t, c.apply(options{}).Changes)
 	})
 
 	// Kafka keeps the commits of a topic that is deleted while their coordinator is offline.
@@ -222,7 +230,7 @@ func TestNothingIsCommitted(t *testing.T) {
 		withoutOrders, err := c.client.Snapshot(c.t.Context(), group.OffsetsTopic)
 		require.NoError(c.t, err)
 
-		result, err := group.Repair{Resume: resume}.Apply(c.t.Context(), c.client, withoutOrders)
+		result, err := c.try(withoutOrders, options{})
 
 		require.NoError(c.t, err)
 		assert.Empty(c.t, result.Changes)
@@ -243,7 +251,7 @@ func TestAnswersOfTheCoordinator(t *testing.T) {
 		edit func(kmsg.Response)
 		// err is the expected error of the entire repair, and failure is the expected error for the one group.
 		err     error
-		failure string
+		failure error
 	}{
 		{name: "topic IDs in place of names", edit: onOffsets(func(t *kmsg.OffsetFetchResponseGroupTopic) { t.Topic = "" })},
 		{
@@ -269,17 +277,16 @@ func TestAnswersOfTheCoordinator(t *testing.T) {
 		{
 			name:    "an offset cannot be read",
 			edit:    onOffsets(func(t *kmsg.OffsetFetchResponseGroupTopic) { t.Partitions[0].ErrorCode = denied }),
-			failure: "GROUP_AUTHORIZATION_FAILED",
+			failure: kerr.GroupAuthorizationFailed,
 		},
 		{
 			name:    "the member cannot be removed",
 			edit:    kafkatest.On(func(r *kmsg.LeaveGroupResponse) { r.ErrorCode = denied }),
-			failure: "GROUP_AUTHORIZATION_FAILED",
+			failure: kerr.GroupAuthorizationFailed,
 		},
 		{
-			name:    "a rebalance never ends",
-			edit:    kafkatest.On(func(r *kmsg.DescribeGroupsResponse) { r.Groups[0].State = "PreparingRebalance" }),
-			failure: "rejoin",
+			name: "a rebalance waits for a dead member",
+			edit: kafkatest.On(func(r *kmsg.DescribeGroupsResponse) { r.Groups[0].State = "PreparingRebalance" }),
 		},
 	}
 	for _, test := range tests {
@@ -288,12 +295,12 @@ func TestAnswersOfTheCoordinator(t *testing.T) {
 			c.join("orders", "classic")
 			c.edit(test.edit)
 
-			result, err := group.Repair{Resume: resume}.Apply(c.t.Context(), c.client, c.snapshot())
+			result, err := c.try(c.snapshot(), options{})
 
 			require.ErrorIs(c.t, err, test.err)
-			assert.Contains(c.t, result.Failed["billing"], test.failure)
+			assert.ErrorIs(c.t, result.Err, test.failure)
 			rewound := c.CommittedOffset("billing", "orders", 0) == survivors
-			assert.Equal(c.t, test.err == nil && test.failure == "", rewound)
+			assert.Equal(c.t, test.err == nil && test.failure == nil, rewound)
 		})
 	}
 }

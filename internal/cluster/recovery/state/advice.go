@@ -88,6 +88,8 @@ func (o *Outstanding) Steps(s *kafka.Snapshot) []advice.Step {
 		return []advice.Step{salvage(advice.Targets{Host: o.Exports[0].Host}, advice.RecoversRecords)}
 	case len(o.Stale) > 0:
 		return []advice.Step{salvage(advice.Targets{}, advice.CopiesStale)}
+	case len(o.UndecidedGroups) > 0:
+		return []advice.Step{salvage(advice.Targets{Groups: o.UndecidedGroups}, advice.RewindsGroups)}
 	case o.NeedsRepair():
 		return []advice.Step{salvage(advice.Targets{}, advice.RepairsApplications)}
 	case o.InDoubt: // export these aborted records now, before retention or compaction removes them

@@ -32,7 +32,7 @@ func (st *Store) MaxApprovals() int {
 // Check calls the given function on a copy of the state, to apply the run's changes. To the size of the result, it adds
 // the given configuration updates, and the given number of bytes as an estimate of further growth.
 func (st *Store) Check(s *kafka.Snapshot, record func(*State), config kafka.ConfigUpdates, bytes int) error {
-	state, err := clone(st.State)
+	state, err := st.State.Clone()
 	if err != nil {
 		return err
 	}
@@ -48,12 +48,13 @@ func (st *Store) Check(s *kafka.Snapshot, record func(*State), config kafka.Conf
 	return s.Observers.CheckCapacity(updates)
 }
 
-func clone[T any](original *T) (*T, error) {
-	document, err := json.Marshal(original)
+// Clone returns a deep copy of the state, without its failovers.
+func (state *State) Clone() (*State, error) {
+	document, err := json.Marshal(state)
 	if err != nil {
 		return nil, err
 	}
 
-	copied := new(T)
+	copied := &State{Failovers: kafka.Failovers{}}
 	return copied, json.Unmarshal(document, copied)
 }

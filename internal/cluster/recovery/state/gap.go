@@ -19,18 +19,6 @@ type GapRequest map[string]int64
 // EstimatedGap asks for a size that is derived from the topic's log.
 const EstimatedGap int64 = 0
 
-// Gaps is the part of a recovery that concerns offset gaps.
-type Gaps struct {
-	// Ends maps each partition to the offset at which its planned gap ends. The gap of a later election must extend beyond
-	// this offset, even if the new leader never saw the earlier gap. If a gap has turned out too small, the entry is the
-	// end of the lost records.
-	Ends Offsets `json:"ends,omitempty"`
-	// Settings lists the temporary values of observer.offset.gap and observer.saved.max.bytes. They must stay in effect
-	// until the brokers have processed their elections, even if the run fails. They are then moved to
-	// [TemporaryOverrides], to be rolled back.
-	Settings []ConfigOverride `json:"settings,omitempty"`
-}
-
 // OffsetCheck compares the offsets of lost records with the gaps in the leaders' logs. It leaves out Kafka's internal
 // topics, which never get a gap.
 type OffsetCheck struct {

@@ -52,6 +52,8 @@ type Outstanding struct {
 	// Groups is set while consumer groups may skip records, and Transactions while transactions may hang.
 	Groups       bool `json:"groups,omitempty"`
 	Transactions bool `json:"transactions,omitempty"`
+	// UndecidedGroups are rewound only if the operator asks for it.
+	UndecidedGroups []string `json:"undecidedGroups,omitempty"`
 	// InDoubt is set until the transactions whose outcome is in doubt are exported.
 	InDoubt bool `json:"inDoubt,omitempty"`
 	// TemporaryOverrides is set while observer settings or assignments have temporary values.
@@ -102,10 +104,11 @@ func (state *State) Outstanding(s *kafka.Snapshot, settled Settled) *Outstanding
 		Saved:              unsettled(s, settled),
 		Offsets:            checkOffsets(s, settled),
 		Exports:            state.Exports,
-		Groups:             len(state.Rewinds.Offsets) > 0,
+		Groups:             len(state.Rewinds.Held)+len(state.Rewinds.Late) > 0,
+		UndecidedGroups:    state.Rewinds.Undecided,
 		Transactions:       state.Transactions.MayHang,
 		InDoubt:            len(state.Transactions.InDoubt) > 0,
-		TemporaryOverrides: !state.TemporaryOverrides.IsZero() || len(state.Gaps.Settings) > 0,
+		TemporaryOverrides: !state.TemporaryOverrides.IsZero(),
 		MinISR:             state.MinISR,
 		MaxLag:             len(state.MaxLag) > 0,
 	}

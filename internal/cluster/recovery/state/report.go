@@ -28,6 +28,8 @@ type Findings struct {
 	Partial bool `json:"partial,omitempty"`
 	// WrittenOff is set if an operator has declared records or brokers permanently lost.
 	WrittenOff bool `json:"writtenOff,omitempty"`
+	// HoldExpired is set if clients were admitted before a failover had repaired their transactions and groups.
+	HoldExpired bool `json:"holdExpired,omitempty"`
 	// InDoubt lists the transactions that may have been aborted although their producers had committed them.
 	InDoubt []txn.Transaction `json:"inDoubt,omitempty"`
 	// Published lists the transactions that became visible although they should have been aborted.

@@ -10,9 +10,12 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
+	"iter"
 	"maps"
 	"strconv"
 	"time"
+
+	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery/txn"
@@ -65,8 +68,9 @@ type State struct {
 	Epochs Offsets `json:"epochs,omitempty"`
 	// Failovers holds the truncation offsets of all elections, in the form that brokers read. Only a [Store] loads it.
 	Failovers kafka.Failovers `json:"-"`
-	// Gaps describes the offset gaps, which prevent new records from reusing lost offsets.
-	Gaps Gaps `json:"gaps,omitzero"`
+	// GapEnds maps each partition to the offset at which its planned offset gap ends. The gap of a later election must
+	// extend beyond it. If a gap has turned out too small, the entry is the end of the lost records.
+	GapEnds Offsets `json:"gapEnds,omitempty"`
 	// Resume maps each partition to the first lost offset that new records may reuse. A consumer that stores its own
 	// offsets must seek back to this offset if it has read further.
 	Resume Offsets `json:"resume,omitempty"`
@@ -89,16 +93,37 @@ type State struct {
 
 // Rewinds is the remaining work on consumer groups.
 type Rewinds struct {
-	// Offsets maps each partition to the offset to which groups must be rewound.
-	Offsets Offsets `json:"offsets,omitempty"`
-	// Done lists the groups that have been rewound already, so that a later run does not rewind them twice.
-	Done []string `json:"done,omitempty"`
+	// Held and Late map each partition to the offset to which groups must be rewound. A rewind is held while no consumer
+	// can have read the partition's new records. A late rewind may repeat any number of them.
+	Held Offsets `json:"held,omitempty"`
+	Late Offsets `json:"offsets,omitempty"`
+	// Done lists the groups that need no late rewind, and Undecided lists the groups that wait for the operator's decision.
+	Done      []string `json:"done,omitempty"`
+	Undecided []string `json:"undecided,omitempty"`
+}
+
+// Postpone turns the held rewinds into late ones, except for the given groups.
+func (r *Rewinds) Postpone(done []string) {
+	if len(r.Held) == 0 {
+		return
+	}
+	if len(r.Late) > 0 {
+		done = lo.Intersect(done, r.Done)
+	}
+	for id, offset := range r.Held.All() {
+		if kafka.TakesGap(id.Topic) {
+			r.Late.Lower(id, offset)
+		}
+	}
+	*r = Rewinds{Late: r.Late, Done: done}
 }
 
 // Transactions is the remaining work on transactions.
 type Transactions struct {
 	// MayHang is set while transactions may hang, or while coordinators may have lost the latest state of a producer.
 	MayHang bool `json:"mayHang,omitempty"`
+	// Unfenced holds the truncation offsets of the elected coordinators, until all of their producers are fenced.
+	Unfenced Offsets `json:"unfenced,omitempty"`
 	// InDoubt lists the transactions of [Findings.InDoubt] whose records are not exported yet.
 	InDoubt []txn.Transaction `json:"inDoubt,omitempty"`
 	// Unsearched holds the partitions that could not be searched for hanging transactions, because they had no leader. The
@@ -131,15 +156,15 @@ type Failback struct {
 	IgnoredTopics []string `json:"ignoredTopics,omitempty"`
 }
 
-// RequireRewind records that all groups beyond the given offset of a partition must be rewound to it.
+// RequireRewind records a late rewind for all groups beyond the given offset of a partition.
 func (state *State) RequireRewind(id kafka.PartitionID, offset int64) {
-	state.Rewinds.Offsets.Lower(id, offset)
+	state.Rewinds.Late.Lower(id, offset)
 	state.Rewinds.Done = nil
 	state.Resume.Lower(id, offset)
 }
 
 // TemporaryOverrides are the changes to observer settings and assignments that a run must roll back. The state keeps
-// the original values, because Kafka does not.
+// the original values, because Kafka does not. Several runs may have changed the same setting, so Config is in order.
 type TemporaryOverrides struct {
 	Config      []ConfigOverride     `json:"config,omitempty"`
 	Assignments []AssignmentOverride `json:"assignments,omitempty"`
@@ -177,6 +202,19 @@ type Offsets map[string]map[int32]int64
 func (o Offsets) Get(id kafka.PartitionID) (int64, bool) {
 	offset, found := o[id.Topic][id.Partition]
 	return offset, found
+}
+
+// All iterates over the partitions and their offsets, in no particular order.
+func (o Offsets) All() iter.Seq2[kafka.PartitionID, int64] {
+	return func(yield func(kafka.PartitionID, int64) bool) {
+		for topic, partitions := range o {
+			for partition, offset := range partitions {
+				if !yield(kafka.PartitionID{Topic: topic, Partition: partition}, offset) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // Set stores the offset of a partition.

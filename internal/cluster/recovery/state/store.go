@@ -7,17 +7,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync/atomic"
+	"sync"
 	"time"
-
-	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/safety"
 )
-
-// watchInterval is how often [Store.Exclusively] checks whether another run has taken over.
-const watchInterval = 200 * time.Millisecond
 
 // ErrTakenOver ends a run after another one has begun to work on the recovery.
 var ErrTakenOver = errors.New("another run of observerctl has taken over this recovery; let it finish")
@@ -33,18 +28,27 @@ type Store struct {
 	// Approvals permit diverged replicas to truncate their logs. Each write replaces all stored approvals with this list,
 	// which also removes any approvals that an interrupted run has left.
 	Approvals []kafka.TruncationApproval
+	// Hold is what the next write makes the brokers hold. It begins as the hold that an earlier run has left.
+	Hold kafka.Hold
+
+	// mu guards the remaining fields against the renewals of [Store.KeepHold].
+	mu sync.Mutex
+	// now reads the brokers' clock, by which the stored hold ends at expiry.
+	now                  func() time.Time
+	expiry               time.Time
+	wasHeld, renewedLate bool
 
 	client *kafka.Client
 	topics digests
 	// written is the state note that this run wrote last. If the stored note is still the same, this run is still the
 	// owner, and need not decode the note, which can be large.
-	written atomic.Pointer[map[string]string]
+	written map[string]string
 	// brokers lists the brokers from which notes can be read.
 	brokers   []int32
 	zooKeeper bool
 	// owner is the run ID that the stored state is expected to have. self is the ID of this run.
 	owner, self string
-	claimed     time.Time
+	claimed     bool
 	// reportAtOpen is the report's note as it was when the run began.
 	reportAtOpen map[string]string
 }
@@ -72,7 +76,14 @@ func Open(client *kafka.Client, s *kafka.Snapshot) (*Store, error) {
 		return nil, err
 	}
 
+	hold, expiry := s.Observers.Hold()
+	if s.BrokerTime().After(expiry) {
+		clear(hold)
+	}
 	return &Store{
+		Hold:      hold,
+		now:       s.BrokerTime,
+		expiry:    expiry,
 		Findings:  findings,
 		State:     state,
 		Settled:   settled,
@@ -106,6 +117,9 @@ func (st *Store) Close(ctx context.Context) error {
 }
 
 func (st *Store) write(ctx context.Context, state *State) error {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+
 	stored, err := st.read(ctx)
 	if err != nil {
 		return err
@@ -118,20 +132,30 @@ func (st *Store) write(ctx context.Context, state *State) error {
 	if err := stored.CheckCapacity(updates); err != nil {
 		return fmt.Errorf("store the state of the recovery: %w; select fewer topics", err)
 	}
-	if err := st.client.UpdateObservers(ctx, updates); err != nil {
+	if err := st.send(ctx, stored, updates); err != nil {
 		return fmt.Errorf("store the state of the recovery: %w", err)
 	}
-	after := stored.With(updates)
-	st.written.Store(new(after.NoteConfigs(stateNote)))
 
-	if st.owner != st.self {
-		st.claimed = time.Now()
-	}
+	st.claimed = true
 	st.owner = st.self
 	if state == nil {
 		st.owner = ""
 	}
 	return st.await(ctx, updates)
+}
+
+// send applies the updates, and remembers what is stored afterwards.
+func (st *Store) send(ctx context.Context, stored kafka.Observers, updates kafka.ConfigUpdates) error {
+	if err := st.client.UpdateObservers(ctx, updates); err != nil {
+		return err
+	}
+
+	after := stored.With(updates)
+	st.written = after.NoteConfigs(stateNote)
+	st.renewedLate = st.renewedLate || st.wasHeld && st.now().After(st.expiry)
+	_, st.expiry = after.Hold()
+	st.wasHeld = st.now().Before(st.expiry)
+	return nil
 }
 
 // updates returns the changes that replace the stored notes and approvals. A nil state ends the recovery.
@@ -148,6 +172,11 @@ func (st *Store) updates(stored kafka.Observers, state *State) (kafka.ConfigUpda
 
 	updates := stored.ApprovalUpdates(st.Approvals)
 	maps.Copy(updates, stored.FailoverUpdates(failovers))
+	expiry := st.expiry
+	if st.Hold.BlocksClients() {
+		expiry = st.now().Add(kafka.HoldDuration)
+	}
+	maps.Copy(updates, stored.HoldUpdates(st.Hold, expiry))
 	for name, content := range notes {
 		chunks, err := stored.NoteUpdates(name, content)
 		if err != nil {
@@ -172,7 +201,7 @@ func (st *Store) read(ctx context.Context) (stored kafka.Observers, err error) {
 	if err != nil {
 		return stored, fmt.Errorf("read the state of the recovery: %w", err)
 	}
-	if written := lo.FromPtr(st.written.Load()); len(written) > 0 && maps.Equal(written, stored.NoteConfigs(stateNote)) {
+	if len(st.written) > 0 && maps.Equal(st.written, stored.NoteConfigs(stateNote)) {
 		return stored, nil
 	}
 
@@ -188,7 +217,7 @@ func (st *Store) read(ctx context.Context) (stored kafka.Observers, err error) {
 
 	// Another run may have started and finished while this run waited for the operator's confirmation. Closing a recovery
 	// deletes the state and its Owner, so the only sign of that run is a changed report.
-	if st.claimed.IsZero() && state.Owner == "" && !maps.Equal(stored.NoteConfigs(reportNote), st.reportAtOpen) {
+	if !st.claimed && state.Owner == "" && !maps.Equal(stored.NoteConfigs(reportNote), st.reportAtOpen) {
 		return stored, ErrTakenOver
 	}
 	return stored, nil
@@ -208,36 +237,4 @@ func (st *Store) await(ctx context.Context, updates kafka.ConfigUpdates) error {
 		return "", nil
 	})
 	return errors.Join(err, ctx.Err())
-}
-
-// Exclusively calls the given function, which two runs must not execute at the same time, and cancels it if another run
-// takes over. It first waits long enough for the previous owner to notice that this run has taken over. The caller must
-// have called [Store.Save], which makes this run the owner.
-func (st *Store) Exclusively(ctx context.Context, work func(context.Context) error) error {
-	select {
-	case <-ctx.Done():
-	case <-time.After(5*watchInterval - time.Since(st.claimed)):
-	}
-
-	if _, err := st.read(ctx); err != nil {
-		return err
-	}
-
-	working, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	done := make(chan error, 1)
-	go func() { done <- work(working) }()
-	for {
-		select {
-		case err := <-done:
-			if errors.Is(context.Cause(working), ErrTakenOver) {
-				return ErrTakenOver
-			}
-			return err
-		case <-time.After(watchInterval):
-			if _, err := st.read(working); errors.Is(err, ErrTakenOver) {
-				cancel(err)
-			}
-		}
-	}
 }

@@ -1,10 +1,8 @@
 package state_test
 
 import (
-	"context"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
@@ -67,17 +65,8 @@ func TestStore(t *testing.T) {
 		require.NoError(t, first.Save(t.Context()))
 		second := openStore(t, c)
 
-		err := first.Exclusively(t.Context(), func(ctx context.Context) error {
-			assert.NoError(t, second.Save(t.Context()))
-			select {
-			case <-ctx.Done():
-			case <-time.After(time.Second):
-				t.Error("the first run works on when the second may begin")
-			}
-			return nil
-		})
+		require.NoError(t, second.Save(t.Context()))
 
-		assert.ErrorIs(t, err, state.ErrTakenOver)
 		assert.ErrorIs(t, first.Save(t.Context()), state.ErrTakenOver)
 	})
 

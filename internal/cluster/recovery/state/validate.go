@@ -49,7 +49,6 @@ func (bound *boundState) Validate() error {
 
 	v.settings(bound.TemporaryOverrides.Config,
 		kafka.SettingIDs, kafka.SettingRacks, kafka.SettingOffsetGap, kafka.SettingMaxLag)
-	v.settings(bound.Gaps.Settings, kafka.SettingOffsetGap)
 	v.settings(bound.MaxLag, kafka.SettingMaxLag)
 	// A recovery only ever suspends observer.max.lag.ms, by setting it to -1.
 	for _, d := range slices.Concat(bound.MaxLag, bound.TemporaryOverrides.Config) {
@@ -85,10 +84,8 @@ func (f *Findings) Validate() error {
 	for _, t := range f.Published {
 		v.partition(t.PartitionID, t.FirstOffset, t.MarkerOffset)
 	}
-	for topic, offsets := range f.Resume {
-		for partition, offset := range offsets {
-			v.partition(kafka.PartitionID{Topic: topic, Partition: partition}, offset)
-		}
+	for id, offset := range f.Resume.All() {
+		v.partition(id, offset)
 	}
 	return v.err
 }
@@ -135,13 +132,11 @@ func (v *validator) positions(state *State) {
 
 	for _, field := range state.partitionOffsets() {
 		holdsEpochs := field == &state.Epochs || field == &state.Transactions.Unsearched
-		for _, partitions := range *field {
-			for partition, n := range partitions {
-				if holdsEpochs {
-					v.requiref(int64(kafka.NoEpoch) <= n && n <= math.MaxInt32, "%d is not a leader epoch", n)
-				} else {
-					v.offsets(partition, n)
-				}
+		for id, n := range field.All() {
+			if holdsEpochs {
+				v.requiref(int64(kafka.NoEpoch) <= n && n <= math.MaxInt32, "%d is not a leader epoch", n)
+			} else {
+				v.offsets(id.Partition, n)
 			}
 		}
 	}

@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
+	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
@@ -18,86 +20,70 @@ import (
 	"observer-patch/internal/cluster/safety"
 )
 
-// Outdated is a transactional ID whose coordinator has lost records, and may be behind its producer in two ways:
-//
-//   - The coordinator may have lost the end of a transaction, and still considers it ongoing. The producer may be in a
-//     later transaction by now. The producer's commit would succeed, but would apply to the earlier transaction.
-//   - Data partitions have seen higher producer epochs than the coordinator knows. A restarted producer would get an
-//     old epoch, so the partitions would reject its records. They would also reject the markers that abort its
-//     transaction, which makes the transactional ID unusable; see [Open.Stuck].
-type Outdated struct {
+// lastEpoch is the highest epoch of a producer ID. For a held transactional ID, InitProducerId skips to it, which also
+// fences the epochs that the coordinator has lost; see ObserverHold.epochToFence.
+const lastEpoch = math.MaxInt16 - 1
+
+// Producer is a transactional producer that must be fenced.
+type Producer struct {
 	// PartitionID is the coordinator's partition of [StateTopic].
 	kafka.PartitionID
 	TransactionalID string
+	ProducerID      int64
 
 	broker    int32
 	timeoutMs int32
-	// epoch is the producer epoch that the coordinator must reach, or 0 if it only has to abort the open transaction.
-	epoch int16
-	// aborts are partitions that the coordinator must write abort markers to; see [Search.FindPublishers].
-	aborts []kafka.PartitionID
-	// producer is the producer ID and epoch that the coordinator knows.
-	producer incarnation
-}
-
-type incarnation struct {
-	id    int64
+	// epoch is the highest producer epoch that the coordinator or a partition has seen.
 	epoch int16
 }
 
-// FindOutdated returns the outdated transactional IDs, given the result of [Search.Find]. It reads only the partitions
-// of [StateTopic] that have lost records, and for which [Search.Source] returns a broker.
-func (s Search) FindOutdated(ctx context.Context, open []Open) ([]Outdated, error) {
-	epochs := map[int64]int16{}
-	stuck := map[string]bool{}
+// FindProducers returns the producers whose next commit could be wrong, given the result of [Search.Find]:
+//
+//   - Every producer of an elected coordinator, unless it was fenced or restarted since. The coordinator may have lost
+//     any part of the producer's current transaction, and would take its commit for the commit of an earlier one.
+//   - A producer whose ongoing transaction includes an elected partition, which may have lost the records.
+//   - A producer whose transaction was ongoing when the coordinator lost records.
+//   - A producer with a hanging transaction, which its next marker would end too.
+//   - A producer whose latest epochs the coordinator has lost, and would hand out again.
+//
+// It skips the coordinators for which [Search.Source] returns no broker.
+func (s Search) FindProducers(
+	ctx context.Context, open []Open, elected func(kafka.PartitionID) bool,
+) ([]Producer, error) {
+	seen := map[int64]int16{}
 	for _, o := range open {
-		stuck[o.Stuck] = true
-		if o.forgottenEpoch {
-			epochs[o.ProducerID] = max(epochs[o.ProducerID], o.markerEpoch())
+		if o.Hanging || o.forgottenEpoch {
+			seen[o.ProducerID] = max(seen[o.ProducerID], o.ProducerEpoch)
 		}
 	}
 
-	return s.findIDs(ctx, s.isTruncated, func(t *Outdated, state lastState) bool {
-		if !stuck[t.TransactionalID] && epochs[state.ProducerID] > state.ProducerEpoch {
-			t.epoch = epochs[state.ProducerID]
-		}
-		return state.interrupted || t.epoch > 0
-	})
-}
-
-// findIDs searches [StateTopic] for transactional IDs. The first function selects the partitions to read. The second
-// function selects the IDs to return, and may fill in further fields of the [Outdated] that it receives.
-func (s Search) findIDs(
-	ctx context.Context, reads func(kafka.PartitionID) bool, match func(*Outdated, lastState) bool,
-) ([]Outdated, error) {
-	var found []Outdated
-	for _, id := range s.coordinators() {
-		if !reads(id) || s.Source(id) == kafka.None {
-			continue
-		}
-
+	found := make([][]Producer, len(s.coordinators()))
+	err := s.eachCoordinator(ctx, func(ctx context.Context, id kafka.PartitionID) error {
 		states, err := s.lastStates(ctx, id)
-		if err != nil {
-			return nil, fmt.Errorf("read %s: %w", id, err)
-		}
-
 		for _, name := range slices.Sorted(maps.Keys(states)) {
-			t := Outdated{
-				PartitionID:     id,
-				TransactionalID: name,
-				broker:          s.Source(id),
-				timeoutMs:       states[name].TimeoutMillis,
-			}
-			if match(&t, states[name]) {
-				found = append(found, t)
+			state := states[name]
+			mayLackRecords := state.State == kmsg.TransactionStateOngoing &&
+				slices.ContainsFunc(partitionsIn(state.TxnMetadataValue), elected)
+			if state.predatesLoss && elected(id) || mayLackRecords || state.interrupted || lo.HasKey(seen, state.ProducerID) {
+				found[id.Partition] = append(found[id.Partition], Producer{
+					PartitionID:     id,
+					TransactionalID: name,
+					ProducerID:      state.ProducerID,
+					broker:          s.Source(id),
+					timeoutMs:       state.TimeoutMillis,
+					epoch:           max(state.ProducerEpoch, seen[state.ProducerID]),
+				})
 			}
 		}
-	}
-	return found, nil
+		return err
+	})
+	return slices.Concat(found...), err
 }
 
 type lastState struct {
 	kmsg.TxnMetadataValue
+	// predatesLoss is set if the producer has been neither fenced nor restarted since the coordinator lost records.
+	predatesLoss bool
 	// interrupted is set if the transaction began before the coordinator lost records, and is still ongoing.
 	interrupted bool
 }
@@ -106,60 +92,62 @@ type lastState struct {
 func (s Search) lastStates(ctx context.Context, id kafka.PartitionID) (map[string]lastState, error) {
 	truncatedAt, _ := s.TruncationOffset(id)
 	states := map[string]lastState{}
-	return states, s.read(ctx, id, 0, func(b recordbatch.Batch) error {
+	return states, s.Read(ctx, id, 0, func(b recordbatch.Batch) error {
 		return eachState(b, func(r recordbatch.Record, name string, state *kmsg.TxnMetadataValue) {
 			if state == nil {
 				delete(states, name)
 				return
 			}
-			ongoing := state.State == kmsg.TransactionStateOngoing
-			interrupted := ongoing && (r.Offset < truncatedAt || states[name].interrupted)
-			states[name] = lastState{TxnMetadataValue: *state, interrupted: interrupted}
+			beforeLoss := r.Offset < truncatedAt
+			fences := state.State == kmsg.TransactionStateEmpty || state.ProducerEpoch >= lastEpoch
+			states[name] = lastState{
+				TxnMetadataValue: *state,
+				predatesLoss:     beforeLoss || states[name].predatesLoss && !fences,
+				interrupted:      state.State == kmsg.TransactionStateOngoing && (beforeLoss || states[name].interrupted),
+			}
 		})
 	})
 }
 
-// abortTimeout is how long [Fence] waits for abort markers. It is short, because a partition can reject writes
-// indefinitely.
-const abortTimeout = 3 * time.Second
-
-// Fence fences producers: it makes their coordinators abort the open transactions and catch up with the producer
-// epochs. The coordinators must be elected already. Fence waits up to a minute for them to load their state.
+// Fence aborts the producers' ongoing transactions, and invalidates their epochs. The transactional IDs should be held,
+// and their coordinators must be elected. Fence waits up to a minute for a coordinator to load.
 //
-// It needs WRITE on the transactional IDs and on the topics that get abort markers. It returns the IDs for which that
-// permission is missing, and the number of IDs that could not be fenced because a transaction did not end in time.
-func Fence(ctx context.Context, client *kafka.Client, pending []Outdated) (denied []string, behind int, err error) {
-	abortingSince := map[string]time.Time{}
+// A producer cannot be fenced while its coordinator is writing markers, which lasts as long as a partition rejects
+// writes. Fence waits only for the given time, and returns such producers as busy. It needs WRITE on the transactional
+// IDs, and returns the producers for which that is missing as denied.
+func Fence(
+	ctx context.Context, client *kafka.Client, pending []Producer, patience time.Duration,
+) (busy, denied []Producer, err error) {
+	busySince := map[Producer]time.Time{}
 	err = safety.Await(ctx, func() (string, error) {
 		results := make([]error, len(pending))
 		var g errgroup.Group
 		g.SetLimit(parallelism)
-		for i, t := range pending {
+		for i, p := range pending {
 			g.Go(func() error {
-				results[i] = t.fence(ctx, client)
+				results[i] = p.fence(ctx, client)
 				return nil
 			})
 		}
 		_ = g.Wait() // the errors are in results
 
-		var again []Outdated
-		for i, t := range pending {
-			id := t.TransactionalID
-			aborting := errors.Is(results[i], kerr.ConcurrentTransactions)
-			if aborting {
-				abortingSince[id] = cmp.Or(abortingSince[id], time.Now())
+		var again []Producer
+		for i, p := range pending {
+			isBusy := errors.Is(results[i], kerr.ConcurrentTransactions)
+			if isBusy {
+				busySince[p] = cmp.Or(busySince[p], time.Now())
 			}
 
 			switch err := results[i]; {
 			case err == nil:
-			case errors.Is(err, kerr.TransactionalIDAuthorizationFailed), errors.Is(err, kerr.TopicAuthorizationFailed):
-				denied = append(denied, id)
-			case aborting && time.Since(abortingSince[id]) >= abortTimeout:
-				behind++
-			case aborting || kerr.IsRetriable(err):
-				again = append(again, t)
+			case errors.Is(err, kerr.TransactionalIDAuthorizationFailed):
+				denied = append(denied, p)
+			case isBusy && time.Since(busySince[p]) >= patience:
+				busy = append(busy, p)
+			case isBusy || kerr.IsRetriable(err):
+				again = append(again, p)
 			default:
-				return "", fmt.Errorf("fence the producer of %q: %w", id, err)
+				return "", fmt.Errorf("fence the producer of %q: %w", p.TransactionalID, err)
 			}
 		}
 
@@ -169,44 +157,36 @@ func Fence(ctx context.Context, client *kafka.Client, pending []Outdated) (denie
 		}
 		return "", nil
 	})
-	return denied, behind, err
+	return busy, denied, err
 }
 
-// fence aborts the producer's transaction, and raises the coordinator's producer epoch to t.epoch.
-func (t Outdated) fence(ctx context.Context, client *kafka.Client) error {
-	if len(t.aborts) > 0 {
-		if err := t.addAborts(ctx, client); err != nil {
-			return err
-		}
-		t.epoch = 0
-	}
-
-	_, err := t.catchUp(ctx, client)
-	if t.epoch == 0 && errors.Is(err, kerr.ConcurrentTransactions) { // the abort is under way
-		return nil
-	}
-	return err
-}
-
-// catchUp sends InitProducerId, as a restarted producer would, until the producer epoch has reached t.epoch. It returns
-// the last producer ID and epoch that the coordinator handed out.
-func (t Outdated) catchUp(ctx context.Context, client *kafka.Client) (incarnation, error) {
-	for previous := int16(-1); ; {
+// fence sends InitProducerId, as a restarted producer would, until the producer's epoch is invalid. One request is
+// enough, unless the broker does not support the hold or the producer may be in the last epoch itself.
+func (p Producer) fence(ctx context.Context, client *kafka.Client) error {
+	mayBeInLastEpoch := p.epoch > lastEpoch/2
+	for {
 		req := kmsg.NewPtrInitProducerIDRequest()
-		req.TransactionalID = &t.TransactionalID
-		req.TransactionTimeoutMillis = t.timeoutMs
-		answer, err := client.Ask(ctx, t.broker, req)
+		req.TransactionalID = &p.TransactionalID
+		req.TransactionTimeoutMillis = p.timeoutMs
+		answer, err := client.Ask(ctx, p.broker, req)
 		if err != nil {
-			return incarnation{}, err
+			return err
 		}
 
 		resp := answer.(*kmsg.InitProducerIDResponse)
-		err = kerr.ErrorForCode(resp.ErrorCode)
-		// Also stop if the epoch has decreased. When the epoch overflows, the coordinator assigns a new producer ID with
-		// epoch 0.
-		if err != nil || resp.ProducerEpoch >= t.epoch || resp.ProducerEpoch < previous {
-			return incarnation{id: resp.ProducerID, epoch: resp.ProducerEpoch}, err
+		switch err := kerr.ErrorForCode(resp.ErrorCode); {
+		case errors.Is(err, kerr.ConcurrentTransactions) && !mayBeInLastEpoch && p.hasUsedUpEpochs(ctx, client):
+			return nil // only the abort markers remain to be written
+		case err != nil || resp.ProducerID != p.ProducerID:
+			return err
+		case resp.ProducerEpoch > p.epoch && (resp.ProducerEpoch < lastEpoch || !mayBeInLastEpoch):
+			return nil
 		}
-		previous = resp.ProducerEpoch
 	}
+}
+
+func (p Producer) hasUsedUpEpochs(ctx context.Context, client *kafka.Client) bool {
+	resp, err := client.Ask(ctx, p.broker, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{p.TransactionalID}})
+	return err == nil && slices.ContainsFunc(resp.(*kmsg.DescribeTransactionsResponse).TransactionStates,
+		func(t kmsg.DescribeTransactionsResponseTransactionState) bool { return t.ProducerEpoch >= lastEpoch })
 }

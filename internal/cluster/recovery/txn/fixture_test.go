@@ -3,6 +3,7 @@ package txn_test
 import (
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -91,23 +92,24 @@ func (c *cluster) search() txn.Search {
 }
 
 func (c *cluster) find() []txn.Open {
-	open, complete, err := c.search().Find(c.t.Context(), []kafka.PartitionID{orders})
+	open, err := c.search().Find(c.t.Context(), []kafka.PartitionID{orders})
 	require.NoError(c.t, err)
-	require.True(c.t, complete)
 	return open
 }
 
-func (c *cluster) outdated() []txn.Outdated {
-	outdated, err := c.search().FindOutdated(c.t.Context(), c.find())
+func noneElected(kafka.PartitionID) bool { return false }
+
+func (c *cluster) outdated() []txn.Producer {
+	outdated, err := c.search().FindProducers(c.t.Context(), c.find(), noneElected)
 	require.NoError(c.t, err)
 	return outdated
 }
 
-func (c *cluster) fence(ids []txn.Outdated) {
-	denied, behind, err := txn.Fence(c.t.Context(), c.client, ids)
+func (c *cluster) fence(ids []txn.Producer) {
+	busy, denied, err := txn.Fence(c.t.Context(), c.client, ids, time.Second)
 	require.NoError(c.t, err)
 	require.Empty(c.t, denied)
-	require.Zero(c.t, behind)
+	require.Empty(c.t, busy)
 }
 
 // visible returns what a read_committed consumer receives, and requires that nothing blocks it.

@@ -36,13 +36,9 @@ type Open struct {
 	// Hanging is set if no coordinator will end the transaction correctly. [End] commits a hanging transaction if its
 	// outcome is [Committed], and aborts it otherwise.
 	Hanging bool `json:"hanging"`
-	// Stuck is set to the transactional ID if that ID has become unusable. This happens if the coordinator's pending
-	// marker has an older producer epoch than the partition has seen. The leader rejects the marker, so the coordinator
-	// never starts another transaction for the ID.
+	// Stuck is set to the transactional ID if the coordinator's pending marker has an older producer epoch than the
+	// partition has seen. The leader rejects such a marker, so the ID is unusable unless [Fence] succeeds.
 	Stuck string `json:"-"`
-	// MarkerFollows is set if the coordinator is going to write a marker to the partition before the producer can begin
-	// another transaction.
-	MarkerFollows bool `json:"-"`
 	// Interrupted is set if the transaction was open when its coordinator lost records, which may have included the
 	// commit.
 	Interrupted bool `json:"-"`
@@ -94,33 +90,33 @@ type Search struct {
 	Lost func(*Ledger) error
 }
 
-// Find returns the open transactions of the partitions, sorted. A transaction is marked as hanging only if it is
-// certain that no coordinator will end it correctly. The boolean result is false if a needed partition of [StateTopic]
-// could not be read. If that topic has lost records, Find can also return producers without a transaction; see
-// [Open.IsEmpty].
-//
-// It needs READ on the topics, and on [StateTopic] if there is an open transaction.
-func (s Search) Find(ctx context.Context, partitions []kafka.PartitionID) (open []Open, complete bool, err error) {
-	if s.Snapshot.Topic(StateTopic) == nil && s.Lost == nil {
-		return nil, true, nil
-	}
-
+// List is like [Search.Find], but does not read the coordinators' logs, and so does not classify the transactions.
+func (s Search) List(ctx context.Context, partitions []kafka.PartitionID) (open []Open, err error) {
 	for broker, ids := range lo.GroupBy(partitions, s.Source) {
-		if broker == kafka.None {
+		if broker == kafka.None || s.Snapshot.Topic(StateTopic) == nil && s.Lost == nil {
 			continue
 		}
 		found, err := describe(ctx, s.Client, broker, ids)
 		if err != nil {
-			return nil, false, err
+			return nil, err
 		}
 		open = append(open, found...)
 	}
+	return open, nil
+}
 
+// Find returns the open transactions of the partitions, sorted. A transaction is marked as hanging only if it is
+// certain that no coordinator will end it correctly. If [StateTopic] has lost records, Find can also return producers
+// without a transaction; see [Open.IsEmpty].
+//
+// It needs READ on the topics, and on [StateTopic] if there is an open transaction.
+func (s Search) Find(ctx context.Context, partitions []kafka.PartitionID) ([]Open, error) {
+	open, err := s.List(ctx, partitions)
 	if !slices.ContainsFunc(s.coordinators(), s.isTruncated) {
 		open = slices.DeleteFunc(open, Open.IsEmpty)
 	}
 	if len(open) == 0 {
-		return nil, true, nil
+		return nil, err
 	}
 
 	slices.SortFunc(open, func(a, b Open) int {
@@ -130,22 +126,22 @@ func (s Search) Find(ctx context.Context, partitions []kafka.PartitionID) (open 
 	// Read the coordinators' logs after the partitions. A coordinator records a transaction before its first write. In the
 	// opposite order, a transaction that began between the two reads would be missing from the ledger, and would appear to
 	// hang.
-	ledger, complete, err := s.Ledger(ctx, lo.Map(open, func(o Open, _ int) int64 { return o.ProducerID }))
+	ledger, err := s.Ledger(ctx, lo.Map(open, func(o Open, _ int) int64 { return o.ProducerID }))
 	if err != nil {
-		return nil, false, err
+		return nil, err
 	}
 
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallelism)
 	for i := range open {
-		g.Go(func() error { return s.classify(ctx, ledger, complete, &open[i]) })
+		g.Go(func() error { return s.classify(ctx, ledger, &open[i]) })
 	}
 	err = g.Wait()
 	for i, o := range open {
 		open[i].Interrupted = s.isInterrupted(ledger.producers[o.ProducerID], o)
 	}
 
-	return slices.DeleteFunc(open, func(o Open) bool { return o.IsEmpty() && !o.forgottenEpoch }), complete, err
+	return slices.DeleteFunc(open, func(o Open) bool { return o.IsEmpty() && !o.forgottenEpoch }), err
 }
 
 // coordinators returns the partitions of [StateTopic].
@@ -161,17 +157,15 @@ func (s Search) isTruncated(id kafka.PartitionID) bool {
 }
 
 // classify compares an open transaction with its coordinator's records, and fills in its outcome and whether it hangs.
-func (s Search) classify(ctx context.Context, ledger *Ledger, complete bool, o *Open) error {
+func (s Search) classify(ctx context.Context, ledger *Ledger, o *Open) error {
 	h := ledger.producers[o.ProducerID]
-	if h.active != nil {
-		o.MarkerFollows = h.active.partitions[o.PartitionID]
-	}
-	if o.MarkerFollows && h.markerEpoch < int(o.ProducerEpoch) {
+	markerFollows := h.active != nil && h.active.partitions[o.PartitionID]
+	if markerFollows && h.markerEpoch < int(o.ProducerEpoch) {
 		o.Stuck = h.id
 	}
 
 	o.forgottenEpoch = h.epoch.Known && h.epoch.Value < o.ProducerEpoch
-	o.needsNextEpoch = o.forgottenEpoch && !o.MarkerFollows && o.lastSequence >= 0
+	o.needsNextEpoch = o.forgottenEpoch && !markerFollows && o.lastSequence >= 0
 	if o.IsEmpty() {
 		o.Hanging = o.needsNextEpoch
 		return nil
@@ -191,7 +185,7 @@ func (s Search) classify(ctx context.Context, ledger *Ledger, complete bool, o *
 	}
 
 	o.Outcome = ledger.Outcome(o.Transaction)
-	coordinatorKnown := complete || len(h.attempts) > 0
+	coordinatorKnown := len(h.attempts) > 0 || s.IsComplete()
 	o.Hanging = coordinatorKnown && !h.isActive(o.Transaction)
 	return nil
 }
@@ -223,8 +217,8 @@ func (s Search) openLog(ctx context.Context, id kafka.PartitionID) (*kafka.Repli
 	return s.Client.OpenLog(ctx, s.Snapshot.Topic(id.Topic), id.Partition, s.Source(id))
 }
 
-// read visits the batches of a partition from an offset to the end of its log.
-func (s Search) read(ctx context.Context, id kafka.PartitionID, from int64, visit func(recordbatch.Batch) error) error {
+// Read visits the batches of a partition from an offset to the end of its log.
+func (s Search) Read(ctx context.Context, id kafka.PartitionID, from int64, visit func(recordbatch.Batch) error) error {
 	log, err := s.openLog(ctx, id)
 	if err != nil {
 		return err
@@ -252,33 +246,40 @@ func (s Search) readBeginning(ctx context.Context, t *Transaction) error {
 	return err
 }
 
-// Ledger reads the transactions of the given producers from all of [StateTopic]. The boolean result is false if a
-// partition was skipped, because [Search.Source] returned no broker for it.
-func (s Search) Ledger(ctx context.Context, producers []int64) (ledger *Ledger, complete bool, err error) {
-	ledger = NewLedger(producers)
-	complete = true
-	g, reading := errgroup.WithContext(ctx)
+// eachCoordinator concurrently visits the partitions of [StateTopic] for which [Search.Source] returns a broker.
+func (s Search) eachCoordinator(ctx context.Context, visit func(context.Context, kafka.PartitionID) error) error {
+	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallelism)
 	for _, id := range s.coordinators() {
-		if s.Source(id) == kafka.None {
-			complete = false
-			continue
+		if s.Source(id) != kafka.None {
+			g.Go(func() error { return visit(ctx, id) })
 		}
+	}
+	if err := g.Wait(); err != nil {
+		return fmt.Errorf("read %s: %w", StateTopic, err)
+	}
+	return nil
+}
 
+// IsComplete reports whether [Search.Source] returns a broker for every partition of [StateTopic].
+func (s Search) IsComplete() bool {
+	return lo.EveryBy(s.coordinators(), func(id kafka.PartitionID) bool { return s.Source(id) != kafka.None })
+}
+
+// Ledger reads the transactions of the given producers from [StateTopic].
+func (s Search) Ledger(ctx context.Context, producers []int64) (*Ledger, error) {
+	ledger := NewLedger(producers)
+	err := s.eachCoordinator(ctx, func(ctx context.Context, id kafka.PartitionID) error {
 		truncatedAt, truncated := s.TruncationOffset(id)
 		if !truncated {
 			truncatedAt = math.MaxInt64
 		}
-		g.Go(func() error { return s.read(reading, id, 0, ledger.reader(false, truncatedAt)) })
-	}
-
-	if err := g.Wait(); err != nil {
-		return nil, false, fmt.Errorf("read %s: %w", StateTopic, err)
-	}
-	if s.Lost != nil {
+		return s.Read(ctx, id, 0, ledger.reader(false, truncatedAt))
+	})
+	if err == nil && s.Lost != nil {
 		err = s.Lost(ledger)
 	}
-	return ledger, complete, err
+	return ledger, err
 }
 
 // previousMarker returns the producer's last marker before the given offset. The result is unknown if there is no

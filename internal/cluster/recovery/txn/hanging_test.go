@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -47,15 +48,15 @@ func loseEpochs(c *cluster) {
 }
 
 // In each case, Find must return one transaction with the given outcome. test.hanging is set if the repair must write a
-// marker, and test.fenced if it must fence the producer. test.visible lists what a read_committed consumer then
+// marker. The producer is always fenced. test.visible lists what a read_committed consumer then
 // receives. See "Groups and transactions" in docs/maintain/recovery.md.
 func TestRepair(t *testing.T) {
 	tests := []struct {
-		name            string
-		incident        func(*cluster)
-		outcome         txn.Outcome
-		hanging, fenced bool
-		visible         []string
+		name     string
+		incident func(*cluster)
+		outcome  txn.Outcome
+		hanging  bool
+		visible  []string
 	}{
 		{
 			name:     "a lost commit marker",
@@ -98,13 +99,11 @@ func TestRepair(t *testing.T) {
 			name:     "the coordinator considers the transaction ongoing",
 			incident: loseDecision,
 			outcome:  txn.Ongoing,
-			fenced:   true,
 		},
 		{
 			name:     "the coordinator has lost epochs",
 			incident: loseEpochs,
 			hanging:  true,
-			fenced:   true,
 			visible:  []string{"a", "b", "c"},
 		},
 	}
@@ -117,7 +116,7 @@ func TestRepair(t *testing.T) {
 			require.Len(c.t, open, 1)
 			require.Equal(c.t, test.outcome, open[0].Outcome)
 			require.Equal(c.t, test.hanging, open[0].Hanging)
-			require.Equal(c.t, test.fenced, len(outdated) > 0)
+			require.Len(c.t, outdated, 1)
 
 			if test.hanging {
 				ended, _, err := txn.End(c.t.Context(), c.client, open)
@@ -173,13 +172,13 @@ func TestWhatCannotBeRepaired(t *testing.T) {
 		loseDecision(c)
 		c.Kill(2)
 
-		open, complete, err := c.search().Find(c.t.Context(), []kafka.PartitionID{orders})
+		open, err := c.search().Find(c.t.Context(), []kafka.PartitionID{orders})
 		require.NoError(c.t, err)
 		require.Len(c.t, open, 1)
-		assert.False(c.t, complete)
+		assert.False(c.t, c.search().IsComplete())
 		assert.False(c.t, open[0].Hanging)
 
-		outdated, err := c.search().FindOutdated(c.t.Context(), open)
+		outdated, err := c.search().FindProducers(c.t.Context(), open, noneElected)
 		require.NoError(c.t, err)
 		assert.Empty(c.t, outdated)
 	})
@@ -269,7 +268,7 @@ func TestEndFails(t *testing.T) {
 		require.NoError(c.t, c.Reassign("orders", 0, 1, 2))
 		onFollower := c.search()
 		onFollower.Source = func(kafka.PartitionID) int32 { return 2 }
-		open, _, err := onFollower.Find(c.t.Context(), []kafka.PartitionID{orders})
+		open, err := onFollower.Find(c.t.Context(), []kafka.PartitionID{orders})
 		require.NoError(c.t, err)
 
 		_, _, err = txn.End(c.t.Context(), c.client, open)
@@ -278,22 +277,20 @@ func TestEndFails(t *testing.T) {
 	})
 }
 
-// In each case, the coordinator responds to InitProducerId with the error in test.answer. test.denied lists the
-// transactional IDs that lack an ACL, and test.behind counts the IDs whose epoch could not be advanced.
+// In each case, the coordinator responds to InitProducerId with the error in test.answer.
 func TestFenceIsRefused(t *testing.T) {
 	tests := []struct {
-		name   string
-		answer *kerr.Error
-		denied []string
-		behind int
-		err    error
+		name         string
+		answer       *kerr.Error
+		denied, busy int
+		err          error
 	}{
 		{
 			name:   "WRITE on the transactional ID is missing",
 			answer: kerr.TransactionalIDAuthorizationFailed,
-			denied: []string{"payments"},
+			denied: 1,
 		},
-		{name: "an abort never completes", answer: kerr.ConcurrentTransactions, behind: 1},
+		{name: "an abort never completes", answer: kerr.ConcurrentTransactions, busy: 1},
 		{name: "the coordinator never finishes loading", answer: kerr.CoordinatorLoadInProgress, err: safety.ErrTimeout},
 		{name: "any other error is returned", answer: kerr.InvalidTransactionTimeout, err: kerr.InvalidTransactionTimeout},
 	}
@@ -302,11 +299,11 @@ func TestFenceIsRefused(t *testing.T) {
 			loseEpochs(c)
 			c.edit(kafkatest.On(func(r *kmsg.InitProducerIDResponse) { r.ErrorCode = test.answer.Code }))
 
-			denied, behind, err := txn.Fence(c.t.Context(), c.client, c.outdated())
+			busy, denied, err := txn.Fence(c.t.Context(), c.client, c.outdated(), time.Second)
 
 			assert.ErrorIs(c.t, err, test.err)
-			assert.Equal(c.t, test.denied, denied)
-			assert.Equal(c.t, test.behind, behind)
+			assert.Len(c.t, denied, test.denied)
+			assert.Len(c.t, busy, test.busy)
 		})
 	}
 }

@@ -1,14 +1,11 @@
 package txn
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
 
 	"github.com/samber/lo"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/kafka/recordbatch"
@@ -16,79 +13,10 @@ import (
 
 // A commit marker publishes all open records of its producer ID, whatever their epoch, meaning that read_committed
 // consumers can see them. If a partition has lost an abort marker, the producer's next commit therefore publishes the
-// aborted records. This file prevents and detects that.
+// aborted records. This file detects that, for the case that no hold has prevented it.
 
 // MustAbort reports that the transaction has records which a commit marker would wrongly publish.
 func (o Open) MustAbort() bool { return o.Hanging && !o.IsEmpty() && o.Outcome != Committed }
-
-// FindPublishers returns the producers whose next commit would publish a transaction that must be aborted. It skips
-// coordinators for which [Search.Source] returns no broker.
-//
-// Pass the result to [Fence], which makes each coordinator abort a transaction on the affected partitions. The
-// coordinator accepts no new transaction from the producer until the abort markers are written. The producer is thus
-// blocked even before the partitions have leaders, and even if this command exits.
-func (s Search) FindPublishers(ctx context.Context, open []Open) ([]Outdated, error) {
-	byProducer := map[int64][]Open{}
-	for _, o := range open {
-		if o.MustAbort() && o.Stuck == "" {
-			byProducer[o.ProducerID] = append(byProducer[o.ProducerID], o)
-		}
-	}
-
-	needed := func(kafka.PartitionID) bool { return len(byProducer) > 0 }
-	return s.findIDs(ctx, needed, func(t *Outdated, state lastState) bool {
-		t.producer = incarnation{id: state.ProducerID, epoch: state.ProducerEpoch}
-		for _, o := range byProducer[state.ProducerID] {
-			t.aborts = append(t.aborts, o.PartitionID)
-			t.epoch = max(t.epoch, o.markerEpoch())
-		}
-		return len(t.aborts) > 0
-	})
-}
-
-// addAborts adds the partitions in t.aborts to the producer's transaction, so that aborting the transaction writes
-// markers to them. It begins a transaction if none is open.
-func (t Outdated) addAborts(ctx context.Context, client *kafka.Client) error {
-	// Use the coordinator's current producer epoch only if it has reached t.epoch. Otherwise increase it first: the
-	// leaders would reject markers with an older epoch, and the transaction would never complete.
-	if t.producer.epoch >= t.epoch {
-		err := t.addPartitions(ctx, client, t.producer)
-		superseded := []error{kerr.ProducerFenced, kerr.InvalidProducerEpoch, kerr.InvalidProducerIDMapping}
-		if !slices.Contains(superseded, err) {
-			return err
-		}
-	}
-
-	producer, err := t.catchUp(ctx, client)
-	if err != nil {
-		return err
-	}
-	return t.addPartitions(ctx, client, producer)
-}
-
-func (t Outdated) addPartitions(ctx context.Context, client *kafka.Client, producer incarnation) error {
-	req := kmsg.NewPtrAddPartitionsToTxnRequest()
-	req.TransactionalID = t.TransactionalID
-	req.ProducerID = producer.id
-	req.ProducerEpoch = producer.epoch
-	for topic, partitions := range byTopic(t.aborts) {
-		req.Topics = append(req.Topics, kmsg.AddPartitionsToTxnRequestTopic{Topic: topic, Partitions: partitions})
-	}
-
-	resp, err := client.Ask(ctx, t.broker, req)
-	if err != nil {
-		return err
-	}
-
-	for _, topic := range resp.(*kmsg.AddPartitionsToTxnResponse).Topics {
-		for _, p := range topic.Partitions {
-			if p.ErrorCode != kerr.OperationNotAttempted.Code { // this code only means that another partition failed
-				err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
-			}
-		}
-	}
-	return err
-}
 
 // Published is a transaction that was ended by a commit marker, although its coordinator did not commit it.
 type Published struct {
@@ -124,7 +52,7 @@ func (s Search) FindPublished(
 		return nil, open, nil
 	}
 
-	ledger, _, err := s.Ledger(ctx, lo.Map(published, func(p Published, _ int) int64 { return p.ProducerID }))
+	ledger, err := s.Ledger(ctx, lo.Map(published, func(p Published, _ int) int64 { return p.ProducerID }))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -152,7 +80,7 @@ func (s Search) findMarker(ctx context.Context, t *Transaction) (offset kafka.Va
 
 // ReadTransaction visits the batches of a transaction, up to and including its marker.
 func (s Search) ReadTransaction(ctx context.Context, t Transaction, visit func(recordbatch.Batch) error) error {
-	return s.read(ctx, t.PartitionID, t.FirstOffset, func(b recordbatch.Batch) error {
+	return s.Read(ctx, t.PartitionID, t.FirstOffset, func(b recordbatch.Batch) error {
 		if b.Header.ProducerID != t.ProducerID {
 			return nil
 		}

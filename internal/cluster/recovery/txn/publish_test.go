@@ -5,49 +5,10 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"observer-patch/internal/cluster/recovery/txn"
 	"observer-patch/test/fakekafka"
-	"observer-patch/test/framework/segment"
 )
-
-// If an abort marker is lost, the producer's next commit would publish the aborted records, that is, make them
-// visible. FindPublishers finds such producers, and fencing them makes the coordinator write the abort marker again.
-func TestALiveCoordinatorWritesTheLostAbortMarker(t *testing.T) {
-	tests := []struct {
-		name string
-		// fences is the number of calls to Fence with the same input. The first call increments the producer epoch, so a
-		// second call uses an outdated epoch.
-		fences int
-	}{
-		{name: "the producer is fenced in its current epoch", fences: 1},
-		{name: "the producer is fenced again with an outdated epoch", fences: 2},
-	}
-	for _, test := range tests {
-		run(t, test.name, func(c *cluster) {
-			loseAbortMarker(c)
-			publishers, err := c.search().FindPublishers(c.t.Context(), c.find())
-			require.NoError(c.t, err)
-
-			for range test.fences {
-				c.fence(publishers)
-			}
-
-			assert.Empty(c.t, c.visible())
-			assert.ErrorIs(c.t, c.producer.Send("orders", 0, segment.Record{}), kerr.ProducerFenced)
-		})
-	}
-
-	run(t, "the producer of a committed transaction is not fenced", func(c *cluster) {
-		loseCommitMarker(c)
-
-		publishers, err := c.search().FindPublishers(c.t.Context(), c.find())
-
-		require.NoError(c.t, err)
-		assert.Empty(c.t, publishers)
-	})
-}
 
 // A commit marker publishes all open records of its producer ID.
 func TestFindPublished(t *testing.T) {

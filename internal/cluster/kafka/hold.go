@@ -1,0 +1,142 @@
+package kafka
+
+import (
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/samber/lo"
+)
+
+const (
+	// HoldDuration is how long a [Hold] lasts unless it is renewed. Brokers enforce the same limit.
+	HoldDuration = 2 * time.Minute
+
+	holdNote      = "hold"
+	holdExpiryKey = NotePrefix + holdNote + ".expiry"
+	// holdGeneration is the first generation of the patch that supports the hold.
+	holdGeneration = 5
+	// digestsPerKey keeps a config value below the protocol's limit of 32,767 bytes.
+	digestsPerKey = 3000
+)
+
+// HoldKind selects one of the lists of a [Hold].
+type HoldKind string
+
+// The lists of a hold.
+const (
+	// HeldPartitions return no records to consumers. For a coordinator's partition, all of its groups or transactional
+	// IDs are held.
+	HeldPartitions HoldKind = "partitions"
+	// HeldTransactionalIDs cannot begin, continue or end a transaction.
+	HeldTransactionalIDs HoldKind = "transactional-ids"
+	// HeldMarkers are producer IDs for which coordinators cannot write commit and abort markers.
+	HeldMarkers HoldKind = "markers"
+	// HeldGroups accept no new members, and no offsets in a transaction.
+	HeldGroups HoldKind = "groups"
+	// HeldConsumers receive no records. Their names have the form CLIENT_ID/ADDRESS.
+	HeldConsumers HoldKind = "consumers"
+	// EvictedGroups accept no commit from outside the group until a member has joined. Unlike the other lists, this one
+	// makes no client wait.
+	EvictedGroups HoldKind = "evicted"
+)
+
+// Hold lists the clients that brokers keep waiting during a repair. This tool's own requests are exempt. It is stored
+// in the cluster's dynamic configuration, with the CRC-32 of each name; see ObserverHold.java.
+type Hold map[HoldKind][]string
+
+func holdDigest(name string, _ int) string {
+	return strconv.FormatUint(uint64(crc32.ChecksumIEEE([]byte(name))), 16)
+}
+
+// Add adds names to a list.
+func (h Hold) Add(kind HoldKind, names ...string) {
+	h[kind] = lo.Union(h[kind], lo.Map(names, holdDigest))
+}
+
+// Remove removes names from a list.
+func (h Hold) Remove(kind HoldKind, names ...string) {
+	h[kind] = lo.Without(h[kind], lo.Map(names, holdDigest)...)
+}
+
+// AddPartitions holds partitions of the snapshot. If they make up a whole topic, it takes only one entry.
+func (h Hold) AddPartitions(s *Snapshot, ids []PartitionID) {
+	var names []string
+	for topic, held := range lo.GroupBy(ids, func(id PartitionID) string { return id.Topic }) {
+		if len(held) == len(s.Topic(topic).Partitions) {
+			names = append(names, topic)
+			continue
+		}
+		for _, id := range held {
+			names = append(names, fmt.Sprintf("%s:%d", topic, id.Partition))
+		}
+	}
+	h.Add(HeldPartitions, names...)
+}
+
+// RemoveTopic releases all partitions of a topic, which may be nil.
+func (h Hold) RemoveTopic(t *Topic) {
+	if t != nil {
+		names := lo.Map(t.Partitions, func(p Partition, _ int) string { return fmt.Sprintf("%s:%d", t.Name, p.ID) })
+		h.Remove(HeldPartitions, append(names, t.Name)...)
+	}
+}
+
+// BlocksClients reports whether the hold makes any client wait.
+func (h Hold) BlocksClients() bool {
+	return len(slices.Concat(lo.Values(h)...)) > len(h[EvictedGroups])
+}
+
+// Hold returns the stored hold, which may be empty, and its expiry by the brokers' clocks; see [Snapshot.BrokerTime].
+func (o *Observers) Hold() (h Hold, expiry time.Time) {
+	h = Hold{}
+	for key, list := range o.NoteConfigs(holdNote) {
+		if kind, _, isList := strings.Cut(strings.TrimPrefix(key, NotePrefix+holdNote+"."), "."); isList {
+			h[HoldKind(kind)] = append(h[HoldKind(kind)], strings.Split(list, ",")...)
+		}
+	}
+
+	ms, _ := strconv.ParseInt(o.Configs[holdExpiryKey], 10, 64) // brokers also treat a malformed hold as expired
+	return h, time.UnixMilli(ms)
+}
+
+// HoldUpdates returns the updates that replace the stored hold. An empty hold is deleted.
+func (o *Observers) HoldUpdates(h Hold, expiry time.Time) ConfigUpdates {
+	updates := ConfigUpdates{}
+	for key := range o.NoteConfigs(holdNote) {
+		updates[key] = nil
+	}
+	for kind, digests := range h {
+		for i, chunk := range slices.Collect(slices.Chunk(digests, digestsPerKey)) {
+			updates[chunkKey(holdNote+"."+string(kind), i)] = new(strings.Join(chunk, ","))
+			updates[holdExpiryKey] = new(strconv.FormatInt(expiry.UnixMilli(), 10))
+		}
+	}
+
+	maps.DeleteFunc(updates, func(key string, value *string) bool { return value != nil && *value == o.Configs[key] })
+	return updates
+}
+
+// BrokerTime returns the current time by the broker's clock that is furthest ahead, or by the local clock if no broker
+// has reported its time. The snapshot must have the brokers' states.
+func (s *Snapshot) BrokerTime() time.Time {
+	offsets := lo.FilterMap(lo.Values(s.States), func(b BrokerState, _ int) (time.Duration, bool) {
+		return b.ClockAhead.Value, b.ClockAhead.Known
+	})
+	now := time.Now().Round(0) // the monotonic clock would stop while this machine is suspended
+	if len(offsets) == 0 {
+		return now
+	}
+	return now.Add(slices.Max(offsets))
+}
+
+// BrokersWithoutHold returns the online brokers that are not known to support the hold.
+func (s *Snapshot) BrokersWithoutHold() []int32 {
+	return s.BrokersWhere(func(b Broker) bool {
+		return b.Alive && !b.Unresponsive && s.States[b.ID].Generation < holdGeneration
+	})
+}

@@ -1,0 +1,309 @@
+package recovery_test
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/status"
+	"observer-patch/test/fakekafka"
+	"observer-patch/test/framework/segment"
+)
+
+const credits = "credits"
+
+var elections = map[string]command{"failover": toWest(fenced), "elect-only": elect(fenced)}
+
+// leadInWest makes the leaders of the topics survive the loss of east.
+func (c *sites) leadInWest(topics ...string) {
+	for _, topic := range topics {
+		c.SetDefault("observer.topic."+topic+".racks", "east")
+	}
+}
+
+// transfer opens a transaction with a debit in orders, and a credit that does not reach west.
+func (c *sites) transfer(producer *fakekafka.Producer) {
+	require.NoError(c.t, producer.Send(orders, 0, segment.Record{Value: "debit"}))
+	require.NoError(c.t, producer.Send(credits, 0, segment.Record{Value: "credit"}))
+}
+
+func (c *sites) newPayments(v2 bool) *fakekafka.Producer {
+	c.CreateTopic(credits, 1, []int32{1, 2, 3, 4})
+	c.lagOn(credits)
+	return c.NewProducer(
+		fakekafka.ProducerSpec{TransactionalID: "payments", V2: v2, RetriesCommit: true, Timeout: time.Hour})
+}
+
+func TestARetriedCommitPublishesNoHalfTransaction(t *testing.T) {
+	coordinators := map[string]func(*sites, *fakekafka.Producer){
+		"survives":         func(c *sites, _ *fakekafka.Producer) { c.leadInWest(fakekafka.TransactionsTopic) },
+		"knows everything": func(*sites, *fakekafka.Producer) {},
+		"loses the transaction": func(c *sites, producer *fakekafka.Producer) {
+			c.publish(producer, "earlier")
+			c.lagOn(credits, fakekafka.TransactionsTopic)
+		},
+		"also loses the previous transaction": func(c *sites, producer *fakekafka.Producer) {
+			c.publish(producer, "earlier")
+			c.lagOn(credits, fakekafka.TransactionsTopic)
+			c.publish(producer, "previous")
+		},
+	}
+	for coordinator, prepare := range coordinators {
+		for name, run := range elections {
+			for _, v2 := range []bool{false, true} {
+				t.Run(fmt.Sprintf("%s, v2 %t, the coordinator %s", name, v2, coordinator), func(t *testing.T) {
+					withSites(t, func(c *sites) {
+						producer := c.newPayments(v2)
+						prepare(c, producer)
+						c.transfer(producer)
+						c.killEast()
+
+						c.AfterChange(func() { assert.Error(c.t, producer.Commit()) })
+						assert.Equal(c.t, []string{"payments"}, c.run(run).Fenced)
+						c.AfterChange(nil)
+
+						c.Start(east...)
+						c.publish(producer, "next")
+						assert.Equal(c.t, c.acknowledged, c.committed())
+					})
+				})
+			}
+		}
+	}
+}
+
+// With an epoch per transaction, no surviving log shows the producer's current epoch.
+func TestFencingCoversTheEpochsThatWereLost(t *testing.T) {
+	for lost := range 4 {
+		withSites(t, func(c *sites) {
+			producer := c.newPayments(true)
+			c.publish(producer, "first")
+			c.failOverLosing(func() {
+				for range lost {
+					c.publish(producer, "lost")
+				}
+				require.NoError(c.t, producer.Send(credits, 0, segment.Record{Value: "credit"}))
+			}, orders, credits, fakekafka.TransactionsTopic)
+
+			assert.ErrorIs(c.t, producer.Send(orders, 0, segment.Record{Value: "debit"}), kerr.ProducerFenced, lost)
+		})
+	}
+}
+
+func TestASurvivingCoordinatorIsFencedBeforeTheElections(t *testing.T) {
+	for n, killed := int32(1), true; killed; n++ {
+		withSites(t, func(c *sites) {
+			c.leadInWest(fakekafka.TransactionsTopic)
+			producer := c.newPayments(false)
+			c.transfer(producer)
+			c.killEast()
+			killed = c.killAfter(n, toWest(fenced))
+			c.outlastHold()
+
+			if c.Partition(credits, 0).Leader >= 0 {
+				assert.ErrorIs(c.t, producer.Commit(), kerr.ProducerFenced, "killed after %d changes", n)
+			}
+		})
+	}
+}
+
+func TestUnaffectedClientsAreNotHeld(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.CreateTopic("local", 1, []int32{3, 4})
+		c.leadInWest("local", fakekafka.OffsetsTopic, fakekafka.TransactionsTopic)
+		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "local"})
+		consumer := c.NewConsumer(fakekafka.ConsumerSpec{Group: "local", Topics: []string{"local"}, Earliest: true})
+		c.loseReadRecords()
+
+		c.AfterChange(func() {
+			assert.NoError(c.t, producer.Send("local", 0, segment.Record{}))
+			assert.NoError(c.t, producer.Commit())
+			assert.Len(c.t, consumer.Poll(), 1)
+			assert.NoError(c.t, consumer.Commit())
+			consumer.Close()
+		})
+		assert.Len(c.t, c.run(toWest(fenced)).Groups, 1)
+	})
+}
+
+// loseReadRecords lets the group billing read and commit offsets 5 to 7 of orders, and loses them with east.
+func (c *sites) loseReadRecords() *fakekafka.Consumer {
+	consumer := c.NewConsumer(
+		fakekafka.ConsumerSpec{Group: "billing", Topics: []string{orders}, Earliest: true, NoEpochs: true})
+	c.lagOn(orders)
+	c.write(3)
+	require.Len(c.t, consumer.Poll(), 8)
+	require.NoError(c.t, consumer.Commit())
+	c.killEast()
+	return consumer
+}
+
+// every calls a function at an interval of the fake clock, until the returned function is called.
+func every(interval time.Duration, do func()) (stop func()) {
+	done := make(chan struct{})
+	go func() {
+		for {
+			select {
+			case <-done:
+				return
+			case <-time.After(interval):
+				do()
+			}
+		}
+	}()
+	return func() { done <- struct{}{} }
+}
+
+func (c *sites) outlastHold() { <-time.After(kafka.HoldDuration + time.Second) }
+
+func (c *sites) showsHold() bool {
+	return slices.ContainsFunc(c.status().Findings, func(f status.Finding) bool { return f.ID == "clients-held" })
+}
+
+func TestAGroupReadsEachNewRecordOnce(t *testing.T) {
+	tests := []struct {
+		name      string
+		survivors []string
+		// heartbeat is when the member first reaches its coordinator. Until then, it only fetches.
+		heartbeat time.Duration
+	}{
+		{name: "a surviving coordinator", survivors: []string{fakekafka.OffsetsTopic}, heartbeat: 5 * time.Second},
+		{name: "a lost coordinator", heartbeat: 3 * time.Second},
+		{name: "a member that waits for its old coordinator", heartbeat: 30 * time.Second},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			withSites(t, func(c *sites) {
+				c.leadInWest(test.survivors...)
+				consumer := c.loseReadRecords()
+
+				var written, read []segment.Record
+				began := time.Now()
+				stop := every(time.Second, func() {
+					written = append(written, c.Write(orders, 4)...)
+					if time.Since(began) < test.heartbeat {
+						read = append(read, recordsOf(consumer.Fetch())...)
+					} else {
+						read = append(read, recordsOf(consumer.Poll())...)
+					}
+				})
+				result := c.run(toWest(fenced))
+				stop()
+
+				require.NotEmpty(c.t, written)
+				assert.Equal(c.t, written, append(read, recordsOf(consumer.Poll())...))
+				assert.Empty(c.t, result.AbsentGroups)
+				assert.Empty(c.t, c.snapshot().Observers.NoteConfigs("hold"))
+			})
+		})
+	}
+}
+
+func TestAMemberThatDoesNotRejoinIsReported(t *testing.T) {
+	for name, run := range elections {
+		t.Run(name, func(t *testing.T) {
+			withSites(t, func(c *sites) {
+				c.loseReadRecords()
+
+				result := c.run(run)
+
+				assert.Equal(c.t, []string{"billing"}, result.AbsentGroups)
+				assert.False(c.t, result.Recovery.Groups)
+				assert.False(c.t, c.showsHold())
+				assert.ErrorIs(c.t, c.CommitOffset("billing", orders, 0, 8, -1), kerr.UnknownMemberID)
+				assert.EqualValues(c.t, 5, c.CommittedOffset("billing", orders, 0))
+			})
+		})
+	}
+}
+
+// beforeListingGroups calls a function once, when a failover has elected its leaders and begins to repair the groups.
+func (c *sites) beforeListingGroups(do func()) {
+	once := sync.OnceFunc(do)
+	c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+		if _, lists := req.(*kmsg.ListGroupsRequest); lists && c.Partition(orders, 0).Leader >= 0 {
+			once()
+		}
+		return nil
+	})
+}
+
+// killAfterElections leaves a failover that has elected its leaders, and has not repaired the groups.
+func (c *sites) killAfterElections() {
+	c.beforeListingGroups(func() { c.Intercept(func(int, int32, kmsg.Request) error { return assert.AnError }) })
+	_, err := c.try(toWest(fenced))
+	require.Error(c.t, err)
+	c.Intercept(nil)
+}
+
+func TestARunningCommandRenewsTheHoldByTheBrokersClock(t *testing.T) {
+	for _, ahead := range []time.Duration{-time.Hour, time.Hour} {
+		withSpec(t, fakekafka.Spec{ClockAhead: ahead}, func(c *sites) {
+			consumer := c.loseReadRecords()
+			c.beforeListingGroups(func() {
+				c.write(4)
+				c.outlastHold()
+				assert.Empty(c.t, consumer.Poll())
+			})
+
+			assert.False(c.t, c.run(toWest(fenced)).HoldExpired)
+			assert.Len(c.t, consumer.Poll(), 4)
+		})
+	}
+}
+
+func TestAFailoverThatIsResumedInTimeKeepsItsGuarantees(t *testing.T) {
+	withSites(t, func(c *sites) {
+		consumer := c.loseReadRecords()
+		c.killAfterElections()
+		c.write(4)
+		assert.Empty(c.t, consumer.Poll())
+		assert.True(c.t, c.showsHold())
+
+		assert.False(c.t, c.run(toWest(fenced)).HoldExpired)
+		assert.Len(c.t, consumer.Poll(), 4)
+	})
+}
+
+func TestAHoldThatIsRenewedTooLateHasExpired(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.loseReadRecords()
+		c.beforeListingGroups(func() {
+			c.Intercept(func(int, int32, kmsg.Request) error { return assert.AnError })
+			c.outlastHold()
+			c.Intercept(nil)
+		})
+
+		result := c.run(toWest(fenced))
+
+		assert.True(c.t, result.HoldExpired)
+		assert.True(c.t, result.Recovery.Groups)
+		assert.Empty(c.t, result.Groups)
+	})
+}
+
+func TestThePlanNamesBrokersWithoutTheHold(t *testing.T) {
+	withSpec(t, fakekafka.Spec{WithoutHold: []int32{3}}, func(c *sites) {
+		c.loseReadRecords()
+		assert.Equal(c.t, []int32{3}, c.run(toWest(fenced)).WithoutHold)
+		assert.EqualValues(c.t, 5, c.CommittedOffset("billing", orders, 0))
+	})
+}
+
+func TestADryRunShowsTheGroupsOfOfflineCoordinators(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.loseReadRecords()
+		planned := c.run(toWest(recovery.ElectionOptions{Fenced: true, Options: recovery.Options{DryRun: true}})).Groups
+		require.Len(c.t, planned, 1)
+		assert.Equal(c.t, planned, c.run(toWest(fenced)).Groups)
+	})
+}

@@ -1,0 +1,178 @@
+package recovery
+
+import (
+	"context"
+	"maps"
+	"os"
+	"slices"
+	"sync"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/kafka/recordbatch"
+	"observer-patch/internal/cluster/recovery/export"
+	"observer-patch/internal/cluster/recovery/group"
+	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/internal/textutil"
+)
+
+// This file decides on late rewinds, which no hold has protected. See "Late rewinds" in docs/maintain/recovery.md.
+
+// LateRewind describes one partition of a group that is running, or may have consumed since the loss.
+type LateRewind struct {
+	group.Key
+	// The group may have skipped the new records from SkippedFrom on, and a rewind moves it back there. SkippedUntil is the
+	// end of the lost records that were found. It is unknown while brokers are missing.
+	SkippedFrom  int64              `json:"skippedFrom"`
+	SkippedUntil kafka.Value[int64] `json:"skippedUntil"`
+	// Repeated is the number of records between SkippedFrom and the group's commit.
+	Repeated int64 `json:"repeated"`
+	// Requested is set if the operator has asked for the rewind. Otherwise, the group is left as it is.
+	Requested bool `json:"requested"`
+}
+
+// requireRewinds schedules a rewind for the lost records that consumers could have read, unless an election has done so.
+//
+// That includes records whose offsets the leader has skipped with a gap. A tail ends where its replica stopped fetching,
+// so the old leader may have had more records, and consumers may have read beyond the gap.
+func (s *salvageRun) requireRewinds(ctx context.Context) {
+	cleanSince := sync.OnceValue(func() map[kafka.PartitionID]int32 { return s.client.CleanSince(ctx, s.snapshot) })
+	for _, tail := range s.unexplainedTails() {
+		t := s.snapshot.Topic(tail.Topic)
+		from := s.clampToLogStart(tail.PartitionID, tail.From)
+		byElection := s.state.Failovers.Explains(t, tail.Partition, tail.Epoch, tail.From)
+		if textutil.IsInternal(t.Name) || byElection || from >= tail.Until {
+			continue
+		}
+		// Clean elections drop only records above the high watermark, which no consumer has seen.
+		if epoch, known := cleanSince()[tail.PartitionID]; !known || tail.Epoch < epoch || s.state.QuorumRecovered {
+			s.state.RequireRewind(tail.PartitionID, from)
+		}
+	}
+
+	// An election that wrote a gap has not rewound the groups, but the gap may have turned out too small.
+	for _, reused := range s.state.Outstanding(s.snapshot, s.store.Settled).Offsets.Reused {
+		id := reused.PartitionID
+		if end, planned := s.state.GapEnds.Get(id); planned && reused.Until > end && s.Selection.HasPartition(id) {
+			s.state.RequireRewind(id, reused.From)
+			s.state.GapEnds.Set(id, reused.Until) // so that the next run does not rewind the groups again
+		}
+	}
+}
+
+// readLostCommits returns the lost commits for the partitions that are rewound to the start of their logs. Other lost
+// commits are not used, because they may refer to an earlier topic of the same name, and could make a group skip records.
+func (s *salvageRun) readLostCommits(ctx context.Context) (group.Commits, error) {
+	toStart := map[kafka.PartitionID]bool{}
+	for id, offset := range s.state.Rewinds.Late.All() {
+		if offset <= leaderLog(s.snapshot, id).Start.Value {
+			toStart[id] = true
+		}
+	}
+	if len(toStart) == 0 {
+		return nil, nil
+	}
+
+	// The plan must show these groups, so it cannot wait for the real export, which also reports any failure.
+	dir, err := os.MkdirTemp("", "observerctl-commits-")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir)
+	ranges := lo.Filter(s.sources.ranges, func(r export.Range, _ int) bool { return r.Topic == group.OffsetsTopic })
+	files := lo.Filter(s.sources.files, func(f export.SavedFile, _ int) bool { return f.Topic == group.OffsetsTopic })
+	fromBrokers, _ := export.FromBrokers(ctx, s.client, s.snapshot, ranges, dir)
+	fromFiles, _ := export.FromFiles(ctx, files, dir)
+
+	commits := group.Commits{}
+	all := s.sources.reported.With(s.sources.unreported).With(fromBrokers).With(fromFiles)
+	err = all.ReadTopic(ctx, group.OffsetsTopic, commits.Add)
+	return lo.PickBy(commits, func(key group.Key, _ group.Commit) bool { return toStart[key.PartitionID] }), err
+}
+
+// planRewinds returns the groups that may be rewound now. It lists in [Result.LateRewinds] those that need the
+// operator's consent.
+func (s *salvageRun) planRewinds(ctx context.Context) (repair group.Repair, allowed []group.Group, err error) {
+	rewinds := &s.state.Rewinds
+	rewinds.Undecided, s.result.LateRewinds = nil, nil
+	if len(rewinds.Late) == 0 {
+		return repair, nil, nil
+	}
+
+	repair, groups, err := s.planGroups(ctx, rewinds.Late, s.lostCommits, slices.Concat(s.SkipGroups, rewinds.Done))
+	logged := sync.OnceValues(func() (group.Commits, error) { return s.readCommits(ctx, s.leaderOf) })
+	hasConsumed := func(c group.Change) bool {
+		commits, err := logged()
+		return c.To < c.From.Value && (err != nil || s.mayHaveConsumed(ctx, c, commits[c.Key]))
+	}
+
+	for _, g := range groups {
+		requested := slices.Contains(s.options.RewindGroups, g.Name)
+		isLate := g.NeedsRepair() && (len(g.Members) > 0 || slices.ContainsFunc(g.Changes, hasConsumed))
+		if isLate {
+			s.result.LateRewinds = append(s.result.LateRewinds, s.describeRewinds(g, requested)...)
+		}
+		if g.OnlyIfIdle = !requested; isLate && !requested {
+			rewinds.Undecided = append(rewinds.Undecided, g.Name)
+		} else {
+			allowed = append(allowed, g)
+		}
+	}
+	return repair, allowed, err
+}
+
+// mayHaveConsumed reports whether a commit can include new records. That is ruled out if it is beyond the end of the
+// log, or older than the first new record.
+func (s *salvageRun) mayHaveConsumed(ctx context.Context, c group.Change, commit group.Commit) (consumed bool) {
+	if end := leaderLog(s.snapshot, c.PartitionID).End; !end.Known || c.From.Value > end.Value {
+		return !end.Known
+	}
+	err := s.search(s.leaderOf).Read(ctx, c.PartitionID, c.To, func(b recordbatch.Batch) error {
+		consumed = commit.Time >= b.Header.FirstTimestamp || commit.LeaderEpoch >= b.Header.PartitionLeaderEpoch
+		return kafka.ErrStopReading
+	})
+	return consumed || err != nil
+}
+
+func (s *salvageRun) describeRewinds(g group.Group, requested bool) []LateRewind {
+	return lo.Map(slices.SortedFunc(maps.Keys(g.Affected), group.Key.Compare), func(key group.Key, _ int) LateRewind {
+		from, _ := s.state.Rewinds.Late.Get(key.PartitionID)
+		until, found := s.lostUntil.Get(key.PartitionID)
+		log := leaderLog(s.snapshot, key.PartitionID)
+		return LateRewind{
+			Key:          key,
+			SkippedFrom:  from,
+			SkippedUntil: kafka.Value[int64]{Value: until, Known: found},
+			Repeated:     max(0, log.Records(max(from, log.Start.Value), min(g.Affected[key].Offset, log.End.Value))),
+			Requested:    requested,
+		}
+	})
+}
+
+// repairGroups rewinds the groups that the plan has shown, provided that this is still allowed.
+func (s *salvageRun) repairGroups(ctx context.Context, shown []string) error {
+	rewinds := &s.state.Rewinds
+	repair, groups, err := s.planRewinds(ctx)
+	if err != nil || len(rewinds.Late) == 0 {
+		return err
+	}
+	unplanned, groups := lo.FilterReject(groups, func(g group.Group, _ int) bool {
+		return g.NeedsRepair() && !slices.Contains(shown, g.Name)
+	})
+	if err := s.holdGroups(ctx, groups); err != nil {
+		return err
+	}
+	outcome, err := s.rewindGroups(ctx, repair, groups)
+	if err != nil {
+		return err
+	}
+
+	rewinds.Done = lo.Union(rewinds.Done, outcome.done, s.SkipGroups)
+	if outcome.IsComplete() && len(unplanned)+len(rewinds.Undecided) == 0 {
+		*rewinds = state.Rewinds{}
+	}
+	// Store the progress even after an interruption, so that the next run does not ask for the same rewinds again.
+	delete(s.store.Hold, kafka.HeldGroups)
+	return s.store.Save(context.WithoutCancel(ctx))
+}
