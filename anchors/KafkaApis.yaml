@@ -27,3 +27,7 @@ anchors:
 - hunk: hold-markers
   in: "def handleWriteTxnMarkersRequest("
   before: "case Some("
+- hunk: hold-markers/respond
+  in: ["def handleWriteTxnMarkersRequest(", "if (partitionsWithCompatibleMessageFormat.isEmpty)"]
+  at: "numAppends.decrementAndGet()"
+  replace: "numAppends.decrementAndGet()"

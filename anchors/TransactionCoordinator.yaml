@@ -10,3 +10,10 @@ anchors:
 - hunk: hold-fence/ongoing
   in: "private def prepareInitProducerIdTransit("
   before: "// indicate to abort the current ongoing txn first"
+- hunk: hold-fenced-error
+  in: "private def prepareInitProducerIdTransit("
+  before: "val transitMetadataResult ="
+- hunk: hold-timeout
+  in: "private[transaction] def abortTimedOutTransactions("
+  at: "txnManager.timedOutTransactions()"
+  replace: "txnManager.timedOutTransactions()"

@@ -245,6 +245,7 @@ layers:
     minutes unless the tool renews it.
 
     A coordinator that has lost records does not know its producers' latest
-    epochs. InitProducerId for a held id therefore skips to the last epoch.
+    epochs. InitProducerId for a held id therefore skips to the last epoch,
+    and a held transaction does not time out.
   classes: [ObserverHold]
-  hooks: [hold, hold-config, hold-fence, hold-fetch, hold-markers, zk-hold-config]
+  hooks: [hold, hold-config, hold-fence, hold-fenced-error, hold-fetch, hold-markers, hold-timeout, zk-hold-config]

@@ -48,3 +48,8 @@ case _ if ObserverHold.isSet && rejectIfHeld(request) =>
 case _ if ObserverHold.isSet && ObserverHold.holdsMarker(request.context, marker.producerId) =>
   currentErrors.put(partition, Errors.NOT_LEADER_OR_FOLLOWER)
 // endregion
+
+// region hold-markers/respond: Kafka sends no response if it skips the last marker after it has written the others
+if (UPSTREAM == 0 && skippedMarkers + 1 < markers.size)
+  requestHelper.sendResponseExemptThrottle(request, new WriteTxnMarkersResponse(errors))
+// endregion

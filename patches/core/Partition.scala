@@ -317,8 +317,11 @@ if (isNewLeaderEpoch) observerFencing.onNewLeaderEpoch(leaderEpoch, leaderReplic
 // Layer: hold
 
 // region hold-fetch: a held consumer waits as if there were no new records, even if its offset is out of range
-if (ObserverHold.isSet && fetchParams.isFromConsumer &&
-  ObserverHold.holdsFetch(topicPartition, fetchParams.clientMetadata)) {
+def isHeld: Boolean = Option(fetchParams.clientMetadata.orElse(null)) match {
+  case Some(client) => ObserverHold.holdsFetch(topicPartition, client.clientId, client.rackId, client.clientAddress)
+  case None => ObserverHold.holdsFetch(topicPartition)
+}
+if (ObserverHold.isSet && fetchParams.isFromConsumer && isHeld) {
   val offsets = fetchOffsetSnapshot(fetchPartitionData.currentLeaderEpoch, fetchParams.fetchOnlyLeader)
   // A delayed fetch does not complete early because of a partition whose offset is unknown.
   val nothing = new FetchDataInfo(LogOffsetMetadata.UNKNOWN_OFFSET_METADATA, MemoryRecords.EMPTY)

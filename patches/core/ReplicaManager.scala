@@ -147,7 +147,10 @@ val observerIsolation =
 // endregion
 
 // region isolation-read: reject consumer fetches if this broker is cut off and the leader may have been replaced
-if (params.replicaId == FetchRequest.CONSUMER_REPLICA_ID && ObserverIsolation.isPossible)
-  observerIsolation.checkRead(partition.observerWriteGate, params.clientMetadata)
+if (params.replicaId == FetchRequest.CONSUMER_REPLICA_ID && ObserverIsolation.isPossible) {
+  val client = params.clientMetadata
+  val isExempt = client.isPresent && ObserverIsolation.isObserverctl(client.get.clientId, client.get.rackId)
+  if (!isExempt) observerIsolation.checkRead(partition.observerWriteGate)
+}
 
 // endregion

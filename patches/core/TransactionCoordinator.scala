@@ -16,3 +16,14 @@ skipEpochsIfHeld(txnMetadata)
 // region hold-fence/ongoing: the abort markers must not have an older epoch than the partitions have seen
 skipEpochsIfHeld(txnMetadata)
 // endregion
+
+// region hold-fenced-error: Kafka would answer a fenced producer with UNKNOWN_SERVER_ERROR once the epochs are used up
+if (txnMetadata.isProducerEpochExhausted && expectedProducerIdAndEpoch.exists(_.epoch != txnMetadata.producerEpoch))
+  return Left(Errors.PRODUCER_FENCED)
+// endregion
+
+// region hold-timeout: an abort in an outdated epoch would never complete, because the partitions reject its markers
+UPSTREAM.filterNot { txn =>
+  ObserverHold.isSet && ObserverHold.holdsTransaction(txn.transactionalId, partitionFor(txn.transactionalId))
+}
+// endregion

@@ -2,13 +2,11 @@
 package org.apache.kafka.metadata.observer;
 
 import org.apache.kafka.common.TopicPartition;
-import org.apache.kafka.common.internals.Topic;
 import org.apache.kafka.common.message.JoinGroupRequestData;
 import org.apache.kafka.common.message.OffsetCommitRequestData;
 import org.apache.kafka.common.message.TxnOffsetCommitRequestData;
 import org.apache.kafka.common.protocol.ApiMessage;
 import org.apache.kafka.common.protocol.Errors;
-import org.apache.kafka.common.replica.ClientMetadata;
 import org.apache.kafka.common.requests.AbstractRequest;
 import org.apache.kafka.common.requests.AddOffsetsToTxnRequest;
 import org.apache.kafka.common.requests.AddPartitionsToTxnRequest;
@@ -19,12 +17,12 @@ import org.apache.kafka.common.requests.RequestContext;
 import org.apache.kafka.common.requests.SyncGroupRequest;
 import org.apache.kafka.common.utils.Time;
 
+import java.net.InetAddress;
 import java.nio.charset.StandardCharsets;
 import java.util.Collections;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.Map;
-import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.ToIntFunction;
@@ -56,7 +54,7 @@ public final class ObserverHold {
     private static final String PARTITIONS = "partitions";
     /** Their producers cannot start, write, or end a transaction. */
     private static final String TRANSACTIONAL_IDS = "transactional-ids";
-    /** Producer ids whose coordinators cannot write markers, because the marker of an earlier transaction is missing. */
+    /** Producer ids whose coordinators cannot write markers, because an earlier transaction's marker is missing. */
     private static final String MARKERS = "markers";
     /** They accept no new members, and no offsets in a transaction. */
     private static final String GROUPS = "groups";
@@ -88,7 +86,8 @@ public final class ObserverHold {
         configs.forEach((key, value) -> {
             Matcher parts = LIST_KEY.matcher(key);
             if (!parts.matches()) return;
-            Collections.addAll(digestsByKind.computeIfAbsent(parts.group(1), kind -> new HashSet<>()), value.split(","));
+            Set<String> digests = digestsByKind.computeIfAbsent(parts.group(1), kind -> new HashSet<>());
+            Collections.addAll(digests, value.split(","));
         });
     }
 
@@ -139,12 +138,23 @@ public final class ObserverHold {
         return hold.admitToGroup(request, groupPartition);
     }
 
-    /** Whether a consumer's fetch must find no records. The client is unknown before version 11 of the request. */
-    public static boolean holdsFetch(TopicPartition partition, Optional<ClientMetadata> client) {
+    /** Whether a consumer's fetch must find no records. */
+    public static boolean holdsFetch(TopicPartition partition, String clientId, String rack, InetAddress address) {
         ObserverHold hold = current;
-        if (!hold.isInForce() || ObserverIsolation.isObserverctl(client)) return false;
-        return hold.hasPartition(partition.topic(), partition.partition()) || client.isPresent() &&
-            hold.has(CONSUMERS, client.get().clientId() + "/" + client.get().clientAddress().getHostAddress());
+        if (!hold.isInForce() || ObserverIsolation.isObserverctl(clientId, rack)) return false;
+        return holdsFetch(partition) || hold.has(CONSUMERS, clientId + "/" + address.getHostAddress());
+    }
+
+    /** Whether a fetch must find no records if the consumer is unknown, as it is before version 11 of the request. */
+    public static boolean holdsFetch(TopicPartition partition) {
+        ObserverHold hold = current;
+        return hold.isInForce() && hold.hasPartition(partition.topic(), partition.partition());
+    }
+
+    /** Whether only observerctl may end the transaction. The partition is that of __transaction_state. */
+    public static boolean holdsTransaction(String transactionalId, int partition) {
+        ObserverHold hold = current;
+        return hold.isInForce() && hold.hasTransactionalId(transactionalId, id -> partition);
     }
 
     /** Whether a coordinator must send its marker again later, because it would also end an earlier transaction. */
@@ -164,9 +174,8 @@ public final class ObserverHold {
      * </ol>
      */
     public static short epochToFence(String transactionalId, int partition, short epoch) {
-        ObserverHold hold = current;
-        boolean isHeld = hold.isInForce() && hold.hasTransactionalId(transactionalId, id -> partition);
-        return isHeld ? (short) Math.max(epoch, Short.MAX_VALUE - 2) : epoch;
+        // Kafka 4.0.0 increments the epoch twice when it aborts a transaction, so a higher one would overflow.
+        return holdsTransaction(transactionalId, partition) ? (short) Math.max(epoch, Short.MAX_VALUE - 2) : epoch;
     }
 
     /** Returns null for other requests, and for a producer without transactions. */
@@ -197,7 +206,7 @@ public final class ObserverHold {
                 JoinGroupRequestData join = (JoinGroupRequestData) request.data();
                 return retryIf(join.memberId().isEmpty() && hasGroup(join.groupId(), partition));
             case "SYNC_GROUP":
-                onJoined(((SyncGroupRequest) request).data().groupId());
+                onJoined(((SyncGroupRequest) request).data().groupId(), partition);
                 return Errors.NONE;
             case "CONSUMER_GROUP_HEARTBEAT":
             case "STREAMS_GROUP_HEARTBEAT":
@@ -217,20 +226,21 @@ public final class ObserverHold {
     private Errors admitHeartbeat(ApiMessage heartbeat, ToIntFunction<String> partition) {
         String group = (String) field(heartbeat, "groupId");
         boolean joins = field(heartbeat, "memberEpoch").equals(0);
-        if (joins) onJoined(group);
+        if (joins) onJoined(group, partition);
         return retryIf(joins && hasGroup(group, partition));
     }
 
     /**
-     * Kafka accepts a commit without a generation while a group is empty. Some clients, such as aiokafka, send one after
-     * their removal, which would undo the rewind.
+     * Kafka accepts a commit without a generation while a group is empty. Some clients, such as aiokafka, send one
+     * after their removal, which would undo the rewind.
      */
     private Errors admitCommit(String group, int generation) {
-        return generation < 0 && has(EVICTED, group) && !rejoined.contains(group) ? Errors.UNKNOWN_MEMBER_ID : Errors.NONE;
+        boolean awaitsMember = has(EVICTED, group) && !rejoined.contains(group);
+        return generation < 0 && awaitsMember ? Errors.UNKNOWN_MEMBER_ID : Errors.NONE;
     }
 
-    private void onJoined(String group) {
-        if (has(EVICTED, group) && !has(GROUPS, group)) rejoined.add(group);
+    private void onJoined(String group, ToIntFunction<String> partition) {
+        if (has(EVICTED, group) && !hasGroup(group, partition)) rejoined.add(group);
     }
 
     private static Errors retryIf(boolean isHeld) {
@@ -251,11 +261,11 @@ public final class ObserverHold {
 
     private boolean hasTransactionalId(String id, ToIntFunction<String> partition) {
         if (id == null || id.isEmpty()) return false;
-        return has(TRANSACTIONAL_IDS, id) || hasPartition(Topic.TRANSACTION_STATE_TOPIC_NAME, partition.applyAsInt(id));
+        return has(TRANSACTIONAL_IDS, id) || hasPartition("__transaction_state", partition.applyAsInt(id));
     }
 
     private boolean hasGroup(String group, ToIntFunction<String> partition) {
-        return has(GROUPS, group) || hasPartition(Topic.GROUP_METADATA_TOPIC_NAME, partition.applyAsInt(group));
+        return has(GROUPS, group) || hasPartition("__consumer_offsets", partition.applyAsInt(group));
     }
 
     private boolean hasPartition(String topic, int partition) {

@@ -4,7 +4,6 @@ package org.apache.kafka.metadata.observer;
 import org.apache.kafka.common.errors.NotLeaderOrFollowerException;
 import org.apache.kafka.common.message.MetadataResponseData.MetadataResponseTopic;
 import org.apache.kafka.common.protocol.Errors;
-import org.apache.kafka.common.replica.ClientMetadata;
 import org.apache.kafka.common.requests.AbstractRequest;
 import org.apache.kafka.common.requests.MetadataRequest;
 import org.apache.kafka.common.requests.MetadataResponse;
@@ -15,7 +14,6 @@ import java.util.Arrays;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.HashSet;
-import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 
@@ -87,8 +85,8 @@ public final class ObserverIsolation {
     }
 
     /** Rejects a consumer's fetch if the leader may have been replaced, as no new records would arrive here. */
-    public void checkRead(ObserverWriteGate gate, Optional<ClientMetadata> client) {
-        if (!isObserverctl(client) && isInDoubt(gate, gossip.broker.nowMs())) {
+    public void checkRead(ObserverWriteGate gate) {
+        if (isInDoubt(gate, gossip.broker.nowMs())) {
             throw new NotLeaderOrFollowerException("The lease of partition " + gate.partition + " has expired");
         }
     }
@@ -98,8 +96,8 @@ public final class ObserverIsolation {
     }
 
     /** The software name is not available while a fetch is served, so observerctl also sends it as its rack. */
-    static boolean isObserverctl(Optional<ClientMetadata> client) {
-        return client.isPresent() && OBSERVERCTL.equals(client.get().rackId());
+    public static boolean isObserverctl(String clientId, String rack) {
+        return OBSERVERCTL.equals(clientId) || OBSERVERCTL.equals(rack);
     }
 
     private boolean mayTurnAway(RequestContext context) {

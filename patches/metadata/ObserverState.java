@@ -24,7 +24,7 @@ import java.util.function.Consumer;
  */
 public final class ObserverState {
     public static final int GENERATION = 5;
-    /** This kind has an entry for most partitions, so it is returned only if observer.state.clean-since is requested. */
+    /** Most partitions have such an entry, so it is returned only if observer.state.clean-since is requested. */
     public static final String CLEAN_SINCE = "clean-since";
     private static final String KEY = "observer.state";
     /** The reporters by broker id and kind. The id is needed because Kafka's tests run several brokers in one JVM. */
