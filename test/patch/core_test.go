@@ -54,7 +54,8 @@ func TestZooKeeperController(t *testing.T) {
 func TestLeader(t *testing.T) {
 	h := newCoreHarness(t, brokerVersion)
 	h.compileTests(t, "rules", "controller", "partition")
-	h.requirePass(t, "PartitionTest", "WriteGateTest", "OffsetGapTest", "FencingTest", "IsolationTest", "NodeTest")
+	h.requirePass(t, "PartitionTest", "WriteGateTest", "OffsetGapTest", "FencingTest", "IsolationTest", "NodeTest",
+		"HoldRulesTest", "HoldTest", "HoldCoordinatorTest")
 }
 
 // compileInputs returns the compiler inputs and patch plan of a Kafka version.

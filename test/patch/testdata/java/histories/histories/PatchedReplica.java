@@ -61,7 +61,7 @@ final class PatchedReplica implements ObserverIsr.Leader, ObserverWriteGate.Repl
         PartitionRegistration partition = broker.partition;
         if (hooks.contains(LeaderHook.SUCCESSION)) {
             follower.onPartitionState(partition.leaderEpoch, partition.leader >= 0,
-                partition.leaderRecoveryState == LeaderRecoveryState.RECOVERING);
+                partition.leaderRecoveryState == LeaderRecoveryState.RECOVERING, partition.leader == broker.id);
         }
         if (newEpoch) {
             gate.onNewLeaderEpoch(follower.isCleanSuccession());

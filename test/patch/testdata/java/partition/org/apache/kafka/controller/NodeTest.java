@@ -35,6 +35,7 @@ import org.apache.kafka.image.loader.LoaderManifest;
 import org.apache.kafka.image.loader.MetadataLoader;
 import org.apache.kafka.image.publisher.MetadataPublisher;
 import org.apache.kafka.metadata.observer.ObserverConfig;
+import org.apache.kafka.metadata.observer.ObserverHold;
 import org.apache.kafka.metadata.observer.ObserverReplicas;
 import org.apache.kafka.metadata.observer.ObserverWriteGate;
 import org.apache.kafka.raft.Batch;
@@ -69,9 +70,14 @@ public class NodeTest {
     private static final long WRITTEN_MS = 1_000_000;
 
     private static void commit(MetadataLoader loader, long offset, String ids) {
-        ConfigRecord list = new ConfigRecord().setResourceType((byte) 4).setResourceName("").setName("observer.broker.ids").setValue(ids);
+        commit(loader, offset, "observer.broker.ids", ids);
+    }
+
+    private static void commit(MetadataLoader loader, long offset, String key, String value) {
+        var config = new ConfigRecord().setResourceType((byte) 4).setResourceName("").setName(key).setValue(value);
         loader.handleCommit(MemoryBatchReader.of(List.of(
-            Batch.data(offset, 1, WRITTEN_MS, 100, List.of(VERSION, new ApiMessageAndVersion(list, (short) 0)))), reader -> { }));
+            Batch.data(offset, 1, WRITTEN_MS, 100, List.of(VERSION, new ApiMessageAndVersion(config, (short) 0)))),
+            reader -> { }));
     }
 
     @Test
@@ -101,6 +107,18 @@ public class NodeTest {
             assertEquals(false, known.poll(1, MINUTES));
             commit(loader, 4, "4");
             assertEquals(true, known.poll(1, MINUTES));
+        }
+    }
+
+    @Test
+    public void aHoldBeginsWithTheImageThatContainsIt() throws Exception {
+        try (MetadataLoader loader = new MetadataLoader.Builder().setFaultHandler(new MockFaultHandler("NodeTest"))
+            .setHighWaterMarkAccessor(() -> OptionalLong.of(2)).build()) {
+            commit(loader, 0, Holds.EXPIRY, String.valueOf(System.currentTimeMillis() + 120_000));
+            Reflect.call(loader, "waitForAllEventsToBeHandled");
+            assertTrue(ObserverHold.isSet());
+        } finally {
+            Holds.end();
         }
     }
 

@@ -12,6 +12,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 
 import kafka.server.ReplicaFetcherThread;
@@ -301,9 +302,38 @@ public class PartitionTest extends PartitionFixture {
             assertEquals(Map.of("refused." + topicPartition(), "observer.max.lag.ms"), describe());
             fetch(104);
             assertEquals(Map.of(), describe());
-            assertEquals(Map.of("generation", System.getProperty("observer.generation")), describe("observer.state"));
+            assertEquals(Set.of("generation", "time.ms"), describe("observer.state").keySet());
         });
         assertEquals(Map.of(), describe("observer.state"), "removed on shutdown");
+    }
+
+    @Test
+    public void clientsLearnTheGenerationAndTheTime() {
+        withReplicaManager(replicas -> {
+            long before = System.currentTimeMillis();
+            Map<String, String> state = describe("observer.state");
+            long reported = Long.parseLong(state.get("time.ms"));
+            assertTrue(before <= reported && reported <= System.currentTimeMillis());
+            assertEquals(System.getProperty("observer.generation"), state.get("generation"));
+        });
+    }
+
+    @Test
+    public void clientsLearnOfCleanElectionsOnRequest() {
+        String entry = "clean-since." + topicPartition();
+        String[] keys = {"observer.state", "observer.state.clean-since"};
+        lead(List.of(LEADER, 102), List.of(), List.of(), LEADER, 102);
+        withReplicaManager(replicas -> {
+            assertFalse(describe(keys).containsKey(entry));
+
+            elect(3, LeaderRecoveryState.RECOVERED, LEADER, 102);
+            assertEquals("1", describe(keys).get(entry));
+            assertFalse(describe("observer.state").containsKey(entry));
+            assertFalse(describe().containsKey(entry));
+
+            elect(4, LeaderRecoveryState.RECOVERING, LEADER);
+            assertFalse(describe(keys).containsKey(entry));
+        });
     }
 
     @Test

@@ -52,6 +52,7 @@ import org.apache.kafka.common.metrics.Metrics;
 import org.apache.kafka.common.requests.AlterConfigsRequest;
 import org.apache.kafka.common.utils.Time;
 import org.apache.kafka.metadata.observer.ObserverConfig;
+import org.apache.kafka.metadata.observer.ObserverHold;
 import org.apache.kafka.metadata.observer.ObserverReplicas;
 import org.apache.zookeeper.KeeperException.Code;
 import org.apache.zookeeper.data.Stat;
@@ -280,6 +281,16 @@ public class ZooKeeperTest {
     void clusterDefaultsSelectTheObservers() {
         applyObserverIds("2");
         assertEquals(List.of(1, 4), ObserverReplicas.of("foo").fullReplicasOrAll(List.of(1, 2, 4)));
+    }
+
+    @Test
+    void clusterDefaultsSetAndEndAHold() {
+        Properties defaults = new Properties();
+        defaults.putAll(Holds.configs(System.currentTimeMillis() + 120_000, "groups=g"));
+        config.dynamicConfig().updateDefaultConfig(defaults, false);
+        assertTrue(ObserverHold.isSet());
+        config.dynamicConfig().updateDefaultConfig(new Properties(), false);
+        assertFalse(ObserverHold.isSet());
     }
 
     private boolean accepts(String broker, String key, String value) {

@@ -2,6 +2,8 @@ package org.apache.kafka.metadata.observer;
 
 import org.apache.kafka.metadata.observer.ObserverTruncationGuard.Truncation;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 import java.util.HashMap;
 import java.util.List;
@@ -23,13 +25,33 @@ class FollowerTest {
         return new ObserverRoles(topic, List.of(1, FULL, OBSERVER), List.of(), List.of());
     }
 
+    @ParameterizedTest
+    @CsvSource(textBlock = """
+        # had a leader, new epoch, recovering, leads, clean since, clean succession
+        true,  6, false, false, 5, true
+        true,  6, false, true,  5, true
+        true,  8, false, false, 8, false
+        true,  8, false, true,  5, false
+        true,  6, true,  true,  6, false
+        true,  8, true,  true,  8, false
+        false, 6, false, true,  6, false
+        """)
+    void onlyALeaderKnowsThatUnseenElectionsWereClean(
+        boolean hadLeader, int epoch, boolean recovering, boolean leads, int cleanSince, boolean cleanSuccession
+    ) {
+        follower.onPartitionState(5, hadLeader, false, false);
+        follower.onPartitionState(epoch, true, recovering, leads);
+        assertEquals(cleanSince, follower.cleanSinceEpoch());
+        assertEquals(cleanSuccession, follower.isCleanSuccession());
+    }
+
     @Test
     void duringARecoveryAFullReplicaSavesWhatItsCheckpointMissed() {
         ObserverRoles recovering = roles(Map.of("observer.note.recovery.0", "{}"));
-        follower.onPartitionState(5, true, false);
+        follower.onPartitionState(5, true, false, false);
         assertEquals(Truncation.DISCARD, follower.onDivergence(roles(Map.of()), FULL, false, 2, false, false));
         assertEquals(Truncation.SAVE, follower.onDivergence(recovering, FULL, false, 2, false, false));
-        follower.onPartitionState(6, true, false);
+        follower.onPartitionState(6, true, false, false);
         assertEquals(Truncation.DISCARD, follower.onDivergence(recovering, FULL, false, 5, false, false));
     }
 }
