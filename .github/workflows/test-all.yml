@@ -30,6 +30,7 @@ jobs:
           - test-routine
           - test-integrations
           - test-failover
+          - test-ledger
           - test-drills
           - test-fencing
           - test-exhaustive

@@ -1,0 +1,100 @@
+package ledger
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/upstream/versions"
+)
+
+// The roles of applications. Consumers subscribe, and leave the commits to their client's default behavior.
+const (
+	// plain writes two orders per second.
+	plain = "plain"
+	// steady writes a transfer every two seconds.
+	steady = "steady"
+	// slow is like steady, but the test makes it keep a transaction open across the fault.
+	slow = "slow"
+	// reader consumes all data topics.
+	reader = "reader"
+	// replaced is a reader that dies with east. Its replacement starts during the outage.
+	replaced = "replaced"
+	// busy consumes the orders, and is processing one batch throughout the first failover.
+	busy = "busy"
+	// processor uses Kafka Streams to turn each order into a transfer.
+	processor = "processor"
+)
+
+// application is one client in one of the programs in testdata. Their arguments are the bootstrap servers, a directory,
+// and the client, role and name of each application.
+//
+// An application appends each [event] to the file "history" in that directory, and creates its client again after an
+// error. While the file NAME.gate exists, a producer waits before its commit, and a Java consumer after its batch.
+type application struct {
+	client string
+	role   string
+	// name is also the group ID and the transactional ID.
+	name string
+	// coordinator is lost or surviving.
+	coordinator int32
+}
+
+type applications []application
+
+func applicationsFor(mode versions.Mode) applications {
+	all := applications{{client: "java", role: plain, name: "java-plain"}}
+	add := func(client string, roles ...string) {
+		for _, role := range roles {
+			all = append(all, newApplication(client, role, lost), newApplication(client, role, surviving))
+		}
+	}
+	add("java", steady, slow, reader, busy, processor)
+	if mode == versions.KRaft {
+		add("java848", reader) // the consumer group protocol of KIP-848
+	}
+	add("librdkafka", steady, slow, reader, replaced)
+	add("aiokafka", steady, slow, reader)
+	add("sarama", steady, slow, reader)
+	add("franz", steady, slow, reader)
+	return all
+}
+
+// newApplication chooses a name that Kafka maps to the given partition of the internal topics.
+func newApplication(client, role string, coordinator int32) application {
+	for i := 0; ; i++ {
+		name := fmt.Sprintf("%s-%s-%s%d", client, role, []string{lost: "lost", surviving: "surviving"}[coordinator], i)
+		var hash int32
+		for _, c := range name {
+			hash = 31*hash + c
+		}
+		if hash&1 == coordinator {
+			return application{client: client, role: role, name: name, coordinator: coordinator}
+		}
+	}
+}
+
+// topics returns the topics that the application consumes.
+func (a application) topics() []string {
+	switch a.role {
+	case reader, replaced:
+		return dataTopics
+	case busy, processor:
+		return []string{orders}
+	default:
+		return nil
+	}
+}
+
+func (all applications) withRole(roles ...string) applications {
+	return lo.Filter(all, func(a application, _ int) bool { return slices.Contains(roles, a.role) })
+}
+
+func (all applications) withClient(clients ...string) applications {
+	return lo.Filter(all, func(a application, _ int) bool { return slices.Contains(clients, a.client) })
+}
+
+func (all applications) withCoordinator(coordinator int32) applications {
+	return lo.Filter(all, func(a application, _ int) bool { return a.coordinator == coordinator })
+}

@@ -1,0 +1,118 @@
+"""Runs the ledger's librdkafka and aiokafka applications. See applications_test.go for arguments and behavior."""
+
+import asyncio
+import contextlib
+import pathlib
+import sys
+import threading
+import time
+
+import aiokafka
+import confluent_kafka
+
+BOOTSTRAP = sys.argv[1]
+DIR = pathlib.Path(sys.argv[2])
+HISTORY = open(DIR / "history", "ab", buffering=0)
+TOPICS = ["orders", "debits", "credits"]
+
+
+def now():
+    return time.time_ns() // 1_000_000
+
+
+def log(name, kind, detail):
+    HISTORY.write(f"{now()} {name} {kind} {detail}".replace("\n", " ").encode() + b"\n")
+
+
+def pass_gate(name, value):
+    gate = DIR / f"{name}.gate"
+    if gate.exists():
+        log(name, "waiting", value)
+        while gate.exists():
+            time.sleep(0.02)
+        log(name, "released", value)
+
+
+def librdkafka_transfer(name):
+    producer = confluent_kafka.Producer({"bootstrap.servers": BOOTSTRAP, "transactional.id": name})
+    producer.init_transactions()
+    while True:
+        value = f"{name}:{now()}"
+        producer.begin_transaction()
+        for topic in "debits", "credits":
+            results = []
+            producer.produce(topic, value, on_delivery=lambda error, _: results.append(error))
+            while not results:
+                producer.poll(1)
+            if results[0]:
+                raise confluent_kafka.KafkaException(results[0])
+        pass_gate(name, value)
+        producer.commit_transaction()
+        log(name, "committed", value)
+        time.sleep(2)
+
+
+def librdkafka_consume(name):
+    config = {"bootstrap.servers": BOOTSTRAP, "group.id": name, "isolation.level": "read_committed"}
+    with contextlib.closing(confluent_kafka.Consumer(config)) as consumer:
+        consumer.subscribe(TOPICS)
+        while True:
+            record = consumer.poll(1)
+            if record is None:
+                continue
+            if not record.error():
+                log(name, "consumed", f"{record.topic()} {record.offset()} {record.value().decode()}")
+            elif record.error().fatal():
+                raise confluent_kafka.KafkaException(record.error())
+
+
+@contextlib.asynccontextmanager
+async def started(client):
+    try:
+        await client.start()
+        yield client
+    finally:
+        with contextlib.suppress(Exception):  # keep the original error
+            await asyncio.wait_for(client.stop(), 5)
+
+
+async def aiokafka_transfer(name):
+    async with started(aiokafka.AIOKafkaProducer(bootstrap_servers=BOOTSTRAP, transactional_id=name)) as producer:
+        while True:
+            value = f"{name}:{now()}"
+            await producer.begin_transaction()
+            for topic in "debits", "credits":
+                await producer.send_and_wait(topic, value.encode())
+            await asyncio.to_thread(pass_gate, name, value)
+            await producer.commit_transaction()
+            log(name, "committed", value)
+            await asyncio.sleep(2)
+
+
+async def aiokafka_consume(name):
+    consumer = aiokafka.AIOKafkaConsumer(
+        *TOPICS, bootstrap_servers=BOOTSTRAP, group_id=name, isolation_level="read_committed"
+    )
+    async with started(consumer):
+        async for record in consumer:
+            log(name, "consumed", f"{record.topic} {record.offset} {record.value.decode()}")
+
+
+def run(client, role, name):
+    transfers = role in ("slow", "steady")
+    while True:
+        try:
+            if client == "aiokafka":
+                asyncio.run(aiokafka_transfer(name) if transfers else aiokafka_consume(name))
+            elif transfers:
+                librdkafka_transfer(name)
+            else:
+                librdkafka_consume(name)
+        except (Exception, asyncio.CancelledError) as error:
+            log(name, "failed", repr(error))
+        time.sleep(1)
+
+
+for i in range(3, len(sys.argv), 3):
+    threading.Thread(target=run, args=sys.argv[i : i + 3]).start()
+threading.Event().wait()  # asyncio cannot start threads after the main thread has ended
