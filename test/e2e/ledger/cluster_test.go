@@ -78,16 +78,16 @@ func startCluster(t *testing.T, mode versions.Mode) *ledger {
 	l.Fixture = framework.Start(t, spec)
 	t.Chdir(t.TempDir()) // for exports
 
-	l.Set(l.observerList())
 	if !l.usesZooKeeper() {
 		l.Set("observer.lease.ms", "9000")
 	}
 	for _, topic := range internalTopics {
-		l.CreatePartitions(topic, [][]int32{lost: {1, 2, 3, 4}, surviving: west}, "cleanup.policy=compact")
+		l.CreatePartitions(topic, [][]int32{lost: {1, 2, 3, 4}, surviving: {3, 4, 1, 2}}, "cleanup.policy=compact")
 	}
 	for _, topic := range dataTopics {
 		l.Create(topic, []int32{1, 2, 3, 4})
 	}
+	l.pinCoordinators()
 	l.ExhaustQuota(west...)
 	return l
 }
@@ -180,8 +180,8 @@ func (l *ledger) failBack() {
 	}
 }
 
-// pinCoordinators returns the surviving coordinators to west after a failback. West's brokers must be full replicas
-// while they take over.
+// pinCoordinators moves the surviving coordinators to west, whose brokers must be full replicas while they take over.
+// It then makes them the observers of all other partitions.
 func (l *ledger) pinCoordinators() {
 	key, value := l.observerList()
 	l.Set(key, "")
