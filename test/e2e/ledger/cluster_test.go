@@ -125,8 +125,23 @@ func (l *ledger) stopReplication() {
 	}
 }
 
+// resumeReplication sends its request to west, because an isolated broker would not answer.
 func (l *ledger) resumeReplication() {
-	l.ConfigureTopics(kafka.ThrottledReplicas, "", laggingTopics...)
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	for _, topic := range laggingTopics {
+		req.Resources = append(req.Resources, kmsg.IncrementalAlterConfigsRequestResource{
+			ResourceType: kmsg.ConfigResourceTypeTopic,
+			ResourceName: topic,
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+				{Name: kafka.ThrottledReplicas, Op: kmsg.IncrementalAlterConfigOpDelete},
+			},
+		})
+	}
+	resp, err := req.RequestWith(l.Context(), l.Broker(west[0]))
+	require.NoError(l, err)
+	for _, result := range resp.Resources {
+		require.Zero(l, result.ErrorCode, result.ResourceName)
+	}
 }
 
 // cutLink cuts east off from west and from the controller. The clients still reach east, and keep working there until
