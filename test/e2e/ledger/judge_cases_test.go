@@ -41,7 +41,10 @@ func TestJudge(t *testing.T) {
 			name: "lost record at the same offset", role: busy, history: "110 a consumed orders 5 p:50;",
 			final: []record{order}, want: []string{skipped},
 		},
-		{name: "twice", role: busy, history: "120" + read + "130" + read, final: []record{order}, want: []string{readTwice}},
+		{
+			name: "evicted", role: busy, history: "120" + read + "130" + read,
+			final: []record{order}, want: []string{readTwice},
+		},
 		{name: "recreated", role: busy, history: "120" + read + "125 a failed x;130" + read, final: []record{order}},
 		{name: "coordinator moved", role: busy, history: "290" + read + "310" + read, final: []record{order}},
 		{name: "rewound by failover", role: busy, commits: []commit{{at(50), 9}, {at(110), 5}}},

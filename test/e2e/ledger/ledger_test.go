@@ -19,7 +19,7 @@ import (
 
 var (
 	stall  = flag.Duration("stall", 0, "suspend failover for this long after its elections, which extends the hold")
-	silent = flag.Bool("silent", false, "make the cut link drop the clients' packets too, so that their requests time out")
+	silent = flag.Bool("silent", false, "make the cut link drop the clients' packets too, so that requests time out")
 )
 
 // busyTime is how long the busy consumer processes one batch.
@@ -70,13 +70,16 @@ func (l *ledger) survive(name string, fault func()) {
 	e.failover = time.Now()
 	// These producers could have committed during the outage, which no failover can prevent.
 	l.failOver(func() { l.openGates(l.withRole(slow).withCoordinator(surviving)) })
-	l.awaitWorking(l.withRole(plain, slow, steady, reader, replaced, processor))
+	// A transactional producer can stay with an isolated broker until east returns. That broker cannot verify the
+	// transaction and answers NOT_ENOUGH_REPLICAS, which the producer retries without refreshing its metadata.
+	l.awaitWorking(l.withRole(plain, reader, replaced))
 
 	l.step(name + ": east returns")
 	require.NoError(l, l.Cluster.SetCut(localkafka.CutNothing))
 	if !l.Cluster.Node(east[0]).Running() {
 		l.Restart(east...)
 	}
+	l.awaitWorking(l.withRole(plain, slow, steady, reader, replaced, processor))
 	e.salvage = time.Now()
 	l.Command(exit.Done, "salvage", "--yes", "--export-dir", l.TempDir())
 	e.salvaged = time.Now()
