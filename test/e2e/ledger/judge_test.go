@@ -114,7 +114,11 @@ func (e evidence) newRecords(topic string) []position {
 // judgeReads checks that a group has read each new record once.
 func (e evidence) judgeReads(a application, topic string, v violations) {
 	reads := map[position][]time.Time{}
+	var failures []time.Time
 	for _, ev := range e.eventsOf(a) {
+		if ev.kind == failed {
+			failures = append(failures, ev.at)
+		}
 		if ev.kind == consumed && ev.at.After(e.failover) {
 			reads[ev.position] = append(reads[ev.position], ev.at)
 		}
@@ -125,7 +129,7 @@ func (e evidence) judgeReads(a application, topic string, v violations) {
 			v.add(skipped, p)
 		}
 		for i := 1; i < len(times); i++ {
-			if !e.isRedelivery(a, p, times[i-1], times[i]) {
+			if !e.isRedelivery(a, p, times[i-1], times[i], failures) {
 				v.add(readTwice, p)
 				break
 			}
@@ -135,13 +139,11 @@ func (e evidence) judgeReads(a application, topic string, v violations) {
 
 // isRedelivery reports whether a second read is ordinary at-least-once delivery. That is so if the group had not yet
 // committed the record, and either its client was created again or the failback was moving its coordinator.
-func (e evidence) isRedelivery(a application, p position, first, second time.Time) bool {
+func (e evidence) isRedelivery(a application, p position, first, second time.Time, failures []time.Time) bool {
 	wasCommitted := slices.ContainsFunc(e.final.commits[subscription{a.name, p.topic}], func(c commit) bool {
 		return c.offset > p.offset && between(c.at, first, second)
 	})
-	wasRecreated := slices.ContainsFunc(e.history[a.name], func(ev event) bool {
-		return ev.kind == failed && between(ev.at, first, second)
-	})
+	wasRecreated := slices.ContainsFunc(failures, func(at time.Time) bool { return between(at, first, second) })
 	return a.role != processor && !wasCommitted && (wasRecreated || second.After(e.failback))
 }
 
