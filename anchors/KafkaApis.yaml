@@ -5,6 +5,10 @@ anchors:
   in: "override def handle("
   before: "case ApiKeys.PRODUCE =>"
   older: [{releases: "<4.4", from: "body()", to: "body[AbstractRequest]"}]
+- hunk: isolation/produce
+  in: "override def handle("
+  before: "case ApiKeys.PRODUCE =>"
+  older: [{releases: "<4.4", from: "body()", to: "body[AbstractRequest]"}]
 - hunk: isolation-metadata
   in: "def handleTopicMetadataRequest("
   before: "val brokers ="

@@ -9,6 +9,12 @@ case _ if ObserverIsolation.isPossible && replicaManager.observerIsolation.hides
   requestHelper.sendErrorResponseMaybeThrottle(request, Errors.COORDINATOR_NOT_AVAILABLE.exception)
 // endregion
 
+// region isolation/produce: a broker that is cut off from the cluster sends transactional producers elsewhere
+case _ if ObserverIsolation.isPossible &&
+  replicaManager.observerIsolation.redirectsProducer(request.context, request.body()) =>
+  requestHelper.sendErrorResponseMaybeThrottle(request, Errors.NOT_LEADER_OR_FOLLOWER.exception)
+// endregion
+
 // region isolation-metadata: a broker that is cut off from the cluster hides leaders that may have been replaced
 if (ObserverIsolation.isPossible)
   completeTopicMetadata.foreach(replicaManager.observerIsolation.hideLeaders(request.context, _))

@@ -7,6 +7,7 @@ import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.requests.AbstractRequest;
 import org.apache.kafka.common.requests.MetadataRequest;
 import org.apache.kafka.common.requests.MetadataResponse;
+import org.apache.kafka.common.requests.ProduceRequest;
 import org.apache.kafka.common.requests.RequestContext;
 import org.apache.kafka.metadata.observer.ObserverSettings.Setting;
 
@@ -38,6 +39,7 @@ public final class ObserverIsolation {
     private static final Set<String> COORDINATOR_APIS = new HashSet<>(Arrays.asList("FIND_COORDINATOR", "HEARTBEAT",
         "JOIN_GROUP", "CONSUMER_GROUP_HEARTBEAT", "SHARE_GROUP_HEARTBEAT", "STREAMS_GROUP_HEARTBEAT"));
     private static final String OFFSETS_TOPIC = "__consumer_offsets";
+    private static final String TRANSACTIONS_TOPIC = "__transaction_state";
     private static final int MAX_REMEMBERED_CONNECTIONS = 100_000;
     private static final long MIN_LEASE_MS = 1000;
     /** The result of isIsolated is cached for this long, because computing it visits every partition. */
@@ -74,6 +76,15 @@ public final class ObserverIsolation {
     public boolean hidesCoordinator(RequestContext context) {
         return mayTurnAway(context) && COORDINATOR_APIS.contains(context.header.apiKey().name()) &&
             isIsolatedFor(OFFSETS_TOPIC);
+    }
+
+    /**
+     * Whether to answer a request with NOT_LEADER_OR_FOLLOWER. A write in a transaction would otherwise fail with
+     * NOT_ENOUGH_REPLICAS while its coordinator is unreachable, and the producer would not look for another leader.
+     */
+    public boolean redirectsProducer(RequestContext context, AbstractRequest request) {
+        return request instanceof ProduceRequest && ((ProduceRequest) request).transactionalId() != null &&
+            mayTurnAway(context) && isIsolatedFor(TRANSACTIONS_TOPIC);
     }
 
     /** Removes the leaders from one topic of a Metadata response, if they may have been replaced. */

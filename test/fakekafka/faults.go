@@ -3,6 +3,8 @@ package fakekafka
 import (
 	"slices"
 	"time"
+
+	"observer-patch/test/framework/segment"
 )
 
 // Stop shuts nodes down cleanly, one after another.
@@ -86,6 +88,23 @@ func (c *Cluster) setPaused(brokers []int32, paused bool) {
 		c.broker(id).pausedOn = nil
 	}
 	c.replicateAll()
+}
+
+// AppendUncommitted gives a stopped broker a record that it alone had fetched from its last leader.
+func (c *Cluster) AppendUncommitted(topic string, partition, broker int32, r segment.Record) {
+	defer c.lock()()
+	l := c.partition(topic, partition).logs[broker]
+	header := plainBatch(time.Now().UnixMilli())
+	header.FirstOffset, header.PartitionLeaderEpoch = l.end, l.latestEpoch()
+	records := []segment.Record{r}
+	l.append(&batch{
+		base:     l.end,
+		end:      l.end + 1,
+		epoch:    header.PartitionLeaderEpoch,
+		producer: producer{producerID: none, producerEpoch: none},
+		records:  records,
+		raw:      encodeBatch(header, records),
+	})
 }
 
 // LoseTail removes the last n offsets from every log of stopped brokers, as a power loss does.

@@ -163,8 +163,8 @@ func TestALiveCoordinatorCannotPublishAnAbortedTransaction(t *testing.T) {
 	}
 }
 
-// If a failover is killed, the producer's next commit may make aborted records visible. The resumed failover must
-// report every such transaction.
+// After a killed failover's hold has expired, the producer's next commit may make aborted records visible. The resumed
+// failover must report every such transaction.
 func TestAnAbortedTransactionIsNeverPublishedSilently(t *testing.T) {
 	reported := 0
 	for n, killed := int32(1), true; killed; n++ {
@@ -176,6 +176,7 @@ func TestAnAbortedTransactionIsNeverPublishedSilently(t *testing.T) {
 			require.NoError(c.t, producer.Abort())
 			c.killEast()
 			killed = c.killAfter(n, toWest(fenced))
+			c.outlastHold()
 			c.Start(east...)
 			_ = errors.Join(producer.Send(orders, 0, segment.Record{Value: "next"}), producer.Commit()) // may succeed or fail
 			resumed, _ := c.try(toWest(fenced))                                                         // may be done already
@@ -198,12 +199,11 @@ func TestElectDoesNotWaitForAnAbortThatCannotEnd(t *testing.T) {
 		c.lagOn(fakekafka.TransactionsTopic)
 		require.NoError(c.t, producer.Commit())
 		c.killEast()
-		assert.True(c.t, c.run(elect(fenced)).Recovery.Transactions,
-			"transactions must stay unrepaired while orders rejects writes")
+		assert.Equal(c.t, []string{"payments"}, c.run(elect(fenced)).Fenced, "although orders rejects the abort marker")
 	})
 }
 
-func TestSalvageExportsACommitThatALiveCoordinatorHasAborted(t *testing.T) {
+func TestALiveCoordinatorCannotAbortACommittedTransaction(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.SetDefault("observer.topic."+fakekafka.TransactionsTopic+".racks", "east")
 		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "payments"})
@@ -211,22 +211,12 @@ func TestSalvageExportsACommitThatALiveCoordinatorHasAborted(t *testing.T) {
 		require.NoError(c.t, producer.Send(orders, 0, record))
 		c.lagOn(orders)
 		require.NoError(c.t, producer.Commit())
+		require.NoError(c.t, producer.Send(orders, 0, segment.Record{Value: "aborted"}))
 		c.killEast()
-		c.ReplaceDisk(east...)
-		c.AfterChange(func() {
-			if producer.Send(orders, 0, segment.Record{Value: "aborted"}) == nil {
-				assert.NoError(c.t, producer.Abort())
-			}
-		})
-		assert.True(c.t, c.run(toWest(fenced)).Recovery.InDoubt)
-		c.AfterChange(nil)
-		require.NotContains(c.t, c.committed(), record)
+		require.NoError(c.t, producer.Abort()) // its marker waits for the new leader
 
-		assert.False(c.t, c.run(salvage).Recovery.InDoubt)
-		assert.Contains(c.t, c.exported(orders, export.Undecided), record)
-		c.Start(east...)
-		c.run(salvage)
-		c.requireRecovered()
+		assert.False(c.t, c.run(toWest(fenced)).Recovery.InDoubt)
+		assert.Contains(c.t, c.committed(), record)
 	})
 }
 
@@ -307,21 +297,24 @@ func TestAReusedProducerEpochCommitsNoLostRecord(t *testing.T) {
 	})
 }
 
-// If the coordinator has lost two commits of a producer, its transactional ID becomes unusable, and the failover
-// reports the ID. One lost commit is harmless.
+// The coordinator has lost two commits of a producer. It can abort an ongoing transaction in a newer epoch. If it has
+// already decided, the partition rejects the old epoch of its marker, and the transactional ID becomes unusable.
 func TestAStuckTransactionalIDIsNamed(t *testing.T) {
-	for lostEnds, want := range map[int][]string{1: nil, 2: {"payments"}} {
+	for decided, want := range map[int64][]string{0: nil, 1: {"payments"}} {
 		withSites(t, func(c *sites) {
 			spec := fakekafka.ProducerSpec{TransactionalID: "payments", V2: true}
 			producer := c.NewProducer(spec)
 			record := segment.Record{Value: "record"}
 			require.NoError(c.t, producer.Send(orders, 0, record))
-			c.lagOn(fakekafka.TransactionsTopic)
-			for range lostEnds {
+			surviving := c.LogEnd(fakekafka.TransactionsTopic, 0, 1) + decided
+			for range 2 {
 				require.NoError(c.t, producer.Commit())
 				require.NoError(c.t, producer.Send(orders, 0, record))
 			}
-			c.killEast()
+			c.Kill(1, 2, 3, 4)
+			c.Truncate(fakekafka.TransactionsTopic, 0, 3, surviving)
+			c.Truncate(fakekafka.TransactionsTopic, 0, 4, surviving)
+			c.Start(3, 4)
 			assert.Equal(c.t, want, c.run(toWest(fenced)).Stuck)
 			assert.Equal(c.t, want != nil, c.NewProducer(spec).Send(orders, 0, record) != nil)
 		})

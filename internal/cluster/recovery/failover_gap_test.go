@@ -487,6 +487,7 @@ func TestAGapHasNoRecords(t *testing.T) {
 // The search must find that marker even if a large offset gap lies in between.
 func TestATransactionIsIdentifiedAcrossAnEarlierGap(t *testing.T) {
 	withSites(t, func(c *sites) {
+		c.leadInWest(fakekafka.TransactionsTopic) // so that the producer keeps its epoch
 		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "payments"})
 		require.NoError(c.t, producer.Send(orders, 0, segment.Record{Value: "before"}))
 		require.NoError(c.t, producer.Abort())
@@ -524,7 +525,7 @@ func TestSalvageRewindsGroupsAfterAGapThatWasTooSmall(t *testing.T) {
 		require.NoError(c.t, member.Commit())
 
 		c.Start(east...)
-		c.run(salvage)
+		c.run(salvageWith(rewindBilling))
 		assert.Subset(c.t, recordsOf(member.Poll()), written)
 	})
 }

@@ -67,6 +67,12 @@ func withSpec(t *testing.T, spec fakekafka.Spec, test func(c *sites)) {
 
 func (c *sites) write(n int) { c.acknowledged = append(c.acknowledged, c.Write(orders, n)...) }
 
+// writeLater is like write, but first advances the fake clock, so that the records are newer than all commits.
+func (c *sites) writeLater(n int) {
+	time.Sleep(time.Second)
+	c.write(n)
+}
+
 // lagOn makes west miss what is written to the topics from now on.
 func (c *sites) lagOn(topics ...string) {
 	c.PauseTopics(3, topics...)

@@ -163,7 +163,8 @@ func every(interval time.Duration, do func()) (stop func()) {
 	return func() { done <- struct{}{} }
 }
 
-func (c *sites) outlastHold() { <-time.After(kafka.HoldDuration + time.Second) }
+// outlastHold advances the fake clock.
+func (c *sites) outlastHold() { time.Sleep(kafka.HoldDuration + time.Second) }
 
 func (c *sites) showsHold() bool {
 	return slices.ContainsFunc(c.status().Findings, func(f status.Finding) bool { return f.ID == "clients-held" })

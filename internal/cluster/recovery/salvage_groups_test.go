@@ -93,10 +93,8 @@ func TestRecordsThatWereNeverCommittedRewindNoGroup(t *testing.T) {
 		consumer := c.NewConsumer(fakekafka.ConsumerSpec{Group: "billing", Topics: []string{orders}, Earliest: true})
 
 		// Only observer 3 fetches a record before it fails together with the leader.
-		c.Pause(2, 4)
-		require.Error(c.t, c.Produce(orders, 0, segment.Record{Value: "unacknowledged"}))
 		c.Kill(1, 3)
-		c.Resume(2, 4)
+		c.AppendUncommitted(orders, 0, 3, segment.Record{Value: "unacknowledged"})
 		c.write(3)
 		c.Start(1, 3)
 		require.NotEmpty(c.t, c.SavedRecords(orders, 0, 3))

@@ -115,7 +115,7 @@ func TestGroupsAreRewoundToReusedOffsetsOnce(t *testing.T) {
 		require.NoError(c.t, c.CommitOffset("billing", orders, 0, 5, -1))
 		require.NoError(c.t, c.CommitOffset("spared", orders, 0, 5, -1))
 		c.loseTail(3)
-		c.write(4)
+		c.writeLater(4)
 		c.run(salvageWith(recovery.SalvageOptions{Options: recovery.Options{ExportDir: "x", SkipGroups: []string{"spared"}}}))
 		assert.EqualValues(c.t, 2, c.CommittedOffset("billing", orders, 0))
 		assert.EqualValues(c.t, 5, c.CommittedOffset("spared", orders, 0))
@@ -344,7 +344,7 @@ func TestAnInterruptedReportRewindsNoGroupAgain(t *testing.T) {
 	withSites(t, func(c *sites) {
 		require.NoError(c.t, c.CommitOffset("billing", orders, 0, 5, -1))
 		c.loseTail(3)
-		c.write(4)
+		c.writeLater(4)
 
 		var rewound, killed atomic.Bool
 		c.Intercept(func(_ int, _ int32, req kmsg.Request) error {

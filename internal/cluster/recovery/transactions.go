@@ -158,7 +158,7 @@ func (r *run) recordInDoubt(t txn.Transaction) {
 }
 
 // concludeTransactions records what remains of the repair, reports the result, and admits the producers. With
-// writesOff, only the transactions that are known to hang remain.
+// writesOff, only the transactions that are known to be open can remain.
 func (r *run) concludeTransactions(
 	ctx context.Context, search txn.Search, open []txn.Open, unfenced []txn.Producer, writesOff bool,
 ) (err error) {
@@ -170,7 +170,7 @@ func (r *run) concludeTransactions(
 	}
 	done.Unfenced = lo.Without(transactionalIDs(unfenced), done.Stuck...)
 	incomplete := !search.IsComplete() || len(done.Unfenced)+len(r.state.Transactions.Unsearched) > 0
-	done.Left = done.Left || incomplete && !writesOff
+	done.Left = done.Left || incomplete && !writesOff || len(open) > 0 && !search.IsComplete()
 	if done.Published, err = r.findPublished(ctx, search, done.Transactions); err != nil {
 		return err
 	}

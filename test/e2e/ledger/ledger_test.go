@@ -70,16 +70,13 @@ func (l *ledger) survive(name string, fault func()) {
 	e.failover = time.Now()
 	// These producers could have committed during the outage, which no failover can prevent.
 	l.failOver(func() { l.openGates(l.withRole(slow).withCoordinator(surviving)) })
-	// A transactional producer can stay with an isolated broker until east returns. That broker cannot verify the
-	// transaction and answers NOT_ENOUGH_REPLICAS, which the producer retries without refreshing its metadata.
-	l.awaitWorking(l.withRole(plain, reader, replaced))
+	l.awaitWorking(l.withRole(plain, slow, steady, reader, replaced, processor))
 
 	l.step(name + ": east returns")
 	require.NoError(l, l.Cluster.SetCut(localkafka.CutNothing))
 	if !l.Cluster.Node(east[0]).Running() {
 		l.Restart(east...)
 	}
-	l.awaitWorking(l.withRole(plain, slow, steady, reader, replaced, processor))
 	e.salvage = time.Now()
 	l.Command(exit.Done, "salvage", "--yes", "--export-dir", l.TempDir())
 	e.salvaged = time.Now()
