@@ -65,7 +65,8 @@ abstract class RequestFixture extends PartitionFixture {
 
         ByteBuffer bytes = body.serializeWithHeader(new RequestHeader(body.apiKey(), body.version(), clientId, 0));
         var context = new RequestContext(RequestHeader.parse(bytes), "1", InetAddress.getLoopbackAddress(),
-            KafkaPrincipal.ANONYMOUS, new ListenerName("PLAINTEXT"), SecurityProtocol.PLAINTEXT, ClientInformation.EMPTY, false);
+            KafkaPrincipal.ANONYMOUS, new ListenerName("PLAINTEXT"), SecurityProtocol.PLAINTEXT,
+            ClientInformation.EMPTY, false);
         apis.handle(new RequestChannel.Request(0, context, 0, MemoryPool.NONE, bytes, mock(), Option.empty()),
             RequestLocal.noCaching());
         return channel;
