@@ -177,7 +177,7 @@ func (l leader) coordinate() {
 		case t.isPrepared():
 			l.complete(t)
 		case t.State != kmsg.TransactionStateOngoing:
-		case time.Now().After(timeout):
+		case time.Now().After(timeout) && !l.holdsTransactionalID(id):
 			_ = l.fence(t) // a failure is retried after the next change to the cluster
 		case l.view.nextTimeout.IsZero() || timeout.Before(l.view.nextTimeout):
 			l.view.nextTimeout = timeout

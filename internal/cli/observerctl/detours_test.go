@@ -163,7 +163,9 @@ func TestDetourGapDoesNotProtectAGroupWithoutCommits(t *testing.T) {
 		c.write(2)
 		require.NoError(c.t, c.CommitOffset("billing", "orders", 0, 100_002, -1))
 
-		c.run(exit.Done, "salvage --empty-observers")
+		next := c.advised(exit.Done, "salvage --empty-observers")
+		require.EqualValues(c.t, 100_002, c.CommittedOffset("billing", "orders", 0), "it has consumed since the loss")
+		c.follow(next, advice.Continue)
 		require.Zero(c.t, c.CommittedOffset("billing", "orders", 0))
 	})
 }

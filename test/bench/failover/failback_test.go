@@ -29,7 +29,7 @@ func TestFailbackTime(t *testing.T) {
 	})
 	t.Chdir(t.TempDir())
 	f.Set("observer.racks", "west")
-	f.CreatePartitions(topic(0), slices.Repeat([][]int32{{1, 2, 3, 4}, {2, 1, 4, 3}}, partitions/2))
+	f.CreatePartitions("orders", slices.Repeat([][]int32{{1, 2, 3, 4}, {2, 1, 4, 3}}, partitions/2))
 	writeToEachPartition(f, 1)
 	f.Await("the observers have caught up", func(t *assert.CollectT) {
 		require.Equal(t, exit.Done, f.TryCommand("status").Code)
@@ -70,7 +70,7 @@ func writeToEachPartition(f framework.Fixture, seed int32) {
 
 	var records []*kgo.Record
 	for partition := range int32(partitions) {
-		records = append(records, &kgo.Record{Topic: topic(0), Partition: partition})
+		records = append(records, &kgo.Record{Topic: "orders", Partition: partition})
 	}
 	require.NoError(f, client.ProduceSync(f.Context(), records...).FirstErr())
 }

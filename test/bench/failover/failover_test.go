@@ -30,16 +30,24 @@ var (
 )
 
 const (
-	topics       = 30
 	partitions   = 100 // of each topic
-	groups       = 100
-	members      = 50 // of liveGroup
+	members      = 50  // of liveGroup
 	liveGroup    = "group-0"
 	coordinators = 50 // partitions of __consumer_offsets
 	lease        = 9 * time.Second
 )
 
-func topic(i int) string { return fmt.Sprint("topic-", i%topics) }
+// size is the size of a site.
+type size struct{ topics, groups int }
+
+func (s size) topic(i int) string { return fmt.Sprint("topic-", i%s.topics) }
+
+// times are measured from the expiry of the lease: until the command exited, until every partition had accepted a
+// write, and until the live group had read those records.
+type times struct {
+	returned, written, read time.Duration
+	holdTimes
+}
 
 // TestFailoverTime alternates between failovers with and without an offset gap, each on a new cluster. With a gap, the
 // new leader skips the offsets of lost records, so that consumer groups do not have to be rewound.
@@ -48,14 +56,15 @@ func TestFailoverTime(t *testing.T) {
 	table := report.NewTable("failover: partitions", "groups", "live members", "offset gap",
 		"lease expired to a write on every partition", "to the exit, with all groups repaired")
 
+	large := size{topics: 30, groups: 100}
 	toExit := map[string][]time.Duration{}
 	toWrite := map[string][]time.Duration{}
 	for _, gap := range slices.Repeat([]string{"off", "auto"}, *pairs) {
 		require.True(t, t.Run(gap, func(t *testing.T) {
-			returned, written := failOver(t, gap)
-			toExit[gap] = append(toExit[gap], returned)
-			toWrite[gap] = append(toWrite[gap], written)
-			table.Row(topics*partitions, groups, members, gap, written, returned)
+			got := failOver(t, large, gap)
+			toExit[gap] = append(toExit[gap], got.returned)
+			toWrite[gap] = append(toWrite[gap], got.written)
+			table.Row(large.topics*partitions, large.groups, members, gap, got.written, got.returned)
 		}))
 	}
 
@@ -72,10 +81,9 @@ func median(times []time.Duration) time.Duration {
 	return slices.Sorted(slices.Values(times))[len(times)/2]
 }
 
-// failOver kills east and fails over. It returns the times from the expiry of the lease until the command exited, and
-// until every partition accepted a write. Every group has committed offsets beyond the log ends of one topic, and one
+// failOver kills east and fails over. Every group has committed offsets beyond the log ends of one topic, and one
 // group has active members.
-func failOver(t *testing.T, gap string) (returned, written time.Duration) {
+func failOver(t *testing.T, s size, gap string) (got times) {
 	f := framework.Start(t, localkafka.Spec{
 		Brokers: 4,
 		Racks:   map[int32]string{1: "east", 2: "east", 3: "west", 4: "west"},
@@ -93,18 +101,18 @@ func failOver(t *testing.T, gap string) (returned, written time.Duration) {
 	f.Set("observer.lease.ms", fmt.Sprint(lease.Milliseconds()))
 	assignment := slices.Repeat([][]int32{{1, 2, 3, 4}, {2, 1, 4, 3}}, partitions/2)
 	f.CreatePartitions("__consumer_offsets", assignment[:coordinators], "cleanup.policy=compact")
-	for i := range topics {
-		f.CreatePartitions(topic(i), assignment)
+	for i := range s.topics {
+		f.CreatePartitions(s.topic(i), assignment)
 	}
-	writeEverywhere(f)
-	for i := range groups {
+	writeEverywhere(f, s)
+	for i := range s.groups {
 		var offsets kadm.Offsets
 		for p := range int32(partitions) {
-			offsets.AddOffset(topic(i), p, 2, -1)
+			offsets.AddOffset(s.topic(i), p, 2, -1)
 		}
 		require.NoError(f, f.Admin.CommitAllOffsets(f.Context(), fmt.Sprint("group-", i), offsets))
 	}
-	received := startMembers(f)
+	received := startMembers(f, s)
 	f.Await("the observers have caught up", func(t *assert.CollectT) {
 		require.Equal(t, exit.Done, f.TryCommand("status").Code)
 	})
@@ -112,59 +120,63 @@ func failOver(t *testing.T, gap string) (returned, written time.Duration) {
 	before := awaitMembers(f, f.Admin)
 
 	f.Kill(1, 2)
-	for _, name := range []string{"__consumer_offsets", topic(topics - 1)} {
+	for _, name := range []string{"__consumer_offsets", s.topic(s.topics - 1)} {
 		f.AwaitLeader(name, -1)
 	}
 	// The lease runs from the moment at which the observers saw the partitions without a leader.
 	expiry := time.Now().Add(lease)
+	now := func() time.Duration { return time.Since(expiry).Round(100 * time.Millisecond) }
+	stopWatching := watchHold(f, now)
 	exited := make(chan clitest.Result, 1)
 	go func() {
 		result := f.TryCommand("failover", "--to", "west", "--yes", "--offset-gap", gap)
-		returned = time.Since(expiry).Round(100 * time.Millisecond)
+		got.returned = now()
 		exited <- result
 	}()
 
 	// Writes succeed before the command has repaired the groups, so start writing while it is still running.
-	f.AwaitPartitions(topic(0), "a leader", func(p localkafka.Partition) bool { return p.Leader >= 0 })
-	records := writeEverywhere(f)
-	written = time.Since(expiry).Round(100 * time.Millisecond)
+	f.AwaitPartitions(s.topic(0), "a leader", func(p localkafka.Partition) bool { return p.Leader >= 0 })
+	records := writeEverywhere(f, s)
+	got.written = now()
+	f.Await("the members receive the new records", func(t *assert.CollectT) {
+		require.Equal(t, partitions, received())
+	})
+	got.read = now()
 
 	result := <-exited
+	got.holdTimes = stopWatching()
 	require.Equal(f, exit.Done, result.Code, result.Output())
 	f.Log(result.Output())
 	for _, r := range records {
 		require.Equal(f, gap == "auto", r.Offset > 1, "%s-%d continues at offset %d", r.Topic, r.Partition, r.Offset)
 	}
 
-	f.Await("the members receive the new records", func(t *assert.CollectT) {
-		require.Equal(t, partitions, received())
-	})
 	if gap == "auto" {
-		return returned, written
+		return got
 	}
 
 	// Without an offset gap, all groups must be rewound. Use a new client, because the fixture's client has cached the
 	// coordinators in east.
 	admin := kadm.NewClient(f.Client(kgo.SeedBrokers(f.Cluster.Node(3).Addr())))
-	for i := range groups {
+	for i := range s.groups {
 		offsets, err := admin.FetchOffsets(f.Context(), fmt.Sprint("group-", i))
 		require.NoError(f, err)
-		require.Len(f, offsets[topic(i)], partitions)
+		require.Len(f, offsets[s.topic(i)], partitions)
 		offsets.Each(func(o kadm.OffsetResponse) { require.EqualValues(f, 1, o.At, "group-%d", i) })
 	}
 	for _, member := range awaitMembers(f, admin) {
 		require.NotContains(f, before, member, "a member has kept its position")
 	}
-	return returned, written
+	return got
 }
 
 // startMembers starts the members of liveGroup, which do not commit offsets. The returned function counts the
 // partitions from which they have received a record other than the first.
-func startMembers(f framework.Fixture) (received func() int) {
+func startMembers(f framework.Fixture, s size) (received func() int) {
 	var mu sync.Mutex
 	continued := map[int32]bool{}
 	for range members {
-		member := f.Client(kgo.ConsumerGroup(liveGroup), kgo.ConsumeTopics(topic(0)), kgo.DisableAutoCommit(),
+		member := f.Client(kgo.ConsumerGroup(liveGroup), kgo.ConsumeTopics(s.topic(0)), kgo.DisableAutoCommit(),
 			kgo.AdjustFetchOffsetsFn(fromStart), kgo.MetadataMinAge(time.Second))
 		go func() {
 			for f.Context().Err() == nil {
@@ -212,12 +224,12 @@ func fromStart(_ context.Context, assigned map[string]map[int32]kgo.Offset) (map
 }
 
 // writeEverywhere waits for one acknowledgment from every partition, and returns the records with their offsets.
-func writeEverywhere(f framework.Fixture) []*kgo.Record {
+func writeEverywhere(f framework.Fixture, s size) []*kgo.Record {
 	client := f.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.SeedBrokers(f.Cluster.Node(3).Addr()))
 	defer client.Close()
 	var records []*kgo.Record
-	for i := range topics * partitions {
-		records = append(records, &kgo.Record{Topic: topic(i), Partition: int32(i / topics)})
+	for i := range s.topics * partitions {
+		records = append(records, &kgo.Record{Topic: s.topic(i), Partition: int32(i / s.topics)})
 	}
 	require.NoError(f, client.ProduceSync(f.Context(), records...).FirstErr())
 	return records
