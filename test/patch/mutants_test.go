@@ -141,6 +141,12 @@ var mutants = map[string][]mutant{
 			from: "if ObserverIsolation.isPossible",
 			to:   "if !ObserverIsolation.isPossible",
 		},
+		{
+			hook: "isolation",
+			test: "IsolationTest#aTransactionalProducerIsSentToAnotherLeader",
+			from: "NOT_LEADER_OR_FOLLOWER",
+			to:   "NOT_ENOUGH_REPLICAS",
+		},
 		{hook: "isolation-metadata", test: "IsolationTest#anIsolatedBrokerNamesNoLeaderOfATopicWithALease"},
 		{hook: "isolation-read", test: "IsolationTest#consumersLeaveButFollowersMayStillFetch"},
 		{hook: "hold", test: "HoldTest#aHeldProducerCannotCommit"},

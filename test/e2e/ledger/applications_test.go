@@ -5,8 +5,6 @@ import (
 	"slices"
 
 	"github.com/samber/lo"
-
-	"observer-patch/internal/upstream/versions"
 )
 
 // The roles of applications. Consumers subscribe, and leave the commits to their client's default behavior.
@@ -43,7 +41,7 @@ type application struct {
 
 type applications []application
 
-func applicationsFor(mode versions.Mode) applications {
+func applicationsFor(version string) applications {
 	all := applications{{client: "java", role: plain, name: "java-plain"}}
 	add := func(client string, roles ...string) {
 		for _, role := range roles {
@@ -51,8 +49,11 @@ func applicationsFor(mode versions.Mode) applications {
 		}
 	}
 	add("java", steady, slow, reader, busy, processor)
-	if mode == versions.KRaft {
+	if version >= "4.0" {
 		add("java848", reader) // the consumer group protocol of KIP-848
+	}
+	if version >= "4.2" {
+		add("java1071", processor) // the streams group protocol of KIP-1071
 	}
 	add("librdkafka", steady, slow, reader, replaced)
 	add("aiokafka", steady, slow, reader)

@@ -73,7 +73,7 @@ func startCluster(t *testing.T, mode versions.Mode) *ledger {
 	if mode == versions.ZK {
 		spec.First = 4 // the broker that starts first becomes the controller
 	}
-	l := &ledger{started: time.Now(), applications: applicationsFor(mode), python: installPython(t)}
+	l := &ledger{started: time.Now(), applications: applicationsFor(framework.VersionFor(mode)), python: installPython(t)}
 	l.observerctl = framework.Observerctl(t)
 	l.Fixture = framework.Start(t, spec)
 	t.Chdir(t.TempDir()) // for exports

@@ -48,7 +48,8 @@ func installPython(t *testing.T) string {
 func (l *ledger) startApplications() {
 	l.step("the applications start")
 	l.File("history", "")
-	java := append([]string{testdata(l, "Clients.java")}, l.arguments(l.withClient("java", "java848"))...)
+	inJava := l.withClient("java", "java848", "java1071")
+	java := append([]string{testdata(l, "Clients.java")}, l.arguments(inJava)...)
 	kill, err := l.Cluster.StartClient(filepath.Join(l.Cluster.Dir, "java.log"), framework.ApplicationJars(l), java...)
 	require.NoError(l, err)
 	l.Cleanup(kill)

@@ -120,7 +120,8 @@ public record Clients(String bootstrap, Path dir, String client, String role, St
         transfers.to("credits", Produced.with(text, text));
 
         var config = new StreamsConfig(Map.of("bootstrap.servers", bootstrap, "application.id", name,
-            "processing.guarantee", "exactly_once_v2", "state.dir", dir.resolve("streams").toString()));
+            "processing.guarantee", "exactly_once_v2", "state.dir", dir.resolve("streams").toString(),
+            "group.protocol", client.equals("java1071") ? "streams" : "classic"));
         // Streams would choose a random transactional ID, and with it a random coordinator.
         var clients = new DefaultKafkaClientSupplier() {
             @Override

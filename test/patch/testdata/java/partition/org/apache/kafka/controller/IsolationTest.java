@@ -18,12 +18,16 @@ import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.message.FindCoordinatorRequestData;
 import org.apache.kafka.common.message.MetadataResponseData.MetadataResponsePartition;
 import org.apache.kafka.common.message.MetadataResponseData.MetadataResponseTopic;
+import org.apache.kafka.common.message.ProduceRequestData;
 import org.apache.kafka.common.protocol.Errors;
+import org.apache.kafka.common.record.MemoryRecords;
 import org.apache.kafka.common.requests.AbstractRequest;
+import org.apache.kafka.common.requests.AbstractResponse;
 import org.apache.kafka.common.requests.FetchRequest;
 import org.apache.kafka.common.requests.FetchResponse;
 import org.apache.kafka.common.requests.FindCoordinatorRequest;
 import org.apache.kafka.common.requests.MetadataRequest;
+import org.apache.kafka.common.requests.ProduceRequest;
 import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.metadata.observer.ObserverGossip;
 import org.apache.kafka.server.authorizer.AuthorizationResult;
@@ -104,6 +108,18 @@ public class IsolationTest extends RequestFixture {
             assertFalse(closes(replicas, "application", metadata("exempt")));
             assertFalse(closes(replicas, "application", metadata()), "kafka-configs needs only the brokers");
             assertFalse(closes(replicas, "observer-patch", MetadataRequest.Builder.allTopics()));
+        });
+    }
+
+    @Test
+    public void aTransactionalProducerIsSentToAnotherLeader() {
+        var data = new ProduceRequestData().setTransactionalId("payments").setAcks((short) -1);
+        var records = new ProduceRequestData.PartitionProduceData().setRecords(MemoryRecords.EMPTY);
+        data.topicData().add(new ProduceRequestData.TopicProduceData().setName("t").setPartitionData(List.of(records)));
+        withReplicaManager(replicas -> {
+            RequestChannel channel = handle(replicas, "application", new ProduceRequest(data, (short) 9));
+            var response = (AbstractResponse) call(channel, "sendResponse").get();
+            assertEquals(Set.of(Errors.NOT_LEADER_OR_FOLLOWER), response.errorCounts().keySet());
         });
     }
 
