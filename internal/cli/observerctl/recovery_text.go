@@ -144,7 +144,7 @@ func (s *recoveryScreen) printHold(event recovery.Event) {
 		if len(e.Groups) > 0 {
 			s.printStep(false, "groups", "not all members have rejoined %s. A member that is still running may read "+
 				"records twice, or overwrite the rewind after %.0f minutes; restart it",
-				textutil.Sanitize(s.join(e.Groups)), kafka.HoldDuration.Minutes())
+				textutil.Sanitize(textutil.JoinAnd(e.Groups)), kafka.HoldDuration.Minutes())
 		}
 	}
 }
@@ -280,7 +280,7 @@ func (s *recoveryScreen) printClientPlan(p recovery.Proposal) {
 	if slices.ContainsFunc(p.Gaps.Topics, hasNoGap) && p.HasGroups {
 		s.printf("Reads resume after groups beyond the new log end are rewound.")
 	}
-	s.printGroupPlan("These groups rejoin, and resume from", p.Groups)
+	s.printGroupPlan("These groups rejoin if they are running, and resume from", p.Groups)
 	if p.Elections > 0 && p.HasTransactions {
 		s.printf("Affected transactional producers are fenced, and their open transactions aborted.")
 	}
@@ -379,12 +379,12 @@ func (s *recoveryScreen) printTransactions(e recovery.TransactionsEnded) {
 		s.printStep(!s.unheld, "producers", "fenced, and must restart: %s", textutil.Sanitize(s.join(e.Fenced)))
 	}
 	if len(e.Unfenced) > 0 {
-		s.printStep(false, "producers", "restart %s, or they may commit the wrong records: fencing needs more partitions "+
-			"to accept writes", textutil.Sanitize(s.join(e.Unfenced)))
+		s.printStep(false, "producers", "restart %s, or they may commit the wrong records: their coordinators cannot "+
+			"fence them yet", textutil.Sanitize(textutil.JoinAnd(e.Unfenced)))
 	}
 	if len(e.Denied) > 0 {
 		s.printStep(false, "producers", "restart %s, or they may commit the wrong records: fencing needs WRITE on them",
-			textutil.JoinFirst(e.Denied))
+			textutil.Sanitize(textutil.JoinAnd(e.Denied)))
 	}
 	if len(e.Stuck) > 0 {
 		s.printStep(false, "producers", "need another transactional.id, because the coordinator has lost their epochs: %s",

@@ -45,6 +45,8 @@ const (
 	EvictedGroups HoldKind = "evicted"
 )
 
+var holdKinds = []HoldKind{HeldPartitions, HeldTransactionalIDs, HeldMarkers, HeldGroups, HeldConsumers, EvictedGroups}
+
 // Hold lists the clients that brokers keep waiting during a repair. This tool's own requests are exempt. It is stored
 // in the cluster's dynamic configuration, with the CRC-32 of each name; see ObserverHold.java.
 type Hold map[HoldKind][]string
@@ -56,6 +58,11 @@ func holdDigest(name string, _ int) string {
 // Add adds names to a list.
 func (h Hold) Add(kind HoldKind, names ...string) {
 	h[kind] = lo.Union(h[kind], lo.Map(names, holdDigest))
+}
+
+// Has reports whether a list contains a name.
+func (h Hold) Has(kind HoldKind, name string) bool {
+	return slices.Contains(h[kind], holdDigest(name, 0))
 }
 
 // Remove removes names from a list.
@@ -95,13 +102,24 @@ func (h Hold) BlocksClients() bool {
 func (o *Observers) Hold() (h Hold, expiry time.Time) {
 	h = Hold{}
 	for key, list := range o.NoteConfigs(holdNote) {
-		if kind, _, isList := strings.Cut(strings.TrimPrefix(key, NotePrefix+holdNote+"."), "."); isList {
+		kind, _, _ := strings.Cut(strings.TrimPrefix(key, NotePrefix+holdNote+"."), ".")
+		if slices.Contains(holdKinds, HoldKind(kind)) {
 			h[HoldKind(kind)] = append(h[HoldKind(kind)], strings.Split(list, ",")...)
 		}
 	}
 
 	ms, _ := strconv.ParseInt(o.Configs[holdExpiryKey], 10, 64) // brokers also treat a malformed hold as expired
 	return h, time.UnixMilli(ms)
+}
+
+// HoldInForce is like [Observers.Hold], but returns an empty hold if it has expired. It does the same if the expiry is
+// implausibly late, because brokers then end the hold at a time that is unknown.
+func (s *Snapshot) HoldInForce() (h Hold, expiry time.Time) {
+	h, expiry = s.Observers.Hold()
+	if remaining := expiry.Sub(s.BrokerTime()); remaining <= 0 || remaining > HoldDuration+10*time.Second {
+		return Hold{}, time.Time{}
+	}
+	return h, expiry
 }
 
 // HoldUpdates returns the updates that replace the stored hold. An empty hold is deleted.

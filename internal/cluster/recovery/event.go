@@ -145,8 +145,8 @@ type GroupsRepaired struct {
 	// Failed maps each group that could not be repaired to the reason.
 	Failed map[string]string
 
-	done    []string
-	evicted []group.Group
+	done     []string
+	affected []group.Group
 }
 
 // IsComplete reports whether all groups were repaired.
@@ -179,7 +179,7 @@ type TransactionsEnded struct {
 	// Stuck are the transactional IDs that producers cannot use any more; see [txn.Open.Stuck].
 	Stuck []string `json:"stuckTransactionalIds,omitempty"`
 	// Denied lists the transactional IDs that the run lacks the permission to fence. Unfenced lists those that
-	// cannot be fenced until more partitions accept writes.
+	// a later run must fence, usually because a partition rejects writes.
 	Denied   []string `json:"deniedTransactionalIds,omitempty"`
 	Unfenced []string `json:"unfencedTransactionalIds,omitempty"`
 	// Left is set if work is left for a later run: transactions may still hang, or producers are not fenced yet.

@@ -124,7 +124,7 @@ func (f *failover) steps() []operate.Step {
 		began    time.Time
 		open     []txn.Open
 		unfenced []txn.Producer
-		evicted  []group.Group
+		groups   []group.Group
 		done     Done
 		waitErr  error
 	)
@@ -181,13 +181,13 @@ func (f *failover) steps() []operate.Step {
 		}
 		f.use(s)
 		done.Took = time.Since(began)
-		evicted = f.repairGroups(ctx)
+		groups = f.repairGroups(ctx)
 		return ctx.Err()
 	})
 
 	// Open.
 	plan.Add("admit consumers", func(ctx context.Context) (err error) {
-		evicted, err = f.admitConsumers(ctx, evicted, f.plan.elects)
+		groups, err = f.admitConsumers(ctx, groups)
 		return err
 	})
 	plan.Add("check writes", func(ctx context.Context) (err error) {
@@ -197,7 +197,7 @@ func (f *failover) steps() []operate.Step {
 		done, err = f.checkWrites(ctx, done.Took)
 		return err
 	})
-	plan.Add("wait for consumers to rejoin", func(ctx context.Context) error { return f.awaitLateMembers(ctx, evicted) })
+	plan.Add("wait for consumers to rejoin", func(ctx context.Context) error { return f.awaitLateMembers(ctx, groups) })
 
 	if f.plan.isFailover() {
 		plan.Add("balance the preferred leaders", func(ctx context.Context) error {
@@ -221,12 +221,12 @@ func (f *failover) steps() []operate.Step {
 func (f *failover) hold(ctx context.Context) (open []txn.Open, producers []txn.Producer, err error) {
 	f.checkHold() // the confirmation and the export may have taken long
 	f.plan.record(f.state, f.snapshot)
+	f.state.Running.SkipGroups = f.SkipGroups
 	if f.state.Transactions.MayHang {
 		if open, err = f.findTransactions(ctx, f.search(f.futureLeader)); err != nil {
 			return nil, nil, err
 		}
-		elected := func(id kafka.PartitionID) bool { return f.plan.elects(id) || f.isUnfenced(id) }
-		if producers, err = f.search(f.leaderOf).FindProducers(ctx, open, elected); err != nil {
+		if producers, err = f.search(f.leaderOf).FindProducers(ctx, open, f.state.Transactions.Unfenced); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -314,7 +314,7 @@ func (f *failover) electCoordinators(ctx context.Context, open []txn.Open, unfen
 		}
 		return f.plan.winners[id]
 	}
-	producers, err := f.search(winnerOf).FindProducers(ctx, open, f.plan.elects)
+	producers, err := f.search(winnerOf).FindProducers(ctx, open, f.state.Transactions.Unfenced)
 	if err != nil {
 		return err
 	}
@@ -341,9 +341,9 @@ func (f *failover) fenceWhenWritable(
 	return unfenced, err
 }
 
-// repairGroups rewinds the groups that would skip new records, and returns the groups whose members it has removed. An
+// repairGroups rewinds the groups that would skip new records, and returns all that read the elected partitions. An
 // error does not fail the failover. The rewinds that remain are late from now on, and are left to [Salvage].
-func (f *failover) repairGroups(ctx context.Context) (evicted []group.Group) {
+func (f *failover) repairGroups(ctx context.Context) []group.Group {
 	var outcome GroupsRepaired
 	rewinds := &f.state.Rewinds
 	rewind := func() error {
@@ -367,8 +367,8 @@ func (f *failover) repairGroups(ctx context.Context) (evicted []group.Group) {
 	if err != nil || !outcome.IsComplete() {
 		rewinds.Postpone(slices.Concat(outcome.done, f.SkipGroups))
 	}
-	rewinds.Held = nil
-	return outcome.evicted
+	rewinds.Held, rewinds.Reelected = nil, false
+	return outcome.affected
 }
 
 // whileWritable waits for the ISRs of the given partitions to grow, and then calls a repair that writes to them. If a
@@ -486,6 +486,9 @@ func (f *failover) finish(ctx context.Context, done Done, waitErr error) (*state
 	case f.plan.isFailover() && done.Writable < done.Partitions:
 		return open, advice.Errorf("%w; %s shows the next steps", cmp.Or(waitErr, errors.New("writes still fail on "+
 			textutil.Count(done.Partitions-done.Writable, "partition"))), advice.Step{Kind: advice.Status})
+	case len(f.result.Denied) > 0:
+		return open, fmt.Errorf("%s could not be fenced, and can commit incomplete transactions; restart them now",
+			textutil.Count(len(f.result.Denied), "producer"))
 	}
 	return open, nil
 }

@@ -264,6 +264,10 @@ func (plan *failoverPlan) record(stored *state.State, s *kafka.Snapshot) {
 		stored.Failback = plan.extendFailback(stored.Failback)
 	}
 
+	if t := s.Topic(txn.StateTopic); t != nil && len(plan.possible) > 0 {
+		stored.Transactions.Unfenced = lo.Map(t.Partitions, func(p kafka.Partition, _ int) int32 { return p.ID })
+	}
+
 	gaps := lo.KeyBy(plan.gaps.Topics, func(gap TopicGap) string { return gap.Topic })
 	for _, planned := range plan.possible {
 		recordTruncation(stored, s, planned.PartitionID, planned.Logs[0])
@@ -274,6 +278,9 @@ func (plan *failoverPlan) record(stored *state.State, s *kafka.Snapshot) {
 }
 
 func recordTruncation(stored *state.State, s *kafka.Snapshot, id kafka.PartitionID, winner kafka.Log) {
+	if _, isHeld := stored.Rewinds.Held.Get(id); isHeld {
+		stored.Rewinds.Reelected = true
+	}
 	rewindTo := func(offset int64) {
 		stored.Rewinds.Held.Lower(id, offset)
 		stored.Resume.Lower(id, offset)
@@ -303,7 +310,4 @@ func recordTruncation(stored *state.State, s *kafka.Snapshot, id kafka.Partition
 	stored.TruncationOffsets.Set(id, winner.End.Value)
 	rewindTo(winner.End.Value) // canceled if an offset gap is confirmed
 	stored.Transactions.MayHang = true
-	if id.Topic == txn.StateTopic {
-		stored.Transactions.Unfenced.Set(id, winner.End.Value)
-	}
 }

@@ -86,8 +86,9 @@ func (r *run) rewindGroups(
 		outcome.Changes = append(outcome.Changes, g.Changes...)
 		outcome.Members += len(g.Members)
 	}
-	outcome.evicted = lo.Filter(due, hasMembers)
-	r.store.Hold.Add(kafka.EvictedGroups, group.Names(outcome.evicted)...)
+	outcome.affected = lo.Filter(append(due, others...), func(g group.Group, _ int) bool { return len(g.Affected) > 0 })
+	r.store.Hold.Add(kafka.EvictedGroups, group.Names(lo.Filter(due, hasMembers))...)
+	r.checkHold()
 
 	r.result.Groups = append(r.result.Groups, outcome.Changes...)
 	r.result.FailedGroups = outcome.Failed
@@ -145,22 +146,19 @@ func (f *failover) moveCommitsOutOfGaps(ctx context.Context) error {
 	return err
 }
 
-// forgetUnelected cancels the repairs for the elections that an interrupted run has planned, but has not made. Such a
+// forgetUnelected cancels the rewinds for the elections that an interrupted run has planned, but has not made. Such a
 // partition still has no leader, or an old broker was the first to lead it, or it has records that the winner lacked.
 func (r *run) forgetUnelected(ctx context.Context) {
 	r.state.Rewinds.Held.DeleteFunc(func(id kafka.PartitionID, offset int64) (unelected bool) {
 		epoch, _ := r.state.Epochs.Get(id)
 		truncatedAt, _ := r.state.TruncationOffsets.Get(id)
 		switch p := r.snapshot.Partition(id.Topic, id.Partition); {
-		case p == nil || offset != truncatedAt:
+		case p == nil || offset != truncatedAt || r.state.Rewinds.Reelected:
 		case !p.HadLeaderSince(int32(epoch)):
 			unelected = p.Leader == kafka.None || slices.Contains(r.state.Brokers, p.Leader)
 		case r.leaderOf(id) != kafka.None:
 			end, err := r.client.LeaderEpochEnd(ctx, p.Leader, id, int32(epoch))
 			unelected = err == nil && end > truncatedAt
-		}
-		if unelected {
-			delete(r.state.Transactions.Unfenced[id.Topic], id.Partition)
 		}
 		return unelected
 	})

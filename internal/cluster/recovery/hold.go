@@ -3,8 +3,6 @@ package recovery
 import (
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/samber/lo"
@@ -30,13 +28,14 @@ const (
 
 // checkHold notices if the hold has expired while repairs depended on it. The rewinds are then late.
 func (r *run) checkHold() {
-	if !r.store.HoldExpired() || len(r.state.Rewinds.Held) == 0 {
-		return
+	if r.store.HoldExpired() && len(r.state.Rewinds.Held) > 0 {
+		r.state.Rewinds.Postpone(nil)
+		r.store.Findings.HoldExpired = true
 	}
-	r.state.Rewinds.Postpone(nil)
-	r.store.Findings.HoldExpired = true
-	r.result.HoldExpired = true
-	r.operator.Notify(HoldExpired{})
+	if r.store.Findings.HoldExpired && r.state.Running != nil && !r.result.HoldExpired {
+		r.result.HoldExpired = true
+		r.operator.Notify(HoldExpired{})
+	}
 }
 
 // holdProducers holds producers, and the markers that their coordinators could write to a hanging transaction.
@@ -77,40 +76,41 @@ func (r *run) admitProducers(ctx context.Context) error {
 	return r.release(ctx, kafka.HeldTransactionalIDs, txn.StateTopic)
 }
 
-// admitConsumers lets the evicted groups rejoin, and resumes reads once they have, or after [heartbeatWait]. It returns
-// the groups that still lack members. Such members stay held if their coordinator was elected.
-func (r *run) admitConsumers(
-	ctx context.Context, evicted []group.Group, elected func(kafka.PartitionID) bool,
-) ([]group.Group, error) {
-	if err := r.release(ctx, kafka.HeldGroups, group.OffsetsTopic); err != nil {
+// admitConsumers lets the repaired groups rejoin, and resumes reads after [heartbeatWait]. It waits even for a group
+// that looks empty, because the coordinator may have lost its members. It returns the groups that still lack members.
+func (f *failover) admitConsumers(ctx context.Context, groups []group.Group) ([]group.Group, error) {
+	if err := f.release(ctx, kafka.HeldGroups, group.OffsetsTopic); err != nil {
 		return nil, err
 	}
-
-	waiting, cancel := context.WithTimeout(ctx, heartbeatWait)
-	defer cancel()
-	_ = safety.Await(waiting, func() (string, error) { // a timeout only means that members are absent
-		// The hold also lists the groups that an interrupted run has evicted.
-		if evicted = r.holdAbsent(waiting, evicted, elected); len(r.store.Hold[kafka.EvictedGroups]) == 0 {
-			return "", nil
+	if hold := f.store.Hold; hold.BlocksClients() && len(groups)+len(hold[kafka.EvictedGroups]) > 0 {
+		f.operator.Notify(AwaitingMembers{})
+		select {
+		case <-ctx.Done():
+		case <-time.After(heartbeatWait):
 		}
-		r.operator.Notify(AwaitingMembers{})
-		return "the members to rejoin", nil
-	})
-	return evicted, r.release(ctx, kafka.HeldPartitions)
+	}
+
+	// This includes the groups that an interrupted run has evicted.
+	evicted := lo.Filter(groups, func(g group.Group, _ int) bool { return f.store.Hold.Has(kafka.EvictedGroups, g.Name) })
+	absent := f.holdAbsent(ctx, evicted)
+	return absent, f.release(ctx, kafka.HeldPartitions)
 }
 
-// holdAbsent narrows the hold to the evicted members that have not rejoined, and returns their groups.
-func (r *run) holdAbsent(
-	ctx context.Context, evicted []group.Group, elected func(kafka.PartitionID) bool,
-) []group.Group {
-	coordinators := r.coordinators()
-	absent, clients := coordinators.Absent(ctx, evicted)
-	r.result.AbsentGroups = group.Names(absent)
-	r.store.Hold.Remove(kafka.EvictedGroups, lo.Without(group.Names(evicted), r.result.AbsentGroups...)...)
+// holdAbsent narrows the hold to the evicted groups that lack members, and returns them. It also holds the missing
+// members themselves if their coordinator was elected.
+func (f *failover) holdAbsent(ctx context.Context, evicted []group.Group) []group.Group {
+	coordinators := f.coordinators()
+	absent := coordinators.Absent(ctx, evicted)
+	f.result.AbsentGroups = group.Names(absent)
+	f.store.Hold.Remove(kafka.EvictedGroups, lo.Without(group.Names(evicted), f.result.AbsentGroups...)...)
 
-	maps.DeleteFunc(clients, func(name string, _ []string) bool { return !elected(coordinators.PartitionOf(name)) })
-	delete(r.store.Hold, kafka.HeldConsumers)
-	r.store.Hold.Add(kafka.HeldConsumers, slices.Concat(lo.Values(clients)...)...)
+	delete(f.store.Hold, kafka.HeldConsumers)
+	f.store.Hold.Add(kafka.HeldConsumers, lo.FlatMap(absent, func(g group.Group, _ int) []string {
+		if _, elected := f.state.TruncationOffsets.Get(coordinators.PartitionOf(g.Name)); !elected {
+			return nil
+		}
+		return g.MissingClients
+	})...)
 	return absent
 }
 
@@ -126,7 +126,7 @@ func (f *failover) awaitLateMembers(ctx context.Context, absent []group.Group) e
 		}
 
 		f.operator.Notify(AwaitingMembers{})
-		if absent = f.holdAbsent(ctx, absent, f.plan.elects); len(f.store.Hold[kafka.HeldConsumers]) != held {
+		if absent = f.holdAbsent(ctx, absent); len(f.store.Hold[kafka.HeldConsumers]) != held {
 			return "the members to rejoin", f.store.Save(ctx)
 		}
 		return "the members to rejoin", nil

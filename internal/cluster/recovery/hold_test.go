@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -141,7 +142,7 @@ func (c *sites) loseReadRecords() *fakekafka.Consumer {
 		fakekafka.ConsumerSpec{Group: "billing", Topics: []string{orders}, Earliest: true, NoEpochs: true})
 	c.lagOn(orders)
 	c.write(3)
-	require.Len(c.t, consumer.Poll(), 8)
+	require.Subset(c.t, recordsOf(consumer.Poll()), c.acknowledged[5:])
 	require.NoError(c.t, consumer.Commit())
 	c.killEast()
 	return consumer
@@ -175,16 +176,22 @@ func TestAGroupReadsEachNewRecordOnce(t *testing.T) {
 		name      string
 		survivors []string
 		// heartbeat is when the member first reaches its coordinator. Until then, it only fetches.
-		heartbeat time.Duration
+		heartbeat   time.Duration
+		losesMember bool
 	}{
 		{name: "a surviving coordinator", survivors: []string{fakekafka.OffsetsTopic}, heartbeat: 5 * time.Second},
 		{name: "a lost coordinator", heartbeat: 3 * time.Second},
+		{name: "a coordinator that has lost the member", heartbeat: 3 * time.Second, losesMember: true},
 		{name: "a member that waits for its old coordinator", heartbeat: 30 * time.Second},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			withSites(t, func(c *sites) {
 				c.leadInWest(test.survivors...)
+				if test.losesMember {
+					require.NoError(c.t, c.CommitOffset("billing", orders, 0, 5, -1))
+					c.lagOn(fakekafka.OffsetsTopic)
+				}
 				consumer := c.loseReadRecords()
 
 				var written, read []segment.Record
@@ -240,7 +247,7 @@ func (c *sites) beforeListingGroups(do func()) {
 
 // killAfterElections leaves a failover that has elected its leaders, and has not repaired the groups.
 func (c *sites) killAfterElections() {
-	c.beforeListingGroups(func() { c.Intercept(func(int, int32, kmsg.Request) error { return assert.AnError }) })
+	c.beforeListingGroups(c.failRequests)
 	_, err := c.try(toWest(fenced))
 	require.Error(c.t, err)
 	c.Intercept(nil)
@@ -279,7 +286,7 @@ func TestAHoldThatIsRenewedTooLateHasExpired(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.loseReadRecords()
 		c.beforeListingGroups(func() {
-			c.Intercept(func(int, int32, kmsg.Request) error { return assert.AnError })
+			c.failRequests()
 			c.outlastHold()
 			c.Intercept(nil)
 		})
@@ -306,5 +313,127 @@ func TestADryRunShowsTheGroupsOfOfflineCoordinators(t *testing.T) {
 		planned := c.run(toWest(recovery.ElectionOptions{Fenced: true, Options: recovery.Options{DryRun: true}})).Groups
 		require.Len(c.t, planned, 1)
 		assert.Equal(c.t, planned, c.run(toWest(fenced)).Groups)
+	})
+}
+
+// beforeFirst calls a function before the first request of a type.
+func (c *sites) beforeFirst(key kmsg.Key, do func()) {
+	var done atomic.Bool
+	c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+		if req.Key() == key.Int16() && !done.Swap(true) {
+			do()
+		}
+		return nil
+	})
+}
+
+func (c *sites) failRequests() {
+	c.Intercept(func(int, int32, kmsg.Request) error { return assert.AnError })
+}
+
+// Only the coordinator in east knows the transaction, and it returns before the command is repeated.
+func TestACoordinatorThatReturnsIsFenced(t *testing.T) {
+	for name, run := range elections {
+		for n, killed := int32(1), true; killed; n++ {
+			withSites(t, func(c *sites) {
+				producer := c.newPayments(false)
+				c.lagOn(fakekafka.TransactionsTopic)
+				c.transfer(producer)
+				c.killEast()
+				killed = c.killAfter(n, run)
+				c.Start(east...)
+				_, _ = c.try(run) // it may have finished
+
+				assert.Error(c.t, producer.Commit(), "%s, killed after %d changes", name, n)
+			})
+		}
+	}
+}
+
+func TestAFailoverFailsIfItMayNotFence(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.transfer(c.newPayments(false))
+		c.killEast()
+		c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+			if req.Key() == kmsg.InitProducerID.Int16() {
+				return kerr.TransactionalIDAuthorizationFailed
+			}
+			return nil
+		})
+
+		result, err := c.try(toWest(fenced))
+
+		assert.Error(c.t, err)
+		assert.Equal(c.t, []string{"payments"}, result.Denied)
+		assert.False(c.t, c.showsHold())
+	})
+}
+
+func TestAMemberThatCommitsAndLeavesIsRewound(t *testing.T) {
+	withSites(t, func(c *sites) {
+		require.NoError(c.t, c.CommitOffset("billing", orders, 0, 5, -1))
+		member := c.NewConsumer(fakekafka.ConsumerSpec{Group: "billing", Topics: []string{orders}, NoEpochs: true})
+		c.beforeFirst(kmsg.DescribeGroups, func() {
+			assert.NoError(c.t, member.Commit())
+			member.Close()
+		})
+		c.failOverLosing(func() {
+			c.write(3)
+			require.Len(c.t, member.Poll(), 3)
+		}, orders)
+
+		assert.EqualValues(c.t, 5, c.CommittedOffset("billing", orders, 0))
+	})
+}
+
+func TestAResumedFailoverReportsTheMembersThatTheFirstHasRemoved(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.loseReadRecords()
+		c.beforeFirst(kmsg.OffsetCommit, c.failRequests)
+		_, err := c.try(toWest(fenced))
+		require.Error(c.t, err)
+		c.Intercept(nil)
+
+		assert.Equal(c.t, []string{"billing"}, c.run(toWest(fenced)).AbsentGroups)
+	})
+}
+
+func TestAResumedFailoverSkipsTheSameGroups(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.loseReadRecords()
+		options := fenced
+		options.SkipGroups = []string{"billing"}
+		require.True(c.t, c.killAfter(1, toWest(options)))
+
+		assert.Empty(c.t, c.run(toWest(fenced)).Groups)
+	})
+}
+
+func TestAnExpiryDuringTheRewindIsReported(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.loseReadRecords()
+		c.beforeFirst(kmsg.LeaveGroup, func() {
+			c.failRequests()
+			c.outlastHold()
+			c.Intercept(nil)
+		})
+
+		assert.True(c.t, c.run(toWest(fenced)).HoldExpired)
+	})
+}
+
+func TestAPlanThatIsNotCarriedOutKeepsTheEarlierRewind(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.loseReadRecords().Close()
+		c.killAfterElections()
+		c.Kill(4)
+		c.Kill(3)
+		c.Start(4)
+		require.True(c.t, c.killAfter(1, toWest(fenced)))
+		c.Start(3)
+
+		c.run(toWest(fenced))
+
+		assert.EqualValues(c.t, 5, c.CommittedOffset("billing", orders, 0))
 	})
 }

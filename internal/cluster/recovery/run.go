@@ -143,6 +143,7 @@ func newRun(
 		state:    store.State,
 		dir:      cmp.Or(o.ExportDir, export.NewDirName()),
 	}
+	r.SkipGroups = lo.Union(o.SkipGroups, lo.FromPtr(r.state.Running).SkipGroups)
 	r.forgetUnelected(ctx)
 	r.checkHold()
 	return r, nil

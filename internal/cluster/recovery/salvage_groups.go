@@ -129,7 +129,9 @@ func (s *salvageRun) mayHaveConsumed(ctx context.Context, c group.Change, commit
 		return !end.Known
 	}
 	err := s.search(s.leaderOf).Read(ctx, c.PartitionID, c.To, func(b recordbatch.Batch) error {
-		consumed = commit.Time >= b.Header.FirstTimestamp || commit.LeaderEpoch >= b.Header.PartitionLeaderEpoch
+		written := b.Header.FirstTimestamp // set by the producer, and so possibly wrong
+		isOlder := commit.Time < written && written <= s.snapshot.BrokerTime().UnixMilli()
+		consumed = !isOlder || commit.LeaderEpoch >= b.Header.PartitionLeaderEpoch
 		return kafka.ErrStopReading
 	})
 	return consumed || err != nil

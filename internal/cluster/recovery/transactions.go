@@ -87,10 +87,6 @@ func transactionalIDs(producers []txn.Producer) []string {
 	return lo.Map(producers, func(p txn.Producer, _ int) string { return p.TransactionalID })
 }
 
-func (r *run) isUnfenced(id kafka.PartitionID) bool {
-	return lo.HasKey(r.state.Transactions.Unfenced[id.Topic], id.Partition)
-}
-
 // findTransactions classifies the open transactions, and updates two lists in the recovery state. The Unmarked list
 // gets the transactions that may have lost an abort marker, so that a later commit could make their records visible.
 // The InDoubt list gets the transactions that could now be aborted although their producers committed them.
@@ -182,9 +178,11 @@ func (r *run) concludeTransactions(
 		}
 	}
 	r.state.Transactions.MayHang = done.Left
-	if !done.Left {
-		r.state.Transactions.Unfenced = nil
-	}
+	r.state.Transactions.Unfenced = lo.Filter(r.state.Transactions.Unfenced, func(partition int32, _ int) bool {
+		id := kafka.PartitionID{Topic: txn.StateTopic, Partition: partition}
+		belongs := func(p txn.Producer) bool { return p.PartitionID == id }
+		return done.Left && (search.Source(id) == kafka.None || slices.ContainsFunc(unfenced, belongs))
+	})
 	r.operator.Notify(*done)
 	return r.admitProducers(ctx)
 }
@@ -237,7 +235,7 @@ func (s *salvageRun) repairTransactions(ctx context.Context, exports *exportResu
 	if err != nil {
 		return err
 	}
-	producers, err := search.FindProducers(ctx, open, s.isUnfenced)
+	producers, err := search.FindProducers(ctx, open, pending.Unfenced)
 	if err != nil {
 		return err
 	}

@@ -16,12 +16,12 @@ import (
 
 // checkClientsHeld reports the hold of a failover or a salvage, which may be running or may have been killed.
 func checkClientsHeld(f *facts) *Finding {
-	hold, expiry := f.snapshot.Observers.Hold()
-	remaining := min(expiry.Sub(f.snapshot.BrokerTime()), kafka.HoldDuration)
-	if !hold.BlocksClients() || remaining <= 0 {
+	hold, expiry := f.snapshot.HoldInForce()
+	if !hold.BlocksClients() {
 		return nil
 	}
 
+	remaining := expiry.Sub(f.snapshot.BrokerTime())
 	finding := &Finding{title: recoveryOpen, Summary: "consumers and transactions are on hold"}
 	return finding.explain("Brokers hold consumers and transactional producers until they are repaired. Unless a running "+
 		"command renews the hold, it expires in %.0f s, and they continue without the repairs.", remaining.Seconds())

@@ -162,16 +162,13 @@ func (c Coordinators) topicName(name string, id [16]byte) string {
 
 // Member is a member of a group.
 type Member struct {
-	// Client identifies the member's fetches; see [kafka.HeldConsumers].
-	Client string
-
-	id         string
+	id, client string
 	instanceID *string
 }
 
 func (c Coordinators) members(ctx context.Context, g Group) (members []Member, err error) {
 	add := func(id string, instanceID *string, clientID, host string) {
-		members = append(members, Member{Client: clientID + "/" + path.Base(host), id: id, instanceID: instanceID})
+		members = append(members, Member{client: clientID + "/" + path.Base(host), id: id, instanceID: instanceID})
 	}
 
 	var req kmsg.Request = &kmsg.DescribeGroupsRequest{Groups: []string{g.Name}}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/samber/lo"
+	"github.com/samber/lo/parallel"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"golang.org/x/sync/errgroup"
 
@@ -67,6 +68,8 @@ type Group struct {
 	Changes  []Change
 	// Members are known only if the group is affected. After [Repair.Apply], they are the members that were removed.
 	Members []Member
+	// MissingClients is set by [Coordinators.Absent], in the form of [kafka.HeldConsumers].
+	MissingClients []string
 	// OnlyIfIdle makes [Repair.Apply] fail instead of removing members.
 	OnlyIfIdle bool
 	// Err is why the group could not be examined or repaired.
@@ -118,8 +121,12 @@ func (r Repair) Plan(ctx context.Context, except []string) ([]Group, error) {
 		groups = append(groups, Group{Name: name, groupType: types[name]})
 	}
 	return each(ctx, groups, func(g *Group) (err error) {
-		if err = r.plan(ctx, g); err == nil && len(g.Affected) > 0 {
-			g.Members, err = r.members(ctx, *g)
+		// Read the members first. In the opposite order, one could commit and leave without being noticed.
+		if g.Members, err = r.members(ctx, *g); err != nil {
+			return err
+		}
+		if err = r.plan(ctx, g); len(g.Affected) == 0 {
+			g.Members = nil
 		}
 		return err
 	})
@@ -152,18 +159,17 @@ func (r Repair) Apply(ctx context.Context, groups []Group) ([]Group, error) {
 	})
 }
 
-// Absent returns the groups that have fewer members than [Repair.Apply] has removed, and the [Member.Client] of each
-// member that is missing.
-func (c Coordinators) Absent(ctx context.Context, evicted []Group) (groups []Group, clients map[string][]string) {
-	clients = map[string][]string{}
-	clientOf := func(m Member, _ int) string { return m.Client }
-	for _, g := range evicted {
-		if members, _ := c.members(ctx, g); len(members) < len(g.Members) { // after an error, all count as missing
-			groups = append(groups, g)
-			clients[g.Name] = lo.Without(lo.Map(g.Members, clientOf), lo.Map(members, clientOf)...)
+// Absent returns the groups that are empty, or have fewer members than [Repair.Apply] has removed.
+func (c Coordinators) Absent(ctx context.Context, evicted []Group) []Group {
+	clientOf := func(m Member, _ int) string { return m.client }
+	return slices.Concat(parallel.Map(evicted, func(g Group, _ int) []Group {
+		members, _ := c.members(ctx, g) // after an error, all count as missing
+		if len(members) >= max(1, len(g.Members)) {
+			return nil
 		}
-	}
-	return groups, clients
+		g.MissingClients = lo.Without(lo.Map(g.Members, clientOf), lo.Map(members, clientOf)...)
+		return []Group{g}
+	})...)
 }
 
 // each concurrently calls visit for copies of the groups, retries temporary errors, and stores others in [Group.Err].

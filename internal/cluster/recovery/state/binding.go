@@ -103,7 +103,7 @@ func (bound *boundState) lookUp(reference string) (d digest, valid bool) {
 func (state *State) partitionOffsets() []*Offsets {
 	return []*Offsets{
 		&state.TruncationOffsets, &state.Epochs, &state.GapEnds, &state.Rewinds.Held, &state.Rewinds.Late,
-		&state.Resume, &state.Transactions.Unsearched, &state.Transactions.Unfenced,
+		&state.Resume, &state.Transactions.Unsearched,
 	}
 }
 

@@ -97,6 +97,8 @@ type Rewinds struct {
 	// can have read the partition's new records. A late rewind may repeat any number of them.
 	Held Offsets `json:"held,omitempty"`
 	Late Offsets `json:"offsets,omitempty"`
+	// Reelected is set if a held rewind is from an election that has been made, although a newer one is planned.
+	Reelected bool `json:"reelected,omitempty"`
 	// Done lists the groups that need no late rewind, and Undecided lists the groups that wait for the operator's decision.
 	Done      []string `json:"done,omitempty"`
 	Undecided []string `json:"undecided,omitempty"`
@@ -122,8 +124,8 @@ func (r *Rewinds) Postpone(done []string) {
 type Transactions struct {
 	// MayHang is set while transactions may hang, or while coordinators may have lost the latest state of a producer.
 	MayHang bool `json:"mayHang,omitempty"`
-	// Unfenced holds the truncation offsets of the elected coordinators, until all of their producers are fenced.
-	Unfenced Offsets `json:"unfenced,omitempty"`
+	// Unfenced lists the coordinators' partitions whose affected producers have not all been fenced since an election.
+	Unfenced []int32 `json:"unfenced,omitempty"`
 	// InDoubt lists the transactions of [Findings.InDoubt] whose records are not exported yet.
 	InDoubt []txn.Transaction `json:"inDoubt,omitempty"`
 	// Unsearched holds the partitions that could not be searched for hanging transactions, because they had no leader. The
@@ -144,9 +146,10 @@ type Copies struct {
 
 // Command holds the arguments that resume a failover. Racks is empty for 'failover --elect-only'.
 type Command struct {
-	Racks     []string   `json:"racks,omitempty"`
-	Selection []string   `json:"selection,omitempty"`
-	Gaps      GapRequest `json:"gaps,omitempty"`
+	Racks      []string   `json:"racks,omitempty"`
+	Selection  []string   `json:"selection,omitempty"`
+	Gaps       GapRequest `json:"gaps,omitempty"`
+	SkipGroups []string   `json:"skipGroups,omitempty"`
 }
 
 // Failback lists the brokers that were active before a failover, and the topics to switch back to them.

@@ -76,10 +76,7 @@ func Open(client *kafka.Client, s *kafka.Snapshot) (*Store, error) {
 		return nil, err
 	}
 
-	hold, expiry := s.Observers.Hold()
-	if s.BrokerTime().After(expiry) {
-		clear(hold)
-	}
+	hold, expiry := s.HoldInForce()
 	return &Store{
 		Hold:      hold,
 		now:       s.BrokerTime,

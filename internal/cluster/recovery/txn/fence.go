@@ -31,25 +31,25 @@ type Producer struct {
 	TransactionalID string
 	ProducerID      int64
 
-	broker    int32
-	timeoutMs int32
+	broker int32
 	// epoch is the highest producer epoch that the coordinator or a partition has seen.
 	epoch int16
 }
 
 // FindProducers returns the producers whose next commit could be wrong, given the result of [Search.Find]:
 //
-//   - Every producer of an elected coordinator, unless it was fenced or restarted since. The coordinator may have lost
-//     any part of the producer's current transaction, and would take its commit for the commit of an earlier one.
-//   - A producer whose ongoing transaction includes an elected partition, which may have lost the records.
 //   - A producer whose transaction was ongoing when the coordinator lost records.
 //   - A producer with a hanging transaction, which its next marker would end too.
 //   - A producer whose latest epochs the coordinator has lost, and would hand out again.
 //
+// For the given partitions of [StateTopic], which have not been handled since an election, it also returns:
+//
+//   - A producer whose ongoing transaction includes a partition that may have lost records.
+//   - Every producer that has been neither fenced nor restarted since the coordinator lost records. Those may have
+//     included any part of its current transaction, whose commit would look like a retry of an earlier commit.
+//
 // It skips the coordinators for which [Search.Source] returns no broker.
-func (s Search) FindProducers(
-	ctx context.Context, open []Open, elected func(kafka.PartitionID) bool,
-) ([]Producer, error) {
+func (s Search) FindProducers(ctx context.Context, open []Open, unfenced []int32) ([]Producer, error) {
 	seen := map[int64]int16{}
 	for _, o := range open {
 		if o.Hanging || o.forgottenEpoch {
@@ -63,14 +63,14 @@ func (s Search) FindProducers(
 		for _, name := range slices.Sorted(maps.Keys(states)) {
 			state := states[name]
 			mayLackRecords := state.State == kmsg.TransactionStateOngoing &&
-				slices.ContainsFunc(partitionsIn(state.TxnMetadataValue), elected)
-			if state.predatesLoss && elected(id) || mayLackRecords || state.interrupted || lo.HasKey(seen, state.ProducerID) {
+				slices.ContainsFunc(partitionsIn(state.TxnMetadataValue), s.isTruncated)
+			byElection := slices.Contains(unfenced, id.Partition) && (mayLackRecords || state.predatesLoss)
+			if byElection || state.interrupted || lo.HasKey(seen, state.ProducerID) {
 				found[id.Partition] = append(found[id.Partition], Producer{
 					PartitionID:     id,
 					TransactionalID: name,
 					ProducerID:      state.ProducerID,
 					broker:          s.Source(id),
-					timeoutMs:       state.TimeoutMillis,
 					epoch:           max(state.ProducerEpoch, seen[state.ProducerID]),
 				})
 			}
@@ -146,6 +146,8 @@ func Fence(
 				busy = append(busy, p)
 			case isBusy || kerr.IsRetriable(err):
 				again = append(again, p)
+			case errors.As(err, new(*kerr.Error)): // one producer must not hold up the others
+				busy = append(busy, p)
 			default:
 				return "", fmt.Errorf("fence the producer of %q: %w", p.TransactionalID, err)
 			}
@@ -167,7 +169,7 @@ func (p Producer) fence(ctx context.Context, client *kafka.Client) error {
 	for {
 		req := kmsg.NewPtrInitProducerIDRequest()
 		req.TransactionalID = &p.TransactionalID
-		req.TransactionTimeoutMillis = p.timeoutMs
+		req.TransactionTimeoutMillis = 10_000 // the next producer sets its own
 		answer, err := client.Ask(ctx, p.broker, req)
 		if err != nil {
 			return err

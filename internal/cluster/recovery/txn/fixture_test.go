@@ -97,10 +97,8 @@ func (c *cluster) find() []txn.Open {
 	return open
 }
 
-func noneElected(kafka.PartitionID) bool { return false }
-
 func (c *cluster) outdated() []txn.Producer {
-	outdated, err := c.search().FindProducers(c.t.Context(), c.find(), noneElected)
+	outdated, err := c.search().FindProducers(c.t.Context(), c.find(), nil)
 	require.NoError(c.t, err)
 	return outdated
 }

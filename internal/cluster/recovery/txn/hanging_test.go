@@ -178,7 +178,7 @@ func TestWhatCannotBeRepaired(t *testing.T) {
 		assert.False(c.t, c.search().IsComplete())
 		assert.False(c.t, open[0].Hanging)
 
-		outdated, err := c.search().FindProducers(c.t.Context(), open, noneElected)
+		outdated, err := c.search().FindProducers(c.t.Context(), open, nil)
 		require.NoError(c.t, err)
 		assert.Empty(c.t, outdated)
 	})
@@ -292,7 +292,7 @@ func TestFenceIsRefused(t *testing.T) {
 		},
 		{name: "an abort never completes", answer: kerr.ConcurrentTransactions, busy: 1},
 		{name: "the coordinator never finishes loading", answer: kerr.CoordinatorLoadInProgress, err: safety.ErrTimeout},
-		{name: "any other error is returned", answer: kerr.InvalidTransactionTimeout, err: kerr.InvalidTransactionTimeout},
+		{name: "any other error leaves the producer to a later run", answer: kerr.InvalidTransactionTimeout, busy: 1},
 	}
 	for _, test := range tests {
 		run(t, test.name, func(c *cluster) {
