@@ -115,9 +115,9 @@ type failover struct {
 	plan *failoverPlan
 }
 
-// steps returns the steps that follow the fencing of the old leaders: hold, elect, repair and open. Clients are retrying
-// all the time, so they are held from before the first election until their state is repaired. Only writes outside
-// transactions resume with the elections.
+// steps returns the steps that follow the fencing of the old leaders: hold, elect, repair and open. Clients are
+// retrying all the time, so they are held from before the first election until their state is repaired. Only writes
+// outside transactions resume with the elections.
 func (f *failover) steps() []operate.Step {
 	var (
 		plan     operate.Plan
@@ -136,6 +136,10 @@ func (f *failover) steps() []operate.Step {
 			}
 			return nil
 		})
+	}
+	awaitWrites := func(ctx context.Context) {
+		_, waitErr = f.awaitWritable(ctx, f.plan.before, f.plan.selects)
+		done.Took = time.Since(began)
 	}
 
 	plan.Add("check for an interrupted run", func(ctx context.Context) error {
@@ -175,12 +179,9 @@ func (f *failover) steps() []operate.Step {
 	})
 	addWithUndo("check the offset gaps, and remove temporary settings", f.confirmGaps)
 	plan.Add("repair consumer groups", func(ctx context.Context) error {
-		var s *kafka.Snapshot
-		if s, waitErr = f.awaitWritable(ctx, f.plan.before, f.plan.selects); s == nil {
-			return waitErr
-		}
-		f.use(s)
-		done.Took = time.Since(began)
+		briefly, cancel := context.WithTimeout(ctx, heartbeatWait) // one slow replica must not prolong the hold
+		defer cancel()
+		awaitWrites(briefly)
 		groups = f.repairGroups(ctx)
 		return ctx.Err()
 	})
@@ -191,6 +192,9 @@ func (f *failover) steps() []operate.Step {
 		return err
 	})
 	plan.Add("check writes", func(ctx context.Context) (err error) {
+		if waitErr != nil {
+			awaitWrites(ctx)
+		}
 		if err := f.settleRegained(ctx); err != nil {
 			return err
 		}
@@ -216,8 +220,8 @@ func (f *failover) steps() []operate.Step {
 }
 
 // hold stores the truncation offsets and the open transactions, which cannot be derived from the logs once the new
-// leaders accept writes. In the same write, it holds the partitions that get a leader, and the affected producers of the
-// surviving coordinators. It returns those producers when all brokers know the hold.
+// leaders accept writes. In the same write, it holds the partitions that get a leader, and the affected producers of
+// the surviving coordinators. It returns those producers when all brokers know the hold.
 func (f *failover) hold(ctx context.Context) (open []txn.Open, producers []txn.Producer, err error) {
 	f.checkHold() // the confirmation and the export may have taken long
 	f.plan.record(f.state, f.snapshot)
@@ -346,7 +350,14 @@ func (f *failover) fenceWhenWritable(
 func (f *failover) repairGroups(ctx context.Context) []group.Group {
 	var outcome GroupsRepaired
 	rewinds := &f.state.Rewinds
-	rewind := func() error {
+	if len(rewinds.Held)+len(f.state.GapEnds) == 0 {
+		return nil
+	}
+
+	err := f.whileWritable(ctx, f.coordinators().Partitions(), func() error {
+		if err := f.moveCommitsOutOfGaps(ctx); err != nil || len(rewinds.Held) == 0 {
+			return err
+		}
 		repair, groups, err := f.planGroups(ctx, rewinds.Held, nil, f.SkipGroups)
 		if err == nil {
 			err = f.holdGroups(ctx, groups)
@@ -355,12 +366,7 @@ func (f *failover) repairGroups(ctx context.Context) []group.Group {
 			outcome, err = f.rewindGroups(ctx, repair, groups)
 		}
 		return err
-	}
-
-	err := f.moveCommitsOutOfGaps(ctx)
-	if len(rewinds.Held) > 0 {
-		err = errors.Join(err, f.whileWritable(ctx, f.coordinators().Partitions(), rewind))
-	}
+	})
 	if err != nil && ctx.Err() == nil {
 		f.operator.Notify(GroupsUnreachable{Reason: err})
 	}

@@ -278,8 +278,8 @@ func (r *run) plannedGapStart(id kafka.PartitionID) (offset int64, planned bool)
 	return r.state.TruncationOffsets.Get(id)
 }
 
-// confirmGaps reports which of the new leaders have written a gap, cancels the rewinds that those gaps make unnecessary,
-// and rolls back the temporary settings.
+// confirmGaps reports which of the new leaders have written a gap, cancels the rewinds that those gaps make
+// unnecessary, and rolls back the temporary settings.
 func (f *failover) confirmGaps(ctx context.Context) error {
 	s, winnerFailed, err := f.readGaps(ctx)
 	if err != nil {

@@ -77,7 +77,8 @@ func (plan *failoverPlan) mustBlockTruncation() bool {
 	return plan.isFailover() && len(plan.possible) > 0 && !slices.ContainsFunc(plan.losses, truncates)
 }
 
-// chooseLeaders derives the elections and the new roles from the snapshot alone, and reports whether there is anything to do.
+// chooseLeaders derives the elections and the new roles from the snapshot alone, and reports whether there is anything
+// to do.
 func (pl *planner) chooseLeaders(racks []string) (needed bool, err error) {
 	if len(racks) > 0 {
 		if err := pl.planSite(racks); err != nil {

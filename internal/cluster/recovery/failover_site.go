@@ -116,7 +116,8 @@ func switchoverStep(racks, topics []string) advice.Step {
 // run must select everything that the command selected. If the command was a failover, this run must also be a
 // failover.
 func (plan *failoverPlan) supersedes(running *state.Command) bool {
-	covers := len(plan.options.Selection) == 0 || len(running.Selection) > 0 && lo.Every(plan.options.Selection, running.Selection)
+	selection := plan.options.Selection
+	covers := len(selection) == 0 || len(running.Selection) > 0 && lo.Every(selection, running.Selection)
 	return covers && (plan.isFailover() || len(running.Racks) == 0)
 }
 

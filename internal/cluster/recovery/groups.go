@@ -49,8 +49,8 @@ func (r *run) readOpenCommits(ctx context.Context, commits group.Commits) error 
 }
 
 // readCommits reads the latest commits of all groups from the logs on the given brokers.
-func (r *run) readCommits(ctx context.Context, source func(kafka.PartitionID) int32) (commits group.Commits, err error) {
-	commits = group.Commits{}
+func (r *run) readCommits(ctx context.Context, source func(kafka.PartitionID) int32) (_ group.Commits, err error) {
+	commits := group.Commits{}
 	for _, id := range r.coordinators().Partitions() {
 		if err == nil && source(id) != kafka.None {
 			err = r.search(source).Read(ctx, id, 0, commits.Add)

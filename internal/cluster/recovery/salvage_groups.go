@@ -22,8 +22,8 @@ import (
 // LateRewind describes one partition of a group that is running, or may have consumed since the loss.
 type LateRewind struct {
 	group.Key
-	// The group may have skipped the new records from SkippedFrom on, and a rewind moves it back there. SkippedUntil is the
-	// end of the lost records that were found. It is unknown while brokers are missing.
+	// The group may have skipped the new records from SkippedFrom on, and a rewind moves it back there. SkippedUntil is
+	// the end of the lost records that were found. It is unknown while brokers are missing.
 	SkippedFrom  int64              `json:"skippedFrom"`
 	SkippedUntil kafka.Value[int64] `json:"skippedUntil"`
 	// Repeated is the number of records between SkippedFrom and the group's commit.
@@ -32,10 +32,11 @@ type LateRewind struct {
 	Requested bool `json:"requested"`
 }
 
-// requireRewinds schedules a rewind for the lost records that consumers could have read, unless an election has done so.
+// requireRewinds schedules a rewind for the lost records that consumers could have read, unless an election has done
+// so.
 //
-// That includes records whose offsets the leader has skipped with a gap. A tail ends where its replica stopped fetching,
-// so the old leader may have had more records, and consumers may have read beyond the gap.
+// That includes records whose offsets the leader has skipped with a gap. A tail ends where its replica stopped
+// fetching, so the old leader may have had more records, and consumers may have read beyond the gap.
 func (s *salvageRun) requireRewinds(ctx context.Context) {
 	cleanSince := sync.OnceValue(func() map[kafka.PartitionID]int32 { return s.client.CleanSince(ctx, s.snapshot) })
 	for _, tail := range s.unexplainedTails() {
@@ -62,7 +63,8 @@ func (s *salvageRun) requireRewinds(ctx context.Context) {
 }
 
 // readLostCommits returns the lost commits for the partitions that are rewound to the start of their logs. Other lost
-// commits are not used, because they may refer to an earlier topic of the same name, and could make a group skip records.
+// commits are not used, because they may refer to an earlier topic of the same name, and could make a group skip
+// records.
 func (s *salvageRun) readLostCommits(ctx context.Context) (group.Commits, error) {
 	toStart := map[kafka.PartitionID]bool{}
 	for id, offset := range s.state.Rewinds.Late.All() {

@@ -29,7 +29,7 @@ func TestLateRewinds(t *testing.T) {
 	}{
 		{name: "a group that has been idle is rewound", stops: true, want: 5},
 		{name: "a running group is left alone", want: 8, repeated: 3, staysOpen: true},
-		{name: "a group that has consumed is left alone", consumes: true, stops: true, want: 15, repeated: 10, staysOpen: true},
+		{name: "so is a group that has consumed", consumes: true, stops: true, want: 15, repeated: 10, staysOpen: true},
 		{name: "the operator asks for the rewind", consumes: true, options: rewindBilling, want: 5, repeated: 10},
 		{name: "the operator declines it", consumes: true, options: skipBilling, want: 15},
 	}

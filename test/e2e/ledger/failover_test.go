@@ -55,6 +55,6 @@ func (l *ledger) failOver(elected func()) {
 func (l *ledger) suspend(command *os.Process) {
 	require.NoError(l, command.Signal(syscall.SIGSTOP))
 	isHold := func(key string) bool { return strings.HasPrefix(key, "observer.note.hold") }
-	assert.True(l, lo.SomeBy(lo.Keys(l.Defaults(l, west[0])), isHold), "the command was suspended outside the hold")
+	assert.Positive(l, lo.CountBy(lo.Keys(l.Defaults(l, west[0])), isHold), "the command was suspended outside the hold")
 	time.AfterFunc(*stall, func() { assert.NoError(l, command.Signal(syscall.SIGCONT)) })
 }

@@ -21,8 +21,7 @@ func (l *ledger) requireCoordinators() {
 func (l *ledger) requireLostCommits(t require.TestingT, inWest logs) {
 	for _, a := range l.applications {
 		for _, topic := range a.topics() {
-			last, found := lo.Last(inWest.commits[subscription{a.name, topic}])
-			require.True(t, found, "%s has no commit in %s", a.name, topic)
+			last := lastOf(t, inWest.commits[subscription{a.name, topic}])
 			if slices.Contains(laggingTopics, topic) {
 				require.Greater(t, last.offset, inWest.ends[topic], "the commit of %s in %s", a.name, topic)
 			}
@@ -35,7 +34,7 @@ func (l *ledger) requireLostCommits(t require.TestingT, inWest logs) {
 func (l *ledger) requireHalfTransfers(t require.TestingT, inWest logs) {
 	h := l.history(t)
 	for _, a := range l.withRole(slow) {
-		atGate, _, _ := lo.FindLastIndexOf(h[a.name], func(e event) bool { return e.kind == waiting })
+		atGate := lastOf(t, lo.Filter(h[a.name], func(e event, _ int) bool { return e.kind == waiting }))
 		states := map[string]state{}
 		for _, r := range inWest.records {
 			if r.value == atGate.value {
@@ -48,4 +47,9 @@ func (l *ledger) requireHalfTransfers(t require.TestingT, inWest logs) {
 			return e.kind == committed && e.value == atGate.value
 		}), "%s was committed before the failover", atGate.value)
 	}
+}
+
+func lastOf[T any](t require.TestingT, list []T) T {
+	require.NotEmpty(t, list)
+	return list[len(list)-1]
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/gofrs/flock"
-	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -88,7 +87,7 @@ func (l *ledger) closeGates(apps applications) {
 	l.Await("the applications wait at their gates", func(t *assert.CollectT) {
 		h := l.history(t)
 		for _, a := range apps {
-			require.Equal(t, waiting, lo.LastOrEmpty(h[a.name]).kind, a.name)
+			require.Equal(t, waiting, lastOf(t, h[a.name]).kind, a.name)
 		}
 	})
 }

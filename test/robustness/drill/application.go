@@ -40,7 +40,8 @@ type applications struct {
 	// uncommitted are the values that were sent in a transaction whose commit was never requested.
 	uncommitted map[string]bool
 	// holdExpired is set if the hold of a killed failover has expired. A later commit marker can then make aborted records
-	// visible, which is tolerated only if observerctl reports those records. It is reset when the cluster is healthy again.
+	// visible, which is tolerated only if observerctl reports those records. It is reset when the cluster is healthy
+	// again.
 	holdExpired bool
 	// writtenAtFault is the number of records that were written before the last fault, and spanned lists the transactions
 	// that a failover has found open since then.

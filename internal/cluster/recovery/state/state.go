@@ -99,7 +99,8 @@ type Rewinds struct {
 	Late Offsets `json:"offsets,omitempty"`
 	// Reelected is set if a held rewind is from an election that has been made, although a newer one is planned.
 	Reelected bool `json:"reelected,omitempty"`
-	// Done lists the groups that need no late rewind, and Undecided lists the groups that wait for the operator's decision.
+	// Done lists the groups that need no late rewind, and Undecided lists the groups that wait for the operator's
+	// decision.
 	Done      []string `json:"done,omitempty"`
 	Undecided []string `json:"undecided,omitempty"`
 }

@@ -188,7 +188,8 @@ func (p Producer) fence(ctx context.Context, client *kafka.Client) error {
 }
 
 func (p Producer) hasUsedUpEpochs(ctx context.Context, client *kafka.Client) bool {
-	resp, err := client.Ask(ctx, p.broker, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{p.TransactionalID}})
+	req := &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{p.TransactionalID}}
+	resp, err := client.Ask(ctx, p.broker, req)
 	return err == nil && slices.ContainsFunc(resp.(*kmsg.DescribeTransactionsResponse).TransactionStates,
 		func(t kmsg.DescribeTransactionsResponseTransactionState) bool { return t.ProducerEpoch >= lastEpoch })
 }
