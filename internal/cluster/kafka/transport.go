@@ -52,6 +52,7 @@ var reads = []kmsg.Key{
 	kmsg.DescribeProducers,
 	kmsg.DescribeQuorum,
 	kmsg.DescribeTopicPartitions,
+	kmsg.DescribeTransactions,
 	kmsg.Fetch,
 	kmsg.ListGroups,
 	kmsg.ListOffsets,
@@ -59,6 +60,7 @@ var reads = []kmsg.Key{
 	kmsg.Metadata,
 	kmsg.OffsetFetch,
 	kmsg.OffsetForLeaderEpoch,
+	kmsg.StreamsGroupDescribe,
 }
 
 // retrying repeats a read request that was throttled, or whose connection was closed. A closed connection does not mean

@@ -99,11 +99,11 @@ func (r *run) undoInterrupted(ctx context.Context) error {
 	return r.rollBack(ctx, onlyRoles)
 }
 
-// undoInterruptedElection rolls back an interrupted run. Restoring the order of the replicas can increase leader
+// undoInterruptedElection rolls back an interrupted run. That can move leaders and increase leader
 // epochs, so it updates them in the run's snapshot.
 func (f *failover) undoInterruptedElection(ctx context.Context) error {
-	reorders := len(f.state.TemporaryOverrides.Assignments) > 0
-	if err := f.undoInterrupted(ctx); err != nil || !reorders {
+	due, _ := onlyRoles(f.state.TemporaryOverrides)
+	if err := f.undoInterrupted(ctx); err != nil || due.IsZero() {
 		return err
 	}
 
@@ -120,7 +120,11 @@ func (f *failover) undoInterruptedElection(ctx context.Context) error {
 			return fmt.Errorf("the interrupted run was rolled back, but %s has changed since the plan was made; "+
 				"run the command again", id)
 		}
-		planned.LeaderEpoch = p.LeaderEpoch
+	}
+	for t, p := range f.snapshot.Partitions() {
+		if current := now.Partition(t.Name, p.ID); current != nil {
+			p.Leader, p.LeaderEpoch = current.Leader, current.LeaderEpoch
+		}
 	}
 	return nil
 }

@@ -72,7 +72,7 @@ func (r *run) fenceProducers(ctx context.Context, all []txn.Producer, patience t
 	writable, blocked := lo.FilterReject(all, func(p txn.Producer, _ int) bool {
 		return isWritable(r.snapshot, p.PartitionID)
 	})
-	busy, denied, err := txn.Fence(ctx, r.client, writable, patience)
+	busy, denied, err := txn.Fence(ctx, r.client, r.snapshot, writable, patience)
 	if err != nil {
 		return nil, err
 	}

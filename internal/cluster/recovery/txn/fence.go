@@ -31,7 +31,6 @@ type Producer struct {
 	TransactionalID string
 	ProducerID      int64
 
-	broker int32
 	// epoch is the highest producer epoch that the coordinator or a partition has seen.
 	epoch int16
 }
@@ -70,7 +69,6 @@ func (s Search) FindProducers(ctx context.Context, open []Open, unfenced []int32
 					PartitionID:     id,
 					TransactionalID: name,
 					ProducerID:      state.ProducerID,
-					broker:          s.Source(id),
 					epoch:           max(state.ProducerEpoch, seen[state.ProducerID]),
 				})
 			}
@@ -110,22 +108,31 @@ func (s Search) lastStates(ctx context.Context, id kafka.PartitionID) (map[strin
 }
 
 // Fence aborts the producers' ongoing transactions, and invalidates their epochs. The transactional IDs should be held,
-// and their coordinators must be elected. Fence waits up to a minute for a coordinator to load.
+// and their coordinators must be elected in the snapshot. Fence waits up to a minute for a coordinator to load.
 //
 // A producer cannot be fenced while its coordinator is writing markers, which lasts as long as a partition rejects
 // writes. Fence waits only for the given time, and returns such producers as busy. It needs WRITE on the transactional
 // IDs, and returns the producers for which that is missing as denied.
 func Fence(
-	ctx context.Context, client *kafka.Client, pending []Producer, patience time.Duration,
+	ctx context.Context, client *kafka.Client, s *kafka.Snapshot, pending []Producer, patience time.Duration,
 ) (busy, denied []Producer, err error) {
 	busySince := map[Producer]time.Time{}
 	err = safety.Await(ctx, func() (string, error) {
+		if s == nil { // a coordinator may have moved since the last attempt
+			if s, err = client.Snapshot(ctx, StateTopic); err != nil {
+				return "", err
+			}
+		}
+
 		results := make([]error, len(pending))
 		var g errgroup.Group
 		g.SetLimit(parallelism)
 		for i, p := range pending {
 			g.Go(func() error {
-				results[i] = p.fence(ctx, client)
+				results[i] = kerr.NotCoordinator
+				if partition := s.Partition(p.Topic, p.Partition); partition != nil && partition.Leader != kafka.None {
+					results[i] = p.fence(ctx, client, partition.Leader)
+				}
 				return nil
 			})
 		}
@@ -153,7 +160,7 @@ func Fence(
 			}
 		}
 
-		pending = again
+		pending, s = again, nil
 		if len(pending) > 0 {
 			return fmt.Sprintf("the coordinator of %q to fence its producer", pending[0].TransactionalID), nil
 		}
@@ -164,20 +171,20 @@ func Fence(
 
 // fence sends InitProducerId, as a restarted producer would, until the producer's epoch is invalid. One request is
 // enough, unless the broker does not support the hold or the producer may be in the last epoch itself.
-func (p Producer) fence(ctx context.Context, client *kafka.Client) error {
+func (p Producer) fence(ctx context.Context, client *kafka.Client, broker int32) error {
 	mayBeInLastEpoch := p.epoch > lastEpoch/2
 	for {
 		req := kmsg.NewPtrInitProducerIDRequest()
 		req.TransactionalID = &p.TransactionalID
 		req.TransactionTimeoutMillis = 10_000 // the next producer sets its own
-		answer, err := client.Ask(ctx, p.broker, req)
+		answer, err := client.Ask(ctx, broker, req)
 		if err != nil {
 			return err
 		}
 
 		resp := answer.(*kmsg.InitProducerIDResponse)
 		switch err := kerr.ErrorForCode(resp.ErrorCode); {
-		case errors.Is(err, kerr.ConcurrentTransactions) && !mayBeInLastEpoch && p.hasUsedUpEpochs(ctx, client):
+		case errors.Is(err, kerr.ConcurrentTransactions) && !mayBeInLastEpoch && p.hasUsedUpEpochs(ctx, client, broker):
 			return nil // only the abort markers remain to be written
 		case err != nil || resp.ProducerID != p.ProducerID:
 			return err
@@ -187,9 +194,9 @@ func (p Producer) fence(ctx context.Context, client *kafka.Client) error {
 	}
 }
 
-func (p Producer) hasUsedUpEpochs(ctx context.Context, client *kafka.Client) bool {
+func (p Producer) hasUsedUpEpochs(ctx context.Context, client *kafka.Client, broker int32) bool {
 	req := &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{p.TransactionalID}}
-	resp, err := client.Ask(ctx, p.broker, req)
+	resp, err := client.Ask(ctx, broker, req)
 	return err == nil && slices.ContainsFunc(resp.(*kmsg.DescribeTransactionsResponse).TransactionStates,
 		func(t kmsg.DescribeTransactionsResponseTransactionState) bool { return t.ProducerEpoch >= lastEpoch })
 }

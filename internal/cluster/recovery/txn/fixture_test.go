@@ -104,7 +104,7 @@ func (c *cluster) outdated() []txn.Producer {
 }
 
 func (c *cluster) fence(ids []txn.Producer) {
-	busy, denied, err := txn.Fence(c.t.Context(), c.client, ids, time.Second)
+	busy, denied, err := txn.Fence(c.t.Context(), c.client, c.search().Snapshot, ids, time.Second)
 	require.NoError(c.t, err)
 	require.Empty(c.t, denied)
 	require.Empty(c.t, busy)

@@ -299,13 +299,26 @@ func TestFenceIsRefused(t *testing.T) {
 			loseEpochs(c)
 			c.edit(kafkatest.On(func(r *kmsg.InitProducerIDResponse) { r.ErrorCode = test.answer.Code }))
 
-			busy, denied, err := txn.Fence(c.t.Context(), c.client, c.outdated(), time.Second)
+			busy, denied, err := txn.Fence(c.t.Context(), c.client, c.search().Snapshot, c.outdated(), time.Second)
 
 			assert.ErrorIs(c.t, err, test.err)
 			assert.Len(c.t, denied, test.denied)
 			assert.Len(c.t, busy, test.busy)
 		})
 	}
+}
+
+func TestFenceFollowsTheCoordinator(t *testing.T) {
+	run(t, "it has moved since the snapshot", func(c *cluster) {
+		loseDecision(c)
+		before, producers := c.search().Snapshot, c.outdated()
+		require.NoError(c.t, c.Reassign(txn.StateTopic, 0, 1))
+
+		_, _, err := txn.Fence(c.t.Context(), c.client, before, producers, time.Second)
+
+		require.NoError(c.t, err)
+		assert.Empty(c.t, c.visible())
+	})
 }
 
 func TestATransactionThatEndsDuringTheSearchDoesNotHang(t *testing.T) {
