@@ -61,6 +61,9 @@ type Spec struct {
 	// observer.state, and hide the values of observer.* keys. If all brokers are minimal, the observer list comes only
 	// from ObserverFile. In all other respects, they behave as with the full patch.
 	Minimal []int32
+	// SkipsMarkers makes coordinators treat a partition without a leader as deleted, and end a transaction without
+	// writing its marker there. Kafka 4.3 does that.
+	SkipsMarkers bool
 	// WithoutHold lists the brokers that run an older generation of the patch, which ignores a hold.
 	WithoutHold []int32
 	// ClockAhead is how far the brokers' clocks are ahead of the caller's, for the expiry of a hold.

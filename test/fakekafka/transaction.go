@@ -195,6 +195,10 @@ func (l leader) complete(t transaction) {
 		if progress.canceled || slices.Contains(progress.done, name) {
 			continue
 		}
+		if p := l.view.partition(name.Topic, name.Partition); l.view.spec.SkipsMarkers && p != nil && p.Leader == none {
+			progress.done = append(progress.done, name)
+			continue
+		}
 		destination, err := l.view.leaderFrom(l.Leader, name)
 		if err != nil || destination.log().highWatermark < destination.log().end {
 			continue // a marker would time out, and every retry would add another

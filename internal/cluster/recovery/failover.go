@@ -166,14 +166,7 @@ func (f *failover) steps() []operate.Step {
 	addWithUndo("elect leaders", func(ctx context.Context) error {
 		return f.elect(ctx, func(id kafka.PartitionID) bool { return id.Topic != txn.StateTopic })
 	})
-	addWithUndo("end hanging transactions", func(ctx context.Context) error {
-		hanging := lo.Filter(open, func(o txn.Open, _ int) bool { return o.Hanging })
-		end := func() error { return f.endTransactions(ctx, hanging) }
-		if err := f.whileWritable(ctx, txn.PartitionsOf(hanging), end); err != nil {
-			return err
-		}
-		return f.release(ctx, kafka.HeldMarkers)
-	})
+	addWithUndo("end hanging transactions", func(ctx context.Context) error { return f.writeLostMarkers(ctx, open) })
 	addWithUndo("elect transaction coordinators, and fence producers", func(ctx context.Context) error {
 		return f.electCoordinators(ctx, open, unfenced)
 	})
@@ -303,6 +296,25 @@ func (f *failover) apply(ctx context.Context, plan safety.Plan) error {
 	}
 
 	return safety.ApplyIf(ctx, f.client, plan, f.plan.losses, sameEpochs)
+}
+
+// writeLostMarkers ends the hanging transactions, and then lets the coordinators write their own markers.
+func (f *failover) writeLostMarkers(ctx context.Context, open []txn.Open) (err error) {
+	// Search again if a coordinator has survived. In Kafka 4.3, it skips the markers of partitions without a leader, so
+	// the transactions that it has ended since the first search may hang too.
+	hasLeader := func(p kafka.Partition) bool { return p.Leader != kafka.None }
+	if len(open) > 0 && slices.ContainsFunc(f.plan.before.Topic(txn.StateTopic).Partitions, hasLeader) {
+		if open, err = f.search(f.futureLeader).Find(ctx, txn.PartitionsOf(open)); err != nil {
+			return err
+		}
+	}
+
+	hanging := lo.Filter(open, func(o txn.Open, _ int) bool { return o.Hanging })
+	end := func() error { return f.endTransactions(ctx, hanging) }
+	if err := f.whileWritable(ctx, txn.PartitionsOf(hanging), end); err != nil {
+		return err
+	}
+	return f.release(ctx, kafka.HeldMarkers)
 }
 
 // electCoordinators elects the transaction coordinators, fences their producers and the given ones, and then admits

@@ -437,3 +437,15 @@ func TestAPlanThatIsNotCarriedOutKeepsTheEarlierRewind(t *testing.T) {
 		assert.EqualValues(c.t, 5, c.CommittedOffset("billing", orders, 0))
 	})
 }
+
+func TestFencingLeavesNoTransactionHanging(t *testing.T) {
+	withSpec(t, fakekafka.Spec{SkipsMarkers: true}, func(c *sites) {
+		c.leadInWest(fakekafka.TransactionsTopic)
+		c.transfer(c.newPayments(true))
+		c.killEast()
+
+		c.run(toWest(fenced))
+
+		assert.Equal(c.t, c.acknowledged, c.committed())
+	})
+}
