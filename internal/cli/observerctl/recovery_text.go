@@ -136,7 +136,8 @@ func (s *recoveryScreen) printHold(event recovery.Event) {
 	switch e := event.(type) {
 	case recovery.HoldExpired:
 		s.unheld = true
-		s.printStep(false, "hold", "expired before the repairs were finished, so %s", unheldRisks)
+		s.printStep(false, "hold", "expired before the repairs were finished, so %s. Only a salvage rewinds groups now. "+
+			"Run it without waiting for the old site, because a later rewind repeats more records", unheldRisks)
 	case recovery.StillHeld:
 		s.printStep(false, "hold", "consumers and transactions wait for up to %.0f minutes, and then continue without "+
 			"their repairs. Run the command again before that", kafka.HoldDuration.Minutes())
@@ -280,7 +281,7 @@ func (s *recoveryScreen) printClientPlan(p recovery.Proposal) {
 	if slices.ContainsFunc(p.Gaps.Topics, hasNoGap) && p.HasGroups {
 		s.printf("Reads resume after groups beyond the new log end are rewound.")
 	}
-	s.printGroupPlan("These groups rejoin if they are running, and resume from", p.Groups)
+	s.printGroupPlan("These groups rejoin if they are running. Unless they commit again, they resume from", p.Groups)
 	if p.Elections > 0 && p.HasTransactions {
 		s.printf("Affected transactional producers are fenced, and their open transactions aborted.")
 	}

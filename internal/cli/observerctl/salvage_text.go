@@ -10,6 +10,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/group"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/textutil"
 )
@@ -48,7 +49,9 @@ func (s *recoveryScreen) printSalvagePlan(p *recovery.SalvagePlan, dir string) {
 }
 
 func (s *recoveryScreen) printRewinds(p *recovery.SalvagePlan) {
-	s.printGroupPlan("These groups would skip records, and are rewound to", p.Groups)
+	late := lo.KeyBy(p.LateRewinds, func(r recovery.LateRewind) string { return r.Group })
+	idle := lo.Reject(p.Groups, func(c group.Change, _ int) bool { return lo.HasKey(late, c.Group) })
+	s.printGroupPlan("These idle groups would skip records, and are rewound to", idle)
 	if len(p.NotRewound) > 0 {
 		s.printf("--rewind-group has no effect on %s, which is not waiting for a rewind.", textutil.JoinAnd(p.NotRewound))
 	}

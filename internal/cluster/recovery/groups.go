@@ -91,6 +91,7 @@ func (r *run) rewindGroups(
 	r.checkHold()
 
 	r.result.Groups = append(r.result.Groups, outcome.Changes...)
+	r.store.Findings.SkippedGroups = lo.Union(r.store.Findings.SkippedGroups, r.SkipGroups)
 	r.result.FailedGroups = outcome.Failed
 	r.operator.Notify(outcome)
 	return outcome, nil

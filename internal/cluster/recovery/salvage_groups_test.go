@@ -59,6 +59,7 @@ func TestLateRewinds(t *testing.T) {
 				assert.ElementsMatch(c.t, planned.Groups, result.Groups)
 				assert.Equal(c.t, test.staysOpen, result.Recovery != nil)
 				assert.True(c.t, result.Report.HoldExpired)
+				assert.ElementsMatch(c.t, test.options.SkipGroups, result.Report.SkippedGroups)
 				if test.repeated > 0 {
 					assert.Equal(c.t, []recovery.LateRewind{{
 						Key:          group.Key{Group: "billing", PartitionID: kafka.PartitionID{Topic: orders}},

@@ -36,6 +36,9 @@ func checkRecoveryOpen(f *facts) *Finding {
 	if !f.canRescue() {
 		finding.Details = slices.Concat(f.Recovery.Findings(), f.Recovery.Offsets.Findings())
 	}
+	if stored, _ := f.snapshot.Observers.Hold(); stored.BlocksClients() && checkClientsHeld(f) == nil {
+		finding.explain("The hold has expired, so clients are running without their repairs.")
+	}
 	if f.snapshot.Observers.ZooKeeper && !f.Recovery.Began.Known && !f.hasDiverged() {
 		finding.explain("With ZooKeeper, observers also save unacknowledged writes after an ordinary change of leader. " +
 			"If no broker has crashed or lost a disk, and no election was unclean, no acks=all write is missing.")
@@ -52,6 +55,8 @@ func summarizeRecovery(f *facts) string {
 		left = "a salvage is not finished"
 	case f.divergence.expected:
 		return "the lost records can now be exported with salvage"
+	case len(open.UndecidedGroups) > 0:
+		left = "consumer groups need your decision"
 	case open.Groups || open.Transactions:
 		left = "consumers may skip records, or hang"
 	case open.MissesRecords():

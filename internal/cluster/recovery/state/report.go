@@ -30,6 +30,8 @@ type Findings struct {
 	WrittenOff bool `json:"writtenOff,omitempty"`
 	// HoldExpired is set if clients were admitted before a failover had repaired their transactions and groups.
 	HoldExpired bool `json:"holdExpired,omitempty"`
+	// SkippedGroups lists the groups that the operator has exempted from a rewind.
+	SkippedGroups []string `json:"skippedGroups,omitempty"`
 	// InDoubt lists the transactions that may have been aborted although their producers had committed them.
 	InDoubt []txn.Transaction `json:"inDoubt,omitempty"`
 	// Published lists the transactions that became visible although they should have been aborted.
