@@ -34,6 +34,12 @@ func (plan *failoverPlan) leaderCandidates(
 
 // balanceWinners spreads the planned leaders of a failover evenly, wherever several replicas have equally good logs.
 func (pl *planner) balanceWinners(s *kafka.Snapshot) {
+	// A winner outside the site is no observer during the elections. It would also win wherever it precedes the site's
+	// replicas, so each winner must come first in its assignment, as already planned.
+	if !lo.Every(pl.site.brokers, lo.Values(leadersOf(pl.possible))) {
+		return
+	}
+
 	stale := lo.Keyify(pl.state.StaleReplicas(pl.snapshot))
 	best := leadersOf(pl.possible)
 	leaders := operate.BalancedLeaders(s, func(p health.Partition) []int32 {

@@ -423,3 +423,19 @@ func TestAnElectionWaitsUntilTheISRsHaveShrunk(t *testing.T) {
 		})
 	}
 }
+
+func TestAReturnedBrokerWinsOnlyWhereItIsAhead(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.CreateTopic("pair", 2, []int32{1, 2, 3, 4})
+		c.lagOn("pair")
+		require.NoError(c.t, c.Produce("pair", 0, segment.Record{Value: "only in east"}))
+		c.Kill(1)
+		c.killEast()
+		c.Start(1)
+
+		c.run(toWest(fenced))
+
+		assert.Len(c.t, c.Records("pair", 0, c.Partition("pair", 0).Leader), 1)
+		assert.Contains(c.t, []int32{3, 4}, c.Partition("pair", 1).Leader)
+	})
+}
