@@ -91,9 +91,9 @@ can wait for it to expire instead. The command then:
   1. makes the brokers hold the affected consumers and transactional producers;
   2. turns the brokers in all other racks into observers;
   3. relaxes min.insync.replicas and observer.max.lag.ms where necessary;
-  4. elects the most up-to-date replicas, which accept writes outside transactions at once;
-  5. ends hanging transactions, and fences the producers that may have lost records;
-  6. rewinds the consumer groups that would skip new records, and releases the hold.
+  4. elects the most up-to-date replicas, which accept plain writes at once;
+  5. ends hanging transactions, and fences the affected producers;
+  6. rewinds the groups that would skip new records, and releases the hold.
 
 Consumers that store offsets outside Kafka may still skip records; see 'observerctl help offset-gap'. If the
 command is interrupted, run it again within two minutes. After that, the hold expires.

@@ -374,7 +374,8 @@ func (f *failover) repairGroups(ctx context.Context) []group.Group {
 		if err == nil {
 			err = f.holdGroups(ctx, groups)
 		}
-		if f.checkHold(); err == nil && len(rewinds.Held) > 0 {
+		f.checkHold()
+		if err == nil && len(rewinds.Held) > 0 {
 			outcome, err = f.rewindGroups(ctx, repair, groups)
 		}
 		return err

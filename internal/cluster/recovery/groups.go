@@ -59,7 +59,7 @@ func (r *run) readCommits(ctx context.Context, source func(kafka.PartitionID) in
 	return commits, err
 }
 
-// rewindGroups repairs those of the groups that need it, and reports the outcome. It skips the groups whose
+// rewindGroups repairs the groups that need it, and reports the outcome. It skips the groups whose
 // coordinators reject writes.
 func (r *run) rewindGroups(
 	ctx context.Context, repair group.Repair, groups []group.Group,

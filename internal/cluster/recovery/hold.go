@@ -47,7 +47,7 @@ func (r *run) holdProducers(producers []txn.Producer, open []txn.Open) {
 	})...)
 }
 
-// holdGroups holds those of the groups that need a repair.
+// holdGroups holds the groups that need a repair.
 func (r *run) holdGroups(ctx context.Context, groups []group.Group) error {
 	groups = lo.Filter(groups, func(g group.Group, _ int) bool { return g.NeedsRepair() })
 	if len(groups) == 0 {
@@ -115,7 +115,7 @@ func (f *failover) holdAbsent(ctx context.Context, evicted []group.Group) []grou
 }
 
 // awaitLateMembers releases each held member when it rejoins, and all of them after [coordinatorTimeout]. Behind a
-// broken link, a member can find the new leaders long before it gives up on its old coordinator.
+// broken link, a member can find the new leaders long before it stops waiting for its old coordinator.
 func (f *failover) awaitLateMembers(ctx context.Context, absent []group.Group) error {
 	sinceOutage := f.plan.before.BrokerTime().Sub(f.result.Staleness.Newest)
 	deadline := time.Now().Add(min(coordinatorTimeout-sinceOutage, maxMemberWait))
@@ -126,7 +126,8 @@ func (f *failover) awaitLateMembers(ctx context.Context, absent []group.Group) e
 		}
 
 		f.operator.Notify(AwaitingMembers{})
-		if absent = f.holdAbsent(ctx, absent); len(f.store.Hold[kafka.HeldConsumers]) != held {
+		absent = f.holdAbsent(ctx, absent)
+		if len(f.store.Hold[kafka.HeldConsumers]) != held {
 			return "the members to rejoin", f.store.Save(ctx)
 		}
 		return "the members to rejoin", nil

@@ -115,7 +115,8 @@ func (s *salvageRun) planRewinds(ctx context.Context) (repair group.Repair, allo
 		if isLate {
 			s.result.LateRewinds = append(s.result.LateRewinds, s.describeRewinds(g, requested)...)
 		}
-		if g.OnlyIfIdle = !requested; isLate && !requested {
+		g.OnlyIfIdle = !requested
+		if isLate && !requested {
 			rewinds.Undecided = append(rewinds.Undecided, g.Name)
 		} else {
 			allowed = append(allowed, g)

@@ -206,7 +206,8 @@ func (d *drill) commit(p *producer) {
 		p.earlierDecision = d.lastDecision(p.id).Value
 	}
 	err := p.Commit()
-	if p.committing = kerr.IsRetriable(err) && d.isSimulated(); p.committing { // a real client has already retried
+	p.committing = kerr.IsRetriable(err) && d.isSimulated() // a real client has already retried
+	if p.committing {
 		p.open = records
 		return
 	}

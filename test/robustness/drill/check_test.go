@@ -370,6 +370,7 @@ func TestApplicationsJudgeARecovery(t *testing.T) {
 			history: func(d *drill) {
 				spec := fakekafka.ConsumerSpec{Group: "old", Topics: d.groups[0].spec.Topics, Earliest: true, NoEpochs: true}
 				d.groups = []*group{{Consumer: d.cluster.Consumer(spec), spec: spec, seen: map[string]bool{}}}
+				d.groups[0].processed = map[string]bool{}
 				loseEast(d, d.active[0].Topic, func() {
 					d.write(d.active, 1)
 					d.consume()

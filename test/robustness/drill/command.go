@@ -160,7 +160,7 @@ func (d *drill) interleave(args []string) (stop func()) {
 			d.noteOpenTransaction()
 		}
 		d.writeBehindLink()
-		if d.payments.committing {
+		if d.payments.committing || d.payments.spanning != nil && random.IntN(2) == 0 {
 			d.commit(d.payments)
 		}
 		if d.traffic && random.IntN(odds) == 0 {
