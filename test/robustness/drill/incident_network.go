@@ -39,6 +39,11 @@ func (d *drill) loseSite() {
 	if !d.vary(3, "incident", "an open transaction") {
 		d.commit(d.payments)
 	}
+	// A real client would block the drill while it retries.
+	retriesCommit := d.payments.open == nil && d.seed%2 == 0 && d.isSimulated()
+	if retriesCommit {
+		d.send(d.payments)
+	}
 	d.consume()
 	restartsEmpty := d.vary(8, "incident", "the site restarts with empty disks")
 	switch {
@@ -60,7 +65,10 @@ func (d *drill) loseSite() {
 	}
 
 	d.unsettled = true
-	if d.payments.open != nil && d.vary(2, "incident", "an abandoned transaction") {
+	if retriesCommit {
+		d.recordEvent("incident", "a commit during the outage")
+		d.commit(d.payments)
+	} else if d.payments.open != nil && d.vary(2, "incident", "an abandoned transaction") {
 		d.payments = d.newProducer("successor", applicationHost)
 	}
 	d.restartConsumers()
