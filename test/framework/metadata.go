@@ -52,7 +52,7 @@ func (f Fixture) Defaults(t require.TestingT, broker int32) map[string]*string {
 	return values
 }
 
-// ObserverState returns the observer.state.* entries of a broker, without that prefix.
+// ObserverState returns the observer.state.* entries of a broker, without that prefix. It omits the broker's clock.
 func (f Fixture) ObserverState(broker int32) map[string]string {
 	f.Helper()
 	req := kmsg.NewPtrDescribeConfigsRequest()
@@ -69,6 +69,7 @@ func (f Fixture) ObserverState(broker int32) map[string]string {
 		require.True(f, c.ReadOnly, c.Name)
 		state[strings.TrimPrefix(c.Name, "observer.state.")] = *c.Value
 	}
+	delete(state, "time.ms")
 	return state
 }
 
