@@ -218,7 +218,17 @@ func (f *failover) steps() []operate.Step {
 func (f *failover) hold(ctx context.Context) (open []txn.Open, producers []txn.Producer, err error) {
 	f.checkHold() // the confirmation and the export may have taken long
 	f.plan.record(f.state, f.snapshot)
-	f.state.Running.SkipGroups = f.SkipGroups
+	f.state.Running.SkipGroups, f.state.Running.HoldExpired = f.SkipGroups, f.result.HoldExpired
+
+	// If a winner could not save its diverged records, only the export shows where they begin.
+	regained, err := f.regainedSegments()
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, segment := range regained.Segments {
+		f.plan.recordDivergence(f.state, segment.PartitionID(), segment.From)
+	}
+
 	if f.state.Transactions.MayHang {
 		if open, err = f.findTransactions(ctx, f.search(f.futureLeader)); err != nil {
 			return nil, nil, err

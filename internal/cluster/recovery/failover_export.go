@@ -51,32 +51,18 @@ func (f *failover) exportEndangered(ctx context.Context) error {
 // [state.Settled], so that they need no export. The exported segments move to [PrecautionDir], so that 'salvage copy'
 // does not produce their records a second time.
 func (f *failover) settleRegained(ctx context.Context) error {
-	logOf := func(o export.Origin) kafka.Log {
-		winner, elected := f.plan.winners[o.PartitionID()]
-		if !elected || o.Find(f.plan.before) == nil {
-			return kafka.Log{}
-		}
-		return f.plan.before.Partition(o.Topic, o.Partition).Log(winner)
-	}
-
 	for broker, reported := range f.plan.before.States {
 		for _, file := range reported.Saved {
 			origin := export.Origin{Topic: file.Topic, TopicID: file.TopicID, Partition: file.Partition}
-			if logOf(origin).Holds(file.From, file.Until, file.Epoch) {
+			if f.winnerLog(origin).Holds(file.From, file.Until, file.Epoch) {
 				f.store.Settled.Add(broker, file)
 			}
 		}
 	}
 
-	exported, err := openExport(f.dir)
-	if err != nil {
-		return err
-	}
-	regained := exported.Where(func(s export.Segment) bool {
-		return !s.OneTransaction && !s.Salvaged() && logOf(s.Origin).Holds(s.From, s.Until, s.LastEpoch)
-	})
+	regained, err := f.regainedSegments()
 	if len(regained.Segments) == 0 {
-		return nil
+		return err
 	}
 
 	// Remove the segments from the stored state before moving them. Otherwise, a run that is killed after the move would
@@ -86,4 +72,20 @@ func (f *failover) settleRegained(ctx context.Context) error {
 		return err
 	}
 	return regained.MoveTo(filepath.Join(f.dir, PrecautionDir))
+}
+
+// regainedSegments returns the exported segments whose records a winner has.
+func (f *failover) regainedSegments() (export.Export, error) {
+	exported, err := openExport(f.dir)
+	return exported.Where(func(s export.Segment) bool {
+		return !s.OneTransaction && !s.Salvaged() && f.winnerLog(s.Origin).Holds(s.From, s.Until, s.LastEpoch)
+	}), err
+}
+
+func (f *failover) winnerLog(o export.Origin) kafka.Log {
+	winner, elected := f.plan.winners[o.PartitionID()]
+	if !elected || o.Find(f.plan.before) == nil {
+		return kafka.Log{}
+	}
+	return f.plan.before.Partition(o.Topic, o.Partition).Log(winner)
 }

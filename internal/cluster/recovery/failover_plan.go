@@ -272,9 +272,23 @@ func (plan *failoverPlan) record(stored *state.State, s *kafka.Snapshot) {
 	gaps := lo.KeyBy(plan.gaps.Topics, func(gap TopicGap) string { return gap.Topic })
 	for _, planned := range plan.possible {
 		recordTruncation(stored, s, planned.PartitionID, planned.Logs[0])
+		if from, hasDiverged := s.DivergedAt(planned.PartitionID, planned.Logs[0]); hasDiverged {
+			plan.recordDivergence(stored, planned.PartitionID, from)
+		}
 		if size := gaps[planned.Topic].Size; size > 0 {
 			stored.GapEnds.Raise(planned.PartitionID, planned.Logs[0].End.Value+size)
 		}
+	}
+}
+
+// recordDivergence handles a winner that had diverged from the old leader, to whose records the groups' commits refer.
+// If the old leaders had lost their disks, the election of the group coordinators restores the earlier commits instead,
+// and those match the winner's log.
+func (plan *failoverPlan) recordDivergence(stored *state.State, id kafka.PartitionID, from int64) {
+	stored.Resume.Lower(id, from)
+	isCoordinator := func(e operate.Election) bool { return e.Topic == group.OffsetsTopic }
+	if from > 0 || !slices.ContainsFunc(plan.possible, isCoordinator) {
+		stored.Rewinds.Held.Lower(id, from)
 	}
 }
 
@@ -293,16 +307,6 @@ func recordTruncation(stored *state.State, s *kafka.Snapshot, id kafka.Partition
 	earlier, _ := stored.TruncationOffsets.Get(id)
 	if elected && int64(winner.LastEpoch.Value) <= epoch {
 		rewindTo(earlier)
-	}
-
-	// Groups must also be rewound if the winner had diverged from the old leader, because their commits refer to the old
-	// leader's records. Divergence at offset 0 is an exception. It means that the old leaders had lost their disks,
-	// including the offset commits. The election restores the earlier commits, which match the winner's log.
-	if from, hasDiverged := s.DivergedAt(id, winner); hasDiverged {
-		stored.Resume.Lower(id, from)
-		if from > 0 {
-			rewindTo(from)
-		}
 	}
 
 	p := s.Partition(id.Topic, id.Partition)

@@ -31,8 +31,11 @@ func (r *run) checkHold() {
 	if r.store.HoldExpired() && len(r.state.Rewinds.Held) > 0 {
 		r.state.Rewinds.Postpone(nil)
 		r.store.Findings.HoldExpired = true
+		if r.state.Running != nil {
+			r.state.Running.HoldExpired = true
+		}
 	}
-	if r.store.Findings.HoldExpired && r.state.Running != nil && !r.result.HoldExpired {
+	if lo.FromPtr(r.state.Running).HoldExpired && !r.result.HoldExpired {
 		r.result.HoldExpired = true
 		r.operator.Notify(HoldExpired{})
 	}

@@ -151,6 +151,8 @@ type Command struct {
 	Selection  []string   `json:"selection,omitempty"`
 	Gaps       GapRequest `json:"gaps,omitempty"`
 	SkipGroups []string   `json:"skipGroups,omitempty"`
+	// HoldExpired makes each run that resumes the command repeat the warning.
+	HoldExpired bool `json:"holdExpired,omitempty"`
 }
 
 // Failback lists the brokers that were active before a failover, and the topics to switch back to them.
