@@ -269,6 +269,7 @@ func (plan *failoverPlan) record(stored *state.State, s *kafka.Snapshot) {
 		stored.Transactions.Unfenced = lo.Map(t.Partitions, func(p kafka.Partition, _ int) int32 { return p.ID })
 	}
 
+	plan.recordRevertedCommits(stored, s)
 	gaps := lo.KeyBy(plan.gaps.Topics, func(gap TopicGap) string { return gap.Topic })
 	for _, planned := range plan.possible {
 		recordTruncation(stored, s, planned.PartitionID, planned.Logs[0])
@@ -277,6 +278,21 @@ func (plan *failoverPlan) record(stored *state.State, s *kafka.Snapshot) {
 		}
 		if size := gaps[planned.Topic].Size; size > 0 {
 			stored.GapEnds.Raise(planned.PartitionID, planned.Logs[0].End.Value+size)
+		}
+	}
+}
+
+// recordRevertedCommits handles a group coordinator that never followed the winner of an earlier election. It brings
+// back the commits from before that failover, so the partitions that keep their leaders need their rewinds again.
+func (plan *failoverPlan) recordRevertedCommits(stored *state.State, s *kafka.Snapshot) {
+	reverts := slices.ContainsFunc(plan.possible, func(e operate.Election) bool {
+		epoch, planned := stored.Epochs.Get(e.PartitionID)
+		elected := planned && s.Partition(e.Topic, e.Partition).HadLeaderSince(int32(epoch))
+		return e.Topic == group.OffsetsTopic && elected && int64(e.Logs[0].LastEpoch.Value) <= epoch
+	})
+	for id, offset := range stored.TruncationOffsets.All() {
+		if _, isHeld := stored.Rewinds.Held.Get(id); reverts && !isHeld && !plan.elects(id) && kafka.TakesGap(id.Topic) {
+			stored.RequireRewind(id, offset)
 		}
 	}
 }

@@ -126,6 +126,7 @@ var formerFailures = []struct {
 }{
 	{name: "the note of a reversed failover shortened an epoch of the leader", seeds: []uint64{9100229, 9100342}},
 	{name: "the resume offset ignores where a winner without a saved file has diverged", seeds: []uint64{600020}},
+	{name: "a second failover brings back commits that the first had rewound", seeds: []uint64{703035}},
 	{name: "the report omits replicas that are diverged now", seeds: []uint64{28}},
 	{name: "the beginning of a transaction that spans the loss is not exported", seeds: []uint64{92, 333}},
 	{name: "the failback is advised while a controller is offline", seeds: []uint64{1029}},
