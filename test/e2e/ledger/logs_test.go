@@ -39,7 +39,7 @@ type subscription struct{ group, topic string }
 
 // logs is the content of one site's logs.
 type logs struct {
-	// records are those of the data topics, and ends their log end offsets.
+	// records holds the records of the data topics. ends maps each topic to its log end offset.
 	records []record
 	ends    map[string]int64
 	commits map[subscription][]commit

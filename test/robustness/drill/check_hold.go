@@ -96,7 +96,8 @@ func (d *drill) noteFault() {
 // noteRewinds accepts that a group reads records again if the running command asks for its rewind.
 func (d *drill) noteRewinds(args []string) {
 	for _, g := range d.groups {
-		if g.rewinding = slices.Contains(args, "--rewind-group") && slices.Contains(args, g.spec.Group); g.rewinding {
+		g.rewinding = slices.Contains(args, "--rewind-group") && slices.Contains(args, g.spec.Group)
+		if g.rewinding {
 			d.recordEvent("operator", "rewinds a group")
 			clear(g.processed)
 		}
