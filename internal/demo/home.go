@@ -15,7 +15,7 @@ import (
 
 	"github.com/google/renameio/v2"
 
-	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/contexts"
 	"observer-patch/internal/errkind"
 )
 
@@ -50,7 +50,7 @@ func FindHome() (Home, error) {
 		base = filepath.Join(userHome, ".local", "state")
 	}
 
-	contextsFile, err := kafka.ContextsFile()
+	contextsFile, err := contexts.Path()
 	if err != nil {
 		return Home{}, errkind.Invalid.Wrap(err)
 	}
@@ -139,26 +139,26 @@ func (h Home) createCluster(ctx context.Context, config Config) (State, error) {
 		return State{}, err
 	}
 
-	contexts, err := h.readOtherContexts()
+	saved, err := h.readOtherContexts()
 	if err != nil {
 		return State{}, err
 	}
-	contexts.Add(ContextName, kafka.Context{Bootstrap: strings.Join(state.Bootstrap(), ","), ClusterID: state.ClusterID})
-	return state, contexts.Write(h.contextsFile)
+	saved.Add(ContextName, contexts.Context{Bootstrap: strings.Join(state.Bootstrap(), ","), ClusterID: state.ClusterID})
+	return state, saved.Write(h.contextsFile)
 }
 
 // readOtherContexts returns the user's contexts. It fails if one of them is already called [ContextName].
-func (h Home) readOtherContexts() (*kafka.Contexts, error) {
-	contexts, err := kafka.ReadContexts(h.contextsFile)
+func (h Home) readOtherContexts() (*contexts.File, error) {
+	saved, err := contexts.Read(h.contextsFile)
 	if err != nil {
 		return nil, err
 	}
 
-	if other, taken := contexts.Contexts[ContextName]; taken {
+	if other, taken := saved.Contexts[ContextName]; taken {
 		return nil, errkind.Refused.Errorf("the context %[1]s belongs to another cluster, at %[2]s; if you need it, save "+
 			"it under another name, and then run 'observerctl context delete %[1]s'", ContextName, other.Bootstrap)
 	}
-	return contexts, nil
+	return saved, nil
 }
 
 // Down stops the cluster's processes, and deletes its files and its observerctl context. It also succeeds if there is
@@ -236,16 +236,16 @@ func (h Home) deleteContext() error {
 		return err
 	}
 
-	contexts, err := kafka.ReadContexts(h.contextsFile)
+	saved, err := contexts.Read(h.contextsFile)
 	if err != nil {
 		return err
 	}
-	if saved, exists := contexts.Contexts[ContextName]; !exists || saved.ClusterID != string(clusterID) {
+	if own, exists := saved.Contexts[ContextName]; !exists || own.ClusterID != string(clusterID) {
 		return nil
 	}
 
-	if err := contexts.Delete(ContextName); err != nil {
+	if err := saved.Delete(ContextName); err != nil {
 		return err
 	}
-	return contexts.Write(h.contextsFile)
+	return saved.Write(h.contextsFile)
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/contexts"
 	"observer-patch/internal/errkind"
 	"observer-patch/test/framework/tier"
 )
@@ -36,17 +36,17 @@ func rebootedHome(t *testing.T, clusterOfContext string) Home {
 	require.NoError(t, os.Mkdir(h.NodesDir(), 0o700))
 	require.NoError(t, os.WriteFile(filepath.Join(h.dir, clusterIDName), []byte("old"), 0o600))
 
-	var contexts kafka.Contexts
-	contexts.Add("prod", kafka.Context{})
-	contexts.Add(ContextName, kafka.Context{ClusterID: clusterOfContext})
-	require.NoError(t, contexts.Write(h.contextsFile))
+	var saved contexts.File
+	saved.Add("prod", contexts.Context{})
+	saved.Add(ContextName, contexts.Context{ClusterID: clusterOfContext})
+	require.NoError(t, saved.Write(h.contextsFile))
 	return h
 }
 
 func contextNames(t *testing.T, h Home) []string {
-	contexts, err := kafka.ReadContexts(h.contextsFile)
+	saved, err := contexts.Read(h.contextsFile)
 	require.NoError(t, err)
-	return contexts.Names()
+	return saved.Names()
 }
 
 func TestDownAfterAReboot(t *testing.T) {

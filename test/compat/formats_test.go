@@ -56,7 +56,7 @@ var formats = map[string]string{
 	"note-switchover": "operate: operate.PendingSwitchover",
 	"note-settled":    "state: []string",
 
-	"contexts":        "kafka: kafka.Contexts",
+	"contexts":        "contexts: contexts.File",
 	"export-manifest": "export: export.Segment",
 	"quorum-origin":   "quorum: quorum.origin",
 	"recipe":          "recipe: recipe.Recipe",

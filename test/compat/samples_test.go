@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/cluster/contexts"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/layout"
 	"observer-patch/internal/cluster/recovery/export"
@@ -104,12 +105,12 @@ func TestHeadersOfCopiedRecords(t *testing.T) {
 }
 
 func TestContextsStayInTheirFile(t *testing.T) {
-	t.Setenv(kafka.ConfigVariable, "")
+	t.Setenv(contexts.ConfigVariable, "")
 	t.Setenv("HOME", t.TempDir())
 	dir, err := os.UserConfigDir()
 	require.NoError(t, err)
 
-	path, err := kafka.ContextsFile()
+	path, err := contexts.Path()
 	require.NoError(t, err)
 	assert.Equal(t, filepath.Join(dir, "observer-patch/config.yaml"), path)
 }

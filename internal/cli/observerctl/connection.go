@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/contexts"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/errkind"
@@ -54,7 +55,7 @@ func (c *connection) connector(env *Env) (func() (*kafka.Client, error), error) 
 		}, nil
 	}
 
-	s, err := kafka.Resolve(c.settings)
+	s, err := contexts.Resolve(c.settings)
 	if err != nil {
 		return nil, errkind.Invalid.Wrap(err)
 	}

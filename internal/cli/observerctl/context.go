@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli"
-	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/contexts"
 	"observer-patch/internal/errkind"
 )
 
@@ -21,7 +21,7 @@ func NewContext(env *Env) *cobra.Command {
 		Use:   "context",
 		Short: "Save and select the connection settings of clusters",
 		Long: `A context is a name for the addresses of a cluster and the path of its client.properties. Commands without
---bootstrap-server use the current context. --context or $` + kafka.ContextVariable + ` selects another one.`,
+--bootstrap-server use the current context. --context or $` + contexts.ContextVariable + ` selects another one.`,
 		Example: "  observerctl context list",
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
@@ -47,8 +47,8 @@ that you add becomes the current context.`,
 			}
 
 			done := fmt.Sprintf("saved context %s: cluster %s at %s", args[0], saved.ClusterID, saved.Bootstrap)
-			return editContexts(env, done, func(contexts *kafka.Contexts) error {
-				contexts.Add(args[0], saved)
+			return editContexts(env, done, func(c *contexts.File) error {
+				c.Add(args[0], saved)
 				return nil
 			})
 		},
@@ -59,23 +59,23 @@ that you add becomes the current context.`,
 }
 
 // discover builds a context from the cluster's ID and the addresses of its brokers.
-func (c *connection) discover(ctx context.Context, env *Env) (kafka.Context, error) {
+func (c *connection) discover(ctx context.Context, env *Env) (contexts.Context, error) {
 	if len(c.settings.Bootstrap) == 0 {
-		return kafka.Context{}, errkind.Invalid.Errorf("--bootstrap-server is missing")
+		return contexts.Context{}, errkind.Invalid.Errorf("--bootstrap-server is missing")
 	}
 
 	client, err := c.connect(env)
 	if err != nil {
-		return kafka.Context{}, err
+		return contexts.Context{}, err
 	}
 	defer client.Close()
 
 	s, err := client.Snapshot(ctx)
 	if err != nil {
-		return kafka.Context{}, err
+		return contexts.Context{}, err
 	}
 
-	return kafka.NewContext(s, c.settings.CommandConfig)
+	return contexts.New(s, c.settings.CommandConfig)
 }
 
 func newContextUse(env *Env) *cobra.Command {
@@ -86,7 +86,7 @@ func newContextUse(env *Env) *cobra.Command {
 		Args:              cli.ExactlyOneArg("the name of a context"),
 		ValidArgsFunction: completeContexts,
 		RunE: func(_ *cobra.Command, args []string) error {
-			return editContexts(env, "selected context "+args[0], func(c *kafka.Contexts) error { return c.Use(args[0]) })
+			return editContexts(env, "selected context "+args[0], func(c *contexts.File) error { return c.Use(args[0]) })
 		},
 	}
 }
@@ -99,7 +99,7 @@ func newContextDelete(env *Env) *cobra.Command {
 		Args:              cli.ExactlyOneArg("the name of a context"),
 		ValidArgsFunction: completeContexts,
 		RunE: func(_ *cobra.Command, args []string) error {
-			return editContexts(env, "deleted context "+args[0], func(c *kafka.Contexts) error { return c.Delete(args[0]) })
+			return editContexts(env, "deleted context "+args[0], func(c *contexts.File) error { return c.Delete(args[0]) })
 		},
 	}
 }
@@ -119,15 +119,15 @@ func newContextList(env *Env) *cobra.Command {
 		Example: "  observerctl context list -o json",
 		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			contexts, _, err := readContexts()
+			saved, _, err := readContexts()
 			if err != nil {
 				return err
 			}
 
-			current := cmp.Or(os.Getenv(kafka.ContextVariable), contexts.Current)
-			rows := lo.Map(contexts.Names(), func(name string, _ int) contextRow {
-				saved := contexts.Contexts[name]
-				return contextRow{Name: name, Current: name == current, ClusterID: saved.ClusterID, Bootstrap: saved.Bootstrap}
+			current := cmp.Or(os.Getenv(contexts.ContextVariable), saved.Current)
+			rows := lo.Map(saved.Names(), func(name string, _ int) contextRow {
+				c := saved.Contexts[name]
+				return contextRow{Name: name, Current: name == current, ClusterID: c.ClusterID, Bootstrap: c.Bootstrap}
 			})
 
 			header := table.Row{"current", "name", "cluster", "brokers"}
@@ -145,41 +145,41 @@ func newContextList(env *Env) *cobra.Command {
 	return cmd
 }
 
-func readContexts() (contexts *kafka.Contexts, path string, err error) {
-	if path, err = kafka.ContextsFile(); err != nil {
+func readContexts() (saved *contexts.File, path string, err error) {
+	if path, err = contexts.Path(); err != nil {
 		return nil, "", errkind.Invalid.Wrap(err)
 	}
 
-	contexts, err = kafka.ReadContexts(path)
-	return contexts, path, err
+	saved, err = contexts.Read(path)
+	return saved, path, err
 }
 
 // editContexts applies edit to the contexts file, and then prints the message done and the current context. It warns if
 // the environment variable overrides the current context.
-func editContexts(env *Env, done string, edit func(*kafka.Contexts) error) error {
-	contexts, path, err := readContexts()
+func editContexts(env *Env, done string, edit func(*contexts.File) error) error {
+	saved, path, err := readContexts()
 	if err != nil {
 		return err
 	}
-	if err := edit(contexts); err != nil {
+	if err := edit(saved); err != nil {
 		return err
 	}
-	if err := contexts.Write(path); err != nil {
+	if err := saved.Write(path); err != nil {
 		return err
 	}
 
-	if override := os.Getenv(kafka.ContextVariable); override != "" && override != contexts.Current {
-		env.Log.Warn(fmt.Sprintf("commands use the context %s until you unset %s", override, kafka.ContextVariable))
+	if override := os.Getenv(contexts.ContextVariable); override != "" && override != saved.Current {
+		env.Log.Warn(fmt.Sprintf("commands use the context %s until you unset %s", override, contexts.ContextVariable))
 	}
-	_, err = fmt.Fprintf(env.Out, "%s\ncurrent context in %s: %s\n", done, path, cmp.Or(contexts.Current, "none"))
+	_, err = fmt.Fprintf(env.Out, "%s\ncurrent context in %s: %s\n", done, path, cmp.Or(saved.Current, "none"))
 	return err
 }
 
 // completeContexts offers the names of the saved contexts to the shell.
 func completeContexts(*cobra.Command, []string, string) ([]cobra.Completion, cobra.ShellCompDirective) {
-	contexts, _, err := readContexts()
+	saved, _, err := readContexts()
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveError
 	}
-	return contexts.Names(), cobra.ShellCompDirectiveNoFileComp
+	return saved.Names(), cobra.ShellCompDirectiveNoFileComp
 }

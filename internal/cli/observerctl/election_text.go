@@ -11,7 +11,7 @@ import (
 
 	"observer-patch/internal/cli"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/textutil"
 )
 
@@ -19,13 +19,13 @@ import (
 // own row, or Kafka's internal topics.
 type electionGroup struct {
 	name      string
-	elections []operate.Election
+	elections []triage.Election
 }
 
 // printElections prints the planned elections. The default summary is short enough to share one screen with the
 // confirmation prompt. With -v, it prints a row for each partition.
-func (s *recoveryScreen) printElections(elections []operate.Election) {
-	var applications, internal, impossible []operate.Election
+func (s *recoveryScreen) printElections(elections []triage.Election) {
+	var applications, internal, impossible []triage.Election
 	for _, e := range elections {
 		switch {
 		case e.Leader == kafka.None:
@@ -37,7 +37,7 @@ func (s *recoveryScreen) printElections(elections []operate.Election) {
 		}
 	}
 
-	slices.SortStableFunc(applications, func(a, b operate.Election) int {
+	slices.SortStableFunc(applications, func(a, b triage.Election) int {
 		return textutil.ApplicationsFirst(a.Topic, b.Topic)
 	})
 
@@ -51,20 +51,20 @@ func (s *recoveryScreen) printElections(elections []operate.Election) {
 		printTable(s, groupElections(applications, internal), header, electionGroup.row)
 	}
 
-	if safe := lo.CountBy(elections, func(e operate.Election) bool { return e.Safe }); safe > 0 {
+	if safe := lo.CountBy(elections, func(e triage.Election) bool { return e.Safe }); safe > 0 {
 		s.printf("No acks=all records are lost on %s, if the live logs are intact.", textutil.Count(safe, "partition"))
 	}
-	for _, alike := range lo.PartitionBy(impossible, func(e operate.Election) string { return e.Problem }) {
-		names := lo.Map(alike, func(e operate.Election, _ int) string { return e.String() })
+	for _, alike := range lo.PartitionBy(impossible, func(e triage.Election) string { return e.Problem }) {
+		names := lo.Map(alike, func(e triage.Election, _ int) string { return e.String() })
 		s.printf("No leader for %s: %s", s.join(names), alike[0].Problem)
 	}
 }
 
-func groupElections(applications, internal []operate.Election) []electionGroup {
+func groupElections(applications, internal []triage.Election) []electionGroup {
 	const mostRows = 4
 
 	var groups []electionGroup
-	topics := lo.PartitionBy(applications, func(e operate.Election) string { return e.Topic })
+	topics := lo.PartitionBy(applications, func(e triage.Election) string { return e.Topic })
 	for i, ofTopic := range topics {
 		if rest := topics[i:]; i == mostRows-1 && len(rest) > 1 {
 			name := textutil.Count(len(rest), "more topic") + " (see -v)"
@@ -100,14 +100,14 @@ func (g electionGroup) row() table.Row {
 	// Point out empty logs. While the old leader is offline, there is no way to distinguish an unused partition from a
 	// partition whose records were never replicated.
 	var partitions any = len(g.elections)
-	empty := lo.CountBy(g.elections, func(e operate.Election) bool { return e.Logs[0].End.Value == 0 })
+	empty := lo.CountBy(g.elections, func(e triage.Election) bool { return e.Logs[0].End.Value == 0 })
 	if empty > 0 && g.name != internalTopics {
 		partitions = fmt.Sprintf("%d (%d empty)", len(g.elections), empty)
 	}
 	return table.Row{g.name, partitions, names, formatLastRecord(slices.MaxFunc(times, time.Time.Compare))}
 }
 
-func electionRow(e operate.Election) table.Row {
+func electionRow(e triage.Election) table.Row {
 	var others []string
 	for _, l := range e.Logs[1:] {
 		others = append(others, fmt.Sprintf("%d: %d", l.Broker, l.End.Value))

@@ -15,7 +15,7 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cli/observerctl"
 	"observer-patch/internal/cluster/advice"
-	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/contexts"
 	"observer-patch/internal/cluster/kafka/recordbatch"
 	"observer-patch/internal/cluster/recovery/quorum"
 	"observer-patch/test/framework"
@@ -29,7 +29,7 @@ import (
 // connect and report their metadata offsets.
 func stoppedController(t *testing.T, clusterID string) (config, segment string) {
 	dir := t.TempDir()
-	t.Setenv(kafka.ConfigVariable, filepath.Join(dir, "no-contexts.yaml"))
+	t.Setenv(contexts.ConfigVariable, filepath.Join(dir, "no-contexts.yaml"))
 	config = filepath.Join(dir, "controller.properties")
 	segment = filepath.Join(dir, quorum.LogName, "00000000000000000000.log")
 	topicRecord := []byte("\x01\x02\x00\x07orders0123456789abcdef\x00")

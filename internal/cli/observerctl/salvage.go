@@ -13,6 +13,7 @@ import (
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/export"
+	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
@@ -112,7 +113,7 @@ func openExport(env *Env, dir string, selection operate.Selector) (export.Export
 		fmt.Fprintf(env.Err, "%s is a separate export, and is skipped; specify that directory to read it\n",
 			textutil.Sanitize(nested))
 	}
-	return operate.OpenExport(dir, selection)
+	return triage.OpenExport(dir, selection)
 }
 
 func needsExport(_ *cobra.Command, args []string) error {

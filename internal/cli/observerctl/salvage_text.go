@@ -8,10 +8,10 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/group"
 	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/textutil"
 )
 
@@ -154,15 +154,15 @@ func (s *recoveryScreen) printSummary(e recovery.Reported) {
 	}
 }
 
-var copyReasons = map[operate.CopyReason]string{
-	operate.CopyIncomplete: "the replica lacks the leader's first records",
-	operate.CopyNoTopicID:  "the topic has no ID",
-	operate.CopyUnsaved: "the broker could not save the records; to avoid the copy, free disk space or raise " +
+var copyReasons = map[triage.CopyReason]string{
+	triage.CopyIncomplete: "the replica lacks the leader's first records",
+	triage.CopyNoTopicID:  "the topic has no ID",
+	triage.CopyUnsaved: "the broker could not save the records; to avoid the copy, free disk space or raise " +
 		kafka.SavedMaxBytesKey + " (and restart the broker after an interrupted failover)",
-	operate.CopyCompacted:        "compaction may have dropped older values in favor of the lost records",
-	operate.CopyMissedTombstones: "deleted keys could return after an absence of more than delete.retention.ms",
-	operate.CopyOffloaded:        "its first lost records are only in tiered storage",
-	operate.CopyOtherOffset:      "the broker would not truncate exactly where the export begins",
+	triage.CopyCompacted:        "compaction may have dropped older values in favor of the lost records",
+	triage.CopyMissedTombstones: "deleted keys could return after an absence of more than delete.retention.ms",
+	triage.CopyOffloaded:        "its first lost records are only in tiered storage",
+	triage.CopyOtherOffset:      "the broker would not truncate exactly where the export begins",
 }
 
 func (s *recoveryScreen) printFullCopies(copies []recovery.FullCopy, rate int64) {
@@ -172,7 +172,7 @@ func (s *recoveryScreen) printFullCopies(copies []recovery.FullCopy, rate int64)
 
 	s.printf("%s cannot be truncated in place, and will be deleted and copied from the leaders in full:",
 		textutil.Count(len(copies), "replica"))
-	for _, alike := range lo.PartitionBy(copies, func(c recovery.FullCopy) operate.CopyReason { return c.Reason }) {
+	for _, alike := range lo.PartitionBy(copies, func(c recovery.FullCopy) triage.CopyReason { return c.Reason }) {
 		names := lo.Map(alike, func(c recovery.FullCopy, _ int) string { return fmt.Sprintf("%s on broker %d", c, c.Broker) })
 		s.printf("  %s: %s.", textutil.JoinFirst(names), copyReasons[alike[0].Reason])
 	}

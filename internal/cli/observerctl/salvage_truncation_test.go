@@ -11,8 +11,8 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/test/fakekafka"
 )
 
@@ -165,12 +165,12 @@ func TestPlanExplainsFullCopy(t *testing.T) {
 		prepare func(*incident)
 		// away is the time between the divergence and the salvage.
 		away time.Duration
-		want operate.CopyReason
+		want triage.CopyReason
 	}{
 		{
 			name:    "the diverged records exceed observer.saved.max.bytes",
 			prepare: func(c *incident) { c.SetDefault(kafka.SavedMaxBytesKey, "1") },
-			want:    operate.CopyUnsaved,
+			want:    triage.CopyUnsaved,
 		},
 		{
 			name: "the log cleaner has processed the diverged records",
@@ -178,9 +178,9 @@ func TestPlanExplainsFullCopy(t *testing.T) {
 				compact(c)
 				c.Compact("orders")
 			},
-			want: operate.CopyCompacted,
+			want: triage.CopyCompacted,
 		},
-		{name: "tombstones may be gone", prepare: compact, away: 25 * time.Hour, want: operate.CopyMissedTombstones},
+		{name: "tombstones may be gone", prepare: compact, away: 25 * time.Hour, want: triage.CopyMissedTombstones},
 		{name: "tombstones are still there", prepare: compact, away: 23 * time.Hour},
 		{name: "time does not matter without compaction", away: 25 * time.Hour},
 	}

@@ -22,37 +22,6 @@ const (
 	RefusalNotice = "refused: this plan was not applied"
 )
 
-// Plan is what a command wants to do to a cluster. Making a plan changes nothing; only its steps do.
-type Plan struct {
-	// Show prints the details, below the cluster's name. An error stops the plan. It may be nil.
-	Show func() error
-	// Question is the confirmation prompt, such as "Promote broker 4?".
-	Question string
-	// Risks are full sentences about the harm that the plan may do. They are printed last, above the prompt.
-	Risks []string
-	// Needs lists the permissions that the steps require.
-	Needs []kafka.Permission
-	// Safety is the change to the metadata. The runner refuses it if it endangers the records of an online replica, or
-	// stops writes through observer.max.lag.ms. It is nil if the planner has done its own review.
-	Safety *safety.Plan
-	// Accepted lists the possible data losses that the runner has found in [Plan.Safety], and that the operator accepts by
-	// confirming the plan. The runner sets it, and the steps pass it to [safety.Apply].
-	Accepted []safety.Loss
-	Steps    []Step
-}
-
-// Step is a named part of a plan. Running the command again must finish a step that was interrupted.
-type Step struct {
-	// Name is a short imperative, such as "elect leaders".
-	Name string
-	Run  func(context.Context) error
-}
-
-// Add appends a step.
-func (p *Plan) Add(name string, run func(context.Context) error) {
-	p.Steps = append(p.Steps, Step{Name: name, Run: run})
-}
-
 // Runner checks a plan, prints it, asks for confirmation, and runs its steps. All commands that change a cluster use
 // it.
 type Runner struct {

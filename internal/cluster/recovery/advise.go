@@ -10,6 +10,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/textutil"
 )
 
@@ -54,8 +55,8 @@ func (r *run) nextSteps(open *state.Outstanding, needed ...int32) []advice.Step 
 	}
 
 	steps := r.startStopped(open, slices.Concat(open.Awaited, needed), advice.ReplicatesNewLeaders)
-	diverged, _ := operate.DivergedReplicas(r.snapshot, nil)
-	if len(operate.SoleCopies(diverged, r.state)) > 0 { // salvage would refuse; see checkSoleCopies
+	diverged, _ := triage.DivergedReplicas(r.snapshot, nil)
+	if len(triage.SoleCopies(diverged, r.state)) > 0 { // salvage would refuse; see checkSoleCopies
 		return append(steps, advice.Step{Kind: advice.Status})
 	}
 
@@ -113,7 +114,7 @@ func (s *salvageRun) adviseAfterSalvage(open *state.Outstanding, problems []Prob
 	}
 
 	if open != nil {
-		s.adviseToContinue(s.nextSteps(open, operate.BlockingBrokers(s.snapshot, s.sources.copied)...)...)
+		s.adviseToContinue(s.nextSteps(open, triage.BlockingBrokers(s.snapshot, s.sources.copied)...)...)
 		return
 	}
 
@@ -169,8 +170,8 @@ func (r *run) startStopped(open *state.Outstanding, brokers []int32, effect advi
 
 // adviseOnBlocked handles elections in which the controller would prefer another broker to the broker with the best
 // log. It advises stopping the preferred brokers during the election, unless the quorum needs them.
-func (r *run) adviseOnBlocked(blocked []operate.Election) {
-	first, found := lo.Find(blocked, func(e operate.Election) bool {
+func (r *run) adviseOnBlocked(blocked []triage.Election) {
+	first, found := lo.Find(blocked, func(e triage.Election) bool {
 		return len(e.Stop) > 0 && health.QuorumSurvives(r.snapshot, e.Stop)
 	})
 	if !found {
@@ -190,7 +191,7 @@ func (r *run) adviseOnBlocked(blocked []operate.Election) {
 			election.Targets.Partitions = append(election.Targets.Partitions, operate.PartitionArgument(e.PartitionID))
 		}
 	}
-	steps := operate.DuringOutage(first.Stop, r.snapshot.Broker(first.Logs[0].Broker), election)
+	steps := triage.DuringOutage(first.Stop, r.snapshot.Broker(first.Logs[0].Broker), election)
 	r.advise(advice.Procedure{Goal: advice.Unblock, Steps: steps})
 }
 
@@ -203,11 +204,11 @@ func (s *salvageRun) adviseOnDiverged(open *state.Outstanding) {
 		salvage.Targets.EmptyObservers = true
 		salvage.Forecast.Effect = advice.EmptiesObservers
 	}
-	start := s.startStopped(open, operate.BlockingBrokers(s.snapshot, s.sources.copied), advice.EnablesRebuild)
+	start := s.startStopped(open, triage.BlockingBrokers(s.snapshot, s.sources.copied), advice.EnablesRebuild)
 	alternatives := []advice.Procedure{{Goal: advice.RecoverAtNewOffsets, Steps: append(start, salvage)}}
 
 	scope := advice.Targets{Partitions: s.Selection, Path: s.dir}
-	if steps := operate.ElectDiverged(s.snapshot, s.sources.diverged, scope); steps != nil {
+	if steps := triage.ElectDiverged(s.snapshot, s.sources.diverged, scope); steps != nil {
 		alternatives = append(alternatives, advice.Procedure{Goal: advice.RestoreOffsets, Steps: steps})
 	}
 	s.advise(alternatives...)
@@ -216,12 +217,12 @@ func (s *salvageRun) adviseOnDiverged(open *state.Outstanding) {
 // checkSoleCopies refuses to empty observers that hold the only copy of a partition's records. Only --empty-observers
 // overrides this check; --yes does not.
 func (s *salvageRun) checkSoleCopies() error {
-	sole := operate.SoleCopies(s.sources.diverged, s.state)
+	sole := triage.SoleCopies(s.sources.diverged, s.state)
 	if len(sole) == 0 || s.options.EmptyObservers {
 		return nil
 	}
 
-	s.advise(operate.KeepSoleCopies(s.snapshot, s.sources.diverged, advice.Targets{Partitions: s.Selection, Path: s.dir}))
+	s.advise(triage.KeepSoleCopies(s.snapshot, s.sources.diverged, advice.Targets{Partitions: s.Selection, Path: s.dir}))
 	return advice.Refusef("only observers have the records of %s, and this would empty them. Follow the steps above; "+
 		"with --empty-observers, only the export keeps the records", textutil.JoinFirst(sole))
 }

@@ -13,9 +13,9 @@ import (
 
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/export"
+	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/segment"
 )
@@ -330,7 +330,7 @@ func TestRestoredOffsetsRewindGroupsToTheDivergence(t *testing.T) {
 		client := kafka.NewClient(c.Cluster)
 		s, err := client.Inspect(c.t.Context())
 		require.NoError(c.t, err)
-		bothSides, err := operate.DivergedRanges(s, nil, true)
+		bothSides, err := triage.DivergedRanges(s, nil, true)
 		require.NoError(c.t, err)
 		_, err = export.FromBrokers(c.t.Context(), client, s, bothSides, "both")
 		require.NoError(c.t, err)
@@ -395,7 +395,7 @@ func TestAKilledElectionAwaitsNoExportThatItHasMoved(t *testing.T) {
 		c.loseTail(1)
 		c.write(2)
 		s := c.snapshot()
-		bothSides := lo.Must(operate.DivergedRanges(s, nil, true))
+		bothSides := lo.Must(triage.DivergedRanges(s, nil, true))
 		lo.Must(export.FromBrokers(c.t.Context(), kafka.NewClient(c.Cluster), s, bothSides, "both"))
 		c.Stop(east...)
 

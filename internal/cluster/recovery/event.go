@@ -9,6 +9,7 @@ import (
 	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/group"
 	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/cluster/recovery/txn"
 	"observer-patch/internal/cluster/safety"
 )
@@ -43,7 +44,7 @@ type TooManyElections struct{ Limit int }
 
 // LogsCompared lists the planned election of each leaderless partition. Partitions without an electable replica come
 // first.
-type LogsCompared struct{ Elections []operate.Election }
+type LogsCompared struct{ Elections []triage.Election }
 
 // PlanRefused reports that the plan has failed the safety check. The run's error says why.
 type PlanRefused struct{}
@@ -74,7 +75,7 @@ type Proposal struct {
 	// Regains is set if a new leader contains records that the offline brokers have lost. Restarting those brokers is then
 	// not an alternative to the election.
 	Regains   bool
-	Staleness operate.Staleness
+	Staleness triage.Staleness
 	Gaps      GapPlan
 	// Tiered are the topics whose remote segments the elections can make unreadable.
 	Tiered []string

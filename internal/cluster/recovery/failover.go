@@ -16,6 +16,7 @@ import (
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/group"
 	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/cluster/recovery/txn"
 	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/errkind"
@@ -283,7 +284,7 @@ func (f *failover) elect(ctx context.Context, selected func(kafka.PartitionID) b
 	if err != nil {
 		return err
 	}
-	return operate.AwaitLeaders(ctx, f.client, elections)
+	return triage.AwaitLeaders(ctx, f.client, elections)
 }
 
 func (f *failover) apply(ctx context.Context, plan safety.Plan) error {
@@ -504,7 +505,7 @@ func (f *failover) finish(ctx context.Context, done Done, waitErr error) (*state
 
 	// A partition without any live replica cannot get a leader. Count such a partition as a failure only if the operator
 	// selected it explicitly.
-	failed := lo.CountBy(f.plan.blocked, func(planned operate.Election) bool {
+	failed := lo.CountBy(f.plan.blocked, func(planned triage.Election) bool {
 		return len(planned.Offline) < len(planned.Replicas) || len(f.Selection) > 0
 	})
 

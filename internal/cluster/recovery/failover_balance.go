@@ -10,6 +10,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/cluster/safety"
 )
 
@@ -48,7 +49,7 @@ func (pl *planner) balanceWinners(s *kafka.Snapshot) {
 			return pl.leaderCandidates(p, p.Leader, stale)
 		}
 		return lo.Filter(pl.leaderCandidates(p, winner, stale), func(broker int32, _ int) bool {
-			return operate.CompareLogs(p, p.Log(broker), p.Log(winner)) == 0
+			return triage.CompareLogs(p, p.Log(broker), p.Log(winner)) == 0
 		})
 	})
 

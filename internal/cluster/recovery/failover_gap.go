@@ -13,6 +13,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/errkind"
 )
@@ -83,7 +84,7 @@ func (pl *planner) chooseGaps() error {
 	pl.options.Gaps = lo.Assign(pl.inheritedGaps(stored), pl.options.Gaps)
 	pl.gaps.OneSize = stored.ZooKeeper
 
-	topics := lo.Map(pl.possible, func(planned operate.Election, _ int) string { return planned.Topic })
+	topics := lo.Map(pl.possible, func(planned triage.Election, _ int) string { return planned.Topic })
 	var withGap []string
 	for _, topic := range slices.Compact(topics) {
 		if !kafka.TakesGap(topic) {
@@ -187,9 +188,9 @@ func (pl *planner) checkGapSupport() error {
 
 // sizeGaps gives each topic the largest gap that one of its partitions needs.
 func (pl *planner) sizeGaps(ctx context.Context) {
-	byTopic := lo.GroupBy(pl.possible, func(planned operate.Election) string { return planned.Topic })
+	byTopic := lo.GroupBy(pl.possible, func(planned triage.Election) string { return planned.Topic })
 
-	var estimated []operate.Election
+	var estimated []triage.Election
 	for _, gap := range pl.gaps.Topics {
 		if gap.Size != kafka.NoGap && gap.Source != GapRequested {
 			estimated = append(estimated, byTopic[gap.Topic]...)

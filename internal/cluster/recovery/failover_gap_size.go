@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery/triage"
 )
 
 // This file estimates the size of an offset gap, which is the range of offsets that a newly elected leader (the winner)
@@ -28,7 +28,7 @@ const (
 // number of records in an equally long window that ends at the winner's last record. Multiplying a recent write rate by
 // the elapsed time would instead give huge results for a topic that has been idle since a burst, or whose timestamps
 // are old event times.
-func (pl *planner) estimateLosses(ctx context.Context, elections []operate.Election) map[kafka.PartitionID]int64 {
+func (pl *planner) estimateLosses(ctx context.Context, elections []triage.Election) map[kafka.PartitionID]int64 {
 	now := time.Now()
 	queries := map[kafka.PartitionID]*kafka.TimeQuery{}
 	for _, planned := range elections {
@@ -86,7 +86,7 @@ func doubleUntil(size, needed int64) int64 {
 // neededGap returns the size of a gap that starts at the winner's log end offset, and ends the given number of offsets
 // beyond the highest used offset. An offset counts as used if it is in a live replica's log, or in the gap of an
 // earlier election.
-func (pl *planner) neededGap(planned operate.Election, room int64) int64 {
+func (pl *planner) neededGap(planned triage.Election, room int64) int64 {
 	var used int64
 	for _, log := range planned.Logs {
 		used = max(used, log.End.Value)

@@ -13,9 +13,9 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/group"
 	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/cluster/recovery/txn"
 	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/errkind"
@@ -31,7 +31,7 @@ type failoverPlan struct {
 	site Site
 	// possible lists the leaderless partitions that have an electable replica. blocked lists the other leaderless
 	// partitions.
-	possible, blocked []operate.Election
+	possible, blocked []triage.Election
 	// winners maps each partition that has an electable replica to its planned leader.
 	winners map[kafka.PartitionID]int32
 	// keepsOrder is set for the partitions whose new order of replicas is not rolled back after the elections.
@@ -102,10 +102,10 @@ func (pl *planner) chooseLeaders(racks []string) (needed bool, err error) {
 		return false, pl.reportNothingToDo()
 	}
 
-	if pl.changes, err = operate.PlanUnclean(&moved, pl.possible); err != nil {
+	if pl.changes, err = triage.PlanUnclean(&moved, pl.possible); err != nil {
 		return false, err
 	}
-	pl.changes.Config = lo.Assign(pl.changes.Config, operate.SuspendMaxLag(&moved, pl.possible))
+	pl.changes.Config = lo.Assign(pl.changes.Config, triage.SuspendMaxLag(&moved, pl.possible))
 	temporary := lo.Reject(pl.changes.Assignments, func(a kafka.Assignment, _ int) bool {
 		return pl.keepsOrder[a.PartitionID]
 	})
@@ -152,7 +152,7 @@ func (pl *planner) checkCapacity() error {
 }
 
 func (pl *planner) compareLogs(s *kafka.Snapshot) {
-	for _, planned := range operate.PlanElections(s) {
+	for _, planned := range triage.PlanElections(s) {
 		switch p, _ := health.Find(s, planned.PartitionID); {
 		case !pl.selects(p):
 		case planned.Leader == kafka.None:
@@ -173,7 +173,7 @@ func (pl *planner) compareLogs(s *kafka.Snapshot) {
 
 func (plan *failoverPlan) elects(id kafka.PartitionID) bool { return lo.HasKey(plan.winners, id) }
 
-func leadersOf(elections []operate.Election) map[kafka.PartitionID]int32 {
+func leadersOf(elections []triage.Election) map[kafka.PartitionID]int32 {
 	leaders := map[kafka.PartitionID]int32{}
 	for _, e := range elections {
 		leaders[e.PartitionID] = e.Leader
@@ -183,7 +183,7 @@ func leadersOf(elections []operate.Election) map[kafka.PartitionID]int32 {
 
 func (pl *planner) reportNothingToDo() error {
 	pl.operator.Notify(NothingToElect{Narrowed: len(pl.Selection) > 0, Racks: pl.site.Racks})
-	diverged, incomplete := operate.DivergedReplicas(pl.snapshot, pl.Selection)
+	diverged, incomplete := triage.DivergedReplicas(pl.snapshot, pl.Selection)
 	if pl.state.Running != nil {
 		pl.adviseToContinue(pl.state.Running.Step())
 	} else if len(diverged) > 0 {
@@ -194,13 +194,13 @@ func (pl *planner) reportNothingToDo() error {
 
 // offline returns the offline brokers that may hold records which the new leaders lack.
 func (plan *failoverPlan) offline() []int32 {
-	brokers := lo.FlatMap(plan.possible, func(planned operate.Election, _ int) []int32 { return planned.Offline })
+	brokers := lo.FlatMap(plan.possible, func(planned triage.Election, _ int) []int32 { return planned.Offline })
 	return sortedSet(brokers)
 }
 
 // tiered returns the tiered topics that get a new leader, or all tiered topics if __remote_log_metadata gets one.
 func (plan *failoverPlan) tiered() []string {
-	elected := lo.KeyBy(plan.possible, func(planned operate.Election) string { return planned.Topic })
+	elected := lo.KeyBy(plan.possible, func(planned triage.Election) string { return planned.Topic })
 	return lo.FilterMap(plan.before.Topics, func(t kafka.Topic, _ int) (string, bool) {
 		return t.Name, t.Tiered && (lo.HasKey(elected, t.Name) || lo.HasKey(elected, "__remote_log_metadata"))
 	})
@@ -215,9 +215,9 @@ func (pl *planner) proposal(undo safety.Plan) Proposal {
 		Gaps:        pl.gaps,
 		Tiered:      pl.tiered(),
 		Losses:      pl.losses,
-		Staleness:   operate.StalenessOf(pl.possible, pl.state),
+		Staleness:   triage.StalenessOf(pl.possible, pl.state),
 	}
-	p.Regains = len(p.Staleness.Reverted) == 0 && slices.ContainsFunc(pl.possible, func(planned operate.Election) bool {
+	p.Regains = len(p.Staleness.Reverted) == 0 && slices.ContainsFunc(pl.possible, func(planned triage.Election) bool {
 		_, hasDiverged := pl.snapshot.DivergedAt(planned.PartitionID, planned.Logs[0])
 		return hasDiverged
 	})
@@ -285,7 +285,7 @@ func (plan *failoverPlan) record(stored *state.State, s *kafka.Snapshot) {
 // recordRevertedCommits handles a group coordinator that never followed the winner of an earlier election. It brings
 // back the commits from before that failover, so the partitions that keep their leaders need their rewinds again.
 func (plan *failoverPlan) recordRevertedCommits(stored *state.State, s *kafka.Snapshot) {
-	reverts := slices.ContainsFunc(plan.possible, func(e operate.Election) bool {
+	reverts := slices.ContainsFunc(plan.possible, func(e triage.Election) bool {
 		epoch, planned := stored.Epochs.Get(e.PartitionID)
 		elected := planned && s.Partition(e.Topic, e.Partition).HadLeaderSince(int32(epoch))
 		return e.Topic == group.OffsetsTopic && elected && int64(e.Logs[0].LastEpoch.Value) <= epoch
@@ -302,7 +302,7 @@ func (plan *failoverPlan) recordRevertedCommits(stored *state.State, s *kafka.Sn
 // and those match the winner's log.
 func (plan *failoverPlan) recordDivergence(stored *state.State, id kafka.PartitionID, from int64) {
 	stored.Resume.Lower(id, from)
-	isCoordinator := func(e operate.Election) bool { return e.Topic == group.OffsetsTopic }
+	isCoordinator := func(e triage.Election) bool { return e.Topic == group.OffsetsTopic }
 	if from > 0 || !slices.ContainsFunc(plan.possible, isCoordinator) {
 		stored.Rewinds.Held.Lower(id, from)
 	}

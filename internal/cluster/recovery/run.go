@@ -28,6 +28,7 @@ import (
 	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/group"
 	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/textutil"
 )
@@ -63,9 +64,9 @@ type Operator interface {
 // Result is what a run has found and done.
 type Result struct {
 	// Elections has an entry for each selected partition that had no leader.
-	Elections []operate.Election `json:"elections,omitempty"`
+	Elections []triage.Election `json:"elections,omitempty"`
 	// Staleness describes how far the new leaders may be behind the old ones.
-	Staleness operate.Staleness `json:"staleness,omitzero"`
+	Staleness triage.Staleness `json:"staleness,omitzero"`
 	// GapPlan lists the planned offset gaps, and GapOutcome reports which of them the new leaders have written.
 	GapPlan    GapPlan    `json:"gapPlan,omitzero"`
 	GapOutcome GapOutcome `json:"gapOutcome,omitzero"`

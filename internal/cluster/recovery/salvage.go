@@ -16,6 +16,7 @@ import (
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/group"
 	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
@@ -29,7 +30,7 @@ type SalvageOptions struct {
 	// WriteOff discards any lost records of the selected partitions that cannot be exported. Without a selection, it also
 	// stops waiting for offline brokers. Groups and transactions are still repaired.
 	WriteOff bool
-	// EmptyObservers permits truncating observers that hold the only copy of a partition; see [operate.SoleCopies].
+	// EmptyObservers permits truncating observers that hold the only copy of a partition; see [triage.SoleCopies].
 	EmptyObservers bool
 	// RewindGroups lists the groups to rewind even if they are running, or have consumed since the loss.
 	RewindGroups []string
@@ -121,7 +122,7 @@ func (s *salvageRun) steps(groups []string) []operate.Step {
 	var (
 		plan        operate.Plan
 		exports     *exportResult
-		following   []operate.DivergedReplica
+		following   []triage.DivergedReplica
 		untruncated []Problem
 	)
 
@@ -174,8 +175,8 @@ func (s *salvageRun) checkNotInterrupted() error {
 	// After a quorum recovery, refuse a write-off while leaders can still be elected. The write-off could close the
 	// recovery, which clears QuorumRecovered. A later election would then assume that the old leaders have stopped when
 	// their leases expire, although the old controllers may still renew those leases.
-	electable := func(e operate.Election) bool { return e.Leader != kafka.None }
-	if s.state.QuorumRecovered && s.options.WriteOff && slices.ContainsFunc(operate.PlanElections(s.snapshot), electable) {
+	electable := func(e triage.Election) bool { return e.Leader != kafka.None }
+	if s.state.QuorumRecovered && s.options.WriteOff && slices.ContainsFunc(triage.PlanElections(s.snapshot), electable) {
 		return advice.Refusef("the quorum was recovered, and partitions have no leader yet; first follow the steps in %s",
 			advice.Step{Kind: advice.Status})
 	}

@@ -10,9 +10,9 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/errkind"
 )
 
@@ -138,7 +138,7 @@ func (s *salvageRun) settle(exports *exportResult) {
 		}
 	}
 
-	diverged := lo.GroupBy(s.sources.diverged, func(d operate.DivergedReplica) kafka.PartitionID { return d.PartitionID })
+	diverged := lo.GroupBy(s.sources.diverged, func(d triage.DivergedReplica) kafka.PartitionID { return d.PartitionID })
 	for broker, reported := range s.snapshot.States {
 		for _, f := range reported.Saved {
 			origin := export.Origin{Topic: f.Topic, TopicID: f.TopicID, Partition: f.Partition}
@@ -146,7 +146,7 @@ func (s *salvageRun) settle(exports *exportResult) {
 
 			// A saved file also counts as exported if its records were read from a diverged replica's log.
 			isExported := origin.Find(s.snapshot) != nil && !exports.unexported[id] &&
-				slices.ContainsFunc(diverged[id], func(d operate.DivergedReplica) bool { return hasAll(d, f) })
+				slices.ContainsFunc(diverged[id], func(d triage.DivergedReplica) bool { return hasAll(d, f) })
 
 			if isExported || s.options.WriteOff && s.selectsOrigin(origin) {
 				s.store.Settled.Add(broker, f)
@@ -156,7 +156,7 @@ func (s *salvageRun) settle(exports *exportResult) {
 }
 
 // hasAll reports whether the tail of a diverged replica contains all records of a saved file.
-func hasAll(d operate.DivergedReplica, f kafka.SavedRecords) bool {
+func hasAll(d triage.DivergedReplica, f kafka.SavedRecords) bool {
 	tail := d.Unshared(d.Observer)
 	sameLog := d.Observer.Common.Known && d.Observer.LastEpoch == kafka.Known(f.Epoch)
 	return sameLog && tail.From <= f.From && f.Until <= tail.Until

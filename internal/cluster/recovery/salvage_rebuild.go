@@ -13,6 +13,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/cluster/safety"
 )
 
@@ -22,45 +23,45 @@ import (
 // FullCopy is a replica that is deleted and copied from its leader again, because it cannot be truncated in place.
 type FullCopy struct {
 	kafka.PartitionID
-	Broker int32              `json:"broker"`
-	Reason operate.CopyReason `json:"reason"`
+	Broker int32             `json:"broker"`
+	Reason triage.CopyReason `json:"reason"`
 }
 
 // planRebuild decides which replicas are truncated in place, and which are deleted and copied again. Besides the given
 // diverged replicas, it covers replicas that lack the leader's oldest records or may have missed tombstones. It skips a
 // diverged replica if the offset of the divergence is unknown, because its records cannot be exported.
-func (s *salvageRun) planRebuild(diverged []operate.DivergedReplica) (inPlace, copied []operate.DivergedReplica) {
-	exportable := lo.Filter(diverged, func(d operate.DivergedReplica, _ int) bool { return d.Observer.Common.Known })
+func (s *salvageRun) planRebuild(diverged []triage.DivergedReplica) (inPlace, copied []triage.DivergedReplica) {
+	exportable := lo.Filter(diverged, func(d triage.DivergedReplica, _ int) bool { return d.Observer.Common.Known })
 
-	replicas := operate.WithIncomplete(s.snapshot, s.Selection, exportable)
+	replicas := triage.WithIncomplete(s.snapshot, s.Selection, exportable)
 	for _, stale := range s.state.StaleReplicas(s.snapshot) {
 		p, _ := health.Find(s.snapshot, stale.PartitionID)
 		if s.Selection.Selects(p) && p.Replica(stale.Broker).Condition.Redundant() {
-			replicas = append(replicas, operate.NewDivergedReplica(p, stale.Broker))
+			replicas = append(replicas, triage.NewDivergedReplica(p, stale.Broker))
 		}
 	}
 
-	needsNoCopy := func(d operate.DivergedReplica, _ int) bool { return d.CopyReason(s.snapshot, s.state.Began) == "" }
+	needsNoCopy := func(d triage.DivergedReplica, _ int) bool { return d.CopyReason(s.snapshot, s.state.Began) == "" }
 	return lo.FilterReject(lo.UniqBy(replicas, replicaOf), needsNoCopy)
 }
 
-func (s *salvageRun) fullCopy(d operate.DivergedReplica, _ int) FullCopy {
+func (s *salvageRun) fullCopy(d triage.DivergedReplica, _ int) FullCopy {
 	return FullCopy{PartitionID: d.PartitionID, Broker: d.Observer.Broker, Reason: d.CopyReason(s.snapshot, s.state.Began)}
 }
 
-func replicaOf(d operate.DivergedReplica) state.Replica {
+func replicaOf(d triage.DivergedReplica) state.Replica {
 	return state.Replica{PartitionID: d.PartitionID, Broker: d.Observer.Broker}
 }
 
-func (s *salvageRun) droppable(exports *exportResult, replicas []operate.DivergedReplica) []operate.DivergedReplica {
-	return lo.Filter(replicas, func(d operate.DivergedReplica, _ int) bool { return s.mayDrop(exports, d.PartitionID) })
+func (s *salvageRun) droppable(exports *exportResult, replicas []triage.DivergedReplica) []triage.DivergedReplica {
+	return lo.Filter(replicas, func(d triage.DivergedReplica, _ int) bool { return s.mayDrop(exports, d.PartitionID) })
 }
 
 // truncate makes diverged replicas discard their exported records, and follow their leaders again. If writes depend on
 // these replicas, it waits for them to catch up. Otherwise it returns them, so that the caller can wait later.
 func (s *salvageRun) truncate(
 	ctx context.Context, exports *exportResult,
-) ([]operate.DivergedReplica, []Problem, error) {
+) ([]triage.DivergedReplica, []Problem, error) {
 	replicas := s.droppable(exports, s.sources.inPlace)
 	if err := s.throttle(ctx, replicas, s.options.Rate); err != nil {
 		return nil, nil, err
@@ -73,17 +74,17 @@ func (s *salvageRun) truncate(
 	return nil, problems, s.awaitCatchUp(ctx, following, s.options.Rate)
 }
 
-func (s *salvageRun) blocksWrites(d operate.DivergedReplica) bool {
+func (s *salvageRun) blocksWrites(d triage.DivergedReplica) bool {
 	p, _ := health.Find(s.snapshot, d.PartitionID)
 	neededInISR := p.State() == health.BelowMinISR && p.HasTooFewFullReplicas()
 	return neededInISR || p.RefusedBy == kafka.SettingMaxLag || p.ExceedsMaxLagAfter(health.Event{})
 }
 
-func (s *salvageRun) mover(replicas []operate.DivergedReplica, rate int64) (*operate.Mover, []operate.Move) {
-	existing := lo.Filter(replicas, func(d operate.DivergedReplica, _ int) bool {
+func (s *salvageRun) mover(replicas []triage.DivergedReplica, rate int64) (*operate.Mover, []operate.Move) {
+	existing := lo.Filter(replicas, func(d triage.DivergedReplica, _ int) bool {
 		return s.snapshot.Partition(d.Topic, d.Partition) != nil
 	})
-	planned := operate.PlanCatchUp(s.snapshot, existing)
+	planned := triage.PlanCatchUp(s.snapshot, existing)
 
 	return &operate.Mover{
 		Client:   s.client,
@@ -94,7 +95,7 @@ func (s *salvageRun) mover(replicas []operate.DivergedReplica, rate int64) (*ope
 	}, planned.Moves
 }
 
-func (s *salvageRun) throttle(ctx context.Context, replicas []operate.DivergedReplica, rate int64) error {
+func (s *salvageRun) throttle(ctx context.Context, replicas []triage.DivergedReplica, rate int64) error {
 	if len(replicas) == 0 || rate == 0 {
 		return nil
 	}
@@ -104,7 +105,7 @@ func (s *salvageRun) throttle(ctx context.Context, replicas []operate.DivergedRe
 }
 
 // awaitCatchUp waits until the replicas have caught up with their leaders, and removes their throttle.
-func (s *salvageRun) awaitCatchUp(ctx context.Context, replicas []operate.DivergedReplica, rate int64) error {
+func (s *salvageRun) awaitCatchUp(ctx context.Context, replicas []triage.DivergedReplica, rate int64) error {
 	if len(replicas) == 0 {
 		return nil
 	}
@@ -134,7 +135,7 @@ func (s *salvageRun) copyReplicas(ctx context.Context, exports *exportResult) er
 			return err
 		}
 
-		var round []operate.DivergedReplica
+		var round []triage.DivergedReplica
 		round, queue = s.nextRound(queue)
 		if err := s.throttle(ctx, round, s.options.CopyRate); err != nil {
 			return err
@@ -172,8 +173,8 @@ func (s *salvageRun) planUnblocking() []state.MinISR {
 }
 
 // unblockCopies lowers min.insync.replicas as planned. [salvageRun.restoreSettings] restores it later.
-func (s *salvageRun) unblockCopies(ctx context.Context, queue []operate.DivergedReplica) error {
-	queued := lo.KeyBy(queue, func(d operate.DivergedReplica) string { return d.Topic })
+func (s *salvageRun) unblockCopies(ctx context.Context, queue []triage.DivergedReplica) error {
+	queued := lo.KeyBy(queue, func(d triage.DivergedReplica) string { return d.Topic })
 
 	lowered := lo.Filter(s.unblocking, func(m state.MinISR, _ int) bool { return lo.HasKey(queued, m.Topic) })
 	if len(lowered) == 0 {
@@ -189,26 +190,26 @@ func (s *salvageRun) unblockCopies(ctx context.Context, queue []operate.Diverged
 
 // awaitInterruptedCopies waits for the copies that an earlier run has begun, and removes their throttle.
 func (s *salvageRun) awaitInterruptedCopies(ctx context.Context) error {
-	var copying []operate.DivergedReplica
+	var copying []triage.DivergedReplica
 	for _, r := range s.state.Copies.Running {
 		p, exists := health.Find(s.snapshot, r.PartitionID)
 		isAssigned := exists && slices.Contains(p.Replicas, r.Broker)
 		if isAssigned && p.HasLeader() && p.Replica(r.Broker).Condition != health.Offline {
-			copying = append(copying, operate.NewDivergedReplica(p, r.Broker))
+			copying = append(copying, triage.NewDivergedReplica(p, r.Broker))
 		}
 	}
 
 	// The earlier run may have been interrupted before it deleted a replica that lacks the leader's oldest records. Such a
 	// replica is not being copied, so waiting for it would never end.
-	copying = slices.DeleteFunc(copying, func(d operate.DivergedReplica) bool { return d.Observer.Incomplete })
+	copying = slices.DeleteFunc(copying, func(d triage.DivergedReplica) bool { return d.Observer.Incomplete })
 	return s.awaitCatchUp(ctx, copying, s.options.CopyRate)
 }
 
 // nextRound picks one queued replica of each partition, up to [operate.WaveSize], and also returns the remaining queue.
 // A partition whose replica cannot be deleted now is dropped from the queue, and left to another run.
-func (s *salvageRun) nextRound(queue []operate.DivergedReplica) (round, later []operate.DivergedReplica) {
+func (s *salvageRun) nextRound(queue []triage.DivergedReplica) (round, later []triage.DivergedReplica) {
 	var refusal error
-	partitionOf := func(d operate.DivergedReplica) kafka.PartitionID { return d.PartitionID }
+	partitionOf := func(d triage.DivergedReplica) kafka.PartitionID { return d.PartitionID }
 
 	for _, replicas := range lo.PartitionBy(queue, partitionOf) {
 		if len(round) == operate.WaveSize {
@@ -232,7 +233,7 @@ func (s *salvageRun) nextRound(queue []operate.DivergedReplica) (round, later []
 }
 
 // deletable returns the current state of a planned replica, or an error that explains why it cannot be deleted.
-func (s *salvageRun) deletable(planned operate.DivergedReplica) (operate.DivergedReplica, error) {
+func (s *salvageRun) deletable(planned triage.DivergedReplica) (triage.DivergedReplica, error) {
 	broker := planned.Observer.Broker
 	changed := fmt.Errorf("%s on broker %d has changed since the plan was made; run the command again", planned, broker)
 
@@ -248,17 +249,17 @@ func (s *salvageRun) deletable(planned operate.DivergedReplica) (operate.Diverge
 		return planned, changed
 	}
 
-	_, err := operate.PlanDiscard(s.snapshot, []operate.DivergedReplica{current})
+	_, err := triage.PlanDiscard(s.snapshot, []triage.DivergedReplica{current})
 	return current, err
 }
 
 // deleteAndAdd removes replicas from their assignments until the logs are deleted, and then adds them again.
-func (s *salvageRun) deleteAndAdd(ctx context.Context, replicas []operate.DivergedReplica) error {
+func (s *salvageRun) deleteAndAdd(ctx context.Context, replicas []triage.DivergedReplica) error {
 	if len(replicas) == 0 {
 		return nil
 	}
 
-	plan, err := operate.PlanDiscard(s.snapshot, replicas)
+	plan, err := triage.PlanDiscard(s.snapshot, replicas)
 	if err != nil {
 		return err
 	}
@@ -272,7 +273,7 @@ func (s *salvageRun) deleteAndAdd(ctx context.Context, replicas []operate.Diverg
 	overrides := newOverrides(s.snapshot, plan)
 	s.state.TemporaryOverrides.Config = append(s.state.TemporaryOverrides.Config, overrides.Config...)
 	s.state.TemporaryOverrides.Assignments = overrides.Assignments
-	s.state.Copies.Running = lo.Map(replicas, func(d operate.DivergedReplica, _ int) state.Replica { return replicaOf(d) })
+	s.state.Copies.Running = lo.Map(replicas, func(d triage.DivergedReplica, _ int) state.Replica { return replicaOf(d) })
 	if err := s.store.Save(ctx); err != nil {
 		return err
 	}
@@ -288,12 +289,12 @@ func (s *salvageRun) deleteAndAdd(ctx context.Context, replicas []operate.Diverg
 }
 
 func (s *salvageRun) delete(
-	ctx context.Context, plan safety.Plan, accepted []safety.Loss, replicas []operate.DivergedReplica,
+	ctx context.Context, plan safety.Plan, accepted []safety.Loss, replicas []triage.DivergedReplica,
 ) error {
 	if err := safety.Apply(ctx, s.client, plan, accepted); err != nil {
 		return err
 	}
-	if err := operate.AwaitDeleted(ctx, s.client, replicas); err != nil {
+	if err := triage.AwaitDeleted(ctx, s.client, replicas); err != nil {
 		return err
 	}
 
@@ -303,7 +304,7 @@ func (s *salvageRun) delete(
 
 // restoreSettings restores the settings that a failover relaxed, except where that would stop writes. If necessary, it
 // first waits for the given replicas, which were just truncated, to catch up.
-func (s *salvageRun) restoreSettings(ctx context.Context, following []operate.DivergedReplica) error {
+func (s *salvageRun) restoreSettings(ctx context.Context, following []triage.DivergedReplica) error {
 	if !s.state.TemporaryOverrides.IsZero() {
 		_, winnerFailed, err := s.readGaps(ctx)
 		if err == nil && (!winnerFailed || s.writesOffBrokers()) {

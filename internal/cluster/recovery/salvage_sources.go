@@ -11,9 +11,9 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/errkind"
 )
 
@@ -34,10 +34,10 @@ type Divergence struct {
 // and "saved files", to which brokers copy records before truncating them.
 type sources struct {
 	// diverged lists the replicas that contain records which their leaders lack. They are read over the network.
-	diverged []operate.DivergedReplica
+	diverged []triage.DivergedReplica
 	// inPlace lists the replicas to truncate after the export. copied lists the replicas to delete and copy again from
 	// their leaders, including replicas that lack the leader's first records.
-	inPlace, copied []operate.DivergedReplica
+	inPlace, copied []triage.DivergedReplica
 	ranges          []export.Range
 	files           []export.SavedFile
 	// These fields hold the segments that earlier runs exported. A segment is "reported" if the output of 'salvage report'
@@ -62,8 +62,8 @@ func (src sources) isEmpty() bool {
 }
 
 func (s *salvageRun) findSources(ctx context.Context) (src sources, err error) {
-	src.diverged, _ = operate.DivergedReplicas(s.snapshot, s.Selection)
-	src.ranges, src.uncompared = operate.DivergedRanges(s.snapshot, s.Selection, false)
+	src.diverged, _ = triage.DivergedReplicas(s.snapshot, s.Selection)
+	src.ranges, src.uncompared = triage.DivergedRanges(s.snapshot, s.Selection, false)
 	src.inPlace, src.copied = s.planRebuild(src.diverged)
 
 	if src.files, err = s.findFiles(ctx); err != nil {
@@ -101,7 +101,7 @@ func (s *salvageRun) tailsOf(src sources) []state.Loss {
 	return tails
 }
 
-func compare(d operate.DivergedReplica, _ int) Divergence {
+func compare(d triage.DivergedReplica, _ int) Divergence {
 	divergence := Divergence{PartitionID: d.PartitionID, Observer: d.Observer.Broker, Leader: d.Leader.Broker}
 	unshared := func(log kafka.Log) kafka.Value[int64] {
 		offsets := d.Unshared(log)

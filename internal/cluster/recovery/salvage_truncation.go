@@ -12,8 +12,8 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/cluster/safety"
 )
 
@@ -21,7 +21,7 @@ import (
 // records that its leader lacks until it receives a [kafka.TruncationApproval].
 type approvalRound struct {
 	// following lists the replicas that have truncated, and follow their leaders again.
-	following []operate.DivergedReplica
+	following []triage.DivergedReplica
 	// approvals contains an entry for each replica that can truncate now.
 	approvals []kafka.TruncationApproval
 	// awaited describes one of the replicas that have yet to truncate, or is empty.
@@ -40,13 +40,13 @@ type approvalRound struct {
 // An approval is valid for only one leader epoch, so it may have to be renewed. Each round compares the logs again, and
 // approves a truncation only if every record that it removes was exported or written off.
 func (s *salvageRun) truncateInPlace(
-	ctx context.Context, replicas []operate.DivergedReplica,
-) (following []operate.DivergedReplica, problems []Problem, err error) {
+	ctx context.Context, replicas []triage.DivergedReplica,
+) (following []triage.DivergedReplica, problems []Problem, err error) {
 	if len(replicas) == 0 {
 		return nil, nil, nil
 	}
 
-	topics := lo.Uniq(lo.Map(replicas, func(d operate.DivergedReplica, _ int) string { return d.Topic }))
+	topics := lo.Uniq(lo.Map(replicas, func(d triage.DivergedReplica, _ int) string { return d.Topic }))
 	var round approvalRound
 	err = safety.Await(ctx, func() (string, error) {
 		current, err := s.client.Inspect(ctx, topics...)
@@ -91,7 +91,7 @@ func (s *salvageRun) truncateInPlace(
 
 // examine compares a replica's current state with its state at the time of the export, and adds the result to the given
 // round.
-func (s *salvageRun) examine(round *approvalRound, current *kafka.Snapshot, exported operate.DivergedReplica) {
+func (s *salvageRun) examine(round *approvalRound, current *kafka.Snapshot, exported triage.DivergedReplica) {
 	broker := exported.Observer.Broker
 	p, exists := health.Find(current, exported.PartitionID)
 	if !exists || p.Topic.ID != s.snapshot.Topic(exported.Topic).ID || !slices.Contains(p.Replicas, broker) {

@@ -9,7 +9,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/textutil"
 )
 
@@ -176,7 +176,7 @@ func salvageBlockers(f *facts) []int32 {
 		// requires the other full replicas to be in sync, so two full replicas in this state block each other. After a
 		// restart, they try again to save the records.
 		isUnsaved := stopped.Tail == kafka.TailUnsaved && !p.IsObserver(id)
-		if isStuck || isUnsaved && len(operate.BlockingBrokers(f.snapshot, []operate.DivergedReplica{d})) > 0 {
+		if isStuck || isUnsaved && len(triage.BlockingBrokers(f.snapshot, []triage.DivergedReplica{d})) > 0 {
 			brokers = insert(brokers, id)
 		}
 	}

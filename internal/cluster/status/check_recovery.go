@@ -11,6 +11,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/textutil"
 )
 
@@ -88,7 +89,7 @@ func checkElectionDue(f *facts) *Finding {
 	return ifExplained(finding)
 }
 
-// leaderlessSoleCopies returns the partitions that are halfway through [operate.KeepSoleCopies]: their leaders had lost
+// leaderlessSoleCopies returns the partitions that are halfway through [triage.KeepSoleCopies]: their leaders had lost
 // their logs, and the operator has shut those leaders down.
 //
 // Without a leader, the logs cannot be compared. However, a broker saves records to a file when it finds that its
@@ -99,7 +100,7 @@ func leaderlessSoleCopies(f *facts) []string {
 		return nil
 	}
 
-	var diverged []operate.DivergedReplica
+	var diverged []triage.DivergedReplica
 	for broker, files := range f.Recovery.Saved {
 		for _, file := range files {
 			p, exists := health.Find(f.snapshot, file.PartitionID)
@@ -108,13 +109,13 @@ func leaderlessSoleCopies(f *facts) []string {
 			}
 			if log := p.Log(broker); log.LastEpoch == kafka.Known(file.Epoch) {
 				log.Common = kafka.Known(file.From)
-				diverged = append(diverged, operate.DivergedReplica{PartitionID: file.PartitionID, Observer: log})
+				diverged = append(diverged, triage.DivergedReplica{PartitionID: file.PartitionID, Observer: log})
 			}
 		}
 	}
 	// Ignore the error, because facts.loadNotes has already recorded it in f.noteErrors.
 	open, _ := state.Load(f.snapshot)
-	return lo.Uniq(operate.SoleCopies(diverged, open))
+	return lo.Uniq(triage.SoleCopies(diverged, open))
 }
 
 // checkRecordsUnsaved finds replicas that have records which their leader lacks, and have failed to save these records

@@ -14,6 +14,7 @@ import (
 	"observer-patch/internal/cluster/layout"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/internal/cluster/recovery/triage"
 )
 
 // Options hold the facts that the operator must supply, because Kafka does not report them.
@@ -58,19 +59,19 @@ type fault struct {
 // divergence describes the replicas that have records which their leaders have lost.
 type divergence struct {
 	partitions []string
-	replicas   []operate.DivergedReplica
+	replicas   []triage.DivergedReplica
 	// expected is set if all these replicas diverged because of a known failover, so that they are not a new loss.
 	expected bool
 	// mayBeRoutine is set if the diverged records may all be uncommitted writes from an ordinary change of leader. A
 	// replica keeps such records until it fetches again, which a shutdown or a throttle can delay.
 	mayBeRoutine bool
-	// soleCopies lists the partitions whose leader has none of a diverged observer's records; see [operate.SoleCopies].
+	// soleCopies lists the partitions whose leader has none of a diverged observer's records; see [triage.SoleCopies].
 	soleCopies []string
 	// rescue is the procedure that preserves the records of those partitions.
 	rescue advice.Procedure
 }
 
-// bothSidesDir is the export directory that two steps of [operate.ElectDiverged] share.
+// bothSidesDir is the export directory that two steps of [triage.ElectDiverged] share.
 const bothSidesDir = "both-sides"
 
 func newFacts(s *kafka.Snapshot, o Options) *facts {
@@ -283,17 +284,17 @@ func (f *facts) analyzeDivergence() {
 	d := &f.divergence
 	// Ignore the error, because loadNotes records it in f.noteErrors.
 	open, _ := state.Load(f.snapshot)
-	d.replicas, _ = operate.DivergedReplicas(f.snapshot, nil)
-	d.expected = f.Recovery != nil && lo.EveryBy(d.replicas, func(r operate.DivergedReplica) bool {
+	d.replicas, _ = triage.DivergedReplicas(f.snapshot, nil)
+	d.expected = f.Recovery != nil && lo.EveryBy(d.replicas, func(r triage.DivergedReplica) bool {
 		return open.LeftBehind(r.PartitionID, r.Observer, r.Leader)
 	})
 	d.mayBeRoutine = open == nil && lo.EveryBy(f.faultsWhere(isDiverged), func(r fault) bool {
 		_, isStopped := r.partition.Stopped(r.broker)
 		return !isStopped && r.partition.Log(r.broker).MayBeUncommitted
 	})
-	d.soleCopies = operate.SoleCopies(d.replicas, open)
+	d.soleCopies = triage.SoleCopies(d.replicas, open)
 	if len(d.soleCopies) > 0 && f.Leaderless == 0 && !f.snapshot.NoController {
-		d.rescue = operate.KeepSoleCopies(f.snapshot, d.replicas, advice.Targets{Path: bothSidesDir})
+		d.rescue = triage.KeepSoleCopies(f.snapshot, d.replicas, advice.Targets{Path: bothSidesDir})
 	}
 }
 

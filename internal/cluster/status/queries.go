@@ -9,7 +9,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery/triage"
 )
 
 // partitionsWhere returns the names of the matching partitions.
@@ -145,9 +145,9 @@ func (f *facts) leaderless() advice.Partitions {
 	return advice.Partitions{Count: f.Leaderless}
 }
 
-func (f *facts) outage() operate.Outage {
+func (f *facts) outage() triage.Outage {
 	isPromotable := func(b Broker, _ int) (int32, bool) { return b.ID, b.Alive && b.Observer && b.Diverged == 0 }
-	return operate.Outage{
+	return triage.Outage{
 		Snapshot:   f.snapshot,
 		Recovery:   f.Recovery,
 		Leaderless: f.leaderless(),

@@ -13,8 +13,8 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cli/observerctl"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/triage"
 )
 
 func (s sites) outcomeOf(code int, args ...string) (outcome observerctl.Outcome) {
@@ -43,7 +43,7 @@ func (s sites) rehearse(v variant) *recovery.Rehearsal {
 // requireAsRehearsed compares a failover with its rehearsal. It ignores which observer was elected, because either one
 // may have fetched the last record.
 func (s sites) requireAsRehearsed(v variant, r *recovery.Rehearsal, outcome observerctl.Outcome) {
-	partition := func(c operate.Election, _ int) kafka.PartitionID { return c.PartitionID }
+	partition := func(c triage.Election, _ int) kafka.PartitionID { return c.PartitionID }
 	forecast := lo.Map(r.Plan.Elections, partition)
 	elected := lo.Map(outcome.Elections, partition)
 

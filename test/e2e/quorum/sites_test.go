@@ -22,7 +22,7 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cli/observerctl"
 	"observer-patch/internal/cluster/advice"
-	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/contexts"
 	"observer-patch/internal/cluster/recovery/quorum"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/localkafka"
@@ -75,7 +75,7 @@ type sites struct {
 }
 
 func start(t *testing.T, l layout) *sites {
-	t.Setenv(kafka.ConfigVariable, filepath.Join(t.TempDir(), "no-contexts.yaml"))
+	t.Setenv(contexts.ConfigVariable, filepath.Join(t.TempDir(), "no-contexts.yaml"))
 	s := &sites{layout: l, replicas: []int32{1, 2}}
 	if l.keepsRunning {
 		s.replicas = []int32{1, 2, 3}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/contexts"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/tier"
@@ -57,8 +57,8 @@ func TestRunbookRollingRestart(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(bin, "ssh"), []byte(fakeSSH), 0o755))
 	require.NoError(t, os.Symlink(framework.Observerctl(t), filepath.Join(bin, "observerctl")))
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
-	t.Setenv(kafka.ConfigVariable, filepath.Join(t.TempDir(), "config"))
-	t.Setenv(kafka.ContextVariable, "")
+	t.Setenv(contexts.ConfigVariable, filepath.Join(t.TempDir(), "config"))
+	t.Setenv(contexts.ContextVariable, "")
 
 	c := startCluster(t, versions.KRaft)
 	framework.Exec(t, "observerctl", "context", "add", "prod", "--bootstrap-server", c.Cluster.Node(1).Addr())

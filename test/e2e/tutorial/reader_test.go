@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli"
-	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/contexts"
 	"observer-patch/internal/demo"
 	"observer-patch/test/framework"
 )
@@ -36,8 +36,8 @@ type reader struct {
 
 // ownContexts returns the connection contexts that the reader had before the tutorial. The current context has an
 // unreachable address, so that any command that uses it by mistake fails.
-func ownContexts() *kafka.Contexts {
-	return &kafka.Contexts{Current: "prod", Contexts: map[string]kafka.Context{"prod": {Bootstrap: "127.0.0.1:1"}}}
+func ownContexts() *contexts.File {
+	return &contexts.File{Current: "prod", Contexts: map[string]contexts.Context{"prod": {Bootstrap: "127.0.0.1:1"}}}
 }
 
 func newReader(t testing.TB) *reader {
@@ -48,8 +48,8 @@ func newReader(t testing.TB) *reader {
 	framework.Stock(t, kafkaVersion) // download the jars now, so that the commands do not have to
 
 	t.Setenv("XDG_STATE_HOME", r.path("state"))
-	t.Setenv(kafka.ConfigVariable, r.path("contexts.yaml"))
-	t.Setenv(kafka.ContextVariable, "")
+	t.Setenv(contexts.ConfigVariable, r.path("contexts.yaml"))
+	t.Setenv(contexts.ContextVariable, "")
 	t.Setenv("COLUMNS", "80")
 	r.removeClusterAtExit()
 	return r
@@ -116,10 +116,10 @@ func (r *reader) state() (state demo.State) {
 	return state
 }
 
-func (r *reader) contexts() *kafka.Contexts {
-	contexts, err := kafka.ReadContexts(r.path("contexts.yaml"))
+func (r *reader) contexts() *contexts.File {
+	saved, err := contexts.Read(r.path("contexts.yaml"))
 	require.NoError(r, err)
-	return contexts
+	return saved
 }
 
 // requireRemoved checks that nothing is left of a cluster, and that the reader's own contexts are as they were.

@@ -13,8 +13,8 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/triage"
 )
 
 func newStep(kind advice.Kind, targets advice.Targets) step {
@@ -90,7 +90,7 @@ func TestExitCodeNeedsACurrentFault(t *testing.T) {
 
 			// The check must ignore the reasons that observerctl itself gives for the failure.
 			o := outcome{
-				Elections: make([]operate.Election, 1),
+				Elections: make([]triage.Election, 1),
 				Problems:  make([]recovery.Problem, 1),
 				Advice:    []procedure{{Goal: advice.KeepSoleCopies}},
 				code:      test.code,

@@ -12,7 +12,7 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/cluster/status"
 )
 
@@ -118,7 +118,7 @@ func (d *drill) expectCleanElections() func() error {
 }
 
 // checkElections verifies the completed elections that promise to lose no acknowledged record.
-func (d *drill) checkElections(elections []operate.Election) error {
+func (d *drill) checkElections(elections []triage.Election) error {
 	for _, e := range elections {
 		if !e.Safe || d.damaged {
 			continue

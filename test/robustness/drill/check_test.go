@@ -19,10 +19,10 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/segment"
@@ -165,9 +165,9 @@ func TestWrongReportsAreRejected(t *testing.T) {
 	d.stall = stall{}
 
 	diverge(c)
-	election := operate.Election{Safe: true}
+	election := triage.Election{Safe: true}
 	election.Topic = orders
-	assert.ErrorIs(t, d.checkElections([]operate.Election{election}), ErrWrongForecast)
+	assert.ErrorIs(t, d.checkElections([]triage.Election{election}), ErrWrongForecast)
 
 	c.SetTopicConfig(orders, "min.insync.replicas", "3")
 	assert.ErrorIs(t, d.checkRackLoss(), ErrWrongForecast)

@@ -16,8 +16,8 @@ import (
 	"observer-patch/internal/cli/observerctl"
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/cluster/recovery/txn"
 	"observer-patch/internal/cluster/status"
 )
@@ -64,7 +64,7 @@ type report struct {
 
 // outcome holds the exit code and the JSON output of a step. It is empty for a manual step, such as starting a broker.
 type outcome struct {
-	Elections  []operate.Election  `json:"elections"`
+	Elections  []triage.Election   `json:"elections"`
 	Problems   []recovery.Problem  `json:"problems"`
 	Stuck      []string            `json:"stuckTransactionalIds"`
 	Published  []txn.Published     `json:"publishedTransactions"`
@@ -83,7 +83,7 @@ const fencedFlag = "--fenced"
 // listed reports whether the command's output contains an election for p.
 func (o *outcome) listed(p Partition) bool {
 	id := kafka.PartitionID{Topic: p.Topic, Partition: p.Index}
-	return slices.ContainsFunc(o.Elections, func(c operate.Election) bool { return c.PartitionID == id })
+	return slices.ContainsFunc(o.Elections, func(c triage.Election) bool { return c.PartitionID == id })
 }
 
 // status runs 'observerctl status', and returns its report and exit code. The report is nil if the command failed

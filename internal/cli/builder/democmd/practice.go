@@ -13,7 +13,7 @@ import (
 
 	"observer-patch/internal/cli"
 	"observer-patch/internal/cli/builder/cmdutil"
-	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/contexts"
 	"observer-patch/internal/demo"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
@@ -92,7 +92,7 @@ func runUp(ctx context.Context, env *cmdutil.Env, home demo.Home, version string
 A producer writes to the topic orders, and the group billing reads it.
 To use the cluster in this shell:  export %s=%s
 To remove it:                      observer-patch demo down
-`, kafka.ContextVariable, demo.ContextName)
+`, contexts.ContextVariable, demo.ContextName)
 	return err
 }
 

@@ -1,4 +1,4 @@
-package operate
+package triage
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/textutil"
@@ -44,7 +45,7 @@ func (d DivergedReplica) Unshared(log kafka.Log) export.Range {
 
 // DivergedReplicas returns the diverged replicas of the selected partitions. If some online replicas could not be
 // compared with their leaders, it also returns an error that lists them.
-func DivergedReplicas(s *kafka.Snapshot, sel Selector) (diverged []DivergedReplica, incomplete error) {
+func DivergedReplicas(s *kafka.Snapshot, sel operate.Selector) (diverged []DivergedReplica, incomplete error) {
 	var unknown []string
 	var cause string
 	for p := range health.Partitions(s) {
@@ -71,7 +72,7 @@ func DivergedReplicas(s *kafka.Snapshot, sel Selector) (diverged []DivergedRepli
 // WithIncomplete adds the selected replicas that lack the leader's first records and must be copied again, and groups
 // the result by partition. If retention could explain why a replica's log starts later than the leader's, the replica
 // is added only if sel selects it explicitly.
-func WithIncomplete(s *kafka.Snapshot, sel Selector, replicas []DivergedReplica) []DivergedReplica {
+func WithIncomplete(s *kafka.Snapshot, sel operate.Selector, replicas []DivergedReplica) []DivergedReplica {
 	for p := range health.Partitions(s) {
 		for _, l := range p.Logs {
 			r := p.Replica(l.Broker)
@@ -150,11 +151,11 @@ func PlanDiscard(s *kafka.Snapshot, diverged []DivergedReplica) (safety.Plan, er
 	return safety.Plan{Assignments: removals(s, diverged)}, nil
 }
 
-// PlanCatchUp returns moves for replicas that follow their leaders again, so that a [Mover] can throttle them and wait
+// PlanCatchUp returns moves for replicas that follow their leaders again, so that a [operate.Mover] can throttle them and wait
 // for them to catch up. The target of each move is the current assignment. Partitions that are being reassigned are
 // skipped, because submitting that target would replace their reassignment.
-func PlanCatchUp(s *kafka.Snapshot, replicas []DivergedReplica) Reassignment {
-	var r Reassignment
+func PlanCatchUp(s *kafka.Snapshot, replicas []DivergedReplica) operate.Reassignment {
+	var r operate.Reassignment
 	for _, a := range removals(s, byPartition(replicas)) {
 		p, _ := health.Find(s, a.PartitionID)
 		if p.IsReassigning() {
@@ -163,7 +164,7 @@ func PlanCatchUp(s *kafka.Snapshot, replicas []DivergedReplica) Reassignment {
 
 		to := p.Replicas
 		r.Topics = append(r.Topics, a.Topic)
-		r.Moves = append(r.Moves, Move{
+		r.Moves = append(r.Moves, operate.Move{
 			PartitionID: a.PartitionID,
 			From:        a.Replicas,
 			To:          to,

@@ -1,4 +1,7 @@
-package operate
+// Package triage decides from a snapshot how partitions can recover from an outage: which brokers to start or promote,
+// which replicas to elect, and what to do with the replicas that have diverged. Both 'status' and the recovery commands
+// use it, so that the advice of the former agrees with the plans of the latter.
+package triage
 
 import (
 	"slices"

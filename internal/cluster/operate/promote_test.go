@@ -17,6 +17,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/errkind"
 	"observer-patch/test/framework/kafkatest"
@@ -63,7 +64,7 @@ func planCommand(t *testing.T, s *kafka.Snapshot, args []string) (operate.Change
 	case "demote":
 		return operate.PlanDemotion(s, r)
 	case "elect":
-		p, err := operate.PlanUnclean(s, operate.PlanElections(s))
+		p, err := triage.PlanUnclean(s, triage.PlanElections(s))
 		return operate.Change{Updates: p.Config}, err
 	}
 	return operate.PlanReset(s, r.Topics, []kafka.Setting{kafka.SettingIDs, kafka.SettingRacks}, *invalid)

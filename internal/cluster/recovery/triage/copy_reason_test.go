@@ -1,4 +1,4 @@
-package operate_test
+package triage_test
 
 import (
 	"testing"
@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/test/framework/kafkatest"
 )
 
@@ -28,31 +28,32 @@ func TestCopyReason(t *testing.T) {
 		localStart  int64
 		recordAge   time.Duration
 		recoveryAge time.Duration
-		want        operate.CopyReason
+		want        triage.CopyReason
 	}{
 		{name: "the broker would truncate exactly at the divergence", from: 5},
-		{name: "the broker would truncate before the divergence", from: 4, want: operate.CopyOtherOffset},
-		{name: "the broker would truncate after the divergence", from: 6, want: operate.CopyOtherOffset},
+		{name: "the broker would truncate before the divergence", from: 4, want: triage.CopyOtherOffset},
+		{name: "the broker would truncate after the divergence", from: 6, want: triage.CopyOtherOffset},
 		{name: "different truncation offsets do not matter below the log start", from: 0, logStart: 6},
 		{name: "only records before the divergence are in tiered storage", from: 5, localStart: 5},
-		{name: "diverged records are in tiered storage", from: 5, localStart: 6, want: operate.CopyOffloaded},
+		{name: "diverged records are in tiered storage", from: 5, localStart: 6, want: triage.CopyOffloaded},
 		{
 			name:        "the recovery is older than the tombstone retention, although the last record is recent",
 			from:        5,
 			recoveryAge: week,
-			want:        operate.CopyMissedTombstones,
+			want:        triage.CopyMissedTombstones,
 		},
-		{name: "a timestamp in the future", from: 5, recordAge: -week, want: operate.CopyMissedTombstones},
+		{name: "a timestamp in the future", from: 5, recordAge: -week, want: triage.CopyMissedTombstones},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			s := kafkatest.Snapshot(t, racks+"orders-0 replicas=1,2,4 isr=1,2 ends=1:9,4:9 diverged=4:5")
+			s := kafkatest.Snapshot(t, "broker 1 a\nbroker 2 b\nbroker 4 d observer\n"+
+				"orders-0 replicas=1,2,4 isr=1,2 ends=1:9,4:9 diverged=4:5")
 			topic := s.Topic("orders")
 			topic.ID = [16]byte{1}
 			topic.Compacted = true
 			topic.DeleteRetention = 24 * time.Hour
 
-			diverged, err := operate.DivergedReplicas(s, nil)
+			diverged, err := triage.DivergedReplicas(s, nil)
 			require.NoError(t, err)
 			d := diverged[0]
 			d.Observer.Start = kafka.Known(test.logStart)

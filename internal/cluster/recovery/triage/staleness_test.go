@@ -1,4 +1,4 @@
-package operate_test
+package triage_test
 
 import (
 	"testing"
@@ -7,16 +7,16 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/internal/cluster/recovery/triage"
 )
 
 // StalenessOf reports when the logs that are about to be elected were last written. oldest and newest are hours of the
 // day.
 func TestStaleness(t *testing.T) {
 	hour := func(n int) time.Time { return time.Date(2026, time.March, 1, n, 0, 0, 0, time.UTC) }
-	election := func(topic string, end int64, last time.Time) operate.Election {
-		e := operate.Election{Logs: []kafka.Log{{Broker: 1, End: kafka.Known(end), LastTime: last}}}
+	election := func(topic string, end int64, last time.Time) triage.Election {
+		e := triage.Election{Logs: []kafka.Log{{Broker: 1, End: kafka.Known(end), LastTime: last}}}
 		e.Topic = topic
 		return e
 	}
@@ -25,7 +25,7 @@ func TestStaleness(t *testing.T) {
 	tests := []struct {
 		name string
 		// second is the second of two elections. The log of the first election was last written at 12:00.
-		second                operate.Election
+		second                triage.Election
 		oldest, newest, risks int
 	}{
 		{name: "an older log", second: election("audit", 9, hour(9)), oldest: 9, newest: 12},
@@ -36,7 +36,7 @@ func TestStaleness(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			found := operate.StalenessOf([]operate.Election{election("orders", 9, hour(12)), test.second}, earlierFailover)
+			found := triage.StalenessOf([]triage.Election{election("orders", 9, hour(12)), test.second}, earlierFailover)
 
 			assert.Equal(t, hour(test.oldest), found.Oldest)
 			assert.Equal(t, hour(test.newest), found.Newest)

@@ -1,4 +1,4 @@
-package operate_test
+package triage_test
 
 import (
 	"cmp"
@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/test/framework/kafkatest"
 	"observer-patch/test/framework/tier"
 )
@@ -182,7 +182,7 @@ func TestPlanElections(t *testing.T) {
 				text += "\n"
 			}
 			s := kafkatest.Snapshot(t, text+"orders-0 leader=none replicas=1,2,3,4 "+c.partition)
-			elections := operate.PlanElections(s)
+			elections := triage.PlanElections(s)
 			require.Len(t, elections, 1)
 			e := elections[0]
 			assert.Equal(t, c.leader, e.Leader, e.Problem)
@@ -315,7 +315,7 @@ func TestSafeElectionKeepsAckedRecords(t *testing.T) {
 			}
 			s := kafkatest.Snapshot(t, fmt.Sprintf("%st-0 leader=none min=%d replicas=%s isr=%d ends=%s",
 				brokers, h.min, replicas, h.isr[0], ends))
-			if e := operate.PlanElections(s)[0]; e.Safe && e.Leader != kafka.None {
+			if e := triage.PlanElections(s)[0]; e.Safe && e.Leader != kafka.None {
 				safe++
 				for _, c := range h.confirmed {
 					require.Contains(t, h.logs[e.Leader], c, "seed %d: min %d, logs %v, alive %v, leader %d",
@@ -330,7 +330,7 @@ func TestSafeElectionKeepsAckedRecords(t *testing.T) {
 func TestElectionsOnRandomClusters(t *testing.T) {
 	for seed := range kafkatest.Seeds(3_000) {
 		s := kafkatest.RandomSnapshot(t, seed)
-		for _, e := range operate.PlanElections(s) {
+		for _, e := range triage.PlanElections(s) {
 			if e.Leader == kafka.None {
 				require.NotEmpty(t, e.Problem)
 				continue

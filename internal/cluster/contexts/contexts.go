@@ -1,4 +1,5 @@
-package kafka
+// Package contexts saves the connection settings of clusters under names, as kubectl does.
+package contexts
 
 import (
 	"cmp"
@@ -8,34 +9,18 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/goccy/go-yaml"
 	"github.com/google/renameio/v2"
-	"github.com/twmb/franz-go/pkg/kgo"
 
+	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/kafka/auth"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
-
-// Settings describe which cluster to connect to, and how.
-type Settings struct {
-	// Bootstrap lists the bootstrap servers as HOST:PORT.
-	Bootstrap []string
-	// CommandConfig is the path of a client.properties; empty for none.
-	CommandConfig string
-	// Context is the name of the context that the settings come from; empty when they come from flags.
-	Context string
-	// Assumed is set if several contexts exist, and the current context was used because the user did not specify any.
-	Assumed bool
-	// ClusterID is the expected cluster ID; empty to accept any.
-	ClusterID string
-	Timeouts  Timeouts
-}
 
 // Context holds the saved connection settings of a cluster.
 type Context struct {
@@ -45,8 +30,8 @@ type Context struct {
 	ClusterID     string `yaml:"cluster-id,omitempty"`
 }
 
-// Contexts is the content of the YAML file at [ContextsFile].
-type Contexts struct {
+// File is the content of the YAML file at [Path].
+type File struct {
 	// Current is the name of the context that applies by default.
 	Current  string             `yaml:"current"`
 	Contexts map[string]Context `yaml:"contexts"`
@@ -58,9 +43,9 @@ const (
 	ConfigVariable  = "OBSERVER_PATCH_CONFIG"
 )
 
-// ContextsFile returns $OBSERVER_PATCH_CONFIG, or observer-patch/config.yaml in the user's configuration directory. The
+// Path returns $OBSERVER_PATCH_CONFIG, or observer-patch/config.yaml in the user's configuration directory. The
 // file need not exist.
-func ContextsFile() (string, error) {
+func Path() (string, error) {
 	if path := os.Getenv(ConfigVariable); path != "" {
 		return path, nil
 	}
@@ -71,17 +56,17 @@ func ContextsFile() (string, error) {
 	return filepath.Join(dir, "observer-patch", "config.yaml"), nil
 }
 
-// ReadContexts parses a contexts file. A missing file is empty; unknown fields are errors.
-func ReadContexts(path string) (*Contexts, error) {
+// Read parses a contexts file. A missing file is empty; unknown fields are errors.
+func Read(path string) (*File, error) {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
-		return &Contexts{}, nil
+		return &File{}, nil
 	}
 	if err != nil {
 		return nil, err
 	}
 
-	var c Contexts
+	var c File
 	if err := textutil.DecodeYAML(text, &c); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
@@ -89,11 +74,11 @@ func ReadContexts(path string) (*Contexts, error) {
 }
 
 // Names returns the names of the contexts, sorted.
-func (c *Contexts) Names() []string { return slices.Sorted(maps.Keys(c.Contexts)) }
+func (c *File) Names() []string { return slices.Sorted(maps.Keys(c.Contexts)) }
 
 // Add adds or replaces a context. Only the first context becomes current, so that saving one cluster never redirects
 // the commands that are meant for another.
-func (c *Contexts) Add(name string, context Context) {
+func (c *File) Add(name string, context Context) {
 	if len(c.Contexts) == 0 {
 		c.Contexts = map[string]Context{}
 		c.Current = name
@@ -102,7 +87,7 @@ func (c *Contexts) Add(name string, context Context) {
 }
 
 // Use makes a context current. It fails if the context does not exist.
-func (c *Contexts) Use(name string) error {
+func (c *File) Use(name string) error {
 	if err := c.checkExists(name); err != nil {
 		return err
 	}
@@ -112,7 +97,7 @@ func (c *Contexts) Use(name string) error {
 }
 
 // Delete removes a context, or fails if it does not exist. After the current context is deleted, no context is current.
-func (c *Contexts) Delete(name string) error {
+func (c *File) Delete(name string) error {
 	if err := c.checkExists(name); err != nil {
 		return err
 	}
@@ -124,7 +109,7 @@ func (c *Contexts) Delete(name string) error {
 	return nil
 }
 
-func (c *Contexts) checkExists(name string) error {
+func (c *File) checkExists(name string) error {
 	if _, found := c.Contexts[name]; !found {
 		return errkind.Invalid.Errorf("there is no context %q; 'observerctl context list' shows the saved ones", name)
 	}
@@ -132,7 +117,7 @@ func (c *Contexts) checkExists(name string) error {
 }
 
 // Write replaces a contexts file atomically, with mode 0600.
-func (c *Contexts) Write(path string) error {
+func (c *File) Write(path string) error {
 	text, err := yaml.Marshal(c)
 	if err != nil {
 		return err
@@ -146,18 +131,18 @@ func (c *Contexts) Write(path string) error {
 // Resolve fills unset fields from a context: flags.Context, else $OBSERVER_PATCH_CONTEXT, else the current one.
 // Explicit bootstrap servers, also those in flags.CommandConfig, take precedence over the current context and never
 // inherit its credentials. It fails if the context does not exist or no cluster is selected.
-func Resolve(flags Settings) (Settings, error) {
+func Resolve(flags kafka.Settings) (kafka.Settings, error) {
 	named := cmp.Or(flags.Context, os.Getenv(ContextVariable))
 	if named == "" && (len(flags.Bootstrap) > 0 || setsBootstrap(flags.CommandConfig)) {
 		return flags, nil
 	}
 
-	path, err := ContextsFile()
+	path, err := Path()
 	if err != nil {
 		return flags, fmt.Errorf("%w; use --bootstrap-server", err)
 	}
 
-	c, err := ReadContexts(path)
+	c, err := Read(path)
 	if err != nil {
 		return flags, err
 	}
@@ -188,7 +173,7 @@ func Resolve(flags Settings) (Settings, error) {
 	s.Context = name
 	s.Assumed = named == "" && len(c.Contexts) > 1
 	if len(s.Bootstrap) == 0 {
-		s.Bootstrap = splitList(context.Bootstrap)
+		s.Bootstrap = kafka.SplitServers(context.Bootstrap)
 	}
 
 	if s.CommandConfig == "" && context.CommandConfig != "" {
@@ -202,7 +187,7 @@ func Resolve(flags Settings) (Settings, error) {
 	return s, nil
 }
 
-// setsBootstrap reports whether a client.properties sets bootstrap.servers. [Connect] reports errors in the file.
+// setsBootstrap reports whether a client.properties sets bootstrap.servers. [kafka.Connect] reports errors in the file.
 func setsBootstrap(path string) bool {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // do not consume a pipe that Connect must read
 		return false
@@ -211,72 +196,8 @@ func setsBootstrap(path string) bool {
 	return err == nil && props.Get("bootstrap.servers") != ""
 }
 
-func splitList(s string) []string {
-	return strings.FieldsFunc(s, func(r rune) bool { return r == ',' || r <= ' ' })
-}
-
-// options returns the kgo options for s. An unsupported security property is an error.
-func (s Settings) options(warn func(string)) ([]kgo.Opt, error) {
-	var props auth.Properties
-	if s.CommandConfig != "" {
-		var err error
-		if props, err = auth.Load(s.CommandConfig); err != nil {
-			return nil, err
-		}
-	}
-
-	opts, err := s.fromProperties(props, warn)
-	if err != nil && s.CommandConfig != "" {
-		err = fmt.Errorf("%s: %w", s.CommandConfig, err)
-	}
-	return opts, err
-}
-
-// listenerName matches the prefix of an address such as SASL_SSL://kafka:9092. As in Java, it has no effect.
-var listenerName = regexp.MustCompile(`^[\w%.-]*://`)
-
-// parseAddress converts [LISTENER://]HOST:PORT to HOST:PORT. The brackets of an IPv6 address are optional.
-func parseAddress(server string) (string, error) {
-	host := listenerName.ReplaceAllString(server, "")
-	port := ""
-	if i := strings.LastIndex(host, ":"); i >= 0 {
-		port = host[i+1:]
-		host = strings.Trim(host[:i], "[]")
-	}
-	if strings.ContainsAny(server, "@=") || auth.Redact(server) != server {
-		return "", errors.New("bootstrap server: expected HOST:PORT, without credentials or a trailing backslash")
-	}
-
-	if _, err := strconv.ParseUint(port, 10, 16); err != nil {
-		return "", fmt.Errorf("bootstrap server %q: expected HOST:PORT, for example %s:9092", server, host)
-	}
-	return net.JoinHostPort(cmp.Or(host, "localhost"), port), nil
-}
-
-func (s Settings) fromProperties(props auth.Properties, warn func(string)) ([]kgo.Opt, error) {
-	servers := splitList(cmp.Or(strings.Join(s.Bootstrap, ","), props.Get("bootstrap.servers")))
-	if len(servers) == 0 {
-		return nil, errors.New("which cluster? Use --bootstrap-server HOST:PORT")
-	}
-
-	for i, server := range servers {
-		var err error
-		if servers[i], err = parseAddress(server); err != nil {
-			return nil, err
-		}
-	}
-
-	id := cmp.Or(props.Get("client.id"), "observer-patch")
-	opts := []kgo.Opt{kgo.SeedBrokers(servers...), kgo.ClientID(id), kgo.RequestTimeoutOverhead(s.Timeouts.request())}
-	security, err := props.Options(warn)
-	if err != nil {
-		return nil, err
-	}
-	return append(opts, security...), nil
-}
-
-// NewContext returns a context with the addresses of all live brokers. commandConfig is a path, or empty.
-func NewContext(s *Snapshot, commandConfig string) (saved Context, err error) {
+// New returns a context with the addresses of all live brokers. commandConfig is a path, or empty.
+func New(s *kafka.Snapshot, commandConfig string) (saved Context, err error) {
 	var brokers []string
 	for _, b := range s.Brokers {
 		if b.Alive {

@@ -1,11 +1,11 @@
-package kafka_test
+package contexts_test
 
 import (
 	"os"
 	"path/filepath"
 	"testing"
 
-	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/contexts"
 )
 
 func FuzzReadContexts(f *testing.F) {
@@ -17,7 +17,7 @@ func FuzzReadContexts(f *testing.F) {
 		if err := os.WriteFile(name, text, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		c, err := kafka.ReadContexts(name)
+		c, err := contexts.Read(name)
 		if (err == nil) != (c != nil) {
 			t.Fatalf("%q: contexts %v, error %v", text, c, err)
 		}

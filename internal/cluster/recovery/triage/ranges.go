@@ -1,4 +1,4 @@
-package operate
+package triage
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
@@ -19,7 +20,7 @@ import (
 // DivergedRanges returns the offset ranges that exist only on diverged replicas. With bothSides, it also returns the
 // possibly empty ranges that exist only on their leaders. If some replicas could not be compared, it returns the ranges
 // of the other replicas together with an error.
-func DivergedRanges(s *kafka.Snapshot, sel Selector, bothSides bool) ([]export.Range, error) {
+func DivergedRanges(s *kafka.Snapshot, sel operate.Selector, bothSides bool) ([]export.Range, error) {
 	ranges := []export.Range{}
 	diverged, incomplete := DivergedReplicas(s, sel)
 	for _, d := range diverged {
@@ -37,7 +38,7 @@ func DivergedRanges(s *kafka.Snapshot, sel Selector, bothSides bool) ([]export.R
 
 // UncomparedObservers returns the names of the selected partitions in which an observer cannot be compared with the
 // leader, because the observer is offline or there is no leader.
-func UncomparedObservers(s *kafka.Snapshot, sel Selector) []string {
+func UncomparedObservers(s *kafka.Snapshot, sel operate.Selector) []string {
 	var names []string
 	for p := range health.Partitions(s) {
 		uncompared := func(broker int32) bool { return p.IsObserver(broker) && (!p.HasLeader() || p.IsOffline(broker)) }
@@ -71,7 +72,7 @@ func CheckIdle(ctx context.Context, client *kafka.Client, ranges []export.Range)
 
 // OpenExport opens the selected partitions of the export in dir. It returns an [errkind.Invalid] error if a selected
 // topic or partition is not in the export.
-func OpenExport(dir string, sel Selector) (export.Export, error) {
+func OpenExport(dir string, sel operate.Selector) (export.Export, error) {
 	exported, err := export.Open(dir)
 	if err != nil {
 		return exported, err

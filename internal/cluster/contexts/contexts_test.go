@@ -1,4 +1,4 @@
-package kafka_test
+package contexts_test
 
 import (
 	"os"
@@ -8,22 +8,23 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/cluster/contexts"
 	"observer-patch/internal/cluster/kafka"
 )
 
 func TestResolvePrecedence(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "new", "config.yaml")
-	t.Setenv(kafka.ConfigVariable, path)
-	t.Setenv(kafka.ContextVariable, "")
+	t.Setenv(contexts.ConfigVariable, path)
+	t.Setenv(contexts.ContextVariable, "")
 	resolve := func(flags kafka.Settings) kafka.Settings {
 		t.Helper()
-		s, err := kafka.Resolve(flags)
+		s, err := contexts.Resolve(flags)
 		require.NoError(t, err)
 		return s
 	}
 	kafkaErr := func(flags kafka.Settings, want ...string) {
 		t.Helper()
-		_, err := kafka.Resolve(flags)
+		_, err := contexts.Resolve(flags)
 		for _, w := range want {
 			assert.ErrorContains(t, err, w)
 		}
@@ -33,9 +34,9 @@ func TestResolvePrecedence(t *testing.T) {
 	kafkaErr(kafka.Settings{Context: "prod"}, `no context "prod"`, path+" does not exist",
 		"create it with 'observerctl context add prod --bootstrap-server HOST:PORT'", "or use --bootstrap-server")
 
-	var saved kafka.Contexts
-	saved.Add("prod", kafka.Context{Bootstrap: "p:1, p:2", ClusterID: "P"})
-	saved.Add("test", kafka.Context{
+	var saved contexts.File
+	saved.Add("prod", contexts.Context{Bootstrap: "p:1, p:2", ClusterID: "P"})
+	saved.Add("test", contexts.Context{
 		Bootstrap:     "t:1",
 		CommandConfig: "t.properties",
 		ClusterID:     "T",
@@ -54,7 +55,7 @@ func TestResolvePrecedence(t *testing.T) {
 	assert.Equal(t, prod, resolve(kafka.Settings{Context: "prod"}))
 	other := kafka.Settings{Bootstrap: []string{"x:1"}}
 	assert.Equal(t, other, resolve(other), "--bootstrap-server must not inherit settings from the current context")
-	t.Setenv(kafka.ContextVariable, "prod")
+	t.Setenv(contexts.ContextVariable, "prod")
 	assert.Equal(t, prod, resolve(kafka.Settings{}))
 	assert.Equal(t, test, resolve(kafka.Settings{Context: "test"}))
 	kafkaErr(kafka.Settings{Context: "none"}, "which has prod, test")
@@ -65,14 +66,14 @@ func TestResolvePrecedence(t *testing.T) {
 
 func TestBootstrapServersInFileOverrideCurrentContext(t *testing.T) {
 	t.Chdir(t.TempDir())
-	t.Setenv(kafka.ConfigVariable, "config.yaml")
-	t.Setenv(kafka.ContextVariable, "")
-	var saved kafka.Contexts
-	saved.Add("prod", kafka.Context{Bootstrap: "prod:9092"})
+	t.Setenv(contexts.ConfigVariable, "config.yaml")
+	t.Setenv(contexts.ContextVariable, "")
+	var saved contexts.File
+	saved.Add("prod", contexts.Context{Bootstrap: "prod:9092"})
 	require.NoError(t, saved.Write("config.yaml"))
 	for properties, context := range map[string]string{"bootstrap.servers=staging:9092": "", "client.id=a": "prod"} {
 		require.NoError(t, os.WriteFile("client.properties", []byte(properties), 0o600))
-		s, err := kafka.Resolve(kafka.Settings{CommandConfig: "client.properties"})
+		s, err := contexts.Resolve(kafka.Settings{CommandConfig: "client.properties"})
 		require.NoError(t, err)
 		require.Equal(t, context, s.Context)
 	}

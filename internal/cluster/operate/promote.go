@@ -1,0 +1,385 @@
+package operate
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
+)
+
+const fileApplies = "No default list is set. If the brokers read an observer.ids file, that file applies."
+
+// Request selects the brokers and topics of a promotion or demotion.
+type Request struct {
+	Brokers []int32
+	Racks   []string
+	// Topics limits the change to overrides of these topics. If empty, the cluster default changes, and a promotion
+	// also changes every override unless DefaultOnly is set.
+	Topics      []string
+	DefaultOnly bool
+	// IgnoreFile allows storing the first observer list in the cluster's configuration. Brokers then stop reading their
+	// observer.ids file, which promotes any observer that is only in that file. This tool cannot read the file, so the
+	// operator has to accept that risk.
+	IgnoreFile bool
+}
+
+// Step returns the request as a suggested command. kind is [advice.Promote] or [advice.Demote].
+func (r Request) Step(kind advice.Kind) advice.Step {
+	return advice.Step{Kind: kind, Targets: r.Targets()}
+}
+
+// Targets returns the request as the targets of a step.
+func (r Request) Targets() advice.Targets {
+	return advice.Targets{
+		Brokers:     r.Brokers,
+		Racks:       r.Racks,
+		Topics:      r.Topics,
+		DefaultOnly: r.DefaultOnly,
+		IgnoreFile:  r.IgnoreFile,
+	}
+}
+
+func (r Request) selects(b kafka.Broker) bool {
+	return kafka.ObserverList{IDs: r.Brokers, Racks: r.Racks}.Contains(b)
+}
+
+// scopes returns the sorted, distinct topics, or only [kafka.ClusterDefault] if there are none. A scope is the level at
+// which an observer list is stored: a topic or the cluster default.
+func scopes(topics []string) []string {
+	if len(topics) == 0 {
+		return []string{kafka.ClusterDefault}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(topics)))
+}
+
+// governs reports whether the observer list of the given scope applies to the topic.
+func governs(s *kafka.Snapshot, scope, topic string) bool {
+	return scope == topic || scope == kafka.ClusterDefault && inherits(s, topic)
+}
+
+// inherits reports whether the topic follows the default list.
+func inherits(s *kafka.Snapshot, topic string) bool {
+	return topic != kafka.ClusterDefault && !s.Observers.Own(topic).List.Known
+}
+
+// overridesWhere returns the topics that have their own observer list and whose list satisfies f.
+func overridesWhere(s *kafka.Snapshot, f func(kafka.ObserverList) bool) []string {
+	return lo.Filter(s.Observers.Overrides(), func(topic string, _ int) bool {
+		own := s.Observers.Own(topic).List
+		return own.Known && f(own.Value)
+	})
+}
+
+// PlanPromotion plans the removal of brokers from observer lists. It returns an [errkind.Refused] error if a named
+// broker is unknown or offline with replicas, or if other observers might be promoted too.
+func PlanPromotion(s *kafka.Snapshot, r Request) (Change, error) {
+	if err := checkRequest(s, r, s.Observers.Union()); err != nil {
+		return Change{}, err
+	}
+
+	for _, b := range r.Brokers {
+		if !s.Broker(b).Alive && hasReplicas(s, b, r.Topics) {
+			return Change{}, advice.Refusef("broker %d is not running; start it, or move its replicas to another broker with %s",
+				b, DrainRequest{Brokers: []int32{b}}.Step())
+		}
+	}
+
+	topics := scopes(r.Topics)
+	if len(r.Topics) == 0 && !r.DefaultOnly {
+		topics = append(topics, overridesWhere(s, func(kafka.ObserverList) bool { return true })...)
+	}
+
+	c := newChange()
+	for _, topic := range topics {
+		if !s.Observers.Of(topic).List.Known && !r.IgnoreFile {
+			if ids := possibleFileObservers(s, topic, r.selects); len(ids) > 0 {
+				return Change{}, advice.Refusef(
+					"no observer list is set, so %s may be listed in the brokers' observer.ids file, which clients cannot read. "+
+						"Edit that file; or first replace it by passing all of its brokers to %s; "+
+						"or add --ignore-file to promote all of them",
+					textutil.Brokers(ids), Request{IgnoreFile: true}.Step(advice.Demote))
+			}
+			c.note(fileApplies)
+			continue
+		}
+		if err := c.unlist(s, topic, r); err != nil {
+			return Change{}, advice.Refusef("%s. Start the offline brokers, or promote the whole rack with --rack", err)
+		}
+	}
+
+	c.resolve(s, topics, r)
+	offline := s.BrokersWhere(func(b kafka.Broker) bool { return !b.Alive && slices.Contains(r.Racks, b.Rack) })
+	if len(offline) > 0 {
+		c.note("Not waiting for offline %s.", textutil.Brokers(offline))
+	}
+	return c, nil
+}
+
+// unlist removes the selected brokers from the topic's list. A rack that is only partly promoted is replaced by the IDs
+// of its other brokers, which fails while any broker's rack is unknown.
+func (c *Change) unlist(s *kafka.Snapshot, topic string, r Request) error {
+	before := s.Observers.Of(topic).List.Value
+	unknown := s.BrokersWhere(kafka.Broker.RackUnknown)
+	ids := slices.Clone(before.IDs)
+	var racks []string
+	for _, rack := range lo.Without(before.Racks, r.Racks...) {
+		members := s.BrokersWhere(func(b kafka.Broker) bool { return b.Rack == rack })
+		named := lo.Filter(members, func(b int32, _ int) bool { return slices.Contains(r.Brokers, b) })
+		switch {
+		case len(named) == 0:
+			racks = append(racks, rack)
+		case len(unknown) > 0:
+			return fmt.Errorf("cannot promote only broker %d: all of rack %q is on the observer list, and "+
+				"the cluster does not report the rack of offline %s", named[0], rack, textutil.Brokers(unknown))
+		default:
+			ids = append(ids, members...)
+			c.note("Rack %s is no longer listed: brokers that join it will not be observers.", rack)
+		}
+	}
+
+	ids = slices.DeleteFunc(ids, func(b int32) bool { return r.selects(s.Broker(b)) })
+	kept := lo.Filter(ids, func(b int32, _ int) bool { return s.Broker(b).RackUnknown() })
+	if len(r.Racks) > 0 && len(kept) > 0 {
+		c.note("Still on the observer list, because the rack is unknown: offline %s.", textutil.Brokers(kept))
+	}
+
+	after := kafka.NewObserverList(ids, racks)
+	c.store(s, topic, after)
+	c.addUndo(s, topic, advice.Demote, Request{
+		Brokers: lo.Without(before.IDs, after.IDs...),
+		Racks:   lo.Without(before.Racks, after.Racks...),
+	})
+	return nil
+}
+
+// PlanDemotion plans the addition of brokers to observer lists. It returns an [errkind.Refused] error if a broker, a
+// rack or the configuration is unknown, or if only observers would remain online. It also refuses if the change might
+// promote the observers in the brokers' observer.ids file; see [Request.IgnoreFile].
+func PlanDemotion(s *kafka.Snapshot, r Request) (Change, error) {
+	if err := checkRequest(s, r, kafka.ObserverList{}); err != nil {
+		return Change{}, err
+	}
+
+	if len(r.Racks) > 0 && s.Observers.ZooKeeper {
+		return Change{}, advice.Refusef(
+			"listing a rack requires KRaft; specify its brokers instead, including any offline ones: %s",
+			Request{Brokers: s.BrokersWhere(r.selects)}.Step(advice.Demote))
+	}
+
+	c := newChange()
+	for _, topic := range scopes(r.Topics) {
+		if err := c.list(s, topic, r); err != nil {
+			return Change{}, err
+		}
+	}
+
+	exempt := overridesWhere(s, func(l kafka.ObserverList) bool {
+		return slices.ContainsFunc(s.Brokers, func(b kafka.Broker) bool { return r.selects(b) && !l.Contains(b) })
+	})
+	if len(r.Topics) == 0 && len(exempt) > 0 {
+		c.note("Topics with their own list change only with --topic: %s.", textutil.JoinFirst(exempt))
+	}
+
+	c.resolve(s, scopes(r.Topics), r)
+	for _, e := range c.Edits {
+		if !c.After.Of(e.Topic).List.Value.Equal(e.After) {
+			return Change{}, advice.Refusef("%q cannot be stored: rack names must not contain commas, brackets or "+
+				"surrounding spaces; specify the brokers by ID", e.After)
+		}
+	}
+	return c, nil
+}
+
+// list adds the selected brokers to the topic's observer list. Adding a rack removes the IDs of its brokers.
+func (c *Change) list(s *kafka.Snapshot, topic string, r Request) error {
+	stored := s.Observers.Of(topic).List
+	if !stored.Known && !r.IgnoreFile {
+		if ids := possibleFileObservers(s, topic, func(b kafka.Broker) bool { return !r.selects(b) }); len(ids) > 0 {
+			return advice.Refusef("the first observer list supersedes the brokers' observer.ids file, which clients "+
+				"cannot read, and the ISRs suggest that it may list %s. If that file exists, specify all of its brokers too, "+
+				"and add --ignore-file", textutil.Brokers(ids))
+		}
+	}
+
+	before := stored.Value
+	newRacks := lo.Without(r.Racks, before.Racks...)
+	newIDs := lo.Reject(r.Brokers, func(b int32, _ int) bool { return before.Contains(s.Broker(b)) })
+	ids := slices.Concat(before.IDs, newIDs)
+	ids = slices.DeleteFunc(ids, func(b int32) bool { return slices.Contains(newRacks, s.Broker(b).Rack) })
+	after := kafka.NewObserverList(ids, slices.Concat(before.Racks, newRacks))
+	if !slices.ContainsFunc(s.Brokers, func(b kafka.Broker) bool { return b.Alive && !after.Contains(b) }) {
+		return advice.Refusef("this would make every running broker an observer")
+	}
+	c.store(s, topic, after)
+
+	ownLists := overridesWhere(s, func(l kafka.ObserverList) bool { return len(l.IDs)+len(l.Racks) > 0 })
+	c.addUndo(s, topic, advice.Promote, Request{
+		Brokers:     lo.Without(after.IDs, before.IDs...),
+		Racks:       newRacks,
+		DefaultOnly: topic == kafka.ClusterDefault && len(ownLists) > 0,
+	})
+
+	// The undo step above promotes the new racks, which also removes their brokers' IDs from the list. Add back the IDs
+	// that were listed before, including brokers whose rack is unknown now.
+	subsumed := lo.Filter(before.IDs, func(b int32, _ int) bool {
+		return !slices.Contains(after.IDs, b) || len(newRacks) > 0 && s.Broker(b).RackUnknown()
+	})
+	c.addUndo(s, topic, advice.Demote, Request{Brokers: subsumed})
+	return nil
+}
+
+// store records a new list for the topic. A topic whose effective list does not change keeps inheriting.
+func (c *Change) store(s *kafka.Snapshot, topic string, list kafka.ObserverList) {
+	before := s.Observers.Of(topic).List
+	c.Edits = append(c.Edits, Edit{Topic: topic, Before: before.Value, After: list})
+	if before.Known && before.Value.Equal(list) {
+		return
+	}
+
+	maps.Copy(c.Updates, s.Observers.ListUpdates(topic, list))
+	if !before.Known {
+		c.note("If the brokers have an observer.ids file, they will ignore it after this change.")
+	}
+	if inherits(s, topic) {
+		c.note("A topic with its own list no longer follows the cluster default.")
+		c.addReset(topic)
+	}
+}
+
+// addReset adds the topic to the undo step that removes per-topic lists. All topics share one such step.
+func (c *Change) addReset(topic string) {
+	i := slices.IndexFunc(c.Undo, func(step advice.Step) bool { return step.Kind == advice.ResetLists })
+	if i < 0 {
+		i = len(c.Undo)
+		c.Undo = append(c.Undo, advice.Step{Kind: advice.ResetLists})
+	}
+	c.Undo[i].Targets.Topics = append(c.Undo[i].Targets.Topics, topic)
+}
+
+// addUndo records a step that reverts an edit of an existing list, unless it selects no brokers.
+func (c *Change) addUndo(s *kafka.Snapshot, topic string, kind advice.Kind, r Request) {
+	if inherits(s, topic) || len(r.Brokers)+len(r.Racks) == 0 {
+		return
+	}
+	if topic != kafka.ClusterDefault {
+		r.Topics = []string{topic}
+	}
+	c.Undo = append(c.Undo, r.Step(kind))
+}
+
+// PlanReset plans the deletion of the topics' overrides of the given settings. If the last argument is true, it also
+// deletes all invalid observer settings, which brokers ignore.
+func PlanReset(s *kafka.Snapshot, topics []string, settings []kafka.Setting, invalid bool) (Change, error) {
+	if err := CheckTopics(s, topics); err != nil {
+		return Change{}, err
+	}
+
+	c := newChange()
+	for _, topic := range topics {
+		for _, setting := range settings {
+			if _, stored := s.Observers.Configs[setting.Key(topic)]; stored {
+				c.Updates[setting.Key(topic)] = nil
+			}
+		}
+	}
+
+	if invalid {
+		for key := range s.Observers.Invalid {
+			c.Updates[key] = nil
+		}
+	}
+
+	for _, key := range slices.Sorted(maps.Keys(c.Updates)) {
+		c.note("delete %q", key+"="+s.Observers.Configs[key])
+	}
+
+	if len(c.Updates) == 0 {
+		c.note("nothing to delete")
+	}
+
+	c.resolve(s, nil, Request{})
+	for _, topic := range topics {
+		before := s.Observers.Of(topic).List
+		after := c.After.Of(topic).List
+		c.Edits = append(c.Edits, Edit{Topic: topic, Before: before.Value, After: after.Value})
+		if before.Known && !after.Known {
+			c.note(fileApplies)
+		}
+	}
+	return c, nil
+}
+
+// possibleFileObservers returns the brokers that satisfy f and may be listed in the observer.ids file. It looks at the
+// partitions in the given scope that have a replica outside the ISR. Any such replica may be an observer. With
+// automatic promotion, so may the members of that ISR.
+func possibleFileObservers(s *kafka.Snapshot, scope string, f func(kafka.Broker) bool) []int32 {
+	possible := map[int32]bool{}
+	for p := range health.Partitions(s) {
+		if len(p.ISR) == len(p.Replicas) || !governs(s, scope, p.Topic.Name) {
+			continue
+		}
+		for _, b := range p.Replicas {
+			if !p.InISR(b) || p.Settings().Promotion != kafka.Manual {
+				possible[b] = true
+			}
+		}
+	}
+	return s.BrokersWhere(func(b kafka.Broker) bool { return possible[b.ID] && f(b) })
+}
+
+// CheckTopics returns an error unless the observer configuration is readable, and can have overrides for the topics.
+// Each topic must exist or have an override already.
+func CheckTopics(s *kafka.Snapshot, topics []string) error {
+	if s.Observers.Unknown {
+		return advice.Refusef("the current list of observers cannot be read, and would be lost: %s",
+			strings.Join(s.Missing, "; "))
+	}
+	if len(topics) > 0 && s.Observers.ZooKeeper {
+		return advice.Refusef("overrides per topic require KRaft; omit --topic to address all topics")
+	}
+
+	for _, topic := range lo.Without(topics, s.Observers.Overrides()...) {
+		if s.Topic(topic) == nil {
+			return errkind.Invalid.Wrap(&kafka.NoTopicError{Topic: topic})
+		}
+	}
+	return nil
+}
+
+// checkRequest validates the request's topics. It refuses brokers and racks that are neither in the cluster nor on the
+// given observer list.
+func checkRequest(s *kafka.Snapshot, r Request, extra kafka.ObserverList) error {
+	if err := CheckTopics(s, r.Topics); err != nil {
+		return err
+	}
+
+	ids := s.BrokersWhere(func(kafka.Broker) bool { return true })
+	if missing := lo.Without(r.Brokers, slices.Concat(ids, extra.IDs)...); len(missing) > 0 {
+		return advice.Refusef("there is no broker %d; the cluster has %s", missing[0], textutil.JoinIDs(ids))
+	}
+	if missing := lo.Without(r.Racks, slices.Concat(s.Racks(), extra.Racks)...); len(missing) > 0 {
+		return advice.Refusef("no broker is known to be in rack %q; the cluster reports %s", missing[0],
+			cmp.Or(textutil.JoinAnd(s.Racks()), "no racks"))
+	}
+	return nil
+}
+
+// hasReplicas reports whether the broker hosts any of the topics, or any topic at all if none is given.
+func hasReplicas(s *kafka.Snapshot, broker int32, topics []string) bool {
+	for p := range health.Partitions(s) {
+		isSelected := len(topics) == 0 || slices.Contains(topics, p.Topic.Name)
+		if slices.Contains(p.Replicas, broker) && isSelected {
+			return true
+		}
+	}
+	return false
+}
