@@ -47,3 +47,7 @@ anchors:
   after: "metricsGroup.newGauge(ProducerIdCountMetricName"
 - hunk: isolation-read
   before: "// If we are the leader, determine the preferred read-replica"
+- hunk: recovery-commit
+  before: "def startup("
+- hunk: recovery-commit/schedule
+  after: 'scheduler.schedule("isr-expiration"'

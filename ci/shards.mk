@@ -21,12 +21,13 @@
 ## test-routine: the runbook's rolling restart and random routine changes, on real brokers under load
 ## test-integrations: Prometheus, TLS and SASL including Kerberos, Kafka Streams and Connect
 ## test-failover: the loss of a site on real brokers, as applications see it
+## test-failback: the printed commands lead from an incident back to the original cluster, on real brokers
 ## test-ledger: transactions and consumer groups of five client libraries that keep running through failovers
 ## test-drills: the drills on real brokers, including one with Kafka's default settings
 ## test-fencing: leases while clients reach both sites, and the recovery of the controller quorum
 ## test-exhaustive: the tests that sample their inputs, with more seeds and Kafka versions, and very large clusters on the model
 ## test-fuzz: every fuzz target, for five seconds
-SHARDS = pipeline backports maven hosts sentinel deploy images emulation patch mutants upstream broker guard operate layout routine integrations failover ledger drills fencing exhaustive fuzz
+SHARDS = pipeline backports maven hosts sentinel deploy images emulation patch mutants upstream broker guard operate layout routine integrations failover failback ledger drills fencing exhaustive fuzz
 
 # The groups of ci/prerequisites that each shard needs.
 test-pipeline:     PREREQUISITES = gradle
@@ -45,6 +46,7 @@ test-layout:       PREREQUISITES = tests
 test-routine:      PREREQUISITES = tests
 test-integrations: PREREQUISITES = kerberos promtool prometheus
 test-failover:     PREREQUISITES = tests
+test-failback:     PREREQUISITES = tests
 test-ledger:       PREREQUISITES = tests python
 test-drills:       PREREQUISITES = tests
 test-fencing:      PREREQUISITES = tests clients faketime

@@ -247,5 +247,10 @@ layers:
     A coordinator that has lost records does not know its producers' latest
     epochs. InitProducerId for a held id therefore skips to the last epoch,
     and a held transaction does not time out.
+
+    The tool lowers min.insync.replicas only after the elections, because
+    that clears the ELR. During a recovery, leaders therefore advance their
+    high watermarks without waiting for a write or a fetch.
   classes: [ObserverHold]
-  hooks: [hold, hold-config, hold-fence, hold-fenced-error, hold-fetch, hold-markers, hold-timeout, zk-hold-config]
+  hooks: [hold, hold-config, hold-fence, hold-fenced-error, hold-fetch, hold-markers, hold-timeout, zk-hold-config,
+    recovery-commit]

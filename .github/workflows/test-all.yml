@@ -30,6 +30,7 @@ jobs:
           - test-routine
           - test-integrations
           - test-failover
+          - test-failback
           - test-ledger
           - test-drills
           - test-fencing

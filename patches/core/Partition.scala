@@ -291,8 +291,8 @@ case Some(leaderLog) if leaderLog.highWatermark < requiredOffset && observerWrit
   (false, Errors.NOT_LEADER_OR_FOLLOWER)
 // endregion
 
-// region lease-commit/resume: advances the high watermark after an expired lease has been renewed
-def maybeResumeCommits(): Unit = if (observerWriteGate.hasBeenUsed) {
+// region lease-commit/resume: advances the high watermark after a lease was renewed, or min.insync.replicas lowered
+def maybeResumeCommits(inRecovery: Boolean): Unit = if (inRecovery || observerWriteGate.hasBeenUsed) {
   def increment(): Boolean = leaderLogIfLocal.exists(maybeIncrementLeaderHW(_, time.milliseconds()))
   val incremented: Boolean = inReadLock(leaderIsrUpdateLock, () => increment())
   if (incremented) tryCompleteDelayedRequests()

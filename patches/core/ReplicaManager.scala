@@ -105,7 +105,7 @@ scheduler.schedule("observer-retry", () => forEachStoppedReplica(_.truncationGua
 // Layer: lease
 
 // region lease-commit: an idle partition needs this check to advance its high watermark after a lease renewal
-onlinePartition(topicPartition).foreach(_.maybeResumeCommits())
+onlinePartition(topicPartition).foreach(_.maybeResumeCommits(inRecovery = false))
 // endregion
 
 // region write-gate-state/names: these gauges are removed with the others on shutdown
@@ -153,4 +153,17 @@ if (params.replicaId == FetchRequest.CONSUMER_REPLICA_ID && ObserverIsolation.is
   if (!isExempt) observerIsolation.checkRead(partition.observerWriteGate)
 }
 
+// endregion
+
+// Layer: hold
+
+// region recovery-commit: a failover lowers min.insync.replicas after the election, and a sole replica gets no fetch
+private def resumeCommitsInRecovery(): Unit = if (ObserverTruncationGuard.isRecoveryOpen(ObserverConfig.current)) {
+  onlinePartitionsIterator.foreach(_.maybeResumeCommits(inRecovery = true))
+}
+
+// endregion
+
+// region recovery-commit/schedule: Kafka does not tell a partition that its min.insync.replicas has changed
+scheduler.schedule("observer-commit", () => resumeCommitsInRecovery(), 250L, 250L)
 // endregion

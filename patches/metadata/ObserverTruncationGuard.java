@@ -174,7 +174,7 @@ public final class ObserverTruncationGuard {
         stop = null;
     }
 
-    private static boolean isRecoveryOpen(ObserverConfig config) {
+    public static boolean isRecoveryOpen(ObserverConfig config) {
         return Arrays.stream(RECOVERY_NOTES).anyMatch(config.configs::containsKey);
     }
 }

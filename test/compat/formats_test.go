@@ -53,7 +53,8 @@ var formats = map[string]string{
 	"note-report":     "state: state.Findings",
 	"note-layout":     "layout: layout.Layout",
 	"note-recovery":   "state: state.boundState",
-	"note-switchover": "operate: operate.PendingSwitchover",
+	"note-switchover": "operate: operate.SwitchoverRequest",
+	"note-failback":   "operate: operate.Failback",
 	"note-settled":    "state: []string",
 
 	"contexts":        "contexts: contexts.File",

@@ -269,12 +269,13 @@ func (c *Cluster) addPartitions(t *topic, assignments [][]int32) {
 	}
 }
 
-// DeleteTopic removes a topic, which must exist.
+// DeleteTopic removes a topic, which must exist. The available coordinators delete its committed offsets.
 func (c *Cluster) DeleteTopic(name string) {
 	defer c.lock()()
 	at, _ := c.searchTopic(name)
 	c.topicIDs[c.topics[at].id] = nil // the key stays, so that the id is not used again
 	c.topics = slices.Delete(c.topics, at, at+1)
+	c.deleteOffsets(name)
 }
 
 // Produce writes one batch with acks=all. The error is a [kerr.Error].

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -97,12 +98,31 @@ func (l leader) groups() map[string]*group {
 			case l.log().isAborted(b):
 			case b.transactional && l.log().markerOf(b) == nil:
 				g.pending = append(g.pending, r.partition)
+			case r.commit.Offset == none:
+				delete(g.offsets, r.partition)
 			default:
 				g.offsets[r.partition] = r.commit
 			}
 		}
 	}
 	return loaded
+}
+
+// deleteOffsets models GroupCoordinator.onPartitionsDeleted. It commits the offset -1 in place of a tombstone.
+func (c *Cluster) deleteOffsets(topic string) {
+	for i := range lo.FromPtr(c.topic(OffsetsTopic)).partitions {
+		l, err := c.leaderNear(Anywhere, TopicPartition{Topic: OffsetsTopic, Partition: int32(i)})
+		if err != nil {
+			continue
+		}
+		for _, g := range l.groups() {
+			for _, name := range sortedPartitions(g.offsets) {
+				if name.Topic == topic {
+					_ = l.store(offsetRecord(g.name, name, position{offset: none, epoch: none}, c.now())) // Kafka only logs it
+				}
+			}
+		}
+	}
 }
 
 // group returns the group with the given name, or an empty group if it is unknown.

@@ -110,6 +110,7 @@ var mutants = map[string][]mutant{
 		{hook: "guard-state", test: "PartitionTest#clientsLearnOfSavedRecords"},
 		{hook: "write-gate-fetch", test: "WriteGateTest#anObserverThatIsOneFetchBehindIsWithinTheBound"},
 		{hook: "write-gate-epoch", test: "WriteGateTest#aMissedElectionNeedsNewEvidenceOfTheLag"},
+		{hook: "recovery-commit", test: "WriteGateTest#aRecoveryCommitsWithoutAFetch"},
 		{hook: "lease-commit", test: "WriteGateTest#aLeaderWithoutALeaseCommitsNothing"},
 		{hook: "lease-pending", test: "WriteGateTest#aWriteThatWaitsFailsWhenTheLeaseExpires"},
 		{hook: "offset-gap", test: "OffsetGapTest#anUncleanElectionSkipsOffsetsOnce"},

@@ -17,6 +17,9 @@ type Outcome struct {
 	recovery.Result
 	// Copy is set by 'salvage copy'.
 	Copy *export.Copy `json:"copy,omitempty"`
+	// With --all, CopiedTopics is set instead. SkippedTopics lists the topics that cannot be a destination.
+	CopiedTopics  map[string]*export.Copy `json:"copiedTopics,omitempty"`
+	SkippedTopics []string                `json:"skippedTopics,omitempty"`
 	// Rehearsal is the result of a failover's dry run on a healthy cluster.
 	Rehearsal *recovery.Rehearsal `json:"rehearsal,omitempty"`
 	// Moves are set by protect, drain and reassign. Warnings are set by reassign.

@@ -87,6 +87,16 @@ func contracts() []contract {
 			setup: func(c *incident) { c.run(exit.Done, "protect --all --count 2") },
 			needs: slices.Concat(toAlter, toSeeAll),
 		},
+		{
+			line: "switchover --failback",
+			setup: func(c *incident) {
+				loseSite(c)
+				c.run(exit.Done, "failover --to d --fenced")
+				c.Start(1, 2, 3)
+				c.run(exit.Done, "salvage")
+			},
+			needs: slices.Concat(toAlter, toSeeAll),
+		},
 		{line: "failover --to d --fenced", setup: loseSite, needs: toRecover},
 		{line: "failover --elect-only --fenced", setup: loseSite, needs: toRecover},
 		{

@@ -91,7 +91,7 @@ func TestDetourStatusAfterStoppingTheEmptiedLeaders(t *testing.T) {
 	withStandby(t, func(c console) {
 		c.restartEmpty(1, 2)
 		c.Stop(1, 2)
-		c.requireOnlyAdvice("failover --elect-only --export-dir both-sides")
+		require.Equal(c.t, advice.ElectsObservers, c.statusSteps()[1].Forecast.Effect)
 	})
 }
 
@@ -122,7 +122,7 @@ func TestDetourGapDoesNotHideRecordsThatAFailoverBringsBack(t *testing.T) {
 		c.failOverWithLoss()
 		c.Start(1, 2)
 		c.Kill(3, 4)
-		require.Contains(c.t, c.advised(exit.Done, "failover --to east --fenced").GapOutcome.Reusing, want)
+		require.Contains(c.t, c.advised(exit.Done, "failover --to east --fenced --revert-failover").GapOutcome.Reusing, want)
 		require.Equal(c.t, map[int32]int64{0: want.ResumeFrom}, c.report().Resume["orders"])
 	})
 }
@@ -221,7 +221,7 @@ func TestDetourNoFailbackToASiteThatIsTooSmall(t *testing.T) {
 		c.run(exit.Done, "failover --to west --fenced")
 		c.Start(1, 2)
 		c.Kill(3)
-		c.run(exit.Done, "failover --to east --fenced")
+		c.run(exit.Done, "failover --to east --fenced --revert-failover")
 		c.Start(3)
 
 		require.Empty(c.t, c.advised(exit.Done, "salvage").Advice)
@@ -278,7 +278,7 @@ func TestDetourIntactSiteIsNotStoppedForAnEarlierLoss(t *testing.T) {
 		require.Len(c.t, c.Write("orders", 50), 50)
 		c.Kill(3, 4)
 		c.Start(1, 2)
-		c.killBeforeElections("failover --to east --fenced")
+		c.killBeforeElections("failover --to east --fenced --revert-failover")
 		c.Start(3, 4)
 		c.requireOnlyAdvice("failover --to east")
 

@@ -3,6 +3,7 @@ package observerctl_test
 import (
 	"context"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -43,7 +44,14 @@ func TestElectAdviceKeepsBothSides(t *testing.T) {
 				c.diverge()
 				c.run(exit.Refused, "promote 4")
 				c.follow(c.advised(exit.Done, "salvage --dry-run --export-dir incident"), test.goal)
-				c.requireRecovered()
+				if test.goal == advice.RecoverAtNewOffsets {
+					c.copyBack()
+				} else {
+					// The observers' records are back in the topic, so copying them by mistake must not duplicate them.
+					c.run(exit.Done, "salvage copy incident/precaution orders --to orders")
+				}
+				c.status(exit.Done)
+				require.ElementsMatch(c.t, c.acknowledged, slices.Concat(c.Records("orders", 0, 1), c.Records("orders", 1, 1)))
 			})
 		})
 	}
@@ -258,8 +266,8 @@ func TestFailoverOfOneTopicLeavesInterruptedOneToResume(t *testing.T) {
 		c.Kill(1, 2, 3)
 		require.True(c.t, c.crash("failover --to d --fenced", 2))
 		steps := c.steps(c.advised(exit.Done, "failover --to d --fenced --yes orders"), advice.Continue)
-		require.Equal(c.t, advice.Failover, steps[0].Kind)
-		require.Empty(c.t, steps[0].Targets.Topics)
+		require.Equal(c.t, advice.Failover, steps[1].Kind)
+		require.Empty(c.t, steps[1].Targets.Topics)
 		c.run(exit.Done, "failover --to d --fenced")
 		require.NotContains(c.t, c.run(exit.Failed, "status"), "election has not finished")
 	})

@@ -35,11 +35,6 @@ func (o *recoveryOptions) addFlags(cmd *cobra.Command) {
 	f.BoolVarP(&o.verbose, "verbose", "v", false, "list every partition and group")
 }
 
-func addFencedFlag(cmd *cobra.Command, request *recovery.ElectionOptions) {
-	cmd.Flags().BoolVar(&request.Fenced, "fenced", false,
-		"confirm that the offline brokers are stopped, or cut off from all clients")
-}
-
 func (o *recoveryOptions) run(
 	ctx context.Context, env *Env, selection []string, command recoveryCommand,
 ) error {
@@ -90,8 +85,8 @@ can wait for it to expire instead. The command then:
 
   1. makes the brokers hold the affected consumers and transactional producers;
   2. turns the brokers in all other racks into observers;
-  3. relaxes min.insync.replicas and observer.max.lag.ms where necessary;
-  4. elects the most up-to-date replicas, which accept plain writes at once;
+  3. elects the most up-to-date replicas;
+  4. relaxes min.insync.replicas and the lag limit, if writes need that;
   5. ends hanging transactions, and fences the affected producers;
   6. rewinds the groups that would skip new records, and releases the hold.
 
@@ -155,7 +150,10 @@ groups, WRITE on all transactional IDs, and the ACLs of 'observerctl status'.`,
 
 	o.shortTimeouts = true
 	o.addFlags(cmd)
-	addFencedFlag(cmd, &request)
+	cmd.Flags().BoolVar(&request.Fenced, "fenced", false,
+		"confirm that the offline brokers are stopped, or cut off from all clients")
+	cmd.Flags().BoolVar(&request.Revert, "revert-failover", false,
+		"allow leaders that lack everything that was written since the previous failover")
 	addOffsetGapFlag(cmd, &request)
 	rehearsal.addFlags(cmd)
 	cmd.Flags().StringSliceVar(&racks, "to", nil, "the broker.rack values of the brokers that take over")

@@ -81,7 +81,7 @@ func TestGuideToALostSite(t *testing.T) {
 		g.Write("orders", 10)
 		g.Start(1, 2)
 		g.record("salvage", exit.Done, "salvage --export-dir incident --yes")
-		g.record("switchover", exit.Done, "switchover --to east --all --yes")
+		g.record("switchover", exit.Done, "switchover --failback --yes")
 		g.record("report", exit.Done, "salvage report")
 		g.record("copy", exit.Done, "salvage copy incident orders --to orders --yes")
 	})

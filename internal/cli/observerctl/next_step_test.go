@@ -1,11 +1,13 @@
 package observerctl_test
 
 import (
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -52,11 +54,13 @@ func (c console) restartEmpty(brokers ...int32) {
 	require.Empty(c.t, c.Records("orders", 0, brokers[0]))
 }
 
+// requireOnlyAdvice requires that status advises one command, apart from the fencing that it needs.
 func (c console) requireOnlyAdvice(line string) {
 	c.t.Helper()
-	steps := c.statusSteps()
+	fences := func(s advice.Step) bool { return s.Forecast.Effect == advice.FencesLeaders }
+	steps := slices.DeleteFunc(c.statusSteps(), fences)
 	require.Len(c.t, steps, 1)
-	require.Equal(c.t, strings.Fields(line), steps[0].Args(advice.Connection{}))
+	require.Equal(c.t, strings.Fields(line), lo.Without(steps[0].Args(advice.Connection{}), "--fenced"))
 }
 
 func TestNextStepKeepsTheOnlyCompleteReplicas(t *testing.T) {
@@ -90,6 +94,7 @@ func TestNextStepKeepsTheOnlyCompleteReplicas(t *testing.T) {
 				test.fault(c)
 				complete := c.Records("orders", 0, test.observer)
 				require.NotEmpty(c.t, complete)
+				complete = append(complete, c.Records("orders", 0, c.Partition("orders", 0).Leader)...)
 				for _, flags := range []string{"", "orders", "--write-off", "--dry-run"} {
 					c.runReadOnly(exit.Refused, "salvage --yes "+flags)
 				}
@@ -199,7 +204,11 @@ func TestNextStepWhenTheSecondSiteIsLostBeforeTheSalvage(t *testing.T) {
 
 		c.Kill(3, 4)
 		require.Equal(c.t, []int32{3, 4}, c.status(exit.Failed).Recovery.Holders)
-		outcome := c.advised(exit.Done, "failover --to east --fenced", "3 hours ago?")
+		c.runReadOnly(exit.Refused, "failover --to east --fenced --yes", "--revert-failover")
+		c.runReadOnly(exit.Refused, "failover --elect-only --fenced --yes", "--revert-failover")
+		steps := c.statusSteps()
+		require.True(c.t, steps[len(steps)-1].Targets.Revert)
+		outcome := c.advised(exit.Done, "failover --to east --fenced --revert-failover", "3 hours ago?")
 		require.Equal(c.t, []string{"orders-0"}, outcome.Staleness.Reverted)
 		require.Equal(c.t, []int32{3, 4}, c.status(exit.Failed).Recovery.Holders)
 

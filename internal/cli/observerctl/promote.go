@@ -155,6 +155,8 @@ func printEdits(env *Env, s *kafka.Snapshot, c operate.Change) {
 		}
 
 		switch {
+		case s.Observers.Of(e.Topic).List.Known && !c.After.Of(e.Topic).List.Known:
+			fmt.Fprintf(env.Out, "%s: %s -> the list in the observer.ids file, if any\n", label, e.Before)
 		case !e.Before.Equal(e.After):
 			fmt.Fprintf(env.Out, "%s: %s -> %s\n", label, e.Before, e.After)
 		case !s.Observers.Of(e.Topic).List.Known && c.After.Of(e.Topic).List.Known:

@@ -281,14 +281,14 @@ func (s *recoveryScreen) printClientPlan(p recovery.Proposal) {
 	if slices.ContainsFunc(p.Gaps.Topics, hasNoGap) && p.HasGroups {
 		s.printf("Reads resume after groups beyond the new log end are rewound.")
 	}
-	s.printGroupPlan("These groups rejoin if they are running. Unless they commit again, they resume from", p.Groups)
+	s.printOffsets("These groups rejoin if they are running. Unless they commit again, they resume from", p.Groups)
 	if p.Elections > 0 && p.HasTransactions {
 		s.printf("Affected transactional producers are fenced, and their open transactions aborted.")
 	}
 }
 
-// printGroupPlan lists every group that will be changed. The table of offsets may be shortened.
-func (s *recoveryScreen) printGroupPlan(action string, changes []group.Change) {
+// printOffsets lists every group that will be changed. The table of offsets may be shortened.
+func (s *recoveryScreen) printOffsets(action string, changes []group.Change) {
 	if len(changes) > 0 {
 		groups := lo.Uniq(lo.Map(changes, func(c group.Change, _ int) string { return textutil.Sanitize(c.Group) }))
 		s.printf("%s the offsets below: %s.", action, textutil.JoinAnd(groups))
@@ -409,4 +409,43 @@ func (s *recoveryScreen) printClosed(e recovery.Closed) {
 	if len(e.Saving) > 0 {
 		s.printf("Saved files still take space on %s; see 'salvage delete --help'.", textutil.Brokers(e.Saving))
 	}
+}
+
+func (s *recoveryScreen) printExport(e recovery.Exported) {
+	if e.Failed > 0 {
+		s.printStep(false, "export", "%s could not be written to %s", textutil.Count(e.Failed, "partition"), e.Dir)
+		return
+	}
+	s.printStep(true, "export", "written to %s, and verified", e.Dir)
+}
+
+// printSummary prints the unfinished partitions and a summary of the report. Without -v, it omits why partitions are
+// unfinished, because the command's error includes the first reason.
+func (s *recoveryScreen) printSummary(e recovery.Reported) {
+	if s.verbose {
+		for _, p := range e.Problems {
+			s.printStep(false, "unfinished", "%s: %s", p.PartitionID, p.Message)
+		}
+	} else if len(e.Problems) > 0 {
+		names := lo.Map(e.Problems, func(p recovery.Problem, _ int) string { return p.String() })
+		s.printStep(false, "unfinished", "%s", s.join(names))
+	}
+
+	s.printf("")
+	printLines(s.env, summarizeReport(e.Report, s.verbose))
+	if len(e.Report.Exports)+len(e.Report.InDoubt)+len(e.Report.Published) > 0 {
+		s.printf("Run 'salvage report' for details, or 'salvage copy' to write records to a topic.")
+		printActions(s.env, e.Report.Applications, s.verbose)
+	}
+}
+
+func (s *recoveryScreen) printSettings(e recovery.SettingsRestored) {
+	var restored []string
+	if e.Topics > 0 {
+		restored = append(restored, "min.insync.replicas of "+textutil.Count(e.Topics, "topic"))
+	}
+	if e.MaxLag {
+		restored = append(restored, "observer.max.lag.ms")
+	}
+	s.printStep(true, "settings", "restored %s", textutil.JoinAnd(restored))
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
@@ -110,8 +111,10 @@ field "transaction" is "committed", "aborted", or "open" if the outcome is unkno
 // openExport opens the selected partitions of an export. It warns about exports in subdirectories, which it skips.
 func openExport(env *Env, dir string, selection operate.Selector) (export.Export, error) {
 	for _, nested := range export.Nested(dir) {
-		fmt.Fprintf(env.Err, "%s is a separate export, and is skipped; specify that directory to read it\n",
-			textutil.Sanitize(nested))
+		if filepath.Base(nested) != recovery.PrecautionDir { // those records are not lost
+			fmt.Fprintf(env.Err, "%s is a separate export, and is skipped; specify that directory to read it\n",
+				textutil.Sanitize(nested))
+		}
 	}
 	return triage.OpenExport(dir, selection)
 }

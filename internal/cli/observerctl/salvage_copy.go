@@ -3,11 +3,15 @@ package observerctl
 import (
 	"context"
 	"fmt"
+	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
@@ -15,16 +19,20 @@ import (
 type copyOptions struct {
 	changer
 	destination string
+	all         bool
 }
 
 func newSalvageCopy(env *Env) *cobra.Command {
 	var o copyOptions
 	cmd := &cobra.Command{
-		Use:   "copy DIR TOPIC[:PARTITION] --to TOPIC",
-		Short: "Write one topic's exported records to a topic",
+		Use:   "copy DIR (TOPIC[:PARTITION] --to TOPIC | --all)",
+		Short: "Write exported records to a topic",
 		Long: `Append the exported records of one topic to the same or another topic. The destination must not be
 compacted or internal. Added headers record where each record came from. Records of aborted and open
 transactions are skipped. An open transaction may have been committed in other partitions.
+
+--all appends the records of every topic to that topic, and lists the topics that cannot be a destination.
+Records that a topic still has at their original offsets are never appended to it.
 
 Running the command twice writes duplicates. Producers may also have resent some of the records.
 
@@ -32,62 +40,107 @@ Requires WRITE on the destination, and the ACLs of 'observerctl status'.`,
 		Example: `  observerctl salvage copy incident orders --to orders
   observerctl salvage copy incident payments --to payments-lost`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) != 2 || o.destination == "" {
+			copiesAll := o.all && len(args) == 1 && o.destination == ""
+			copiesOne := !o.all && len(args) == 2 && o.destination != ""
+			if !copiesAll && !copiesOne {
 				return errkind.Invalid.Errorf("specify an export, one of its topics and the destination, " +
-					"as in 'observerctl salvage copy DIR orders --to orders'")
+					"as in 'observerctl salvage copy DIR orders --to orders', or an export and --all")
 			}
-			return o.report(env, func(env *Env) error { return o.run(cmd.Context(), env, args[0], args[1]) })
+			return o.report(env, func(env *Env) error { return o.run(cmd.Context(), env, args[0], args[1:]) })
 		},
 	}
 
 	o.addFlags(cmd)
 	cmd.Flags().StringVar(&o.destination, "to", "", "the existing `TOPIC` that receives the records")
+	cmd.Flags().BoolVar(&o.all, "all", false, "append the records of every topic to that topic")
 	return cmd
 }
 
-func (o *copyOptions) run(ctx context.Context, env *Env, dir, source string) error {
+func (o *copyOptions) run(ctx context.Context, env *Env, dir string, selection operate.Selector) error {
 	client, s, err := o.connectToChange(ctx, env)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
 
-	exported, err := openExport(env, dir, operate.Selector{source})
-	if err != nil {
+	// After the observers were elected, an export may consist only of their safety copies.
+	exported, err := openExport(env, dir, selection)
+	onlyPrecautions := o.all && errkind.Of(err) == errkind.Invalid &&
+		slices.Contains(export.Nested(dir), filepath.Join(dir, recovery.PrecautionDir))
+	if err != nil && !onlyPrecautions {
 		return err
 	}
-	job, err := exported.PlanCopy(ctx, client, s, o.destination)
-	if err != nil {
-		return err
-	}
-	o.outcome.Copy = job
 
-	records := textutil.Count(job.Records-job.Aborted-job.Open, "record")
-	plan := &operate.Plan{
-		Question: fmt.Sprintf("Write %s to %s?", records, o.destination),
-		Risks:    []string{resentNotice, "This command keeps no state: a second run writes duplicates."},
-		Needs:    kafka.OnTopics([]string{o.destination}, kafka.OpWrite),
-		Show: func() error {
-			fmt.Fprintf(env.Out, "%s of %s will be appended to %s.\n", records, source, o.destination)
-			if job.Aborted+job.Open > 0 {
-				fmt.Fprintf(env.Out, "Skipped: %s of aborted transactions, and %s of open transactions.\n",
-					textutil.Count(job.Aborted, "record"), textutil.Count(job.Open, "record"))
-			}
-			if job.Open > 0 {
-				fmt.Fprintln(env.Out, openNotice)
-			}
-			return nil
-		},
+	destinations, skipped := []string{o.destination}, []string(nil)
+	if o.all {
+		destinations, skipped = exported.Topics(s)
 	}
-	if job.ChangesPartitions {
-		plan.Risks = append(plan.Risks, o.destination+" has too few partitions to keep the records' partition numbers, "+
-			"so they may not be in the partitions that their keys map to.")
+	jobs := map[string]*export.Copy{}
+	for _, topic := range destinations {
+		source := exported.Where(func(e export.Segment) bool { return !o.all || e.Topic == topic })
+		if jobs[topic], err = source.PlanCopy(ctx, client, s, topic); err != nil {
+			return err
+		}
 	}
-	plan.Add("write the records", job.Run)
+	if o.all {
+		o.outcome.CopiedTopics, o.outcome.SkippedTopics = jobs, skipped
+	} else {
+		o.outcome.Copy = jobs[o.destination]
+	}
 
-	if done, err := o.runner.Run(ctx, client, s, plan); !done {
+	if len(jobs) == 0 {
+		fmt.Fprintf(env.Out, "%s has no records to append\n", dir)
+	} else if _, err := o.runner.Run(ctx, client, s, planCopies(env, destinations, jobs)); err != nil {
 		return err
 	}
-	fmt.Fprintf(env.Out, "wrote %s to %s\n", textutil.Count(job.Written, "record"), o.destination)
+	if len(skipped) > 0 {
+		fmt.Fprintf(env.Out, "Only the export has the records of %s, which cannot be a destination. "+
+			"Copy them to other topics with --to.\n", textutil.JoinAnd(skipped))
+	}
 	return nil
+}
+
+// planCopies returns a plan with one step for each destination.
+func planCopies(env *Env, destinations []string, jobs map[string]*export.Copy) *operate.Plan {
+	plan := &operate.Plan{
+		Risks: []string{resentNotice, "This command keeps no state: a second run writes duplicates."},
+		Needs: kafka.OnTopics(destinations, kafka.OpWrite),
+	}
+	var lines []string
+	var total int64
+	for _, topic := range destinations {
+		job := jobs[topic]
+		records := job.Records - job.Aborted - job.Open
+		total += records
+		lines = append(lines, fmt.Sprintf("%s will be appended to %s.", textutil.Count(records, "record"), topic))
+		if job.Present {
+			lines = append(lines, "Skipped: records that "+topic+" still has.")
+		}
+		if job.Aborted+job.Open > 0 {
+			lines = append(lines, fmt.Sprintf("Skipped: %s of aborted transactions, and %s of open transactions.",
+				textutil.Count(job.Aborted, "record"), textutil.Count(job.Open, "record")))
+		}
+		if job.Open > 0 {
+			lines = append(lines, openNotice)
+		}
+		if job.ChangesPartitions {
+			plan.Risks = append(plan.Risks, topic+" has too few partitions to keep the records' partition numbers, "+
+				"so they may not be in the partitions that their keys map to.")
+		}
+
+		plan.Add("write the records", func(ctx context.Context) error {
+			err := job.Run(ctx)
+			if err == nil {
+				fmt.Fprintf(env.Out, "wrote %s to %s\n", textutil.Count(job.Written, "record"), topic)
+			}
+			return err
+		})
+	}
+
+	plan.Question = fmt.Sprintf("Write %s to %s?", textutil.Count(total, "record"), textutil.JoinFirst(destinations))
+	plan.Show = func() error {
+		printLines(env, lines)
+		return nil
+	}
+	return plan
 }

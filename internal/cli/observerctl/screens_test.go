@@ -13,6 +13,7 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cli/observerctl"
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/golden"
 	"observer-patch/test/framework/tier"
@@ -114,7 +115,6 @@ func TestEachDecisionFitsOneScreen(t *testing.T) {
 }
 
 func TestADrillWithoutLossTakesThreeCommands(t *testing.T) {
-	const standbyLeads = "The standby site leads"
 	transcript := lo.Must(filepath.Abs("testdata/elect/lossless.txt"))
 	withStandby(t, func(c console) {
 		c.CreateTopic("unused", 1, []int32{1, 2, 3, 4})
@@ -123,9 +123,8 @@ func TestADrillWithoutLossTakesThreeCommands(t *testing.T) {
 		c.Start(1, 2)
 		log += c.run(exit.Done, "salvage --yes")
 		golden.Assert(c.t, transcript, log)
-		c.run(exit.Done, "status", standbyLeads, "switchover --to east")
 
-		c.run(exit.Done, "switchover --to east --all")
-		assert.NotContains(c.t, c.run(exit.Done, "status"), standbyLeads)
+		c.follow(c.advised(exit.Done, "status"), advice.Repair)
+		assert.Empty(c.t, c.advised(exit.Done, "status").Advice)
 	})
 }

@@ -1,7 +1,9 @@
 package observerctl
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -9,22 +11,24 @@ import (
 
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
 
 type switchoverOptions struct {
 	changer
-	topics  operate.TopicSelection
-	racks   []string
-	timeout time.Duration
+	topics   operate.TopicSelection
+	racks    []string
+	failback bool
+	timeout  time.Duration
 }
 
 // NewSwitchover returns the switchover command.
 func NewSwitchover(env *Env) *cobra.Command {
 	var o switchoverOptions
 	cmd := &cobra.Command{
-		Use:   "switchover --to RACK (--all | TOPIC...)",
+		Use:   "switchover (--to RACK (--all | TOPIC...) | --failback)",
 		Short: "Move leadership to other racks without data loss",
 		Long: `Move leadership to the given racks without data loss, while both sites work. The replicas in these racks
 join the ISRs, and then all other replicas become observers. If the command is interrupted, run it again.
@@ -32,9 +36,13 @@ join the ISRs, and then all other replicas become observers. If the command is i
 Every partition needs at least min.insync.replicas caught-up replicas in these racks. Selecting individual
 topics requires KRaft.
 
+--failback restores the observer lists that the cluster had before its failovers. It keeps the promotions and
+demotions that you have made since. A new broker gets the role of the broker that it has replaced.
+
 Requires ALTER and ALTER_CONFIGS on the cluster, and the ACLs of 'observerctl status'.`,
 		Example: `  observerctl switchover --to west --all --dry-run
-  observerctl switchover --to east-a,east-b orders payments`,
+  observerctl switchover --to east-a,east-b orders payments
+  observerctl switchover --failback`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return o.report(env, func(env *Env) error { return runSwitchover(cmd.Context(), env, &o) })
 		},
@@ -42,13 +50,24 @@ Requires ALTER and ALTER_CONFIGS on the cluster, and the ACLs of 'observerctl st
 
 	o.addFlags(cmd)
 	selectTopics(cmd, &o.topics)
+	checkTopics := cmd.Args
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if !o.failback {
+			return checkTopics(cmd, args)
+		}
+		if len(args)+len(o.racks)+len(o.topics.Ignored) > 0 {
+			return errors.New("--failback restores all topics, and cannot be combined with --to or with topics")
+		}
+		return nil
+	}
+	cmd.Flags().BoolVar(&o.failback, "failback", false, "restore the roles from before the failover")
 	cmd.Flags().StringSliceVar(&o.racks, "to", nil, "the broker.rack values of the brokers that take over")
 	cmd.Flags().DurationVar(&o.timeout, "timeout", 2*time.Minute, "how long to wait for ISR changes")
 	return cmd
 }
 
 func runSwitchover(ctx context.Context, env *Env, o *switchoverOptions) error {
-	if len(o.racks) == 0 {
+	if len(o.racks) == 0 && !o.failback {
 		return errkind.Invalid.Wrap(
 			advice.Errorf("specify the racks with --to; %s lists them", advice.Step{Kind: advice.StatusDetails}))
 	}
@@ -59,11 +78,17 @@ func runSwitchover(ctx context.Context, env *Env, o *switchoverOptions) error {
 	}
 	defer client.Close()
 
-	sw, err := operate.PlanSwitchover(s, o.racks, o.topics)
+	sw, err := triage.PlanSwitchover(s, &operate.SwitchoverRequest{
+		Racks: o.racks, Topics: o.topics.Named, IgnoredTopics: o.topics.Ignored, Failback: o.failback,
+	})
 	if err != nil {
 		return err
 	}
-	target := textutil.JoinAnd(o.racks)
+	if o.failback && !sw.Failback {
+		fmt.Fprintln(env.Out, "the last failover has already been undone")
+		return checkAvailability(ctx, env, &o.connection, client)
+	}
+	target := cmp.Or(textutil.JoinAnd(sw.Racks), "the original racks")
 
 	plan := sw.Plan(client, o.topics.Named, operate.ISRWait{Timeout: o.timeout, Progress: o.progress.Show})
 	plan.Question = fmt.Sprintf("Switch %s over to %s?", textutil.Count(sw.Partitions, "partition"), target)
@@ -75,7 +100,11 @@ func runSwitchover(ctx context.Context, env *Env, o *switchoverOptions) error {
 			fmt.Fprintf(env.Out, "To balance the leaders, the replicas of %s are reordered. No data is copied.\n",
 				textutil.Count(n, "partition"))
 		}
-		if !sw.SiteHasQuorum {
+		if len(sw.Short) > 0 {
+			fmt.Fprintf(env.Out, "There are too few replicas of %s in %s. Writes wait for observers until you add more.\n",
+				textutil.JoinFirst(sw.Short), target)
+		}
+		if !sw.SiteHasQuorum && !sw.Failback {
 			fmt.Fprintf(env.Out, "The controllers do not move, and %s alone may not have a majority of them. "+
 				"Check that before you shut down the other racks.\n", target)
 		}
@@ -89,5 +118,8 @@ func runSwitchover(ctx context.Context, env *Env, o *switchoverOptions) error {
 	fmt.Fprintf(env.Out, "%s led from %s after %.1f s\n",
 		textutil.Count(sw.Partitions, "partition"), target, o.runner.Seconds())
 	o.adviseSteps(env, advice.Undo, sw.Undo...)
+	if len(sw.Short) > 0 {
+		o.adviseSteps(env, advice.Continue, advice.Step{Kind: advice.Status})
+	}
 	return checkAvailability(ctx, env, &o.connection, client)
 }

@@ -56,6 +56,7 @@ const (
 	WriteOff           Kind = "write-off"
 	Export             Kind = "export"
 	ExportBothSides    Kind = "export-both-sides"
+	CopyBack           Kind = "copy-back"
 )
 
 // RecoverQuorum is a command of this tool that runs on the host of a surviving controller, not against a broker.
@@ -93,6 +94,10 @@ type Targets struct {
 
 	// Fenced confirms that the offline brokers have stopped, because an earlier step stops them.
 	Fenced bool `json:"fenced,omitempty"`
+	// Revert permits leaders that lack everything that was written since an earlier failover.
+	Revert bool `json:"revert,omitempty"`
+	// Failback makes a [Switchover] restore the roles from before a failover.
+	Failback bool `json:"failback,omitempty"`
 	// Groups are the consumer groups that [Salvage] rewinds although they may have consumed since the loss.
 	Groups []string `json:"groups,omitempty"`
 	// EmptyObservers lets [Salvage] truncate observers with which their leaders have no record in common.
@@ -114,7 +119,8 @@ type Goal string
 
 // The goals.
 const (
-	// Repair resolves the findings of a status report. Its steps are independent of each other.
+	// Repair resolves the findings of a status report. Its steps are independent of each other, except that an
+	// election depends on the step that stops brokers for it.
 	Repair Goal = "repair"
 	// Unblock removes the reason why a command has just refused to run.
 	Unblock Goal = "unblock"

@@ -108,6 +108,8 @@ const (
 // The effects on logs and records.
 const (
 	OffersMoreLogs      Effect = "offers-more-logs"
+	FencesLeaders       Effect = "fences-leaders"
+	AppendsRecords      Effect = "appends-records"
 	ElectsBestLog       Effect = "elects-best-log"
 	ElectsObservers     Effect = "elects-observers"
 	RecoversRecords     Effect = "recovers-records"
@@ -125,6 +127,7 @@ const (
 // The effects of steps that only provide information.
 const (
 	ShowsReplacement      Effect = "shows-replacement"
+	ShowsFailback         Effect = "shows-failback"
 	ShowsProgress         Effect = "shows-progress"
 	ExplainsLostLease     Effect = "explains-lost-lease"
 	ExplainsLateMetadata  Effect = "explains-late-metadata"

@@ -56,6 +56,11 @@ func (a arguments) roleChange(t Targets) arguments {
 	return a.flag("--topic", t.Topics...).flagIf(t.DefaultOnly, "--default-only").flagIf(t.IgnoreFile, "--ignore-file")
 }
 
+// consents adds the flags with which the operator takes responsibility for an election.
+func (a arguments) consents(t Targets) arguments {
+	return a.flagIf(t.Fenced, "--fenced").flagIf(t.Revert, "--revert-failover")
+}
+
 func digits(ids []int32) []string {
 	return lo.Map(ids, func(id int32, _ int) string { return strconv.Itoa(int(id)) })
 }
@@ -123,18 +128,23 @@ func (s Step) arguments() arguments {
 		}
 		return args
 	case Switchover:
+		if t.Failback {
+			return command("switchover", "--failback")
+		}
 		return command("switchover").flag("--to", t.Racks...).topicsOrAll(t)
 	case Elect:
-		args := command("failover", "--elect-only").flagIf(t.Fenced, "--fenced")
+		args := command("failover", "--elect-only").consents(t)
 		return args.flag("--export-dir", t.Path).with(t.Partitions...)
 	case Failover:
-		return command("failover").flag("--to", t.Racks...).flagIf(t.Fenced, "--fenced").with(t.Topics...)
+		return command("failover").flag("--to", t.Racks...).consents(t).with(t.Topics...)
 	case Salvage:
 		args := command("salvage").flagIf(t.EmptyObservers, "--empty-observers")
 		for _, group := range t.Groups {
 			args = append(args, "--rewind-group", group)
 		}
 		return args.flag("--export-dir", t.Path).with(t.Partitions...)
+	case CopyBack:
+		return command("salvage", "copy", t.Path, "--all")
 	case WriteOff:
 		return command("salvage", "--write-off").with(t.Partitions...)
 	case Report:
@@ -248,6 +258,8 @@ var effectTexts = map[Effect]string{
 	RemovesForeignThrottle: "another tool set the throttle; use that tool, or kafka-configs.sh",
 
 	OffersMoreLogs:      "gives the election more logs to choose from",
+	FencesLeaders:       "offline brokers may still accept writes",
+	AppendsRecords:      "run this once: appends the former leaders' records, except to compacted topics",
 	ElectsBestLog:       "elects the best log",
 	ElectsObservers:     "elects the observers",
 	RecoversRecords:     "exports the records that the leaders lack",
@@ -259,10 +271,11 @@ var effectTexts = map[Effect]string{
 	ResumesRecovery: "resumes the earlier command, unless it is still running",
 	DiscardsRecords: "discards the missing records permanently",
 	CopiesStale:     "rebuilds the replicas that may have missed tombstones, one at a time",
-	FailsBack:       "moves the leaders back, when you are ready",
+	FailsBack:       "restores the roles from before the failover, when you are ready",
 	RestoresMinISR:  "replaces the lost replicas, so that salvage can restore the original settings",
 
 	ShowsReplacement:      "shows how to replace the lost brokers with drain",
+	ShowsFailback:         "shows what the failback is waiting for",
 	ShowsProgress:         "shows the progress of each replica",
 	ExplainsLostLease:     "the broker gets no metadata: check its link to the quorum, and metadata.max.idle.interval.ms",
 	ExplainsLateMetadata:  "metadata appears delayed: compare the broker's clock with the active controller's",
@@ -328,6 +341,8 @@ func (s Step) recordsText() string {
 	}
 
 	switch {
+	case s.Targets.Revert && f.Effect != ElectsObservers:
+		loss = "discards EVERYTHING that was written since the previous failover"
 	case f.Lossless:
 		loss = "no data loss"
 	case f.LosslessIfDisksIntact:
@@ -376,7 +391,7 @@ func (p Partitions) String() string {
 func Render(alternatives []Procedure, c Connection) []string {
 	var lines []string
 	repairs := 0
-	for _, p := range alternatives {
+	for i, p := range alternatives {
 		if p.Goal == Repair {
 			repairs++
 		}
@@ -388,9 +403,12 @@ func Render(alternatives []Procedure, c Connection) []string {
 		case p.Goal != Repair || repairs == 1:
 			lines = append(lines, "", p.heading())
 		case repairs == 2:
-			// The first Repair procedure is the recommendation. All later Repair procedures are single-step
-			// alternatives, and share this heading.
+			// The first Repair procedure is the recommendation. Later ones share a heading if each is a single step.
 			lines = append(lines, "", "Or instead:")
+		case len(p.Steps) > 1:
+			lines = append(lines, "Or, in this order:")
+		case len(alternatives[i-1].Steps) > 1:
+			lines = append(lines, "Or:")
 		}
 		for _, s := range p.Steps {
 			lines = append(lines, s.render(c)...)

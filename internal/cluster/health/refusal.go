@@ -49,7 +49,7 @@ func (p Partition) ExceedsMaxLagAfter(e Event) bool {
 // MaxLagUnmetAfter reports whether a lag limit, if one were set, would stop writes after e. That is the case if
 // keepsUp is false for every replica that could satisfy the limit.
 func (p Partition) MaxLagUnmetAfter(e Event, keepsUp func(broker int32) bool) bool {
-	copies := p.maxLagCopiesAfter(e)
+	copies := p.maxLagCopies(p.observersAfter(e), p.leaderAfter(e))
 	return len(copies) > 0 && !slices.ContainsFunc(copies, keepsUp)
 }
 
@@ -74,4 +74,24 @@ func (p Partition) losesLeaseAfter(e Event) bool {
 // MaxLagDependsOn reports whether the broker is the last remote copy that satisfies observer.max.lag.ms.
 func (p Partition) MaxLagDependsOn(broker int32) bool {
 	return p.ExceedsMaxLagAfter(Event{Lost: []int32{broker}}) && !p.ExceedsMaxLagAfter(Event{})
+}
+
+// MayLoseMoreThanMaxLag reports whether a leaderless partition has a lag limit that does not bound the loss of an
+// unclean election. The leader accepted writes as long as any one remote copy kept up, so the bound holds only if all
+// of them have survived with their logs.
+func (p Partition) MayLoseMoreThanMaxLag() bool {
+	if p.Settings().MaxLag.Value == 0 {
+		return false
+	}
+
+	hasRecords := slices.ContainsFunc(p.Logs, func(l kafka.Log) bool { return l.End.Value > 0 })
+	isLost := func(broker int32) bool { return p.IsOffline(broker) || hasRecords && p.Log(broker).End.Value == 0 }
+	leaders := p.LastInSync()
+	if len(leaders) == 0 {
+		leaders = p.Replicas
+	}
+	return slices.ContainsFunc(leaders, func(leader int32) bool {
+		copies := p.maxLagCopies(p.observersAfter(Event{}), leader)
+		return len(copies) == 0 || slices.ContainsFunc(copies, isLost)
+	})
 }

@@ -77,14 +77,13 @@ func (p Partition) sameRack(a, b int32) bool {
 	return rack != "" && rack == p.Snapshot.Broker(b).Rack
 }
 
-// maxLagCopiesAfter returns the replicas that can satisfy observer.max.lag.ms after e. With KRaft, these are the
+// maxLagCopies returns the replicas that can satisfy observer.max.lag.ms. With KRaft, these are the
 // remote copies. With ZooKeeper, the leader ignores racks and accepts any observer.
-func (p Partition) maxLagCopiesAfter(e Event) []int32 {
-	observers := p.observersAfter(e)
+func (p Partition) maxLagCopies(observers []int32, leader int32) []int32 {
 	if p.Snapshot.Observers.ZooKeeper {
 		return observers
 	}
-	return p.remoteCopies(observers, p.leaderAfter(e))
+	return p.remoteCopies(observers, leader)
 }
 
 // leaderAfter predicts the leader after e. If no clean election is possible, it assumes an unclean election.

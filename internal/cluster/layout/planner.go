@@ -97,6 +97,9 @@ func (pl *Planner) ShapeOf(t *kafka.Topic) Shape {
 	return pl.shapeWithin(t, pl.Pool(t.Name).FullBrokers())
 }
 
+// StoredCounts returns the counts of [Planner.ShapeOf] without the spare full replica that it may add.
+func (pl *Planner) StoredCounts(t *kafka.Topic) Counts { return pl.shapeWithin(t, 0).Counts() }
+
 // shapeWithin is like [Planner.ShapeOf], but assumes that only the given number of brokers can hold full replicas. That
 // number limits only the automatic increase to min.insync.replicas + 1 full replicas.
 func (pl *Planner) shapeWithin(t *kafka.Topic, fullBrokers int) Shape {
@@ -211,6 +214,16 @@ func (pl *Planner) ExtendHome(t *kafka.Topic, replicas []int32) {
 		pl.Shapes[keyOf(t)] = shape
 	}
 	pl.Home = extend(pl.Home, pl.Pool(kafka.ClusterDefault))
+}
+
+// ForgetIfForeign removes the topic's stored shape if it was derived under other roles, as during a failover, and needs
+// more observers than there are now.
+func (pl *Planner) ForgetIfForeign(t *kafka.Topic) {
+	pool := pl.Pool(t.Name)
+	observers := lo.CountBy(pool, func(b Broker) bool { return b.Observer })
+	if pl.Has(t) && !lo.Every(fullRacks(pool), pl.Shapes[keyOf(t)].Home) && pl.ShapeOf(t).Counts().Observers > observers {
+		pl.Forget(t)
+	}
 }
 
 // fullRacks returns the known racks of the brokers that are not observers, sorted.

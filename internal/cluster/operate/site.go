@@ -36,7 +36,7 @@ func outsideOf(s *kafka.Snapshot, racks []string) kafka.ObserverList {
 
 // PlanSiteLists returns the observer list updates that move the given topics, which must be sorted, to the given racks.
 // Replicas in these racks become full replicas, and all other replicas become observers. A list that already has that
-// effect is left alone.
+// effect is left alone. The updates also record the present lists for a [Failback].
 //
 // If the last argument is true, the cluster default changes too, so that new topics start in the racks. If the new
 // default would affect any other existing topic, that topic gets the old default as its own list.
@@ -71,6 +71,9 @@ func PlanSiteLists(s *kafka.Snapshot, racks, topics []string, all bool) (kafka.C
 		default:
 			maps.Copy(updates, s.Observers.ListUpdates(t.Name, defaults.Value))
 		}
+	}
+	if len(updates) > 0 {
+		_ = recordForFailback(s, updates, false) // a damaged note must not prevent a failover, and 'status' reports it
 	}
 	return updates, nil
 }

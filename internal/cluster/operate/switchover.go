@@ -14,114 +14,195 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/textutil"
 )
 
-// Switchover is a planned move of leadership to another site, which is a set of racks. First, the site's replicas join
-// the ISRs. Then all other replicas become observers, so every election is clean. Both steps depend only on the target
-// site, so repeating the command finishes an interrupted switchover.
+// Switchover is a planned change of roles that moves leadership without a loss. First, the future full replicas join
+// the ISRs. Then all other replicas become observers, so every election is clean. Both steps depend only on the
+// intended roles, so repeating the command finishes an interrupted switchover.
 type Switchover struct {
 	// Promote and Demote are the two steps.
 	Promote, Demote safety.Plan
 	// Change describes the observer lists before the first step and after the second.
 	Change Change
+	// Failback is set if the switchover undoes a failover.
+	Failback bool
+	// Racks lists the known racks of the future full replicas.
+	Racks []string
 	// Partitions counts the selected partitions, and Moving those that get another leader.
 	Partitions, Moving int
-	// Undo switches back to the racks of the full replicas that become observers. It is empty if there are none.
+	// Short lists the topics that a failback leaves with fewer full replicas than min.insync.replicas.
+	Short []string
+	// Undo is the switchover that restores the present roles. It is empty if no switchover can do that.
 	Undo []advice.Step
-	// SiteHasQuorum reports that the site is known to hold a majority of the controllers.
+	// SiteHasQuorum reports that Racks are known to hold a majority of the controllers.
 	SiteHasQuorum bool
 
-	// site lists the brokers in the target racks.
-	site []int32
-	// from lists the racks that Undo switches back to.
-	from   []string
+	// after is the snapshot from which the plan was made, with the intended observer lists.
+	after  *kafka.Snapshot
 	topics []string
-	// withinSite maps partitions to new leaders. It covers the partitions whose leader is already in the target site, and
-	// changes only to balance the load.
+	// withinSite maps partitions to new leaders. It covers the partitions whose leader stays a full replica, and changes
+	// only to balance the load.
 	withinSite Leaders
+	// finish is stored when both steps are complete.
+	finish kafka.ConfigUpdates
 }
 
 // PlanSwitchover plans a switchover of the topics to the site that consists of the given racks. Each partition must
 // have at least min.insync.replicas replicas there, and all of them must be caught up. The controller quorum must pass
 // [CheckQuorumMargin]. Otherwise, PlanSwitchover refuses.
+//
+// If the replicas get the roles that they had before a failover, the result is the same as for [PlanFailback].
 func PlanSwitchover(s *kafka.Snapshot, racks []string, sel TopicSelection) (Switchover, error) {
-	topics, err := sel.resolve(s)
+	selected, err := sel.resolve(s)
 	if err != nil {
 		return Switchover{}, err
 	}
-	if len(topics) == 0 {
+	if len(selected) == 0 {
 		return Switchover{}, ErrNoTopics
 	}
-
-	request := Request{Racks: racks, Topics: sel.Named}
-	if err := cmp.Or(checkRequest(s, request, kafka.ObserverList{}), CheckQuorumMargin(s)); err != nil {
+	if err := checkRequest(s, Request{Racks: racks, Topics: sel.Named}, kafka.ObserverList{}); err != nil {
 		return Switchover{}, err
 	}
-	if unknown := s.BrokersWhere(kafka.Broker.RackUnknown); len(unknown) > 0 {
-		return Switchover{}, advice.Refusef("the rack of offline %s is unknown; start it first", textutil.Brokers(unknown))
+
+	topics := lo.Map(selected, func(t *kafka.Topic, _ int) string { return t.Name })
+	lists, err := listsForRacks(s, racks, topics, len(sel.Named) == 0)
+	if err != nil {
+		return Switchover{}, err
+	}
+	sw := newSwitchover(s, s.Observers.With(lists.Updates))
+	sw.topics, sw.Change.Notes = topics, lists.Notes
+	if err := sw.check(s); err != nil {
+		return Switchover{}, err
+	}
+	if sw.isFailback(s) {
+		return PlanFailback(s)
 	}
 
-	sw := Switchover{site: s.BrokersWhere(request.selects)}
+	sw.planLeaders(s)
+	sw.planUndo(s, sel)
+	return sw, sw.planNotes(s, &SwitchoverRequest{Racks: racks, Topics: sel.Named, IgnoredTopics: sel.Ignored})
+}
+
+// listsForRacks plans the observer lists that leave the full replicas of the sorted topics in the given racks. If all
+// is set, the cluster default changes too, so that new topics start there. If a topic's own list ends up equal to the
+// default, it is deleted.
+func listsForRacks(s *kafka.Snapshot, racks, topics []string, all bool) (Change, error) {
+	c := newChange()
+	outside := outsideOf(s, racks)
+	oldDefault := s.Observers.Of(kafka.ClusterDefault).List
+	changesDefault := all && !oldDefault.Value.Equal(outside)
+	if all {
+		c.Updates = s.Observers.ListUpdates(kafka.ClusterDefault, outside)
+	}
+
+	// Compare brokers rather than lists, because a list can specify the same brokers by ID or by rack.
+	isOutside := func(list kafka.Value[kafka.ObserverList]) bool {
+		return list.Known && slices.Equal(s.BrokersWhere(list.Value.Contains), s.BrokersWhere(outside.Contains))
+	}
+	spansSites := func(p kafka.Partition) bool {
+		n := lo.CountBy(p.Replicas, func(broker int32) bool { return outside.Contains(s.Broker(broker)) })
+		return 0 < n && n < len(p.Replicas)
+	}
+
+	for _, t := range s.Topics {
+		_, selected := slices.BinarySearch(topics, t.Name)
+		// The new default must not affect the other topics, which have not been checked.
+		isBystander := !selected && changesDefault && slices.ContainsFunc(t.Partitions, spansSites)
+		switch {
+		case selected && (all || isOutside(oldDefault)), isBystander && isOutside(s.Observers.Own(t.Name).List):
+			c.Updates[kafka.SettingIDs.Key(t.Name)] = nil
+			c.Updates[kafka.SettingRacks.Key(t.Name)] = nil
+		case selected:
+			maps.Copy(c.Updates, s.Observers.ListUpdates(t.Name, outside))
+		case isBystander && s.Observers.ZooKeeper:
+			return c, advice.Refusef("%s cannot be ignored: it has replicas inside and outside the target racks, "+
+				"and with ZooKeeper all topics share one observer list. Include it, or move it to one side with %s",
+				t.Name, advice.Step{Kind: advice.Reassign})
+		case isBystander && inherits(s, t.Name):
+			maps.Copy(c.Updates, s.Observers.ListUpdates(t.Name, oldDefault.Value))
+			c.note("%s stays where it is, and gets its own observer list: %s.", t.Name, oldDefault.Value)
+		}
+	}
+	return c, nil
+}
+
+// newSwitchover plans the observer lists of both steps. Between the steps, a list contains the brokers that are
+// observers both now and in the intended configuration.
+func newSwitchover(s *kafka.Snapshot, intended kafka.Observers) Switchover {
+	after := *s
+	after.Observers = intended
+	sw := Switchover{after: &after, Change: Change{After: intended}}
+
+	sw.Promote.Config = kafka.ConfigUpdates{}
+	for _, scope := range lo.Union([]string{kafka.ClusterDefault}, s.Observers.Overrides(), intended.Overrides()) {
+		if !s.Observers.Own(scope).List.Known && !intended.Own(scope).List.Known {
+			continue
+		}
+		from, to := s.Observers.Of(scope).List, intended.Of(scope).List
+		maps.Copy(sw.Promote.Config, s.Observers.ListUpdates(scope, intersect(s, from.Value, to.Value)))
+		if from.Known != to.Known || !from.Value.Equal(to.Value) {
+			sw.Change.Edits = append(sw.Change.Edits, Edit{Topic: scope, Before: from.Value, After: to.Value})
+		}
+	}
+	sw.Demote.Config = listChanges(s.Observers.With(sw.Promote.Config), intended)
+	return sw
+}
+
+// intersect returns the first list without the brokers that are not on the second.
+func intersect(s *kafka.Snapshot, first, second kafka.ObserverList) kafka.ObserverList {
+	if lo.Every(s.BrokersWhere(second.Contains), s.BrokersWhere(first.Contains)) {
+		return first
+	}
+	racks := lo.Intersect(first.Racks, second.Racks)
+	ids := s.BrokersWhere(func(b kafka.Broker) bool {
+		return first.Contains(b) && second.Contains(b) && !slices.Contains(racks, b.Rack)
+	})
+	return kafka.NewObserverList(ids, racks)
+}
+
+// MayLead reports whether the switchover selects the topic, and lets the broker lead it.
+func (sw *Switchover) MayLead(topic string, broker int32) bool {
+	return sw.selects(topic) && !sw.after.Listed(topic, broker)
+}
+
+func (sw *Switchover) selects(topic string) bool {
+	_, selected := slices.BinarySearch(sw.topics, topic)
+	return selected
+}
+
+// fullReplicas returns the partition's replicas that are not on its intended observer list.
+func (sw *Switchover) fullReplicas(p health.Partition) []int32 {
+	return lo.Reject(p.Replicas, func(broker int32, _ int) bool { return sw.after.Listed(p.Topic.Name, broker) })
+}
+
+// isShort reports whether the partition's future full replicas alone cannot satisfy its min.insync.replicas.
+func (sw *Switchover) isShort(p health.Partition) bool {
+	return len(sw.fullReplicas(p)) < min(max(1, int(sw.after.Topic(p.Topic.Name).MinISR.Value)), len(p.Replicas))
+}
+
+// check refuses a switchover that could interrupt writes or lose records.
+func (sw *Switchover) check(s *kafka.Snapshot) error {
+	if err := CheckQuorumMargin(s); err != nil {
+		return err
+	}
+	if unknown := s.BrokersWhere(kafka.Broker.RackUnknown); len(unknown) > 0 {
+		return advice.Refusef("the rack of offline %s is unknown; start it first", textutil.Brokers(unknown))
+	}
+
 	var blocked []error
-	for _, t := range topics {
-		sw.topics = append(sw.topics, t.Name)
-		for _, p := range health.PartitionsOf(s, t) {
+	for _, topic := range sw.topics {
+		for _, p := range health.PartitionsOf(s, s.Topic(topic)) {
 			if err := sw.blocker(p); err != nil {
 				blocked = append(blocked, fmt.Errorf("%s: %w", p.Name(), err))
 			}
-			sw.add(p)
 		}
 	}
-
 	if len(blocked) > 0 {
-		return Switchover{}, advice.Refusef("%s cannot switch over. %w",
-			textutil.Count(len(blocked), "partition"), blocked[0])
+		return advice.Refusef("%s cannot switch over. %w", textutil.Count(len(blocked), "partition"), blocked[0])
 	}
-	if err := sw.checkNotStale(s); err != nil {
-		return Switchover{}, err
-	}
-
-	if len(sw.from) > 0 {
-		slices.Sort(sw.from)
-		back := advice.Targets{Racks: sw.from, Topics: sel.Named, IgnoredTopics: sel.Ignored}
-		sw.Undo = []advice.Step{{Kind: advice.Switchover, Targets: back}}
-	}
-
-	sw.SiteHasQuorum = s.Quorum != nil && health.QuorumSurvives(s, lo.Without(s.Quorum.Alive(), sw.site...))
-	sw.balance(s)
-	sw.planLists(s, racks, sel)
-	if err := sw.pinSkipped(s); err != nil {
-		return Switchover{}, err
-	}
-
-	pending := &PendingSwitchover{Racks: racks, Topics: sel.Named, IgnoredTopics: sel.Ignored}
-	if err := sw.planNote(s, pending); err != nil {
-		return Switchover{}, err
-	}
-
-	between := s.Observers.With(sw.Promote.Config)
-	return sw, CheckMaxLag(s, between.With(sw.Demote.Config))
-}
-
-// checkNotStale refuses to give leadership to a replica that may have missed tombstones while it was offline. Consumers
-// would see the deleted keys again.
-func (sw *Switchover) checkNotStale(s *kafka.Snapshot) error {
-	open, err := state.Load(s)
-	if err != nil {
-		return err
-	}
-
-	for _, r := range open.StaleReplicas(s) {
-		if sw.inSite(r.Broker) && slices.Contains(sw.topics, r.Topic) {
-			return advice.Refusef("broker %d may have missed tombstones of %s, because the outage lasted longer than "+
-				"delete.retention.ms; first run %s, which copies that replica again",
-				r.Broker, r, advice.Step{Kind: advice.Salvage})
-		}
-	}
-	return nil
+	return CheckMaxLag(s, sw.after.Observers)
 }
 
 // CheckQuorumMargin refuses a planned operation while controllers are offline and one more failure loses the quorum.
@@ -134,28 +215,16 @@ func CheckQuorumMargin(s *kafka.Snapshot) error {
 	return nil
 }
 
-func (sw *Switchover) inSite(broker int32) bool { return slices.Contains(sw.site, broker) }
-
-// replicasInSite returns the partition's replicas on the target site.
-func (sw *Switchover) replicasInSite(p health.Partition) []int32 {
-	return lo.Filter(p.Replicas, func(broker int32, _ int) bool { return sw.inSite(broker) })
-}
-
-// canTakeOver reports whether the given replicas alone are enough to satisfy the partition's min.insync.replicas.
-func canTakeOver(p health.Partition, replicas []int32) bool {
-	return len(replicas) >= min(max(1, int(p.Topic.MinISR.Value)), len(p.Replicas))
-}
-
 // blocker returns the reason why the partition cannot switch over, or nil.
 func (sw *Switchover) blocker(p health.Partition) error {
-	replicas := sw.replicasInSite(p)
+	replicas := sw.fullReplicas(p)
 	needed := max(1, int(p.Topic.MinISR.Value))
 	switch {
 	case !p.HasLeader():
 		return advice.Errorf("it has no leader; %s shows the next steps", advice.Step{Kind: advice.Status})
 	case p.IsReassigning():
 		return errors.New("it is being reassigned; wait until that is complete")
-	case !canTakeOver(p, replicas):
+	case sw.isShort(p) && !sw.Failback:
 		targets := advice.Targets{Topics: []string{p.Topic.Name}, Observers: needed}
 		return advice.Errorf("the target racks have %s, and min.insync.replicas is %d; add more with %s",
 			textutil.Count(len(replicas), "replica"), needed, advice.Step{Kind: advice.Protect, Targets: targets})
@@ -175,140 +244,101 @@ func (sw *Switchover) blocker(p health.Partition) error {
 	return nil
 }
 
-// add counts a partition, and plans its election.
-func (sw *Switchover) add(p health.Partition) {
-	sw.Partitions++
-	for _, b := range lo.Without(p.Replicas, sw.site...) {
-		if rack := p.Snapshot.Broker(b).Rack; rack != "" && !p.Lists(b) && !slices.Contains(sw.from, rack) {
-			sw.from = append(sw.from, rack)
+// planLeaders spreads the leaders over the future full replicas. The Promote step reorders the replicas, so that the
+// Demote step elects the chosen leaders.
+func (sw *Switchover) planLeaders(s *kafka.Snapshot) {
+	leaders := BalancedLeaders(s, func(p health.Partition) []int32 {
+		// If the observer.ids file applies again, the roles are unknown. Observers then hand over leadership by themselves.
+		if !sw.selects(p.Topic.Name) || !sw.after.Observers.ListOf(p.Topic.Name).Known || sw.isShort(p) {
+			return nil
+		}
+		return sw.fullReplicas(p)
+	})
+
+	var site []int32
+	sw.withinSite = Leaders{}
+	for _, topic := range sw.topics {
+		for _, p := range health.PartitionsOf(s, s.Topic(topic)) {
+			sw.Partitions++
+			if leader, chosen := leaders[p.PartitionID()]; chosen {
+				site = lo.Union(site, sw.fullReplicas(p))
+				sw.planLeader(p, leader)
+			} else if sw.isShort(p) && !s.Observers.Exempt(topic) {
+				sw.Short = append(sw.Short, topic)
+			}
 		}
 	}
+	sw.Short = slices.Compact(sw.Short)
+	sw.Racks = racksOf(s, site)
+	site = s.BrokersWhere(kafka.ObserverList{Racks: sw.Racks}.Contains)
+	sw.SiteHasQuorum = s.Quorum != nil && health.QuorumSurvives(s, lo.Without(s.Quorum.Alive(), site...))
+}
 
-	if sw.inSite(p.Leader) {
+func (sw *Switchover) planLeader(p health.Partition, leader int32) {
+	full := sw.fullReplicas(p)
+	order := PreferInSite(p.Replicas, full, leader)
+	if sw.Failback { // the failover may have moved an observer to the front
+		order = slices.Concat(PreferInSite(full, full, leader), lo.Without(p.Replicas, full...))
+	}
+	if !slices.Equal(order, p.Replicas) {
+		reordered := kafka.Assignment{PartitionID: p.PartitionID(), Replicas: order}
+		sw.Promote.Assignments = append(sw.Promote.Assignments, reordered)
+	}
+	if p.Leader == leader {
 		return
 	}
 
 	sw.Moving++
 	// With ZooKeeper, a preferred election picks the first replica even if it is an observer. Skip the election there. The
 	// old leader hands over leadership by itself once it is an observer.
-	if !p.Snapshot.Observers.ZooKeeper {
+	if slices.Contains(full, p.Leader) {
+		sw.withinSite[p.PartitionID()] = leader
+	} else if !p.Snapshot.Observers.ZooKeeper {
 		sw.Demote.Preferred = append(sw.Demote.Preferred, p.PartitionID())
 	}
 }
 
-// balance spreads the leaders over the site's brokers. The Promote step reorders the replicas, so that the Demote step
-// elects the chosen leaders.
-func (sw *Switchover) balance(s *kafka.Snapshot) {
-	leaders := BalancedLeaders(s, func(p health.Partition) []int32 {
-		if _, selected := slices.BinarySearch(sw.topics, p.Topic.Name); !selected {
-			return nil
-		}
-		return sw.replicasInSite(p)
-	})
-
-	sw.Promote.Assignments = leaders.Assignments(s, sw.site)
-	sw.withinSite = lo.PickBy(leaders, func(id kafka.PartitionID, leader int32) bool {
-		current := s.Partition(id.Topic, id.Partition).Leader
-		return sw.inSite(current) && current != leader
-	})
-	sw.Moving += len(sw.withinSite)
+// racksOf returns the sorted racks of the brokers.
+func racksOf(s *kafka.Snapshot, brokers []int32) []string {
+	racks := lo.Map(brokers, func(broker int32, _ int) string { return s.Broker(broker).Rack })
+	return slices.Compact(slices.Sorted(slices.Values(lo.Without(racks, ""))))
 }
 
-// planLists plans the observer lists of both steps. If all topics are selected, the cluster default changes too, so
-// that new topics start on the site. If a topic's own list ends up equal to the default, it is deleted.
-func (sw *Switchover) planLists(s *kafka.Snapshot, racks []string, sel TopicSelection) {
-	outside := outsideOf(s, racks)
-	lists := sw.topics
-	fallback := s.Observers.Of(kafka.ClusterDefault).List
-	if len(sel.Named) == 0 {
-		overriding := lo.Reject(lists, func(topic string, _ int) bool { return inherits(s, topic) })
-		lists = append([]string{kafka.ClusterDefault}, overriding...)
-		fallback = kafka.Known(outside)
-	}
-
-	// Compare brokers rather than lists, because a list can specify the same brokers by ID or by rack.
-	sameBrokers := slices.Equal(s.BrokersWhere(fallback.Value.Contains), s.BrokersWhere(outside.Contains))
-	inherit := fallback.Known && sameBrokers
-
-	sw.Promote.Config = kafka.ConfigUpdates{}
-	sw.Demote.Config = kafka.ConfigUpdates{}
-	for _, topic := range lists {
-		before := s.Observers.Of(topic).List
-		joined := kafka.ObserverList{
-			IDs:   lo.Without(before.Value.IDs, sw.site...),
-			Racks: lo.Without(before.Value.Racks, racks...),
-		}
-		if !before.Known || !joined.Equal(before.Value) {
-			maps.Copy(sw.Promote.Config, s.Observers.ListUpdates(topic, joined))
-		}
-	}
-
-	between := s.Observers.With(sw.Promote.Config)
-	for _, topic := range lists {
-		after := outside
-		if !inherit || topic == kafka.ClusterDefault {
-			maps.Copy(sw.Demote.Config, between.ListUpdates(topic, outside))
+// planUndo looks for racks that contain all present full replicas of the topics that change, and none of their
+// observers. There are no such racks if, for example, each site has a full replica and an observer.
+func (sw *Switchover) planUndo(s *kafka.Snapshot, sel TopicSelection) {
+	var full, observers []int32
+	var unchanged []string
+	for _, topic := range sw.topics {
+		brokers := lo.Uniq(lo.FlatMap(s.Topic(topic).Partitions, func(p kafka.Partition, _ int) []int32 { return p.Replicas }))
+		listed, unlisted := lo.FilterReject(brokers, func(broker int32, _ int) bool { return s.Listed(topic, broker) })
+		if lo.EveryBy(brokers, func(b int32) bool { return s.Listed(topic, b) == sw.after.Listed(topic, b) }) {
+			unchanged = append(unchanged, topic)
 		} else {
-			after = fallback.Value
-			if between.Own(topic).List.Known {
-				sw.inherit(topic)
-			}
-		}
-
-		before := s.Observers.Of(topic).List.Value
-		sw.Change.Edits = append(sw.Change.Edits, Edit{Topic: topic, Before: before, After: after})
-	}
-	sw.Change.After = between.With(sw.Demote.Config)
-}
-
-// pinSkipped prevents a change of the cluster default from affecting unselected topics, which have not been checked.
-// They get the old default as their own list. That list is deleted when a later switchover restores the default.
-func (sw *Switchover) pinSkipped(s *kafka.Snapshot) error {
-	before := s.Observers.Of(kafka.ClusterDefault).List
-	after := sw.Change.After.Of(kafka.ClusterDefault).List
-	if before.Value.Equal(after.Value) {
-		return nil
-	}
-
-	spansSites := func(p kafka.Partition) bool {
-		n := lo.CountBy(p.Replicas, sw.inSite)
-		return 0 < n && n < len(p.Replicas)
-	}
-
-	for _, t := range s.Topics {
-		_, selected := slices.BinarySearch(sw.topics, t.Name)
-		switch {
-		case selected || !slices.ContainsFunc(t.Partitions, spansSites):
-		case s.Observers.ZooKeeper:
-			return advice.Refusef("%s cannot be ignored: it has replicas inside and outside the target racks, "+
-				"and with ZooKeeper all topics share one observer list. Include it, or move it to one side with %s",
-				t.Name, advice.Step{Kind: advice.Reassign})
-		case inherits(s, t.Name):
-			maps.Copy(sw.Promote.Config, s.Observers.ListUpdates(t.Name, before.Value))
-			sw.Change.note("%s stays where it is, and gets its own observer list: %s.", t.Name, before.Value)
-		case s.Observers.Own(t.Name).List.Value.Equal(after.Value):
-			sw.inherit(t.Name)
+			full, observers = lo.Union(full, unlisted), lo.Union(observers, listed)
 		}
 	}
-	return nil
+
+	back := advice.Targets{Racks: racksOf(s, full), Topics: lo.Without(sel.Named, unchanged...)}
+	if len(sel.Named) == 0 {
+		back.Topics, back.IgnoredTopics = nil, slices.Concat(sel.Ignored, unchanged)
+	}
+	if len(observers) > 0 && len(back.Racks) > 0 && !lo.Some(back.Racks, racksOf(s, observers)) {
+		sw.Undo = []advice.Step{{Kind: advice.Switchover, Targets: back}}
+	}
 }
 
-// inherit makes the second step delete the topic's own list.
-func (sw *Switchover) inherit(topic string) {
-	sw.Demote.Config[kafka.SettingIDs.Key(topic)] = nil
-	sw.Demote.Config[kafka.SettingRacks.Key(topic)] = nil
-}
-
-// Run performs both steps. It returns once the site has all leaders and the other replicas have left the ISRs. With the
-// promotion policy "always", those replicas stay. progress is called with a description of what Run is waiting for. If
+// Run performs both steps. It returns once full replicas lead, and the observers have left the ISRs. With the
+// promotion policy "always", the observers stay. progress is called with a description of what Run is waiting for. If
 // ctx ends first, writes continue, possibly with both sites in the ISRs.
 func (sw *Switchover) Run(
 	ctx context.Context, client *kafka.Client, accepted []safety.Loss, progress func(string),
 ) error {
-	joined := func(p health.Partition) bool { return lo.Every(p.ISR, sw.replicasInSite(p)) }
+	joined := func(p health.Partition) bool { return lo.Every(p.ISR, sw.fullReplicas(p)) }
 	alone := func(p health.Partition) bool {
 		othersStay := sw.Change.After.Of(p.Topic.Name).Promotion == kafka.Always
-		return sw.inSite(p.Leader) && (othersStay || lo.Every(sw.site, p.ISR))
+		full := sw.fullReplicas(p)
+		return sw.isShort(p) || slices.Contains(full, p.Leader) && (othersStay || lo.Every(full, p.ISR))
 	}
 
 	steps := []struct {
@@ -335,7 +365,14 @@ func (sw *Switchover) Run(
 	if err := awaitAgreement(ctx, client, sw.topics, alone); err != nil {
 		return err
 	}
-	return sw.withinSite.Elect(ctx, client)
+	if err := sw.withinSite.Elect(ctx, client); err != nil || len(sw.finish) == 0 {
+		return err
+	}
+	if err := client.UpdateObservers(ctx, sw.finish); err != nil {
+		return err
+	}
+	_, err := safety.AwaitConfig(ctx, client, sw.finish)
+	return err
 }
 
 // await polls until all selected partitions satisfy the given condition. It passes the number of remaining partitions
@@ -363,63 +400,4 @@ func (sw *Switchover) await(
 		progress(left)
 		time.Sleep(max(pollInterval, time.Since(start)))
 	}
-}
-
-// FailbackStep returns the switchover that undoes a failover, if there was one and its site can take over again.
-func FailbackStep(s *kafka.Snapshot, back state.Failback) (step advice.Step, possible bool) {
-	namesTopics := len(back.Topics) > 0
-	exists := func(topic string, _ int) bool { return s.Topic(topic) != nil }
-	back.Topics = lo.Filter(back.Topics, exists)
-	back.IgnoredTopics = lo.Filter(back.IgnoredTopics, exists)
-	if len(back.Brokers) == 0 || namesTopics && len(back.Topics) == 0 {
-		return step, false
-	}
-
-	racks := failbackRacks(s, back)
-	return advice.Step{
-		Kind:     advice.Switchover,
-		Targets:  advice.Targets{Racks: racks, Topics: back.Topics, IgnoredTopics: back.IgnoredTopics},
-		Forecast: advice.Forecast{Effect: advice.FailsBack},
-	}, len(racks) > 0
-}
-
-// failbackRacks returns the target racks for the switchover that undoes a failover. These are the racks of the brokers
-// that were active before the failover. If any of those brokers was replaced, they are the racks of all observers. It
-// returns nil if a switchover would be refused because a broker is offline or there are too few replicas.
-func failbackRacks(s *kafka.Snapshot, back state.Failback) []string {
-	assigned := map[int32]bool{}
-	observes := map[int32]bool{}
-	for p := range health.Partitions(s) {
-		movesBack := Selector(back.Topics).HasTopic(p.Topic.Name) && !slices.Contains(back.IgnoredTopics, p.Topic.Name)
-		for _, broker := range p.Replicas {
-			assigned[broker] = true
-			if movesBack && p.Lists(broker) {
-				observes[broker] = true
-			}
-		}
-
-		observers := lo.Filter(p.Replicas, func(broker int32, _ int) bool { return p.Lists(broker) })
-		if movesBack && len(observers) > 0 && !canTakeOver(p, observers) {
-			return nil
-		}
-	}
-
-	site := back.Brokers
-	if slices.ContainsFunc(site, func(broker int32) bool { return !assigned[broker] }) {
-		site = slices.Collect(maps.Keys(observes))
-	}
-
-	var racks []string
-	for _, id := range site {
-		b := s.Broker(id)
-		if !b.Alive {
-			return nil
-		}
-		if observes[id] && b.Rack != "" {
-			racks = append(racks, b.Rack)
-		}
-	}
-
-	slices.Sort(racks)
-	return slices.Compact(racks)
 }

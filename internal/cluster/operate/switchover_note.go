@@ -14,18 +14,20 @@ import (
 
 const switchoverNote = "switchover"
 
-// PendingSwitchover contains the arguments of a [Switchover] that has completed only its first step. It is stored as a
-// note, which is state that this tool keeps in the cluster's dynamic configuration. Without the note, an interrupted
-// switchover would look like a cluster that has no observers.
-type PendingSwitchover struct {
+// SwitchoverRequest contains the arguments of a [Switchover]. Between the two steps, it is stored as a note, which is
+// state that this tool keeps in the cluster's dynamic configuration. Without the note, an interrupted switchover would
+// look like a cluster that has no observers.
+type SwitchoverRequest struct {
 	Racks         []string `json:"racks"`
 	Topics        []string `json:"topics,omitempty"`
 	IgnoredTopics []string `json:"ignoredTopics,omitempty"`
+	// Failback is set instead of the other fields for a failback, which has its own note.
+	Failback bool `json:"-"`
 }
 
 // Validate is called by [kafka.Observers.ReadNote]. Other clients can write the note, and its values end up in a
 // suggested command line, so they must be checked.
-func (n *PendingSwitchover) Validate() error {
+func (n *SwitchoverRequest) Validate() error {
 	for _, topic := range slices.Concat(n.Topics, n.IgnoredTopics) {
 		if !kafka.IsTopicName(topic) || strings.HasPrefix(topic, "--") {
 			return fmt.Errorf("%q cannot be passed as a topic", topic)
@@ -39,8 +41,13 @@ func (n *PendingSwitchover) Validate() error {
 
 // LoadSwitchover returns the unfinished switchover. It returns nil if there is none, or if another command has since
 // put all full replicas on one site. It fails if the note is damaged.
-func LoadSwitchover(s *kafka.Snapshot) (*PendingSwitchover, error) {
-	n := &PendingSwitchover{}
+func LoadSwitchover(s *kafka.Snapshot) (*SwitchoverRequest, error) {
+	var back Failback
+	if _, err := s.Observers.ReadNote(failbackNote, &back); err == nil && back.Begun { // NeedsFailback reports errors
+		return &SwitchoverRequest{Failback: true}, nil
+	}
+
+	n := &SwitchoverRequest{}
 	if stored, err := s.Observers.ReadNote(switchoverNote, n); err != nil || !stored {
 		return nil, err
 	}
@@ -55,7 +62,7 @@ func LoadSwitchover(s *kafka.Snapshot) (*PendingSwitchover, error) {
 }
 
 // isHalfway reports whether the partition has full replicas both inside and outside the target racks.
-func (n *PendingSwitchover) isHalfway(p health.Partition) bool {
+func (n *SwitchoverRequest) isHalfway(p health.Partition) bool {
 	var inside, outside bool
 	for _, broker := range p.Replicas {
 		switch {
@@ -69,19 +76,26 @@ func (n *PendingSwitchover) isHalfway(p health.Partition) bool {
 	return inside && outside
 }
 
-// Step returns the command that finishes the switchover. The error is set if that command would currently be refused.
-func (n *PendingSwitchover) Step(s *kafka.Snapshot) (advice.Step, error) {
-	_, refusal := PlanSwitchover(s, n.Racks, TopicSelection{Named: n.Topics, Ignored: n.IgnoredTopics})
-	return advice.Step{
-		Kind:     advice.Switchover,
-		Targets:  advice.Targets{Racks: n.Racks, Topics: n.Topics, IgnoredTopics: n.IgnoredTopics},
-		Forecast: advice.Forecast{Effect: advice.ResumesRecovery},
-	}, refusal
+// Plan calls [PlanFailback] or [PlanSwitchover].
+func (n *SwitchoverRequest) Plan(s *kafka.Snapshot) (Switchover, error) {
+	if n.Failback {
+		return PlanFailback(s)
+	}
+	return PlanSwitchover(s, n.Racks, TopicSelection{Named: n.Topics, Ignored: n.IgnoredTopics})
 }
 
-// planNote makes the first step store the note, and the second step delete it. Each does so in the same request that
+// Step returns the command that finishes the switchover.
+func (n *SwitchoverRequest) Step() advice.Step {
+	return advice.Step{
+		Kind:     advice.Switchover,
+		Targets:  advice.Targets{Racks: n.Racks, Topics: n.Topics, IgnoredTopics: n.IgnoredTopics, Failback: n.Failback},
+		Forecast: advice.Forecast{Effect: advice.ResumesRecovery},
+	}
+}
+
+// planNotes makes the first step store the note, and the second step delete it. Each does so in the same request that
 // changes the observer lists.
-func (sw *Switchover) planNote(s *kafka.Snapshot, n *PendingSwitchover) error {
+func (sw *Switchover) planNotes(s *kafka.Snapshot, n *SwitchoverRequest) error {
 	if len(sw.Promote.Config) > 0 {
 		updates, err := s.Observers.NoteUpdates(switchoverNote, n)
 		if err != nil {
@@ -89,10 +103,21 @@ func (sw *Switchover) planNote(s *kafka.Snapshot, n *PendingSwitchover) error {
 		}
 		maps.Copy(sw.Promote.Config, updates)
 	}
+	deleteNoteKeys(sw.Demote.Config, s.Observers.With(sw.Promote.Config), switchoverNote)
 
-	between := s.Observers.With(sw.Promote.Config)
-	for key := range between.NoteConfigs(switchoverNote) {
-		sw.Demote.Config[key] = nil
+	// An operator who chooses the site of all topics no longer wants to return to the roles from before a failover.
+	if needed, err := NeedsFailback(s); err == nil && (len(n.Topics) == 0 || !needed) {
+		deleteNoteKeys(sw.Promote.Config, s.Observers, failbackNote)
+		if needed {
+			sw.Change.note("These are not the roles from before the last failover, which --failback would restore. " +
+				"Those roles will be forgotten.")
+		}
 	}
 	return nil
+}
+
+func deleteNoteKeys(updates kafka.ConfigUpdates, stored kafka.Observers, name string) {
+	for key := range stored.NoteConfigs(name) {
+		updates[key] = nil
+	}
 }

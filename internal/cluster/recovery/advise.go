@@ -19,7 +19,7 @@ import (
 // operator has declared it permanently lost.
 
 func (r *run) advise(alternatives ...advice.Procedure) {
-	r.operator.Notify(Advised{Alternatives: alternatives})
+	r.operator.Notify(Advised{Alternatives: triage.Complete(r.snapshot, alternatives)})
 }
 
 func (r *run) adviseToContinue(steps ...advice.Step) {
@@ -97,8 +97,9 @@ func (f *failover) adviseAfterElection(open *state.Outstanding) {
 
 func (s *salvageRun) adviseAfterDryRun(open *state.Outstanding) {
 	// adviseOnDiverged may suggest electing the diverged replicas. After a failover, those replicas are the old leaders,
-	// so electing them would undo the failover. Failback.Brokers is empty if there was no failover.
-	if len(s.sources.diverged) > 0 && len(s.state.Failback.Brokers) == 0 {
+	// so electing them would undo the failover.
+	failedOver, _ := operate.NeedsFailback(s.snapshot)
+	if len(s.sources.diverged) > 0 && (!failedOver || len(s.state.Brokers) == 0) {
 		s.adviseOnDiverged(open)
 	}
 
@@ -121,36 +122,17 @@ func (s *salvageRun) adviseAfterSalvage(open *state.Outstanding, problems []Prob
 	saving := s.snapshot.BrokersWhere(func(b kafka.Broker) bool { return len(s.snapshot.States[b.ID].Saved) > 0 })
 	s.operator.Notify(Closed{Saving: saving, LacksVoters: state.LacksVoters(s.snapshot)})
 
-	// Failing back is a switchover, which requires that the partitions accept writes. If some do not, advise 'status'
-	// instead.
-	if health.AvailabilityOf(s.snapshot).Failing > 0 {
+	needsFailback, _ := operate.NeedsFailback(s.snapshot)
+	failback, refusal := operate.FailbackStep(s.snapshot)
+	allOnline := lo.EveryBy(s.snapshot.Brokers, func(b kafka.Broker) bool { return b.Alive })
+	switch {
+	case health.AvailabilityOf(s.snapshot).Failing > 0:
 		s.adviseToContinue(advice.Step{Kind: advice.Status})
-		return
+	case needsFailback && refusal == nil && allOnline:
+		s.adviseToContinue(failback)
+	case needsFailback:
+		s.adviseToContinue(advice.Step{Kind: advice.Status, Forecast: advice.Forecast{Effect: advice.ShowsFailback}})
 	}
-	s.adviseToContinue(s.failbackSteps()...)
-}
-
-// failbackSteps returns the steps that move leadership back to the site that was lost. It returns nil if there was no
-// failover, or if that site has not returned.
-func (s *salvageRun) failbackSteps() []advice.Step {
-	switchover, possible := operate.FailbackStep(s.snapshot, s.state.Failback)
-	if !possible {
-		return nil
-	}
-
-	var steps []advice.Step
-	if operate.CheckQuorumMargin(s.snapshot) != nil {
-		steps = append(steps, advice.Step{Kind: advice.StartControllers})
-	}
-
-	// After the switchover, the current site provides the observers, so its brokers must be running too.
-	var assigned []int32
-	for _, p := range s.snapshot.Partitions() {
-		assigned = append(assigned, p.Replicas...)
-	}
-	steps = append(steps, s.startStopped(nil, sortedSet(assigned), advice.ReplicatesNewLeaders)...)
-
-	return append(steps, switchover)
 }
 
 // startStopped returns a step that starts the given brokers, leaving out any that are online or written off. It returns
@@ -166,33 +148,6 @@ func (r *run) startStopped(open *state.Outstanding, brokers []int32, effect advi
 		Targets:  advice.Targets{Brokers: stopped},
 		Forecast: advice.Forecast{Condition: open.StartCondition(), Effect: effect},
 	}}
-}
-
-// adviseOnBlocked handles elections in which the controller would prefer another broker to the broker with the best
-// log. It advises stopping the preferred brokers during the election, unless the quorum needs them.
-func (r *run) adviseOnBlocked(blocked []triage.Election) {
-	first, found := lo.Find(blocked, func(e triage.Election) bool {
-		return len(e.Stop) > 0 && health.QuorumSurvives(r.snapshot, e.Stop)
-	})
-	if !found {
-		return
-	}
-
-	election := advice.Step{
-		Kind:     advice.Elect,
-		Targets:  advice.Targets{Fenced: len(first.Offline) == 0},
-		Forecast: advice.Forecast{Effect: advice.ElectsBestLog},
-	}
-
-	// A broker that is stopped for this election may have the best log of another partition, which would then get a worse
-	// leader. Limit the election to the partitions that need exactly these brokers stopped.
-	for _, e := range blocked {
-		if slices.Equal(e.Stop, first.Stop) {
-			election.Targets.Partitions = append(election.Targets.Partitions, operate.PartitionArgument(e.PartitionID))
-		}
-	}
-	steps := triage.DuringOutage(first.Stop, r.snapshot.Broker(first.Logs[0].Broker), election)
-	r.advise(advice.Procedure{Goal: advice.Unblock, Steps: steps})
 }
 
 // adviseOnDiverged advises how to recover the records that only diverged observers contain. The first alternative is to

@@ -366,7 +366,7 @@ func TestAdviceThatWouldBeRefusedIsWithheld(t *testing.T) {
 		c.killEast()
 		require.True(c.t, c.killAfter(1, toWest(fenced)))
 		one := recovery.ElectionOptions{Fenced: true, Options: recovery.Options{Selection: []string{orders}}}
-		assert.Equal(c.t, advice.Failover, c.run(elect(one)).Advice[0].Steps[0].Kind,
+		assert.Equal(c.t, advice.Failover, c.run(elect(one)).Advice[0].Steps[1].Kind,
 			"the interrupted failover must be finished before a salvage")
 		c.run(toWest(fenced))
 		c.Start(1)

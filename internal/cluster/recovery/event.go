@@ -4,9 +4,7 @@ import (
 	"time"
 
 	"observer-patch/internal/cluster/advice"
-	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/group"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/recovery/triage"
@@ -94,36 +92,6 @@ type Proposal struct {
 	// Site is set only for a failover, and Salvage only for a salvage.
 	Site    *Site
 	Salvage *SalvagePlan
-}
-
-// SalvagePlan is what [Salvage] has found.
-type SalvagePlan struct {
-	Outstanding *state.Outstanding
-	// Topics lists the topics whose lost records this run can read from Diverged, Files, or an earlier export.
-	Topics   []string
-	Diverged []Divergence
-	Files    []export.SavedFile
-	// ReusesDir is set if the export directory already contains records of an earlier recovery.
-	ReusesDir bool
-	// InPlace counts the replicas that only need to truncate their diverged records. The replicas in Copies are instead
-	// deleted and copied again, at CopyRate bytes per second.
-	InPlace  int
-	Copies   []FullCopy
-	CopyRate int64
-	// Unblocking lists the topics whose min.insync.replicas is lowered, so that Kafka allows the replicas in Copies to be
-	// deleted.
-	Unblocking []state.MinISR
-	// Groups holds the planned offsets of consumer groups, and LateRewinds those that need the operator's consent.
-	// NotRewound lists the groups of [SalvageOptions.RewindGroups] that need no rewind.
-	Groups      []group.Change
-	LateRewinds []LateRewind
-	NotRewound  []string
-	groups      []string
-	// MinISR and MaxLag are the min.insync.replicas and observer.max.lag.ms settings that a failover relaxed. The salvage
-	// restores them for the topics that have enough replicas again.
-	MinISR   []state.MinISR
-	MaxLag   kafka.ConfigUpdates
-	WriteOff bool
 }
 
 // Exported reports that the records which the run could destroy have been written to Dir and verified.

@@ -29,6 +29,8 @@ type ElectionOptions struct {
 	// Fenced is the operator's assurance that the offline leaders have stopped. The run then does not wait for their
 	// leases to expire.
 	Fenced bool
+	// Revert permits leaders that lack everything since an earlier failover; see [state.State.Reverts].
+	Revert bool
 	// Gaps requests offset gaps (see [GapPlan]), overriding the stored settings. A run that resumes an interrupted run
 	// inherits that run's request.
 	Gaps state.GapRequest
@@ -98,7 +100,7 @@ func runFailover(
 		return result, err
 	}
 
-	f := &failover{run: r, plan: &p.failoverPlan}
+	f := &failover{run: r, plan: &p.failoverPlan, unelected: p.changes.Unclean}
 	proposal := p.proposal(undo)
 	result.GapPlan, result.Staleness, result.WithoutHold = proposal.Gaps, proposal.Staleness, proposal.WithoutHold
 	if _, isRehearsal := operator.(*rehearsalRun); o.DryRun && !isRehearsal {
@@ -114,6 +116,8 @@ func runFailover(
 type failover struct {
 	*run
 	plan *failoverPlan
+	// unelected lists the planned elections that have not been made yet.
+	unelected []safety.Election
 }
 
 // steps returns the steps that follow the fencing of the old leaders: hold, elect, repair and open. Clients are
@@ -264,13 +268,27 @@ func (f *failover) configure(ctx context.Context) error {
 	if err := operate.AwaitReplaced(ctx, f.client, former); err != nil {
 		return err
 	}
-	return f.setMinISR(ctx, f.plan.site.MinISR)
+	return f.lowerMinISR(ctx, nil)
+}
+
+// lowerMinISR lowers min.insync.replicas of the topics in which the given elections have just been made. Without
+// elections, it lowers the setting of the topics that need none. The elections must come first:
+//
+//  1. A change of min.insync.replicas makes the controller forget the topic's eligible leader replicas (KIP-966).
+//  2. The old site returns before the election.
+//  3. The controller finds no eligible replica, so the partition has no leader although all brokers run.
+func (f *failover) lowerMinISR(ctx context.Context, made []safety.Election) error {
+	topicOf := func(e safety.Election) string { return e.Topic }
+	elected, waiting := lo.KeyBy(made, topicOf), lo.KeyBy(f.unelected, topicOf)
+	return f.setMinISR(ctx, lo.Filter(f.plan.site.MinISR, func(m state.MinISR, _ int) bool {
+		return !lo.HasKey(waiting, m.Topic) && (made == nil || lo.HasKey(elected, m.Topic))
+	}))
 }
 
 // elect elects the planned leaders of the partitions that match the given filter, and waits until they lead.
 func (f *failover) elect(ctx context.Context, selected func(kafka.PartitionID) bool) error {
 	var elections safety.Plan
-	elections.Unclean = lo.Filter(f.plan.changes.Unclean, func(p safety.Election, _ int) bool {
+	elections.Unclean, f.unelected = lo.FilterReject(f.unelected, func(p safety.Election, _ int) bool {
 		return selected(p.PartitionID)
 	})
 	if len(elections.Unclean) == 0 {
@@ -284,7 +302,10 @@ func (f *failover) elect(ctx context.Context, selected func(kafka.PartitionID) b
 	if err != nil {
 		return err
 	}
-	return triage.AwaitLeaders(ctx, f.client, elections)
+	if err := triage.AwaitLeaders(ctx, f.client, elections); err != nil {
+		return err
+	}
+	return f.lowerMinISR(ctx, elections.Unclean)
 }
 
 func (f *failover) apply(ctx context.Context, plan safety.Plan) error {
@@ -403,7 +424,7 @@ func (f *failover) repairGroups(ctx context.Context) []group.Group {
 
 // whileWritable waits for the ISRs of the given partitions to grow, and then calls a repair that writes to them. If a
 // partition is still below min.insync.replicas, the setting is lowered during the call, because the repair must not
-// outlast the hold. Topics that a failover moves are exempt, because it has already lowered their setting.
+// outlast the hold. Topics that a failover moves, or that still need an election, are left to [failover.lowerMinISR].
 func (f *failover) whileWritable(ctx context.Context, ids []kafka.PartitionID, repair func() error) (err error) {
 	if len(ids) == 0 {
 		return nil
@@ -421,8 +442,10 @@ func (f *failover) whileWritable(ctx context.Context, ids []kafka.PartitionID, r
 
 	lowered := lowering{}
 	originals := map[string]kafka.Value[int32]{}
+	waiting := lo.KeyBy(f.unelected, func(e safety.Election) string { return e.Topic })
 	for _, id := range ids {
-		if p, exists := health.Find(s, id); exists && p.State() == health.BelowMinISR && !f.plan.site.moves(id.Topic) {
+		isExempt := f.plan.site.moves(id.Topic) || lo.HasKey(waiting, id.Topic)
+		if p, exists := health.Find(s, id); exists && p.State() == health.BelowMinISR && !isExempt {
 			lowered.add(p.Topic, len(p.ISR))
 			originals[id.Topic] = kafka.Value[int32]{Value: p.Topic.MinISR.Value, Known: p.Topic.OwnMinISR}
 		}

@@ -9,6 +9,7 @@ import (
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
@@ -24,11 +25,7 @@ func (pl *planner) establishFencing(ctx context.Context) error {
 	var partitions []health.Partition
 	for _, planned := range pl.possible {
 		p, _ := health.Find(pl.snapshot, planned.PartitionID)
-		// Include offline replicas outside the last ISR. Such a replica may still consider itself the leader, because it
-		// missed an unclean election or follows another controller quorum. It could then acknowledge writes with acks=1,
-		// which need no follower.
-		unseen := lo.Reject(lo.Union(planned.Offline, p.LastInSync()), pl.isAlive)
-		if len(unseen) > 0 {
+		if unseen := triage.PossibleLeaders(p); len(unseen) > 0 {
 			partitions = append(partitions, p)
 			fencing.Brokers = append(fencing.Brokers, unseen...)
 		}

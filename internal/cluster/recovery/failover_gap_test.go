@@ -342,7 +342,9 @@ func TestASecondElectionEndsBeyondTheFirstGap(t *testing.T) {
 		c.Kill(3)
 		c.Start(4)
 		require.EqualValues(c.t, 5, c.LogEnd(orders, 0, 4))
-		c.run(elect(estimated))
+		reverting := estimated
+		reverting.Revert = true
+		c.run(elect(reverting))
 		assert.Greater(c.t, c.leaderEnd(orders), used)
 
 		c.Start(1, 2, 3)

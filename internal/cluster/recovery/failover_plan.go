@@ -37,6 +37,7 @@ type failoverPlan struct {
 	// keepsOrder is set for the partitions whose new order of replicas is not rolled back after the elections.
 	keepsOrder map[kafka.PartitionID]bool
 	gaps       GapPlan
+	staleness  triage.Staleness
 	// resuming is set if this run continues an interrupted run of the same kind ([Failover] or [Elect]).
 	resuming bool
 
@@ -95,13 +96,18 @@ func (pl *planner) chooseLeaders(racks []string) (needed bool, err error) {
 	pl.resuming = pl.state.Running != nil && pl.isFailover() == (len(pl.state.Running.Racks) > 0)
 	electsNothing := len(pl.possible) == 0 && !pl.resuming
 	if electsNothing && len(pl.blocked) > 0 {
-		pl.adviseOnBlocked(pl.blocked)
+		if steps := triage.UnblockSteps(pl.snapshot, pl.blocked); steps != nil {
+			pl.advise(advice.Procedure{Goal: advice.Unblock, Steps: steps})
+		}
 		return false, errkind.Refused.Errorf("no replica is electable: see the last column")
 	}
 	if electsNothing && !pl.site.changesAnything() {
 		return false, pl.reportNothingToDo()
 	}
 
+	if err := pl.checkStaleness(); err != nil {
+		return false, err
+	}
 	if pl.changes, err = triage.PlanUnclean(&moved, pl.possible); err != nil {
 		return false, err
 	}
@@ -117,6 +123,20 @@ func (pl *planner) chooseLeaders(racks []string) (needed bool, err error) {
 		return false, err
 	}
 	return true, nil
+}
+
+// checkStaleness refuses to revert an earlier failover unless the operator has asked for that. --yes is not enough.
+func (pl *planner) checkStaleness() error {
+	pl.staleness = triage.StalenessOf(pl.snapshot, pl.possible, pl.state)
+	if pl.resuming && slices.Equal(pl.state.Running.Racks, pl.site.Racks) {
+		pl.options.Revert = pl.options.Revert || pl.state.Running.Revert
+	}
+	if len(pl.staleness.Reverted) == 0 || pl.options.Revert || pl.DryRun {
+		return nil
+	}
+	return errkind.Refused.Errorf("the new leaders of %s have nothing that was written since the previous failover. "+
+		"To keep those records, start %s. To continue without them, add --revert-failover",
+		textutil.JoinFirst(pl.staleness.Reverted), textutil.Brokers(pl.offline()))
 }
 
 // chooseSettings adds the offset gaps and the other settings that the brokers need while they handle the elections.
@@ -215,7 +235,7 @@ func (pl *planner) proposal(undo safety.Plan) Proposal {
 		Gaps:        pl.gaps,
 		Tiered:      pl.tiered(),
 		Losses:      pl.losses,
-		Staleness:   triage.StalenessOf(pl.possible, pl.state),
+		Staleness:   pl.staleness,
 	}
 	p.Regains = len(p.Staleness.Reverted) == 0 && slices.ContainsFunc(pl.possible, func(planned triage.Election) bool {
 		_, hasDiverged := pl.snapshot.DivergedAt(planned.PartitionID, planned.Logs[0])
@@ -250,6 +270,8 @@ func (plan *failoverPlan) record(stored *state.State, s *kafka.Snapshot) {
 		stored.Running = &state.Command{Racks: plan.site.Racks, Selection: plan.options.Selection, Gaps: plan.options.Gaps}
 	}
 
+	stored.Running.Revert = stored.Running.Revert || plan.options.Revert
+
 	offline := plan.offline()
 	stored.Brokers = sortedSet(slices.Concat(stored.Brokers, offline))
 	stored.Copies.Done = lo.Reject(stored.Copies.Done, func(r state.Replica, _ int) bool {
@@ -261,9 +283,6 @@ func (plan *failoverPlan) record(stored *state.State, s *kafka.Snapshot) {
 	recordMinISR(stored, plan.site.MinISR)
 	stored.MaxLag = lo.UniqBy(slices.Concat(stored.MaxLag, plan.site.MaxLag), // keep the earliest original value
 		func(d state.ConfigOverride) string { return d.Key })
-	if plan.isFailover() {
-		stored.Failback = plan.extendFailback(stored.Failback)
-	}
 
 	if t := s.Topic(txn.StateTopic); t != nil && len(plan.possible) > 0 {
 		stored.Transactions.Unfenced = lo.Map(t.Partitions, func(p kafka.Partition, _ int) int32 { return p.ID })

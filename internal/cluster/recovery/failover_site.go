@@ -210,55 +210,6 @@ func (pl *planner) selectTopic(t *kafka.Topic) {
 	}
 }
 
-// failback returns what a later switchover needs to undo this failover: the brokers whose full replicas become
-// observers, and which topics to move back. A topic that had no full replica on these brokers does not move back,
-// unless the operator selected it.
-func (plan *failoverPlan) failback() state.Failback {
-	back := state.Failback{Topics: plan.options.Selection}
-	for _, topic := range plan.site.Topics {
-		var left []int32
-		for _, p := range health.PartitionsOf(plan.before, plan.before.Topic(topic)) {
-			left = lo.Union(left, lo.Reject(lo.Without(p.Replicas, plan.site.brokers...), func(b int32, _ int) bool {
-				return p.Lists(b)
-			}))
-		}
-
-		back.Brokers = sortedSet(slices.Concat(back.Brokers, left))
-		switch {
-		case len(plan.options.Selection) == 0 && len(left) == 0:
-			back.IgnoredTopics = append(back.IgnoredTopics, topic)
-		case len(plan.options.Selection) > 0 && len(left) > 0:
-			back.Topics = lo.Union(back.Topics, []string{topic})
-		}
-	}
-
-	// An empty back.Topics means all topics. That would be wrong if the failover did not move every topic, because the
-	// other topics may have no replica on back.Brokers. In that case, list the moved topics explicitly.
-	if len(plan.options.Selection) == 0 && len(plan.site.Topics)+len(plan.site.Stranded) < len(plan.before.Topics) {
-		back.Topics = lo.Without(plan.site.Topics, back.IgnoredTopics...)
-		back.IgnoredTopics = nil
-	}
-	return back
-}
-
-// extendFailback merges the result of [failoverPlan.failback] with the given result from earlier failovers. If this
-// failover moves leadership back to brokers that an earlier failover moved it away from, the earlier result is dropped.
-func (plan *failoverPlan) extendFailback(earlier state.Failback) state.Failback {
-	back := plan.failback()
-	switch {
-	case len(earlier.Brokers) == 0 || lo.Some(earlier.Brokers, plan.site.brokers):
-		return back
-	case len(earlier.Topics) == 0 || len(back.Brokers) == 0:
-		return earlier
-	case len(back.Topics) > 0:
-		back.Topics = lo.Union(earlier.Topics, back.Topics)
-	}
-
-	back.IgnoredTopics = lo.Without(back.IgnoredTopics, earlier.Topics...)
-	back.Brokers = sortedSet(slices.Concat(earlier.Brokers, back.Brokers))
-	return back
-}
-
 // relax plans to lower min.insync.replicas and to turn off observer.max.lag.ms, where they would stop a topic's writes
 // with the surviving replicas. The snapshot must already contain the observer lists that the failover will store.
 func (pl *planner) relax(s *kafka.Snapshot, t *kafka.Topic) error {

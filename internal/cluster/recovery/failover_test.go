@@ -133,7 +133,7 @@ func TestLeadershipStaysAndTheRecoveryIsOpenUntilSalvage(t *testing.T) {
 		assert.NotEqual(c.t, status.OK, c.status().Verdict)
 		result := c.run(salvage)
 		assert.Nil(c.t, result.Recovery)
-		assert.Equal(c.t, []string{"east"}, result.Advice[0].Steps[0].Targets.Racks)
+		assert.True(c.t, result.Advice[0].Steps[0].Targets.Failback)
 		c.requireRecovered()
 		assert.NotContains(c.t, east, c.Partition(orders, 0).Leader)
 	})
@@ -286,17 +286,6 @@ func TestNamedTopicsTakeTheCoordinatorsAlong(t *testing.T) {
 		assert.EqualValues(c.t, -1, c.Partition("audit", 0).Leader)
 		assert.NoError(c.t, c.CommitOffset("billing", orders, 0, 1, -1))
 		assert.Equal(c.t, "west", c.settings()["observer.racks"])
-	})
-}
-
-func TestFailbackLeavesOutTheTopicsOfWest(t *testing.T) {
-	withSites(t, func(c *sites) {
-		c.SetDefault("observer.topic.local.racks", "east")
-		c.CreateTopic("local", 1, []int32{3, 4, 1, 2})
-		c.killEast()
-		c.run(toWest(fenced))
-		c.Start(east...)
-		assert.Equal(c.t, []string{"local"}, c.run(salvage).Advice[0].Steps[0].Targets.IgnoredTopics)
 	})
 }
 

@@ -67,7 +67,7 @@ func TestAFailoverBackToTheLostSite(t *testing.T) {
 	toEast := func(
 		ctx context.Context, c *kafka.Client, s *kafka.Snapshot, op recovery.Operator,
 	) (recovery.Result, error) {
-		return recovery.Failover(ctx, c, s, []string{"east"}, fenced, op)
+		return recovery.Failover(ctx, c, s, []string{"east"}, recovery.ElectionOptions{Fenced: true, Revert: true}, op)
 	}
 	tests := []struct {
 		name string
@@ -96,8 +96,7 @@ func TestAFailoverBackToTheLostSite(t *testing.T) {
 				c.Mount(1, c.t.TempDir())
 				result := c.run(salvage)
 				c.requireRecovered()
-				require.NotEmpty(c.t, result.Advice)
-				assert.Equal(c.t, west, result.Advice[0].Steps[0].Targets.Racks)
+				assert.Empty(c.t, result.Advice, "the roles are as before the first failover")
 			})
 		})
 	}
@@ -151,28 +150,6 @@ func TestUnknownMinISRDoesNotCountAsRestored(t *testing.T) {
 		s.Topic(orders).MinISR = kafka.Value[int32]{}
 		assert.False(c.t, lowered.Restorable(s))
 	})
-}
-
-func TestTheFailbackCoversEveryFailover(t *testing.T) {
-	for name, second := range map[string][]string{"another topic": {"audit"}, "all topics": nil} {
-		t.Run(name, func(t *testing.T) {
-			withSites(t, func(c *sites) {
-				c.CreateTopic("audit", 1, []int32{1, 2, 3, 4})
-				c.killEast()
-				for _, selection := range [][]string{{orders}, second} {
-					options := fenced
-					options.Selection = selection
-					c.run(toWest(options))
-				}
-				c.Start(east...)
-				targets := c.run(salvage).Advice[0].Steps[0].Targets
-				assert.Empty(c.t, targets.IgnoredTopics)
-				if second != nil || len(targets.Topics) > 0 {
-					assert.Subset(c.t, targets.Topics, []string{orders, "audit"})
-				}
-			})
-		})
-	}
 }
 
 // Any change of min.insync.replicas makes the controller forget the ELR and the last leader (ClearElrRecord). That

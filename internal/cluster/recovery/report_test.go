@@ -86,7 +86,7 @@ func TestThePlanWarnsOfAnEarlierRecoveryInTheDirectory(t *testing.T) {
 		for i, lose := range []func(...string){c.loseInEast, c.loseInWest} {
 			lose("a=1")
 			c.run(salvageIn("shared"))
-			assert.Equal(c.t, i > 0, c.events[0].(recovery.Proposal).Salvage.ReusesDir)
+			assert.Equal(c.t, i > 0, c.events[0].(recovery.Proposal).Salvage.Records.ReusesDir)
 			assert.EqualValues(c.t, i+1, c.report().Exports[0].Partitions[0].Records)
 		}
 	})

@@ -3,7 +3,6 @@ package recovery
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -65,7 +64,8 @@ type salvageRun struct {
 // Salvage exports the lost records that are accessible from this machine, and repairs replicas, consumer groups and
 // transactions. It does not write the records to a topic. The snapshot must come from [kafka.Client.Inspect].
 //
-// The result is valid even with an error. It is not an error if the recovery stays open; see [Result.Recovery].
+// The result is valid even with an error. It is not an error if the recovery stays open (see [Result.Recovery]),
+// unless there are saved files, and the run could read no lost records.
 func Salvage(
 	ctx context.Context, client *kafka.Client, snapshot *kafka.Snapshot, o SalvageOptions, operator Operator,
 ) (result Result, err error) {
@@ -105,14 +105,18 @@ func Salvage(
 	if err != nil {
 		return result, err
 	}
-	result.Offsets = plan.Outstanding.Offsets
+	result.Offsets = plan.Records.Outstanding.Offsets
 
 	s.state.Phase = state.Salvaging
 	err = s.approve(ctx, Proposal{Salvage: plan, Undo: s.plannedUndo()},
-		operate.Plan{Question: plan.question(), Steps: s.steps(plan.groups)})
+		operate.Plan{Question: plan.question(), Steps: s.steps(plan.Groups.names)})
 	if s.DryRun {
-		result.Groups = plan.Groups
-		s.adviseAfterDryRun(plan.Outstanding)
+		result.Groups = plan.Groups.Changes
+		s.adviseAfterDryRun(plan.Records.Outstanding)
+	}
+	if elsewhere := plan.Records.Elsewhere; err == nil && len(elsewhere) > 0 && !s.DryRun {
+		err = fmt.Errorf("nothing was exported, because this host cannot read the saved files of %s; run the command on "+
+			"the broker's host as the broker's user, or pass a copy of the files with --log-dir", textutil.Brokers(elsewhere))
 	}
 	return result, cmp.Or(err, result.unfinishedError(), s.sources.uncompared)
 }
@@ -198,70 +202,6 @@ func (s *salvageRun) checkNotInterrupted() error {
 		}
 	}
 	return nil
-}
-
-// plan describes and checks the run. It changes the state only in memory.
-func (s *salvageRun) plan(ctx context.Context) (plan *SalvagePlan, err error) {
-	s.state.Phase = state.Waiting
-	s.state.Running = nil
-	s.state.Rewinds.Postpone(nil)
-	s.store.Hold = kafka.Hold{kafka.EvictedGroups: s.store.Hold[kafka.EvictedGroups]}
-	s.requireRewinds(ctx)
-	s.unblocking = s.planUnblocking()
-
-	plan = &SalvagePlan{
-		Outstanding: s.state.Outstanding(s.snapshot, s.store.Settled),
-		Topics:      s.sources.topics(),
-		Diverged:    lo.Map(s.sources.diverged, compare),
-		Files:       s.sources.files,
-		InPlace:     len(s.sources.inPlace),
-		Copies:      lo.Map(s.sources.copied, s.fullCopy),
-		CopyRate:    s.options.CopyRate,
-		Unblocking:  s.unblocking,
-		MinISR:      s.state.MinISR,
-		MaxLag:      rollbackPlan(s.snapshot, state.TemporaryOverrides{Config: s.state.MaxLag}, false).Config,
-		WriteOff:    s.options.WriteOff,
-		ReusesDir:   s.reusesDir(),
-	}
-	if len(plan.Outstanding.Awaited) == 0 {
-		for _, tail := range slices.Concat(s.sources.tails, s.tailsOf(sources{unreported: s.sources.reported})) {
-			s.lostUntil.Raise(tail.PartitionID, tail.Until)
-		}
-	}
-	if s.lostCommits, err = s.readLostCommits(ctx); err != nil {
-		return nil, err
-	}
-	_, groups, err := s.planRewinds(ctx)
-	if err != nil {
-		return nil, err
-	}
-	groups = lo.Filter(groups, func(g group.Group, _ int) bool { return g.NeedsRepair() })
-	plan.groups = group.Names(groups)
-	plan.Groups = lo.FlatMap(groups, func(g group.Group, _ int) []group.Change { return g.Changes })
-	plan.LateRewinds = s.result.LateRewinds
-	plan.NotRewound = lo.Without(s.options.RewindGroups, plan.groups...)
-	return plan, s.checkCapacity()
-}
-
-// checkCapacity refuses a salvage whose state is estimated to be too large for the cluster's dynamic configuration.
-func (s *salvageRun) checkCapacity() error {
-	partitions := lo.UniqBy(s.sources.tails, func(tail state.Loss) kafka.PartitionID { return tail.PartitionID })
-	bytes := len(partitions)*state.TailBytes + min(len(s.sources.inPlace), s.store.MaxApprovals())*state.ApprovalBytes
-
-	err := s.store.Check(s.snapshot, func(*state.State) {}, nil, bytes)
-	if _, full := errors.AsType[*kafka.CapacityError](err); !full {
-		return err
-	}
-	return advice.Refusef("the cluster cannot store the state of this salvage: %w. Select fewer topics. If that is not "+
-		"enough, save the output of %s, and make room with %s",
-		err, advice.Step{Kind: advice.Report}, advice.ForgetStep("report"))
-}
-
-func (p *SalvagePlan) question() string {
-	if p.WriteOff {
-		return "Write off these records?"
-	}
-	return "Go ahead?"
 }
 
 // writesOffBrokers reports whether the run stops waiting for the brokers that are offline.

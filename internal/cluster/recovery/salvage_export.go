@@ -139,6 +139,7 @@ func (s *salvageRun) settle(exports *exportResult) {
 	}
 
 	diverged := lo.GroupBy(s.sources.diverged, func(d triage.DivergedReplica) kafka.PartitionID { return d.PartitionID })
+	segments := lo.GroupBy(s.sources.unreported.Segments, func(e export.Segment) string { return e.Key() })
 	for broker, reported := range s.snapshot.States {
 		for _, f := range reported.Saved {
 			origin := export.Origin{Topic: f.Topic, TopicID: f.TopicID, Partition: f.Partition}
@@ -147,6 +148,11 @@ func (s *salvageRun) settle(exports *exportResult) {
 			// A saved file also counts as exported if its records were read from a diverged replica's log.
 			isExported := origin.Find(s.snapshot) != nil && !exports.unexported[id] &&
 				slices.ContainsFunc(diverged[id], func(d triage.DivergedReplica) bool { return hasAll(d, f) })
+
+			// The same goes for a former leader whose log was exported before it truncated.
+			isExported = isExported || slices.ContainsFunc(segments[origin.Key()], func(e export.Segment) bool {
+				return !e.OneTransaction && e.LastEpoch == f.Epoch && e.From <= f.From && f.Until <= e.Until
+			})
 
 			if isExported || s.options.WriteOff && s.selectsOrigin(origin) {
 				s.store.Settled.Add(broker, f)

@@ -20,6 +20,7 @@ import (
 	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/errkind"
 	"observer-patch/test/fakekafka"
@@ -151,7 +152,9 @@ func TestSavedFilesNeedTheirHost(t *testing.T) {
 		c.killEast()
 		c.run(elect(fenced))
 		c.Start(east...)
-		assert.Equal(c.t, east, c.run(salvage).Recovery.SavingBrokers())
+		result, err := c.try(salvage)
+		require.Error(c.t, err)
+		assert.Equal(c.t, east, result.Recovery.SavingBrokers())
 		assert.NotEqual(c.t, status.OK, c.status().Verdict)
 
 		c.Mount(1, c.t.TempDir())
@@ -233,8 +236,8 @@ func TestALongOutageRevivesNoDeletedKey(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		c.Start(east...)
 
-		rows := operate.TopicSelection{Named: []string{"rows"}}
-		_, err := operate.PlanSwitchover(c.snapshot(), []string{"east"}, rows)
+		rows := &operate.SwitchoverRequest{Racks: []string{"east"}, Topics: []string{"rows"}}
+		_, err := triage.PlanSwitchover(c.snapshot(), rows)
 		assert.Equal(c.t, errkind.Refused, errkind.Of(err), "rows has lost nothing, but east may have missed tombstones")
 
 		fewest := 4
@@ -243,7 +246,7 @@ func TestALongOutageRevivesNoDeletedKey(t *testing.T) {
 		c.AfterChange(nil)
 		assert.Equal(c.t, 3, fewest, "one replica at a time")
 
-		_, err = operate.PlanSwitchover(c.snapshot(), []string{"east"}, rows)
+		_, err = triage.PlanSwitchover(c.snapshot(), rows)
 		require.NoError(c.t, err)
 	})
 }

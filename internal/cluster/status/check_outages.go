@@ -54,14 +54,19 @@ func checkNoLeader(f *facts) *Finding {
 		finding.explain("%s running, but Kafka elects no leader there: records may have been lost in a crash.",
 			subject("Broker", ineligible, "is", "are"))
 	}
+	replicas, _ := f.replicasWhere(func(p health.Partition, _ int32) bool { return !p.HasLeader() })
+	others := lo.Without(lo.Intersect(replicas, f.startable()), f.lastInSync...)
 	if len(f.lastInSync) == 0 {
+		if len(others) > 0 {
+			finding.advise(advice.StartBrokers, onBrokers(others...),
+				advice.Forecast{Condition: f.Recovery.StartCondition(), Effect: advice.OffersMoreLogs})
+		}
 		return finding.advise(advice.Elect, advice.Targets{}, advice.Forecast{Effect: advice.ComparesRemainingLogs})
 	}
 
 	// Advise starting the other offline replicas first. A replica that returns after an unclean election truncates its
 	// log, even if that log was the most complete.
-	replicas, _ := f.replicasWhere(func(p health.Partition, _ int32) bool { return !p.HasLeader() })
-	others := lo.Without(lo.Intersect(replicas, f.startable()), f.lastInSync...)
+	//
 	// A step can carry only one condition. Skip this advice if the recovery already puts a condition on starting
 	// brokers.
 	if len(others) > 0 && f.Recovery.StartCondition() == "" {

@@ -45,6 +45,18 @@ func checkDrainOpen(f *facts) *Finding {
 	return finding.explain("The drain cannot finish: %s.", refusal)
 }
 
+// checkStandbySiteLeads finds the roles that a failover has left. The failback precedes other advice on placement,
+// which would fit the replicas to those roles.
+func checkStandbySiteLeads(f *facts) *Finding {
+	if !f.needsFailback || f.Recovery != nil || f.switchover != nil {
+		return nil
+	}
+	return new(Finding).
+		explain("The brokers still have the roles that a failover gave them. To keep these roles for good, run %s.",
+			advice.ForgetStep("failback")).
+		advise(advice.Switchover, advice.Targets{Failback: true}, advice.Forecast{Effect: advice.FailsBack})
+}
+
 // checkRackNotListed looks for a mistyped broker.rack when observers are missing. It reports a broker that is alone in
 // its rack, and that has an observer's position at the end of its assignments.
 func checkRackNotListed(f *facts) *Finding {
@@ -60,7 +72,7 @@ func checkRackNotListed(f *facts) *Finding {
 		if len(rack.Brokers) == 1 && f.byID[id].InSync > 0 && !f.byID[id].Observer && f.isPlacedLikeObserver(id) {
 			finding.Nodes = append(finding.Nodes, id)
 			finding.explain("Broker %d is in rack %q, so it is not an observer, and writes wait for it. "+
-				"If it should be one, correct its broker.rack.", id, rack.Rack)
+				"If it should be one, correct its broker.rack, or demote it if you have promoted it.", id, rack.Rack)
 		}
 	}
 	return ifExplained(finding)
@@ -169,6 +181,7 @@ func checkLayoutDrift(f *facts) *Finding {
 	finding := &Finding{Topics: drift.Topics, Partitions: drift.Partitions}
 	finding.explain("Drift from the layout in %s: %s.", textutil.JoinFirst(drift.Partitions), strings.Join(kinds, "; "))
 	if drift.Unmet != "" {
+		finding.Advice = undoPromotion(f, drift.Topics)
 		return finding.explain("The layout cannot be restored: %s. 'protect --replicas N --count N' changes it.", drift.Unmet)
 	}
 
@@ -177,6 +190,28 @@ func checkLayoutDrift(f *facts) *Finding {
 		targets = f.topicsToProtect()
 	}
 	return finding.advise(advice.Protect, targets, advice.Forecast{Effect: advice.RestoresLayout})
+}
+
+// undoPromotion looks for a partition that has a full replica in place of an observer, as after the promotion of one of
+// two observers. It advises demoting the last full replica, because observers are assigned last.
+func undoPromotion(f *facts, topics []string) []advice.Step {
+	for _, topic := range topics {
+		t := f.snapshot.Topic(topic)
+		want := f.planner.StoredCounts(t)
+		for _, p := range health.PartitionsOf(f.snapshot, t) {
+			full := slices.DeleteFunc(slices.Clone(p.Replicas), p.Lists)
+			if len(full) <= want.Full || len(p.Replicas)-len(full) >= want.Observers {
+				continue
+			}
+			targets := onBrokers(full[len(full)-1])
+			if f.snapshot.Observers.Own(topic).List.Known {
+				targets.Topics = []string{topic}
+			}
+			forecast := advice.Forecast{Condition: advice.IfMeantToObserve}
+			return []advice.Step{{Kind: advice.Demote, Targets: targets, Forecast: forecast}}
+		}
+	}
+	return nil
 }
 
 // checkNoSpareReplica finds partitions that have observers and exactly min.insync.replicas full replicas. A "spare" is

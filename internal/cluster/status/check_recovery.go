@@ -9,7 +9,6 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/textutil"
@@ -84,7 +83,9 @@ func checkElectionDue(f *facts) *Finding {
 	if sole := leaderlessSoleCopies(f); len(sole) > 0 {
 		finding.explain("The offline leaders had lost their logs: only observers have the records of %s.",
 			partitions(len(sole)))
-		finding.advise(advice.Elect, advice.Targets{Path: bothSidesDir}, advice.Forecast{Effect: advice.ElectsObservers})
+		finding.advise(advice.Elect, advice.Targets{Path: f.bothSidesDir()}, advice.Forecast{Effect: advice.ElectsObservers})
+		finding.advise(advice.StartBrokers, onBrokers(f.offline()...), advice.Forecast{})
+		finding.Advice = append(finding.Advice, triage.AppendFormerLeaders(f.bothSidesDir())...)
 	}
 	return ifExplained(finding)
 }
@@ -148,9 +149,12 @@ func checkSwitchoverOpen(f *facts) *Finding {
 
 	racks := textutil.JoinAnd(f.switchover.Racks)
 	finding := &Finding{title: degraded, Summary: "the switchover to " + racks + " is not finished"}
-	step, refusal := f.switchover.Step(f.snapshot)
-	if refusal != nil {
-		return finding.explain("%s would be refused: %s.", step, refusal)
+	if f.switchover.Failback {
+		finding.Summary = "the failback is not finished"
+	}
+	step := f.switchover.Step()
+	if _, refusal := triage.PlanSwitchover(f.snapshot, f.switchover); refusal != nil {
+		return finding.explainRefusal(step, refusal)
 	}
 	return finding.advise(step.Kind, step.Targets, step.Forecast)
 }
@@ -162,22 +166,6 @@ func checkQuorumReduced(f *facts) *Finding {
 	controllers := textutil.Count(len(f.Quorum.Controllers), "controller")
 	finding := &Finding{Summary: "the recovered quorum has only " + controllers}
 	return finding.advise(advice.HelpControllers, advice.Targets{}, advice.Forecast{Effect: advice.AddsControllers})
-}
-
-// checkStandbySiteLeads reports that the site which was lost in the latest failover is back, but does not lead.
-func checkStandbySiteLeads(f *facts) *Finding {
-	if f.Recovery != nil || f.switchover != nil {
-		return nil
-	}
-
-	stored, _ := state.LoadFindings(f.snapshot) // a damaged report does not affect the cluster's health
-	step, possible := operate.FailbackStep(f.snapshot, stored.Failback)
-	isInTarget := func(id int32) bool { return slices.Contains(step.Targets.Racks, f.snapshot.Broker(id).Rack) }
-	if !possible || !slices.ContainsFunc(stored.Failback.Brokers, isInTarget) {
-		return nil
-	}
-	return new(Finding).explain(
-		"The standby site leads. %s moves the leaders back to where they were before the last failover.", step)
 }
 
 func checkNoteUnreadable(f *facts) *Finding {

@@ -98,11 +98,11 @@ var checks = [][]check{
 		{"records-unsaved", Degraded, checkRecordsUnsaved, noRestart},
 		{switchoverOpen, Degraded, checkSwitchoverOpen, noRestart},
 		{"quorum-reduced", Degraded, checkQuorumReduced, noRestart},
-		{"standby-site-leads", Note, checkStandbySiteLeads, noRestart},
 		{"note-unreadable", Unknown, checkNoteUnreadable, noRestart},
 	},
 	placementStage: {
 		{drainOpen, Note, checkDrainOpen, noRestart},
+		{"standby-site-leads", Note, checkStandbySiteLeads, noRestart},
 		{"rack-not-listed", Note, checkRackNotListed, noRestart},
 		{"observers-from-file", Unknown, checkObserversFromFile, noRestart},
 		{"unprotected", Degraded, checkUnprotected, noRestart},

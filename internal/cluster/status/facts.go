@@ -2,6 +2,7 @@ package status
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"sync"
@@ -41,8 +42,10 @@ type facts struct {
 	lastInSync []int32
 	divergence divergence
 	// switchover is the unfinished switchover, or nil. planner is nil if the stored layout is damaged.
-	switchover *operate.PendingSwitchover
+	switchover *operate.SwitchoverRequest
 	planner    *layout.Planner
+	// needsFailback is set while the brokers have the roles that a failover gave them.
+	needsFailback bool
 	// noteErrors maps each damaged note (state that this tool stores in the cluster's configuration) to its error.
 	noteErrors map[string]error
 }
@@ -71,8 +74,15 @@ type divergence struct {
 	rescue advice.Procedure
 }
 
-// bothSidesDir is the export directory that two steps of [triage.ElectDiverged] share.
-const bothSidesDir = "both-sides"
+// bothSidesDir returns the export directory that the steps of [triage.ElectDiverged] share. The last step copies all
+// its records, so the name changes with the report of each recovery.
+func (f *facts) bothSidesDir() string {
+	earlier, _ := state.LoadFindings(f.snapshot)
+	if earlier.Began.IsZero() {
+		return "both-sides"
+	}
+	return fmt.Sprintf("both-sides-%.3x", sha256.Sum256(fmt.Append(nil, earlier.Began, earlier.Exports)))
+}
 
 func newFacts(s *kafka.Snapshot, o Options) *facts {
 	f := &facts{snapshot: s, options: o, byID: map[int32]*Broker{}, patchErr: operate.CheckFullPatch(s)}
@@ -262,6 +272,7 @@ func (f *facts) loadNotes() {
 	errs := map[string]error{}
 	f.Recovery, errs["the open recovery"] = state.Assess(f.snapshot)
 	f.switchover, errs["the unfinished switchover"] = operate.LoadSwitchover(f.snapshot)
+	f.needsFailback, errs["the roles from before the failover"] = operate.NeedsFailback(f.snapshot)
 	planner, err := layout.NewPlanner(f.snapshot)
 	errs["the layout"] = err
 	f.noteErrors = lo.PickBy(errs, func(_ string, err error) bool { return err != nil })
@@ -294,7 +305,7 @@ func (f *facts) analyzeDivergence() {
 	})
 	d.soleCopies = triage.SoleCopies(d.replicas, open)
 	if len(d.soleCopies) > 0 && f.Leaderless == 0 && !f.snapshot.NoController {
-		d.rescue = triage.KeepSoleCopies(f.snapshot, d.replicas, advice.Targets{Path: bothSidesDir})
+		d.rescue = triage.KeepSoleCopies(f.snapshot, d.replicas, advice.Targets{Path: f.bothSidesDir()})
 	}
 }
 

@@ -56,6 +56,11 @@ func (f *Finding) explain(format string, args ...any) *Finding {
 	return f
 }
 
+// explainRefusal adds the reason why a command that would solve the problem is not advised.
+func (f *Finding) explainRefusal(step advice.Step, refusal error) *Finding {
+	return f.explain("%s would be refused: %s.", step, refusal)
+}
+
 // advise adds a step to the advice.
 func (f *Finding) advise(kind advice.Kind, targets advice.Targets, forecast advice.Forecast) *Finding {
 	f.Advice = append(f.Advice, advice.Step{Kind: kind, Targets: targets, Forecast: forecast})

@@ -9,6 +9,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/triage"
 )
 
@@ -118,6 +119,35 @@ func (f *facts) listsBroker(topic string) bool {
 func (f *facts) topicsToProtect() advice.Targets {
 	exists := func(topic string, _ int) bool { return f.snapshot.Topic(topic) != nil }
 	return advice.Targets{IgnoredTopics: lo.Filter(f.options.IgnoreTopics, exists)}
+}
+
+// refusalOf returns the error with which a command that changes the placement would be refused now, or nil.
+func (f *facts) refusalOf(step advice.Step) (err error) {
+	t := step.Targets
+	roles := operate.Request{Brokers: t.Brokers, Racks: t.Racks, IgnoreFile: t.IgnoreFile}
+	switch step.Kind {
+	case advice.Switchover:
+		_, err = operate.FailbackStep(f.snapshot)
+	case advice.Demote:
+		roles.Topics = t.Topics
+		_, err = operate.PlanDemotion(f.snapshot, roles)
+	case advice.Protect:
+		request := operate.ProtectRequest{
+			Topics: operate.TopicSelection{Named: t.Topics, Ignored: t.IgnoredTopics},
+			Demote: roles,
+			Count:  kafka.Value[int]{Value: t.Observers, Known: t.Observers > 0},
+		}
+		// Planning every move takes seconds on a large cluster. One partition shows whether a topic's shape can be met.
+		sample := *f.snapshot
+		sample.Topics = lo.Map(sample.Topics, func(t kafka.Topic, _ int) kafka.Topic {
+			t.Partitions = t.Partitions[:min(1, len(t.Partitions))]
+			return t
+		})
+		if _, err = operate.PlanProtection(&sample, request); err != nil {
+			_, err = operate.PlanProtection(f.snapshot, request)
+		}
+	}
+	return err
 }
 
 // alwaysFor returns the arguments that set the promotion policy "always" on the topics. With ZooKeeper, the policy can

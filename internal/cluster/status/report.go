@@ -10,6 +10,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery/triage"
 )
 
 // Report is the health of a cluster. Its JSON encoding is the output of 'status -o json'.
@@ -41,10 +42,12 @@ func NewReport(s *kafka.Snapshot, o Options) *Report {
 	if f.patchErr == nil {
 		r.Advice = chooseAdvice(f, r.Findings)
 		advised = lo.FlatMap(r.Advice, func(p advice.Procedure, _ int) []advice.Step { return p.Steps })
+		r.Advice = triage.Complete(s, r.Advice)
 		r.DoNot = warnings(f, advised)
 	}
 	for i, finding := range r.Findings {
-		r.Findings[i].Advice = lo.Filter(finding.Advice, func(s advice.Step, _ int) bool { return containsStep(advised, s) })
+		chosen := lo.Filter(finding.Advice, func(s advice.Step, _ int) bool { return containsStep(advised, s) })
+		r.Findings[i].Advice = triage.CompleteSteps(s, chosen)
 	}
 
 	harmless := func(r RackImpact) bool { return r.Stops == 0 && r.LosesQuorum == kafka.Known(false) }
@@ -178,14 +181,26 @@ func chooseSteps(f *facts, findings Findings) []advice.Step {
 		return repairs
 	case len(findings.adviceOf(drainOpen)) > 0: // a drain also waits for the copies, and removes their throttle
 		return slices.Concat(findings.adviceOf(drainOpen), repairs, cleanup)
-	case needsRepair(f):
+	case needsRepair(f), f.needsFailback && (f.Recovery != nil || len(f.faults) > 0):
 		return slices.Concat(repairs, cleanup)
 	}
 
 	// Give only the first piece of advice on placement. Following it usually solves several findings, and changes the
-	// advice for the remaining ones.
-	placement, _ := lo.Find(findings.in(placementStage), func(finding Finding) bool { return len(finding.Advice) > 0 })
-	return slices.Concat(repairs, placement.Advice, cleanup)
+	// advice for the remaining ones. If a command would be refused, its finding explains why.
+	for i, finding := range findings {
+		if finding.stage != placementStage || len(finding.Advice) == 0 {
+			continue
+		}
+		refusal := f.refusalOf(finding.Advice[0])
+		if refusal == nil && f.needsFailback { // the failback replaces the lists that the cleanup would edit
+			return slices.Concat(repairs, finding.Advice)
+		}
+		if refusal == nil {
+			return slices.Concat(repairs, finding.Advice, cleanup)
+		}
+		findings[i].explainRefusal(finding.Advice[0], refusal)
+	}
+	return slices.Concat(repairs, cleanup)
 }
 
 // needsRepair reports whether advice on placement must wait until the replicas are healthy. Offline and stalled

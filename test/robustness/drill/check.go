@@ -41,7 +41,9 @@ const (
 	CheckRecreated       Check = "applications: a recreated topic gets no old committed offset"
 	CheckFailedExport    Check = "a failed export fails its command"
 	CheckUnfinished      Check = "status advises finishing an interrupted failover first"
-	CheckSwitchover      Check = "exit 0: a killed switchover is not half done"
+	CheckFailback        Check = "after the failback, the configuration is as before the incident"
+	CheckNotRefused      Check = "a command that is advised for a healthy cluster is not refused"
+	CheckEachOnce        Check = "records: after electing diverged observers, each record is in its topic once"
 	CheckResumption      Check = "applications: an external reader goes back far enough"
 )
 
@@ -49,8 +51,8 @@ var allChecks = []Check{
 	CheckSurvivors, CheckExportedOnly, CheckHealthy, CheckForeignThrottle, CheckWritable, CheckWritesResume,
 	CheckLeadersReturn, CheckLossless, CheckIntactDisks, CheckElection, CheckRackLoss, CheckSavedOnly, CheckReturned,
 	CheckLeadershipStays, CheckOneLeader, CheckLease, CheckGroups, CheckTransactions, CheckFailover, CheckCounts,
-	CheckShown, CheckCopied, CheckReplicas, CheckRecreated, CheckFailedExport, CheckUnfinished, CheckSwitchover,
-	CheckResumption, CheckAtomic,
+	CheckShown, CheckCopied, CheckReplicas, CheckRecreated, CheckFailedExport, CheckUnfinished,
+	CheckResumption, CheckAtomic, CheckFailback, CheckNotRefused, CheckEachOnce,
 }
 
 // FullRun is the number of drills that is large enough to require that every check runs at least once.

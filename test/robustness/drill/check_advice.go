@@ -1,9 +1,12 @@
 package drill
 
 import (
+	"context"
 	"fmt"
+	"reflect"
 	"slices"
 
+	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
 )
 
@@ -22,32 +25,34 @@ func checkDistinct(alternatives []procedure) error {
 	return nil
 }
 
-// checkSwitchover verifies that an interrupted switchover was not left half done. Once the cluster is healthy, either
-// all selected topics must have moved to the target site, or none.
-func (d *drill) checkSwitchover() error {
-	targets := d.killedSwitchover
-	d.killedSwitchover = nil
-	if targets == nil {
-		return nil
-	}
+// maxRepetitions is how often status may repeat its advice although the operator follows it. The operator picks among
+// the alternatives and hosts at random, so one repetition is not a loop yet.
+const maxRepetitions = 3
 
-	d.countCheck(CheckSwitchover)
-	defaults := d.cluster.Defaults()
-	hasMoved := map[bool]Partition{}
-	for _, p := range slices.Concat(d.consumed, d.internal) {
-		isNamed := len(targets.Topics) == 0 || slices.Contains(targets.Topics, p.Topic)
-		if !isNamed || slices.Contains(targets.IgnoredTopics, p.Topic) {
+// checkProgress detects advice that does not change when it is followed. It does so while lost nodes are still away,
+// because their return would end most loops.
+func (d *drill) checkProgress(alternatives []procedure) error {
+	d.repetitions++
+	if !d.hasActed || !reflect.DeepEqual(alternatives, d.previousAdvice) {
+		d.repetitions = 0
+	}
+	if d.repetitions > maxRepetitions {
+		return fmt.Errorf("%w: following it is a loop: %v", ErrBadAdvice, alternatives)
+	}
+	return nil
+}
+
+// checkNotRefused makes a dry run of the commands that status advises for a healthy cluster, which the operator does
+// not follow.
+func (d *drill) checkNotRefused(ctx context.Context, alternatives []procedure) error {
+	for _, s := range stepsOf(alternatives) {
+		if !s.changesCluster() {
 			continue
 		}
-
-		for _, id := range d.cluster.Partition(p.Topic, p.Index).Replicas {
-			isAtTarget := slices.Contains(targets.Racks, d.layout.rackOf(id))
-			hasMoved[isAtTarget != d.isObserver(defaults, p.Topic, id)] = p
+		d.countCheck(CheckNotRefused)
+		if output := d.command(ctx, append(slices.Clone(s.Args), "--dry-run")...); output.Code != exit.Done {
+			return fmt.Errorf("%w: %s would exit with %d: %s", ErrBadAdvice, s, output.Code, output.Stderr)
 		}
-	}
-
-	if len(hasMoved) > 1 {
-		return fmt.Errorf("%w: a killed switchover has left old roles on %s", ErrFalseHealthy, hasMoved[false])
 	}
 	return nil
 }

@@ -104,18 +104,20 @@ func (d *drill) checkProducer() error {
 }
 
 // checkFailover verifies that writes and applications work right after a failover of all topics.
-func (d *drill) checkFailover() error {
+func (d *drill) checkFailover(racks []string) error {
 	d.countCheck(CheckFailover)
 	d.failoverCompleted = true
 	// If all nodes are reachable again, the old site may have returned before the elections and kept its leaders.
-	d.failedOver = d.layout.hasSites() && len(d.stranded) > 0
+	d.failedOver = d.layout.hasSites() && len(d.stranded) > 0 && slices.Equal(racks, []string{d.layout.rackOf(d.observers[0])})
+	site := lo.Filter(d.running(brokers), func(id int32, _ int) bool { return slices.Contains(racks, d.layout.rackOf(id)) })
 	protected := lo.Filter(d.partitions, func(p Partition, _ int) bool {
-		return lo.Some(d.cluster.Partition(p.Topic, p.Index).Replicas, d.running(d.observers))
+		return lo.Some(d.cluster.Partition(p.Topic, p.Index).Replicas, site)
 	})
 	if failed := lo.Without(protected, d.write(protected, 1)...); len(failed) > 0 {
 		return fmt.Errorf("%w: after the failover, %s rejects writes", ErrWrongForecast, failed[0])
 	}
 	d.recreateTopic()
+	d.createDuringOutage()
 
 	// Skip checkApplications in half of the drills, because it ends all transactions, and open transactions must be tested
 	// too. Also skip it if the old site returned during the failover: its brokers may then lead with empty disks until

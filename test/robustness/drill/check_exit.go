@@ -97,7 +97,10 @@ func (d *drill) checkFailure(s step, o outcome) error {
 func (d *drill) isObstructed(s step, before clusterState) bool {
 	switch s.Kind {
 	case advice.Promote:
-		return slices.Contains(s.Targets.Brokers, d.stall.broker) || slices.ContainsFunc(before.selected, d.lacksReplicas)
+		return slices.Contains(s.Targets.Brokers, d.stall.broker) ||
+			slices.ContainsFunc(slices.Concat(d.partitions, d.internal), d.lacksReplicas)
+	case advice.Salvage: // only saved files on other hosts are left, which was not so when the step was advised
+		return (d.startedBrokers || d.repeated) && slices.ContainsFunc(before.selected, d.hasSavedFile)
 	case advice.Elect:
 		return slices.ContainsFunc(before.named, func(p Partition) bool { return d.isOnlyOn(p, d.unusable(before)) })
 	case advice.Failover:
@@ -110,6 +113,10 @@ func (d *drill) isObstructed(s step, before clusterState) bool {
 	return false
 }
 
+func (d *drill) hasSavedFile(p Partition) bool {
+	return slices.ContainsFunc(brokers, func(id int32) bool { return len(d.cluster.SavedRecords(p.Topic, p.Index, id)) > 0 })
+}
+
 // mayRejectWrites reports whether a write to p could fail. On real brokers it always returns true, because finding out
 // would require a write.
 func (d *drill) mayRejectWrites(p Partition) bool {
@@ -118,14 +125,14 @@ func (d *drill) mayRejectWrites(p Partition) bool {
 	return !simulated || waitsForStalled || !model.AcceptsWrites(applicationHost, p.Topic, p.Index)
 }
 
-// lacksReplicas reports whether too few replicas of a partition work to reach its min.insync.replicas.
+// lacksReplicas reports whether too few in-sync replicas of a partition work to reach its min.insync.replicas. The
+// forecast of a promotion says for how many partitions that must change.
 func (d *drill) lacksReplicas(p Partition) bool {
 	needed := 2
 	if d.minISR[p.Topic] == "1" {
 		needed = 1
 	}
-	replicas := d.cluster.Partition(p.Topic, p.Index).Replicas
-	return lo.CountBy(replicas, func(id int32) bool { return d.isOnline(id) && id != d.stall.broker }) < needed
+	return lo.CountBy(d.cluster.Partition(p.Topic, p.Index).ISR, func(id int32) bool { return d.isOnline(id) && id != d.stall.broker }) < needed
 }
 
 // unusable returns the brokers whose replicas may be offline.
@@ -138,13 +145,13 @@ func (d *drill) unusable(before clusterState) []int32 {
 
 // checkRefusal accepts a refused command only if observerctl could not know the reason when it recommended the step.
 func (d *drill) checkRefusal(s step, o outcome) error {
-	if s.runs("failover") && d.nothingElectable(o.before, d.unusable(o.before)) {
+	if s.runs("failover") && d.narrowed && d.nothingElectable(o.before, d.unusable(o.before)) {
 		return nil
 	}
 
 	// Salvage refuses to truncate a replica that holds the only copy of a log. Status could not foresee this if the
-	// observer was offline at the time, or if the operator later restricted an election to one partition.
-	isOutdated := d.observerWasOffline || d.narrowed
+	// operator has since started brokers, or has restricted an election to one partition.
+	isOutdated := d.startedBrokers || d.narrowed
 	if s.runs("salvage") && isOutdated && slices.ContainsFunc(o.before.selected, d.hasSoleCopy) {
 		return nil
 	}

@@ -17,11 +17,6 @@ import (
 	"observer-patch/internal/cluster/recovery/triage"
 )
 
-func newStep(kind advice.Kind, targets advice.Targets) step {
-	s := advice.Step{Kind: kind, Targets: targets}
-	return step{Step: s, Args: s.Args(advice.Connection{})}
-}
-
 func TestExitCodeNeedsACurrentFault(t *testing.T) {
 	const observer = 4
 	var (
@@ -49,6 +44,7 @@ func TestExitCodeNeedsACurrentFault(t *testing.T) {
 		d.kill(fullBrokers...)
 		d.wipe(fullBrokers...)
 		d.start(fullBrokers...)
+		d.startedBrokers = false // status has run since
 	}
 	narrow := func(d *drill) { d.narrowed = true }
 
@@ -75,7 +71,8 @@ func TestExitCodeNeedsACurrentFault(t *testing.T) {
 		{"a named partition has no replica", history{killAll}, electOrders, exit.Failed, true},
 		{"a named partition has a replica", history{killFull}, electOrders, exit.Failed, false},
 		{"salvage with offline brokers", history{killFull}, salvage, exit.Failed, false},
-		{"no replica is electable", history{killAll}, elect, exit.Refused, true},
+		{"no replica is electable", history{killAll}, elect, exit.Refused, false},
+		{"the operator picks a partition without a replica", history{killAll, narrow}, elect, exit.Refused, true},
 		{"a replica is electable", history{killFull}, elect, exit.Refused, false},
 		{"outdated advice meets a sole copy", history{emptyFull, narrow}, salvage, exit.Refused, true},
 		{"current advice meets a sole copy", history{emptyFull}, salvage, exit.Refused, false},

@@ -194,6 +194,9 @@ func (d *drill) checkReadable(exported ...shownRecord) error {
 
 // copyBack copies the exported records to their original topics, unless those are compacted or expire records early.
 func (d *drill) copyBack(ctx context.Context) error {
+	if d.copiedBack {
+		return nil
+	}
 	for _, e := range d.reported.Exports {
 		shown, err := d.show(ctx, e.Dir)
 		if err != nil {
@@ -201,9 +204,7 @@ func (d *drill) copyBack(ctx context.Context) error {
 		}
 
 		for _, records := range lo.PartitionBy(shown, func(r shownRecord) string { return r.Topic }) {
-			configs := d.cluster.TopicConfigs(records[0].Topic)
-			isPlain := !strings.Contains(configs["cleanup.policy"], "compact") && configs["retention.ms"] == ""
-			if !isPlain || !slices.Contains(slices.Concat(d.active, d.ledger), records[0].partition()) {
+			if !d.acceptsCopies(records[0].Topic) || !slices.Contains(slices.Concat(d.active, d.ledger), records[0].partition()) {
 				continue
 			}
 			if err := d.checkCopy(ctx, e.Dir, records); err != nil {
@@ -227,7 +228,7 @@ func (d *drill) checkCopy(ctx context.Context, dir string, records []shownRecord
 		want[p] = values
 	}
 	for _, r := range records {
-		if r.isCommitted() {
+		if r.isCommitted() && !slices.Contains(want[r.partition()], r.value()) {
 			want[r.partition()] = append(want[r.partition()], r.value())
 		}
 	}
@@ -240,6 +241,36 @@ func (d *drill) checkCopy(ctx context.Context, dir string, records []shownRecord
 	for _, p := range d.partitionsOf(topic) {
 		if got := d.readable(p); !slices.Equal(got, want[p]) {
 			return fmt.Errorf("%w: %s has %.20q instead of %.20q", ErrWrongCopy, p, got, want[p])
+		}
+	}
+	return nil
+}
+
+// acceptsCopies reports whether the topic is neither compacted nor expires records early.
+func (d *drill) acceptsCopies(topic string) bool {
+	configs := d.cluster.TopicConfigs(topic)
+	return !strings.Contains(configs["cleanup.policy"], "compact") && configs["retention.ms"] == ""
+}
+
+// recordFormerLeaders remembers what consumers can read before diverged observers are elected.
+func (d *drill) recordFormerLeaders() {
+	d.formerLeaders = recordSets{}
+	for _, p := range d.partitions {
+		if d.acceptsCopies(p.Topic) {
+			d.formerLeaders[p] = d.readable(p)
+		}
+	}
+}
+
+// checkEachOnce requires that the steps which elect diverged observers have neither lost nor duplicated a record.
+func (d *drill) checkEachOnce() error {
+	d.countCheck(CheckEachOnce)
+	d.copiedBack = true
+	d.settle()
+	for p, former := range d.formerLeaders {
+		values := valuesOf(d.cluster.Records(p.Topic, p.Index, d.cluster.Partition(p.Topic, p.Index).Leader))
+		if readable := d.readable(p); !lo.Every(values, former) || len(lo.Uniq(readable)) < len(readable) {
+			return fmt.Errorf("%w: %s has %.20q, and its former leader had %.20q", ErrWrongCopy, p, values, former)
 		}
 	}
 	return nil

@@ -38,6 +38,9 @@ func (d *drill) expect(s advice.Step) (verify func(outcome) error) {
 		checks = append(checks, d.expectCleanElections())
 	}
 	return func(o outcome) error {
+		if o.faultInjected && forecast.WritesResume > 0 {
+			return nil // the command has not finished
+		}
 		for _, check := range checks {
 			if err := check(); err != nil {
 				return fmt.Errorf("%w: %q: %w", ErrWrongForecast, s.Explanation(), err)
@@ -47,7 +50,7 @@ func (d *drill) expect(s advice.Step) (verify func(outcome) error) {
 		case o.code == exit.Done && s.Kind == advice.Elect:
 			return d.checkElections(o.Elections)
 		case o.code == exit.Done && s.Kind == advice.Failover && len(s.Targets.Topics) == 0:
-			return d.checkFailover()
+			return d.checkFailover(s.Targets.Racks)
 		}
 		return nil
 	}
@@ -150,6 +153,11 @@ func (d *drill) checkAvailability(r *status.Report) error {
 	}
 	d.countCheck(CheckWritable)
 	unchecked := d.countUnchecked() + lo.CountBy(d.partitions, d.hidesStall)
+	if d.quorumIsBehindLink() { // the applications still send these writes to the fenced brokers beside them
+		unchecked += lo.CountBy(d.partitions, func(p Partition) bool {
+			return !d.layout.isLinked(d.cluster.Partition(p.Topic, p.Index).Replicas[0])
+		})
+	}
 	writable := d.countWritable()
 
 	// Status may report a partition as uncertain only if a fault hides its state. A write that hangs can succeed once the

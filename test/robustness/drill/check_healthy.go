@@ -39,7 +39,7 @@ func (d *drill) checkHealthy() error {
 	}
 	checks := []func() error{
 		d.checkRecords, d.checkApplications, d.checkReplicas, d.checkProducer, d.checkRestored, d.checkThrottles,
-		d.checkRecreated, d.checkSwitchover,
+		d.checkRecreated,
 	}
 	for _, check := range checks {
 		if err := check(); err != nil {

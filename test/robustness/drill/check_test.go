@@ -457,7 +457,7 @@ func TestApplicationsJudgeARecovery(t *testing.T) {
 				d.kill(5, 1, 2, 3)
 				electWest(d, east)
 			},
-			check: (*drill).checkFailover,
+			check: func(d *drill) error { return d.checkFailover([]string{west}) },
 			want:  ErrWrongForecast,
 		},
 		{
@@ -555,9 +555,34 @@ func TestRepeatedStepsAreRejected(t *testing.T) {
 	assert.ErrorContains(t, d.follow(t.Context(), []procedure{{Steps: []step{here, there}}}, 0), "twice")
 }
 
-func TestHalfASwitchoverIsRejected(t *testing.T) {
+func TestOnlyDeliberateChangesMayRemain(t *testing.T) {
+	for name, change := range map[string]func(d *drill){
+		"the roles in a topic":     func(d *drill) { d.cluster.SetDefault("observer.topic."+d.active[0].Topic+".racks", east) },
+		"the roles in a new topic": func(d *drill) { d.cluster.SetDefault("observer.broker.ids", "3") },
+		"a setting":                func(d *drill) { d.cluster.SetDefault(maxLagKey, "-1") },
+	} {
+		for kind, want := range map[advice.Kind]error{advice.Failover: ErrNotRestored, advice.SetPolicy: nil} {
+			t.Run(name+" after "+string(kind), func(t *testing.T) {
+				d := newSites(t)
+				d.recordConfiguration()
+				finish := d.noteDeliberateChanges(newStep(kind, advice.Targets{}))
+				change(d)
+				finish()
+				assert.ErrorIs(t, d.checkConfiguration(), want)
+			})
+		}
+	}
+}
+
+func TestLoopIsRejectedWhileNodesAreAway(t *testing.T) {
 	d := newSites(t)
-	d.killedSwitchover = &advice.Targets{Racks: []string{west}}
-	d.cluster.SetDefault("observer.topic."+d.active[0].Topic+".racks", east)
-	assert.ErrorContains(t, d.checkHealthy(), "old roles")
+	d.stranded = d.full
+	again := []procedure{{Steps: []step{newStep(advice.Failover, advice.Targets{Racks: []string{west}})}}}
+	for range maxRepetitions + 1 {
+		require.NoError(t, d.checkProgress(again))
+		d.bringBackIfStuck(again)
+		d.hasActed = true
+	}
+	assert.ErrorIs(t, d.checkProgress(again), ErrBadAdvice)
+	assert.NotEmpty(t, d.stranded)
 }

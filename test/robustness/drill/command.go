@@ -10,7 +10,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
-	"sync"
+
+	"github.com/samber/lo"
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cli/observerctl"
@@ -39,11 +40,20 @@ type step struct {
 	Args []string `json:"args"`
 }
 
+func newStep(kind advice.Kind, targets advice.Targets) step {
+	s := advice.Step{Kind: kind, Targets: targets}
+	return step{Step: s, Args: s.Args(advice.Connection{})}
+}
+
 func (s step) String() string { return cmp.Or(strings.Join(s.Args, " "), string(s.Kind)) }
 
 func (s step) runs(commands ...string) bool {
 	return len(s.Args) > 0 && slices.Contains(commands, s.Args[0])
 }
+
+func (s step) changesCluster() bool { return s.Args != nil && !s.runs("status", "lag", "help") }
+
+func (s step) failsBack() bool { return s.Forecast.Effect == advice.FailsBack }
 
 // recovers reports whether the step is a failover or a salvage. The operator parses the output of these commands, and
 // follows the advice in it.
@@ -54,6 +64,10 @@ func (s step) recovers() bool {
 type procedure struct {
 	Goal  advice.Goal `json:"goal"`
 	Steps []step      `json:"steps"`
+}
+
+func stepsOf(alternatives []procedure) []step {
+	return lo.FlatMap(alternatives, func(p procedure, _ int) []step { return p.Steps })
 }
 
 // report is the output of status.
@@ -142,20 +156,13 @@ func (d *drill) command(ctx context.Context, args ...string) Output {
 // interleave lets the applications run between the changes that a command makes to a simulated cluster.
 func (d *drill) interleave(args []string) (stop func()) {
 	model, simulated := d.cluster.(Model)
-	if !simulated || d.payments == nil {
+	if !simulated {
 		return func() {}
 	}
 	// Use a separate random source. The number of requests can vary, and must not affect the operator's choices.
 	random := rand.New(rand.NewPCG(d.seed, uint64(len(d.events))))
 	odds := 3 + len(d.active)/2
-	var mu sync.Mutex
-	d.inCommand = true
-	model.AfterChange(func() {
-		mu.Lock()
-		defer mu.Unlock()
-		if !d.inCommand {
-			return // the command has already exited
-		}
+	runApplications := func() {
 		if args[0] == "failover" {
 			d.noteOpenTransaction()
 		}
@@ -167,11 +174,23 @@ func (d *drill) interleave(args []string) (stop func()) {
 			d.write(d.active, 1)
 			d.work()
 		}
-	})
+	}
+
+	d.inCommand = true
+	if d.payments != nil {
+		model.AfterChange(func() { d.duringCommand(runApplications) })
+	}
 	return func() {
 		model.AfterChange(nil)
-		mu.Lock()
-		defer mu.Unlock()
-		d.inCommand = false
+		d.duringCommand(func() { d.inCommand = false })
+	}
+}
+
+// duringCommand calls f from one of a command's concurrent requests, unless the command has already exited.
+func (d *drill) duringCommand(f func()) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.inCommand {
+		f()
 	}
 }

@@ -15,11 +15,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/samber/lo"
 
-	"observer-patch/internal/cluster/advice"
 	"observer-patch/test/framework/segment"
 )
 
@@ -28,6 +28,7 @@ import (
 func Run(ctx context.Context, seed uint64, cluster Cluster, run Runner) Result {
 	d := newDrill(seed, cluster, run)
 	d.setUp()
+	d.storeLayout(ctx)
 	d.chooseHabits()
 	return d.runIncident(ctx, d.causeIncident)
 }
@@ -49,6 +50,7 @@ func RunSiteLoss(ctx context.Context, cluster Cluster, run Runner) Result {
 func (d *drill) runIncident(ctx context.Context, causeIncident func() error) Result {
 	defer func() { lo.Must0(os.Chdir(d.root)) }()
 
+	d.recordConfiguration()
 	err := causeIncident()
 	if err == nil {
 		d.findSurvivors()
@@ -63,9 +65,11 @@ type recordSets map[Partition][]string
 
 // drill holds the state of one running drill.
 type drill struct {
-	seed    uint64
-	layout  Layout
-	random  *rand.Rand
+	seed   uint64
+	layout Layout
+	random *rand.Rand
+	// extra selects the variations that were added later, so that most seeds keep their other choices.
+	extra   *rand.Rand
 	cluster Cluster
 	run     Runner
 	// root is the initial working directory. All exports are below it.
@@ -109,8 +113,10 @@ type drill struct {
 	// no progress. The field is reset to nil when the operator skips a part of the advice, because a repetition is then
 	// expected.
 	previousAdvice []procedure
-	// observerWasOffline is set if an observer was offline when status last ran.
-	observerWasOffline bool
+	// startedBrokers is set if nodes have started since status last ran.
+	startedBrokers bool
+	// repeated is set if the operator has repeated a killed command since status last ran.
+	repeated bool
 	// narrowed is set if the operator has restricted an election to a single partition since status last ran.
 	narrowed bool
 	// second specifies when a second incident happens.
@@ -120,15 +126,26 @@ type drill struct {
 	// failedOver is set while the leaders must stay in the site to which a failover has moved them. A switchover or a
 	// second incident clears it.
 	failedOver bool
-	// killedSwitchover holds the targets of a switchover that the drill has killed. It is reset to nil when the cluster is
-	// healthy again.
-	killedSwitchover *advice.Targets
 	// killedFailover is set if the drill killed a failover before it had elected all leaders, and the operator did not
 	// repeat the command. The next run of status clears it.
 	killedFailover bool
 	// failoverCompleted is set once a failover of all topics has succeeded. Only a second incident clears it.
 	failoverCompleted bool
-	// inCommand is set while a command runs.
+	// original lists the partitions that existed before the first incident, and configured is the configuration of that
+	// time. deliberate lists the parts of it that the operator has changed on purpose.
+	original   []Partition
+	configured configuration
+	deliberate []string
+	failedBack bool
+	// hasActed is set if the operator has run a command that changes the cluster since status last ran. repetitions counts
+	// how often in a row status has nevertheless repeated its advice.
+	hasActed    bool
+	repetitions int
+	// formerLeaders holds what the leaders had when the operator began to elect diverged observers.
+	formerLeaders recordSets
+	copiedBack    bool
+	// inCommand is set while a command runs. mu then guards the drill; see [drill.duringCommand].
+	mu        sync.Mutex
 	inCommand bool
 
 	// written counts the records created so far, and provides their unique values.
@@ -154,6 +171,7 @@ func newDrill(seed uint64, cluster Cluster, run Runner) *drill {
 		seed:              seed,
 		layout:            NewLayout(seed),
 		random:            rand.New(rand.NewPCG(seed, 1)),
+		extra:             rand.New(rand.NewPCG(seed, 2)),
 		cluster:           cluster,
 		run:               run,
 		root:              lo.Must(os.Getwd()),
@@ -178,8 +196,10 @@ func (d *drill) recordEvent(kind, name string) {
 }
 
 // vary returns true with a probability of 1/n, and then records the variation as an event.
-func (d *drill) vary(n int, kind, name string) bool {
-	selected := d.random.IntN(n) == 0
+func (d *drill) vary(n int, kind, name string) bool { return d.varyWith(d.random, n, kind, name) }
+
+func (d *drill) varyWith(source *rand.Rand, n int, kind, name string) bool {
+	selected := source.IntN(n) == 0
 	if selected {
 		d.recordEvent(kind, name)
 	}
@@ -237,6 +257,7 @@ func (d *drill) start(ids ...int32) {
 	if len(ids) > 0 {
 		d.logf("# start %v", ids)
 		d.cluster.Start(ids...)
+		d.startedBrokers = true
 		d.down = lo.Without(d.down, ids...)
 		d.unsettled = true
 	}

@@ -26,6 +26,12 @@ func (d *drill) causeIncident() error {
 	case d.seed == divergenceSeed:
 		d.replaceDisks()
 		return nil
+	case d.layout.hasSites() && d.varyWith(d.extra, 10, "incident", "a part of a site fails"):
+		d.losePartOfSite()
+		return nil
+	case d.layout.ControllerRacks != nil && d.extra.IntN(3) > 0:
+		d.loseZones()
+		return nil
 	case d.layout.hasSites():
 		d.loseSite()
 		return nil
@@ -68,12 +74,12 @@ func (d *drill) losePower() {
 	loseWork := d.workUnflushed()
 	d.write(d.active, unflushed)
 	d.consume()
-	d.kill(d.shuffled(fullBrokers)...)
+	d.kill(d.shuffled(d.full)...)
 	loseWork()
 	lost := 2 + d.random.IntN(unflushed-1)
 	uneven := len(d.active) < largePartitions && d.vary(3, "incident", "uneven tails")
 	for _, p := range d.active {
-		for _, id := range fullBrokers {
+		for _, id := range d.full {
 			if uneven {
 				lost = d.random.IntN(unflushed + 1)
 			}
@@ -82,7 +88,7 @@ func (d *drill) losePower() {
 		}
 	}
 	d.damaged = true
-	returning := d.shuffled(fullBrokers)
+	returning := d.shuffled(d.full)
 	if d.vary(5, "incident", "one broker does not return") {
 		d.strand(returning[0])
 		returning = returning[1:]
@@ -111,7 +117,7 @@ func (d *drill) workUnflushed() (lose func()) {
 	flushed := map[Partition]int64{}
 	for _, p := range slices.Concat(d.ledger, d.internal) {
 		if slices.Contains(topics, p.Topic) {
-			flushed[p] = d.cluster.LogEnd(p.Topic, p.Index, fullBrokers[0])
+			flushed[p] = d.cluster.LogEnd(p.Topic, p.Index, d.full[0])
 		}
 	}
 	d.commit(d.payments)
@@ -119,7 +125,7 @@ func (d *drill) workUnflushed() (lose func()) {
 	return func() {
 		d.logf("# the full replicas fall back to %v", flushed)
 		for p, end := range flushed {
-			for _, id := range fullBrokers {
+			for _, id := range d.full {
 				d.cluster.Truncate(p.Topic, p.Index, id, end)
 			}
 		}
@@ -148,19 +154,19 @@ func (d *drill) refill(lost int) {
 
 func (d *drill) replaceDisks() {
 	d.recordEvent("incident", "replaced disks")
-	d.kill(d.shuffled(fullBrokers)...)
-	replaced := fullBrokers
+	d.kill(d.shuffled(d.full)...)
+	replaced := d.full
 	if d.seed != divergenceSeed {
-		replaced = d.shuffled(fullBrokers)[d.random.IntN(3):]
+		replaced = d.shuffled(d.full)[d.random.IntN(len(d.full)):]
 	}
 	d.wipe(replaced...)
-	d.start(d.shuffled(fullBrokers)...)
+	d.start(d.shuffled(d.full)...)
 	d.refill(int(d.ends[d.active[0]]))
 }
 
 func (d *drill) loseRacks() {
 	d.recordEvent("incident", "lost racks")
-	for _, id := range d.shuffled(fullBrokers)[:pick(d, 1, 2, 2)] {
+	for _, id := range d.shuffled(d.full)[:pick(d, 1, 2, 2)] {
 		d.kill(id)
 		d.write(d.active, 1)
 		if d.random.IntN(2) == 0 {
@@ -173,14 +179,14 @@ func (d *drill) loseInSyncReplicas() {
 	d.recordEvent("incident", "all in-sync replicas lost")
 	var absent []int32
 	if d.vary(3, "incident", "one replica was behind") {
-		absent = []int32{pick(d, slices.Concat(fullBrokers, d.observers)...)}
+		absent = []int32{pick(d, slices.Concat(d.full, d.observers)...)}
 		d.stop(absent...)
 	} else if len(d.observers) == 2 && len(d.active) > 1 && d.vary(2, "incident", "observers ahead of each other") {
 		absent = d.observers
 	}
 	d.write(d.active, 2)
 	d.work()
-	lost := d.shuffled(d.running(fullBrokers))
+	lost := d.shuffled(d.running(d.full))
 	d.kill(slices.Concat(lost, d.running(absent))...)
 	if len(absent) == 2 {
 		d.damaged = true
@@ -274,7 +280,7 @@ func (d *drill) throttleObserver(id int32) error {
 // and replaces the disk of that replica.
 func (d *drill) loseOnlyFullReplica() error {
 	d.recordEvent("incident", "leftover throttle")
-	id := pick(d, fullBrokers...)
+	id := pick(d, d.full...)
 	single := d.createTopic("single", 1, []int32{id}, nil)
 	topic := single[0].Topic
 	d.lowerMinISR(topic)

@@ -63,6 +63,10 @@ func (d *drill) loseSite() {
 	if restartsEmpty {
 		d.start(d.shuffled(d.layout.Linked)...)
 	}
+	if len(d.down) > 0 && d.varyWith(d.extra, 3, "incident", "a part of the site returns") {
+		d.settle()
+		d.returnOneBroker()
+	}
 
 	d.unsettled = true
 	if retriesCommit {
@@ -149,7 +153,7 @@ func (d *drill) fence() {
 // survivingController returns the controller on which a lost quorum can be recovered.
 func (d *drill) survivingController() (id int32, found bool) {
 	survivors := d.inReach(d.layout.Controllers)
-	if !d.layout.hasSites() || len(survivors) == 0 || 2*len(survivors) > len(d.layout.Controllers) {
+	if d.layout.hasCombinedNodes() || len(survivors) == 0 || 2*len(survivors) > len(d.layout.Controllers) {
 		return 0, false
 	}
 	return survivors[0], true
@@ -166,7 +170,14 @@ func (d *drill) recoverQuorum() {
 	d.cluster.RecoverQuorum(id)
 	retired := lo.Without(d.layout.Controllers, id)
 	d.down = lo.Without(d.down, retired...)
+	d.stranded = lo.Without(d.stranded, retired...)
 	d.layout.Linked = lo.Without(d.layout.Linked, retired...)
 	d.layout.Controllers = []int32{id}
 	d.unsettled = true
+}
+
+// quorumIsBehindLink reports whether the active controller is on the isolated side, and has fenced the other brokers.
+func (d *drill) quorumIsBehindLink() bool {
+	isolated := lo.CountBy(d.running(d.layout.Controllers), d.layout.isLinked)
+	return d.cut&CutControllers != 0 && 2*isolated > len(d.layout.Controllers)
 }

@@ -106,7 +106,7 @@ func (d *drill) loseLeadingSite(lagging ...string) {
 	d.work()
 
 	rack := d.layout.rackOf(d.full[0])
-	d.stranded = lo.Filter(brokers, func(id int32, _ int) bool { return d.layout.rackOf(id) == rack })
+	d.stranded = d.layout.nodesIn(rack)
 	d.kill(d.stranded...)
 }
 
@@ -121,7 +121,7 @@ type recreation struct {
 // loseCommit sometimes prepares a [recreation], by committing an offset that the observers do not replicate. It returns
 // the resume functions from [Cluster.HoldBack].
 func (d *drill) loseCommit() (resumes []func()) {
-	if !d.isSimulated() || len(d.observers) < 2 || d.random.IntN(2) == 0 {
+	if !d.isSimulated() || len(d.observers) < 2 || d.layout.Topology == stretched || d.random.IntN(2) == 0 {
 		return nil
 	}
 
@@ -140,6 +140,14 @@ func (d *drill) loseCommit() (resumes []func()) {
 	return resumes
 }
 
+// createDuringOutage sometimes creates a topic after a failover. Kafka places it on the brokers that are online.
+func (d *drill) createDuringOutage() {
+	online := lo.Filter(brokers, func(id int32, _ int) bool { return d.isOnline(id) })
+	if len(online) > 1 && len(d.stranded) > 0 && d.varyWith(d.extra, 4, "incident", "a topic is created during the outage") {
+		d.write(d.createTopic(fmt.Sprint("late-", len(d.partitions)), 1, online, nil), 1)
+	}
+}
+
 func (d *drill) recreateTopic() {
 	r := d.recreation
 	if r == nil || r.isDone || !d.failedOver || d.layout.rackOf(d.full[0]) != east {
@@ -152,8 +160,8 @@ func (d *drill) recreateTopic() {
 	d.createAssigned(r.Topic, 1, d.observers, d.full)
 	r.isDone = true
 
-	// The simulated cluster keeps the committed offsets of a deleted topic, so electing the old site would restore the
-	// stale offset. Postpone the second incident to avoid that.
+	// The old site still has the committed offset of the deleted topic, so electing it would restore that
+	// offset. Postpone the second incident to avoid that.
 	if d.second == beforeSalvage {
 		d.second = afterRecovery
 	}

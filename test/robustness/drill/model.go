@@ -144,6 +144,27 @@ func (m Model) Interrupt(point int, cancel func()) (disarm func()) {
 	return func() { m.Intercept(nil) }
 }
 
+// beforeRequest calls f once. That happens when a command has made the given number of changes, and has then sent the
+// given number of other requests, or is about to make its next change.
+func (m Model) beforeRequest(changes, requests int, f func()) (disarm func()) {
+	var mu sync.Mutex
+	f = sync.OnceFunc(f)
+	m.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if fakekafka.Mutates(req) {
+			changes--
+		} else if changes == 0 {
+			requests--
+		}
+		if changes < 0 || requests < 0 {
+			f()
+		}
+		return nil
+	})
+	return func() { m.Intercept(nil) }
+}
+
 // breakExports makes the export of each topic's first partition fail once its file is open. The returned function
 // removes the fault, and reports whether an export has failed.
 func (m Model) breakExports() (repair func() bool) {

@@ -32,7 +32,7 @@ const stepTimeout = 5 * time.Minute
 type habits struct {
 	keepsWriting bool
 	// impatient makes the operator discard unreachable records (--write-off) as soon as that is offered. failsBack makes
-	// the operator accept the switchover back to the old site.
+	// the operator fail back as soon as that is offered, instead of at the end of the drill.
 	impatient bool
 	failsBack bool
 	// improvises makes the operator sometimes deviate from the advice, for example by failing over one topic first.
@@ -72,11 +72,17 @@ func (d *drill) operate(ctx context.Context) error {
 			return err
 		}
 	}
+	isFirstOutage := d.layout.Topology != "" && d.lostEarlier == nil && d.hasLostOnlyWholeRacks()
+	if isFirstOutage && d.varyWith(d.extra, 2, "operator", "fails over to the surviving racks") {
+		if err := d.follow(ctx, d.failoverToSurvivors(), 0); err != nil {
+			return err
+		}
+	}
 	for range maxRounds {
 		d.traffic = d.keepsWriting
 		d.lastOutcome = nil
 		d.narrowed = false
-		d.observerWasOffline = lo.Some(d.down, d.observers)
+		d.startedBrokers, d.repeated = false, false
 		report, code, err := d.status(ctx)
 		if err != nil {
 			return err
@@ -93,13 +99,14 @@ func (d *drill) operate(ctx context.Context) error {
 		if err := d.checkAvailability(&report.Report); err != nil {
 			return err
 		}
-		if err := cmp.Or(d.checkUnfinished(report), d.checkHolders(report)); err != nil {
+		if err := cmp.Or(d.checkUnfinished(report), d.checkHolders(report), d.checkProgress(report.Advice)); err != nil {
 			return err
 		}
 		if d.injectBeforeSalvage() {
 			return d.operate(ctx)
 		}
 
+		d.failsBack = d.failsBack || slices.ContainsFunc(stepsOf(report.Advice), step.failsBack)
 		cut := d.cut
 		d.bringBackIfStuck(report.Advice)
 		if cut != d.cut {
@@ -122,7 +129,7 @@ func (d *drill) conclude(ctx context.Context, r *report) error {
 		return d.operate(ctx)
 	}
 
-	if err := d.checkHealthy(); err != nil {
+	if err := cmp.Or(d.checkNotRefused(ctx, r.Advice), d.checkHealthy()); err != nil {
 		return err
 	}
 	if err := d.checkReport(ctx); err != nil {
@@ -136,7 +143,17 @@ func (d *drill) conclude(ctx context.Context, r *report) error {
 	if d.injectAfterRecovery() {
 		return d.operate(ctx)
 	}
-	if err := d.copyBack(ctx); err != nil {
+	if slices.ContainsFunc(stepsOf(r.Advice), step.failsBack) {
+		if err := d.checkProgress(r.Advice); err != nil {
+			return err
+		}
+		d.failsBack, d.previousAdvice = true, r.Advice
+		if err := d.follow(ctx, r.Advice, 0); err != nil {
+			return err
+		}
+		return d.operate(ctx)
+	}
+	if err := cmp.Or(d.checkConfiguration(), d.copyBack(ctx)); err != nil {
 		return err
 	}
 	if r.SurvivesRackLoss && d.random.IntN(4) == 0 {
@@ -158,13 +175,14 @@ func (d *drill) askOldSite(ctx context.Context) error {
 }
 
 // bringBackIfStuck makes the stranded nodes available again if no advice can be followed without them, or if status
-// only repeats its previous advice.
+// repeats advice that has no command to run.
 func (d *drill) bringBackIfStuck(alternatives []procedure) {
-	stuck := !slices.ContainsFunc(alternatives, d.applicable) || reflect.DeepEqual(alternatives, d.previousAdvice)
+	stuck := !slices.ContainsFunc(alternatives, d.applicable) ||
+		!d.hasActed && reflect.DeepEqual(alternatives, d.previousAdvice)
 	if stuck && len(d.stranded) > 0 {
 		d.bringBack()
 	}
-	d.previousAdvice = alternatives
+	d.previousAdvice, d.hasActed = alternatives, false
 }
 
 // follow performs one of the alternative procedures. If its last command prints further advice, follow continues with
@@ -206,6 +224,9 @@ func (d *drill) follow(ctx context.Context, alternatives []procedure, depth int)
 		}
 
 		last = &o
+		if d.narrowed && chosen.Steps[len(chosen.Steps)-1].Kind == advice.CopyBack {
+			d.formerLeaders = nil // the operator has left the procedure
+		}
 		if o.code != exit.Done {
 			d.recordEvent("step", fmt.Sprintf("%s exits with %d", s.Kind, o.code))
 			break
@@ -218,20 +239,26 @@ func (d *drill) follow(ctx context.Context, alternatives []procedure, depth int)
 	return d.follow(ctx, last.Advice, depth+1)
 }
 
-func (d *drill) applicable(p procedure) bool { return slices.ContainsFunc(p.Steps, d.possible) }
+func (d *drill) applicable(p procedure) bool {
+	return slices.ContainsFunc(p.Steps, func(s step) bool {
+		return s.Forecast.Effect != advice.FencesLeaders && d.possible(s)
+	})
+}
 
 // possible reports whether the operator is able and willing to perform a step.
 func (d *drill) possible(s step) bool {
 	switch {
 	case s.Forecast.Condition == advice.IfDisksLost && len(d.inReach(s.Forecast.LostDisks)) > 0:
 		return false
+	case s.Kind == advice.StartBrokers && d.quorumIsBehindLink():
+		return false // the brokers on this side only appear to be offline
 	case startsNodes(s.Step), s.Kind == advice.RestartBrokers:
 		return len(d.inReach(d.nodesOf(s.Step))) > 0
 	case s.Kind == advice.WriteOff:
 		return d.impatient
 	case s.Kind == advice.AddReplicas:
 		return false // the operator waits for the lost brokers instead
-	case s.Forecast.Effect == advice.FailsBack:
+	case s.failsBack():
 		return d.failsBack
 	case s.Kind == advice.RecoverQuorum, s.Kind == advice.HelpControllers:
 		_, found := d.survivingController()
@@ -286,14 +313,8 @@ func (d *drill) performAndCheck(ctx context.Context, s step) (outcome, error) {
 	stepCtx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	o, err := d.perform(stepCtx, s)
-	if s.runs("failover") && !slices.Contains(s.Args, fencedFlag) {
-		if o.code == exit.Refused && !d.nothingElectable(o.before, o.before.offline) {
-			d.recordEvent("step", fmt.Sprintf("%s needs %s", s.Kind, fencedFlag))
-			s.Args = append(slices.Clone(s.Args), fencedFlag)
-			o, err = d.perform(stepCtx, s)
-		} else if o.code == exit.Done && d.cut != CutNothing && len(d.running(d.layout.Linked)) > 0 {
-			d.countCheck(CheckLease)
-		}
+	if s.runs("failover") && o.code == exit.Done && d.cut != CutNothing && len(d.running(d.layout.Linked)) > 0 {
+		d.countCheck(CheckLease)
 	}
 	timedOut := stepCtx.Err() != nil
 	d.settle()

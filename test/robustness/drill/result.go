@@ -26,6 +26,7 @@ var (
 	ErrIncomplete     = errors.New("a transaction that was open during a failover has committed in part")
 	ErrBlocked        = errors.New("read_committed consumers stay blocked")
 	ErrAbortedVisible = errors.New("a record of an aborted transaction is visible")
+	ErrNotRestored    = errors.New("the configuration differs from the one before the incident")
 	ErrBadAdvice      = errors.New("bad advice")
 )
 

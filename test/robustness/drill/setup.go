@@ -3,15 +3,18 @@
 package drill
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/samber/lo"
+
+	"observer-patch/internal/cli/exit"
 )
 
-// Brokers 1 to 3 hold the full replicas, although some drills with two sites use only 1 and 2. Broker 4 is an observer.
-// Broker 5 is a second observer or a spare.
+// Brokers 1 to 3 hold the full replicas, although some drills use only 1 and 2. Broker 4 is an observer.
+// Broker 5 is a second observer or a spare. The stretched topology has other roles.
 var (
 	brokers     = []int32{1, 2, 3, 4, 5}
 	fullBrokers = brokers[:3:3]
@@ -94,7 +97,16 @@ func (d *drill) configureObservers() {
 		ids = "4,5"
 	}
 	racks := strings.Join(lo.Uniq(lo.Map(d.observers, func(id int32, _ int) string { return d.layout.rackOf(id) })), ",")
-	if d.vary(4, "cluster", "observers listed by rack") {
+	if d.layout.Topology != "" {
+		d.recordEvent("cluster", d.layout.Topology)
+	}
+	switch d.layout.Topology {
+	case twoPlusOne:
+		d.full = fullBrokers[:2]
+	case stretched:
+		d.full, d.observers, ids = []int32{1, 4}, []int32{5, 2}, "2,5"
+	}
+	if d.layout.Topology != stretched && d.vary(4, "cluster", "observers listed by rack") {
 		d.cluster.SetDefault("observer.racks", racks)
 	} else {
 		d.cluster.SetDefault("observer.broker.ids", ids)
@@ -152,6 +164,36 @@ func (d *drill) createTopics() {
 	}
 	if d.vary(4, "cluster", "compacted topic") {
 		d.createCompactedTopic()
+	}
+	if d.varyWith(d.extra, 4, "cluster", "a topic with another layout") {
+		d.createTopicWithOwnList()
+	}
+}
+
+// createTopicWithOwnList creates a topic whose roles differ from the cluster's. It is led from the other side, has a
+// full replica on each side, or has another observer.
+func (d *drill) createTopicWithOwnList() {
+	type roles struct {
+		full, observers []int32
+		list            string
+	}
+	chosen := pick(d,
+		roles{full: []int32{4, 5}, observers: []int32{1, 2}, list: "1,2,3"},
+		roles{full: []int32{2, 5}, observers: []int32{1, 4}, list: "1,4"},
+		roles{full: []int32{1, 3}, observers: []int32{5}, list: "5"},
+	)
+	d.cluster.SetDefault(fmt.Sprintf("observer.topic.reports.%d.broker.ids", d.seed), chosen.list)
+	d.write(d.createTopic("reports", 2, chosen.full, chosen.observers), 2)
+}
+
+// storeLayout sometimes stores the shape that a topic already has, so that status also reports drift.
+func (d *drill) storeLayout(ctx context.Context) {
+	wouldSpreadToWest := d.layout.hasSites() && len(d.observers) == 1
+	if !wouldSpreadToWest && d.varyWith(d.extra, 3, "cluster", "a stored layout") {
+		output := d.command(ctx, "protect", d.active[0].Topic, "--replicas", fmt.Sprint(len(d.full)))
+		if output.Code != exit.Done {
+			d.violate(fmt.Errorf("the layout could not be stored: %s", output.Stderr))
+		}
 	}
 }
 

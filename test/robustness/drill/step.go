@@ -33,6 +33,10 @@ func (d *drill) perform(ctx context.Context, s step) (outcome, error) {
 		}
 		d.start(d.shuffled(d.inReach(d.nodesOf(s.Step)))...)
 	case advice.StopBrokers, advice.RestartBrokers:
+		if s.Forecast.Effect == advice.FencesLeaders {
+			d.fence()
+			break
+		}
 		d.stop(d.shuffled(s.Targets.Brokers)...)
 		if !d.hasQuorum() {
 			return outcome{}, fmt.Errorf("%w: it stops a majority of the controllers", ErrBadAdvice)
@@ -53,6 +57,9 @@ func (d *drill) perform(ctx context.Context, s step) (outcome, error) {
 		return d.performCommand(ctx, s)
 	case advice.RecoverQuorum:
 		d.recoverQuorum()
+		if d.hasLostOnlyWholeRacks() && d.varyWith(d.extra, 2, "operator", "fails over as 'quorum recover' advises") {
+			return outcome{Advice: d.failoverToSurvivors()}, nil
+		}
 	case advice.CheckServerLog:
 	default:
 		if s.Args == nil {
@@ -107,6 +114,8 @@ func (d *drill) copyFullReplicas() error {
 // sometimes restricts an election to one partition.
 func (d *drill) performCommand(ctx context.Context, s step) (outcome, error) {
 	d.recordEvent("step", string(s.Kind))
+	d.hasActed = d.hasActed || s.changesCluster()
+	defer d.noteDeliberateChanges(s)()
 	if s.Kind == advice.Elect && d.improvise("one partition first") && !d.repeatsNarrowing(s) {
 		s.Args = append(lo.Without(s.Args, s.Targets.Partitions...), d.narrow(s.Targets.Partitions)...)
 		d.narrowed = true
@@ -117,7 +126,12 @@ func (d *drill) performCommand(ctx context.Context, s step) (outcome, error) {
 	}
 	switch s.Kind {
 	case advice.Switchover:
-		d.failedOver = false
+		d.failedOver, d.failedBack = false, true
+	case advice.ExportBothSides:
+		d.recordFormerLeaders()
+	case advice.CopyBack: // it must not be interrupted and repeated
+		o, err := d.runStep(ctx, s)
+		return o, cmp.Or(err, d.checkEachOnce())
 	case advice.WriteOff:
 		d.fence()
 		d.writeOff()
@@ -153,6 +167,8 @@ func (d *drill) restoreAllNodes() {
 func (d *drill) runWithRandomFault(ctx context.Context, s step) (outcome, error) {
 	switch n := d.random.IntN(8); {
 	case d.undisturbed:
+	case len(d.stranded) > 0 && d.isSimulated() && d.extra.IntN(5) == 0:
+		return d.runDuringReturn(ctx, s)
 	case n < 2:
 		return d.runInterrupted(ctx, s)
 	case n == 2 && s.Kind == advice.Salvage && d.isSimulated():
@@ -201,11 +217,6 @@ func (d *drill) runInterrupted(ctx context.Context, s step) (outcome, error) {
 
 	killed := outcome{code: exit.Failed, faultInjected: true}
 	d.applyWarnings(o)
-	// A killed switchover can leave some topics with the new observers and other topics with the old observers. Record the
-	// switchover so that a later check can detect this, unless it was killed before it changed anything.
-	if s.Kind == advice.Switchover && configChanged() {
-		d.killedSwitchover = &s.Targets
-	}
 	// Do not repeat the promotion of an offline broker that was already removed from the observer list. observerctl would
 	// no longer recognize the broker's ID.
 	if s.Kind == advice.Promote && lo.Some(d.down, s.Targets.Brokers) && configChanged() {
@@ -232,6 +243,7 @@ func (d *drill) runInterrupted(ctx context.Context, s step) (outcome, error) {
 		return killed, nil
 	}
 	d.recordEvent("operator", "interrupted and repeated")
+	d.repeated = true
 	if s.recovers() && s.Targets.Path == "" && d.vary(2, "operator", "resumed from another directory") {
 		dir := filepath.Join(d.root, fmt.Sprint("elsewhere-", len(d.events)))
 		if err := cmp.Or(os.Mkdir(dir, 0o700), os.Chdir(dir)); err != nil {
@@ -252,9 +264,9 @@ func (d *drill) lacksElection(o outcome) bool {
 
 // snapshotConfig saves the cluster-wide dynamic configuration, which includes the observer lists, before step s runs.
 // The returned function reports whether that configuration has changed. It always returns false unless s is a
-// switchover, a promotion or a failover.
+// promotion or a failover.
 func (d *drill) snapshotConfig(s step) (configChanged func() bool) {
-	if s.Kind != advice.Switchover && s.Kind != advice.Promote && s.Kind != advice.Failover {
+	if s.Kind != advice.Promote && s.Kind != advice.Failover {
 		return func() bool { return false }
 	}
 

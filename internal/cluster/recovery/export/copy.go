@@ -35,6 +35,8 @@ type Copy struct {
 	Counts
 	// Written counts the records that the destination has acknowledged.
 	Written int64 `json:"written"`
+	// Present is set if records are left out, because they are still in the destination at their original offsets.
+	Present bool `json:"present,omitempty"`
 	// ChangesPartitions is set if some records go to a different partition number, because the destination has fewer
 	// partitions than the original topic.
 	ChangesPartitions bool `json:"-"`
@@ -60,7 +62,11 @@ func (e Export) PlanCopy(
 		return nil, fmt.Errorf("read the configuration of %s: %w", destination, err)
 	}
 
-	err = e.readDistinct(ctx, func(b exportedBatch) error {
+	if err := c.skipPresent(ctx); err != nil {
+		return nil, err
+	}
+
+	err = c.source.readDistinct(ctx, func(b exportedBatch) error {
 		c.add(b)
 		if !b.outcome.isVisible() {
 			return nil
@@ -75,6 +81,40 @@ func (e Export) PlanCopy(
 		return nil, err
 	}
 	return c, nil
+}
+
+// skipPresent removes the segments that the destination's leaders have. An export contains such segments as a
+// precaution, or because their replica was elected afterwards.
+func (c *Copy) skipPresent(ctx context.Context) (err error) {
+	c.source = c.source.Where(func(s Segment) bool {
+		p := c.snapshot.Partition(c.destination.Name, s.Partition)
+		if err != nil || s.Find(c.snapshot) != c.destination || s.OneTransaction || p == nil || p.Leader == kafka.None {
+			return true
+		}
+
+		// Two logs that have the same epoch at an offset are identical up to that offset (KIP-101).
+		id := kafka.PartitionID{Topic: c.destination.Name, Partition: s.Partition}
+		var start, end int64
+		if end, err = c.client.LeaderEpochEnd(ctx, p.Leader, id, s.LastEpoch); err == nil && s.LastEpoch > 0 {
+			start, err = c.client.LeaderEpochEnd(ctx, p.Leader, id, s.LastEpoch-1)
+		}
+		isPresent := max(start, p.Log(p.Leader).Start.Value) < s.Until && s.Until <= end
+		c.Present = c.Present || isPresent
+		return !isPresent
+	})
+	if err != nil {
+		return fmt.Errorf("check whether %s still has the records: %w", c.destination.Name, err)
+	}
+	return nil
+}
+
+// Topics returns the exported topics to which their own records can be appended, and the other exported topics. It
+// leaves out Kafka's internal topics.
+func (e Export) Topics(s *kafka.Snapshot) (appendable, others []string) {
+	topics := lo.Uniq(lo.FilterMap(e.Segments, func(s Segment, _ int) (string, bool) {
+		return s.Topic, !textutil.IsInternal(s.Topic)
+	}))
+	return lo.FilterReject(topics, func(topic string, _ int) bool { return e.checkDestination(s, topic) == nil })
 }
 
 func (e Export) checkDestination(s *kafka.Snapshot, name string) error {

@@ -81,7 +81,7 @@ func (o *Outstanding) Steps(s *kafka.Snapshot) []advice.Step {
 	case o.Diverged > 0:
 		return []advice.Step{o.DivergenceStep(s)}
 	case o.Phase == Salvaging:
-		return []advice.Step{salvage(advice.Targets{}, advice.ResumesRecovery)}
+		return []advice.Step{salvage(advice.Targets{Brokers: o.SavingBrokers()}, advice.ResumesRecovery)}
 	case len(o.Saved) > 0:
 		return []advice.Step{salvage(advice.Targets{Brokers: o.SavingBrokers()}, advice.RecoversRecords)}
 	case len(o.Exports) > 0:
@@ -104,6 +104,7 @@ func (o *Outstanding) Steps(s *kafka.Snapshot) []advice.Step {
 	}
 
 	canRestore := len(restorable) > 0 || o.MaxLag && len(unobserved) == 0
+	lacksBroker := len(lacking) > 0 && slices.ContainsFunc(s.Brokers, func(b kafka.Broker) bool { return !b.Alive })
 	switch {
 	case slices.ContainsFunc(o.Awaited, func(broker int32) bool { return s.Broker(broker).Unresponsive }):
 		return []advice.Step{{Kind: advice.Status}} // check again after the unresponsive brokers are fenced
@@ -112,7 +113,7 @@ func (o *Outstanding) Steps(s *kafka.Snapshot) []advice.Step {
 			Kind:     advice.WriteOff,
 			Forecast: advice.Forecast{Condition: advice.IfDisksLost, LostDisks: o.Awaited, Effect: advice.DiscardsRecords},
 		}}
-	case len(o.WrittenOff) > 0 && !canRestore: // 'status' explains how to replace written-off brokers
+	case !canRestore && (len(o.WrittenOff) > 0 || lacksBroker): // 'status' explains how to start or replace them
 		return nil
 	case len(lacking) > 0 && !canRestore:
 		return []advice.Step{{

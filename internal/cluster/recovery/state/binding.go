@@ -121,10 +121,7 @@ func (state *State) renamed(rename func(topic string) string) State {
 		}
 	}
 
-	itself := func(topic *string) *string { return topic }
 	ofReplica := func(r *Replica) *string { return &r.Topic }
-	renameEach(&out.Failback.Topics, rename, itself)
-	renameEach(&out.Failback.IgnoredTopics, rename, itself)
 	renameEach(&out.Copies.Done, rename, ofReplica)
 	renameEach(&out.Copies.Running, rename, ofReplica)
 	renameEach(&out.Transactions.Unmarked, rename, func(t *txn.Transaction) *string { return &t.Topic })

@@ -39,9 +39,8 @@ type Findings struct {
 	// LostCommits lists the consumer groups whose offset commits are among the exported records.
 	LostCommits []string `json:"lostCommits,omitempty"`
 
-	// Resume and Failback are copied from the [State] when the recovery closes.
-	Resume   Offsets  `json:"resumeOffsets,omitempty"`
-	Failback Failback `json:"failback,omitzero"`
+	// Resume is copied from the [State] when the recovery closes.
+	Resume Offsets `json:"resumeOffsets,omitempty"`
 }
 
 // ExportSummary describes all records in an export directory.
@@ -60,12 +59,12 @@ func LoadFindings(s *kafka.Snapshot) (*Findings, error) {
 	return findings, nil
 }
 
-// next returns new findings for the given recovery. Only Failback is carried over from the previous findings.
+// newFindings returns the findings with which the given recovery begins.
 //
 // If the state has an Owner, a run has already stored it, together with findings for this recovery. New findings are
 // then needed only because the stored findings were lost, so the result is marked as Partial.
-func (f *Findings) next(state *State) *Findings {
-	return &Findings{Began: state.Began, Partial: state.Owner != "", Failback: f.Failback}
+func newFindings(state *State) *Findings {
+	return &Findings{Began: state.Began, Partial: state.Owner != ""}
 }
 
 // SetExport stores the given partition summaries for the last of the given export directories. It deletes the summary
@@ -79,15 +78,12 @@ func (f *Findings) SetExport(exports Exports, partitions []export.Summary) {
 	f.Exports = append(f.Exports, ExportSummary{Host: latest.Host, Dir: latest.Dir, Partitions: partitions})
 }
 
-// with returns a copy of the findings, with Resume and Failback taken from the state.
+// with returns a copy of the findings, with Resume taken from the state.
 func (f *Findings) with(state *State) *Findings {
 	all := *f
 	all.Resume = lo.PickBy(state.Resume, func(topic string, _ map[int32]int64) bool {
 		return !textutil.IsInternal(topic) && !strings.HasPrefix(topic, unseenPrefix)
 	})
-	if len(state.Failback.Brokers) > 0 {
-		all.Failback = state.Failback
-	}
 	return &all
 }
 
@@ -117,7 +113,7 @@ func NewReport(s *kafka.Snapshot) (*Report, error) {
 
 	switch {
 	case state != nil && !state.Began.Equal(findings.Began): // the findings are not from this recovery
-		findings = findings.next(state)
+		findings = newFindings(state)
 	case state != nil:
 	case countDiverged(s)+len(unsettled(s, settled)) > 0:
 		state = &State{Phase: Waiting, Resume: findings.Resume}

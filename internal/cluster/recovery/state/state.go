@@ -46,8 +46,6 @@ type State struct {
 	Owner string `json:"owner,omitempty"`
 	// Running is the unfinished failover or election. It is set in the phase [Electing], and only there.
 	Running *Command `json:"running,omitempty"`
-	// Failback describes the switchover that would undo the failover.
-	Failback Failback `json:"failback,omitzero"`
 
 	// Brokers lists the brokers that were offline during an election, and may hold acknowledged records.
 	Brokers []int32 `json:"brokers,omitempty"`
@@ -151,15 +149,10 @@ type Command struct {
 	Selection  []string   `json:"selection,omitempty"`
 	Gaps       GapRequest `json:"gaps,omitempty"`
 	SkipGroups []string   `json:"skipGroups,omitempty"`
+	// Revert is set if the operator has agreed to lose what was written since an earlier failover.
+	Revert bool `json:"revert,omitempty"`
 	// HoldExpired makes each run that resumes the command repeat the warning.
 	HoldExpired bool `json:"holdExpired,omitempty"`
-}
-
-// Failback lists the brokers that were active before a failover, and the topics to switch back to them.
-type Failback struct {
-	Brokers       []int32  `json:"brokers,omitempty"`
-	Topics        []string `json:"topics,omitempty"`
-	IgnoredTopics []string `json:"ignoredTopics,omitempty"`
 }
 
 // RequireRewind records a late rewind for all groups beyond the given offset of a partition.

@@ -67,7 +67,7 @@ func Open(client *kafka.Client, s *kafka.Snapshot) (*Store, error) {
 		state = &State{Phase: Waiting, Began: time.Now().UTC().Truncate(time.Second)}
 	}
 	if isNew || !findings.Began.Equal(state.Began) {
-		findings = findings.next(state)
+		findings = newFindings(state)
 	}
 	state.Failovers = s.Observers.Failovers()
 

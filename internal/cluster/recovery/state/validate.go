@@ -122,7 +122,7 @@ func (v *validator) exports(all Exports) {
 }
 
 func (v *validator) positions(state *State) {
-	v.ids(slices.Concat(state.Brokers, state.WrittenOff, state.Stalled, state.Failback.Brokers)...)
+	v.ids(slices.Concat(state.Brokers, state.WrittenOff, state.Stalled)...)
 	for _, r := range slices.Concat(state.Copies.Done, state.Copies.Running) {
 		v.ids(r.Partition, r.Broker)
 	}

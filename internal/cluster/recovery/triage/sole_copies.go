@@ -39,7 +39,7 @@ func KeepSoleCopies(s *kafka.Snapshot, diverged []DivergedReplica, scope advice.
 	return advice.Procedure{Goal: advice.RecoverAtNewOffsets, Steps: []advice.Step{salvage}}
 }
 
-// ElectDiverged returns the steps that make diverged observers the leaders, and export the present leaders' records.
+// ElectDiverged returns the steps that make diverged observers the leaders, and keep the present leaders' records.
 // The given targets specify the selected partitions and the export's directory.
 //
 // The other running replicas (the [CompetingBrokers]) must be shut down for the election. ElectDiverged returns nil if
@@ -58,8 +58,24 @@ func ElectDiverged(s *kafka.Snapshot, diverged []DivergedReplica, scope advice.T
 	election.Targets.Fenced = true
 	election.Forecast.Effect = advice.ElectsObservers
 
-	steps := append([]advice.Step{export}, DuringOutage(outage, s.Broker(diverged[0].Observer.Broker), election)...)
-	return append(steps, advice.Step{Kind: advice.Salvage, Forecast: advice.Forecast{Effect: advice.FinishesRecovery}})
+	open, _ := state.Load(s) // the caller reports a damaged note
+	election.Targets.Revert = slices.ContainsFunc(diverged, func(d DivergedReplica) bool {
+		p, _ := health.Find(s, d.PartitionID)
+		return open.Reverts(p, d.Observer)
+	})
+
+	survivor := s.Broker(diverged[0].Observer.Broker)
+	return slices.Concat([]advice.Step{export}, DuringOutage(outage, survivor, election), AppendFormerLeaders(scope.Path))
+}
+
+// AppendFormerLeaders returns the last steps of [ElectDiverged]. They append the records that only the former leaders
+// had, which were exported to dir, to their topics.
+func AppendFormerLeaders(dir string) []advice.Step {
+	targets := advice.Targets{Path: dir}
+	return []advice.Step{
+		{Kind: advice.Salvage, Targets: targets, Forecast: advice.Forecast{Effect: advice.FinishesRecovery}},
+		{Kind: advice.CopyBack, Targets: targets, Forecast: advice.Forecast{Effect: advice.AppendsRecords}},
+	}
 }
 
 // DuringOutage returns three steps: stop the brokers, run the given command through the surviving broker, and start the

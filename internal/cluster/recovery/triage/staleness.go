@@ -2,9 +2,10 @@ package triage
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/textutil"
 )
@@ -22,10 +23,12 @@ type Staleness struct {
 	// Reverted lists the partitions whose new leader was offline during an earlier failover, and lacks everything that was
 	// written since.
 	Reverted []string `json:"reverted,omitempty"`
+	// BeyondMaxLag lists the partitions that can lose more than their observer.max.lag.ms.
+	BeyondMaxLag []string `json:"beyondMaxLag,omitempty"`
 }
 
 // StalenessOf returns the staleness of the elections that may lose records. Each election must have a winner.
-func StalenessOf(elections []Election, open *state.State) Staleness {
+func StalenessOf(s *kafka.Snapshot, elections []Election, open *state.State) Staleness {
 	var st Staleness
 	for _, e := range elections {
 		if e.Safe || textutil.IsInternal(e.Topic) {
@@ -33,8 +36,11 @@ func StalenessOf(elections []Election, open *state.State) Staleness {
 		}
 
 		winner := e.Logs[0]
-		epoch, elected := open.Epochs.Get(e.PartitionID)
-		if elected && int64(winner.LastEpoch.Value) <= epoch && slices.Contains(open.Brokers, winner.Broker) {
+		p, _ := health.Find(s, e.PartitionID)
+		if p.MayLoseMoreThanMaxLag() {
+			st.BeyondMaxLag = append(st.BeyondMaxLag, e.String())
+		}
+		if open.Reverts(p, winner) {
 			st.Reverted = append(st.Reverted, e.String())
 		}
 		if winner.End.Value == 0 {
@@ -67,7 +73,11 @@ func (st Staleness) Risks() []string {
 	var risks []string
 	if len(st.Reverted) > 0 {
 		risks = append(risks, "This discards EVERYTHING that was written to "+textutil.JoinFirst(st.Reverted)+
-			" since the previous failover: the new leaders have none of it.")
+			" since the previous failover: the new leaders have none of it (--revert-failover).")
+	}
+	if len(st.BeyondMaxLag) > 0 {
+		risks = append(risks, "The lag limit (observer.max.lag.ms) may not hold for "+textutil.JoinFirst(st.BeyondMaxLag)+
+			". It covers only the most up-to-date remote copy, which may be lost, so any amount of records can be missing.")
 	}
 	return risks
 }

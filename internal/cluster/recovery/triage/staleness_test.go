@@ -20,6 +20,11 @@ func TestStaleness(t *testing.T) {
 		e.Topic = topic
 		return e
 	}
+	s := &kafka.Snapshot{}
+	leaderless := []kafka.Partition{{Leader: kafka.None, LeaderEpoch: 2}}
+	for _, name := range []string{"audit", "moved", "orders"} {
+		s.Topics = append(s.Topics, kafka.Topic{Name: name, Partitions: leaderless})
+	}
 	earlierFailover := &state.State{Brokers: []int32{1}, Epochs: state.Offsets{"moved": {0: 0}}}
 
 	tests := []struct {
@@ -36,7 +41,7 @@ func TestStaleness(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			found := triage.StalenessOf([]triage.Election{election("orders", 9, hour(12)), test.second}, earlierFailover)
+			found := triage.StalenessOf(s, []triage.Election{election("orders", 9, hour(12)), test.second}, earlierFailover)
 
 			assert.Equal(t, hour(test.oldest), found.Oldest)
 			assert.Equal(t, hour(test.newest), found.Newest)

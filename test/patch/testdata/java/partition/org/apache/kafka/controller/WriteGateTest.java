@@ -135,6 +135,18 @@ public class WriteGateTest extends PartitionFixture {
         assertEquals(10, partition().localLogOrException().highWatermark());
     }
 
+    @Test
+    public void aRecoveryCommitsWithoutAFetch() {
+        lead(List.of(LEADER, 104), List.of(), List.of(), LEADER);
+        var log = partition().localLogOrException();
+        log.updateConfig(logConfig()); // lowers min.insync.replicas to 1
+        withReplicaManager(replicas -> Reflect.call(replicas, "resumeCommitsInRecovery"));
+        assertEquals(0, log.highWatermark());
+        configure(Map.of("observer.broker.ids", "104,105", "observer.note.recovery.0", "open"));
+        withReplicaManager(replicas -> Reflect.call(replicas, "resumeCommitsInRecovery"));
+        assertEquals(10, log.highWatermark());
+    }
+
     /** When the link heals after a failover, the new list arrives a moment before the partition's new leader. */
     @Test
     public void aConfigRelaxesTheLeaseOnlyOnceItsMetadataIsPublished() {

@@ -15,16 +15,28 @@ import (
 	"observer-patch/internal/textutil"
 )
 
+// printSalvagePlan prints the four parts of a plan. dir is the export directory, or empty with --skip-export.
 func (s *recoveryScreen) printSalvagePlan(p *recovery.SalvagePlan, dir string) {
+	s.printRecordsPlan(p.Records, dir)
+	s.printReplicasPlan(p.Replicas)
+	s.printSettingsPlan(p.Settings)
+	s.printGroupsPlan(p.Groups)
+}
+
+// printRecordsPlan prints where the lost records are, and what happens to them.
+func (s *recoveryScreen) printRecordsPlan(p recovery.RecordsPlan, dir string) {
 	s.printSources(p)
-	if p.WriteOff || len(p.Diverged)+len(p.Files) == 0 {
+
+	// The remaining work explains why a run without new records is needed, and what a write-off gives up.
+	hasNewRecords := len(p.Diverged)+p.Files > 0
+	if p.WriteOff || !hasNewRecords {
 		printLines(s.env, p.Outstanding.Findings())
 	}
 	if s.verbose {
 		printLines(s.env, p.Outstanding.Offsets.Findings())
 	}
 
-	if len(p.Diverged)+len(p.Files) > 0 && dir != "" {
+	if hasNewRecords && dir != "" {
 		s.printf("The lost records will be exported to %s.", dir)
 	}
 	if p.ReusesDir && dir != "" {
@@ -34,6 +46,10 @@ func (s *recoveryScreen) printSalvagePlan(p *recovery.SalvagePlan, dir string) {
 	if p.WriteOff {
 		s.printf("The lost records that are not exported will be written off permanently.")
 	}
+}
+
+// printReplicasPlan prints which replicas are truncated, and which are copied again.
+func (s *recoveryScreen) printReplicasPlan(p recovery.ReplicasPlan) {
 	if p.InPlace > 0 {
 		s.printf("Then %s will truncate only those records, and follow the leaders again.",
 			textutil.Count(p.InPlace, "replica"))
@@ -44,19 +60,18 @@ func (s *recoveryScreen) printSalvagePlan(p *recovery.SalvagePlan, dir string) {
 		s.printf("min.insync.replicas of %s is lowered to %d during the copies, which would otherwise block each other.",
 			s.join(topics), alike[0].Lowered)
 	}
-	s.printRestores(p)
-	s.printRewinds(p)
 }
 
-func (s *recoveryScreen) printRewinds(p *recovery.SalvagePlan) {
-	late := lo.KeyBy(p.LateRewinds, func(r recovery.LateRewind) string { return r.Group })
-	idle := lo.Reject(p.Groups, func(c group.Change, _ int) bool { return lo.HasKey(late, c.Group) })
-	s.printGroupPlan("These idle groups would skip records, and are rewound to", idle)
+// printGroupsPlan prints the groups that are rewound without asking, and then those that need the operator's decision.
+func (s *recoveryScreen) printGroupsPlan(p recovery.GroupsPlan) {
+	late := lo.KeyBy(p.Late, func(r recovery.LateRewind) string { return r.Group })
+	idle := lo.Reject(p.Changes, func(c group.Change, _ int) bool { return lo.HasKey(late, c.Group) })
+	s.printOffsets("These idle groups would skip records, and are rewound to", idle)
 	if len(p.NotRewound) > 0 {
 		s.printf("--rewind-group has no effect on %s, which is not waiting for a rewind.", textutil.JoinAnd(p.NotRewound))
 	}
 
-	for _, alike := range lo.PartitionBy(p.LateRewinds, func(r recovery.LateRewind) bool { return r.Requested }) {
+	for _, alike := range lo.PartitionBy(p.Late, func(r recovery.LateRewind) bool { return r.Requested }) {
 		groups := lo.Uniq(lo.Map(alike, func(r recovery.LateRewind, _ int) string { return textutil.Sanitize(r.Group) }))
 		decision := "They are left alone until you choose --rewind-group or --skip-group for each"
 		if alike[0].Requested {
@@ -78,10 +93,15 @@ func lateRewindRow(r recovery.LateRewind) table.Row {
 
 // printSources prints where lost records were found. It prints no record counts, because replicas and saved files can
 // contain the same records, and their offset ranges include transaction markers.
-func (s *recoveryScreen) printSources(p *recovery.SalvagePlan) {
+func (s *recoveryScreen) printSources(p recovery.RecordsPlan) {
 	internal, topics := lo.FilterReject(p.Topics, func(topic string, _ int) bool { return textutil.IsInternal(topic) })
-	if len(p.Topics) == 0 {
-		s.printf("Found no lost records to export.")
+	switch {
+	case len(p.Elsewhere) > 0:
+		s.printf("This host cannot read the lost records in the saved files of %s.", textutil.Brokers(p.Elsewhere))
+	case len(p.Topics) == 0 && p.Outstanding.MissesRecords():
+		s.printf("This run has no new records to export.")
+	case len(p.Topics) == 0:
+		s.printf("No lost records are left to export.")
 	}
 	if len(topics) > 0 {
 		s.printf("Found lost records of %s.", s.join(topics))
@@ -101,21 +121,13 @@ func (s *recoveryScreen) printSources(p *recovery.SalvagePlan) {
 	// Every diverged replica also saves its records to a file, so by default, files are mentioned only if there are no
 	// diverged replicas.
 	mentionsFiles := s.verbose || len(p.Diverged) == 0
-	if len(p.Files) > 0 && mentionsFiles {
+	if p.Files > 0 && mentionsFiles {
 		s.printf("This host has records in %s; some may never have been acknowledged.",
-			textutil.Count(len(p.Files), "saved file"))
+			textutil.Count(p.Files, "saved file"))
 	}
 }
 
-func (s *recoveryScreen) printExport(e recovery.Exported) {
-	if e.Failed > 0 {
-		s.printStep(false, "export", "%s could not be written to %s", textutil.Count(e.Failed, "partition"), e.Dir)
-		return
-	}
-	s.printStep(true, "export", "written to %s, and verified", e.Dir)
-}
-
-func (s *recoveryScreen) printRestores(p *recovery.SalvagePlan) {
+func (s *recoveryScreen) printSettingsPlan(p recovery.SettingsPlan) {
 	if len(p.MinISR)+len(p.MaxLag) == 0 {
 		return
 	}
@@ -132,26 +144,6 @@ func (s *recoveryScreen) printRestores(p *recovery.SalvagePlan) {
 		s.printf("  min.insync.replicas of %s: %s", textutil.JoinFirst(topics), original(alike[0]))
 	}
 	s.printUpdates(p.MaxLag)
-}
-
-// printSummary prints the unfinished partitions and a summary of the report. Without -v, it omits why partitions are
-// unfinished, because the command's error includes the first reason.
-func (s *recoveryScreen) printSummary(e recovery.Reported) {
-	if s.verbose {
-		for _, p := range e.Problems {
-			s.printStep(false, "unfinished", "%s: %s", p.PartitionID, p.Message)
-		}
-	} else if len(e.Problems) > 0 {
-		names := lo.Map(e.Problems, func(p recovery.Problem, _ int) string { return p.String() })
-		s.printStep(false, "unfinished", "%s", s.join(names))
-	}
-
-	s.printf("")
-	printLines(s.env, summarizeReport(e.Report, s.verbose))
-	if len(e.Report.Exports)+len(e.Report.InDoubt)+len(e.Report.Published) > 0 {
-		s.printf("Run 'salvage report' for details, or 'salvage copy' to write records to a topic.")
-		printActions(s.env, e.Report.Applications, s.verbose)
-	}
 }
 
 var copyReasons = map[triage.CopyReason]string{
@@ -194,15 +186,4 @@ func divergenceRow(d recovery.Divergence) table.Row {
 		return textutil.Count(n.Value, "offset")
 	}
 	return table.Row{d, d.Observer, offsets(d.OnlyObserver), d.Leader, offsets(d.OnlyLeader)}
-}
-
-func (s *recoveryScreen) printSettings(e recovery.SettingsRestored) {
-	var restored []string
-	if e.Topics > 0 {
-		restored = append(restored, "min.insync.replicas of "+textutil.Count(e.Topics, "topic"))
-	}
-	if e.MaxLag {
-		restored = append(restored, "observer.max.lag.ms")
-	}
-	s.printStep(true, "settings", "restored %s", textutil.JoinAnd(restored))
 }

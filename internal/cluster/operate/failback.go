@@ -1,0 +1,119 @@
+package operate
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/layout"
+	"observer-patch/internal/textutil"
+)
+
+// PlanFailback plans the switchover that restores the observer lists from before the first failover; see [Failback].
+// It refuses if there was no failover, and under the same conditions as [PlanSwitchover]. However, it accepts a topic
+// that was placed while the restored brokers were away. Its observers stay in the ISRs until it has more replicas.
+//
+// The result is zero if the failback is already finished.
+func PlanFailback(s *kafka.Snapshot) (Switchover, error) {
+	sw, err := checkedFailback(s)
+	if err != nil || !sw.Failback {
+		return sw, err
+	}
+	sw.planLeaders(s)
+	if err := sw.forgetTemporaryShapes(s); err != nil {
+		return sw, err
+	}
+	if sw.finish, err = s.Observers.NoteUpdates(failbackNote, &Failback{}); err != nil {
+		return sw, err
+	}
+	deleteNoteKeys(sw.finish, s.Observers, switchoverNote)
+	return sw, recordForFailback(s, sw.Promote.Config, true)
+}
+
+// FailbackStep returns the command that undoes the failovers. The error is set if it would currently be refused.
+func FailbackStep(s *kafka.Snapshot) (advice.Step, error) {
+	_, refusal := checkedFailback(s)
+	return advice.Step{
+		Kind:     advice.Switchover,
+		Targets:  advice.Targets{Failback: true},
+		Forecast: advice.Forecast{Effect: advice.FailsBack},
+	}, refusal
+}
+
+// checkedFailback plans the lists of a failback, and checks them. The result is zero if the failback is finished.
+func checkedFailback(s *kafka.Snapshot) (Switchover, error) {
+	var f Failback
+	stored, err := s.Observers.ReadNote(failbackNote, &f)
+	switch err = cmp.Or(CheckTopics(s, nil), CheckComplete(s), err); {
+	case err != nil:
+		return Switchover{}, err
+	case !stored:
+		return Switchover{}, advice.Refusef("there is no failover to undo; specify the racks with --to")
+	case len(f.Racks) == 0:
+		return Switchover{}, nil
+	}
+
+	restored := f.restored(s)
+	sw := newSwitchover(s, restored)
+	sw.Failback = true
+	for _, t := range s.Topics {
+		now, list := s.Observers.Of(t.Name).List, restored.Of(t.Name).List
+		changesSource := now.Known != list.Known || inherits(s, t.Name) != inherits(sw.after, t.Name)
+		if f.Begun || changesSource || !now.Value.Equal(list.Value) {
+			sw.topics = append(sw.topics, t.Name)
+		}
+	}
+	if err := cmp.Or(sw.check(s), f.checkBrokersLeft(&sw)); err != nil {
+		return Switchover{}, err
+	}
+	return sw, nil
+}
+
+// checkBrokersLeft refuses if the lost brokers were not replaced, so that too few are left for the full replicas.
+func (f *Failback) checkBrokersLeft(sw *Switchover) error {
+	before := kafka.ParseObservers(f.Before, sw.after.Observers.ZooKeeper)
+	for _, topic := range sw.topics {
+		had := lo.CountBy(lo.Keys(f.Racks), func(id int32) bool {
+			return !before.ListOf(topic).Value.Contains(kafka.Broker{ID: id, Rack: f.Racks[id]})
+		})
+		left := sw.after.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && !sw.after.Listed(topic, b.ID) })
+		if needed := min(had, int(sw.after.Topic(topic).MinISR.Value)); len(left) < needed {
+			return advice.Refusef("%s needs %s for its full replicas, and would have %d; first replace the lost brokers",
+				topic, textutil.Count(needed, "broker"), len(left))
+		}
+	}
+	return nil
+}
+
+// forgetTemporaryShapes removes from the layout what was derived from the roles during the failover.
+func (sw *Switchover) forgetTemporaryShapes(s *kafka.Snapshot) error {
+	planner, err := layout.NewPlanner(sw.after)
+	if err != nil {
+		return err
+	}
+	for _, topic := range sw.topics {
+		planner.ForgetIfForeign(s.Topic(topic))
+	}
+	updates, err := planner.Updates(s)
+	maps.Copy(sw.Demote.Config, updates)
+	return err
+}
+
+// isFailback reports whether a failback would give every replica the same role as the switchover does.
+func (sw *Switchover) isFailback(s *kafka.Snapshot) bool {
+	back, err := checkedFailback(s)
+	if err != nil || !back.Failback {
+		return false
+	}
+	for p := range health.Partitions(s) {
+		if !slices.Equal(sw.fullReplicas(p), back.fullReplicas(p)) {
+			return false
+		}
+	}
+	return true
+}

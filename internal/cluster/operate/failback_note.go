@@ -1,0 +1,188 @@
+package operate
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/kafka"
+)
+
+const failbackNote = "failback"
+
+// Failback records the observer lists that failovers have replaced, so that [PlanFailback] can restore them. It is
+// stored as a note, in the same request that replaces the lists. After the failback, the note is empty.
+type Failback struct {
+	// Before maps the keys of all observer lists to their values before the first failover.
+	Before map[string]string `json:"before,omitempty"`
+	// After maps them to the values that this tool stored last. An operator has made any later change.
+	After map[string]string `json:"after,omitempty"`
+	// Racks maps each broker of that time to its rack, which is empty if it was unknown.
+	Racks map[int32]string `json:"racks,omitempty"`
+	// Begun is set from the first step of the failback until its end.
+	Begun bool `json:"begun,omitempty"`
+}
+
+// Validate is called by [kafka.Observers.ReadNote]. Other clients can write the note, and a plan prints its lists.
+func (f *Failback) Validate() error {
+	invalid := kafka.ParseObservers(f.Before, false).Invalid
+	for key, value := range f.Before {
+		if !isListKey(key) || invalid[key] != "" || strings.ContainsFunc(value, unicode.IsControl) {
+			return fmt.Errorf("%q is not an observer list", key+"="+value)
+		}
+	}
+	return nil
+}
+
+func isListKey(key string) bool {
+	return kafka.SettingOf(key) == kafka.SettingIDs || kafka.SettingOf(key) == kafka.SettingRacks
+}
+
+// listsOf returns the keys and values that store the observer lists.
+func listsOf(o kafka.Observers) map[string]string {
+	return lo.PickBy(o.Configs, func(key, _ string) bool { return isListKey(key) && o.Invalid[key] == "" })
+}
+
+// listChanges returns the updates that replace the observer lists of one configuration with the lists of another.
+func listChanges(from, to kafka.Observers) kafka.ConfigUpdates {
+	updates := kafka.ConfigUpdates{}
+	old, wanted := listsOf(from), listsOf(to)
+	for _, key := range lo.Without(lo.Keys(old), lo.Keys(wanted)...) {
+		updates[key] = nil
+	}
+	for key, value := range wanted {
+		if current, stored := old[key]; !stored || current != value {
+			updates[key] = &value
+		}
+	}
+	return updates
+}
+
+// NeedsFailback reports whether a failover has replaced observer lists that have not been restored. It fails if the
+// note is damaged.
+func NeedsFailback(s *kafka.Snapshot) (bool, error) {
+	var f Failback
+	if _, err := s.Observers.ReadNote(failbackNote, &f); err != nil || len(f.Racks) == 0 {
+		return false, err
+	}
+	return len(listChanges(s.Observers, f.restored(s))) > 0, nil
+}
+
+// recordForFailback adds the note to updates that change observer lists. If an earlier failover has not been undone,
+// the note keeps the lists from before that one.
+func recordForFailback(s *kafka.Snapshot, updates kafka.ConfigUpdates, begun bool) error {
+	var earlier Failback
+	if _, err := s.Observers.ReadNote(failbackNote, &earlier); err != nil {
+		return err
+	}
+
+	f := &Failback{
+		Before: listsOf(earlier.restored(s)),
+		After:  listsOf(s.Observers.With(updates)),
+		Racks:  map[int32]string{},
+		Begun:  begun,
+	}
+	for _, b := range s.Brokers {
+		f.Racks[b.ID] = cmp.Or(b.Rack, earlier.Racks[b.ID])
+	}
+	note, err := s.Observers.NoteUpdates(failbackNote, f)
+	maps.Copy(updates, note)
+	return err
+}
+
+// restored returns the configuration after the failback. Unless brokers or roles have changed since the failover, its
+// lists are exactly the recorded ones.
+func (f *Failback) restored(s *kafka.Snapshot) kafka.Observers {
+	if len(f.Racks) == 0 {
+		return s.Observers
+	}
+	before := kafka.ParseObservers(f.Before, s.Observers.ZooKeeper)
+	after := kafka.ParseObservers(f.After, s.Observers.ZooKeeper)
+	predecessors := f.predecessors(s)
+
+	updates := kafka.ConfigUpdates{}
+	defaults := s.Observers.Of(kafka.ClusterDefault).List.Value
+	for _, scope := range append([]string{kafka.ClusterDefault}, s.Observers.Overrides()...) {
+		original, now := before.Of(scope).List, s.Observers.Own(scope).List
+		hadOwnList := before.Own(scope).List.Known
+		isUntouched := hadOwnList == after.Own(scope).List.Known && original.Value.Equal(after.Of(scope).List.Value)
+		if isUntouched || !now.Known {
+			continue
+		}
+
+		maps.Copy(updates, before.StoredList(scope))
+		if !original.Known { // the observer.ids file applies again
+			continue
+		}
+		merged := f.merge(s, predecessors, original.Value, after.Of(scope).List.Value, now.Value)
+		if scope == kafka.ClusterDefault {
+			defaults = merged
+		}
+		if hadOwnList || !merged.Equal(defaults) {
+			maps.Copy(updates, before.ListUpdates(scope, merged))
+		}
+	}
+	return s.Observers.With(updates)
+}
+
+// merge applies to the original list what has happened since the failover. A broker keeps a role that an operator has
+// given it, and a new broker gets the original role of its predecessor.
+func (f *Failback) merge(
+	s *kafka.Snapshot, predecessors map[int32]kafka.Broker, original, failedOver, now kafka.ObserverList,
+) kafka.ObserverList {
+	isObserver := func(b kafka.Broker) bool {
+		b.Rack = cmp.Or(b.Rack, f.Racks[b.ID])
+		predecessor, succeeds := predecessors[b.ID]
+		isRoleKnown := now.Contains(b) == now.MayContain(b)
+		switch {
+		case succeeds:
+			return original.Contains(predecessor)
+		case isRoleKnown && now.Contains(b) != failedOver.Contains(b):
+			return now.Contains(b)
+		}
+		return original.Contains(b)
+	}
+
+	merged := kafka.ObserverList{Racks: lo.Filter(original.Racks, func(rack string, _ int) bool {
+		return lo.EveryBy(s.Brokers, func(b kafka.Broker) bool { return b.Rack != rack || isObserver(b) })
+	})}
+	byID := s.BrokersWhere(func(b kafka.Broker) bool {
+		isListedByRack := slices.Contains(merged.Racks, cmp.Or(b.Rack, f.Racks[b.ID]))
+		return isObserver(b) && (!isListedByRack || slices.Contains(original.IDs, b.ID))
+	})
+	neverSeen := lo.Without(original.IDs, slices.Concat(lo.Keys(f.Racks), lo.Keys(predecessors))...)
+	return kafka.NewObserverList(append(byID, neverSeen...), merged.Racks)
+}
+
+// predecessors maps the brokers that have joined since the failover to the recorded brokers whose roles they take. That
+// is a retired broker of the same rack, or else another broker of that rack, or else any retired broker. A broker
+// is retired if it is offline and has no replicas.
+func (f *Failback) predecessors(s *kafka.Snapshot) map[int32]kafka.Broker {
+	recorded := lo.Map(slices.Sorted(maps.Keys(f.Racks)), func(id int32, _ int) kafka.Broker {
+		return kafka.Broker{ID: id, Rack: cmp.Or(f.Racks[id], s.Broker(id).Rack)}
+	})
+	joined := lo.Reject(s.Brokers, func(b kafka.Broker, _ int) bool { return lo.HasKey(f.Racks, b.ID) })
+	retired := lo.Filter(recorded, func(b kafka.Broker, _ int) bool {
+		return len(joined) > 0 && !s.Broker(b.ID).Alive && !hasReplicas(s, b.ID, nil)
+	})
+
+	found := map[int32]kafka.Broker{}
+	for _, b := range joined {
+		isNeighbor := func(other kafka.Broker) bool { return other.Rack == b.Rack }
+		if predecessor, exists := lo.Find(slices.Concat(retired, recorded), isNeighbor); exists {
+			found[b.ID] = predecessor
+			retired = lo.Without(retired, predecessor)
+		}
+	}
+	for _, b := range joined {
+		if !lo.HasKey(found, b.ID) && len(retired) > 0 {
+			found[b.ID], retired = retired[0], retired[1:]
+		}
+	}
+	return found
+}
