@@ -144,6 +144,11 @@ linters:
             - observer-patch/internal/errkind
             - observer-patch/internal/safefs
             - observer-patch/internal/textutil
+        operate:
+          files: ["**/internal/cluster/operate/**", "!$test"]
+          list-mode: lax
+          deny:
+            - {pkg: observer-patch/internal/cluster/recovery, desc: recovery builds on operate}
         demo:
           files: ["**/internal/localkafka/**", "**/internal/demo/**", "!$test"]
           list-mode: lax

@@ -155,18 +155,20 @@ func (f *Failback) merge(
 		isListedByRack := slices.Contains(merged.Racks, cmp.Or(b.Rack, f.Racks[b.ID]))
 		return isObserver(b) && (!isListedByRack || slices.Contains(original.IDs, b.ID))
 	})
-	neverSeen := lo.Without(original.IDs, slices.Concat(lo.Keys(f.Racks), lo.Keys(predecessors))...)
+	neverSeen := lo.Without(original.IDs, lo.Keys(f.Racks)...)
 	return kafka.NewObserverList(append(byID, neverSeen...), merged.Racks)
 }
 
-// predecessors maps the brokers that have joined since the failover to the recorded brokers whose roles they take. That
+// predecessors maps the new brokers that have received replicas to the recorded brokers whose roles they take. That
 // is a retired broker of the same rack, or else another broker of that rack, or else any retired broker. A broker
 // is retired if it is offline and has no replicas.
 func (f *Failback) predecessors(s *kafka.Snapshot) map[int32]kafka.Broker {
 	recorded := lo.Map(slices.Sorted(maps.Keys(f.Racks)), func(id int32, _ int) kafka.Broker {
 		return kafka.Broker{ID: id, Rack: cmp.Or(f.Racks[id], s.Broker(id).Rack)}
 	})
-	joined := lo.Reject(s.Brokers, func(b kafka.Broker, _ int) bool { return lo.HasKey(f.Racks, b.ID) })
+	joined := lo.Filter(s.Brokers, func(b kafka.Broker, _ int) bool {
+		return !lo.HasKey(f.Racks, b.ID) && hasReplicas(s, b.ID, nil)
+	})
 	retired := lo.Filter(recorded, func(b kafka.Broker, _ int) bool {
 		return len(joined) > 0 && !s.Broker(b.ID).Alive && !hasReplicas(s, b.ID, nil)
 	})

@@ -32,7 +32,7 @@ type cluster struct {
 	framework.Fixture
 	full    []int32
 	traffic *framework.Traffic
-	before  map[string]string
+	before  map[string]*string
 }
 
 // start returns a protected cluster with one broker in each of the four given racks.
@@ -69,8 +69,10 @@ func (c *cluster) writeSequence(topic string, count int) {
 }
 
 // settings returns the cluster defaults, without the tool's notes.
-func (c *cluster) settings() map[string]string {
-	return lo.PickBy(c.Defaults(c, 4), func(key, _ string) bool { return !strings.HasPrefix(key, kafka.NotePrefix) })
+func (c *cluster) settings() map[string]*string {
+	return lo.PickBy(c.Defaults(c, 4), func(key string, _ *string) bool {
+		return !strings.HasPrefix(key, kafka.NotePrefix)
+	})
 }
 
 func (c *cluster) status(t require.TestingT) (report status.Report) {
