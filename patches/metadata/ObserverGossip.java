@@ -32,9 +32,36 @@ import static org.apache.kafka.metadata.observer.ObserverSettings.OFF;
  * A few times a second, a follower adds a tagged field (KIP-482) to a fetch request, and the leader adds one to its
  * response. Brokers without this patch ignore the field.
  *
- * <p>The field carries the leader's clock, which the follower echoes to renew the lease, and the metadata offset that
- * each broker has applied. It also carries the lag of remote copies (the replicas that would survive the loss of the
- * leader's site), so that the next leader can enforce the lag limit immediately.
+ * <p>The follower's field is the "question", and the leader's is the "answer". One exchange consists of
+ * {@link Fetcher#ask}, {@link #answer} and {@link Fetcher#onResponse}. It serves three independent purposes.
+ *
+ * <p><b>Renewing the lease</b> (leader_clock_ms, cut_off). The arrival of a fetch proves little, because the request
+ * may have been delayed while its sender turned to a new leader. The follower therefore echoes the leader's clock:
+ * <ol>
+ * <li>The leader answers when its clock shows 1000.
+ * <li>The follower puts 1000 in its next question.
+ * <li>Whenever that question arrives, the leader knows that it still had this follower at 1000, and counts the lease
+ *     from then.
+ * <li>If the lease expires because a follower has stopped asking, the leader sets cut_off in its answers to the other
+ *     followers; see {@link ObserverIsolation}.
+ * </ol>
+ *
+ * <p><b>Confirming the lease setting</b> (applied). A failover can rely on a lease only if the lost brokers knew of it:
+ * <ol>
+ * <li>An operator sets the lease, at metadata offset 70.
+ * <li>Follower 2 applies that offset, and reports it in a question to leader 1.
+ * <li>The leader includes its own offset and that of broker 2 in its answer to observer 3.
+ * <li>Brokers 1 and 2 are lost. Broker 3 knows that both obey the lease; see {@link ObserverFencing}.
+ * </ol>
+ *
+ * <p><b>Passing on the lag of remote copies</b> (wants_remote_copies, topics). These are the replicas that would
+ * survive the loss of the leader's site:
+ * <ol>
+ * <li>Follower 2 asks for their lag when its own clock shows 5000.
+ * <li>The leader answers that observer 3 lags by 300 ms.
+ * <li>Broker 2 notes that broker 3 had caught up at 4700. If broker 2 becomes the leader, it can enforce the lag limit
+ *     before broker 3 has fetched from it.
+ * </ol>
  */
 public final class ObserverGossip {
     /** Provides access to the local broker. */
