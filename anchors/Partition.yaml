@@ -82,6 +82,12 @@ anchors:
 - hunk: hw-wait
   in: ["private def maybeIncrementLeaderHW(", "def shouldWaitForReplicaToJoinIsr: Boolean ="]
   before: "replicaState.isCaughtUp("
+- hunk: isr-check-min-isr
+  in: "private def addBrokerEpochToIsr("
+  before: "brokerState.setBrokerEpoch(localBrokerEpochSupplier("
+- hunk: isr-backoff
+  in: "private def handleAlterPartitionError("
+  after: "partitionState = proposedIsrState.lastCommittedState"
 - hunk: read-stopped
   in: "class Partition(val topicPartition"
   before: "def isUnderReplicated: Boolean ="

@@ -1,6 +1,9 @@
 file: metadata/src/main/java/org/apache/kafka/controller/ReplicationControlManager.java
 import:
+- org.apache.kafka.metadata.observer.ObserverIsr
 - org.apache.kafka.metadata.observer.ObserverPlacement
+- org.apache.kafka.metadata.observer.ObserverPromotion
+- org.apache.kafka.metadata.observer.ObserverProposal
 - org.apache.kafka.metadata.observer.ObserverReplicas
 - org.apache.kafka.metadata.observer.ObserverRoles
 - org.apache.kafka.metadata.placement.ReplicaPlacer
@@ -36,6 +39,11 @@ anchors:
 - hunk: isr/list
   in: "private ReplicationControlManager("
   after: "this.snapshotRegistry = snapshotRegistry;"
+- hunk: isr-check
+  in: "private Errors validateAlterPartitionData("
+  before: "if (!ineligibleReplicas.isEmpty("
+- hunk: isr-hold/controller
+  before: "private static PartitionRegistration buildPartitionRegistration("
 - hunk: leader-preferred
   in: "ApiError electLeader("
   at: "if ((electionType == ElectionType.PREFERRED"

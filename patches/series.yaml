@@ -24,17 +24,25 @@ layers:
     promotes its replicas.
 
     The meaning of the ISR is unchanged: each member has all committed
-    records. With an empty list, every decision is the same as before.
+    records. With an empty list, the same replicas join and lead as before.
 
     Each node reads the list from its file observer.ids. The leader admits
     an observer only if the other replicas are fewer than
     min.insync.replicas. A reassignment that only adds observers completes
     immediately. The new observers would otherwise pass through the ISR,
     where writes wait for them.
-  classes: [ObserverIds, ObserverList, ObserverRoles, ObserverIsr]
+
+    The files can differ. The KRaft controller therefore applies the
+    leader's rules to its own list, and rejects the addition of an observer
+    with INELIGIBLE_REPLICA. A leader backs off if a follower is rejected
+    repeatedly. It does so even without a list, as its file may be missing.
+  classes: [ObserverIds, ObserverList, ObserverRoles, ObserverIsr, ObserverProposal, ObserverBackoff]
   hooks:
   - isr
   - isr-admission
+  - isr-check
+  - isr-check-min-isr
+  - isr-backoff
   - hw-wait
   - isr-eviction
   - isr-prompt-eviction

@@ -33,7 +33,10 @@ private class IsrView extends ObserverIsr.Leader {
   override def isCaughtUp(replicaId: Int): Boolean = isFollowerCaughtUp(replicaId)
 }
 
-private def mayJoinIsr(replicaId: Int): Boolean = observerIsr.mayJoin(observerRoles, replicaId)
+private val observerBackoff = new ObserverBackoff(() => time.hiResClockMs)
+
+private def mayJoinIsr(replicaId: Int): Boolean =
+  observerIsr.mayJoin(observerRoles, replicaId) && !observerBackoff.delays(replicaId, partitionEpoch)
 
 private def isFollowerCaughtUp(replicaId: Int): Boolean = leaderLogIfLocal.exists { log =>
   !isFollowerOutOfSync(replicaId, log.logEndOffset, time.milliseconds(), replicaLagTimeMaxMs)
@@ -66,6 +69,17 @@ mayJoinIsr(followerReplicaId) &&
 
 // region hw-wait: the high watermark waits only for replicas that may join the ISR
 mayJoinIsr(replica.brokerId) &&
+// endregion
+
+// region isr-check-min-isr: the controller needs this leader's min.insync.replicas to check the proposal
+ObserverProposal.addMinIsr(brokerState, new IsrView().minIsr)
+// endregion
+
+// region isr-backoff: do not propose a rejected follower again at every fetch
+proposedIsrState match {
+  case expansion: PendingExpandIsr => observerBackoff.onRejected(expansion.newInSyncReplicaId, partitionEpoch)
+  case _ =>
+}
 // endregion
 
 // region isr-prompt-eviction: remove an unneeded observer from the ISR now, so that acks=all stops waiting for it

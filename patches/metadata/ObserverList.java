@@ -26,6 +26,11 @@ public abstract class ObserverList {
         return fullReplicasOrAll(replicas).get(0);
     }
 
+    /** Whether the list comes from this node's observer.ids file, so that other nodes may have a different one. */
+    boolean isFromFile() {
+        return true;
+    }
+
     boolean countsAsFullReplica(int brokerId) {
         return !contains(brokerId);
     }

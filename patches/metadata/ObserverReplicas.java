@@ -40,6 +40,11 @@ public final class ObserverReplicas extends ObserverList {
         return config == ObserverConfig.current() && !hasFileChanged();
     }
 
+    @Override
+    boolean isFromFile() {
+        return fromFile;
+    }
+
     boolean hasFileChanged() {
         return fromFile && brokerIds != ObserverIds.last;
     }

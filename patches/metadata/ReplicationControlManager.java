@@ -30,6 +30,18 @@ builder.setObservers(observers(topics.get(tp.topicId()).name));
 ObserverReplicas.ofCluster();
 // endregion
 
+// region isr-check: an observer joins the ISR only if the controller's observer.ids file allows it too
+ObserverProposal.rejected(partitionData.newIsrWithEpochs(), partition, observers(topic.name), this::observerIsr)
+    .forEach(id -> ineligibleReplicas.add(new IneligibleReplica(id, "observer in the controller's observer.ids")));
+// endregion
+
+// region isr-hold/controller: the controller allows automatic promotions; it never demotes, so it needs no clock
+private ObserverIsr observerIsr(int leaderId, ObserverIsr.Leader leader) {
+    return new ObserverPromotion(leaderId, leader, () -> 0, 0);
+}
+
+// endregion
+
 // region leader-preferred: the preferred leader is the first replica that is not an observer
 
     partition.leader == observers(topic).preferredLeader(Replicas.toList(partition.replicas))

@@ -7,3 +7,10 @@ private ObserverReplicas observers(String topic) {
 }
 
 // endregion
+
+// region isr-hold/controller: the controller applies the same rules as the leader
+private ObserverIsr observerIsr(int leaderId, ObserverIsr.Leader leader) {
+    return new ObserverIsr(leaderId, leader);
+}
+
+// endregion

@@ -1,0 +1,45 @@
+// Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
+package org.apache.kafka.metadata.observer;
+
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.LongSupplier;
+
+/**
+ * Delays a leader's next attempt to add a follower that the controller keeps rejecting; see {@link ObserverProposal}.
+ * Kafka would try again at every fetch. While each attempt is pending, writes wait for that follower, and the leader
+ * can neither remove a failed replica from the ISR nor add another one.
+ *
+ * <p>The delay equals the time since the first rejection, up to MAX_DELAY_MS, so a short disagreement costs little.
+ * Any change of the partition ends the delay, because the controller may then accept the follower.
+ */
+public final class ObserverBackoff {
+    private static final long MAX_DELAY_MS = 5000;
+
+    private final LongSupplier clockMs;
+    /** Both maps are keyed by follower, and describe the rejections in the partition epoch rejectedEpoch. */
+    private final Map<Integer, Long> firstRejectedMs = new ConcurrentHashMap<>();
+    private final Map<Integer, Long> retryMs = new ConcurrentHashMap<>();
+    private volatile int rejectedEpoch = -1;
+
+    /** @param clockMs a monotonic clock */
+    public ObserverBackoff(LongSupplier clockMs) {
+        this.clockMs = clockMs;
+    }
+
+    /** The caller must hold the partition's write lock. */
+    public void onRejected(int follower, int partitionEpoch) {
+        if (partitionEpoch != rejectedEpoch) {
+            firstRejectedMs.clear();
+            retryMs.clear();
+            rejectedEpoch = partitionEpoch;
+        }
+        long nowMs = clockMs.getAsLong();
+        long firstMs = firstRejectedMs.computeIfAbsent(follower, id -> nowMs);
+        retryMs.put(follower, nowMs + Math.min(nowMs - firstMs, MAX_DELAY_MS));
+    }
+
+    public boolean delays(int follower, int partitionEpoch) {
+        return partitionEpoch == rejectedEpoch && clockMs.getAsLong() < retryMs.getOrDefault(follower, Long.MIN_VALUE);
+    }
+}

@@ -1,0 +1,86 @@
+// Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
+package org.apache.kafka.metadata.observer;
+
+import org.apache.kafka.common.message.AlterPartitionRequestData.BrokerState;
+import org.apache.kafka.common.protocol.types.RawTaggedField;
+import org.apache.kafka.metadata.PartitionRegistration;
+import org.apache.kafka.metadata.Replicas;
+
+import java.nio.ByteBuffer;
+import java.util.Collections;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.BiFunction;
+import java.util.stream.Collectors;
+
+/**
+ * Checks, on the KRaft controller, the ISR that a leader proposes. The leader's observer.ids file may differ from the
+ * controller's, so the controller repeats the leader's decision with its own list.
+ *
+ * <p>That decision depends on min.insync.replicas, which may be set only in the leader's server.properties. The leader
+ * therefore sends its value in a tagged field (KIP-482). Proposals of unpatched leaders lack it, and are not checked.
+ */
+public final class ObserverProposal implements ObserverIsr.Leader {
+    /** Far above Kafka's own tags, which start at 0. */
+    private static final int MIN_ISR_TAG = 0x0B5E;
+
+    private final int[] currentIsr;
+    private final int minIsr;
+
+    private ObserverProposal(int[] currentIsr, int minIsr) {
+        this.currentIsr = currentIsr;
+        this.minIsr = minIsr;
+    }
+
+    /** Adds min.insync.replicas to the leader's own entry in a proposed ISR. */
+    public static void addMinIsr(BrokerState leader, int minIsr) {
+        byte[] value = ByteBuffer.allocate(Integer.BYTES).putInt(minIsr).array();
+        leader.unknownTaggedFields().add(new RawTaggedField(MIN_ISR_TAG, value));
+    }
+
+    /**
+     * Returns the observers that a proposal must not add. Members of the current ISR are never rejected, because a
+     * leader that has become an observer could then no longer change its ISR.
+     *
+     * @param newRules creates the leader's rules from its id and its state
+     */
+    public static List<Integer> rejected(List<BrokerState> proposed, PartitionRegistration partition,
+            ObserverReplicas topic, BiFunction<Integer, ObserverIsr.Leader, ObserverIsr> newRules) {
+        Optional<Integer> minIsr = proposed.stream()
+            .flatMap(member -> member.unknownTaggedFields().stream())
+            .filter(field -> field.tag() == MIN_ISR_TAG && field.size() == Integer.BYTES)
+            .map(field -> ByteBuffer.wrap(field.data()).getInt())
+            .findFirst();
+        if (!topic.isFromFile() || !minIsr.isPresent()) return Collections.emptyList();
+
+        ObserverIsr.Leader leader = new ObserverProposal(partition.isr, minIsr.get());
+        ObserverIsr rules = newRules.apply(partition.leader, leader);
+        ObserverRoles roles =
+            new ObserverRoles(topic, partition.replicas, partition.addingReplicas, partition.removingReplicas);
+        return proposed.stream()
+            .map(BrokerState::brokerId)
+            .filter(id -> !leader.isInIsr(id) && !rules.mayJoin(roles, id))
+            .collect(Collectors.toList());
+    }
+
+    @Override
+    public int minIsr() {
+        return minIsr;
+    }
+
+    @Override
+    public int isrSize() {
+        return currentIsr.length;
+    }
+
+    @Override
+    public boolean isInIsr(int brokerId) {
+        return Replicas.contains(currentIsr, brokerId);
+    }
+
+    /** Only the leader knows the lag, so the controller trusts it. */
+    @Override
+    public boolean isCaughtUp(int brokerId) {
+        return true;
+    }
+}
