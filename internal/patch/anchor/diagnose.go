@@ -30,6 +30,12 @@ func (s search) present(wanted string, at int) *Mismatch {
 	return m
 }
 
+func (s search) missing(cause Cause, wanted Lines, at ...int) *Mismatch {
+	m := s.mismatch(cause, wanted.String(), at...)
+	m.Missing = wanted
+	return m
+}
+
 func (s search) duplicated(wanted string, at []int) *Mismatch {
 	m := s.mismatch(Duplicated, wanted, at...)
 	m.Count = len(at)
@@ -51,6 +57,7 @@ func (s search) diagnoseAnchor(at []int, scope span) *Mismatch {
 func (s search) diagnoseHeader(depth int, at []int, scope span) *Mismatch {
 	header := s.place.In[depth]
 	m := s.diagnose(header, at, scope)
+	m.IsHeader = true
 	if m.Cause != Deleted && m.Cause != Renamed {
 		return m
 	}
@@ -95,13 +102,13 @@ func (s search) diagnose(wanted Lines, at []int, scope span) *Mismatch {
 		return s.duplicated(wanted.String(), at)
 	}
 	if apart := s.findApart(wanted, scope); apart != nil {
-		return s.mismatch(Moved, wanted.String(), apart...)
+		return s.missing(Moved, wanted, apart...)
 	}
 	if elsewhere := s.matches(wanted, s.whole()); len(elsewhere) > 0 {
-		return s.mismatch(Moved, wanted.String(), elsewhere...)
+		return s.missing(Moved, wanted, elsewhere...)
 	}
 
-	m := s.mismatch(Deleted, wanted.String())
+	m := s.missing(Deleted, wanted)
 	m.Candidates = s.nearest(wanted, scope)
 	if looksRenamed(m.Candidates) {
 		m.Cause = Renamed

@@ -39,6 +39,11 @@ type Mismatch struct {
 	Cause Cause  `json:"cause"`
 	// Wanted is the anchor or scope header that failed.
 	Wanted string `json:"wanted,omitempty"`
+	// Missing contains the lines of Wanted if they were not found in their scope. It is nil for any other problem, such
+	// as several matches, or a match that lacks the text to replace.
+	Missing Lines `json:"-"`
+	// IsHeader reports whether Wanted is a scope header.
+	IsHeader bool `json:"-"`
 	// Count is the number of matches in the scope.
 	Count int `json:"count"`
 	// Lines are the 1-based line numbers of the matches, which for Moved may be outside the scope.

@@ -37,7 +37,16 @@ type lookalike struct {
 	outer float64
 }
 
-func (l lookalike) score() float64 { return 2*l.anchor + l.scope + l.outer/4 }
+// The weights of a lookalike's similarities. They only rank the candidates that have passed the thresholds.
+const (
+	anchorWeight = 2    // the line itself counts most, because the hunk depends on it
+	scopeWeight  = 1    // the enclosing method distinguishes similar lines
+	outerWeight  = 0.25 // most candidates share their class, so it only decides close cases
+)
+
+func (l lookalike) score() float64 {
+	return anchorWeight*l.anchor + scopeWeight*l.scope + outerWeight*l.outer
+}
 
 // Propose returns the place in src that most resembles the hook's anchor. It returns nil if no place is similar enough,
 // or if several places tie.
@@ -160,16 +169,18 @@ func (f sourceFile) proposeAt(at int, fragment string, hook Hook, t versions.Tar
 	}
 
 	place.Fragment = fragment
-	place.Body = old.Body
-	match, mismatch := search{sourceFile: f, hook: hook, place: place}.locate()
+	// Try the place with the code for this Kafka version, to which the substitutions in hook.Older have been applied.
+	trial := place
+	trial.Body = old.Body
+	match, mismatch := search{sourceFile: f, hook: hook, place: trial}.locate()
 	if mismatch != nil {
 		return nil
 	}
 
+	// The entry keeps the substitutions that the code in patches/ needs, so they are compared with the original code.
 	moved := hook
 	moved.Place = place
-	moved.Place.Body = hook.Place.Body
 	entry := entryOf(moved, document{})
-	entry.pruneOlder(moved.Place.Body)
+	entry.pruneOlder(hook.Place.Body)
 	return &Proposal{Path: f.path, Line: at + 1, Entry: entry.render(""), Match: match}
 }

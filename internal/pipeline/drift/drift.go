@@ -37,8 +37,6 @@ type Change struct {
 
 	old []string
 	new []string
-	// place is the anchor that does not match the new source.
-	place anchor.Place
 	// oldLine is the line of the old source that the anchor matched. oldSpan and newSpan are the lines of the enclosing
 	// member in the old and the new source. Lines are 1-based and inclusive.
 	oldLine int
@@ -66,13 +64,11 @@ func (s span) of(lines []string) []string {
 // reported mismatch. If the anchor does not match old either, the result contains m unchanged and an empty Member.
 func Explain(m anchor.Mismatch, h anchor.Hook, old, now Source) Change {
 	c := Change{Miss: m, old: trimEnds(old.Text), new: trimEnds(now.Text)}
-	place := h.PlaceIn(now.Target)
 	found, mismatches := anchor.Locate(m.Path, old.Text, []anchor.Hook{h}, old.Target)
 	if len(mismatches) > 0 || len(found) == 0 {
 		return c
 	}
 
-	c.place = place
 	c.oldLine = found[0].Start
 	if found[0].Op == anchor.After {
 		c.oldLine = found[0].End
@@ -80,8 +76,10 @@ func Explain(m anchor.Mismatch, h anchor.Hook, old, now Source) Change {
 
 	c.oldSpan.first, c.oldSpan.last = proof.Member(c.old, c.oldLine)
 	c.Member = strings.TrimSpace(c.old[c.oldSpan.first-1])
-	renamed := c.findMember()
-	c.Miss = c.classify(renamed)
+	isMemberRenamed := c.findMember()
+	if m.Missing != nil && !c.hasMoved() {
+		c.Miss = c.renamedOrDeleted(isMemberRenamed)
+	}
 	before := joinLines(c.oldSpan.of(c.old))
 	after := joinLines(c.newSpan.of(c.new))
 	c.Diff = diff.Diff(old.Target.Release.String(), before, now.Target.Release.String(), after)
@@ -103,29 +101,21 @@ func joinLines(lines []string) []byte {
 	return []byte(strings.Join(lines, "\n") + "\n")
 }
 
-// classify refines the cause of the mismatch. It ignores candidate lines that already existed in the old source,
-// because they cannot be the result of moving or renaming the anchor.
-func (c *Change) classify(renamed bool) anchor.Mismatch {
+// hasMoved reports whether the old source confirms that the missing lines have moved. If the file has fewer copies of
+// them than before, the remaining ones are unrelated code that was already there.
+func (c *Change) hasMoved() bool {
+	before := len(c.Miss.Missing.In(trimLines(c.old), 0, len(c.old)))
+	now := len(c.Miss.Missing.In(trimLines(c.new), 0, len(c.new)))
+	areApart := now == 0 // the lines exist, but are no longer adjacent
+	return c.Miss.Cause == anchor.Moved && (areApart || now >= before)
+}
+
+// renamedOrDeleted returns the mismatch with one of these two causes. It ignores candidate lines that already existed
+// in the old source, because they cannot be the result of renaming the missing lines.
+func (c *Change) renamedOrDeleted(isMemberRenamed bool) anchor.Mismatch {
 	m := c.Miss
-	wanted, header := c.wanted()
-	if wanted == nil {
-		return m // the anchor matched, but the text to replace within it did not
-	}
-
-	switch m.Cause {
-	case anchor.Moved:
-		before := len(wanted.In(trimLines(c.old), 0, len(c.old)))
-		now := len(wanted.In(trimLines(c.new), 0, len(c.new)))
-		if now == 0 || now >= before {
-			return m // now == 0 means that the lines exist but are no longer adjacent
-		}
-		m.Lines = nil
-	case anchor.Renamed, anchor.Deleted:
-	default:
-		return m
-	}
-
-	if header && renamed {
+	m.Lines = nil
+	if m.IsHeader && isMemberRenamed {
 		line := strings.TrimSpace(c.new[c.newSpan.first-1])
 		m.Cause = anchor.Renamed
 		m.Candidates = []anchor.Candidate{
@@ -139,7 +129,7 @@ func (c *Change) classify(renamed bool) anchor.Mismatch {
 	}
 
 	m.Cause = anchor.Deleted
-	m.Candidates = c.addedLines(wanted, header)
+	m.Candidates = c.addedLines(m.Missing, m.IsHeader)
 	if len(m.Candidates) > 0 && m.Candidates[0].Similarity >= renameThreshold {
 		m.Cause = anchor.Renamed
 	}
@@ -173,20 +163,6 @@ func (c *Change) addedLines(wanted anchor.Lines, header bool) []anchor.Candidate
 // renameThreshold is the minimum similarity at which a new line counts as the renamed anchor. Package anchor uses a
 // higher threshold, because it does not know which lines are new.
 const renameThreshold = 0.5
-
-// wanted returns the anchor or header that was not found, and whether it is a header. It returns nil if only the text
-// to replace within the anchor was not found.
-func (c *Change) wanted() (lines anchor.Lines, header bool) {
-	for _, in := range c.place.In {
-		if in.String() == c.Miss.Wanted {
-			return in, true
-		}
-	}
-	if c.place.Anchor.String() == c.Miss.Wanted {
-		return c.place.Anchor, false
-	}
-	return nil, false
-}
 
 func trimLines(lines []string) []string {
 	return lo.Map(lines, func(line string, _ int) string { return strings.TrimSpace(line) })
