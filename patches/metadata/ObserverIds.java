@@ -1,6 +1,7 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 package org.apache.kafka.metadata.observer;
 
+import org.apache.kafka.common.utils.Time;
 import org.apache.kafka.server.util.KafkaScheduler;
 
 import org.slf4j.Logger;
@@ -12,6 +13,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.Paths;
 import java.util.ArrayDeque;
+import java.util.Collections;
 import java.util.Deque;
 import java.util.Set;
 import java.util.stream.Collectors;
@@ -20,22 +22,43 @@ import java.util.stream.Collectors;
 final class ObserverIds {
     private static final Logger LOG = LoggerFactory.getLogger("kafka.observers");
     private static final String FILE_VARIABLE = "KAFKA_OBSERVER_IDS_FILE";
+    private static final String IDS_VARIABLE = "KAFKA_OBSERVER_BROKER_IDS";
+    private static final Path FILE = Paths.get(System.getenv().getOrDefault(FILE_VARIABLE, "/opt/kafka/observer.ids"));
     private static final long INTERVAL_MS = 300;
+    private static final long BLOCKED_MS = 3000;
+    private static final long WATCHDOG_INTERVAL_MS = 5000;
     private static final int READS = 8;
     private static final long MAX_BYTES = 1 << 20;
 
     /** The current ids. The set is replaced only when they change, so callers can compare it by identity. */
-    static volatile Set<Integer> last =
-        ObserverList.parseIds(System.getenv().getOrDefault("KAFKA_OBSERVER_BROKER_IDS", ""));
+    static volatile Set<Integer> last = readVariable();
     private static volatile boolean hasReadFile;
     private static final Deque<Set<Integer>> RECENT = new ArrayDeque<>();
     private static String lastMessage;
+    private static final Watchdog WATCHDOG = new Watchdog();
 
     static {
-        read();
-        KafkaScheduler scheduler = new KafkaScheduler(1, true, "observer-ids-");
+        KafkaScheduler scheduler = new KafkaScheduler(2, true, "observer-ids-");
         scheduler.startup();
+        scheduler.schedule("observer-ids-watchdog", WATCHDOG, WATCHDOG_INTERVAL_MS, WATCHDOG_INTERVAL_MS);
+        read();
         scheduler.schedule("observer-ids", ObserverIds::read, INTERVAL_MS, INTERVAL_MS);
+    }
+
+    /** Reports a blocked read. It copies LOG and FILE, which other threads cannot access until the first read ends. */
+    private static final class Watchdog implements Runnable {
+        private final Logger log = LOG;
+        private final Path file = FILE;
+        private volatile boolean isReading;
+        private volatile long startedMs;
+
+        @Override
+        public void run() {
+            if (isReading && Time.SYSTEM.hiResClockMs() - startedMs > BLOCKED_MS) {
+                log.warn("Reading {} is blocked. Check its file system. Until the read returns, a starting node " +
+                    "waits, and a running node keeps its observer list.", file);
+            }
+        }
     }
 
     /** Whether this node has a list, even one that an operator has emptied to promote all observers. */
@@ -43,12 +66,23 @@ final class ObserverIds {
         return !last.isEmpty() || hasReadFile;
     }
 
+    private static Set<Integer> readVariable() {
+        try {
+            return parse(System.getenv().getOrDefault(IDS_VARIABLE, ""));
+        } catch (IllegalArgumentException e) {
+            LOG.error("{} is invalid, and none of its ids apply: {}. Correct it, and restart this node.",
+                IDS_VARIABLE, e.getMessage());
+            return Collections.emptySet();
+        }
+    }
+
     private static synchronized void read() {
-        Path file = Paths.get(System.getenv().getOrDefault(FILE_VARIABLE, "/opt/kafka/observer.ids"));
+        WATCHDOG.startedMs = Time.SYSTEM.hiResClockMs();
+        WATCHDOG.isReading = true;
         String problem = "";
         try {
-            if (!Files.isRegularFile(file) || Files.size(file) > MAX_BYTES) throw new IOException("no file or over 1 MB");
-            Set<Integer> ids = parse(Files.readAllBytes(file));
+            if (!Files.isRegularFile(FILE) || Files.size(FILE) > MAX_BYTES) throw new IOException("no file or over 1 MB");
+            Set<Integer> ids = parse(decode(Files.readAllBytes(FILE)));
             // A read may see a partly written file, so remove a broker only when all recent reads have omitted it.
             if (RECENT.isEmpty() && ids.isEmpty()) RECENT.add(last);
             RECENT.add(ids);
@@ -59,29 +93,27 @@ final class ObserverIds {
         } catch (Exception e) {
             problem = e.toString();
         }
-        log(file, problem);
+        log(problem);
+        WATCHDOG.isReading = false;
     }
 
-    private static void log(Path file, String problem) {
-        String message = "Observer ids from " + file + ": " + last + (problem.isEmpty() ? "" : ": " + problem);
+    private static void log(String problem) {
+        String message = "Observer ids from " + FILE + ": " + last + (problem.isEmpty() ? "" : ": " + problem);
         if (message.equals(lastMessage)) return;
         lastMessage = message;
 
-        boolean isUnused = !hasReadFile && System.getenv(FILE_VARIABLE) == null && Files.notExists(file);
+        boolean isUnused = !hasReadFile && System.getenv(FILE_VARIABLE) == null && Files.notExists(FILE);
         if (problem.isEmpty() || isUnused) LOG.info(message);
         else if (hasReadFile) LOG.warn("{}. This node keeps its list.", message);
         else LOG.error("{}. Until the file is repaired, all other brokers can join the ISR and become leaders.", message);
     }
 
-    private static Set<Integer> parse(byte[] content) throws IOException {
+    private static String decode(byte[] content) {
         boolean isUtf16 = new String(content, StandardCharsets.ISO_8859_1).matches("(?s)(\\xff\\xfe|\\xfe\\xff).*");
-        String text = new String(content, isUtf16 ? StandardCharsets.UTF_16 : StandardCharsets.UTF_8)
-            .replaceAll("#[^\\v\\x00]*|[\\v\\p{Z}\\x{feff}]", " ");
-        for (String word : text.split("[\\s,]+")) {
-            if (!word.matches("\\d{0,9}")) throw new IOException(String.format("'%.40s' is not a broker id", word));
-        }
-        Set<Integer> ids = ObserverList.parseIds(text);
-        if (ids.isEmpty() && text.contains(",")) throw new IOException("commas without a broker id");
-        return ids;
+        return new String(content, isUtf16 ? StandardCharsets.UTF_16 : StandardCharsets.UTF_8);
+    }
+
+    private static Set<Integer> parse(String text) {
+        return ObserverList.parseIds(text.replaceAll("#[^\\v\\x00]*|[\\v\\p{Z}\\x{feff}]", " "));
     }
 }

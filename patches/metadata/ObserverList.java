@@ -1,7 +1,7 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 package org.apache.kafka.metadata.observer;
 
-import java.util.Arrays;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.stream.Collectors;
@@ -40,10 +40,19 @@ public abstract class ObserverList {
         return false;
     }
 
+    /** Parses ids that are separated by commas or white space. Any other word causes an IllegalArgumentException. */
     static Set<Integer> parseIds(String text) {
-        return Arrays.stream(text.split("[\\s,]+"))
-            .filter(word -> word.matches("\\d{1,9}"))
-            .map(Integer::valueOf)
-            .collect(Collectors.toSet());
+        Set<Integer> ids = new HashSet<>();
+        for (String word : text.split("[\\s,]+")) {
+            if (word.isEmpty()) continue;
+            if (!isBrokerId(word)) throw new IllegalArgumentException(String.format("'%.40s' is not a broker id", word));
+            ids.add(Integer.valueOf(word));
+        }
+        if (ids.isEmpty() && text.contains(",")) throw new IllegalArgumentException("commas without a broker id");
+        return ids;
+    }
+
+    static boolean isBrokerId(String word) {
+        return word.matches("0*\\d{1,10}") && Long.parseLong(word) <= Integer.MAX_VALUE;
     }
 }

@@ -5,7 +5,7 @@ import java.util.Arrays;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Set;
-import java.util.regex.Pattern;
+import java.util.function.Predicate;
 import java.util.stream.Collectors;
 
 /** The syntax of all observer.* settings, and their parsed values for one topic. This class only parses. */
@@ -14,8 +14,7 @@ public final class ObserverSettings {
     static final int OFF = -1;
 
     enum Setting {
-        // The quantifier *+ is possessive. With backtracking, a long list would overflow the stack.
-        BROKER_IDS("broker.ids", " *(\\d{1,9} *(, *\\d{1,9} *)*+)?", "comma-separated broker ids"),
+        BROKER_IDS("broker.ids", ObserverSettings::isIdList, "comma-separated broker ids"),
         RACKS("racks", "[^\\[\\]]*", "comma-separated rack names, without brackets"),
         COUNT("count", "\\d{1,4}", "a number of replicas"),
         PROMOTION("promotion", "none|under-min-isr|under-replicated|always",
@@ -28,12 +27,16 @@ public final class ObserverSettings {
             "2 to 2000000000 offsets, or -1 for no gap");
 
         final String key;
-        private final Pattern valid;
+        private final Predicate<String> valid;
         private final String expected;
 
-        Setting(String key, String valid, String expected) {
+        Setting(String key, String regex, String expected) {
+            this(key, value -> value.matches(regex), expected);
+        }
+
+        Setting(String key, Predicate<String> valid, String expected) {
             this.key = key;
-            this.valid = Pattern.compile(valid);
+            this.valid = valid;
             this.expected = expected;
         }
 
@@ -43,7 +46,7 @@ public final class ObserverSettings {
 
         /** Returns why a value is invalid, or null. */
         String problem(String value) {
-            return valid.matcher(value).matches() ? null : "Expected " + expected;
+            return valid.test(value) ? null : "Expected " + expected;
         }
 
         boolean worksWithZooKeeper() {
@@ -86,6 +89,12 @@ public final class ObserverSettings {
         leaseMs = (int) parseNumber(values.get(Setting.LEASE_MS));
         savedMaxBytes = parseNumber(values.get(Setting.SAVED_MAX_BYTES));
         offsetGap = (int) parseNumber(values.get(Setting.OFFSET_GAP));
+    }
+
+    private static boolean isIdList(String value) {
+        if (!value.matches("[\\d, ]*")) return false;
+        return value.trim().isEmpty() ||
+            Arrays.stream(value.split(",", -1)).map(String::trim).allMatch(ObserverList::isBrokerId);
     }
 
     private static long parseNumber(String value) {

@@ -83,32 +83,36 @@ const (
 )
 
 var (
-	limitPattern   = regexp.MustCompile(`^(-1|[1-9]\d{3,8})$`)
+	isLimit        = regexp.MustCompile(`^(-1|[1-9]\d{3,8})$`).MatchString
 	observerValues = map[Setting]struct {
-		pattern  *regexp.Regexp
+		isValid  func(string) bool
 		expected string
 	}{
-		SettingIDs: {
-			pattern:  regexp.MustCompile(`^ *(\d{1,9} *(, *\d{1,9} *)*)?$`),
-			expected: "comma-separated broker ids",
-		},
+		SettingIDs: {isValid: isIDList, expected: "comma-separated broker ids"},
 		SettingRacks: {
-			pattern:  regexp.MustCompile(`^[^\[\]]*$`),
+			isValid:  regexp.MustCompile(`^[^\[\]]*$`).MatchString,
 			expected: "comma-separated rack names, without brackets",
 		},
-		SettingCount: {pattern: regexp.MustCompile(`^\d{1,4}$`), expected: "a number of replicas"},
+		SettingCount: {isValid: regexp.MustCompile(`^\d{1,4}$`).MatchString, expected: "a number of replicas"},
 		SettingPromotion: {
-			pattern:  regexp.MustCompile(`^(none|under-min-isr|under-replicated|always)$`),
+			isValid:  regexp.MustCompile(`^(none|under-min-isr|under-replicated|always)$`).MatchString,
 			expected: "none, under-min-isr, under-replicated or always",
 		},
-		SettingMaxLag: {pattern: limitPattern, expected: "1000 to 999999999 milliseconds, or -1 for no bound"},
-		SettingLease:  {pattern: limitPattern, expected: "1000 to 999999999 milliseconds, or -1 for no lease"},
+		SettingMaxLag: {isValid: isLimit, expected: "1000 to 999999999 milliseconds, or -1 for no bound"},
+		SettingLease:  {isValid: isLimit, expected: "1000 to 999999999 milliseconds, or -1 for no lease"},
 		SettingOffsetGap: {
-			pattern:  regexp.MustCompile(`^(-1|[2-9]|[1-9]\d{1,8}|1\d{9}|2000000000)$`),
+			isValid:  regexp.MustCompile(`^(-1|[2-9]|[1-9]\d{1,8}|1\d{9}|2000000000)$`).MatchString,
 			expected: "2 to 2000000000 offsets, or -1 for no gap",
 		},
 	}
 )
+
+func isIDList(value string) bool {
+	return strings.Trim(value, " ") == "" || lo.EveryBy(strings.Split(value, ","), func(word string) bool {
+		_, err := strconv.ParseUint(strings.Trim(word, " "), 10, 31)
+		return err == nil
+	})
+}
 
 // ObserverList is the union of the brokers with these IDs and the brokers in these racks. Both are sorted sets.
 type ObserverList struct {
@@ -267,7 +271,7 @@ func ParseObservers(configs map[string]string, zooKeeper bool) Observers {
 		switch {
 		case zooKeeper && needsKRaft:
 			o.Invalid[key] = "requires KRaft"
-		case !observerValues[setting].pattern.MatchString(value):
+		case !observerValues[setting].isValid(value):
 			o.Invalid[key] = "expected " + observerValues[setting].expected
 		case topic == ClusterDefault:
 			o.defaults.set(setting, value)

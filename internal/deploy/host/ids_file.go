@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"strconv"
 	"strings"
 
 	"golang.org/x/text/encoding/unicode"
@@ -18,7 +19,6 @@ const maxIDsFileBytes = 1 << 20
 var (
 	idsFileIgnored = regexp.MustCompile(`#[^\n-\r\x{85}\x{2028}\x{2029}\x00]*|[\x{85}\p{Z}\x{feff}]`)
 	idsFileWord    = regexp.MustCompile(`[^\s\v,]+`)
-	brokerID       = regexp.MustCompile(`^\d{1,9}$`)
 )
 
 // validateIDsFile returns the reason why a node would reject an observer.ids file, or nil.
@@ -38,7 +38,7 @@ func validateIDsFile(file io.Reader) error {
 	text := idsFileIgnored.ReplaceAllString(string(content), " ")
 	words := idsFileWord.FindAllString(text, -1)
 	for _, word := range words {
-		if !brokerID.MatchString(word) {
+		if _, err := strconv.ParseUint(word, 10, 31); err != nil {
 			return fmt.Errorf("%.40q is not a broker ID", word)
 		}
 	}

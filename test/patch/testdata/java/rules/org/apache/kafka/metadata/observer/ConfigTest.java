@@ -85,7 +85,7 @@ class ConfigTest {
 
     @Test
     void malformedIdsAreRejected() {
-        for (String text : List.of("4;5", "x", "4,", ",4", "-4", "4 5", "1234567890", "[4]")) {
+        for (String text : List.of("4;5", "x", "4,", ",4", "-4", "4 5", "2147483648", "[4]")) {
             assertFalse(isValid(IDS, text, true), text);
         }
     }
@@ -177,7 +177,7 @@ class ConfigTest {
             read(file, "9");
             Files.write(file, c.text().getBytes(c.charset()));
             read(file, null);
-            assertEquals(Objects.requireNonNullElse(c.ids(), Set.of(9)), observers(), c.name());
+            assertEquals(Objects.requireNonNullElse(c.ids(), Set.of(9)), ObserverIds.last, c.name());
         }
     }
 
