@@ -63,7 +63,7 @@ func testControllerRules(t *testing.T, h *harness) {
 		classes = append(classes, "ImageTest")
 	}
 	if slices.Contains(withTestJars, h.version) {
-		classes = append(classes, "ControllerTest", "OverrideTest", "PlacementTest")
+		classes = append(classes, "ControllerTest", "OverrideTest", "PlacementTest", "ProposalTest")
 	}
 	if strings.HasPrefix(h.version, "4.") && slices.Contains(withTestJars, h.version) {
 		classes = append(classes, "ElrTest")

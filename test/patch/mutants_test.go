@@ -87,6 +87,9 @@ var mutants = map[string][]mutant{
 			from: "time.hiResClockMs - leaderAnsweredMs > replicaLagTimeMaxMs",
 			to:   "false",
 		},
+		{hook: "isr-check", test: "ProposalTest#anObserverIsRejectedUntilTheFilesAgree"},
+		{hook: "isr-check-min-isr", test: "PartitionTest#aProposalIncludesTheMinIsrOfTheLeader"},
+		{hook: "isr-backoff", test: "PartitionTest#aRejectedFollowerIsProposedAgainAfterAtMostFiveSeconds"},
 		{
 			hook: "isr-hold",
 			test: "PartitionTest#aPromotedObserverStaysForAWhileAfterAFullReplicaHasReturned",

@@ -35,12 +35,16 @@ import org.apache.kafka.common.requests.ApiError;
 import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.metadata.PartitionRegistration;
 import org.apache.kafka.metadata.Replicas;
+import org.apache.kafka.metadata.observer.ObserverProposal;
 import org.apache.kafka.server.common.ApiMessageAndVersion;
 import org.apache.kafka.server.common.TopicIdPartition;
 
 /** A KRaft controller without a quorum, on top of the context of upstream's tests, which is private there. */
 final class Controller {
     private static final String CONTEXT = "org.apache.kafka.controller.ReplicationControlManagerTest$ReplicationControlTestContext";
+
+    /** The min.insync.replicas that leaders send with their proposals, or null if they are unpatched. */
+    Integer leaderMinIsr = 1;
 
     private final Object context;
     private final ReplicationControlManager manager;
@@ -138,6 +142,7 @@ final class Controller {
         for (int broker : isr) {
             data.newIsrWithEpochs().add(new AlterPartitionRequestData.BrokerState().setBrokerId(broker).setBrokerEpoch(epoch(broker)));
         }
+        if (leaderMinIsr != null) ObserverProposal.addMinIsr(data.newIsrWithEpochs().get(0), leaderMinIsr);
         Uuid topicId = manager.getTopicId(topic);
         ControllerResult<AlterPartitionResponseData> result = manager.alterPartition(
             ControllerRequestContextUtil.anonymousContextFor(ApiKeys.ALTER_PARTITION, (short) 3),

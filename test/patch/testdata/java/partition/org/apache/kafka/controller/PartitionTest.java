@@ -6,6 +6,7 @@
  */
 package org.apache.kafka.controller;
 
+import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -63,6 +64,54 @@ public class PartitionTest extends PartitionFixture {
         configure(Map.of("observer.broker.ids", ""));
         fetch(104);
         assertEquals(isr(LEADER, 102, 104), proposals(), "promoted by hand");
+    }
+
+    @Test
+    public void aProposalIncludesTheMinIsrOfTheLeader() {
+        lead(List.of(LEADER, 102), List.of(), List.of(), LEADER);
+        fetch(102);
+        var proposed = alterPartitionManager().isrUpdates().head().leaderAndIsr().isrWithBrokerEpoch();
+        assertEquals(List.of(2), proposed.stream().flatMap(member -> member.unknownTaggedFields().stream())
+            .map(field -> ByteBuffer.wrap(field.data()).getInt()).toList());
+    }
+
+    /** The controller rejects follower 103 twice, some time apart. */
+    private void rejectTwice(long apartMs) {
+        fetch(103);
+        alterPartitionManager().failIsrUpdate(Errors.INELIGIBLE_REPLICA);
+        time().sleep(apartMs);
+        fetch(103);
+        alterPartitionManager().failIsrUpdate(Errors.INELIGIBLE_REPLICA);
+    }
+
+    @Test
+    public void aRejectedFollowerIsProposedAgainAfterAtMostFiveSeconds() {
+        lead(List.of(LEADER, 102, 103), List.of(), List.of(), LEADER, 102);
+        rejectTwice(20_000);
+        time().sleep(4999);
+        fetch(103);
+        assertEquals(List.of(), proposals());
+
+        append();
+        fetch(102, 20, 0);
+        assertEquals(20, partition().localLogOrException().highWatermark(), "writes do not wait for it");
+
+        time().sleep(1);
+        fetch(103, 20, 0);
+        assertEquals(isr(LEADER, 102, 103), proposals());
+    }
+
+    @Test
+    public void aRejectedFollowerLeavesRoomForOtherChangesWhichEndItsDelay() {
+        lead(List.of(LEADER, 102, 103), List.of(), List.of(), LEADER);
+        rejectTwice(100);
+        fetch(103);
+        fetch(102);
+        assertEquals(isr(LEADER, 102), proposals());
+
+        alterPartitionManager().completeIsrUpdate(2);
+        fetch(103);
+        assertEquals(isr(LEADER, 102, 103), proposals());
     }
 
     @Test
