@@ -21,14 +21,13 @@ func StartMinimal(t *testing.T, spec localkafka.Spec, observers ...int32) Fixtur
 	t.Helper()
 	spec.Classpath = PatchedWith(t, VersionFor(spec.Mode), versions.Minimal).Patched
 	f := Start(t, spec)
-	require.NoError(t, WriteObserverIDs(f.Cluster, observers...))
-	require.NoError(t, AwaitObserverIDs(t.Context(), f.Cluster, observers...))
+	require.NoError(t, SetObserverIDs(t.Context(), f.Cluster, f.Cluster.Nodes, observers...))
 	return f
 }
 
-// WriteObserverIDs replaces the observer.ids file of every node.
-func WriteObserverIDs(c *localkafka.Cluster, observers ...int32) error {
-	for _, node := range c.Nodes {
+// WriteObserverIDs replaces the observer.ids file of each node.
+func WriteObserverIDs(nodes []*localkafka.Node, observers ...int32) error {
+	for _, node := range nodes {
 		if err := renameio.WriteFile(node.IDsPath(), []byte(joinIDs(observers)+"\n"), 0o644); err != nil {
 			return err
 		}
@@ -36,12 +35,16 @@ func WriteObserverIDs(c *localkafka.Cluster, observers ...int32) error {
 	return nil
 }
 
-// AwaitObserverIDs waits until every responsive broker and controller has applied the observer list. It reads their log
-// files, because the minimal profile does not report the list in any other way.
-func AwaitObserverIDs(ctx context.Context, c *localkafka.Cluster, observers ...int32) error {
+// SetObserverIDs calls [WriteObserverIDs], and waits until the responsive nodes have applied the list. It reads their
+// log files, because the minimal profile does not report the list in any other way.
+func SetObserverIDs(ctx context.Context, c *localkafka.Cluster, nodes []*localkafka.Node, observers ...int32) error {
+	if err := WriteObserverIDs(nodes, observers...); err != nil {
+		return err
+	}
+
 	want := "[" + joinIDs(observers) + "]"
 	return c.Await(ctx, Patience, "the nodes have read observer.ids", func(context.Context) error {
-		for _, node := range c.Nodes {
+		for _, node := range nodes {
 			if node.ID == localkafka.ZooKeeperID || !node.Responsive() {
 				continue
 			}

@@ -35,7 +35,7 @@ func rollThroughProfiles(t *testing.T, version string, mode versions.Mode) {
 		},
 		Properties: map[string]string{"min.insync.replicas": "1"},
 	})
-	require.NoError(f, framework.WriteObserverIDs(f.Cluster, observer))
+	require.NoError(f, framework.WriteObserverIDs(f.Cluster.Nodes, observer))
 	f.Create("orders", []int32{1, 2, observer})
 	f.AwaitISR("orders", 1, 2, observer)
 	traffic := f.StartTraffic("orders", 100)

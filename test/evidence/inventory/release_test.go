@@ -190,21 +190,27 @@ func TestReleaseTasks(t *testing.T) {
 }
 
 func TestPlans(t *testing.T) {
+	withZooKeeper := lo.Without(scenario.Basic, "S6")
 	for _, tc := range []struct {
 		name    string
 		targets []string
+		ids     []string
 	}{
-		{name: "minimal", targets: []string{"4.1.0-kraft-minimal", "3.7.1-zk-minimal"}},
-		{name: "zookeeper", targets: []string{"3.9.2-zk"}},
-		{name: "3.9.2-kraft-minimal", targets: []string{"3.9.2-kraft-minimal"}},
+		{
+			name:    "minimal",
+			targets: []string{"4.1.0-kraft-minimal", "3.7.1-zk-minimal"},
+			ids:     slices.Concat(scenario.Basic, withZooKeeper),
+		},
+		{name: "zookeeper", targets: []string{"3.9.2-zk"}, ids: withZooKeeper},
+		{name: "3.9.2-kraft-minimal", targets: []string{"3.9.2-kraft-minimal"}, ids: scenario.Basic},
 	} {
-		t.Run(tc.name+" runs S1 to S8", func(t *testing.T) {
+		t.Run(tc.name+" runs the basic scenarios", func(t *testing.T) {
 			plans, err := Plans(tc.name)
 			require.NoError(t, err)
 			targets := lo.Map(plans, func(p scenario.Plan, _ int) string { return evidence.Target(p) })
 			ids := lo.Map(plans, func(p scenario.Plan, _ int) string { return p.Scenario })
 			assert.Equal(t, tc.targets, slices.Compact(targets))
-			assert.Equal(t, slices.Repeat(scenario.Original, len(tc.targets)), ids)
+			assert.Equal(t, tc.ids, ids)
 		})
 	}
 }

@@ -46,7 +46,7 @@ func Parts() []Part {
 		column("3.7.1", versions.ZK, versions.Minimal),
 	)
 	zooKeeper := lo.Filter(column("3.9.2", versions.ZK, versions.Full), func(p scenario.Plan, _ int) bool {
-		return slices.Contains(scenario.Original, p.Scenario)
+		return slices.Contains(scenario.Basic, p.Scenario)
 	})
 
 	// The matrix already includes a one-minute soak run with seed 1, so the longer runs use other seeds.

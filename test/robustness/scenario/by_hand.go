@@ -17,8 +17,7 @@ func (l *Lab) writeObserverIDs(observers []int32) {
 	began := l.Rec.Now()
 	l.Rec.Record(history.Event{Config: &history.Config{Observers: []int32{}, Began: began}})
 
-	l.must(framework.WriteObserverIDs(l.Cluster, observers...))
-	l.must(framework.AwaitObserverIDs(l.ctx, l.Cluster, observers...))
+	l.must(framework.SetObserverIDs(l.ctx, l.Cluster, l.Cluster.Nodes, observers...))
 	l.Rec.Record(history.Event{Config: &history.Config{Observers: append([]int32{}, observers...), Began: began}})
 }
 

@@ -53,7 +53,7 @@ func changeScenarios() []Scenario {
 			},
 		},
 		{
-			ID:     "S6",
+			ID:     "S34",
 			Title:  "brokers that miss configuration changes, one frozen and one offline",
 			Expect: "they follow the list as soon as they are back; no proposal is rejected after that",
 			Run: func(l *Lab) {
@@ -69,9 +69,9 @@ func changeScenarios() []Scenario {
 				l.Heal(killed)
 				l.AwaitISRWithout(Observer)
 				l.AwaitWrites()
-				before := l.CountLogLines("INELIGIBLE_REPLICA")
+				before := l.countRejections()
 				l.Hold(5 * time.Second)
-				l.Rec.Mark("rejected", int64(l.CountLogLines("INELIGIBLE_REPLICA")-before), "")
+				l.Rec.Mark("rejected", l.countRejections()-before, "")
 			},
 			Check: func(e *Evaluation) {
 				n, ok := e.History.Mark("rejected")

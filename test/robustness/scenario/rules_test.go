@@ -94,6 +94,12 @@ var corruptions = map[string]corruption{
 	"the observer has left the ISR":    samples(allInSync),
 	"every node was restarted":         dropMarks("restarted"),
 
+	// Different observer.ids files.
+	"the controller rejects the": marks("rejected", 0),
+	"the leaders back off":       marks("rejected", 500),
+	"while the files differ":     samples(allInSync),
+	"it joins once the files":    samples(func(p *history.Partition) { p.ISR = []int32{1, 2, 3} }),
+
 	// Promotion.
 	"the ISR shrank under load":          samples(allInSync),
 	"until writes resumed":               writesStop,
@@ -179,8 +185,10 @@ func TestEveryRuleRejectsABadHistory(t *testing.T) {
 	tier.Slow(t)
 	runs, err := evidence.Load("../../../evidence")
 	require.NoError(t, err)
+	extra, err := evidence.Load("testdata") // runs of the scenarios that evidence/ lacks
+	require.NoError(t, err)
 	tested := map[string]bool{}
-	for _, run := range runs {
+	for _, run := range slices.Concat(runs, extra) {
 		for _, f := range findings(run.Outcome) {
 			if tested[f.Rule] {
 				continue

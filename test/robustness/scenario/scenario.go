@@ -129,13 +129,13 @@ func (s Scenario) NewPlan(version string, mode versions.Mode) Plan {
 	return p
 }
 
-// Original lists the basic scenarios, from the project's original design. Only these apply to the minimal profile.
-var Original = []string{"S1", "S2", "S3", "S4", "S5", "S6", "S7", "S8"}
+// Basic lists the scenarios that also apply to the minimal profile. S1 to S8 come from the project's original design.
+var Basic = []string{"S1", "S2", "S3", "S4", "S5", "S6", "S7", "S8", "S34"}
 
 // WhyNot returns why the scenario does not apply to a plan, or "" if it does.
 func (s Scenario) WhyNot(p Plan) string {
-	if p.isMinimal() && !slices.Contains(Original, s.ID) {
-		return "the minimal profile runs only S1 to S8"
+	if p.isMinimal() && !slices.Contains(Basic, s.ID) {
+		return "the minimal profile runs only S1 to S8 and S34"
 	}
 	if s.SkipReason == nil {
 		return ""
@@ -162,7 +162,7 @@ func (p Plan) nodes() []int32 {
 func All() []Scenario {
 	all := slices.Concat(crashScenarios(), changeScenarios(), promotionScenarios(), dataLossScenarios(),
 		upgradeScenarios(), randomScenarios(), regionScenarios(), partitionScenarios(), failoverScenarios(),
-		[]Scenario{twoSitesScenario(), migrationScenario(), logDirScenario(), scaleScenario()})
+		[]Scenario{differentFilesScenario(), twoSitesScenario(), migrationScenario(), logDirScenario(), scaleScenario()})
 	slices.SortStableFunc(all, func(a, b Scenario) int { return a.row() - b.row() })
 	return all
 }
