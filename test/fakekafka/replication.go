@@ -362,9 +362,10 @@ func (c *Cluster) truncateTail(p *partition, broker int32, observer bool) bool {
 		observers, _ := c.viewOf(broker).roles(p)
 		mustSave := recovering || len(observers) > 0
 		safe := !saves || c.save(p, broker, offset) || !mustSave
-		if stops || !safe {
+		blocked := recovering && defaults["observer.saved.max.bytes"] == "0"
+		if stops || !safe || saves && blocked {
 			l.stop(p, offset, safe)
-			l.savingDisabled = recovering && defaults["observer.saved.max.bytes"] == "0"
+			l.savingDisabled = blocked
 			l.onlyAwaitsSave = !stops
 			return false
 		}

@@ -3,15 +3,13 @@ package observerctl
 import (
 	"context"
 	"fmt"
-	"path/filepath"
-	"slices"
 
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/export"
+	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
@@ -63,11 +61,11 @@ func (o *copyOptions) run(ctx context.Context, env *Env, dir string, selection o
 	}
 	defer client.Close()
 
-	// After the observers were elected, an export may consist only of their safety copies.
+	// --all is advised before it is known whether the recovery exports anything.
 	exported, err := openExport(env, dir, selection)
-	onlyPrecautions := o.all && errkind.Of(err) == errkind.Invalid &&
-		slices.Contains(export.Nested(dir), filepath.Join(dir, recovery.PrecautionDir))
-	if err != nil && !onlyPrecautions {
+	report, _ := state.LoadFindings(s)
+	nothingWasLost := !report.Began.IsZero() && len(report.Exports) == 0 && errkind.Of(err) == errkind.Invalid
+	if err != nil && (!o.all || !nothingWasLost) {
 		return err
 	}
 
@@ -113,8 +111,8 @@ func planCopies(env *Env, destinations []string, jobs map[string]*export.Copy) *
 		records := job.Records - job.Aborted - job.Open
 		total += records
 		lines = append(lines, fmt.Sprintf("%s will be appended to %s.", textutil.Count(records, "record"), topic))
-		if job.Present {
-			lines = append(lines, "Skipped: records that "+topic+" still has.")
+		if job.Present > 0 {
+			lines = append(lines, fmt.Sprintf("Skipped: %s that %s still has.", textutil.Count(job.Present, "record"), topic))
 		}
 		if job.Aborted+job.Open > 0 {
 			lines = append(lines, fmt.Sprintf("Skipped: %s of aborted transactions, and %s of open transactions.",

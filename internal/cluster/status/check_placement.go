@@ -139,23 +139,27 @@ func chooseObservers(f *facts, topics []string) (advice.Kind, advice.Targets, ad
 		return advice.Demote, targets, advice.Forecast{Effect: advice.RelistsObservers}
 	}
 
+	// A new default list does not help the topics with their own lists. They get it in the next round, as above.
+	selected := f.topicsToProtect()
+	hasOwnList := func(topic string, _ int) bool { return f.snapshot.Observers.Own(topic).List.Known }
+	selected.IgnoredTopics = append(selected.IgnoredTopics, lo.Filter(topics, hasOwnList)...)
+
 	candidates := operate.ObserverCandidates(f.snapshot)
 	protects := advice.Forecast{GainObserver: f.Protection.Unprotected}
 	// Prefer brokers that are already observers of other topics. They may have no replica of these topics yet, so advise
 	// the protect command, which adds replicas. The demote command would only change their role.
 	if observing := lo.Filter(candidates, func(id int32, _ int) bool { return f.byID[id].Observer }); len(observing) > 0 {
-		targets := f.topicsToProtect()
-		targets.Brokers = slices.Sorted(slices.Values(observing))
-		return advice.Protect, targets, protects
+		selected.Brokers = slices.Sorted(slices.Values(observing))
+		return advice.Protect, selected, protects
 	}
 	if targets, found := operate.StandbyRack(f.snapshot); found {
-		targets.IgnoredTopics = f.topicsToProtect().IgnoredTopics
+		targets.IgnoredTopics = selected.IgnoredTopics
 		return advice.Protect, targets, protects
 	}
 	if len(candidates) > 0 {
 		return advice.Demote, onBrokers(candidates[len(candidates)-1]), advice.Forecast{Condition: advice.IfMeantToObserve}
 	}
-	return advice.ChooseObserver, f.topicsToProtect(), advice.Forecast{}
+	return advice.ChooseObserver, selected, advice.Forecast{}
 }
 
 func checkReplicasMissing(f *facts) *Finding {

@@ -107,8 +107,9 @@ func (d *drill) checkProducer() error {
 func (d *drill) checkFailover(racks []string) error {
 	d.countCheck(CheckFailover)
 	d.failoverCompleted = true
-	// If all nodes are reachable again, the old site may have returned before the elections and kept its leaders.
-	d.failedOver = d.layout.hasSites() && len(d.stranded) > 0 && slices.Equal(racks, []string{d.layout.rackOf(d.observers[0])})
+	// If a part of the old site is reachable again, it may have returned before the elections and kept its leaders.
+	d.failedOver = d.layout.hasSites() && lo.Every(d.stranded, d.full) &&
+		slices.Equal(racks, []string{d.layout.rackOf(d.observers[0])})
 	site := lo.Filter(d.running(brokers), func(id int32, _ int) bool { return slices.Contains(racks, d.layout.rackOf(id)) })
 	protected := lo.Filter(d.partitions, func(p Partition, _ int) bool {
 		return lo.Some(d.cluster.Partition(p.Topic, p.Index).Replicas, site)

@@ -148,16 +148,14 @@ func (d *drill) requireOnLeader(p Partition, values []string) error {
 
 // checkAvailability compares the number of writable partitions that status reports with actual writes.
 func (d *drill) checkAvailability(r *status.Report) error {
-	if !d.traffic {
+	// If the quorum is behind the link, status reports that side. The applications still write to the fenced brokers
+	// beside them, if those have led a partition.
+	wasLedHere := func(p Partition) bool { return !d.layout.isLinked(d.cluster.Partition(p.Topic, p.Index).Replicas[0]) }
+	if !d.traffic || d.quorumIsBehindLink() && slices.ContainsFunc(d.partitions, wasLedHere) {
 		return nil
 	}
 	d.countCheck(CheckWritable)
 	unchecked := d.countUnchecked() + lo.CountBy(d.partitions, d.hidesStall)
-	if d.quorumIsBehindLink() { // the applications still send these writes to the fenced brokers beside them
-		unchecked += lo.CountBy(d.partitions, func(p Partition) bool {
-			return !d.layout.isLinked(d.cluster.Partition(p.Topic, p.Index).Replicas[0])
-		})
-	}
 	writable := d.countWritable()
 
 	// Status may report a partition as uncertain only if a fault hides its state. A write that hangs can succeed once the

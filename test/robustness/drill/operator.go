@@ -250,7 +250,7 @@ func (d *drill) possible(s step) bool {
 	switch {
 	case s.Forecast.Condition == advice.IfDisksLost && len(d.inReach(s.Forecast.LostDisks)) > 0:
 		return false
-	case s.Kind == advice.StartBrokers && d.quorumIsBehindLink():
+	case (s.Kind == advice.StartBrokers || s.runs("failover")) && d.quorumIsBehindLink():
 		return false // the brokers on this side only appear to be offline
 	case startsNodes(s.Step), s.Kind == advice.RestartBrokers:
 		return len(d.inReach(d.nodesOf(s.Step))) > 0

@@ -13,6 +13,7 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/kafka/recordbatch"
+	"observer-patch/internal/cluster/recovery/txn"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
@@ -35,8 +36,8 @@ type Copy struct {
 	Counts
 	// Written counts the records that the destination has acknowledged.
 	Written int64 `json:"written"`
-	// Present is set if records are left out, because they are still in the destination at their original offsets.
-	Present bool `json:"present,omitempty"`
+	// Present counts further records, which consumers can still read in the destination at their original offsets.
+	Present int64 `json:"present,omitempty"`
 	// ChangesPartitions is set if some records go to a different partition number, because the destination has fewer
 	// partitions than the original topic.
 	ChangesPartitions bool `json:"-"`
@@ -46,6 +47,20 @@ type Copy struct {
 	snapshot    *kafka.Snapshot
 	destination *kafka.Topic
 	limits      kafka.Limits
+	// epochs caches the offsets of leader epochs in the destination. skipped holds the batches that Present counts.
+	epochs  map[epochKey]kafka.OffsetRange
+	skipped map[position]bool
+}
+
+type epochKey struct{ partition, epoch int32 }
+
+type position struct {
+	epochKey
+	offset int64
+}
+
+func positionOf(b exportedBatch) position {
+	return position{epochKey{b.origin.Partition, b.Header.PartitionLeaderEpoch}, b.BaseOffset}
 }
 
 // PlanCopy verifies the export, and checks that the destination would accept and retain every record. It returns an
@@ -62,11 +77,13 @@ func (e Export) PlanCopy(
 		return nil, fmt.Errorf("read the configuration of %s: %w", destination, err)
 	}
 
-	if err := c.skipPresent(ctx); err != nil {
-		return nil, err
-	}
-
-	err = c.source.readDistinct(ctx, func(b exportedBatch) error {
+	c.epochs, c.skipped = map[epochKey]kafka.OffsetRange{}, map[position]bool{}
+	err = e.readDistinct(ctx, func(b exportedBatch) error {
+		if present, err := c.isPresent(ctx, b); present || err != nil {
+			c.Present += int64(len(b.records))
+			c.skipped[positionOf(b)] = true
+			return err
+		}
 		c.add(b)
 		if !b.outcome.isVisible() {
 			return nil
@@ -83,29 +100,36 @@ func (e Export) PlanCopy(
 	return c, nil
 }
 
-// skipPresent removes the segments that the destination's leaders have. An export contains such segments as a
-// precaution, or because their replica was elected afterwards.
-func (c *Copy) skipPresent(ctx context.Context) (err error) {
-	c.source = c.source.Where(func(s Segment) bool {
-		p := c.snapshot.Partition(c.destination.Name, s.Partition)
-		if err != nil || s.Find(c.snapshot) != c.destination || s.OneTransaction || p == nil || p.Leader == kafka.None {
-			return true
-		}
-
-		// Two logs that have the same epoch at an offset are identical up to that offset (KIP-101).
-		id := kafka.PartitionID{Topic: c.destination.Name, Partition: s.Partition}
-		var start, end int64
-		if end, err = c.client.LeaderEpochEnd(ctx, p.Leader, id, s.LastEpoch); err == nil && s.LastEpoch > 0 {
-			start, err = c.client.LeaderEpochEnd(ctx, p.Leader, id, s.LastEpoch-1)
-		}
-		isPresent := max(start, p.Log(p.Leader).Start.Value) < s.Until && s.Until <= end
-		c.Present = c.Present || isPresent
-		return !isPresent
-	})
-	if err != nil {
-		return fmt.Errorf("check whether %s still has the records: %w", c.destination.Name, err)
+// isPresent reports whether consumers can read the batch in the destination. An export contains such batches as a
+// precaution, or because their replica was elected or their transaction was committed afterwards.
+func (c *Copy) isPresent(ctx context.Context, b exportedBatch) (_ bool, err error) {
+	p, exists := health.Find(c.snapshot, c.partitionFor(b))
+	if !exists || !p.HasLeader() || b.origin.Find(c.snapshot) != c.destination {
+		return false, nil
 	}
-	return nil
+
+	// Two logs that have the same epoch at an offset have the same batch there (KIP-101).
+	key := positionOf(b).epochKey
+	offsets, cached := c.epochs[key]
+	if !cached {
+		offsets.Until, err = c.client.LeaderEpochEnd(ctx, p.Leader, p.PartitionID(), key.epoch)
+		if err == nil && key.epoch > 0 {
+			offsets.From, err = c.client.LeaderEpochEnd(ctx, p.Leader, p.PartitionID(), key.epoch-1)
+		}
+		c.epochs[key] = offsets
+	}
+	isInLog := max(offsets.From, p.Log(p.Leader).Start.Value) <= b.BaseOffset && b.LastOffset < offsets.Until
+	if err != nil || !isInLog || !b.Is(recordbatch.Transactional) {
+		return isInLog, err
+	}
+
+	leader, err := openLeader(ctx, c.client, c.snapshot, p.PartitionID())
+	if err != nil {
+		return false, err
+	}
+	rest := Transaction{Transaction: txn.Transaction{ProducerID: b.Header.ProducerID, FirstOffset: b.BaseOffset}}
+	_, committed, err := rest.findEnd(ctx, leader)
+	return committed, err
 }
 
 // Topics returns the exported topics to which their own records can be appended, and the other exported topics. It
@@ -209,7 +233,7 @@ func (c *Copy) encode(b exportedBatch, visit visitor) error {
 func (c *Copy) Run(ctx context.Context) error {
 	var leader *kafka.ReplicaLog
 	err := c.source.readDistinct(ctx, func(b exportedBatch) (err error) {
-		if !b.outcome.isVisible() {
+		if !b.outcome.isVisible() || c.skipped[positionOf(b)] {
 			return nil
 		}
 		if id := c.partitionFor(b); leader == nil || leader.PartitionID != id {

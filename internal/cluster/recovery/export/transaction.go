@@ -91,11 +91,11 @@ func FromTransactions(
 	})
 }
 
-// read visits the batches of the transaction, unless the leader has committed it.
-func (t Transaction) read(ctx context.Context, leader *kafka.ReplicaLog, visit visitor) error {
-	until := leader.End
+// findEnd returns the offset of the transaction's marker, or the end of the log, and whether it was committed.
+func (t Transaction) findEnd(ctx context.Context, leader *kafka.ReplicaLog) (until int64, committed bool, err error) {
+	until = leader.End
 	var marker kafka.Value[txn.Marker]
-	err := leader.Read(ctx, t.FirstOffset, until, t.filter(func(b recordbatch.Batch) (err error) {
+	err = leader.Read(ctx, t.FirstOffset, until, t.filter(func(b recordbatch.Batch) (err error) {
 		if !b.Is(recordbatch.Control) {
 			return nil
 		}
@@ -103,7 +103,13 @@ func (t Transaction) read(ctx context.Context, leader *kafka.ReplicaLog, visit v
 		marker, err = txn.MarkerOf(b)
 		return cmp.Or(err, kafka.ErrStopReading)
 	}))
-	if err != nil || marker.Value.Committed {
+	return until, marker.Value.Committed, err
+}
+
+// read visits the batches of the transaction, unless the leader has committed it.
+func (t Transaction) read(ctx context.Context, leader *kafka.ReplicaLog, visit visitor) error {
+	until, committed, err := t.findEnd(ctx, leader)
+	if err != nil || committed {
 		return err
 	}
 	if t.continuation == nil {
