@@ -56,13 +56,6 @@ func (c console) followUntilDone() {
 
 func TestFailbackRestoresTheRecordedLists(t *testing.T) {
 	const zones, sites = "a b c d", "east east west west"
-	replaceEast := func(c console) {
-		c.run(exit.Done, "salvage --write-off")
-		c.Start(5, 6)
-		c.run(exit.Done, "drain 1 2 --to 5,6")
-		c.Unregister(1)
-		c.Unregister(2)
-	}
 	// In each case, brokers 1 and 2 are lost. want is the same as before, unless it is set.
 	tests := []struct {
 		name, racks  string
@@ -121,10 +114,11 @@ func TestFailbackRestoresTheRecordedLists(t *testing.T) {
 			want: lists{"racks": "east"},
 		},
 		{
-			name: "a deliberate demotion", racks: zones + " e", before: lists{"racks": "d"}, failovers: []string{"c,d"},
+			name: "a deliberate demotion", racks: zones + " c", before: lists{"racks": "d"}, failovers: []string{"c,d"},
 			meanwhile: func(c console) {
 				c.Start(5)
 				c.run(exit.Done, "demote 5")
+				c.CreateTopic("late", 1, []int32{1, 2, 3, 5})
 			},
 			want: lists{"racks": "d", "broker.ids": "5"},
 		},
@@ -133,8 +127,15 @@ func TestFailbackRestoresTheRecordedLists(t *testing.T) {
 			failovers: []string{"west"}, meanwhile: replaceEast,
 		},
 		{
-			name: "a replaced observer", racks: sites + " east east", before: lists{"broker.ids": "2,4"},
-			failovers: []string{"west"}, meanwhile: replaceEast, want: lists{"broker.ids": "4,6"},
+			name: "a return by hand, and a later change", racks: sites, before: lists{"broker.ids": "3,4"},
+			failovers: []string{"west"},
+			meanwhile: func(c console) {
+				c.Start(1, 2)
+				for _, line := range []string{"salvage", "promote --rack east", "demote 3 4", "promote 3", "demote 2"} {
+					c.run(exit.Done, line)
+				}
+			},
+			want: lists{"broker.ids": "2,4"},
 		},
 	}
 	for _, test := range tests {
@@ -227,4 +228,78 @@ func TestPlanSaysWhereTheLagLimitMayNotHold(t *testing.T) {
 			})
 		})
 	}
+}
+
+// replaceEast replaces the lost brokers 1 and 2 with 5 and 6.
+func replaceEast(c console) {
+	c.run(exit.Done, "salvage --write-off")
+	c.Start(5, 6)
+	c.run(exit.Done, "drain 1 2 --to 5,6")
+	c.Unregister(1)
+	c.Unregister(2)
+}
+
+// Before Kafka 4.0, the racks of lost brokers are unknown, so nothing shows which new broker is meant to observe.
+func TestFailbackAfterAnObserverWasReplaced(t *testing.T) {
+	for version, code := range map[string]int{"3.6": exit.Refused, "4.1": exit.Done} {
+		spec := fakekafka.Spec{Racks: strings.Fields("a d b c d a"), Version: version}
+		withOrders(t, spec, lists{"broker.ids": "2"}, func(c console) {
+			c.Kill(1, 2)
+			c.run(exit.Done, "failover --fenced --to b,c")
+			replaceEast(c)
+			c.run(code, "switchover --failback")
+			if code == exit.Done {
+				require.ElementsMatch(c.t, []int32{3, 4, 6}, c.Partition("orders", 0).ISR)
+			}
+		})
+	}
+}
+
+func TestRevertingAFailoverWithoutElectionsNeedsTheFlag(t *testing.T) {
+	withOrders(t, fakekafka.Spec{Racks: strings.Fields("a b c d")}, lists{"racks": "d"}, func(c console) {
+		c.Kill(1, 2)
+		c.run(exit.Done, "failover --to c,d")
+		c.Write("orders", 5)
+		c.Kill(3, 4)
+		c.Start(1, 2)
+		c.runReadOnly(exit.Refused, "failover --to a,b --fenced --yes", "--revert-failover")
+	})
+}
+
+func TestStatusUndoesThePromotionOfOneOfTwoObservers(t *testing.T) {
+	tests := []struct {
+		name, observers string
+		commands        []string
+		want            []int32
+	}{
+		{name: "standby", observers: "3,4", commands: []string{"promote 3"}, want: []int32{1, 2}},
+		{name: "stretched", observers: "2,4", commands: []string{"promote 2"}, want: []int32{1, 3}},
+		{name: "switched", observers: "3,4", commands: []string{"switchover --to w --all", "promote 1"}, want: []int32{3, 4}},
+	}
+	for _, test := range tests {
+		withOrders(t, fakekafka.Spec{Racks: strings.Fields("e e w w")}, lists{"broker.ids": test.observers}, func(c console) {
+			for _, line := range append([]string{"protect --all"}, test.commands...) {
+				c.run(exit.Done, line)
+			}
+			c.followUntilDone()
+			require.ElementsMatch(c.t, test.want, c.Partition("orders", 0).ISR, test.name)
+		})
+	}
+}
+
+// The operator leaves the printed procedure after the election, and follows each command's own advice instead.
+func TestSalvageAdvisesCopyingTheFormerLeadersRecords(t *testing.T) {
+	withStandby(t, func(c console) {
+		c.restartEmpty(1, 2)
+		want := append(c.Records("orders", 0, 3), c.Write("orders", 2)...)
+		c.run(exit.Done, "salvage export --both-sides --export-dir both")
+		c.Stop(1, 2)
+		c.run(exit.Done, "failover --elect-only --fenced --export-dir both")
+		c.Start(1, 2)
+		outcome := c.advised(exit.Done, "salvage")
+		for range 2 {
+			c.follow(outcome, advice.Continue)
+			require.Equal(c.t, want, c.Records("orders", 0, 1), outcome.Advice)
+		}
+	})
 }

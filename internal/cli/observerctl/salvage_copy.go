@@ -2,14 +2,18 @@ package observerctl
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/export"
-	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
@@ -29,10 +33,11 @@ func newSalvageCopy(env *Env) *cobra.Command {
 compacted or internal. Added headers record where each record came from. Records of aborted and open
 transactions are skipped. An open transaction may have been committed in other partitions.
 
---all appends the records of every topic to that topic, and lists the topics that cannot be a destination.
-Records that a topic still has at their original offsets are never appended to it.
+--all appends the records of every topic to that topic, and lists the topics that cannot be a destination. It
+skips the topics that were already copied from this directory. Records that a topic still has at their
+original offsets are never appended to it.
 
-Running the command twice writes duplicates. Producers may also have resent some of the records.
+Without --all, a second run writes duplicates. Producers may also have resent some of the records.
 
 Requires WRITE on the destination, and the ACLs of 'observerctl status'.`,
 		Example: `  observerctl salvage copy incident orders --to orders
@@ -61,22 +66,29 @@ func (o *copyOptions) run(ctx context.Context, env *Env, dir string, selection o
 	}
 	defer client.Close()
 
-	// --all is advised before it is known whether the recovery exports anything.
+	// After diverged observers were elected, an export may consist only of their safety copies.
 	exported, err := openExport(env, dir, selection)
-	report, _ := state.LoadFindings(s)
-	nothingWasLost := !report.Began.IsZero() && len(report.Exports) == 0 && errkind.Of(err) == errkind.Invalid
-	if err != nil && (!o.all || !nothingWasLost) {
+	onlyPrecautions := o.all && errkind.Of(err) == errkind.Invalid &&
+		slices.Contains(export.Nested(dir), filepath.Join(dir, recovery.PrecautionDir))
+	if err != nil && !onlyPrecautions {
 		return err
 	}
 
 	destinations, skipped := []string{o.destination}, []string(nil)
 	if o.all {
+		exported = exported.Where(func(e export.Segment) bool { return !e.Copied() })
 		destinations, skipped = exported.Topics(s)
 	}
 	jobs := map[string]*export.Copy{}
+	var refusals []error
 	for _, topic := range destinations {
 		source := exported.Where(func(e export.Segment) bool { return !o.all || e.Topic == topic })
-		if jobs[topic], err = source.PlanCopy(ctx, client, s, topic); err != nil {
+		switch job, err := source.PlanCopy(ctx, client, s, topic); {
+		case err == nil:
+			jobs[topic] = job
+		case o.all && errkind.Of(err) == errkind.Refused:
+			refusals = append(refusals, fmt.Errorf("%s was not copied: %s", topic, err.Error()))
+		default:
 			return err
 		}
 	}
@@ -87,22 +99,26 @@ func (o *copyOptions) run(ctx context.Context, env *Env, dir string, selection o
 	}
 
 	if len(jobs) == 0 {
-		fmt.Fprintf(env.Out, "%s has no records to append\n", dir)
-	} else if _, err := o.runner.Run(ctx, client, s, planCopies(env, destinations, jobs)); err != nil {
+		fmt.Fprintf(env.Out, "%s has no more records that can be appended\n", dir)
+	} else if _, err := o.runner.Run(ctx, client, s, o.plan(env, jobs)); err != nil {
 		return err
 	}
 	if len(skipped) > 0 {
 		fmt.Fprintf(env.Out, "Only the export has the records of %s, which cannot be a destination. "+
 			"Copy them to other topics with --to.\n", textutil.JoinAnd(skipped))
 	}
-	return nil
+	return errors.Join(refusals...)
 }
 
-// planCopies returns a plan with one step for each destination.
-func planCopies(env *Env, destinations []string, jobs map[string]*export.Copy) *operate.Plan {
+// plan returns a plan with one step for each destination.
+func (o *copyOptions) plan(env *Env, jobs map[string]*export.Copy) *operate.Plan {
+	destinations := slices.Sorted(maps.Keys(jobs))
 	plan := &operate.Plan{
-		Risks: []string{resentNotice, "This command keeps no state: a second run writes duplicates."},
+		Risks: []string{resentNotice},
 		Needs: kafka.OnTopics(destinations, kafka.OpWrite),
+	}
+	if !o.all {
+		plan.Risks = append(plan.Risks, "A second run writes duplicates.")
 	}
 	var lines []string
 	var total int64
@@ -127,11 +143,14 @@ func planCopies(env *Env, destinations []string, jobs map[string]*export.Copy) *
 		}
 
 		plan.Add("write the records", func(ctx context.Context) error {
-			err := job.Run(ctx)
-			if err == nil {
-				fmt.Fprintf(env.Out, "wrote %s to %s\n", textutil.Count(job.Written, "record"), topic)
+			if err := job.Run(ctx); err != nil {
+				return err
 			}
-			return err
+			fmt.Fprintf(env.Out, "wrote %s to %s\n", textutil.Count(job.Written, "record"), topic)
+			if err := job.MarkCopied(); err != nil {
+				env.Log.Warn("the export cannot be marked, so --all would copy these records again", "error", err)
+			}
+			return nil
 		})
 	}
 

@@ -161,3 +161,13 @@ func SplitWriteOff(steps []Step) (others []Step, writeOff []Procedure) {
 
 // ForgetStep returns the step that deletes stored state; see [Targets.Note].
 func ForgetStep(note string) Step { return Step{Kind: Forget, Targets: Targets{Note: note}} }
+
+// FailbackStep returns the step that restores the roles from before a failover.
+func FailbackStep() Step {
+	return Step{Kind: Switchover, Targets: Targets{Failback: true}, Forecast: Forecast{Effect: FailsBack}}
+}
+
+// CopyBackStep returns the step that appends the records of an export to their topics.
+func CopyBackStep(dir string) Step {
+	return Step{Kind: CopyBack, Targets: Targets{Path: dir}, Forecast: Forecast{Effect: AppendsRecords}}
+}

@@ -259,7 +259,7 @@ var effectTexts = map[Effect]string{
 
 	OffersMoreLogs:      "gives the election more logs to choose from",
 	FencesLeaders:       "offline brokers may still accept writes",
-	AppendsRecords:      "run this once: appends the former leaders' records, except to compacted topics",
+	AppendsRecords:      "appends the former leaders' records, except to compacted topics",
 	ElectsBestLog:       "elects the best log",
 	ElectsObservers:     "elects the observers",
 	RecoversRecords:     "exports the records that the leaders lack",
@@ -342,7 +342,7 @@ func (s Step) recordsText() string {
 
 	switch {
 	case s.Targets.Revert && f.Effect != ElectsObservers:
-		loss = "discards EVERYTHING that was written since the previous failover"
+		loss = "may discard EVERYTHING that was written since the previous failover"
 	case f.Lossless:
 		loss = "no data loss"
 	case f.LosslessIfDisksIntact:

@@ -116,6 +116,27 @@ func (pl *Planner) PromotedFrom() []kafka.ObserverList {
 	return lo.Values(suspects)
 }
 
+// PromotedReplica finds a full replica that the partition has in place of an observer. Without it, the full replicas
+// must be in all of the shape's home racks, or in none of them as after a switchover. It finds nothing if brokers of
+// several racks qualify.
+func (pl *Planner) PromotedReplica(p health.Partition) (broker int32, found bool) {
+	racksOf := func(brokers []int32) []string {
+		return lo.Uniq(lo.Map(brokers, func(id int32, _ int) string { return pl.snapshot.Broker(id).Rack }))
+	}
+	shape := pl.Shapes[keyOf(p.Topic)]
+	home := lo.Intersect(shape.Home, racksOf(p.Replicas))
+	full := slices.DeleteFunc(slices.Clone(p.Replicas), p.Lists)
+	candidates := lo.Filter(full, func(id int32, _ int) bool {
+		rest := racksOf(lo.Without(full, id))
+		isAtHome := len(full) > shape.Counts().Full && len(rest) == len(home) && lo.Every(home, rest)
+		return isAtHome || len(full) > shape.Counts().Observers && !lo.Some(home, rest)
+	})
+	if len(home) == 0 || len(full) <= p.MinISR() || len(racksOf(candidates)) != 1 {
+		return 0, false
+	}
+	return candidates[len(candidates)-1], true
+}
+
 // isSettled reports whether the partition has no ongoing reassignment, and all of its brokers are online.
 func isSettled(s *kafka.Snapshot, p health.Partition) bool {
 	return !p.IsReassigning() && lo.EveryBy(p.Replicas, func(id int32) bool { return s.Broker(id).Alive })

@@ -97,9 +97,6 @@ func (pl *Planner) ShapeOf(t *kafka.Topic) Shape {
 	return pl.shapeWithin(t, pl.Pool(t.Name).FullBrokers())
 }
 
-// StoredCounts returns the counts of [Planner.ShapeOf] without the spare full replica that it may add.
-func (pl *Planner) StoredCounts(t *kafka.Topic) Counts { return pl.shapeWithin(t, 0).Counts() }
-
 // shapeWithin is like [Planner.ShapeOf], but assumes that only the given number of brokers can hold full replicas. That
 // number limits only the automatic increase to min.insync.replicas + 1 full replicas.
 func (pl *Planner) shapeWithin(t *kafka.Topic, fullBrokers int) Shape {
@@ -129,7 +126,7 @@ func (pl *Planner) derive(t *kafka.Topic) Shape {
 	// broker and its replacement, and only one of these two replicas will remain.
 	pool := pl.Pool(t.Name)
 	common := pool.Count(lo.Without(lo.Map(pool, func(b Broker, _ int) int32 { return b.ID }), pl.Drained...))
-	brokers := common.Full
+	brokers := common
 	mostFull := 0
 	for _, p := range health.PartitionsOf(pl.snapshot, t) {
 		counts := pl.CountsOf(p)
@@ -140,13 +137,16 @@ func (pl *Planner) derive(t *kafka.Topic) Shape {
 
 	// Demoting a broker turns some partitions from three full replicas into two full replicas and one observer. Do not
 	// reduce the topic's other partitions to two full replicas because of that.
-	common.Full = max(common.Full, min(mostFull, usualFull, brokers))
+	common.Full = max(common.Full, min(mostFull, usualFull, brokers.Full))
 	if len(t.Partitions) == 0 {
 		common = Counts{}
 	}
 
 	config := &pl.snapshot.Observers
 	defaults := pl.defaults(pool)
+	if config.Own(t.Name).List.Known { // the default was chosen for the cluster's list, which may be longer
+		defaults.Observers = min(defaults.Observers, brokers.Observers)
+	}
 	observers := cmp.Or(
 		config.Own(t.Name).Count.Value,
 		defaults.Observers,

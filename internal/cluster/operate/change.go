@@ -59,6 +59,7 @@ func (c *Change) note(format string, args ...any) {
 // has the requested role. An interrupted command may have stored the role before the ISRs changed, and repeating the
 // command must still wait for them.
 func (c *Change) resolve(s *kafka.Snapshot, scopes []string, r Request) {
+	forgetIfRestored(s, c.Updates)
 	c.After = s.Observers.With(c.Updates)
 	c.Brokers = s.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && r.selects(b) })
 	for _, t := range s.Topics {

@@ -32,17 +32,13 @@ func PlanFailback(s *kafka.Snapshot) (Switchover, error) {
 		return sw, err
 	}
 	deleteNoteKeys(sw.finish, s.Observers, switchoverNote)
-	return sw, recordForFailback(s, sw.Promote.Config, true)
+	return sw, (&Failback{Begun: true}).record(s, sw.Promote.Config)
 }
 
-// FailbackStep returns the command that undoes the failovers. The error is set if it would currently be refused.
-func FailbackStep(s *kafka.Snapshot) (advice.Step, error) {
+// CheckFailback returns the error with which [PlanFailback] would refuse, without planning the leaders.
+func CheckFailback(s *kafka.Snapshot) error {
 	_, refusal := checkedFailback(s)
-	return advice.Step{
-		Kind:     advice.Switchover,
-		Targets:  advice.Targets{Failback: true},
-		Forecast: advice.Forecast{Effect: advice.FailsBack},
-	}, refusal
+	return refusal
 }
 
 // checkedFailback plans the lists of a failback, and checks them. The result is zero if the failback is finished.
@@ -68,16 +64,23 @@ func checkedFailback(s *kafka.Snapshot) (Switchover, error) {
 			sw.topics = append(sw.topics, t.Name)
 		}
 	}
-	if err := cmp.Or(sw.check(s), f.checkBrokersLeft(&sw)); err != nil {
+	if err := cmp.Or(sw.check(s), f.checkReplacements(&sw)); err != nil {
 		return Switchover{}, err
 	}
 	return sw, nil
 }
 
-// checkBrokersLeft refuses if the lost brokers were not replaced, so that too few are left for the full replicas.
-func (f *Failback) checkBrokersLeft(sw *Switchover) error {
+// checkReplacements refuses if too few brokers are left for the full replicas, or if it is unknown which of the new
+// brokers have replaced observers.
+func (f *Failback) checkReplacements(sw *Switchover) error {
 	before := kafka.ParseObservers(f.Before, sw.after.Observers.ZooKeeper)
+	_, guessed := f.predecessors(sw.after)
 	for _, topic := range sw.topics {
+		if n := lo.CountBy(guessed, before.ListOf(topic).Value.Contains); 0 < n && n < len(guessed) {
+			return advice.Refusef("the observers of %s were %s, and the racks do not show which new brokers have replaced "+
+				"them; set the roles with promote and demote, and then run %s",
+				topic, before.ListOf(topic).Value, advice.ForgetStep(failbackNote))
+		}
 		had := lo.CountBy(lo.Keys(f.Racks), func(id int32) bool {
 			return !before.ListOf(topic).Value.Contains(kafka.Broker{ID: id, Rack: f.Racks[id]})
 		})
@@ -98,6 +101,9 @@ func (sw *Switchover) forgetTemporaryShapes(s *kafka.Snapshot) error {
 	}
 	for _, topic := range sw.topics {
 		planner.ForgetIfForeign(s.Topic(topic))
+	}
+	for _, topic := range sw.Short {
+		planner.Forget(s.Topic(topic))
 	}
 	updates, err := planner.Updates(s)
 	maps.Copy(sw.Demote.Config, updates)

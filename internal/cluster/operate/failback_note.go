@@ -2,8 +2,10 @@ package operate
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 	"unicode"
@@ -24,12 +26,17 @@ type Failback struct {
 	After map[string]string `json:"after,omitempty"`
 	// Racks maps each broker of that time to its rack, which is empty if it was unknown.
 	Racks map[int32]string `json:"racks,omitempty"`
+	// Absent lists the brokers that were offline while a failover moved partitions that still had a leader.
+	Absent []int32 `json:"absent,omitempty"`
 	// Begun is set from the first step of the failback until its end.
 	Begun bool `json:"begun,omitempty"`
 }
 
 // Validate is called by [kafka.Observers.ReadNote]. Other clients can write the note, and a plan prints its lists.
 func (f *Failback) Validate() error {
+	if f.Begun && len(f.Racks) == 0 {
+		return errors.New("a failback has begun, but no brokers are recorded")
+	}
 	invalid := kafka.ParseObservers(f.Before, false).Invalid
 	for key, value := range f.Before {
 		if !isListKey(key) || invalid[key] != "" || strings.ContainsFunc(value, unicode.IsControl) {
@@ -63,30 +70,52 @@ func listChanges(from, to kafka.Observers) kafka.ConfigUpdates {
 	return updates
 }
 
+// LoadFailback returns the note, which is empty if there is none or if it is damaged.
+func LoadFailback(s *kafka.Snapshot) (*Failback, error) {
+	f := &Failback{}
+	if _, err := s.Observers.ReadNote(failbackNote, f); err != nil {
+		return &Failback{}, err
+	}
+	return f, nil
+}
+
 // NeedsFailback reports whether a failover has replaced observer lists that have not been restored. It fails if the
 // note is damaged.
 func NeedsFailback(s *kafka.Snapshot) (bool, error) {
-	var f Failback
-	if _, err := s.Observers.ReadNote(failbackNote, &f); err != nil || len(f.Racks) == 0 {
-		return false, err
-	}
-	return len(listChanges(s.Observers, f.restored(s))) > 0, nil
+	f, err := LoadFailback(s)
+	return len(f.Racks) > 0 && len(listChanges(s.Observers, f.restored(s))) > 0, err
 }
 
-// recordForFailback adds the note to updates that change observer lists. If an earlier failover has not been undone,
+// forgetIfRestored adds the deletion of the note to updates that restore the lists by other means than a failback.
+// The note would otherwise make a later change of roles look like the effect of the failover.
+func forgetIfRestored(s *kafka.Snapshot, updates kafka.ConfigUpdates) {
+	after := *s
+	after.Observers = s.Observers.With(updates)
+	f, _ := LoadFailback(&after)
+	if len(updates) == 0 || len(f.Racks) == 0 {
+		return
+	}
+	restored := f.restored(&after)
+	if lo.EveryBy(append(after.Observers.Overrides(), kafka.ClusterDefault), func(scope string) bool {
+		now, original := after.Observers.Own(scope).List, restored.Own(scope).List
+		return now.Known == original.Known && now.Value.Equal(original.Value)
+	}) {
+		maps.Copy(updates, listChanges(after.Observers, restored)) // deletes keys that are empty now
+		deleteNoteKeys(updates, after.Observers, failbackNote)
+	}
+}
+
+// record completes f, and adds it to updates that change observer lists. If an earlier failover has not been undone,
 // the note keeps the lists from before that one.
-func recordForFailback(s *kafka.Snapshot, updates kafka.ConfigUpdates, begun bool) error {
-	var earlier Failback
-	if _, err := s.Observers.ReadNote(failbackNote, &earlier); err != nil {
+func (f *Failback) record(s *kafka.Snapshot, updates kafka.ConfigUpdates) error {
+	earlier, err := LoadFailback(s)
+	if err != nil {
 		return err
 	}
 
-	f := &Failback{
-		Before: listsOf(earlier.restored(s)),
-		After:  listsOf(s.Observers.With(updates)),
-		Racks:  map[int32]string{},
-		Begun:  begun,
-	}
+	f.Before, f.After = listsOf(earlier.restored(s)), listsOf(s.Observers.With(updates))
+	f.Absent = lo.Reject(lo.Union(earlier.Absent, f.Absent), func(id int32, _ int) bool { return s.Broker(id).Alive })
+	f.Racks = map[int32]string{}
 	for _, b := range s.Brokers {
 		f.Racks[b.ID] = cmp.Or(b.Rack, earlier.Racks[b.ID])
 	}
@@ -103,14 +132,15 @@ func (f *Failback) restored(s *kafka.Snapshot) kafka.Observers {
 	}
 	before := kafka.ParseObservers(f.Before, s.Observers.ZooKeeper)
 	after := kafka.ParseObservers(f.After, s.Observers.ZooKeeper)
-	predecessors := f.predecessors(s)
+	predecessors, _ := f.predecessors(s)
 
 	updates := kafka.ConfigUpdates{}
 	defaults := s.Observers.Of(kafka.ClusterDefault).List.Value
 	for _, scope := range append([]string{kafka.ClusterDefault}, s.Observers.Overrides()...) {
 		original, now := before.Of(scope).List, s.Observers.Own(scope).List
 		hadOwnList := before.Own(scope).List.Known
-		isUntouched := hadOwnList == after.Own(scope).List.Known && original.Value.Equal(after.Of(scope).List.Value)
+		isUntouched := reflect.DeepEqual(before.StoredList(scope), after.StoredList(scope)) &&
+			original.Value.Equal(after.Of(scope).List.Value)
 		if isUntouched || !now.Known {
 			continue
 		}
@@ -139,13 +169,11 @@ func (f *Failback) merge(
 		b.Rack = cmp.Or(b.Rack, f.Racks[b.ID])
 		predecessor, succeeds := predecessors[b.ID]
 		isRoleKnown := now.Contains(b) == now.MayContain(b)
-		switch {
-		case succeeds:
-			return original.Contains(predecessor)
-		case isRoleKnown && now.Contains(b) != failedOver.Contains(b):
+		wasListedByDrain := succeeds && !hasReplicas(s, predecessor.ID, nil)
+		if isRoleKnown && now.Contains(b) != failedOver.Contains(b) && !wasListedByDrain {
 			return now.Contains(b)
 		}
-		return original.Contains(b)
+		return original.Contains(b) || succeeds && original.Contains(predecessor)
 	}
 
 	merged := kafka.ObserverList{Racks: lo.Filter(original.Racks, func(rack string, _ int) bool {
@@ -161,8 +189,9 @@ func (f *Failback) merge(
 
 // predecessors maps the new brokers that have received replicas to the recorded brokers whose roles they take. That
 // is a retired broker of the same rack, or else another broker of that rack, or else any retired broker. A broker
-// is retired if it is offline and has no replicas.
-func (f *Failback) predecessors(s *kafka.Snapshot) map[int32]kafka.Broker {
+// is retired if it is offline and has no replicas. The second result lists the retired brokers among which the choice
+// was arbitrary.
+func (f *Failback) predecessors(s *kafka.Snapshot) (found map[int32]kafka.Broker, guessed []kafka.Broker) {
 	recorded := lo.Map(slices.Sorted(maps.Keys(f.Racks)), func(id int32, _ int) kafka.Broker {
 		return kafka.Broker{ID: id, Rack: cmp.Or(f.Racks[id], s.Broker(id).Rack)}
 	})
@@ -173,7 +202,7 @@ func (f *Failback) predecessors(s *kafka.Snapshot) map[int32]kafka.Broker {
 		return len(joined) > 0 && !s.Broker(b.ID).Alive && !hasReplicas(s, b.ID, nil)
 	})
 
-	found := map[int32]kafka.Broker{}
+	found = map[int32]kafka.Broker{}
 	for _, b := range joined {
 		isNeighbor := func(other kafka.Broker) bool { return other.Rack == b.Rack }
 		if predecessor, exists := lo.Find(slices.Concat(retired, recorded), isNeighbor); exists {
@@ -181,10 +210,13 @@ func (f *Failback) predecessors(s *kafka.Snapshot) map[int32]kafka.Broker {
 			retired = lo.Without(retired, predecessor)
 		}
 	}
+	if len(found) < len(joined) {
+		guessed = retired
+	}
 	for _, b := range joined {
 		if !lo.HasKey(found, b.ID) && len(retired) > 0 {
 			found[b.ID], retired = retired[0], retired[1:]
 		}
 	}
-	return found
+	return found, guessed
 }

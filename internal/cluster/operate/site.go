@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/safety"
 )
@@ -73,9 +74,23 @@ func PlanSiteLists(s *kafka.Snapshot, racks, topics []string, all bool) (kafka.C
 		}
 	}
 	if len(updates) > 0 {
-		_ = recordForFailback(s, updates, false) // a damaged note must not prevent a failover, and 'status' reports it
+		f := Failback{Absent: absentFollowers(s, topics)}
+		_ = f.record(s, updates) // a damaged note must not prevent a failover, and 'status' reports it
+		forgetIfRestored(s, updates)
 	}
 	return updates, nil
+}
+
+// absentFollowers returns the offline replicas of those partitions of the topics that have a leader.
+func absentFollowers(s *kafka.Snapshot, topics []string) (brokers []int32) {
+	for _, topic := range topics {
+		for _, p := range health.PartitionsOf(s, s.Topic(topic)) {
+			if p.HasLeader() {
+				brokers = lo.Union(brokers, lo.Filter(p.Replicas, func(id int32, _ int) bool { return p.IsOffline(id) }))
+			}
+		}
+	}
+	return brokers
 }
 
 // SetMinISR sets min.insync.replicas for each topic in the map, and waits until a broker reports the change. An entry

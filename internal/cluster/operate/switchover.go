@@ -145,6 +145,10 @@ func newSwitchover(s *kafka.Snapshot, intended kafka.Observers) Switchover {
 		if from.Known != to.Known || !from.Value.Equal(to.Value) {
 			sw.Change.Edits = append(sw.Change.Edits, Edit{Topic: scope, Before: from.Value, After: to.Value})
 		}
+		if !to.Known {
+			sw.Change.note("Clients cannot read the observer.ids file, so the figures below omit the leaders that it moves. " +
+				"Check the roles with status afterwards.")
+		}
 	}
 	sw.Demote.Config = listChanges(s.Observers.With(sw.Promote.Config), intended)
 	return sw
@@ -310,7 +314,11 @@ func (sw *Switchover) planUndo(s *kafka.Snapshot, sel TopicSelection) {
 	var full, observers []int32
 	var unchanged []string
 	for _, topic := range sw.topics {
-		brokers := lo.Uniq(lo.FlatMap(s.Topic(topic).Partitions, func(p kafka.Partition, _ int) []int32 { return p.Replicas }))
+		partitions := health.PartitionsOf(s, s.Topic(topic))
+		if slices.ContainsFunc(partitions, health.Partition.HasTooFewFullReplicas) {
+			return // the switchover back would be refused
+		}
+		brokers := lo.Uniq(lo.FlatMap(partitions, func(p health.Partition, _ int) []int32 { return p.Replicas }))
 		listed, unlisted := lo.FilterReject(brokers, func(broker int32, _ int) bool { return s.Listed(topic, broker) })
 		if lo.EveryBy(brokers, func(b int32) bool { return s.Listed(topic, b) == sw.after.Listed(topic, b) }) {
 			unchanged = append(unchanged, topic)
@@ -321,9 +329,12 @@ func (sw *Switchover) planUndo(s *kafka.Snapshot, sel TopicSelection) {
 
 	back := advice.Targets{Racks: racksOf(s, full), Topics: lo.Without(sel.Named, unchanged...)}
 	if len(sel.Named) == 0 {
+		unlisted := s.BrokersWhere(func(b kafka.Broker) bool { return !s.Listed(kafka.ClusterDefault, b.ID) })
+		back.Racks = lo.Union(back.Racks, lo.Without(racksOf(s, unlisted), racksOf(s, observers)...))
 		back.Topics, back.IgnoredTopics = nil, slices.Concat(sel.Ignored, unchanged)
 	}
-	if len(observers) > 0 && len(back.Racks) > 0 && !lo.Some(back.Racks, racksOf(s, observers)) {
+	inRacks := func(broker int32) bool { return slices.Contains(back.Racks, s.Broker(broker).Rack) }
+	if len(observers) > 0 && lo.EveryBy(full, inRacks) && !slices.ContainsFunc(observers, inRacks) {
 		sw.Undo = []advice.Step{{Kind: advice.Switchover, Targets: back}}
 	}
 }

@@ -42,8 +42,7 @@ func (n *SwitchoverRequest) Validate() error {
 // LoadSwitchover returns the unfinished switchover. It returns nil if there is none, or if another command has since
 // put all full replicas on one site. It fails if the note is damaged.
 func LoadSwitchover(s *kafka.Snapshot) (*SwitchoverRequest, error) {
-	var back Failback
-	if _, err := s.Observers.ReadNote(failbackNote, &back); err == nil && back.Begun { // NeedsFailback reports errors
+	if back, _ := LoadFailback(s); back.Begun { // NeedsFailback reports errors
 		return &SwitchoverRequest{Failback: true}, nil
 	}
 

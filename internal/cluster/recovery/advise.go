@@ -80,8 +80,8 @@ func (f *failover) adviseAfterElection(open *state.Outstanding) {
 	// If the lost site has already returned, its disks may be empty. The next step then depends on a comparison of the
 	// logs, which 'status' performs.
 	isBack := len(open.Awaited) > 0 && len(lo.Reject(open.Awaited, f.isAlive)) == 0
-	movedNothing := len(f.plan.site.Topics) == 0
-	if f.plan.isFailover() && (isBack || movedNothing) {
+	changedNothing := len(f.plan.site.Topics)+len(f.plan.possible) == 0
+	if isBack || changedNothing && open.Interrupted == nil {
 		f.adviseToContinue(advice.Step{Kind: advice.Status})
 		return
 	}
@@ -123,16 +123,22 @@ func (s *salvageRun) adviseAfterSalvage(open *state.Outstanding, problems []Prob
 	s.operator.Notify(Closed{Saving: saving, LacksVoters: state.LacksVoters(s.snapshot)})
 
 	needsFailback, _ := operate.NeedsFailback(s.snapshot)
-	failback, refusal := operate.FailbackStep(s.snapshot)
 	allOnline := lo.EveryBy(s.snapshot.Brokers, func(b kafka.Broker) bool { return b.Alive })
-	switch {
-	case health.AvailabilityOf(s.snapshot).Failing > 0:
+	if health.AvailabilityOf(s.snapshot).Failing > 0 {
 		s.adviseToContinue(advice.Step{Kind: advice.Status})
-	case needsFailback && refusal == nil && allOnline:
-		s.adviseToContinue(failback)
-	case needsFailback:
-		s.adviseToContinue(advice.Step{Kind: advice.Status, Forecast: advice.Forecast{Effect: advice.ShowsFailback}})
+		return
 	}
+
+	var steps []advice.Step
+	if exports := s.store.Findings.Exports; s.state.Regained && len(exports) > 0 {
+		steps = append(steps, advice.CopyBackStep(exports[len(exports)-1].Dir))
+	}
+	if needsFailback && allOnline && operate.CheckFailback(s.snapshot) == nil {
+		steps = append(steps, advice.FailbackStep())
+	} else if needsFailback {
+		steps = append(steps, advice.Step{Kind: advice.Status, Forecast: advice.Forecast{Effect: advice.ShowsFailback}})
+	}
+	s.adviseToContinue(steps...)
 }
 
 // startStopped returns a step that starts the given brokers, leaving out any that are online or written off. It returns

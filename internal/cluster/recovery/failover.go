@@ -29,7 +29,7 @@ type ElectionOptions struct {
 	// Fenced is the operator's assurance that the offline leaders have stopped. The run then does not wait for their
 	// leases to expire.
 	Fenced bool
-	// Revert permits leaders that lack everything since an earlier failover; see [state.State.Reverts].
+	// Revert permits leaders that lack everything since an earlier failover; see [triage.Staleness.Reverted].
 	Revert bool
 	// Gaps requests offset gaps (see [GapPlan]), overriding the stored settings. A run that resumes an interrupted run
 	// inherits that run's request.
@@ -108,7 +108,7 @@ func runFailover(
 		result.Groups = proposal.Groups
 	}
 	err = r.approve(ctx, proposal,
-		operate.Plan{Question: proposal.question(), Risks: proposal.Staleness.Risks(), Steps: f.steps()})
+		operate.Plan{Question: proposal.question(), Risks: p.risks(), Steps: f.steps()})
 	return result, err
 }
 

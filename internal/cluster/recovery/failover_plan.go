@@ -74,8 +74,10 @@ func (plan *failoverPlan) selects(p health.Partition) bool {
 // has copied them to a file, so setting the space for such files (observer.saved.max.bytes) to 0 prevents this. The
 // setting cannot be used if a live replica has to truncate before writes can resume.
 func (plan *failoverPlan) mustBlockTruncation() bool {
-	truncates := func(l safety.Loss) bool { return l.Reason == safety.Diverged }
-	return plan.isFailover() && len(plan.possible) > 0 && !slices.ContainsFunc(plan.losses, truncates)
+	truncates := func(l safety.Loss) bool {
+		return l.Reason == safety.Diverged && (plan.isFailover() || l.Effect == safety.Truncated)
+	}
+	return len(plan.possible) > 0 && !slices.ContainsFunc(plan.losses, truncates)
 }
 
 // chooseLeaders derives the elections and the new roles from the snapshot alone, and reports whether there is anything
@@ -134,8 +136,9 @@ func (pl *planner) checkStaleness() error {
 	if len(pl.staleness.Reverted) == 0 || pl.options.Revert || pl.DryRun {
 		return nil
 	}
-	return errkind.Refused.Errorf("the new leaders of %s have nothing that was written since the previous failover. "+
-		"To keep those records, start %s. To continue without them, add --revert-failover",
+	return errkind.Refused.Errorf("the new leaders of %s were offline during the previous failover, and may have "+
+		"nothing that was written since. To keep those records, start %s. To continue without them, "+
+		"add --revert-failover",
 		textutil.JoinFirst(pl.staleness.Reverted), textutil.Brokers(pl.offline()))
 }
 
@@ -251,6 +254,19 @@ func (pl *planner) proposal(undo safety.Plan) Proposal {
 	return p
 }
 
+// risks returns the warnings that precede the confirmation prompt.
+func (plan *failoverPlan) risks() []string {
+	lowered := lo.KeyBy(plan.site.MinISR, func(m state.MinISR) string { return m.Topic })
+	forgotten := lo.FilterMap(plan.blocked, func(e triage.Election, _ int) (string, bool) {
+		return e.String(), lo.HasKey(lowered, e.Topic) && len(plan.before.Partition(e.Topic, e.Partition).ISR) == 0
+	})
+	if len(forgotten) == 0 {
+		return plan.staleness.Risks()
+	}
+	return append(plan.staleness.Risks(), fmt.Sprintf("Lowering min.insync.replicas makes Kafka forget who may lead %s. "+
+		"When the offline brokers return, run %s.", textutil.JoinFirst(forgotten), advice.Step{Kind: advice.Elect}))
+}
+
 // question returns the confirmation prompt for a failover or an election.
 func (p Proposal) question() string {
 	switch {
@@ -321,6 +337,7 @@ func (plan *failoverPlan) recordRevertedCommits(stored *state.State, s *kafka.Sn
 // and those match the winner's log.
 func (plan *failoverPlan) recordDivergence(stored *state.State, id kafka.PartitionID, from int64) {
 	stored.Resume.Lower(id, from)
+	stored.Regained = stored.Regained || !plan.isFailover()
 	isCoordinator := func(e triage.Election) bool { return e.Topic == group.OffsetsTopic }
 	if from > 0 || !slices.ContainsFunc(plan.possible, isCoordinator) {
 		stored.Rewinds.Held.Lower(id, from)

@@ -51,10 +51,9 @@ func checkStandbySiteLeads(f *facts) *Finding {
 	if !f.needsFailback || f.Recovery != nil || f.switchover != nil {
 		return nil
 	}
-	return new(Finding).
-		explain("The brokers still have the roles that a failover gave them. To keep these roles for good, run %s.",
-			advice.ForgetStep("failback")).
-		advise(advice.Switchover, advice.Targets{Failback: true}, advice.Forecast{Effect: advice.FailsBack})
+	return (&Finding{Advice: []advice.Step{advice.FailbackStep()}}).explain(
+		"The brokers still have the roles that a failover gave them. To keep these roles for good, run %s.",
+		advice.ForgetStep("failback"))
 }
 
 // checkRackNotListed looks for a mistyped broker.rack when observers are missing. It reports a broker that is alone in
@@ -139,10 +138,10 @@ func chooseObservers(f *facts, topics []string) (advice.Kind, advice.Targets, ad
 		return advice.Demote, targets, advice.Forecast{Effect: advice.RelistsObservers}
 	}
 
-	// A new default list does not help the topics with their own lists. They get it in the next round, as above.
+	// A new default list does not help the topics with their own lists. If they need it, they get it in the next round.
 	selected := f.topicsToProtect()
-	hasOwnList := func(topic string, _ int) bool { return f.snapshot.Observers.Own(topic).List.Known }
-	selected.IgnoredTopics = append(selected.IgnoredTopics, lo.Filter(topics, hasOwnList)...)
+	hasOwnList := func(p health.Partition) bool { return f.snapshot.Observers.Own(p.Topic.Name).List.Known }
+	selected.IgnoredTopics = append(selected.IgnoredTopics, f.topicsWhere(hasOwnList)...)
 
 	candidates := operate.ObserverCandidates(f.snapshot)
 	protects := advice.Forecast{GainObserver: f.Protection.Unprotected}
@@ -196,18 +195,16 @@ func checkLayoutDrift(f *facts) *Finding {
 	return finding.advise(advice.Protect, targets, advice.Forecast{Effect: advice.RestoresLayout})
 }
 
-// undoPromotion looks for a partition that has a full replica in place of an observer, as after the promotion of one of
-// two observers. It advises demoting the last full replica, because observers are assigned last.
+// undoPromotion advises demoting a broker that is a full replica in place of an observer, as after the promotion of one
+// of two observers.
 func undoPromotion(f *facts, topics []string) []advice.Step {
 	for _, topic := range topics {
-		t := f.snapshot.Topic(topic)
-		want := f.planner.StoredCounts(t)
-		for _, p := range health.PartitionsOf(f.snapshot, t) {
-			full := slices.DeleteFunc(slices.Clone(p.Replicas), p.Lists)
-			if len(full) <= want.Full || len(p.Replicas)-len(full) >= want.Observers {
+		for _, p := range health.PartitionsOf(f.snapshot, f.snapshot.Topic(topic)) {
+			broker, found := f.planner.PromotedReplica(p)
+			if !found {
 				continue
 			}
-			targets := onBrokers(full[len(full)-1])
+			targets := onBrokers(broker)
 			if f.snapshot.Observers.Own(topic).List.Known {
 				targets.Topics = []string{topic}
 			}

@@ -83,9 +83,7 @@ func checkElectionDue(f *facts) *Finding {
 	if sole := leaderlessSoleCopies(f); len(sole) > 0 {
 		finding.explain("The offline leaders had lost their logs: only observers have the records of %s.",
 			partitions(len(sole)))
-		finding.advise(advice.Elect, advice.Targets{Path: f.bothSidesDir()}, advice.Forecast{Effect: advice.ElectsObservers})
-		finding.advise(advice.StartBrokers, onBrokers(f.offline()...), advice.Forecast{})
-		finding.Advice = append(finding.Advice, triage.AppendFormerLeaders(f.bothSidesDir())...)
+		finding.advise(advice.Elect, advice.Targets{Path: bothSidesDir}, advice.Forecast{Effect: advice.ElectsObservers})
 	}
 	return ifExplained(finding)
 }

@@ -2,7 +2,6 @@ package status
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"fmt"
 	"slices"
 	"sync"
@@ -74,15 +73,8 @@ type divergence struct {
 	rescue advice.Procedure
 }
 
-// bothSidesDir returns the export directory that the steps of [triage.ElectDiverged] share. The last step copies all
-// its records, so the name changes with the report of each recovery.
-func (f *facts) bothSidesDir() string {
-	earlier, _ := state.LoadFindings(f.snapshot)
-	if earlier.Began.IsZero() {
-		return "both-sides"
-	}
-	return fmt.Sprintf("both-sides-%.3x", sha256.Sum256(fmt.Append(nil, earlier.Began, earlier.Exports)))
-}
+// bothSidesDir is the export directory that the steps of [triage.ElectDiverged] share.
+const bothSidesDir = "both-sides"
 
 func newFacts(s *kafka.Snapshot, o Options) *facts {
 	f := &facts{snapshot: s, options: o, byID: map[int32]*Broker{}, patchErr: operate.CheckFullPatch(s)}
@@ -305,7 +297,7 @@ func (f *facts) analyzeDivergence() {
 	})
 	d.soleCopies = triage.SoleCopies(d.replicas, open)
 	if len(d.soleCopies) > 0 && f.Leaderless == 0 && !f.snapshot.NoController {
-		d.rescue = triage.KeepSoleCopies(f.snapshot, d.replicas, advice.Targets{Path: f.bothSidesDir()})
+		d.rescue = triage.KeepSoleCopies(f.snapshot, d.replicas, advice.Targets{Path: bothSidesDir})
 	}
 }
 

@@ -127,7 +127,7 @@ func (f *facts) refusalOf(step advice.Step) (err error) {
 	roles := operate.Request{Brokers: t.Brokers, Racks: t.Racks, IgnoreFile: t.IgnoreFile}
 	switch step.Kind {
 	case advice.Switchover:
-		_, err = operate.FailbackStep(f.snapshot)
+		err = operate.CheckFailback(f.snapshot)
 	case advice.Demote:
 		roles.Topics = t.Topics
 		_, err = operate.PlanDemotion(f.snapshot, roles)

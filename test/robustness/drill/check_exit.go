@@ -96,9 +96,9 @@ func (d *drill) checkFailure(s step, o outcome) error {
 // isObstructed reports whether a command depends on something that the drill has made unavailable.
 func (d *drill) isObstructed(s step, before clusterState) bool {
 	switch s.Kind {
-	case advice.Promote:
+	case advice.Promote: // its forecast, which is checked separately, may cover only some partitions
 		return slices.Contains(s.Targets.Brokers, d.stall.broker) ||
-			slices.ContainsFunc(slices.Concat(d.partitions, d.internal), d.lacksReplicas)
+			slices.ContainsFunc(slices.Concat(d.partitions, d.internal), d.mayRejectWrites)
 	case advice.Salvage: // only saved files on other hosts are left, which was not so when the step was advised
 		return (d.startedBrokers || d.repeated) && slices.ContainsFunc(before.selected, d.hasSavedFile)
 	case advice.Elect:
@@ -123,16 +123,6 @@ func (d *drill) mayRejectWrites(p Partition) bool {
 	model, simulated := d.cluster.(Model)
 	waitsForStalled := slices.Contains(d.cluster.Partition(p.Topic, p.Index).ISR, d.stall.broker)
 	return !simulated || waitsForStalled || !model.AcceptsWrites(applicationHost, p.Topic, p.Index)
-}
-
-// lacksReplicas reports whether too few in-sync replicas of a partition work to reach its min.insync.replicas. The
-// forecast of a promotion says for how many partitions that must change.
-func (d *drill) lacksReplicas(p Partition) bool {
-	needed := 2
-	if d.minISR[p.Topic] == "1" {
-		needed = 1
-	}
-	return lo.CountBy(d.cluster.Partition(p.Topic, p.Index).ISR, func(id int32) bool { return d.isOnline(id) && id != d.stall.broker }) < needed
 }
 
 // unusable returns the brokers whose replicas may be offline.

@@ -219,7 +219,7 @@ func (d *drill) runInterrupted(ctx context.Context, s step) (outcome, error) {
 	d.applyWarnings(o)
 	// Do not repeat the promotion of an offline broker that was already removed from the observer list. observerctl would
 	// no longer recognize the broker's ID.
-	if s.Kind == advice.Promote && lo.Some(d.down, s.Targets.Brokers) && configChanged() {
+	if s.Kind == advice.Promote && !lo.EveryBy(s.Targets.Brokers, d.isOnline) && configChanged() {
 		return killed, nil
 	}
 	// If every partition has a leader, the failover may have finished. observerctl would refuse to repeat it.

@@ -29,7 +29,7 @@ const (
 // minCopyLifetime is how long the destination's retention must keep the copies, so that consumers can read them.
 const minCopyLifetime = time.Hour
 
-// Copy writes exported records to a topic. It keeps no state, so running it twice writes duplicates.
+// Copy writes exported records to a topic. Running it twice writes duplicates.
 type Copy struct {
 	// Counts holds the numbers of records in the export. Records of aborted and open transactions are counted, but are not
 	// written to the destination.
@@ -255,4 +255,9 @@ func (c *Copy) Run(ctx context.Context) error {
 			err, c.destination.Name, textutil.Count(c.Written, "record"))
 	}
 	return nil
+}
+
+// MarkCopied records a successful run in the export; see [Segment.Copied].
+func (c *Copy) MarkCopied() error {
+	return c.source.Where(func(s Segment) bool { return s.Topic == c.destination.Name }).mark("copied")
 }

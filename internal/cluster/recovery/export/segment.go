@@ -134,16 +134,22 @@ func (s Segment) read(ctx context.Context) stream {
 }
 
 // markPath returns the path of the file that [Export.MarkSalvaged] creates for the segment.
-func (s Segment) markPath() string { return strings.TrimSuffix(s.path, ".log") + ".salvaged" }
+func (s Segment) markPath(mark string) string { return strings.TrimSuffix(s.path, ".log") + "." + mark }
 
 // Salvaged reports whether a recovery has finished processing the segment; see [Export.MarkSalvaged].
-func (s Segment) Salvaged() bool { return exists(s.markPath()) }
+func (s Segment) Salvaged() bool { return exists(s.markPath("salvaged")) }
 
 // MarkSalvaged creates an empty file, NAME.salvaged, beside each segment, to record that a recovery has finished
 // processing the segment. A later recovery that uses the same directory then does not mistake it for a new loss.
-func (e Export) MarkSalvaged() error {
+func (e Export) MarkSalvaged() error { return e.mark("salvaged") }
+
+// Copied reports whether the file NAME.copied exists. A [Copy] creates it when it has appended the segment to the topic
+// from which it came.
+func (s Segment) Copied() bool { return exists(s.markPath("copied")) }
+
+func (e Export) mark(name string) error {
 	for _, s := range e.Segments {
-		if err := touch(s.markPath()); err != nil {
+		if err := touch(s.markPath(name)); err != nil {
 			return err
 		}
 	}

@@ -9,7 +9,6 @@ import (
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/textutil"
 )
 
 // Outstanding describes the work that remains before a recovery can be closed.
@@ -195,19 +194,6 @@ func (state *State) LeftBehind(id kafka.PartitionID, replica, leader kafka.Log) 
 		return int64(e.Epoch) <= epoch && e.End >= truncatedAt
 	})
 	return elected && wasOffline && (state.Explains(loss) || hasElectedLog && !state.truncatedBefore(loss))
-}
-
-// Reverts reports whether electing the given log would lose everything that was written to the partition since an
-// election of this recovery, because the replica was offline then and has fetched nothing since. The receiver may be
-// nil.
-func (state *State) Reverts(p health.Partition, winner kafka.Log) bool {
-	if state == nil || textutil.IsInternal(p.Topic.Name) {
-		return false
-	}
-	epoch, planned := state.Epochs.Get(p.PartitionID())
-	wasOffline := slices.Contains(state.Brokers, winner.Broker) || state.HasWrittenOff(winner.Broker)
-	elected := planned && (p.HasLeader() || p.HadLeaderSince(int32(epoch)))
-	return elected && wasOffline && int64(winner.LastEpoch.Value) <= epoch
 }
 
 // HasWrittenOff reports whether the operator has declared the broker lost, and no later election waits for its records.

@@ -53,6 +53,9 @@ type State struct {
 	WrittenOff []int32 `json:"writtenOff,omitempty"`
 	// Stalled lists the brokers on which a diverged replica could not be truncated, because it did not fetch.
 	Stalled []int32 `json:"stalled,omitempty"`
+	// Regained is set if diverged replicas were elected to restore their records. The exports then have the records of the
+	// former leaders, which belong at the ends of their topics.
+	Regained bool `json:"regained,omitempty"`
 	// Exports lists the exported segments that a salvage has yet to process. Salvaged lists the segments that the report
 	// already counts.
 	Exports  Exports `json:"exports,omitempty"`

@@ -42,11 +42,14 @@ func CompleteSteps(s *kafka.Snapshot, steps []advice.Step) []advice.Step {
 		}
 
 		open, _ := state.Load(s) // the caller reports a damaged note
-		reverts := func(p health.Partition) bool {
+		reverts := revertCheck(s, open)
+		step.Targets.Revert = step.Targets.Revert || slices.ContainsFunc(partitions, func(p health.Partition) bool {
+			if !slices.ContainsFunc(p.Logs, func(l kafka.Log) bool { return reverts(p, l) }) {
+				return false // saves planning the election
+			}
 			e := planElection(p)
-			return len(e.Logs) > 0 && !e.Safe && open.Reverts(p, e.Logs[0])
-		}
-		step.Targets.Revert = step.Targets.Revert || open != nil && slices.ContainsFunc(partitions, reverts)
+			return len(e.Logs) > 0 && !e.Safe && reverts(p, e.Logs[0])
+		})
 		return withFencing(step, partitions, open)
 	})
 }

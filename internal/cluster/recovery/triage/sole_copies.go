@@ -59,23 +59,17 @@ func ElectDiverged(s *kafka.Snapshot, diverged []DivergedReplica, scope advice.T
 	election.Forecast.Effect = advice.ElectsObservers
 
 	open, _ := state.Load(s) // the caller reports a damaged note
+	reverts := revertCheck(s, open)
 	election.Targets.Revert = slices.ContainsFunc(diverged, func(d DivergedReplica) bool {
 		p, _ := health.Find(s, d.PartitionID)
-		return open.Reverts(p, d.Observer)
+		return reverts(p, d.Observer)
 	})
 
 	survivor := s.Broker(diverged[0].Observer.Broker)
-	return slices.Concat([]advice.Step{export}, DuringOutage(outage, survivor, election), AppendFormerLeaders(scope.Path))
-}
-
-// AppendFormerLeaders returns the last steps of [ElectDiverged]. They append the records that only the former leaders
-// had, which were exported to dir, to their topics.
-func AppendFormerLeaders(dir string) []advice.Step {
-	targets := advice.Targets{Path: dir}
-	return []advice.Step{
-		{Kind: advice.Salvage, Targets: targets, Forecast: advice.Forecast{Effect: advice.FinishesRecovery}},
-		{Kind: advice.CopyBack, Targets: targets, Forecast: advice.Forecast{Effect: advice.AppendsRecords}},
-	}
+	steps := append([]advice.Step{export}, DuringOutage(outage, survivor, election)...)
+	salvage := advice.Step{Kind: advice.Salvage, Targets: advice.Targets{Path: scope.Path}}
+	salvage.Forecast.Effect = advice.FinishesRecovery
+	return append(steps, salvage, advice.CopyBackStep(scope.Path))
 }
 
 // DuringOutage returns three steps: stop the brokers, run the given command through the surviving broker, and start the

@@ -1,11 +1,14 @@
 package triage
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/textutil"
 )
@@ -20,7 +23,7 @@ type Staleness struct {
 	Oldest time.Time `json:"oldest,omitzero"`
 	// Empty lists the partitions whose new leader has never had a record.
 	Empty []string `json:"empty,omitempty"`
-	// Reverted lists the partitions whose new leader was offline during an earlier failover, and lacks everything that was
+	// Reverted lists the partitions whose new leader was offline during an earlier failover, and may lack everything that was
 	// written since.
 	Reverted []string `json:"reverted,omitempty"`
 	// BeyondMaxLag lists the partitions that can lose more than their observer.max.lag.ms.
@@ -30,6 +33,7 @@ type Staleness struct {
 // StalenessOf returns the staleness of the elections that may lose records. Each election must have a winner.
 func StalenessOf(s *kafka.Snapshot, elections []Election, open *state.State) Staleness {
 	var st Staleness
+	reverts := revertCheck(s, open)
 	for _, e := range elections {
 		if e.Safe || textutil.IsInternal(e.Topic) {
 			continue
@@ -40,7 +44,7 @@ func StalenessOf(s *kafka.Snapshot, elections []Election, open *state.State) Sta
 		if p.MayLoseMoreThanMaxLag() {
 			st.BeyondMaxLag = append(st.BeyondMaxLag, e.String())
 		}
-		if open.Reverts(p, winner) {
+		if reverts(p, winner) {
 			st.Reverted = append(st.Reverted, e.String())
 		}
 		if winner.End.Value == 0 {
@@ -59,6 +63,25 @@ func StalenessOf(s *kafka.Snapshot, elections []Election, open *state.State) Sta
 	return st
 }
 
+// revertCheck returns a function that reports whether electing a log may lose everything that was written to the
+// partition since an earlier failover or election, because the replica was offline then. open may be nil.
+func revertCheck(s *kafka.Snapshot, open *state.State) func(health.Partition, kafka.Log) bool {
+	open = cmp.Or(open, &state.State{})
+	failback, _ := operate.LoadFailback(s) // 'status' reports a damaged note
+	return func(p health.Partition, winner kafka.Log) bool {
+		if textutil.IsInternal(p.Topic.Name) {
+			return false
+		}
+		epoch, planned := open.Epochs.Get(p.PartitionID())
+		if elected := planned && (p.HasLeader() || p.HadLeaderSince(int32(epoch))); !elected {
+			// Without an election, no leader epoch shows whether the replica has fetched since the failover.
+			return slices.Contains(failback.Absent, winner.Broker)
+		}
+		wasOffline := slices.Contains(open.Brokers, winner.Broker) || open.HasWrittenOff(winner.Broker)
+		return wasOffline && int64(winner.LastEpoch.Value) <= epoch
+	}
+}
+
 // Clause returns text to append to the confirmation prompt, such as ", whose last records are dated 3 hours ago". It
 // returns "" if there are no timestamps.
 func (st Staleness) Clause() string {
@@ -72,8 +95,8 @@ func (st Staleness) Clause() string {
 func (st Staleness) Risks() []string {
 	var risks []string
 	if len(st.Reverted) > 0 {
-		risks = append(risks, "This discards EVERYTHING that was written to "+textutil.JoinFirst(st.Reverted)+
-			" since the previous failover: the new leaders have none of it (--revert-failover).")
+		risks = append(risks, "This may discard EVERYTHING that was written to "+textutil.JoinFirst(st.Reverted)+
+			" since the previous failover, during which the new leaders were offline (--revert-failover).")
 	}
 	if len(st.BeyondMaxLag) > 0 {
 		risks = append(risks, "The lag limit (observer.max.lag.ms) may not hold for "+textutil.JoinFirst(st.BeyondMaxLag)+
