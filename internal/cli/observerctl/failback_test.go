@@ -296,7 +296,7 @@ func TestSalvageAdvisesCopyingTheFormerLeadersRecords(t *testing.T) {
 		c.Stop(1, 2)
 		c.run(exit.Done, "failover --elect-only --fenced --export-dir both")
 		c.Start(1, 2)
-		outcome := c.advised(exit.Done, "salvage")
+		outcome := c.advised(exit.Done, "salvage --skip-group billing")
 		for range 2 {
 			c.follow(outcome, advice.Continue)
 			require.Equal(c.t, want, c.Records("orders", 0, 1), outcome.Advice)
