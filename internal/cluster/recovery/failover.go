@@ -519,6 +519,11 @@ func (f *failover) finish(ctx context.Context, done Done, waitErr error) (*state
 	if f.plan.supersedes(f.state.Running) {
 		f.state.Running = nil
 	}
+	if f.plan.isFailover() && len(f.plan.site.Topics) == 0 { // the site may have returned before anything was lowered
+		f.state.MinISR = lo.Reject(f.state.MinISR, func(m state.MinISR, _ int) bool {
+			return lo.FromPtr(f.snapshot.Topic(m.Topic)).MinISR == kafka.Known(m.Original) && m.Original > m.Lowered
+		})
+	}
 
 	open, err := f.conclude(ctx)
 	if err != nil {

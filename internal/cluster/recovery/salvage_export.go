@@ -151,7 +151,7 @@ func (s *salvageRun) settle(exports *exportResult) {
 
 			// The same goes for a former leader whose log was exported before it truncated.
 			isExported = isExported || slices.ContainsFunc(segments[origin.Key()], func(e export.Segment) bool {
-				return !e.OneTransaction && e.LastEpoch == f.Epoch && e.From <= f.From && f.Until <= e.Until
+				return e.Holds(f.From, f.Until, f.Epoch)
 			})
 
 			if isExported || s.options.WriteOff && s.selectsOrigin(origin) {

@@ -48,13 +48,21 @@ func FromBrokers(
 }
 
 // CollectIn copies to dir each segment that is stored elsewhere. It returns an export in which all segments refer to
-// files in dir.
+// files in dir. Records that were appended to their topics stay marked; see [Segment.Copied].
 func (e Export) CollectIn(ctx context.Context, dir string) (Export, error) {
 	inside, outside := lo.FilterReject(e.Segments, func(s Segment, _ int) bool { return s.Dir() == filepath.Clean(dir) })
 	copied, err := export(ctx, dir, outside, func(ctx context.Context, s Segment) (Segment, stream) {
 		return Segment{Origin: s.Origin, OneTransaction: s.OneTransaction}, s.read(ctx)
 	})
-	return copied.With(Export{Segments: inside}), err
+
+	all := copied.With(Export{Segments: inside})
+	appended := e.Where(Segment.Copied).Segments
+	isAppended := func(s Segment) bool {
+		return slices.ContainsFunc(appended, func(other Segment) bool {
+			return other.ID() == s.ID() || other.Key() == s.Key() && other.Holds(s.From, s.Until, s.LastEpoch)
+		})
+	}
+	return all, cmp.Or(err, all.Where(isAppended).mark("copied"))
 }
 
 // MoveTo moves the segments to another directory of the same file system.

@@ -104,6 +104,11 @@ func (s Segment) ID() string {
 	return base64.RawURLEncoding.EncodeToString(sum[:9])
 }
 
+// Holds reports whether the segment has all records in [from, until) of a log of its partition that ends in lastEpoch.
+func (s Segment) Holds(from, until int64, lastEpoch int32) bool {
+	return !s.OneTransaction && s.LastEpoch == lastEpoch && s.From <= from && until <= s.Until
+}
+
 // Dir returns the directory that contains the segment.
 func (s Segment) Dir() string { return filepath.Dir(s.path) }
 
