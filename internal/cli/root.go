@@ -48,7 +48,7 @@ func Execute(ctx context.Context, env *Env, commands func(*Env) *cobra.Command, 
 	root.SetArgs(args)
 
 	cmd := root
-	err := rejectEmpty(root, args)
+	err := rejectIgnoredValues(root, args)
 	if err == nil {
 		cmd, err = root.ExecuteContextC(ctx)
 	}

@@ -35,8 +35,7 @@ func TestEmptyValuesAreUsageErrors(t *testing.T) {
 	cancel() // a command that wrongly accepts the value must not start working
 
 	flagTypes := map[string]bool{}
-	all := slices.Concat(withDescendants(builder.Commands(&cli.Env{})), withDescendants(observerctl.Commands(&cli.Env{})))
-	for _, cmd := range all {
+	for _, cmd := range allCommands() {
 		path := strings.Fields(cmd.CommandPath())[1:]
 		requireRejected := func(culprit string, args ...string) {
 			args = slices.Concat(path, args)
@@ -70,6 +69,46 @@ func TestEmptyValuesAreUsageErrors(t *testing.T) {
 	for _, flagType := range []string{"string", "stringArray", "stringSlice", "func", "bool"} {
 		require.Contains(t, flagTypes, flagType)
 	}
+}
+
+func TestNoFlagDropsAnEarlierValue(t *testing.T) {
+	t.Chdir(t.TempDir())
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // a command that wrongly accepts the values must not start working
+
+	for _, cmd := range allCommands() {
+		checkFlag := func(flag *pflag.Flag) {
+			name := "--" + flag.Name
+			args := append(strings.Fields(cmd.CommandPath())[1:], name+"=10000", name+"=20000")
+			if list, isList := flag.Value.(pflag.SliceValue); isList {
+				require.NoError(t, cmd.ParseFlags(args))
+				assert.Subset(t, list.GetSlice(), []string{"10000", "20000"}, "%q", args)
+				clitest.MustRun(t, append(args, "--help")...)
+				return
+			}
+
+			assert.Equal(t, strings.Contains(flag.Usage, "repeatable"), flag.Annotations["repeatable"] != nil, "%q", args)
+			result := clitest.RunContext(ctx, args...)
+			require.Equal(t, exit.Usage, result.Code, "%q: %s", args, result.Stderr)
+			require.Contains(t, result.Stderr, "takes only one value", "%q", args)
+		}
+		cmd.LocalFlags().VisitAll(checkFlag)
+		cmd.InheritedFlags().VisitAll(checkFlag)
+	}
+}
+
+func TestAFlagMayRepeatItsValue(t *testing.T) {
+	clitest.MustRun(t, "versions", "-o", "json", "--output=json")
+}
+
+func TestHelpShowsNoEmptyDefault(t *testing.T) {
+	for _, cmd := range allCommands() {
+		assert.NotContains(t, cmd.LocalFlags().FlagUsages(), "(default [])", cmd.CommandPath())
+	}
+}
+
+func allCommands() []*cobra.Command {
+	return slices.Concat(withDescendants(builder.Commands(&cli.Env{})), withDescendants(observerctl.Commands(&cli.Env{})))
 }
 
 func withDescendants(cmd *cobra.Command) []*cobra.Command {

@@ -45,7 +45,7 @@ Requires the ACLs of 'observerctl protect'.`,
 
 	o.addFlags(cmd)
 	f := cmd.Flags()
-	f.Int32SliceVar(&o.request.To, "to", nil, "move the replicas only to this broker; repeatable")
+	addNodesFlag(f, &o.request.To, "to", "move the replicas only to the broker with this `ID`; repeatable")
 	f.BoolVar(&o.cancel, "cancel", false, "allow new replicas on the drained brokers again")
 	return cmd
 }

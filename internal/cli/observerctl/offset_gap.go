@@ -1,6 +1,7 @@
 package observerctl
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"github.com/samber/lo"
 	"github.com/spf13/cobra"
 
+	"observer-patch/internal/cli"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/state"
@@ -24,14 +26,18 @@ func addOffsetGapFlag(cmd *cobra.Command, request *recovery.ElectionOptions) {
 		"(default: the topic's setting)"
 
 	request.Gaps = state.GapRequest{}
-	cmd.Flags().Func("offset-gap", usage, func(value string) (err error) {
+	cli.RepeatableFunc(cmd.Flags(), "offset-gap", usage, func(value string) error {
 		topic, size, named := strings.Cut(value, "=")
 		if !named || topic == "" {
 			topic = kafka.ClusterDefault
 			size = value
 		}
 
-		request.Gaps[topic], err = parseGapSize(size)
+		gap, err := parseGapSize(size)
+		if earlier, repeated := request.Gaps[topic]; err == nil && repeated && earlier != gap {
+			return errors.New("takes only one value for each topic, and one for all others")
+		}
+		request.Gaps[topic] = gap
 		return err
 	})
 }

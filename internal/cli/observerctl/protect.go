@@ -55,7 +55,7 @@ status'.`,
 	f.IntVar(&o.request.Count.Value, "count", 0,
 		"observers per partition (default: the stored count, observer.count or 1)")
 	f.IntVar(&o.request.Replicas, "replicas", 0, "full replicas per partition (default: the stored count, if any)")
-	f.Int32SliceVar(&o.request.Demote.Brokers, "observer", nil, "first demote this broker to an observer; repeatable")
+	addNodesFlag(f, &o.request.Demote.Brokers, "observer", "first make the broker with this `ID` an observer; repeatable")
 	f.StringSliceVar(&o.request.Demote.Racks, "rack", nil, "first demote the brokers of this rack; repeatable")
 	f.BoolVar(&o.request.Demote.IgnoreFile, "ignore-file", false, ignoreFileUsage)
 	return cmd

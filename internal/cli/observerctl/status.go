@@ -23,7 +23,7 @@ type statusOptions struct {
 	verbose         bool
 	ignoreTopics    []string
 	controllerRacks []string
-	restart         kafka.Value[int32]
+	restart         []int32
 }
 
 // NewStatus returns the status command.
@@ -37,27 +37,31 @@ controller quorum would survive a rack outage. For each problem, print the cause
 read-only.
 
 It exits with 1 if a node or replica is unhealthy, a partition lacks an observer, or a recovery is unfinished.
-With --can-restart, it exits with 0 only if the given node can safely restart now.
+With --can-restart, it exits with 0 only if the given nodes can safely restart now, all at the same time.
 
 Requires DESCRIBE and DESCRIBE_CONFIGS on the topics and on the cluster, and READ on the topics.`,
 		Example: `  observerctl status --bootstrap-server kafka-1:9092
   observerctl status --controller-rack 101=a,102=b,103=c -o json
-  observerctl status --can-restart 2`,
+  observerctl status --can-restart 2
+  observerctl status --can-restart 1,4,101`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			o.restart.Known = cmd.Flags().Changed("can-restart")
-			return runStatus(cmd.Context(), env, &o)
-		},
+		RunE: func(cmd *cobra.Command, _ []string) error { return runStatus(cmd.Context(), env, &o) },
 	}
 
 	f := cmd.Flags()
 	o.connection.addFlags(f)
 	f.BoolVarP(&o.verbose, "verbose", "v", false, "also show risks, finding IDs, brokers, racks and unhealthy partitions")
-	f.Int32Var(&o.restart.Value, "can-restart", 0,
-		"only check whether the broker or controller with this `ID` can restart")
+	addNodesFlag(f, &o.restart, "can-restart",
+		"only check whether the brokers or controllers with these `IDS` can restart together")
 	addTopologyFlags(f, &o.ignoreTopics, &o.controllerRacks)
 	o.format.AddFlag(cmd)
 	return cmd
+}
+
+// addNodesFlag registers a flag for a list of node IDs.
+func addNodesFlag(f *pflag.FlagSet, ids *[]int32, name, usage string) {
+	f.Int32SliceVar(ids, name, nil, usage)
+	f.Lookup(name).DefValue = "" // pflag would print "(default [])"
 }
 
 // addTopologyFlags registers the flags for [status.Options].
@@ -74,7 +78,7 @@ func runStatus(ctx context.Context, env *Env, o *statusOptions) error {
 	defer client.Close()
 
 	inspect := client.InspectHealth
-	if o.restart.Known {
+	if len(o.restart) > 0 {
 		inspect = client.InspectForRestart
 	}
 	s, err := inspect(ctx)
@@ -88,7 +92,7 @@ func runStatus(ctx context.Context, env *Env, o *statusOptions) error {
 	}
 
 	options := status.Options{IgnoreTopics: o.ignoreTopics, ControllerRacks: racks}
-	if o.restart.Known {
+	if len(o.restart) > 0 {
 		return checkRestart(env, o, s, options)
 	}
 
@@ -122,13 +126,16 @@ func parseControllerRacks(quorum *kafka.Quorum, pairs []string) (health.Controll
 			return nil, errkind.Invalid.Errorf("--controller-rack %q: node %d is not a controller; those online are %s",
 				pair, id, textutil.JoinIDs(quorum.Alive()))
 		}
+		if earlier, repeated := racks[int32(id)]; repeated && earlier != rack {
+			return nil, errkind.Invalid.Errorf("--controller-rack puts node %d in both %s and %s; remove one", id, earlier, rack)
+		}
 		racks[int32(id)] = rack
 	}
 	return racks, nil
 }
 
 func checkRestart(env *Env, o *statusOptions, s *kafka.Snapshot, options status.Options) error {
-	check, err := status.CanRestart(s, o.restart.Value, options)
+	check, err := status.CanRestart(s, o.restart, options)
 	if err != nil {
 		return err
 	}

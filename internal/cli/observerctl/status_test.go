@@ -146,6 +146,11 @@ func TestBusyClusterPassesBothGates(t *testing.T) {
 		})
 		c.run(exit.Done, "status")
 		c.run(exit.Done, "status --can-restart 2")
+		c.run(exit.Done, "status --can-restart 2,4")
+		c.run(exit.Failed, "status --can-restart 1,2")
+		c.run(exit.Failed, "status --can-restart 1 --can-restart 2")
+		c.run(exit.Usage, "status --can-restart 9,2")
+		c.run(exit.Usage, "status --controller-rack 101=a,101=b")
 	})
 }
 

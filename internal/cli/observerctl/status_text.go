@@ -53,9 +53,15 @@ func writeParagraph(b *strings.Builder, lines []string) {
 }
 
 func writeRestartCheck(w io.Writer, c *status.RestartCheck) error {
-	headline := fmt.Sprintf("✓ SAFE   node %d can be restarted", c.Node)
+	nodes := "node " + textutil.JoinIDs(c.Nodes)
+	together := ""
+	if len(c.Nodes) > 1 {
+		nodes = "nodes " + textutil.JoinIDs(c.Nodes)
+		together = " together"
+	}
+	headline := fmt.Sprintf("✓ SAFE   %s can be restarted%s", nodes, together)
 	if !c.Safe {
-		headline = fmt.Sprintf("✗ NOT SAFE   do not restart node %d now", c.Node)
+		headline = fmt.Sprintf("✗ NOT SAFE   do not restart %s%s now", nodes, together)
 	}
 	lines := slices.Concat([]string{headline}, c.Blockers.Details(), c.Risks.Details())
 	_, err := fmt.Fprintln(w, strings.Join(lines, "\n  "))

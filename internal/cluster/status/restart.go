@@ -14,10 +14,11 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// RestartCheck reports whether a node can be restarted now. Its JSON encoding is the output of
+// RestartCheck reports whether nodes can be restarted together now. Its JSON encoding is the output of
 // 'status --can-restart -o json'.
 type RestartCheck struct {
-	Node int32 `json:"node"`
+	// Nodes lists the IDs of the brokers and controllers, sorted.
+	Nodes []int32 `json:"nodes"`
 	// Safe reports that there are no Blockers.
 	Safe     bool     `json:"safe"`
 	Blockers Findings `json:"blockers"`
@@ -27,11 +28,11 @@ type RestartCheck struct {
 	Remedies []advice.Step `json:"remedies"`
 }
 
-// restartChecks predict what stopping a node would cause. A finding blocks the restart unless it is a [Risk].
+// restartChecks predict what stopping the nodes would cause. A finding blocks the restart unless it is a [Risk].
 var restartChecks = []struct {
 	id       ID
 	severity Severity
-	run      func(f *facts, node int32) *Finding
+	run      func(f *facts, ids []int32) *Finding
 }{
 	{"restart-loses-quorum", Failing, checkRestartLosesQuorum},
 	{"restart-without-leader", Failing, checkRestartWithoutLeader},
@@ -41,22 +42,25 @@ var restartChecks = []struct {
 	{"restart-pauses-protection", Risk, checkRestartPausesProtection},
 }
 
-// CanRestart checks whether a rolling restart may stop a broker or controller now. Without that node, every partition
+// CanRestart checks whether brokers and controllers may be stopped now, all at once. Without them, every partition
 // must keep its leader and min.insync.replicas, every lag limit must keep a remote copy, and the quorum must keep its
 // majority. All other nodes must be online and caught up.
 //
 // The snapshot must come from [kafka.Client.InspectForRestart]. An unknown node is an [errkind.Invalid] error.
-func CanRestart(s *kafka.Snapshot, node int32, o Options) (*RestartCheck, error) {
+func CanRestart(s *kafka.Snapshot, ids []int32, o Options) (*RestartCheck, error) {
 	f := newFacts(s, o)
-	mayBeVoter := f.Quorum.State == QuorumLost || f.Quorum.State == QuorumUnknown || f.Quorum.hasVoter(node)
-	if f.byID[node] == nil && !mayBeVoter {
-		return nil, errkind.Invalid.Errorf("there is no broker or controller %d; the cluster has %s", node,
-			textutil.Brokers(slices.Sorted(maps.Keys(f.byID))))
+	ids = sortedUnion(ids, nil)
+	for _, id := range ids {
+		mayBeVoter := f.Quorum.State == QuorumLost || f.Quorum.State == QuorumUnknown || f.Quorum.hasVoter(id)
+		if f.byID[id] == nil && !mayBeVoter {
+			return nil, errkind.Invalid.Errorf("there is no broker or controller %d; the cluster has %s", id,
+				textutil.Brokers(slices.Sorted(maps.Keys(f.byID))))
+		}
 	}
 
-	result := &RestartCheck{Node: node, Blockers: Findings{}, Risks: Findings{}}
+	result := &RestartCheck{Nodes: ids, Blockers: Findings{}, Risks: Findings{}}
 	for _, finding := range runChecks(f) {
-		blocks := blocksRestart(f, finding, node)
+		blocks := blocksRestart(f, finding, ids)
 		// Drop the advice. It has not passed through chooseAdvice, and may include steps that are not safe yet.
 		finding.Advice = nil
 		if len(finding.Details) == 0 {
@@ -71,7 +75,7 @@ func CanRestart(s *kafka.Snapshot, node int32, o Options) (*RestartCheck, error)
 	}
 
 	for _, c := range restartChecks {
-		finding := c.run(f, node)
+		finding := c.run(f, ids)
 		if finding == nil || f.patchErr != nil {
 			continue
 		}
@@ -89,22 +93,23 @@ func CanRestart(s *kafka.Snapshot, node int32, o Options) (*RestartCheck, error)
 	return result, nil
 }
 
-func blocksRestart(f *facts, finding Finding, node int32) bool {
+func blocksRestart(f *facts, finding Finding, ids []int32) bool {
 	switch finding.blocks {
 	case otherRestarts:
+		isAdvised := len(ids) == 1 && advisesRestart(finding.Advice, ids[0])
 		// A problem on another node blocks the restart only if that node is a controller or hosts replicas.
-		return !advisesRestart(finding.Advice, node) && slices.ContainsFunc(finding.Nodes, func(id int32) bool {
-			return id != node && (f.Quorum.hasVoter(id) || lo.FromPtr(f.byID[id]).Replicas > 0)
+		return !isAdvised && slices.ContainsFunc(lo.Without(finding.Nodes, ids...), func(id int32) bool {
+			return f.Quorum.hasVoter(id) || lo.FromPtr(f.byID[id]).Replicas > 0
 		})
 	case brokerRestarts:
-		return f.snapshot.Broker(node).Alive
+		return slices.ContainsFunc(ids, func(id int32) bool { return f.snapshot.Broker(id).Alive })
 	}
 	return finding.blocks == allRestarts
 }
 
-func checkRestartLosesQuorum(f *facts, node int32) *Finding {
+func checkRestartLosesQuorum(f *facts, ids []int32) *Finding {
 	switch {
-	case health.QuorumSurvives(f.snapshot, []int32{node}):
+	case health.QuorumSurvives(f.snapshot, ids):
 		return nil
 	case f.snapshot.Quorum == nil:
 		return new(Finding).explain("The controller quorum is %s.", f.Quorum.State)
@@ -112,20 +117,21 @@ func checkRestartLosesQuorum(f *facts, node int32) *Finding {
 	return new(Finding).explain("The controller quorum would be lost.")
 }
 
-func checkRestartWithoutLeader(f *facts, node int32) *Finding {
-	return aboutPartitions(f.partitionsWhere(atStake(f, node, isLeaderless)), "There is no leader for %s.")
+func checkRestartWithoutLeader(f *facts, ids []int32) *Finding {
+	return aboutPartitions(f.partitionsWhere(atStake(f, ids, isLeaderless)), "There is no leader for %s.")
 }
 
-func checkRestartExceedsMaxLag(f *facts, node int32) *Finding {
-	exceeds := atStake(f, node, func(p health.Partition) bool {
+func checkRestartExceedsMaxLag(f *facts, ids []int32) *Finding {
+	exceeds := atStake(f, ids, func(p health.Partition) bool {
 		// If no remote copy keeps up but the leader still accepts writes, some lagging copy is still within the lag limit.
-		// That may be this node's replica, so block the restart if it is a remote copy that still fetches.
+		// That may be any remote copy that still fetches, so block the restart of each of them.
 		if isNearMaxLag(p) {
-			r := p.Replica(node)
-			stillFetches := r.Condition.Healthy() || r.Condition == health.Lagging || r.Cause == health.CauseThrottle
-			return stillFetches && slices.Contains(p.RemoteCopies(), node)
+			return slices.ContainsFunc(lo.Intersect(p.RemoteCopies(), ids), func(id int32) bool {
+				r := p.Replica(id)
+				return r.Condition.Healthy() || r.Condition == health.Lagging || r.Cause == health.CauseThrottle
+			})
 		}
-		return p.HasLeader() && p.MaxLagDependsOn(node)
+		return p.HasLeader() && p.ExceedsMaxLagAfter(health.Event{Lost: ids}) && !p.ExceedsMaxLagAfter(health.Event{})
 	})
 	finding := new(Finding).explainPartitions(f.partitionsWhere(exceeds),
 		"Writes would fail on %s: no other remote copy satisfies observer.max.lag.ms.")
@@ -137,19 +143,21 @@ func checkRestartExceedsMaxLag(f *facts, node int32) *Finding {
 }
 
 // checkRestartBelowMinISR finds partitions whose ISR would become too small. It ignores automatic promotion, because
-// writes fail until an observer has joined. It also ignores observers that may leave the ISR before the node stops.
-func checkRestartBelowMinISR(f *facts, node int32) *Finding {
-	fails := atStake(f, node, func(p health.Partition) bool {
+// writes fail until an observer has joined. It also ignores observers that may leave the ISR before the nodes stop.
+func checkRestartBelowMinISR(f *facts, ids []int32) *Finding {
+	fails := atStake(f, ids, func(p health.Partition) bool {
 		isr := p.LastingISR()
-		return p.HasLeader() && slices.Contains(isr, node) && len(isr) <= p.MinISR()
+		return p.HasLeader() && lo.Some(isr, ids) && len(lo.Without(isr, ids...)) < p.MinISR()
 	})
 
-	var tooFew, noSpare, noSpareTopics, last, others []string
+	var tooFew, several, noSpare, noSpareTopics, last, others []string
 	for p := range health.Partitions(f.snapshot) {
 		switch {
 		case !fails(p):
 		case survivesNoRestart(p):
 			tooFew = append(tooFew, p.Name())
+		case len(lo.Intersect(p.Replicas, ids)) > 1:
+			several = append(several, p.Name())
 		case p.HasNoSpareReplica():
 			noSpare = append(noSpare, p.Name())
 			noSpareTopics = insert(noSpareTopics, p.Topic.Name)
@@ -161,7 +169,8 @@ func checkRestartBelowMinISR(f *facts, node int32) *Finding {
 	}
 
 	finding := new(Finding).
-		explainPartitions(last, "It is the only in-sync replica of %s.").
+		explainPartitions(last, "The restart would stop the only in-sync replica of %s.").
+		explainPartitions(several, "Writes would fail on %s: too few in-sync replicas would remain. Restart fewer nodes.").
 		explainPartitions(others, "Writes would fail on %s: the ISR would be below min.insync.replicas.").
 		explainPartitions(tooFew, "Writes would fail on %s: there is no spare replica. Add one, or pass --ignore-topic.").
 		explainPartitions(noSpare, "Writes would fail on %s: there is no spare full replica.")
@@ -179,26 +188,30 @@ func checkRestartBelowMinISR(f *facts, node int32) *Finding {
 	return ifExplained(finding)
 }
 
-func checkRestartStopsExemptTopic(f *facts, node int32) *Finding {
-	names := f.partitionsWhere(func(p health.Partition) bool { return hosts(p, node) && acceptsOutage(f, p) })
+func checkRestartStopsExemptTopic(f *facts, ids []int32) *Finding {
+	names := f.partitionsWhere(func(p health.Partition) bool { return hosts(p, ids) && acceptsOutage(f, p) })
 	return aboutPartitions(names, "Writes to %s stop until the broker is back. "+
 		"There is no spare replica, and the topic is intentionally unprotected.")
 }
 
-func checkRestartPausesProtection(f *facts, node int32) *Finding {
+func checkRestartPausesProtection(f *facts, ids []int32) *Finding {
 	names := f.partitionsWhere(func(p health.Partition) bool {
-		return hosts(p, node) && p.IsObserver(node) && lo.CountBy(p.Replicas, p.IsObserver) == 1
+		observers := lo.Filter(p.Replicas, func(id int32, _ int) bool { return p.IsObserver(id) })
+		return hosts(p, observers) && lo.Every(ids, observers)
 	})
-	return aboutPartitions(names, "It is the only observer of %s: protection pauses until it is back.")
+	return aboutPartitions(names, "There is no other observer of %s: protection pauses during the restart.")
 }
 
-// atStake narrows the given predicate to the node's partitions that must stay writable during its restart.
-func atStake(f *facts, node int32, match func(health.Partition) bool) func(health.Partition) bool {
-	return func(p health.Partition) bool { return hosts(p, node) && !acceptsOutage(f, p) && match(p) }
+// atStake narrows the given predicate to the nodes' partitions that must stay writable during their restart.
+func atStake(f *facts, ids []int32, match func(health.Partition) bool) func(health.Partition) bool {
+	return func(p health.Partition) bool { return hosts(p, ids) && !acceptsOutage(f, p) && match(p) }
 }
 
-func hosts(p health.Partition, node int32) bool {
-	return slices.Contains(p.Replicas, node) && p.Snapshot.Broker(node).Alive
+// hosts reports whether any of the nodes is a live broker with a replica of the partition.
+func hosts(p health.Partition, ids []int32) bool {
+	return slices.ContainsFunc(p.Replicas, func(id int32) bool {
+		return slices.Contains(ids, id) && p.Snapshot.Broker(id).Alive
+	})
 }
 
 // survivesNoRestart reports whether the partition has no spare replica: it needs all of its replicas to reach

@@ -141,13 +141,53 @@ func TestCanRestart(t *testing.T) {
 	for _, c := range tests {
 		t.Run(c.name, func(t *testing.T) {
 			const healthy = "controllers 101 102 103\norders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,4:9 "
-			check, err := status.CanRestart(kafkatest.Snapshot(t, brokers+healthy+c.change), c.node,
+			check, err := status.CanRestart(kafkatest.Snapshot(t, brokers+healthy+c.change), []int32{c.node},
 				status.Options{IgnoreTopics: []string{"ignored"}})
 			require.NoError(t, err)
 			assert.Equal(t, c.blocker == "", check.Safe, check.Blockers)
 			if c.blocker != "" {
 				assert.Contains(t, check.Blockers.IDs(), c.blocker)
 			}
+		})
+	}
+}
+
+func TestCanRestartJudgesNodesTogether(t *testing.T) {
+	const cluster = brokers + `broker 5 e observer
+controllers 101 102 103
+orders-0 replicas=1,2,3,4,5 isr=1,2,3 ends=1:9,4:9,5:9 `
+	tests := []struct {
+		name   string
+		nodes  []int32
+		change string
+		want   []status.ID // blockers and risks
+	}{
+		{name: "one node of each kind", nodes: []int32{1, 4, 101}},
+		{name: "the same node twice", nodes: []int32{1, 1, 101, 101}},
+		{name: "two of three full replicas", nodes: []int32{1, 2}, want: []status.ID{"restart-below-min-isr"}},
+		{name: "two spare replicas", nodes: []int32{1, 2}, change: "min=1"},
+		{name: "the whole ISR", nodes: []int32{1, 2, 3}, change: "min=1", want: []status.ID{"restart-below-min-isr"}},
+		{name: "two of three controllers", nodes: []int32{101, 102}, want: []status.ID{"restart-loses-quorum"}},
+		{name: "both observers", nodes: []int32{4, 5}, want: []status.ID{"restart-pauses-protection"}},
+		{
+			name:   "both observers, with a lag limit",
+			nodes:  []int32{4, 5},
+			change: "\nconfig max.lag.ms=5000",
+			want:   []status.ID{"restart-exceeds-max-lag", "restart-pauses-protection"},
+		},
+		{name: "one of them has just stopped", nodes: []int32{1, 101}, change: "\nunconfirmed 101"},
+		{
+			name:   "the advice to restart one does not cover the other",
+			nodes:  []int32{1, 4},
+			change: "ends=1:9,4:1,5:1 stalled=4,5",
+			want:   []status.ID{"observer-behind"},
+		},
+	}
+	for _, c := range tests {
+		t.Run(c.name, func(t *testing.T) {
+			check, err := status.CanRestart(kafkatest.Snapshot(t, cluster+c.change), c.nodes, status.Options{})
+			require.NoError(t, err)
+			assert.ElementsMatch(t, c.want, append(check.Blockers.IDs(), check.Risks.IDs()...))
 		})
 	}
 }
