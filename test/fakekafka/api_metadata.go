@@ -3,6 +3,7 @@ package fakekafka
 import (
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -36,8 +37,12 @@ func (c *Cluster) apiVersions() kmsg.Response {
 			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key, MaxVersion: version})
 		}
 	}
+	// The epoch is the broker's metadata offset. It grows twice a second while there is a quorum (KIP-835).
+	resp.FinalizedFeaturesEpoch = 1
+	if c.hasQuorum() {
+		resp.FinalizedFeaturesEpoch = time.Now().UnixMilli() / 500
+	}
 	if c.spec.ELR {
-		resp.FinalizedFeaturesEpoch = 1
 		resp.FinalizedFeatures = []kmsg.ApiVersionsResponseFinalizedFeature{
 			{Name: "eligible.leader.replicas.version", MinVersionLevel: 1, MaxVersionLevel: 1},
 		}

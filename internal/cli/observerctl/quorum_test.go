@@ -7,7 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,6 +20,7 @@ import (
 	"observer-patch/internal/cluster/contexts"
 	"observer-patch/internal/cluster/kafka/recordbatch"
 	"observer-patch/internal/cluster/recovery/quorum"
+	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
 )
@@ -110,4 +113,29 @@ func TestQuorumRecoverAsksTheBrokers(t *testing.T) {
 			assert.FileExists(t, segment)
 		})
 	}
+}
+
+// After the active controller has frozen, brokers keep forwarding requests to it although another one has taken over.
+func TestATimeoutDoesNotProveALostQuorum(t *testing.T) {
+	config, segment := stoppedController(t, "simulated")
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+			if req.Key() != kmsg.DescribeQuorum.Int16() {
+				return nil
+			}
+			time.Sleep(time.Second) // simulated time
+			return os.ErrDeadlineExceeded
+		})
+		advised := func() []advice.Kind {
+			return lo.Map(c.status(exit.Failed).Advice, func(p advice.Procedure, _ int) advice.Kind { return p.Steps[0].Kind })
+		}
+
+		assert.Equal(c.t, []advice.Kind{advice.Status}, advised())
+		c.run(exit.Failed, "status --can-restart 102")
+		c.expect(exit.Refused, []string{"quorum", "recover", "--config", config, "--fenced", "--yes"}, "not lost")
+
+		c.Kill(101, 102)
+		assert.Equal(c.t, []advice.Kind{advice.StartControllers, advice.RecoverQuorum}, advised())
+	})
+	assert.FileExists(t, segment)
 }

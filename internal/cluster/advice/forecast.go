@@ -128,6 +128,7 @@ const (
 const (
 	ShowsReplacement      Effect = "shows-replacement"
 	ShowsFailback         Effect = "shows-failback"
+	AwaitsController      Effect = "awaits-controller"
 	ShowsProgress         Effect = "shows-progress"
 	ExplainsLostLease     Effect = "explains-lost-lease"
 	ExplainsLateMetadata  Effect = "explains-late-metadata"

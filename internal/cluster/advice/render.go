@@ -276,6 +276,7 @@ var effectTexts = map[Effect]string{
 
 	ShowsReplacement:      "shows how to replace the lost brokers with drain",
 	ShowsFailback:         "shows what the failback is waiting for",
+	AwaitsController:      "wait a minute first, so that the brokers can find the new active controller",
 	ShowsProgress:         "shows the progress of each replica",
 	ExplainsLostLease:     "the broker gets no metadata: check its link to the quorum, and metadata.max.idle.interval.ms",
 	ExplainsLateMetadata:  "metadata appears delayed: compare the broker's clock with the active controller's",
@@ -307,7 +308,7 @@ func (s Step) Explanation() string {
 	case IfSiteLost:
 		return join(": ", "if the offline brokers cannot return in time", outcome)
 	case IfMajorityLost:
-		return join(": ", "if a majority cannot return in time", outcome)
+		return join(": ", "only if a majority is down, and cannot return in time", outcome)
 	case IfFileHasList:
 		return join(": ", "if the observer.ids file lists these brokers", outcome)
 	case IfStillStalled:

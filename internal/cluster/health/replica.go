@@ -155,35 +155,13 @@ func (p Partition) Stopped(broker int32) (kafka.StoppedReplica, bool) {
 func (p Partition) HasStalledISRMember() bool { return slices.ContainsFunc(p.ISR, p.isStalledInISR) }
 
 // Hangs reports whether the leader accepts acks=all writes, but cannot commit them because an ISR member has stalled.
-func (p Partition) Hangs() bool {
-	return p.State() == Writable && p.HasStalledISRMember()
-}
-
-// NobodyFetches reports whether the leader is the likely cause of stalled followers. That is the case if all online
-// followers have stalled without a known cause, there are at least two, and at least one is a full replica.
+// The logs need not show which member that is:
 //
-// While writes hang, a follower that has the leader's last record is ignored, because its offset would not advance even
-// if it were fetching. By the time the ISR has shrunk, an observer reports whether it still fetches; see
-// [kafka.Log.Detached].
-func (p Partition) NobodyFetches() bool {
-	var stalled, full int
-	for _, broker := range p.Replicas {
-		if broker == p.Leader {
-			continue
-		}
-		switch r := p.Replica(broker); {
-		case r.Condition == Offline:
-		case p.Uncommitted && r.Condition.Healthy() && r.Lag == kafka.Known[int64](0):
-		case r.Condition != Stalled || r.Cause != "":
-			return false
-		case p.IsObserver(broker):
-			stalled++
-		default:
-			stalled++
-			full++
-		}
-	}
-	return stalled > 1 && full > 0
+//  1. The followers' fetches wait at the leader, which answers them with a new record.
+//  2. Their next fetches do not arrive, so the leader never learns that they have the record.
+//  3. All logs are equal, and only the high watermark stays behind.
+func (p Partition) Hangs() bool {
+	return p.State() == Writable && (p.HasStalledISRMember() || p.Uncommitted && !p.WaitsForUnresponsive())
 }
 
 // IsOffline reports whether the replica's broker or its log directory is offline.

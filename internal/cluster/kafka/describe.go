@@ -40,7 +40,7 @@ func (c *Client) Snapshot(ctx context.Context, topics ...string) (*Snapshot, err
 	}
 
 	features := reached.features
-	s := &Snapshot{Quorum: reached.quorum, NoController: isRetriable(reached.quorumErr)}
+	s := reached.snapshot()
 	if err := c.metadata(ctx, topics, s, c.anyBroker); err != nil {
 		return nil, err
 	}
@@ -261,6 +261,8 @@ type features struct {
 	kraft        bool
 	elr          bool
 	strictMinISR bool
+	// metadataOffset is the offset of the last metadata record that a KRaft broker has applied.
+	metadataOffset int64
 }
 
 // readFeatures issues ApiVersions. Only KRaft brokers advertise DescribeQuorum.
@@ -278,6 +280,7 @@ func readFeatures(ctx context.Context, broker kmsg.Requestor) (features, error) 
 		return f, err
 	}
 
+	f.metadataOffset = resp.FinalizedFeaturesEpoch // see KRaftMetadataCache.features
 	describeQuorum := (&kmsg.DescribeQuorumRequest{}).Key()
 	f.kraft = slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
 		return k.ApiKey == describeQuorum

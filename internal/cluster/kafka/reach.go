@@ -16,8 +16,13 @@ type reachability struct {
 	cluster  *kmsg.MetadataResponse
 	features features
 	// quorum is nil in ZooKeeper mode, and if quorumErr is set.
-	quorum    *Quorum
-	quorumErr error
+	quorum        *Quorum
+	quorumErr     error
+	quorumCommits bool
+}
+
+func (r reachability) snapshot() *Snapshot {
+	return &Snapshot{Quorum: r.quorum, NoController: isRetriable(r.quorumErr), QuorumCommits: r.quorumCommits}
 }
 
 // Overview is like [Client.Snapshot], but reads only the cluster's ID, the live brokers and the quorum. It does not
@@ -27,7 +32,7 @@ func (c *Client) Overview(ctx context.Context) (*Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Snapshot{Quorum: reached.quorum, NoController: isRetriable(reached.quorumErr)}
+	s := reached.snapshot()
 	if reached.quorumErr != nil && !s.NoController {
 		s.Missing = []string{"controllers: " + Reason(reached.quorumErr, describeCluster)}
 	}
@@ -49,12 +54,28 @@ func (c *Client) reach(ctx context.Context) (r reachability, err error) {
 	}
 
 	if r.features.kraft {
+		asked := *c.reached.Load()
 		r.quorum, r.quorumErr = c.describeQuorum(ctx, brokers)
 		if r.quorumErr == nil {
 			c.forwarder.Store(c.reached.Load())
 		}
+		r.quorumCommits = isRetriable(r.quorumErr) && c.receivesMetadata(ctx, asked, r.features.metadataOffset)
 	}
 	return r, nil
+}
+
+// receivesMetadata reports whether a broker has applied metadata beyond the offset. A working quorum commits a record
+// twice per second by default (KIP-835), so this tells a lost quorum from the following:
+//
+//  1. The active controller freezes, and its connections stay open.
+//  2. A broker forwards a request to it, and waits for controller.socket.timeout.ms, which is 30 s by default.
+//  3. The other controllers elect a leader within seconds, and the broker fetches metadata from that one.
+//  4. Every request that the broker forwards still times out, because it is queued behind the first one.
+func (c *Client) receivesMetadata(ctx context.Context, broker int32, offset int64) bool {
+	ctx, cancel := context.WithTimeout(ctx, c.settings.Timeouts.controller())
+	defer cancel()
+	now, err := readFeatures(ctx, c.transport.Broker(broker))
+	return err == nil && now.metadataOffset > offset
 }
 
 // discover returns the live brokers, as any of them knows them. It also updates kgo's addresses.

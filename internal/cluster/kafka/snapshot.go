@@ -40,10 +40,13 @@ type Snapshot struct {
 	ClusterID string
 	// Quorum describes the KRaft controllers. It is nil in ZooKeeper mode, and when it is unknown.
 	Quorum *Quorum
-	// NoController reports that brokers respond but that none of them reaches a KRaft controller: the quorum is lost, or
-	// on the other side of a network partition.
+	// NoController reports that brokers respond but that none of them reaches a KRaft controller: the quorum is lost, is
+	// on the other side of a network partition, or has just changed its leader.
 	NoController bool
-	Observers    Observers
+	// QuorumCommits reports that the quorum is not lost although NoController is set, because a broker has received new
+	// metadata meanwhile; see [Client.receivesMetadata].
+	QuorumCommits bool
+	Observers     Observers
 	// Brokers lists the brokers that are registered or hold replicas, sorted by ID.
 	Brokers []Broker
 	// Topics are ordered by name.

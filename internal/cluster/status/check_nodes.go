@@ -73,7 +73,7 @@ func checkNoPartitions(f *facts) *Finding {
 
 // checkLeaderNotFetched finds leaders from which no follower fetches. Restarting the followers would not help.
 func checkLeaderNotFetched(f *facts) *Finding {
-	leaders, names := f.leadersWhere(health.Partition.NobodyFetches)
+	leaders, names := f.unfetched, f.unfetchedPartitions
 	if len(leaders) == 0 {
 		return nil
 	}
@@ -89,6 +89,28 @@ func checkLeaderNotFetched(f *facts) *Finding {
 		}
 	}
 	return finding
+}
+
+// checkLeaderSuspected finds leaders that have committed nothing since a follower stalled. Nothing shows then whether
+// their other followers still fetch.
+func checkLeaderSuspected(f *facts) *Finding {
+	var leaders []int32
+	if f.Hanging > 0 {
+		leaders, _ = f.leadersWhere(func(p health.Partition) bool { return p.Uncommitted && p.Hangs() })
+	}
+	for _, r := range f.faultsWhere(isUnexplainedStall) {
+		if r.partition.Log(r.broker).Detached && f.byID[r.broker].Behind == 0 {
+			leaders = insert(leaders, r.partition.Leader)
+		}
+	}
+	if leaders = lo.Without(leaders, f.unfetched...); len(leaders) == 0 {
+		return nil
+	}
+
+	finding := &Finding{Nodes: leaders}
+	finding.explain("This command cannot tell yet whether a follower has failed, or no replica can fetch from %s. "+
+		"The ISR shows that within replica.lag.time.max.ms of a write.", textutil.Brokers(leaders))
+	return finding.advise(advice.CheckServerLog, onBrokers(leaders...), advice.Forecast{Effect: advice.ExplainsUnfetched})
 }
 
 // checkLeaderIsolated finds unresponsive leaders that are alone in an ISR, although another replica responds. Such a
@@ -210,7 +232,7 @@ func checkBrokerUnresponsive(f *facts) *Finding {
 		finding.title = writesMayFail
 		finding.Summary = countOf(len(waiting), "waits", "wait") + " for an unresponsive broker"
 	}
-	if f.snapshot.NoController {
+	if f.Quorum.State == QuorumLost {
 		return finding.explain("%s down, or this is a network partition, and writes may continue on its other side. "+
 			"Run this command there too.", subject("Broker", ids, "is", "are"))
 	}
@@ -218,8 +240,22 @@ func checkBrokerUnresponsive(f *facts) *Finding {
 		"If this persists, it is a network partition that the controllers do not see.", subject("Broker", ids, "does", "do"))
 }
 
+// howToCheckQuorum bypasses the brokers (KIP-919).
+const howToCheckQuorum = "To ask a controller directly (Kafka 3.7 or later), run " +
+	"'kafka-metadata-quorum.sh --bootstrap-controller HOST:PORT describe --status'."
+
+func checkControllerUnresponsive(f *facts) *Finding {
+	if !f.snapshot.QuorumCommits {
+		return nil
+	}
+	finding := &Finding{Summary: "requests to the controller time out"}
+	finding.explain("The quorum is not lost, because new metadata still arrives. After the active controller has "+
+		"failed, brokers can wait for it for controller.socket.timeout.ms. %s", howToCheckQuorum)
+	return finding.advise(advice.Status, advice.Targets{}, advice.Forecast{Effect: advice.AwaitsController})
+}
+
 func checkQuorumLost(f *facts) *Finding {
-	if !f.snapshot.NoController {
+	if f.Quorum.State != QuorumLost {
 		return nil
 	}
 
@@ -229,6 +265,8 @@ func checkQuorumLost(f *facts) *Finding {
 	}
 	finding.explain("Until the quorum is restored, no leader can be elected, no broker can start, " +
 		"and no configuration can change.")
+	finding.explain("A slow election looks the same. Unless you know that most controllers are down, wait a minute, "+
+		"and run this command again. %s", howToCheckQuorum)
 	finding.advise(advice.StartControllers, advice.Targets{},
 		advice.Forecast{Condition: advice.AfterCopyingLogs, Effect: advice.RestoresQuorum})
 	return finding.advise(advice.RecoverQuorum, advice.Targets{},

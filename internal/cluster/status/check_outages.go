@@ -126,7 +126,10 @@ func checkWritesHanging(f *facts) *Finding {
 	names := f.partitionsWhere(health.Partition.Hangs)
 	finding := failingWrites(f, names, "waits", "wait", "for in-sync replicas that do not fetch")
 	finding.title = writesHanging
-	finding.Nodes = brokersOf(f.faultsWhere(func(r fault) bool { return r.partition.InISR(r.broker) && isStalled(r) }))
+	finding.Nodes, _ = f.replicasWhere(func(p health.Partition, id int32) bool {
+		isSuspect := p.Replica(id).Condition == health.Stalled || hangsWithEqualLogs(p)
+		return p.InISR(id) && isSuspect && !slices.Contains(f.unfetched, p.Leader)
+	})
 	return finding
 }
 

@@ -71,6 +71,10 @@ func replicasBehind(f *facts, match func(fault) bool) *Finding {
 
 	finding := describeFaults(faults)
 	finding.Summary = subject(roleName[faults[0].observer], finding.Nodes, "is", "are") + " not caught up"
+	lacksRecords := func(r fault) bool { return r.observer && r.Lag.Value > 0 }
+	if f.ObserverLag.MaxMs.Known && slices.ContainsFunc(faults, lacksRecords) {
+		finding.explain("The RPO counts only the most up-to-date remote copy of each partition.")
+	}
 	isSlowObserver := func(r fault) bool { return r.observer && r.Condition == health.Lagging && r.Cause == "" }
 	if slices.ContainsFunc(faults, isSlowObserver) {
 		finding.Details = append(finding.Details, health.BufferWarnings(f.snapshot)...)

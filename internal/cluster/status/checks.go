@@ -54,6 +54,7 @@ var checks = [][]check{
 		{"snapshot-incomplete", Unknown, checkSnapshotIncomplete, allRestarts},
 		{"no-partitions", Unknown, checkNoPartitions, allRestarts},
 		{leaderNotFetched, Degraded, checkLeaderNotFetched, otherRestarts},
+		{"leader-suspected", Note, checkLeaderSuspected, noRestart},
 		{leaderIsolated, Note, checkLeaderIsolated, noRestart},
 		{brokerWrittenOff, Note, checkBrokerWrittenOff, noRestart},
 		{"broker-offline", Degraded, checkBrokerOffline, otherRestarts},
@@ -61,6 +62,7 @@ var checks = [][]check{
 		{"controller-offline", Degraded, checkControllerOffline, otherRestarts},
 		{"node-unconfirmed", Unknown, checkNodeUnconfirmed, otherRestarts},
 		{"broker-unresponsive", Degraded, checkBrokerUnresponsive, otherRestarts},
+		{controllerUnresponsive, Degraded, checkControllerUnresponsive, allRestarts},
 		{quorumLost, Failing, checkQuorumLost, allRestarts},
 		{"broker-outdated", Degraded, checkBrokerOutdated, noRestart},
 		{"broker-state-unknown", Unknown, checkBrokerStateUnknown, otherRestarts},
@@ -131,22 +133,23 @@ var checks = [][]check{
 
 // The IDs that report.go and restart.go refer to. Other findings need no constant.
 const (
-	belowMinISR        ID = "below-min-isr"
-	brokerWithoutRack  ID = "broker-without-rack"
-	brokerWrittenOff   ID = "broker-written-off"
-	clockAhead         ID = "controller-clock-ahead"
-	clockBehind        ID = "controller-clock-behind"
-	drainOpen          ID = "drain-open"
-	electionDue        ID = "election-due"
-	leaderIsolated     ID = "leader-isolated"
-	leaderNotFetched   ID = "leader-not-fetched"
-	leaseExpired       ID = "lease-expired"
-	logDirectoryFailed ID = "log-directory-failed"
-	maxLagExceeded     ID = "max-lag-exceeded"
-	noLeader           ID = "no-leader"
-	quorumLost         ID = "quorum-lost"
-	replicaDiverged    ID = "replica-diverged"
-	switchoverOpen     ID = "switchover-open"
+	belowMinISR            ID = "below-min-isr"
+	brokerWithoutRack      ID = "broker-without-rack"
+	brokerWrittenOff       ID = "broker-written-off"
+	clockAhead             ID = "controller-clock-ahead"
+	clockBehind            ID = "controller-clock-behind"
+	controllerUnresponsive ID = "controller-unresponsive"
+	drainOpen              ID = "drain-open"
+	electionDue            ID = "election-due"
+	leaderIsolated         ID = "leader-isolated"
+	leaderNotFetched       ID = "leader-not-fetched"
+	leaseExpired           ID = "lease-expired"
+	logDirectoryFailed     ID = "log-directory-failed"
+	maxLagExceeded         ID = "max-lag-exceeded"
+	noLeader               ID = "no-leader"
+	quorumLost             ID = "quorum-lost"
+	replicaDiverged        ID = "replica-diverged"
+	switchoverOpen         ID = "switchover-open"
 )
 
 // runChecks runs all checks. If a broker lacks the full patch, the observers are unknown, and the stages that depend on

@@ -34,6 +34,9 @@ type facts struct {
 	patchErr error
 	// faults is sorted by broker.
 	faults []fault
+	// unfetched lists the leaders from which no follower fetches, and unfetchedPartitions the partitions that show it.
+	unfetched           []int32
+	unfetchedPartitions []string
 	// fromFile lists the brokers that are probably in the observer.ids file. They behave as observers of topics for which
 	// the cluster stores no observer list.
 	fromFile []int32
@@ -121,6 +124,7 @@ func newFacts(s *kafka.Snapshot, o Options) *facts {
 		b.Diverged = b.Conditions[health.Diverged]
 	}
 	slices.SortStableFunc(f.faults, func(a, b fault) int { return cmp.Compare(a.broker, b.broker) })
+	f.blameLeaders()
 	f.loadNotes()
 	f.analyzeDivergence()
 	if f.patchErr != nil {
@@ -221,7 +225,6 @@ func (f *facts) countReplica(p health.Partition, b *Broker) {
 	switch {
 	case !f.responds(b.ID):
 	case r.Condition == health.Unknown && !f.responds(p.Leader):
-	case r.Condition == health.Stalled && p.NobodyFetches():
 	default: // No failure of its broker or its leader explains the replica's condition.
 		copying := p.IsCopying(b.ID) && !p.InISR(b.ID)
 		f.faults = append(f.faults, fault{Replica: r, partition: p, broker: b.ID, observer: observer, copying: copying})

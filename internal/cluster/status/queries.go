@@ -68,7 +68,7 @@ func (f *facts) stalledBrokers(faults []fault) []int32 {
 	return brokersOf(lo.Filter(faults, func(r fault, _ int) bool {
 		// Skip a broker that also has lagging replicas. It is fetching, but may not have reached every partition during the
 		// short measurement.
-		return r.Condition == health.Stalled && r.Cause == "" && f.byID[r.broker].Conditions[health.Lagging] == 0
+		return isUnexplainedStall(r) && f.byID[r.broker].Conditions[health.Lagging] == 0
 	}))
 }
 

@@ -44,7 +44,7 @@ type Controller struct {
 func NewQuorum(s *kafka.Snapshot, racks health.ControllerRacks) Quorum {
 	q := Quorum{State: QuorumUnknown, Controllers: []Controller{}}
 	switch {
-	case s.NoController:
+	case s.NoController && !s.QuorumCommits:
 		q.State = QuorumLost
 	case s.Quorum != nil:
 		q.State = QuorumAvailable

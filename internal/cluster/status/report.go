@@ -166,8 +166,8 @@ func chooseSteps(f *facts, findings Findings) []advice.Step {
 	repairs := findings.in(nodeStage, replicaStage, recoveryStage).advice()
 	cleanup := findings.in(configStage).advice()
 	switch {
-	case f.snapshot.NoController: // nothing else can be done without a quorum
-		return findings.adviceOf(quorumLost)
+	case f.snapshot.NoController: // nothing else can be done without a controller
+		return findings.adviceOf(controllerUnresponsive, quorumLost)
 	case f.rejecting() > 0:
 		return outageSteps(f, findings)
 	case f.hasDiverged():

@@ -11,6 +11,9 @@ import (
 
 // warnings lists the operations that would make the situation worse. They do not contradict the advised steps.
 func warnings(f *facts, advised []advice.Step) []string {
+	if f.snapshot.QuorumCommits {
+		return []string{"Do not stop a controller that responds: the quorum could be lost."}
+	}
 	if f.snapshot.NoController {
 		return []string{"Do not restart any broker: it could not register again."}
 	}

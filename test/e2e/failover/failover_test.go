@@ -309,13 +309,15 @@ func TestNobodyFetches(t *testing.T) {
 
 	// Run status in the leader's network, because the leader cannot be reached from outside.
 	line := f.Cluster.Node(1).Beside(framework.Observerctl(f), "status", "-o", "json", "--bootstrap-server", f.Bootstrap())
-	f.Await("status reports the leader", func(t *assert.CollectT) {
+	var report status.Report
+	f.Await("status reports a problem", func(t *assert.CollectT) {
 		output, _ := exec.CommandContext(f.Context(), line[0], line[1:]...).Output() // status is expected to exit with 1
-		var report status.Report
 		require.NoError(t, json.Unmarshal(output, &report))
-		require.Equal(t, 1, report.Hanging)
-		for _, step := range report.Advice[0].Steps {
-			require.Equal(t, []int32{1}, step.Targets.Brokers)
-		}
+		require.NotEqual(t, status.OK, report.Verdict)
 	})
+
+	// Which followers have the last record is a matter of timing, but the first report must point to the leader.
+	f.Log(report.Headline, report.Findings.Details())
+	require.Equal(f, 1, report.Hanging)
+	require.Equal(f, []int32{1}, report.Advice[0].Steps[0].Targets.Brokers)
 }

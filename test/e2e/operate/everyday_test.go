@@ -66,6 +66,33 @@ func testStoppedController(o operator, _ string) {
 	require.Equal(o, exit.Failed, result.Code, result.Output())
 }
 
+// TestFrozenController checks that status does not report a lost quorum while the brokers wait for a former active
+// controller, and that it does once a majority is frozen.
+func TestFrozenController(t *testing.T) {
+	tier.Shard(t, "operate")
+	o := operator{framework.Start(t, localkafka.Spec{Brokers: 2, Controllers: 3, KafkaDefaults: true})}
+	o.Create("orders", []int32{1, 2})
+	active, err := o.Cluster.ActiveController(o.Context())
+	require.NoError(o, err)
+	require.NoError(o, o.Cluster.Node(active).Pause())
+	defer func() { require.NoError(o, o.Cluster.Node(active).Resume()) }()
+
+	// The first run can end before the election does, and makes every broker wait for the frozen controller.
+	o.Log(o.TryCommand("status").Output())
+	var report status.Report
+	o.CommandJSON(o, &report, "status")
+	o.Log(report.Findings.IDs())
+	require.NotEqual(o, status.QuorumLost, report.Quorum.State)
+
+	other := lo.Without(o.Cluster.ControllerIDs(), active)[0]
+	require.NoError(o, o.Cluster.Node(other).Pause())
+	defer func() { require.NoError(o, o.Cluster.Node(other).Resume()) }()
+	o.Await("status reports the lost quorum", func(t *assert.CollectT) {
+		o.CommandJSON(t, &report, "status")
+		require.Equal(t, status.QuorumLost, report.Quorum.State)
+	})
+}
+
 // testBusyBroker checks that a broker that pauses for five seconds is not reported as a failure.
 func testBusyBroker(o operator, _ string) {
 	busy := o.Cluster.Node(2)

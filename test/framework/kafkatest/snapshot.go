@@ -27,7 +27,7 @@ import (
 //	zookeeper
 //	listed 9                                          (an observer that is not in the cluster)
 //	controllers 101 102 103!                          (! is dead)
-//	no-controller
+//	no-controller                                     (followed by "commits" if new metadata still arrives)
 //	unconfirmed 2,103
 //	auto-promotion
 //	text-file                                         (observer.broker.ids is not set)
@@ -95,6 +95,7 @@ func Snapshot(t testing.TB, text string) *kafka.Snapshot {
 			s.Unconfirmed = ids(t, words[1])
 		case "no-controller":
 			s.NoController = true
+			s.QuorumCommits = slices.Contains(words, "commits")
 		case "auto-promotion":
 			configs["observer.promotion"] = string(kafka.UnderMinISR)
 		case "config":

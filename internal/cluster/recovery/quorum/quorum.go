@@ -235,7 +235,11 @@ func (s *source) describe() Log {
 
 func (r *Recovery) requireStoppedVoters(ctx context.Context) error {
 	others := lo.Reject(r.Plan.FormerVoters, func(voter Member, _ int) bool { return voter.ID == r.node.id })
-	ids := running(ctx, others)
+	ids, hanging := running(ctx, others)
+	if len(hanging) > 0 {
+		r.warn("%s accepted a connection, but did not answer within %v; a controller that is only paused or busy is "+
+			"not fenced, and may restore the quorum by itself", nodes(hanging), probeTimeout)
+	}
 	if len(ids) == 0 {
 		return nil
 	}
@@ -297,7 +301,7 @@ func (r *Recovery) surveyBrokers(ctx context.Context, o Options) error {
 
 	brokers = append(brokers, slices.Collect(maps.Values(r.newest.log.brokers))...)
 	copied := lo.Map(r.sources, func(s *source, _ int) int32 { return s.nodeID })
-	expected := running(ctx, brokers)
+	expected, _ := running(ctx, brokers)
 	if r.listener != nil {
 		limited, cancel := context.WithTimeout(ctx, o.Timeout)
 		defer cancel()
@@ -363,6 +367,9 @@ func (r *Recovery) askBrokers(ctx context.Context, client *kafka.Client) (broker
 	case s.Quorum != nil:
 		return nil, errkind.Refused.Errorf("the quorum is not lost: controller %d leads it; start this controller instead",
 			s.Quorum.Leader)
+	case s.QuorumCommits:
+		return nil, errkind.Refused.Errorf("the quorum is not lost: the brokers still receive new metadata; " +
+			"start this controller instead")
 	case !s.NoController:
 		r.warn("the brokers did not report whether the quorum has a leader: %s", textutil.JoinAnd(s.Missing))
 	}

@@ -3,6 +3,7 @@ package quorum
 import (
 	"archive/tar"
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"net"
@@ -315,7 +316,8 @@ func TestAConfigurationThatCannotBeChangedIsReported(t *testing.T) {
 func TestResponds(t *testing.T) {
 	secure := httptest.NewTLSServer(nil)
 	defer secure.Close()
-	assert.True(t, responds(t.Context(), secure.Listener.Addr().String()), "a TLS listener")
+	answers, _ := responds(t.Context(), secure.Listener.Addr().String())
+	assert.True(t, answers, "a TLS listener")
 
 	proxy, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -325,5 +327,21 @@ func TestResponds(t *testing.T) {
 			_ = conn.Close()
 		}
 	}()
-	assert.False(t, responds(t.Context(), proxy.Addr().String()), "a proxy in front of a dead node")
+	answers, hangs := responds(t.Context(), proxy.Addr().String())
+	assert.False(t, answers || hangs, "a proxy in front of a dead node")
+
+	paused, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer paused.Close()
+	ctx, expire := context.WithCancel(t.Context())
+	defer expire()
+	go func() {
+		if conn, err := paused.Accept(); err == nil {
+			defer conn.Close()
+			_, _ = conn.Read(make([]byte, 1))
+			expire()
+		}
+	}()
+	_, hangs = responds(ctx, paused.Addr().String())
+	assert.True(t, hangs, "a paused node")
 }
