@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"fmt"
+	"maps"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -59,11 +60,10 @@ type Disk struct {
 //
 // It needs DESCRIBE on the cluster.
 func (c *Client) Disks(ctx context.Context, s *Snapshot) Disks {
-	disks := Disks{}
-	for _, broker := range s.responsive() {
+	disks := AskEach(s.responsive(), func(broker int32) Disk {
 		resp, err := c.Ask(ctx, broker, kmsg.NewPtrDescribeLogDirsRequest())
 		if err != nil {
-			continue
+			return Disk{}
 		}
 
 		disk := Disk{Logs: map[PartitionID]int64{}}
@@ -79,8 +79,9 @@ func (c *Client) Disks(ctx context.Context, s *Snapshot) Disks {
 				}
 			}
 		}
-		disks[broker] = disk
-	}
+		return disk
+	})
+	maps.DeleteFunc(disks, func(_ int32, d Disk) bool { return d.Logs == nil })
 	return disks
 }
 

@@ -15,6 +15,7 @@ import (
 	"io"
 	"net"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -71,6 +72,8 @@ type Client struct {
 	brokerCount atomic.Int64
 	// forwarder is the last broker that was seen to reach the KRaft controller.
 	forwarder atomic.Pointer[int32]
+	// discovered is the last result of [Client.discover], or nil if the KRaft controller was not reached afterwards.
+	discovered atomic.Pointer[kmsg.MetadataResponse]
 }
 
 // Connect returns a client for the cluster, without dialing yet. It fails on invalid or unsupported security settings,
@@ -209,4 +212,21 @@ func Reason(err error, acl string) string {
 		return kafkaErr.Message + ": you need " + acl
 	}
 	return kafkaErr.Message
+}
+
+// AskEach calls ask for all brokers concurrently, so that their round trips overlap, and returns the results by broker.
+func AskEach[R any](brokers []int32, ask func(broker int32) R) map[int32]R {
+	results := make(map[int32]R, len(brokers))
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for _, id := range brokers {
+		wg.Go(func() {
+			result := ask(id)
+			mu.Lock()
+			defer mu.Unlock()
+			results[id] = result
+		})
+	}
+	wg.Wait()
+	return results
 }

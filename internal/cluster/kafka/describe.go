@@ -119,6 +119,17 @@ func (c *Client) Metadata(ctx context.Context, broker int32, topics ...string) (
 	return s, c.metadata(ctx, topics, s, func(int) kmsg.Requestor { return c.transport.Broker(broker) })
 }
 
+// CurrentMetadata is like [Client.Metadata], but chooses the broker as [Client.Snapshot] does. It suits a poll for
+// leaders or ISRs, because it does not wait for every broker.
+func (c *Client) CurrentMetadata(ctx context.Context, topics ...string) (*Snapshot, error) {
+	reached, err := c.reach(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s := reached.snapshot()
+	return s, c.metadata(ctx, topics, s, c.anyBroker)
+}
+
 const maxTopicName = 249
 
 // IsTopicName reports whether Kafka allows a topic with this name (Topic.validate). Names from the cluster must be

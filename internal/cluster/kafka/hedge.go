@@ -23,7 +23,7 @@ func hedgedRequest[Q, R any, P interface {
 	*Q
 	RequestWith(context.Context, kmsg.Requestor) (R, error)
 }](ctx context.Context, req P, pick func(n int) kmsg.Requestor, code func(R) int16) (R, error) {
-	return hedged(ctx, hedgeAttempts, 1, func(ctx context.Context, n int) (R, error) {
+	return hedged(ctx, hedgeDelay, hedgeAttempts, 1, func(ctx context.Context, n int) (R, error) {
 		attempt := *req
 		resp, err := P(&attempt).RequestWith(ctx, pick(n))
 		if err != nil {
@@ -64,11 +64,11 @@ func (c *Client) viaBroker(alive []int32, kraft bool) func(n int) kmsg.Requestor
 	}
 }
 
-// hedged calls try up to attempts times. It starts with one call, and starts up to burst more whenever hedgeDelay
+// hedged calls try up to attempts times. It starts with one call, and starts up to burst more whenever the delay
 // passes, or all running calls have failed and the last error is retriable. It returns the first success, or else the
 // first error.
 func hedged[R any](
-	ctx context.Context, attempts, burst int, try func(ctx context.Context, n int) (R, error),
+	ctx context.Context, delay time.Duration, attempts, burst int, try func(ctx context.Context, n int) (R, error),
 ) (R, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -95,7 +95,7 @@ func hedged[R any](
 	}
 
 	start()
-	tick := time.NewTicker(hedgeDelay)
+	tick := time.NewTicker(delay)
 	defer tick.Stop()
 
 	var first error

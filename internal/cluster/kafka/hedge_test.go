@@ -174,7 +174,7 @@ func TestHedged(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				began := time.Now()
-				n, err := hedged(t.Context(), hedgeAttempts, 1, func(ctx context.Context, n int) (int, error) {
+				n, err := hedged(t.Context(), hedgeDelay, hedgeAttempts, 1, func(ctx context.Context, n int) (int, error) {
 					select {
 					case <-ctx.Done():
 						return n, ctx.Err()

@@ -18,7 +18,7 @@ const CatchUpWindow = 2500 * time.Millisecond
 
 const (
 	firstPause      = 10 * time.Millisecond // the first pause between polls; each later pause is twice as long
-	suspectPause    = 8 * firstPause        // from this pause on, check whether lagging followers have stopped
+	suspectAfter    = 5 * firstPause        // from this time on, check whether lagging followers have stopped
 	longestPause    = 250 * time.Millisecond
 	inspectAttempts = 3
 )
@@ -285,7 +285,7 @@ func (in *inspection) watchFollowers(ctx context.Context, s *Snapshot, leadersAs
 		})
 
 		pending = slices.DeleteFunc(pending, func(r replica) bool { return !differs(r) || r.trusted && wait == longestPause })
-		if wait >= suspectPause { // check in every round, because a restarted broker stops its replicas one by one
+		if time.Since(began) >= suspectAfter { // in every round, because a restarted broker stops its replicas one by one
 			pending = in.withoutStopped(ctx, pending)
 		}
 		if len(pending) == 0 || elapsed >= CatchUpWindow || !pause(ctx, min(wait, CatchUpWindow-time.Since(began))) {
@@ -297,13 +297,8 @@ func (in *inspection) watchFollowers(ctx context.Context, s *Snapshot, leadersAs
 // withoutStopped removes the followers that the truncation guard has stopped. It queries only brokers that have a
 // stalled follower.
 func (in *inspection) withoutStopped(ctx context.Context, followers []replica) []replica {
-	states := map[int32]BrokerState{}
-	for _, r := range followers {
-		if _, asked := states[r.Broker]; r.Stalled && !asked {
-			states[r.Broker] = in.brokerState(ctx, r.Broker)
-		}
-	}
-
+	brokers := lo.Uniq(lo.FilterMap(followers, func(r replica, _ int) (int32, bool) { return r.Broker, r.Stalled }))
+	states := AskEach(brokers, func(id int32) BrokerState { return in.brokerState(ctx, id) })
 	return slices.DeleteFunc(followers, func(r replica) bool {
 		_, isStopped := states[r.Broker].StoppedIn(r.partitionID(), r.partition.LeaderEpoch)
 		return isStopped

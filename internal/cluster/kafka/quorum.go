@@ -173,7 +173,7 @@ func (c *Client) describeQuorum(ctx context.Context, brokers []int32) (*Quorum, 
 	ctx, cancel := context.WithTimeout(ctx, c.settings.Timeouts.controller())
 	defer cancel()
 	for {
-		q, err := askUntilAnswered(ctx, c, brokers, readQuorum)
+		q, err := askUntilAnswered(ctx, c, brokers, hedgeDelay, readQuorum)
 		if !kerr.IsRetriable(err) || !pause(ctx, retryBackoff) {
 			return q, err
 		}

@@ -3,7 +3,9 @@ package kafka
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
+	"time"
 
 	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -49,7 +51,7 @@ func (c *Client) reach(ctx context.Context) (r reachability, err error) {
 
 	brokers := lo.Map(r.cluster.Brokers, func(b kmsg.MetadataResponseBroker, _ int) int32 { return b.NodeID })
 	slices.Sort(brokers)
-	if r.features, err = askUntilAnswered(ctx, c, brokers, readFeatures); err != nil {
+	if r.features, err = c.chooseBroker(ctx, brokers); err != nil {
 		return r, fmt.Errorf("ask the cluster for its features: %w", c.explainUnreachable(err))
 	}
 
@@ -58,10 +60,39 @@ func (c *Client) reach(ctx context.Context) (r reachability, err error) {
 		r.quorum, r.quorumErr = c.describeQuorum(ctx, brokers)
 		if r.quorumErr == nil {
 			c.forwarder.Store(c.reached.Load())
+			c.discovered.Store(r.cluster)
 		}
 		r.quorumCommits = isRetriable(r.quorumErr) && c.receivesMetadata(ctx, asked, r.features.metadataOffset)
 	}
 	return r, nil
+}
+
+// nearDelay is the time within which a broker in the same site usually accepts a connection and answers.
+const nearDelay = 25 * time.Millisecond
+
+// chooseBroker sets c.reached, and returns that broker's features. A client keeps its broker as long as it responds, so
+// that a later snapshot is not older than an earlier one.
+//
+// The first choice is a near broker. That one may be isolated, so the caller must check that it reaches the active
+// controller. ZooKeeper mode has no such check, so the distance is ignored there.
+func (c *Client) chooseBroker(ctx context.Context, brokers []int32) (features, error) {
+	if c.reached.Load() == nil && len(brokers) > 1 {
+		f, err := askUntilAnswered(ctx, c, brokers, nearDelay, readFeatures)
+		if err != nil || f.kraft {
+			return f, err
+		}
+		c.reached.Store(&brokers[0])
+	}
+	return askUntilAnswered(ctx, c, brokers, hedgeDelay, readFeatures)
+}
+
+// ReachedFirst returns the brokers, beginning with the one from which the last snapshot was read.
+func (c *Client) ReachedFirst(brokers []int32) []int32 {
+	first := 0
+	if last := c.reached.Load(); last != nil {
+		first = max(0, slices.Index(brokers, *last))
+	}
+	return slices.Concat(brokers[first:], brokers[:first])
 }
 
 // receivesMetadata reports whether a broker has applied metadata beyond the offset. A working quorum commits a record
@@ -81,9 +112,18 @@ func (c *Client) receivesMetadata(ctx context.Context, broker int32, offset int6
 // discover returns the live brokers, as any of them knows them. It also updates kgo's addresses.
 func (c *Client) discover(ctx context.Context) (*kmsg.MetadataResponse, error) {
 	attempts := max(hedgeAttempts, len(c.seeds), int(c.brokerCount.Load()))
-	return hedged(ctx, attempts, attempts, func(ctx context.Context, _ int) (*kmsg.MetadataResponse, error) {
+	last := c.discovered.Swap(nil)
+	ask := func(ctx context.Context, n int) (*kmsg.MetadataResponse, error) {
 		req := kmsg.NewPtrMetadataRequest()
 		req.Topics = []kmsg.MetadataRequestTopic{} // nil means all
+		// kgo may choose a distant broker, and needs no update if the brokers are the same as before.
+		if n == 0 && last != nil {
+			resp, err := req.RequestWith(ctx, c.anyBroker(n))
+			if err == nil && maps.Equal(addresses(resp), addresses(last)) {
+				return resp, nil
+			}
+		}
+
 		resp, err := req.RequestWith(ctx, c.transport)
 		if err != nil {
 			return nil, err
@@ -94,7 +134,16 @@ func (c *Client) discover(ctx context.Context) (*kmsg.MetadataResponse, error) {
 
 		c.brokerCount.Store(int64(len(resp.Brokers)))
 		return resp, nil
-	})
+	}
+	return hedged(ctx, hedgeDelay, attempts, attempts, ask)
+}
+
+func addresses(r *kmsg.MetadataResponse) map[int32]string {
+	byID := map[int32]string{}
+	for _, b := range r.Brokers {
+		byID[b.NodeID] = fmt.Sprint(b.Host, ":", b.Port)
+	}
+	return byID
 }
 
 func metadataCode(r *kmsg.MetadataResponse) int16 {
@@ -104,25 +153,25 @@ func metadataCode(r *kmsg.MetadataResponse) int16 {
 	return 0
 }
 
-// askUntilAnswered asks the broker that was reached last, then all others, and remembers the one that answers.
+// askUntilAnswered asks the broker that was reached last, and after the delay all others. It remembers the one that
+// answers first.
 func askUntilAnswered[R any](
-	ctx context.Context, c *Client, brokers []int32, ask func(context.Context, kmsg.Requestor) (R, error),
+	ctx context.Context, c *Client, brokers []int32, delay time.Duration,
+	ask func(context.Context, kmsg.Requestor) (R, error),
 ) (R, error) {
 	type answer struct {
 		value  R
 		broker int32
 	}
 
-	first := 0
-	if last := c.reached.Load(); last != nil {
-		first = max(0, slices.Index(brokers, *last))
-	}
+	brokers = c.ReachedFirst(brokers)
 
 	// With fewer than hedgeAttempts brokers, some broker is asked again. That is useful, because the first attempt may
 	// have failed only because of a closed connection.
 	attempts := max(hedgeAttempts, len(brokers))
-	result, err := hedged(ctx, attempts, max(1, len(brokers)-1), func(ctx context.Context, n int) (answer, error) {
-		broker := brokers[(first+n)%len(brokers)]
+	others := max(1, len(brokers)-1)
+	result, err := hedged(ctx, delay, attempts, others, func(ctx context.Context, n int) (answer, error) {
+		broker := brokers[n%len(brokers)]
 		value, err := ask(ctx, c.transport.Broker(broker))
 		return answer{value: value, broker: broker}, err
 	})

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"observer-patch/internal/cluster/kafka/recordbatch"
 )
 
@@ -25,10 +27,15 @@ type ReplicaLog struct {
 //
 // It needs DESCRIBE on the topic.
 func (c *Client) OpenLog(ctx context.Context, t *Topic, partition, broker int32) (*ReplicaLog, error) {
-	l := &ReplicaLog{PartitionID: PartitionID{Topic: t.Name, Partition: partition}, Broker: broker, client: c, topic: t}
+	l := c.Log(t, partition, broker)
 	var err error
 	l.Start, l.End, err = c.LogRange(ctx, broker, l.PartitionID)
 	return l, l.explain(err, "DESCRIBE")
+}
+
+// Log is like [Client.OpenLog], but sends no request, and leaves Start and End zero.
+func (c *Client) Log(t *Topic, partition, broker int32) *ReplicaLog {
+	return &ReplicaLog{PartitionID: PartitionID{Topic: t.Name, Partition: partition}, Broker: broker, client: c, topic: t}
 }
 
 // explain adds the broker, and the ACL if one is missing, to the error of a request.
@@ -55,6 +62,12 @@ var ErrStopReading = errors.New("stop reading")
 func (l *ReplicaLog) Read(ctx context.Context, from, until int64, visit func(recordbatch.Batch) error) error {
 	for next := max(from, l.Start); next < until; {
 		data, err := l.client.FetchLog(ctx, l.Broker, l.topic, l.Partition, next)
+		if errors.Is(err, kerr.OffsetOutOfRange) && next == from {
+			if start, _, err := l.client.LogRange(ctx, l.Broker, l.PartitionID); err == nil && start > from {
+				next = start
+				continue
+			}
+		}
 		if err != nil {
 			return l.explain(err, "READ")
 		}

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/samber/lo"
@@ -138,19 +137,7 @@ func (c *Client) CleanSince(ctx context.Context, s *Snapshot) map[PartitionID]in
 //
 // It needs DESCRIBE_CONFIGS on the cluster. Failures are recorded in [BrokerState.Problem].
 func (c *Client) ReadStates(ctx context.Context, s *Snapshot) {
-	brokers := s.responsive()
-	states := make([]BrokerState, len(brokers))
-	var wg sync.WaitGroup
-	for i, id := range brokers {
-		wg.Go(func() { states[i] = c.lastingState(ctx, s, id) })
-	}
-	wg.Wait()
-
-	s.States = map[int32]BrokerState{}
-	for i, id := range brokers {
-		s.States[id] = states[i]
-	}
-
+	s.States = AskEach(s.responsive(), func(id int32) BrokerState { return c.lastingState(ctx, s, id) })
 	for t, p := range s.Partitions() {
 		p.RefusedBy = s.States[p.Leader].refused[PartitionID{Topic: t.Name, Partition: p.ID}]
 	}

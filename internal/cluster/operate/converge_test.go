@@ -63,7 +63,12 @@ func TestSnapshotAfterChangeAwaitsNoBrokerIfWritesWork(t *testing.T) {
 		c := fakekafka.New(fakekafka.Spec{Racks: []string{"a", "b", "c"}})
 		c.CreateTopic("orders", 1, []int32{1, 2, 3})
 		var requests atomic.Int32
-		client := kafka.NewClient(kafkatest.EditResponses(c, kafkatest.On(func(*kmsg.MetadataResponse) { requests.Add(1) })))
+		count := func(resp *kmsg.MetadataResponse) {
+			if len(resp.Topics) > 0 {
+				requests.Add(1)
+			}
+		}
+		client := kafka.NewClient(kafkatest.EditResponses(c, kafkatest.On(count)))
 		_, err := client.Snapshot(t.Context())
 		require.NoError(t, err)
 		synctest.Wait()

@@ -393,7 +393,7 @@ func (sw *Switchover) await(
 ) error {
 	for {
 		start := time.Now()
-		s, err := client.Snapshot(ctx, sw.topics...)
+		s, err := client.CurrentMetadata(ctx, sw.topics...)
 		if err != nil {
 			return cmp.Or(ctx.Err(), err)
 		}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/samber/lo"
 
@@ -49,6 +50,7 @@ func (s *salvageRun) truncateInPlace(
 	topics := lo.Uniq(lo.Map(replicas, func(d triage.DivergedReplica, _ int) string { return d.Topic }))
 	var round approvalRound
 	err = safety.Await(ctx, func() (string, error) {
+		s.awaitApprovedTruncations(ctx)
 		current, err := s.client.Inspect(ctx, topics...)
 		if err != nil {
 			return "", err
@@ -130,6 +132,39 @@ func (s *salvageRun) examine(round *approvalRound, current *kafka.Snapshot, expo
 			LeaderEpoch: p.LeaderEpoch,
 		})
 	}
+}
+
+// awaitApprovedTruncations gives the brokers time to act on the stored approvals. It decides nothing, and only saves
+// inspections, which take many round trips. It gives up early, because an approval may have become useless.
+func (s *salvageRun) awaitApprovedTruncations(ctx context.Context) {
+	const patience, shortestPause = 10 * time.Second, 100 * time.Millisecond
+	for began := time.Now(); time.Since(began) < patience && s.hasUnusedApproval(ctx); {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(shortestPause + time.Since(began)/3):
+		}
+	}
+}
+
+// hasUnusedApproval reports whether a replica is still stopped in the leader epoch for which it has an approval.
+func (s *salvageRun) hasUnusedApproval(ctx context.Context) bool {
+	brokerOf := func(a kafka.TruncationApproval) int32 { return a.Broker }
+	for _, approvals := range lo.PartitionBy(s.store.Approvals, brokerOf) {
+		broker := approvals[0].Broker
+		for id, stopped := range s.client.State(ctx, broker).Stopped {
+			needed := kafka.TruncationApproval{
+				Broker:      broker,
+				TopicID:     lo.FromPtr(s.snapshot.Topic(id.Topic)).ID,
+				Partition:   id.Partition,
+				LeaderEpoch: stopped.LeaderEpoch,
+			}
+			if slices.Contains(approvals, needed) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (s *salvageRun) storeApprovals(ctx context.Context, approvals []kafka.TruncationApproval) error {

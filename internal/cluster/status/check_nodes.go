@@ -103,7 +103,8 @@ func checkLeaderSuspected(f *facts) *Finding {
 			leaders = insert(leaders, r.partition.Leader)
 		}
 	}
-	if leaders = lo.Without(leaders, f.unfetched...); len(leaders) == 0 {
+	leaders = lo.Without(leaders, f.unfetched...)
+	if len(leaders) == 0 {
 		return nil
 	}
 

@@ -10,8 +10,8 @@ import (
 // A route is the connection on which a follower fetches all partitions of one leader.
 type route struct{ follower, leader int32 }
 
-// blameLeaders sets f.unfetched, and removes the faults that these leaders explain. It judges all partitions of a leader
-// together, because each of them may reveal another stalled follower.
+// blameLeaders sets f.unfetched, and removes the faults that these leaders explain. It judges all partitions of a
+// leader together, because each of them may reveal another stalled follower.
 func (f *facts) blameLeaders() {
 	stalled := map[route]bool{}
 	for _, r := range f.faultsWhere(isUnexplainedStall) {

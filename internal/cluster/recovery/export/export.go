@@ -38,11 +38,7 @@ func FromBrokers(
 	return export(ctx, dir, ranges, func(ctx context.Context, r Range) (Segment, stream) {
 		t := s.Topic(r.Topic)
 		return Segment{Origin: NewOrigin(s, t, r.Partition)}, func(visit visitor) error {
-			log, err := client.OpenLog(ctx, t, r.Partition, r.Broker)
-			if err != nil {
-				return err
-			}
-			return log.Read(ctx, r.From, r.Until, visit)
+			return client.Log(t, r.Partition, r.Broker).Read(ctx, r.From, r.Until, visit)
 		}
 	})
 }

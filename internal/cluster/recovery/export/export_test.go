@@ -49,6 +49,13 @@ func TestExportIsPrivateAndAtomic(t *testing.T) {
 	require.Regexp(t, `^{"topic":"orders".*"open","key":"key","value":"1a"}\n.*"2b"}\n.*{"base64":"AQ=="}}\n$`, &view)
 }
 
+func TestExportSkipsExpiredOffsets(t *testing.T) {
+	f := newFixture(t, "orders", "a b c d", "", "")
+	f.DeleteRecords("orders", 2)
+	segment := f.export(1, 4).Segments[0]
+	require.Equal(t, []int64{2, 4}, []int64{segment.From, segment.Until})
+}
+
 // A broker writes diverged records to "saved files" in its log directory. This test exports saved files that overlap
 // or are damaged. Each readable record must be exported exactly once.
 func TestSavedFiles(t *testing.T) {

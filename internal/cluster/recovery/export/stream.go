@@ -14,8 +14,9 @@ import (
 	"observer-patch/internal/safefs"
 )
 
-// parallelism is the number of partitions that are exported concurrently.
-const parallelism = 8
+// parallelism is the number of partitions that are exported concurrently. Their requests share a round trip, and each
+// holds about 1 MiB.
+const parallelism = 32
 
 type (
 	// visitor receives a batch that is valid only during the call.

@@ -190,7 +190,7 @@ func (st *Store) updates(stored kafka.Observers, state *State) (kafka.ConfigUpda
 
 // read returns the notes from the first broker that answers. It returns [ErrTakenOver] if another run has written them.
 func (st *Store) read(ctx context.Context) (stored kafka.Observers, err error) {
-	for _, broker := range st.brokers {
+	for _, broker := range st.client.ReachedFirst(st.brokers) {
 		if stored, err = st.client.ReadObservers(ctx, broker, st.zooKeeper); err == nil {
 			break
 		}
@@ -224,10 +224,11 @@ func (st *Store) read(ctx context.Context) (stored kafka.Observers, err error) {
 func (st *Store) await(ctx context.Context, updates kafka.ConfigUpdates) error {
 	pending := slices.Clone(st.brokers)
 	err := safety.Await(ctx, func() (string, error) {
-		pending = slices.DeleteFunc(pending, func(broker int32) bool {
+		done := kafka.AskEach(pending, func(broker int32) bool {
 			stored, err := st.client.ReadObservers(ctx, broker, st.zooKeeper)
 			return err != nil || stored.Reflects(updates)
 		})
+		pending = slices.DeleteFunc(pending, func(broker int32) bool { return done[broker] })
 		if len(pending) > 0 {
 			return fmt.Sprintf("broker %d to store the state of the recovery; is another run changing it?", pending[0]), nil
 		}
