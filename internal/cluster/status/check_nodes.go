@@ -99,7 +99,8 @@ func checkLeaderSuspected(f *facts) *Finding {
 		leaders, _ = f.leadersWhere(func(p health.Partition) bool { return p.Uncommitted && p.Hangs() })
 	}
 	for _, r := range f.faultsWhere(isUnexplainedStall) {
-		if r.partition.Log(r.broker).Detached && f.byID[r.broker].Behind == 0 {
+		_, stoppedItself := r.partition.Stopped(r.broker)
+		if !stoppedItself && r.partition.Log(r.broker).Detached && f.byID[r.broker].Behind == 0 {
 			leaders = insert(leaders, r.partition.Leader)
 		}
 	}

@@ -45,7 +45,7 @@ func warnAgainstRestarts(f *facts, advised []advice.Step, warn func(string, ...a
 	most := 0
 	for _, b := range f.Brokers {
 		switch {
-		case !b.Alive || b.Leaderless == 0:
+		case !b.Alive || b.Leaderless == 0 || advisesRestart(advised, b.ID): // the step states its cost
 		case f.quorumNeeds(b.ID):
 			voters = append(voters, b.ID)
 		default:
