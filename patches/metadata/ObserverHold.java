@@ -151,7 +151,11 @@ public final class ObserverHold {
         return hold.isInForce() && hold.hasPartition(partition.topic(), partition.partition());
     }
 
-    /** Whether only observerctl may end the transaction. The partition is that of __transaction_state. */
+    /**
+     * Whether only observerctl may end the transaction.
+     *
+     * @param partition the partition of __transaction_state that stores the transactional id
+     */
     public static boolean holdsTransaction(String transactionalId, int partition) {
         ObserverHold hold = current;
         return hold.isInForce() && hold.hasTransactionalId(transactionalId, id -> partition);
