@@ -16,3 +16,7 @@ anchors:
 - hunk: divergence/legacy
   releases: "<4"
   after: "val endOffsets = leader.fetchEpochEndOffsets("
+- hunk: lineage/declare
+  before: "private def maybeFetch("
+- hunk: lineage
+  before: "if (responseData.nonEmpty)"

@@ -1,6 +1,16 @@
 file: core/src/main/scala/kafka/server/KafkaApis.scala
-import: org.apache.kafka.metadata.observer.{ObserverGossip, ObserverHold, ObserverIsolation}
+import: org.apache.kafka.metadata.observer._
 anchors:
+- hunk: lineage-report/declare
+  before: "def close(): Unit ="
+- hunk: lineage-report
+  releases: ">=4"
+  in: "def handleFetchRequest("
+  before: "requestHelper.sendResponseExemptThrottle("
+- hunk: lineage-report/converted
+  releases: "<4"
+  in: "def handleFetchRequest("
+  before: "// record the bytes out metrics"
 - hunk: isolation
   in: "override def handle("
   before: "case ApiKeys.PRODUCE =>"

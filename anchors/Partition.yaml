@@ -29,6 +29,23 @@ anchors:
   - {releases: "<4.2", from: .RECOVERING, to: .RECOVERING.value}
 - hunk: succession/follower
   before: "// We must restart the fetchers when the leader epoch changed"
+- hunk: lineage/declare
+  in: "class Partition(val topicPartition"
+  before: "def isUnderReplicated: Boolean ="
+- hunk: lineage/kraft
+  releases: ">=4"
+  before: "leaderEpochStartOffsetOpt = Some(leaderEpochStartOffset)"
+- hunk: lineage/zk
+  releases: "<4"
+  before: "leaderEpochStartOffsetOpt = Some(leaderEpochStartOffset)"
+- hunk: lineage/leader
+  before: "leaderEpochStartOffsetOpt = Some(leaderEpochStartOffset)"
+  older: [{releases: "<4.2", from: partitionRegistration, to: partitionState}]
+- hunk: lineage/follower
+  before: "// We must restart the fetchers when the leader epoch changed"
+  older: [{releases: "<4.2", from: partitionRegistration, to: partitionState}]
+- hunk: lineage-truncate
+  before: "logManager.truncateTo("
 - hunk: failover-offset/declare
   in: "class Partition(val topicPartition"
   before: "def isUnderReplicated: Boolean ="

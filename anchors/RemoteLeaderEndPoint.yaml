@@ -1,6 +1,11 @@
 file: core/src/main/scala/kafka/server/RemoteLeaderEndPoint.scala
-import: org.apache.kafka.metadata.observer.ObserverGossip
+import: org.apache.kafka.metadata.observer._
 anchors:
+- hunk: lineage-session/declare
+  before: "override def fetch("
+- hunk: lineage-session
+  in: "override def fetch("
+  before: "val clientResponse ="
 - hunk: gossip/declare
   before: "override def fetch("
 - hunk: gossip/ask

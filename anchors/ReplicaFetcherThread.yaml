@@ -2,13 +2,17 @@ file: core/src/main/scala/kafka/server/ReplicaFetcherThread.scala
 import:
 - org.apache.kafka.common.message.OffsetForLeaderEpochResponseData.EpochEndOffset
 - org.apache.kafka.metadata.observer.ObserverTruncationGuard.Truncation
-- org.apache.kafka.metadata.observer.{ObserverReplicas, ObserverSavedRecords}
+- org.apache.kafka.metadata.observer.{ObserverLineage, ObserverReplicas, ObserverSavedRecords}
 anchors:
 - hunk: divergence
   before: "override def doWork("
   older:
   - {releases: "<4.1", from: get.epoch, to: get.leaderEpoch}
   - {releases: "<4.1", from: "java.util.Map.of(tp, request)).get(tp)", to: "Map(tp -> request))(tp)"}
+- hunk: lineage/declare
+  before: "override def doWork("
+- hunk: lineage-fetch
+  after: "val logAppendInfo = partition.appendRecordsToFollowerOrFutureReplica("
 - hunk: truncation-guard
   before: "override def doWork("
   older: [{releases: "<4.1", from: .orElse, to: .getOrElse}]

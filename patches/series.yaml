@@ -156,6 +156,12 @@ layers:
     truncates the saved records and resumes fetching. An observer that has
     stopped fetching redirects its consumers to the leader.
 
+    An ordinary change of leader also leaves records that the new leader
+    lacks. To recognize them, leaders send a random id in a tagged field of
+    their fetch responses. A cleanly elected leader keeps the id if it has
+    caught up with its predecessor since its own start. If the id has not
+    changed, the records were never committed, and no loss is reported.
+
     A failover records the offset at which each surviving log ends. An
     observer with older records beyond that offset always stops, regardless
     of its high watermark and of retention or compaction on the leader. If a
@@ -168,9 +174,9 @@ layers:
     changes need the fetcher's lock, so the guard sends no requests while
     holding it. It waits for a file copy under the lock only if postponing
     the truncation could hide the divergence.
-  classes: [ObserverTruncationGuard, ObserverSavedRecords, ObserverFailovers]
+  classes: [ObserverTruncationGuard, ObserverSavedRecords, ObserverFailovers, ObserverLineage]
   hooks: [truncation-guard, succession, divergence, salvage, salvage-wait, release, guard-state, read-stopped,
-    failover-offset, restore-epochs]
+    failover-offset, restore-epochs, lineage, lineage-fetch, lineage-report, lineage-session, lineage-truncate]
 
 - name: offset-gap
   subject: Skip offsets after an unclean election

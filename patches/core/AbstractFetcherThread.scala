@@ -40,3 +40,12 @@ if (divergingEndOffsets.nonEmpty) {
 // region divergence/legacy: before inter-broker protocol 2.7, a divergence is detected by OffsetsForLeaderEpoch
 examineDivergence(endOffsets)
 // endregion
+
+// region lineage/declare: receives each fetch response, which is empty if the request has failed
+protected def beforeProcessing(response: Map[TopicPartition, FetchData]): Unit = {}
+
+// endregion
+
+// region lineage: the truncation guard needs the leader's reports, which Kafka drops if a log has diverged
+beforeProcessing(responseData)
+// endregion

@@ -1,6 +1,29 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 // Hunks for upstream's KafkaApis.scala; see anchors/KafkaApis.yaml.
 
+// region lineage-report/declare: tells a follower the lineage of each partition's leader; see ObserverLineage
+private def reportLineages(request: FetchRequest, response: FetchResponse): Unit =
+  if (request.isFromFollower && request.version >= ObserverLineage.FIRST_FETCH_VERSION) {
+    response.data.responses.forEach { topic =>
+      // The name is null if the topic id is unknown.
+      if (topic.topic != null && ObserverReplicas.of(topic.topic).isConfigured) topic.partitions.forEach { data =>
+        replicaManager.onlinePartition(new TopicPartition(topic.topic, data.partitionIndex)).foreach { partition =>
+          partition.log.foreach(log => partition.lineage.report(data, log.highWatermark))
+        }
+      }
+    }
+  }
+
+// endregion
+
+// region lineage-report: followers need the lineage to tell uncommitted records from lost ones
+reportLineages(fetchRequest, fetchResponse)
+// endregion
+
+// region lineage-report/converted: add the lineage after the message conversion, which would drop it
+reportLineages(fetchRequest, response)
+// endregion
+
 // region isolation: a broker that is cut off from the cluster turns clients away; see ObserverIsolation
 case _ if ObserverIsolation.isPossible &&
   replicaManager.observerIsolation.disconnects(request.context, request.body()) =>

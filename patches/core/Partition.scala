@@ -171,6 +171,46 @@ truncationGuard.onPartitionState(leaderEpoch, leaderReplicaIdOpt.exists(_ >= 0),
 
 // endregion
 
+// region lineage/declare: tracks whether each leader has received all committed records; see ObserverLineage
+val lineage = new ObserverLineage
+
+def onAppendedAsFollower(response: FetchResponseData.PartitionData, fetchOffset: Long): Unit =
+  lineage.onFetched(ObserverLineage.reportIn(response), fetchOffset, localLogOrException.logEndOffset)
+
+// endregion
+
+// region lineage/kraft: canceling a reassignment can elect a leader uncleanly, without marking it as recovering
+val marksUncleanElections = !leaderLog.config.uncleanLeaderElectionEnable
+val isCreation = false
+// endregion
+
+// region lineage/zk: KRaft does not mark the election for a canceled reassignment, and protocols before 3.2 mark none
+val usesZooKeeper = metadataCache.isInstanceOf[kafka.server.metadata.ZkMetadataCache]
+val marksUncleanElections =
+  if (usesZooKeeper) interBrokerProtocolVersion.isLeaderRecoverySupported
+  else !leaderLog.config.uncleanLeaderElectionEnable
+// With KRaft, isNew is also set after a restart.
+val isCreation = usesZooKeeper && partitionState.isNew && partitionState.partitionEpoch == 0
+// endregion
+
+// region lineage/leader: an unclean election, even an unmarked one, leaves only the leader in the ISR
+val election =
+  if (isCreation) ObserverLineage.Election.CREATION
+  else if (isUncleanElection || !marksUncleanElections && isr.size == 1) ObserverLineage.Election.POSSIBLY_UNCLEAN
+  else ObserverLineage.Election.CLEAN
+lineage.onLeader(leaderEpoch, partitionRegistration.partitionEpoch, election, leaderEpochStartOffset)
+// endregion
+
+// region lineage/follower: a follower can continue the lineage only while it has all committed records
+lineage.onFollower(partitionRegistration.leader, leaderEpoch, partitionEpoch,
+  partitionRegistration.isr.contains(localBrokerId))
+
+// endregion
+
+// region lineage-truncate: the removed records may have been committed
+if (!isFuture && log.exists(offset < _.logEndOffset)) lineage.markIncomplete()
+// endregion
+
 // region failover-offset/declare: for a log whose last epoch is lastEpoch, the first offset lost in a failover
 def lostFrom(lastEpoch: Int): Long = failoverAfter(lastEpoch).fold(Long.MaxValue)(_.getValue.longValue)
 

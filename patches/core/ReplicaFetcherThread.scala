@@ -35,6 +35,20 @@ private def divergenceOffset(tp: TopicPartition, remote: EpochEndOffset): Option
 
 // endregion
 
+// region lineage/declare: the leader's reports for the partitions that have diverged in the last response
+private var lineageReports = Map.empty[TopicPartition, ObserverLineage.Report]
+
+override protected def beforeProcessing(response: collection.Map[TopicPartition, FetchData]): Unit =
+  lineageReports = response.iterator.collect {
+    case (tp, data) if FetchResponse.isDivergingEpoch(data) => tp -> ObserverLineage.reportIn(data)
+  }.toMap
+
+// endregion
+
+// region lineage-fetch: remember which lineage of leaders has supplied the records; see ObserverLineage
+partition.onAppendedAsFollower(partitionData, fetchOffset)
+// endregion
+
 // region truncation-guard: saves what may be the last copy of records; returns whether the log may be truncated now
 private def guardTruncation(tp: TopicPartition, state: OffsetTruncationState, mayDelay: Boolean): Boolean = {
   val partition = replicaMgr.getPartitionOrException(tp)
@@ -47,11 +61,15 @@ private def guardTruncation(tp: TopicPartition, state: OffsetTruncationState, ma
   val awaitsSalvage = partition.isObserver(brokerConfig.brokerId) && partition.lostFrom(lastEpoch) < log.logEndOffset
   // Compaction can remove all records of an epoch, so the leader can lack an epoch without having lost data.
   val explainedByCompaction = log.config.compact && leaderEpochEnds.get(tp).exists(_ >= log.highWatermark)
+  def verdict = partition.lineage.judge(lineageReports.getOrElse(tp, null), state.offset, epoch => {
+    val end = endOffsetForEpoch(tp, epoch)
+    if (end.isEmpty) Long.MaxValue else end.get.offset
+  })
   val action =
     if (!removesRecords) Truncation.DISCARD
     else if (awaitsSalvage) Truncation.SAVE_AND_STOP
     else guard.onDivergence(partition.observerRoles, brokerConfig.brokerId, committed, lastEpoch,
-      log.config.uncleanLeaderElectionEnable, explainedByCompaction)
+      log.config.uncleanLeaderElectionEnable, explainedByCompaction, verdict)
 
   // A replica that stops fetching skips the later rounds of truncation, so save what all rounds would remove.
   val stop = action == Truncation.SAVE_AND_STOP
@@ -62,8 +80,10 @@ private def guardTruncation(tp: TopicPartition, state: OffsetTruncationState, ma
   if (stop && awaitsSalvage) log.updateHighWatermark(from.min(log.highWatermark))
 
   val saved = partition.savedRecords
-  def save(): Unit = saveRecords(partition, from, state.offset, lastEpoch)
-  def mayTruncate = !stop && !saved.isInProgress && !(saved.hasFailed && guard.mustSave(partition.observerRoles))
+  val uncommitted = action == Truncation.SAVE_UNCOMMITTED
+  def save(): Unit = saveRecords(partition, from, state.offset, lastEpoch, uncommitted)
+  def mustSave = !uncommitted && guard.mustSave(partition.observerRoles)
+  def mayTruncate = !stop && !saved.isInProgress && !(saved.hasFailed && mustSave)
 
   if (action != Truncation.DISCARD) save()
   try {
@@ -115,13 +135,14 @@ override protected def isReadyToTruncate(tp: TopicPartition, state: OffsetTrunca
 // endregion
 
 // region salvage: starts saving the records at and after the offset "from"; see ObserverSavedRecords
-private def saveRecords(partition: kafka.cluster.Partition, from: Long, cut: Long, lastEpoch: Int): Unit = {
+private def saveRecords(partition: kafka.cluster.Partition, from: Long, cut: Long, lastEpoch: Int,
+                        uncommitted: Boolean): Unit = {
   val segments = new java.util.ArrayList[ObserverSavedRecords.Segment]
   partition.localLogOrException.logSegments(from, Long.MaxValue).forEach { segment =>
     segments.add(new ObserverSavedRecords.Segment(segment.log.file, segment.baseOffset, segment.readNextOffset))
   }
   val topicId = partition.topicId.fold("none")(_.toString)
-  partition.savedRecords.save(topicId, segments, from, cut, lastEpoch, partition.getLeaderEpoch)
+  partition.savedRecords.save(topicId, segments, from, cut, lastEpoch, partition.getLeaderEpoch, uncommitted)
 }
 
 // endregion

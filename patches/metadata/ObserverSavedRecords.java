@@ -16,6 +16,7 @@ import java.nio.file.attribute.BasicFileAttributes;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -39,6 +40,9 @@ import static java.nio.file.StandardOpenOption.WRITE;
  * <p>The fetcher holds a lock that leadership changes need, so it only creates hard links, which keep the records even
  * if Kafka deletes the segments. Kafka modifies a few segments in place; a background thread replaces the links to
  * those with copies, and the truncation waits for it. That thread also enforces observer.saved.max.bytes.
+ *
+ * <p>Records that are known to be uncommitted get the suffix .uncommitted.log instead. Those files are not reported, do
+ * not count toward the limit, and are deleted to make room for newer ones.
  */
 public final class ObserverSavedRecords {
     public static final class Segment {
@@ -54,6 +58,10 @@ public final class ObserverSavedRecords {
     }
 
     private static final String SUFFIX = ".saved.log";
+    private static final String UNCOMMITTED_SUFFIX = ".uncommitted.log";
+    /** The limits for the uncommitted files of a log directory. */
+    private static final int MAX_UNCOMMITTED_FILES = 1000;
+    private static final long MAX_UNCOMMITTED_BYTES = 256L << 20;
     private static final String TEMP_SUFFIX = ".tmp";
     private static final int MAX_TOPIC_LENGTH = 120;
     /** One thread, so that two copies never claim the same free space. */
@@ -74,10 +82,11 @@ public final class ObserverSavedRecords {
 
     private final TopicPartition partition;
     private final Executor executor;
-    /** The latest background task, and the leader epoch and truncation offset for which it was started. */
+    /** The latest background task, and the arguments of save with which it was started. */
     private volatile CompletableFuture<Void> work = CompletableFuture.completedFuture(null);
     private int workEpoch = -1;
     private long workCut = -1;
+    private boolean workUncommitted;
 
     public ObserverSavedRecords(TopicPartition partition) {
         this(partition, COPIER);
@@ -95,15 +104,17 @@ public final class ObserverSavedRecords {
      * @param cut the offset of Kafka's first truncation, which is at least "from"
      * @param lastEpoch the leader epoch at the end of the log
      * @param leaderEpoch the current leader epoch; a new epoch starts a new attempt
+     * @param uncommitted whether the records are known to be uncommitted
      */
     public synchronized void save(String topicId, List<Segment> segments, long from, long cut, int lastEpoch,
-                                  int leaderEpoch) {
-        boolean isRepeated = leaderEpoch == workEpoch && cut == workCut;
-        if (segments.isEmpty() || isRepeated && (isInProgress() || hasFailed())) return;
+                                  int leaderEpoch, boolean uncommitted) {
+        boolean isRepeated = leaderEpoch == workEpoch && cut == workCut && uncommitted == workUncommitted;
+        if (segments.isEmpty() || isRepeated && (uncommitted || isInProgress() || hasFailed())) return;
+        workUncommitted = uncommitted;
         workEpoch = leaderEpoch;
         workCut = cut;
 
-        Attempt attempt = new Attempt(topicId, segments, from);
+        Attempt attempt = new Attempt(topicId, segments, from, uncommitted);
         try {
             attempt.link(cut, lastEpoch);
         } catch (IOException e) {
@@ -141,8 +152,8 @@ public final class ObserverSavedRecords {
         return list(logDir, SUFFIX).stream().filter(f -> !UNACCOUNTED.contains(f.toPath())).collect(Collectors.toList());
     }
 
-    private static List<File> list(File logDir, String suffix) {
-        File[] files = logDir.listFiles((dir, name) -> name.endsWith(suffix));
+    private static List<File> list(File logDir, String... suffixes) {
+        File[] files = logDir.listFiles((dir, name) -> Arrays.stream(suffixes).anyMatch(name::endsWith));
         return files == null ? Collections.emptyList() : Arrays.asList(files);
     }
 
@@ -157,7 +168,8 @@ public final class ObserverSavedRecords {
         private final List<Segment> segments;
         private final long from;
         private final Path logDir;
-        /** The common suffix of the names of this partition's saved files. */
+        private final boolean uncommitted;
+        /** The part of a file's name that identifies the partition. */
         private final String name;
         /** The files that hold the records. Some may belong to an earlier attempt, which deletes them if it fails. */
         private final List<Path> files = new ArrayList<>();
@@ -166,18 +178,20 @@ public final class ObserverSavedRecords {
         /** The inodes of the segments that Kafka may modify. */
         private final Set<Object> modifiable = new HashSet<>();
 
-        Attempt(String topicId, List<Segment> segments, long from) {
+        Attempt(String topicId, List<Segment> segments, long from, boolean uncommitted) {
             this.segments = segments;
             this.from = from;
+            this.uncommitted = uncommitted;
             logDir = segments.get(0).file.toAbsolutePath().getParent().getParent();
             String topic = partition.topic().substring(0, Math.min(partition.topic().length(), MAX_TOPIC_LENGTH));
-            name = "." + topicId + "." + topic + "-" + partition.partition() + SUFFIX;
+            name = "." + topicId + "." + topic + "-" + partition.partition();
         }
 
         void link(long cut, int lastEpoch) throws IOException {
+            String suffix = uncommitted ? UNCOMMITTED_SUFFIX : SUFFIX;
             for (Segment segment : segments) {
                 long start = Math.max(from, segment.baseOffset);
-                Path link = logDir.resolve(start + "." + segment.nextOffset + "." + lastEpoch + name);
+                Path link = logDir.resolve(start + "." + segment.nextOffset + "." + lastEpoch + name + suffix);
                 boolean hasRecords = start < segment.nextOffset;
                 if (hasRecords) files.add(link);
                 if (hasRecords && !Files.exists(link)) {
@@ -198,7 +212,7 @@ public final class ObserverSavedRecords {
          */
         void complete() {
             try {
-                for (File partialCopy : list(logDir.toFile(), SUFFIX + TEMP_SUFFIX)) {
+                for (File partialCopy : list(logDir.toFile(), SUFFIX + TEMP_SUFFIX, UNCOMMITTED_SUFFIX + TEMP_SUFFIX)) {
                     Files.delete(partialCopy.toPath());
                 }
                 for (Path file : files) {
@@ -207,7 +221,7 @@ public final class ObserverSavedRecords {
                 if (!links.isEmpty()) requireRoom();
 
                 List<Path> toCopy = new ArrayList<>();
-                for (File file : list(logDir.toFile(), name)) {
+                for (File file : list(logDir.toFile(), name + SUFFIX, name + UNCOMMITTED_SUFFIX)) {
                     try (FileChannel channel = FileChannel.open(file.toPath())) {
                         channel.force(true);
                     }
@@ -221,14 +235,18 @@ public final class ObserverSavedRecords {
                 throw abandon(e);
             }
             UNACCOUNTED.removeAll(links.keySet());
-            ObserverConfig.LOG.warn("Saved offsets {} of {}, which the leader lacks, in {}", range(), partition, logDir);
+            if (uncommitted) {
+                ObserverConfig.LOG.info("Saved the uncommitted offsets {} of {} in {}", range(), partition, logDir);
+            } else {
+                ObserverConfig.LOG.warn("Saved offsets {} of {}, which the leader lacks, in {}", range(), partition, logDir);
+            }
         }
 
         /** Checks the size limit and the free space. Links count in full, as they keep deleted segments on disk. */
         private void requireRoom() throws IOException {
             File dir = logDir.toFile();
             requireSpace(dir, 0); // on a full disk, a retry fails before it reads any segment
-            long total = list(dir).stream().mapToLong(File::length).sum();
+            long total = uncommitted ? 0 : list(dir).stream().mapToLong(File::length).sum();
             for (Path link : links.keySet()) {
                 total += modifiable.contains(inode(link)) ? new Extent(link).bytes() : Files.size(link);
             }
@@ -238,6 +256,11 @@ public final class ObserverSavedRecords {
             if (total > limit) {
                 throw new IOException("The saved files would take " + total + " bytes, but observer.saved.max.bytes " +
                     "allows " + limit + ". Run 'observerctl salvage' to export the records.");
+            }
+            if (uncommitted) {
+                long room = Math.min(limit, MAX_UNCOMMITTED_BYTES) - total;
+                if (room < 0) throw new IOException("Uncommitted records of " + total + " bytes are too large to keep");
+                trimUncommitted(dir, MAX_UNCOMMITTED_FILES - links.size(), room);
             }
             requireSpace(dir, total);
         }
@@ -287,7 +310,7 @@ public final class ObserverSavedRecords {
 
     private static void replaceWithCopy(Path link) throws IOException {
         Extent extent = new Extent(link);
-        requireSpace(link.toFile(), extent.bytes());
+        requireSpace(link.toFile().getParentFile(), extent.bytes());
 
         Path temp = Paths.get(link + TEMP_SUFFIX);
         try (FileChannel in = FileChannel.open(link);
@@ -306,11 +329,30 @@ public final class ObserverSavedRecords {
         }
     }
 
-    /** Throws unless the disk has room for the bytes plus a reserve, as a full log directory would go offline. */
-    private static void requireSpace(File file, long bytes) throws IOException {
-        long reserve = Math.min(file.getTotalSpace() / 20, (1L << 30) + 100 * bytes);
-        if (file.getUsableSpace() < bytes + reserve) {
-            throw new IOException("Saving records in " + file + " requires " + (bytes + reserve) + " free bytes");
+    /**
+     * Throws unless the disk has room for the bytes plus a reserve, as a full log directory would go offline. If space
+     * is short, it first deletes the uncommitted files.
+     */
+    private static void requireSpace(File logDir, long bytes) throws IOException {
+        long required = bytes + Math.min(logDir.getTotalSpace() / 20, (1L << 30) + 100 * bytes);
+        if (logDir.getUsableSpace() < required) trimUncommitted(logDir, 0, 0);
+        if (logDir.getUsableSpace() < required) {
+            throw new IOException("Saving records in " + logDir + " requires " + required + " free bytes");
+        }
+    }
+
+    /** Deletes the oldest uncommitted files until the rest is within both limits. It ignores attempts in progress. */
+    private static void trimUncommitted(File logDir, int maxFiles, long maxBytes) throws IOException {
+        Map<File, Long> modifiedMs = list(logDir, UNCOMMITTED_SUFFIX).stream()
+            .filter(file -> !UNACCOUNTED.contains(file.toPath()))
+            .collect(Collectors.toMap(file -> file, File::lastModified));
+        List<File> newestFirst = new ArrayList<>(modifiedMs.keySet());
+        newestFirst.sort(Comparator.<File, Long>comparing(modifiedMs::get).reversed());
+
+        long bytes = 0;
+        for (int i = 0; i < newestFirst.size(); i++) {
+            bytes += newestFirst.get(i).length();
+            if (i >= maxFiles || bytes > maxBytes) Files.deleteIfExists(newestFirst.get(i).toPath());
         }
     }
 

@@ -1,6 +1,8 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 package org.apache.kafka.metadata.observer;
 
+import org.apache.kafka.metadata.observer.ObserverLineage.Verdict;
+
 import java.util.Arrays;
 import java.util.Locale;
 import java.util.function.Consumer;
@@ -16,6 +18,8 @@ public final class ObserverTruncationGuard {
     public enum Truncation {
         /** Truncate, as Kafka does. */
         DISCARD,
+        /** Try to save the records as uncommitted ones, which are not reported as a loss. Truncate in any case. */
+        SAVE_UNCOMMITTED,
         /** Save the records, then truncate. */
         SAVE,
         /** Save the records, keep the log and stop fetching, so that an operator can elect this replica. */
@@ -96,17 +100,14 @@ public final class ObserverTruncationGuard {
      * @param lastEpoch the leader epoch at the end of the local log
      * @param uncleanElection the topic's unclean.leader.election.enable
      * @param explainedByCompaction whether compaction, rather than data loss, can explain why the leader lacks an epoch
+     * @param verdict the result of {@link ObserverLineage#judge}
      */
     public Truncation onDivergence(ObserverRoles roles, int brokerId, boolean committed, int lastEpoch,
-                                   boolean uncleanElection, boolean explainedByCompaction) {
+                                   boolean uncleanElection, boolean explainedByCompaction, Verdict verdict) {
         // If Kafka has restarted the fetcher, this decision replaces the last one.
         stop = null;
 
-        // A follower's high watermark trails the leader's, so records above it may have been acknowledged. This is
-        // ruled out if all later leaders were elected cleanly, except with ZooKeeper, where a broker can lose records
-        // in a power failure and still remain in the ISR.
-        boolean routine = lastEpoch >= cleanSinceEpoch && lastEpoch < leaderEpoch && !uncleanElection
-            && roles.topic.config.isKRaft();
+        boolean routine = !uncleanElection && isRoutine(roles.topic.config, lastEpoch, verdict);
         if (!roles.isObserver(brokerId)) {
             // A full replica may have just been an observer, or may be the old leader returning after a failover.
             boolean needed = committed || isRecoveryOpen(roles.topic.config) && !routine;
@@ -115,7 +116,20 @@ public final class ObserverTruncationGuard {
         if (committed) {
             return uncleanElection || explainedByCompaction ? Truncation.SAVE : Truncation.SAVE_AND_STOP;
         }
-        return routine ? Truncation.DISCARD : Truncation.SAVE;
+        if (routine) return Truncation.DISCARD;
+        // A recovery examines all diverged records itself. After a quorum recovery, leader epochs may also repeat.
+        boolean isHarmless = verdict == Verdict.UNCOMMITTED && !isRecoveryOpen(roles.topic.config);
+        return isHarmless ? Truncation.SAVE_UNCOMMITTED : Truncation.SAVE;
+    }
+
+    /**
+     * Whether records above the high watermark need no copy. A follower's high watermark trails the leader's, so they
+     * may have been acknowledged. Clean elections rule that out, unless a broker has lost records in a power failure
+     * and remained in the ISR. ZooKeeper permits that. KRaft does so only if the broker registers before it is fenced.
+     */
+    private boolean isRoutine(ObserverConfig config, int lastEpoch, Verdict verdict) {
+        return config.isKRaft() && lastEpoch >= cleanSinceEpoch && lastEpoch < leaderEpoch
+            && verdict != Verdict.POSSIBLY_LOST;
     }
 
     /**

@@ -181,6 +181,8 @@ type partition struct {
 
 	// recovering is set from an unclean election until the leader has handled it.
 	recovering bool
+	// lineageEpoch is the last leader epoch whose leader may have lacked committed records; see ObserverLineage.java.
+	lineageEpoch int32
 
 	// held lists the promoted observers that the leader heldBy keeps in the ISR until heldUntil, after a full replica has
 	// returned.

@@ -155,6 +155,9 @@ func (c *Cluster) commit(p *partition, next Partition, kind election) {
 	if leader != p.Leader || replicaRemoved {
 		next.LeaderEpoch++
 	}
+	if unclean || p.Leader == none {
+		p.lineageEpoch = next.LeaderEpoch
+	}
 	p.Partition = next
 }
 

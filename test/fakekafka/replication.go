@@ -349,7 +349,10 @@ func (c *Cluster) truncateTail(p *partition, broker int32, observer bool) bool {
 
 		committed := offset < l.highWatermark && len(l.batches) > 0
 		compacted := p.topic.compact && epochEnd >= l.highWatermark
-		routine := !l.missedElection && !p.topic.unclean
+		// Brokers do not report the files of uncommitted records, so the model does not write them.
+		_, lineageStart := l.epochEnd(p.lineageEpoch)
+		uncommitted := lineageStart != none && lineageStart <= offset && l.latestEpoch() < p.LeaderEpoch
+		routine := !l.missedElection && !p.topic.unclean || uncommitted && !recovering
 		awaitsSalvage := lostFrom < l.end && len(l.from(offset)) > 0
 		stops := observer && (awaitsSalvage || committed && !compacted && !p.topic.unclean)
 		if stops {

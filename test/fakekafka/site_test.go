@@ -253,3 +253,15 @@ func TestGroupsAndTransactionsOverTCP(t *testing.T) {
 	require.NoError(t, admin.CommitAllOffsets(ctx, "billing", offsets))
 	assert.EqualValues(t, 7, lo.Must(admin.FetchOffsets(ctx, "billing"))["orders"][0].At)
 }
+
+// An observer fails together with its leader, after it alone has fetched a record.
+func TestARestartedObserverRecognizesUncommittedRecordsAfterTheFirstEpoch(t *testing.T) {
+	c := newSites()
+	for _, leader := range []int32{1, 2} {
+		require.NoError(t, c.ProduceNear(leader, "orders", 0, record))
+		c.Kill(leader, 3)
+		c.AppendUncommitted("orders", 0, 3, record)
+		c.Start(leader, 3)
+		assert.Len(t, c.SavedRecords("orders", 0, 3), 1, "only the record of the first epoch is reported")
+	}
+}

@@ -58,7 +58,9 @@ func TestControllerVariants(t *testing.T) {
 
 // testControllerRules runs the Java tests that apply to the Kafka version of the harness.
 func testControllerRules(t *testing.T, h *harness) {
-	classes := []string{"ConfigTest", "ElectionTest", "FollowerTest", "ReassignmentTest", "SavedRecordsTest"}
+	classes := []string{
+		"ConfigTest", "ElectionTest", "FollowerTest", "LineageRulesTest", "ReassignmentTest", "SavedRecordsTest",
+	}
 	if strings.HasPrefix(h.version, "4.") {
 		classes = append(classes, "ImageTest")
 	}

@@ -55,7 +55,7 @@ func TestLeader(t *testing.T) {
 	h := newCoreHarness(t, brokerVersion)
 	h.compileTests(t, "rules", "controller", "partition")
 	h.requirePass(t, "PartitionTest", "WriteGateTest", "OffsetGapTest", "FencingTest", "IsolationTest", "NodeTest",
-		"HoldRulesTest", "HoldTest", "HoldCoordinatorTest")
+		"HoldRulesTest", "HoldTest", "HoldCoordinatorTest", "LineageTest")
 }
 
 // compileInputs returns the compiler inputs and patch plan of a Kafka version.

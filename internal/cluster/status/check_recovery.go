@@ -39,9 +39,8 @@ func checkRecoveryOpen(f *facts) *Finding {
 	if stored, _ := f.snapshot.Observers.Hold(); stored.BlocksClients() && checkClientsHeld(f) == nil {
 		finding.explain("The hold has expired, so clients are running without their repairs.")
 	}
-	if f.snapshot.Observers.ZooKeeper && !f.Recovery.Began.Known && !f.hasDiverged() {
-		finding.explain("With ZooKeeper, observers also save unacknowledged writes after an ordinary change of leader. " +
-			"If no broker has crashed or lost a disk, and no election was unclean, no acks=all write is missing.")
+	if len(f.Recovery.Saved) > 0 && !f.Recovery.Began.Known && !f.hasDiverged() {
+		finding.explain("observerctl cannot tell whether a leader has lost the saved records, or never committed them.")
 	}
 	return finding
 }

@@ -17,6 +17,7 @@ import org.apache.kafka.metadata.Replicas;
 import org.apache.kafka.metadata.observer.ObserverTruncationGuard;
 import org.apache.kafka.metadata.observer.ObserverTruncationGuard.Truncation;
 import org.apache.kafka.metadata.observer.ObserverIsr;
+import org.apache.kafka.metadata.observer.ObserverLineage;
 import org.apache.kafka.metadata.observer.ObserverPromotion;
 import org.apache.kafka.metadata.observer.ObserverRoles;
 import org.apache.kafka.metadata.observer.ObserverWriteGate;
@@ -113,7 +114,7 @@ final class PatchedReplica implements ObserverIsr.Leader, ObserverWriteGate.Repl
     /** Applies the truncation guard. Returns whether the replica stops instead of truncating. */
     boolean guard(int end, int lastEpoch) {
         Truncation action = follower.onDivergence(roles(), broker.id, end < broker.highWatermark, lastEpoch,
-            settings.uncleanElection(), false);
+            settings.uncleanElection(), false, ObserverLineage.Verdict.UNKNOWN); // see LineageRulesTest
         if (action != Truncation.DISCARD && hooks.contains(LeaderHook.SALVAGE)) {
             broker.savedRecords.addAll(broker.log.subList(end, broker.log.size()));
         }

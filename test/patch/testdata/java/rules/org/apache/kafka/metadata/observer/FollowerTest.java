@@ -9,6 +9,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 
+import static org.apache.kafka.metadata.observer.ObserverLineage.Verdict.UNKNOWN;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 /** What a failover needs from the replicas of the site that returns. */
@@ -49,9 +50,34 @@ class FollowerTest {
     void duringARecoveryAFullReplicaSavesWhatItsCheckpointMissed() {
         ObserverRoles recovering = roles(Map.of("observer.note.recovery.0", "{}"));
         follower.onPartitionState(5, true, false, false);
-        assertEquals(Truncation.DISCARD, follower.onDivergence(roles(Map.of()), FULL, false, 2, false, false));
-        assertEquals(Truncation.SAVE, follower.onDivergence(recovering, FULL, false, 2, false, false));
+        assertEquals(Truncation.DISCARD, follower.onDivergence(roles(Map.of()), FULL, false, 2, false, false, UNKNOWN));
+        assertEquals(Truncation.SAVE, follower.onDivergence(recovering, FULL, false, 2, false, false, UNKNOWN));
         follower.onPartitionState(6, true, false, false);
-        assertEquals(Truncation.DISCARD, follower.onDivergence(recovering, FULL, false, 5, false, false));
+        assertEquals(Truncation.DISCARD, follower.onDivergence(recovering, FULL, false, 5, false, false, UNKNOWN));
+    }
+
+    @ParameterizedTest
+    @CsvSource(textBlock = """
+        # KRaft, last epoch of the log, below the high watermark, recovery is open, verdict, action
+        false, 5, false, false, UNCOMMITTED,   SAVE_UNCOMMITTED
+        false, 5, false, false, POSSIBLY_LOST, SAVE
+        false, 5, false, false, UNKNOWN,       SAVE
+        false, 5, false, true,  UNCOMMITTED,   SAVE
+        false, 5, true,  false, UNCOMMITTED,   SAVE_AND_STOP
+        true,  5, false, false, UNCOMMITTED,   DISCARD
+        true,  5, false, false, UNKNOWN,       DISCARD
+        true,  5, false, false, POSSIBLY_LOST, SAVE
+        true,  4, false, false, UNCOMMITTED,   SAVE_UNCOMMITTED
+        true,  4, false, false, UNKNOWN,       SAVE
+        """)
+    void anObserverReportsALossUnlessItIsRuledOut(
+        boolean kraft, int lastEpoch, boolean committed, boolean open, ObserverLineage.Verdict verdict, Truncation action
+    ) {
+        var configs = Map.of("observer.broker.ids", "3", open ? "observer.note.recovery.0" : "unrelated", "{}");
+        var topic = new ObserverConfig(configs, kraft ? Map.of() : null).forTopic("t");
+        var roles = new ObserverRoles(topic, List.of(1, FULL, OBSERVER), List.of(), List.of());
+        follower.onPartitionState(5, true, false, false);
+        follower.onPartitionState(6, true, false, false);
+        assertEquals(action, follower.onDivergence(roles, OBSERVER, committed, lastEpoch, false, false, verdict));
     }
 }

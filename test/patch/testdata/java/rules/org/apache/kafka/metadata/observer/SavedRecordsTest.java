@@ -67,11 +67,15 @@ class SavedRecordsTest {
     }
 
     private void save(int from, int cut, int leaderEpoch) throws IOException {
+        save(from, cut, leaderEpoch, false);
+    }
+
+    private void save(int from, int cut, int leaderEpoch, boolean uncommitted) throws IOException {
         List<Segment> segments = new ArrayList<>();
         for (int base = from / 10 * 10; base < 40; base += 10) {
             segments.add(new Segment(segment(base).toFile(), base, base + 10));
         }
-        saved.save("ID", segments, from, cut, 7, leaderEpoch);
+        saved.save("ID", segments, from, cut, 7, leaderEpoch, uncommitted);
     }
 
     private void runBackground() {
@@ -171,6 +175,45 @@ class SavedRecordsTest {
         runBackground();
         saved.await(9);
         assertSurvivesTruncation();
+    }
+
+    @Test
+    void uncommittedFilesAreNotReportedAndLeaveTheWholeLimitToALoss() throws IOException {
+        ObserverConfig.update(Map.of("observer.saved.max.bytes", String.valueOf(batches(14, 40).length)), Map.of());
+        save(14, 14, 8, true);
+        runBackground();
+        assertArrayEquals(batches(14, 20), Files.readAllBytes(logDir.resolve("14.20.7.ID.t-0.uncommitted.log")));
+        assertEquals(List.of(), ObserverSavedRecords.list(logDir.toFile()));
+
+        save(14, 14, 8);
+        runBackground();
+        saved.await(8);
+        assertEquals(3, ObserverSavedRecords.list(logDir.toFile()).size());
+    }
+
+    @Test
+    void theNumberOfUncommittedFilesIsLimited() throws IOException {
+        assertOldestIsDeleted(1000);
+    }
+
+    @Test
+    void theSizeOfUncommittedFilesIsLimited() throws IOException {
+        ObserverConfig.update(Map.of("observer.saved.max.bytes", String.valueOf(3 * BATCH_BYTES)), Map.of());
+        assertOldestIsDeleted(3);
+    }
+
+    /** Creates uncommitted files of one batch each, and an older saved file. Then saves one more batch. */
+    private void assertOldestIsDeleted(int count) throws IOException {
+        List<Path> files = new ArrayList<>();
+        for (int i = 0; i <= count; i++) {
+            Path file = logDir.resolve("0.2.7.ID.other-" + i + (i == 0 ? ".saved.log" : ".uncommitted.log"));
+            assertTrue(Files.write(file, batches(0, 2)).toFile().setLastModified(1000L * i));
+            files.add(file);
+        }
+        save(38, 38, 8, true);
+        runBackground();
+        saved.await(8);
+        assertEquals(List.of(files.get(1)), files.stream().filter(Files::notExists).toList());
     }
 
     @Test
