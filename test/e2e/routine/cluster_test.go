@@ -73,7 +73,9 @@ func startCluster(t *testing.T, mode versions.Mode) cluster {
 }
 
 // nodes returns the IDs of all controllers and brokers.
-func (c cluster) nodes() []int32 { return slices.Concat(c.Cluster.ControllerIDs(), east, west) }
+func (c cluster) nodes() []int32 {
+	return slices.Concat(c.Cluster.ControllerIDs(), c.Cluster.BrokerIDs())
+}
 
 // stop shuts down a node that has passed the restart gate, and requires that a majority of the controllers is left.
 func (c cluster) stop(id int32) {

@@ -51,31 +51,41 @@ read -r reply
 
 func TestRunbookRollingRestart(t *testing.T) {
 	tier.Shard(t, "routine")
+	c := startCluster(t, versions.KRaft)
+	c.runRollingRestart(c.installScript(rollingRestart(t)))
+	c.finish()
+}
+
+// installScript writes a script to a file, and sets up its commands and their connection. It returns the file's path.
+func (c cluster) installScript(text string) string {
+	t := c.T
 	bin := t.TempDir()
 	script := filepath.Join(bin, "rolling-restart.sh")
-	require.NoError(t, os.WriteFile(script, []byte(rollingRestart(t)), 0o755))
+	require.NoError(t, os.WriteFile(script, []byte(text), 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(bin, "ssh"), []byte(fakeSSH), 0o755))
 	require.NoError(t, os.Symlink(framework.Observerctl(t), filepath.Join(bin, "observerctl")))
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	t.Setenv(contexts.ConfigVariable, filepath.Join(t.TempDir(), "config"))
 	t.Setenv(contexts.ContextVariable, "")
 
-	c := startCluster(t, versions.KRaft)
 	framework.Exec(t, "observerctl", "context", "add", "prod", "--bootstrap-server", c.Cluster.Node(1).Addr())
 	framework.Exec(t, "observerctl", "context", "use", "prod")
+	return script
+}
 
+// runRollingRestart requires that a script restarts every node, and succeeds.
+func (c cluster) runRollingRestart(script string) {
 	var restarted []int32
-	runScript(t, script, func(args string) {
+	runScript(c.T, script, func(args string) {
 		var id int32
 		_, err := fmt.Sscanf(args, "kafka-%d sudo systemctl restart kafka\n", &id)
-		require.NoError(t, err, "unexpected command: ssh %s", args)
-		require.Contains(t, c.nodes(), id)
+		require.NoError(c, err, "unexpected command: ssh %s", args)
+		require.Contains(c, c.nodes(), id)
 		c.stop(id)
 		c.start(id)
 		restarted = append(restarted, id)
 	})
-	require.ElementsMatch(t, c.nodes(), restarted)
-	c.finish()
+	require.ElementsMatch(c, c.nodes(), restarted)
 }
 
 // runScript requires that a script succeeds, and calls ssh whenever the script runs [fakeSSH].

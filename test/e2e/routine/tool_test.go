@@ -3,22 +3,16 @@ package routine
 import (
 	"encoding/json"
 	"fmt"
-	"slices"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/upstream/versions"
 )
 
 // statusReport is the output of 'status -o json'.
 type statusReport struct {
-	Verdict  string `json:"verdict"`
-	Findings []struct {
-		ID       string `json:"id"`
-		Severity string `json:"severity"`
-	} `json:"findings"`
+	Verdict     string `json:"verdict"`
 	ObserverLag struct {
 		MaxMs      *int64 `json:"maxMs"`
 		MaxRecords *int64 `json:"maxRecords"`
@@ -71,30 +65,7 @@ func (c cluster) awaitGate(id int32) {
 
 func (c cluster) awaitHealthy() {
 	c.Await("status is HEALTHY without a repair", func(t *assert.CollectT) {
-		if c.Cluster.Spec.Mode == versions.ZK {
-			c.exportSavedWrites(t)
-		}
 		out := c.TryCommand("status")
 		require.Equal(t, exit.Done, out.Code, out.Output())
 	})
-}
-
-// exportSavedWrites makes the only repair that the drill allows, and only with ZooKeeper. There, an observer cannot
-// tell unacknowledged writes from lost ones after a change of leader. It saves them, and status reports an open
-// recovery until they are exported. The final check of the drill still requires every acknowledged record in the topic.
-func (c cluster) exportSavedWrites(t require.TestingT) {
-	var status statusReport
-	c.CommandJSON(t, &status, "status")
-	var problems []string
-	for _, finding := range status.Findings {
-		if finding.Severity != "risk" && finding.Severity != "note" {
-			problems = append(problems, finding.ID)
-		}
-	}
-
-	if slices.Equal(problems, []string{"recovery-open"}) {
-		c.counts.add("repair: export of saved writes")
-		out := c.TryCommand("salvage", "--yes", "--export-dir", c.TempDir())
-		require.Equal(t, exit.Done, out.Code, out.Output())
-	}
 }
