@@ -25,7 +25,7 @@ func (d *drill) expect(s advice.Step) (verify func(outcome) error) {
 		forecast = advice.Forecast{} // some of the nodes cannot be started, so the forecast does not apply
 	}
 	var checks []func() error
-	if promised := forecast.WritesResume; promised > 0 {
+	if promised := forecast.WritesResume; promised > 0 && !d.writesToFencedBrokers() {
 		checks = append(checks, d.expectGain(CheckWritesResume, promised-d.countUnchecked(), d.countWritable))
 	}
 	if promised := forecast.LeadersReturn.Count; promised > 0 {
@@ -148,10 +148,7 @@ func (d *drill) requireOnLeader(p Partition, values []string) error {
 
 // checkAvailability compares the number of writable partitions that status reports with actual writes.
 func (d *drill) checkAvailability(r *status.Report) error {
-	// If the quorum is behind the link, status reports that side. The applications still write to the fenced brokers
-	// beside them, if those have led a partition.
-	wasLedHere := func(p Partition) bool { return !d.layout.isLinked(d.cluster.Partition(p.Topic, p.Index).Replicas[0]) }
-	if !d.traffic || d.quorumIsBehindLink() && slices.ContainsFunc(d.partitions, wasLedHere) {
+	if !d.traffic || d.writesToFencedBrokers() {
 		return nil
 	}
 	d.countCheck(CheckWritable)
@@ -168,6 +165,14 @@ func (d *drill) checkAvailability(r *status.Report) error {
 		return fmt.Errorf("%w: status reports %d writable partitions, but %d are", ErrWrongForecast, r.Writable, writable)
 	}
 	return nil
+}
+
+// writesToFencedBrokers reports whether the applications and observerctl are on different sides of a network partition.
+// If the quorum is behind the link, status describes that side, but the applications still write to the former leaders
+// beside them.
+func (d *drill) writesToFencedBrokers() bool {
+	wasLedHere := func(p Partition) bool { return !d.layout.isLinked(d.cluster.Partition(p.Topic, p.Index).Replicas[0]) }
+	return d.quorumIsBehindLink() && slices.ContainsFunc(d.partitions, wasLedHere)
 }
 
 // hidesStall reports whether status could not have detected that a stalled observer blocks writes to p. This happens if

@@ -113,6 +113,7 @@ func TestFalselyGreenStatusIsRejected(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			d, c := newHistory(t, dedicated)
+			d.recordConfiguration()
 			require.NoError(t, d.operate(t.Context()))
 			damage(c)
 			assert.ErrorIs(t, d.operate(t.Context()), ErrFalseHealthy)
