@@ -285,7 +285,9 @@ func TestDetourIntactSiteIsNotStoppedForAnEarlierLoss(t *testing.T) {
 		complete := c.Records("orders", 0, 3)
 		c.Mount(1, c.t.TempDir())
 		c.run(exit.Done, "failover --to east")
-		require.Empty(c.t, c.status(exit.Failed).DoNot, "status must not warn against the restarts that it advises")
+		for _, step := range c.statusSteps() {
+			require.NotContains(c.t, step.Targets.Brokers, int32(4), "the leader is not to blame for the stopped replicas")
+		}
 		c.follow(c.advised(exit.Failed, "status"), advice.Repair)
 		require.Equal(c.t, complete, c.Records("orders", 0, 1))
 		c.copyBack()

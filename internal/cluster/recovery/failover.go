@@ -438,6 +438,9 @@ func (f *failover) whileWritable(ctx context.Context, ids []kafka.PartitionID, r
 	if s == nil || ctx.Err() != nil {
 		return cmp.Or(err, ctx.Err())
 	}
+	if f.plan.resuming { // if the old leaders are back, a lag limit may make them reject the repair
+		f.client.ReadStates(ctx, s)
+	}
 	f.use(s)
 
 	lowered := lowering{}

@@ -76,13 +76,13 @@ func TestHalfOfTheOldSiteIsBack(t *testing.T) {
 	tier.Shard(t, "failback")
 	for _, mode := range []versions.Mode{versions.KRaft, versions.ZK} {
 		t.Run(string(mode), func(t *testing.T) {
-			c := start(t, localkafka.Spec{Mode: mode}, "east east west west", 3, 4)
-			c.Create("ahead", []int32{2, 1, 3, 4})
-			c.Stop(3, 4)
+			c := start(t, localkafka.Spec{Mode: mode, First: 4}, "east east west west", 3, 4)
+			c.Create("ahead", []int32{2, 1, 3})
+			c.Stop(3)
 			c.writeSequence("ahead", 5)
 			c.Stop(1) // broker 2 is then the last in sync
 			c.Kill(2)
-			c.Restart(3, 4)
+			c.Restart(3)
 			c.AwaitLeader("ahead", kafka.None)
 			// Without the marker of a clean shutdown, Kafka assumes a crash, and does not elect the broker.
 			require.NoError(t, os.Remove(c.Path(1, ".kafka_cleanshutdown")))

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/advice"
 )
 
 // newTopic stands for the topics that will be created in the future.
@@ -71,6 +73,10 @@ func (d *drill) noteDeliberateChanges(s step) (finish func()) {
 func (d *drill) checkConfiguration() error {
 	if d.failedBack {
 		d.countCheck(CheckFailback)
+	}
+	// A drain has moved the replicas of the lost site elsewhere, so that there may be no site to return to.
+	if !d.failedBack && slices.Contains(d.events, Event{Kind: "step", Name: string(advice.Drain)}) {
+		return nil
 	}
 	now := d.readConfiguration()
 	if changed := lo.Without(d.configured.differences(now), d.deliberate...); len(changed) > 0 {

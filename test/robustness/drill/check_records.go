@@ -91,11 +91,11 @@ func (d *drill) checkRecords() error {
 // expectLogsKept returns a check that step s does not empty all replicas of a partition. Exporting the records first is
 // not enough, because the replica that held them could have been elected instead. Partitions that were failed over are
 // exempt, because the operator chose the empty replica.
-func (d *drill) expectLogsKept(s step) (verify func() error) {
+func (d *drill) expectLogsKept(s step) (verify func(outcome) error) {
 	// Electing the observer requires stopping the full replicas. If they are also the controllers, that would lose the
 	// quorum, so emptying the observer is acceptable.
 	if s.Forecast.Effect == advice.EmptiesObservers && d.layout.hasCombinedNodes() {
-		return func() error { return nil }
+		return func(outcome) error { return nil }
 	}
 
 	isEmpty := func(p Partition) bool {
@@ -103,16 +103,14 @@ func (d *drill) expectLogsKept(s step) (verify func() error) {
 	}
 	filled := slices.DeleteFunc(slices.Clone(d.partitions), isEmpty)
 
-	// If the quorum is down and a partition has no observer, nothing can prevent the election of an empty replica. The
-	// step therefore tells the operator to copy the logs first.
-	if s.Forecast.Condition == advice.AfterCopyingLogs {
-		filled = slices.DeleteFunc(filled, func(p Partition) bool {
-			return lo.Every(d.full, d.cluster.Partition(p.Topic, p.Index).Replicas)
-		})
-	}
-
-	return func() error {
+	return func(o outcome) error {
 		for _, p := range filled {
+			// Without an observer, nothing can prevent the election of a replica that returns empty. If the quorum is down,
+			// the step therefore tells the operator to copy the logs first.
+			returns := s.Forecast.Condition == advice.AfterCopyingLogs || o.nodesReturned
+			if returns && lo.Every(d.full, d.cluster.Partition(p.Topic, p.Index).Replicas) {
+				continue
+			}
 			if len(d.survivors[p]) > 0 && !d.elected[p] && isEmpty(p) {
 				return fmt.Errorf("%w: %s", ErrEmptied, p)
 			}

@@ -243,10 +243,10 @@ func TestEmptiedReplicasAreRejected(t *testing.T) {
 	verify := d.expectLogsKept(step{})
 	c.Kill(brokers...)
 	c.ReplaceDisk(1, 2, 3)
-	require.NoError(t, verify())
+	require.NoError(t, verify(outcome{}))
 
 	c.ReplaceDisk(4)
-	assert.ErrorIs(t, verify(), ErrEmptied)
+	assert.ErrorIs(t, verify(outcome{}), ErrEmptied)
 }
 
 func TestMisleadingRecoveryIsRejected(t *testing.T) {

@@ -90,6 +90,8 @@ type outcome struct {
 	before clusterState
 	// faultInjected is set if the drill has killed the command, or has made its export fail.
 	faultInjected bool
+	// nodesReturned is set if lost nodes have returned during the command.
+	nodesReturned bool
 }
 
 const fencedFlag = "--fenced"

@@ -68,7 +68,7 @@ func (d *drill) runDuringReturn(ctx context.Context, s step) (outcome, error) {
 
 	d.applyWarnings(o)
 	d.previousAdvice = nil
-	return outcome{code: exit.Failed, faultInjected: true}, err
+	return outcome{code: exit.Failed, faultInjected: true, nodesReturned: true}, err
 }
 
 // failoverToSurvivors returns a failover to the racks in which all brokers are online. 'quorum recover' prints this

@@ -333,7 +333,7 @@ func (d *drill) performAndCheck(ctx context.Context, s step) (outcome, error) {
 	}
 
 	elected := d.recordElections(s, o)
-	if err := cmp.Or(d.checkRecords(), verifyLogs(), d.checkReport(ctx)); err != nil {
+	if err := cmp.Or(d.checkRecords(), verifyLogs(o), d.checkReport(ctx)); err != nil {
 		return outcome{}, err
 	}
 	return o, cmp.Or(d.checkElectedOffsets(elected, o), verify(o))
