@@ -303,3 +303,13 @@ func TestSalvageAdvisesCopyingTheFormerLeadersRecords(t *testing.T) {
 		}
 	})
 }
+
+func TestFailbackAfterAFailoverHasInterruptedASwitchover(t *testing.T) {
+	withOrders(t, fakekafka.Spec{Racks: strings.Fields("e e w w")}, lists{"broker.ids": "3,4"}, func(c console) {
+		require.True(c.t, c.crash("switchover --to w --all", 2))
+		c.Kill(1, 2)
+		c.run(exit.Done, "failover --to w")
+		c.followUntilDone()
+		require.Equal(c.t, map[string]string{"observer.broker.ids": "3,4"}, c.settings())
+	})
+}

@@ -27,7 +27,7 @@ func (s *recoveryScreen) printSalvagePlan(p *recovery.SalvagePlan, dir string) {
 func (s *recoveryScreen) printRecordsPlan(p recovery.RecordsPlan, dir string) {
 	s.printSources(p)
 
-	// The remaining work explains why a run without new records is needed, and what a write-off gives up.
+	// The remaining work explains why a run without new records is needed, and what a write-off discards.
 	hasNewRecords := len(p.Diverged)+p.Files > 0
 	if p.WriteOff || !hasNewRecords {
 		printLines(s.env, p.Outstanding.Findings())

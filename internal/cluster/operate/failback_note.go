@@ -114,6 +114,9 @@ func (f *Failback) record(s *kafka.Snapshot, updates kafka.ConfigUpdates) error 
 	}
 
 	f.Before, f.After = listsOf(earlier.restored(s)), listsOf(s.Observers.With(updates))
+	if halfway, _ := LoadSwitchover(s); halfway != nil && halfway.Before != nil && len(earlier.Racks) == 0 {
+		f.Before = halfway.Before
+	}
 	f.Absent = lo.Reject(lo.Union(earlier.Absent, f.Absent), func(id int32, _ int) bool { return s.Broker(id).Alive })
 	f.Racks = map[int32]string{}
 	for _, b := range s.Brokers {

@@ -21,6 +21,8 @@ type SwitchoverRequest struct {
 	Racks         []string `json:"racks"`
 	Topics        []string `json:"topics,omitempty"`
 	IgnoredTopics []string `json:"ignoredTopics,omitempty"`
+	// Before holds the observer lists from before the first step, in case a failover interrupts the switchover.
+	Before map[string]string `json:"before,omitempty"`
 	// Failback is set instead of the other fields for a failback, which has its own note.
 	Failback bool `json:"-"`
 }
@@ -36,7 +38,7 @@ func (n *SwitchoverRequest) Validate() error {
 	if strings.ContainsFunc(strings.Join(n.Racks, ""), unicode.IsControl) {
 		return fmt.Errorf("the racks %q have a control character", n.Racks)
 	}
-	return nil
+	return (&Failback{Before: n.Before}).Validate()
 }
 
 // LoadSwitchover returns the unfinished switchover. It returns nil if there is none, or if another command has since
@@ -96,6 +98,7 @@ func (n *SwitchoverRequest) Step() advice.Step {
 // changes the observer lists.
 func (sw *Switchover) planNotes(s *kafka.Snapshot, n *SwitchoverRequest) error {
 	if len(sw.Promote.Config) > 0 {
+		n.Before = listsOf(s.Observers)
 		updates, err := s.Observers.NoteUpdates(switchoverNote, n)
 		if err != nil {
 			return err

@@ -184,7 +184,8 @@ func (d *drill) hidesStall(p Partition) bool {
 	}
 	const statusTakes = 4 * kafka.CatchUpWindow
 	model, simulated := d.cluster.(Model)
-	evident := simulated && model.HasReferredConsumers(p.Topic, p.Index, d.stall.broker, statusTakes)
+	isObserver := d.isObserver(d.cluster.Defaults(), p.Topic, d.stall.broker) // only observers refer their consumers
+	evident := simulated && isObserver && model.HasReferredConsumers(p.Topic, p.Index, d.stall.broker, statusTakes)
 	return !evident && slices.Contains(d.cluster.Partition(p.Topic, p.Index).ISR, d.stall.broker)
 }
 
