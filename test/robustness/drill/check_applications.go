@@ -110,7 +110,7 @@ func (d *drill) checkFailover(racks []string) error {
 	// If a part of the old site is reachable again, it may have returned before the elections and kept its leaders.
 	d.failedOver = d.layout.hasSites() && lo.Every(d.stranded, d.full) &&
 		slices.Equal(racks, []string{d.layout.rackOf(d.observers[0])})
-	site := lo.Filter(d.running(brokers), func(id int32, _ int) bool { return slices.Contains(racks, d.layout.rackOf(id)) })
+	site := d.running(lo.FlatMap(racks, func(rack string, _ int) []int32 { return d.layout.nodesIn(rack) }))
 	protected := lo.Filter(d.partitions, func(p Partition, _ int) bool {
 		return lo.Some(d.cluster.Partition(p.Topic, p.Index).Replicas, site)
 	})

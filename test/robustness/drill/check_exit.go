@@ -114,7 +114,8 @@ func (d *drill) isObstructed(s step, before clusterState) bool {
 }
 
 func (d *drill) hasSavedFile(p Partition) bool {
-	return slices.ContainsFunc(brokers, func(id int32) bool { return len(d.cluster.SavedRecords(p.Topic, p.Index, id)) > 0 })
+	hasFile := func(id int32) bool { return len(d.cluster.SavedRecords(p.Topic, p.Index, id)) > 0 }
+	return slices.ContainsFunc(brokers, hasFile)
 }
 
 // mayRejectWrites reports whether a write to p could fail. On real brokers it always returns true, because finding out

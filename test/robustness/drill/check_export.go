@@ -204,7 +204,8 @@ func (d *drill) copyBack(ctx context.Context) error {
 		}
 
 		for _, records := range lo.PartitionBy(shown, func(r shownRecord) string { return r.Topic }) {
-			if !d.acceptsCopies(records[0].Topic) || !slices.Contains(slices.Concat(d.active, d.ledger), records[0].partition()) {
+			p := records[0].partition()
+			if !d.acceptsCopies(p.Topic) || !slices.Contains(slices.Concat(d.active, d.ledger), p) {
 				continue
 			}
 			if err := d.checkCopy(ctx, e.Dir, records); err != nil {

@@ -558,9 +558,9 @@ func TestRepeatedStepsAreRejected(t *testing.T) {
 
 func TestOnlyDeliberateChangesMayRemain(t *testing.T) {
 	for name, change := range map[string]func(d *drill){
-		"the roles in a topic":     func(d *drill) { d.cluster.SetDefault("observer.topic."+d.active[0].Topic+".racks", east) },
-		"the roles in a new topic": func(d *drill) { d.cluster.SetDefault("observer.broker.ids", "3") },
-		"a setting":                func(d *drill) { d.cluster.SetDefault(maxLagKey, "-1") },
+		"a topic":    func(d *drill) { d.cluster.SetDefault("observer.topic."+d.active[0].Topic+".racks", east) },
+		"new topics": func(d *drill) { d.cluster.SetDefault("observer.broker.ids", "3") },
+		"a setting":  func(d *drill) { d.cluster.SetDefault(maxLagKey, "-1") },
 	} {
 		for kind, want := range map[advice.Kind]error{advice.Failover: ErrNotRestored, advice.SetPolicy: nil} {
 			t.Run(name+" after "+string(kind), func(t *testing.T) {

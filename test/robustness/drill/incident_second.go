@@ -143,7 +143,7 @@ func (d *drill) loseCommit() (resumes []func()) {
 // createDuringOutage sometimes creates a topic after a failover. Kafka places it on the brokers that are online.
 func (d *drill) createDuringOutage() {
 	online := lo.Filter(brokers, func(id int32, _ int) bool { return d.isOnline(id) })
-	if len(online) > 1 && len(d.stranded) > 0 && d.varyWith(d.extra, 4, "incident", "a topic is created during the outage") {
+	if len(online) > 1 && len(d.stranded) > 0 && d.varyWith(d.extra, 4, "incident", "a topic is created meanwhile") {
 		d.write(d.createTopic(fmt.Sprint("late-", len(d.partitions)), 1, online, nil), 1)
 	}
 }

@@ -151,9 +151,9 @@ func PlanDiscard(s *kafka.Snapshot, diverged []DivergedReplica) (safety.Plan, er
 	return safety.Plan{Assignments: removals(s, diverged)}, nil
 }
 
-// PlanCatchUp returns moves for replicas that follow their leaders again, so that a [operate.Mover] can throttle them and wait
-// for them to catch up. The target of each move is the current assignment. Partitions that are being reassigned are
-// skipped, because submitting that target would replace their reassignment.
+// PlanCatchUp returns moves for replicas that follow their leaders again, so that a [operate.Mover] can throttle them
+// and wait for them to catch up. The target of each move is the current assignment. Partitions that are being
+// reassigned are skipped, because submitting that target would replace their reassignment.
 func PlanCatchUp(s *kafka.Snapshot, replicas []DivergedReplica) operate.Reassignment {
 	var r operate.Reassignment
 	for _, a := range removals(s, byPartition(replicas)) {

@@ -23,8 +23,8 @@ type Staleness struct {
 	Oldest time.Time `json:"oldest,omitzero"`
 	// Empty lists the partitions whose new leader has never had a record.
 	Empty []string `json:"empty,omitempty"`
-	// Reverted lists the partitions whose new leader was offline during an earlier failover, and may lack everything that was
-	// written since.
+	// Reverted lists the partitions whose new leader was offline during an earlier failover, and may lack everything that
+	// was written since.
 	Reverted []string `json:"reverted,omitempty"`
 	// BeyondMaxLag lists the partitions that can lose more than their observer.max.lag.ms.
 	BeyondMaxLag []string `json:"beyondMaxLag,omitempty"`
