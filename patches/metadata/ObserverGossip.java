@@ -50,7 +50,7 @@ import static org.apache.kafka.metadata.observer.ObserverSettings.OFF;
  * <ol>
  * <li>An operator sets the lease, at metadata offset 70.
  * <li>Follower 2 applies that offset, and reports it in a question to leader 1.
- * <li>The leader includes its own offset and that of broker 2 in its answer to observer 3.
+ * <li>The leader includes its own offset and broker 2's offset in its answer to observer 3.
  * <li>Brokers 1 and 2 are lost. Broker 3 knows that both obey the lease; see {@link ObserverFencing}.
  * </ol>
  *

@@ -170,7 +170,7 @@ public final class ObserverLineage {
     /** Adds the report to a response for a follower. This broker may have resigned since it read the records. */
     public synchronized void report(PartitionData response, long highWatermark) {
         if (led == null) return;
-        // The high watermark of a new leader can be lower than that of its predecessor.
+        // The high watermark of a new leader can be lower than its predecessor's.
         long requiredOffset = leads ? Math.max(highWatermark, led.requiredOffset) : Long.MAX_VALUE;
         ByteBuffer bytes = ByteBuffer.allocate(REPORT_BYTES)
             .putLong(led.id).putInt(led.afterEpoch).putInt(led.leaderEpoch).putLong(requiredOffset);
