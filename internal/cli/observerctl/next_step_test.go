@@ -205,6 +205,7 @@ func TestNextStepWhenTheSecondSiteIsLostBeforeTheSalvage(t *testing.T) {
 		c.Kill(3, 4)
 		require.Equal(c.t, []int32{3, 4}, c.status(exit.Failed).Recovery.Holders)
 		c.runReadOnly(exit.Refused, "failover --to east --fenced --yes", "--revert-failover")
+		c.runReadOnly(exit.Refused, "failover --to east --fenced --dry-run", "--revert-failover")
 		c.runReadOnly(exit.Refused, "failover --elect-only --fenced --yes", "--revert-failover")
 		steps := c.statusSteps()
 		require.True(c.t, steps[len(steps)-1].Targets.Revert)

@@ -309,7 +309,7 @@ func (s *recoveryScreen) printSite(site *recovery.Site) {
 		s.printf("The cluster default is unchanged, so new topics reject acks=all writes until you run this command again.")
 	}
 	if len(site.MaxLag) > 0 {
-		s.printf("observer.max.lag.ms is disabled until an observer is back.")
+		s.printf("observer.max.lag.ms is disabled until the salvage.")
 	}
 	if len(site.Stranded) > 0 {
 		s.printf("These topics have no replica in %s, and are not restored: %s.", racks, s.join(site.Stranded))

@@ -40,7 +40,8 @@ original offsets are never appended to it.
 Without --all, a second run writes duplicates. Producers may also have resent some of the records.
 
 Requires WRITE on the destination, and the ACLs of 'observerctl status'.`,
-		Example: `  observerctl salvage copy incident orders --to orders
+		Example: `  observerctl salvage copy incident --all
+  observerctl salvage copy incident orders --to orders
   observerctl salvage copy incident payments --to payments-lost`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			copiesAll := o.all && len(args) == 1 && o.destination == ""
@@ -75,6 +76,7 @@ func (o *copyOptions) run(ctx context.Context, env *Env, dir string, selection o
 	}
 
 	destinations, skipped := []string{o.destination}, []string(nil)
+	repeats := slices.ContainsFunc(exported.Segments, export.Segment.Copied)
 	if o.all {
 		exported = exported.Where(func(e export.Segment) bool { return !e.Copied() })
 		destinations, skipped = exported.Topics(s)
@@ -98,9 +100,18 @@ func (o *copyOptions) run(ctx context.Context, env *Env, dir string, selection o
 		o.outcome.Copy = jobs[o.destination]
 	}
 
+	plan := o.plan(env, jobs)
+	switch {
+	case repeats && o.all:
+		fmt.Fprintln(env.Out, "Skipped: the records that were already copied from this directory.")
+	case repeats:
+		plan.Risks = append(plan.Risks, "Some or all of these records were already appended to their own topic.")
+	case !o.all:
+		plan.Risks = append(plan.Risks, "A second run writes duplicates.")
+	}
 	if len(jobs) == 0 {
 		fmt.Fprintf(env.Out, "%s has no more records that can be appended\n", dir)
-	} else if _, err := o.runner.Run(ctx, client, s, o.plan(env, jobs)); err != nil {
+	} else if _, err := o.runner.Run(ctx, client, s, plan); err != nil {
 		return err
 	}
 	if len(skipped) > 0 {
@@ -116,9 +127,6 @@ func (o *copyOptions) plan(env *Env, jobs map[string]*export.Copy) *operate.Plan
 	plan := &operate.Plan{
 		Risks: []string{resentNotice},
 		Needs: kafka.OnTopics(destinations, kafka.OpWrite),
-	}
-	if !o.all {
-		plan.Risks = append(plan.Risks, "A second run writes duplicates.")
 	}
 	var lines []string
 	var total int64

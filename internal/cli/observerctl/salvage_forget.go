@@ -20,12 +20,13 @@ func newSalvageForget(env *Env) *cobra.Command {
 		Use:   "forget NOTE",
 		Short: "Back up and delete state that this tool has stored in the cluster",
 		Long: `Back up and delete a note, which is state that observerctl stores in the cluster's dynamic configuration.
-Use this only if another command reports a damaged note. NOTE is one of:
+Use this only if another command advises it, for example for a damaged note. NOTE is one of:
 
   recovery     an unfinished recovery, and the settings that it has to restore
   report       the output of 'salvage report'
   settled      the list of *.saved.log files that need no further export
   switchover   an interrupted switchover
+  failback     the roles that 'switchover --failback' restores
   layout       the replica counts of the topics, and the drained brokers
 
 Deleting a note undoes nothing. For example, settings that a failover has lowered stay lowered.

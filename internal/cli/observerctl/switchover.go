@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/errkind"
@@ -92,6 +94,10 @@ func runSwitchover(ctx context.Context, env *Env, o *switchoverOptions) error {
 
 	plan := sw.Plan(client, o.topics.Named, operate.ISRWait{Timeout: o.timeout, Progress: o.progress.Show})
 	plan.Question = fmt.Sprintf("Switch %s over to %s?", textutil.Count(sw.Partitions, "partition"), target)
+	staysOutside := func(b kafka.Broker) bool { return !slices.Contains(sw.Racks, b.Rack) }
+	if !sw.Failback && !slices.ContainsFunc(s.Brokers, staysOutside) {
+		plan.Risks = append(plan.Risks, "Every broker is in "+target+", so no observer remains, and writes wait for all.")
+	}
 	plan.Show = func() error {
 		printEdits(env, s, sw.Change)
 		fmt.Fprintf(env.Out, "leadership moves on %d of %s; all their replicas in %s are caught up\n",

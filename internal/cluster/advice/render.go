@@ -192,7 +192,7 @@ func (s Step) Instruction(c Connection) string {
 	case Unregister:
 		return "kafka-cluster.sh unregister --id " + strings.Join(digits(t.Brokers), ",")
 	case ChooseObserver:
-		return "choose or add an observer broker"
+		return "choose or add observer brokers"
 	}
 	return string(s.Kind)
 }

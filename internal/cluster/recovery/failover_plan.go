@@ -133,12 +133,12 @@ func (pl *planner) checkStaleness() error {
 	if pl.resuming && slices.Equal(pl.state.Running.Racks, pl.site.Racks) {
 		pl.options.Revert = pl.options.Revert || pl.state.Running.Revert
 	}
-	if len(pl.staleness.Reverted) == 0 || pl.options.Revert || pl.DryRun {
+	if len(pl.staleness.Reverted) == 0 || pl.options.Revert {
 		return nil
 	}
 	return errkind.Refused.Errorf("the new leaders of %s were offline during the previous failover, and may have "+
-		"nothing that was written since. To keep those records, start %s. To continue without them, "+
-		"add --revert-failover",
+		"nothing that was written since. To keep those records, start %s. To continue without them until "+
+		"a salvage can export them, add --revert-failover",
 		textutil.JoinFirst(pl.staleness.Reverted), textutil.Brokers(pl.offline()))
 }
 

@@ -156,6 +156,9 @@ func (pl *planner) planSite(racks []string) error {
 	case slices.ContainsFunc(pl.site.Stranded, requested):
 		return advice.Refusef("%s has no replica of %s; %s shows the next steps",
 			textutil.JoinAnd(racks), textutil.JoinFirst(pl.site.Stranded), advice.Step{Kind: advice.Status})
+	case len(pl.site.brokers) == len(s.Brokers):
+		return errkind.Refused.Errorf("%w: every broker is in %s. List only the racks that have survived",
+			ErrNoSiteLost, textutil.JoinAnd(racks))
 	default:
 		return advice.Refusef("%w: writes work, and brokers outside %s are online. "+
 			"%s moves the leaders without losing a record", ErrNoSiteLost, textutil.JoinAnd(racks),

@@ -156,11 +156,11 @@ func checkRestartBelowMinISR(f *facts, ids []int32) *Finding {
 		case !fails(p):
 		case survivesNoRestart(p):
 			tooFew = append(tooFew, p.Name())
-		case len(lo.Intersect(p.Replicas, ids)) > 1:
-			several = append(several, p.Name())
-		case p.HasNoSpareReplica():
+		case p.HasNoSpareReplica() && len(lo.Without(p.Replicas, ids...)) >= p.MinISR():
 			noSpare = append(noSpare, p.Name())
 			noSpareTopics = insert(noSpareTopics, p.Topic.Name)
+		case len(lo.Intersect(p.Replicas, ids)) > 1:
+			several = append(several, p.Name())
 		case len(p.ISR) == 1:
 			last = append(last, p.Name())
 		default:
@@ -177,7 +177,7 @@ func checkRestartBelowMinISR(f *facts, ids []int32) *Finding {
 	const keepInISR = "Keep the observers in the ISR with %s, and set the policy back afterwards."
 	for _, topic := range noSpareTopics {
 		switch {
-		case f.canAddSpareTo(topic):
+		case len(ids) == 1 && f.canAddSpareTo(topic):
 			addRemedy(finding, "%s adds one.", advice.Step{Kind: advice.Protect, Targets: f.topicsToProtect()})
 		case f.snapshot.Observers.Sets(topic, kafka.SettingPromotion):
 			addRemedy(finding, keepInISR, advice.Step{Kind: advice.SetPolicy, Targets: f.alwaysFor([]string{topic})})

@@ -53,6 +53,9 @@ func (d *drill) perform(ctx context.Context, s step) (outcome, error) {
 	case advice.ChooseObserver:
 		s.Kind = advice.Protect
 		s.Targets.Brokers = []int32{4}
+		if d.layout.hasSites() {
+			s.Targets.Brokers = []int32{4, 5}
+		}
 		s.Args = s.Step.Args(advice.Connection{})
 		return d.performCommand(ctx, s)
 	case advice.RecoverQuorum:
