@@ -146,8 +146,14 @@ func (pl *planner) checkStaleness() error {
 func (pl *planner) chooseSettings(ctx context.Context) error {
 	pl.sizeGaps(ctx)
 	settings := pl.gaps.updates(pl.snapshot.Observers)
-	if pl.mustBlockTruncation() {
+	earlier, isBlocked := lo.Find(pl.state.TemporaryOverrides.Config, func(o state.ConfigOverride) bool {
+		return o.Key == kafka.SavedMaxBytesKey
+	})
+	switch {
+	case pl.mustBlockTruncation():
 		settings[kafka.SavedMaxBytesKey] = new("0")
+	case isBlocked && len(pl.possible) > 0: // unlike the interrupted run, this one needs a truncation
+		pl.changes.Config[kafka.SavedMaxBytesKey] = earlier.Original
 	}
 	maps.Copy(pl.changes.Config, settings)
 	pl.overrides.Config = append(pl.overrides.Config, newOverrides(pl.snapshot, safety.Plan{Config: settings}).Config...)

@@ -74,6 +74,8 @@ func checkElectionDue(f *facts) *Finding {
 	if f.isOvertaken() {
 		finding.Nodes = f.Recovery.ReturnedEarly
 		finding.explain("%s returned before the failover had elected its leaders.", nodes("Broker", finding.Nodes))
+		finding.explain("Copy the log directories after the stop: records that were written since the return are " +
+			"deleted without a copy if their offsets are below the new leader's log start.")
 	}
 	if finding.Advice != nil {
 		return finding

@@ -171,7 +171,11 @@ func (d *drill) checkAvailability(r *status.Report) error {
 // If the quorum is behind the link, status describes that side, but the applications still write to the former leaders
 // beside them.
 func (d *drill) writesToFencedBrokers() bool {
-	wasLedHere := func(p Partition) bool { return !d.layout.isLinked(d.cluster.Partition(p.Topic, p.Index).Replicas[0]) }
+	wasLedHere := func(p Partition) bool {
+		return slices.ContainsFunc(d.cluster.Partition(p.Topic, p.Index).Replicas, func(id int32) bool {
+			return !d.layout.isLinked(id) && !d.isObserver(d.cluster.Defaults(), p.Topic, id)
+		})
+	}
 	return d.quorumIsBehindLink() && slices.ContainsFunc(d.partitions, wasLedHere)
 }
 

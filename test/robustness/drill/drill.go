@@ -82,6 +82,8 @@ type drill struct {
 	// postponed is the advice that a manual 'salvage export' printed. The operator follows it after the recovery.
 	postponed        []procedure
 	exportedManually bool
+	// hasOperated is set once the operator has reacted to the first incident.
+	hasOperated bool
 
 	// full and observers are the IDs of the brokers that hold the full replicas and the observers.
 	full      []int32

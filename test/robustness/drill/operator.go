@@ -72,7 +72,8 @@ func (d *drill) operate(ctx context.Context) error {
 			return err
 		}
 	}
-	isFirstOutage := d.layout.Topology != "" && d.lostEarlier == nil && d.hasLostOnlyWholeRacks()
+	isFirstOutage := d.layout.Topology != "" && !d.hasOperated && d.hasLostOnlyWholeRacks()
+	d.hasOperated = true
 	if isFirstOutage && d.varyWith(d.extra, 2, "operator", "fails over to the surviving racks") {
 		if err := d.follow(ctx, d.failoverToSurvivors(), 0); err != nil {
 			return err
