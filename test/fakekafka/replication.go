@@ -366,7 +366,7 @@ func (c *Cluster) truncateTail(p *partition, broker int32, observer bool) bool {
 		mustSave := recovering || len(observers) > 0
 		safe := !saves || c.save(p, broker, offset) || !mustSave
 		blocked := recovering && defaults["observer.saved.max.bytes"] == "0"
-		if stops || !safe || saves && blocked && !observer {
+		if stops || !safe || saves && blocked && !observer && len(l.from(offset)) > 0 {
 			l.stop(p, offset, safe)
 			l.savingDisabled = blocked
 			l.onlyAwaitsSave = !stops

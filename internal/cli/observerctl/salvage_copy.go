@@ -78,7 +78,7 @@ func (o *copyOptions) run(ctx context.Context, env *Env, dir string, selection o
 	destinations, skipped := []string{o.destination}, []string(nil)
 	repeats := slices.ContainsFunc(exported.Segments, export.Segment.Copied)
 	if o.all {
-		exported = exported.Where(func(e export.Segment) bool { return !e.Copied() })
+		exported = exported.Uncopied()
 		destinations, skipped = exported.Topics(s)
 	}
 	jobs := map[string]*export.Copy{}

@@ -47,7 +47,7 @@ type Copy struct {
 	snapshot    *kafka.Snapshot
 	destination *kafka.Topic
 	limits      kafka.Limits
-	// epochs caches the offsets of leader epochs in the destination. skipped holds the batches that Present counts.
+	// epochs caches the offsets of leader epochs in the destination. skipped holds the batches that it already has.
 	epochs  map[epochKey]kafka.OffsetRange
 	skipped map[position]bool
 }
@@ -61,6 +61,13 @@ type position struct {
 
 func positionOf(b exportedBatch) position {
 	return position{epochKey{b.origin.Partition, b.Header.PartitionLeaderEpoch}, b.BaseOffset}
+}
+
+// Uncopied returns the export without the records that were already appended to their topics. A copy also skips those
+// records in the remaining segments, because the segments of different replicas overlap.
+func (e Export) Uncopied() Export {
+	e.copied, e.Segments = lo.FilterReject(e.Segments, func(s Segment, _ int) bool { return s.Copied() })
+	return e
 }
 
 // PlanCopy verifies the export, and checks that the destination would accept and retain every record. It returns an
@@ -78,7 +85,19 @@ func (e Export) PlanCopy(
 	}
 
 	c.epochs, c.skipped = map[epochKey]kafka.OffsetRange{}, map[position]bool{}
+	earlier := Export{Dir: e.Dir, Segments: e.copied}.Where(func(s Segment) bool { return s.Topic == destination })
+	err = earlier.readDistinct(ctx, func(b exportedBatch) error {
+		c.skipped[positionOf(b)] = b.outcome.isVisible()
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+
 	err = e.readDistinct(ctx, func(b exportedBatch) error {
+		if c.skipped[positionOf(b)] {
+			return nil
+		}
 		if present, err := c.isPresent(ctx, b); present || err != nil {
 			c.Present += int64(len(b.records))
 			c.skipped[positionOf(b)] = true

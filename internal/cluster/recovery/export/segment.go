@@ -234,6 +234,8 @@ func isHalfWritten(name string) bool {
 type Export struct {
 	Dir      string
 	Segments []Segment
+	// copied holds the segments that [Export.Uncopied] has removed.
+	copied []Segment
 }
 
 // Open reads the manifests in dir. It returns an [errkind.Invalid] error if there are none, and an [errkind.Integrity]
