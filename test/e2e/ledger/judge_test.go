@@ -38,7 +38,7 @@ func (e evidence) judge(a application) violations {
 	e.judgeTransfers(a, v)
 	for _, topic := range a.topics() {
 		e.judgeReads(a, topic, v)
-		e.judgeSalvage(subscription{a.name, topic}, v)
+		e.judgeSalvage(a, topic, v)
 	}
 	return v
 }
@@ -147,12 +147,20 @@ func (e evidence) isRedelivery(a application, p position, first, second time.Tim
 	return a.role != processor && !wasCommitted && (wasRecreated || second.After(e.failback))
 }
 
-// judgeSalvage checks that a group's offset did not decrease during salvage. A move forward shows as skipped records.
-func (e evidence) judgeSalvage(s subscription, v violations) {
-	commits := e.final.commits[s]
+// judgeSalvage checks that a group was not moved back during salvage. A move forward shows as skipped records. A lower
+// commit alone is no move, because a client's own asynchronous commits can arrive out of order.
+func (e evidence) judgeSalvage(a application, topic string, v violations) {
+	commits := e.final.commits[subscription{a.name, topic}]
 	for i := 1; i < len(commits); i++ {
-		if from, to := commits[i-1], commits[i]; to.offset < from.offset && between(to.at, e.salvage, e.salvaged) {
-			v.add(movedBySalvage, fmt.Sprintf("%s from %d to %d", s.topic, from.offset, to.offset))
+		from, to := commits[i-1], commits[i]
+		if to.offset >= from.offset || !between(to.at, e.salvage, e.salvaged) {
+			continue
+		}
+		readsAgain := func(ev event) bool {
+			return ev.kind == consumed && ev.position.topic == topic && ev.position.offset < from.offset && ev.at.After(to.at)
+		}
+		if a.role == processor || slices.ContainsFunc(e.eventsOf(a), readsAgain) {
+			v.add(movedBySalvage, fmt.Sprintf("%s from %d to %d", topic, from.offset, to.offset))
 		}
 	}
 }
