@@ -49,7 +49,8 @@ func TestDetourOldSiteReturnsDamagedDuringAFailover(t *testing.T) {
 					require.Equal(c.t, complete, c.Records("orders", 0, 3), "killed before change %d", n)
 
 					outcome := c.advised(exit.Failed, "status")
-					if outcome.Advice[0].Steps[0].Kind != advice.StopBrokers {
+					if steps := outcome.Advice[0].Steps; steps[len(steps)-1].Kind != advice.Failover ||
+						steps[0].Kind != advice.ExportBothSides {
 						return
 					}
 					overtaken++
@@ -65,6 +66,29 @@ func TestDetourOldSiteReturnsDamagedDuringAFailover(t *testing.T) {
 			require.Positive(t, overtaken)
 		})
 	}
+}
+
+// The emptied leader's records are below west's log start, so the broker deletes them like expired ones.
+func TestDetourRecordsOfASiteThatReturnedEmptyAreReported(t *testing.T) {
+	withStandby(t, func(c console) {
+		c.run(exit.Done, "policy under-min-isr")
+		c.Write("orders", 5)
+		c.Expire("orders")
+		c.Write("orders", 1)
+		c.Kill(1, 2)
+		c.ReplaceDisk(1, 2)
+		c.killBeforeElections("failover --to west --fenced")
+		c.Start(1, 2)
+		written := c.Write("orders", 1)
+		require.NotEmpty(c.t, written)
+
+		outcome := c.advised(exit.Failed, "status")
+		c.follow(outcome, outcome.Advice[0].Goal)
+		c.Start(1, 2)
+		c.run(exit.Done, "salvage --skip-group billing", "1 record exported")
+		c.run(exit.Done, "salvage copy both-sides --all")
+		require.Subset(c.t, c.Records("orders", 0, 3), written)
+	})
 }
 
 // After a failover of only some partitions, the suggested next step is status, and not a restart of the old site.

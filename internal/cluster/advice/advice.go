@@ -167,6 +167,9 @@ func FailbackStep() Step {
 	return Step{Kind: Switchover, Targets: Targets{Failback: true}, Forecast: Forecast{Effect: FailsBack}}
 }
 
+// BothSidesDir is the export directory that the steps after [ExportBothSides] share.
+const BothSidesDir = "both-sides"
+
 // CopyBackStep returns the step that appends the records of an export to their topics.
 func CopyBackStep(dir string) Step {
 	return Step{Kind: CopyBack, Targets: Targets{Path: dir}, Forecast: Forecast{Effect: AppendsRecords}}

@@ -136,7 +136,7 @@ func (s Step) arguments() arguments {
 		args := command("failover", "--elect-only").consents(t)
 		return args.flag("--export-dir", t.Path).with(t.Partitions...)
 	case Failover:
-		return command("failover").flag("--to", t.Racks...).consents(t).with(t.Topics...)
+		return command("failover").flag("--to", t.Racks...).consents(t).flag("--export-dir", t.Path).with(t.Topics...)
 	case Salvage:
 		args := command("salvage").flagIf(t.EmptyObservers, "--empty-observers")
 		for _, group := range t.Groups {

@@ -74,8 +74,6 @@ func checkElectionDue(f *facts) *Finding {
 	if f.isOvertaken() {
 		finding.Nodes = f.Recovery.ReturnedEarly
 		finding.explain("%s returned before the failover had elected its leaders.", nodes("Broker", finding.Nodes))
-		finding.explain("Copy the log directories after the stop: records that were written since the return are " +
-			"deleted without a copy if their offsets are below the new leader's log start.")
 	}
 	if finding.Advice != nil {
 		return finding
@@ -84,7 +82,8 @@ func checkElectionDue(f *facts) *Finding {
 	if sole := leaderlessSoleCopies(f); len(sole) > 0 {
 		finding.explain("The offline leaders had lost their logs: only observers have the records of %s.",
 			partitions(len(sole)))
-		finding.advise(advice.Elect, advice.Targets{Path: bothSidesDir}, advice.Forecast{Effect: advice.ElectsObservers})
+		finding.advise(advice.Elect, advice.Targets{Path: advice.BothSidesDir},
+			advice.Forecast{Effect: advice.ElectsObservers})
 	}
 	return ifExplained(finding)
 }

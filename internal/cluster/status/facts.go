@@ -76,9 +76,6 @@ type divergence struct {
 	rescue advice.Procedure
 }
 
-// bothSidesDir is the export directory that the steps of [triage.ElectDiverged] share.
-const bothSidesDir = "both-sides"
-
 func newFacts(s *kafka.Snapshot, o Options) *facts {
 	f := &facts{snapshot: s, options: o, byID: map[int32]*Broker{}, patchErr: operate.CheckFullPatch(s)}
 	f.Summary = Summary{
@@ -300,7 +297,7 @@ func (f *facts) analyzeDivergence() {
 	})
 	d.soleCopies = triage.SoleCopies(d.replicas, open)
 	if len(d.soleCopies) > 0 && f.Leaderless == 0 && !f.snapshot.NoController {
-		d.rescue = triage.KeepSoleCopies(f.snapshot, d.replicas, advice.Targets{Path: bothSidesDir})
+		d.rescue = triage.KeepSoleCopies(f.snapshot, d.replicas, advice.Targets{Path: advice.BothSidesDir})
 	}
 }
 

@@ -130,6 +130,7 @@ var formerFailures = []struct {
 	{name: "a resumed failover needs the truncation that its first run has blocked", seeds: []uint64{1002110}},
 	{name: "a failover takes its own winner for a broker that has returned early", seeds: []uint64{1002385}},
 	{name: "a second copy repeats the records that two exported replicas share", seeds: []uint64{1004735}},
+	{name: "a second failover needs --revert-failover once it was interrupted", seeds: []uint64{1101748}},
 	{name: "the report omits replicas that are diverged now", seeds: []uint64{28}},
 	{name: "the beginning of a transaction that spans the loss is not exported", seeds: []uint64{92, 333}},
 	{name: "the failback is advised while a controller is offline", seeds: []uint64{1029}},

@@ -42,8 +42,12 @@ func (o *Outstanding) DueElection(s *kafka.Snapshot) []advice.Step {
 	if len(o.ReturnedEarly) > 0 {
 		stop := advice.Step{Kind: advice.StopBrokers, Targets: advice.Targets{Brokers: o.ReturnedEarly}}
 		resume := o.Interrupted.Step()
-		resume.Targets.Fenced = true
-		return []advice.Step{stop, resume}
+		resume.Targets.Fenced, resume.Targets.Path = true, advice.BothSidesDir
+
+		// A broker deletes its log without a copy if that ends below its leader's log start, so export their new records.
+		export := advice.Step{Kind: advice.ExportBothSides, Targets: advice.Targets{Path: advice.BothSidesDir}}
+		export.Forecast.Condition = advice.AfterStoppingProducers
+		return []advice.Step{export, stop, resume}
 	}
 
 	if o.Phase == Electing {

@@ -153,7 +153,7 @@ func (state *State) ReturnedEarly(s *kafka.Snapshot) []int32 {
 		// Ignore records that were lost in an earlier failover, because even a leader with an intact disk lacks them.
 		epoch, _ := state.Epochs.Get(p.PartitionID())
 		isExposed := func(l kafka.Log) bool {
-			shared := failovers.LostFrom(p.Topic, p.ID, min(int32(epoch), l.LastEpoch.Value))
+			shared := min(failovers.LostFrom(p.Topic, p.ID, int32(epoch)), failovers.LostFrom(p.Topic, p.ID, l.LastEpoch.Value))
 			return l.Diverged && l.Common.Value < shared && !p.Lists(l.Broker)
 		}
 		if slices.Contains(returned, p.Leader) && p.Lists(p.Leader) && slices.ContainsFunc(p.Logs, isExposed) {

@@ -74,6 +74,10 @@ func revertCheck(s *kafka.Snapshot, open *state.State) func(health.Partition, ka
 		}
 		epoch, planned := open.Epochs.Get(p.PartitionID())
 		if elected := planned && (p.HasLeader() || p.HadLeaderSince(int32(epoch))); !elected {
+			end, _ := open.TruncationOffsets.Get(p.PartitionID())
+			if planned && open.Running != nil && !open.Running.Revert && winner.End.Value == end {
+				return false // the interrupted run has checked this log, and has then replaced the stored epoch
+			}
 			// Without an election, no leader epoch shows whether the replica has fetched since the failover.
 			return slices.Contains(failback.Absent, winner.Broker)
 		}
