@@ -60,7 +60,11 @@ func PlanSiteLists(s *kafka.Snapshot, racks, topics []string, all bool) (kafka.C
 		brokers := lo.Uniq(lo.FlatMap(t.Partitions, func(p kafka.Partition, _ int) []int32 { return p.Replicas }))
 		spansSites := slices.ContainsFunc(brokers, onSite) && !lo.EveryBy(brokers, onSite)
 		followsDefault := all && inherits(s, t.Name)
-		changesByAccident := !moves && newDefault && followsDefault && spansSites && !agrees(defaults, brokers)
+		// A topic outside the racks would have only observers, which then all act as full replicas.
+		losesObservers := !s.Observers.ZooKeeper && !slices.ContainsFunc(brokers, onSite) &&
+			slices.ContainsFunc(brokers, func(b int32) bool { return s.Listed(t.Name, b) })
+		isAffected := (spansSites || losesObservers) && !agrees(defaults, brokers)
+		changesByAccident := !moves && newDefault && followsDefault && isAffected
 
 		switch {
 		case moves && !followsDefault && !agrees(s.Observers.Of(t.Name).List, brokers):

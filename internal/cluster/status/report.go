@@ -181,7 +181,7 @@ func chooseSteps(f *facts, findings Findings) []advice.Step {
 		return repairs
 	case len(findings.adviceOf(drainOpen)) > 0: // a drain also waits for the copies, and removes their throttle
 		return slices.Concat(findings.adviceOf(drainOpen), repairs, cleanup)
-	case needsRepair(f), f.needsFailback && (f.Recovery != nil || len(f.faults) > 0):
+	case needsRepair(f), f.needsFailback && (f.Recovery != nil || len(f.faults)+len(f.Quorum.offline()) > 0):
 		return slices.Concat(repairs, cleanup)
 	}
 
