@@ -13,6 +13,7 @@ import (
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/group"
 	"observer-patch/internal/cluster/recovery/state"
+	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/cluster/recovery/txn"
 	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/errkind"
@@ -166,6 +167,15 @@ func (pl *planner) planSite(racks []string) error {
 	}
 	if len(pl.site.Topics) == 0 { // the lost site came back while an earlier run was interrupted
 		return nil
+	}
+
+	exposed := lo.FilterMap(triage.ExposedByFailover(s, racks), func(id kafka.PartitionID, _ int) (string, bool) {
+		return id.String(), pl.site.moves(id.Topic)
+	})
+	if len(exposed) > 0 && pl.state.Running == nil {
+		return advice.Refusef("the observers of %s have records that the running leaders lack, and would truncate them. "+
+			"Stop those leaders and run the command again, or follow %s",
+			textutil.JoinFirst(exposed), advice.Step{Kind: advice.Status})
 	}
 
 	var err error

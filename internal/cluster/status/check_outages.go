@@ -75,7 +75,7 @@ func checkNoLeader(f *facts) *Finding {
 	}
 
 	atRisk := f.leaderless()
-	if racks := health.ObserverSite(f.snapshot); len(racks) > 0 {
+	if racks := health.ObserverSite(f.snapshot); len(racks) > 0 && triage.ExposedByFailover(f.snapshot, racks) == nil {
 		return finding.advise(advice.Failover, advice.Targets{Racks: racks},
 			advice.Forecast{Condition: advice.IfSiteLost, MayLoseRecords: atRisk})
 	}

@@ -122,8 +122,8 @@ func (d *drill) checkFailover(racks []string) error {
 
 	// Skip checkApplications in half of the drills, because it ends all transactions, and open transactions must be tested
 	// too. Also skip it if the old site returned during the failover: its brokers may then lead with empty disks until
-	// salvage has run. The same goes for groups after an expired hold, and for damaged leaders that were not replaced.
-	if d.random.IntN(2) == 0 || len(d.stranded) == 0 || d.holdExpired || d.damaged && len(d.elected) == 0 {
+	// salvage has run. The same goes for groups after an expired hold.
+	if d.random.IntN(2) == 0 || len(d.stranded) == 0 || d.holdExpired {
 		return nil
 	}
 	return d.checkApplications()

@@ -140,6 +140,13 @@ func (d *drill) checkRefusal(s step, o outcome) error {
 		return nil
 	}
 
+	// The operator has chosen this failover without asking status, although running leaders have lost records.
+	hasDiverged := func(p Partition) bool { return len(o.before.diverged[p]) > 0 }
+	if s.Kind == advice.Failover && s.Forecast.Condition == "" && s.Forecast.Effect == "" && d.damaged &&
+		slices.ContainsFunc(o.before.selected, hasDiverged) {
+		return nil
+	}
+
 	// Salvage refuses to truncate a replica that holds the only copy of a log. Status could not foresee this if the
 	// operator has since started brokers, or has restricted an election to one partition.
 	isOutdated := d.startedBrokers || d.narrowed

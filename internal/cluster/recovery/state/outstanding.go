@@ -152,11 +152,14 @@ func (state *State) ReturnedEarly(s *kafka.Snapshot) []int32 {
 	for p := range health.Partitions(s) {
 		// Ignore records that were lost in an earlier failover, because even a leader with an intact disk lacks them.
 		epoch, _ := state.Epochs.Get(p.PartitionID())
+		isShort := p.WritesFail() && slices.ContainsFunc(p.Replicas, p.IsOffline)
 		isExposed := func(l kafka.Log) bool {
 			shared := min(failovers.LostFrom(p.Topic, p.ID, int32(epoch)), failovers.LostFrom(p.Topic, p.ID, l.LastEpoch.Value))
-			return l.Diverged && l.Common.Value < shared && !p.Lists(l.Broker)
+			isPromoted := p.Lists(p.Leader) && !p.Lists(l.Broker)
+			willBePromoted := isShort && slices.Contains(state.Running.Racks, s.Broker(l.Broker).Rack)
+			return l.Diverged && l.Common.Value < shared && (isPromoted || willBePromoted)
 		}
-		if slices.Contains(returned, p.Leader) && p.Lists(p.Leader) && slices.ContainsFunc(p.Logs, isExposed) {
+		if slices.Contains(returned, p.Leader) && slices.ContainsFunc(p.Logs, isExposed) {
 			return returned
 		}
 	}

@@ -93,7 +93,7 @@ func TestWhatKeepsARecoveryOpen(t *testing.T) {
 			name:    "an old leader that has returned empty during the failover",
 			cluster: eastOnline + "orders-0 replicas=3,1,2 isr=1 ends=1:0,3:100/1 diverged=3:0",
 			change:  interrupted("west"),
-			next:    advice.StopBrokers,
+			next:    advice.ExportBothSides,
 		},
 		{
 			name:    "an interrupted salvage is resumed before a write-off is suggested",
@@ -118,7 +118,7 @@ func TestWhatKeepsARecoveryOpen(t *testing.T) {
 		},
 		{
 			name:    "restoring min ISR would stop writes",
-			cluster: westIsShort,
+			cluster: eastOnline + "orders-0 min=1 replicas=3,1,2 isr=3 ends=1:120/2,2:120/2,3:120/2",
 			change:  lowered(2),
 			next:    advice.AddReplicas,
 			effect:  advice.RestoresMinISR,

@@ -130,3 +130,17 @@ func UnblockSteps(s *kafka.Snapshot, blocked []Election) []advice.Step {
 	}
 	return DuringOutage(first.Stop, s.Broker(first.Logs[0].Broker), election)
 }
+
+// ExposedByFailover returns the partitions in which an observer in the racks keeps records that a running leader lacks.
+// A failover would leave that leader in place, and would make the observer a full replica, which truncates its log.
+func ExposedByFailover(s *kafka.Snapshot, racks []string) (exposed []kafka.PartitionID) {
+	for p := range health.Partitions(s) {
+		isExposed := func(l kafka.Log) bool {
+			return l.Diverged && p.Lists(l.Broker) && slices.Contains(racks, s.Broker(l.Broker).Rack)
+		}
+		if p.HasLeader() && !s.Broker(p.Leader).Unresponsive && slices.ContainsFunc(p.Logs, isExposed) {
+			exposed = append(exposed, p.PartitionID())
+		}
+	}
+	return exposed
+}
