@@ -118,8 +118,8 @@ func TestWhatKeepsARecoveryOpen(t *testing.T) {
 		},
 		{
 			name:    "restoring min ISR would stop writes",
-			cluster: eastOnline + "orders-0 min=1 replicas=3,1,2 isr=3 ends=1:120/2,2:120/2,3:120/2",
-			change:  lowered(4),
+			cluster: eastOnline + "orders-0 min=1 replicas=3,4,1,2 isr=3 ends=1:120/2,2:120/2,3:120/2",
+			change:  lowered(2),
 			next:    advice.AddReplicas,
 			effect:  advice.RestoresMinISR,
 		},
