@@ -128,10 +128,12 @@ func (s *salvageRun) planRewinds(ctx context.Context) (repair group.Repair, allo
 // mayHaveConsumed reports whether a commit can include new records. That is ruled out if it is beyond the end of the
 // log, or older than the first new record.
 func (s *salvageRun) mayHaveConsumed(ctx context.Context, c group.Change, commit group.Commit) (consumed bool) {
-	if end := leaderLog(s.snapshot, c.PartitionID).End; !end.Known || c.From.Value > end.Value {
-		return !end.Known
+	// The snapshot is older than the commit, so ask the leader where its log ends now.
+	log, err := s.client.OpenLog(ctx, s.snapshot.Topic(c.Topic), c.Partition, s.leaderOf(c.PartitionID))
+	if err != nil || c.From.Value > log.End {
+		return err != nil
 	}
-	err := s.search(s.leaderOf).Read(ctx, c.PartitionID, c.To, func(b recordbatch.Batch) error {
+	err = log.Read(ctx, c.To, log.End, func(b recordbatch.Batch) error {
 		written := b.Header.FirstTimestamp // set by the producer, and so possibly wrong
 		isOlder := commit.Time < written && written <= s.snapshot.BrokerTime().UnixMilli()
 		consumed = !isOlder || commit.LeaderEpoch >= b.Header.PartitionLeaderEpoch

@@ -152,8 +152,12 @@ func (r Repair) Apply(ctx context.Context, groups []Group) ([]Group, error) {
 		}
 
 		// Plan again, because the members may have committed in the meantime.
+		planned := g.Affected
 		if err := r.plan(ctx, g); err != nil || len(g.Changes) == 0 {
 			return err
+		}
+		if g.OnlyIfIdle && !maps.Equal(planned, g.Affected) {
+			return errors.New("a consumer has committed an offset since the plan was made")
 		}
 		return r.commit(ctx, g.Name, g.Changes)
 	})
