@@ -26,6 +26,12 @@ func (d *drill) expect(s advice.Step) (verify func(outcome) error) {
 	}
 	var checks []func() error
 	if promised := forecast.WritesResume; promised > 0 && !d.writesToFencedBrokers() {
+		if s.Kind == advice.Promote && d.cluster.Defaults()["observer.max.lag.ms"] != "" {
+			// The lag limit then depends on the other observers, and a stalled one looks caught up on an idle partition.
+			promised -= lo.CountBy(lo.Without(d.partitions, d.active...), func(p Partition) bool {
+				return slices.Contains(d.cluster.Partition(p.Topic, p.Index).Replicas, d.stall.broker)
+			})
+		}
 		checks = append(checks, d.expectGain(CheckWritesResume, promised-d.countUnchecked(), d.countWritable))
 	}
 	if promised := forecast.LeadersReturn.Count; promised > 0 {
