@@ -6,6 +6,7 @@ package drill
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/samber/lo"
 
@@ -137,6 +138,12 @@ func (d *drill) unusable(before clusterState) []int32 {
 // checkRefusal accepts a refused command only if observerctl could not know the reason when it recommended the step.
 func (d *drill) checkRefusal(s step, o outcome) error {
 	if s.runs("failover") && d.narrowed && d.nothingElectable(o.before, d.unusable(o.before)) {
+		return nil
+	}
+
+	// The interrupted run has already removed these empty racks, which now look like typing errors.
+	listed := strings.Split(d.cluster.Defaults()["observer.racks"], ",")
+	if s.Kind == advice.Promote && d.repeated && len(s.Targets.Racks) > 0 && !lo.Some(listed, s.Targets.Racks) {
 		return nil
 	}
 
