@@ -164,8 +164,8 @@ var protectRules = map[string]func(f *fixture){
 	},
 	"a promotion does not wait for the work on a new topic": func(f *fixture) {
 		var stalled atomic.Int32
-		f.Intercept(func(_ int, _ int32, req kmsg.Request) error {
-			if _, slow := req.(*kmsg.DescribeLogDirsRequest); slow {
+		f.Intercept(func(_ int, broker int32, req kmsg.Request) error {
+			if _, slow := req.(*kmsg.DescribeLogDirsRequest); slow && broker == 3 { // each step asks every broker
 				stalled.Add(1)
 				<-time.After(f.options.Timeout)
 			}
