@@ -108,14 +108,15 @@ func checkCommand(line string, complete bool) error {
 }
 
 func TestDocumentedCommandsExist(t *testing.T) {
+	continuation := regexp.MustCompile(` *\\\n *`)
 	n := 0
 	for _, p := range pages(t) {
 		if p.path == referencePath(cli.Builder) || p.path == referencePath(cli.Observerctl) {
 			continue // has synopses; TestHelpWidthAndExamples checks its examples
 		}
 		for _, block := range fence.FindAllStringSubmatch(p.text, -1) {
-			for line := range strings.Lines(strings.ReplaceAll(block[1], "\\\n", " ")) {
-				line, _, _ = strings.Cut(strings.TrimSpace(line), "   ") // drop the explanation after the command
+			for line := range strings.Lines(continuation.ReplaceAllString(block[1], " ")) {
+				line, _, _ = strings.Cut(strings.TrimSpace(line), "  ") // drop the explanation after the command
 				if m := call.FindStringSubmatch(line); m != nil {
 					n++
 					assert.NoError(t, checkCommand(m[1], true), "%s: %s", p.path, line)
