@@ -146,7 +146,7 @@ func TestTheHomeFollowsADrainToANewRack(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			pl := planFor(t, protect(t, protected), protected+"broker 7 new\n config racks="+test.observers)
 
-			pl.ExtendHome(orders(pl), []int32{1, 2, 7, 4})
+			pl.ExtendHome(orders(pl), []int32{1, 2, 3, 4}, []int32{1, 2, 7, 4})
 
 			assert.Equal(t, test.want, pl.Shapes[keyOf(orders(pl))].Home)
 			assert.Empty(t, pl.Home, "there is no default")

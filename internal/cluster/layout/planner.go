@@ -188,9 +188,9 @@ func (pl *Planner) SetDefault(counts Counts) {
 // replicas. The home racks are those of the original active site. The planner detects a switchover by finding only
 // observers in them, which would stop working once the drained racks have no brokers left.
 //
-// Normally, the racks of the full replicas are added. After a switchover or a failover, the original site holds the
-// observers, so the observers' racks are added instead.
-func (pl *Planner) ExtendHome(t *kafka.Topic, replicas []int32) {
+// Normally, the racks of the new full replicas are added. After a switchover or a failover, the original site holds
+// the observers, so the observers' racks are added instead.
+func (pl *Planner) ExtendHome(t *kafka.Topic, former, replicas []int32) {
 	wanted := pl.Shapes[keyOf(t)].Counts()
 	swapped := pl.Pool(t.Name).Count(replicas) == Counts{Full: wanted.Observers, Observers: wanted.Full}
 
@@ -200,7 +200,8 @@ func (pl *Planner) ExtendHome(t *kafka.Topic, replicas []int32) {
 		}
 
 		holders := lo.Filter(pool, func(b Broker, _ int) bool { return slices.Contains(replicas, b.ID) })
-		racks := fullRacks(holders)
+		// A replica that stays may be a promoted observer, whose rack is no home.
+		racks := fullRacks(lo.Reject(holders, func(b Broker, _ int) bool { return slices.Contains(former, b.ID) }))
 		hasLeftHome := switchedOver(home, pool) || swapped && isLostAfterFailover(home, pool)
 		if hasLeftHome {
 			all := lo.Map(holders, func(b Broker, _ int) string { return b.Rack })

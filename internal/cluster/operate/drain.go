@@ -69,7 +69,7 @@ func PlanDrain(s *kafka.Snapshot, r DrainRequest) (Reassignment, error) {
 				return plan, advice.Refusef("nothing was moved, because %s cannot keep its layout: %w. %s", p.Name(), err,
 					r.remedy(&after, p.Topic.Name))
 			}
-			planner.ExtendHome(p.Topic, to)
+			planner.ExtendHome(p.Topic, p.Replicas, to)
 		} else if !slices.ContainsFunc(p.Replicas, func(b int32) bool { return r.awaits(p, b) }) {
 			continue
 		}
