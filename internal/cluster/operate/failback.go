@@ -75,6 +75,7 @@ func checkedFailback(s *kafka.Snapshot) (Switchover, error) {
 func (f *Failback) checkReplacements(sw *Switchover) error {
 	before := kafka.ParseObservers(f.Before, sw.after.Observers.ZooKeeper)
 	_, guessed := f.predecessors(sw.after)
+	stored, _ := layout.Load(sw.after) // 'status' reports a damaged note
 	for _, topic := range sw.topics {
 		if n := lo.CountBy(guessed, before.ListOf(topic).Value.Contains); 0 < n && n < len(guessed) {
 			return advice.Refusef("the observers of %s were %s, and the racks do not show which new brokers have replaced "+
@@ -85,6 +86,7 @@ func (f *Failback) checkReplacements(sw *Switchover) error {
 			return !before.ListOf(topic).Value.Contains(kafka.Broker{ID: id, Rack: f.Racks[id]})
 		})
 		left := sw.after.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && !sw.after.Listed(topic, b.ID) })
+		left = lo.Without(left, lo.FromPtr(stored).Drained...)
 		if needed := min(had, int(sw.after.Topic(topic).MinISR.Value)); len(left) < needed {
 			return advice.Refusef("%s needs %s for its full replicas, and would have %d; first replace the lost brokers",
 				topic, textutil.Count(needed, "broker"), len(left))
