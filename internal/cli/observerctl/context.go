@@ -23,7 +23,8 @@ func NewContext(env *Env) *cobra.Command {
 		Long: `A context is a name for the addresses of a cluster and the path of its client.properties. Commands without
 --bootstrap-server use the current context. --context or $` + contexts.ContextVariable + ` selects another one.
 
-Contexts are saved in observer-patch/config.yaml in your configuration directory, or in $` + contexts.ConfigVariable + ".",
+Contexts are saved in observer-patch/config.yaml in your configuration directory, or in $` +
+			contexts.ConfigVariable + ".",
 		Example: "  observerctl context list",
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
