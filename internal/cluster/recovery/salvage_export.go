@@ -59,6 +59,10 @@ func (s *salvageRun) export(ctx context.Context) (*exportResult, error) {
 }
 
 func (s *salvageRun) addExport(exports *exportResult, exported export.Export, err error) error {
+	// Do this at once, because the state will refer to the new segments instead of identical earlier ones.
+	if err := exported.InheritCopied(s.sources.unreported.With(s.sources.reported)); err != nil {
+		return err
+	}
 	var failures export.PartitionsError
 	if err != nil && !errors.As(err, &failures) {
 		return err

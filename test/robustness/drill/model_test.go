@@ -136,6 +136,7 @@ var formerFailures = []struct {
 	{name: "a group that consumes during a salvage is taken for idle", seeds: []uint64{1201003}},
 	{name: "a drain makes the rack of a promoted observer a home rack", seeds: []uint64{1302854}},
 	{name: "a failback counts on drained brokers", seeds: []uint64{1304454}},
+	{name: "an interrupted salvage forgets which records were copied", seeds: []uint64{1404616}},
 	{name: "the report omits replicas that are diverged now", seeds: []uint64{28}},
 	{name: "the beginning of a transaction that spans the loss is not exported", seeds: []uint64{92, 333}},
 	{name: "the failback is advised while a controller is offline", seeds: []uint64{1029}},

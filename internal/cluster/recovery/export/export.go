@@ -52,13 +52,18 @@ func (e Export) CollectIn(ctx context.Context, dir string) (Export, error) {
 	})
 
 	all := copied.With(Export{Segments: inside})
-	appended := e.Where(Segment.Copied).Segments
+	return all, cmp.Or(err, all.InheritCopied(e))
+}
+
+// InheritCopied marks the segments whose records were already appended from an earlier export; see [Segment.Copied].
+func (e Export) InheritCopied(earlier Export) error {
+	appended := earlier.Where(Segment.Copied).Segments
 	isAppended := func(s Segment) bool {
 		return slices.ContainsFunc(appended, func(other Segment) bool {
 			return other.ID() == s.ID() || other.Key() == s.Key() && other.Holds(s.From, s.Until, s.LastEpoch)
 		})
 	}
-	return all, cmp.Or(err, all.Where(isAppended).mark("copied"))
+	return e.Where(isAppended).mark("copied")
 }
 
 // MoveTo moves the segments to another directory of the same file system.
