@@ -134,8 +134,9 @@ func (s *salvageRun) examine(round *approvalRound, current *kafka.Snapshot, expo
 	}
 }
 
-// awaitApprovedTruncations gives the brokers time to act on the stored approvals. It decides nothing, and only saves
-// inspections, which take many round trips. It gives up early, because an approval may have become useless.
+// awaitApprovedTruncations waits up to ten seconds for the brokers to truncate the approved replicas. Polling the
+// brokers' state takes fewer requests than comparing their logs repeatedly. A timeout is not an error, because the
+// caller compares the logs afterwards.
 func (s *salvageRun) awaitApprovedTruncations(ctx context.Context) {
 	const patience, shortestPause = 10 * time.Second, 100 * time.Millisecond
 	for began := time.Now(); time.Since(began) < patience && s.hasUnusedApproval(ctx); {
