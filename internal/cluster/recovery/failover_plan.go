@@ -331,9 +331,24 @@ func (plan *failoverPlan) recordRevertedCommits(stored *state.State, s *kafka.Sn
 		elected := planned && s.Partition(e.Topic, e.Partition).HadLeaderSince(int32(epoch))
 		return e.Topic == group.OffsetsTopic && elected && int64(e.Logs[0].LastEpoch.Value) <= epoch
 	})
+	if !reverts {
+		return
+	}
+
 	for id, offset := range stored.TruncationOffsets.All() {
-		if _, isHeld := stored.Rewinds.Held.Get(id); reverts && !isHeld && !plan.elects(id) && kafka.TakesGap(id.Topic) {
+		if _, isHeld := stored.Rewinds.Held.Get(id); !isHeld && !plan.elects(id) && kafka.TakesGap(id.Topic) {
 			stored.RequireRewind(id, offset)
+		}
+	}
+
+	// The commits for a deleted topic come back too, and would apply to the new topic with its name.
+	for _, t := range stored.Recreated(s) {
+		for _, p := range t.Partitions {
+			if id := (kafka.PartitionID{Topic: t.Name, Partition: p.ID}); plan.elects(id) {
+				stored.Rewinds.Held.Lower(id, 0)
+			} else {
+				stored.RequireRewind(id, 0)
+			}
 		}
 	}
 }

@@ -102,6 +102,8 @@ func (d *drill) isObstructed(s step, before clusterState) bool {
 			slices.ContainsFunc(slices.Concat(d.partitions, d.internal), d.mayRejectWrites)
 	case advice.Salvage: // only saved files on other hosts are left, which was not so when the step was advised
 		return (d.startedBrokers || d.repeated) && slices.ContainsFunc(before.selected, d.hasSavedFile)
+	case advice.CopyBack: // the operator has left partitions out of the advised election
+		return d.narrowed && len(before.leaderless) > 0
 	case advice.Elect:
 		return slices.ContainsFunc(before.named, func(p Partition) bool { return d.isOnlyOn(p, d.unusable(before)) })
 	case advice.Failover:

@@ -160,11 +160,6 @@ func (d *drill) recreateTopic() {
 	d.createAssigned(r.Topic, 1, d.observers, d.full)
 	r.isDone = true
 
-	// The old site still has the committed offset of the deleted topic, so electing it would restore that
-	// offset. Postpone the second incident to avoid that.
-	if d.second == beforeSalvage {
-		d.second = afterRecovery
-	}
 	for _, records := range []recordSets{d.acknowledged, d.survivors} {
 		delete(records, r.Partition)
 	}

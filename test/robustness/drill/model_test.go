@@ -137,6 +137,8 @@ var formerFailures = []struct {
 	{name: "a drain makes the rack of a promoted observer a home rack", seeds: []uint64{1302854}},
 	{name: "a failback counts on drained brokers", seeds: []uint64{1304454}},
 	{name: "an interrupted salvage forgets which records were copied", seeds: []uint64{1404616}},
+	{name: "an election brings back the commits for a deleted topic", seeds: []uint64{1103381}},
+	{name: "a broker returns empty during a failover, and hands over to the new site", seeds: []uint64{1501415}},
 	{name: "the report omits replicas that are diverged now", seeds: []uint64{28}},
 	{name: "the beginning of a transaction that spans the loss is not exported", seeds: []uint64{92, 333}},
 	{name: "the failback is advised while a controller is offline", seeds: []uint64{1029}},

@@ -44,7 +44,7 @@ func (o *Outstanding) DueElection(s *kafka.Snapshot) []advice.Step {
 		resume := o.Interrupted.Step()
 		resume.Targets.Fenced, resume.Targets.Path = true, advice.BothSidesDir
 
-		// A broker deletes its log without a copy if that ends below its leader's log start, so export their new records.
+		// The returned brokers may have accepted records, which 'salvage copy' can later append from this export.
 		export := advice.Step{Kind: advice.ExportBothSides, Targets: advice.Targets{Path: advice.BothSidesDir}}
 		export.Forecast.Condition = advice.AfterStoppingProducers
 		return []advice.Step{export, stop, resume}

@@ -138,9 +138,9 @@ func (state *State) Awaited(s *kafka.Snapshot) []int32 {
 
 // ReturnedEarly detects that a broker of the lost site has returned during a failover, and leads a partition with fewer
 // records than a promoted observer has. That is dangerous, because the promoted observer would truncate its extra
-// records when the failover ends. The result lists all online brokers of the lost site, or is nil if there is no such
-// partition.
-func (state *State) ReturnedEarly(s *kafka.Snapshot) []int32 {
+// records when the failover ends. The result lists all online brokers of the lost site, and the other in-sync replicas
+// that have adopted such a log. It is nil if there is no such partition.
+func (state *State) ReturnedEarly(s *kafka.Snapshot) (brokers []int32) {
 	if state.Running == nil || len(state.Running.Racks) == 0 {
 		return nil
 	}
@@ -153,17 +153,28 @@ func (state *State) ReturnedEarly(s *kafka.Snapshot) []int32 {
 		// Ignore records that were lost in an earlier failover, because even a leader with an intact disk lacks them.
 		epoch, _ := state.Epochs.Get(p.PartitionID())
 		isShort := p.WritesFail() && slices.ContainsFunc(p.Replicas, p.IsOffline)
+		shared := func(l kafka.Log) int64 {
+			return min(failovers.LostFrom(p.Topic, p.ID, int32(epoch)), failovers.LostFrom(p.Topic, p.ID, l.LastEpoch.Value))
+		}
 		isExposed := func(l kafka.Log) bool {
-			shared := min(failovers.LostFrom(p.Topic, p.ID, int32(epoch)), failovers.LostFrom(p.Topic, p.ID, l.LastEpoch.Value))
 			isPromoted := p.Lists(p.Leader) && !p.Lists(l.Broker)
 			willBePromoted := isShort && slices.Contains(state.Running.Racks, s.Broker(l.Broker).Rack)
-			return l.Diverged && l.Common.Value < shared && (isPromoted || willBePromoted)
+			return l.Diverged && l.Common.Value < shared(l) && (isPromoted || willBePromoted)
 		}
-		if slices.Contains(returned, p.Leader) && slices.ContainsFunc(p.Logs, isExposed) {
-			return returned
+		// The returned broker may already have handed over to a follower, which has truncated its log to match.
+		plannedEnd, planned := state.TruncationOffsets.Get(p.PartitionID())
+		isOvertakenWinner := func(l kafka.Log) bool {
+			return planned && l.Diverged && l.End.Value == plannedEnd && l.Common.Value < shared(l) && !p.Lists(l.Broker)
+		}
+		switch {
+		case slices.Contains(returned, p.Leader) && slices.ContainsFunc(p.Logs, isExposed):
+			brokers = lo.Union(brokers, returned)
+		case len(returned) > 0 && p.HasLeader() && slices.ContainsFunc(p.Logs, isOvertakenWinner):
+			brokers = lo.Union(brokers, returned, p.ISR)
 		}
 	}
-	return nil
+	slices.Sort(brokers)
+	return brokers
 }
 
 func (state *State) holders(s *kafka.Snapshot) []int32 {
