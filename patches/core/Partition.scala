@@ -234,11 +234,13 @@ private def refutesFailover(log: UnifiedLog, lastEpoch: Int): Boolean = failover
 // region failover-offset: prefer the failover's recorded offset, as retention and compaction distort leader epochs
 val hasLostRecords = lostFrom(fetchEpoch) < fetchOffset && !refutesFailover(localLog, fetchEpoch)
 if (hasLostRecords) epochEndOffset.setEndOffset(lostFrom(epochEndOffset.leaderEpoch).min(epochEndOffset.endOffset))
+// A follower that is merely behind the log start offset cannot have a newer epoch than this log has at that offset.
+def hasDiverged = hasLostRecords || epochEndOffset.leaderEpoch < fetchEpoch && ObserverReplicas.of(topic).isConfigured
 
 // endregion
 
 // region failover-offset/range: report the divergence first, because an out-of-range follower deletes its log
-UPSTREAM && !hasLostRecords
+UPSTREAM && !hasDiverged
 // endregion
 
 // region restore-epochs/declare: rebuilds the epochs of records that reappear when a crash undoes DeleteRecords

@@ -226,7 +226,7 @@ func (c *Cluster) describeLogDirs(broker int32, req *kmsg.DescribeLogDirsRequest
 	}
 	for p := range c.partitions() {
 		l := p.logs[broker]
-		dir := &resp.Dirs[c.dirOf(p)]
+		dir := &resp.Dirs[c.dirOf(p, broker)]
 		name := p.topic.name
 		wanted := req.Topics == nil || slices.Contains(requested[name], p.index)
 		if l == nil || dir.ErrorCode != 0 || !wanted {

@@ -147,6 +147,7 @@ type node struct {
 	pausedOn   []string // topics
 	stoppedAt  time.Time
 	failedDirs []int
+	failedLogs []TopicPartition     // the partitions that were in those directories when they failed
 	freeBytes  *int64               // free space in each log directory; nil means diskBytes
 	quotas     map[string]time.Time // by rate key and value: the time up to which the quota is spent
 }

@@ -52,7 +52,7 @@ func (c *Cluster) Start(ids ...int32) {
 			n.running = true
 			n.paused = false
 			n.pausedOn = nil
-			n.failedDirs = nil
+			n.failedDirs, n.failedLogs = nil, nil
 			if c.isBroker(id) {
 				c.restartUnsaved(id)
 			}
@@ -149,6 +149,11 @@ func (c *Cluster) SetFreeSpace(broker int32, bytes int64) {
 func (c *Cluster) FailLogDir(broker int32, dir int) {
 	defer c.lock()()
 	b := c.broker(broker)
+	for p := range c.partitions() {
+		if p.logs[broker] != nil && c.dirOf(p, broker) == dir {
+			b.failedLogs = append(b.failedLogs, p.name())
+		}
+	}
 	b.failedDirs = append(b.failedDirs, dir)
 	for p := range c.partitions() {
 		if c.dirFailed(p, broker) && c.hasQuorum() {
@@ -158,10 +163,18 @@ func (c *Cluster) FailLogDir(broker int32, dir int) {
 	c.replicateAll()
 }
 
-func (c *Cluster) dirOf(p *partition) int { return int(p.index) % c.spec.LogDirs }
+// dirOf returns the log directory of a replica. Like Kafka, it places no new replica in a directory that has failed.
+func (c *Cluster) dirOf(p *partition, broker int32) int {
+	b := c.broker(broker)
+	dir := int(p.index) % c.spec.LogDirs
+	if slices.Contains(b.failedDirs, dir) && !slices.Contains(b.failedLogs, p.name()) {
+		return (dir + 1) % c.spec.LogDirs
+	}
+	return dir
+}
 
 func (c *Cluster) dirFailed(p *partition, broker int32) bool {
-	return slices.Contains(c.broker(broker).failedDirs, c.dirOf(p))
+	return slices.Contains(c.broker(broker).failedDirs, c.dirOf(p, broker))
 }
 
 // Expire deletes all committed records of a topic on its online replicas, as retention does.

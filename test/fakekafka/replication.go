@@ -336,7 +336,8 @@ func (c *Cluster) truncateTail(p *partition, broker int32, observer bool) bool {
 			lostFrom = c.viewOf(broker).lostFrom(p, l.latestEpoch())
 		}
 		hasLostRecords := epochEnd != none && lostFrom < l.end && !c.viewOf(broker).refutesNote(p, leader, l.latestEpoch())
-		if l.end < leader.start && !hasLostRecords {
+		hasUnknownEpoch := p.topic.configured && epoch != none && epoch < l.latestEpoch()
+		if l.end < leader.start && !hasLostRecords && !hasUnknownEpoch {
 			*l = log{start: leader.start, end: leader.start, highWatermark: leader.start, stoppedIn: none}
 		}
 		offset, diverged := truncationOffset(l, leader)

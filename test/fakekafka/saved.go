@@ -33,7 +33,7 @@ func (f savedFile) content() (data []byte) {
 // save saves a replica's batches, starting at offset. It returns false if that would exceed observer.saved.max.bytes.
 func (c *Cluster) save(p *partition, broker int32, offset int64) bool {
 	l := p.logs[broker]
-	f := savedFile{of: p.name(), dir: c.dirOf(p), batches: slices.Clone(l.from(offset))}
+	f := savedFile{of: p.name(), dir: c.dirOf(p, broker), batches: slices.Clone(l.from(offset))}
 	if len(f.batches) == 0 {
 		return true
 	}

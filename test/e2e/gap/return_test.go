@@ -113,6 +113,36 @@ func TestReturningReplica(t *testing.T) {
 	assert.NotContains(f, f.Defaults(f, west), "observer.note.failovers.0")
 }
 
+// A leader that returns with an empty disk writes from offset 0 again. Once the observer is elected, those records are
+// below the log start offset, and Kafka would delete them as expired.
+func TestRecordsBelowTheNewLogStartAreSaved(t *testing.T) {
+	tier.Shard(t, "guard")
+	const topic = "emptied"
+	f := start(t, framework.ClusterDir(t), localkafka.Spec{Properties: map[string]string{}})
+	f.Create(topic, []int32{east, west})
+	write(f, replicated, topic)
+	f.AwaitReplicated(west, topic, 0)
+	deleteRecords(f, east, topic, cut-10)
+
+	f.Stop(east)
+	require.NoError(f, os.RemoveAll(f.Path(east, topic+"-0")))
+	require.NoError(f, os.Remove(f.Path(east, "log-start-offset-checkpoint")))
+	f.Restart(east)
+	f.AwaitLeader(topic, east)
+	accepted := fresh[:3]
+	write(f, accepted, topic)
+
+	f.Stop(east)
+	f.AwaitLeader(topic, -1)
+	run(f, "failover", "--elect-only", "--fenced")
+	f.Restart(east)
+	f.AwaitLeader(topic, east)
+
+	dir := f.TempDir()
+	run(f, "salvage", "--export-dir", dir)
+	assert.Subset(f, exportedKeys(f, dir, topic), accepted)
+}
+
 // ageCheckpoints makes east's checkpoint files outdated, as if the broker had been killed just before updating them.
 func ageCheckpoints(f framework.Fixture) {
 	logStarts := "0\n1" + framework.CheckpointLine(emptied, eastEnd)
