@@ -15,8 +15,10 @@ import (
 )
 
 const (
+	// ReplicationTimeout is the timeout_ms of a produce request: how long the leader waits for the in-sync replicas.
+	ReplicationTimeout = 5 * time.Second
 	// RequestTimeout is how long a producer waits for a broker that does not answer.
-	RequestTimeout  = 7 * time.Second
+	RequestTimeout  = ReplicationTimeout + timeoutOverhead
 	timeoutOverhead = 2 * time.Second
 )
 
@@ -76,12 +78,11 @@ func Start(ctx context.Context, addrs []string, opt Options, rec *history.Record
 
 // producerOpts returns the options shared by all producers.
 func producerOpts(addrs []string, opt Options) []kgo.Opt {
-	connect := kgo.DialTimeout(dialTimeout)
-	if opt.Dial != nil {
-		connect = kgo.Dialer(opt.Dial)
+	if opt.Dial == nil {
+		opt.Dial = (&net.Dialer{Timeout: dialTimeout}).DialContext
 	}
 	return []kgo.Opt{
-		connect,
+		kgo.Dialer(withReconnectBackoff(opt.Dial)),
 		kgo.SeedBrokers(addrs...),
 		kgo.RequiredAcks(kgo.AllISRAcks()),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
@@ -89,7 +90,7 @@ func producerOpts(addrs []string, opt Options) []kgo.Opt {
 		kgo.ProducerLinger(0),
 		kgo.ProducerBatchCompression(kgo.NoCompression()),
 		// By default a paused broker stalls clients for 20 s, plus 10 s per metadata request.
-		kgo.ProduceRequestTimeout(RequestTimeout - timeoutOverhead),
+		kgo.ProduceRequestTimeout(ReplicationTimeout),
 		kgo.RequestTimeoutOverhead(timeoutOverhead),
 		kgo.MetadataMinAge(100 * time.Millisecond),
 		// The default exponential backoff would dominate failover measurements.
