@@ -8,6 +8,7 @@ import (
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/fault"
 	"observer-patch/test/framework/history"
+	"observer-patch/test/framework/traffic"
 )
 
 // logDirScenario fails one of two log directories (JBOD) while its broker keeps running.
@@ -61,8 +62,24 @@ func logDirScenario() Scenario {
 				}
 			}
 			e.require("replicas were offline on live brokers", offline == 2, "on %d brokers", offline)
-			e.measureFailover(failoverLimit)
+			// A write can be waiting for replication when the leader's directory fails. Kafka answers it only at its
+			// timeout, and the producer sends nothing to the new leader until then. The promotion itself has no such delay.
+			e.measureFailover(failoverLimit + float64(traffic.ReplicationTimeout.Milliseconds()))
+			e.measure("longest time below min.insync.replicas", e.longestBelowMinISR(), failoverLimit)
 			e.checkHealthyWrites()
 		},
 	}
+}
+
+// longestBelowMinISR returns the longest time, in milliseconds, for which the samples of a topic with one partition
+// show too few in-sync replicas.
+func (e *Evaluation) longestBelowMinISR() (longest float64) {
+	sufficientAt := 0.0
+	for _, s := range e.History.WithoutStaleSamples().Samples(e.Plan.Topic) {
+		if len(s.ISR) >= e.Plan.MinISR {
+			sufficientAt = s.At
+		}
+		longest = max(longest, s.At-sufficientAt)
+	}
+	return longest
 }

@@ -24,6 +24,8 @@ type corruption func(history.History) history.History
 
 // corruptions maps a prefix of the text of each rule and precondition to a corruption that violates it.
 var corruptions = map[string]corruption{
+	"longest time below min": samples(func(p *history.Partition) { p.ISR = p.ISR[:1] }),
+
 	"no step failed": func(h history.History) history.History {
 		return append(h, history.Event{Mark: &history.Mark{Name: "run-failed"}})
 	},
