@@ -69,5 +69,15 @@
     waiting for replication when the leader's log directory failed. Kafka answers such a write only when it times out,
     which takes 5 s in the lab. No record was lost.
   action: >-
-    The run was repeated, and the runbook now mentions the pause. The scenario is unchanged, so **it passes only if no
-    write is waiting at that moment**.
+    At first, the run was only repeated, so it passed only if no write was waiting at that moment. The limit for the
+    pause now includes that timeout, and a separate rule limits the promotion to 2 s. The runbook mentions the pause.
+
+- run: Soak, seed 2, on an earlier patch
+  cause: >-
+    The run passed, but had an outage of 33 s after a leader was frozen. The partition had a new leader and enough
+    in-sync replicas after 5 s, and no write reached it. The lab's client, franz-go 1.22, can send its five pending
+    requests to the frozen broker again, and then waits for ten handshakes to time out. Against a simulated cluster
+    without the patch, 19 of 60 such clients needed 27 to 31 s, and the others 7 s.
+  action: >-
+    The lab's producer now waits for a second before it reconnects to a broker that has timed out. An application that
+    uses franz-go can still see such a pause.

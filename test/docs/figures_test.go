@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -44,7 +43,6 @@ func figureGenerators(inv *inventory.Inventory) map[string]generator {
 func (f figures) measurements() map[string]generator {
 	return map[string]generator{
 		"latency-summary":     f.latencySummary,
-		"headlines":           f.headlines,
 		"comparison-results":  f.results("comparison"),
 		"partition-results":   f.partitionResults,
 		"replication-results": f.results("replication"),
@@ -79,30 +77,7 @@ func (f figures) latencySummary(t *testing.T) string {
 	r := f.experiment(t, "latency")
 	link := report.Link("This was measured", "evidence/experiments/latency/README.md")
 	return strings.TrimSpace(fmt.Sprintf("%s %s on one machine, with a simulated round trip. %s",
-		r.Report.Headline.Sentence, link, r.Staleness.Notice())) + "\n"
-}
-
-// headlineExperiments lists the experiments in the table of other measurements.
-var headlineExperiments = []string{"latency", "fetches", "clients", "topologies"}
-
-// headlines returns a table with the main figures of several experiments, and their conditions as numbered notes.
-func (f figures) headlines(t *testing.T) string {
-	table := report.NewTable("measurement", "with observers", "for comparison")
-	var notes []string
-	for i, name := range headlineExperiments {
-		r := f.experiment(t, name)
-		for _, figure := range r.Report.Headline.Figures {
-			table.Row(fmt.Sprintf("%s&nbsp;<sup>%d</sup>", figure.Name, i+1), figure.Observer, figure.Alternative)
-		}
-		note := fmt.Sprintf("%d. Experiment `%s`, %s. %s %s",
-			i+1, name, r.Data.Origin.Date, r.Report.Headline.Conditions, r.Staleness.Notice())
-		notes = append(notes, strings.TrimSpace(note))
-	}
-
-	var page report.Page
-	page.Table(table)
-	page.Text(strings.Join(notes, "\n"))
-	return page.String()
+		r.Report.Headline, link, r.Staleness.Notice())) + "\n"
 }
 
 // partitionResults returns a table with the RPO and RTO of the scenarios that cut two sites apart.
@@ -133,12 +108,7 @@ func (f figures) partitionResults(t *testing.T) string {
 func (f figures) soak(t *testing.T) inventory.Runs {
 	runs := f.Runs.OfTarget(soakTarget).OfScenario(scenario.Soak)
 	require.NotEmpty(t, runs, "run 'make soak'")
-	// Only a few seeds are run again for each release. The total must not mix them with runs of an earlier patch.
-	fresh := lo.Filter(runs, func(r inventory.Run, _ int) bool { return r.Staleness == evidence.Fresh })
-	if len(fresh) > 0 {
-		return fresh
-	}
-	return runs
+	return runs.Latest()
 }
 
 func describeSoak(runs inventory.Runs) string {
@@ -161,11 +131,6 @@ func TestEveryStaleFigureIsLabeled(t *testing.T) {
 	stale, err := inventory.Load("evidence", evidence.Current{}) // an empty lock makes every result stale
 	require.NoError(t, err)
 	for name, generate := range (figures{stale}).measurements() {
-		text := generate(t)
-		if name == "headlines" {
-			assert.Equal(t, len(headlineExperiments), strings.Count(text, evidence.PatchChanged.Notice()), text)
-		} else {
-			assert.Contains(t, text, evidence.PatchChanged.Notice(), name)
-		}
+		assert.Contains(t, generate(t), evidence.PatchChanged.Notice(), name)
 	}
 }

@@ -61,14 +61,6 @@ const (
 	SettingsChanged Staleness = "the settings under test have changed since"
 )
 
-// Label returns a suffix for a name or a verdict, or "" if the result is fresh.
-func (s Staleness) Label() string {
-	if s == Fresh {
-		return ""
-	}
-	return " (stale)"
-}
-
 // Notice returns a sentence of Markdown that goes beside the result's figures, or "" if the result is fresh.
 func (s Staleness) Notice() string {
 	if s == Fresh {

@@ -210,10 +210,9 @@ func formatClientTime(seconds float64) string {
 func evaluateClients(data Data) Report {
 	d := clientData{data}
 	r := Report{
-		Table:    report.NewTable("cluster", "clients", "cut until writes work (s)", "until reads work (s)"),
-		Headline: d.headline(),
-		chart:    d.chart(),
-		notes:    []string{"Both settings: `" + d.Texts[twoSettings.name] + "`"},
+		Table: report.NewTable("cluster", "clients", "cut until writes work (s)", "until reads work (s)"),
+		chart: d.chart(),
+		notes: []string{"Both settings: `" + d.Texts[twoSettings.name] + "`"},
 	}
 	for _, cluster := range clientClusters {
 		r.notes = append(r.notes, fmt.Sprintf("Time from the cut until the failover had ended (%s): %s s.",
@@ -243,22 +242,4 @@ func (d clientData) chart() chart {
 		c.series = append(c.series, variant.name)
 	}
 	return c
-}
-
-func (d clientData) headline() Headline {
-	outage := func(cluster clientCluster) string {
-		return fmt.Sprintf("%s s with them, %s s without",
-			formatClientTime(d.slowest(cluster.name, twoSettings.name)),
-			formatClientTime(d.slowest(cluster.name, defaults)))
-	}
-
-	return Headline{
-		Figures: []Figure{{
-			Name:        "outage after a site is cut off, with or without two client settings",
-			Observer:    outage(observerInWest),
-			Alternative: "stock, stretched ISR: " + outage(stockLedByEast),
-		}},
-		Conditions: fmt.Sprintf("Default brokers, Java clients, all leaders in the lost site, worst of %d trials.",
-			len(d.samples(observerInWest.name, "failover"))),
-	}
 }

@@ -65,7 +65,6 @@ func evaluateComparison(data Data) Report {
 	r.FurtherTables = append(r.FurtherTables, d.summaryTable())
 
 	r.notes = []string{
-		r.Conclusion,
 		"All brokers: `" + d.Texts["brokers"] + "`",
 		"The applications' producers: `" + d.Texts["producers"] + "`",
 		"MirrorMaker: `" + d.Texts[viaMirror] + "`",

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -244,15 +243,6 @@ func evaluateFetches(d Data) Report {
 		conclusions = append(conclusions, evaluatePace(&r, d, p))
 	}
 	r.Conclusion = strings.Join(conclusions, "\n\n")
-
-	overheads := lo.Map(paces, func(p pace, _ int) float64 { return percentAbove(p.ratio(d, defaultFetches).Mean) })
-	r.Headline = Headline{
-		Figures: []Figure{{
-			Name:     fmt.Sprintf("mean latency added by a copy %d ms away", nearbyRoundTrip.Milliseconds()),
-			Observer: fmt.Sprintf("up to %.0f %%", slices.Max(overheads)),
-		}},
-		Conditions: "A nearby observer fetches more often, which costs the leader CPU time.",
-	}
 	return r
 }
 

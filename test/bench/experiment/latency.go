@@ -175,17 +175,9 @@ func evaluateLatency(d Data) Report {
 
 	rtt := roundTrips[1]
 	link := rtt.String()
-	r.Headline = Headline{
-		Figures: []Figure{{
-			Name:        fmt.Sprintf("p50 of `acks=all`, with a copy %d ms away", rtt.Milliseconds()),
-			Observer:    fmt.Sprintf("%.2f ms", median(link, twoNearObserver)),
-			Alternative: fmt.Sprintf("no copy: %.2f ms; in the ISR: %.0f ms", median(link, twoNear), median(link, stretched)),
-		}},
-		Conditions: "Two nearby replicas, and one 1 kB write in flight.",
-		Sentence: fmt.Sprintf("With a replica %d ms away, the median `acks=all` write took %.0f ms if that replica was "+
-			"in the ISR, and %.2f ms if it was an observer. Without that replica, it took %.2f ms.",
-			rtt.Milliseconds(), median(link, stretched), median(link, twoNearObserver), median(link, twoNear)),
-	}
+	r.Headline = fmt.Sprintf("With a replica %d ms away, the median `acks=all` write took %.0f ms if that replica was "+
+		"in the ISR, and %.2f ms if it was an observer. Without that replica, it took %.2f ms.",
+		rtt.Milliseconds(), median(link, stretched), median(link, twoNearObserver), median(link, twoNear))
 	return r
 }
 

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/samber/lo"
 	"gonum.org/v1/gonum/stat"
 
 	"observer-patch/test/evidence"
@@ -24,32 +23,15 @@ type Report struct {
 	Invariants []Claim
 	// Targets are goals that depend on the machine, such as speed.
 	Targets []Claim
-	// Headline holds the main results and their conditions, for the documentation. It is optional.
-	Headline Headline
-	// Conclusion sums up the table, for the guides. Only some experiments have one.
+	// Headline states the main result for the README. Only the latency experiment has one.
+	Headline string
+	// Conclusion sums up the table. Only some experiments have one.
 	Conclusion string
 
 	notes []string
 	chart chart
 	// curves, if set, is drawn instead of chart.
 	curves *curves
-}
-
-// Headline is an experiment's part of the table of measurements in the documentation. All text is Markdown.
-type Headline struct {
-	// Sentence states the result for the README. Only the latency experiment sets it.
-	Sentence string
-	Figures  []Figure
-	// Conditions describes the setup in complete sentences. It is printed below the table.
-	Conditions string
-}
-
-// Figure is a row of the table of measurements in the documentation. Its values include their units.
-type Figure struct {
-	Name     string
-	Observer string
-	// Alternative is the corresponding result without observers, including what was used instead. It may be empty.
-	Alternative string
 }
 
 // Claim is a statement, and whether the data supports it.
@@ -60,14 +42,21 @@ type Claim struct {
 	Inconclusive bool
 }
 
+// The verdicts on a claim.
+const (
+	met          = "met"
+	inconclusive = "inconclusive"
+	missed       = "missed"
+)
+
 func (c Claim) verdict() string {
 	switch {
 	case c.Holds:
-		return "met"
+		return met
 	case c.Inconclusive:
-		return "inconclusive"
+		return inconclusive
 	}
-	return "missed"
+	return missed
 }
 
 // Err returns an error that lists the violated invariants, or nil.
@@ -85,8 +74,8 @@ func (r *Report) invariant(holds bool, format string, args ...any) {
 	r.Invariants = append(r.Invariants, Claim{Text: fmt.Sprintf(format, args...), Holds: holds})
 }
 
-func (r *Report) target(met bool, format string, args ...any) {
-	r.Targets = append(r.Targets, Claim{Text: fmt.Sprintf(format, args...), Holds: met})
+func (r *Report) target(holds bool, format string, args ...any) {
+	r.Targets = append(r.Targets, Claim{Text: fmt.Sprintf(format, args...), Holds: holds})
 }
 
 // targetWithin adds the target that a value is at most limit. The value is only known to lie within [low, high].
@@ -109,24 +98,21 @@ func (r Report) WriteTables(page *report.Page) {
 	}
 }
 
-// Problems returns a sentence of Markdown for each claim that does not hold.
-func (r Report) Problems() []string {
-	undecided, decided := lo.FilterReject(r.Targets, func(c Claim, _ int) bool { return c.Inconclusive })
-	return slices.Concat(
-		sentences("**Violated:**", r.Invariants, false),
-		sentences("**Target not met:**", decided, false),
-		sentences("**Inconclusive:**", undecided, false),
-	)
+// Misses returns a sentence of Markdown for each claim that the data refutes.
+func (r Report) Misses() []string {
+	return slices.Concat(sentences("**Violated:**", r.Invariants, missed), sentences("**Missed:**", r.Targets, missed))
 }
 
-func (r Report) successes() []string {
-	return slices.Concat(sentences("Holds:", r.Invariants, true), sentences("Target met:", r.Targets, true))
+// verdicts returns a sentence for every claim, beginning with the misses.
+func (r Report) verdicts() []string {
+	return slices.Concat(r.Misses(), sentences("**Inconclusive:**", r.Targets, inconclusive),
+		sentences("Holds:", r.Invariants, met), sentences("Target met:", r.Targets, met))
 }
 
-func sentences(prefix string, claims []Claim, holds bool) []string {
+func sentences(prefix string, claims []Claim, verdict string) []string {
 	var out []string
 	for _, c := range claims {
-		if c.Holds == holds {
+		if c.verdict() == verdict {
 			out = append(out, prefix+" "+c.Text+".")
 		}
 	}
@@ -159,7 +145,8 @@ func (r Result) Page() string {
 	page.Text(r.Staleness.Notice())
 	page.Text("!" + report.Link(r.Title, PlotFile))
 	r.Report.WriteTables(&page)
-	page.List(slices.Concat(r.Report.Problems(), r.Report.successes(), r.Report.notes)...)
+	page.Text(r.Report.Conclusion)
+	page.List(slices.Concat(r.Report.verdicts(), r.Report.notes)...)
 
 	d := r.Data
 	page.Heading(2, "Conditions")

@@ -4,7 +4,6 @@
 package experiment
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -123,23 +122,5 @@ func evaluateZoneOutage(d Data) Report {
 		}
 	}
 	r.Conclusion = d.describeRPO(labels...)
-	r.Headline = zoneOutageHeadline(d)
 	return r
-}
-
-// zoneOutageHeadline returns the results for the recommended topology.
-func zoneOutageHeadline(d Data) Headline {
-	t := topologies[0]
-	tuned := d.samples(recommended, t.name)
-	untuned := d.samples(defaults, t.name)
-	lost := d.value(recommended, t.name, "missing") + d.value(defaults, t.name, "missing")
-
-	return Headline{
-		Figures: []Figure{{
-			Name:     fmt.Sprintf("%d zones freeze, until writes resume", t.tolerated()),
-			Observer: fmt.Sprintf("%s s tuned, %s s by default", formatRTO(quantile(1, tuned)), formatRTO(quantile(1, untuned))),
-		}},
-		Conditions: fmt.Sprintf("3+1 with five controllers, one partition, no delay, worst of %d trials. "+
-			"%.0f acknowledged records were lost.", len(tuned), lost),
-	}
 }

@@ -95,13 +95,10 @@ var claims = []claim{
 	},
 }
 
-const claimsIntroduction = `Each row quotes a run that did not pass if there is one, otherwise the slowest if the figure
-is in seconds, otherwise that of the newest release.`
-
 // claimsTable returns a table with a row for each claim whose scenario has run. It fails if a passed run does not
 // contain the claim's figure.
 func claimsTable(runs Runs) (*report.Table, error) {
-	table := report.NewTable("claim", "figure", "run", "runs passed", "date")
+	table := report.NewTable("guarantee", "measured", "run")
 	for _, c := range claims {
 		own := runs.OfScenario(c.scenario)
 		if len(own) == 0 {
@@ -115,7 +112,7 @@ func claimsTable(runs Runs) (*report.Table, error) {
 		if figure == "" {
 			return nil, fmt.Errorf("%s has nothing that begins with %q, the figure for: %s", worst.Path, c.figure, c.text)
 		}
-		table.Row(c.text, figure+worst.Staleness.Label(), worst.title(), own.tally(), worst.origin().Date)
+		table.Row(c.text, figure, worst.title())
 	}
 	return table, nil
 }

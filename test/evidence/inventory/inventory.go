@@ -127,8 +127,8 @@ func (inv *Inventory) Pages() (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	pages := map[string]string{indexFile: index}
-	for version, runs := range lo.GroupBy(inv.Runs, func(r Run) string { return r.Plan.Release }) {
+	pages := map[string]string{indexFile: index, replacedPage: inv.renderReplaced()}
+	for version, runs := range lo.GroupBy(inv.Runs, Run.version) {
 		pages[version+".md"] = renderVersion(version, runs)
 	}
 	for _, r := range inv.Experiments {

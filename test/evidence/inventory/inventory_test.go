@@ -178,10 +178,11 @@ func TestClaimsQuoteTheWorstRun(t *testing.T) {
 		runs Runs
 		want string
 	}{
-		{name: "a single run", runs: Runs{good}, want: "| 1.2 s | [S17 on 4.1.0-kraft](4.1.0.md#s17-kraft) | 1 of 1 |"},
+		{name: "a single run", runs: Runs{good}, want: "| 1.2 s | [S17 on 4.1.0-kraft](4.1.0.md#s17-kraft) |"},
 		{name: "the slowest run is quoted", runs: Runs{good, slow, good}, want: "| 1.9 s |"},
 		{name: "a failed run hides the figure", runs: Runs{good, failed, good}, want: "| **not shown: fail** |"},
-		{name: "a stale run is labeled", runs: Runs{stale, good}, want: "| 1.9 s (stale) |"},
+		{name: "a current run is preferred", runs: Runs{stale, good}, want: "| 1.2 s |"},
+		{name: "a stale run is labeled", runs: Runs{stale}, want: evidence.PatchChanged.Notice()},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			assert.Contains(t, renderIndex(t, tc.runs...), tc.want)
@@ -198,9 +199,6 @@ func TestClaimsNameScenarios(t *testing.T) {
 
 func TestNoFiguresWithoutResults(t *testing.T) {
 	page := renderIndex(t)
-	for _, s := range scenario.All() {
-		page = strings.ReplaceAll(page, s.Title, "") // titles state parameters
-	}
 	require.NotRegexp(t, `\s\d[\d.,]* [a-z%]`, page)
 }
 
@@ -224,25 +222,21 @@ func TestSoakTotalsComeFromTheHistory(t *testing.T) {
 		{At: 99_000, Op: &history.Op{Topic: p.Topic, End: 99_000, Outcome: history.Unknown}},
 	}, p)
 	fresh := Run{Run: evidence.Run{Plan: p, Outcome: outcome}}
-	stale := Run{Run: fresh.Run, Staleness: evidence.PatchChanged}
 
-	table := soakTable(Runs{fresh, stale, fresh}).String()
+	table := soakTable(Runs{fresh, fresh}).String()
 	assert.Contains(t, table, "| 0 of 2 | 3 | 2 | 2 | "+fresh.link("9.0 s")+" | "+fresh.link("not measured")+" |")
-	assert.Contains(t, table, "| 0 of 1 (1 stale) | 1 | 1 | 1 |")
 }
 
 func TestMatrixCellShowsEveryVerdict(t *testing.T) {
 	soak, err := scenario.Find(scenario.Soak)
 	require.NoError(t, err)
 	var runs Runs
-	for i, verdict := range []string{scenario.Pass, scenario.Fail, scenario.Pass, scenario.Pass} {
+	for i, verdict := range []string{scenario.Pass, scenario.Fail} {
 		p := newPlan(t, scenario.Soak)
 		p.Seed = uint64(i + 1)
 		runs = append(runs, Run{Run: evidence.Run{Plan: p, Outcome: scenario.Outcome{Verdict: verdict}}})
 	}
-	runs[3].Staleness = evidence.PatchChanged
-	assert.Equal(t, "[pass](4.1.0.md#s16-seed1-kraft) (2 runs), [fail](4.1.0.md#s16-seed2-kraft), "+
-		"[pass (stale)](4.1.0.md#s16-seed4-kraft)", matrixCell(soak, runs))
+	assert.Equal(t, "[pass](4.1.0.md#s16-seed1-kraft), [fail](4.1.0.md#s16-seed2-kraft)", matrixCell(soak, runs))
 }
 
 // With an empty outputs.lock, every result that is stored in the repository counts as stale.
@@ -252,12 +246,13 @@ func TestEveryStalePageSaysSo(t *testing.T) {
 	pages, err := inv.Pages()
 	require.NoError(t, err)
 	require.Greater(t, len(pages), len(inv.Experiments)+len(inv.Suites))
+	delete(pages, replacedPage)
 	for name, page := range pages {
 		assert.True(t, strings.Contains(page, string(evidence.PatchChanged)), "%s has no label", name)
 	}
 }
 
-func TestTheIndexListsReplacedRuns(t *testing.T) {
+func TestReplacedRunsHaveAPage(t *testing.T) {
 	root := t.TempDir()
 	entry := "- {run: S1, cause: a full disk, action: repeated}"
 	require.NoError(t, os.WriteFile(filepath.Join(root, replacedFile), []byte(entry), 0o644))
@@ -266,5 +261,5 @@ func TestTheIndexListsReplacedRuns(t *testing.T) {
 	require.NoError(t, err)
 	pages, err := inv.Pages()
 	require.NoError(t, err)
-	assert.Contains(t, pages[indexFile], "| S1 | a full disk | repeated |")
+	assert.Contains(t, pages[replacedPage], "## S1\n\na full disk\n\nrepeated")
 }

@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -13,6 +14,46 @@ import (
 	"observer-patch/test/framework/report"
 	"observer-patch/test/robustness/scenario"
 )
+
+const runsIntroduction = `Each run records a history of writes, metadata samples and faults, and its verdict is computed
+from that history alone. The JVMs are newly started and share the CPUs, so latencies are higher than in the experiments.`
+
+const soakIntroduction = `Random faults against automatic promotion (` + scenario.Soak + `). The totals include runs
+that did not pass. Brokers and KRaft controllers are killed, frozen and stopped, and a broker is cut off; ZooKeeper is
+only killed. KRaft runs use the recommended failover profile.
+
+- **False failovers** counts the fencings, leader changes and KRaft controller changes that no fault of that node
+  explains. They are sampled; in KRaft mode, fencings are also read from the controllers' logs. A broker's pause of less
+  than half a session timeout is no fault.
+- An **outage** is the time between two acknowledgments in a partition. It includes failure detection, overlapping
+  faults and the timeouts of the lab's producer, which does not use the recommended client settings.
+- **Recovery** is the time from an ISR shrink to the next acknowledgment or, while a broker is frozen or cut off, to a
+  sufficient ISR if that is seen first. It excludes failure detection, and thus a shrink whose leader has a fault
+  at that time or just after it. It also excludes a shrink that leaves too few live replicas.
+- **Without exclusions** is the longest time from any ISR shrink to the next acknowledgment.`
+
+const legend = `A rule **holds**, is **violated**, or is **not exercised** if the run lacks the situation that it is
+about. A run **fails** if a rule is violated. It is **inconclusive** if a precondition was not met or a rule specific to
+its scenario was not exercised. Every rule is tested with a corrupted history that it must reject.`
+
+const commands = `make lab TARGETS=%s EVIDENCE=bin/evidence   # repeat a column of this table
+bin/observer-lab events evidence/%s   # print a history
+bin/observer-lab recheck evidence   # compute every verdict and page again`
+
+// soakTable totals the soak runs (long runs with random faults) of each target.
+func soakTable(soak Runs) *report.Table {
+	table := report.NewTable("target", "runs passed", "minutes", "cycles", "false failovers", "longest outage",
+		"longest recovery", "without exclusions")
+	for _, runs := range lo.PartitionBy(soak, Run.target) {
+		longest := func(name string) string {
+			r := runs.Longest(name)
+			return r.link(cmp.Or(r.figure(name), "not measured"))
+		}
+		table.Row(runs[0].target(), runs.tally(), runs.Minutes(), runs.Cycles(), runs.FalseFailovers(),
+			longest(scenario.LongestOutage), longest(scenario.LongestRecovery), longest(scenario.UnfilteredRecovery))
+	}
+	return table
+}
 
 // matrix returns the fault matrix, a table of verdicts with a row per scenario and a column per target (such as
 // "4.1.0-kraft").
@@ -29,8 +70,7 @@ func matrix(runs Runs) *report.Table {
 	return table
 }
 
-// matrixCell formats the verdicts of scenario s among the runs of one target. Runs with the same verdict are combined
-// into one link, which points to the first of them.
+// matrixCell formats the verdicts of scenario s among the runs of one target.
 func matrixCell(s scenario.Scenario, target Runs) string {
 	if target.lacks(s) {
 		return "not run"
@@ -39,14 +79,7 @@ func matrixCell(s scenario.Scenario, target Runs) string {
 	if len(runs) == 0 {
 		return "not applicable"
 	}
-	var links []string
-	for _, same := range lo.PartitionBy(runs, Run.verdict) {
-		link := same[0].link(same[0].verdict())
-		if len(same) > 1 {
-			link += fmt.Sprintf(" (%d runs)", len(same))
-		}
-		links = append(links, link)
-	}
+	links := lo.Map(runs, func(r Run, _ int) string { return r.link(r.Outcome.Verdict) })
 	return strings.Join(links, ", ")
 }
 
@@ -54,11 +87,17 @@ func matrixCell(s scenario.Scenario, target Runs) string {
 func renderVersion(version string, runs Runs) string {
 	var page report.Page
 	page.Heading(1, "Fault injection on Kafka %s", version)
-	page.Textf("Generated from the stored runs. The %s explains the verdicts.", report.Link("index", indexFile))
-	if stale := lo.CountBy(runs, Run.stale); stale > 0 {
-		page.Textf("**%d of %d runs are stale:** %s they ran.", stale, len(runs), runs.Staleness())
-	}
+	page.Text(runs.Staleness().Notice())
+	page.Text(runsIntroduction)
 	page.Table(matrix(runs))
+	page.Text(legend)
+	page.Text(report.Code("sh", fmt.Sprintf(commands, runs[0].target(), evidence.EventsPath("", runs[0].Plan))))
+
+	if soak := runs.OfScenario(scenario.Soak).Latest(); len(soak) > 0 {
+		page.Heading(2, "Soak")
+		page.Text(soakIntroduction)
+		page.Table(soakTable(soak))
+	}
 
 	// Most runs have the same settings and jars, so each distinct list is printed once.
 	var setups [][]string
@@ -95,7 +134,7 @@ func (r Run) setup() []string {
 func (r Run) describe(page *report.Page, s scenario.Scenario, setup int) {
 	p := r.Plan
 	page.Heading(2, "%s (%s%s)", evidence.Name(p), p.Mode, p.Profile.Suffix())
-	page.Textf("Verdict: **%s**. Scenario: %s. Expected: %s.", r.verdict(), s.Title, s.Expect)
+	page.Textf("Verdict: **%s**. Scenario: %s. Expected: %s.", r.Outcome.Verdict, s.Title, s.Expect)
 	page.Textf("%s, commit %s. %d brokers, dedicated controllers: %d, observers %v, replicas `%v`. %s, %s. %s, %s.",
 		p.Date, p.Commit, p.Brokers, p.Controllers, p.Observers, p.Assignment, p.Java, p.Machine,
 		report.Link(fmt.Sprintf("Setup %d", setup), fmt.Sprintf("#setup-%d", setup)),

@@ -15,6 +15,11 @@ import (
 // replacedFile lists the [ReplacedRun] entries. Maintainers edit it manually, because it explains why each run failed.
 const replacedFile = "replaced.yaml"
 
+const (
+	replacedPage  = "replaced.md"
+	replacedTitle = "Failed and replaced runs"
+)
+
 // ReplacedRun describes a failed or faulty run that a later run has replaced. Its fields contain Markdown.
 type ReplacedRun struct {
 	Run    string `yaml:"run"`
@@ -38,15 +43,15 @@ func (inv *Inventory) loadReplaced() error {
 	return nil
 }
 
-func (inv *Inventory) describeReplaced(page *report.Page) {
-	if len(inv.Replaced) == 0 {
-		return
-	}
-
-	table := report.NewTable("run", "what happened", "what was done")
+func (inv *Inventory) renderReplaced() string {
+	var page report.Page
+	page.Heading(1, replacedTitle)
+	page.Textf("These runs failed or were faulty, and were then replaced or evaluated again. The oldest is first. "+
+		"The %s has the present results.", report.Link("index", indexFile))
 	for _, r := range inv.Replaced {
-		table.Row(r.Run, r.Cause, r.Action)
+		page.Heading(2, "%s", r.Run)
+		page.Text(r.Cause)
+		page.Text(r.Action)
 	}
-	page.Text("These runs failed or were faulty, and were then replaced or evaluated again:")
-	page.Table(table)
+	return page.String()
 }

@@ -34,8 +34,7 @@ func (r Run) origin() evidence.Origin {
 	return evidence.Origin{Date: day, Commit: worktree.Commit(r.Plan.Commit)}
 }
 
-// verdict returns the verdict, followed by " (stale)" if the run is stale.
-func (r Run) verdict() string { return r.Outcome.Verdict + r.Staleness.Label() }
+func (r Run) version() string { return r.Plan.Release }
 
 // link returns a link from the root to the run's section, e.g. "4.1.0.md#s17-kraft".
 func (r Run) link(text string) string {
@@ -101,14 +100,16 @@ func (runs Runs) Staleness() evidence.Staleness {
 	return stale.Staleness
 }
 
-// tally formats the number of passed runs, for example "4 of 5 (2 stale)".
-func (runs Runs) tally() string {
-	text := fmt.Sprintf("%d of %d", runs.Passed(), len(runs))
-	if stale := lo.CountBy(runs, Run.stale); stale > 0 {
-		text += fmt.Sprintf(" (%d stale)", stale)
+// Latest returns the runs of the current patch and settings. If there are none, it returns all runs.
+func (runs Runs) Latest() Runs {
+	if current := slices.DeleteFunc(slices.Clone(runs), Run.stale); len(current) > 0 {
+		return current
 	}
-	return text
+	return runs
 }
+
+// tally formats the number of passed runs, for example "4 of 5".
+func (runs Runs) tally() string { return fmt.Sprintf("%d of %d", runs.Passed(), len(runs)) }
 
 // Minutes returns the whole minutes for which soak runs injected faults.
 func (runs Runs) Minutes() int {
