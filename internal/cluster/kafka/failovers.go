@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"cmp"
-	"encoding/base64"
 	"fmt"
 	"math"
 	"regexp"
@@ -83,18 +82,6 @@ func (f Failovers) Add(t *Topic, p *Partition, winner Log) {
 		entries[i].End = min(entries[i].End, shared)
 	}
 	own.End = winner.End.Value
-}
-
-// TopicIDs returns the IDs of the topics that had an election, including those of deleted topics.
-func (f Failovers) TopicIDs() map[[16]byte]bool {
-	ids := map[[16]byte]bool{}
-	for key := range f {
-		encoded, _, _ := strings.Cut(key, ":")
-		if id, err := base64.RawURLEncoding.DecodeString(encoded); err == nil {
-			ids[[16]byte(id)] = true
-		}
-	}
-	return ids
 }
 
 // Explains reports whether a recorded election caused the loss of the given epoch's records from the given offset on.

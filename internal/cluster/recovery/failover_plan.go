@@ -331,6 +331,9 @@ func (plan *failoverPlan) recordRevertedCommits(stored *state.State, s *kafka.Sn
 		elected := planned && s.Partition(e.Topic, e.Partition).HadLeaderSince(int32(epoch))
 		return e.Topic == group.OffsetsTopic && elected && int64(e.Logs[0].LastEpoch.Value) <= epoch
 	})
+	if stored.EarlierTopics == nil && plan.electsGroupCoordinator() {
+		stored.EarlierTopics = lo.Map(s.Topics, func(t kafka.Topic, _ int) string { return t.Name })
+	}
 	if !reverts {
 		return
 	}
@@ -341,16 +344,21 @@ func (plan *failoverPlan) recordRevertedCommits(stored *state.State, s *kafka.Sn
 		}
 	}
 
-	// The commits for a deleted topic come back too, and would apply to the new topic with its name.
-	for _, t := range stored.Recreated(s) {
-		for _, p := range t.Partitions {
-			if id := (kafka.PartitionID{Topic: t.Name, Partition: p.ID}); plan.elects(id) {
-				stored.Rewinds.Held.Lower(id, 0)
-			} else {
-				stored.RequireRewind(id, 0)
-			}
+	// For a newer topic, the coordinator has either no commits, or those for a deleted topic with the same name.
+	isEarlier := lo.Keyify(stored.EarlierTopics)
+	for t, p := range s.Partitions() {
+		switch id := (kafka.PartitionID{Topic: t.Name, Partition: p.ID}); {
+		case lo.HasKey(isEarlier, t.Name) || !kafka.TakesGap(t.Name):
+		case plan.elects(id):
+			stored.Rewinds.Held.Lower(id, 0)
+		default:
+			stored.RequireRewind(id, 0)
 		}
 	}
+}
+
+func (plan *failoverPlan) electsGroupCoordinator() bool {
+	return slices.ContainsFunc(plan.possible, func(e triage.Election) bool { return e.Topic == group.OffsetsTopic })
 }
 
 // recordDivergence handles a winner that had diverged from the old leader, to whose records the groups' commits refer.
@@ -359,8 +367,7 @@ func (plan *failoverPlan) recordRevertedCommits(stored *state.State, s *kafka.Sn
 func (plan *failoverPlan) recordDivergence(stored *state.State, id kafka.PartitionID, from int64) {
 	stored.Resume.Lower(id, from)
 	stored.Regained = stored.Regained || !plan.isFailover()
-	isCoordinator := func(e triage.Election) bool { return e.Topic == group.OffsetsTopic }
-	if from > 0 || !slices.ContainsFunc(plan.possible, isCoordinator) {
+	if from > 0 || !plan.electsGroupCoordinator() {
 		stored.Rewinds.Held.Lower(id, from)
 	}
 }

@@ -30,26 +30,8 @@ const (
 
 type digest [digestBytes]byte
 
-func digestOf(id [16]byte, name string) digest {
-	sum := sha256.Sum256(append(id[:], name...))
-	return digest(sum[:digestBytes])
-}
-
 func (d digest) placeholder() string {
 	return unseenPrefix + base64.RawURLEncoding.EncodeToString(d[:])
-}
-
-// Recreated returns the topics that were deleted after an election of this recovery, and then created again.
-func (state *State) Recreated(s *kafka.Snapshot) []kafka.Topic {
-	ids := state.Failovers.TopicIDs()
-	for _, t := range s.Topics {
-		delete(ids, t.ID)
-	}
-	deleted := lo.Keys(ids)
-	return lo.Filter(s.Topics, func(t kafka.Topic, _ int) bool {
-		hadThisName := func(id [16]byte) bool { return lo.HasKey(state.Epochs, digestOf(id, t.Name).placeholder()) }
-		return slices.ContainsFunc(deleted, hadThisName)
-	})
 }
 
 // digests maps the topic names in a [State] to their digests.
@@ -60,7 +42,8 @@ type digests map[string]digest
 func (all digests) add(s *kafka.Snapshot) {
 	for _, t := range s.Topics {
 		if !lo.HasKey(all, t.Name) {
-			all[t.Name] = digestOf(t.ID, t.Name)
+			sum := sha256.Sum256(append(t.ID[:], t.Name...))
+			all[t.Name] = digest(sum[:digestBytes])
 		}
 	}
 }
@@ -138,6 +121,7 @@ func (state *State) renamed(rename func(topic string) string) State {
 		}
 	}
 
+	renameEach(&out.EarlierTopics, rename, func(topic *string) *string { return topic })
 	ofReplica := func(r *Replica) *string { return &r.Topic }
 	renameEach(&out.Copies.Done, rename, ofReplica)
 	renameEach(&out.Copies.Running, rename, ofReplica)

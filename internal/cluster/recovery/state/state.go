@@ -76,6 +76,10 @@ type State struct {
 	// offsets must seek back to this offset if it has read further.
 	Resume Offsets `json:"resume,omitempty"`
 
+	// EarlierTopics lists the topics that existed at the first election of a group coordinator. The former coordinator
+	// has no valid commits for any other topic.
+	EarlierTopics []string `json:"earlierTopics,omitempty"`
+
 	Rewinds      Rewinds      `json:"rewinds,omitzero"`
 	Transactions Transactions `json:"transactions,omitzero"`
 	Copies       Copies       `json:"copies,omitzero"`

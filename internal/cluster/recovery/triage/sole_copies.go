@@ -5,9 +5,12 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/state"
 )
 
@@ -60,9 +63,10 @@ func ElectDiverged(s *kafka.Snapshot, diverged []DivergedReplica, scope advice.T
 
 	open, _ := state.Load(s) // the caller reports a damaged note
 	reverts := revertCheck(s, open)
-	election.Targets.Revert = slices.ContainsFunc(diverged, func(d DivergedReplica) bool {
-		p, _ := health.Find(s, d.PartitionID)
-		return reverts(p, d.Observer)
+	selection := operate.Selector(slices.Concat(scope.Topics, scope.Partitions))
+	election.Targets.Revert = slices.ContainsFunc(slices.Collect(health.Partitions(s)), func(p health.Partition) bool {
+		mayRevert := func(l kafka.Log) bool { return !slices.Contains(outage, l.Broker) && reverts(p, l) }
+		return selection.Selects(p) && lo.Every(outage, p.ISR) && slices.ContainsFunc(p.Logs, mayRevert)
 	})
 
 	survivor := s.Broker(diverged[0].Observer.Broker)
