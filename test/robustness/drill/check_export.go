@@ -48,7 +48,8 @@ func (d *drill) checkReport(ctx context.Context) error {
 	}
 
 	// A broker that returns late can start another recovery, so keep the final report of the previous recovery.
-	if d.reported.Phase == state.Finished && !reflect.DeepEqual(d.reported, latest) {
+	hasEnded := d.reported.Phase == state.Finished || !d.reported.Began.Equal(latest.Began)
+	if hasEnded && !reflect.DeepEqual(d.reported, latest) {
 		d.earlierReports = append(d.earlierReports, d.reported)
 	}
 	d.reported = latest
