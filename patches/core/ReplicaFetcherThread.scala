@@ -81,7 +81,8 @@ private def guardTruncation(tp: TopicPartition, state: OffsetTruncationState, ma
 
   val saved = partition.savedRecords
   val uncommitted = action == Truncation.SAVE_UNCOMMITTED
-  def save(): Unit = saveRecords(partition, from, state.offset, lastEpoch, uncommitted)
+  // The first segment can still contain records that DeleteRecords has removed.
+  def save(): Unit = saveRecords(partition, from.max(log.logStartOffset), state.offset, lastEpoch, uncommitted)
   def mustSave = !uncommitted && guard.mustSave(partition.observerRoles)
   def mayTruncate = !stop && !saved.isInProgress && !(saved.hasFailed && mustSave)
 

@@ -121,8 +121,10 @@ func TestRecordsBelowTheNewLogStartAreSaved(t *testing.T) {
 	f := start(t, framework.ClusterDir(t), localkafka.Spec{Properties: map[string]string{}})
 	f.Create(topic, []int32{east, west})
 	write(f, replicated, topic)
-	f.AwaitReplicated(west, topic, 0)
-	deleteRecords(f, east, topic, cut-10)
+	f.AwaitCommitted(west, topic, cut)
+	deleteRecords(f, east, topic, cut)
+	write(f, lost, topic) // these records also carry the new log start offset to west
+	f.AwaitCommitted(west, topic, eastEnd)
 
 	f.Stop(east)
 	require.NoError(f, os.RemoveAll(f.Path(east, topic+"-0")))
@@ -140,7 +142,7 @@ func TestRecordsBelowTheNewLogStartAreSaved(t *testing.T) {
 
 	dir := f.TempDir()
 	run(f, "salvage", "--export-dir", dir)
-	assert.Subset(f, exportedKeys(f, dir, topic), accepted)
+	assert.Equal(f, accepted, exportedKeys(f, dir, topic))
 }
 
 // ageCheckpoints makes east's checkpoint files outdated, as if the broker had been killed just before updating them.
