@@ -17,7 +17,7 @@ import (
 type ReplicaLag struct {
 	Partition string `json:"partition"`
 	Broker    int32  `json:"broker"`
-	// Role is "leader", "in sync", "follower" (outside the ISR) or "observer".
+	// Role is "leader", "follower" or "observer".
 	Role string `json:"role"`
 	// LogEnd is the log end offset at the time when Behind was measured.
 	LogEnd kafka.Value[int64] `json:"logEnd"`
@@ -85,8 +85,6 @@ func role(p health.Partition, broker int32) string {
 		return "leader"
 	case p.IsObserver(broker):
 		return "observer"
-	case p.InISR(broker):
-		return "in sync"
 	}
 	return "follower"
 }
