@@ -234,8 +234,8 @@ private def refutesFailover(log: UnifiedLog, lastEpoch: Int): Boolean = failover
 // region failover-offset: prefer the failover's recorded offset, as retention and compaction distort leader epochs
 val hasLostRecords = lostFrom(fetchEpoch) < fetchOffset && !refutesFailover(localLog, fetchEpoch)
 if (hasLostRecords) epochEndOffset.setEndOffset(lostFrom(epochEndOffset.leaderEpoch).min(epochEndOffset.endOffset))
-// A follower that is merely behind the log start offset cannot have a newer epoch than this log has at that offset.
-def hasDiverged = hasLostRecords || epochEndOffset.leaderEpoch < fetchEpoch && ObserverReplicas.of(topic).isConfigured
+// A former leader that had lost its disk can have newer records than this log, at offsets below this log's start.
+def hasDiverged = hasLostRecords || epochEndOffset.leaderEpoch < fetchEpoch && failoverAfter(fetchEpoch).isDefined
 
 // endregion
 

@@ -336,7 +336,7 @@ func (c *Cluster) truncateTail(p *partition, broker int32, observer bool) bool {
 			lostFrom = c.viewOf(broker).lostFrom(p, l.latestEpoch())
 		}
 		hasLostRecords := epochEnd != none && lostFrom < l.end && !c.viewOf(broker).refutesNote(p, leader, l.latestEpoch())
-		hasUnknownEpoch := p.topic.configured && epoch != none && epoch < l.latestEpoch()
+		hasUnknownEpoch := lostFrom != math.MaxInt64 && epoch != none && epoch < l.latestEpoch()
 		if l.end < leader.start && !hasLostRecords && !hasUnknownEpoch {
 			*l = log{start: leader.start, end: leader.start, highWatermark: leader.start, stoppedIn: none}
 		}

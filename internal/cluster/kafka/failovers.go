@@ -84,6 +84,16 @@ func (f Failovers) Add(t *Topic, p *Partition, winner Log) {
 	own.End = winner.End.Value
 }
 
+// AddDisjoint is like [Failovers.Add], for a winner that shares no record with the logs of later epochs. Their records
+// count as lost even if they are below the winner's log start offset.
+func (f Failovers) AddDisjoint(t *Topic, p *Partition, winner Log) {
+	key := failoverKey(t, p.ID)
+	if own := winner.LastEpoch.Value; t.ID != [16]byte{} && own < p.LeaderEpoch && entryFor(f[key], own) == nil {
+		f[key] = append(f[key], EpochEnd{Epoch: own, End: winner.End.Value}, EpochEnd{Epoch: p.LeaderEpoch, End: 0})
+	}
+	f.Add(t, p, winner)
+}
+
 // Explains reports whether a recorded election caused the loss of the given epoch's records from the given offset on.
 func (f Failovers) Explains(t *Topic, partition, epoch int32, from int64) bool {
 	entries := f[failoverKey(t, partition)]

@@ -325,11 +325,13 @@ func (b BrokerState) StoppedIn(id PartitionID, leaderEpoch int32) (StoppedReplic
 // DivergedAt returns the offset at which a replica's log has diverged from its last leader's, even if that leader is
 // now offline. It looks for a saved file that ends at the same offset and epoch as the replica's log.
 func (s *Snapshot) DivergedAt(id PartitionID, log Log) (offset int64, hasDiverged bool) {
-	for _, f := range s.States[log.Broker].Saved {
-		isTail := f.Partition == id.Partition && Known(f.Epoch) == log.LastEpoch && Known(f.Until) == log.End
-		if isTail && s.TopicOfFile(f.Topic, f.TopicID) == s.Topic(id.Topic) {
-			return f.From, true
+	offset = log.End.Value
+	for _, f := range s.States[log.Broker].Saved { // one file for each segment
+		isOfLog := f.Partition == id.Partition && Known(f.Epoch) == log.LastEpoch
+		if isOfLog && s.TopicOfFile(f.Topic, f.TopicID) == s.Topic(id.Topic) {
+			offset = min(offset, f.From)
+			hasDiverged = hasDiverged || Known(f.Until) == log.End
 		}
 	}
-	return 0, false
+	return offset, hasDiverged
 }

@@ -332,7 +332,7 @@ func (plan *failoverPlan) recordRevertedCommits(stored *state.State, s *kafka.Sn
 		return e.Topic == group.OffsetsTopic && elected && int64(e.Logs[0].LastEpoch.Value) <= epoch
 	})
 	if stored.EarlierTopics == nil && plan.electsGroupCoordinator() {
-		stored.EarlierTopics = lo.Map(s.Topics, func(t kafka.Topic, _ int) string { return t.Name })
+		stored.EarlierTopics = state.NewTopicSet(s.Topics)
 	}
 	if !reverts {
 		return
@@ -344,11 +344,11 @@ func (plan *failoverPlan) recordRevertedCommits(stored *state.State, s *kafka.Sn
 		}
 	}
 
-	// For a newer topic, the coordinator has either no commits, or those for a deleted topic with the same name.
-	isEarlier := lo.Keyify(stored.EarlierTopics)
+	// The commits for a deleted topic come back too, and would apply to a new topic with its name.
+	recreated := stored.EarlierTopics.Recreated(s.Topics)
 	for t, p := range s.Partitions() {
 		switch id := (kafka.PartitionID{Topic: t.Name, Partition: p.ID}); {
-		case lo.HasKey(isEarlier, t.Name) || !kafka.TakesGap(t.Name):
+		case !recreated[t.Name]:
 		case plan.elects(id):
 			stored.Rewinds.Held.Lower(id, 0)
 		default:
@@ -390,7 +390,11 @@ func recordTruncation(stored *state.State, s *kafka.Snapshot, id kafka.Partition
 	}
 
 	p := s.Partition(id.Topic, id.Partition)
-	stored.Failovers.Add(s.Topic(id.Topic), p, winner)
+	if from, hasDiverged := s.DivergedAt(id, winner); hasDiverged && from <= winner.Start.Value {
+		stored.Failovers.AddDisjoint(s.Topic(id.Topic), p, winner)
+	} else {
+		stored.Failovers.Add(s.Topic(id.Topic), p, winner)
+	}
 	stored.Epochs.Set(id, int64(p.LeaderEpoch))
 	stored.TruncationOffsets.Set(id, winner.End.Value)
 	rewindTo(winner.End.Value) // canceled if an offset gap is confirmed

@@ -121,7 +121,6 @@ func (state *State) renamed(rename func(topic string) string) State {
 		}
 	}
 
-	renameEach(&out.EarlierTopics, rename, func(topic *string) *string { return topic })
 	ofReplica := func(r *Replica) *string { return &r.Topic }
 	renameEach(&out.Copies.Done, rename, ofReplica)
 	renameEach(&out.Copies.Running, rename, ofReplica)

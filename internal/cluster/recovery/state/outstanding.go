@@ -148,28 +148,37 @@ func (state *State) ReturnedEarly(s *kafka.Snapshot) (brokers []int32) {
 	returned := s.BrokersWhere(func(b kafka.Broker) bool {
 		return b.Alive && slices.Contains(state.Brokers, b.ID) && !slices.Contains(state.Running.Racks, b.Rack)
 	})
+	if len(returned) == 0 {
+		return nil
+	}
+
+	var winners []int32
 	failovers := s.Observers.Failovers()
 	for p := range health.Partitions(s) {
 		// Ignore records that were lost in an earlier failover, because even a leader with an intact disk lacks them.
 		epoch, _ := state.Epochs.Get(p.PartitionID())
+		longer := lo.Filter(p.Logs, func(l kafka.Log, _ int) bool {
+			shared := min(failovers.LostFrom(p.Topic, p.ID, int32(epoch)), failovers.LostFrom(p.Topic, p.ID, l.LastEpoch.Value))
+			isSoleCopy := shared == 0 && !state.Running.Revert
+			return l.Diverged && (l.Common.Value < shared || isSoleCopy)
+		})
+
 		isShort := p.WritesFail() && slices.ContainsFunc(p.Replicas, p.IsOffline)
-		shared := func(l kafka.Log) int64 {
-			return min(failovers.LostFrom(p.Topic, p.ID, int32(epoch)), failovers.LostFrom(p.Topic, p.ID, l.LastEpoch.Value))
-		}
 		isExposed := func(l kafka.Log) bool {
 			isPromoted := p.Lists(p.Leader) && !p.Lists(l.Broker)
-			willBePromoted := isShort && slices.Contains(state.Running.Racks, s.Broker(l.Broker).Rack)
-			return l.Diverged && l.Common.Value < shared(l) && (isPromoted || willBePromoted)
+			return isPromoted || isShort && slices.Contains(state.Running.Racks, s.Broker(l.Broker).Rack)
 		}
-		// The returned broker may already have handed over to a follower, which has truncated its log to match.
-		plannedEnd, planned := state.TruncationOffsets.Get(p.PartitionID())
-		isOvertakenWinner := func(l kafka.Log) bool {
-			return planned && l.Diverged && l.End.Value == plannedEnd && l.Common.Value < shared(l) && !p.Lists(l.Broker)
-		}
-		switch {
-		case slices.Contains(returned, p.Leader) && slices.ContainsFunc(p.Logs, isExposed):
+		if slices.Contains(returned, p.Leader) && slices.ContainsFunc(longer, isExposed) {
 			brokers = lo.Union(brokers, returned)
-		case len(returned) > 0 && p.HasLeader() && slices.ContainsFunc(p.Logs, isOvertakenWinner):
+			continue
+		}
+
+		// The returned broker may already have handed over to a follower, which has truncated its log to match. That
+		// follower must keep running if it is the winner of another partition.
+		end, planned := state.TruncationOffsets.Get(p.PartitionID())
+		winner, found := lo.Find(longer, func(l kafka.Log) bool { return l.End.Value == end && !p.Lists(l.Broker) })
+		if planned && found && !lo.Some(p.ISR, winners) && !slices.Contains(brokers, winner.Broker) {
+			winners = append(winners, winner.Broker)
 			brokers = lo.Union(brokers, returned, p.ISR)
 		}
 	}

@@ -76,9 +76,8 @@ type State struct {
 	// offsets must seek back to this offset if it has read further.
 	Resume Offsets `json:"resume,omitempty"`
 
-	// EarlierTopics lists the topics that existed at the first election of a group coordinator. The former coordinator
-	// has no valid commits for any other topic.
-	EarlierTopics []string `json:"earlierTopics,omitempty"`
+	// EarlierTopics holds the topics that existed at the first election of a group coordinator.
+	EarlierTopics TopicSet `json:"earlierTopics,omitempty"`
 
 	Rewinds      Rewinds      `json:"rewinds,omitzero"`
 	Transactions Transactions `json:"transactions,omitzero"`
