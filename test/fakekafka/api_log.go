@@ -2,6 +2,7 @@ package fakekafka
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -176,7 +177,8 @@ func (c *Cluster) validateFetch(
 	case epoch != none && lostFrom < q.FetchOffset && !c.refutesNote(p, l, q.LastFetchedEpoch):
 		out.DivergingEpoch.Epoch = epoch
 		out.DivergingEpoch.EndOffset = min(end, c.lostFrom(p, epoch))
-	case q.FetchOffset < l.start, q.LastFetchedEpoch != none && epoch == none:
+	case q.FetchOffset < l.start && (lostFrom == math.MaxInt64 || epoch == q.LastFetchedEpoch),
+		q.LastFetchedEpoch != none && epoch == none:
 		return kerr.OffsetOutOfRange
 	case q.LastFetchedEpoch != none && (epoch < q.LastFetchedEpoch || end < q.FetchOffset):
 		out.DivergingEpoch.Epoch = epoch

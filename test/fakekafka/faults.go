@@ -113,7 +113,7 @@ func (c *Cluster) LoseTail(n int64, brokers ...int32) {
 	for p := range c.partitions() {
 		for _, id := range brokers {
 			if l := p.logs[id]; l != nil {
-				l.truncate(max(l.start, l.end-n))
+				l.loseFrom(l.end - n)
 			}
 		}
 	}
@@ -123,7 +123,15 @@ func (c *Cluster) LoseTail(n int64, brokers ...int32) {
 func (c *Cluster) Truncate(topic string, partition, broker int32, offset int64) {
 	defer c.lock()()
 	if l := c.partition(topic, partition).logs[broker]; l != nil {
-		l.truncate(max(l.start, offset))
+		l.loseFrom(offset)
+	}
+}
+
+// loseFrom drops the end of a log. Kafka recovers the log end offset from the last batch, so it is never within a gap.
+func (l *log) loseFrom(offset int64) {
+	l.truncate(max(l.start, offset))
+	if len(l.batches) > 0 {
+		l.truncate(max(l.activeSegment, l.batches[len(l.batches)-1].end))
 	}
 }
 

@@ -216,7 +216,7 @@ func (pl *planner) reportNothingToDo() error {
 	if pl.state.Running != nil {
 		pl.adviseToContinue(pl.state.Running.Step())
 	} else if len(diverged) > 0 {
-		pl.adviseToContinue(pl.salvageStep(advice.Forecast{Effect: advice.RecoversRecords}))
+		pl.adviseToContinue(advice.Step{Kind: advice.Status}) // it knows whether a salvage is the right step
 	}
 	return incomplete
 }

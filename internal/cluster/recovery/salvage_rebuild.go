@@ -157,15 +157,17 @@ func (s *salvageRun) copyReplicas(ctx context.Context, exports *exportResult) er
 // diverged replica never catches up, so two diverged replicas would block each other's removal. With a lower
 // min.insync.replicas, Kafka does not wait for observers.
 func (s *salvageRun) planUnblocking() []state.MinISR {
-	diverged := map[kafka.PartitionID]int{}
+	diverged := map[kafka.PartitionID][]int32{}
 	lowered := lowering{}
 	for _, d := range s.sources.copied {
 		if d.Observer.Diverged {
-			diverged[d.PartitionID]++
+			diverged[d.PartitionID] = append(diverged[d.PartitionID], d.Observer.Broker)
 		}
 
 		p, _ := health.Find(s.snapshot, d.PartitionID)
-		if diverged[d.PartitionID] > 1 && p.HasTooFewFullReplicas() {
+		removesFull := !lo.EveryBy(diverged[d.PartitionID], p.IsObserver)
+		hasTooFew := p.HasTooFewFullReplicas() || removesFull && p.FullInSync() < p.MinISR()
+		if len(diverged[d.PartitionID]) > 1 && hasTooFew {
 			lowered.add(p.Topic, max(1, p.FullInSync()))
 		}
 	}
