@@ -26,7 +26,7 @@
 ## test-drills: the drills on real brokers, including one with Kafka's default settings
 ## test-fencing: leases while clients reach both sites, and the recovery of the controller quorum
 ## test-exhaustive: the tests that sample their inputs, with more seeds and Kafka versions, and very large clusters on the model
-## test-fuzz: every fuzz target, for five seconds
+## test-fuzz: every fuzz target, with 5,000 inputs
 SHARDS = pipeline backports maven hosts sentinel deploy images emulation patch mutants upstream broker guard operate layout routine integrations failover failback ledger drills fencing exhaustive fuzz
 
 # The groups of ci/prerequisites that each shard needs.
