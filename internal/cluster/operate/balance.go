@@ -106,7 +106,7 @@ func OnlyReorders(assignments []kafka.Assignment) safety.Precondition {
 		for _, a := range assignments {
 			p, exists := health.Find(s, a.PartitionID)
 			if exists && (p.IsReassigning() || !maps.Equal(lo.Keyify(p.Replicas), lo.Keyify(a.Replicas))) {
-				return fmt.Errorf("%s %w", a.PartitionID, errReassigned)
+				return fmt.Errorf("%s was reassigned by another client %w", a.PartitionID, errOutdated)
 			}
 		}
 		return nil

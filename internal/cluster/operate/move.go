@@ -100,7 +100,7 @@ func (m *Mover) runWave(ctx context.Context, wave, all []Move, queued int) error
 		progress, err := m.advance(ctx, wave, all, meter)
 		// A move can take hours, and must survive the failure of a controller. Most errors after the first round are
 		// therefore only shown as progress.
-		isFatal := round == 0 || errors.Is(err, errReassigned)
+		isFatal := round == 0 || errors.Is(err, errOutdated)
 
 		var gone *kafka.NoTopicError
 		switch {
@@ -133,7 +133,7 @@ func (m *Mover) advance(ctx context.Context, wave, all []Move, meter *copyMeter)
 	if err != nil {
 		return Progress{Left: len(wave)}, err
 	}
-	if err := cmp.Or(CheckComplete(s), m.checkNotReassigned(s, wave)); err != nil {
+	if err := cmp.Or(CheckComplete(s), m.checkStillValid(s, wave)); err != nil {
 		return Progress{Left: len(wave)}, err
 	}
 
@@ -150,14 +150,24 @@ func (m *Mover) advance(ctx context.Context, wave, all []Move, meter *copyMeter)
 	return progress, nil
 }
 
-var errReassigned = errors.New("was reassigned by another client since the plan was made")
+var errOutdated = errors.New("since the plan was made")
 
-// checkNotReassigned fails if another client has added a replica since the plan was made. The move would delete it.
-func (m *Mover) checkNotReassigned(s *kafka.Snapshot, moves []Move) error {
+// checkStillValid fails if a move would delete a replica that another client has added, or one that has stopped
+// fetching to keep lost records. Waiting would not change either.
+func (m *Mover) checkStillValid(s *kafka.Snapshot, moves []Move) error {
 	for _, move := range moves {
-		known := slices.Concat(m.Before.Partition(move.Topic, move.Partition).Replicas, move.To)
-		if p := s.Partition(move.Topic, move.Partition); p != nil && !lo.Every(known, p.Replicas) {
-			return fmt.Errorf("%s %w", move, errReassigned)
+		p, exists := health.Find(s, move.PartitionID)
+		if !exists {
+			continue
+		}
+		for _, broker := range lo.Without(p.Replicas, move.To...) {
+			if !slices.Contains(m.Before.Partition(move.Topic, move.Partition).Replicas, broker) {
+				return fmt.Errorf("%s was reassigned by another client %w", move, errOutdated)
+			}
+			if _, isStopped := p.Stopped(broker); isStopped && moveBlocker(p, move.To) != nil {
+				return advice.Errorf("broker %d has reported lost records of %s %w; %s shows how to recover them",
+					broker, move, errOutdated, advice.Step{Kind: advice.Status})
+			}
 		}
 	}
 	return nil

@@ -214,18 +214,30 @@ func (s *salvageRun) nextRound(queue []triage.DivergedReplica) (round, later []t
 	partitionOf := func(d triage.DivergedReplica) kafka.PartitionID { return d.PartitionID }
 
 	for _, replicas := range lo.PartitionBy(queue, partitionOf) {
-		if len(round) == operate.WaveSize {
+		if len(round) >= operate.WaveSize {
 			later = append(later, replicas...)
 			continue
 		}
 
-		current, err := s.deletable(replicas[0])
+		// Kafka would not complete a removal while a diverged full replica remains, so those are removed together.
+		first, rest := lo.FilterReject(replicas, func(d triage.DivergedReplica, _ int) bool {
+			p, exists := health.Find(s.snapshot, d.PartitionID)
+			return exists && d.Observer.Diverged && !p.IsObserver(d.Observer.Broker)
+		})
+		if len(first) == 0 {
+			first, rest = replicas[:1], replicas[1:]
+		}
+
+		current, err := lo.MapErr(first, s.deletable)
+		if err == nil {
+			_, err = triage.PlanDiscard(s.snapshot, current)
+		}
 		if err != nil {
 			refusal = err
 			continue
 		}
-		round = append(round, current)
-		later = append(later, replicas[1:]...)
+		round = append(round, current...)
+		later = append(later, rest...)
 	}
 
 	if refusal != nil {
@@ -235,7 +247,7 @@ func (s *salvageRun) nextRound(queue []triage.DivergedReplica) (round, later []t
 }
 
 // deletable returns the current state of a planned replica, or an error that explains why it cannot be deleted.
-func (s *salvageRun) deletable(planned triage.DivergedReplica) (triage.DivergedReplica, error) {
+func (s *salvageRun) deletable(planned triage.DivergedReplica, _ int) (triage.DivergedReplica, error) {
 	broker := planned.Observer.Broker
 	changed := fmt.Errorf("%s on broker %d has changed since the plan was made; run the command again", planned, broker)
 
@@ -250,9 +262,7 @@ func (s *salvageRun) deletable(planned triage.DivergedReplica) (triage.DivergedR
 	if hasOwnRecords && !isExported {
 		return planned, changed
 	}
-
-	_, err := triage.PlanDiscard(s.snapshot, []triage.DivergedReplica{current})
-	return current, err
+	return current, nil
 }
 
 // deleteAndAdd removes replicas from their assignments until the logs are deleted, and then adds them again.
