@@ -239,6 +239,6 @@ type UnavailableError struct {
 
 // Error implements error.
 func (e *UnavailableError) Error() string {
-	return fmt.Sprintf("the sources of Kafka %s could not be fetched; fix either cause\n  from Maven: %v\n  from git: %v",
+	return fmt.Sprintf("the sources of Kafka %s could not be fetched from Maven or git\n  from Maven: %v\n  from git: %v",
 		e.Release, e.Maven, e.Git)
 }

@@ -353,8 +353,8 @@ func (s *recoveryScreen) printGroups(r recovery.GroupsRepaired) {
 
 func (s *recoveryScreen) printTransactions(e recovery.TransactionsEnded) {
 	outcomes := map[txn.Outcome]int{}
-	for _, open := range e.Transactions {
-		outcomes[open.Outcome]++
+	for outcome, all := range lo.GroupBy(e.Transactions, func(o txn.Open) txn.Outcome { return o.Outcome }) {
+		outcomes[outcome] = txn.Count(lo.Map(all, func(o txn.Open, _ int) txn.Transaction { return o.Transaction }))
 	}
 
 	var parts []string

@@ -170,7 +170,8 @@ func (v *verifyOptions) runOnArtifact(ctx context.Context, env *cmdutil.Env, p *
 	notCovered("the image's command", found.Commands)
 
 	_, err = fmt.Fprintf(env.Out, "\nVerified: the Kafka jars in %s are those of %s with %s.\n"+
-		"Not covered: the lines marked with !, scripts, settings, the JVM and the operating system. "+
+		"The other jars there match versions.lock, unless a line with ! lists them.\n"+
+		"Not covered: any such line, scripts, settings, the JVM and the operating system. "+
 		"Each can change what a broker runs.\n",
 		textutil.JoinAnd(found.Dirs), found.Release, v.patches(found.Profile))
 	return err

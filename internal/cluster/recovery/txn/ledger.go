@@ -64,6 +64,15 @@ type Transaction struct {
 	Previous kafka.Value[Marker] `json:"-"`
 }
 
+// Count returns the number of transactions, of which each can be listed for several partitions. It is a lower bound,
+// because the logs do not show which of a producer's transactions in different partitions belong together.
+func Count(all []Transaction) (count int) {
+	for _, own := range lo.GroupBy(all, func(t Transaction) int64 { return t.ProducerID }) {
+		count += lo.Max(lo.Values(lo.CountValuesBy(own, func(t Transaction) kafka.PartitionID { return t.PartitionID })))
+	}
+	return count
+}
+
 // Is reports whether both values describe the same transaction, possibly at different times.
 func (t Transaction) Is(other Transaction) bool { return t.key() == other.key() }
 
