@@ -43,7 +43,7 @@ func (f *failover) exportEndangered(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return f.state.Exports.Remember(exported.Where(func(s export.Segment) bool { return !s.Salvaged() }))
+	return f.state.Exports.Remember(exported.Where(f.isNew))
 }
 
 // settleRegained stops treating records as lost if a new leader contains them. That happens when a diverged observer is

@@ -184,7 +184,7 @@ func (s *salvageRun) findExports(ctx context.Context) (unreported, reported expo
 	if err != nil && !s.options.WriteOff {
 		return unreported, reported, err
 	}
-	found = found.Where(func(e export.Segment) bool { return isRecorded(e) || !e.Salvaged() && !s.isSettled(e) })
+	found = found.Where(func(e export.Segment) bool { return isRecorded(e) || s.isNew(e) })
 
 	noted := lo.Map(slices.Concat(s.state.Exports, s.state.Salvaged), func(e state.Export, _ int) string {
 		return e.Dir
@@ -215,10 +215,13 @@ func (s *salvageRun) findExports(ctx context.Context) (unreported, reported expo
 	return unreported, reported, ctx.Err()
 }
 
+// isNew reports whether no earlier recovery has processed a segment, even through a copy in another directory.
+func (r *run) isNew(e export.Segment) bool { return !e.Salvaged() && !r.isSettled(e) }
+
 // isSettled reports whether a segment has the records of a saved file that an earlier run has exported or written off.
-func (s *salvageRun) isSettled(e export.Segment) bool {
+func (r *run) isSettled(e export.Segment) bool {
 	file := export.SavedFile{Origin: e.Origin, From: e.From, Until: e.Until, Epoch: e.LastEpoch}.Reported()
-	return slices.ContainsFunc(s.snapshot.Brokers, func(b kafka.Broker) bool { return s.store.Settled.Has(b.ID, file) })
+	return slices.ContainsFunc(r.snapshot.Brokers, func(b kafka.Broker) bool { return r.store.Settled.Has(b.ID, file) })
 }
 
 // reusesDir reports whether the run's directory contains segments of an earlier recovery.

@@ -112,9 +112,10 @@ func (d *drill) expectNoLoss() func() error {
 	}
 }
 
-// expectCleanElections checks that the partitions which regain a leader have all their acknowledged records.
+// expectCleanElections checks that the partitions which regain a leader have all their acknowledged records. It
+// skips those that have already lost records in an unclean election of this incident.
 func (d *drill) expectCleanElections() func() error {
-	before := d.leaderless()
+	before := slices.DeleteFunc(d.leaderless(), func(p Partition) bool { return d.elected[p] })
 	return func() error {
 		d.countCheck(CheckIntactDisks)
 		for _, p := range lo.Without(before, d.leaderless()...) {

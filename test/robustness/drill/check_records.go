@@ -107,7 +107,8 @@ func (d *drill) expectLogsKept(s step) (verify func(outcome) error) {
 		for _, p := range filled {
 			// Without an observer, nothing can prevent the election of a replica that returns empty. If the quorum is down,
 			// the step therefore tells the operator to copy the logs first. Otherwise it says that the disks must be intact.
-			isWarned := s.Forecast.Condition == advice.AfterCopyingLogs || s.Forecast.LosslessIfDisksIntact && len(d.elected) > 0
+			isWarned := s.Forecast.Condition == advice.AfterCopyingLogs ||
+				s.Forecast.LosslessIfDisksIntact && len(d.elected) > 0
 			returns := isWarned || o.nodesReturned
 			if returns && lo.Every(d.full, d.cluster.Partition(p.Topic, p.Index).Replicas) {
 				continue
