@@ -207,7 +207,7 @@ func secondGapEndsBeyondTheFirst(f framework.Fixture) {
 	f.Restart(east)
 	require.EqualValues(f, eastEnd, logEnd(f, f, east, electedTwice))
 
-	run(f, "failover", "--elect-only", electedTwice, "--fenced", "--offset-gap", "auto")
+	run(f, "failover", "--elect-only", electedTwice, "--fenced", "--revert-failover", "--offset-gap", "auto")
 	require.Greater(f, logEnd(f, f, east, electedTwice), used)
 
 	newest := keys("newest", 10)
