@@ -141,7 +141,7 @@ func (state *State) Awaited(s *kafka.Snapshot) []int32 {
 // records when the failover ends. The result lists all online brokers of the lost site, and the other in-sync replicas
 // that have adopted such a log. It is nil if there is no such partition.
 func (state *State) ReturnedEarly(s *kafka.Snapshot) (brokers []int32) {
-	if state.Running == nil || len(state.Running.Racks) == 0 {
+	if state.Running == nil {
 		return nil
 	}
 
@@ -168,13 +168,13 @@ func (state *State) ReturnedEarly(s *kafka.Snapshot) (brokers []int32) {
 			isPromoted := p.Lists(p.Leader) && !p.Lists(l.Broker)
 			return isPromoted || isShort && slices.Contains(state.Running.Racks, s.Broker(l.Broker).Rack)
 		}
-		if slices.Contains(returned, p.Leader) && slices.ContainsFunc(longer, isExposed) {
+		if len(state.Running.Racks) > 0 && slices.Contains(returned, p.Leader) && slices.ContainsFunc(longer, isExposed) {
 			brokers = lo.Union(brokers, returned)
 			continue
 		}
 
-		// The returned broker may already have handed over to a follower, which has truncated its log to match. That
-		// follower must keep running if it is the winner of another partition.
+		// The planned winner is in danger whoever leads, because the returned broker may have handed over to a follower.
+		// That follower must keep running if it is the winner of another partition.
 		end, planned := state.TruncationOffsets.Get(p.PartitionID())
 		winner, found := lo.Find(longer, func(l kafka.Log) bool { return l.End.Value == end && !p.Lists(l.Broker) })
 		if planned && found && !lo.Some(p.ISR, winners) && !slices.Contains(brokers, winner.Broker) {
