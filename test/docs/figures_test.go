@@ -60,14 +60,13 @@ func (f figures) experiment(t *testing.T, name string) experiment.Result {
 	return result
 }
 
-// results quotes an experiment's whole table, because the site cannot link to evidence/.
+// results quotes an experiment's main table, because the site cannot link to evidence/.
 func (f figures) results(name string) generator {
 	return func(t *testing.T) string {
 		r := f.experiment(t, name)
 		var page report.Page
 		page.Text(r.Staleness.Notice())
-		r.Report.WriteTables(&page)
-		page.Text(r.Report.Conclusion)
+		page.Table(r.Report.Table)
 		return page.String()
 	}
 }

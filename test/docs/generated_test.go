@@ -95,6 +95,11 @@ func TestGeneratedEvidencePages(t *testing.T) {
 	}
 }
 
+// The site cannot link to evidence/, so it has a copy of the plot.
+func TestGeneratedComparisonPlot(t *testing.T) {
+	golden.Assert(t, "docs/images/comparison.svg", readText(t, "evidence/experiments/comparison/plot.svg"))
+}
+
 // statusScreens is the directory with the golden files of 'status'. Each file describes a situation, followed by a line
 // of dashes and the command's output.
 const statusScreens = "internal/cli/observerctl/testdata/status"

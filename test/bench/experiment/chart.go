@@ -7,6 +7,8 @@ import (
 	"math"
 	"os/exec"
 	"path/filepath"
+
+	"github.com/samber/lo"
 )
 
 // chart is a grouped bar chart. A value of NaN omits its bar.
@@ -18,6 +20,15 @@ type chart struct {
 	value  func(group, series string) float64
 	// label formats the value above a bar. The default rounds to one decimal.
 	label func(float64) string
+	// relative draws each bar as a percentage of the highest in its group, for groups with different units.
+	relative bool
+}
+
+func (c chart) height(group string, value float64) float64 {
+	if !c.relative || value == 0 {
+		return value
+	}
+	return 100 * value / lo.Max(lo.Map(c.series, func(name string, _ int) float64 { return c.value(group, name) }))
 }
 
 // render returns the chart as SVG.
@@ -31,7 +42,7 @@ func (c chart) render(title string) ([]byte, error) {
 		bars := figureSeries{Name: name}
 		for x, group := range c.groups {
 			if value := c.value(group, name); !math.IsNaN(value) {
-				bars.Points = append(bars.Points, figurePoint{Label: c.label(value), X: float64(x), Y: value})
+				bars.Points = append(bars.Points, figurePoint{Label: c.label(value), X: float64(x), Y: c.height(group, value)})
 			}
 		}
 		f.Series = append(f.Series, bars)

@@ -56,7 +56,8 @@ var comparison = Experiment{
 an observer, and a second cluster of one broker beside a MirrorMaker 2 in dedicated mode. Each copies a topic of %d
 partitions. The first cluster's controller is on west's side, as a tiebreaker would survive. The applications use
 Kafka's Java clients, and write records of %d bytes that do not compress, to each partition in turn. A figure with a
-range is the median of %d trials, with the lowest and the highest.
+range is the median of %d trials, with the lowest and the highest. If none of them lost a record, further trials are
+added to compare the failovers with and without an offset gap. No trial is discarded.
 
 %s
 
@@ -126,6 +127,13 @@ status.storage.replication.factor=1
 func runComparison(s *session) {
 	for range comparisonTrials {
 		for _, p := range lossProfiles {
+			s.withTwoCopies(p, nil, (*twoCopies).measureSiteLoss)
+		}
+	}
+
+	// The offset gap can be evaluated only after a loss, and that depends on the moment of the cut.
+	for _, p := range slices.Repeat([]profile{recommendedProfile, gapProfile}, comparisonTrials) {
+		if !(comparisonData{s.Data}).someTrialHadLoss(p).Holds {
 			s.withTwoCopies(p, nil, (*twoCopies).measureSiteLoss)
 		}
 	}

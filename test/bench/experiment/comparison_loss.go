@@ -32,12 +32,19 @@ const (
 var (
 	// gapProfile makes the new leader skip the offsets of lost records, for consumers that store their own offsets.
 	gapProfile   = recommendedProfile.withOffsetGap()
-	lossProfiles = []profile{recommendedProfile, gapProfile, defaultProfile}
+	crashProfile = recommendedProfile.withCrash()
+	lossProfiles = []profile{recommendedProfile, crashProfile, gapProfile, defaultProfile}
 )
 
 func (p profile) withOffsetGap() profile {
 	p.name += " and offset gap"
 	p.hasOffsetGap = true
+	return p
+}
+
+func (p profile) withCrash() profile {
+	p.name += ", crashed site"
+	p.crashes = true
 	return p
 }
 
@@ -49,7 +56,8 @@ Then the link drops all packets, and east keeps running. As soon as the controll
 second cluster, without fencing east. That application replaces its clients, and sends its unacknowledged records
 again. No process is restarted, and no person's reaction is included. The times run from the cut until a record that
 was sent after it has been acknowledged, or read, in *every* partition. A failover has an offset gap only where the
-row says so. MirrorMaker has no such setting, and runs as with the recommended profile there.
+row says so. MirrorMaker has no such setting, and runs as with the recommended profile there. For a crashed site,
+east's brokers are also killed at the cut, and "failover --fenced" does not wait for the lease.
 
 *Lost* records were acknowledged, and are not in west's log. They are few, because the producers are cut off too. A
 producer in east would go on writing until the lease expires (see scenario S28), or without limit under MirrorMaker.
@@ -57,14 +65,19 @@ producer in east would go on writing until the lease expires (see scenario S28),
 own offsets has read all that east has, and is started in west at those offsets. This is MirrorMaker's best case,
 because it has copied from offset 0, so that the offsets of both clusters agree until the cut.
 
-**Failback.** The applications are stopped, and the link is healed. The bytes are all that cross the link from then
-on. The times run from the operator's first command, so they include the start of MirrorMaker, but not the
-reconnection of east's brokers. For the observer, "salvage" exports the lost records, and "switchover" makes east
-lead the topic and the groups. MirrorMaker's times end when the records are in east, and leave out moving the groups.
-It cannot truncate east's diverged topic, which leaves two ways. With IdentityReplicationPolicy, applications know
-one topic, which is created anew and copied back as a whole. With the default policy, they read two topics, and only
-the one that was written in west is copied back. A topic with just the new records stands for that one.`,
-	lossRoundTrip, historyRecords*recordBytes/1_000_000, lossRate, commitInterval, preciseTranslation)
+**Failback.** The link is healed, and each application is replaced by one that writes %d tiny records per second. The
+bytes are all that cross the link from then on, including that application's. The times run from the operator's first
+command until east accepts its writes. They include the start of MirrorMaker, but not the return of east's brokers,
+whose replicas begin to catch up at once unless they have lost records. A *pause* is the longest time between two
+acknowledgments, or two reads, in a partition. For the observer, "salvage" exports the lost records, and
+"switchover --failback" makes east lead the topic and the groups, while the clients keep running. When MirrorMaker has
+copied the backlog, a script stops its producer until the rest has arrived, and then gives it east's address. Moving
+its groups is left out.
+
+MirrorMaker cannot truncate east's diverged topic, which leaves two ways. With IdentityReplicationPolicy, applications
+know one topic, which is created anew and copied back as a whole. With the default policy, they read two topics, and
+only the one that was written in west is copied back. A topic with just the new records stands for that one.`,
+	lossRoundTrip, historyRecords*recordBytes/1_000_000, lossRate, commitInterval, preciseTranslation, lossRate)
 
 // measureSiteLoss records one trial by profile and replicator: times in seconds, counts of records, and megabytes.
 func (c *twoCopies) measureSiteLoss() {
@@ -72,7 +85,7 @@ func (c *twoCopies) measureSiteLoss() {
 	applications := c.startApplications()
 	c.keepLoad(commitInterval + rand.N(commitInterval)) // the duplicates depend on the time since the last commit
 
-	cutAt := c.cutEastOff()
+	cutAt := c.cutEastOff(c.crashing()...)
 	applications[viaMirror].configure(map[string]string{"bootstrap.servers": c.targetAddr})
 	c.failOver()
 	c.env.Log.Info("failed over", "after", time.Since(cutAt))
@@ -95,7 +108,18 @@ func (c *twoCopies) failOver() {
 	if c.profile.hasOffsetGap {
 		args = append(args, "--offset-gap", "auto")
 	}
+	if c.profile.crashes {
+		args = append(args, "--fenced")
+	}
 	check(c.command(args...))
+}
+
+// crashing returns the brokers that the loss of east kills.
+func (c *twoCopies) crashing() []int32 {
+	if c.profile.crashes {
+		return east
+	}
+	return nil
 }
 
 func (c *twoCopies) record(value float64, replicator, name string) {

@@ -59,10 +59,9 @@ func halfOf(rtt time.Duration) float64 { return rtt.Seconds() * 500 }
 
 func evaluateComparison(data Data) Report {
 	d := comparisonData{data}
-	r := Report{chart: d.lagChart(), Conclusion: d.effectOfGap()}
+	r := Report{Table: d.summaryTable(), chart: d.summaryChart(), Conclusion: d.effectOfGap()}
 	d.evaluateCopying(&r)
 	d.evaluateSiteLoss(&r)
-	r.FurtherTables = append(r.FurtherTables, d.summaryTable())
 
 	r.notes = []string{
 		"All brokers: `" + d.Texts["brokers"] + "`",
@@ -75,13 +74,14 @@ func evaluateComparison(data Data) Report {
 }
 
 func (d comparisonData) evaluateCopying(r *Report) {
-	r.Table = report.NewTable("round trip", "replicator", "half a round trip (ms)", "lag p50 (ms)", "lag p99 (ms)",
+	table := report.NewTable("round trip", "replicator", "half a round trip (ms)", "lag p50 (ms)", "lag p99 (ms)",
 		"CPU added in east (ms per MB)", "in west", "in both")
+	r.FurtherTables = append(r.FurtherTables, table)
 
 	for _, rtt := range roundTrips {
 		link := rtt.String()
 		for _, via := range replicators {
-			r.Table.Row(link, via, halfOf(rtt), decimals(1, d.lag(0.5, link, via)), decimals(1, d.lag(0.99, link, via)),
+			table.Row(link, via, halfOf(rtt), decimals(1, d.lag(0.5, link, via)), decimals(1, d.lag(0.99, link, via)),
 				spread(0, d.addedCPU(link, via, "east")), spread(0, d.addedCPU(link, via, "west")),
 				spread(0, d.totalCPU(link, via)))
 		}
@@ -106,18 +106,13 @@ func (d comparisonData) evaluateCopying(r *Report) {
 func (d comparisonData) evaluateSiteLoss(r *Report) {
 	loss := report.NewTable("settings", "replicator", "cut until writes work (s)", "until reads work (s)",
 		"records lost", "duplicated", "skipped by the group", "skipped by a reader with its own offsets")
-	r.FurtherTables = []*report.Table{loss, d.failbackTable()}
+	r.FurtherTables = append(r.FurtherTables, loss, d.failbackTable())
 
 	for _, p := range lossProfiles {
 		for _, via := range replicators {
 			figure := func(name string) string { return spread(1, d.samples(p.name, via, name)) }
 			count := func(name string) string { return spread(0, d.samples(p.name, via, name)) }
-			fenced := ", no fencing"
-			if via == viaObserver {
-				fenced = ", lease of " + p.lease.String() // a run with another lease is labeled as stale
-			}
-
-			loss.Row(p.name, via+fenced, figure("producer"), figure("group"),
+			loss.Row(p.name, via+", "+p.fencing(via), figure("producer"), figure("group"),
 				count("lost"), count("duplicated"), count("skipped by the group"), count("skipped by the reader"))
 		}
 	}
@@ -136,6 +131,22 @@ func (d comparisonData) evaluateSiteLoss(r *Report) {
 	r.target(slowest <= applicationsLimit,
 		"with the profile and under a lease, applications work within %d s of the cut; slowest trial: %.1f s",
 		applicationsLimit, slowest)
+
+	own, other := d.samples(recommended, viaObserver, "duplicated"), d.samples(recommended, viaMirror, "duplicated")
+	r.target(quantile(0.5, own) <= quantile(0.5, other),
+		"with the profile and no offset gap, the group reads no more duplicates than with MirrorMaker; "+
+			"measured: %s against %s", spread(0, own), spread(0, other))
+}
+
+// fencing describes what keeps east from accepting writes after the failover.
+func (p profile) fencing(replicator string) string {
+	switch {
+	case replicator == viaMirror:
+		return "no fencing"
+	case p.crashes:
+		return "`--fenced`"
+	}
+	return "lease of " + p.lease.String() // a run with another lease is labeled as stale
 }
 
 // someTrialHadLoss returns the claim that at least one trial lost records. That depends on timing, because the network
@@ -149,11 +160,13 @@ func (d comparisonData) someTrialHadLoss(p profile) Claim {
 }
 
 func (d comparisonData) failbackTable() *report.Table {
-	table := report.NewTable("settings", "failback with", "written in west (MB)", "transferred (MB)", "time (s)")
+	table := report.NewTable("settings", "failback with", "written in west (MB)", "transferred (MB)", "time (s)",
+		"longest pause of writes (s)", "of reads (s)")
 	for _, p := range lossProfiles {
 		for _, way := range failbacks {
 			figure := func(name string) string { return spread(1, d.samples(p.name, way, name)) }
-			table.Row(p.name, way, figure("new MB"), figure("failback MB"), figure("failback"))
+			table.Row(p.name, way, figure("new MB"), figure("failback MB"), figure("failback"),
+				figure("pause of writes"), figure("pause of reads"))
 		}
 	}
 	return table
@@ -164,74 +177,7 @@ func (d comparisonData) isFailbackComplete(way string) bool {
 	written := d.inAllProfiles(way, "new MB")
 	transferred := d.inAllProfiles(way, "failback MB")
 	covers := func(transferred, written float64) bool { return transferred >= written && written > 0 }
-	return len(written) == comparisonTrials*len(lossProfiles) && slices.EqualFunc(transferred, written, covers)
-}
-
-func (d comparisonData) lagChart() chart {
-	const floor = "half a round trip"
-	bars := map[string]func(link string) float64{
-		floor: func(link string) float64 { return halfOf(must(time.ParseDuration(link))) },
-	}
-	c := chart{
-		unit:   "lag (ms)",
-		groups: lo.Map(roundTrips, func(rtt time.Duration, _ int) string { return rtt.String() }),
-		series: []string{floor},
-		value:  func(link, series string) float64 { return bars[series](link) },
-	}
-
-	for _, replicator := range replicators {
-		for _, p := range []float64{50, 99} {
-			series := fmt.Sprintf("%s, p%v", replicator, p)
-			c.series = append(c.series, series)
-			bars[series] = func(link string) float64 { return d.lag(p/100, link, replicator) }
-		}
-	}
-	return c
-}
-
-// summaryTable counts, for each figure, the round trips or settings with which each replicator has the lower value.
-// A tie counts for neither.
-func (d comparisonData) summaryTable() *report.Table {
-	table := report.NewTable("figure", "cases in which the observer is better", "cases in which MirrorMaker is better")
-	type sampler func(condition, via string) []float64
-	compare := func(name string, conditions []string, p float64, samples sampler) {
-		wins := func(replicator, other string) string {
-			count := lo.CountBy(conditions, func(condition string) bool {
-				return quantile(p, samples(condition, replicator)) < quantile(p, samples(condition, other))
-			})
-			return fmt.Sprintf("%d of %d", count, len(conditions))
-		}
-		table.Row(name, wins(viaObserver, viaMirror), wins(viaMirror, viaObserver))
-	}
-	stored := func(name string) sampler {
-		return func(condition, via string) []float64 { return d.samples(condition, via, name) }
-	}
-	failback := func(way, name string) sampler {
-		return func(condition, via string) []float64 {
-			if via == viaMirror {
-				via = way
-			}
-			return d.samples(condition, via, name)
-		}
-	}
-
-	links := d.lagChart().groups
-	compare("p50 lag", links, 0.5, stored("lag"))
-	compare("p99 lag", links, 0.99, stored("lag"))
-	compare("CPU in east", links, 0.5, func(link, via string) []float64 { return d.addedCPU(link, via, "east") })
-	compare("CPU in both sites", links, 0.5, d.totalCPU)
-
-	settings := lo.Map(lossProfiles, func(p profile, _ int) string { return p.name })
-	compare("time until applications work", settings, 0.5, d.untilWorking)
-	compare("records lost", settings, 0.5, stored("lost"))
-	compare("records duplicated", settings, 0.5, stored("duplicated"))
-	compare("records skipped by a reader with its own offsets", settings, 0.5, stored("skipped by the reader"))
-
-	compare("failback bytes, if MirrorMaker copies the whole topic", settings, 0.5, failback(viaSameTopic, "failback MB"))
-	compare("failback time, if MirrorMaker copies the whole topic", settings, 0.5, failback(viaSameTopic, "failback"))
-	compare("failback bytes, if MirrorMaker uses a second topic", settings, 0.5, failback(viaSecondTopic, "failback MB"))
-	compare("failback time, if MirrorMaker uses a second topic", settings, 0.5, failback(viaSecondTopic, "failback"))
-	return table
+	return len(written) >= comparisonTrials && slices.EqualFunc(transferred, written, covers)
 }
 
 // effectOfGap describes how the results differ with and without an offset gap.

@@ -35,10 +35,14 @@ func observingFromWest(p profile) []string {
 	return []string{"observer.racks=west", fmt.Sprint("observer.lease.ms=", p.lease.Milliseconds())}
 }
 
-// cutEastOff drops all packets, waits until the controller has fenced east, and returns the time of the cut.
-func (c *linkedSites) cutEastOff() time.Time {
+// cutEastOff drops all packets, kills the given brokers, and waits until the controller has fenced east. It returns
+// the time of the cut.
+func (c *linkedSites) cutEastOff(crashing ...int32) time.Time {
 	check(c.source.SetCut(localkafka.CutAll))
 	cutAt := time.Now()
+	for _, id := range crashing {
+		check(c.source.Node(id).Kill())
+	}
 	check(c.source.AwaitConvergence(c.ctx))
 	return cutAt
 }

@@ -37,6 +37,8 @@ type profile struct {
 	lease time.Duration
 	// hasOffsetGap makes a failover skip the offsets of the lost records.
 	hasOffsetGap bool
+	// crashes makes the lost site lose power, so that the failover need not wait for the lease.
+	crashes bool
 }
 
 // defaultProfile has Kafka's default timeouts, and a lease as long as the default session of a broker.

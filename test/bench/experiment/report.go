@@ -90,14 +90,6 @@ func atMost(low, high, limit float64) Claim {
 	return Claim{Holds: high <= limit, Inconclusive: low <= limit && limit < high}
 }
 
-// WriteTables adds all tables to a page.
-func (r Report) WriteTables(page *report.Page) {
-	page.Table(r.Table)
-	for _, table := range r.FurtherTables {
-		page.Table(table)
-	}
-}
-
 // Misses returns a sentence of Markdown for each claim that the data refutes.
 func (r Report) Misses() []string {
 	return slices.Concat(sentences("**Violated:**", r.Invariants, missed), sentences("**Missed:**", r.Targets, missed))
@@ -144,7 +136,10 @@ func (r Result) Page() string {
 	page.Heading(1, "%s", r.Title)
 	page.Text(r.Staleness.Notice())
 	page.Text("!" + report.Link(r.Title, PlotFile))
-	r.Report.WriteTables(&page)
+	page.Table(r.Report.Table)
+	for _, table := range r.Report.FurtherTables {
+		page.Table(table)
+	}
 	page.Text(r.Report.Conclusion)
 	page.List(slices.Concat(r.Report.verdicts(), r.Report.notes)...)
 
@@ -184,6 +179,9 @@ func spread(digits int, trials []float64) string {
 
 // spreadAs formats the median of some trials, and their range unless they agree.
 func spreadAs(format func(float64) string, trials []float64) string {
+	if len(trials) == 0 {
+		return "not measured"
+	}
 	lowest := format(quantile(0, trials))
 	highest := format(quantile(1, trials))
 	if lowest == highest {
