@@ -29,7 +29,7 @@ nav:
   - Start:
       - Install and build: start/build.md
       - How observers work: start/concepts.md
-      - Alternatives and measurements: start/comparison.md
+      - Alternatives: start/comparison.md
   - Ship:
       - Images and tarballs: ship/image.md
       - Recipes: ship/recipe.md

@@ -81,3 +81,7 @@
   action: >-
     The lab's producer now waits for a second before it reconnects to a broker that has timed out. An application that
     uses franz-go can still see such a pause.
+
+- run: The mutants of `lease-commit` and `recovery-commit`
+  cause: Each removed a whole hook. One then did not compile, and the other's test lacked a method. Neither counts.
+  action: Each now changes one statement of its hook. These two were repeated.

@@ -123,8 +123,18 @@ var mutants = map[string][]mutant{
 		{hook: "guard-state", test: "PartitionTest#clientsLearnOfSavedRecords"},
 		{hook: "write-gate-fetch", test: "WriteGateTest#anObserverThatIsOneFetchBehindIsWithinTheBound"},
 		{hook: "write-gate-epoch", test: "WriteGateTest#aMissedElectionNeedsNewEvidenceOfTheLag"},
-		{hook: "recovery-commit", test: "WriteGateTest#aRecoveryCommitsWithoutAFetch"},
-		{hook: "lease-commit", test: "WriteGateTest#aLeaderWithoutALeaseCommitsNothing"},
+		{
+			hook: "recovery-commit",
+			test: "WriteGateTest#aRecoveryCommitsWithoutAFetch",
+			from: "inRecovery = true",
+			to:   "inRecovery = false",
+		},
+		{
+			hook: "lease-commit",
+			test: "WriteGateTest#aLeaderWithoutALeaseCommitsNothing",
+			from: "if (observerWriteGate.isLeaseExpired) return leaderLog.highWatermark < leaderLog.logEndOffset",
+			to:   "",
+		},
 		{hook: "lease-pending", test: "WriteGateTest#aWriteThatWaitsFailsWhenTheLeaseExpires"},
 		{hook: "offset-gap", test: "OffsetGapTest#anUncleanElectionSkipsOffsetsOnce"},
 		{
