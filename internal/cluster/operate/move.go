@@ -152,19 +152,20 @@ func (m *Mover) advance(ctx context.Context, wave, all []Move, meter *copyMeter)
 
 var errOutdated = errors.New("since the plan was made")
 
-// checkStillValid fails if a move would delete a replica that another client has added, or one that has stopped
-// fetching to keep lost records. Waiting would not change either.
+// checkStillValid fails if a move would delete a replica that another client has added, or is blocked by one that has
+// stopped fetching to keep lost records. Waiting would not change either.
 func (m *Mover) checkStillValid(s *kafka.Snapshot, moves []Move) error {
 	for _, move := range moves {
 		p, exists := health.Find(s, move.PartitionID)
-		if !exists {
+		if !exists || slices.Equal(p.Replicas, move.To) {
 			continue
 		}
-		for _, broker := range lo.Without(p.Replicas, move.To...) {
-			if !slices.Contains(m.Before.Partition(move.Topic, move.Partition).Replicas, broker) {
+		known := slices.Concat(m.Before.Partition(move.Topic, move.Partition).Replicas, move.To)
+		for _, broker := range p.Replicas {
+			if !slices.Contains(known, broker) {
 				return fmt.Errorf("%s was reassigned by another client %w", move, errOutdated)
 			}
-			if _, isStopped := p.Stopped(broker); isStopped && moveBlocker(p, move.To) != nil {
+			if _, isStopped := p.Stopped(broker); isStopped && moveBlocker(p, move) != nil {
 				return advice.Errorf("broker %d has reported lost records of %s %w; %s shows how to recover them",
 					broker, move, errOutdated, advice.Step{Kind: advice.Status})
 			}
@@ -189,7 +190,7 @@ func Next(s *kafka.Snapshot, moves []Move) (next []kafka.Assignment, progress Pr
 			}
 		}
 
-		if problem := moveBlocker(p, m.To); problem != nil {
+		if problem := moveBlocker(p, m); problem != nil {
 			progress.Waiting = fmt.Sprintf("%s: %s", m, problem)
 		} else if step := nextAssignment(p, m.To); !slices.Equal(p.Target(), step) {
 			next = append(next, kafka.Assignment{PartitionID: m.PartitionID, Replicas: step})

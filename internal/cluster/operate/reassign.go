@@ -287,7 +287,7 @@ func Moves(s *kafka.Snapshot, assignments []layout.Assignment) ([]Move, error) {
 		}
 
 		moves = append(moves, m)
-		if err := moveBlocker(p, m.To); err != nil {
+		if err := moveBlocker(p, m); err != nil {
 			refusals = append(refusals, fmt.Errorf("%s to %v: %w", a, a.Replicas, err))
 		}
 	}
@@ -307,8 +307,9 @@ func (s summaryError) Error() string {
 	return textutil.JoinFirst(lo.Map(s, func(err error, _ int) string { return err.Error() }))
 }
 
-// moveBlocker returns the reason why the partition must not move to the given replicas, or nil.
-func moveBlocker(p health.Partition, to []int32) error {
+// moveBlocker returns the reason why the partition must not begin or continue a move, or nil.
+func moveBlocker(p health.Partition, m Move) error {
+	to := m.To
 	if !p.HasLeader() {
 		return advice.Errorf("it has no leader to replicate from; see %s", advice.Step{Kind: advice.Elect})
 	}
@@ -338,8 +339,9 @@ func moveBlocker(p health.Partition, to []int32) error {
 
 	// A diverged replica normally blocks a move. The exception is a move that replaces a lost broker, because the diverged
 	// replica cannot be rebuilt until that broker is replaced. The diverged replica must remain an observer, so that Kafka
-	// completes the move without waiting for it.
-	replacesLost := !allJoin && slices.ContainsFunc(lo.Without(p.Replicas, to...), p.IsOffline)
+	// completes the move without waiting for it. An earlier step of the move may already have removed the lost replica.
+	isLost := func(broker int32) bool { return p.IsOffline(broker) || !slices.Contains(p.Replicas, broker) }
+	replacesLost := !allJoin && slices.ContainsFunc(lo.Without(m.From, to...), isLost)
 	for _, broker := range p.Replicas {
 		staysObserver := !isFull(broker) && slices.Contains(to, broker)
 		if p.Log(broker).Diverged && !(replacesLost && staysObserver) {

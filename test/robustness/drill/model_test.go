@@ -139,6 +139,7 @@ var formerFailures = []struct {
 	{name: "an interrupted salvage forgets which records were copied", seeds: []uint64{1404616}},
 	{name: "an election brings back the commits for a deleted topic", seeds: []uint64{1103381, 1603301}},
 	{name: "electing diverged replicas reverts the failover of other partitions", seeds: []uint64{1601743}},
+	{name: "a diverged observer blocks the second step of a drain", seeds: []uint64{2103341}},
 	{name: "brokers return empty while a full replica is being elected", seeds: []uint64{2004720}},
 	{name: "a second election takes an earlier export in its directory for a new loss", seeds: []uint64{1902814}},
 	{name: "two diverged full replicas block each other", seeds: []uint64{1801445}},
