@@ -177,9 +177,11 @@ func (state *State) ReturnedEarly(s *kafka.Snapshot) (brokers []int32) {
 		// That follower must keep running if it is the winner of another partition.
 		end, planned := state.TruncationOffsets.Get(p.PartitionID())
 		winner, found := lo.Find(longer, func(l kafka.Log) bool { return l.End.Value == end && !p.Lists(l.Broker) })
-		if planned && found && !lo.Some(p.ISR, winners) && !slices.Contains(brokers, winner.Broker) {
-			winners = append(winners, winner.Broker)
-			brokers = lo.Union(brokers, returned, p.ISR)
+		outage := lo.Union(brokers, returned, p.ISR)
+		// Without a new site, only a whole log justifies the outage. The broker saves a shorter tail before it truncates.
+		isJustified := planned && found && (len(state.Running.Racks) > 0 || winner.Common.Value <= winner.Start.Value)
+		if isJustified && !lo.Some(outage, append(winners, winner.Broker)) && health.QuorumSurvives(s, outage) {
+			winners, brokers = append(winners, winner.Broker), outage
 		}
 	}
 	slices.Sort(brokers)

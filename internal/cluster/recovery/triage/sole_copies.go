@@ -32,8 +32,14 @@ func SoleCopies(diverged []DivergedReplica, open *state.State) []string {
 // KeepSoleCopies returns the procedure that preserves the records found by [SoleCopies]. It elects the observers if
 // possible, and otherwise exports their entire logs. The arguments are the same as for [ElectDiverged].
 func KeepSoleCopies(s *kafka.Snapshot, diverged []DivergedReplica, scope advice.Targets) advice.Procedure {
-	if steps := ElectDiverged(s, diverged, scope); steps != nil {
-		return advice.Procedure{Goal: advice.KeepSoleCopies, Steps: steps}
+	// The diverged replicas of other partitions must not prevent the election, so also try without them.
+	open, _ := state.Load(s) // the caller reports a damaged note
+	names := SoleCopies(diverged, open)
+	sole := lo.Filter(diverged, func(d DivergedReplica, _ int) bool { return slices.Contains(names, d.String()) })
+	for _, candidates := range [][]DivergedReplica{diverged, sole} {
+		if steps := ElectDiverged(s, candidates, scope); steps != nil {
+			return advice.Procedure{Goal: advice.KeepSoleCopies, Steps: steps}
+		}
 	}
 
 	scope.EmptyObservers = true
