@@ -228,10 +228,7 @@ func (s *salvageRun) nextRound(queue []triage.DivergedReplica) (round, later []t
 			first, rest = replicas[:1], replicas[1:]
 		}
 
-		current, err := lo.MapErr(first, s.deletable)
-		if err == nil {
-			_, err = triage.PlanDiscard(s.snapshot, current)
-		}
+		current, err := s.deletable(first)
 		if err != nil {
 			refusal = err
 			continue
@@ -246,8 +243,20 @@ func (s *salvageRun) nextRound(queue []triage.DivergedReplica) (round, later []t
 	return round, later
 }
 
-// deletable returns the current state of a planned replica, or an error that explains why it cannot be deleted.
-func (s *salvageRun) deletable(planned triage.DivergedReplica, _ int) (triage.DivergedReplica, error) {
+// deletable returns the current state of planned replicas, or an error that explains why they cannot be deleted.
+func (s *salvageRun) deletable(planned []triage.DivergedReplica) (current []triage.DivergedReplica, err error) {
+	current = make([]triage.DivergedReplica, len(planned))
+	for i := range planned {
+		if current[i], err = s.unchanged(planned[i]); err != nil {
+			return nil, err
+		}
+	}
+	_, err = triage.PlanDiscard(s.snapshot, current)
+	return current, err
+}
+
+// unchanged returns the current state of a planned replica. It fails if the plan no longer applies to that replica.
+func (s *salvageRun) unchanged(planned triage.DivergedReplica) (triage.DivergedReplica, error) {
 	broker := planned.Observer.Broker
 	changed := fmt.Errorf("%s on broker %d has changed since the plan was made; run the command again", planned, broker)
 

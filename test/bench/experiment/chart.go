@@ -7,6 +7,7 @@ import (
 	"math"
 	"os/exec"
 	"path/filepath"
+	"slices"
 
 	"github.com/samber/lo"
 )
@@ -28,7 +29,7 @@ func (c chart) height(group string, value float64) float64 {
 	if !c.relative || value == 0 {
 		return value
 	}
-	return 100 * value / lo.Max(lo.Map(c.series, func(name string, _ int) float64 { return c.value(group, name) }))
+	return 100 * value / slices.Max(lo.Map(c.series, func(name string, _ int) float64 { return c.value(group, name) }))
 }
 
 // render returns the chart as SVG.

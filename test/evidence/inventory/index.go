@@ -54,7 +54,7 @@ func experimentLink(r experiment.Result) string {
 func (inv *Inventory) overview() *report.Table {
 	var current, earlier [][]any
 	add := func(title string, staleness evidence.Staleness, origins ...evidence.Origin) {
-		dates := lo.UniqMap(origins, func(o evidence.Origin, _ int) string { return o.Date })
+		dates := lo.Uniq(lo.Map(origins, func(o evidence.Origin, _ int) string { return o.Date }))
 		slices.Sort(dates)
 		if staleness == evidence.Fresh {
 			current = append(current, []any{title, strings.Join(dates, ", "), "current"})

@@ -16,7 +16,8 @@ import (
 )
 
 const runsIntroduction = `Each run records a history of writes, metadata samples and faults, and its verdict is computed
-from that history alone. The JVMs are newly started and share the CPUs, so latencies are higher than in the experiments.`
+from that history alone. The JVMs are newly started and share the CPUs, so latencies are higher than in the
+experiments.`
 
 const soakIntroduction = `Random faults against automatic promotion (` + scenario.Soak + `). The totals include runs
 that did not pass. Brokers and KRaft controllers are killed, frozen and stopped, and a broker is cut off; ZooKeeper is
