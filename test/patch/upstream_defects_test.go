@@ -52,6 +52,9 @@ func TestUpstreamDefectsOnController(t *testing.T) {
 			for _, a := range maventest.Resolve(t.Context(), t, version, "test", nil) {
 				h.classPath = append(h.classPath, a.Path)
 			}
+			// The fixture uses a class that the patch adds. The patch comes last, so it replaces none of Kafka's classes.
+			h.classPath = append(h.classPath, newMetadataHarness(t, version, "").classPath[0])
+
 			classes := filepath.Join(h.dir, "tests")
 			const dir = "testdata/java/%s/org/apache/kafka/controller/%s.java"
 			h.javac(t, classes, []string{
