@@ -58,9 +58,17 @@ var allChecks = []Check{
 // FullRun is the number of drills that is large enough to require that every check runs at least once.
 const FullRun = 300
 
-// divergenceSeed is the seed of a drill in which another tool has set a replication throttle, and all full replicas
-// restart with empty disks. This drill must recover the observer's records regardless of timing.
+// divergenceSeed is the seed of a drill in which all full replicas restart with empty disks, and accept new records.
 const divergenceSeed = 1
+
+// ShortRun is the default number of drills on the real clock. It includes every seed in certainChecks.
+const ShortRun = 7
+
+// certainChecks maps a seed to a check that its drill runs regardless of timing.
+var certainChecks = map[uint64]Check{
+	divergenceSeed: CheckReturned,
+	6:              CheckForeignThrottle, // another tool has set a replication throttle
+}
 
 // RequiredChecks returns the checks that must run at least once in count drills with consecutive seeds. For fewer than
 // [FullRun] drills, it omits the checks that depend on which advice the drill follows, because that varies with the
@@ -70,8 +78,10 @@ func RequiredChecks(firstSeed, count uint64) []Check {
 		return allChecks
 	}
 	required := []Check{CheckSurvivors, CheckHealthy} // every drill ends with them
-	if firstSeed <= divergenceSeed && divergenceSeed < firstSeed+count {
-		required = append(required, CheckForeignThrottle, CheckReturned)
+	for seed := firstSeed; seed < firstSeed+count; seed++ {
+		if check, found := certainChecks[seed]; found {
+			required = append(required, check)
+		}
 	}
 	return required
 }

@@ -504,10 +504,10 @@ func TestUnfiredChecksFailARun(t *testing.T) {
 		summary.Add(Result{Events: []Event{c.event()}})
 	}
 	assert.ErrorContains(t, summary.Verify(RequiredChecks(0, FullRun)), string(CheckLossless))
-	assert.NoError(t, summary.Verify(RequiredChecks(0, 3)))
+	assert.NoError(t, summary.Verify(RequiredChecks(0, ShortRun)))
 	delete(summary, CheckReturned.event())
-	assert.ErrorContains(t, summary.Verify(RequiredChecks(0, 3)), string(CheckReturned))
-	assert.NoError(t, summary.Verify(RequiredChecks(2, 3)))
+	assert.ErrorContains(t, summary.Verify(RequiredChecks(0, ShortRun)), string(CheckReturned))
+	assert.NoError(t, summary.Verify(RequiredChecks(ShortRun, 3)))
 }
 
 func TestWrongOffsetsAreRejected(t *testing.T) {

@@ -37,6 +37,16 @@ func TestModel(t *testing.T) {
 	eachSeed(t, *count, func(seed uint64) drill.Result { return onModel(t, seed) })
 }
 
+// A change to the generator can give a seed another incident. This test notices that without waiting for real brokers.
+func TestShortRunFiresItsChecks(t *testing.T) {
+	for seed := range uint64(drill.ShortRun) {
+		t.Chdir(t.TempDir())
+		summary := drill.Summary{}
+		summary.Add(onModel(t, seed))
+		assert.NoError(t, summary.Verify(drill.RequiredChecks(seed, 1)), "seed %d", seed)
+	}
+}
+
 // eachSeed runs each selected drill in an empty directory, prints a summary, and verifies that the required checks ran.
 func eachSeed(t *testing.T, count uint64, run func(seed uint64) drill.Result) {
 	t.Chdir(t.TempDir())

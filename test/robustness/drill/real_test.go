@@ -24,7 +24,7 @@ import (
 	"observer-patch/test/robustness/drill"
 )
 
-var realCount = flag.Uint64("real-drills", 3, "number of consecutive seeds on real brokers")
+var realCount = flag.Uint64("real-drills", drill.ShortRun, "number of consecutive seeds on real brokers")
 
 // properties shorten every wait that a drill depends on.
 var properties = map[string]string{
