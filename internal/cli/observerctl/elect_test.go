@@ -64,7 +64,7 @@ func TestElectAdviceOnManyPartitionsFitsAScreen(t *testing.T) {
 		c.diverge()
 		require.Less(c.t, len(c.run(exit.Done, "salvage --dry-run --export-dir incident")), 3000)
 		c.follow(c.advised(exit.Done, "salvage --dry-run --export-dir incident"), advice.RestoreOffsets)
-		c.requireRecovered()
+		c.requireEachOnce(nil) // the last step has appended the export
 	})
 }
 

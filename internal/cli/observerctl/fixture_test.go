@@ -256,16 +256,21 @@ func (c console) copyBack() {
 	}
 }
 
-// requireRecovered requires the original configuration, and each acknowledged record exactly once: either on every
-// replica, or in the export.
+// requireRecovered is [incident.requireEachOnce] with the exports that the report lists.
 func (c *incident) requireRecovered() {
+	c.t.Helper()
+	c.requireEachOnce(c.exported())
+}
+
+// requireEachOnce requires the original configuration, and each acknowledged record exactly once: either on every
+// replica, or in exported.
+func (c *incident) requireEachOnce(exported []segment.Record) {
 	c.t.Helper()
 	settings := c.settings()
 	delete(settings, "observer.saved.max.bytes") // set by divergeUnsaved
 	require.Equal(c.t, map[string]string{"observer.broker.ids": "4,5"}, settings)
 	byKey := func(a, b segment.Record) int { return cmp.Compare(a.Key, b.Key) }
 	slices.SortFunc(c.acknowledged, byKey)
-	exported := c.exported()
 	for _, broker := range c.replicas {
 		records := slices.Clone(exported)
 		for p := range c.partitions {

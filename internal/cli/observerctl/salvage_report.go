@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dustin/go-humanize"
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/samber/lo"
 	"github.com/spf13/cobra"
@@ -164,7 +165,7 @@ func printReportTables(env *Env, r *state.Report, verbose bool) (err error) {
 		}
 		err = cmp.Or(err, printRows(env, verbose, shown, header, func(row table.Row) table.Row { return row }))
 		if len(shown) < len(rows) {
-			fmt.Fprintf(env.Out, "and %d more; -v lists all\n", len(rows)-len(shown))
+			fmt.Fprintf(env.Out, "and %s more; -v lists all\n", humanize.Comma(int64(len(rows)-len(shown))))
 		}
 	}
 	offsets := func(from, until int64) string { return fmt.Sprintf("%d to %d", from, until-1) }
@@ -226,7 +227,7 @@ func formatAction(action state.Action, verbose bool) string {
 
 	tail := ""
 	if more := len(action.Subjects) - 1; more > 0 {
-		tail = fmt.Sprintf(" and %d more", more)
+		tail = fmt.Sprintf(" and %s more", humanize.Comma(int64(more)))
 	}
 	return head + textutil.Shorten(textutil.Sanitize(action.Subjects[0]), columns-len(head+tail)) + tail
 }

@@ -306,7 +306,7 @@ func (s Step) Explanation() string {
 		lost := english.PluralWord(len(f.LostDisks), "has lost its disk", "have lost their disks")
 		return fmt.Sprintf("if %s %s: %s", textutil.Brokers(f.LostDisks), lost, outcome)
 	case IfSiteLost:
-		return join(": ", "if the offline brokers cannot return in time", outcome)
+		return join(": ", "if the brokers cannot return in time", outcome)
 	case IfMajorityLost:
 		return join(": ", "only if a majority is down, and cannot return in time", outcome)
 	case IfFileHasList:
