@@ -14,7 +14,7 @@ type Forecast struct {
 	// Lossless means that the step keeps every acknowledged record that still exists on any broker.
 	Lossless bool `json:"lossless,omitempty"`
 	// LosslessIfDisksIntact means that the partitions in LeadersReturn keep all their acknowledged records, provided that
-	// no broker has lost data on disk.
+	// no broker has lost data on disk. After a disk was replaced, they may not even get a leader.
 	LosslessIfDisksIntact bool `json:"losslessIfDisksIntact,omitempty"`
 	// UncleanElection warns that the partitions of LeadersReturn may lose records, because
 	// unclean.leader.election.enable is set.

@@ -348,7 +348,7 @@ func (s Step) recordsText() string {
 		loss = "no data loss"
 	case f.LosslessIfDisksIntact:
 		disks := english.PluralWord(len(s.Targets.Brokers), "its disk is", "their disks are")
-		loss = "losing nothing if " + disks + " intact"
+		return "if " + disks + " intact: " + join(", ", returning, "losing nothing")
 	case f.UncleanElection:
 		loss = "but unclean leader election is enabled, and may lose records"
 	case f.MayLoseRecords.Count > 0:

@@ -18,6 +18,8 @@ type incidentState struct {
 	readers map[Partition]*externalReader
 	// damaged is set once a replica has lost records from its disk.
 	damaged bool
+	// wiped lists the brokers whose disks were replaced.
+	wiped []int32
 }
 
 func newIncidentState() incidentState {

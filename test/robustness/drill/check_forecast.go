@@ -24,6 +24,9 @@ func (d *drill) expect(s advice.Step) (verify func(outcome) error) {
 	if d.startsStranded(s) {
 		forecast = advice.Forecast{} // some of the nodes cannot be started, so the forecast does not apply
 	}
+	if forecast.LosslessIfDisksIntact && d.mayMissElection(s.Targets.Brokers) {
+		forecast = advice.Forecast{} // its condition does not hold
+	}
 	var checks []func() error
 	if promised := forecast.WritesResume; promised > 0 && !d.writesToFencedBrokers() {
 		if s.Kind == advice.Promote && d.cluster.Defaults()["observer.max.lag.ms"] != "" {
@@ -60,6 +63,13 @@ func (d *drill) expect(s advice.Step) (verify func(outcome) error) {
 		}
 		return nil
 	}
+}
+
+// mayMissElection reports whether one of the brokers has several log directories, and a replaced disk. Its replicas
+// count as offline until it has assigned them to the new directories (KIP-858). If it is unfenced before that, Kafka
+// holds no election. The model does not have this race.
+func (d *drill) mayMissElection(brokers []int32) bool {
+	return !d.isSimulated() && d.layout.LogDirs > 1 && lo.Some(d.wiped, brokers)
 }
 
 // expectGain returns a check that count grows by at least the promised number.

@@ -273,6 +273,7 @@ func (d *drill) wipe(ids ...int32) {
 	ids = lo.Intersect(brokers, ids) // dedicated controllers keep their disks
 	d.logf("# replace the disks of %v", ids)
 	d.cluster.ReplaceDisk(ids...)
+	d.wiped = append(d.wiped, ids...)
 	d.damaged = true
 }
 
