@@ -4,7 +4,8 @@
 # two slow cores. Most of them need root. ARGS passes flags to 'go test': make test-broker ARGS='-run TestKRaft'
 
 ## test-pipeline: builds with Gradle and its sandbox, and the comparison with upstream's jars
-## test-backports: builds with extra patches
+## test-backports: builds with extra patches to Java sources
+## test-scala: builds with extra patches that require more Scala sources to be compiled
 ## test-maven: Maven 3.6 and 3.9 behind a mirror with a login, set up as in common CI templates
 ## test-hosts: builds with the oldest and newest supported tools, as other users, and with the sandboxes of older kernels
 ## test-sentinel: the weekly workflow, drifted anchors and their repair
@@ -27,11 +28,12 @@
 ## test-fencing: leases while clients reach both sites, and the recovery of the controller quorum
 ## test-exhaustive: the tests that sample their inputs, with more seeds and Kafka versions, and very large clusters on the model
 ## test-fuzz: every fuzz target, with 5,000 inputs
-SHARDS = pipeline backports maven hosts sentinel deploy images emulation patch mutants upstream broker guard operate layout routine integrations failover failback ledger drills fencing exhaustive fuzz
+SHARDS = pipeline backports scala maven hosts sentinel deploy images emulation patch mutants upstream broker guard operate layout routine integrations failover failback ledger drills fencing exhaustive fuzz
 
 # The groups of ci/prerequisites that each shard needs.
 test-pipeline:     PREREQUISITES = gradle
 test-backports:    PREREQUISITES = gradle
+test-scala:        PREREQUISITES =
 test-maven:        PREREQUISITES =
 test-hosts:        PREREQUISITES = hosts interop
 test-sentinel:     PREREQUISITES = gradle tests

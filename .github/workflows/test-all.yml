@@ -14,6 +14,7 @@ jobs:
         target:
           - test-pipeline
           - test-backports
+          - test-scala
           - test-maven
           - test-hosts
           - test-sentinel

@@ -106,7 +106,7 @@ func TestExtraPatchWithGradle(t *testing.T) {
 }
 
 func TestExtraPatchToScalaSources(t *testing.T) {
-	tier.Shard(t, "backports")
+	tier.Shard(t, "scala")
 	const root = "core/src/main/scala/kafka/"
 	f := newFix(t, "3.7.0", "2.12")
 	f.touch(root + "server/KafkaServer.scala")
@@ -120,7 +120,7 @@ func TestExtraPatchToScalaSources(t *testing.T) {
 }
 
 func TestExtraPatchToConstantThatScalaInlines(t *testing.T) {
-	tier.Shard(t, "backports")
+	tier.Shard(t, "scala")
 	f := newFix(t, "4.1.0", "2.13")
 	f.replace("clients"+javaRoot+"common/internals/Topic.java", `TRANSACTION_STATE_TOPIC_NAME = "`, "${0}_")
 	b := f.start()
@@ -137,7 +137,7 @@ func TestExtraPatchMustNotDeleteUsedClass(t *testing.T) {
 }
 
 func TestExtraPatchToScalaFields(t *testing.T) {
-	tier.Shard(t, "backports")
+	tier.Shard(t, "scala")
 	const root = "core/src/main/scala/kafka/server/"
 	f := newFix(t, "4.1.0", "2.13")
 	f.replace(root+"ControllerApis.scala", `val (registrationsPublisher:)`, "${1}")
