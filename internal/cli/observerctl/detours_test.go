@@ -2,6 +2,7 @@ package observerctl_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -124,6 +125,50 @@ func TestDetourEmptiedLeadersHaveAnUnprotectedTopic(t *testing.T) {
 		c.CreateTopic("scratch", 1, []int32{1, 2})
 		c.restartEmpty(1, 2)
 		c.follow(c.advised(exit.Failed, "status"), advice.KeepSoleCopies)
+	})
+}
+
+// Broker 3 follows the leader of the other topic, and so would have to stop for an election of its diverged observer.
+func TestDetourARescueLeavesOtherDivergedPartitionsAlone(t *testing.T) {
+	withStandby(t, func(c console) {
+		c.CreateTopic("other", 1, []int32{1, 2, 3, 4})
+		c.Write("other", 5)
+		c.PauseTopics(3, "other")
+		c.Write("other", 3)
+
+		c.Kill(1, 2)
+		for _, broker := range []int32{1, 2} {
+			c.Truncate("orders", 0, broker, 0)
+			c.Truncate("other", 0, broker, 5)
+		}
+		c.Start(1, 2)
+		c.Write("other", 100)
+		orders, other := c.Records("orders", 0, 3), c.Records("other", 0, 1)
+
+		c.follow(c.advised(exit.Failed, "status"), advice.KeepSoleCopies)
+		require.Equal(c.t, orders, c.Records("orders", 0, 1))
+		require.Equal(c.t, other, c.Records("other", 0, 1)[:len(other)])
+	})
+}
+
+func TestDetourAnOvertakenFailoverKeepsTheQuorum(t *testing.T) {
+	t.Chdir(t.TempDir())
+	synctest.Test(t, func(t *testing.T) {
+		spec := fakekafka.Spec{Racks: []string{"east", "east", "west", "west"}, Controllers: []int32{1, 101, 102}}
+		c := console{Cluster: fakekafka.New(spec), t: t, input: "yes\n"}
+		c.SetDefault("observer.racks", "west")
+		c.CreateTopic("orders", 1, []int32{1, 2, 3, 4})
+		c.Write("orders", 5)
+
+		c.Kill(1, 2)
+		require.True(t, c.crash("failover --to west --fenced", 3)) // after it has promoted the observers
+		c.ReplaceDisk(1, 2)
+		c.Start(1, 2)
+		c.Kill(102)
+
+		outcome := c.advised(exit.Failed, "status")
+		c.follow(outcome, outcome.Advice[0].Goal)
+		require.Len(t, c.Records("orders", 0, c.Partition("orders", 0).Leader), 5)
 	})
 }
 

@@ -142,6 +142,8 @@ func (c console) follow(outcome observerctl.Outcome, goal advice.Goal) {
 		switch step.Kind {
 		case advice.StartBrokers:
 			c.Start(step.Targets.Brokers...)
+		case advice.StartControllers:
+			c.Start(step.Targets.Controllers...)
 		case advice.StopBrokers:
 			c.Stop(step.Targets.Brokers...)
 		case advice.RestartBrokers:

@@ -47,7 +47,7 @@ func (o *Outstanding) DueElection(s *kafka.Snapshot) []advice.Step {
 		// The returned brokers may have accepted records, which 'salvage copy' can later append from this export.
 		export := advice.Step{Kind: advice.ExportBothSides, Targets: advice.Targets{Path: advice.BothSidesDir}}
 		export.Forecast.Condition = advice.AfterStoppingProducers
-		return []advice.Step{export, stop, resume}
+		return append(o.keepQuorum(s), export, stop, resume)
 	}
 
 	if o.Phase == Electing {
@@ -66,6 +66,20 @@ func (o *Outstanding) DueElection(s *kafka.Snapshot) []advice.Step {
 		return []advice.Step{{Kind: advice.Failover, Targets: advice.Targets{Racks: racks}, Forecast: forecast}}
 	}
 	return nil
+}
+
+// keepQuorum returns the step that starts the offline controllers, if the quorum would otherwise be lost when the
+// brokers that returned early are shut down.
+func (o *Outstanding) keepQuorum(s *kafka.Snapshot) []advice.Step {
+	if s.Quorum == nil || health.QuorumSurvives(s, o.ReturnedEarly) {
+		return nil
+	}
+	offline := lo.FilterMap(s.Quorum.Voters, func(v kafka.Voter, _ int) (int32, bool) {
+		return v.ID, !v.Alive && !slices.Contains(o.Awaited, v.ID)
+	})
+	start := advice.Step{Kind: advice.StartControllers, Targets: advice.Targets{Controllers: offline}}
+	start.Forecast.Condition = o.StartCondition()
+	return []advice.Step{start}
 }
 
 // Steps returns the next steps of the recovery, other than starting brokers. 'status' and the recovery commands all

@@ -32,14 +32,17 @@ func SoleCopies(diverged []DivergedReplica, open *state.State) []string {
 // KeepSoleCopies returns the procedure that preserves the records found by [SoleCopies]. It elects the observers if
 // possible, and otherwise exports their entire logs. The arguments are the same as for [ElectDiverged].
 func KeepSoleCopies(s *kafka.Snapshot, diverged []DivergedReplica, scope advice.Targets) advice.Procedure {
-	// The diverged replicas of other partitions must not prevent the election, so also try without them.
-	open, _ := state.Load(s) // the caller reports a damaged note
-	names := SoleCopies(diverged, open)
-	sole := lo.Filter(diverged, func(d DivergedReplica, _ int) bool { return slices.Contains(names, d.String()) })
-	for _, candidates := range [][]DivergedReplica{diverged, sole} {
-		if steps := ElectDiverged(s, candidates, scope); steps != nil {
-			return advice.Procedure{Goal: advice.KeepSoleCopies, Steps: steps}
-		}
+	steps := ElectDiverged(s, diverged, scope)
+	if steps == nil {
+		// The diverged replicas of other partitions must not prevent the rescue, so leave those partitions as they are.
+		open, _ := state.Load(s) // the caller reports a damaged note
+		names := SoleCopies(diverged, open)
+		sole := lo.Filter(diverged, func(d DivergedReplica, _ int) bool { return slices.Contains(names, d.String()) })
+		selection := lo.Map(sole, func(d DivergedReplica, _ int) string { return operate.PartitionArgument(d.PartitionID) })
+		steps = ElectDiverged(s, sole, advice.Targets{Partitions: slices.Compact(selection), Path: scope.Path})
+	}
+	if steps != nil {
+		return advice.Procedure{Goal: advice.KeepSoleCopies, Steps: steps}
 	}
 
 	scope.EmptyObservers = true
