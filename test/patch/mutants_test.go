@@ -283,11 +283,12 @@ func everyMutant(known []evidence.MutantResult) []evidence.MutantResult {
 	return results
 }
 
-// 'make update' stores a new mutant as not run. That appears in the documentation, and blocks a release of this
-// project.
+// 'make update' stores a new mutant as not run, and all mutants after a change to the Java tests. That appears in the
+// documentation, and blocks a release of this project.
 func TestStoredResultListsEveryMutant(t *testing.T) {
 	var stored evidence.Mutation
 	require.NoError(t, evidence.LoadSuite(evidenceDir, &stored))
+	forgetIfTestsChanged(t, &stored)
 	stored.Results = everyMutant(stored.Results)
 	text, err := evidence.MarshalSuite(stored)
 	require.NoError(t, err)

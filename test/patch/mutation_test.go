@@ -144,14 +144,19 @@ func openMutationResults(t *testing.T) *mutationResults {
 		r.Patches = append(r.Patches, testedPatch(t, version, plan))
 	}
 
-	var err error
-	r.Tests, err = dirhash.HashDir("testdata/java", "", dirhash.DefaultHash)
-	require.NoError(t, err)
-	if stored.Tests != r.Tests {
-		stored.Results = nil
-	}
+	forgetIfTestsChanged(t, &stored)
+	r.Tests = stored.Tests
 	r.Results = everyMutant(stored.Reusable(r.Patches))
 	return r
+}
+
+// forgetIfTestsChanged discards results that were obtained with other Java tests than the present ones.
+func forgetIfTestsChanged(t *testing.T, stored *evidence.Mutation) {
+	digest, err := dirhash.HashDir("testdata/java", "", dirhash.DefaultHash)
+	require.NoError(t, err)
+	if stored.Tests != digest {
+		stored.Tests, stored.Results = digest, nil
+	}
 }
 
 // of returns the result of one of the mutants.

@@ -21,7 +21,10 @@ again. The others can be older than the patch. Each page gives the commit, and t
 
 // renderIndex renders the index page. Every figure on it is computed from the stored results.
 func (inv *Inventory) renderIndex() (string, error) {
-	runs := inv.Runs.Latest()
+	var runs Runs
+	for _, c := range claims {
+		runs = append(runs, inv.Runs.OfScenario(c.scenario).Latest()...)
+	}
 	guarantees, err := claimsTable(runs)
 	if err != nil {
 		return "", err
@@ -87,8 +90,12 @@ func (inv *Inventory) overview() *report.Table {
 func (inv *Inventory) problems() []string {
 	var items []string
 	for _, r := range inv.Experiments {
+		title := experimentLink(r)
+		if r.Staleness != evidence.Fresh {
+			title += " (an earlier run)"
+		}
 		for _, miss := range r.Report.Misses() {
-			items = append(items, fmt.Sprintf("%s. %s", experimentLink(r), miss))
+			items = append(items, fmt.Sprintf("%s. %s", title, miss))
 		}
 	}
 	for _, s := range inv.Suites {

@@ -173,6 +173,7 @@ func TestClaimsQuoteTheWorstRun(t *testing.T) {
 	failed := recovery(scenario.Fail, 100)
 	stale := slow
 	stale.Staleness = evidence.PatchChanged
+	other := Run{Run: evidence.Run{Plan: newPlan(t, "S1")}}
 	for _, tc := range []struct {
 		name string
 		runs Runs
@@ -183,6 +184,7 @@ func TestClaimsQuoteTheWorstRun(t *testing.T) {
 		{name: "a failed run hides the figure", runs: Runs{good, failed, good}, want: "| **not shown: fail** |"},
 		{name: "a current run is preferred", runs: Runs{stale, good}, want: "| 1.2 s |"},
 		{name: "a stale run is labeled", runs: Runs{stale}, want: evidence.PatchChanged.Notice()},
+		{name: "a current run of another scenario hides nothing", runs: Runs{stale, other}, want: "| 1.9 s |"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			assert.Contains(t, renderIndex(t, tc.runs...), tc.want)
