@@ -26,7 +26,8 @@ import org.apache.kafka.common.serialization.ByteArraySerializer;
  *
  * <p>The key "rate" starts a producer, "consumer.group.id" a member of that group, and "offsets" a consumer that starts
  * at the given offset of each partition. Each prints "ack" or "read", followed by the record's partition and number,
- * the time at which it was sent, and the present time. Times are Unix milliseconds.
+ * the time at which it was sent, and the present time. Times are Unix milliseconds. A client that ends with an
+ * exception prints "crash".
  */
 public class Application {
     private static final AtomicLong NUMBERS = new AtomicLong();
@@ -38,6 +39,7 @@ public class Application {
     private final int partitions;
 
     public static void main(String[] args) throws Exception {
+        Thread.setDefaultUncaughtExceptionHandler((thread, error) -> System.out.print("crash " + error + "\n"));
         Path file = Path.of(args[0]);
         while (true) {
             String text = Files.readString(file);

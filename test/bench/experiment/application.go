@@ -36,6 +36,7 @@ type eventKind string
 const (
 	acknowledged eventKind = "ack"
 	received     eventKind = "read"
+	crashed      eventKind = "crash"
 )
 
 // event says that a record was acknowledged or received. Times are Unix milliseconds.
@@ -97,6 +98,9 @@ func (a *application) events(kind eventKind) []event {
 func (a *application) parse(line string) {
 	word, fields, _ := strings.Cut(line, " ")
 	kind := eventKind(word)
+	if kind == crashed {
+		check(fmt.Errorf("%s has crashed: %s", filepath.Base(a.path), fields))
+	}
 	if kind != acknowledged && kind != received {
 		return
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"observer-patch/internal/errkind"
 	"observer-patch/internal/localkafka"
 )
 
@@ -89,7 +90,11 @@ func (c *twoCopies) switchBack() failback {
 	began := time.Now()
 	check(c.command("salvage", "--export-dir", c.exportDir()))
 	check(c.source.Await(c.ctx, waitTimeout, "east has caught up, and leads", func(context.Context) error {
-		return c.command("switchover", "--failback") // it refuses while a replica is behind
+		err := c.command("switchover", "--failback")
+		if errkind.Of(err) != errkind.Refused { // it refuses while a replica is behind
+			check(err)
+		}
+		return err
 	}))
 	moved := time.Now()
 	total := moved.Sub(began) + c.awaitAllPartitions(a, acknowledged, moved)

@@ -72,7 +72,8 @@ whose replicas begin to catch up at once unless they have lost records. A *pause
 acknowledgments, or two reads, in a partition. For the observer, "salvage" exports the lost records, and
 "switchover --failback" makes east lead the topic and the groups, while the clients keep running. When MirrorMaker has
 copied the backlog, a script stops its producer until the rest has arrived, and then gives it east's address. Moving
-its groups is left out.
+its groups is left out. Two things count against the observer: only its application also reads across the link, and
+its time includes all of "switchover", although east accepts writes before that command exits.
 
 MirrorMaker cannot truncate east's diverged topic, which leaves two ways. With IdentityReplicationPolicy, applications
 know one topic, which is created anew and copied back as a whole. With the default policy, they read two topics, and

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/errkind"
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework/clitest"
 )
@@ -68,8 +69,11 @@ func (c *linkedSites) command(args ...string) error {
 	result := clitest.RunContext(c.ctx, args...)
 	c.env.Log.Info("command", "name", args[0], "exit", result.Code, "took", time.Since(began))
 	c.env.Log.Debug("output", "stdout", result.Stdout, "stderr", result.Stderr)
-	if result.Code != exit.Done {
-		return fmt.Errorf("%s exited with %d:\n%s", args[0], result.Code, result.Output())
+	switch result.Code {
+	case exit.Done:
+		return nil
+	case exit.Refused:
+		return errkind.Refused.Errorf("%s was refused:\n%s", args[0], result.Output())
 	}
-	return nil
+	return fmt.Errorf("%s exited with %d:\n%s", args[0], result.Code, result.Output())
 }
