@@ -177,7 +177,7 @@ func (d comparisonData) isFailbackComplete(way string) bool {
 	written := d.inAllProfiles(way, "new MB")
 	transferred := d.inAllProfiles(way, "failback MB")
 	covers := func(transferred, written float64) bool { return transferred >= written && written > 0 }
-	return len(written) >= comparisonTrials && slices.EqualFunc(transferred, written, covers)
+	return len(written) >= comparisonTrials*len(lossProfiles) && slices.EqualFunc(transferred, written, covers)
 }
 
 // effectOfGap describes how the results differ with and without an offset gap.
