@@ -81,7 +81,7 @@ func (d comparisonData) summaryChart() chart {
 	short := func(r summaryRow, _ int) (string, bool) { return r.short, r.short != "" }
 	rows := lo.KeyBy(d.summary(), func(r summaryRow) string { return r.short })
 	return chart{
-		unit:     "percent of the higher median (lower is better)",
+		unit:     "percent of the higher median",
 		groups:   lo.FilterMap(d.summary(), short),
 		series:   replicators,
 		value:    func(name, via string) float64 { return rows[name].median(via) },
