@@ -3,6 +3,9 @@ site_name: observer-patch
 site_description: Observer replicas for Apache Kafka
 docs_dir: docs
 site_dir: bin/site
+# A copy of embed.go in bin/ would not compile, and would break every Go command that uses ./...
+exclude_docs: |
+  *.go
 use_directory_urls: false # works from a directory, too
 theme:
   name: material

@@ -24,7 +24,7 @@ build-lab:
 # because the documentation quotes files that the other packages generate.
 USES_GOLDEN = {{range .TestImports}}{{.}} {{end}}{{range .XTestImports}}{{.}} {{end}}{{.ImportPath}}
 regenerate:
-	$(GO) test -short -vet=off $$($(GO) list -f '$(USES_GOLDEN)' ./... | \
+	imports=$$($(GO) list -f '$(USES_GOLDEN)' ./...) && $(GO) test -short -vet=off $$(echo "$$imports" | \
 	  awk '/framework\/golden / && $$NF !~ /test\/docs$$/ { print $$NF }') -update
 	TIER= $(GO) test -vet=off -run Generated ./test/docs -update
 
