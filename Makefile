@@ -95,6 +95,8 @@ bench: GOMEMLIMIT = off
 bench: build
 	ci/prerequisites gradle >/dev/null
 	ci/bench $(TOOL) $(OBSERVERCTL) $(GO)
+	$(GO) test -timeout 1h -run '^$$' -bench Fallback -benchtime 3x ./test/bench/release
+	@echo "After Kafka's own build has failed, apply may take 15 s longer than with --source maven."
 	$(GO) test -timeout 1h -run '^$$' -bench Release -benchtime 1x ./test/bench/release
 	@echo 'The limits are 3 s for an unchanged recipe, and 1.2 times the duration of "image" for a new base.'
 	$(GO) test -timeout 1h -run '^$$' -bench DemoUp -benchtime 1x ./test/e2e/tutorial

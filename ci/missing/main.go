@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"testing/fstest"
 
@@ -18,7 +19,8 @@ func main() {
 	}
 
 	generatedBuild := gradle.Compiler{Tree: &source.Tree{FS: fstest.MapFS{}}}
-	if _, err := generatedBuild.FindJDK(everyKafka); err != nil {
+	jdk, err := generatedBuild.FindJDK(everyKafka)
+	if err != nil || generatedBuild.CheckInstallation(context.Background(), jdk) != nil {
 		fmt.Println("gradle")
 	}
 }

@@ -100,7 +100,8 @@ func TestExtraPatchWithGradle(t *testing.T) {
 	tier.Shard(t, "backports")
 	f := javaFix(t)
 	b := f.start()
-	b.UseGradle(gradle.Options{LogFile: filepath.Join(t.TempDir(), "gradle.log")})
+	options := gradle.Options{LogFile: filepath.Join(t.TempDir(), "gradle.log")}
+	b.UseGradle(pipeline.CrossCheck{Options: options, Required: true})
 	f.buildAndVerify(b)
 	assert.Positive(t, b.GradleClasses)
 }

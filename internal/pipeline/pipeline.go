@@ -22,7 +22,6 @@ import (
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/pipeline/compile"
-	"observer-patch/internal/pipeline/gradle"
 	"observer-patch/internal/upstream"
 	"observer-patch/internal/upstream/source"
 	"observer-patch/internal/upstream/versions"
@@ -106,12 +105,12 @@ type Build struct {
 	// Files maps the name of each file in the bundle to its content.
 	Files map[string][]byte
 
-	config        *Pipeline
-	next          Stage
-	gradleOptions *gradle.Options
-	direct        *compile.Result
-	whole         *compile.Result // Gradle's output, or nil if Gradle did not run
-	jarDir        string
+	config     *Pipeline
+	next       Stage
+	crossCheck *CrossCheck // nil for a build without Gradle
+	direct     *compile.Result
+	whole      *compile.Result // Gradle's output, or nil if Gradle did not run
+	jarDir     string
 }
 
 // Start returns a build on which no stage has run. The caller closes it.
@@ -120,14 +119,12 @@ func (p *Pipeline) Start(target versions.Target) *Build {
 	b.Target = target
 	b.Tool = p.Tool
 	b.Log = p.Log
+	b.Gradle.Build = compile.NoBuild
 	b.ExtraPatches = p.ExtraPatches
 	b.CustomPatch = p.CustomPatch != nil
 	b.ExtraNames = p.ExtraPatches.Names()
 	return b
 }
-
-// UseGradle adds Gradle to the Compile stage. Without it, a build runs no build script.
-func (b *Build) UseGradle(options gradle.Options) { b.gradleOptions = &options }
 
 // Close removes the build's temporary files.
 func (b *Build) Close() error { return os.RemoveAll(b.jarDir) }

@@ -14,8 +14,7 @@ import (
 // before any stage has run.
 func (b *Build) Request() cache.Record {
 	p := b.config
-	usesGradle := b.gradleOptions != nil
-	request := cache.Record{"build", b.Name(), toolDigest(), p.Catalog.Digest(), p.Upstream.Policy, usesGradle}
+	request := cache.Record{"build", b.Name(), toolDigest(), p.Catalog.Digest(), p.Upstream.Policy, b.requiresGradle()}
 	for _, extra := range p.ExtraPatches {
 		request = append(request, extra.Name, extra.SHA256())
 	}

@@ -4,22 +4,19 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-
-	"golang.org/x/sync/errgroup"
+	"sync"
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/jvm/toolchain"
 	"observer-patch/internal/patch"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/pipeline/compile"
-	"observer-patch/internal/pipeline/gradle"
 	"observer-patch/internal/pipeline/proof"
 	"observer-patch/internal/upstream"
 	"observer-patch/internal/upstream/cache"
@@ -137,7 +134,7 @@ func (b *Build) resolveInputs(ctx context.Context) error {
 	if len(b.ExtraPatches) > 0 {
 		want.Preferred = cmp.Or(want.Preferred, b.Target.Release.UpstreamJDK())
 	}
-	if b.JDK, err = b.findTools(ctx, want); err != nil {
+	if b.JDK, err = b.findJDK(ctx, want); err != nil {
 		return fmt.Errorf("%s: %w", b.Target, err)
 	}
 	if !b.JDK.Supported {
@@ -155,33 +152,6 @@ func (b *Build) resolveInputs(ctx context.Context) error {
 		return err
 	}
 	return b.ResolveLicenses(ctx, resolver)
-}
-
-// findTools selects the JDK, and checks that Gradle works with it if the build uses Gradle.
-func (b *Build) findTools(ctx context.Context, want toolchain.JDKRequirement) (toolchain.JDK, error) {
-	if b.gradleOptions == nil {
-		return toolchain.FindJDK(want)
-	}
-	cacheDir, err := cache.Dir()
-	if err != nil {
-		return toolchain.JDK{}, err
-	}
-	compiler := b.gradleCompiler(cacheDir)
-	jdk, err := compiler.FindJDK(want)
-	if err != nil {
-		return jdk, err
-	}
-	return jdk, compiler.CheckInstallation(ctx, jdk)
-}
-
-func (b *Build) gradleCompiler(cacheDir string) *gradle.Compiler {
-	return &gradle.Compiler{
-		Options:    *b.gradleOptions,
-		Tree:       b.Source,
-		CacheDir:   cacheDir,
-		Offline:    b.config.Upstream.Offline,
-		NoFallback: b.config.Upstream.Policy == upstream.OnlyGit,
-	}
 }
 
 func (b *Build) resolveLibraries(ctx context.Context) (err error) {
@@ -248,30 +218,24 @@ func (b *Build) compile(ctx context.Context) error {
 		b.CacheDir = filepath.Join(cacheDir, "unpatched")
 	}
 
-	compilers := []compile.Compiler{compile.Direct{}}
-	if b.gradleOptions != nil {
-		compilers = append(compilers, b.gradleCompiler(cacheDir))
-	}
-
-	run := compileConcurrently
+	run := b.compileConcurrently
 	if len(b.ExtraPatches) > 0 { // Gradle must also build the affected files that compile.Direct finds
-		run = compileSequentially
+		run = b.compileSequentially
 	}
 
-	results, err := run(ctx, compilers, b.Inputs)
-	if err != nil {
+	progress := b.startProgress()
+	defer progress.stop()
+	if err := run(ctx, progress); err != nil {
 		return fmt.Errorf("%s: %w", b.Name(), err)
 	}
 
-	b.direct = results[0]
-	b.Unconfined = results[0].Unconfined
-	b.InliningUnchecked = b.direct.InliningUnchecked && b.gradleOptions == nil
+	if b.whole != nil {
+		b.Gradle = b.whole.Gradle
+	}
+	b.InliningUnchecked = b.direct.InliningUnchecked && !b.Gradle.Ran()
+	b.Unconfined = b.direct.Unconfined
 	if len(b.Unconfined) > 0 {
 		b.Log.Warn("this system cannot fully sandbox the compilers", "retained", strings.Join(b.Unconfined, ", "))
-	}
-	if b.gradleOptions != nil {
-		b.whole = results[1]
-		b.Gradle = results[1].Gradle
 	}
 
 	if b.jarDir, err = os.MkdirTemp("", "observer-patch-jars-"); err != nil {
@@ -280,44 +244,32 @@ func (b *Build) compile(ctx context.Context) error {
 	return b.RepackJars(b.direct.Modules, b.jarDir)
 }
 
-// compileConcurrently runs the compilers concurrently. An error cancels the other compilers, unless it is a failed
-// Gradle build. In that case [compile.Direct] continues, because it reports which hunk caused a compile error.
-func compileConcurrently(
-	ctx context.Context, compilers []compile.Compiler, in compile.Inputs,
-) ([]*compile.Result, error) {
-	results := make([]*compile.Result, len(compilers))
-	var gradleErr error
-	group, ctx := errgroup.WithContext(ctx)
-	for i, compiler := range compilers {
-		group.Go(func() (err error) {
-			results[i], err = compiler.Compile(ctx, in)
-			if _, ok := errors.AsType[*gradle.BuildError](err); ok {
-				gradleErr = err
-				err = nil
-			}
-			return err
-		})
-	}
+// compileConcurrently runs both compilers at the same time. If Gradle fails, [compile.Direct] continues, and its error
+// takes precedence, because it reports which hunk caused a compile error.
+func (b *Build) compileConcurrently(ctx context.Context, progress *progress) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 
-	err := group.Wait()
-	return results, cmp.Or(err, gradleErr)
+	var gradleErr, directErr error
+	var gradle sync.WaitGroup
+	gradle.Go(func() { b.whole, gradleErr = b.runGradle(ctx, b.Inputs, progress) })
+	if b.direct, directErr = (compile.Direct{}).Compile(ctx, b.Inputs); directErr != nil {
+		cancel()
+	}
+	gradle.Wait()
+	return cmp.Or(directErr, gradleErr)
 }
 
-// compileSequentially runs the compilers in order. Each compiler also receives the unpatched files that the previous
-// compiler found to be affected by the patches.
-func compileSequentially(
-	ctx context.Context, compilers []compile.Compiler, in compile.Inputs,
-) ([]*compile.Result, error) {
-	var results []*compile.Result
-	for _, compiler := range compilers {
-		result, err := compiler.Compile(ctx, in)
-		if err != nil {
-			return nil, err
-		}
-		results = append(results, result)
-		in.Tree = treeOf(result)
+// compileSequentially runs [compile.Direct] first, and also gives Gradle the unpatched files that it found to be
+// affected by the patches.
+func (b *Build) compileSequentially(ctx context.Context, progress *progress) (err error) {
+	if b.direct, err = (compile.Direct{}).Compile(ctx, b.Inputs); err != nil {
+		return err
 	}
-	return results, nil
+	in := b.Inputs
+	in.Tree = treeOf(b.direct)
+	b.whole, err = b.runGradle(ctx, in, progress)
+	return err
 }
 
 // treeOf returns the source files of a result: the patched files and the other files that they affect.
@@ -351,6 +303,7 @@ func (b *Build) verifyClasses(ctx context.Context) (err error) {
 	if b.Verdict, err = proof.Prove(modules, jars, bundle.PropertiesEntry); err != nil {
 		return err
 	}
+	b.Verdict.Gradle = b.Gradle
 	if err := b.checkLevel(); err != nil {
 		return err
 	}

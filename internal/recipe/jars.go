@@ -12,6 +12,7 @@ import (
 	"observer-patch/internal/pipeline"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/pipeline/gradle"
+	"observer-patch/internal/textutil"
 )
 
 func bundleDigest(files map[string][]byte) string { return digestOf(bundle.Sums(files)) }
@@ -140,12 +141,10 @@ func (r *releaseRun) startBuild() *pipeline.Build {
 
 	build := r.Pipeline.Start(r.Recipe.target)
 	if r.Recipe.Gradle {
-		build.UseGradle(gradle.Options{
-			SigningKey: r.KeyFile,
-			LogFile:    r.gradleLog(),
-			OnFallback: func(reason string) {
-				r.Pipeline.Log.Warn("the tree's own Gradle build cannot run; using the generated build", "reason", reason)
-			},
+		build.UseGradle(pipeline.CrossCheck{
+			Options:  gradle.Options{SigningKey: r.KeyFile, LogFile: r.gradleLog()},
+			Required: true,
+			Progress: func(status string) { fmt.Fprintln(r.Progress, "Compiling", textutil.Sanitize(status)) },
 		})
 	}
 	return build

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"sync/atomic"
 	"time"
 )
 
@@ -20,15 +21,25 @@ type Watchdog struct {
 	cancel context.CancelCauseFunc
 	timer  *time.Timer
 	limit  time.Duration
+	// disarmed is set by Disarm.
+	disarmed atomic.Bool
 }
 
 // Watch returns a context that is canceled once limit has passed without a call of [Watchdog.Reset]. The caller must
 // call [Watchdog.Stop].
 func Watch(parent context.Context, limit time.Duration) (context.Context, *Watchdog) {
 	ctx, cancel := context.WithCancelCause(parent)
-	timer := time.AfterFunc(limit, func() { cancel(fmt.Errorf("%w for %s", ErrStalled, limit)) })
-	return ctx, &Watchdog{ctx: ctx, cancel: cancel, timer: timer, limit: limit}
+	w := &Watchdog{ctx: ctx, cancel: cancel, limit: limit}
+	w.timer = time.AfterFunc(limit, func() {
+		if !w.disarmed.Load() {
+			cancel(fmt.Errorf("%w for %s", ErrStalled, limit))
+		}
+	})
+	return ctx, w
 }
+
+// Disarm keeps the watchdog from expiring, without canceling its context.
+func (w *Watchdog) Disarm() { w.disarmed.Store(true) }
 
 // Reset records that the transfer has made progress.
 func (w *Watchdog) Reset() { w.timer.Reset(w.limit) }

@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"sync"
 	"unicode"
 
 	"golang.org/x/term"
@@ -47,14 +48,19 @@ func IsTerminal(w io.Writer) bool {
 // eraseLine moves the cursor to the start of its line, and erases that line (ECMA-48, EL).
 const eraseLine = "\r\x1b[K"
 
-// Progress is a status line. It is rewritten in place on a terminal; elsewhere each change is a new line.
+// Progress is a status line. It is rewritten in place on a terminal; elsewhere each change is a new line. It is
+// safe for concurrent use.
 type Progress struct {
-	Out  io.Writer
+	Out io.Writer
+
+	mu   sync.Mutex
 	last string
 }
 
 // Show replaces the line with the sanitized text.
 func (p *Progress) Show(text string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	text = Sanitize(text)
 	if text == p.last {
 		return
@@ -70,6 +76,20 @@ func (p *Progress) Show(text string) {
 
 // Clear removes the line.
 func (p *Progress) Clear() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.clear()
+}
+
+// Println replaces the line with a permanent line of sanitized text.
+func (p *Progress) Println(text string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.clear()
+	fmt.Fprintln(p.Out, Sanitize(text))
+}
+
+func (p *Progress) clear() {
 	if p.last != "" && IsTerminal(p.Out) {
 		fmt.Fprint(p.Out, eraseLine)
 	}

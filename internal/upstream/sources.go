@@ -90,7 +90,7 @@ func (c *Client) Fetch(ctx context.Context, r versions.Release, scope Scope) (*s
 		}
 	}
 
-	tree, mavenErr := c.fromMaven(ctx, r, scope)
+	tree, mavenErr := c.FetchFromMaven(ctx, r, scope)
 	if c.Policy == OnlyMaven || isFinal(mavenErr) {
 		return tree, mavenErr
 	}
@@ -112,12 +112,13 @@ func (c *Client) Fetch(ctx context.Context, r versions.Release, scope Scope) (*s
 // FetchLocked is like [Client.Fetch], but uses Maven regardless of the policy if versions.lock does not pin the tag.
 func (c *Client) FetchLocked(ctx context.Context, r versions.Release, scope Scope) (*source.Tree, error) {
 	if c.LockedCommit(r) == "" {
-		return c.fromMaven(ctx, r, scope)
+		return c.FetchFromMaven(ctx, r, scope)
 	}
 	return c.Fetch(ctx, r, scope)
 }
 
-func (c *Client) fromMaven(ctx context.Context, r versions.Release, scope Scope) (*source.Tree, error) {
+// FetchFromMaven returns the tree of Maven's sources jars, regardless of the policy.
+func (c *Client) FetchFromMaven(ctx context.Context, r versions.Release, scope Scope) (*source.Tree, error) {
 	if !slices.Contains(r.Sources, "maven") {
 		return nil, fmt.Errorf("no sources of %s in Maven", r)
 	}

@@ -75,8 +75,8 @@ type Contents struct {
 	License []byte
 	// Unconfined lists the privileges that the sandbox of javac and scalac could not drop on this system.
 	Unconfined []string
-	// Gradle is nil if Gradle did not run.
-	Gradle  *compile.GradleRun
+	// Gradle describes the build that has checked the jars, or says that there was none.
+	Gradle  compile.GradleRun
 	Verdict *proof.Verdict
 	// Natives lists the native libraries inside jars, for the arm64 check.
 	Natives Natives

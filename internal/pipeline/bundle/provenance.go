@@ -83,8 +83,8 @@ type Internal struct {
 	Scalac       string `json:"scalac,omitempty"`
 	// Commit is the git commit of the sources; empty if they did not come from git.
 	Commit string `json:"commit,omitempty"`
-	// Gradle describes the Gradle build that produced the same classes; nil if none ran.
-	Gradle *compile.GradleRun `json:"gradle,omitempty"`
+	// Gradle describes the Gradle build that produced the same classes, or says that none ran.
+	Gradle compile.GradleRun `json:"gradle"`
 	// Unconfined lists the privileges that the build host could not drop for the compilers.
 	Unconfined []string `json:"unconfined,omitempty"`
 }
@@ -189,11 +189,8 @@ func readProvenance(data []byte) (Statement, error) {
 		"the version of the builder": statement.Tool(),
 		"the version of the jdk":     definition.Internal.JDK.Version,
 		"the commit":                 definition.Internal.Commit,
-	}
-
-	if g := definition.Internal.Gradle; g != nil {
-		words["the version of Gradle"] = g.Version
-		words["the Gradle build"] = g.Build
+		"the version of Gradle":      definition.Internal.Gradle.Version,
+		"the Gradle build":           definition.Internal.Gradle.Build,
 	}
 
 	for i, extra := range definition.External.With {

@@ -20,6 +20,7 @@ func (c *Contents) CopyBuildEnvironment(claimed Statement) {
 	c.JDK.Version = d.Internal.JDK.Version
 	c.JDK.Vendor = d.Internal.JDK.Vendor
 	c.Gradle = d.Internal.Gradle
+	c.Verdict.Gradle = c.Gradle
 	c.Unconfined = d.Internal.Unconfined
 
 	for i := range c.Verdict.Toolchain {

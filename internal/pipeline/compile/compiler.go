@@ -1,20 +1,14 @@
 package compile
 
 import (
-	"context"
 	"slices"
 
 	"observer-patch/internal/upstream/maven"
 	"observer-patch/internal/upstream/versions"
 )
 
-// Compiler turns patched sources into class files. [Direct] compiles only the patched files; package gradle
-// compiles whole modules. For the same inputs, both produce the same bytes.
-type Compiler interface {
-	Compile(ctx context.Context, in Inputs) (*Result, error)
-}
-
-// Result is the output of a [Compiler].
+// Result is the output of a compiler. [Direct] compiles only the patched files; package gradle compiles whole modules.
+// For the same inputs, both produce the same bytes.
 type Result struct {
 	// Modules lists the modules that the patch affects, in dependency order. The Gradle compiler sets only their Name and
 	// Patched.Classes.
@@ -25,15 +19,15 @@ type Result struct {
 	// copy may have been missed. The search for such copies covers only the Scala files that mention both the method and
 	// its class.
 	InliningUnchecked bool
-	// Gradle is nil if the compiler was [Direct].
-	Gradle *GradleRun
+	// Gradle is the zero value if the compiler was [Direct].
+	Gradle GradleRun
 }
 
 // GradleRun describes a run of Gradle, as the provenance records it.
 type GradleRun struct {
 	// Version is what 'gradle --version' reported, such as "8.10.2".
-	Version string `json:"version"`
-	// Build is TreeBuild or GeneratedBuild.
+	Version string `json:"version,omitempty"`
+	// Build is TreeBuild, GeneratedBuild or NoBuild.
 	Build string `json:"build"`
 	// Unconfined lists the privileges that Gradle's sandbox could not drop on this system.
 	Unconfined []string `json:"unconfined,omitempty"`
@@ -43,7 +37,11 @@ type GradleRun struct {
 const (
 	TreeBuild      = "source-tree" // the build scripts that came with the sources
 	GeneratedBuild = "generated"   // written by this tool for sources without build scripts
+	NoBuild        = "none"        // Gradle did not run, so no second compiler has checked the jars
 )
+
+// Ran reports whether Gradle has built the sources.
+func (r GradleRun) Ran() bool { return r.Build == TreeBuild || r.Build == GeneratedBuild }
 
 // Options returns the compiler options of a module.
 func (in Inputs) Options(module string) Options {

@@ -21,7 +21,7 @@ import (
 	"observer-patch/internal/upstream/versions"
 )
 
-// Inputs are the inputs of a [Compiler].
+// Inputs are the inputs of a compiler.
 type Inputs struct {
 	Target versions.Target
 	// Tree holds the touched files before and after patching.
@@ -72,10 +72,10 @@ type Module struct {
 	Removed []string
 }
 
-// Direct is the [Compiler] that runs javac and scalac on the patched files, against the published jars.
+// Direct is the compiler that runs javac and scalac on the patched files, against the published jars.
 type Direct struct{}
 
-// Compile implements [Compiler]. It compiles the touched files with and without the patch, and computes the changes
+// Compile compiles the touched files with and without the patch, and computes the changes
 // to each jar. Compile errors and new warnings are returned as an [*Error]. A file outside the patchable modules is
 // an [errkind.Refused] error.
 func (Direct) Compile(ctx context.Context, in Inputs) (*Result, error) {

@@ -16,18 +16,22 @@ var (
 	possibleVariable = regexp.MustCompile(`(?:["']|env(?:\(\))?\.)([A-Za-z]\w*)`)
 )
 
-// sandboxAdvice returns one line that explains how to pass a credential to Gradle, if the failed build's output or the
-// user's init scripts suggest that the sandbox withheld a credential. Otherwise it returns "".
+// sandboxAdvice returns a line break and a line that explains how to pass a credential to Gradle, if the failed build's
+// output or the user's init scripts suggest that the sandbox withheld a credential. Otherwise it returns "".
 func (w *workspace) sandboxAdvice(output string) string {
+	if !w.Tree.HasBuild {
+		return "" // the generated build uses none of the user's settings
+	}
+
 	withheld := "most environment variables"
 	if names := w.withheldVariables(); len(names) > 0 {
 		withheld += ", including " + strings.Join(names, " and ") + " from your init scripts"
 	} else if !loginError.MatchString(output) {
 		return ""
 	}
-	return "To keep your secrets from build plugins, Gradle runs in a sandbox with its own home directory and without " +
-		withheld + ". To pass a credential, use a variable whose name starts with GRADLE_ or ORG_GRADLE_PROJECT_, " +
-		"or put it in " + filepath.Join(userHome(), "gradle.properties")
+	return "\nTo keep your secrets from build plugins, Gradle runs in a sandbox with its own home directory and " +
+		"without " + withheld + ". To pass a credential, use a variable whose name starts with GRADLE_ or " +
+		"ORG_GRADLE_PROJECT_, or put it in " + filepath.Join(userHome(), "gradle.properties")
 }
 
 // withheldVariables returns the sorted names of the environment variables that the user's init scripts mention, and

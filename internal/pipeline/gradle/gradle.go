@@ -16,7 +16,6 @@ import (
 	"os"
 	"path"
 	"strings"
-	"testing/fstest"
 
 	"observer-patch/internal/pipeline/compile"
 	"observer-patch/internal/upstream/source"
@@ -24,24 +23,19 @@ import (
 
 // Options configure a run of Gradle.
 type Options struct {
-	// Path is a Gradle executable or installation directory. If it is empty, the tree's wrapper is used. Without a
-	// wrapper, the Gradle on PATH is tried first, and then the Gradle that ci/prerequisites installed.
+	// Path is a Gradle executable or installation directory. If it is empty, the tree's wrapper is used. A tree without a
+	// wrapper uses the first suitable Gradle on PATH, from ci/prerequisites, or from an earlier download by a wrapper.
 	Path string
-	// Install, if not nil, installs Gradle on PATH or in the cache. It is called only if the build needs an installed
-	// Gradle and finds no usable one.
+	// Install, if not nil, installs Gradle on PATH or in the cache. It is called only if the build finds no usable one.
 	Install func(context.Context) error
-	// OnFallback, if not nil, is called with a one-line reason before falling back to the generated build.
-	OnFallback func(reason string)
 	// SigningKey is the path of a key that Gradle must not read. If it is set and this system cannot confine Gradle,
 	// the build fails with an [errkind.Refused] error before Gradle starts.
 	SigningKey string
-	// LogFile receives all of Gradle's output. Unless it is empty, it is kept even if the build fails.
+	// LogFile is the file to which Gradle's output is appended. Unless it is empty, it is kept even if the build fails.
 	LogFile string
-	// Progress, if not nil, is called with the path of each task that Gradle reports, such as ":core:compileScala".
-	Progress func(task string)
 }
 
-// Compiler is the [compile.Compiler] that runs Gradle.
+// Compiler runs Gradle on one source tree.
 type Compiler struct {
 	Options
 	// Tree holds the unpatched sources.
@@ -50,68 +44,19 @@ type Compiler struct {
 	CacheDir string
 	// Offline denies network access to a tree's own build. The generated build is always offline.
 	Offline bool
-	// NoFallback disables falling back to the generated build when the tree's own build cannot run.
-	NoFallback bool
+	// OnTask, if not nil, is called with the path of each task that Gradle reports, such as ":core:compileScala".
+	OnTask func(task string)
 }
 
 // Compile builds the modules that the patch touches and returns all their classes. No process outlives the call,
-// even if ctx is canceled. If Gradle runs and fails, the error is a [*BuildError].
-//
-// If the tree's own build cannot download a dependency, or its wrapper is too old for the JDK, Compile falls back to
-// the generated build.
+// even if ctx is canceled. If there is no Gradle that can run the build, the error wraps [ErrUnavailable].
 func (c *Compiler) Compile(ctx context.Context, in compile.Inputs) (_ *compile.Result, err error) {
-	log, err := createLog(c.LogFile)
+	log, err := openLog(c.LogFile)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, closeLog(log, err != nil)) }()
 
-	result, err := c.build(ctx, in, log)
-	if ctx.Err() != nil || !c.mayFallBack(err) {
-		return result, err
-	}
-	if c.OnFallback != nil {
-		c.OnFallback(unavailableReason(err))
-	}
-
-	sources, fallbackErr := sourcesOf(c.Tree, in.Modules())
-	if fallbackErr != nil {
-		return result, fallbackError(err, fallbackErr)
-	}
-
-	generated := *c
-	generated.Tree = sources
-	result, fallbackErr = generated.build(ctx, in, log)
-	return result, fallbackError(err, fallbackErr)
-}
-
-func (c *Compiler) mayFallBack(err error) bool {
-	return c.Tree.HasBuild && !c.NoFallback && unavailableReason(err) != ""
-}
-
-// sourcesOf returns a copy of tree that contains only the main Java and Scala sources of the given modules.
-func sourcesOf(tree *source.Tree, modules []string) (*source.Tree, error) {
-	files := fstest.MapFS{}
-	for _, module := range modules {
-		err := fs.WalkDir(tree.FS, module+"/src/main", func(name string, d fs.DirEntry, err error) error {
-			language := strings.TrimPrefix(path.Ext(name), ".")
-			isCompiled := language == "java" || language == "scala"
-			if err != nil || d.IsDir() || !isCompiled {
-				return err
-			}
-			text, err := fs.ReadFile(tree.FS, name)
-			files[name] = &fstest.MapFile{Data: text, Mode: 0o644}
-			return err
-		})
-		if err != nil && !errors.Is(err, fs.ErrNotExist) { // the patch may add all files of a module
-			return nil, err
-		}
-	}
-	return &source.Tree{FS: files}, nil
-}
-
-// build runs Gradle once, in a workspace of its own.
-func (c *Compiler) build(ctx context.Context, in compile.Inputs, log *os.File) (_ *compile.Result, err error) {
 	w, err := newWorkspace(c, in.JDK, log)
 	if err != nil {
 		return nil, err
@@ -134,7 +79,7 @@ func (c *Compiler) build(ctx context.Context, in compile.Inputs, log *os.File) (
 	}
 
 	version := cmp.Or(versionIn(versionLine, string(output.Stdout)), found.version)
-	run := &compile.GradleRun{Version: version, Build: compile.GeneratedBuild, Unconfined: output.Unconfined}
+	run := compile.GradleRun{Version: version, Build: compile.GeneratedBuild, Unconfined: output.Unconfined}
 	if c.Tree.HasBuild {
 		run.Build = compile.TreeBuild
 	}

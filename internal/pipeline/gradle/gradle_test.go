@@ -3,7 +3,6 @@ package gradle
 import (
 	"archive/zip"
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/base64"
 	"fmt"
@@ -27,9 +26,6 @@ import (
 	"observer-patch/test/framework/mounttest"
 	"observer-patch/test/framework/tier"
 )
-
-// Kafka is built with the source tree's Gradle wrapper if possible. The fallback is a generated build script that runs
-// with an installed Gradle.
 
 func TestMain(m *testing.M) { os.Exit(mounttest.Main(m)) }
 
@@ -87,11 +83,10 @@ func TestFindJDK(t *testing.T) {
 		// installed is the version of the installed Gradle, if any.
 		installed string
 		// locked is the JDK version that a lock file requires, or 0.
-		locked     int
-		only21     bool
-		noFallback bool
-		wantJDK    int
-		wantErr    string
+		locked  int
+		only21  bool
+		wantJDK int
+		wantErr string
 	}{
 		{name: "a recent wrapper takes the first JDK", wrapper: "8.10.2", wantJDK: 21},
 		{name: "a locked JDK overrides the search order", wrapper: "8.10.2", locked: 17, wantJDK: 17},
@@ -100,27 +95,11 @@ func TestFindJDK(t *testing.T) {
 		{name: "versions compare as numbers", installed: "8.10.2", wantJDK: 21},
 		{name: "an older Gradle is untested", installed: "8.8", wantErr: "needs 8.9 to 9.x"},
 		{name: "the next major version is untested", installed: "10.0.0-rc-1", wantErr: "needs 8.9 to 9.x"},
-		{
-			name:      "an old wrapper without JDK 17 falls back to the installed Gradle",
-			wrapper:   "8.2.1",
-			installed: "9.2.1",
-			only21:    true,
-			wantJDK:   21,
-		},
-		{name: "the fallback fails if no Gradle is installed", wrapper: "8.2.1", only21: true, wantErr: "help build"},
-		{
-			name:       "an old wrapper without JDK 17 fails if the fallback is disabled",
-			wrapper:    "8.2.1",
-			installed:  "9.2.1",
-			only21:     true,
-			noFallback: true,
-			wantErr:    "Gradle 8.2.1, which is too old",
-		},
+		{name: "an old wrapper cannot run without JDK 17", wrapper: "8.2.1", only21: true, wantErr: "8.2.1, which is too old"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			c := newCompiler(t, &source.Tree{FS: fstest.MapFS{}})
-			c.NoFallback = test.noFallback
 			if test.wrapper != "" {
 				c.Tree = treeWithWrapper(test.wrapper, "")
 			}
@@ -138,7 +117,10 @@ func TestFindJDK(t *testing.T) {
 			}
 
 			jdk, err := c.FindJDK(want)
+			require.NoError(t, err)
+			err = c.CheckInstallation(t.Context(), jdk)
 			if test.wantErr != "" {
+				require.ErrorIs(t, err, ErrUnavailable)
 				require.ErrorContains(t, err, test.wantErr)
 				return
 			}
@@ -150,58 +132,82 @@ func TestFindJDK(t *testing.T) {
 
 var onJDK21 = compile.Inputs{JDK: toolchain.JDK{Home: "/", Major: 21}}
 
-func TestFallback(t *testing.T) {
-	fails := func(output string) string { return "echo '" + output + "' >&2; exit 1" }
+func TestCause(t *testing.T) {
+	const (
+		notice  = "Picked up JAVA_TOOL_OPTIONS: -Dpassword=secret\n"
+		failure = notice + "warning: old Java\n\nFAILURE: Build failed.\n\n* What went wrong:\n"
+	)
 	tests := []struct {
-		name     string
-		version  string
-		wrapper  string
-		fallback bool
+		name   string
+		stderr string
+		code   int
+		want   string
 	}{
-		{name: "the wrapper is too old for the JDK", version: "8.2.1", fallback: true},
-		{name: "the wrapper's host is unknown", wrapper: fails("curl: (6) Could not resolve host"), fallback: true},
+		{name: "a summary", stderr: failure + "The daemon disappeared\n\n* Try:\n", want: "The daemon disappeared"},
 		{
-			name:     "the wrapper jar is an error page",
-			wrapper:  fails("Error: Could not find or load main class org.gradle.wrapper.GradleWrapperMain"),
-			fallback: true,
+			name:   "a summary with nested causes",
+			stderr: failure + "No plugin x.\n> Could not resolve x.\n   > Status code 503\n\n* Try:\n",
+			want:   "No plugin x. > Status code 503",
 		},
 		{
-			name:     "the distribution is throttled",
-			wrapper:  fails("java.io.IOException: HTTP response code: 429\n at org.gradle.wrapper.Download.download"),
-			fallback: true,
+			name:   "the wrapper continues without curl",
+			stderr: "gradlew: 118: curl: not found\n" + notice + "ClassNotFoundException: GradleWrapperMain\n",
+			want:   "gradlew: 118: curl: not found",
 		},
-		{name: "a plugin is unavailable", wrapper: fails("Plugin [id: x] was not found in any"), fallback: true},
-		{name: "a failed task causes no fallback", wrapper: fails("Execution failed for task :core:compileScala")},
-		{name: "a wrong checksum causes no fallback", wrapper: fails("Verification of Gradle distribution failed!")},
+		{name: "an exception", stderr: notice + "UnknownHostException: x\n\tat a.B\n", want: "UnknownHostException: x"},
+		{name: "a signal", stderr: "warning: old Java\n", code: -1, want: "the process was killed"},
+		{name: "no output", stderr: notice, code: 137, want: "exit code 137"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			c := newCompiler(t, treeWithWrapper(cmp.Or(test.version, "8.10.2"), test.wrapper))
-			announced := false
-			c.OnFallback = func(string) { announced = true }
-			installed := false
-			c.Install = func(context.Context) error {
-				installed = true
-				return installGradle(c, "9.2.1")
-			}
-
-			c.NoFallback = true
-			_, err := c.Compile(t.Context(), onJDK21)
-			require.Error(t, err)
-
-			c.NoFallback = false
-			result, err := c.Compile(t.Context(), onJDK21)
-			assert.Equal(t, test.fallback, announced)
-			assert.Equal(t, test.fallback, installed)
-			if !test.fallback {
-				require.Error(t, err)
-				return
-			}
-			require.NoError(t, err)
-			assert.Equal(t, compile.GeneratedBuild, result.Gradle.Build)
-			assert.Equal(t, "9.2.1", result.Gradle.Version)
+			assert.Equal(t, test.want, causeOf(toolchain.Result{Stderr: []byte(test.stderr), Code: test.code}))
 		})
 	}
+}
+
+// A tree without a build of its own uses the Gradle that the wrapper of an earlier, failed build has downloaded.
+func TestGradleFromWrapper(t *testing.T) {
+	tests := []struct {
+		name       string
+		version    string
+		isUnpacked bool
+		wantErr    error
+	}{
+		{name: "a complete download", version: "8.14.1", isUnpacked: true},
+		{name: "the wrapper was killed while unpacking", version: "8.14.1", wantErr: ErrUnavailable},
+		{name: "too old for the generated build", version: "8.6", isUnpacked: true, wantErr: ErrUnavailable},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			script := `dist=$GRADLE_USER_HOME/wrapper/dists/gradle-bin/hash
+				PATH=/usr/bin:/bin
+				mkdir -p $dist/gradle/bin $dist/gradle/lib
+				touch $dist/gradle/bin/gradle $dist/gradle/lib/gradle-launcher-` + test.version + ".jar\n"
+			if test.isUnpacked {
+				script += "touch $dist/gradle-bin.zip.ok\n"
+			}
+			c := newCompiler(t, treeWithWrapper(test.version, script+"exit 1"))
+			_, err := c.Compile(t.Context(), onJDK21)
+			require.ErrorAs(t, err, new(*BuildError))
+
+			c.Tree = &source.Tree{FS: fstest.MapFS{}}
+			for range 2 { // the download returns to the cache
+				result, err := c.Compile(t.Context(), onJDK21)
+				require.ErrorIs(t, err, test.wantErr)
+				if err == nil {
+					assert.Equal(t, test.version, result.Gradle.Version)
+				}
+			}
+		})
+	}
+}
+
+func TestInstallsMissingGradle(t *testing.T) {
+	c := newCompiler(t, &source.Tree{FS: fstest.MapFS{}})
+	c.Install = func(context.Context) error { return installGradle(c, "9.2.1") }
+	result, err := c.Compile(t.Context(), onJDK21)
+	require.NoError(t, err)
+	assert.Equal(t, "9.2.1", result.Gradle.Version)
 }
 
 func TestInstallsNoGradleThatItWouldNotUse(t *testing.T) {
@@ -229,6 +235,7 @@ func TestWrapperJarIsDownloadedOnce(t *testing.T) {
 	c := newCompiler(t, tree)
 	downloads := func(response []byte) bool {
 		tree.FS.(fstest.MapFS)["response"] = &fstest.MapFile{Data: response, Mode: 0o644}
+		c.LogFile = filepath.Join(t.TempDir(), "log")
 		_, err := c.Compile(t.Context(), onJDK21)
 		require.NoError(t, err)
 		log, err := os.ReadFile(c.LogFile)
@@ -267,27 +274,18 @@ func TestHardenedHost(t *testing.T) {
 	settings := "pluginManagement { repositories { maven { url = 'https://plugins.invalid' } } }\n" +
 		"plugins { id 'invalid.plugin' version '1' }\n"
 	tree.FS.(fstest.MapFS)["settings.gradle"] = &fstest.MapFile{Data: []byte(settings), Mode: 0o644}
-	c := &Compiler{Tree: tree, CacheDir: t.TempDir(), NoFallback: true}
+	c := &Compiler{Tree: tree, CacheDir: t.TempDir()}
 	c.LogFile = filepath.Join(t.TempDir(), "log")
 	t.Setenv("TMPDIR", temp)
 	t.Setenv("https_proxy", "http://me:s%5Cecret@"+proxy.Listener.Addr().String())
 
 	_, err = c.Compile(t.Context(), compile.Inputs{JDK: jdk})
-	require.NotEmpty(t, unavailableReason(err), "%v", err)
+	require.ErrorAs(t, err, new(*BuildError))
 	sent, _ := credentials.Load("plugins.invalid:443")
 	assert.Equal(t, "Basic "+base64.StdEncoding.EncodeToString([]byte(`me:s\ecret`)), sent)
 	log, err := os.ReadFile(c.LogFile)
 	require.NoError(t, err)
 	assert.NotContains(t, string(log), "ecret")
-}
-
-func TestMissingProgramIsNotBlamedOnDownload(t *testing.T) {
-	w := &workspace{Compiler: newCompiler(t, treeWithWrapper("8.10.2", ""))}
-	for _, complaint := range []string{"gradlew: 206: curl: not found", "gradlew: line 206: curl: command not found"} {
-		err := w.diagnose(toolchain.Result{Stderr: []byte(complaint + "\nClassNotFoundException: GradleWrapperMain")})
-		assert.Contains(t, err.Advice, "Install curl")
-		assert.Contains(t, unavailableReason(err), "needs curl")
-	}
 }
 
 // Most environment variables are not passed to Gradle. If a build fails and an init script refers to such a variable,
@@ -310,7 +308,6 @@ func TestFailureExplainsWithheldVariable(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			c := newCompiler(t, treeWithWrapper("8.10.2", "echo '"+test.output+"' $MIRROR_TOKEN; exit 1"))
-			c.NoFallback = true
 			t.Setenv("MIRROR_TOKEN", "s3cret")
 			t.Setenv("GRADLE_MIRROR_TOKEN", "s3cret")
 			scripts := fstest.MapFS{"init.d/mirror.gradle": {Data: []byte(test.script)}}
@@ -321,11 +318,6 @@ func TestFailureExplainsWithheldVariable(t *testing.T) {
 			require.ErrorContains(t, err, "ORG_GRADLE_PROJECT_")
 			assert.Equal(t, test.withheld, strings.Contains(err.Error(), "MIRROR_TOKEN"))
 			assert.NotContains(t, err.Error(), "s3cret")
-			// A rejected login triggers the fallback, whose message must contain the same advice.
-			if test.output == rejected {
-				assert.Contains(t, unavailableReason(err), rejected)
-				assert.Contains(t, unavailableReason(err), "ORG_GRADLE_PROJECT_")
-			}
 		})
 	}
 }
@@ -358,10 +350,9 @@ func TestInitScriptLogsIn(t *testing.T) {
 	require.NoError(t, os.CopyFS(os.Getenv("GRADLE_USER_HOME"), fstest.MapFS{"init.gradle": {Data: []byte(script)}}))
 	const build = "configurations.detachedConfiguration(dependencies.create('g:a:1@pom')).resolve()"
 	c := &Compiler{
-		Options:    Options{Path: launcher, LogFile: filepath.Join(t.TempDir(), "log")},
-		Tree:       &source.Tree{HasBuild: true, FS: fstest.MapFS{"build.gradle": {Data: []byte(build), Mode: 0o644}}},
-		CacheDir:   t.TempDir(),
-		NoFallback: true,
+		Options:  Options{Path: launcher, LogFile: filepath.Join(t.TempDir(), "log")},
+		Tree:     &source.Tree{HasBuild: true, FS: fstest.MapFS{"build.gradle": {Data: []byte(build), Mode: 0o644}}},
+		CacheDir: t.TempDir(),
 	}
 
 	t.Setenv("MIRROR_TOKEN", "s3cret")

@@ -66,5 +66,5 @@ var signLater = errkind.Remedy{
 
 func keyExposed(cause error) error {
 	err := errkind.Refused.Errorf("a Gradle plugin could read the signing key: %w", cause)
-	return errkind.WithRemedies(err, signLater, withoutGradle)
+	return errkind.WithRemedies(err, signLater, WithoutGradle)
 }

@@ -49,6 +49,7 @@ func TestBuildScriptCannotReadTheKey(t *testing.T) {
 	c, key := hostileCompiler(t)
 	output := func(signingKey string) string {
 		c.SigningKey = signingKey
+		c.LogFile = filepath.Join(t.TempDir(), "log")
 		_, err := c.Compile(t.Context(), onJDK21)
 		require.NoError(t, err)
 		log, err := os.ReadFile(c.LogFile)
@@ -84,6 +85,7 @@ func TestKeyThatCannotBeHiddenIsRefused(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c, key := hostileCompiler(t)
 			c.SigningKey = key
+		c.LogFile = filepath.Join(t.TempDir(), "log")
 			expose(t, c)
 
 			_, err := c.Compile(t.Context(), onJDK21)

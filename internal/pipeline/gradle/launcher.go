@@ -19,7 +19,6 @@ import (
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/jvm/toolchain"
-	"observer-patch/internal/upstream/source"
 )
 
 const (
@@ -34,19 +33,19 @@ const (
 	nextGradle   = 10
 )
 
-var (
-	withoutGradle = errkind.Remedy{
-		Purpose: "get the same jars without Gradle",
-		Flag:    "--no-gradle",
-		Setting: "gradle: false",
-	}
-	otherGradle = errkind.Remedy{Purpose: "select an installed Gradle", Flag: "--gradle PATH"}
-)
+// WithoutGradle is the remedy for a Gradle build that fails, or that cannot run.
+var WithoutGradle = errkind.Remedy{
+	Purpose: "get the same jars without Gradle",
+	Flag:    "--no-gradle",
+	Setting: "gradle: false",
+}
+
+var otherGradle = errkind.Remedy{Purpose: "select an installed Gradle", Flag: "--gradle PATH"}
 
 // unusableError returns the error for a missing or unsuitable installation of Gradle.
 func unusableError(reason string) error {
-	err := fmt.Errorf("%s; put Gradle 9 on PATH (see 'observer-patch help build')", reason)
-	return errkind.WithRemedies(err, otherGradle, withoutGradle)
+	err := fmt.Errorf("%w: %s; put Gradle 9 on PATH", ErrUnavailable, reason)
+	return errkind.WithRemedies(err, otherGradle)
 }
 
 // launcher is a command that starts Gradle.
@@ -54,6 +53,8 @@ type launcher struct {
 	path string
 	// version is empty if it cannot be determined without running the command, as with a version manager's shim.
 	version string
+	// isDownloaded is set if path is in the sandbox, where earlier builds could have changed it.
+	isDownloaded bool
 }
 
 // Launcher returns the command with which a user would run Gradle in the tree.
@@ -78,10 +79,14 @@ func (c *Compiler) launchers() ([]launcher, error) {
 	}
 
 	if c.usesWrapper() {
-		properties, _ := fs.ReadFile(c.Tree.FS, wrapperProperties) // if the file is unreadable, the wrapper fails later
-		return []launcher{{path: wrapper, version: versionIn(distributionURL, string(properties))}}, nil
+		return []launcher{c.wrapper()}, nil
 	}
 	return installed("gradle", filepath.Join(c.CacheDir, "tools", "gradle", "bin", "gradle")), nil
+}
+
+func (c *Compiler) wrapper() launcher {
+	properties, _ := fs.ReadFile(c.Tree.FS, wrapperProperties) // if the file is unreadable, the wrapper fails later
+	return launcher{path: wrapper, version: versionIn(distributionURL, string(properties))}
 }
 
 func (c *Compiler) usesWrapper() bool {
@@ -156,7 +161,7 @@ func (c *Compiler) check(l launcher, jdk int) error {
 	}
 	reason := fmt.Sprintf("%s is Gradle %s, which is too old: JDK %d needs %s or newer", l.path, l.version, jdk, oldest)
 	if l.path == wrapper {
-		return errkind.WithRemedies(&unavailableError{reason: reason, advice: "Install JDK 17."}, source.UseMaven)
+		return fmt.Errorf("%w: %s; install JDK 17", ErrUnavailable, reason)
 	}
 	return unusableError(reason)
 }
@@ -173,7 +178,7 @@ func oldestFor(jdk int) string {
 }
 
 // FindJDK is like [toolchain.FindJDK], but prefers a JDK that the available Gradle version supports. It does not run
-// Gradle. It returns an error if it can already determine that [Compiler.Compile] would find no usable Gradle.
+// Gradle.
 func (c *Compiler) FindJDK(want toolchain.JDKRequirement) (toolchain.JDK, error) {
 	launchers, err := c.launchers()
 	if err != nil {
@@ -190,30 +195,19 @@ func (c *Compiler) FindJDK(want toolchain.JDKRequirement) (toolchain.JDK, error)
 	}
 
 	want.Suits = runsGradle
-	jdk, err := toolchain.FindJDK(want)
-	if err != nil || runsGradle(jdk.Major) || c.mayInstall() {
-		return jdk, err
-	}
-	if len(launchers) == 0 {
-		return jdk, errNoGradle
-	}
-
-	err = c.check(launchers[0], jdk.Major)
-	if c.mayFallBack(err) {
-		generated := *c
-		generated.Tree = &source.Tree{FS: c.Tree.FS}
-		jdk, fallbackErr := generated.FindJDK(want)
-		return jdk, fallbackError(err, fallbackErr)
-	}
-	return jdk, err
+	return toolchain.FindJDK(want)
 }
 
-// CheckInstallation returns an error if the installed Gradle is unsuitable. Unlike [Compiler.FindJDK], it also runs a
-// launcher whose version is unknown, such as Homebrew's script.
+// CheckInstallation returns an error that wraps [ErrUnavailable] if [Compiler.Compile] would find no usable Gradle. It
+// runs only a launcher whose version is unknown, such as Homebrew's script.
 func (c *Compiler) CheckInstallation(ctx context.Context, jdk toolchain.JDK) (err error) {
-	if c.usesWrapper() || c.mayInstall() {
+	if c.mayInstall() {
 		return nil
 	}
+	if c.usesWrapper() {
+		return c.check(c.wrapper(), jdk.Major)
+	}
+
 	w, err := newWorkspace(c, jdk, io.Discard)
 	if err != nil {
 		return err
@@ -223,32 +217,41 @@ func (c *Compiler) CheckInstallation(ctx context.Context, jdk toolchain.JDK) (er
 		return err
 	}
 
-	_, err = w.firstUsable(ctx)
-	if failed, ok := errors.AsType[*BuildError](err); ok {
-		return unusableError("Gradle does not start in the sandbox, which has its own HOME: " + failed.Reason)
-	}
+	_, err = w.findLauncher(ctx)
 	return err
 }
 
-var errNoGradle = unusableError("no Gradle on PATH, and no wrapper to use")
-
 func (c *Compiler) mayInstall() bool { return c.Install != nil && c.Path == "" && !c.usesWrapper() }
 
-// findLauncher returns the first launcher that supports the JDK. If there is none and the options allow it,
-// findLauncher installs Gradle and looks again.
+// findLauncher returns the launcher that the user or the tree has selected. Without one, it tries an installed Gradle,
+// a Gradle that a wrapper has downloaded, and [Options.Install], in that order.
 func (w *workspace) findLauncher(ctx context.Context) (launcher, error) {
-	found, err := w.firstUsable(ctx)
-	if err == nil || ctx.Err() != nil || !w.mayInstall() {
+	if w.usesWrapper() {
+		return w.wrapper(), w.check(w.wrapper(), w.jdk.Major)
+	}
+
+	found, err := w.firstInstalled(ctx)
+	if !errors.Is(err, ErrUnavailable) || w.Path != "" {
 		return found, err
 	}
-	if err := w.Install(ctx); err != nil {
-		return launcher{}, fmt.Errorf("install Gradle: %w", err)
+	for _, l := range w.downloaded() {
+		if l.version != "" && w.check(l, w.jdk.Major) == nil {
+			return l, nil
+		}
 	}
-	return w.firstUsable(ctx)
+	if w.Install == nil {
+		return launcher{}, err
+	}
+
+	if err := w.Install(ctx); err != nil {
+		return launcher{}, cmp.Or(ctx.Err(), fmt.Errorf("%w: its installation failed: %w", ErrUnavailable, err))
+	}
+	return w.firstInstalled(ctx)
 }
 
-// firstUsable returns the first launcher that supports the JDK. If none does, it returns the first launcher's error.
-func (w *workspace) firstUsable(ctx context.Context) (launcher, error) {
+// firstInstalled returns the first installed Gradle that supports the JDK. If none does, it returns the error for the
+// first one.
+func (w *workspace) firstInstalled(ctx context.Context) (launcher, error) {
 	launchers, err := w.launchers()
 	if err != nil {
 		return launcher{}, err
@@ -261,16 +264,37 @@ func (w *workspace) firstUsable(ctx context.Context) (launcher, error) {
 			l.version, err = w.askVersion(ctx, l)
 		}
 		err = cmp.Or(err, w.check(l, w.jdk.Major))
-		if err == nil || ctx.Err() != nil {
+		if !errors.Is(err, ErrUnavailable) {
 			return l, err
 		}
 		firstErr = cmp.Or(firstErr, err)
 	}
-	return launcher{}, cmp.Or(firstErr, errNoGradle)
+	return launcher{}, cmp.Or(firstErr, unusableError("none is installed"))
+}
+
+// downloaded returns the launchers of the distributions that wrappers have downloaded in earlier builds.
+func (w *workspace) downloaded() (found []launcher) {
+	w.borrow(distributions)
+	// A wrapper writes the marker NAME/HASH/NAME.zip.ok once it has unpacked the distribution next to it.
+	dists := os.DirFS(w.path(userHomeDir, distributions))
+	markers, _ := fs.Glob(dists, "*/*/*.zip.ok") // the patterns are well formed
+	for _, marker := range markers {
+		scripts, _ := fs.Glob(dists, path.Dir(marker)+"/*/bin/gradle")
+		for _, script := range scripts {
+			file := w.path(userHomeDir, distributions, script)
+			_, version := distributionOf(file)
+			found = append(found, launcher{path: file, version: version, isDownloaded: true})
+		}
+	}
+	return found
 }
 
 func (w *workspace) askVersion(ctx context.Context, l launcher) (string, error) {
 	output, err := w.launch(ctx, l, "--version")
+	if failed, ok := errors.AsType[*BuildError](err); ok {
+		return "", unusableError(fmt.Sprintf("%s does not start in the sandbox, which has its own HOME: %s",
+			l.path, failed.Cause))
+	}
 	if err != nil {
 		return "", err
 	}
@@ -286,6 +310,9 @@ func (w *workspace) askVersion(ctx context.Context, l launcher) (string, error) 
 func (w *workspace) launch(ctx context.Context, l launcher, args ...string) (toolchain.Result, error) {
 	if l.path == wrapper {
 		return w.runScript(ctx, w.path(projectDir, wrapper), args)
+	}
+	if l.isDownloaded {
+		return w.run(ctx, "/bin/sh", append([]string{l.path}, args...)...)
 	}
 
 	home, _ := distributionOf(l.path)

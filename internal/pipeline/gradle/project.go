@@ -43,6 +43,7 @@ func WriteProject(ctx context.Context, tree *source.Tree, in compile.Inputs, dir
 		in.Tree.Files = slices.Clone(in.Tree.Files)
 		for i, f := range in.Tree.Files {
 			in.Tree.Files[i].After = compile.Relocate(f.Path, f.After)
+			in.Tree.Files[i].Path = tree.Locate(f.Path)
 		}
 	}
 

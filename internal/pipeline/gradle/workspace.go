@@ -17,14 +17,22 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"observer-patch/internal/errkind"
 	"observer-patch/internal/jvm/toolchain"
 	"observer-patch/internal/pipeline/compile"
-	"observer-patch/internal/upstream/source"
+	"observer-patch/internal/stall"
 )
 
-// timeout stops a build that hangs. Upstream's build takes about five CPU minutes, and far more under emulation.
+// timeout stops a build that hangs. Upstream's build takes about five CPU minutes, and far more under emulation. A
+// single task can be silent for most of that time.
 const timeout = 2 * time.Hour
+
+// startupSilence is how long a launcher may print nothing before Gradle has started. A wrapper prints a dot for each
+// megabyte that it downloads. Tests shorten it.
+var startupSilence = time.Minute
+
+// curlOptions apply to the curl with which Kafka's wrapper script downloads its jar, in up to three attempts. They make
+// curl report an HTTP error instead of saving the error page, and end each attempt after about ten seconds.
+const curlOptions = "fail\nconnect-timeout = 10\nspeed-time = 10\nretry-max-time = 1\n"
 
 // Directories of a workspace. Gradle can write only below sandboxDir.
 const (
@@ -34,11 +42,14 @@ const (
 	userHomeDir = sandboxDir + "/.gradle"
 )
 
+// distributions is the directory of a Gradle user home into which a wrapper downloads Gradle.
+const distributions = "wrapper/dists"
+
 var (
 	// userSettings are copied from the user's Gradle home, so that a build script cannot change the originals.
 	userSettings = []string{"gradle.properties", "init.gradle", "init.gradle.kts", "init.d"}
 	// downloads are the relocatable parts of a Gradle user home. They are kept between runs.
-	downloads = []string{"caches/modules-2", "wrapper/dists"}
+	downloads = []string{"caches/modules-2", distributions}
 	// userVariable matches the environment variables that are passed to the source tree's own build. All others are
 	// withheld, because they may contain CI tokens or cloud credentials.
 	userVariable = regexp.MustCompile(
@@ -60,6 +71,8 @@ type workspace struct {
 	noexec bool
 	// secrets is the value of [toolchain.Command.Secrets].
 	secrets []string
+	// borrowed lists the downloads that close returns to the cache.
+	borrowed []string
 }
 
 func newWorkspace(c *Compiler, jdk toolchain.JDK, log io.Writer) (*workspace, error) {
@@ -97,9 +110,6 @@ func (w *workspace) populate(ctx context.Context, in compile.Inputs) error {
 		return err
 	}
 
-	// Limit the wrapper's curl, which would otherwise wait for minutes on each attempt if a firewall drops its packets
-	// or a server throttles it.
-	const curlOptions = "connect-timeout = 15\nretry-max-time = 15\n"
 	if err := os.WriteFile(w.path(sandboxDir, ".curlrc"), []byte(curlOptions), 0o644); err != nil {
 		return err
 	}
@@ -112,9 +122,7 @@ func (w *workspace) populate(ctx context.Context, in compile.Inputs) error {
 	}
 
 	for _, name := range downloads {
-		// The downloads are moved rather than shared, because concurrent builds run as different users. If the move
-		// fails, Gradle downloads them again.
-		_ = move(w.cachePath(name), w.path(userHomeDir, name))
+		w.borrow(name)
 	}
 
 	w.restoreWrapperJar()
@@ -122,6 +130,13 @@ func (w *workspace) populate(ctx context.Context, in compile.Inputs) error {
 		return nil
 	}
 	return w.configureProxy()
+}
+
+// borrow moves one of the downloads from the cache into the workspace. Downloads are moved rather than shared, because
+// concurrent builds run as different users. If the move fails, the workspace simply lacks the download.
+func (w *workspace) borrow(download string) {
+	w.borrowed = append(w.borrowed, download)
+	_ = move(w.cachePath(download), w.path(userHomeDir, download))
 }
 
 // close moves Gradle's downloads back to the cache on a best-effort basis, and removes the workspace.
@@ -138,8 +153,8 @@ func (w *workspace) close() error {
 		})
 
 		w.saveWrapperJar(root)
-		for _, name := range downloads {
-			if w.Tree.HasBuild && root.Rename(path.Join(userHomeDir, name), path.Base(name)) == nil {
+		for _, name := range w.borrowed {
+			if root.Rename(path.Join(userHomeDir, name), path.Base(name)) == nil {
 				_ = move(w.path(path.Base(name)), w.cachePath(name))
 			}
 		}
@@ -175,23 +190,30 @@ func move(from, to string) error {
 	return os.RemoveAll(from)
 }
 
-// run runs a program in the sandbox.
+// run runs a program in the sandbox. If the program fails, is killed or hangs, the error is a [*BuildError].
 func (w *workspace) run(ctx context.Context, program string, args ...string) (toolchain.Result, error) {
 	network := toolchain.Loopback // Gradle talks to its single-use daemon over TCP
 	if w.online() {
 		network = toolchain.Internet
 	}
 
-	watched, abort := context.WithCancelCause(ctx)
+	logged, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
+	watched, startup := stall.Watch(logged, startupSilence)
+	defer startup.Stop()
 	result, err := toolchain.Run(watched, toolchain.Command{
-		Path:        program,
-		Args:        args,
-		Dir:         w.path(projectDir),
-		Env:         w.environment(),
-		Timeout:     timeout,
-		Log:         &watchedLog{file: w.log, abort: abort},
-		Line:        w.reportTask,
+		Path:    program,
+		Args:    args,
+		Dir:     w.path(projectDir),
+		Env:     w.environment(),
+		Timeout: timeout,
+		Log:     io.MultiWriter(startup, abortingLog{file: w.log, abort: abort}),
+		Line: func(line string) {
+			if versionLine.MatchString(line) {
+				startup.Disarm()
+			}
+			w.reportTask(line)
+		},
 		Writable:    w.path(sandboxDir),
 		Reads:       []string{w.jdk.Home},
 		Secrets:     w.secrets,
@@ -199,25 +221,28 @@ func (w *workspace) run(ctx context.Context, program string, args ...string) (to
 		Descendants: true,
 	})
 
-	if cause := context.Cause(watched); cause != nil && ctx.Err() == nil {
-		return result, cause
-	}
-	if errors.Is(err, toolchain.ErrUnconfined) {
+	failure := &BuildError{LogFile: w.LogFile, advice: w.sandboxAdvice(string(result.Stdout) + string(result.Stderr))}
+	_, exited := errors.AsType[*toolchain.ExitError](err)
+	switch {
+	case logged.Err() != nil:
+		return result, context.Cause(logged)
+	case errors.Is(err, toolchain.ErrUnconfined):
 		return result, keyExposed(err)
+	case watched.Err() != nil:
+		failure.Cause = fmt.Sprintf("Gradle did not start, and %s printed nothing for %.0f s",
+			filepath.Base(w.Launcher()), startupSilence.Seconds())
+	case exited:
+		failure.Cause = causeOf(result)
+	default:
+		return result, err
 	}
-	if _, failed := errors.AsType[*toolchain.ExitError](err); failed {
-		err = errkind.WithRemedies(w.diagnose(result), withoutGradle)
-	}
-	if unavailableReason(err) != "" {
-		err = errkind.WithRemedies(err, source.UseMaven)
-	}
-	return result, err
+	return result, failure
 }
 
 func (w *workspace) reportTask(line string) {
 	// Tasks that had nothing to do have a suffix, such as NO-SOURCE.
-	if task, ok := strings.CutPrefix(line, "> Task "); ok && w.Progress != nil && !strings.Contains(task, " ") {
-		w.Progress(task)
+	if task, ok := strings.CutPrefix(line, "> Task "); ok && w.OnTask != nil && !strings.Contains(task, " ") {
+		w.OnTask(task)
 	}
 }
 

@@ -37,6 +37,13 @@ func (v *Verdict) Page(target string) []byte {
 
 	slices.Sort(tools)
 	fmt.Fprintf(&b, "Compilers: %s.\n", strings.Join(slices.Compact(tools), ", "))
+	if v.Gradle.Ran() {
+		fmt.Fprintf(&b, "Gradle %s compiled the same sources with the %s build, and its classes agree.\n",
+			v.Gradle.Version, v.Gradle.Build)
+	} else {
+		b.WriteString("Gradle did not run, so the classes were not compared with a second build.\n")
+	}
+
 	for _, m := range v.Modules {
 		m.page(&b)
 	}

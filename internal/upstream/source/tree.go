@@ -4,6 +4,8 @@ package source
 
 import (
 	"io/fs"
+	"path"
+	"strings"
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/upstream/maven"
@@ -35,4 +37,13 @@ type Tree struct {
 	HasBuild bool
 	// Skipped lists the paths omitted from FS because they are not regular files.
 	Skipped []string
+}
+
+// Locate returns the path in FS of a file of Kafka's repository. The two can differ in a tree from sources jars,
+// because the repository keeps a few Java files below src/main/scala, and the jars do not record that.
+func (t *Tree) Locate(name string) string {
+	if len(t.Jars) == 0 || path.Ext(name) != ".java" {
+		return name
+	}
+	return strings.Replace(name, "/src/main/scala/", "/src/main/java/", 1)
 }

@@ -1,5 +1,5 @@
 // Package release measures how long 'observer-patch release' takes if nothing has changed, and if only the base image
-// has changed.
+// has changed. It also measures parts of 'observer-patch apply'.
 package release
 
 import (
@@ -73,6 +73,29 @@ func BenchmarkRelease(b *testing.B) {
 	b.ReportMetric(median(unchanged), "unchanged-s")
 	b.ReportMetric(median(updated), "new-base-s")
 	b.ReportMetric(median(ratios), "new-base/image")
+}
+
+// BenchmarkFallback compares apply on a tag whose own build fails at once with 'apply --source maven'. Each iteration
+// runs both, and the medians are reported.
+func BenchmarkFallback(b *testing.B) {
+	tag := clitest.NewTag(b, framework.Version, clitest.BlockedWrapper)
+	tool := framework.Tool(b)
+	seconds := func(args ...string) float64 {
+		start := time.Now()
+		framework.Exec(b, tool, append([]string{"apply", framework.Version, "--out", b.TempDir()}, args...)...)
+		return time.Since(start).Seconds()
+	}
+	seconds("--no-gradle") // fills the caches
+
+	var direct, extra []float64
+	for b.Loop() {
+		maven := seconds("--source", "maven")
+		direct = append(direct, maven)
+		extra = append(extra, seconds(tag.Flags()...)-maven)
+	}
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(median(direct), "maven-s")
+	b.ReportMetric(median(extra), "fallback-extra-s")
 }
 
 // BenchmarkCompilersOnce measures a lower bound for the build time. It compiles the patched files without verifying

@@ -3,16 +3,15 @@
 package deploy
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	observerpatch "observer-patch"
+	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/pipeline/compile"
 	"observer-patch/test/evidence"
@@ -22,19 +21,17 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// TestApplyFromGit runs the whole pipeline with real Gradle, on a repository made from Maven's sources.
+// TestApplyFromGit runs the whole pipeline with real Gradle, on a network that blocks Kafka's own build.
 func TestApplyFromGit(t *testing.T) {
 	version := framework.Version
 	out := t.TempDir()
-	repo := clitest.Unpatched(t, version)
-	commit := clitest.Repository(t, repo, version)
-	data := clitest.DataWithoutCommits(t)
-	entry := "\n  " + version + ":\n"
-	pinned := entry + fmt.Sprintf("    commit: %q\n", commit)
-	clitest.ReplaceInFile(t, filepath.Join(data, "versions.lock"), regexp.QuoteMeta(entry), pinned)
+	tag := clitest.NewTag(t, version, clitest.BlockedWrapper)
 
-	screen := clitest.MustRun(t, "--data", data, "apply", "--version", version, "--git-url", repo, "--out", out)
-	assert.Contains(t, screen, "tag "+version+", commit "+commit[:16])
+	result := clitest.Run(t, append([]string{"apply", "--version", version, "--out", out}, tag.Flags()...)...)
+	require.Equal(t, exit.Done, result.Code, result.Stderr)
+	assert.Regexp(t, `(?m)^Kafka's own .*curl: \(7\).*using the generated build$`, result.Stderr)
+	screen := result.Stdout
+	assert.Contains(t, screen, "tag "+version+", commit "+tag.Commit[:16])
 	assert.Regexp(t, `Gradle agrees on \d{3,} classes`, screen)
 	assert.Contains(t, screen, "linux/aarch64 libraries in lz4-java, snappy-java, zstd-jni")
 
@@ -43,12 +40,12 @@ func TestApplyFromGit(t *testing.T) {
 	require.NoError(t, err)
 	// A task that did not run has a suffix, such as " NO-SOURCE". Gradle's standard error can interrupt the line.
 	assert.Regexp(t, `> Task :core:compileScala[^ ]`, string(log))
-	assert.FileExists(t, filepath.Join(dir+"-source", "source", "build.gradle"))
+	assert.FileExists(t, filepath.Join(dir+"-source", "source", "gradlew"))
 	applied, err := bundle.Open(dir)
 	require.NoError(t, err)
 	assert.Contains(t, string(applied.Files[bundle.NoticeFile]), "MODIFIED")
 	recorded := applied.Statement.Predicate.BuildDefinition.Internal
-	assert.Equal(t, commit, recorded.Commit)
+	assert.Equal(t, tag.Commit, recorded.Commit)
 	assert.Equal(t, compile.GeneratedBuild, recorded.Gradle.Build)
 	assert.Contains(t, string(log), "Gradle "+recorded.Gradle.Version+"\n")
 
@@ -66,6 +63,6 @@ func TestApplyFromGit(t *testing.T) {
 
 	// This compiles everything again, from Maven's sources and without Gradle.
 	if tier.All() {
-		clitest.MustRun(t, "--data", data, "verify", dir)
+		clitest.MustRun(t, "--data", tag.Data, "verify", dir)
 	}
 }

@@ -115,15 +115,14 @@ func TestOldestGoInstallsPreferredGo(t *testing.T) {
 // A local repository is always cloned by the git program, and not by go-git.
 func TestGitVersions(t *testing.T) {
 	tier.Shard(t, "hosts")
-	repository := clitest.Unpatched(t, "4.1.0")
-	clitest.Repository(t, repository, "4.1.0")
+	tag := clitest.NewTag(t, "4.1.0", clitest.BlockedWrapper)
 	for _, version := range []string{"2.20", "2.56"} {
 		t.Run(version, func(t *testing.T) {
 			h := newHost(t, root)
 			h.install("git=" + version)
 			h.setenv("OBSERVER_PATCH_CACHE=" + t.TempDir())
 			h.mustRun(fmt.Sprintf("observer-patch --data %s check 4.1.0 --source git --git-url %s",
-				clitest.DataWithoutCommits(t), repository))
+				tag.Data, tag.Repository))
 		})
 	}
 }

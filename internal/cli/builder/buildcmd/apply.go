@@ -2,7 +2,6 @@ package buildcmd
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -10,8 +9,8 @@ import (
 	"observer-patch/internal/cli/builder/cmdutil"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/jvm/toolchain"
+	"observer-patch/internal/pipeline"
 	"observer-patch/internal/pipeline/gradle"
-	"observer-patch/internal/textutil"
 	"observer-patch/internal/upstream"
 	"observer-patch/internal/upstream/versions"
 )
@@ -32,8 +31,9 @@ The output is a bundle: a directory with the jars, NOTICE, SBOM and provenance. 
 (the Kafka version and mode), for example dist/4.1.0-kraft. If Gradle runs, its log and the patched sources
 are written next to it.
 
-If git is unreachable, the sources are downloaded from Maven. If Kafka's own Gradle build cannot run, a
-generated build is used. --source git disables both fallbacks.`,
+If git is unreachable, the sources are downloaded from Maven. If Kafka's own Gradle build does not finish, a
+generated build of Maven's sources is used. If there is no Gradle at all, the bundle is written with a warning.
+With --source git, --dir or --gradle, the Gradle build that you have selected must succeed.`,
 		Example: `  observer-patch apply --version 4.1.0
   observer-patch apply --version '>=3.6.2 <=4.1.0'
   observer-patch apply --version 3.9.1 --mode zk --source maven
@@ -95,28 +95,20 @@ func (o *buildOptions) checkFlags(f *pflag.FlagSet) error {
 	return nil
 }
 
-func (o *buildOptions) gradleOptions(paths outputPaths, printer *buildPrinter) gradle.Options {
-	note := func(text string) {
-		printer.progress.Clear()
-		fmt.Fprintln(printer.progress.Out, textutil.Sanitize(text))
-	}
-
-	options := gradle.Options{
-		Path:       o.gradle,
-		SigningKey: o.sign,
-		LogFile:    paths.GradleLog,
-		Progress:   printer.showTask,
-		OnFallback: func(reason string) {
-			note("the tree's own Gradle build cannot run (" + reason + "); using the generated build")
-		},
+func (o *buildOptions) crossCheck(paths outputPaths, printer *buildPrinter) pipeline.CrossCheck {
+	check := pipeline.CrossCheck{
+		Options:  gradle.Options{Path: o.gradle, SigningKey: o.sign, LogFile: paths.GradleLog},
+		Required: o.src.Policy == upstream.OnlyGit || o.src.Dir != "" || o.gradle != "",
+		Progress: printer.showProgress,
+		Warn:     printer.note,
 	}
 
 	if o.installGradle != "" {
-		options.Install = func(ctx context.Context) error {
-			note("this build needs an installed Gradle; running " + o.installGradle)
+		check.Install = func(ctx context.Context) error {
+			printer.note("this build needs an installed Gradle; running " + o.installGradle)
 			_, err := toolchain.Run(ctx, toolchain.Command{Path: "/bin/sh", Args: []string{"-c", o.installGradle}})
 			return err
 		}
 	}
-	return options
+	return check
 }

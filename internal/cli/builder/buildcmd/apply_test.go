@@ -22,7 +22,6 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/jvm/toolchain"
 	"observer-patch/internal/pipeline/bundle"
-	"observer-patch/internal/pipeline/compile"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/tier"
 )
@@ -177,13 +176,7 @@ func TestApplyFailures(t *testing.T) {
 			name:       "a task fails",
 			wrapper:    recentGradle + `printf '* What went wrong:\nTask :x failed.\n\n* Try:\n' >&2; exit 1`,
 			wantCode:   exit.Failed,
-			wantStderr: `(?s)failed:\n  Task :x failed.\nFix.*Log: .*-gradle.log`,
-		},
-		{
-			name:       "the disk is full",
-			wrapper:    recentGradle + "echo No space left on device; exit 1",
-			wantCode:   exit.Failed,
-			wantStderr: `set TMPDIR`,
+			wantStderr: `failed: Task :x failed.; see .*-gradle.log`,
 		},
 		{
 			name:       "the patch does not compile",
@@ -227,33 +220,6 @@ func TestApplyFailures(t *testing.T) {
 	}
 }
 
-func TestApplyFallsBackToGeneratedBuild(t *testing.T) {
-	tier.Shard(t, "pipeline")
-	t.Parallel()
-	tree := newSmallTree(t, "assert false", "")
-	wrapper := "#!/bin/sh\necho 'curl: (7) Failed to connect' >&2; exit 1"
-	require.NoError(t, os.WriteFile(filepath.Join(tree.dir, "gradlew"), []byte(wrapper), 0o755))
-
-	result := clitest.Run(t, tree.applyArgs("--install-gradle", "false")...)
-	require.Equal(t, exit.Done, result.Code, result.Stderr)
-	assert.Contains(t, result.Stderr, "Failed to connect); using the generated build")
-	dir := filepath.Join(tree.out, "4.1.0-kraft-patch")
-	applied, err := bundle.Open(dir)
-	require.NoError(t, err)
-	assert.Equal(t, compile.GeneratedBuild, applied.Statement.Predicate.BuildDefinition.Internal.Gradle.Build)
-	assert.Regexp(t, `(?s)Failed to connect.*BUILD SUCCESSFUL`, clitest.ReadFile(t, dir+"-gradle.log"))
-}
-
-// This test uses real Gradle. Package gradle has a faster version that runs in 'make test'.
-func TestApplyFallsBackWithoutPlugin(t *testing.T) {
-	tier.Shard(t, "pipeline")
-	t.Parallel()
-	tree := newSmallTree(t, "plugins { id 'invalid.no-such-plugin' version '1' }", "")
-	clitest.MustRun(t, tree.applyArgs("--dry-run")...) // fills the cache for --offline
-
-	assert.Contains(t, clitest.MustRun(t, tree.applyArgs("--offline")...), "generated build")
-}
-
 // onOutput calls a function when a write contains a text.
 type onOutput struct {
 	text string
@@ -287,7 +253,7 @@ func TestInterruptedApplyLeavesNoDaemon(t *testing.T) {
 	defer interrupt()
 	var running []string
 	stderr := onOutput{
-		text: "gradle    :metadata:classes",
+		text: ":metadata:classes",
 		call: func() {
 			running = processesWith(marker)
 			interrupt()

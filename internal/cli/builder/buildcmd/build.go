@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 
 	"observer-patch/internal/cli"
@@ -78,6 +79,9 @@ func (o *buildOptions) run(ctx context.Context, env *cmdutil.Env) error {
 		if o.dryRun {
 			paths = outputPaths{}
 		}
+		if _, err := os.Stat(paths.GradleLog); err != nil {
+			paths.GradleLog = "" // there was no Gradle to run
+		}
 		if err := o.writeOutputs(ctx, b, paths); err != nil {
 			return err
 		}
@@ -134,7 +138,7 @@ func (o *buildOptions) runStages(
 	}
 
 	if !o.noGradle {
-		b.UseGradle(o.gradleOptions(paths, printer))
+		b.UseGradle(o.crossCheck(paths, printer))
 	}
 
 	last := pipeline.Bundle

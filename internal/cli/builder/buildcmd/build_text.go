@@ -65,9 +65,9 @@ type buildResult struct {
 	// classes could be compared only with that recompilation, and "skipped" if nothing was compiled.
 	Proof string `json:"proof"`
 	// Locked reports whether the jars were compared with the expected digests in outputs.lock.
-	Locked bool               `json:"locked"`
-	JDK    string             `json:"jdk"`
-	Gradle *compile.GradleRun `json:"gradle,omitempty"`
+	Locked bool              `json:"locked"`
+	JDK    string            `json:"jdk"`
+	Gradle compile.GradleRun `json:"gradle"`
 	// ARM64 lists the dependencies whose native libraries passed the arm64 check.
 	ARM64  []string `json:"arm64,omitempty"`
 	Inputs inputs   `json:"inputs"`
@@ -129,7 +129,10 @@ func (s *buildPrinter) warnf(step, format string, args ...any) {
 	fmt.Fprintf(s.w, "  ! %-9s %s\n", step, fmt.Sprintf(format, args...))
 }
 
-func (s *buildPrinter) showTask(task string) { s.progress.Show("  … gradle    " + task) }
+func (s *buildPrinter) showProgress(status string) { s.progress.Show("  … compiling " + status) }
+
+// note prints a line to standard error while a stage is running.
+func (s *buildPrinter) note(text string) { s.progress.Println(text) }
 
 func (s *buildPrinter) printStage(b *pipeline.Build, stage pipeline.Stage) {
 	switch stage {
@@ -178,8 +181,11 @@ func (s *buildPrinter) printStage(b *pipeline.Build, stage pipeline.Stage) {
 
 func (s *buildPrinter) printCompiled(b *pipeline.Build) {
 	modules := strings.Join(slices.Sorted(maps.Keys(b.JarPaths())), ", ")
-	if b.Gradle == nil {
+	if !b.Gradle.Ran() {
 		s.passf("compiled", "%s (javac %s, scalac %s)", modules, b.JDK.Version, b.Scala)
+		if !s.flags.noGradle {
+			s.warnf("gradle", "did not run, so no second build has checked these jars")
+		}
 		return
 	}
 	s.passf("gradle", "%s (Gradle %s, %s build, JDK %d)", modules, b.Gradle.Version, b.Gradle.Build, b.JDK.Major)
@@ -191,7 +197,7 @@ func (s *buildPrinter) printCompiled(b *pipeline.Build) {
 
 func (s *buildPrinter) printVerified(b *pipeline.Build) {
 	extraPatch := textutil.JoinAnd(s.flags.src.ExtraPatches)
-	if b.Gradle != nil {
+	if b.Gradle.Ran() {
 		s.passf("verified", "%s; Gradle agrees on %d classes", verificationSummary(b.ExtraPatches), b.GradleClasses)
 	} else {
 		s.passf("verified", "%s", verificationSummary(b.ExtraPatches))
