@@ -130,6 +130,7 @@ func (p *Packager) resolveLibraries(ctx context.Context, l Libraries) (libs.Opti
 
 	known := bundle.NewCatalog(p.Upstream.Lock)
 	options.Catalog = known
+	options.Licenses = p.licenses
 	options.Download = func(ctx context.Context, wanted []maven.Coordinates) (map[maven.Coordinates]string, error) {
 		found, err := p.download(ctx, wanted)
 		if err != nil {
@@ -182,7 +183,13 @@ func addRules(
 			return err
 		}
 		for i, library := range options.Libraries {
-			options.Libraries[i].File = cmp.Or(library.File, files[library.Coordinates])
+			if library.File != "" {
+				continue
+			}
+			options.Libraries[i].File = files[library.Coordinates]
+			if options.Libraries[i].Licenses, err = options.Licenses(ctx, library.Coordinates); err != nil {
+				return err
+			}
 		}
 	}
 	return libs.CheckLibraries(options.Libraries)
@@ -257,4 +264,23 @@ func (p *Packager) download(
 
 	others, err := resolver.ResolveUnlocked(ctx, unlocked)
 	return lo.KeyBy(append(verified, others...), func(a maven.Artifact) maven.Coordinates { return a.Coordinates }), err
+}
+
+// licenses returns the license names that an artifact's POM declares or inherits. It returns nil for a dependency of
+// Kafka whose license was reviewed. An unavailable POM is an error, because the SBOM, and with it the digest of the
+// image or tarball, would otherwise depend on whether a download succeeded.
+func (p *Packager) licenses(ctx context.Context, c maven.Coordinates) ([]string, error) {
+	if lo.HasKey(p.Upstream.Lock.Digests, c) && bundle.HasReviewedLicense(c) {
+		return nil, nil
+	}
+
+	resolver, err := p.Upstream.Maven()
+	if err != nil {
+		return nil, err
+	}
+	names, err := resolver.Licenses(ctx, c)
+	if err != nil && !resolver.Offline { // in offline mode, the error already says what to do
+		err = fmt.Errorf("%w; make that POM available to Maven, or pass the library as a .jar file", err)
+	}
+	return names, err
 }

@@ -112,9 +112,16 @@ func (p *Plan) download(ctx context.Context, wanted []bundle.Coordinates) ([]Lib
 	if err != nil {
 		return nil, fmt.Errorf("%w\nIf an artifact of the group is versioned separately, add a GROUP:ARTIFACT rule", err)
 	}
-	return lo.Map(wanted, func(c bundle.Coordinates, _ int) Library {
-		return Library{File: files[c], Coordinates: c}
-	}), nil
+
+	var libraries []Library
+	for _, c := range wanted {
+		licenses, err := p.options.Licenses(ctx, c)
+		if err != nil {
+			return nil, err
+		}
+		libraries = append(libraries, Library{File: files[c], Coordinates: c, Licenses: licenses})
+	}
+	return libraries, nil
 }
 
 func (p *Plan) markObsolete(rule string) {

@@ -51,6 +51,7 @@ func TestFamilies(t *testing.T) {
 				}
 				return files, nil
 			}
+			spec.Licenses = func(context.Context, bundle.Coordinates) ([]string, error) { return nil, nil }
 
 			r, err := plan(t, spec)
 			require.Equal(t, test.kind, errkind.Of(err), err)

@@ -35,6 +35,9 @@ type Options struct {
 	// Families are rules that upgrade a whole Maven group. Download fetches the jars that these rules need.
 	Families []Family
 	Download Downloader
+	// Licenses returns the license names that the POM of a downloaded jar declares or inherits. It is required if
+	// Download is used.
+	Licenses func(context.Context, bundle.Coordinates) ([]string, error)
 	// AllowDowngrade accepts a replacement that is older than the library in the base.
 	AllowDowngrade bool
 	// ARM64Exceptions are patterns of [path.Match] for the names of jars that may fail the arm64 check.
@@ -328,6 +331,10 @@ func (p *Plan) Inventory() ([]bundle.Library, error) {
 			hints.Complete(&l, j)
 			return nil
 		})
+
+		if library, ok := lo.Find(p.options.Libraries, func(r Library) bool { return r.Coordinates == l.Coordinates }); ok {
+			l.ResolvedLicenses = library.Licenses
+		}
 
 		l.Natives, _ = jar.Natives(p.files[name]) // CheckARM64 reports unreadable jars
 		p.warnAboutCopies(name, l)

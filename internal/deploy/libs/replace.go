@@ -30,6 +30,8 @@ type Library struct {
 	File string
 	// Coordinates is set only if the jar was downloaded from Maven.
 	Coordinates bundle.Coordinates
+	// Licenses is the result of [Options.Licenses] for Coordinates.
+	Licenses []string
 	// SHA256 is the expected digest in lowercase hex. Empty skips the check.
 	SHA256 string
 	// Rule is the flag value or recipe entry that requested the library. Replaces is the artifact ID of the old jar, if

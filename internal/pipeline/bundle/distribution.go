@@ -133,6 +133,7 @@ func (l Library) component(built []cdx.Component) cdx.Component {
 	if part.Licenses == nil || l.Evidence != "digest" {
 		part.Licenses = cmp.Or(quotedLicenses(l.Licenses), part.Licenses)
 	}
+	part.Licenses = cmp.Or(quotedLicenses(licenseNames(l.ResolvedLicenses)), part.Licenses)
 
 	part.Evidence = &cdx.Evidence{Occurrences: &[]cdx.EvidenceOccurrence{{Location: l.Path}}}
 	part.Properties = &[]cdx.Property{{Name: "observer-patch:identified-by", Value: cmp.Or(l.Evidence, "nothing")}}

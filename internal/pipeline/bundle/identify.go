@@ -37,6 +37,9 @@ type Library struct {
 	// artifact to the licenses in its POM.
 	Licenses         []string
 	EmbeddedLicenses map[Coordinates][]string
+	// ResolvedLicenses lists the license names that the jar's POM in a Maven repository declares or inherits. It is set
+	// only for a jar that was downloaded by its coordinates, and takes precedence over every other source.
+	ResolvedLicenses []string
 	// Natives lists the jar's readable native libraries.
 	Natives []jar.Native
 }

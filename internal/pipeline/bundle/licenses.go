@@ -71,6 +71,9 @@ func reviewedLicense(a maven.Coordinates) string {
 	return licenses[best]
 }
 
+// HasReviewedLicense reports whether the table of reviewed licenses covers an artifact that versions.lock pins.
+func HasReviewedLicense(a maven.Coordinates) bool { return reviewedLicense(a) != "" }
+
 // ResolveLicenses reads the POM of each library in Classpath that is missing from the licenses table, such as a
 // dependency added by a new Kafka version. It fails if a POM cannot be read.
 func (c *Contents) ResolveLicenses(ctx context.Context, resolver *maven.Resolver) error {

@@ -119,6 +119,7 @@ func (r *Resolver) fetchPOM(ctx context.Context, c Coordinates) (text []byte, er
 		return nil, fmt.Errorf("--offline: it is not in the cache %s; run once without --offline", r.Cache.Root())
 	}
 
+	r.progressf("fetching %s to read its license", c.File())
 	err = r.Cache.Stage(ctx, func(dir string) error {
 		paths, err := fetchFiles(ctx, dir, []Coordinates{c}, false, nil)
 		if err != nil {
