@@ -1,5 +1,7 @@
 # yaml-language-server: $schema=observer-patch.schema.json
 kafka: 4.3.1
+# Kafka's own Gradle build must succeed. If your network blocks Gradle's hosts, use the generated build:
+# source: maven
 # patches:
 #   - {file: patches/fix.diff, fixes: [CVE-2026-83525]}
 # Upgrades a library that Kafka ships. The digest prevents a mirror from substituting another file.

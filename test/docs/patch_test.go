@@ -4,7 +4,6 @@
 package docs_test
 
 import (
-	"bytes"
 	"fmt"
 	"io/fs"
 	"os"
@@ -18,14 +17,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	observerpatch "observer-patch"
-	"observer-patch/internal/cli"
-	"observer-patch/internal/cli/builder"
 	"observer-patch/internal/patch"
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/maventest"
 	"observer-patch/test/framework/report"
-	"observer-patch/test/framework/tier"
 )
 
 // The Kafka versions that the pages use as examples.
@@ -124,21 +120,6 @@ func patchSize(t *testing.T, profile versions.Profile) string {
 	}
 	return fmt.Sprintf("%s lines to Kafka %s, and %s to %s with ZooKeeper",
 		addedLines(kraftVersion), kraftVersion, addedLines(zooKeeperVersion), zooKeeperVersion)
-}
-
-// applyOutput returns the output of 'apply'. The first stages depend on the patch, and come from a dry run. Gradle
-// would take too long, so the remaining output is a recording that omits the number of classes.
-func applyOutput(t *testing.T) string {
-	tier.Full(t)
-	var screen, errs bytes.Buffer
-	env := &cli.Env{Out: &screen, Err: &errs}
-	args := []string{"apply", "--version", kraftVersion, "--source", "maven", "--dry-run", "--out", t.TempDir()}
-	args = append(args, "--install-gradle", "false") // a dry run never calls it, and then needs no Gradle
-	require.Zero(t, builder.Run(t.Context(), env, args), errs.String())
-
-	stages, _, _ := strings.Cut(screen.String(), "\n\n") // what follows says that nothing was written
-	recording := readText(t, "test/docs/testdata/apply-gradle.txt")
-	return report.Code("console", "$ observer-patch apply --version "+kraftVersion+"\n"+stages+"\n"+recording)
 }
 
 func TestPatchesReadmeLinksEveryFile(t *testing.T) {
