@@ -51,16 +51,27 @@ func (b *Build) findJDK(ctx context.Context, want toolchain.JDKRequirement) (too
 	if err != nil || !b.requiresGradle() {
 		return jdk, err
 	}
-	return jdk, withGradleRemedies(compiler.CheckInstallation(ctx, jdk), b.Source)
+	return jdk, withGradleRemedies(b.CheckGradle(ctx, jdk), b.Source)
+}
+
+// CheckGradle returns an error if there is no Gradle that can build the sources with the given JDK. The Source stage
+// must have run, and [Build.UseGradle] must have been called.
+func (b *Build) CheckGradle(ctx context.Context, jdk toolchain.JDK) error {
+	compiler, err := b.gradleCompiler()
+	if err != nil {
+		return err
+	}
+	return compiler.CheckInstallation(ctx, jdk)
 }
 
 func (b *Build) gradleCompiler() (*gradle.Compiler, error) {
 	cacheDir, err := cache.Dir()
 	return &gradle.Compiler{
-		Options:  b.crossCheck.Options,
-		Tree:     b.Source,
-		CacheDir: cacheDir,
-		Offline:  b.config.Upstream.Offline,
+		Options:       b.crossCheck.Options,
+		Tree:          b.Source,
+		CacheDir:      cacheDir,
+		Offline:       b.config.Upstream.Offline,
+		UseDownloaded: !b.crossCheck.Required,
 	}, err
 }
 

@@ -14,7 +14,8 @@ import (
 // before any stage has run.
 func (b *Build) Request() cache.Record {
 	p := b.config
-	request := cache.Record{"build", b.Name(), toolDigest(), p.Catalog.Digest(), p.Upstream.Policy, b.requiresGradle()}
+	request := cache.Record{"build", b.Name(), toolDigest(), p.Catalog.Digest(), p.Upstream.Policy}
+	request = append(request, b.crossCheck != nil, b.requiresGradle())
 	for _, extra := range p.ExtraPatches {
 		request = append(request, extra.Name, extra.SHA256())
 	}

@@ -24,7 +24,7 @@ import (
 // Options configure a run of Gradle.
 type Options struct {
 	// Path is a Gradle executable or installation directory. If it is empty, the tree's wrapper is used. A tree without a
-	// wrapper uses the first suitable Gradle on PATH, from ci/prerequisites, or from an earlier download by a wrapper.
+	// wrapper uses the first suitable Gradle on PATH or from ci/prerequisites.
 	Path string
 	// Install, if not nil, installs Gradle on PATH or in the cache. It is called only if the build finds no usable one.
 	Install func(context.Context) error
@@ -44,6 +44,9 @@ type Compiler struct {
 	CacheDir string
 	// Offline denies network access to a tree's own build. The generated build is always offline.
 	Offline bool
+	// UseDownloaded lets a tree without a wrapper use a Gradle that a wrapper has downloaded, if none is installed. The
+	// build scripts that ran then could have changed that Gradle.
+	UseDownloaded bool
 	// OnTask, if not nil, is called with the path of each task that Gradle reports, such as ":core:compileScala".
 	OnTask func(task string)
 }

@@ -171,18 +171,23 @@ func TestGradleFromWrapper(t *testing.T) {
 		name       string
 		version    string
 		isUnpacked bool
+		isDamaged  bool
 		wantErr    error
 	}{
 		{name: "a complete download", version: "8.14.1", isUnpacked: true},
 		{name: "the wrapper was killed while unpacking", version: "8.14.1", wantErr: ErrUnavailable},
+		{name: "it does not start", version: "8.14.1", isUnpacked: true, isDamaged: true, wantErr: ErrUnavailable},
 		{name: "too old for the generated build", version: "8.6", isUnpacked: true, wantErr: ErrUnavailable},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			script := `dist=$GRADLE_USER_HOME/wrapper/dists/gradle-bin/hash
 				PATH=/usr/bin:/bin
-				mkdir -p $dist/gradle/bin $dist/gradle/lib
-				touch $dist/gradle/bin/gradle $dist/gradle/lib/gradle-launcher-` + test.version + ".jar\n"
+				mkdir -p $dist/gradle/bin
+				echo echo Gradle ` + test.version + " >$dist/gradle/bin/gradle\n"
+			if test.isDamaged {
+				script += "echo false >$dist/gradle/bin/gradle\n"
+			}
 			if test.isUnpacked {
 				script += "touch $dist/gradle-bin.zip.ok\n"
 			}
@@ -191,6 +196,10 @@ func TestGradleFromWrapper(t *testing.T) {
 			require.ErrorAs(t, err, new(*BuildError))
 
 			c.Tree = &source.Tree{FS: fstest.MapFS{}}
+			_, err = c.Compile(t.Context(), onJDK21)
+			require.ErrorIs(t, err, ErrUnavailable, "it is used only on request")
+
+			c.UseDownloaded = true
 			for range 2 { // the download returns to the cache
 				result, err := c.Compile(t.Context(), onJDK21)
 				require.ErrorIs(t, err, test.wantErr)

@@ -85,7 +85,7 @@ func TestKeyThatCannotBeHiddenIsRefused(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c, key := hostileCompiler(t)
 			c.SigningKey = key
-		c.LogFile = filepath.Join(t.TempDir(), "log")
+			c.LogFile = filepath.Join(t.TempDir(), "log")
 			expose(t, c)
 
 			_, err := c.Compile(t.Context(), onJDK21)

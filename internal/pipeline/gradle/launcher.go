@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	"github.com/Masterminds/semver/v3"
+	"github.com/samber/lo"
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/jvm/toolchain"
@@ -55,6 +56,14 @@ type launcher struct {
 	version string
 	// isDownloaded is set if path is in the sandbox, where earlier builds could have changed it.
 	isDownloaded bool
+}
+
+// String names the launcher for a message.
+func (l launcher) String() string {
+	if l.isDownloaded {
+		return "the wrapper's download"
+	}
+	return l.path
 }
 
 // Launcher returns the command with which a user would run Gradle in the tree.
@@ -152,14 +161,14 @@ func (c *Compiler) check(l launcher, jdk int) error {
 	isInRange := !version.LessThan(semver.MustParse(oldestGradle)) && version.Major() < nextGradle
 	if !c.Tree.HasBuild && !isInRange {
 		return unusableError(fmt.Sprintf("%s is Gradle %s, but the generated build needs %s to %d.x",
-			l.path, l.version, oldestGradle, nextGradle-1))
+			l, l.version, oldestGradle, nextGradle-1))
 	}
 
 	oldest := oldestFor(jdk)
 	if !version.LessThan(semver.MustParse(oldest)) {
 		return nil
 	}
-	reason := fmt.Sprintf("%s is Gradle %s, which is too old: JDK %d needs %s or newer", l.path, l.version, jdk, oldest)
+	reason := fmt.Sprintf("%s is Gradle %s, which is too old: JDK %d needs %s or newer", l, l.version, jdk, oldest)
 	if l.path == wrapper {
 		return fmt.Errorf("%w: %s; install JDK 17", ErrUnavailable, reason)
 	}
@@ -230,33 +239,28 @@ func (w *workspace) findLauncher(ctx context.Context) (launcher, error) {
 		return w.wrapper(), w.check(w.wrapper(), w.jdk.Major)
 	}
 
-	found, err := w.firstInstalled(ctx)
-	if !errors.Is(err, ErrUnavailable) || w.Path != "" {
-		return found, err
-	}
-	for _, l := range w.downloaded() {
-		if l.version != "" && w.check(l, w.jdk.Major) == nil {
-			return l, nil
-		}
-	}
-	if w.Install == nil {
+	launchers, err := w.launchers()
+	if err != nil {
 		return launcher{}, err
+	}
+	found, err := w.firstUsable(ctx, launchers)
+	if errors.Is(err, ErrUnavailable) && w.UseDownloaded {
+		found, err = w.firstUsable(ctx, append(w.downloaded(), launchers...))
+	}
+	if !errors.Is(err, ErrUnavailable) || !w.mayInstall() {
+		return found, err
 	}
 
 	if err := w.Install(ctx); err != nil {
 		return launcher{}, cmp.Or(ctx.Err(), fmt.Errorf("%w: its installation failed: %w", ErrUnavailable, err))
 	}
-	return w.firstInstalled(ctx)
+	launchers, _ = w.launchers() // cannot fail without Path
+	return w.firstUsable(ctx, launchers)
 }
 
-// firstInstalled returns the first installed Gradle that supports the JDK. If none does, it returns the error for the
-// first one.
-func (w *workspace) firstInstalled(ctx context.Context) (launcher, error) {
-	launchers, err := w.launchers()
-	if err != nil {
-		return launcher{}, err
-	}
-
+// firstUsable returns the first launcher that supports the build and the JDK. If none does, it returns the error for
+// the first one.
+func (w *workspace) firstUsable(ctx context.Context, launchers []launcher) (launcher, error) {
 	var firstErr error
 	for _, l := range launchers {
 		var err error
@@ -272,35 +276,38 @@ func (w *workspace) firstInstalled(ctx context.Context) (launcher, error) {
 	return launcher{}, cmp.Or(firstErr, unusableError("none is installed"))
 }
 
-// downloaded returns the launchers of the distributions that wrappers have downloaded in earlier builds.
+// downloaded returns the launchers of the distributions that wrappers have downloaded in earlier builds. Their versions
+// are left unknown, so that a damaged one fails when it is asked.
 func (w *workspace) downloaded() (found []launcher) {
 	w.borrow(distributions)
-	// A wrapper writes the marker NAME/HASH/NAME.zip.ok once it has unpacked the distribution next to it.
 	dists := os.DirFS(w.path(userHomeDir, distributions))
-	markers, _ := fs.Glob(dists, "*/*/*.zip.ok") // the patterns are well formed
-	for _, marker := range markers {
-		scripts, _ := fs.Glob(dists, path.Dir(marker)+"/*/bin/gradle")
+	for _, dir := range unpacked(dists) {
+		scripts, _ := fs.Glob(dists, dir+"/*/bin/gradle") // a malformed name matches nothing
 		for _, script := range scripts {
-			file := w.path(userHomeDir, distributions, script)
-			_, version := distributionOf(file)
-			found = append(found, launcher{path: file, version: version, isDownloaded: true})
+			found = append(found, launcher{path: w.path(userHomeDir, distributions, script), isDownloaded: true})
 		}
 	}
 	return found
+}
+
+// unpacked returns the directories in which a wrapper has marked a download as complete.
+func unpacked(dists fs.FS) []string {
+	markers, _ := fs.Glob(dists, "*/*/*.zip.ok") // the pattern is well formed
+	return lo.Map(markers, func(marker string, _ int) string { return path.Dir(marker) })
 }
 
 func (w *workspace) askVersion(ctx context.Context, l launcher) (string, error) {
 	output, err := w.launch(ctx, l, "--version")
 	if failed, ok := errors.AsType[*BuildError](err); ok {
 		return "", unusableError(fmt.Sprintf("%s does not start in the sandbox, which has its own HOME: %s",
-			l.path, failed.Cause))
+			l, failed.Cause))
 	}
 	if err != nil {
 		return "", err
 	}
 	version := versionIn(versionLine, string(output.Stdout))
 	if version == "" {
-		return "", unusableError(fmt.Sprintf("'%s --version' printed no Gradle version", l.path))
+		return "", unusableError(fmt.Sprintf("%s printed no Gradle version", l))
 	}
 	return version, nil
 }

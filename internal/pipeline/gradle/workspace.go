@@ -154,7 +154,9 @@ func (w *workspace) close() error {
 
 		w.saveWrapperJar(root)
 		for _, name := range w.borrowed {
-			if root.Rename(path.Join(userHomeDir, name), path.Base(name)) == nil {
+			// A failed download must not take the place of one that a concurrent build is about to return.
+			isFailed := name == distributions && len(unpacked(os.DirFS(w.path(userHomeDir, name)))) == 0
+			if !isFailed && root.Rename(path.Join(userHomeDir, name), path.Base(name)) == nil {
 				_ = move(w.path(path.Base(name)), w.cachePath(name))
 			}
 		}

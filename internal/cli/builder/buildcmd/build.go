@@ -156,6 +156,12 @@ func (o *buildOptions) runStages(
 		}
 		printer.printStage(b, stage)
 	}
+
+	if last == pipeline.Resolve && !o.noGradle {
+		if err := b.CheckGradle(ctx, b.JDK); err != nil {
+			printer.warnf("gradle", "%v", err)
+		}
+	}
 	return nil
 }
 

@@ -114,6 +114,11 @@ func (v *verifyOptions) run(ctx context.Context, env *cmdutil.Env, dir string) e
 	if err != nil {
 		return err
 	}
+	if gradle := claimed.Statement.Predicate.BuildDefinition.Internal.Gradle; gradle.Ran() {
+		writeStep(env.Out, "!", "gradle", "not repeated; the provenance says that Gradle "+gradle.Version+" agreed")
+	} else {
+		writeStep(env.Out, "!", "gradle", "did not run when this bundle was built")
+	}
 	scope := "and nothing else"
 	if target.Release.Status == versions.Untested {
 		scope = "provided that the downloaded inputs are genuine (versions.lock has no digests for this Kafka version)"
