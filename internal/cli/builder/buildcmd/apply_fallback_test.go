@@ -64,7 +64,7 @@ func TestFallbackFollowsEveryFailure(t *testing.T) {
 		wantCause string
 	}{
 		{name: "the wrapper hangs", wrapper: "echo Downloading; exec sleep 3600", wantCause: "printed nothing for 60 s"},
-		{name: "the wrapper is killed", wrapper: "echo Gradle 8.10.2; kill -KILL $$", wantCause: "killed"},
+		{name: "the JVM is killed", wrapper: "echo Gradle 8.10.2; sh -c 'kill -KILL $$'; exit", wantCause: "Killed"},
 		{name: "the failure is unknown", wrapper: "echo 'what a day' >&2; exit 9", wantCause: "what a day"},
 	}
 	for _, test := range tests {
