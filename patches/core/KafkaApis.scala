@@ -5,8 +5,8 @@
 private def reportLineages(request: FetchRequest, response: FetchResponse): Unit =
   if (request.isFromFollower && request.version >= ObserverLineage.FIRST_FETCH_VERSION) {
     response.data.responses.forEach { topic =>
-      // The name is null if the topic id is unknown.
-      if (topic.topic != null && ObserverReplicas.of(topic.topic).isConfigured) topic.partitions.forEach { data =>
+      // A client without CLUSTER_ACTION gets an error for every partition, and so does an unknown topic id.
+      topic.partitions.asScala.filter(_.errorCode == 0 && ObserverReplicas.of(topic.topic).isConfigured).foreach { data =>
         replicaManager.onlinePartition(new TopicPartition(topic.topic, data.partitionIndex)).foreach { partition =>
           partition.log.foreach(log => partition.lineage.report(data, log.highWatermark))
         }
@@ -61,8 +61,11 @@ withGossip(UPSTREAM)
 
 // region hold/declare: clients wait while a failover repairs their transactions and groups; see ObserverHold
 private def rejectIfHeld(request: RequestChannel.Request): Boolean = {
+  def ifPermitted(operation: AclOperation, kind: ResourceType, name: String, partition: Int) =
+    if (authHelper.authorize(request.context, operation, kind, name, false, false)) partition else ObserverHold.DENIED
   val error = ObserverHold.admit(request.context, request.body(),
-    group => groupCoordinator.partitionFor(group), id => txnCoordinator.partitionFor(id))
+    group => ifPermitted(READ, GROUP, group, groupCoordinator.partitionFor(group)),
+    id => ifPermitted(WRITE, TRANSACTIONAL_ID, id, txnCoordinator.partitionFor(id)))
   if (error != Errors.NONE) requestHelper.sendErrorResponseMaybeThrottle(request, error.exception)
   error != Errors.NONE
 }

@@ -2,10 +2,6 @@
 package org.apache.kafka.metadata.observer;
 
 import org.apache.kafka.common.TopicPartition;
-import org.apache.kafka.common.message.JoinGroupRequestData;
-import org.apache.kafka.common.message.OffsetCommitRequestData;
-import org.apache.kafka.common.message.TxnOffsetCommitRequestData;
-import org.apache.kafka.common.protocol.ApiMessage;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.requests.AbstractRequest;
 import org.apache.kafka.common.requests.AddOffsetsToTxnRequest;
@@ -14,14 +10,15 @@ import org.apache.kafka.common.requests.EndTxnRequest;
 import org.apache.kafka.common.requests.InitProducerIdRequest;
 import org.apache.kafka.common.requests.ProduceRequest;
 import org.apache.kafka.common.requests.RequestContext;
-import org.apache.kafka.common.requests.SyncGroupRequest;
 import org.apache.kafka.common.utils.Time;
 
 import java.net.InetAddress;
 import java.nio.charset.StandardCharsets;
+import java.util.Arrays;
 import java.util.Collections;
 import java.util.HashMap;
 import java.util.HashSet;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -47,6 +44,9 @@ import java.util.zip.CRC32;
  * <p>The hold is not a security boundary. Any client can claim to be observerctl.
  */
 public final class ObserverHold {
+    /** Stands for the coordinator's partition if the client may not use the group or the transactional id. */
+    public static final int DENIED = -1;
+
     /**
      * TOPIC or TOPIC:PARTITION. Consumers get no records. If it is a coordinator's partition, all of its groups or
      * transactional ids are held.
@@ -63,6 +63,9 @@ public final class ObserverHold {
     /** CLIENT_ID/ADDRESS of removed members that may not know it yet. They get no records. */
     private static final String CONSUMERS = "consumers";
 
+    /** These are strings, and the requests are read by reflection, because older Kafka versions lack some of them. */
+    private static final List<String> GROUP_APIS = Arrays.asList("JOIN_GROUP", "SYNC_GROUP", "CONSUMER_GROUP_HEARTBEAT",
+        "STREAMS_GROUP_HEARTBEAT", "OFFSET_COMMIT", "TXN_OFFSET_COMMIT");
     private static final String EXPIRY_KEY = "observer.note.hold.expiry";
     private static final Pattern LIST_KEY = Pattern.compile("observer\\.note\\.hold\\.([a-z-]+)\\.\\d+");
     private static final long MAX_DURATION_MS = 120_000;
@@ -122,6 +125,7 @@ public final class ObserverHold {
 
     /**
      * Returns the error with which to answer a request, or NONE. Clients retry as they do while a coordinator loads.
+     * A request that Kafka is going to deny is left alone, because another error would reveal that its name is held.
      *
      * @param groupPartition maps a group id to its partition of __consumer_offsets
      * @param transactionPartition maps a transactional id to its partition of __transaction_state
@@ -132,10 +136,15 @@ public final class ObserverHold {
         if (!hold.isInForce()) refresh();
         if (!hold.isInForce() || ObserverIsolation.isObserverctl(context)) return Errors.NONE;
 
-        if (hold.hasTransactionalId(transactionalIdOf(request), transactionPartition)) {
+        String id = transactionalIdOf(request);
+        if (id != null && !id.isEmpty() && hold.hasTransactionalId(id, transactionPartition.applyAsInt(id))) {
             return request instanceof ProduceRequest ? Errors.NOT_ENOUGH_REPLICAS : Errors.COORDINATOR_LOAD_IN_PROGRESS;
         }
-        return hold.admitToGroup(request, groupPartition);
+        if (!GROUP_APIS.contains(request.apiKey().name())) return Errors.NONE;
+
+        String group = (String) field(request, "groupId");
+        int partition = groupPartition.applyAsInt(group);
+        return partition == DENIED ? Errors.NONE : hold.admitToGroup(request, group, hold.hasGroup(group, partition));
     }
 
     /** Whether a consumer's fetch must find no records. */
@@ -158,7 +167,7 @@ public final class ObserverHold {
      */
     public static boolean holdsTransaction(String transactionalId, int partition) {
         ObserverHold hold = current;
-        return hold.isInForce() && hold.hasTransactionalId(transactionalId, id -> partition);
+        return hold.isInForce() && hold.hasTransactionalId(transactionalId, partition);
     }
 
     /** Whether a coordinator must send its marker again later, because it would also end an earlier transaction. */
@@ -194,7 +203,7 @@ public final class ObserverHold {
             case ADD_OFFSETS_TO_TXN:
                 return ((AddOffsetsToTxnRequest) request).data().transactionalId();
             case TXN_OFFSET_COMMIT:
-                return ((TxnOffsetCommitRequestData) request.data()).transactionalId();
+                return (String) field(request, "transactionalId");
             case END_TXN:
                 return ((EndTxnRequest) request).data().transactionalId();
             default:
@@ -203,59 +212,51 @@ public final class ObserverHold {
     }
 
     /** Lets the requests of existing members pass, because the answers tell a member that it has been removed. */
-    private Errors admitToGroup(AbstractRequest request, ToIntFunction<String> partition) {
-        // The names are strings, and heartbeats are read by reflection, because older Kafka versions lack a type.
+    private Errors admitToGroup(AbstractRequest request, String group, boolean isHeld) {
         switch (request.apiKey().name()) {
             case "JOIN_GROUP":
-                JoinGroupRequestData join = (JoinGroupRequestData) request.data();
-                return retryIf(join.memberId().isEmpty() && hasGroup(join.groupId(), partition));
+                return retryIf(isHeld && !hasMemberId(request));
             case "SYNC_GROUP":
-                onJoined(((SyncGroupRequest) request).data().groupId(), partition);
+                if (!isHeld) onJoined(group);
                 return Errors.NONE;
-            case "CONSUMER_GROUP_HEARTBEAT":
-            case "STREAMS_GROUP_HEARTBEAT":
-                return admitHeartbeat(request.data(), partition);
             case "OFFSET_COMMIT":
-                OffsetCommitRequestData commit = (OffsetCommitRequestData) request.data();
-                return admitCommit(commit.groupId(), commit.generationIdOrMemberEpoch());
+                return admitCommit(group, (int) field(request, "generationIdOrMemberEpoch") >= 0);
             case "TXN_OFFSET_COMMIT":
-                TxnOffsetCommitRequestData offsets = (TxnOffsetCommitRequestData) request.data();
-                Errors error = admitCommit(offsets.groupId(), offsets.memberId().isEmpty() ? -1 : 0);
-                return error != Errors.NONE ? error : retryIf(hasGroup(offsets.groupId(), partition));
-            default:
-                return Errors.NONE;
+                Errors error = admitCommit(group, hasMemberId(request));
+                return error != Errors.NONE ? error : retryIf(isHeld);
+            default: // a heartbeat
+                boolean joins = field(request, "memberEpoch").equals(0);
+                if (joins && !isHeld) onJoined(group);
+                return retryIf(joins && isHeld);
         }
-    }
-
-    private Errors admitHeartbeat(ApiMessage heartbeat, ToIntFunction<String> partition) {
-        String group = (String) field(heartbeat, "groupId");
-        boolean joins = field(heartbeat, "memberEpoch").equals(0);
-        if (joins) onJoined(group, partition);
-        return retryIf(joins && hasGroup(group, partition));
     }
 
     /**
      * Kafka accepts a commit without a generation while a group is empty. Some clients, such as aiokafka, send one
      * after their removal, which would undo the rewind.
      */
-    private Errors admitCommit(String group, int generation) {
+    private Errors admitCommit(String group, boolean isFromMember) {
         boolean awaitsMember = has(EVICTED, group) && !rejoined.contains(group);
-        return generation < 0 && awaitsMember ? Errors.UNKNOWN_MEMBER_ID : Errors.NONE;
+        return awaitsMember && !isFromMember ? Errors.UNKNOWN_MEMBER_ID : Errors.NONE;
     }
 
-    private void onJoined(String group, ToIntFunction<String> partition) {
-        if (has(EVICTED, group) && !hasGroup(group, partition)) rejoined.add(group);
+    private void onJoined(String group) {
+        if (has(EVICTED, group)) rejoined.add(group);
+    }
+
+    private static boolean hasMemberId(AbstractRequest request) {
+        return !field(request, "memberId").equals("");
     }
 
     private static Errors retryIf(boolean isHeld) {
         return isHeld ? Errors.COORDINATOR_LOAD_IN_PROGRESS : Errors.NONE;
     }
 
-    private static Object field(ApiMessage message, String name) {
+    private static Object field(AbstractRequest request, String name) {
         try {
-            return message.getClass().getMethod(name).invoke(message);
+            return request.data().getClass().getMethod(name).invoke(request.data());
         } catch (ReflectiveOperationException e) {
-            throw new IllegalStateException(message.getClass().getName() + " has no field " + name, e);
+            throw new IllegalStateException(request.apiKey() + " has no field " + name, e);
         }
     }
 
@@ -263,13 +264,12 @@ public final class ObserverHold {
         return time.hiResClockMs() < deadlineMs;
     }
 
-    private boolean hasTransactionalId(String id, ToIntFunction<String> partition) {
-        if (id == null || id.isEmpty()) return false;
-        return has(TRANSACTIONAL_IDS, id) || hasPartition("__transaction_state", partition.applyAsInt(id));
+    private boolean hasTransactionalId(String id, int partition) {
+        return partition != DENIED && (has(TRANSACTIONAL_IDS, id) || hasPartition("__transaction_state", partition));
     }
 
-    private boolean hasGroup(String group, ToIntFunction<String> partition) {
-        return has(GROUPS, group) || hasPartition("__consumer_offsets", partition.applyAsInt(group));
+    private boolean hasGroup(String group, int partition) {
+        return has(GROUPS, group) || hasPartition("__consumer_offsets", partition);
     }
 
     private boolean hasPartition(String topic, int partition) {

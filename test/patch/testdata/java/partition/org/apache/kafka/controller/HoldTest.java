@@ -17,17 +17,20 @@ import kafka.server.ReplicaManager;
 import org.apache.kafka.common.TopicIdPartition;
 import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.message.EndTxnRequestData;
+import org.apache.kafka.common.message.JoinGroupRequestData;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.requests.AbstractRequest;
 import org.apache.kafka.common.requests.AbstractResponse;
 import org.apache.kafka.common.requests.EndTxnRequest;
 import org.apache.kafka.common.requests.FetchRequest;
 import org.apache.kafka.common.requests.FetchResponse;
+import org.apache.kafka.common.requests.JoinGroupRequest;
 import org.apache.kafka.common.requests.TransactionResult;
 import org.apache.kafka.common.requests.WriteTxnMarkersRequest;
 import org.apache.kafka.common.requests.WriteTxnMarkersRequest.TxnMarkerEntry;
 import org.apache.kafka.common.requests.WriteTxnMarkersResponse;
 import org.apache.kafka.metadata.LeaderRecoveryState;
+import org.apache.kafka.server.authorizer.AuthorizationResult;
 import org.apache.kafka.server.storage.log.FetchIsolation;
 import org.apache.kafka.server.storage.log.FetchParams;
 
@@ -93,6 +96,20 @@ public class HoldTest extends RequestFixture {
         var commit = new EndTxnRequest.Builder(new EndTxnRequestData().setTransactionalId("t"), true);
         withReplicaManager(replicas -> assertEquals(Set.of(Errors.COORDINATOR_LOAD_IN_PROGRESS),
             respond(replicas, "application", commit).errorCounts().keySet()));
+    }
+
+    @Test
+    public void aClientWithoutPermissionDoesNotLearnWhatIsHeld() {
+        authorization = AuthorizationResult.DENIED;
+        Holds.set(time(), "transactional-ids=t groups=g evicted=g");
+        var end = new EndTxnRequest.Builder(new EndTxnRequestData().setTransactionalId("t"), true);
+        var join = new JoinGroupRequest.Builder(new JoinGroupRequestData().setGroupId("g"));
+        withReplicaManager(replicas -> {
+            assertEquals(Set.of(Errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED),
+                respond(replicas, "stranger", end).errorCounts().keySet());
+            assertEquals(Set.of(Errors.GROUP_AUTHORIZATION_FAILED),
+                respond(replicas, "stranger", join).errorCounts().keySet());
+        });
     }
 
     @Test

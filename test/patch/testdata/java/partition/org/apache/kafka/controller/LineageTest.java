@@ -17,6 +17,7 @@ import kafka.server.ReplicaFetcherThread;
 import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.message.FetchResponseData.EpochEndOffset;
 import org.apache.kafka.common.message.FetchResponseData.PartitionData;
+import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.record.MemoryRecords;
 import org.apache.kafka.common.requests.AbstractRequest;
 import org.apache.kafka.common.requests.FetchRequest;
@@ -26,6 +27,7 @@ import org.apache.kafka.metadata.observer.ObserverConfig;
 import org.apache.kafka.metadata.observer.ObserverLineage;
 import org.apache.kafka.metadata.observer.ObserverLineage.Election;
 import org.apache.kafka.metadata.observer.ObserverLineage.Verdict;
+import org.apache.kafka.server.authorizer.AuthorizationResult;
 
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -67,6 +69,7 @@ public class LineageTest extends RequestFixture {
     /** Elects this broker, and lets its predecessor judge records that this broker lacks. */
     private void assertVerdictAfterElection(Verdict expected, LeaderRecoveryState recovery) {
         elect(3, recovery, LEADER);
+        when(metadataCache().contains(topicPartition())).thenReturn(true);
         withReplicaManager(replicas -> {
             var response = (FetchResponse) call(handle(replicas, "fetcher", request().build()), "sendResponse").get();
             var report = ObserverLineage.reportIn(response.data().responses().get(0).partitions().get(0));
@@ -90,6 +93,18 @@ public class LineageTest extends RequestFixture {
     public void aCleanElectionContinuesTheLineage() {
         failToStartSession(false);
         assertVerdictAfterElection(Verdict.UNCOMMITTED, RECOVERED);
+    }
+
+    @Test
+    public void aClientWithoutPermissionLearnsNothing() {
+        elect(3, RECOVERED, LEADER);
+        authorization = AuthorizationResult.DENIED;
+        withReplicaManager(replicas -> {
+            var response = (FetchResponse) call(handle(replicas, "stranger", request().build()), "sendResponse").get();
+            var expected = FetchResponse.partitionResponse(topicPartition().partition(), Errors.TOPIC_AUTHORIZATION_FAILED);
+            assertEquals(List.of(expected), response.data().responses().get(0).partitions());
+            assertEquals(List.of(), response.data().unknownTaggedFields());
+        });
     }
 
     @Test
