@@ -49,7 +49,6 @@ nav:
       - Runbook: operate/runbook.md
       - A site is lost: operate/lost-site.md
       - For application owners: operate/application-owners.md
-      - The offset gap: operate/offset-gap.md
   - Reference:
       - Configuration and compatibility: reference/configuration.md
       - Status and JSON: reference/status.md

@@ -117,9 +117,6 @@ anchors:
 - hunk: release
   in: "class Partition(val topicPartition"
   before: "def isUnderReplicated: Boolean ="
-- hunk: offset-gap
-  after: "leaderEpochStartOffsetOpt = Some(leaderEpochStartOffset)"
-  older: [{releases: "<3.9.1 || 4.0.0", from: "(markers, leaderEpoch)", to: "(markers)"}]
 - hunk: fencing/declare
   in: "class Partition(val topicPartition"
   before: "def isUnderReplicated: Boolean ="

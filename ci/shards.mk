@@ -16,7 +16,7 @@
 ## test-mutants: break each hook of the patch in turn, and require that a test fails
 ## test-upstream: Kafka's own tests on the patched jars
 ## test-broker: the patch on real brokers: configuration, routine changes and upgrades
-## test-guard: the truncation guard on real brokers: saved records, returning replicas and offset gaps
+## test-guard: the truncation guard on real brokers: saved records and returning replicas
 ## test-operate: status, promotion and salvage on real brokers
 ## test-layout: protect, drain and switchover on real brokers, and the demo
 ## test-routine: the runbook's rolling restart and random routine changes, on real brokers under load

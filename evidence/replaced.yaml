@@ -54,8 +54,8 @@
     faster machine, every trial had lost 6 to 15 records, and MirrorMaker was much closer: its p99 lag at 50 ms was
     94 ms, against the observer's 78 ms.
   action: >-
-    **The requirement was relaxed afterwards.** For Kafka's defaults, a loss is now only a target. The trials with and
-    without the offset gap must still have one. The experiment was repeated for 0.1.0 because the failback had changed,
+    **The requirement was relaxed afterwards.** For Kafka's defaults, a loss is now only a target. The trials with the
+    recommended profile must still have one. The experiment was repeated for 0.1.0 because the failback had changed,
     and that run had a loss with each of its settings. The replaced run had also missed the CPU target at 150 ms, with
     36 ms per MB against MirrorMaker's 54. The new run is too noisy to decide that target.
 

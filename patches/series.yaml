@@ -178,21 +178,6 @@ layers:
   hooks: [truncation-guard, succession, divergence, salvage, salvage-wait, release, guard-state, read-stopped,
     failover-offset, restore-epochs, lineage, lineage-fetch, lineage-report, lineage-session, lineage-truncate]
 
-- name: offset-gap
-  subject: Skip offsets after an unclean election
-  message: |
-    After an unclean election, new records reuse the offsets of the lost
-    ones. A reader that stores offsets without leader epochs cannot notice
-    this, and silently skips as many new records as it had read lost ones.
-
-    With observer.offset.gap, the new leader skips that many offsets before
-    it serves a request. It writes an abort marker at each end of the gap,
-    so the gap needs no new record format, and survives a rollback.
-    Followers join the ISR only once they have both markers. The setting is
-    off by default.
-  classes: [ObserverOffsetGap]
-  hooks: [offset-gap]
-
 - name: lease
   subject: Bound the lag of remote copies, and fence leaders by a lease
   message: |

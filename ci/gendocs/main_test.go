@@ -22,7 +22,6 @@ func TestWriteDocs(t *testing.T) {
 		{name: "man/observer-patch-check.1", want: ">=3.6.2 <4.2"},
 		{name: "man/observerctl-failover.1", want: ".SH DESCRIPTION\nRestore"}, // man reflows a paragraph
 		{name: "man/observerctl-failover.1", want: ".EX\n  quorum  "},          // but not a table
-		{name: "man/observerctl-failover.1", want: " [TOPIC=]SIZE"},
 		{name: "man/observerctl-status.1", want: "--can-restart"},
 		{name: "observerctl.bash", want: "__complete"},
 		{name: "observer-patch.bash", want: "__complete"},

@@ -16,14 +16,6 @@ var (
 	errRepeated = errors.New("takes only one value")
 )
 
-const repeatable = "repeatable"
-
-// RepeatableFunc is like [pflag.FlagSet.Func], for a flag that may be repeated. add must keep or refuse each value.
-func RepeatableFunc(f *pflag.FlagSet, name, usage string, add func(string) error) {
-	f.Func(name, usage, add)
-	f.Lookup(name).Annotations = map[string][]string{repeatable: {}}
-}
-
 // rejectIgnoredValues returns a usage error for the values that a command would silently ignore:
 //
 //   - A flag value, an element of a list or a positional argument is empty or blank. Commands treat "" as "not given",
@@ -53,7 +45,6 @@ func rejectIgnoredValues(root *cobra.Command, args []string) error {
 		}
 
 		_, isList := f.Value.(pflag.SliceValue)
-		isList = isList || f.Annotations[repeatable] != nil
 		if earlier, repeated := given[f.Name]; repeated && !isList && earlier != value {
 			// Omit the values, because a URL can contain a password.
 			return fmt.Errorf("--%s %w, but is given twice; remove one", f.Name, errRepeated)

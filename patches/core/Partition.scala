@@ -293,21 +293,6 @@ def maybeRelease(releases: ObserverReleases): Unit = Option(truncationGuard.stop
 
 // endregion
 
-// Layer: offset-gap
-
-// region offset-gap: after an unclean election, skip offsets so that those of lost records are not reused
-if (isUncleanElection) {
-  val markers = ObserverOffsetGap.markers(topic, leaderEpochStartOffset, leaderEpoch, currentTimeMs)
-  // A log in message format v0 or v1 has neither epochs nor markers.
-  if (markers != null && !leaderLog.latestEpoch.isEmpty) {
-    leaderLog.appendAsFollower(markers, leaderEpoch)
-    warn(s"Skipped offsets $leaderEpochStartOffset to ${leaderLog.logEndOffset - 1} after an unclean election")
-    // Followers must fetch the gap before joining the ISR, or a later leader could reuse the offsets.
-    leaderEpochStartOffsetOpt = Some(leaderLog.logEndOffset)
-  }
-}
-// endregion
-
 // Layer: lease
 
 // region write-gate/declare: ObserverWriteGate enforces observer.max.lag.ms and observer.lease.ms on the leader

@@ -21,10 +21,7 @@ public final class ObserverSettings {
             "none, under-min-isr, under-replicated or always"),
         MAX_LAG_MS("max.lag.ms", "-1|[1-9]\\d{3,8}", "1000 to 999999999 milliseconds, or -1 for no bound"),
         LEASE_MS("lease.ms", "-1|[1-9]\\d{3,8}", "1000 to 999999999 milliseconds, or -1 for no lease"),
-        SAVED_MAX_BYTES("saved.max.bytes", "\\d{1,18}", "a number of bytes"),
-        // The offsets in one segment may differ by at most Integer.MAX_VALUE.
-        OFFSET_GAP("offset.gap", "-1|[2-9]|[1-9]\\d{1,8}|1\\d{9}|2000000000",
-            "2 to 2000000000 offsets, or -1 for no gap");
+        SAVED_MAX_BYTES("saved.max.bytes", "\\d{1,18}", "a number of bytes");
 
         final String key;
         private final Predicate<String> valid;
@@ -69,8 +66,6 @@ public final class ObserverSettings {
     final int leaseMs;
     /** The space for saved records in a log directory. If OFF, a tenth of the disk; see ObserverSavedRecords. */
     final long savedMaxBytes;
-    /** How many offsets an uncleanly elected leader skips; see ObserverOffsetGap. */
-    final int offsetGap;
 
     /** @param values the configured settings, already validated with {@link Setting#problem} */
     ObserverSettings(Map<Setting, String> values) {
@@ -88,7 +83,6 @@ public final class ObserverSettings {
         maxLagMs = (int) parseNumber(values.get(Setting.MAX_LAG_MS));
         leaseMs = (int) parseNumber(values.get(Setting.LEASE_MS));
         savedMaxBytes = parseNumber(values.get(Setting.SAVED_MAX_BYTES));
-        offsetGap = (int) parseNumber(values.get(Setting.OFFSET_GAP));
     }
 
     private static boolean isIdList(String value) {

@@ -210,11 +210,11 @@ func alterResource(values map[string]string, r kmsg.IncrementalAlterConfigsReque
 var (
 	observerSetting = regexp.MustCompile(`^observer\.(topic\.[\w.-]+\.)?(broker\.ids= *(\d+ *(, *\d+ *)*)?|` +
 		`racks=[^\[\]]*|count=\d{1,4}|promotion=(none|under-min-isr|under-replicated|always)|` +
-		`offset\.gap=(-1|[2-9]|[1-9]\d{1,8}|1\d{9}|2000000000)|(max\.lag|lease)\.ms=(-1|[1-9]\d{3,8}))$`)
+		`(max\.lag|lease)\.ms=(-1|[1-9]\d{3,8}))$`)
 	throttledReplicas = regexp.MustCompile(`^(\*|( *(\d+:\d+)? *(,|$))*)$`)
 )
 
-var settingNames = []string{"broker.ids", "racks", "count", "promotion", "offset.gap", "max.lag.ms", "lease.ms"}
+var settingNames = []string{"broker.ids", "racks", "count", "promotion", "max.lag.ms", "lease.ms"}
 
 // isDefinedKey reports whether the patch defines an observer.* key. Brokers hide the values of undefined keys. It
 // models ObserverConfig.isObserverKey.

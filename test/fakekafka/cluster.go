@@ -180,8 +180,6 @@ type partition struct {
 	index int32
 	logs  []*log // by broker id; nil where the broker has none
 
-	// recovering is set from an unclean election until the leader has handled it.
-	recovering bool
 	// lineageEpoch is the last leader epoch whose leader may have lacked committed records; see ObserverLineage.java.
 	lineageEpoch int32
 

@@ -97,7 +97,6 @@ type settings struct {
 	hasLagLimit  bool          // observer.max.lag.ms is set
 	lease        time.Duration // observer.lease.ms; negative if disabled
 	leaseChanges int
-	gap          int64 // observer.offset.gap; negative if disabled
 	minISR       int
 	unclean      bool
 	compact      bool
@@ -136,7 +135,6 @@ func (c *Cluster) resolveSettings(t *topic) {
 		t.lease = lease
 		t.leaseChanges++
 	}
-	t.gap, _ = strconv.ParseInt(setting(gapSetting, "-1"), 10, 64)
 	t.byRack = false
 	t.observerList = c.spec.ObserverFile
 	t.configured = c.spec.ObserverFile != nil

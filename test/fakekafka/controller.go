@@ -137,7 +137,6 @@ func (c *Cluster) commit(p *partition, next Partition, kind election) {
 				l.cleanSince = p.LeaderEpoch + 1
 			}
 		}
-		p.recovering = true
 		next.ISR = []int32{leader}
 		next.ELR = nil
 	case slices.Contains(next.ELR, leader):

@@ -127,7 +127,7 @@ func (c *Cluster) Truncate(topic string, partition, broker int32, offset int64) 
 	}
 }
 
-// loseFrom drops the end of a log. Kafka recovers the log end offset from the last batch, so it is never within a gap.
+// loseFrom drops the end of a log. Kafka recovers the log end offset from the last batch.
 func (l *log) loseFrom(offset int64) {
 	l.truncate(max(l.start, offset))
 	if len(l.batches) > 0 {

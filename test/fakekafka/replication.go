@@ -36,7 +36,6 @@ func (c *Cluster) replicate(p *partition) {
 		}
 		leader := p.logs[p.Leader]
 		leader.assignEpoch(p.LeaderEpoch, leader.end)
-		c.skipOffsets(p)
 		observers, promoteBelow := c.roles(p)
 		for _, id := range p.Replicas {
 			if l := p.logs[id]; l != nil && c.knowsLeader(p, id) {

@@ -38,7 +38,7 @@ func (c *Cluster) save(p *partition, broker int32, offset int64) bool {
 		return true
 	}
 	id := base64.RawURLEncoding.EncodeToString(p.topic.id[:])
-	until := f.batches[len(f.batches)-1].end // below the log end after a truncation within an offset gap
+	until := f.batches[len(f.batches)-1].end
 	f.name = fmt.Sprintf("%d.%d.%d.%s.%.120s-%d", max(offset, l.start), until, l.latestEpoch(), id, p.topic.name, p.index)
 	b := c.broker(broker)
 	if slices.ContainsFunc(b.savedFiles(), func(other savedFile) bool { return other.name == f.name }) {

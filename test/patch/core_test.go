@@ -54,7 +54,7 @@ func TestZooKeeperController(t *testing.T) {
 func TestLeader(t *testing.T) {
 	h := newCoreHarness(t, brokerVersion)
 	h.compileTests(t, "rules", "controller", "partition")
-	h.requirePass(t, "PartitionTest", "WriteGateTest", "OffsetGapTest", "FencingTest", "IsolationTest", "NodeTest",
+	h.requirePass(t, "PartitionTest", "WriteGateTest", "FencingTest", "IsolationTest", "NodeTest",
 		"HoldRulesTest", "HoldTest", "HoldCoordinatorTest", "LineageTest")
 }
 

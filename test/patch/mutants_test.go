@@ -136,7 +136,6 @@ var mutants = map[string][]mutant{
 			to:   "",
 		},
 		{hook: "lease-pending", test: "WriteGateTest#aWriteThatWaitsFailsWhenTheLeaseExpires"},
-		{hook: "offset-gap", test: "OffsetGapTest#anUncleanElectionSkipsOffsetsOnce"},
 		{
 			hook: "divergence",
 			test: "PartitionTest#anObserverWaitsUntilItKnowsWhereTheLogsDiverge",

@@ -29,9 +29,6 @@ type Outcome struct {
 	Progress *operate.Progress `json:"progress,omitempty"`
 	// Policies are the settings that the policy command prints.
 	Policies []Policy `json:"policies,omitempty"`
-	// KeepGapMarkers lists the topics that the policy command warns about: they are configured with an offset gap, and are
-	// compacted or never expire, so the gap would stay in their logs.
-	KeepGapMarkers []string `json:"keepGapMarkers,omitempty"`
 	// Advice lists what the operator can do next. The procedures are alternatives to each other.
 	Advice []advice.Procedure `json:"advice"`
 	Error  *Failure           `json:"error,omitempty"`

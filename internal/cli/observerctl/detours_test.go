@@ -11,7 +11,6 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/segment"
@@ -182,32 +181,15 @@ func TestDetourOneSalvageIsAdvisedAtATime(t *testing.T) {
 	})
 }
 
-// An offset gap is a range of offsets that a new leader skips, so that it reuses no offset of a lost record. Failing
-// back to east restores the lost records, so consumers must resume before them despite the gap.
-func TestDetourGapDoesNotHideRecordsThatAFailoverBringsBack(t *testing.T) {
+// Failing back to east restores the lost records, so consumers must resume before them.
+func TestDetourReadersResumeBeforeRecordsThatAFailoverBringsBack(t *testing.T) {
 	withStandby(t, func(c console) {
-		c.SetDefault("observer.topic.orders.offset.gap", "100000")
-		want := recovery.Resumption{PartitionID: kafka.PartitionID{Topic: "orders"}, ResumeFrom: c.LogEnd("orders", 0, 3)}
+		want := map[int32]int64{0: c.LogEnd("orders", 0, 3)}
 		c.failOverWithLoss()
 		c.Start(1, 2)
 		c.Kill(3, 4)
-		require.Contains(c.t, c.advised(exit.Done, "failover --to east --fenced --revert-failover").GapOutcome.Reusing, want)
-		require.Equal(c.t, map[int32]int64{0: want.ResumeFrom}, c.report().Resume["orders"])
-	})
-}
-
-// A leader that restarted with an empty disk has written an offset gap and new records. After the recovery, the log
-// must end beyond all offsets that this leader used.
-func TestDetourGapGoesBeyondThatOfAnEmptiedLeader(t *testing.T) {
-	withIncident(t, fakekafka.Spec{Version: "4.1", ELR: true}, 1, oneObserver, func(c *incident) {
-		c.SetDefault("observer.topic.orders.offset.gap", "100000")
-		c.restartEmpty(1, 2, 3)
-		c.write(20)
-		used := c.LogEnd("orders", 0, 1)
-		require.Greater(c.t, used, int64(100_000))
-
-		c.follow(c.advised(exit.Failed, "status"), advice.KeepSoleCopies)
-		require.Greater(c.t, c.LogEnd("orders", 0, 1), used)
+		require.Equal(c.t, want, c.advised(exit.Done, "failover --to east --fenced --revert-failover").Resume["orders"])
+		require.Equal(c.t, want, c.report().Resume["orders"])
 	})
 }
 
@@ -222,18 +204,17 @@ func TestDetourAdviceToEmptyObserversSaysSo(t *testing.T) {
 	})
 }
 
-// A group whose earlier commits were lost is rewound to offset 0, even though the topic has an offset gap.
-func TestDetourGapDoesNotProtectAGroupWithoutCommits(t *testing.T) {
+// A group whose earlier commits were lost is rewound to offset 0.
+func TestDetourAGroupWithoutCommitsIsRewoundToTheStart(t *testing.T) {
 	withIncident(t, fakekafka.Spec{Version: "4.1", ELR: true}, 1, oneObserver, func(c *incident) {
-		c.SetDefault("observer.topic.orders.offset.gap", "100000")
 		c.CreateTopic(fakekafka.OffsetsTopic, 1, oneObserver)
 		require.NoError(c.t, c.CommitOffset("billing", "orders", 0, 5, -1))
 		c.restartEmpty(1, 2, 3)
 		c.write(2)
-		require.NoError(c.t, c.CommitOffset("billing", "orders", 0, 100_002, -1))
+		require.NoError(c.t, c.CommitOffset("billing", "orders", 0, 2, -1))
 
 		next := c.advised(exit.Done, "salvage --empty-observers")
-		require.EqualValues(c.t, 100_002, c.CommittedOffset("billing", "orders", 0), "it has consumed since the loss")
+		require.EqualValues(c.t, 2, c.CommittedOffset("billing", "orders", 0), "it has consumed since the loss")
 		c.follow(next, advice.Continue)
 		require.Zero(c.t, c.CommittedOffset("billing", "orders", 0))
 	})
@@ -373,31 +354,8 @@ func TestDetourReadersResumeWhereTheElectedObserverHadDiverged(t *testing.T) {
 		c.Stop(1, 2)
 		assert.NotContains(c.t, c.run(exit.Done, elect+" --dry-run"), "start them instead")
 
-		fromStart := recovery.Resumption{PartitionID: kafka.PartitionID{Topic: "orders"}, ResumeFrom: 0}
-		assert.Contains(c.t, c.advised(exit.Done, elect).GapOutcome.Reusing, fromStart)
+		assert.Equal(c.t, map[int32]int64{0: 0}, c.advised(exit.Done, elect).Resume["orders"])
 		assert.Equal(c.t, map[int32]int64{0: 0}, c.report().Resume["orders"])
-	})
-}
-
-// The elected replica has lost most of an earlier offset gap. Its new gap must still end beyond all used offsets.
-func TestDetourGapGoesBeyondOneThatTheLiveReplicasHaveLost(t *testing.T) {
-	withIncident(t, fakekafka.Spec{Version: "4.1", ELR: true}, 1, oneObserver, func(c *incident) {
-		c.SetDefault("observer.topic.orders.offset.gap", "100000")
-		gapStart := c.LogEnd("orders", 0, 1) - 2
-		c.Kill(1, 2, 3)
-		c.LoseTail(2, 1, 2, 3)
-		c.Start(1, 2, 3)
-		c.write(20)
-		used := c.LogEnd("orders", 0, 1)
-		require.Greater(c.t, used, int64(100_000))
-
-		c.Kill(1, 2, 3)
-		// An offset gap is written as marker records. Keep only the first marker.
-		c.Truncate("orders", 0, 1, gapStart+1)
-		c.Start(1)
-		c.run(exit.Done, "failover --elect-only --fenced")
-		require.EqualValues(c.t, 1, c.Partition("orders", 0).Leader)
-		require.Greater(c.t, c.LogEnd("orders", 0, 1), used)
 	})
 }
 

@@ -89,15 +89,6 @@ func TestElectScreens(t *testing.T) {
 			line:     "failover --elect-only --fenced --yes",
 		},
 		{name: "failover", incident: func(c *incident) { c.Kill(1, 2, 3) }, line: "failover --to d --fenced --yes"},
-		{
-			name: "offset-gap",
-			incident: func(c *incident) {
-				c.CreateTopic("audit", 1, oneObserver)
-				c.CreateTopic("clicks", 1, oneObserver)
-				c.Kill(1, 2, 3)
-			},
-			line: "failover --to d --fenced --yes --offset-gap 5000 --offset-gap clicks=off --offset-gap orders=auto",
-		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -197,15 +188,6 @@ func TestElectNeverStopsQuorum(t *testing.T) {
 		outcome := c.advised(exit.Done, "salvage --dry-run")
 		require.Len(c.t, outcome.Advice, 1)
 		require.Equal(c.t, advice.RecoverAtNewOffsets, outcome.Advice[0].Goal)
-	})
-}
-
-func TestElectRejectsInvalidOffsetGaps(t *testing.T) {
-	withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
-		c.Kill(1, 2, 3)
-		for _, value := range []string{"0", "1", "2000000001", "orders", "orders=", "=off", "typo=off"} {
-			c.run(exit.Usage, "failover --elect-only --fenced --yes --offset-gap "+value)
-		}
 	})
 }
 

@@ -90,8 +90,9 @@ can wait for it to expire instead. The command then:
   5. ends hanging transactions, and fences the affected producers;
   6. rewinds the groups that would skip new records, and releases the hold.
 
-Consumers that store offsets outside Kafka may still skip records; see 'observerctl help offset-gap'. If the
-command is interrupted, run it again within two minutes. After that, the hold expires.
+Consumers that store offsets outside Kafka must be rewound to the offsets that the command prints; see
+'observerctl help application-owners'. If the command is interrupted, run it again within two minutes. After
+that, the hold expires.
 
 --rehearse changes nothing, and exits with 1 unless the cluster is ready for a failover. On a healthy cluster,
 --dry-run does the same. The checks are:
@@ -109,7 +110,6 @@ Requires ALTER, ALTER_CONFIGS and CLUSTER_ACTION on the cluster, ALTER_CONFIGS o
 groups, WRITE on all transactional IDs, and the ACLs of 'observerctl status'.`,
 		Example: `  observerctl failover --to west --dry-run
   observerctl failover --to west --fenced orders payments
-  observerctl failover --to west --offset-gap clicks=auto
   observerctl failover --elect-only orders:0 payments --fenced`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if electOnly && len(racks) > 0 {
@@ -154,7 +154,6 @@ groups, WRITE on all transactional IDs, and the ACLs of 'observerctl status'.`,
 		"confirm that the offline brokers are stopped, or cut off from all clients")
 	cmd.Flags().BoolVar(&request.Revert, "revert-failover", false,
 		"allow leaders that lack everything that was written since the previous failover")
-	addOffsetGapFlag(cmd, &request)
 	rehearsal.addFlags(cmd)
 	cmd.Flags().StringSliceVar(&racks, "to", nil, "the broker.rack values of the brokers that take over")
 	cmd.Flags().BoolVar(&electOnly, "elect-only", false, "only elect leaders for the partitions that have none")

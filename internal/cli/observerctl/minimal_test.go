@@ -32,7 +32,7 @@ const (
 
 // needFullPatch lists the command lines that must refuse to run if a broker has stock jars or only the minimal patch.
 var needFullPatch = []string{
-	"promote 4", "demote 3", "policy", "policy on", "policy --lease 9s", "policy --offset-gap auto --topic orders",
+	"promote 4", "demote 3", "policy", "policy on", "policy --lease 9s",
 	"policy reset --topic orders", "protect --all", "protect --all --dry-run", "drain 4", "drain 4 --cancel",
 	"reassign move.json", "reassign --cancel", "switchover --to d --all",
 	"failover --to d --fenced", "failover --to d --rehearse", "failover --elect-only --fenced",

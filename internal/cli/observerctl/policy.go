@@ -72,7 +72,7 @@ func NewPolicy(env *Env) *cobra.Command {
 	var o policyOptions
 	cmd := &cobra.Command{
 		Use:   "policy [on | off | POLICY] [--topic TOPIC]",
-		Short: "Show or set promotion, the lag limit, the lease and offset gaps",
+		Short: "Show or set promotion, the lag limit and the lease",
 		Long: `Show or change the observer settings of the cluster or of a topic. POLICY determines when caught-up
 observers automatically join the ISR:
 
@@ -88,14 +88,10 @@ remote site are further behind than this. If there is only one such replica, res
 cut off from the controllers and from at least one replica for this long. As a result, losing the quorum and one
 broker stops reads and writes. Use a lease only with KRaft, and never with metadata.max.idle.interval.ms=0.
 
---offset-gap makes a topic skip offsets after a failover, so that new records do not reuse the offsets of lost
-records. This breaks some applications; see 'observerctl help offset-gap'.
-
 Requires the ACLs of 'observerctl status', and ALTER_CONFIGS on the cluster to change a setting.`,
 		Example: `  observerctl policy on --bootstrap-server kafka-1:9092
   observerctl policy under-replicated --topic payments
-  observerctl policy --max-lag 10s --lease 9s
-  observerctl policy --offset-gap auto --topic clickstream`,
+  observerctl policy --max-lag 10s --lease 9s`,
 		ValidArgs: slices.Sorted(maps.Keys(policies)),
 		Args: func(_ *cobra.Command, args []string) error {
 			isUnknown := len(args) == 1 && policies[args[0]] == ""
@@ -119,7 +115,6 @@ Requires the ACLs of 'observerctl status', and ALTER_CONFIGS on the cluster to c
 	cmd.Flags().StringSliceVar(&o.racks, "rack", nil, "select the topics that have observers in this rack")
 	cmd.Flags().Var((*limitFlag)(&o.request.MaxLag), "max-lag", "set observer.max.lag.ms to `DURATION`, or off")
 	cmd.Flags().Var((*limitFlag)(&o.request.Lease), "lease", "set observer.lease.ms to `DURATION`, or off")
-	cmd.Flags().Func("offset-gap", "skip at least `SIZE` offsets in a failover: a number, auto or off", o.setOffsetGap)
 	cmd.AddCommand(newPolicyReset(env))
 	return cmd
 }
@@ -172,14 +167,8 @@ func runPolicy(ctx context.Context, env *Env, o *policyOptions) error {
 	printLines(env, slices.Concat(lines, health.ClocksOf(s).Warnings()))
 	if !changes { // For a change, the plan has already printed these warnings.
 		printLines(env, operate.SettingCosts(s, topics))
-		o.warnOfGaps(env, s, topics)
 	}
 	return nil
-}
-
-func (o *policyOptions) warnOfGaps(env *Env, s *kafka.Snapshot, topics []string) {
-	o.outcome.KeepGapMarkers = operate.TopicsWithPermanentGap(s, topics)
-	warnOfGapMarkers(env.Out, textutil.JoinAnd(o.outcome.KeepGapMarkers))
 }
 
 // Policy contains the effective settings of a topic. A value of 0 means that the setting is off.
@@ -189,7 +178,6 @@ type Policy struct {
 	Promotion kafka.Policy `json:"promotion"`
 	MaxLagMs  int64        `json:"maxLagMs"`
 	LeaseMs   int64        `json:"leaseMs"`
-	OffsetGap int64        `json:"offsetGap"`
 }
 
 // policiesOf returns the settings of the topics or, if there are none, the defaults and all overrides.
@@ -205,7 +193,6 @@ func policiesOf(o *kafka.Observers, topics []string) []Policy {
 			Promotion: settings.Promotion,
 			MaxLagMs:  settings.MaxLag.Value.Milliseconds(),
 			LeaseMs:   settings.Lease.Value.Milliseconds(),
-			OffsetGap: max(0, settings.OffsetGap.Value),
 		}
 	})
 }
@@ -219,7 +206,6 @@ func describeSettings(o *kafka.Observers, topics []string, r operate.SettingsReq
 		kafka.SettingPromotion: r.Promotion != "",
 		kafka.SettingMaxLag:    r.MaxLag.Known,
 		kafka.SettingLease:     r.Lease.Known,
-		kafka.SettingOffsetGap: r.OffsetGap.Known,
 	}
 
 	add := func(setting kafka.Setting, name string, describe func(kafka.ObserverSettings) string) {
@@ -255,7 +241,6 @@ func describeSettings(o *kafka.Observers, topics []string, r operate.SettingsReq
 		return describeLimit(s.Lease.Value, "an isolated leader rejects client requests after that time")
 	})
 
-	add(kafka.SettingOffsetGap, "the offset gap", describeGap)
 	return lines, promotes
 }
 
@@ -282,7 +267,6 @@ func (o *policyOptions) apply(
 		if o.request.MaxLag.Known || o.request.Lease.Known {
 			printLines(env, operate.SettingCosts(&plan.After, topics))
 		}
-		o.warnOfGaps(env, &plan.After, topics)
 		return nil
 	}
 

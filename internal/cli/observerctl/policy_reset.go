@@ -12,14 +12,13 @@ import (
 var resettable = map[string][]kafka.Setting{
 	"": {
 		kafka.SettingIDs, kafka.SettingRacks, kafka.SettingPromotion, kafka.SettingCount,
-		kafka.SettingMaxLag, kafka.SettingLease, kafka.SettingOffsetGap,
+		kafka.SettingMaxLag, kafka.SettingLease,
 	},
-	"list":       {kafka.SettingIDs, kafka.SettingRacks},
-	"promotion":  {kafka.SettingPromotion},
-	"count":      {kafka.SettingCount},
-	"max-lag":    {kafka.SettingMaxLag},
-	"lease":      {kafka.SettingLease},
-	"offset-gap": {kafka.SettingOffsetGap},
+	"list":      {kafka.SettingIDs, kafka.SettingRacks},
+	"promotion": {kafka.SettingPromotion},
+	"count":     {kafka.SettingCount},
+	"max-lag":   {kafka.SettingMaxLag},
+	"lease":     {kafka.SettingLease},
 }
 
 func newPolicyReset(env *Env) *cobra.Command {
@@ -37,7 +36,7 @@ Requires the ACLs of 'observerctl promote'.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if resettable[only] == nil {
-				return errkind.Invalid.Errorf("--only %s: expected list, promotion, count, max-lag, lease or offset-gap", only)
+				return errkind.Invalid.Errorf("--only %s: expected list, promotion, count, max-lag or lease", only)
 			}
 
 			byTopic := len(o.request.Topics) > 0
@@ -55,7 +54,7 @@ Requires the ACLs of 'observerctl promote'.`,
 
 	o.addFlags(cmd)
 	cmd.Flags().StringVar(&only, "only", "",
-		"remove only this override: list (ids and racks), promotion, count, max-lag, lease or offset-gap")
+		"remove only this override: list (ids and racks), promotion, count, max-lag or lease")
 	cmd.Flags().BoolVar(&invalid, "invalid", false, "delete the observer.* keys that brokers ignore")
 	return cmd
 }

@@ -101,8 +101,8 @@ func (s *recoveryScreen) printOutcome(event recovery.Event) {
 		s.printGroups(e)
 	case recovery.TransactionsEnded:
 		s.printTransactions(e)
-	case recovery.GapsChecked:
-		s.printGapOutcome(e.Outcome)
+	case recovery.ResumeOffsets:
+		s.printResumeOffsets(e.Offsets)
 	case recovery.Done:
 		s.printStep(true, "leaders", "%s elected", humanize.Comma(int64(e.Leaders)))
 		s.printStep(e.Writable == e.Partitions, "writes", "work on %s of %s, after %s",
@@ -250,7 +250,6 @@ func (s *recoveryScreen) printElectionPlan(p recovery.Proposal) {
 		s.printf("Up to %s of live replicas will be %s.", textutil.Count(records, "record"), exportNotice)
 	}
 
-	printGapPlan(s.env.Out, p.Gaps, s.verbose)
 	s.printClientPlan(p)
 
 	if len(p.Tiered) > 0 {
@@ -277,8 +276,7 @@ func (s *recoveryScreen) printClientPlan(p recovery.Proposal) {
 			"To prevent that, stop the applications first.", textutil.Brokers(p.WithoutHold), unheldRisks)
 	}
 
-	hasNoGap := func(gap recovery.TopicGap) bool { return gap.Size == kafka.NoGap }
-	if slices.ContainsFunc(p.Gaps.Topics, hasNoGap) && p.HasGroups {
+	if p.Elections > 0 && p.HasGroups {
 		s.printf("Reads resume after groups beyond the new log end are rewound.")
 	}
 	s.printOffsets("These groups rejoin if they are running. Unless they commit again, they resume from", p.Groups)
@@ -286,6 +284,25 @@ func (s *recoveryScreen) printClientPlan(p recovery.Proposal) {
 		s.printf("Affected transactional producers are fenced, and their open transactions aborted.")
 	}
 }
+
+func (s *recoveryScreen) printResumeOffsets(resume state.Offsets) {
+	var offsets []string
+	byID := maps.Collect(resume.All())
+	for _, id := range slices.SortedFunc(maps.Keys(byID), kafka.PartitionID.Compare) {
+		offsets = append(offsets, fmt.Sprintf("%s to %d", id, byID[id]))
+	}
+	if len(offsets) == 0 {
+		return
+	}
+
+	shown := s.join(offsets)
+	if shown != joinNames(offsets, true) {
+		shown += "; 'observerctl salvage report -v' lists all"
+	}
+	s.printStep(false, "offsets", "if records were lost, rewind offsets stored outside Kafka: %s", shown)
+}
+
+func (s *recoveryScreen) join(names []string) string { return joinNames(names, s.verbose) }
 
 // printOffsets lists every group that will be changed. The table of offsets may be shortened.
 func (s *recoveryScreen) printOffsets(action string, changes []group.Change) {

@@ -101,10 +101,6 @@ func printRehearsal(w io.Writer, r *recovery.Rehearsal, verbose bool) {
 		}
 	}
 
-	if len(r.Plan.GapPlan.Topics) > 0 {
-		printGapPlan(w, r.Plan.GapPlan, verbose)
-	}
-
 	for _, remark := range r.Tuning {
 		fmt.Fprintln(w, remark)
 	}

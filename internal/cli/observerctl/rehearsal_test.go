@@ -151,7 +151,6 @@ func (c randomSites) failOverAsRehearsed(r *recovery.Rehearsal) {
 	}
 	outcome := c.advised(exit.Done, line)
 	assert.Equal(c.t, outcome.Elections, r.Plan.Elections)
-	assert.Equal(c.t, outcome.GapPlan, r.Plan.GapPlan)
 	assert.Equal(c.t, lo.FromPtr(outcome.Recovery).MinISR, r.MinISR)
 	assert.Equal(c.t, outcome.ApplicationsAtRisk, r.ApplicationsAtRisk)
 

@@ -32,9 +32,6 @@ func (s *recoveryScreen) printRecordsPlan(p recovery.RecordsPlan, dir string) {
 	if p.WriteOff || !hasNewRecords {
 		printLines(s.env, p.Outstanding.Findings())
 	}
-	if s.verbose {
-		printLines(s.env, p.Outstanding.Offsets.Findings())
-	}
 
 	if hasNewRecords && dir != "" {
 		s.printf("The lost records will be exported to %s.", dir)

@@ -99,7 +99,7 @@ func TestEachDecisionFitsOneScreen(t *testing.T) {
 		c.Kill(1, 2)
 		c.Resume(3, 4)
 		c.requireOneScreen(exit.Failed, "status")
-		c.requireOneScreen(exit.Done, "failover --to west --fenced --offset-gap auto --dry-run")
+		c.requireOneScreen(exit.Done, "failover --to west --fenced --dry-run")
 		c.requireOneScreen(exit.Done, "failover --to west --fenced")
 		c.requireOneScreen(exit.Failed, "status")
 

@@ -60,7 +60,7 @@ func (p Partition) Replica(broker int32) Replica {
 	host := p.Snapshot.Broker(broker)
 	log := p.Log(broker)
 	leader := p.Log(p.Leader)
-	trail := leader.Records(leader.End.Value-log.Trail, leader.End.Value)
+	trail := max(0, log.Trail)
 
 	switch {
 	case !host.Alive:
@@ -105,7 +105,7 @@ func (p Partition) outsideISR(broker int32, trail int64) Replica {
 	}
 
 	if log.Incomplete {
-		skipped := leader.Records(leader.Start.Value, log.Start.Value)
+		skipped := max(0, log.Start.Value-leader.Start.Value)
 		return Replica{Condition: Lagging, Lag: kafka.Known(skipped + trail), Cause: CauseIncomplete}
 	}
 

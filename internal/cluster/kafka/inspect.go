@@ -80,7 +80,6 @@ func (c *Client) inspect(ctx context.Context, topics []string, forReport bool) (
 		again := in.changed.Load() || forReport && in.brokersDisagree(s)
 		if !again || attempt == inspectAttempts || !pause(ctx, retryBackoff) {
 			c.ReadStates(ctx, s)
-			c.readUnsharedGaps(ctx, s)
 			return s, ctx.Err()
 		}
 	}

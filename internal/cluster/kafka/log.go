@@ -56,11 +56,6 @@ type Log struct {
 	// LastTime is the largest timestamp in the local log, or zero; CreateTime unless the topic uses LogAppendTime.
 	LastTime time.Time
 
-	// Gaps lists the offset gaps (offsets skipped after a failover) from GapsFrom on, oldest first. Each range includes
-	// the gap's markers. Gaps are read only where records are counted; see [Log.Records].
-	Gaps     []OffsetRange
-	GapsFrom Value[int64]
-
 	// Problem explains why the log could not be read completely. It is empty on success.
 	Problem string
 
@@ -138,4 +133,10 @@ func (l Log) endBefore(epoch int32) int64 {
 		return l.Epochs[i-1].End
 	}
 	return l.Start.Value
+}
+
+// OffsetRange is the offsets [From, Until) of a log.
+type OffsetRange struct {
+	From  int64 `json:"from"`
+	Until int64 `json:"until"`
 }

@@ -30,7 +30,6 @@ const (
 	SettingPromotion Setting = "promotion"
 	SettingMaxLag    Setting = "max.lag.ms"
 	SettingLease     Setting = "lease.ms"
-	SettingOffsetGap Setting = "offset.gap"
 )
 
 // The range of [SettingMaxLag] and [SettingLease].
@@ -100,10 +99,6 @@ var (
 		},
 		SettingMaxLag: {isValid: isLimit, expected: "1000 to 999999999 milliseconds, or -1 for no bound"},
 		SettingLease:  {isValid: isLimit, expected: "1000 to 999999999 milliseconds, or -1 for no lease"},
-		SettingOffsetGap: {
-			isValid:  regexp.MustCompile(`^(-1|[2-9]|[1-9]\d{1,8}|1\d{9}|2000000000)$`).MatchString,
-			expected: "2 to 2000000000 offsets, or -1 for no gap",
-		},
 	}
 )
 
@@ -171,8 +166,6 @@ type ObserverSettings struct {
 	// disabled.
 	MaxLag Value[time.Duration]
 	Lease  Value[time.Duration]
-	// OffsetGap is the number of offsets that an uncleanly elected leader skips, or [NoGap]. It is known if it is set.
-	OffsetGap Value[int64]
 }
 
 // set stores a valid value.
@@ -196,9 +189,6 @@ func (s *ObserverSettings) set(setting Setting, value string) {
 		s.MaxLag = parseLimit(value)
 	case SettingLease:
 		s.Lease = parseLimit(value)
-	case SettingOffsetGap:
-		n, _ := strconv.ParseInt(value, 10, 64)
-		s.OffsetGap = Known(n)
 	}
 }
 
@@ -317,7 +307,6 @@ func (o *Observers) Of(topic string) ObserverSettings {
 	s.Count = cmp.Or(s.Count, defaults.Count)
 	s.MaxLag = cmp.Or(s.MaxLag, defaults.MaxLag)
 	s.Lease = cmp.Or(s.Lease, defaults.Lease)
-	s.OffsetGap = cmp.Or(s.OffsetGap, defaults.OffsetGap)
 	return s
 }
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,7 +24,6 @@ const (
 	FetchWaitKey    = "replica.fetch.wait.max.ms"
 	MetadataIdleKey = "metadata.max.idle.interval.ms"
 	CordonedKey     = "cordoned.log.dirs"
-	protocolKey     = "inter.broker.protocol.version"
 	logDirsKey      = "log.dirs"
 	logDirKey       = "log.dir"
 
@@ -33,8 +31,6 @@ const (
 	SendBufferKey     = "socket.send.buffer.bytes"
 	SessionTimeoutKey = "broker.session.timeout.ms"
 )
-
-var oldProtocol = regexp.MustCompile(`^([0-2]\.\d+|3\.[01])\b`)
 
 // BrokerState is the runtime state and configuration that one broker reports about itself.
 type BrokerState struct {
@@ -51,9 +47,6 @@ type BrokerState struct {
 	Stopped map[PartitionID]StoppedReplica
 	// Cordoned reports that all log directories are cordoned, so that the broker gets no new replicas (KIP-1066).
 	Cordoned bool
-	// OldProtocol is inter.broker.protocol.version if that is before 3.2. With ZooKeeper, a leader then does not learn
-	// that its election was unclean (KIP-704).
-	OldProtocol string
 	// MinISR is the broker's default min.insync.replicas.
 	MinISR Value[int32]
 	// FetchWait is the value of [FetchWaitKey].
@@ -170,7 +163,7 @@ func (c *Client) brokerState(ctx context.Context, broker int32, moreKeys ...stri
 		ResourceType: kmsg.ConfigResourceTypeBroker,
 		ResourceName: fmt.Sprint(broker),
 		ConfigNames: append([]string{
-			stateKey, FetchWaitKey, MetadataIdleKey, CordonedKey, logDirsKey, logDirKey, protocolKey, MinISRKey,
+			stateKey, FetchWaitKey, MetadataIdleKey, CordonedKey, logDirsKey, logDirKey, MinISRKey,
 			ReceiveBufferKey, SendBufferKey, SessionTimeoutKey,
 		}, moreKeys...),
 	}}}
@@ -204,7 +197,6 @@ func parseState(entries map[string]string) BrokerState {
 		Answered:      true,
 		Stopped:       map[PartitionID]StoppedReplica{},
 		Cordoned:      slices.Contains(cordoned, "*") || len(dirs) > 0 && lo.Every(cordoned, dirs),
-		OldProtocol:   oldProtocol.FindString(entries[protocolKey]),
 		FetchWait:     milliseconds(FetchWaitKey).Value,
 		MetadataIdle:  milliseconds(MetadataIdleKey),
 		MetadataAge:   milliseconds(stateKey + ".metadata.age.ms").Value,

@@ -64,9 +64,3 @@ func TestReadStatesSurvivesAClosedConnection(t *testing.T) {
 	require.Len(t, s.States, 1)
 	assert.Empty(t, s.States[0].Problem)
 }
-
-func TestOldProtocol(t *testing.T) {
-	for value, want := range map[string]string{"2.8-IV1": "2.8", "3.1": "3.1", "3.2-IV0": "", "4.1-IV1": "", "": ""} {
-		assert.Equal(t, want, parseState(map[string]string{protocolKey: value}).OldProtocol, value)
-	}
-}

@@ -12,7 +12,6 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/safety"
-	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
 
@@ -26,8 +25,6 @@ type SettingsRequest struct {
 	Promotion kafka.Policy
 	MaxLag    kafka.Value[time.Duration]
 	Lease     kafka.Value[time.Duration]
-	// OffsetGap is the least number of offsets that an uncleanly elected leader skips, or [kafka.NoGap].
-	OffsetGap kafka.Value[int64]
 }
 
 // PlanSettings plans to change the settings of the topics, or the cluster defaults if no topic is given. It returns an
@@ -39,11 +36,6 @@ func PlanSettings(s *kafka.Snapshot, topics []string, r SettingsRequest) (safety
 	}
 	if err := r.check(s); err != nil {
 		return safety.Plan{}, err
-	}
-	if r.OffsetGap.Value > 0 {
-		if err := checkGapTopics(s, topics); err != nil {
-			return safety.Plan{}, err
-		}
 	}
 
 	updates := kafka.ConfigUpdates{}
@@ -62,31 +54,11 @@ func PlanSettings(s *kafka.Snapshot, topics []string, r SettingsRequest) (safety
 
 		set(kafka.SettingMaxLag, r.MaxLag.Known, r.MaxLag.Value.Milliseconds())
 		set(kafka.SettingLease, r.Lease.Known, r.Lease.Value.Milliseconds())
-		set(kafka.SettingOffsetGap, r.OffsetGap.Known, r.OffsetGap.Value)
 		if r.Promotion != "" {
 			updates[kafka.SettingPromotion.Key(topic)] = new(string(r.Promotion))
 		}
 	}
 	return safety.Plan{Config: updates}, nil
-}
-
-// checkGapTopics checks that the topics can have an offset gap. A gap is not allowed as the cluster default, because it
-// would then apply to topics whose owners have not asked for it.
-func checkGapTopics(s *kafka.Snapshot, topics []string) error {
-	if s.Observers.ZooKeeper {
-		return advice.Refusef("with ZooKeeper, a topic cannot store an offset gap; pass --offset-gap to the failover")
-	}
-	if len(topics) == 0 {
-		return errkind.Invalid.Errorf("an offset gap breaks some applications, so specify its topics with --topic; " +
-			"see 'observerctl help offset-gap'")
-	}
-
-	for _, topic := range topics {
-		if !kafka.TakesGap(topic) {
-			return errkind.Invalid.Errorf("--offset-gap: the internal topic %s never gets a gap; omit it", topic)
-		}
-	}
-	return nil
 }
 
 func (r SettingsRequest) check(s *kafka.Snapshot) error {

@@ -56,15 +56,3 @@ func planToStore(client *kafka.Client, change safety.Plan, topics []string) *Pla
 	})
 	return plan
 }
-
-// TopicsWithPermanentGap returns the selected topics that are configured to skip offsets in a failover, and in whose
-// logs such a gap would stay indefinitely; see [kafka.Topic.KeepsGapMarkers].
-func TopicsWithPermanentGap(s *kafka.Snapshot, selected Selector) (topics []string) {
-	for _, t := range s.Topics {
-		getsGap := kafka.TakesGap(t.Name) && s.Observers.Of(t.Name).OffsetGap.Value > 0
-		if getsGap && selected.HasTopic(t.Name) && t.KeepsGapMarkers() {
-			topics = append(topics, t.Name)
-		}
-	}
-	return topics
-}

@@ -74,7 +74,6 @@ type Proposal struct {
 	// not an alternative to the election.
 	Regains   bool
 	Staleness triage.Staleness
-	Gaps      GapPlan
 	// Tiered are the topics whose remote segments the elections can make unreadable.
 	Tiered []string
 	// Losses lists the possible losses of records that the operator must accept.
@@ -155,8 +154,8 @@ type TransactionsEnded struct {
 	Left bool `json:"-"`
 }
 
-// GapsChecked reports which of the new leaders have written an offset gap.
-type GapsChecked struct{ Outcome GapOutcome }
+// ResumeOffsets reports where consumers that store their own offsets must resume; see [Result.Resume].
+type ResumeOffsets struct{ Offsets state.Offsets }
 
 // Done reports that the leaders are elected, and how many of the selected partitions accept writes.
 type Done struct {

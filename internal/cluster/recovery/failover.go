@@ -31,9 +31,6 @@ type ElectionOptions struct {
 	Fenced bool
 	// Revert permits leaders that lack everything since an earlier failover; see [triage.Staleness.Reverted].
 	Revert bool
-	// Gaps requests offset gaps (see [GapPlan]), overriding the stored settings. A run that resumes an interrupted run
-	// inherits that run's request.
-	Gaps state.GapRequest
 }
 
 // Failover makes the given racks the active site of the selected topics, after the other racks were lost. Like [Elect],
@@ -81,7 +78,6 @@ func runFailover(
 		return result, err
 	}
 
-	client.ReadLeaderlessGaps(ctx, s)
 	undo := r.plannedUndo()
 	r.use(r.afterUndo())
 	p := &planner{run: r, failoverPlan: failoverPlan{options: o, before: r.snapshot}}
@@ -90,19 +86,16 @@ func runFailover(
 	if !needed {
 		return result, err
 	}
-	if err := p.chooseGaps(); err != nil {
-		return result, err
-	}
 	if err := p.establishFencing(ctx); err != nil {
 		return result, err
 	}
-	if err := p.chooseSettings(ctx); err != nil {
+	if err := p.chooseSettings(); err != nil {
 		return result, err
 	}
 
 	f := &failover{run: r, plan: &p.failoverPlan, unelected: p.changes.Unclean}
 	proposal := p.proposal(undo)
-	result.GapPlan, result.Staleness, result.WithoutHold = proposal.Gaps, proposal.Staleness, proposal.WithoutHold
+	result.Staleness, result.WithoutHold = proposal.Staleness, proposal.WithoutHold
 	if _, isRehearsal := operator.(*rehearsalRun); o.DryRun && !isRehearsal {
 		proposal.Groups = f.previewGroups(ctx)
 		result.Groups = proposal.Groups
@@ -175,7 +168,7 @@ func (f *failover) steps() []operate.Step {
 	addWithUndo("elect transaction coordinators, and fence producers", func(ctx context.Context) error {
 		return f.electCoordinators(ctx, open, unfenced)
 	})
-	addWithUndo("check the offset gaps, and remove temporary settings", f.confirmGaps)
+	addWithUndo("report the resume offsets, and remove temporary settings", f.concludeElections)
 	plan.Add("repair consumer groups", func(ctx context.Context) error {
 		briefly, cancel := context.WithTimeout(ctx, heartbeatWait) // one slow replica must not prolong the hold
 		defer cancel()
@@ -394,14 +387,11 @@ func (f *failover) fenceWhenWritable(
 func (f *failover) repairGroups(ctx context.Context) []group.Group {
 	var outcome GroupsRepaired
 	rewinds := &f.state.Rewinds
-	if len(rewinds.Held)+len(f.state.GapEnds) == 0 {
+	if len(rewinds.Held) == 0 {
 		return nil
 	}
 
 	err := f.whileWritable(ctx, f.coordinators().Partitions(), func() error {
-		if err := f.moveCommitsOutOfGaps(ctx); err != nil || len(rewinds.Held) == 0 {
-			return err
-		}
 		repair, groups, err := f.planGroups(ctx, rewinds.Held, nil, f.SkipGroups)
 		if err == nil {
 			err = f.holdGroups(ctx, groups)

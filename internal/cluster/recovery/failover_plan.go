@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -36,7 +35,6 @@ type failoverPlan struct {
 	winners map[kafka.PartitionID]int32
 	// keepsOrder is set for the partitions whose new order of replicas is not rolled back after the elections.
 	keepsOrder map[kafka.PartitionID]bool
-	gaps       GapPlan
 	staleness  triage.Staleness
 	// resuming is set if this run continues an interrupted run of the same kind ([Failover] or [Elect]).
 	resuming bool
@@ -142,10 +140,9 @@ func (pl *planner) checkStaleness() error {
 		textutil.JoinFirst(pl.staleness.Reverted), textutil.Brokers(pl.offline()))
 }
 
-// chooseSettings adds the offset gaps and the other settings that the brokers need while they handle the elections.
-func (pl *planner) chooseSettings(ctx context.Context) error {
-	pl.sizeGaps(ctx)
-	settings := pl.gaps.updates(pl.snapshot.Observers)
+// chooseSettings adds the settings that the brokers need while they handle the elections.
+func (pl *planner) chooseSettings() error {
+	settings := kafka.ConfigUpdates{}
 	earlier, isBlocked := lo.Find(pl.state.TemporaryOverrides.Config, func(o state.ConfigOverride) bool {
 		return o.Key == kafka.SavedMaxBytesKey
 	})
@@ -177,7 +174,7 @@ func (pl *planner) checkCapacity() error {
 		return err
 	}
 	return advice.Refusef("the cluster cannot store the state of this failover: %w. Select only the most important "+
-		"topics, or list fewer in --offset-gap; with ZooKeeper, pass the topics to %s", err, advice.Step{Kind: advice.Elect})
+		"topics; with ZooKeeper, pass the topics to %s", err, advice.Step{Kind: advice.Elect})
 }
 
 func (pl *planner) compareLogs(s *kafka.Snapshot) {
@@ -241,7 +238,6 @@ func (pl *planner) proposal(undo safety.Plan) Proposal {
 		WithoutHold: pl.snapshot.BrokersWithoutHold(),
 		Elections:   len(pl.possible),
 		Offline:     pl.offline(),
-		Gaps:        pl.gaps,
 		Tiered:      pl.tiered(),
 		Losses:      pl.losses,
 		Staleness:   pl.staleness,
@@ -289,7 +285,7 @@ func (p Proposal) question() string {
 func (plan *failoverPlan) record(stored *state.State, s *kafka.Snapshot) {
 	stored.Phase = state.Electing
 	if stored.Running == nil || plan.supersedes(stored.Running) {
-		stored.Running = &state.Command{Racks: plan.site.Racks, Selection: plan.options.Selection, Gaps: plan.options.Gaps}
+		stored.Running = &state.Command{Racks: plan.site.Racks, Selection: plan.options.Selection}
 	}
 
 	stored.Running.Revert = stored.Running.Revert || plan.options.Revert
@@ -311,14 +307,10 @@ func (plan *failoverPlan) record(stored *state.State, s *kafka.Snapshot) {
 	}
 
 	plan.recordRevertedCommits(stored, s)
-	gaps := lo.KeyBy(plan.gaps.Topics, func(gap TopicGap) string { return gap.Topic })
 	for _, planned := range plan.possible {
 		recordTruncation(stored, s, planned.PartitionID, planned.Logs[0])
 		if from, hasDiverged := s.DivergedAt(planned.PartitionID, planned.Logs[0]); hasDiverged {
 			plan.recordDivergence(stored, planned.PartitionID, from)
-		}
-		if size := gaps[planned.Topic].Size; size > 0 {
-			stored.GapEnds.Raise(planned.PartitionID, planned.Logs[0].End.Value+size)
 		}
 	}
 }
@@ -339,7 +331,7 @@ func (plan *failoverPlan) recordRevertedCommits(stored *state.State, s *kafka.Sn
 	}
 
 	for id, offset := range stored.TruncationOffsets.All() {
-		if _, isHeld := stored.Rewinds.Held.Get(id); !isHeld && !plan.elects(id) && kafka.TakesGap(id.Topic) {
+		if _, isHeld := stored.Rewinds.Held.Get(id); !isHeld && !plan.elects(id) && !textutil.IsInternal(id.Topic) {
 			stored.RequireRewind(id, offset)
 		}
 	}
@@ -397,6 +389,6 @@ func recordTruncation(stored *state.State, s *kafka.Snapshot, id kafka.Partition
 	}
 	stored.Epochs.Set(id, int64(p.LeaderEpoch))
 	stored.TruncationOffsets.Set(id, winner.End.Value)
-	rewindTo(winner.End.Value) // canceled if an offset gap is confirmed
+	rewindTo(winner.End.Value)
 	stored.Transactions.MayHang = true
 }

@@ -110,41 +110,12 @@ func (f *failover) previewGroups(ctx context.Context) (changes []group.Change) {
 	f.plan.record(planned, f.snapshot)
 	for key, commit := range commits {
 		to, rewinds := planned.Rewinds.Held.Get(key.PartitionID)
-		gapEnd, _ := planned.GapEnds.Get(key.PartitionID)
-		if rewinds && (gapEnd <= to || commit.Offset > to) && !slices.Contains(f.SkipGroups, key.Group) {
+		if rewinds && !slices.Contains(f.SkipGroups, key.Group) {
 			changes = append(changes, group.Change{Key: key, From: kafka.Known(commit.Offset), To: min(commit.Offset, to)})
 		}
 	}
 	slices.SortFunc(changes, func(a, b group.Change) int { return a.Compare(b.Key) })
 	return changes
-}
-
-// moveCommitsOutOfGaps moves the commits of idle groups from within an offset gap to its start. That does not change
-// which records they read, but it removes the old leader's epoch from the commit. With that epoch, a consumer with
-// auto.offset.reset=none would fail at each start with LogTruncationException.
-func (f *failover) moveCommitsOutOfGaps(ctx context.Context) error {
-	if len(f.state.GapEnds) == 0 {
-		return nil
-	}
-
-	f.client.ReadLeaderGaps(ctx, f.snapshot, f.plannedGapStart)
-	repair := group.Repair{Coordinators: f.coordinators(), Pending: group.Commits{}}
-	repair.Resume = func(id kafka.PartitionID, offset int64) (int64, bool) {
-		gap, within := lo.Find(leaderLog(f.snapshot, id).Gaps, func(gap kafka.OffsetRange) bool {
-			return gap.From < offset && offset < gap.Until
-		})
-		return gap.From, within
-	}
-
-	groups, err := repair.Plan(ctx, f.SkipGroups)
-	idle := lo.FilterMap(groups, func(g group.Group, _ int) (group.Group, bool) {
-		g.OnlyIfIdle = true
-		return g, len(g.Members) == 0 && g.NeedsRepair()
-	})
-	if err == nil && len(idle) > 0 {
-		_, err = f.rewindGroups(ctx, repair, idle)
-	}
-	return err
 }
 
 // forgetUnelected cancels the rewinds for the elections that an interrupted run has planned, but has not made. Such a

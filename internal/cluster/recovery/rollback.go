@@ -63,7 +63,7 @@ func everything(all state.TemporaryOverrides) (due, kept state.TemporaryOverride
 // onlyRoles keeps the settings that brokers need until they have handled their elections, even if the run has failed.
 func onlyRoles(all state.TemporaryOverrides) (due, kept state.TemporaryOverrides) {
 	kept.Config, all.Config = lo.FilterReject(all.Config, func(d state.ConfigOverride, _ int) bool {
-		return d.Key == kafka.SavedMaxBytesKey || kafka.SettingOf(d.Key) == kafka.SettingOffsetGap
+		return d.Key == kafka.SavedMaxBytesKey
 	})
 	return all, kept
 }

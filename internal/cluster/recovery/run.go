@@ -67,11 +67,9 @@ type Result struct {
 	Elections []triage.Election `json:"elections,omitempty"`
 	// Staleness describes how far the new leaders may be behind the old ones.
 	Staleness triage.Staleness `json:"staleness,omitzero"`
-	// GapPlan lists the planned offset gaps, and GapOutcome reports which of them the new leaders have written.
-	GapPlan    GapPlan    `json:"gapPlan,omitzero"`
-	GapOutcome GapOutcome `json:"gapOutcome,omitzero"`
-	// Offsets reports whether new records reuse the offsets of the lost records that [Salvage] has found.
-	Offsets state.OffsetCheck `json:"offsets,omitzero"`
+	// Resume maps each elected partition to the offset from which new records may replace lost ones. A consumer that
+	// stores its own offsets must seek back to it if it has read further. Kafka's internal topics are omitted.
+	Resume state.Offsets `json:"resumeOffsets,omitempty"`
 	// Diverged lists the diverged replicas that the run has found.
 	Diverged []Divergence `json:"diverged,omitempty"`
 	// Copies lists the replicas that cannot be truncated in place.

@@ -105,7 +105,6 @@ func Salvage(
 	if err != nil {
 		return result, err
 	}
-	result.Offsets = plan.Records.Outstanding.Offsets
 
 	s.state.Phase = state.Salvaging
 	err = s.approve(ctx, Proposal{Salvage: plan, Undo: s.plannedUndo()},

@@ -8,7 +8,6 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/advice"
-	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/state"
@@ -176,14 +175,6 @@ func hasAll(d triage.DivergedReplica, f kafka.SavedRecords) bool {
 func (s *salvageRun) writeOffBrokers(exports *exportResult) {
 	awaited := s.state.Awaited(s.snapshot)
 	outOfReach := lo.Without(s.state.Exports.Segments(), exports.fresh.IDs()...)
-
-	// The logs of these brokers will never be read, so it is unknown whether the new leader skipped enough offsets to
-	// cover their records. Assume that it reuses offsets, and report that consumers must seek back.
-	for p := range health.Partitions(s.snapshot) {
-		if offset, truncated := s.state.TruncationOffsets.Get(p.PartitionID()); truncated && lo.Some(p.Replicas, awaited) {
-			s.state.Resume.Lower(p.PartitionID(), offset)
-		}
-	}
 
 	s.state.Brokers = lo.Without(s.state.Brokers, awaited...)
 	s.state.WrittenOff = sortedSet(slices.Concat(s.state.WrittenOff, awaited))

@@ -34,9 +34,6 @@ type LateRewind struct {
 
 // requireRewinds schedules a rewind for the lost records that consumers could have read, unless an election has done
 // so.
-//
-// That includes records whose offsets the leader has skipped with a gap. A tail ends where its replica stopped
-// fetching, so the old leader may have had more records, and consumers may have read beyond the gap.
 func (s *salvageRun) requireRewinds(ctx context.Context) {
 	cleanSince := sync.OnceValue(func() map[kafka.PartitionID]int32 { return s.client.CleanSince(ctx, s.snapshot) })
 	for _, tail := range s.unexplainedTails() {
@@ -49,15 +46,6 @@ func (s *salvageRun) requireRewinds(ctx context.Context) {
 		// Clean elections drop only records above the high watermark, which no consumer has seen.
 		if epoch, known := cleanSince()[tail.PartitionID]; !known || tail.Epoch < epoch || s.state.QuorumRecovered {
 			s.state.RequireRewind(tail.PartitionID, from)
-		}
-	}
-
-	// An election that wrote a gap has not rewound the groups, but the gap may have turned out too small.
-	for _, reused := range s.state.Outstanding(s.snapshot, s.store.Settled).Offsets.Reused {
-		id := reused.PartitionID
-		if end, planned := s.state.GapEnds.Get(id); planned && reused.Until > end && s.Selection.HasPartition(id) {
-			s.state.RequireRewind(id, reused.From)
-			s.state.GapEnds.Set(id, reused.Until) // so that the next run does not rewind the groups again
 		}
 	}
 }
@@ -151,7 +139,7 @@ func (s *salvageRun) describeRewinds(g group.Group, requested bool) []LateRewind
 			Key:          key,
 			SkippedFrom:  from,
 			SkippedUntil: kafka.Value[int64]{Value: until, Known: found},
-			Repeated:     max(0, log.Records(max(from, log.Start.Value), min(g.Affected[key].Offset, log.End.Value))),
+			Repeated:     max(0, min(g.Affected[key].Offset, log.End.Value)-max(from, log.Start.Value)),
 			Requested:    requested,
 		}
 	})

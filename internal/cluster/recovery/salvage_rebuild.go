@@ -327,11 +327,7 @@ func (s *salvageRun) delete(
 // first waits for the given replicas, which were just truncated, to catch up.
 func (s *salvageRun) restoreSettings(ctx context.Context, following []triage.DivergedReplica) error {
 	if !s.state.TemporaryOverrides.IsZero() {
-		_, winnerFailed, err := s.readGaps(ctx)
-		if err == nil && (!winnerFailed || s.writesOffBrokers()) {
-			err = s.rollBack(ctx, everything)
-		}
-		if err != nil {
+		if err := s.rollBack(ctx, everything); err != nil {
 			return err
 		}
 	}

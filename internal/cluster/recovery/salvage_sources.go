@@ -105,7 +105,7 @@ func compare(d triage.DivergedReplica, _ int) Divergence {
 	divergence := Divergence{PartitionID: d.PartitionID, Observer: d.Observer.Broker, Leader: d.Leader.Broker}
 	unshared := func(log kafka.Log) kafka.Value[int64] {
 		offsets := d.Unshared(log)
-		return kafka.Known(log.Records(offsets.From, offsets.Until))
+		return kafka.Known(max(0, offsets.Until-offsets.From))
 	}
 
 	if d.Observer.Common.Known {

@@ -27,7 +27,7 @@ func TestARecoveryOfAnEarlierReleaseIsFinished(t *testing.T) {
 		before, after []command
 	}{
 		{name: state.Electing, after: []command{toWest(fenced)}},
-		{name: state.Waiting, before: []command{toWest(estimated)}},
+		{name: state.Waiting, before: []command{toWest(fenced)}},
 	}
 	for _, test := range tests {
 		t.Run(string(test.name), func(t *testing.T) {
@@ -55,7 +55,7 @@ func TestARecoveryOfAnEarlierReleaseIsFinished(t *testing.T) {
 				c.run(salvage)
 
 				c.requireRecovered()
-				assert.Empty(c.t, c.report().Resume, "the offset gap covers the lost records, so no consumer must be rewound")
+				assert.Equal(c.t, state.Offsets{orders: {0: 5}}, c.report().Resume)
 				assert.Equal(c.t, "5000", c.settings()["observer.max.lag.ms"])
 				assert.NotContains(c.t, c.settings(), "observer.saved.max.bytes")
 			})

@@ -48,8 +48,6 @@ type Loss struct {
 	// [From, Until) are the offsets at risk, and Epoch is the log's last leader epoch, if the loss is exportable.
 	From, Until int64
 	Epoch       int32
-	// Skipped counts the offsets in that range that hold no records, because a failover skipped them (an offset gap).
-	Skipped int64
 	// Problem is why an unreadable replica could not be compared.
 	Problem string
 }
@@ -59,7 +57,7 @@ func (l Loss) Exportable() bool { return l.Reason == Diverged || l.Reason == Lea
 
 // RecordCount returns an upper bound on the number of records at risk. Because of compaction and transaction markers,
 // the actual number can be lower.
-func (l Loss) RecordCount() int64 { return l.Until - l.From - l.Skipped }
+func (l Loss) RecordCount() int64 { return l.Until - l.From }
 
 // covers reports whether accepting l implies accepting the given loss, which must belong to the same partition.
 func (l Loss) covers(other Loss) bool {
@@ -138,7 +136,6 @@ func (c change) loss(broker int32) (Loss, bool) {
 	loss.From = max(from.Value, log.Start.Value)
 	loss.Until = log.End.Value
 	loss.Epoch = log.LastEpoch.Value
-	loss.Skipped = loss.Until - loss.From - log.Records(loss.From, loss.Until)
 	return loss, loss.From < loss.Until
 }
 

@@ -34,7 +34,7 @@ func checkRecoveryOpen(f *facts) *Finding {
 	finding := &Finding{title: recoveryOpen, Summary: summarizeRecovery(f), Advice: f.Recovery.Steps(f.snapshot)}
 	// Omit the details of the recovery if electing the observers would restore the lost records.
 	if !f.canRescue() {
-		finding.Details = slices.Concat(f.Recovery.Findings(), f.Recovery.Offsets.Findings())
+		finding.Details = f.Recovery.Findings()
 	}
 	if stored, _ := f.snapshot.Observers.Hold(); stored.BlocksClients() && checkClientsHeld(f) == nil {
 		finding.explain("The hold has expired, so clients are running without their repairs.")

@@ -156,8 +156,6 @@ type ObserverSettings struct {
 	// MaxLagMs and LeaseMs are absent if they are off.
 	MaxLagMs int64 `json:"maxLagMs,omitempty"`
 	LeaseMs  int64 `json:"leaseMs,omitempty"`
-	// OffsetGap is absent if it is not set, and -1 if it is turned off.
-	OffsetGap int64 `json:"offsetGap,omitempty"`
 }
 
 func settingsOf(s *kafka.Snapshot, topic string) ObserverSettings {
@@ -169,7 +167,6 @@ func settingsOf(s *kafka.Snapshot, topic string) ObserverSettings {
 		Count:     o.Count,
 		MaxLagMs:  o.MaxLag.Value.Milliseconds(),
 		LeaseMs:   o.Lease.Value.Milliseconds(),
-		OffsetGap: o.OffsetGap.Value,
 		Brokers:   append([]int32{}, o.List.Value.IDs...),
 		Racks:     append([]string{}, o.List.Value.Racks...),
 	}

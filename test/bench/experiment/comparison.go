@@ -57,7 +57,7 @@ an observer, and a second cluster of one broker beside a MirrorMaker 2 in dedica
 partitions. The first cluster's controller is on west's side, as a tiebreaker would survive. The applications use
 Kafka's Java clients, and write records of %d bytes that do not compress, to each partition in turn. A figure with a
 range is the median of %d trials, with the lowest and the highest. If none of them lost a record, further trials are
-added to compare the failovers with and without an offset gap. No trial is discarded.
+added. No trial is discarded.
 
 %s
 
@@ -131,10 +131,10 @@ func runComparison(s *session) {
 		}
 	}
 
-	// The offset gap can be evaluated only after a loss, and that depends on the moment of the cut.
-	for _, p := range slices.Repeat([]profile{recommendedProfile, gapProfile}, comparisonTrials) {
-		if !(comparisonData{s.Data}).someTrialHadLoss(p).Holds {
-			s.withTwoCopies(p, nil, (*twoCopies).measureSiteLoss)
+	// Records can be skipped only after a loss, and that depends on the moment of the cut.
+	for range comparisonTrials {
+		if !(comparisonData{s.Data}).someTrialHadLoss(recommendedProfile).Holds {
+			s.withTwoCopies(recommendedProfile, nil, (*twoCopies).measureSiteLoss)
 		}
 	}
 

@@ -30,17 +30,9 @@ const (
 )
 
 var (
-	// gapProfile makes the new leader skip the offsets of lost records, for consumers that store their own offsets.
-	gapProfile   = recommendedProfile.withOffsetGap()
 	crashProfile = recommendedProfile.withCrash()
-	lossProfiles = []profile{recommendedProfile, crashProfile, gapProfile, defaultProfile}
+	lossProfiles = []profile{recommendedProfile, crashProfile, defaultProfile}
 )
-
-func (p profile) withOffsetGap() profile {
-	p.name += " and offset gap"
-	p.hasOffsetGap = true
-	return p
-}
 
 func (p profile) withCrash() profile {
 	p.name += ", crashed site"
@@ -55,8 +47,7 @@ Then the link drops all packets, and east keeps running. As soon as the controll
 "failover", which waits for the lease. At the same moment it gives MirrorMaker's application the address of the
 second cluster, without fencing east. That application replaces its clients, and sends its unacknowledged records
 again. No process is restarted, and no person's reaction is included. The times run from the cut until a record that
-was sent after it has been acknowledged, or read, in *every* partition. A failover has an offset gap only where the
-row says so. MirrorMaker has no such setting, and runs as with the recommended profile there. For a crashed site,
+was sent after it has been acknowledged, or read, in *every* partition. For a crashed site,
 east's brokers are also killed at the cut, and "failover --fenced" does not wait for the lease.
 
 *Lost* records were acknowledged, and are not in west's log. They are few, because the producers are cut off too. A
@@ -106,9 +97,6 @@ func (c *twoCopies) measureSiteLoss() {
 
 func (c *twoCopies) failOver() {
 	args := []string{"failover", "--to", "west", "--export-dir", c.exportDir(), topicOf[viaObserver]}
-	if c.profile.hasOffsetGap {
-		args = append(args, "--offset-gap", "auto")
-	}
 	if c.profile.crashes {
 		args = append(args, "--fenced")
 	}

@@ -3,7 +3,6 @@
 package experiment
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -59,7 +58,7 @@ func halfOf(rtt time.Duration) float64 { return rtt.Seconds() * 500 }
 
 func evaluateComparison(data Data) Report {
 	d := comparisonData{data}
-	r := Report{Table: d.summaryTable(), chart: d.summaryChart(), Conclusion: d.effectOfGap()}
+	r := Report{Table: d.summaryTable(), chart: d.summaryChart()}
 	d.evaluateCopying(&r)
 	d.evaluateSiteLoss(&r)
 
@@ -119,13 +118,10 @@ func (d comparisonData) evaluateSiteLoss(r *Report) {
 
 	r.invariant(lo.EveryBy(failbacks, d.isFailbackComplete), "every failback has sent the new records across the link")
 
-	// The offset gap can be evaluated only if records were lost both with and without it.
-	r.Invariants = append(r.Invariants, d.someTrialHadLoss(recommendedProfile), d.someTrialHadLoss(gapProfile))
+	r.Invariants = append(r.Invariants, d.someTrialHadLoss(recommendedProfile))
 	r.Targets = append(r.Targets, d.someTrialHadLoss(defaultProfile))
 	r.invariant(quantile(1, d.inAllProfiles(viaObserver, "skipped by the group")) == 0,
 		"with the observer, the group skips no record")
-	r.invariant(quantile(1, d.samples(gapProfile.name, viaObserver, "skipped by the reader")) == 0,
-		"with the observer and an offset gap, a reader with its own offsets skips no record")
 
 	slowest := quantile(1, d.untilWorking(recommended, viaObserver))
 	r.target(slowest <= applicationsLimit,
@@ -134,7 +130,7 @@ func (d comparisonData) evaluateSiteLoss(r *Report) {
 
 	own, other := d.samples(recommended, viaObserver, "duplicated"), d.samples(recommended, viaMirror, "duplicated")
 	r.target(quantile(0.5, own) <= quantile(0.5, other),
-		"with the profile and no offset gap, the group reads no more duplicates than with MirrorMaker; "+
+		"with the profile, the group reads no more duplicates than with MirrorMaker; "+
 			"measured: %s against %s", spread(0, own), spread(0, other))
 }
 
@@ -178,14 +174,4 @@ func (d comparisonData) isFailbackComplete(way string) bool {
 	transferred := d.inAllProfiles(way, "failback MB")
 	covers := func(transferred, written float64) bool { return transferred >= written && written > 0 }
 	return len(written) >= comparisonTrials*len(lossProfiles) && slices.EqualFunc(transferred, written, covers)
-}
-
-// effectOfGap describes how the results differ with and without an offset gap.
-func (d comparisonData) effectOfGap() string {
-	count := func(p profile, name string) string { return spread(0, d.samples(p.name, viaObserver, name)) }
-	return fmt.Sprintf("The offset gap is off by default, and is used only in the rows that mention it. "+
-		"With the recommended profile, a reader with its own offsets skips %s records without the gap, and %s with it. "+
-		"The group reads %s records twice without the gap, and %s with it.",
-		count(recommendedProfile, "skipped by the reader"), count(gapProfile, "skipped by the reader"),
-		count(recommendedProfile, "duplicated"), count(gapProfile, "duplicated"))
 }

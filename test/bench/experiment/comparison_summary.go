@@ -31,7 +31,7 @@ func (r summaryRow) better() string {
 	return ""
 }
 
-// summary returns the figures for the link of the site loss, with the recommended profile and no offset gap.
+// summary returns the figures for the link of the site loss, with the recommended profile.
 func (d comparisonData) summary() []summaryRow {
 	type trials = func(via string) []float64
 	link := lossRoundTrip.String()

@@ -121,9 +121,6 @@ func readNumbers(log []byte) map[int64]int64 {
 		}
 		check(err)
 		end += int64(len(b.Raw))
-		if b.IsGapMarker() {
-			continue
-		}
 
 		for _, r := range must(b.Records()) {
 			ends[int64(binary.BigEndian.Uint64(r.Value))] = end

@@ -35,8 +35,6 @@ type profile struct {
 	consumer map[string]string
 	// lease is observer.lease.ms in the experiments that have one.
 	lease time.Duration
-	// hasOffsetGap makes a failover skip the offsets of the lost records.
-	hasOffsetGap bool
 	// crashes makes the lost site lose power, so that the failover need not wait for the lease.
 	crashes bool
 }

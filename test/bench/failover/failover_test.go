@@ -26,7 +26,7 @@ import (
 
 var (
 	measure = flag.Bool("measure", false, "measure the failover of 3,000 partitions, and the rejoining of 1 GB")
-	pairs   = flag.Int("pairs", 3, "the number of failovers with an offset gap, and of failovers without one")
+	trials  = flag.Int("trials", 3, "the number of failovers in each benchmark")
 )
 
 const (
@@ -49,29 +49,25 @@ type times struct {
 	holdTimes
 }
 
-// TestFailoverTime alternates between failovers with and without an offset gap, each on a new cluster. With a gap, the
-// new leader skips the offsets of lost records, so that consumer groups do not have to be rewound.
+// TestFailoverTime measures several failovers, each on a new cluster.
 func TestFailoverTime(t *testing.T) {
 	tier.Benchmark(t, *measure)
-	table := report.NewTable("failover: partitions", "groups", "live members", "offset gap",
+	table := report.NewTable("failover: partitions", "groups", "live members",
 		"lease expired to a write on every partition", "to the exit, with all groups repaired")
 
 	large := size{topics: 30, groups: 100}
-	toExit := map[string][]time.Duration{}
-	toWrite := map[string][]time.Duration{}
-	for _, gap := range slices.Repeat([]string{"off", "auto"}, *pairs) {
-		require.True(t, t.Run(gap, func(t *testing.T) {
-			got := failOver(t, large, gap)
-			toExit[gap] = append(toExit[gap], got.returned)
-			toWrite[gap] = append(toWrite[gap], got.written)
-			table.Row(large.topics*partitions, large.groups, members, gap, got.written, got.returned)
+	var toExit, toWrite []time.Duration
+	for i := range *trials {
+		require.True(t, t.Run(fmt.Sprint(i), func(t *testing.T) {
+			got := failOver(t, large)
+			toExit = append(toExit, got.returned)
+			toWrite = append(toWrite, got.written)
+			table.Row(large.topics*partitions, large.groups, members, got.written, got.returned)
 		}))
 	}
 
-	fmt.Printf("%sThe bounds without a gap: 8 s to the writes, and 20 s to the rewound groups. The medians: %s and %s.\n",
-		table, median(toWrite["off"]), median(toExit["off"]))
-	fmt.Printf("The bound for a gap in every topic: 1 s. Between the medians, it adds %s to the writes.\n",
-		median(toWrite["auto"])-median(toWrite["off"]))
+	fmt.Printf("%sThe bounds: 8 s to the writes, and 20 s to the rewound groups. The medians: %s and %s.\n",
+		table, median(toWrite), median(toExit))
 }
 
 func median(times []time.Duration) time.Duration {
@@ -83,7 +79,7 @@ func median(times []time.Duration) time.Duration {
 
 // failOver kills east and fails over. Every group has committed offsets beyond the log ends of one topic, and one
 // group has active members.
-func failOver(t *testing.T, s size, gap string) (got times) {
+func failOver(t *testing.T, s size) (got times) {
 	f := framework.Start(t, localkafka.Spec{
 		Brokers: 4,
 		Racks:   map[int32]string{1: "east", 2: "east", 3: "west", 4: "west"},
@@ -129,7 +125,7 @@ func failOver(t *testing.T, s size, gap string) (got times) {
 	stopWatching := watchHold(f, now)
 	exited := make(chan clitest.Result, 1)
 	go func() {
-		result := f.TryCommand("failover", "--to", "west", "--yes", "--offset-gap", gap)
+		result := f.TryCommand("failover", "--to", "west", "--yes")
 		got.returned = now()
 		exited <- result
 	}()
@@ -148,15 +144,10 @@ func failOver(t *testing.T, s size, gap string) (got times) {
 	require.Equal(f, exit.Done, result.Code, result.Output())
 	f.Log(result.Output())
 	for _, r := range records {
-		require.Equal(f, gap == "auto", r.Offset > 1, "%s-%d continues at offset %d", r.Topic, r.Partition, r.Offset)
+		require.LessOrEqual(f, r.Offset, int64(1), "%s-%d continues at offset %d", r.Topic, r.Partition, r.Offset)
 	}
 
-	if gap == "auto" {
-		return got
-	}
-
-	// Without an offset gap, all groups must be rewound. Use a new client, because the fixture's client has cached the
-	// coordinators in east.
+	// All groups must be rewound. Use a new client, because the fixture's client has cached the coordinators in east.
 	admin := kadm.NewClient(f.Client(kgo.SeedBrokers(f.Cluster.Node(3).Addr())))
 	for i := range s.groups {
 		offsets, err := admin.FetchOffsets(f.Context(), fmt.Sprint("group-", i))

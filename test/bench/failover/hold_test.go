@@ -19,9 +19,9 @@ func TestHoldTime(t *testing.T) {
 	table := report.NewTable("hold: partitions", "groups", "lease expired to a write on every partition",
 		"to a read from every partition", "length of the hold", "end of the repair to the reads")
 	manyGroups := size{topics: 1, groups: 1000}
-	for range *pairs {
-		t.Run("off", func(t *testing.T) {
-			got := failOver(t, manyGroups, "off")
+	for i := range *trials {
+		t.Run(fmt.Sprint(i), func(t *testing.T) {
+			got := failOver(t, manyGroups)
 			table.Row(partitions, manyGroups.groups, got.written, got.read, got.released-got.held, got.read-got.repaired)
 		})
 	}

@@ -16,8 +16,6 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/cluster/recovery"
-	"observer-patch/test/framework"
 	"observer-patch/test/framework/tier"
 )
 
@@ -110,12 +108,6 @@ func run(t *testing.T, sc scenario) {
 func (s *sites) failOver() {
 	s.command(exit.Done, "failover", "--to", "west", "--fenced", "--yes")
 	s.assertLeadersIn(s.west)
-
-	for _, t := range s.topics {
-		end, err := framework.LogEnd(s.Context(), s.Cluster, s.Describe(s, 4, t.name).Partitions[0].Leader, t.name)
-		assert.NoError(s, err)
-		assert.Equal(s, t.name == archive, end >= recovery.MinEstimatedGap, "whether %s has an offset gap", t.name)
-	}
 }
 
 // salvage runs 'observerctl salvage' while the applications are idle, and checks that it writes nothing to their

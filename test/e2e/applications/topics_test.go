@@ -14,7 +14,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/test/framework"
 )
@@ -179,8 +178,7 @@ func (expiring) verify(s *sites) {
 type tiered struct{}
 
 const (
-	// East still has all lost records of archive on its disks. It is the only topic with an offset gap, which makes the
-	// new leader skip the offsets of the lost records.
+	// East still has all lost records of archive on its disks.
 	archive = "archive"
 	// East has the first lost records of offloaded only in remote storage.
 	offloaded = "offloaded"
@@ -191,7 +189,6 @@ func (tiered) start(s *sites) {
 	for _, name := range []string{archive, offloaded} {
 		s.create(topic{name: name, lags: true, cleanup: byRetention, settings: settings})
 	}
-	s.command(exit.Done, "policy", "--offset-gap", "auto", "--topic", archive, "--yes")
 }
 
 func (a tiered) work(s *sites, p phase) {

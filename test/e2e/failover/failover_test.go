@@ -45,8 +45,6 @@ type variant struct {
 	interrupted bool
 	// inStages fails over one topic first, so that the coordinators run while the other topics have no leaders.
 	inStages bool
-	// gap makes the new leader of orders skip the lost offsets, so that its groups do not have to be rewound.
-	gap bool
 }
 
 func (v variant) cutsLink() bool { return !lo.Every(v.killed, east) }
@@ -78,7 +76,7 @@ func TestSiteFailoverVariants(t *testing.T) {
 			interrupted: true,
 			member:      []string{"group.protocol=consumer"},
 		},
-		{name: "one topic first, with an offset gap", inStages: true, gap: true},
+		{name: "one topic first", inStages: true},
 	} {
 		t.Run(v.name, func(t *testing.T) { run(t, v) })
 	}
@@ -87,9 +85,6 @@ func TestSiteFailoverVariants(t *testing.T) {
 func run(t *testing.T, v variant) {
 	s := startSites(t, v.mode, v.version)
 	s.startApplications(v)
-	if v.gap {
-		s.succeed("policy --offset-gap auto --topic orders --yes")
-	}
 	s.fallBehind()
 	rehearsal := s.rehearse(v)
 	s.loseEast(v)
@@ -193,9 +188,6 @@ func (s sites) requireServiceInWest(v variant) {
 	// records.
 	s.inWest.awaitTotal(acknowledged, "west", len(s.inWest.events(s, consumed, "stopped")))
 	s.inWest.do("stop", "west")
-	if v.gap {
-		s.requireNoReusedOffsets("orders")
-	}
 	if v.cutsLink() {
 		// The isolated leader's last acknowledgment must precede the new leader's first acknowledgment.
 		inWest := s.inWest.events(s, acknowledged, "west")

@@ -53,6 +53,5 @@ func (s sites) requireAsRehearsed(v variant, r *recovery.Rehearsal, outcome obse
 		return
 	}
 	require.Equal(s, forecast, elected)
-	require.Equal(s, r.Plan.GapPlan, outcome.GapPlan)
 	require.Equal(s, r.MinISR, outcome.Recovery.MinISR)
 }

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -124,22 +123,6 @@ func (s sites) requireLeaders(site []int32, topics ...string) {
 			require.Contains(s, site, p.Leader, "the leader of %s-%d", topic, p.Partition)
 		}
 	}
-}
-
-// requireNoReusedOffsets requires that west has nothing at the offsets of east's lost records, except for the marker
-// that begins the offset gap.
-func (s sites) requireNoReusedOffsets(topic string) {
-	s.Helper()
-	// Retry, because a broker may be writing to a segment while the test reads it.
-	s.Await("west has skipped the lost offsets", func(t *assert.CollectT) {
-		inEast := s.Replica(t, 1, topic)
-		require.NotEmpty(t, inEast)
-		lastInEast := slices.Max(lo.Keys(inEast))
-		different := lo.PickBy(s.Replica(t, 3, topic), func(offset int64, checksum uint32) bool {
-			return offset <= lastInEast && checksum != inEast[offset]
-		})
-		require.Len(t, different, 1)
-	})
 }
 
 // requireMinISR requires that min.insync.replicas of all topics has its original value.

@@ -79,11 +79,6 @@ var claims = []claim{
 		figure:   "the group resumes",
 	},
 	{
-		text:     "After a failover with loss, a reader that stores its own offsets skips no new record",
-		scenario: "S31",
-		figure:   scenario.NothingSkipped,
-	},
-	{
 		text:     "The replicas of a returning site truncate in place, and are not copied again",
 		scenario: "S32",
 		figure:   scenario.SegmentsKept,

@@ -48,8 +48,8 @@ func (d *drill) checkElectedOffsets(elected []Partition, o outcome) error {
 	for _, p := range elected {
 		offsets[p] = math.MaxInt64
 	}
-	for _, r := range slices.Concat(o.GapOutcome.Reusing, o.GapOutcome.Unchecked) {
-		offsets[Partition{Topic: r.Topic, Index: r.Partition}] = r.ResumeFrom
+	for id, offset := range o.Resume.All() {
+		offsets[Partition{Topic: id.Topic, Index: id.Partition}] = offset
 	}
 	return d.checkResumption("the election", offsets)
 }

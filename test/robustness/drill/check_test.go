@@ -19,7 +19,6 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/recovery/triage"
@@ -542,7 +541,7 @@ func TestWrongOffsetsAreRejected(t *testing.T) {
 			id := kafka.PartitionID{Topic: orders}
 			var o outcome
 			if test.resume.Known {
-				o.GapOutcome.Reusing = []recovery.Resumption{{PartitionID: id, ResumeFrom: test.resume.Value}}
+				o.Resume.Set(id, test.resume.Value)
 			}
 			assert.ErrorIs(t, d.checkElectedOffsets(d.active, o), test.want)
 		})

@@ -18,6 +18,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/cluster/recovery/txn"
 	"observer-patch/internal/cluster/status"
@@ -78,13 +79,13 @@ type report struct {
 
 // outcome holds the exit code and the JSON output of a step. It is empty for a manual step, such as starting a broker.
 type outcome struct {
-	Elections  []triage.Election   `json:"elections"`
-	Problems   []recovery.Problem  `json:"problems"`
-	Stuck      []string            `json:"stuckTransactionalIds"`
-	Published  []txn.Published     `json:"publishedTransactions"`
-	Advice     []procedure         `json:"advice"`
-	GapOutcome recovery.GapOutcome `json:"gapOutcome"`
-	Error      observerctl.Failure `json:"error"`
+	Elections []triage.Election   `json:"elections"`
+	Problems  []recovery.Problem  `json:"problems"`
+	Stuck     []string            `json:"stuckTransactionalIds"`
+	Published []txn.Published     `json:"publishedTransactions"`
+	Advice    []procedure         `json:"advice"`
+	Resume    state.Offsets       `json:"resumeOffsets"`
+	Error     observerctl.Failure `json:"error"`
 
 	code   int
 	before clusterState

@@ -164,7 +164,6 @@ var formerFailures = []struct {
 	{name: "the old site returns empty during a failover, and salvage is advised", seeds: []uint64{3099}},
 	{name: "a diverged winner's committed transaction is not exported", seeds: []uint64{6015271, 6096826}},
 	{name: "a group without commits skips to the end of an emptied log", seeds: []uint64{6048018, 6078493, 6085008}},
-	{name: "a second power loss takes the first offset gap", seeds: []uint64{6067219, 6079450, 6084412}},
 	{name: "a failover of one topic leaves another's transaction to be published", seeds: []uint64{6070192}},
 	{name: "Kafka elects a shorter log during a killed failover", seeds: []uint64{6087243}},
 	{name: "a second incident aborts a transaction of the first", seeds: []uint64{6046547}},

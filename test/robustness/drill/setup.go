@@ -53,10 +53,6 @@ func (d *drill) setUp() {
 	if d.layout.Applications {
 		d.startApplications()
 	}
-	if d.seed%3 == 1 {
-		d.recordEvent("cluster", "a topic with an offset gap")
-		d.cluster.SetDefault("observer.topic."+d.active[0].Topic+".offset.gap", "100000")
-	}
 	d.write(d.active, 2)
 	d.work()
 	if d.vary(5, "cluster", "earlier leader change") {

@@ -11,26 +11,21 @@ import (
 	"time"
 
 	"github.com/samber/lo"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework/fault"
 	"observer-patch/test/framework/history"
-	"observer-patch/test/framework/traffic"
 	"observer-patch/test/robustness/check"
 )
 
 // The rules and measurements that the evidence index quotes.
 const (
-	NothingSkipped = "a reader that resumes at its own offsets skips no new record"
-	SegmentsKept   = "diverged replicas rejoin with the segment files that they had"
-	ClientMoved    = "longest wait of the running producer after the failover"
+	SegmentsKept = "diverged replicas rejoin with the segment files that they had"
+	ClientMoved  = "longest wait of the running producer after the failover"
 )
 
 const (
-	// resumedMark counts the records that a reader has received from one partition after the failover.
-	resumedMark = "resumed"
 	// keptMark counts the replicas in east whose first segment is the same file before and after salvage.
 	keptMark       = "segments-kept"
 	failedOverMark = "failed-over"
@@ -41,18 +36,10 @@ const (
 	clientMoveLimit = 30_000
 )
 
-// failoverScenarios checks how consumers, replicas and producers behave in a failover that loses records. The site east
+// failoverScenarios checks how replicas and producers behave in a failover that loses records. The site east
 // holds the full replicas and fails. The site west holds the observers and takes over.
 func failoverScenarios() []Scenario {
 	return []Scenario{{
-		ID:                 "S31",
-		Title:              "lose a site with unreplicated records; a reader resumes at the offsets that it has stored",
-		Expect:             "the offset gap keeps new records beyond the lost offsets, so the reader receives all of them",
-		Setup:              sitesWithoutControllers,
-		ExpectedViolations: violatedByCopy,
-		Run:                resumeAtStoredOffsets,
-		Check:              (*Evaluation).checkOffsetGap,
-	}, {
 		ID:                 "S32",
 		Title:              "lose a site with unreplicated records; its diverged replicas return",
 		Expect:             "the replicas keep their logs until salvage releases them, and then truncate in place",
@@ -78,9 +65,9 @@ func sitesWithoutControllers(p *Plan) {
 	p.Controllers = 1
 }
 
-// loseEastAndFailOver kills east after it has acknowledged records that west lacks, and runs 'observerctl failover'
-// with the given flags. It returns the fault, which the caller heals to restart east.
-func (l *Lab) loseEastAndFailOver(flags ...string) fault.Fault {
+// loseEastAndFailOver kills east after it has acknowledged records that west lacks, and runs 'observerctl failover'.
+// It returns the fault, which the caller heals to restart east.
+func (l *Lab) loseEastAndFailOver() fault.Fault {
 	const unreplicated = time.Second
 
 	load := l.startInEast()
@@ -91,57 +78,14 @@ func (l *Lab) loseEastAndFailOver(flags ...string) fault.Fault {
 	l.Heal(cut)
 
 	l.AwaitOffline()
-	l.moveTo(westBrokers, append([]string{"failover", "--fenced"}, flags...)...)
+	l.moveTo(westBrokers, "failover", "--fenced")
 	l.writeInWest()
 	return lost
-}
-
-func resumeAtStoredOffsets(l *Lab) {
-	lost := l.loseEastAndFailOver("--offset-gap", "auto")
-	stored := endOffsets(l.Rec.History(), inEast)
-
-	for partition, end := range endOffsets(l.Rec.History(), inWest) {
-		start := kgo.NewOffset().At(stored[partition])
-		options := traffic.ReadOptions{End: end, Timeout: waitTimeout}
-		read, err := traffic.ReadFrom(l.ctx, l.addrsOf(westBrokers), l.Plan.Topic, partition, start, options)
-		l.must(err)
-
-		l.Rec.Mark(resumedMark, lo.SumBy(read.Runs, func(run history.Run) int64 { return run.N }), "")
-	}
-
-	l.Heal(lost)
-	l.salvageUntilHealthy()
-}
-
-// endOffsets returns, by partition, the offset after the last acknowledged record of a producer.
-func endOffsets(h history.History, producer string) map[int32]int64 {
-	ends := map[int32]int64{}
-	for _, op := range ackedOf(h, producer) {
-		ends[op.Partition] = max(ends[op.Partition], op.Offset+1)
-	}
-	return ends
-}
-
-func ackedOf(h history.History, producer string) []history.Op {
-	return lo.Filter(acked(h), func(op history.Op, _ int) bool { return op.Producer == producer })
 }
 
 // total adds up the values of all marks with a name.
 func total(h history.History, mark string) int {
 	return lo.SumBy(h.Marks(mark), func(event history.Event) int { return int(event.Mark.Value) })
-}
-
-func (e *Evaluation) checkOffsetGap() {
-	e.checkSiteLoss(0)
-
-	all := acked(e.History)
-	distinct := lo.UniqBy(all, func(op history.Op) [2]int64 { return [2]int64{int64(op.Partition), op.Offset} })
-	reused := len(all) - len(distinct)
-	e.assert("no offset is acknowledged twice", reused == 0, "%d of %d offsets reused", reused, len(all))
-
-	written := len(ackedOf(e.History, inWest))
-	received := total(e.History, resumedMark)
-	e.assert(NothingSkipped, received == written, "%d of %d new records received", received, written)
 }
 
 func rejoinDivergedReplicas(l *Lab) {

@@ -145,7 +145,6 @@ var corruptions = map[string]corruption{
 
 	// Failovers with loss.
 	"no offset is acknowledged twice":  ops(func(op *history.Op) { op.Offset = op.Seq }),
-	scenario.NothingSkipped:            marks("resumed", 99),
 	scenario.SegmentsKept:              marks("segments-kept", 3),
 	"the returning replicas never":     lastSample(func(p *history.Partition) { p.Replicas = []int32{3, 4} }),
 	"only records that were in flight": reads(func(r *history.Read) { r.Runs = append(r.Runs, r.Runs[0]) }),

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
-	"math"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -41,13 +40,6 @@ type Batch struct {
 
 // Is reports whether an attribute bit is set.
 func (b Batch) Is(attribute int16) bool { return b.Header.Attributes&attribute != 0 }
-
-// GapProducerID is the producer ID of the abort markers at both ends of an offset gap, which is a range of offsets that
-// a new leader skips after an unclean election. No real transaction uses this ID.
-const GapProducerID int64 = math.MaxInt64
-
-// IsGapMarker reports whether the batch is the first or the last offset of an offset gap.
-func (b Batch) IsGapMarker() bool { return b.Is(Control) && b.Header.ProducerID == GapProducerID }
 
 // Count returns the number of records, not counting control records.
 func (b Batch) Count() int64 {

@@ -159,7 +159,7 @@ func continuingProducers(segment stream) (map[int64]bool, error) {
 	seen := map[int64]bool{}
 	continuing := map[int64]bool{}
 	err := segment(func(b recordbatch.Batch) error {
-		if producer := b.Header.ProducerID; b.Is(recordbatch.Transactional) && !b.IsGapMarker() && !seen[producer] {
+		if producer := b.Header.ProducerID; b.Is(recordbatch.Transactional) && !seen[producer] {
 			seen[producer] = true
 			if b.Is(recordbatch.Control) || b.Header.FirstSequence != 0 {
 				continuing[producer] = true

@@ -76,18 +76,18 @@ func findUnexported(s *kafka.Snapshot, settled Settled) []Unexported {
 	return lo.Uniq(all)
 }
 
-// UpdateResumeOffsets lowers [State.Resume], the offsets to which consumers must seek back, to account for the lost
-// records that are currently in diverged replicas and saved files.
-func (state *State) UpdateResumeOffsets(s *kafka.Snapshot, settled Settled) {
-	check := checkOffsets(s, settled)
-	for _, reused := range check.Reused {
-		state.Resume.Lower(reused.PartitionID, reused.From)
-	}
-
-	unchecked := lo.Keyify(check.Unchecked)
+// FirstLostOffsets returns the first offset of the lost records that are currently in diverged replicas and saved
+// files, for each partition that has any.
+func FirstLostOffsets(s *kafka.Snapshot, settled Settled) (first Offsets) {
 	for _, u := range findUnexported(s, settled) {
-		if !state.Explains(u.Loss) || lo.HasKey(unchecked, u.PartitionID) {
-			state.Resume.Lower(u.PartitionID, u.From)
-		}
+		first.Lower(u.PartitionID, u.From)
+	}
+	return first
+}
+
+// UpdateResumeOffsets lowers [State.Resume], the offsets to which consumers must seek back, to [FirstLostOffsets].
+func (state *State) UpdateResumeOffsets(s *kafka.Snapshot, settled Settled) {
+	for id, offset := range FirstLostOffsets(s, settled).All() {
+		state.Resume.Lower(id, offset)
 	}
 }

@@ -44,9 +44,6 @@ type Outstanding struct {
 	Stale []int32 `json:"stale,omitempty"`
 	// Saved maps each broker to its saved files that are neither exported nor written off.
 	Saved map[int32][]kafka.SavedRecords `json:"saved,omitempty"`
-	// Offsets reports whether new records reuse the offsets of the lost records. Reused offsets do not keep the recovery
-	// open.
-	Offsets OffsetCheck `json:"offsets,omitzero"`
 	// Exports lists the exports that a salvage has not added to the report yet.
 	Exports []Export `json:"exports,omitempty"`
 	// Groups is set while consumer groups may skip records, and Transactions while transactions may hang.
@@ -80,8 +77,7 @@ func Assess(s *kafka.Snapshot) (*Outstanding, error) {
 		return state.Outstanding(s, settled), nil
 	}
 	if saved := unsettled(s, settled); len(saved) > 0 {
-		offsets := checkOffsets(s, settled)
-		return &Outstanding{Phase: Waiting, Saved: saved, Diverged: countDiverged(s), Offsets: offsets}, nil
+		return &Outstanding{Phase: Waiting, Saved: saved, Diverged: countDiverged(s)}, nil
 	}
 	return nil, nil
 }
@@ -102,7 +98,6 @@ func (state *State) Outstanding(s *kafka.Snapshot, settled Settled) *Outstanding
 		Awaited:            state.Awaited(s),
 		Diverged:           countDiverged(s),
 		Saved:              unsettled(s, settled),
-		Offsets:            checkOffsets(s, settled),
 		Exports:            state.Exports,
 		Groups:             len(state.Rewinds.Held)+len(state.Rewinds.Late) > 0,
 		UndecidedGroups:    state.Rewinds.Undecided,

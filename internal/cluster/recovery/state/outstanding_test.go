@@ -176,47 +176,6 @@ func TestHolders(t *testing.T) {
 	}
 }
 
-// An offset gap is a range of offsets that the new leader skipped. Lost offsets outside the gap are reported as
-// reused.
-func TestAGapMustCoverTheLostOffsets(t *testing.T) {
-	reusedFrom := func(from int64) state.OffsetCheck {
-		offsets := kafka.OffsetRange{From: from, Until: 107}
-		return state.OffsetCheck{Reused: []state.ReusedOffsets{{PartitionID: orders, OffsetRange: offsets}}}
-	}
-	tests := []struct {
-		name   string
-		gaps   []kafka.OffsetRange
-		unread bool
-		want   state.OffsetCheck
-	}{
-		{name: "no gap", want: reusedFrom(100)},
-		{name: "a gap that is too small", gaps: []kafka.OffsetRange{{From: 100, Until: 103}}, want: reusedFrom(103)},
-		{
-			name: "a gap that just suffices",
-			gaps: []kafka.OffsetRange{{From: 100, Until: 107}},
-			want: state.OffsetCheck{Covered: 1},
-		},
-		{name: "an unreadable leader", unread: true, want: state.OffsetCheck{Unchecked: []kafka.PartitionID{orders}}},
-	}
-	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
-			s := kafkatest.Snapshot(t, eastDiverged)
-			longer := savedTail
-			longer.Until = 107
-			save(s, 2, longer)
-			leader := &s.Partition("orders", 0).Logs[2]
-			leader.Gaps = test.gaps
-			leader.GapsFrom.Known = !test.unread
-
-			outstanding, err := state.Assess(s)
-
-			require.NoError(t, err)
-			assert.Equal(t, test.want, outstanding.Offsets)
-			assert.Len(t, outstanding.Offsets.Findings(), 1)
-		})
-	}
-}
-
 func TestReplicasThatMayHaveMissedTombstones(t *testing.T) {
 	const day = 24 * time.Hour
 	first := state.Replica{PartitionID: orders, Broker: 1}

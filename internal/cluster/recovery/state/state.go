@@ -19,6 +19,7 @@ import (
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery/txn"
+	"observer-patch/internal/textutil"
 )
 
 // The names of the notes, which are documents that this tool stores in the cluster's default broker configuration.
@@ -69,9 +70,6 @@ type State struct {
 	Epochs Offsets `json:"epochs,omitempty"`
 	// Failovers holds the truncation offsets of all elections, in the form that brokers read. Only a [Store] loads it.
 	Failovers kafka.Failovers `json:"-"`
-	// GapEnds maps each partition to the offset at which its planned offset gap ends. The gap of a later election must
-	// extend beyond it. If a gap has turned out too small, the entry is the end of the lost records.
-	GapEnds Offsets `json:"gapEnds,omitempty"`
 	// Resume maps each partition to the first lost offset that new records may reuse. A consumer that stores its own
 	// offsets must seek back to this offset if it has read further.
 	Resume Offsets `json:"resume,omitempty"`
@@ -118,7 +116,7 @@ func (r *Rewinds) Postpone(done []string) {
 		done = lo.Intersect(done, r.Done)
 	}
 	for id, offset := range r.Held.All() {
-		if kafka.TakesGap(id.Topic) {
+		if !textutil.IsInternal(id.Topic) {
 			r.Late.Lower(id, offset)
 		}
 	}
@@ -151,10 +149,9 @@ type Copies struct {
 
 // Command holds the arguments that resume a failover. Racks is empty for 'failover --elect-only'.
 type Command struct {
-	Racks      []string   `json:"racks,omitempty"`
-	Selection  []string   `json:"selection,omitempty"`
-	Gaps       GapRequest `json:"gaps,omitempty"`
-	SkipGroups []string   `json:"skipGroups,omitempty"`
+	Racks      []string `json:"racks,omitempty"`
+	Selection  []string `json:"selection,omitempty"`
+	SkipGroups []string `json:"skipGroups,omitempty"`
 	// Revert is set if the operator has agreed to lose what was written since an earlier failover.
 	Revert bool `json:"revert,omitempty"`
 	// HoldExpired makes each run that resumes the command repeat the warning.
@@ -331,9 +328,6 @@ func LoadSettled(s *kafka.Snapshot) (Settled, error) {
 
 // Has reports whether a broker's saved file is settled.
 func (s Settled) Has(broker int32, f kafka.SavedRecords) bool { return s[fileID(broker, f)] }
-
-// Lacks is the opposite of [Settled.Has].
-func (s Settled) Lacks(broker int32, f kafka.SavedRecords) bool { return !s.Has(broker, f) }
 
 // Add marks a broker's saved file as exported or written off.
 func (s Settled) Add(broker int32, f kafka.SavedRecords) { s[fileID(broker, f)] = true }

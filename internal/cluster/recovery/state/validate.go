@@ -18,7 +18,7 @@ import (
 // on it. Validation therefore accepts only what this program could have written. The effects of a valid note are shown
 // in the plan that the operator confirms.
 
-// maxOffset is the highest valid offset. It is low enough that adding an offset gap cannot overflow.
+// maxOffset is the highest valid offset. It is low enough that adding two offsets cannot overflow.
 const maxOffset = math.MaxInt64 / 2
 
 // validator runs a series of checks, and keeps the error of the first check that fails.
@@ -47,8 +47,7 @@ func (bound *boundState) Validate() error {
 	v.exports(slices.Concat(bound.Exports, bound.Salvaged))
 	v.positions(&bound.State)
 
-	v.settings(bound.TemporaryOverrides.Config,
-		kafka.SettingIDs, kafka.SettingRacks, kafka.SettingOffsetGap, kafka.SettingMaxLag)
+	v.settings(bound.TemporaryOverrides.Config, kafka.SettingIDs, kafka.SettingRacks, kafka.SettingMaxLag)
 	v.settings(bound.MaxLag, kafka.SettingMaxLag)
 	// A recovery only ever suspends observer.max.lag.ms, by setting it to -1.
 	for _, d := range slices.Concat(bound.MaxLag, bound.TemporaryOverrides.Config) {
@@ -106,11 +105,6 @@ func (v *validator) command(c Command) {
 	v.texts(c.Selection...)
 	for _, name := range c.Selection {
 		v.requiref(!strings.HasPrefix(name, "-"), "the selection %q would be taken for a flag", name)
-	}
-
-	for topic, size := range c.Gaps {
-		v.texts(topic)
-		v.requiref(kafka.NoGap <= size && size <= kafka.MaxGap, "%d is not the size of an offset gap", size)
 	}
 }
 

@@ -59,7 +59,6 @@ func TestUntrustedNotes(t *testing.T) {
 			want: "control character",
 		},
 		{name: "a flag in the advice", note: running(`"selection":["--fenced"]`), want: "taken for a flag"},
-		{name: "a gap that no broker accepts", note: running(`"gaps":{"a":2000000001}`), want: "size of an offset gap"},
 		{name: "a path as a topic", note: report(`"inDoubt":[{"topic":"../a"}]`), want: "not a topic name"},
 		{name: "a negative resume offset", note: report(`"resumeOffsets":{"a":{"0":-1}}`), want: "not an offset"},
 		{

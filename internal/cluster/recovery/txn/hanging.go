@@ -283,8 +283,7 @@ func (s Search) Ledger(ctx context.Context, producers []int64) (*Ledger, error) 
 }
 
 // previousMarker returns the producer's last marker before the given offset. The result is unknown if there is no
-// marker within about four million records. Offsets that a leader skipped after a failover do not count toward that
-// limit.
+// marker within about four million records.
 func previousMarker(
 	ctx context.Context, log *kafka.ReplicaLog, producer, offset int64,
 ) (marker kafka.Value[Marker], err error) {
@@ -355,7 +354,7 @@ func describe(ctx context.Context, client *kafka.Client, broker int32, ids []kaf
 
 			for _, producer := range p.ActiveProducers {
 				transactional := producer.CurrentTxnStartOffset >= 0 || producer.CoordinatorEpoch >= 0
-				if !transactional || producer.ProducerID == recordbatch.GapProducerID {
+				if !transactional {
 					continue
 				}
 

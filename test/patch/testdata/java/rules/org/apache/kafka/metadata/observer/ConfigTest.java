@@ -91,13 +91,6 @@ class ConfigTest {
     }
 
     @Test
-    void aGapMustFitIntoOneSegment() {
-        List<String> sizes = List.of("-2", "-1", "0", "1", "2", "02", "1999999999", "2000000000", "2000000001", "1e6");
-        assertEquals(List.of("-1", "2", "1999999999", "2000000000"),
-            sizes.stream().filter(size -> isValid("observer.offset.gap", size, false)).toList());
-    }
-
-    @Test
     void aReleaseNamesBrokerTopicPartitionAndEpoch() {
         String entry = "1:AAAAAAAAAAAAAAAAAAAA_g:0:7";
         assertTrue(isValid("observer.release.0", (entry + ",").repeat(1000) + entry, false));

@@ -1,10 +1,8 @@
-// This file sets up the situation that all tests of this package share: the leader, east, fails with records that the
-// observer, west, has not fetched.
-
-package gap
+// Package divergence checks that a former leader keeps its lost records when Kafka alone cannot see that its log has
+// diverged. In these tests, the leader, east, fails with records that the observer, west, has not fetched.
+package divergence
 
 import (
-	"encoding/json"
 	"fmt"
 	"maps"
 	"testing"
@@ -15,9 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/cluster/recovery"
-	"observer-patch/internal/cluster/recovery/state"
-	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
 )
@@ -44,10 +39,7 @@ var (
 )
 
 // The values are large enough that each list of keys above fills more than two segments of Kafka 4's minimum size.
-const (
-	valueBytes    = 5000
-	smallSegments = "segment.bytes=1048576"
-)
+const valueBytes = 5000
 
 func keys(prefix string, count int) []string {
 	return lo.Times(count, func(i int) string { return fmt.Sprint(prefix, "-", i) })
@@ -114,23 +106,10 @@ func loseEast(f framework.Fixture, topics ...string) {
 }
 
 // run runs a failover or salvage command, which must succeed.
-func run(f framework.Fixture, args ...string) (result recovery.Result) {
+func run(f framework.Fixture, args ...string) {
 	f.Helper()
 	f.Converge()
-	out := f.TryCommand(append(args, "--yes", "-o", "json")...)
-	f.Log(out.Stderr)
-
+	out := f.TryCommand(append(args, "--yes")...)
+	f.Log(out.Output())
 	require.Equal(f, exit.Done, out.Code)
-	require.NoError(f, json.Unmarshal([]byte(out.Stdout), &result))
-	return result
-}
-
-func awaitOffsetCheck(f framework.Fixture, want state.OffsetCheck) {
-	f.Helper()
-	f.Await("status has checked the gaps", func(t *assert.CollectT) {
-		var report status.Report
-		f.CommandJSON(t, &report, "status")
-		require.NotNil(t, report.Recovery)
-		require.Equal(t, want, report.Recovery.Offsets)
-	})
 }

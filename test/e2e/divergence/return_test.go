@@ -4,7 +4,7 @@
 //
 // The new leader is west. The lost records, called the "tail" in topic names, have the offsets from cut to eastEnd.
 
-package gap
+package divergence
 
 import (
 	"encoding/json"
@@ -28,7 +28,6 @@ import (
 type returnCase struct {
 	topic    string
 	settings []string
-	gap      bool
 	// eastDeletes and westDeletes are the offsets up to which each site deletes records while it leads. East crashes
 	// before it has checkpointed its new log start offset.
 	eastDeletes, westDeletes int64
@@ -37,16 +36,15 @@ type returnCase struct {
 }
 
 var returnCases = []returnCase{
-	{topic: "no-epochs-with-gap", eastDeletes: eastEnd, gap: true},
 	{topic: "no-epochs", eastDeletes: eastEnd},
 	{topic: "some-epochs", eastDeletes: cut + 100},
 	{topic: "expired-within-tail", westDeletes: cut + 100},
 	{topic: "expired-to-end-of-tail", westDeletes: eastEnd},
 	{topic: "expired-beyond-tail", westDeletes: eastEnd + 100},
-	{topic: "expired-with-gap", westDeletes: toHighWatermark, gap: true},
+	{topic: "expired-completely", westDeletes: toHighWatermark},
 	{topic: "old-watermark", oldWatermark: true},
 	{topic: "old-watermark-compacted", oldWatermark: true, settings: []string{"cleanup.policy=compact"}},
-	{topic: "all-at-once", eastDeletes: eastEnd, westDeletes: toHighWatermark, oldWatermark: true, gap: true},
+	{topic: "all-at-once", eastDeletes: eastEnd, westDeletes: toHighWatermark, oldWatermark: true},
 }
 
 const (
@@ -54,8 +52,8 @@ const (
 	toHighWatermark = -1
 	// onlyAway is a topic that loses no records, but west's log start offset moves past east's log end.
 	onlyAway = "only-away"
-	// emptied is a topic with an offset gap, all of whose records east has deleted. Both replicas must end up equal,
-	// although the topic's retention.bytes could explain a difference.
+	// emptied is a topic all of whose records east has deleted. Both replicas must end up equal, although the
+	// topic's retention.bytes could explain a difference.
 	emptied = "emptied"
 )
 
@@ -64,13 +62,9 @@ func TestReturningReplica(t *testing.T) {
 	f := start(t, framework.ClusterDir(t), localkafka.Spec{Properties: map[string]string{}})
 
 	topics := []string{emptied}
-	failover := []string{"failover", "--to", "west", "--fenced", "--offset-gap", emptied + "=100000"}
 	for _, c := range returnCases {
 		f.Create(c.topic, []int32{east, west}, c.settings...)
 		topics = append(topics, c.topic)
-		if c.gap {
-			failover = append(failover, "--offset-gap", c.topic+"=100000")
-		}
 	}
 	f.Create(emptied, []int32{east, west}, "retention.bytes=1000000000")
 	f.Create(onlyAway, []int32{east, west})
@@ -85,7 +79,7 @@ func TestReturningReplica(t *testing.T) {
 	loseEast(f, topics...)
 	ageCheckpoints(f)
 
-	run(f, failover...)
+	run(f, "failover", "--to", "west", "--fenced")
 	write(f, fresh, append(topics, onlyAway)...)
 	deleteRecords(f, west, onlyAway, eastEnd)
 	for _, c := range returnCases {

@@ -1,7 +1,7 @@
 // east, west and bystander are the broker IDs of the old leader, its observer and a third broker. The failover loses
 // the offsets from cut to eastEnd; see fixture_test.go.
 
-package gap
+package divergence
 
 import (
 	"fmt"
@@ -19,16 +19,18 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+const compacted = "compacted"
+
 // TestLeaderWithACompactedCopy fails over a compacted topic, and then elects a new replica that has copied the log
 // after compaction. That replica assumes that the new leader epoch starts at the first remaining batch, so Kafka cannot
 // see that east's log has diverged. East must still stop fetching, and salvage must export its lost records.
 func TestLeaderWithACompactedCopy(t *testing.T) {
 	tier.Shard(t, "guard")
 	f := start(t, framework.ClusterDir(t), localkafka.Spec{Properties: map[string]string{"log.cleaner.backoff.ms": "200"}})
-	f.Create(compacted, replicas, "cleanup.policy=compact")
+	f.Create(compacted, []int32{east, west}, "cleanup.policy=compact")
 	fallBehind(f, compacted)
 	loseEast(f, compacted)
-	run(f, toWest()...)
+	run(f, "failover", "--to", "west", "--fenced")
 
 	// Let the cleaner remove the first new records. Idempotence is disabled, because the cleaner keeps the last batch of
 	// an idempotent producer.
