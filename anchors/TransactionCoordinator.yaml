@@ -15,5 +15,4 @@ anchors:
   before: "val transitMetadataResult ="
 - hunk: hold-timeout
   in: "private[transaction] def abortTimedOutTransactions("
-  at: "txnManager.timedOutTransactions()"
-  replace: "txnManager.timedOutTransactions()"
+  before: "Some(txnMetadata.prepareFenceProducerEpoch())"

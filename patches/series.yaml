@@ -168,6 +168,10 @@ layers:
     log has lost its leader epochs in a crash, the broker rebuilds them from
     the record batches.
 
+    The winner of an election is a full replica shortly before it leads. An
+    old leader could return with an empty disk at that moment, so the winner
+    also stops instead of truncating, until it has been elected.
+
     observer.saved.max.bytes and the free space limit the saved files. A
     replica that cannot save keeps its log and tries again, provided that
     its partition has observers or a recovery is in progress. Leadership
@@ -241,11 +245,12 @@ layers:
     defaults before it elects. Their producers and new members get the
     errors of a loading coordinator, and their consumers find no records.
     Writes outside transactions are not held. The hold expires after two
-    minutes unless the tool renews it.
+    minutes unless the tool renews it. For another eight minutes, a repaired
+    group rejects commits without a member id until a member has joined.
 
     A coordinator that has lost records does not know its producers' latest
     epochs. InitProducerId for a held id therefore skips to the last epoch,
-    and a held transaction does not time out.
+    and so does the timeout of a held transaction.
 
     The tool lowers min.insync.replicas only after the elections, because
     that clears the ELR. During a recovery, leaders therefore advance their

@@ -78,6 +78,9 @@ case _ if ObserverHold.isSet && rejectIfHeld(request) =>
 
 // region hold-markers: the coordinator sends a held marker again, as it does if the partition has moved
 case _ if ObserverHold.isSet && ObserverHold.holdsMarker(request.context, marker.producerId) =>
+  // The coordinator retries without a backoff, so pause its connection. Kafka allows that once per request.
+  if (request.apiThrottleTimeMs == 0) requestHelper.throttle(quotas.request, request, 250)
+  request.apiThrottleTimeMs = 250
   currentErrors.put(partition, Errors.NOT_LEADER_OR_FOLLOWER)
 // endregion
 

@@ -214,6 +214,10 @@ if (!isFuture && log.exists(offset < _.logEndOffset)) lineage.markIncomplete()
 // region failover-offset/declare: for a log whose last epoch is lastEpoch, the first offset lost in a failover
 def lostFrom(lastEpoch: Int): Long = failoverAfter(lastEpoch).fold(Long.MaxValue)(_.getValue.longValue)
 
+/** Whether a failover has chosen this log, and has not elected it yet. The election would add a newer epoch. */
+def awaitsElection(lastEpoch: Int): Boolean = failoverAfter(lastEpoch).isDefined &&
+  ObserverFailovers.current.isWinner(topicId.get.toString, partitionId, localBrokerId)
+
 private def failoverAfter(lastEpoch: Int) = topicId.filter(_ => ObserverReplicas.of(topic).isConfigured)
   .flatMap(id => Option(ObserverFailovers.current.after(id.toString, partitionId, lastEpoch)))
 
@@ -358,11 +362,8 @@ if (isNewLeaderEpoch) observerFencing.onNewLeaderEpoch(leaderEpoch, leaderReplic
 // Layer: hold
 
 // region hold-fetch: a held consumer waits as if there were no new records, even if its offset is out of range
-def isHeld: Boolean = Option(fetchParams.clientMetadata.orElse(null)) match {
-  case Some(client) => ObserverHold.holdsFetch(topicPartition, client.clientId, client.rackId, client.clientAddress)
-  case None => ObserverHold.holdsFetch(topicPartition)
-}
-if (ObserverHold.isSet && fetchParams.isFromConsumer && isHeld) {
+def isExempt = fetchParams.clientMetadata.filter(c => ObserverIsolation.isObserverctl(c.clientId, c.rackId)).isPresent
+if (ObserverHold.isSet && fetchParams.isFromConsumer && ObserverHold.holdsFetch(topicPartition) && !isExempt) {
   val offsets = fetchOffsetSnapshot(fetchPartitionData.currentLeaderEpoch, fetchParams.fetchOnlyLeader)
   // A delayed fetch does not complete early because of a partition whose offset is unknown.
   val nothing = new FetchDataInfo(LogOffsetMetadata.UNKNOWN_OFFSET_METADATA, MemoryRecords.EMPTY)

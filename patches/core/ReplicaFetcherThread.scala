@@ -67,7 +67,7 @@ private def guardTruncation(tp: TopicPartition, state: OffsetTruncationState, ma
   })
   val action =
     if (!removesRecords) Truncation.DISCARD
-    else if (awaitsSalvage) Truncation.SAVE_AND_STOP
+    else if (awaitsSalvage || partition.awaitsElection(lastEpoch)) Truncation.SAVE_AND_STOP
     else guard.onDivergence(partition.observerRoles, brokerConfig.brokerId, committed, lastEpoch,
       log.config.uncleanLeaderElectionEnable, explainedByCompaction, verdict)
 
@@ -89,7 +89,7 @@ private def guardTruncation(tp: TopicPartition, state: OffsetTruncationState, ma
   if (action != Truncation.DISCARD) save()
   try {
     if (stop)
-      throw new IllegalStateException(s"The leader of $tp has lost records after $from. This observer keeps " +
+      throw new IllegalStateException(s"The leader of $tp has lost records after $from. This replica keeps " +
         s"its own up to ${log.logEndOffset}, and stops fetching. Run 'observerctl salvage' to resolve this.")
     val delay = mayDelay && saved.isInProgress && guard.mayDelayTruncation(lastEpoch)
     if (!delay) saved.await(partition.getLeaderEpoch)
@@ -98,8 +98,7 @@ private def guardTruncation(tp: TopicPartition, state: OffsetTruncationState, ma
     case _: java.util.concurrent.CompletionException if mayTruncate => true
     case e: Exception =>
       val fetchedEpoch = fetchState(tp).fold(partition.getLeaderEpoch)(_.currentLeaderEpoch)
-      val isBlocked = guard.isBlocked(partition.observerRoles)
-      guard.onStop(fetchedEpoch, from, () => truncateAndFollow(partition, from), stopped => if (!isBlocked) {
+      guard.onStop(fetchedEpoch, from, () => truncateAndFollow(partition, from), stopped => {
         if (mayTruncate) guard.release(stopped)
         else if (saved.hasFailed) {
           saved.allowRetry()

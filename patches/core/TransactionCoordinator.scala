@@ -23,7 +23,5 @@ if (txnMetadata.isProducerEpochExhausted && expectedProducerIdAndEpoch.exists(_.
 // endregion
 
 // region hold-timeout: an abort in an outdated epoch would never complete, because the partitions reject its markers
-UPSTREAM.filterNot { txn =>
-  ObserverHold.isSet && ObserverHold.holdsTransaction(txn.transactionalId, partitionFor(txn.transactionalId))
-}
+skipEpochsIfHeld(txnMetadata)
 // endregion

@@ -2,8 +2,10 @@
 package org.apache.kafka.metadata.observer;
 
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.Map;
 import java.util.NavigableMap;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -16,17 +18,20 @@ import java.util.regex.Pattern;
  * records were deleted or compacted, and a replica restarts with an outdated high watermark after a crash.
  *
  * <p>Each entry is TOPIC_ID:PARTITION:LEADER_EPOCH:OFFSET. A log diverges from the leader's at the OFFSET of the first
- * entry whose LEADER_EPOCH is greater than or equal to the log's last epoch.
+ * entry whose LEADER_EPOCH is greater than or equal to the log's last epoch. A partition's latest entry also
+ * ends in :BROKER_ID, the winner of its election.
  */
 public final class ObserverFailovers {
     private static final String PREFIX = "observer.note.failovers.";
-    private static final Pattern ENTRY = Pattern.compile("([\\w-]{22}:\\d{1,10}):(\\d{1,10}):(\\d{1,18})");
+    private static final Pattern ENTRY = Pattern.compile("([\\w-]{22}:\\d{1,10}):(\\d{1,10}):(\\d{1,18})(:\\d+)?");
 
     private static ObserverFailovers current;
 
     private final ObserverConfig config;
     /** The offsets by TOPIC_ID:PARTITION and leader epoch. */
     private final Map<String, NavigableMap<Long, Long>> offsets = new HashMap<>();
+    /** TOPIC_ID:PARTITION:BROKER_ID */
+    private final Set<String> winners = new HashSet<>();
 
     private ObserverFailovers(ObserverConfig config) {
         this.config = config;
@@ -41,6 +46,7 @@ public final class ObserverFailovers {
             if (!entry.matches()) continue;
             offsets.computeIfAbsent(entry.group(1), partition -> new TreeMap<>())
                 .put(Long.parseLong(entry.group(2)), Long.parseLong(entry.group(3)));
+            if (entry.group(4) != null) winners.add(entry.group(1) + entry.group(4));
         }
     }
 
@@ -48,6 +54,10 @@ public final class ObserverFailovers {
         ObserverConfig config = ObserverConfig.current();
         if (current == null || current.config != config) current = new ObserverFailovers(config);
         return current;
+    }
+
+    public boolean isWinner(String topicId, int partition, int brokerId) {
+        return winners.contains(topicId + ":" + partition + ":" + brokerId);
     }
 
     /** Returns the leader epoch and the offset of the entry for a log that ends in lastEpoch, or null. */

@@ -12,7 +12,6 @@ import org.apache.kafka.common.requests.ProduceRequest;
 import org.apache.kafka.common.requests.RequestContext;
 import org.apache.kafka.common.utils.Time;
 
-import java.net.InetAddress;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 import java.util.Collections;
@@ -58,10 +57,11 @@ public final class ObserverHold {
     private static final String MARKERS = "markers";
     /** They accept no new members, and no offsets in a transaction. */
     private static final String GROUPS = "groups";
-    /** Groups whose members were removed. They accept no commit without a member id until a member has joined. */
+    /**
+     * Groups that have lost their members. They accept no commit without a member id until a member has joined. This
+     * makes no client wait, so it outlasts the other lists. Behind a silent link, a member needs minutes to return.
+     */
     private static final String EVICTED = "evicted";
-    /** CLIENT_ID/ADDRESS of removed members that may not know it yet. They get no records. */
-    private static final String CONSUMERS = "consumers";
 
     /** These are strings, and the requests are read by reflection, because older Kafka versions lack some of them. */
     private static final List<String> GROUP_APIS = Arrays.asList("JOIN_GROUP", "SYNC_GROUP", "CONSUMER_GROUP_HEARTBEAT",
@@ -69,6 +69,7 @@ public final class ObserverHold {
     private static final String EXPIRY_KEY = "observer.note.hold.expiry";
     private static final Pattern LIST_KEY = Pattern.compile("observer\\.note\\.hold\\.([a-z-]+)\\.\\d+");
     private static final long MAX_DURATION_MS = 120_000;
+    private static final long EVICTED_EXTRA_MS = 480_000;
 
     /** False unless a hold may be in force. Every hook checks this first. */
     private static volatile boolean isSet;
@@ -105,7 +106,8 @@ public final class ObserverHold {
         if (configs == previous.configs) return;
 
         String expiry = configs.getOrDefault(EXPIRY_KEY, "");
-        long remainingMs = expiry.matches("\\d{1,18}") ? Long.parseLong(expiry) - time.milliseconds() : 0;
+        boolean isValid = expiry.matches("\\d{1,18}");
+        long remainingMs = isValid ? Long.parseLong(expiry) - time.milliseconds() : -EVICTED_EXTRA_MS;
         long deadlineMs = expiry.equals(previous.configs.get(EXPIRY_KEY)) ? previous.deadlineMs
             : time.hiResClockMs() + Math.min(remainingMs, MAX_DURATION_MS);
 
@@ -117,7 +119,7 @@ public final class ObserverHold {
     }
 
     private static synchronized void refresh() {
-        if (isSet == current.isInForce()) return;
+        if (isSet == current.hasEffect()) return;
         isSet = !isSet;
         ObserverConfig.LOG.info(isSet ? "Holding clients while observerctl repairs transactions and groups"
             : "The hold on clients has ended");
@@ -133,8 +135,8 @@ public final class ObserverHold {
     public static Errors admit(RequestContext context, AbstractRequest request, ToIntFunction<String> groupPartition,
                                ToIntFunction<String> transactionPartition) {
         ObserverHold hold = current;
-        if (!hold.isInForce()) refresh();
-        if (!hold.isInForce() || ObserverIsolation.isObserverctl(context)) return Errors.NONE;
+        if (!hold.hasEffect()) refresh();
+        if (!hold.hasEffect() || ObserverIsolation.isObserverctl(context)) return Errors.NONE;
 
         String id = transactionalIdOf(request);
         if (id != null && !id.isEmpty() && hold.hasTransactionalId(id, transactionPartition.applyAsInt(id))) {
@@ -148,37 +150,18 @@ public final class ObserverHold {
     }
 
     /** Whether a consumer's fetch must find no records. */
-    public static boolean holdsFetch(TopicPartition partition, String clientId, String rack, InetAddress address) {
-        ObserverHold hold = current;
-        if (!hold.isInForce() || ObserverIsolation.isObserverctl(clientId, rack)) return false;
-        return holdsFetch(partition) || hold.has(CONSUMERS, clientId + "/" + address.getHostAddress());
-    }
-
-    /** Whether a fetch must find no records if the consumer is unknown, as it is before version 11 of the request. */
     public static boolean holdsFetch(TopicPartition partition) {
-        ObserverHold hold = current;
-        return hold.isInForce() && hold.hasPartition(partition.topic(), partition.partition());
-    }
-
-    /**
-     * Whether only observerctl may end the transaction.
-     *
-     * @param partition the partition of __transaction_state that stores the transactional id
-     */
-    public static boolean holdsTransaction(String transactionalId, int partition) {
-        ObserverHold hold = current;
-        return hold.isInForce() && hold.hasTransactionalId(transactionalId, partition);
+        return current.hasPartition(partition.topic(), partition.partition());
     }
 
     /** Whether a coordinator must send its marker again later, because it would also end an earlier transaction. */
     public static boolean holdsMarker(RequestContext context, long producerId) {
-        ObserverHold hold = current;
-        return hold.isInForce() && !ObserverIsolation.isObserverctl(context) && hold.has(MARKERS, "" + producerId);
+        return !ObserverIsolation.isObserverctl(context) && current.has(MARKERS, "" + producerId);
     }
 
     /**
-     * Returns the producer epoch that InitProducerId is to increment. For a held id, the request is from observerctl,
-     * and uses up all epochs, so that the next producer gets a new producer id. One increment would not be enough:
+     * Returns the producer epoch to increment when observerctl or a timeout fences a producer. For a held id, this uses
+     * up all epochs, so that the next producer gets a new producer id. One increment would not be enough:
      *
      * <ol>
      * <li>A producer commits in epoch 5, and continues in epoch 6 (KIP-890).
@@ -186,9 +169,9 @@ public final class ObserverHold {
      * <li>The producer's epoch is valid again, and it commits a transaction whose first records are lost.
      * </ol>
      */
-    public static short epochToFence(String transactionalId, int partition, short epoch) {
+    public static short epochToFence(String id, int partition, short epoch) {
         // Kafka 4.0.0 increments the epoch twice when it aborts a transaction, so a higher one would overflow.
-        return holdsTransaction(transactionalId, partition) ? (short) Math.max(epoch, Short.MAX_VALUE - 2) : epoch;
+        return current.hasTransactionalId(id, partition) ? (short) Math.max(epoch, Short.MAX_VALUE - 2) : epoch;
     }
 
     /** Returns null for other requests, and for a producer without transactions. */
@@ -260,8 +243,12 @@ public final class ObserverHold {
         }
     }
 
-    private boolean isInForce() {
-        return time.hiResClockMs() < deadlineMs;
+    private boolean hasEffect() {
+        return isInForce(digestsByKind.containsKey(EVICTED) ? EVICTED : PARTITIONS);
+    }
+
+    private boolean isInForce(String kind) {
+        return time.hiResClockMs() < deadlineMs + (kind.equals(EVICTED) ? EVICTED_EXTRA_MS : 0);
     }
 
     private boolean hasTransactionalId(String id, int partition) {
@@ -278,7 +265,7 @@ public final class ObserverHold {
 
     private boolean has(String kind, String name) {
         Set<String> digests = digestsByKind.get(kind);
-        if (digests == null) return false;
+        if (digests == null || !isInForce(kind)) return false;
 
         CRC32 digest = new CRC32();
         digest.update(name.getBytes(StandardCharsets.UTF_8));

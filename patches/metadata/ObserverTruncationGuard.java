@@ -111,7 +111,7 @@ public final class ObserverTruncationGuard {
         if (!roles.isObserver(brokerId)) {
             // A full replica may have just been an observer, or may be the old leader returning after a failover.
             boolean needed = committed || isRecoveryOpen(roles.topic.config) && !routine;
-            return needed && roles.topic.isConfigured() ? saveAsFullReplica(roles) : Truncation.DISCARD;
+            return needed && roles.topic.isConfigured() ? Truncation.SAVE : Truncation.DISCARD;
         }
         if (committed) {
             return uncleanElection || explainedByCompaction ? Truncation.SAVE : Truncation.SAVE_AND_STOP;
@@ -120,11 +120,6 @@ public final class ObserverTruncationGuard {
         // A recovery examines all diverged records itself. After a quorum recovery, leader epochs may also repeat.
         boolean isHarmless = verdict == Verdict.UNCOMMITTED && !isRecoveryOpen(roles.topic.config);
         return isHarmless ? Truncation.SAVE_UNCOMMITTED : Truncation.SAVE;
-    }
-
-    /** The winner of a pending election must keep its log, even if it has saved the records as an observer. */
-    private Truncation saveAsFullReplica(ObserverRoles roles) {
-        return isBlocked(roles) ? Truncation.SAVE_AND_STOP : Truncation.SAVE;
     }
 
     /**
@@ -181,11 +176,6 @@ public final class ObserverTruncationGuard {
     /** Whether the replica must keep its log if saving fails. If false, it truncates as in unpatched Kafka. */
     public boolean mustSave(ObserverRoles roles) {
         return roles.observers().length > 0 || isRecoveryOpen(roles.topic.config);
-    }
-
-    /** Whether a failover has set observer.saved.max.bytes to 0, so that saving fails and replicas keep their logs. */
-    public boolean isBlocked(ObserverRoles roles) {
-        return roles.topic.settings.savedMaxBytes == 0 && isRecoveryOpen(roles.topic.config);
     }
 
     /** Call when the leader has answered a fetch without an error. */

@@ -179,7 +179,7 @@ var mutants = map[string][]mutant{
 		{hook: "hold-fetch", test: "HoldTest#aHeldConsumerFindsNoRecords"},
 		{hook: "hold-markers", test: "HoldTest#onlyHeldMarkersAreRejected"},
 		{hook: "hold-markers", test: "HoldTest#onlyHeldMarkersAreRejected", from: "== 0", to: "< 0"},
-		{hook: "hold-timeout", test: "HoldCoordinatorTest#aTransactionTimesOutOnlyAfterTheHold"},
+		{hook: "hold-timeout", test: "HoldCoordinatorTest#aHeldTransactionTimesOutInTheLastEpoch"},
 		{hook: "lease-clock", test: "NodeTest#metadataRenewsTheLeaseFromWhenItWasWritten"},
 		{hook: "state", test: "PartitionTest#clientsLearnOfRefusedWrites"},
 		{hook: "config-describe", test: "NodeTest#describingConfigsCopiesTheOverridesOnlyOnce"},

@@ -149,17 +149,15 @@ public class HoldCoordinatorTest {
         assertEquals(EPOCH + 1, init(null).producerEpoch());
     }
 
-    @Test
-    public void aTransactionTimesOutOnlyAfterTheHold() {
-        load(TransactionState.ONGOING, TransactionVersion.TV_2);
+    @ParameterizedTest
+    @CsvSource({"TV_1", "TV_2"})
+    public void aHeldTransactionTimesOutInTheLastEpoch(TransactionVersion version) {
+        load(TransactionState.ONGOING, version);
         when(log.timedOutTransactions())
             .thenReturn(asScala(List.of(new TransactionalIdAndProducerIdEpoch("t", PRODUCER, EPOCH))));
-        Runnable check = () -> coordinator.abortTimedOutTransactions(txn -> (error, id, epoch) -> BoxedUnit.UNIT);
 
-        check.run();
-        assertEquals(TransactionState.ONGOING, metadata.state());
-        time.sleep(60_000);
-        check.run();
+        coordinator.abortTimedOutTransactions(txn -> (error, id, epoch) -> BoxedUnit.UNIT);
         assertEquals(TransactionState.COMPLETE_ABORT, metadata.state());
+        assertEquals(List.of(LAST_EPOCH), markerEpochs);
     }
 }

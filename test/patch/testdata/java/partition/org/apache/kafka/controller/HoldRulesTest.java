@@ -162,27 +162,30 @@ public class HoldRulesTest {
     }
 
     @ParameterizedTest
-    @CsvSource(textBlock = """
-        # hold, client id, rack, held, held if the client is unknown
-        partitions=foo,          app,            west,           true,  true
-        partitions=foo:1,        app,            west,           true,  true
-        partitions=foo:2,        app,            west,           false, false
-        partitions=foo,          app,            observer-patch, false, true
-        partitions=foo,          observer-patch, west,           false, true
-        consumers=app/192.0.2.1, app,            west,           true,  false
-        consumers=app/192.0.2.1, other,          west,           false, false
-        consumers=app/192.0.2.2, app,            west,           false, false
-        """)
-    public void fetches(String hold, String client, String rack, boolean held, boolean heldIfUnknown) throws Exception {
+    @CsvSource({"partitions=foo, true", "partitions=foo:1, true", "partitions=foo:2, false"})
+    public void fetches(String hold, boolean held) {
         var partition = new TopicPartition("foo", 1);
-        InetAddress address = InetAddress.getByName("192.0.2.1");
-        Holds.set(time, hold);
-        assertEquals(held, ObserverHold.holdsFetch(partition, client, rack, address));
-        assertEquals(heldIfUnknown, ObserverHold.holdsFetch(partition));
+        Holds.set(time, hold + " evicted=g");
+        assertEquals(held, ObserverHold.holdsFetch(partition));
 
         time.sleep(60_000);
-        assertFalse(ObserverHold.holdsFetch(partition, client, rack, address));
         assertFalse(ObserverHold.holdsFetch(partition));
+    }
+
+    @Test
+    public void anEvictedGroupOutlastsTheHoldByEightMinutes() {
+        Map<String, String> stored = Holds.configs(time.milliseconds() + 60_000, "evicted=g groups=g");
+        Holds.apply(time, stored);
+        time.sleep(539_999);
+        assertEquals(Errors.NONE, admit("JoinGroup"));
+        assertEquals(Errors.UNKNOWN_MEMBER_ID, admit("OffsetCommit"));
+
+        Holds.end();
+        Holds.apply(time, stored);
+        assertEquals(Errors.UNKNOWN_MEMBER_ID, admit("OffsetCommit"), "after a restart");
+        time.sleep(1);
+        assertEquals(Errors.NONE, admit("OffsetCommit"));
+        assertFalse(ObserverHold.isSet());
     }
 
     @ParameterizedTest
@@ -257,7 +260,7 @@ public class HoldRulesTest {
     @ValueSource(strings = {"", "soon", "-1", "1e15", "99999999999999999999"})
     public void aMalformedExpiryEndsTheHold(String expiry) {
         Holds.set(time, "groups=g");
-        Holds.apply(time, Holds.configs(expiry, "groups=g"));
+        Holds.apply(time, Holds.configs(expiry, "groups=g evicted=g"));
         assertFalse(ObserverHold.isSet());
     }
 

@@ -42,8 +42,12 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static org.mockito.ArgumentMatchers.any;
+import static org.mockito.ArgumentMatchers.anyInt;
+import static org.mockito.ArgumentMatchers.eq;
 import static org.mockito.Mockito.mock;
 import static org.mockito.Mockito.mockingDetails;
+import static org.mockito.Mockito.never;
+import static org.mockito.Mockito.verify;
 import static org.mockito.Mockito.when;
 import static scala.jdk.javaapi.CollectionConverters.asScala;
 
@@ -144,6 +148,17 @@ public class HoldTest extends RequestFixture {
         elect(2, LeaderRecoveryState.RECOVERED, LEADER, 102);
         Holds.set(time(), "partitions=" + partition().topic());
         withReplicaManager(replicas -> assertTrue(findsRecords(replicas, fetchOf(12, 102, 0))));
+    }
+
+    @Test
+    public void aCoordinatorPausesBeforeItRepeatsHeldMarkers() {
+        Holds.set(time(), "markers=7 markers=8");
+        withReplicaManager(replicas -> {
+            writeMarkers(replicas, "coordinator", 9L);
+            verify(requestQuota, never()).throttle(any(), any(), anyInt());
+            writeMarkers(replicas, "coordinator", 7L, 8L);
+            verify(requestQuota).throttle(any(), any(), eq(250));
+        });
     }
 
     @Test

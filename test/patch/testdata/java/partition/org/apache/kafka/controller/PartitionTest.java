@@ -893,9 +893,23 @@ public class PartitionTest extends PartitionFixture {
     }
 
     @Test
-    public void aLogThatAFailoverHoldsIsNotTruncatedByARetry() {
-        failAndRetry("0", Map.of("observer.broker.ids", "104", "observer.note.recovery.0", "open"));
+    public void theWinnerOfAFailoverKeepsItsLogUntilItsElection() {
+        noteFailovers("104", "1:10:" + LEADER);
+        assertThrows(IllegalStateException.class, this::truncateCommittedRecords);
+        retryTwice();
         assertEquals(10, logEnd());
+
+        elect(3, LeaderRecoveryState.RECOVERING, LEADER);
+        follow(4, 102);
+        truncate();
+        assertEquals(0, logEnd());
+    }
+
+    @Test
+    public void theOtherReplicasOfAFailoverMayTruncate() {
+        noteFailovers("104", "1:10:102");
+        truncateCommittedRecords();
+        assertEquals(0, logEnd());
     }
 
     @Test

@@ -13,9 +13,11 @@ import java.util.Optional;
 import java.util.stream.Stream;
 
 import kafka.network.RequestChannel;
+import kafka.server.ClientRequestQuotaManager;
 import kafka.server.FetchManager;
 import kafka.server.FetchSessionCacheShard;
 import kafka.server.KafkaApis;
+import kafka.server.QuotaFactory;
 import kafka.server.ReplicaManager;
 
 import org.apache.kafka.common.internals.Plugin;
@@ -44,6 +46,7 @@ import static org.mockito.Mockito.when;
 /** Sends requests for the partition through a real KafkaApis. */
 abstract class RequestFixture extends PartitionFixture {
     AuthorizationResult authorization = AuthorizationResult.ALLOWED;
+    final ClientRequestQuotaManager requestQuota = mock(RETURNS_MOCKS);
 
     /** Handles a request with mocks for all but replication. Returns the mock that receives the outcome. */
     RequestChannel handle(ReplicaManager replicas, String clientId, AbstractRequest body) {
@@ -52,7 +55,9 @@ abstract class RequestFixture extends PartitionFixture {
         when(versions.isApiEnabled(any(), anyShort())).thenReturn(true);
         Authorizer authorizer = mock();
         when(authorizer.authorize(any(), any())).thenReturn(List.of(authorization));
-        List<Object> collaborators = List.of(channel, versions, replicas, brokerConfig(), metadataCache(), time(),
+        QuotaFactory.QuotaManagers quotas = mock(RETURNS_MOCKS);
+        when(quotas.request()).thenReturn(requestQuota);
+        List<Object> collaborators = List.of(channel, versions, replicas, brokerConfig(), metadataCache(), time(), quotas,
             Option.apply(Plugin.wrapInstance(authorizer, null, "authorizer")), "cluster",
             new FetchManager(time(), new FetchSessionCacheShard(1, 0, Integer.MAX_VALUE, 0)));
 
