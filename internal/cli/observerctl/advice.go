@@ -7,21 +7,25 @@ import (
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/export"
+	"observer-patch/internal/cluster/recovery/failover"
+	"observer-patch/internal/cluster/recovery/salvage"
 	"observer-patch/internal/errkind"
 )
 
 // Outcome is what a command that changes a cluster prints with -o json, whether it succeeds or fails.
 type Outcome struct {
 	operate.Record
-	// Result is set by failover and salvage.
+	// Result is set by failover and salvage, Elected by the former, and Salvaged by the latter.
 	recovery.Result
+	failover.Elected
+	salvage.Salvaged
 	// Copy is set by 'salvage copy'.
 	Copy *export.Copy `json:"copy,omitempty"`
 	// With --all, CopiedTopics is set instead. SkippedTopics lists the topics that cannot be a destination.
 	CopiedTopics  map[string]*export.Copy `json:"copiedTopics,omitempty"`
 	SkippedTopics []string                `json:"skippedTopics,omitempty"`
 	// Rehearsal is the result of a failover's dry run on a healthy cluster.
-	Rehearsal *recovery.Rehearsal `json:"rehearsal,omitempty"`
+	Rehearsal *failover.Rehearsal `json:"rehearsal,omitempty"`
 	// Moves are set by protect, drain and reassign. Warnings are set by reassign.
 	Moves    []operate.Move   `json:"moves,omitempty"`
 	Warnings operate.Warnings `json:"warnings,omitzero"`

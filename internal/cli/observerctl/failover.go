@@ -10,6 +10,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/failover"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
@@ -21,8 +22,8 @@ type recoveryOptions struct {
 	verbose bool
 }
 
-// recoveryCommand calls [recovery.Failover], [recovery.Elect] or [recovery.Salvage].
-type recoveryCommand func(*kafka.Client, *kafka.Snapshot, recovery.Operator) (recovery.Result, error)
+// recoveryCommand calls [failover.ToSite], [failover.Elect] or [salvage.Run], and adds the result to the outcome.
+type recoveryCommand func(*kafka.Client, *kafka.Snapshot, recovery.Operator) error
 
 func (o *recoveryOptions) addFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
@@ -55,7 +56,7 @@ func (o *recoveryOptions) run(
 
 		screen := &recoveryScreen{recoveryOptions: o, env: env, progress: textutil.Progress{Out: env.Err}}
 		defer screen.progress.Clear()
-		o.outcome.Result, err = command(client, s, screen)
+		err = command(client, s, screen)
 
 		// Kafka hides the topics that the principal may not describe. Before reporting that there is nothing to do,
 		// check that all topics are visible.
@@ -69,7 +70,7 @@ func (o *recoveryOptions) run(
 // NewFailover returns the failover command.
 func NewFailover(env *Env) *cobra.Command {
 	var o recoveryOptions
-	var request recovery.ElectionOptions
+	var request failover.Options
 	var racks []string
 	var rehearsal rehearsalFlags
 	var electOnly bool
@@ -87,8 +88,10 @@ can wait for it to expire instead. The command then:
   2. turns the brokers in all other racks into observers;
   3. elects the most up-to-date replicas;
   4. relaxes min.insync.replicas and the lag limit, if writes need that;
-  5. ends hanging transactions, and fences the affected producers;
-  6. rewinds the groups that would skip new records, and releases the hold.
+  5. rewinds the groups that would skip new records, and admits them;
+  6. ends hanging transactions, fences the affected producers, and admits the others.
+
+It exits with 1 if it could not protect all groups and transactions.
 
 Consumers that store offsets outside Kafka must be rewound to the offsets that the command prints; see
 'observerctl help application-owners'. If the command is interrupted, run it again within two minutes. After
@@ -128,22 +131,19 @@ groups, WRITE on all transactional IDs, and the ACLs of 'observerctl status'.`,
 				return err
 			}
 
-			return o.run(cmd.Context(), env, args, func(c *kafka.Client, s *kafka.Snapshot, screen recovery.Operator) (
-				recovery.Result, error,
-			) {
+			return o.run(cmd.Context(), env, args, func(c *kafka.Client, s *kafka.Snapshot, screen recovery.Operator) (err error) {
 				request.Options = o.request
+				var result failover.Result
 				if electOnly {
-					return recovery.Elect(cmd.Context(), c, s, request, screen)
+					result, err = failover.Elect(cmd.Context(), c, s, request, screen)
+				} else if !rehearsal.always {
+					result, err = failover.ToSite(cmd.Context(), c, s, racks, request, screen)
 				}
-				if !rehearsal.always {
-					result, err := recovery.Failover(cmd.Context(), c, s, racks, request, screen)
-					if !o.dryRun || !errors.Is(err, recovery.ErrNoSiteLost) {
-						return result, err
-					}
+				if rehearsal.always || o.dryRun && errors.Is(err, failover.ErrNoSiteLost) {
+					return rehearsal.rehearse(cmd.Context(), &o, c, s, failover.RehearsalOptions{Options: request, Racks: racks})
 				}
-
-				options := recovery.RehearsalOptions{ElectionOptions: request, Racks: racks}
-				return recovery.Result{}, rehearsal.rehearse(cmd.Context(), &o, c, s, options)
+				o.outcome.Result, o.outcome.Elected = result.Result, result.Elected
+				return err
 			})
 		},
 	}

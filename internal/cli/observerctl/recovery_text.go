@@ -17,7 +17,9 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/failover"
 	"observer-patch/internal/cluster/recovery/group"
+	"observer-patch/internal/cluster/recovery/salvage"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/recovery/txn"
 	"observer-patch/internal/cluster/safety"
@@ -39,15 +41,13 @@ func (s *recoveryScreen) Runner() *operate.Runner { return &s.runner }
 
 func (s *recoveryScreen) Notify(event recovery.Event) {
 	switch e := event.(type) {
-	case recovery.AwaitingSessions:
+	case failover.AwaitingSessions:
 		s.progress.Show("waiting for the controller to fence " + textutil.Brokers(e.Brokers))
-	case recovery.AwaitingLeases:
+	case failover.AwaitingLeases:
 		s.progress.Show(fmt.Sprintf("waiting %s for the leases of %s", seconds(e.Remaining), textutil.Brokers(e.Brokers)))
 	case recovery.AwaitingISRs:
 		s.progress.Show("waiting for the ISRs of " + textutil.Count(e.Partitions, "partition"))
-	case recovery.AwaitingMembers:
-		s.progress.Show("waiting for consumers to rejoin their groups")
-	case recovery.Copying:
+	case salvage.Copying:
 		s.copies.show(s.env.Out, &s.progress, e.Progress, func(int64) string {
 			return fmt.Sprintf("To remove the limit, run %s with --throttle 0 in another terminal.",
 				advice.Step{Kind: advice.CancelReassignment})
@@ -64,27 +64,31 @@ func (s *recoveryScreen) Notify(event recovery.Event) {
 // printPlanning prints the events up to the confirmation.
 func (s *recoveryScreen) printPlanning(event recovery.Event) {
 	switch e := event.(type) {
-	case recovery.ExportUnreadable:
+	case salvage.ExportUnreadable:
 		s.printf("Skipped an unreadable export: %s.", e.Err)
-	case recovery.TooManyElections:
+	case failover.TooManyElections:
 		s.printf("The cluster can store the truncation offsets of only %d partitions. In the others, a returning "+
 			"replica deletes its lost records if the new leader's log starts after them. Copy its disks first.", e.Limit)
-	case recovery.NothingToElect:
+	case failover.NothingToElect:
 		s.printNothingToElect(e)
-	case recovery.NothingToSalvage:
+	case salvage.NothingToSalvage:
 		s.printf("no recovery is open, and no online replica has records that its leader lacks")
-	case recovery.Unreadable:
+	case salvage.Unreadable:
 		s.printf("Saved files on this host could not all be read: %s. Run this command as the broker's user.", e.Err)
-	case recovery.LogsCompared:
+	case failover.LogsCompared:
 		s.runner.Introduce()
 		s.printElections(e.Elections)
 		s.printf("")
-	case recovery.PlanRefused:
+	case failover.PlanRefused:
 		s.printf(operate.RefusalNotice)
-	case recovery.Fenced:
+	case failover.Fenced:
 		s.printFenced(e)
-	case recovery.Proposal:
-		s.printProposal(e)
+	case failover.Proposal:
+		s.printElectionPlan(e)
+	case *salvage.Plan:
+		s.printSalvagePlan(e, e.Records.Dir)
+	case recovery.Undo:
+		s.printUndo(e.Changes)
 	}
 }
 
@@ -93,34 +97,34 @@ func (s *recoveryScreen) printOutcome(event recovery.Event) {
 	switch e := event.(type) {
 	case recovery.Exported:
 		s.printExport(e)
-	case recovery.GroupsUnreachable:
+	case failover.GroupsUnreachable:
 		s.printStep(false, "groups", "%s", e.Reason)
-	case recovery.Reported:
+	case salvage.Reported:
 		s.printSummary(e)
 	case recovery.GroupsRepaired:
 		s.printGroups(e)
 	case recovery.TransactionsEnded:
 		s.printTransactions(e)
-	case recovery.ResumeOffsets:
+	case failover.ResumeOffsets:
 		s.printResumeOffsets(e.Offsets)
-	case recovery.Done:
+	case failover.Done:
 		s.printStep(true, "leaders", "%s elected", humanize.Comma(int64(e.Leaders)))
 		s.printStep(e.Writable == e.Partitions, "writes", "work on %s of %s, after %s",
 			humanize.Comma(int64(e.Writable)), textutil.Count(e.Partitions, "partition"), seconds(e.Took))
 		printActions(s.env, e.AtRisk, s.verbose)
-	case recovery.Truncated:
+	case salvage.Truncated:
 		s.printStep(true, "replicas", "%s truncated in place", textutil.Count(e.Replicas, "replica"))
-	case recovery.BalanceFailed:
+	case failover.BalanceFailed:
 		s.printStep(false, "leaders", "not balanced: %s. The next switchover balances them", e.Reason)
-	case recovery.RebuildDeferred:
+	case salvage.RebuildDeferred:
 		s.printStep(false, "replicas", "%s", e.Reason)
-	case recovery.Rebuilding:
+	case salvage.Rebuilding:
 		s.printStep(true, "replicas", "copying %s in full", textutil.Count(e.Replicas, "replica"))
-	case recovery.SettingsRestored:
+	case salvage.SettingsRestored:
 		s.printSettings(e)
 	case recovery.LeftOpen:
 		s.printLeftOpen(e)
-	case recovery.Closed:
+	case salvage.Closed:
 		s.printClosed(e)
 	case recovery.Advised:
 		s.advise(s.env, e.Alternatives...)
@@ -141,11 +145,11 @@ func (s *recoveryScreen) printHold(event recovery.Event) {
 	case recovery.StillHeld:
 		s.printStep(false, "hold", "consumers and transactions wait for up to %.0f minutes, and then continue without "+
 			"their repairs. Run the command again before that", kafka.HoldDuration.Minutes())
-	case recovery.MembersAbsent:
+	case failover.MembersAbsent:
 		if len(e.Groups) > 0 {
-			s.printStep(false, "groups", "not all members have rejoined %s. A member that is still running may read "+
-				"records twice, or overwrite the rewind after %.0f minutes; restart it",
-				textutil.Sanitize(textutil.JoinAnd(e.Groups)), kafka.HoldDuration.Minutes())
+			s.printStep(false, "groups", "may read new records twice, because their members were not seen to rejoin: %s. "+
+				"Until a member has joined, and for at most %.0f minutes, their offsets cannot be reset",
+				textutil.Sanitize(textutil.JoinAnd(e.Groups)), (kafka.HoldDuration + kafka.EvictionExtra).Minutes())
 		}
 	}
 }
@@ -170,7 +174,7 @@ func printTable[T any](s *recoveryScreen, rows []T, header table.Row, row func(T
 
 func seconds(d time.Duration) string { return fmt.Sprintf("%.1f s", d.Seconds()) }
 
-func (s *recoveryScreen) printNothingToElect(e recovery.NothingToElect) {
+func (s *recoveryScreen) printNothingToElect(e failover.NothingToElect) {
 	switch {
 	case len(e.Racks) > 0:
 		s.printf("%s is already the active site; %s shows what is left to do",
@@ -182,7 +186,7 @@ func (s *recoveryScreen) printNothingToElect(e recovery.NothingToElect) {
 	}
 }
 
-func (s *recoveryScreen) printFenced(e recovery.Fenced) {
+func (s *recoveryScreen) printFenced(e failover.Fenced) {
 	switch brokers := textutil.Brokers(e.Brokers); {
 	case !e.ByLease:
 		s.printStep(false, "fencing", "not verified for %s (--fenced)", brokers)
@@ -190,16 +194,6 @@ func (s *recoveryScreen) printFenced(e recovery.Fenced) {
 		s.printStep(false, "fenced", "the leases of %s expire in %s", brokers, seconds(e.Remaining))
 	default:
 		s.printStep(true, "fenced", "the leases of %s have expired", brokers)
-	}
-}
-
-func (s *recoveryScreen) printProposal(p recovery.Proposal) {
-	s.printUndo(p.Undo)
-
-	if p.Salvage != nil {
-		s.printSalvagePlan(p.Salvage, p.ExportDir)
-	} else {
-		s.printElectionPlan(p)
 	}
 }
 
@@ -227,7 +221,7 @@ func (s *recoveryScreen) printUpdates(updates kafka.ConfigUpdates) {
 	}
 }
 
-func (s *recoveryScreen) printElectionPlan(p recovery.Proposal) {
+func (s *recoveryScreen) printElectionPlan(p failover.Proposal) {
 	remark := "If these brokers can return in time, start them instead."
 	if p.Regains {
 		remark = "The new leaders bring back records that these brokers have lost."
@@ -269,7 +263,7 @@ func (s *recoveryScreen) printElectionPlan(p recovery.Proposal) {
 }
 
 // printClientPlan prints what a failover means for the applications.
-func (s *recoveryScreen) printClientPlan(p recovery.Proposal) {
+func (s *recoveryScreen) printClientPlan(p failover.Proposal) {
 	if len(p.WithoutHold) > 0 {
 		s.unheld = true
 		s.printf("The patch on %s cannot hold clients during the repairs, so %s. "+
@@ -313,7 +307,7 @@ func (s *recoveryScreen) printOffsets(action string, changes []group.Change) {
 	}
 }
 
-func (s *recoveryScreen) printSite(site *recovery.Site) {
+func (s *recoveryScreen) printSite(site *failover.Site) {
 	racks := textutil.JoinAnd(site.Racks)
 	s.printf("All brokers outside %s become observers of %s, until a switchover.", racks, s.join(site.Topics))
 	for _, same := range lo.PartitionBy(site.MinISR, func(m state.MinISR) int32 { return m.Lowered }) {
@@ -417,7 +411,7 @@ func (s *recoveryScreen) printLeftOpen(e recovery.LeftOpen) {
 	}
 }
 
-func (s *recoveryScreen) printClosed(e recovery.Closed) {
+func (s *recoveryScreen) printClosed(e salvage.Closed) {
 	s.printf("\nThe recovery is finished.")
 	if e.LacksVoters {
 		s.printf("The quorum still cannot survive a failure. Restore its redundancy now; see %s.",
@@ -438,13 +432,13 @@ func (s *recoveryScreen) printExport(e recovery.Exported) {
 
 // printSummary prints the unfinished partitions and a summary of the report. Without -v, it omits why partitions are
 // unfinished, because the command's error includes the first reason.
-func (s *recoveryScreen) printSummary(e recovery.Reported) {
+func (s *recoveryScreen) printSummary(e salvage.Reported) {
 	if s.verbose {
 		for _, p := range e.Problems {
 			s.printStep(false, "unfinished", "%s: %s", p.PartitionID, p.Message)
 		}
 	} else if len(e.Problems) > 0 {
-		names := lo.Map(e.Problems, func(p recovery.Problem, _ int) string { return p.String() })
+		names := lo.Map(e.Problems, func(p salvage.Problem, _ int) string { return p.String() })
 		s.printStep(false, "unfinished", "%s", s.join(names))
 	}
 
@@ -456,7 +450,7 @@ func (s *recoveryScreen) printSummary(e recovery.Reported) {
 	}
 }
 
-func (s *recoveryScreen) printSettings(e recovery.SettingsRestored) {
+func (s *recoveryScreen) printSettings(e salvage.SettingsRestored) {
 	var restored []string
 	if e.Topics > 0 {
 		restored = append(restored, "min.insync.replicas of "+textutil.Count(e.Topics, "topic"))

@@ -11,7 +11,7 @@ import (
 	"observer-patch/internal/cli"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/failover"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
@@ -46,20 +46,20 @@ func (r *rehearsalFlags) validate(mayRehearse bool) error {
 	return nil
 }
 
-func parseChecks(names []string) ([]recovery.Check, error) {
-	var checks []recovery.Check
+func parseChecks(names []string) ([]failover.Check, error) {
+	var checks []failover.Check
 	for _, name := range names {
-		if !slices.Contains(recovery.AcceptableChecks, recovery.Check(name)) {
-			return nil, errkind.Invalid.Errorf("--accept %q: expected one of %v", name, recovery.AcceptableChecks)
+		if !slices.Contains(failover.AcceptableChecks, failover.Check(name)) {
+			return nil, errkind.Invalid.Errorf("--accept %q: expected one of %v", name, failover.AcceptableChecks)
 		}
-		checks = append(checks, recovery.Check(name))
+		checks = append(checks, failover.Check(name))
 	}
 	return checks, nil
 }
 
 // rehearse prints a rehearsal, and returns [cli.ErrReported] unless the cluster is ready.
 func (r *rehearsalFlags) rehearse(
-	ctx context.Context, c *recoveryOptions, client *kafka.Client, s *kafka.Snapshot, o recovery.RehearsalOptions,
+	ctx context.Context, c *recoveryOptions, client *kafka.Client, s *kafka.Snapshot, o failover.RehearsalOptions,
 ) (err error) {
 	o.IgnoreTopics = r.ignoreTopics
 	if o.Accept, err = parseChecks(r.accept); err != nil {
@@ -69,7 +69,7 @@ func (r *rehearsalFlags) rehearse(
 		return err
 	}
 
-	rehearsal, err := recovery.Rehearse(ctx, client, s, o)
+	rehearsal, err := failover.Rehearse(ctx, client, s, o)
 	if err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (r *rehearsalFlags) rehearse(
 	return nil
 }
 
-func printRehearsal(w io.Writer, r *recovery.Rehearsal, verbose bool) {
+func printRehearsal(w io.Writer, r *failover.Rehearsal, verbose bool) {
 	fmt.Fprintf(w, "Rehearsal: a failover after the loss of %s.\n", textutil.Brokers(r.Lost))
 	for _, f := range r.Findings {
 		switch {

@@ -14,7 +14,7 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/failover"
 	"observer-patch/test/fakekafka"
 )
 
@@ -30,13 +30,13 @@ func TestARehearsalGatesOnEachCheck(t *testing.T) {
 	for name, test := range map[string]struct {
 		fault    func(console)
 		flags    string
-		blockers []recovery.Check
+		blockers []failover.Check
 	}{
 		"ready":                        {flags: threeSites},
-		"controllers in unknown racks": {blockers: []recovery.Check{recovery.CheckQuorum}},
+		"controllers in unknown racks": {blockers: []failover.Check{failover.CheckQuorum}},
 		"a majority in east": {
 			flags:    " --controller-rack 101=east,102=east",
-			blockers: []recovery.Check{recovery.CheckQuorum, recovery.CheckFencing},
+			blockers: []failover.Check{failover.CheckQuorum, failover.CheckFencing},
 		},
 		"with --accept and --fenced": {flags: " --controller-rack 101=east,102=east --accept quorum --fenced"},
 		"a missing ACL": {
@@ -44,12 +44,12 @@ func TestARehearsalGatesOnEachCheck(t *testing.T) {
 				c.Deny(fakekafka.Denial{Resource: kmsg.ACLResourceTypeTopic, Name: "orders", Operation: kafka.OpAlterConfigs})
 			},
 			flags:    threeSites,
-			blockers: []recovery.Check{recovery.CheckPermissions},
+			blockers: []failover.Check{failover.CheckPermissions},
 		},
 		"a topic only in east": {
 			fault:    func(c console) { c.CreateTopic("local", 1, []int32{1, 2}) },
 			flags:    threeSites,
-			blockers: []recovery.Check{recovery.CheckStranded},
+			blockers: []failover.Check{failover.CheckStranded},
 		},
 		"an ignored topic only in east": {
 			fault: func(c console) { c.CreateTopic("local", 1, []int32{1, 2}) },
@@ -58,12 +58,12 @@ func TestARehearsalGatesOnEachCheck(t *testing.T) {
 		"stalled observers": {
 			fault:    func(c console) { c.Pause(3, 4) },
 			flags:    threeSites,
-			blockers: []recovery.Check{recovery.CheckRPO},
+			blockers: []failover.Check{failover.CheckRPO},
 		},
 		"a newer observerctl has stored the recovery state": {
 			fault:    func(c console) { c.SetDefault("observer.note.recovery.0", "v2:{}") },
 			flags:    threeSites + " --rehearse --accept rpo",
-			blockers: []recovery.Check{recovery.CheckPlan},
+			blockers: []failover.Check{failover.CheckPlan},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -134,7 +134,7 @@ func newRandomSites(t *testing.T, random *rand.Rand) randomSites {
 }
 
 // failOverAsRehearsed kills the east site, fails over, and compares the result with the rehearsal's prediction.
-func (c randomSites) failOverAsRehearsed(r *recovery.Rehearsal) {
+func (c randomSites) failOverAsRehearsed(r *failover.Rehearsal) {
 	c.Kill(c.east...)
 	c.Resume(lo.Without(c.Partition("orders", 0).Replicas, c.east...)...)
 
@@ -158,13 +158,13 @@ func (c randomSites) failOverAsRehearsed(r *recovery.Rehearsal) {
 	assert.ElementsMatch(c.t, unwritable, r.Stranded)
 }
 
-func isFencing(f recovery.Finding) bool { return f.Check == recovery.CheckFencing }
+func isFencing(f failover.Finding) bool { return f.Check == failover.CheckFencing }
 
 func TestARehearsalForecastsTheFailover(t *testing.T) {
 	const layouts = 100
 	t.Chdir(t.TempDir())
 
-	failures := map[recovery.Check]int{}
+	failures := map[failover.Check]int{}
 	for seed := range uint64(layouts) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -185,7 +185,7 @@ func TestARehearsalForecastsTheFailover(t *testing.T) {
 		})
 	}
 
-	for _, check := range []recovery.Check{recovery.CheckFencing, recovery.CheckStranded, recovery.CheckRPO} {
+	for _, check := range []failover.Check{failover.CheckFencing, failover.CheckStranded, failover.CheckRPO} {
 		assert.NotContains(t, []int{0, layouts}, failures[check], "the layouts must cover both results of %s", check)
 	}
 }
@@ -196,7 +196,7 @@ func TestARehearsalCountsOnObserversThatDifferOnlyFromTheLostLeader(t *testing.T
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.diverge()
 		r := c.advised(exit.Failed, "failover --to d --rehearse").Rehearsal
-		assert.Contains(c.t, r.Blockers(), recovery.CheckRPO)
+		assert.Contains(c.t, r.Blockers(), failover.CheckRPO)
 
 		c.Kill(1, 2, 3)
 		assert.Equal(c.t, c.advised(exit.Done, "failover --to d --fenced").Recovery.MinISR, r.MinISR)

@@ -14,6 +14,7 @@ import (
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/export"
+	"observer-patch/internal/cluster/recovery/salvage"
 	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
@@ -27,7 +28,7 @@ const (
 // NewSalvage returns the salvage command.
 func NewSalvage(env *Env) *cobra.Command {
 	var o recoveryOptions
-	var request recovery.SalvageOptions
+	var request salvage.Options
 	var throttle int64
 	cmd := &cobra.Command{
 		Use:   "salvage [TOPIC[:PARTITION]]...",
@@ -58,16 +59,16 @@ Requires the ACLs of 'observerctl failover'.`,
 			if err := checkThrottle(throttle); err != nil {
 				return err
 			}
-			return o.run(cmd.Context(), env, args, func(c *kafka.Client, s *kafka.Snapshot, screen recovery.Operator) (
-				recovery.Result, error,
-			) {
+			return o.run(cmd.Context(), env, args, func(c *kafka.Client, s *kafka.Snapshot, screen recovery.Operator) error {
 				request.Options = o.request
 				request.Rate = throttle * humanize.MByte
 				request.CopyRate = defaultThrottle * humanize.MByte
 				if cmd.Flags().Changed("throttle") {
 					request.CopyRate = request.Rate
 				}
-				return recovery.Salvage(cmd.Context(), c, s, request, screen)
+				result, err := salvage.Run(cmd.Context(), c, s, request, screen)
+				o.outcome.Result, o.outcome.Salvaged = result.Result, result.Salvaged
+				return err
 			})
 		},
 	}
@@ -111,7 +112,7 @@ field "transaction" is "committed", "aborted", or "open" if the outcome is unkno
 // openExport opens the selected partitions of an export. It warns about exports in subdirectories, which it skips.
 func openExport(env *Env, dir string, selection operate.Selector) (export.Export, error) {
 	for _, nested := range export.Nested(dir) {
-		if filepath.Base(nested) != recovery.PrecautionDir { // those records are not lost
+		if filepath.Base(nested) != export.PrecautionDir { // those records are not lost
 			fmt.Fprintf(env.Err, "%s is a separate export, and is skipped; specify that directory to read it\n",
 				textutil.Sanitize(nested))
 		}

@@ -12,7 +12,6 @@ import (
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
@@ -70,7 +69,7 @@ func (o *copyOptions) run(ctx context.Context, env *Env, dir string, selection o
 	// After diverged observers were elected, an export may consist only of their safety copies.
 	exported, err := openExport(env, dir, selection)
 	onlyPrecautions := o.all && errkind.Of(err) == errkind.Invalid &&
-		slices.Contains(export.Nested(dir), filepath.Join(dir, recovery.PrecautionDir))
+		slices.Contains(export.Nested(dir), filepath.Join(dir, export.PrecautionDir))
 	if err != nil && !onlyPrecautions {
 		return err
 	}

@@ -8,15 +8,15 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/group"
+	"observer-patch/internal/cluster/recovery/salvage"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/textutil"
 )
 
 // printSalvagePlan prints the four parts of a plan. dir is the export directory, or empty with --skip-export.
-func (s *recoveryScreen) printSalvagePlan(p *recovery.SalvagePlan, dir string) {
+func (s *recoveryScreen) printSalvagePlan(p *salvage.Plan, dir string) {
 	s.printRecordsPlan(p.Records, dir)
 	s.printReplicasPlan(p.Replicas)
 	s.printSettingsPlan(p.Settings)
@@ -24,7 +24,7 @@ func (s *recoveryScreen) printSalvagePlan(p *recovery.SalvagePlan, dir string) {
 }
 
 // printRecordsPlan prints where the lost records are, and what happens to them.
-func (s *recoveryScreen) printRecordsPlan(p recovery.RecordsPlan, dir string) {
+func (s *recoveryScreen) printRecordsPlan(p salvage.RecordsPlan, dir string) {
 	s.printSources(p)
 
 	// The remaining work explains why a run without new records is needed, and what a write-off discards.
@@ -46,7 +46,7 @@ func (s *recoveryScreen) printRecordsPlan(p recovery.RecordsPlan, dir string) {
 }
 
 // printReplicasPlan prints which replicas are truncated, and which are copied again.
-func (s *recoveryScreen) printReplicasPlan(p recovery.ReplicasPlan) {
+func (s *recoveryScreen) printReplicasPlan(p salvage.ReplicasPlan) {
 	if p.InPlace > 0 {
 		s.printf("Then %s will truncate only those records, and follow the leaders again.",
 			textutil.Count(p.InPlace, "replica"))
@@ -60,16 +60,16 @@ func (s *recoveryScreen) printReplicasPlan(p recovery.ReplicasPlan) {
 }
 
 // printGroupsPlan prints the groups that are rewound without asking, and then those that need the operator's decision.
-func (s *recoveryScreen) printGroupsPlan(p recovery.GroupsPlan) {
-	late := lo.KeyBy(p.Late, func(r recovery.LateRewind) string { return r.Group })
+func (s *recoveryScreen) printGroupsPlan(p salvage.GroupsPlan) {
+	late := lo.KeyBy(p.Late, func(r salvage.LateRewind) string { return r.Group })
 	idle := lo.Reject(p.Changes, func(c group.Change, _ int) bool { return lo.HasKey(late, c.Group) })
 	s.printOffsets("These idle groups would skip records, and are rewound to", idle)
 	if len(p.NotRewound) > 0 {
 		s.printf("--rewind-group has no effect on %s, which is not waiting for a rewind.", textutil.JoinAnd(p.NotRewound))
 	}
 
-	for _, alike := range lo.PartitionBy(p.Late, func(r recovery.LateRewind) bool { return r.Requested }) {
-		groups := lo.Uniq(lo.Map(alike, func(r recovery.LateRewind, _ int) string { return textutil.Sanitize(r.Group) }))
+	for _, alike := range lo.PartitionBy(p.Late, func(r salvage.LateRewind) bool { return r.Requested }) {
+		groups := lo.Uniq(lo.Map(alike, func(r salvage.LateRewind, _ int) string { return textutil.Sanitize(r.Group) }))
 		decision := "They are left alone until you choose --rewind-group or --skip-group for each"
 		if alike[0].Requested {
 			decision = "They rejoin and are rewound, as you have asked"
@@ -80,7 +80,7 @@ func (s *recoveryScreen) printGroupsPlan(p recovery.GroupsPlan) {
 	}
 }
 
-func lateRewindRow(r recovery.LateRewind) table.Row {
+func lateRewindRow(r salvage.LateRewind) table.Row {
 	skipped := fmt.Sprintf("offsets from %d", r.SkippedFrom)
 	if r.SkippedUntil.Known {
 		skipped = fmt.Sprintf("offsets %d to %d", r.SkippedFrom, r.SkippedUntil.Value-1)
@@ -90,7 +90,7 @@ func lateRewindRow(r recovery.LateRewind) table.Row {
 
 // printSources prints where lost records were found. It prints no record counts, because replicas and saved files can
 // contain the same records, and their offset ranges include transaction markers.
-func (s *recoveryScreen) printSources(p recovery.RecordsPlan) {
+func (s *recoveryScreen) printSources(p salvage.RecordsPlan) {
 	internal, topics := lo.FilterReject(p.Topics, func(topic string, _ int) bool { return textutil.IsInternal(topic) })
 	switch {
 	case len(p.Elsewhere) > 0:
@@ -111,7 +111,7 @@ func (s *recoveryScreen) printSources(p recovery.RecordsPlan) {
 		s.printf("")
 	}
 
-	if d, found := lo.Find(p.Diverged, func(d recovery.Divergence) bool { return !d.OnlyObserver.Known }); found {
+	if d, found := lo.Find(p.Diverged, func(d salvage.Divergence) bool { return !d.OnlyObserver.Known }); found {
 		s.printf("The lost offsets of %s are not known: %s", d, d.Problem)
 	}
 
@@ -124,7 +124,7 @@ func (s *recoveryScreen) printSources(p recovery.RecordsPlan) {
 	}
 }
 
-func (s *recoveryScreen) printSettingsPlan(p recovery.SettingsPlan) {
+func (s *recoveryScreen) printSettingsPlan(p salvage.SettingsPlan) {
 	if len(p.MinISR)+len(p.MaxLag) == 0 {
 		return
 	}
@@ -154,15 +154,15 @@ var copyReasons = map[triage.CopyReason]string{
 	triage.CopyOtherOffset:      "the broker would not truncate exactly where the export begins",
 }
 
-func (s *recoveryScreen) printFullCopies(copies []recovery.FullCopy, rate int64) {
+func (s *recoveryScreen) printFullCopies(copies []salvage.FullCopy, rate int64) {
 	if len(copies) == 0 {
 		return
 	}
 
 	s.printf("%s cannot be truncated in place, and will be deleted and copied from the leaders in full:",
 		textutil.Count(len(copies), "replica"))
-	for _, alike := range lo.PartitionBy(copies, func(c recovery.FullCopy) triage.CopyReason { return c.Reason }) {
-		names := lo.Map(alike, func(c recovery.FullCopy, _ int) string { return fmt.Sprintf("%s on broker %d", c, c.Broker) })
+	for _, alike := range lo.PartitionBy(copies, func(c salvage.FullCopy) triage.CopyReason { return c.Reason }) {
+		names := lo.Map(alike, func(c salvage.FullCopy, _ int) string { return fmt.Sprintf("%s on broker %d", c, c.Broker) })
 		s.printf("  %s: %s.", textutil.JoinFirst(names), copyReasons[alike[0].Reason])
 	}
 
@@ -175,7 +175,7 @@ func (s *recoveryScreen) printFullCopies(copies []recovery.FullCopy, rate int64)
 
 var divergenceHeader = table.Row{"partition", "observer", "only the observer has", "leader", "only the leader has"}
 
-func divergenceRow(d recovery.Divergence) table.Row {
+func divergenceRow(d salvage.Divergence) table.Row {
 	offsets := func(n kafka.Value[int64]) string {
 		if !n.Known {
 			return "unknown"

@@ -11,7 +11,7 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/salvage"
 	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/test/fakekafka"
 )
@@ -193,10 +193,10 @@ func TestPlanExplainsFullCopy(t *testing.T) {
 				c.diverge()
 				time.Sleep(test.away)
 
-				var want []recovery.FullCopy
+				var want []salvage.FullCopy
 				announcement := "1 replica will truncate only those records"
 				if test.want != "" {
-					want = []recovery.FullCopy{{PartitionID: kafka.PartitionID{Topic: "orders"}, Broker: 4, Reason: test.want}}
+					want = []salvage.FullCopy{{PartitionID: kafka.PartitionID{Topic: "orders"}, Broker: 4, Reason: test.want}}
 					announcement = "1 replica cannot be truncated in place"
 				}
 				require.Equal(c.t, want, c.advised(exit.Done, "salvage --dry-run", announcement).Copies)

@@ -215,3 +215,9 @@ func (p Partition) LastingISR() []int32 {
 
 // FullInSync counts the members of the ISR that are not observers.
 func (p Partition) FullInSync() int { return len(p.ISR) - lo.CountBy(p.ISR, p.TreatsAsObserver) }
+
+// IsWritable reports whether a partition exists and accepts writes with acks=all.
+func IsWritable(s *kafka.Snapshot, id kafka.PartitionID) bool {
+	p, exists := Find(s, id)
+	return exists && p.State() == Writable
+}

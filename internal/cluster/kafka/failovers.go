@@ -16,11 +16,11 @@ const (
 	RecoveryNote = "recovery"
 	// FailoversNote is the name of the note that stores [Failovers]. Brokers read it, so it is a plain list and not JSON.
 	FailoversNote = "failovers"
-	// failoversPerKey keeps a config value below the protocol's limit of 32,767 bytes. An entry takes at most 65 bytes.
-	failoversPerKey = 500
+	// failoversPerKey keeps a config value below the protocol's limit of 32,767 bytes. An entry takes at most 76 bytes.
+	failoversPerKey = 400
 )
 
-var failoverEntry = regexp.MustCompile(`^([\w-]{22}:\d{1,10}):(\d{1,10}):(\d{1,18})$`)
+var failoverEntry = regexp.MustCompile(`^([\w-]{22}:\d{1,10}):(\d{1,10}):(\d{1,18})(?::(\d{1,10}))?$`)
 
 // Failovers records the offsets at which the unclean elections of an open recovery took place. The key is
 // TOPIC_ID:PARTITION. The offsets are stored because a leader can no longer derive them from its log once the
@@ -28,7 +28,15 @@ var failoverEntry = regexp.MustCompile(`^([\w-]{22}:\d{1,10}):(\d{1,10}):(\d{1,1
 //
 // A partition's entries are sorted by epoch. The entry that applies to a log is the first one whose Epoch is at least
 // the log's last epoch. Its End is the offset from which that log differs from the current leader's.
-type Failovers map[string][]EpochEnd
+type Failovers map[string][]Failover
+
+// Failover is an entry of [Failovers].
+type Failover struct {
+	EpochEnd
+	// Winner is known only in a partition's last entry. That broker does not truncate its log until it has been elected,
+	// even if an old leader returns with an empty disk first.
+	Winner Value[int32]
+}
 
 func failoverKey(t *Topic, partition int32) string {
 	return fmt.Sprintf("%s:%d", t.EncodedID(), partition)
@@ -46,12 +54,16 @@ func (o *Observers) Failovers() Failovers {
 
 			epoch, _ := strconv.ParseInt(fields[2], 10, 32) // too large a number becomes the largest epoch
 			end, _ := strconv.ParseInt(fields[3], 10, 64)
-			failovers[fields[1]] = append(failovers[fields[1]], EpochEnd{Epoch: int32(epoch), End: end})
+			winner, err := strconv.ParseInt(fields[4], 10, 32)
+			failovers[fields[1]] = append(failovers[fields[1]], Failover{
+				EpochEnd: EpochEnd{Epoch: int32(epoch), End: end},
+				Winner:   Value[int32]{Value: int32(winner), Known: err == nil},
+			})
 		}
 	}
 
 	for _, entries := range failovers {
-		slices.SortFunc(entries, func(a, b EpochEnd) int { return cmp.Compare(a.Epoch, b.Epoch) })
+		slices.SortFunc(entries, func(a, b Failover) int { return cmp.Compare(a.Epoch, b.Epoch) })
 	}
 	return failovers
 }
@@ -66,7 +78,7 @@ func (f Failovers) Add(t *Topic, p *Partition, winner Log) {
 	key := failoverKey(t, p.ID)
 	entries := f[key]
 	if entryFor(entries, p.LeaderEpoch) == nil {
-		entries = append(entries, EpochEnd{Epoch: p.LeaderEpoch, End: winner.End.Value})
+		entries = append(entries, Failover{EpochEnd: EpochEnd{Epoch: p.LeaderEpoch, End: winner.End.Value}})
 	}
 	f[key] = entries
 
@@ -80,6 +92,7 @@ func (f Failovers) Add(t *Topic, p *Partition, winner Log) {
 
 	for i := range entries {
 		entries[i].End = min(entries[i].End, shared)
+		entries[i].Winner = Value[int32]{Value: winner.Broker, Known: i == len(entries)-1}
 	}
 	own.End = winner.End.Value
 }
@@ -89,7 +102,8 @@ func (f Failovers) Add(t *Topic, p *Partition, winner Log) {
 func (f Failovers) AddDisjoint(t *Topic, p *Partition, winner Log) {
 	key := failoverKey(t, p.ID)
 	if own := winner.LastEpoch.Value; t.ID != [16]byte{} && own < p.LeaderEpoch && entryFor(f[key], own) == nil {
-		f[key] = append(f[key], EpochEnd{Epoch: own, End: winner.End.Value}, EpochEnd{Epoch: p.LeaderEpoch, End: 0})
+		f[key] = append(f[key],
+			Failover{EpochEnd: EpochEnd{Epoch: own, End: winner.End.Value}}, Failover{EpochEnd: EpochEnd{Epoch: p.LeaderEpoch}})
 	}
 	f.Add(t, p, winner)
 }
@@ -100,12 +114,12 @@ func (f Failovers) Explains(t *Topic, partition, epoch int32, from int64) bool {
 	own := entryFor(entries, epoch)
 	// Also accept a loss that begins at the offset of any other entry. If the replica won a later election after it had
 	// saved its lost records, Add has overwritten the offset in the replica's own entry.
-	beginsAtElection := slices.ContainsFunc(entries, func(e EpochEnd) bool { return e.End == from })
+	beginsAtElection := slices.ContainsFunc(entries, func(e Failover) bool { return e.End == from })
 	return own != nil && (own.End <= from || beginsAtElection)
 }
 
 // entryFor returns the entry for a log that ends in lastEpoch, or nil if lastEpoch is newer than every entry.
-func entryFor(entries []EpochEnd, lastEpoch int32) *EpochEnd {
+func entryFor(entries []Failover, lastEpoch int32) *Failover {
 	for i, entry := range entries {
 		if lastEpoch <= entry.Epoch {
 			return &entries[i]
@@ -127,7 +141,7 @@ func (f Failovers) LostFrom(t *Topic, partition, lastEpoch int32) int64 {
 	case entry == nil:
 		return math.MaxInt64
 	case lastEpoch == NoEpoch:
-		return slices.MinFunc(entries, func(a, b EpochEnd) int { return cmp.Compare(a.End, b.End) }).End
+		return slices.MinFunc(entries, func(a, b Failover) int { return cmp.Compare(a.End, b.End) }).End
 	}
 	return entry.End
 }
@@ -145,7 +159,11 @@ func (o *Observers) FailoverUpdates(failovers Failovers) ConfigUpdates {
 	var entries []string
 	for key, ofPartition := range failovers {
 		for _, failover := range ofPartition {
-			entries = append(entries, fmt.Sprintf("%s:%d:%d", key, failover.Epoch, failover.End))
+			entry := fmt.Sprintf("%s:%d:%d", key, failover.Epoch, failover.End)
+			if failover.Winner.Known {
+				entry += fmt.Sprintf(":%d", failover.Winner.Value)
+			}
+			entries = append(entries, entry)
 		}
 	}
 	slices.Sort(entries)

@@ -15,6 +15,8 @@ import (
 const (
 	// HoldDuration is how long a [Hold] lasts unless it is renewed. Brokers enforce the same limit.
 	HoldDuration = 2 * time.Minute
+	// EvictionExtra is how long [EvictedGroups] outlast the rest of a hold. Brokers use the same value.
+	EvictionExtra = 8 * time.Minute
 
 	holdNote      = "hold"
 	holdExpiryKey = NotePrefix + holdNote + ".expiry"
@@ -38,14 +40,12 @@ const (
 	HeldMarkers HoldKind = "markers"
 	// HeldGroups accept no new members, and no offsets in a transaction.
 	HeldGroups HoldKind = "groups"
-	// HeldConsumers receive no records. Their names have the form CLIENT_ID/ADDRESS.
-	HeldConsumers HoldKind = "consumers"
 	// EvictedGroups accept no commit from outside the group until a member has joined. Unlike the other lists, this one
-	// makes no client wait.
+	// makes no client wait, and lasts [EvictionExtra] longer.
 	EvictedGroups HoldKind = "evicted"
 )
 
-var holdKinds = []HoldKind{HeldPartitions, HeldTransactionalIDs, HeldMarkers, HeldGroups, HeldConsumers, EvictedGroups}
+var holdKinds = []HoldKind{HeldPartitions, HeldTransactionalIDs, HeldMarkers, HeldGroups, EvictedGroups}
 
 // Hold lists the clients that brokers keep waiting during a repair. This tool's own requests are exempt. It is stored
 // in the cluster's dynamic configuration, with the CRC-32 of each name; see ObserverHold.java.
@@ -85,12 +85,28 @@ func (h Hold) AddPartitions(s *Snapshot, ids []PartitionID) {
 	h.Add(HeldPartitions, names...)
 }
 
+// HasPartition reports whether a partition is held.
+func (h Hold) HasPartition(id PartitionID) bool {
+	return h.Has(HeldPartitions, id.Topic) || h.Has(HeldPartitions, fmt.Sprintf("%s:%d", id.Topic, id.Partition))
+}
+
 // RemoveTopic releases all partitions of a topic, which may be nil.
 func (h Hold) RemoveTopic(t *Topic) {
-	if t != nil {
-		names := lo.Map(t.Partitions, func(p Partition, _ int) string { return fmt.Sprintf("%s:%d", t.Name, p.ID) })
-		h.Remove(HeldPartitions, append(names, t.Name)...)
+	h[HeldPartitions] = lo.Without(h[HeldPartitions], digestsOf(t)...)
+}
+
+// KeepOnlyTopic releases all partitions but those of a topic, which may be nil.
+func (h Hold) KeepOnlyTopic(t *Topic) {
+	h[HeldPartitions] = lo.Intersect(h[HeldPartitions], digestsOf(t))
+}
+
+// digestsOf returns all entries that can hold partitions of a topic.
+func digestsOf(t *Topic) []string {
+	if t == nil {
+		return nil
 	}
+	names := lo.Map(t.Partitions, func(p Partition, _ int) string { return fmt.Sprintf("%s:%d", t.Name, p.ID) })
+	return lo.Map(append(names, t.Name), holdDigest)
 }
 
 // BlocksClients reports whether the hold makes any client wait.
@@ -112,12 +128,15 @@ func (o *Observers) Hold() (h Hold, expiry time.Time) {
 	return h, time.UnixMilli(ms)
 }
 
-// HoldInForce is like [Observers.Hold], but returns an empty hold if it has expired. It does the same if the expiry is
+// HoldInForce is like [Observers.Hold], but omits the lists that have expired. It omits all if the expiry is
 // implausibly late, because brokers then end the hold at a time that is unknown.
 func (s *Snapshot) HoldInForce() (h Hold, expiry time.Time) {
 	h, expiry = s.Observers.Hold()
-	if remaining := expiry.Sub(s.BrokerTime()); remaining <= 0 || remaining > HoldDuration+10*time.Second {
+	switch remaining := expiry.Sub(s.BrokerTime()); {
+	case remaining <= -EvictionExtra || remaining > HoldDuration+10*time.Second:
 		return Hold{}, time.Time{}
+	case remaining <= 0:
+		return Hold{EvictedGroups: h[EvictedGroups]}, expiry
 	}
 	return h, expiry
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sort"
 	"time"
+	"unicode/utf16"
 )
 
 // Value is an optional value. The zero Value is unknown, and encodes as JSON null.
@@ -257,3 +258,31 @@ func (s *Snapshot) Clone() *Snapshot {
 
 // HasConfig reports whether the topic's configuration could be read. Every topic has a min.insync.replicas.
 func (t *Topic) HasConfig() bool { return t.MinISR.Known }
+
+// LeaderOf returns the leader of a partition if it responds, and otherwise [None].
+func (s *Snapshot) LeaderOf(id PartitionID) int32 {
+	p := s.Partition(id.Topic, id.Partition)
+	if p == nil || s.Broker(p.Leader).Unresponsive {
+		return None
+	}
+	return p.Leader
+}
+
+// LeaderLog returns the log of a partition's leader. Its values are unknown if the partition has no leader.
+func (s *Snapshot) LeaderLog(id PartitionID) Log {
+	p := s.Partition(id.Topic, id.Partition)
+	if p == nil {
+		return Log{}
+	}
+	return p.Log(p.Leader)
+}
+
+// PartitionFor returns the partition of a coordinator's topic that stores a group or a transactional ID
+// (GroupCoordinator.partitionFor).
+func (t *Topic) PartitionFor(name string) PartitionID {
+	var hash int32
+	for _, unit := range utf16.Encode([]rune(name)) {
+		hash = 31*hash + int32(unit)
+	}
+	return PartitionID{Topic: t.Name, Partition: max(hash, -hash, 0) % int32(len(t.Partitions))}
+}

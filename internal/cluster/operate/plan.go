@@ -24,6 +24,8 @@ type Plan struct {
 	// confirming the plan. The runner sets it, and the steps pass it to [safety.Apply].
 	Accepted []safety.Loss
 	Steps    []Step
+
+	script func(ctx context.Context, begin func(step string)) error
 }
 
 // Step is a named part of a plan. Running the command again must finish a step that was interrupted.
@@ -36,4 +38,27 @@ type Step struct {
 // Add appends a step.
 func (p *Plan) Add(name string, run func(context.Context) error) {
 	p.Steps = append(p.Steps, Step{Name: name, Run: run})
+}
+
+// Script sets the steps of a plan whose steps pass results to each other. A single function runs all of them, and calls
+// begin with each of the names in turn.
+func (p *Plan) Script(names []string, run func(ctx context.Context, begin func(step string)) error) {
+	for _, name := range names {
+		p.Add(name, nil)
+	}
+	p.script = run
+}
+
+// run runs the steps, and calls begin before each.
+func (p *Plan) run(ctx context.Context, begin func(step string)) error {
+	if p.script != nil {
+		return p.script(ctx, begin)
+	}
+	for _, step := range p.Steps {
+		begin(step.Name)
+		if err := step.Run(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
 }

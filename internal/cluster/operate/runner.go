@@ -162,12 +162,14 @@ func (r *Runner) RunLocal(ctx context.Context, cluster Cluster, p *Plan, check f
 	}
 	r.Confirmed = true
 
-	for i, step := range p.Steps {
-		if err := r.runStep(ctx, i, step); err != nil {
-			return false, err
-		}
-	}
-	return true, nil
+	next, end := 0, func(error) {}
+	err = p.run(ctx, func(name string) {
+		end(nil)
+		end = r.beginStep(next, name)
+		next++
+	})
+	end(err)
+	return err == nil, err
 }
 
 // Introduce prints the cluster's name, at most once per plan. A command calls it if it prints output before Run.
@@ -201,27 +203,25 @@ func (r *Runner) review(s *kafka.Snapshot, p *Plan) error {
 	return nil
 }
 
-func (r *Runner) runStep(ctx context.Context, index int, step Step) error {
-	log := cmp.Or(r.Log, slog.New(slog.DiscardHandler)).With("step", step.Name)
+// beginStep reports that a step begins, and returns the function that records its outcome.
+func (r *Runner) beginStep(index int, name string) (end func(error)) {
+	log := cmp.Or(r.Log, slog.New(slog.DiscardHandler)).With("step", name)
 	log.Debug("step started")
 	if r.Progress != nil {
-		r.Progress(step.Name, index+1, len(r.Steps))
+		r.Progress(name, index+1, len(r.Steps))
 	}
 
 	start := time.Now()
-	err := step.Run(ctx)
-	took := time.Since(start)
-
-	outcome := &r.Steps[index]
-	outcome.Seconds = took.Round(time.Millisecond).Seconds()
-	if err != nil {
-		outcome.State = StepFailed
-		log.Debug("step failed", "took", took, "error", err)
-		return err
+	return func(err error) {
+		took := time.Since(start)
+		r.Steps[index] = StepOutcome{Name: name, State: StepDone, Seconds: took.Round(time.Millisecond).Seconds()}
+		if err != nil {
+			r.Steps[index].State = StepFailed
+			log.Debug("step failed", "took", took, "error", err)
+			return
+		}
+		log.Debug("step done", "took", took)
 	}
-	outcome.State = StepDone
-	log.Debug("step done", "took", took)
-	return nil
 }
 
 func (r *Runner) println(line string) {

@@ -15,6 +15,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/export"
+	"observer-patch/internal/cluster/recovery/failover"
 	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/segment"
@@ -336,7 +337,7 @@ func TestRestoredOffsetsRewindGroupsToTheDivergence(t *testing.T) {
 		require.NoError(c.t, err)
 
 		c.Stop(east...)
-		c.run(elect(recovery.ElectionOptions{Fenced: true, Options: recovery.Options{ExportDir: "both"}}))
+		c.run(elect(failover.Options{Fenced: true, Options: recovery.Options{ExportDir: "both"}}))
 		c.Start(east...)
 		c.run(salvage)
 		assert.EqualValues(c.t, 4, c.CommittedOffset("billing", orders, 0),
@@ -365,7 +366,7 @@ func TestAdviceThatWouldBeRefusedIsWithheld(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.killEast()
 		require.True(c.t, c.killAfter(1, toWest(fenced)))
-		one := recovery.ElectionOptions{Fenced: true, Options: recovery.Options{Selection: []string{orders}}}
+		one := failover.Options{Fenced: true, Options: recovery.Options{Selection: []string{orders}}}
 		assert.Equal(c.t, advice.Failover, c.run(elect(one)).Advice[0].Steps[1].Kind,
 			"the interrupted failover must be finished before a salvage")
 		c.run(toWest(fenced))
@@ -381,7 +382,7 @@ func TestRestoringTheLagLimitWaitsForObservers(t *testing.T) {
 		c.SetDefault("observer.max.lag.ms", "5000")
 		c.killEast()
 		c.run(toWest(fenced))
-		result := c.run(salvageWith(recovery.SalvageOptions{WriteOff: true}))
+		result := c.run(salvageWith(salvage.Options{WriteOff: true}))
 		assert.Equal(c.t, advice.Status, result.Advice[0].Steps[0].Kind, "another salvage would change nothing")
 	})
 }
@@ -389,7 +390,7 @@ func TestRestoringTheLagLimitWaitsForObservers(t *testing.T) {
 // An election is killed after it has moved part of an export to a subdirectory. The recovery must still finish, and
 // count all exported records.
 func TestAKilledElectionAwaitsNoExportThatItHasMoved(t *testing.T) {
-	regain := elect(recovery.ElectionOptions{Fenced: true, Options: recovery.Options{ExportDir: "both"}})
+	regain := elect(failover.Options{Fenced: true, Options: recovery.Options{ExportDir: "both"}})
 	withSites(t, func(c *sites) {
 		c.Kill(4)
 		c.loseTail(1)

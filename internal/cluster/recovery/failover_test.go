@@ -14,6 +14,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/failover"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/errkind"
 	"observer-patch/test/fakekafka"
@@ -74,7 +75,7 @@ func TestFencing(t *testing.T) {
 			refused: true,
 		},
 	}
-	unfenced := recovery.ElectionOptions{}
+	unfenced := failover.Options{}
 	for _, test := range tests {
 		for name, run := range map[string]command{"failover": toWest(unfenced), "elect": elect(unfenced)} {
 			t.Run(test.name+"/"+name, func(t *testing.T) {
@@ -316,7 +317,7 @@ func TestNothingChangesWithoutApproval(t *testing.T) {
 		dryRun := fenced
 		dryRun.DryRun = true
 		c.run(toWest(dryRun))
-		assert.IsType(c.t, recovery.Proposal{}, c.events[len(c.events)-1])
+		assert.IsType(c.t, failover.Proposal{}, c.events[len(c.events)-1])
 	})
 }
 
@@ -325,7 +326,7 @@ func TestNothingChangesIfTheDirectoryIsUnusable(t *testing.T) {
 		c.loseTail(3)
 		c.forbidChanges()
 		c.answer = func() error { return os.WriteFile("x", nil, 0o600) }
-		_, err := c.try(salvageWith(recovery.SalvageOptions{Options: recovery.Options{ExportDir: "x"}}))
+		_, err := c.try(salvageWith(salvage.Options{Options: recovery.Options{ExportDir: "x"}}))
 		assert.ErrorIs(c.t, err, syscall.ENOTDIR)
 	})
 }
@@ -387,7 +388,7 @@ func TestATopicsNameSelectsNoPartitionOfAnotherTopic(t *testing.T) {
 		c.CreateTopic(successor, 1, []int32{1, 2, 3, 4})
 		c.killEast()
 
-		c.run(elect(recovery.ElectionOptions{Options: recovery.Options{Selection: []string{successor}}, Fenced: true}))
+		c.run(elect(failover.Options{Options: recovery.Options{Selection: []string{successor}}, Fenced: true}))
 		s := c.snapshot()
 		assert.Positive(c.t, s.Topic(successor).Partitions[0].Leader)
 		assert.Negative(c.t, s.Topic(orders).Partitions[0].Leader)

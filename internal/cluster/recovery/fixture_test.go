@@ -22,6 +22,7 @@ import (
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/export"
+	"observer-patch/internal/cluster/recovery/failover"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/test/fakekafka"
@@ -33,7 +34,7 @@ const orders = "orders"
 var (
 	east   = []int32{1, 2}
 	west   = []string{"west"}
-	fenced = recovery.ElectionOptions{Fenced: true}
+	fenced = failover.Options{Fenced: true}
 )
 
 // sites is a simulated cluster with full replicas on brokers 1 and 2 in east, and observers 3 and 4 in west. It also
@@ -104,28 +105,28 @@ func (c *sites) Confirm(context.Context, operate.Prompt) error {
 // command is a call of Failover, Elect or Salvage with fixed options.
 type command func(context.Context, *kafka.Client, *kafka.Snapshot, recovery.Operator) (recovery.Result, error)
 
-func toWest(o recovery.ElectionOptions) command {
+func toWest(o failover.Options) command {
 	return func(ctx context.Context, c *kafka.Client, s *kafka.Snapshot, op recovery.Operator) (recovery.Result, error) {
-		return recovery.Failover(ctx, c, s, west, o, op)
+		return failover.ToSite(ctx, c, s, west, o, op)
 	}
 }
 
-func elect(o recovery.ElectionOptions) command {
+func elect(o failover.Options) command {
 	return func(ctx context.Context, c *kafka.Client, s *kafka.Snapshot, op recovery.Operator) (recovery.Result, error) {
-		return recovery.Elect(ctx, c, s, o, op)
+		return failover.Elect(ctx, c, s, o, op)
 	}
 }
 
-func salvageWith(o recovery.SalvageOptions) command {
+func salvageWith(o salvage.Options) command {
 	return func(ctx context.Context, c *kafka.Client, s *kafka.Snapshot, op recovery.Operator) (recovery.Result, error) {
-		return recovery.Salvage(ctx, c, s, o, op)
+		return salvage.Run(ctx, c, s, o, op)
 	}
 }
 
-var salvage = salvageWith(recovery.SalvageOptions{})
+var salvage = salvageWith(salvage.Options{})
 
 func salvageIn(dir string) command {
-	return salvageWith(recovery.SalvageOptions{Options: recovery.Options{ExportDir: dir}})
+	return salvageWith(salvage.Options{Options: recovery.Options{ExportDir: dir}})
 }
 
 // outcome is the result of a run, with its last advice.
@@ -295,7 +296,7 @@ func (c *sites) loseInWest(pairs ...string) {
 	c.Resume(east...)
 
 	c.run(func(ctx context.Context, k *kafka.Client, s *kafka.Snapshot, op recovery.Operator) (recovery.Result, error) {
-		return recovery.Failover(ctx, k, s, []string{"east"}, fenced, op)
+		return failover.ToSite(ctx, k, s, []string{"east"}, fenced, op)
 	})
 	c.Start(3, 4)
 }

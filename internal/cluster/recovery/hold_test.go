@@ -15,6 +15,7 @@ import (
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/failover"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/segment"
@@ -310,7 +311,7 @@ func TestThePlanNamesBrokersWithoutTheHold(t *testing.T) {
 func TestADryRunShowsTheGroupsOfOfflineCoordinators(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.loseReadRecords()
-		planned := c.run(toWest(recovery.ElectionOptions{Fenced: true, Options: recovery.Options{DryRun: true}})).Groups
+		planned := c.run(toWest(failover.Options{Fenced: true, Options: recovery.Options{DryRun: true}})).Groups
 		require.Len(c.t, planned, 1)
 		assert.Equal(c.t, planned, c.run(toWest(fenced)).Groups)
 	})

@@ -12,6 +12,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/export"
+	"observer-patch/internal/cluster/recovery/failover"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/errkind"
 	"observer-patch/test/fakekafka"
@@ -28,7 +29,7 @@ import (
 // records from the logs of those brokers.
 
 // writeOff is a salvage that stops waiting for the records of offline brokers.
-var writeOff = salvageWith(recovery.SalvageOptions{WriteOff: true})
+var writeOff = salvageWith(salvage.Options{WriteOff: true})
 
 func TestAWriteOffStillRepairsGroups(t *testing.T) {
 	withSites(t, func(c *sites) {
@@ -67,7 +68,7 @@ func TestAFailoverBackToTheLostSite(t *testing.T) {
 	toEast := func(
 		ctx context.Context, c *kafka.Client, s *kafka.Snapshot, op recovery.Operator,
 	) (recovery.Result, error) {
-		return recovery.Failover(ctx, c, s, []string{"east"}, recovery.ElectionOptions{Fenced: true, Revert: true}, op)
+		return failover.ToSite(ctx, c, s, []string{"east"}, failover.Options{Fenced: true, Revert: true}, op)
 	}
 	tests := []struct {
 		name string
@@ -112,7 +113,7 @@ func TestPartOfAnExportDoesNotSettleTheRest(t *testing.T) {
 		c.LoseTail(1, east...)
 		c.Start(east...)
 		into := func(dir string, topics ...string) command {
-			return salvageWith(recovery.SalvageOptions{Options: recovery.Options{ExportDir: dir, Selection: topics}})
+			return salvageWith(salvage.Options{Options: recovery.Options{ExportDir: dir, Selection: topics}})
 		}
 		require.True(c.t, c.killAfter(1, into("part", orders)))
 		for n := int32(1); c.LogEnd("audit", 0, 3) == 2; n++ {
@@ -159,7 +160,7 @@ func TestAForgottenLeaderMustBeFenced(t *testing.T) {
 		c.cutOffEast()
 		c.SetDefault("min.insync.replicas", "1")
 		require.NoError(c.t, c.ProduceNear(1, orders, 0, segment.Record{Value: "east still leads"}))
-		_, err := c.try(toWest(recovery.ElectionOptions{}))
+		_, err := c.try(toWest(failover.Options{}))
 		assert.Equal(c.t, errkind.Refused, errkind.Of(err), err)
 	})
 }
@@ -173,7 +174,7 @@ func TestAResumedFailoverThatMovesNothingReportsFailingWrites(t *testing.T) {
 		c.Start(east...)
 		_, err := c.try(toWest(fenced))
 		assert.Error(c.t, err)
-		c.run(salvageWith(recovery.SalvageOptions{EmptyObservers: true}))
+		c.run(salvageWith(salvage.Options{EmptyObservers: true}))
 		c.requireRecovered()
 	})
 }
@@ -198,7 +199,7 @@ func TestAWriteOffDoesNotRestoreTheTrustInLeases(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.cutOffEast()
 		c.SetDefault(state.QuorumRecoveredKey, "2000-01-01T00:00:00Z")
-		_, err := c.try(salvageWith(recovery.SalvageOptions{WriteOff: true}))
+		_, err := c.try(salvageWith(salvage.Options{WriteOff: true}))
 		assert.Equal(c.t, errkind.Refused, errkind.Of(err), err)
 	})
 }

@@ -38,17 +38,17 @@ func Permissions(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, o
 		// Groups and transactions are repaired from their coordinators' logs, whichever topics are selected.
 		kafka.OnTopics([]string{group.OffsetsTopic, txn.StateTopic}, kafka.OpDescribe, kafka.OpRead),
 		kafka.ToReadGroups(kafka.Wildcard),
-		kafka.ToReadGroups(lo.Without(listedGroups(ctx, client, s), o.SkipGroups...)...),
+		kafka.ToReadGroups(lo.Without(ListGroups(ctx, client, s), o.SkipGroups...)...),
 	)
 }
 
 // listingTimeout keeps a broker that has just failed from delaying a failover.
 const listingTimeout = 2 * time.Second
 
-// listedGroups returns the consumer groups that the responsive brokers report. Checking each group by name detects DENY
+// ListGroups returns the consumer groups that the responsive brokers report. Checking each group by name detects DENY
 // rules for individual groups. Groups with an offline coordinator are missing from the result, so for them
 // [Permissions] can only check the wildcard resource "*".
-func listedGroups(ctx context.Context, client *kafka.Client, s *kafka.Snapshot) []string {
+func ListGroups(ctx context.Context, client *kafka.Client, s *kafka.Snapshot) []string {
 	ctx, cancel := context.WithTimeout(ctx, listingTimeout)
 	defer cancel()
 

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/recovery"
 	"observer-patch/test/fakekafka"
 )
 
@@ -69,7 +68,7 @@ func TestASalvageWaitsForTheReplicasThatWritesNeed(t *testing.T) {
 		c.SetDefault("observer.max.lag.ms", "1000")
 		require.False(c.t, c.AcceptsWrites(1, fakekafka.OffsetsTopic, 0))
 
-		c.run(salvageWith(recovery.SalvageOptions{Rate: 100}))
+		c.run(salvageWith(salvage.Options{Rate: 100}))
 
 		require.EqualValues(c.t, 2, c.CommittedOffset("billing", orders, 0))
 	})

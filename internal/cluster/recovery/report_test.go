@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/export"
+	"observer-patch/internal/cluster/recovery/failover"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/segment"
@@ -86,7 +86,7 @@ func TestThePlanWarnsOfAnEarlierRecoveryInTheDirectory(t *testing.T) {
 		for i, lose := range []func(...string){c.loseInEast, c.loseInWest} {
 			lose("a=1")
 			c.run(salvageIn("shared"))
-			assert.Equal(c.t, i > 0, c.events[0].(recovery.Proposal).Salvage.Records.ReusesDir)
+			assert.Equal(c.t, i > 0, c.events[0].(failover.Proposal).Salvage.Records.ReusesDir)
 			assert.EqualValues(c.t, i+1, c.report().Exports[0].Partitions[0].Records)
 		}
 	})

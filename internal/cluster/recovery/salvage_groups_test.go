@@ -13,15 +13,15 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
-var rewindBilling = recovery.SalvageOptions{RewindGroups: []string{"billing"}}
+var rewindBilling = salvage.Options{RewindGroups: []string{"billing"}}
 
 // The group has committed offset 8, of which 5 to 7 are lost. The failover's hold expires, and ten new records follow.
 func TestLateRewinds(t *testing.T) {
-	skipBilling := recovery.SalvageOptions{Options: recovery.Options{SkipGroups: []string{"billing"}}}
+	skipBilling := salvage.Options{Options: recovery.Options{SkipGroups: []string{"billing"}}}
 	tests := []struct {
 		name            string
 		consumes, stops bool
-		options         recovery.SalvageOptions
+		options         salvage.Options
 		want            int64
 		// repeated is the number of records that the operator is warned of.
 		repeated  int64
@@ -61,7 +61,7 @@ func TestLateRewinds(t *testing.T) {
 				assert.True(c.t, result.Report.HoldExpired)
 				assert.ElementsMatch(c.t, test.options.SkipGroups, result.Report.SkippedGroups)
 				if test.repeated > 0 {
-					assert.Equal(c.t, []recovery.LateRewind{{
+					assert.Equal(c.t, []salvage.LateRewind{{
 						Key:          group.Key{Group: "billing", PartitionID: kafka.PartitionID{Topic: orders}},
 						SkippedFrom:  5,
 						SkippedUntil: kafka.Known[int64](8),

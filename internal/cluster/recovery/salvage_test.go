@@ -93,7 +93,7 @@ func TestEmptyDisks(t *testing.T) {
 				c.ReplaceDisk(east...)
 				c.Start(east...)
 				c.write(test.newer)
-				options := recovery.SalvageOptions{EmptyObservers: true}
+				options := salvage.Options{EmptyObservers: true}
 				if test.restarts {
 					require.NoError(c.t, c.CommitOffset("billing", orders, 0, 2, -1))
 					options.RewindGroups = []string{"billing"}
@@ -117,13 +117,13 @@ func TestGroupsAreRewoundToReusedOffsetsOnce(t *testing.T) {
 		require.NoError(c.t, c.CommitOffset("spared", orders, 0, 5, -1))
 		c.loseTail(3)
 		c.writeLater(4)
-		c.run(salvageWith(recovery.SalvageOptions{Options: recovery.Options{ExportDir: "x", SkipGroups: []string{"spared"}}}))
+		c.run(salvageWith(salvage.Options{Options: recovery.Options{ExportDir: "x", SkipGroups: []string{"spared"}}}))
 		assert.EqualValues(c.t, 2, c.CommittedOffset("billing", orders, 0))
 		assert.EqualValues(c.t, 5, c.CommittedOffset("spared", orders, 0))
 
 		require.NoError(c.t, c.CommitOffset("billing", orders, 0, 9, -1))
 		c.forbidChanges()
-		c.run(salvageWith(recovery.SalvageOptions{Options: recovery.Options{ExportDir: "x"}}))
+		c.run(salvageWith(salvage.Options{Options: recovery.Options{ExportDir: "x"}}))
 	})
 }
 
@@ -214,7 +214,7 @@ func TestDryRunOffersTheOriginalOffsets(t *testing.T) {
 		c.loseTail(3)
 		c.write(2)
 		c.forbidChanges()
-		result := c.run(salvageWith(recovery.SalvageOptions{Options: recovery.Options{DryRun: true}}))
+		result := c.run(salvageWith(salvage.Options{Options: recovery.Options{DryRun: true}}))
 		goals := lo.Map(result.Advice, func(p advice.Procedure, _ int) advice.Goal { return p.Goal })
 		assert.Equal(c.t, []advice.Goal{advice.RecoverAtNewOffsets, advice.RestoreOffsets}, goals)
 		assert.Equal(c.t, kafka.Known[int64](3), result.Diverged[0].OnlyObserver)
@@ -324,7 +324,7 @@ func TestAnUnreadableTopicCanBeWrittenOffAlone(t *testing.T) {
 
 		result, err := c.try(salvage)
 		require.Error(c.t, err)
-		assert.Equal(c.t, []string{"audit"}, lo.Map(result.Problems, func(p recovery.Problem, _ int) string {
+		assert.Equal(c.t, []string{"audit"}, lo.Map(result.Problems, func(p salvage.Problem, _ int) string {
 			return p.Topic
 		}))
 		assert.Len(c.t, result.Report.Unexported, 2)
@@ -336,7 +336,7 @@ func TestAnUnreadableTopicCanBeWrittenOffAlone(t *testing.T) {
 		assert.Len(c.t, c.Records("audit", 0, 1), 2, "what is not exported stays on its replica")
 		assert.Len(c.t, c.exported(orders, export.NoTransaction), 2)
 
-		c.run(salvageWith(recovery.SalvageOptions{Options: recovery.Options{Selection: []string{"audit"}}, WriteOff: true}))
+		c.run(salvageWith(salvage.Options{Options: recovery.Options{Selection: []string{"audit"}}, WriteOff: true}))
 		c.Intercept(nil)
 		c.requireRecovered()
 		assert.True(c.t, c.report().WrittenOff)

@@ -8,6 +8,7 @@ import (
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/failover"
 	"observer-patch/test/fakekafka"
 )
 
@@ -25,7 +26,7 @@ func TestASecondFailoverKeepsTheCommitsOfANewTopic(t *testing.T) {
 
 		c.Kill(3, 4)
 		c.run(func(ctx context.Context, k *kafka.Client, s *kafka.Snapshot, op recovery.Operator) (recovery.Result, error) {
-			return recovery.Failover(ctx, k, s, []string{"east"}, fenced, op)
+			return failover.ToSite(ctx, k, s, []string{"east"}, fenced, op)
 		})
 		require.EqualValues(c.t, 50, c.CommittedOffset("g", "new", 0))
 	})

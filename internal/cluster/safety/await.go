@@ -19,13 +19,19 @@ const (
 // ErrTimeout is wrapped by the error that [Await] returns when it times out.
 var ErrTimeout = errors.New("timed out")
 
+// ErrInProgress makes [Await] continue, and start its timeout again. It is for work that a broker has confirmed, and
+// that can take any time, such as loading a coordinator's log.
+var ErrInProgress = errors.New("in progress")
+
 // Await calls the given function repeatedly until it returns "" or an error. Any other result describes what is still
 // being waited for, and is included in the error if Await times out after a minute.
 func Await(ctx context.Context, pending func() (string, error)) error {
 	start := time.Now()
 	for {
 		what, err := pending()
-		if what == "" || err != nil {
+		if errors.Is(err, ErrInProgress) {
+			start = time.Now()
+		} else if what == "" || err != nil {
 			return err
 		}
 		if time.Since(start) > settleTimeout {

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/failover"
 )
 
 // scansPerRehearsal is the number of scan intervals between two rehearsals, which are dry runs of a failover. They are
@@ -27,7 +27,7 @@ func (w *Watcher) rehearseRegularly(ctx context.Context) {
 		case ctx.Err() != nil:
 			return
 		case err != nil:
-			rehearsal = &recovery.Rehearsal{}
+			rehearsal = &failover.Rehearsal{}
 			log.logChange("rehearsal", slog.LevelError, "rehearsal", "ready", false, "error", err.Error())
 		case log.changed("rehearsal", rehearsal.Blockers()):
 			log.log.Info("rehearsal", "ready", rehearsal.Ready, "findings", rehearsal.Findings)
@@ -40,7 +40,7 @@ func (w *Watcher) rehearseRegularly(ctx context.Context) {
 	}
 }
 
-func (w *Watcher) rehearse(ctx context.Context) (*recovery.Rehearsal, error) {
+func (w *Watcher) rehearse(ctx context.Context) (*failover.Rehearsal, error) {
 	client, err := w.connect()
 	if err != nil {
 		return nil, err
@@ -57,7 +57,7 @@ func (w *Watcher) rehearse(ctx context.Context) (*recovery.Rehearsal, error) {
 		return nil, err
 	}
 
-	return recovery.Rehearse(ctx, client, s, recovery.RehearsalOptions{
+	return failover.Rehearse(ctx, client, s, failover.RehearsalOptions{
 		Racks:           w.options.Rehearse,
 		Accept:          w.options.Accept,
 		ControllerRacks: w.options.Status.ControllerRacks,
@@ -65,7 +65,7 @@ func (w *Watcher) rehearse(ctx context.Context) (*recovery.Rehearsal, error) {
 	})
 }
 
-func (m *Metrics) recordRehearsal(r *recovery.Rehearsal) {
+func (m *Metrics) recordRehearsal(r *failover.Rehearsal) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/failover"
 	"observer-patch/internal/cluster/status"
 )
 
@@ -37,7 +37,7 @@ type Options struct {
 	// Rehearse lists the target racks of a periodic failover dry run. Accept lists the checks that are allowed to fail in
 	// that dry run.
 	Rehearse []string
-	Accept   []recovery.Check
+	Accept   []failover.Check
 }
 
 // Watcher watches one cluster. Only its Metrics are safe for concurrent use.

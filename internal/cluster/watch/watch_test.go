@@ -21,7 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/failover"
 	recoverystate "observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/watch"
 	"observer-patch/test/fakekafka"
@@ -431,7 +431,7 @@ func TestWithoutTheFullPatch(t *testing.T) {
 				f.CreateTopic("unprotected", 1, []int32{1, 2, 3})
 				f.options.Protect = true
 				f.options.Rehearse = []string{"d"}
-				f.options.Accept = recovery.AcceptableChecks
+				f.options.Accept = failover.AcceptableChecks
 				f.restart()
 				f.Intercept(func(_ int, _ int32, req kmsg.Request) error {
 					assert.False(f, fakekafka.Mutates(req), "%T", req)
@@ -507,7 +507,7 @@ func TestPromotionStopsNoOtherTopic(t *testing.T) {
 func TestTheVerdictOfTheRehearsalIsExported(t *testing.T) {
 	withFixture(t, "4.1", func(f *fixture) {
 		f.options.Rehearse = []string{"d"}
-		f.options.Accept = []recovery.Check{recovery.CheckQuorum, recovery.CheckFencing}
+		f.options.Accept = []failover.Check{failover.CheckQuorum, failover.CheckFencing}
 		f.watch(&watch.Journal{}, f.options)
 		go f.watcher.Run(f.Context())
 

@@ -17,6 +17,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/failover"
 	"observer-patch/internal/cluster/recovery/quorum"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/localkafka"
@@ -117,8 +118,8 @@ func TestLinkReturnsBeforeTheElections(t *testing.T) {
 		c.AwaitPartitions(orders, "an old broker leads", func(p localkafka.Partition) bool { return p.Leader > 0 })
 		c.AwaitWrites(c.traffic, 5)
 	})
-	options := recovery.ElectionOptions{Fenced: true}
-	_, err := recovery.Failover(t.Context(), client, lo.Must(client.Inspect(t.Context())), []string{"d"}, options, heal)
+	options := failover.Options{Fenced: true}
+	_, err := failover.ToSite(t.Context(), client, lo.Must(client.Inspect(t.Context())), []string{"d"}, options, heal)
 	t.Log("the failover ends with:", err)
 
 	c.followAdvice()

@@ -14,6 +14,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/failover"
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
@@ -79,7 +80,7 @@ func interruptFailover(f framework.Fixture) {
 	s, err := client.Inspect(ctx)
 	require.NoError(f, err)
 
-	options := recovery.ElectionOptions{Fenced: true}
-	_, err = recovery.Failover(ctx, client, s, []string{"west"}, options, interrupter{cancel: cancel})
+	options := failover.Options{Fenced: true}
+	_, err = failover.ToSite(ctx, client, s, []string{"west"}, options, interrupter{cancel: cancel})
 	require.ErrorIs(f, err, context.Canceled)
 }

@@ -13,7 +13,7 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cli/observerctl"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/failover"
 	"observer-patch/internal/cluster/recovery/triage"
 )
 
@@ -27,13 +27,13 @@ func (s sites) outcomeOf(code int, args ...string) (outcome observerctl.Outcome)
 }
 
 // rehearse runs a rehearsal while west lags behind, and checks that it reports the lagging partitions.
-func (s sites) rehearse(v variant) *recovery.Rehearsal {
+func (s sites) rehearse(v variant) *failover.Rehearsal {
 	r := s.outcomeOf(exit.Failed, "failover", "--to", "west", "--dry-run", "--accept", "quorum").Rehearsal
 	require.NotNil(s, r)
 
-	blockers := []recovery.Check{recovery.CheckRPO}
+	blockers := []failover.Check{failover.CheckRPO}
 	if slices.Contains(v.args, "--fenced") {
-		blockers = append(blockers, recovery.CheckFencing)
+		blockers = append(blockers, failover.CheckFencing)
 	}
 	require.ElementsMatch(s, blockers, r.Blockers())
 	require.Subset(s, r.RPO.Behind, []string{"orders-0", "payments-0", "refunds-0"})
@@ -42,7 +42,7 @@ func (s sites) rehearse(v variant) *recovery.Rehearsal {
 
 // requireAsRehearsed compares a failover with its rehearsal. It ignores which observer was elected, because either one
 // may have fetched the last record.
-func (s sites) requireAsRehearsed(v variant, r *recovery.Rehearsal, outcome observerctl.Outcome) {
+func (s sites) requireAsRehearsed(v variant, r *failover.Rehearsal, outcome observerctl.Outcome) {
 	partition := func(c triage.Election, _ int) kafka.PartitionID { return c.PartitionID }
 	forecast := lo.Map(r.Plan.Elections, partition)
 	elected := lo.Map(outcome.Elections, partition)

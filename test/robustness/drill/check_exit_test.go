@@ -13,7 +13,6 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/triage"
 )
 
@@ -88,7 +87,7 @@ func TestExitCodeNeedsACurrentFault(t *testing.T) {
 			// The check must ignore the reasons that observerctl itself gives for the failure.
 			o := outcome{
 				Elections: make([]triage.Election, 1),
-				Problems:  make([]recovery.Problem, 1),
+				Problems:  make([]salvage.Problem, 1),
 				Advice:    []procedure{{Goal: advice.KeepSoleCopies}},
 				code:      test.code,
 				before:    d.observe(test.step.Args),

@@ -17,7 +17,7 @@ import (
 	"observer-patch/internal/cli/observerctl"
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/salvage"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/cluster/recovery/txn"
@@ -80,7 +80,7 @@ type report struct {
 // outcome holds the exit code and the JSON output of a step. It is empty for a manual step, such as starting a broker.
 type outcome struct {
 	Elections []triage.Election   `json:"elections"`
-	Problems  []recovery.Problem  `json:"problems"`
+	Problems  []salvage.Problem   `json:"problems"`
 	Stuck     []string            `json:"stuckTransactionalIds"`
 	Published []txn.Published     `json:"publishedTransactions"`
 	Advice    []procedure         `json:"advice"`

@@ -206,3 +206,17 @@ func MakeDir(dir string) error {
 
 // NewDirName returns a name for an export that starts now, such as "salvage-20261217-101634" (UTC).
 func NewDirName() string { return "salvage-" + time.Now().UTC().Format("20060102-150405") }
+
+// PrecautionDir is the subdirectory of an export for safety copies of records that are not lost. It receives records
+// that a replica could truncate during an election. It also receives exported records that are back in a leader's log
+// after an election.
+const PrecautionDir = "precaution"
+
+// OpenIfAny is like [Open], but a directory without records is no error.
+func OpenIfAny(dir string) (Export, error) {
+	exported, err := Open(dir)
+	if errkind.Of(err) == errkind.Invalid {
+		return Export{}, nil
+	}
+	return exported, err
+}

@@ -232,3 +232,8 @@ func Delete(files []SavedFile) error {
 	}
 	return nil
 }
+
+// OriginOf returns the origin of a file that a broker has reported.
+func OriginOf(f kafka.SavedRecords) Origin {
+	return Origin{Topic: f.Topic, TopicID: f.TopicID, Partition: f.Partition}
+}

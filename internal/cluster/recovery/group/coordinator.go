@@ -5,9 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
-	"path"
-	"unicode/utf16"
 
 	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,18 +14,6 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/safety"
 )
-
-// partitionOf returns the partition of [OffsetsTopic] that stores a group (GroupCoordinator.partitionFor).
-func partitionOf(group string, partitions int) int32 {
-	var hash int32
-	for _, unit := range utf16.Encode([]rune(group)) {
-		hash = 31*hash + int32(unit)
-	}
-	if hash == math.MinInt32 {
-		return 0
-	}
-	return max(hash, -hash) % int32(partitions)
-}
 
 // Coordinators sends requests to the group coordinators, which are the leaders of [OffsetsTopic] in a snapshot.
 type Coordinators struct {
@@ -54,7 +39,7 @@ func (c Coordinators) Partitions() []kafka.PartitionID {
 
 // PartitionOf returns the partition of [OffsetsTopic] that stores a group.
 func (c Coordinators) PartitionOf(group string) kafka.PartitionID {
-	return kafka.PartitionID{Topic: OffsetsTopic, Partition: partitionOf(group, len(c.partitions))}
+	return c.s.Topic(OffsetsTopic).PartitionFor(group)
 }
 
 // of returns the coordinator of a group, or [kafka.None].
@@ -69,7 +54,7 @@ func (c Coordinators) awaitLoaded(ctx context.Context) error {
 	probes := map[int32]string{}
 	for n := 0; len(probes) < len(c.partitions); n++ {
 		name := fmt.Sprintf("observer-patch-probe-%d", n)
-		probes[partitionOf(name, len(c.partitions))] = name
+		probes[c.PartitionOf(name).Partition] = name
 	}
 
 	return safety.Await(ctx, func() (string, error) {
@@ -78,6 +63,9 @@ func (c Coordinators) awaitLoaded(ctx context.Context) error {
 				continue
 			}
 			_, err := c.offsets(ctx, broker, groups...)
+			if errors.Is(err, kerr.CoordinatorLoadInProgress) {
+				return "", safety.ErrInProgress
+			}
 			if kerr.IsRetriable(err) {
 				return fmt.Sprintf("broker %d to load its consumer groups", broker), nil
 			}
@@ -89,10 +77,9 @@ func (c Coordinators) awaitLoaded(ctx context.Context) error {
 	})
 }
 
-// list returns the type of each group that the coordinators know: "classic", "consumer" or another one, or "" before
-// Kafka 3.8.
-func (c Coordinators) list(ctx context.Context) (map[string]string, error) {
-	types := map[string]string{}
+// list returns the groups that the coordinators know, by name.
+func (c Coordinators) list(ctx context.Context) (map[string]Group, error) {
+	groups := map[string]Group{}
 	leaders := lo.Map(c.partitions, func(p health.Partition, _ int) int32 { return p.Leader })
 	for _, broker := range lo.Without(lo.Uniq(leaders), kafka.None) {
 		resp, err := c.client.Ask(ctx, broker, kmsg.NewPtrListGroupsRequest())
@@ -108,11 +95,13 @@ func (c Coordinators) list(ctx context.Context) (map[string]string, error) {
 		for _, g := range listed.Groups {
 			// Share groups keep their offsets elsewhere (KIP-932).
 			if g.GroupType != "share" && c.of(g.Group) == broker {
-				types[g.Group] = g.GroupType
+				// Kafka keeps the protocol type when the last member leaves. Connect, for one, has another, and no offsets.
+				isSubscribed := g.ProtocolType == "consumer" || g.ProtocolType == "streams"
+				groups[g.Group] = Group{Name: g.Group, Subscribed: isSubscribed, groupType: g.GroupType}
 			}
 		}
 	}
-	return types, nil
+	return groups, nil
 }
 
 // offsets returns the committed offsets of groups that share a coordinator. It omits commits in open transactions.
@@ -162,14 +151,12 @@ func (c Coordinators) topicName(name string, id [16]byte) string {
 
 // Member is a member of a group.
 type Member struct {
-	id, client string
+	id         string
 	instanceID *string
 }
 
 func (c Coordinators) members(ctx context.Context, g Group) (members []Member, err error) {
-	add := func(id string, instanceID *string, clientID, host string) {
-		members = append(members, Member{client: clientID + "/" + path.Base(host), id: id, instanceID: instanceID})
-	}
+	add := func(id string, instanceID *string) { members = append(members, Member{id: id, instanceID: instanceID}) }
 
 	var req kmsg.Request = &kmsg.DescribeGroupsRequest{Groups: []string{g.Name}}
 	switch g.groupType {
@@ -186,21 +173,21 @@ func (c Coordinators) members(ctx context.Context, g Group) (members []Member, e
 		for _, g := range resp.Groups {
 			code = g.ErrorCode
 			for _, m := range g.Members {
-				add(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost)
+				add(m.MemberID, m.InstanceID)
 			}
 		}
 	case *kmsg.ConsumerGroupDescribeResponse:
 		for _, g := range resp.Groups {
 			code = g.ErrorCode
 			for _, m := range g.Members {
-				add(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost)
+				add(m.MemberID, m.InstanceID)
 			}
 		}
 	case *kmsg.StreamsGroupDescribeResponse:
 		for _, g := range resp.Groups {
 			code = g.ErrorCode
 			for _, m := range g.Members {
-				add(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost)
+				add(m.MemberID, m.InstanceID)
 			}
 		}
 	}

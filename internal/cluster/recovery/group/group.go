@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery/txn"
 	"observer-patch/internal/cluster/safety"
 )
 
@@ -68,19 +69,34 @@ type Group struct {
 	Changes  []Change
 	// Members are known only if the group is affected. After [Repair.Apply], they are the members that were removed.
 	Members []Member
-	// MissingClients is set by [Coordinators.Absent], in the form of [kafka.HeldConsumers].
-	MissingClients []string
+	// Subscribed is set if the group has ever had members. Consumers that call assign() are not members.
+	Subscribed bool
+	// InTransaction is set if [Repair.Defers] has left its offsets alone.
+	InTransaction bool
 	// OnlyIfIdle makes [Repair.Apply] fail instead of removing members.
 	OnlyIfIdle bool
 	// Err is why the group could not be examined or repaired.
 	Err error
 
-	groupType string
+	groupType  string
+	hasCommits bool
 }
 
 // NeedsRepair reports whether the group could skip records. That is possible even if its commits are right, because a
 // member may have read beyond them.
 func (g Group) NeedsRepair() bool { return g.Err == nil && len(g.Changes)+len(g.Members) > 0 }
+
+// MayCommitLate reports whether a former member could commit an offset among the lost records:
+//
+//  1. A member reads records that are then lost, and keeps waiting for its old coordinator.
+//  2. The new coordinator removes the member, at the request of a repair or after its session timeout.
+//  3. The member returns. Before it rejoins, it commits its position without a member ID, as aiokafka does.
+//  4. Kafka accepts that, because the group is empty.
+//
+// If all commits of a group are lost, nothing shows which partitions it has read.
+func (g Group) MayCommitLate() bool {
+	return g.Err == nil && g.Subscribed && (len(g.Affected) > 0 || !g.hasCommits)
+}
 
 // Names returns the names of the groups.
 func Names(groups []Group) []string {
@@ -90,42 +106,63 @@ func Names(groups []Group) []string {
 // Repair specifies how to rewind consumer groups after a loss of records.
 type Repair struct {
 	Coordinators
-	// Resume maps an offset that was committed before the loss to the offset from which a consumer must read in order to
-	// skip no record. Its second result is false if the partition needs no repair.
-	Resume func(id kafka.PartitionID, offset int64) (resume int64, affected bool)
-	// Pending holds the commits that OffsetFetch does not return, because they were lost or are in open transactions.
-	// Their groups are rewound even if they have no other commit. Without a committed offset, a consumer would use
-	// auto.offset.reset, which could skip to the end of the log.
-	Pending Commits
+	// To returns the first lost offset of a partition, or false if the partition needs no repair.
+	To func(kafka.PartitionID) (int64, bool)
+	// Lost holds commits that were lost. Their groups are rewound even if they have no other commit. Without a committed
+	// offset, a consumer would use auto.offset.reset, which could skip to the end of the log.
+	Lost Commits
+	// Defers leaves the offsets of a group alone if an open transaction has commits for it. Whether they count is known
+	// only when the transaction has ended.
+	Defers bool
+
+	// pending holds the commits that OffsetFetch does not return, because they were lost or are in open transactions.
+	pending Commits
+}
+
+// resume maps an offset that was committed before the loss to the offset from which a consumer must read in order to
+// skip no record. An offset below the start of the log would trigger auto.offset.reset, which could skip to the end.
+func (r Repair) resume(id kafka.PartitionID, offset int64) (resume int64, affected bool) {
+	truncatedAt, affected := r.To(id)
+	return max(min(offset, truncatedAt), r.s.LeaderLog(id).Start.Value), affected
+}
+
+func (r *Repair) readPending(ctx context.Context) error {
+	r.pending = lo.Assign(r.Lost)
+	search := txn.Search{Client: r.client, Snapshot: r.s, Source: r.s.LeaderOf}
+	open, err := search.List(ctx, r.Partitions())
+	for _, o := range slices.DeleteFunc(open, txn.Open.IsEmpty) {
+		err = cmp.Or(err, search.ReadTransaction(ctx, o.Transaction, r.pending.Add))
+	}
+	return err
 }
 
 // Plan examines all groups that have a coordinator, except the given ones, and returns them sorted by name.
 //
 // It needs DESCRIBE on the cluster and on all groups.
 func (r Repair) Plan(ctx context.Context, except []string) ([]Group, error) {
-	if err := r.awaitLoaded(ctx); err != nil {
+	if err := cmp.Or(r.awaitLoaded(ctx), r.readPending(ctx)); err != nil {
 		return nil, err
 	}
-	types, err := r.list(ctx)
+	listed, err := r.list(ctx)
 	if err != nil {
 		return nil, err
 	}
-	for key := range r.Pending {
-		if !lo.HasKey(types, key.Group) && len(r.partitions) > 0 && r.of(key.Group) != kafka.None {
-			types[key.Group] = ""
+	for key := range r.pending {
+		if !lo.HasKey(listed, key.Group) && len(r.partitions) > 0 && r.of(key.Group) != kafka.None {
+			listed[key.Group] = Group{Name: key.Group}
 		}
 	}
 
-	var groups []Group
-	for _, name := range lo.Without(slices.Sorted(maps.Keys(types)), except...) {
-		groups = append(groups, Group{Name: name, groupType: types[name]})
-	}
+	groups := lo.Map(lo.Without(slices.Sorted(maps.Keys(listed)), except...), func(name string, _ int) Group {
+		return listed[name]
+	})
 	return each(ctx, groups, func(g *Group) (err error) {
 		// Read the members first. In the opposite order, one could commit and leave without being noticed.
 		if g.Members, err = r.members(ctx, *g); err != nil {
 			return err
 		}
 		if err = r.plan(ctx, g); len(g.Affected) == 0 {
+			g.Subscribed = g.Subscribed && len(g.Members) == 0 // they stay, so Kafka rejects other commits
 			g.Members = nil
 		}
 		return err
@@ -138,6 +175,10 @@ func (r Repair) Plan(ctx context.Context, except []string) ([]Group, error) {
 //
 // It also needs READ on the groups and on their topics.
 func (r Repair) Apply(ctx context.Context, groups []Group) ([]Group, error) {
+	// Read the open transactions again, because they could add commits until the groups were held.
+	if err := r.readPending(ctx); err != nil {
+		return nil, err
+	}
 	return each(ctx, groups, func(g *Group) error {
 		members, err := r.members(ctx, *g)
 		if err != nil {
@@ -153,7 +194,7 @@ func (r Repair) Apply(ctx context.Context, groups []Group) ([]Group, error) {
 
 		// Plan again, because the members may have committed in the meantime.
 		planned := g.Affected
-		if err := r.plan(ctx, g); err != nil || len(g.Changes) == 0 {
+		if err := r.plan(ctx, g); err != nil || len(g.Changes) == 0 || g.InTransaction {
 			return err
 		}
 		if g.OnlyIfIdle && !maps.Equal(planned, g.Affected) {
@@ -163,17 +204,23 @@ func (r Repair) Apply(ctx context.Context, groups []Group) ([]Group, error) {
 	})
 }
 
-// Absent returns the groups that are empty, or have fewer members than [Repair.Apply] has removed.
-func (c Coordinators) Absent(ctx context.Context, evicted []Group) []Group {
-	clientOf := func(m Member, _ int) string { return m.client }
-	return slices.Concat(parallel.Map(evicted, func(g Group, _ int) []Group {
-		members, _ := c.members(ctx, g) // after an error, all count as missing
-		if len(members) >= max(1, len(g.Members)) {
-			return nil
-		}
-		g.MissingClients = lo.Without(lo.Map(g.Members, clientOf), lo.Map(members, clientOf)...)
-		return []Group{g}
-	})...)
+// AwaitMembers waits until each group has as many members as [Repair.Apply] has removed, and returns the names of the
+// groups for which that did not happen in time. These include every group that had no members, because its coordinator
+// may have lost any number of them.
+func (c Coordinators) AwaitMembers(ctx context.Context, absent []Group, limit time.Duration) []string {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	_ = safety.Await(ctx, func() (string, error) { // the only error is the end of ctx
+		absent = slices.Concat(parallel.Map(absent, func(g Group, _ int) []Group {
+			if len(g.Members) == 0 {
+				return []Group{g}
+			}
+			members, _ := c.members(ctx, g) // after an error, all count as missing
+			return lo.Ternary(len(members) < len(g.Members), []Group{g}, nil)
+		})...)
+		return lo.Ternary(len(absent) > 0, "the members to rejoin", ""), nil
+	})
+	return Names(absent)
 }
 
 // each concurrently calls visit for copies of the groups, retries temporary errors, and stores others in [Group.Err].
@@ -197,15 +244,15 @@ func each(ctx context.Context, groups []Group, visit func(*Group) error) ([]Grou
 	return groups, all.Wait()
 }
 
-// plan sets [Group.Affected] and [Group.Changes].
+// plan sets [Group.Affected], [Group.Changes] and [Group.InTransaction].
 func (r Repair) plan(ctx context.Context, g *Group) error {
 	commits, err := r.offsets(ctx, r.of(g.Name), g.Name)
 	if err != nil {
 		return err
 	}
 
-	g.Affected, g.Changes = Commits{}, nil
-	for _, key := range lo.Union(lo.Keys(commits), lo.Keys(r.Pending)) {
+	g.Affected, g.Changes, g.InTransaction, g.hasCommits = Commits{}, nil, false, len(commits) > 0
+	for _, key := range lo.Union(lo.Keys(commits), lo.Keys(r.pending)) {
 		// Skip the commits of deleted topics. Kafka keeps them if the coordinator was offline during the deletion.
 		if key.Group != g.Name || r.s.Partition(key.Topic, key.Partition) == nil {
 			continue
@@ -216,7 +263,10 @@ func (r Repair) plan(ctx context.Context, g *Group) error {
 		if needed {
 			g.Changes = append(g.Changes, change)
 		}
-		if _, affected := r.Resume(key.PartitionID, current.Offset); needed || committed && affected {
+		_, affected := r.To(key.PartitionID)
+		isDeferred := r.Defers && lo.HasKey(r.pending, key)
+		g.InTransaction = g.InTransaction || affected && isDeferred
+		if needed || affected && (committed || isDeferred) {
 			g.Affected[key] = current
 		}
 	}
@@ -233,15 +283,15 @@ func (r Repair) change(key Key, current kafka.Value[Commit]) (change Change, nee
 		metadata: current.Value.Metadata,
 	}
 
-	if resume, affected := r.Resume(key.PartitionID, change.To); affected && current.Known {
+	if resume, affected := r.resume(key.PartitionID, change.To); affected && current.Known {
 		change.To = min(change.To, resume)
 	}
 
 	// An open transaction may be about to commit a lost offset. To override that commit, write a new commit now, even if
 	// the offset does not change. The coordinator uses the commit that is later in its log, even if the transaction
 	// completes afterwards.
-	pending, isPending := r.Pending[key]
-	if resume, affected := r.Resume(key.PartitionID, pending.Offset); isPending && affected && resume < pending.Offset {
+	pending, isPending := r.pending[key]
+	if resume, affected := r.resume(key.PartitionID, pending.Offset); isPending && affected && resume < pending.Offset {
 		if !current.Known {
 			change.To = resume
 		}

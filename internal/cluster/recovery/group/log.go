@@ -1,6 +1,7 @@
 package group
 
 import (
+	"context"
 	"encoding/binary"
 	"fmt"
 
@@ -8,6 +9,7 @@ import (
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/kafka/recordbatch"
+	"observer-patch/internal/cluster/recovery/txn"
 )
 
 // lastCommitKey is the highest key version in [OffsetsTopic] that denotes an offset commit. Higher versions denote
@@ -46,4 +48,15 @@ func (c Commits) Add(b recordbatch.Batch) error {
 		}
 	}
 	return nil
+}
+
+// ReadCommits reads the latest commits of all groups from the logs that search selects.
+func ReadCommits(ctx context.Context, search txn.Search) (_ Commits, err error) {
+	commits := Commits{}
+	for _, id := range NewCoordinators(search.Client, search.Snapshot).Partitions() {
+		if err == nil && search.Source(id) != kafka.None {
+			err = search.Read(ctx, id, 0, commits.Add)
+		}
+	}
+	return commits, err
 }

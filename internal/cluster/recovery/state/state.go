@@ -18,6 +18,7 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/txn"
 	"observer-patch/internal/textutil"
 )
@@ -101,26 +102,45 @@ type Rewinds struct {
 	Late Offsets `json:"offsets,omitempty"`
 	// Reelected is set if a held rewind is from an election that has been made, although a newer one is planned.
 	Reelected bool `json:"reelected,omitempty"`
+	// Admitted is set once the held rewinds have been made, except for the groups in Waiting, which have commits in open
+	// transactions.
+	Admitted bool     `json:"admitted,omitempty"`
+	Waiting  []string `json:"waiting,omitempty"`
 	// Done lists the groups that need no late rewind, and Undecided lists the groups that wait for the operator's
 	// decision.
 	Done      []string `json:"done,omitempty"`
 	Undecided []string `json:"undecided,omitempty"`
 }
 
-// Postpone turns the held rewinds into late ones, except for the given groups.
-func (r *Rewinds) Postpone(done []string) {
-	if len(r.Held) == 0 {
+// OfUserTopics returns the held rewinds without those of Kafka's internal topics, which only mark an election.
+func (r *Rewinds) OfUserTopics() Offsets {
+	return lo.OmitBy(r.Held, func(topic string, _ map[int32]int64) bool { return textutil.IsInternal(topic) })
+}
+
+// AddLate makes the held rewinds late ones too, except for the given groups.
+func (r *Rewinds) AddLate(done []string) {
+	held := r.OfUserTopics()
+	if len(held) == 0 {
 		return
 	}
 	if len(r.Late) > 0 {
 		done = lo.Intersect(done, r.Done)
 	}
-	for id, offset := range r.Held.All() {
-		if !textutil.IsInternal(id.Topic) {
-			r.Late.Lower(id, offset)
-		}
+	for id, offset := range held.All() {
+		r.Late.Lower(id, offset)
 	}
-	*r = Rewinds{Late: r.Late, Done: done}
+	r.Done, r.Undecided = done, nil
+}
+
+// EndHold forgets the held rewinds.
+func (r *Rewinds) EndHold() { *r = Rewinds{Late: r.Late, Done: r.Done, Undecided: r.Undecided} }
+
+// Postpone turns the held rewinds that have not been made into late ones.
+func (r *Rewinds) Postpone() {
+	if !r.Admitted || len(r.Waiting) > 0 {
+		r.AddLate(nil)
+	}
+	r.EndHold()
 }
 
 // Transactions is the remaining work on transactions.
@@ -131,7 +151,7 @@ type Transactions struct {
 	Unfenced []int32 `json:"unfenced,omitempty"`
 	// InDoubt lists the transactions of [Findings.InDoubt] whose records are not exported yet.
 	InDoubt []txn.Transaction `json:"inDoubt,omitempty"`
-	// Unsearched holds the partitions that could not be searched for hanging transactions, because they had no leader. The
+	// Unsearched holds the partitions that have not been searched for hanging transactions since they had no leader. The
 	// values are their leader epochs at that time.
 	Unsearched Offsets `json:"unsearched,omitempty"`
 	// Unmarked lists the transactions whose abort marker may have been lost. An entry is removed once a run has found the
@@ -154,8 +174,22 @@ type Command struct {
 	SkipGroups []string `json:"skipGroups,omitempty"`
 	// Revert is set if the operator has agreed to lose what was written since an earlier failover.
 	Revert bool `json:"revert,omitempty"`
-	// HoldExpired makes each run that resumes the command repeat the warning.
-	HoldExpired bool `json:"holdExpired,omitempty"`
+	// The remaining fields make each run that resumes the command repeat its warnings. GroupsFailed is set if groups were
+	// admitted without their rewinds.
+	HoldExpired  bool     `json:"holdExpired,omitempty"`
+	GroupsFailed bool     `json:"groupsFailed,omitempty"`
+	Warnings     Warnings `json:"warnings,omitzero"`
+}
+
+// Warnings are the parts of a plan that a later run cannot derive once the leaders are elected.
+type Warnings struct {
+	// Risks are sentences for the operator.
+	Risks []string `json:"risks,omitempty"`
+	// Newest and Oldest are the timestamps of the winners' last records.
+	Newest time.Time `json:"newest,omitzero"`
+	Oldest time.Time `json:"oldest,omitzero"`
+	// Unverified lists the former leaders whose fencing rests on --fenced.
+	Unverified []int32 `json:"unverified,omitempty"`
 }
 
 // RequireRewind records a late rewind for all groups beyond the given offset of a partition.
@@ -166,7 +200,7 @@ func (state *State) RequireRewind(id kafka.PartitionID, offset int64) {
 }
 
 // TemporaryOverrides are the changes to observer settings and assignments that a run must roll back. The state keeps
-// the original values, because Kafka does not. Several runs may have changed the same setting, so Config is in order.
+// the original values, because Kafka does not.
 type TemporaryOverrides struct {
 	Config      []ConfigOverride     `json:"config,omitempty"`
 	Assignments []AssignmentOverride `json:"assignments,omitempty"`
@@ -346,4 +380,12 @@ func (s Settled) Prune(snapshot *kafka.Snapshot) {
 	}
 
 	maps.DeleteFunc(s, func(id string, _ bool) bool { return !exists[id] })
+}
+
+// Unprocessed returns the segments that no earlier recovery has processed, even through a copy in another directory.
+func (s Settled) Unprocessed(snapshot *kafka.Snapshot, all export.Export) export.Export {
+	return all.Where(func(e export.Segment) bool {
+		file := export.SavedFile{Origin: e.Origin, From: e.From, Until: e.Until, Epoch: e.LastEpoch}.Reported()
+		return !e.Salvaged() && !lo.SomeBy(snapshot.Brokers, func(b kafka.Broker) bool { return s.Has(b.ID, file) })
+	})
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery/txn"
 	"observer-patch/internal/cluster/safety"
 )
 
@@ -28,11 +29,11 @@ type Store struct {
 	// Approvals permit diverged replicas to truncate their logs. Each write replaces all stored approvals with this list,
 	// which also removes any approvals that an interrupted run has left.
 	Approvals []kafka.TruncationApproval
-	// Hold is what the next write makes the brokers hold. It begins as the hold that an earlier run has left.
-	Hold kafka.Hold
 
-	// mu guards the remaining fields against the renewals of [Store.KeepHold].
+	// mu guards the remaining fields, so that the methods for the hold can be called concurrently with a write.
 	mu sync.Mutex
+	// hold is what the next write makes the brokers hold. It begins as the hold that an earlier run has left.
+	hold kafka.Hold
 	// now reads the brokers' clock, by which the stored hold ends at expiry.
 	now                  func() time.Time
 	expiry               time.Time
@@ -78,7 +79,7 @@ func Open(client *kafka.Client, s *kafka.Snapshot) (*Store, error) {
 
 	hold, expiry := s.HoldInForce()
 	return &Store{
-		Hold:      hold,
+		hold:      hold,
 		now:       s.BrokerTime,
 		expiry:    expiry,
 		Findings:  findings,
@@ -169,11 +170,7 @@ func (st *Store) updates(stored kafka.Observers, state *State) (kafka.ConfigUpda
 
 	updates := stored.ApprovalUpdates(st.Approvals)
 	maps.Copy(updates, stored.FailoverUpdates(failovers))
-	expiry := st.expiry
-	if st.Hold.BlocksClients() {
-		expiry = st.now().Add(kafka.HoldDuration)
-	}
-	maps.Copy(updates, stored.HoldUpdates(st.Hold, expiry))
+	maps.Copy(updates, st.holdUpdates(stored))
 	for name, content := range notes {
 		chunks, err := stored.NoteUpdates(name, content)
 		if err != nil {
@@ -235,4 +232,29 @@ func (st *Store) await(ctx context.Context, updates kafka.ConfigUpdates) error {
 		return "", nil
 	})
 	return errors.Join(err, ctx.Err())
+}
+
+// AddUnmarked adds transactions to [Transactions.Unmarked].
+func (st *Store) AddUnmarked(all ...txn.Transaction) { addNew(&st.State.Transactions.Unmarked, all) }
+
+// AddInDoubt adds transactions to the report, and makes the next salvage export their records.
+func (st *Store) AddInDoubt(all ...txn.Transaction) {
+	addNew(&st.State.Transactions.InDoubt, all)
+	addNew(&st.Findings.InDoubt, all)
+}
+
+func addNew(list *[]txn.Transaction, all []txn.Transaction) {
+	for _, t := range all {
+		if !slices.ContainsFunc(*list, t.Is) {
+			*list = append(*list, t)
+		}
+	}
+}
+
+// RemoveCommitted removes a transaction from all lists, because a run has written its commit marker.
+func (st *Store) RemoveCommitted(t txn.Transaction) {
+	pending := &st.State.Transactions
+	for _, list := range []*[]txn.Transaction{&pending.Unmarked, &pending.InDoubt, &st.Findings.InDoubt} {
+		*list = slices.DeleteFunc(*list, t.Is)
+	}
 }

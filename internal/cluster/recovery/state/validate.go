@@ -101,8 +101,7 @@ func oneOf[T ~string](v *validator, value T, known ...T) {
 // command checks the stored arguments of an interrupted command. 'status' prints them in a command line that the
 // operator may copy and run.
 func (v *validator) command(c Command) {
-	v.texts(c.Racks...)
-	v.texts(c.Selection...)
+	v.texts(slices.Concat(c.Racks, c.Selection, c.Warnings.Risks)...)
 	for _, name := range c.Selection {
 		v.requiref(!strings.HasPrefix(name, "-"), "the selection %q would be taken for a flag", name)
 	}
@@ -139,9 +138,7 @@ func (v *validator) positions(state *State) {
 // settings checks that the overrides change only allowed settings. The controller validates the syntax of the values.
 func (v *validator) settings(overrides []ConfigOverride, allowed ...kafka.Setting) {
 	for _, d := range overrides {
-		blocksTruncation := d.Key == kafka.SavedMaxBytesKey && lo.FromPtr(d.Temporary) == "0"
-		v.requiref(blocksTruncation || slices.Contains(allowed, kafka.SettingOf(d.Key)),
-			"no recovery changes the setting %q", d.Key)
+		v.requiref(slices.Contains(allowed, kafka.SettingOf(d.Key)), "no recovery changes the setting %q", d.Key)
 		v.texts(strings.Fields(lo.FromPtr(d.Original))...)
 	}
 }

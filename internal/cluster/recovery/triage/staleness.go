@@ -50,15 +50,7 @@ func StalenessOf(s *kafka.Snapshot, elections []Election, open *state.State) Sta
 		if winner.End.Value == 0 {
 			st.Empty = append(st.Empty, e.String())
 		}
-
-		last := winner.LastTime.UTC()
-		if last.After(st.Newest) {
-			st.Newest = last
-		}
-		isOlder := !last.IsZero() && last.Before(st.Oldest)
-		if st.Oldest.IsZero() || isOlder {
-			st.Oldest = last
-		}
+		st.Include(winner.LastTime.UTC())
 	}
 	return st
 }
@@ -83,6 +75,16 @@ func revertCheck(s *kafka.Snapshot, open *state.State) func(health.Partition, ka
 		}
 		wasOffline := slices.Contains(open.Brokers, winner.Broker) || open.HasWrittenOff(winner.Broker)
 		return wasOffline && int64(winner.LastEpoch.Value) <= epoch
+	}
+}
+
+// Include extends the range of timestamps. It ignores the zero time.
+func (st *Staleness) Include(last time.Time) {
+	if last.After(st.Newest) {
+		st.Newest = last
+	}
+	if !last.IsZero() && (st.Oldest.IsZero() || last.Before(st.Oldest)) {
+		st.Oldest = last
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/samber/lo"
@@ -15,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/kafka/recordbatch"
 	"observer-patch/internal/cluster/safety"
@@ -35,7 +37,92 @@ type Producer struct {
 	epoch int16
 }
 
-// FindProducers returns the producers whose next commit could be wrong, given the result of [Search.Find]:
+// IDs returns the transactional IDs of the producers.
+func IDs(producers []Producer) []string {
+	return lo.Map(producers, func(p Producer, _ int) string { return p.TransactionalID })
+}
+
+// Producers is the progress of fencing. Denied are the producers for which the permission is missing.
+type Producers struct{ Pending, Fenced, Denied []Producer }
+
+// With adds the result of a later search, except for the producers that p already has.
+func (p Producers) With(later Producers) Producers {
+	known := lo.Keyify(IDs(slices.Concat(p.Pending, p.Fenced, p.Denied)))
+	isKnown := func(p Producer, _ int) bool { return lo.HasKey(known, p.TransactionalID) }
+	p.Pending = slices.Concat(p.Pending, lo.Reject(later.Pending, isKnown))
+	p.Fenced = slices.Concat(p.Fenced, lo.Reject(later.Fenced, isKnown))
+	return p
+}
+
+// Survivors is the result of [Search.AskSurvivors].
+type Survivors struct {
+	// Affected are the producers whose next commit could be wrong.
+	Affected []Producer
+	// Unlisted are the partitions of [StateTopic] whose affected producers only [Search.FindProducers] can find.
+	Unlisted []kafka.PartitionID
+}
+
+// AskSurvivors asks the coordinators that have lost nothing for the producers that have one of the open transactions,
+// or whose ongoing transaction includes a partition with lost records. That is much faster than reading their logs. A
+// coordinator cannot answer while it is loading, or unless the caller has DESCRIBE on all transactional IDs.
+func (s Search) AskSurvivors(ctx context.Context, open []Open) (found Survivors) {
+	for broker, ids := range lo.GroupBy(s.coordinators(), s.Source) {
+		intact := lo.Reject(ids, func(id kafka.PartitionID, _ int) bool { return s.isTruncated(id) || broker == kafka.None })
+		affected, err := s.ask(ctx, broker, intact, open)
+		if err != nil {
+			intact = nil
+		}
+		found.Affected = append(found.Affected, affected...)
+		found.Unlisted = append(found.Unlisted, lo.Without(ids, intact...)...)
+	}
+	return found
+}
+
+func (s Search) ask(ctx context.Context, broker int32, ids []kafka.PartitionID, open []Open) ([]Producer, error) {
+	if len(ids) == 0 {
+		return nil, nil
+	}
+	answer, err := s.Client.Ask(ctx, broker, kmsg.NewPtrListTransactionsRequest())
+	if err != nil {
+		return nil, err
+	}
+	listed := answer.(*kmsg.ListTransactionsResponse)
+
+	// Kafka silently omits the IDs that the caller may not describe. Asking for the wildcard reveals that.
+	req := &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{kafka.Wildcard}}
+	byProducer := lo.KeyBy(open, func(o Open) int64 { return o.ProducerID })
+	for _, t := range listed.TransactionStates {
+		if t.TransactionState == "Ongoing" || lo.HasKey(byProducer, t.ProducerID) {
+			req.TransactionalIDs = append(req.TransactionalIDs, t.TransactionalID)
+		}
+	}
+	if answer, err = s.Client.Ask(ctx, broker, req); err != nil || listed.ErrorCode != 0 {
+		return nil, cmp.Or(err, kerr.ErrorForCode(listed.ErrorCode))
+	}
+
+	var affected []Producer
+	for _, t := range answer.(*kmsg.DescribeTransactionsResponse).TransactionStates {
+		id := s.Snapshot.Topic(StateTopic).PartitionFor(t.TransactionalID)
+		mayLackRecords := slices.ContainsFunc(t.Topics, func(topic kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {
+			return lo.SomeBy(topic.Partitions, func(p int32) bool {
+				return s.isTruncated(kafka.PartitionID{Topic: topic.Topic, Partition: p})
+			})
+		})
+		switch err := kerr.ErrorForCode(t.ErrorCode); {
+		case t.TransactionalID == kafka.Wildcard && !errors.Is(err, kerr.TransactionalIDAuthorizationFailed):
+		case err != nil:
+			return nil, err
+		case !slices.Contains(ids, id) || strings.HasPrefix(t.State, "Prepare"): // its markers will be held
+		case mayLackRecords || lo.HasKey(byProducer, t.ProducerID):
+			epoch := max(t.ProducerEpoch, byProducer[t.ProducerID].ProducerEpoch)
+			affected = append(affected, Producer{id, t.TransactionalID, t.ProducerID, epoch})
+		}
+	}
+	return affected, nil
+}
+
+// FindProducers reads the coordinators' logs. It returns as Fenced the producers that have not restarted since they
+// were fenced under a hold. It returns as Pending the producers whose next commit could be wrong, given the result of [Search.Find]:
 //
 //   - A producer whose transaction was ongoing when the coordinator lost records.
 //   - A producer with a hanging transaction, which its next marker would end too.
@@ -48,7 +135,7 @@ type Producer struct {
 //     included any part of its current transaction, whose commit would look like a retry of an earlier commit.
 //
 // It skips the coordinators for which [Search.Source] returns no broker.
-func (s Search) FindProducers(ctx context.Context, open []Open, unfenced []int32) ([]Producer, error) {
+func (s Search) FindProducers(ctx context.Context, open []Open, unfenced []int32) (Producers, error) {
 	seen := map[int64]int16{}
 	for _, o := range open {
 		if o.Hanging || o.forgottenEpoch {
@@ -56,7 +143,7 @@ func (s Search) FindProducers(ctx context.Context, open []Open, unfenced []int32
 		}
 	}
 
-	found := make([][]Producer, len(s.coordinators()))
+	pending, fenced := make([][]Producer, len(s.coordinators())), make([][]Producer, len(s.coordinators()))
 	err := s.eachCoordinator(ctx, func(ctx context.Context, id kafka.PartitionID) error {
 		states, err := s.lastStates(ctx, id)
 		for _, name := range slices.Sorted(maps.Keys(states)) {
@@ -64,18 +151,16 @@ func (s Search) FindProducers(ctx context.Context, open []Open, unfenced []int32
 			mayLackRecords := state.State == kmsg.TransactionStateOngoing &&
 				slices.ContainsFunc(partitionsIn(state.TxnMetadataValue), s.isTruncated)
 			byElection := slices.Contains(unfenced, id.Partition) && (mayLackRecords || state.predatesLoss)
+			p := Producer{id, name, state.ProducerID, max(state.ProducerEpoch, seen[state.ProducerID])}
 			if byElection || state.interrupted || lo.HasKey(seen, state.ProducerID) {
-				found[id.Partition] = append(found[id.Partition], Producer{
-					PartitionID:     id,
-					TransactionalID: name,
-					ProducerID:      state.ProducerID,
-					epoch:           max(state.ProducerEpoch, seen[state.ProducerID]),
-				})
+				pending[id.Partition] = append(pending[id.Partition], p)
+			} else if state.ProducerEpoch >= lastEpoch {
+				fenced[id.Partition] = append(fenced[id.Partition], p)
 			}
 		}
 		return err
 	})
-	return slices.Concat(found...), err
+	return Producers{Pending: slices.Concat(pending...), Fenced: slices.Concat(fenced...)}, err
 }
 
 type lastState struct {
@@ -107,15 +192,18 @@ func (s Search) lastStates(ctx context.Context, id kafka.PartitionID) (map[strin
 	})
 }
 
-// Fence aborts the producers' ongoing transactions, and invalidates their epochs. The transactional IDs should be held,
-// and their coordinators must be elected in the snapshot. Fence waits up to a minute for a coordinator to load.
+// Fence aborts the ongoing transactions of the pending producers, and invalidates their epochs. The transactional IDs
+// should be held. Fence waits for as long as a coordinator is loading its log. It needs WRITE on the transactional IDs.
 //
-// A producer cannot be fenced while its coordinator is writing markers, which lasts as long as a partition rejects
-// writes. Fence waits only for the given time, and returns such producers as busy. It needs WRITE on the transactional
-// IDs, and returns the producers for which that is missing as denied.
+// A producer stays pending if its coordinator's partition rejects writes in the snapshot. It also does if the
+// coordinator is still writing markers after the given time, which lasts as long as a partition rejects writes.
 func Fence(
-	ctx context.Context, client *kafka.Client, s *kafka.Snapshot, pending []Producer, patience time.Duration,
-) (busy, denied []Producer, err error) {
+	ctx context.Context, client *kafka.Client, s *kafka.Snapshot, all Producers, patience time.Duration,
+) (_ Producers, err error) {
+	var pending []Producer
+	pending, all.Pending = lo.FilterReject(all.Pending, func(p Producer, _ int) bool {
+		return health.IsWritable(s, p.PartitionID)
+	})
 	busySince := map[Producer]time.Time{}
 	err = safety.Await(ctx, func() (string, error) {
 		if s == nil { // a coordinator may have moved since the last attempt
@@ -147,32 +235,41 @@ func Fence(
 
 			switch err := results[i]; {
 			case err == nil:
+				all.Fenced = append(all.Fenced, p)
 			case errors.Is(err, kerr.TransactionalIDAuthorizationFailed):
-				denied = append(denied, p)
+				all.Denied = append(all.Denied, p)
 			case isBusy && time.Since(busySince[p]) >= patience:
-				busy = append(busy, p)
+				all.Pending = append(all.Pending, p)
 			case isBusy || kerr.IsRetriable(err):
 				again = append(again, p)
 			case errors.As(err, new(*kerr.Error)): // one producer must not hold up the others
-				busy = append(busy, p)
+				all.Pending = append(all.Pending, p)
 			default:
 				return "", fmt.Errorf("fence the producer of %q: %w", p.TransactionalID, err)
 			}
 		}
 
 		pending, s = again, nil
+		if slices.Contains(results, error(kerr.CoordinatorLoadInProgress)) {
+			return "", safety.ErrInProgress
+		}
 		if len(pending) > 0 {
 			return fmt.Sprintf("the coordinator of %q to fence its producer", pending[0].TransactionalID), nil
 		}
 		return "", nil
 	})
-	return busy, denied, err
+	return all, err
 }
 
-// fence sends InitProducerId, as a restarted producer would, until the producer's epoch is invalid. One request is
-// enough, unless the broker does not support the hold or the producer may be in the last epoch itself.
+// fence sends InitProducerId, as a restarted producer would, until the producer's epoch is invalid.
+//
+// Under a hold, one request skips to [lastEpoch]. A broker without the hold adds one epoch per request, so the request
+// is repeated until the coordinator has passed the highest epoch that the producer is known to have used.
+//
+// Skipping is not enough for a producer that has nearly used up its epochs, because it may have reached lastEpoch
+// itself among the lost records. Only a new producer ID fences it, which the request after lastEpoch assigns.
 func (p Producer) fence(ctx context.Context, client *kafka.Client, broker int32) error {
-	mayBeInLastEpoch := p.epoch > lastEpoch/2
+	needsNewID := p.epoch > lastEpoch/2
 	for {
 		req := kmsg.NewPtrInitProducerIDRequest()
 		req.TransactionalID = &p.TransactionalID
@@ -183,12 +280,17 @@ func (p Producer) fence(ctx context.Context, client *kafka.Client, broker int32)
 		}
 
 		resp := answer.(*kmsg.InitProducerIDResponse)
-		switch err := kerr.ErrorForCode(resp.ErrorCode); {
-		case errors.Is(err, kerr.ConcurrentTransactions) && !mayBeInLastEpoch && p.hasUsedUpEpochs(ctx, client, broker):
+		err = kerr.ErrorForCode(resp.ErrorCode)
+		isAborting := errors.Is(err, kerr.ConcurrentTransactions)
+		mayBeItsEpoch := resp.ProducerEpoch <= p.epoch || needsNewID && resp.ProducerEpoch >= lastEpoch
+		switch {
+		case isAborting && !needsNewID && p.hasUsedUpEpochs(ctx, client, broker):
 			return nil // only the abort markers remain to be written
-		case err != nil || resp.ProducerID != p.ProducerID:
+		case err != nil:
 			return err
-		case resp.ProducerEpoch > p.epoch && (resp.ProducerEpoch < lastEpoch || !mayBeInLastEpoch):
+		case resp.ProducerID != p.ProducerID:
+			return nil
+		case !mayBeItsEpoch:
 			return nil
 		}
 	}

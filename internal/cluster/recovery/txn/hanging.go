@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/kafka/recordbatch"
 	"observer-patch/internal/cluster/safety"
@@ -105,6 +106,34 @@ func (s Search) List(ctx context.Context, partitions []kafka.PartitionID) (open 
 	return open, nil
 }
 
+// OpenAtTruncation is like [Search.List], for the transactions whose marker may be among the lost records.
+func (s Search) OpenAtTruncation(ctx context.Context) ([]Open, error) {
+	open, err := s.List(ctx, lo.Filter(s.MayHang(), func(id kafka.PartitionID, _ int) bool { return s.isTruncated(id) }))
+	return slices.DeleteFunc(open, func(o Open) bool { return o.IsEmpty() || !s.beginsBeforeLoss(o) }), err
+}
+
+func (s Search) beginsBeforeLoss(o Open) bool {
+	truncatedAt, truncated := s.TruncationOffset(o.PartitionID)
+	return truncated && o.FirstOffset < truncatedAt
+}
+
+// MayHang returns the partitions that may have hanging transactions: every partition that has lost records, or all
+// partitions if the coordinators have lost records.
+func (s Search) MayHang() (ids []kafka.PartitionID) {
+	all := s.CoordinatorsLostRecords()
+	for t, p := range s.Snapshot.Partitions() {
+		if id := (kafka.PartitionID{Topic: t.Name, Partition: p.ID}); t.Name != StateTopic && (all || s.isTruncated(id)) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// CoordinatorsLostRecords reports whether any partition of [StateTopic] has a truncation offset.
+func (s Search) CoordinatorsLostRecords() bool {
+	return slices.ContainsFunc(s.coordinators(), s.isTruncated)
+}
+
 // Find returns the open transactions of the partitions, sorted. A transaction is marked as hanging only if it is
 // certain that no coordinator will end it correctly. If [StateTopic] has lost records, Find can also return producers
 // without a transaction; see [Open.IsEmpty].
@@ -112,7 +141,7 @@ func (s Search) List(ctx context.Context, partitions []kafka.PartitionID) (open 
 // It needs READ on the topics, and on [StateTopic] if there is an open transaction.
 func (s Search) Find(ctx context.Context, partitions []kafka.PartitionID) ([]Open, error) {
 	open, err := s.List(ctx, partitions)
-	if !slices.ContainsFunc(s.coordinators(), s.isTruncated) {
+	if !s.CoordinatorsLostRecords() {
 		open = slices.DeleteFunc(open, Open.IsEmpty)
 	}
 	if len(open) == 0 {
@@ -171,9 +200,7 @@ func (s Search) classify(ctx context.Context, ledger *Ledger, o *Open) error {
 		return nil
 	}
 
-	truncatedAt, truncated := s.TruncationOffset(o.PartitionID)
-	mayHaveLostMarker := truncated && o.FirstOffset < truncatedAt
-	if !mayHaveLostMarker {
+	if mayHaveLostMarker := s.beginsBeforeLoss(*o); !mayHaveLostMarker {
 		if live, err := s.isLive(ctx, h, *o); live || err != nil {
 			o.Outcome = Ongoing
 			return err
@@ -198,7 +225,7 @@ func (s Search) isInterrupted(h *history, o Open) bool {
 	case o.Outcome == Aborted && lo.EveryBy(h.identify(o.Transaction), func(a *attempt) bool { return a.decided != 0 }):
 		return false // the abort was decided before the loss
 	case o.Hanging:
-		return slices.ContainsFunc(s.coordinators(), s.isTruncated)
+		return s.CoordinatorsLostRecords()
 	}
 	return h.active != nil && h.active.ongoingAtLoss
 }
@@ -375,15 +402,22 @@ func describe(ctx context.Context, client *kafka.Client, broker int32, ids []kaf
 	return open, nil
 }
 
-// End writes the markers of hanging transactions, and returns the transactions that it has ended. The partitions'
-// leaders must be elected already. End waits up to a minute for them to accept writes.
-//
-// It skips a transaction that has ended or received more records since it was found, because the marker would apply to
-// records that were not examined. The second result counts the skipped transactions that are still open, and may still
-// hang.
+// Ended is the result of [End].
+type Ended struct {
+	Transactions []Open
+	// Left counts the transactions that may still hang.
+	Left int
+}
+
+// End writes the markers of the hanging transactions among open. It leaves those whose partitions reject writes in the
+// snapshot. It also skips a transaction that has ended or received more records since it was found, because the marker
+// would apply to records that were not examined.
 //
 // It needs ALTER on the cluster, or CLUSTER_ACTION before Kafka 3.8.
-func End(ctx context.Context, client *kafka.Client, pending []Open) (ended []Open, grown int, err error) {
+func End(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, open []Open) (ended Ended, err error) {
+	hanging := lo.Filter(open, func(o Open, _ int) bool { return o.Hanging })
+	pending := lo.Filter(hanging, func(o Open, _ int) bool { return health.IsWritable(s, o.PartitionID) })
+	ended.Left = len(hanging) - len(pending)
 	err = safety.Await(ctx, func() (string, error) {
 		var again []Open
 		for broker, group := range lo.GroupBy(pending, func(o Open) int32 { return o.broker }) {
@@ -392,9 +426,9 @@ func End(ctx context.Context, client *kafka.Client, pending []Open) (ended []Ope
 				return "", err
 			}
 
-			grown += stillOpen - len(unchanged)
+			ended.Left += stillOpen - len(unchanged)
 			done, retry, err := endOn(ctx, client, broker, unchanged)
-			ended = append(ended, done...)
+			ended.Transactions = append(ended.Transactions, done...)
 			again = append(again, retry...)
 			if err != nil {
 				return "", err
@@ -407,7 +441,7 @@ func End(ctx context.Context, client *kafka.Client, pending []Open) (ended []Ope
 		}
 		return "", nil
 	})
-	return ended, grown, err
+	return ended, err
 }
 
 // recheck returns the transactions that have not changed since they were found, and counts those that are still open.

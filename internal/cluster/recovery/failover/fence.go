@@ -1,8 +1,9 @@
-package recovery
+package failover
 
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/samber/lo"
@@ -24,7 +25,7 @@ func (pl *planner) establishFencing(ctx context.Context) error {
 	var fencing Fenced
 	var partitions []health.Partition
 	for _, planned := range pl.possible {
-		p, _ := health.Find(pl.snapshot, planned.PartitionID)
+		p, _ := health.Find(pl.before, planned.PartitionID)
 		if unseen := triage.PossibleLeaders(p); len(unseen) > 0 {
 			partitions = append(partitions, p)
 			fencing.Brokers = append(fencing.Brokers, unseen...)
@@ -32,29 +33,31 @@ func (pl *planner) establishFencing(ctx context.Context) error {
 	}
 
 	fencing.Brokers = sortedSet(fencing.Brokers)
-	if len(partitions) == 0 {
-		return nil
-	}
 	if pl.options.Fenced {
-		pl.operator.Notify(fencing)
+		pl.warnings.Unverified = sortedSet(slices.Concat(pl.warnings.Unverified, fencing.Brokers))
+	}
+	if len(pl.warnings.Unverified) > 0 {
+		pl.Operator.Notify(Fenced{Brokers: pl.warnings.Unverified})
+	}
+	if pl.options.Fenced || len(partitions) == 0 {
 		return nil
 	}
 
 	fencing.ByLease = true
-	for states := pl.snapshot.States; ; states = pl.readStates(ctx) {
+	for states := pl.before.States; ; states = pl.readStates(ctx) {
 		remaining, unproven := remainingLease(partitions, states)
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case len(unproven) > 0 || pl.state.QuorumRecovered:
+		case len(unproven) > 0 || pl.State.QuorumRecovered:
 			return pl.refuseUnfenced(fencing.Brokers, unproven, states)
 		case remaining == 0 || pl.DryRun:
 			fencing.Remaining = remaining
-			pl.operator.Notify(fencing)
+			pl.Operator.Notify(fencing)
 			return nil
 		}
 
-		pl.operator.Notify(AwaitingLeases{Brokers: fencing.Brokers, Remaining: remaining})
+		pl.Operator.Notify(AwaitingLeases{Brokers: fencing.Brokers, Remaining: remaining})
 		select {
 		case <-ctx.Done():
 		case <-time.After(remaining):
@@ -62,12 +65,10 @@ func (pl *planner) establishFencing(ctx context.Context) error {
 	}
 }
 
-func (r *run) isAlive(broker int32, _ int) bool { return r.snapshot.Broker(broker).Alive }
-
-func (r *run) readStates(ctx context.Context) map[int32]kafka.BrokerState {
+func (pl *planner) readStates(ctx context.Context) map[int32]kafka.BrokerState {
 	states := map[int32]kafka.BrokerState{}
-	for broker := range r.snapshot.States {
-		states[broker] = r.client.State(ctx, broker)
+	for broker := range pl.before.States {
+		states[broker] = pl.Client.State(ctx, broker)
 	}
 	return states
 }
@@ -90,8 +91,8 @@ func remainingLease(
 func (pl *planner) refuseUnfenced(
 	brokers []int32, unproven []health.Partition, states map[int32]kafka.BrokerState,
 ) error {
-	reason := whyUnproven(pl.snapshot, unproven, states)
-	if pl.state.QuorumRecovered {
+	reason := whyUnproven(pl.before, unproven, states)
+	if pl.State.QuorumRecovered {
 		reason = "the quorum was recovered, and leaders that still reach the old one keep their leases"
 	}
 

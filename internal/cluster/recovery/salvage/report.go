@@ -1,4 +1,4 @@
-package recovery
+package salvage
 
 import (
 	"context"
@@ -23,31 +23,31 @@ func (s *salvageRun) readableSegments(exports *exportResult) export.Export {
 // covers transactions in doubt, whose commit may have been lost, and transactions that continue in the exported
 // records.
 func (s *salvageRun) exportTransactions(ctx context.Context, exports *exportResult) error {
-	due := lo.Filter(s.state.Transactions.InDoubt, func(t txn.Transaction, _ int) bool {
-		isReadable := s.leaderOf(t.PartitionID) != kafka.None
-		isDeleted := s.snapshot.Topic(t.Topic) == nil
+	due := lo.Filter(s.State.Transactions.InDoubt, func(t txn.Transaction, _ int) bool {
+		isReadable := s.Snapshot.LeaderOf(t.PartitionID) != kafka.None
+		isDeleted := s.Snapshot.Topic(t.Topic) == nil
 		return isDeleted || s.Selection.HasPartition(t.PartitionID) && (isReadable || s.options.WriteOff)
 	})
 
 	if !s.SkipExport {
-		transactions, err := exports.fresh.SpanningTransactions(ctx, s.client, s.snapshot)
+		transactions, err := exports.fresh.SpanningTransactions(ctx, s.Client, s.Snapshot)
 		if err := s.addExport(exports, export.Export{}, err); err != nil {
 			return err
 		}
 		for _, t := range due {
-			if s.snapshot.Topic(t.Topic) != nil {
+			if s.Snapshot.Topic(t.Topic) != nil {
 				transactions = append(transactions, export.Transaction{Transaction: t})
 			}
 		}
 
-		exported, err := export.FromTransactions(ctx, s.client, s.snapshot, transactions, s.dir)
+		exported, err := export.FromTransactions(ctx, s.Client, s.Snapshot, transactions, s.Dir)
 		if err := s.addExport(exports, exported, err); err != nil {
 			return err
 		}
 	}
 
 	finished := lo.Filter(due, func(t txn.Transaction, _ int) bool { return s.mayDrop(exports, t.PartitionID) })
-	s.state.Transactions.InDoubt = lo.Without(s.state.Transactions.InDoubt, finished...)
+	s.State.Transactions.InDoubt = lo.Without(s.State.Transactions.InDoubt, finished...)
 	return nil
 }
 
@@ -60,23 +60,23 @@ func (s *salvageRun) report(ctx context.Context, exports *exportResult) error {
 
 	// MarkSalvaged, below, creates a file beside each segment. The paths of earlier exports come from the cluster's
 	// configuration and are untrusted, so this run must not write there. Copy the segments to its own directory first.
-	collected, err := all.CollectIn(ctx, s.dir)
+	collected, err := all.CollectIn(ctx, s.Dir)
 	if err != nil {
 		return err
 	}
-	if err := s.state.Salvaged.Remember(collected); err != nil {
+	if err := s.State.Salvaged.Remember(collected); err != nil {
 		return err
 	}
 	if err := s.summarize(ctx); err != nil {
 		if !s.options.WriteOff || ctx.Err() != nil {
 			return err
 		}
-		s.operator.Notify(ExportUnreadable{Err: err})
+		s.Operator.Notify(ExportUnreadable{Err: err})
 	}
 
 	finished := collected.Where(func(e export.Segment) bool { return s.isFinished(exports, e) })
-	s.state.Exports.Forget(finished.IDs())
-	if err := s.store.Save(ctx); err != nil {
+	s.State.Exports.Forget(finished.IDs())
+	if err := s.Store.Save(ctx); err != nil {
 		return err
 	}
 	return finished.MarkSalvaged()
@@ -84,7 +84,7 @@ func (s *salvageRun) report(ctx context.Context, exports *exportResult) error {
 
 // summarize reads the run's directory as 'salvage show' does, and adds the result to the findings.
 func (s *salvageRun) summarize(ctx context.Context) error {
-	exported, err := export.Open(s.dir)
+	exported, err := export.Open(s.Dir)
 	if err != nil {
 		return err
 	}
@@ -92,8 +92,8 @@ func (s *salvageRun) summarize(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	findings := s.store.Findings
-	findings.SetExport(s.state.Salvaged, partitions)
+	findings := s.Store.Findings
+	findings.SetExport(s.State.Salvaged, partitions)
 
 	// Lost offset commits are reported but not restored. The output that the consumers produced may have been lost too,
 	// and restoring their commits would keep them from processing the input again.
@@ -107,7 +107,7 @@ func (s *salvageRun) summarize(ctx context.Context) error {
 // isFinished reports whether the recovery has completely processed a segment.
 func (s *salvageRun) isFinished(exports *exportResult, e export.Segment) bool {
 	if isTransactionState(e) {
-		return !s.state.Transactions.MayHang
+		return !s.State.Transactions.MayHang
 	}
 	return s.mayDrop(exports, s.partitionOf(e.Origin))
 }

@@ -1,4 +1,4 @@
-package recovery
+package failover
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/cluster/safety"
@@ -16,7 +17,7 @@ import (
 
 // leaderCandidates returns the given leader, plus the other replicas in the failover's target site that could lead once
 // they have caught up. It returns nil if the partition must not be rebalanced.
-func (plan *failoverPlan) leaderCandidates(
+func (plan *plan) leaderCandidates(
 	p health.Partition, leader int32, stale map[state.Replica]struct{},
 ) []int32 {
 	before := plan.before.Partition(p.Topic.Name, p.ID)
@@ -29,7 +30,7 @@ func (plan *failoverPlan) leaderCandidates(
 		// catching up would not make such a replica complete.
 		isComplete := before.Log(broker).Start.Value <= before.Log(leader).Start.Value &&
 			!lo.HasKey(stale, state.Replica{PartitionID: p.PartitionID(), Broker: broker})
-		return broker == leader || slices.Contains(plan.site.brokers, broker) && follows(plan.before, p, broker) && isComplete
+		return broker == leader || slices.Contains(plan.site.brokers, broker) && recovery.Follows(plan.before, p, broker) && isComplete
 	})
 }
 
@@ -41,7 +42,7 @@ func (pl *planner) balanceWinners(s *kafka.Snapshot) {
 		return
 	}
 
-	stale := lo.Keyify(pl.state.StaleReplicas(pl.snapshot))
+	stale := lo.Keyify(pl.State.StaleReplicas(pl.before))
 	best := leadersOf(pl.possible)
 	leaders := operate.BalancedLeaders(s, func(p health.Partition) []int32 {
 		winner, elected := best[p.PartitionID()]
@@ -76,29 +77,29 @@ func (pl *planner) balanceWinners(s *kafka.Snapshot) {
 // balancePreferred reorders replicas to spread the preferred leaders evenly. The elections alone may leave the leaders
 // uneven, because they must choose the best log, and they skip partitions that already have a leader. Leaders that this
 // run elected keep leading until Kafka's next preferred election, so that their clients are not interrupted again.
-func (f *failover) balancePreferred(ctx context.Context) error {
-	s, err := operate.SnapshotAfterChange(ctx, f.client)
-	if err != nil {
-		return err
+func balancePreferred(
+	ctx context.Context, client *kafka.Client, plan *plan, s *kafka.Snapshot, staleReplicas []state.Replica,
+) error {
+	if !plan.isFailover() {
+		return nil
 	}
-
-	stale := lo.Keyify(f.state.StaleReplicas(f.plan.before))
+	stale := lo.Keyify(staleReplicas)
 	leaders := operate.BalancedLeaders(s, func(p health.Partition) []int32 {
-		return f.plan.leaderCandidates(p, p.Leader, stale)
+		return plan.leaderCandidates(p, p.Leader, stale)
 	})
 
 	// Reorder only the online brokers. An offline broker keeps its position in each assignment, so that it leads its share
 	// of the partitions when it returns.
-	online := lo.Filter(f.plan.site.brokers, func(broker int32, _ int) bool { return s.Broker(broker).Alive })
+	online := lo.Filter(plan.site.brokers, func(broker int32, _ int) bool { return s.Broker(broker).Alive })
 	leaders = lo.PickBy(leaders, func(_ kafka.PartitionID, leader int32) bool { return slices.Contains(online, leader) })
-	plan := safety.Plan{Assignments: leaders.Assignments(s, online)}
-	if err := safety.ApplyIf(ctx, f.client, plan, f.plan.losses, operate.OnlyReorders(plan.Assignments)); err != nil {
+	reorder := safety.Plan{Assignments: leaders.Assignments(s, online)}
+	if err := safety.ApplyIf(ctx, client, reorder, plan.losses, operate.OnlyReorders(reorder.Assignments)); err != nil {
 		return err
 	}
 
 	return lo.PickBy(leaders, func(id kafka.PartitionID, leader int32) bool {
 		p := s.Partition(id.Topic, id.Partition)
-		first, _ := lo.Find(p.Replicas, func(broker int32) bool { return slices.Contains(f.plan.site.brokers, broker) })
-		return p.Leader != leader && !lo.HasKey(f.plan.winners, id) && slices.Contains(online, first)
-	}).Elect(ctx, f.client)
+		first, _ := lo.Find(p.Replicas, func(broker int32) bool { return slices.Contains(plan.site.brokers, broker) })
+		return p.Leader != leader && !lo.HasKey(plan.winners, id) && slices.Contains(online, first)
+	}).Elect(ctx, client)
 }

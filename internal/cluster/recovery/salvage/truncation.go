@@ -1,4 +1,4 @@
-package recovery
+package salvage
 
 import (
 	"cmp"
@@ -51,7 +51,7 @@ func (s *salvageRun) truncateInPlace(
 	var round approvalRound
 	err = safety.Await(ctx, func() (string, error) {
 		s.awaitApprovedTruncations(ctx)
-		current, err := s.client.Inspect(ctx, topics...)
+		current, err := s.Client.Inspect(ctx, topics...)
 		if err != nil {
 			return "", err
 		}
@@ -60,11 +60,11 @@ func (s *salvageRun) truncateInPlace(
 		for _, exported := range replicas {
 			s.examine(&round, current, exported)
 		}
-		batch := round.approvals[:min(len(round.approvals), s.store.MaxApprovals())]
+		batch := round.approvals[:min(len(round.approvals), s.Store.MaxApprovals())]
 		return round.awaited, s.storeApprovals(ctx, batch)
 	})
 
-	s.state.Stalled = nil
+	s.State.Stalled = nil
 
 	// A replica whose fetcher thread has died never learns that it has diverged, so the wait times out. Report such
 	// replicas as problems, and continue with the other partitions.
@@ -72,7 +72,7 @@ func (s *salvageRun) truncateInPlace(
 		for _, r := range round.silent {
 			reason := advice.Errorf("broker %d is not fetching this partition: %w; %s shows the next steps",
 				r.Broker, err, advice.Step{Kind: advice.Status})
-			s.state.Stalled = lo.Union(s.state.Stalled, []int32{r.Broker})
+			s.State.Stalled = lo.Union(s.State.Stalled, []int32{r.Broker})
 			problems = append(problems, newProblem(r.PartitionID, reason))
 		}
 		err = nil
@@ -83,10 +83,10 @@ func (s *salvageRun) truncateInPlace(
 	}
 
 	if len(round.following) > 0 {
-		s.operator.Notify(Truncated{Replicas: len(round.following)})
+		s.Operator.Notify(Truncated{Replicas: len(round.following)})
 	}
 	if round.refusal != nil {
-		s.operator.Notify(RebuildDeferred{Reason: round.refusal})
+		s.Operator.Notify(RebuildDeferred{Reason: round.refusal})
 	}
 	return round.following, problems, nil
 }
@@ -96,7 +96,7 @@ func (s *salvageRun) truncateInPlace(
 func (s *salvageRun) examine(round *approvalRound, current *kafka.Snapshot, exported triage.DivergedReplica) {
 	broker := exported.Observer.Broker
 	p, exists := health.Find(current, exported.PartitionID)
-	if !exists || p.Topic.ID != s.snapshot.Topic(exported.Topic).ID || !slices.Contains(p.Replicas, broker) {
+	if !exists || p.Topic.ID != s.Snapshot.Topic(exported.Topic).ID || !slices.Contains(p.Replicas, broker) {
 		return
 	}
 
@@ -121,7 +121,7 @@ func (s *salvageRun) examine(round *approvalRound, current *kafka.Snapshot, expo
 
 		hint := cmp.Or(current.States[broker].Problem, "see its server log")
 		round.awaited = fmt.Sprintf("%s to reach its leader and save its records (%s)", name, hint)
-	case !covered || now.CopyReason(current, s.state.Began) != "":
+	case !covered || now.CopyReason(current, s.State.Began) != "":
 		round.refusal = fmt.Errorf("%s or its leader has changed since the plan was made; run the command again", name)
 	default:
 		round.awaited = name + " to truncate its log"
@@ -151,12 +151,12 @@ func (s *salvageRun) awaitApprovedTruncations(ctx context.Context) {
 // hasUnusedApproval reports whether a replica is still stopped in the leader epoch for which it has an approval.
 func (s *salvageRun) hasUnusedApproval(ctx context.Context) bool {
 	brokerOf := func(a kafka.TruncationApproval) int32 { return a.Broker }
-	for _, approvals := range lo.PartitionBy(s.store.Approvals, brokerOf) {
+	for _, approvals := range lo.PartitionBy(s.Store.Approvals, brokerOf) {
 		broker := approvals[0].Broker
-		for id, stopped := range s.client.State(ctx, broker).Stopped {
+		for id, stopped := range s.Client.State(ctx, broker).Stopped {
 			needed := kafka.TruncationApproval{
 				Broker:      broker,
-				TopicID:     lo.FromPtr(s.snapshot.Topic(id.Topic)).ID,
+				TopicID:     lo.FromPtr(s.Snapshot.Topic(id.Topic)).ID,
 				Partition:   id.Partition,
 				LeaderEpoch: stopped.LeaderEpoch,
 			}
@@ -169,10 +169,10 @@ func (s *salvageRun) hasUnusedApproval(ctx context.Context) bool {
 }
 
 func (s *salvageRun) storeApprovals(ctx context.Context, approvals []kafka.TruncationApproval) error {
-	if slices.Equal(approvals, s.store.Approvals) {
+	if slices.Equal(approvals, s.Store.Approvals) {
 		return nil
 	}
 
-	s.store.Approvals = approvals
-	return s.store.Save(ctx)
+	s.Store.Approvals = approvals
+	return s.Store.Save(ctx)
 }

@@ -1,4 +1,4 @@
-package recovery
+package failover
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/group"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/recovery/triage"
@@ -48,7 +49,7 @@ type Site struct {
 // possible only for a partition without a leader. It returns the snapshot to plan with.
 func awaitSessions(
 	ctx context.Context, client *kafka.Client, first *kafka.Snapshot, racks []string, selection operate.Selector,
-	operator Operator,
+	operator recovery.Operator,
 ) (*kafka.Snapshot, error) {
 	deadline := time.Now().Add(sessionTimeout)
 	s := first
@@ -84,7 +85,7 @@ func awaitSessions(
 // Each removal raises the leader epoch, which an election would mistake for a new leader. The last member of an ISR is
 // never removed. It returns the snapshot to plan with, after sessionTimeout at the latest.
 func awaitShrunkISRs(
-	ctx context.Context, client *kafka.Client, first *kafka.Snapshot, operator Operator,
+	ctx context.Context, client *kafka.Client, first *kafka.Snapshot, operator recovery.Operator,
 ) (*kafka.Snapshot, error) {
 	deadline := time.Now().Add(sessionTimeout)
 	s := first
@@ -99,7 +100,7 @@ func awaitShrunkISRs(
 			return "", nil
 		}
 
-		operator.Notify(AwaitingISRs{Partitions: shrinking})
+		operator.Notify(recovery.AwaitingISRs{Partitions: shrinking})
 		s, err = client.Snapshot(ctx)
 		return "the controller to shrink the ISRs", err
 	})
@@ -116,30 +117,15 @@ func switchoverStep(racks, topics []string) advice.Step {
 // supersedes reports whether this run replaces an interrupted command, so that the command need not be resumed. This
 // run must select everything that the command selected. If the command was a failover, this run must also be a
 // failover.
-func (plan *failoverPlan) supersedes(running *state.Command) bool {
+func (plan *plan) supersedes(running *state.Command) bool {
 	selection := plan.options.Selection
 	covers := len(selection) == 0 || len(running.Selection) > 0 && lo.Every(selection, running.Selection)
 	return covers && (plan.isFailover() || len(running.Racks) == 0)
 }
 
-// failoverHasCandidates reports whether an unfinished failover can still elect a replica in its target site. If so, the
-// failover's temporary settings must remain, because they keep that replica from truncating its log; see
-// [failoverPlan.mustBlockTruncation].
-func (r *run) failoverHasCandidates(s *kafka.Snapshot) bool {
-	racks := lo.FromPtr(r.state.Running).Racks
-	for p := range health.Partitions(s) {
-		_, planned := r.state.TruncationOffsets.Get(p.PartitionID())
-		canLead := func(b int32) bool { return !p.IsOffline(b) && slices.Contains(racks, s.Broker(b).Rack) }
-		if planned && !p.HasLeader() && slices.ContainsFunc(p.Replicas, canLead) {
-			return true
-		}
-	}
-	return false
-}
-
 // planSite selects the topics that have lost their site, and plans their settings.
 func (pl *planner) planSite(racks []string) error {
-	s := pl.snapshot
+	s := pl.before
 	pl.site.Racks = racks
 	pl.site.brokers = s.BrokersWhere(func(b kafka.Broker) bool { return slices.Contains(racks, b.Rack) })
 	if !slices.ContainsFunc(pl.site.brokers, func(b int32) bool { return s.Broker(b).Alive }) {
@@ -153,7 +139,7 @@ func (pl *planner) planSite(racks []string) error {
 
 	requested := func(topic string) bool { return pl.Selection.HasTopic(topic) }
 	switch {
-	case slices.ContainsFunc(pl.site.Topics, requested) || pl.state.Running != nil:
+	case slices.ContainsFunc(pl.site.Topics, requested) || pl.State.Running != nil:
 	case slices.ContainsFunc(pl.site.Stranded, requested):
 		return advice.Refusef("%s has no replica of %s; %s shows the next steps",
 			textutil.JoinAnd(racks), textutil.JoinFirst(pl.site.Stranded), advice.Step{Kind: advice.Status})
@@ -172,7 +158,7 @@ func (pl *planner) planSite(racks []string) error {
 	exposed := lo.FilterMap(triage.ExposedByFailover(s, racks), func(id kafka.PartitionID, _ int) (string, bool) {
 		return id.String(), pl.site.moves(id.Topic)
 	})
-	if len(exposed) > 0 && pl.state.Running == nil {
+	if len(exposed) > 0 && pl.State.Running == nil {
 		return advice.Refusef("the observers of %s have records that the running leaders lack, and would truncate them. "+
 			"Stop those leaders and run the command again, or follow %s",
 			textutil.JoinFirst(exposed), advice.Step{Kind: advice.Status})
@@ -204,7 +190,7 @@ func (pl *planner) selectTopic(t *kafka.Topic) {
 		return
 	}
 
-	partitions := health.PartitionsOf(pl.snapshot, t)
+	partitions := health.PartitionsOf(pl.before, t)
 	lost := func(p health.Partition) bool {
 		outside := lo.Without(p.Replicas, pl.site.brokers...)
 		allOffline := len(outside) > 0 && lo.EveryBy(outside, p.IsOffline)
@@ -231,17 +217,17 @@ func (pl *planner) relax(s *kafka.Snapshot, t *kafka.Topic) error {
 			t.Name, textutil.JoinFirst(s.Missing))
 	}
 
-	lowered := lowering{}
+	lowered := state.Lowering{}
 	unobserved := false
 	for _, p := range health.PartitionsOf(s, t) {
-		if left := joining(s, p); left > 0 && left < p.MinISR() {
-			lowered.add(t, left)
+		if left := recovery.ExpectedISR(s, p); left > 0 && left < p.MinISR() {
+			lowered.Add(t, left)
 		}
-		fetches := func(broker int32) bool { return follows(s, p, broker) }
+		fetches := func(broker int32) bool { return recovery.Follows(s, p, broker) }
 		unobserved = unobserved || p.MaxLagUnmetAfter(health.Event{}, fetches)
 	}
 
-	pl.site.MinISR = append(pl.site.MinISR, sortedValues(lowered)...)
+	pl.site.MinISR = append(pl.site.MinISR, lowered.Sorted()...)
 	if !unobserved || s.Observers.Of(t.Name).MaxLag.Value == 0 {
 		return nil
 	}
@@ -254,7 +240,7 @@ func (pl *planner) relax(s *kafka.Snapshot, t *kafka.Topic) error {
 	key := kafka.SettingMaxLag.Key(scope)
 	if !lo.HasKey(pl.site.Config, key) {
 		pl.site.Config[key] = new("-1")
-		pl.site.MaxLag = append(pl.site.MaxLag, newConfigOverride(s, key, pl.site.Config[key]))
+		pl.site.MaxLag = append(pl.site.MaxLag, state.NewConfigOverride(s, key, pl.site.Config[key]))
 	}
 	return nil
 }
@@ -266,38 +252,18 @@ func (st Site) moves(topic string) bool {
 
 func (st Site) changesAnything() bool { return len(st.Config)+len(st.MinISR) > 0 }
 
-// lowering maps each topic to the lower min.insync.replicas that a run needs.
-type lowering map[string]state.MinISR
-
-// add plans to lower the topic's min.insync.replicas to the given value, unless a lower value is already planned.
-func (l lowering) add(t *kafka.Topic, inSync int) {
-	if m, found := l[t.Name]; !found || int32(inSync) < m.Lowered {
-		l[t.Name] = state.MinISR{Topic: t.Name, Original: t.MinISR.Value, Inherited: !t.OwnMinISR, Lowered: int32(inSync)}
-	}
-}
-
-// recordMinISR adds lowered values to the state. If a topic's value was lowered before, the state keeps the original
-// from the first time.
-func recordMinISR(stored *state.State, lowered []state.MinISR) {
-	byTopic := lo.KeyBy(stored.MinISR, func(m state.MinISR) string { return m.Topic })
-	for _, m := range lowered {
-		if earlier, found := byTopic[m.Topic]; found {
-			earlier.Lowered = m.Lowered
-			earlier.Original = max(earlier.Original, m.Lowered) // the setting may have been increased since the earlier run
-			m = earlier
+// loweringFor returns the lower min.insync.replicas that a repair needs for a moment, in order to write to the given
+// partitions. It omits the topics that move to the site or still need an election, because [elect] lowers those.
+func (plan *plan) loweringFor(s *kafka.Snapshot, ids []kafka.PartitionID) []state.MinISR {
+	waiting := lo.FilterMap(plan.possible, func(e triage.Election, _ int) (string, bool) {
+		return e.Topic, s.LeaderOf(e.PartitionID) == kafka.None
+	})
+	lowered := state.Lowering{}
+	for _, id := range ids {
+		isExempt := plan.failsOverAll() || plan.site.moves(id.Topic) || slices.Contains(waiting, id.Topic)
+		if p, exists := health.Find(s, id); exists && p.State() == health.BelowMinISR && !isExempt {
+			lowered.Add(p.Topic, len(p.ISR))
 		}
-		byTopic[m.Topic] = m
 	}
-
-	stored.MinISR = sortedValues(byTopic)
-}
-
-// setMinISR sets min.insync.replicas on each topic. It never changes the cluster default, because that can prevent
-// unpatched Kafka 4.0.1 to 4.1.2 nodes from starting.
-func (r *run) setMinISR(ctx context.Context, lowered []state.MinISR) error {
-	values := map[string]kafka.Value[int32]{}
-	for _, m := range lowered {
-		values[m.Topic] = kafka.Known(m.Lowered)
-	}
-	return operate.SetMinISR(ctx, r.client, values)
+	return lowered.Sorted()
 }

@@ -1,4 +1,6 @@
-package recovery
+// Package salvage exports the records that a failover or a leader has lost, returns the diverged replicas to service,
+// and closes the recovery. Package recovery explains the terms. Begin with [salvageRun.steps].
+package salvage
 
 import (
 	"cmp"
@@ -13,6 +15,7 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/group"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/recovery/triage"
@@ -20,9 +23,9 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// SalvageOptions control [Salvage].
-type SalvageOptions struct {
-	Options
+// Options control [Run].
+type Options struct {
+	recovery.Options
 	// LogDirs are searched for the files in which brokers save records before truncating them. The log directories of the
 	// brokers on this host are searched in any case.
 	LogDirs []string
@@ -38,6 +41,25 @@ type SalvageOptions struct {
 	Rate, CopyRate int64
 }
 
+// Result is what a run has found and done.
+type Result struct {
+	recovery.Result
+	Salvaged
+}
+
+// Salvaged describes the lost records and their replicas.
+type Salvaged struct {
+	// Diverged lists the diverged replicas that the run has found.
+	Diverged []Divergence `json:"diverged,omitempty"`
+	// Copies lists the replicas that cannot be truncated in place.
+	Copies []FullCopy `json:"fullCopies,omitempty"`
+	// Report describes the recovery after the run, and Problems lists what the run has left unfinished.
+	Report   *state.Report `json:"report,omitempty"`
+	Problems []Problem     `json:"problems,omitempty"`
+	// LateRewinds lists the rewinds that are made only on request.
+	LateRewinds []LateRewind `json:"lateRewinds,omitempty"`
+}
+
 // Problem describes a partition that a run could not finish. The run continues with the other partitions.
 type Problem struct {
 	kafka.PartitionID
@@ -49,10 +71,11 @@ func newProblem(id kafka.PartitionID, err error) Problem {
 	return Problem{PartitionID: id, Message: err.Error(), err: err}
 }
 
-// salvageRun is one run of [Salvage]. Its own fields are the plan, and do not change once the steps have begun.
+// salvageRun is one run of [Run]. Its own fields are the plan, and do not change once the steps have begun.
 type salvageRun struct {
-	*run
-	options SalvageOptions
+	*recovery.Run
+	result  *Result
+	options Options
 	sources sources
 	// unblocking lists the lowered values of min.insync.replicas that are needed while replicas are copied.
 	unblocking  []state.MinISR
@@ -61,13 +84,13 @@ type salvageRun struct {
 	lostUntil state.Offsets
 }
 
-// Salvage exports the lost records that are accessible from this machine, and repairs replicas, consumer groups and
+// Run exports the lost records that are accessible from this machine, and repairs replicas, consumer groups and
 // transactions. It does not write the records to a topic. The snapshot must come from [kafka.Client.Inspect].
 //
-// The result is valid even with an error. It is not an error if the recovery stays open (see [Result.Recovery]),
+// The result is valid even with an error. It is not an error if the recovery stays open (see [recovery.Result.Recovery]),
 // unless there are saved files, and the run could read no lost records.
-func Salvage(
-	ctx context.Context, client *kafka.Client, snapshot *kafka.Snapshot, o SalvageOptions, operator Operator,
+func Run(
+	ctx context.Context, client *kafka.Client, snapshot *kafka.Snapshot, o Options, operator recovery.Operator,
 ) (result Result, err error) {
 	if o.SkipExport && !o.WriteOff {
 		return result, errkind.Invalid.Errorf("--skip-export discards the lost records, so it needs --write-off")
@@ -76,13 +99,13 @@ func Salvage(
 		return result, errkind.Invalid.Errorf("group %q is given to both --rewind-group and --skip-group", both[0])
 	}
 
-	r, err := newRun(ctx, client, snapshot, o.Options, operator, &result)
+	r, err := recovery.Open(ctx, client, snapshot, o.Options, operator, &result.Result)
 	if err != nil {
 		return result, err
 	}
 
-	s := &salvageRun{run: r, options: o}
-	if err := s.checkNotInterrupted(); err != nil {
+	s := &salvageRun{Run: r, result: &result, options: o}
+	if err := s.checkNoElectionDue(); err != nil {
 		return result, err
 	}
 	if s.sources, err = s.findSources(ctx); err != nil {
@@ -95,9 +118,9 @@ func Salvage(
 		return result, err
 	}
 
-	open, _ := state.Assess(s.snapshot) // cannot fail, because newRun has read the same state
+	open, _ := state.Assess(s.Snapshot) // cannot fail, because Open has read the same state
 	if open == nil && s.sources.isEmpty() {
-		s.operator.Notify(NothingToSalvage{})
+		s.Operator.Notify(NothingToSalvage{})
 		return result, s.sources.uncompared
 	}
 
@@ -106,9 +129,8 @@ func Salvage(
 		return result, err
 	}
 
-	s.state.Phase = state.Salvaging
-	err = s.approve(ctx, Proposal{Salvage: plan, Undo: s.plannedUndo()},
-		operate.Plan{Question: plan.question(), Steps: s.steps(plan.Groups.names)})
+	s.State.Phase = state.Salvaging
+	err = s.Approve(ctx, plan, operate.Plan{Question: plan.question(), Steps: s.steps(plan.Groups.names)})
 	if s.DryRun {
 		result.Groups = plan.Groups.Changes
 		s.adviseAfterDryRun(plan.Records.Outstanding)
@@ -129,7 +151,7 @@ func (s *salvageRun) steps(groups []string) []operate.Step {
 		untruncated []Problem
 	)
 
-	plan.Add("check for an interrupted run", s.undoInterrupted)
+	plan.Add("check for an interrupted run", s.Store.TakeOver)
 	plan.Add("export and verify lost records", func(ctx context.Context) (err error) {
 		exports, err = s.export(ctx)
 		return err
@@ -157,7 +179,7 @@ func (s *salvageRun) steps(groups []string) []operate.Step {
 		// their records, mark those files as exported, so that they do not keep the recovery open.
 		s.settle(exports)
 		s.result.Problems = firstProblems(exports.problems, untruncated)
-		s.result.Report, s.result.Recovery, err = s.finish(ctx, s.result.Problems)
+		s.result.Report, err = s.finish(ctx, s.result.Problems)
 		return err
 	})
 	return plan.Steps
@@ -165,39 +187,45 @@ func (s *salvageRun) steps(groups []string) []operate.Step {
 
 // refresh replaces the run's snapshot with a current one.
 func (s *salvageRun) refresh(ctx context.Context) error {
-	snapshot, err := s.client.Inspect(ctx)
+	snapshot, err := s.Client.Inspect(ctx)
 	if err == nil {
-		s.use(snapshot)
+		s.Use(snapshot)
 	}
 	return err
 }
 
-// checkNotInterrupted refuses while an interrupted failover still has leaders to elect. Once all are elected, the
-// salvage can finish the failover's remaining work.
-func (s *salvageRun) checkNotInterrupted() error {
-	// After a quorum recovery, refuse a write-off while leaders can still be elected. The write-off could close the
-	// recovery, which clears QuorumRecovered. A later election would then assume that the old leaders have stopped when
-	// their leases expire, although the old controllers may still renew those leases.
+// checkNoElectionDue refuses while an election must come first. Once all leaders are elected, the salvage can finish the
+// remaining work of an interrupted failover.
+func (s *salvageRun) checkNoElectionDue() error {
+	// A write-off could close the recovery, and so forget that the quorum was recovered. A later election would then trust
+	// the old leaders' leases, although the old controllers may still renew them.
 	electable := func(e triage.Election) bool { return e.Leader != kafka.None }
-	if s.state.QuorumRecovered && s.options.WriteOff && slices.ContainsFunc(triage.PlanElections(s.snapshot), electable) {
+	if s.State.QuorumRecovered && s.options.WriteOff && slices.ContainsFunc(triage.PlanElections(s.Snapshot), electable) {
 		return advice.Refusef("the quorum was recovered, and partitions have no leader yet; first follow the steps in %s",
 			advice.Step{Kind: advice.Status})
 	}
-	if s.state.Running == nil {
-		return nil
-	}
-	if len(s.state.Rewinds.Held) > 0 && s.state.Outstanding(s.snapshot, s.store.Settled).DueElection(s.snapshot) != nil {
-		return advice.Refusef("an earlier command still holds clients for its repairs; resume it with %s",
-			s.state.Running.Step())
-	}
-	if s.options.WriteOff && !s.failoverHasCandidates(s.snapshot) {
+
+	failover := s.State.Running
+	if failover == nil {
 		return nil
 	}
 
-	for p := range health.Partitions(s.snapshot) {
-		if _, truncated := s.state.TruncationOffsets.Get(p.PartitionID()); truncated && !p.HasLeader() {
+	// Only the failover can rewind groups under its hold. The salvage would end the hold, and make those rewinds late.
+	canResume := s.State.Outstanding(s.Snapshot, s.Store.Settled).DueElection(s.Snapshot) != nil
+	if canResume && len(s.State.Rewinds.Held) > 0 {
+		return advice.Refusef("an earlier command still holds clients for its repairs; resume it with %s", failover.Step())
+	}
+
+	// A write-off may abandon a planned election, but only if no replica in the failover's site could win it.
+	for p := range health.Partitions(s.Snapshot) {
+		_, isPlanned := s.State.TruncationOffsets.Get(p.PartitionID())
+		canWin := func(b int32) bool {
+			return !p.IsOffline(b) && slices.Contains(failover.Racks, s.Snapshot.Broker(b).Rack)
+		}
+		isAbandoned := s.options.WriteOff && !slices.ContainsFunc(p.Replicas, canWin)
+		if isPlanned && !p.HasLeader() && !isAbandoned {
 			return advice.Refusef("an earlier command has not finished, and %s has no leader; resume it with %s",
-				p.Name(), s.state.Running.Step())
+				p.Name(), failover.Step())
 		}
 	}
 	return nil
@@ -215,33 +243,33 @@ func firstProblems(ofSteps ...[]Problem) []Problem {
 
 // finish stops waiting for the brokers that have returned and need no further export or repair. It closes the recovery
 // if no work remains.
-func (s *salvageRun) finish(ctx context.Context, problems []Problem) (*state.Report, *state.Outstanding, error) {
-	s.store.Settled.Prune(s.snapshot)
+func (s *salvageRun) finish(ctx context.Context, problems []Problem) (*state.Report, error) {
+	s.Store.Settled.Prune(s.Snapshot)
 
-	open := s.state.Outstanding(s.snapshot, s.store.Settled)
-	s.state.WrittenOff = open.WrittenOff
+	open := s.State.Outstanding(s.Snapshot, s.Store.Settled)
+	s.State.WrittenOff = open.WrittenOff
 	needed := slices.Concat(open.Awaited, open.SavingBrokers(), open.Stale)
-	for _, p := range s.snapshot.Partitions() {
+	for _, p := range s.Snapshot.Partitions() {
 		for _, log := range p.Logs {
 			if log.Diverged {
 				needed = append(needed, log.Broker)
 			}
 		}
 	}
-	s.state.Brokers = sortedSet(lo.Intersect(s.state.Brokers, needed))
+	s.State.Brokers = lo.Filter(s.State.Brokers, func(b int32, _ int) bool { return slices.Contains(needed, b) })
 
-	report := s.store.Findings.Report(s.snapshot, s.state, s.store.Settled)
+	report := s.Store.Findings.Report(s.Snapshot, s.State, s.Store.Settled)
 	report.Phase = state.Waiting
 	if open.Finished() {
 		report.Phase = state.Finished
 	}
-	s.operator.Notify(Reported{Report: report, Problems: problems})
+	s.Operator.Notify(Reported{Report: report, Problems: problems})
 
-	open, err := s.conclude(ctx)
+	err := s.Conclude(ctx)
 	if err == nil {
-		s.adviseAfterSalvage(open, problems)
+		s.adviseAfterSalvage(s.result.Recovery, problems)
 	}
-	return report, open, err
+	return report, err
 }
 
 // unfinishedError describes the first partition or group that the run has failed on. It returns nil if there is none.

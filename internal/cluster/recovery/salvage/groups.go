@@ -1,4 +1,4 @@
-package recovery
+package salvage
 
 import (
 	"context"
@@ -35,17 +35,17 @@ type LateRewind struct {
 // requireRewinds schedules a rewind for the lost records that consumers could have read, unless an election has done
 // so.
 func (s *salvageRun) requireRewinds(ctx context.Context) {
-	cleanSince := sync.OnceValue(func() map[kafka.PartitionID]int32 { return s.client.CleanSince(ctx, s.snapshot) })
+	cleanSince := sync.OnceValue(func() map[kafka.PartitionID]int32 { return s.Client.CleanSince(ctx, s.Snapshot) })
 	for _, tail := range s.unexplainedTails() {
-		t := s.snapshot.Topic(tail.Topic)
-		from := s.clampToLogStart(tail.PartitionID, tail.From)
-		byElection := s.state.Failovers.Explains(t, tail.Partition, tail.Epoch, tail.From)
+		t := s.Snapshot.Topic(tail.Topic)
+		from := max(tail.From, s.Snapshot.LeaderLog(tail.PartitionID).Start.Value)
+		byElection := s.State.Failovers.Explains(t, tail.Partition, tail.Epoch, tail.From)
 		if textutil.IsInternal(t.Name) || byElection || from >= tail.Until {
 			continue
 		}
 		// Clean elections drop only records above the high watermark, which no consumer has seen.
-		if epoch, known := cleanSince()[tail.PartitionID]; !known || tail.Epoch < epoch || s.state.QuorumRecovered {
-			s.state.RequireRewind(tail.PartitionID, from)
+		if epoch, known := cleanSince()[tail.PartitionID]; !known || tail.Epoch < epoch || s.State.QuorumRecovered {
+			s.State.RequireRewind(tail.PartitionID, from)
 		}
 	}
 }
@@ -55,8 +55,8 @@ func (s *salvageRun) requireRewinds(ctx context.Context) {
 // records.
 func (s *salvageRun) readLostCommits(ctx context.Context) (group.Commits, error) {
 	toStart := map[kafka.PartitionID]bool{}
-	for id, offset := range s.state.Rewinds.Late.All() {
-		if offset <= leaderLog(s.snapshot, id).Start.Value {
+	for id, offset := range s.State.Rewinds.Late.All() {
+		if offset <= s.Snapshot.LeaderLog(id).Start.Value {
 			toStart[id] = true
 		}
 	}
@@ -72,7 +72,7 @@ func (s *salvageRun) readLostCommits(ctx context.Context) (group.Commits, error)
 	defer os.RemoveAll(dir)
 	ranges := lo.Filter(s.sources.ranges, func(r export.Range, _ int) bool { return r.Topic == group.OffsetsTopic })
 	files := lo.Filter(s.sources.files, func(f export.SavedFile, _ int) bool { return f.Topic == group.OffsetsTopic })
-	fromBrokers, _ := export.FromBrokers(ctx, s.client, s.snapshot, ranges, dir)
+	fromBrokers, _ := export.FromBrokers(ctx, s.Client, s.Snapshot, ranges, dir)
 	fromFiles, _ := export.FromFiles(ctx, files, dir)
 
 	commits := group.Commits{}
@@ -81,17 +81,19 @@ func (s *salvageRun) readLostCommits(ctx context.Context) (group.Commits, error)
 	return lo.PickBy(commits, func(key group.Key, _ group.Commit) bool { return toStart[key.PartitionID] }), err
 }
 
-// planRewinds returns the groups that may be rewound now. It lists in [Result.LateRewinds] those that need the
+// planRewinds returns the groups that may be rewound now. It lists in [Salvaged.LateRewinds] those that need the
 // operator's consent.
 func (s *salvageRun) planRewinds(ctx context.Context) (repair group.Repair, allowed []group.Group, err error) {
-	rewinds := &s.state.Rewinds
+	rewinds := &s.State.Rewinds
 	rewinds.Undecided, s.result.LateRewinds = nil, nil
 	if len(rewinds.Late) == 0 {
 		return repair, nil, nil
 	}
 
-	repair, groups, err := s.planGroups(ctx, rewinds.Late, s.lostCommits, slices.Concat(s.SkipGroups, rewinds.Done))
-	logged := sync.OnceValues(func() (group.Commits, error) { return s.readCommits(ctx, s.leaderOf) })
+	repair = group.Repair{Coordinators: group.NewCoordinators(s.Client, s.Snapshot), To: rewinds.Late.Get}
+	repair.Lost = s.lostCommits
+	groups, err := repair.Plan(ctx, slices.Concat(s.SkipGroups, rewinds.Done))
+	logged := sync.OnceValues(func() (group.Commits, error) { return group.ReadCommits(ctx, s.Search(s.Snapshot.LeaderOf)) })
 	hasConsumed := func(c group.Change) bool {
 		commits, err := logged()
 		return c.To < c.From.Value && (err != nil || s.mayHaveConsumed(ctx, c, commits[c.Key]))
@@ -104,6 +106,7 @@ func (s *salvageRun) planRewinds(ctx context.Context) (repair group.Repair, allo
 			s.result.LateRewinds = append(s.result.LateRewinds, s.describeRewinds(g, requested)...)
 		}
 		g.OnlyIfIdle = !requested
+		g.Subscribed = g.Subscribed && g.NeedsRepair() // leave the other groups' commits alone
 		if isLate && !requested {
 			rewinds.Undecided = append(rewinds.Undecided, g.Name)
 		} else {
@@ -117,13 +120,13 @@ func (s *salvageRun) planRewinds(ctx context.Context) (repair group.Repair, allo
 // log, or older than the first new record.
 func (s *salvageRun) mayHaveConsumed(ctx context.Context, c group.Change, commit group.Commit) (consumed bool) {
 	// The snapshot is older than the commit, so ask the leader where its log ends now.
-	log, err := s.client.OpenLog(ctx, s.snapshot.Topic(c.Topic), c.Partition, s.leaderOf(c.PartitionID))
+	log, err := s.Client.OpenLog(ctx, s.Snapshot.Topic(c.Topic), c.Partition, s.Snapshot.LeaderOf(c.PartitionID))
 	if err != nil || c.From.Value > log.End {
 		return err != nil
 	}
 	err = log.Read(ctx, c.To, log.End, func(b recordbatch.Batch) error {
 		written := b.Header.FirstTimestamp // set by the producer, and so possibly wrong
-		isOlder := commit.Time < written && written <= s.snapshot.BrokerTime().UnixMilli()
+		isOlder := commit.Time < written && written <= s.Snapshot.BrokerTime().UnixMilli()
 		consumed = !isOlder || commit.LeaderEpoch >= b.Header.PartitionLeaderEpoch
 		return kafka.ErrStopReading
 	})
@@ -132,9 +135,9 @@ func (s *salvageRun) mayHaveConsumed(ctx context.Context, c group.Change, commit
 
 func (s *salvageRun) describeRewinds(g group.Group, requested bool) []LateRewind {
 	return lo.Map(slices.SortedFunc(maps.Keys(g.Affected), group.Key.Compare), func(key group.Key, _ int) LateRewind {
-		from, _ := s.state.Rewinds.Late.Get(key.PartitionID)
+		from, _ := s.State.Rewinds.Late.Get(key.PartitionID)
 		until, found := s.lostUntil.Get(key.PartitionID)
-		log := leaderLog(s.snapshot, key.PartitionID)
+		log := s.Snapshot.LeaderLog(key.PartitionID)
 		return LateRewind{
 			Key:          key,
 			SkippedFrom:  from,
@@ -147,7 +150,7 @@ func (s *salvageRun) describeRewinds(g group.Group, requested bool) []LateRewind
 
 // repairGroups rewinds the groups that the plan has shown, provided that this is still allowed.
 func (s *salvageRun) repairGroups(ctx context.Context, shown []string) error {
-	rewinds := &s.state.Rewinds
+	rewinds := &s.State.Rewinds
 	repair, groups, err := s.planRewinds(ctx)
 	if err != nil || len(rewinds.Late) == 0 {
 		return err
@@ -155,19 +158,16 @@ func (s *salvageRun) repairGroups(ctx context.Context, shown []string) error {
 	unplanned, groups := lo.FilterReject(groups, func(g group.Group, _ int) bool {
 		return g.NeedsRepair() && !slices.Contains(shown, g.Name)
 	})
-	if err := s.holdGroups(ctx, groups); err != nil {
-		return err
-	}
-	outcome, err := s.rewindGroups(ctx, repair, groups)
+	outcome, err := s.Rewind(ctx, repair, groups)
 	if err != nil {
 		return err
 	}
 
-	rewinds.Done = lo.Union(rewinds.Done, outcome.done, s.SkipGroups)
+	rewinds.Done = lo.Union(rewinds.Done, outcome.Done, s.SkipGroups)
 	if outcome.IsComplete() && len(unplanned)+len(rewinds.Undecided) == 0 {
 		*rewinds = state.Rewinds{}
 	}
 	// Store the progress even after an interruption, so that the next run does not ask for the same rewinds again.
-	delete(s.store.Hold, kafka.HeldGroups)
-	return s.store.Save(context.WithoutCancel(ctx))
+	s.Store.EditHold(func(h kafka.Hold) { delete(h, kafka.HeldGroups) })
+	return s.Store.Save(context.WithoutCancel(ctx))
 }

@@ -1,4 +1,4 @@
-package recovery
+package salvage
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/cluster/safety"
@@ -33,20 +34,20 @@ type FullCopy struct {
 func (s *salvageRun) planRebuild(diverged []triage.DivergedReplica) (inPlace, copied []triage.DivergedReplica) {
 	exportable := lo.Filter(diverged, func(d triage.DivergedReplica, _ int) bool { return d.Observer.Common.Known })
 
-	replicas := triage.WithIncomplete(s.snapshot, s.Selection, exportable)
-	for _, stale := range s.state.StaleReplicas(s.snapshot) {
-		p, _ := health.Find(s.snapshot, stale.PartitionID)
+	replicas := triage.WithIncomplete(s.Snapshot, s.Selection, exportable)
+	for _, stale := range s.State.StaleReplicas(s.Snapshot) {
+		p, _ := health.Find(s.Snapshot, stale.PartitionID)
 		if s.Selection.Selects(p) && p.Replica(stale.Broker).Condition.Redundant() {
 			replicas = append(replicas, triage.NewDivergedReplica(p, stale.Broker))
 		}
 	}
 
-	needsNoCopy := func(d triage.DivergedReplica, _ int) bool { return d.CopyReason(s.snapshot, s.state.Began) == "" }
+	needsNoCopy := func(d triage.DivergedReplica, _ int) bool { return d.CopyReason(s.Snapshot, s.State.Began) == "" }
 	return lo.FilterReject(lo.UniqBy(replicas, replicaOf), needsNoCopy)
 }
 
 func (s *salvageRun) fullCopy(d triage.DivergedReplica, _ int) FullCopy {
-	return FullCopy{PartitionID: d.PartitionID, Broker: d.Observer.Broker, Reason: d.CopyReason(s.snapshot, s.state.Began)}
+	return FullCopy{PartitionID: d.PartitionID, Broker: d.Observer.Broker, Reason: d.CopyReason(s.Snapshot, s.State.Began)}
 }
 
 func replicaOf(d triage.DivergedReplica) state.Replica {
@@ -75,23 +76,23 @@ func (s *salvageRun) truncate(
 }
 
 func (s *salvageRun) blocksWrites(d triage.DivergedReplica) bool {
-	p, _ := health.Find(s.snapshot, d.PartitionID)
+	p, _ := health.Find(s.Snapshot, d.PartitionID)
 	neededInISR := p.State() == health.BelowMinISR && p.HasTooFewFullReplicas()
 	return neededInISR || p.RefusedBy == kafka.SettingMaxLag || p.ExceedsMaxLagAfter(health.Event{})
 }
 
 func (s *salvageRun) mover(replicas []triage.DivergedReplica, rate int64) (*operate.Mover, []operate.Move) {
 	existing := lo.Filter(replicas, func(d triage.DivergedReplica, _ int) bool {
-		return s.snapshot.Partition(d.Topic, d.Partition) != nil
+		return s.Snapshot.Partition(d.Topic, d.Partition) != nil
 	})
-	planned := triage.PlanCatchUp(s.snapshot, existing)
+	planned := triage.PlanCatchUp(s.Snapshot, existing)
 
 	return &operate.Mover{
-		Client:   s.client,
-		Before:   s.snapshot,
+		Client:   s.Client,
+		Before:   s.Snapshot,
 		Topics:   planned.Topics,
 		Rate:     rate,
-		Progress: func(p operate.Progress) { s.operator.Notify(Copying{Progress: p}) },
+		Progress: func(p operate.Progress) { s.Operator.Notify(Copying{Progress: p}) },
 	}, planned.Moves
 }
 
@@ -148,7 +149,7 @@ func (s *salvageRun) copyReplicas(ctx context.Context, exports *exportResult) er
 		}
 	}
 
-	s.state.Copies.Running = nil
+	s.State.Copies.Running = nil
 	return nil
 }
 
@@ -158,20 +159,20 @@ func (s *salvageRun) copyReplicas(ctx context.Context, exports *exportResult) er
 // min.insync.replicas, Kafka does not wait for observers.
 func (s *salvageRun) planUnblocking() []state.MinISR {
 	diverged := map[kafka.PartitionID][]int32{}
-	lowered := lowering{}
+	lowered := state.Lowering{}
 	for _, d := range s.sources.copied {
 		if d.Observer.Diverged {
 			diverged[d.PartitionID] = append(diverged[d.PartitionID], d.Observer.Broker)
 		}
 
-		p, _ := health.Find(s.snapshot, d.PartitionID)
+		p, _ := health.Find(s.Snapshot, d.PartitionID)
 		removesFull := !lo.EveryBy(diverged[d.PartitionID], p.IsObserver)
 		hasTooFew := p.HasTooFewFullReplicas() || removesFull && p.FullInSync() < p.MinISR()
 		if len(diverged[d.PartitionID]) > 1 && hasTooFew {
-			lowered.add(p.Topic, max(1, p.FullInSync()))
+			lowered.Add(p.Topic, max(1, p.FullInSync()))
 		}
 	}
-	return sortedValues(lowered)
+	return lowered.Sorted()
 }
 
 // unblockCopies lowers min.insync.replicas as planned. [salvageRun.restoreSettings] restores it later.
@@ -183,18 +184,18 @@ func (s *salvageRun) unblockCopies(ctx context.Context, queue []triage.DivergedR
 		return nil
 	}
 
-	recordMinISR(s.state, lowered)
-	if err := s.store.Save(ctx); err != nil {
+	s.State.RecordMinISR(lowered)
+	if err := s.Store.Save(ctx); err != nil {
 		return err
 	}
-	return s.setMinISR(ctx, lowered)
+	return state.LowerMinISR(ctx, s.Client, lowered)
 }
 
 // awaitInterruptedCopies waits for the copies that an earlier run has begun, and removes their throttle.
 func (s *salvageRun) awaitInterruptedCopies(ctx context.Context) error {
 	var copying []triage.DivergedReplica
-	for _, r := range s.state.Copies.Running {
-		p, exists := health.Find(s.snapshot, r.PartitionID)
+	for _, r := range s.State.Copies.Running {
+		p, exists := health.Find(s.Snapshot, r.PartitionID)
 		isAssigned := exists && slices.Contains(p.Replicas, r.Broker)
 		if isAssigned && p.HasLeader() && p.Replica(r.Broker).Condition != health.Offline {
 			copying = append(copying, triage.NewDivergedReplica(p, r.Broker))
@@ -221,7 +222,7 @@ func (s *salvageRun) nextRound(queue []triage.DivergedReplica) (round, later []t
 
 		// Kafka would not complete a removal while a diverged full replica remains, so those are removed together.
 		first, rest := lo.FilterReject(replicas, func(d triage.DivergedReplica, _ int) bool {
-			p, exists := health.Find(s.snapshot, d.PartitionID)
+			p, exists := health.Find(s.Snapshot, d.PartitionID)
 			return exists && d.Observer.Diverged && !p.IsObserver(d.Observer.Broker)
 		})
 		if len(first) == 0 {
@@ -238,7 +239,7 @@ func (s *salvageRun) nextRound(queue []triage.DivergedReplica) (round, later []t
 	}
 
 	if refusal != nil {
-		s.operator.Notify(RebuildDeferred{Reason: refusal})
+		s.Operator.Notify(RebuildDeferred{Reason: refusal})
 	}
 	return round, later
 }
@@ -251,7 +252,7 @@ func (s *salvageRun) deletable(planned []triage.DivergedReplica) (current []tria
 			return nil, err
 		}
 	}
-	_, err = triage.PlanDiscard(s.snapshot, current)
+	_, err = triage.PlanDiscard(s.Snapshot, current)
 	return current, err
 }
 
@@ -260,7 +261,7 @@ func (s *salvageRun) unchanged(planned triage.DivergedReplica) (triage.DivergedR
 	broker := planned.Observer.Broker
 	changed := fmt.Errorf("%s on broker %d has changed since the plan was made; run the command again", planned, broker)
 
-	p, exists := health.Find(s.snapshot, planned.PartitionID)
+	p, exists := health.Find(s.Snapshot, planned.PartitionID)
 	isLiveFollower := exists && p.HasLeader() && p.Leader != broker && !p.IsOffline(broker)
 	if !isLiveFollower || !slices.Contains(p.Replicas, broker) {
 		return planned, changed
@@ -280,59 +281,51 @@ func (s *salvageRun) deleteAndAdd(ctx context.Context, replicas []triage.Diverge
 		return nil
 	}
 
-	plan, err := triage.PlanDiscard(s.snapshot, replicas)
+	plan, err := triage.PlanDiscard(s.Snapshot, replicas)
 	if err != nil {
 		return err
 	}
 	// Accept the losses that the safety check finds. [salvageRun.deletable] has confirmed that these replicas contain no
 	// lost records beyond those that were exported or written off.
-	accepted, err := safety.Review(s.snapshot, plan, true)
+	accepted, err := safety.Review(s.Snapshot, plan, true)
 	if err != nil {
 		return err
 	}
 
-	overrides := newOverrides(s.snapshot, plan)
-	s.state.TemporaryOverrides.Config = append(s.state.TemporaryOverrides.Config, overrides.Config...)
-	s.state.TemporaryOverrides.Assignments = overrides.Assignments
-	s.state.Copies.Running = lo.Map(replicas, func(d triage.DivergedReplica, _ int) state.Replica { return replicaOf(d) })
-	if err := s.store.Save(ctx); err != nil {
+	s.State.TemporaryOverrides = state.NewOverrides(s.Snapshot, plan)
+	s.State.Copies.Running = lo.Map(replicas, func(d triage.DivergedReplica, _ int) state.Replica { return replicaOf(d) })
+	if err := s.Store.Save(ctx); err != nil {
 		return err
 	}
 
 	// Roll back even if the deletion fails, because the rollback is what adds the replicas to their assignments again.
 	err = s.delete(ctx, plan, accepted, replicas)
-	if err := errors.Join(err, s.rollBack(context.WithoutCancel(ctx), onlyRoles)); err != nil {
+	if err := errors.Join(err, s.Store.RollBack(context.WithoutCancel(ctx))); err != nil {
 		return err
 	}
 
-	s.operator.Notify(Rebuilding{Replicas: len(replicas)})
+	s.Operator.Notify(Rebuilding{Replicas: len(replicas)})
 	return nil
 }
 
 func (s *salvageRun) delete(
 	ctx context.Context, plan safety.Plan, accepted []safety.Loss, replicas []triage.DivergedReplica,
 ) error {
-	if err := safety.Apply(ctx, s.client, plan, accepted); err != nil {
+	if err := safety.Apply(ctx, s.Client, plan, accepted); err != nil {
 		return err
 	}
-	if err := triage.AwaitDeleted(ctx, s.client, replicas); err != nil {
+	if err := triage.AwaitDeleted(ctx, s.Client, replicas); err != nil {
 		return err
 	}
 
-	s.state.Copies.Done = lo.Union(s.state.Copies.Done, s.state.Copies.Running)
+	s.State.Copies.Done = lo.Union(s.State.Copies.Done, s.State.Copies.Running)
 	return nil
 }
 
 // restoreSettings restores the settings that a failover relaxed, except where that would stop writes. If necessary, it
 // first waits for the given replicas, which were just truncated, to catch up.
 func (s *salvageRun) restoreSettings(ctx context.Context, following []triage.DivergedReplica) error {
-	if !s.state.TemporaryOverrides.IsZero() {
-		if err := s.rollBack(ctx, everything); err != nil {
-			return err
-		}
-	}
-
-	if s.options.Rate > 0 || len(s.state.MinISR)+len(s.state.MaxLag) > 0 {
+	if s.options.Rate > 0 || len(s.State.MinISR)+len(s.State.MaxLag) > 0 {
 		if err := s.awaitCatchUp(ctx, following, s.options.Rate); err != nil {
 			return err
 		}
@@ -341,8 +334,8 @@ func (s *salvageRun) restoreSettings(ctx context.Context, following []triage.Div
 		return err
 	}
 
-	lowered := len(s.state.MinISR)
-	if err := s.restoreDurability(ctx); err != nil || len(s.state.MinISR) == lowered {
+	lowered := len(s.State.MinISR)
+	if err := s.restoreDurability(ctx); err != nil || len(s.State.MinISR) == lowered {
 		return err
 	}
 	return s.refresh(ctx) // the advice on failing back needs a snapshot with the restored values
@@ -351,40 +344,42 @@ func (s *salvageRun) restoreSettings(ctx context.Context, following []triage.Div
 // restoreDurability restores min.insync.replicas and observer.max.lag.ms.
 func (s *salvageRun) restoreDurability(ctx context.Context) error {
 	// Without this check, a setting that cannot be read would be treated as already restored.
-	if err := operate.CheckTopics(s.snapshot, nil); err != nil {
+	if err := operate.CheckTopics(s.Snapshot, nil); err != nil {
 		return err
 	}
 
-	restorable, kept := lo.FilterReject(s.state.MinISR, func(m state.MinISR, _ int) bool {
-		return m.Restorable(s.snapshot)
+	restorable, kept := lo.FilterReject(s.State.MinISR, func(m state.MinISR, _ int) bool {
+		return m.Restorable(s.Snapshot)
 	})
 
 	values := map[string]kafka.Value[int32]{}
 	for _, m := range restorable {
 		// If somebody has changed the value since it was lowered, keep their value.
-		if t := s.snapshot.Topic(m.Topic); t != nil && t.OwnMinISR && t.MinISR == kafka.Known(m.Lowered) {
-			values[m.Topic] = m.Restored(s.snapshot)
+		if t := s.Snapshot.Topic(m.Topic); t != nil && t.OwnMinISR && t.MinISR == kafka.Known(m.Lowered) {
+			values[m.Topic] = m.Restored(s.Snapshot)
 		}
 	}
 
-	limits := rollbackPlan(s.snapshot, state.TemporaryOverrides{Config: s.state.MaxLag}, false)
-	limitsAreMet := operate.CheckMaxLag(s.snapshot, s.snapshot.Observers.With(limits.Config)) == nil
+	limits := state.TemporaryOverrides{Config: s.State.MaxLag}.Undo(s.Snapshot)
+	limitsAreMet := operate.CheckMaxLag(s.Snapshot, s.Snapshot.Observers.With(limits.Config)) == nil
 	if !limitsAreMet {
 		limits = safety.Plan{}
 	}
-	if err := errors.Join(operate.SetMinISR(ctx, s.client, values), safety.Apply(ctx, s.client, limits, nil)); err != nil {
+	if err := errors.Join(operate.SetMinISR(ctx, s.Client, values), safety.Apply(ctx, s.Client, limits, nil)); err != nil {
 		return err
 	}
 
-	s.state.MinISR = kept
+	s.State.MinISR = kept
 	if limitsAreMet {
-		s.state.MaxLag = nil
+		s.State.MaxLag = nil
 	}
 	if len(values)+len(limits.Config) == 0 {
 		return nil
 	}
 
-	s.operator.Notify(SettingsRestored{Topics: len(values), MaxLag: len(limits.Config) > 0})
-	_, err := s.awaitWritable(ctx, s.snapshot, func(p health.Partition) bool { return lo.HasKey(values, p.Topic.Name) })
+	s.Operator.Notify(SettingsRestored{Topics: len(values), MaxLag: len(limits.Config) > 0})
+	_, err := recovery.AwaitWritable(ctx, s.Client, s.Operator, s.Snapshot, func(p health.Partition) bool {
+		return lo.HasKey(values, p.Topic.Name)
+	})
 	return err
 }

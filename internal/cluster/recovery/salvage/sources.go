@@ -1,4 +1,4 @@
-package recovery
+package salvage
 
 import (
 	"cmp"
@@ -62,8 +62,8 @@ func (src sources) isEmpty() bool {
 }
 
 func (s *salvageRun) findSources(ctx context.Context) (src sources, err error) {
-	src.diverged, _ = triage.DivergedReplicas(s.snapshot, s.Selection)
-	src.ranges, src.uncompared = triage.DivergedRanges(s.snapshot, s.Selection, false)
+	src.diverged, _ = triage.DivergedReplicas(s.Snapshot, s.Selection)
+	src.ranges, src.uncompared = triage.DivergedRanges(s.Snapshot, s.Selection, false)
 	src.inPlace, src.copied = s.planRebuild(src.diverged)
 
 	if src.files, err = s.findFiles(ctx); err != nil {
@@ -86,7 +86,7 @@ func (s *salvageRun) tailsOf(src sources) []state.Loss {
 	}
 
 	add := func(o export.Origin, offsets kafka.OffsetRange, epoch int32) {
-		if o.Find(s.snapshot) != nil {
+		if o.Find(s.Snapshot) != nil {
 			tails = append(tails, state.Loss{PartitionID: s.partitionOf(o), OffsetRange: offsets, Epoch: epoch})
 		}
 	}
@@ -121,8 +121,8 @@ func compare(d triage.DivergedReplica, _ int) Divergence {
 // --log-dir directories, and the log directories of brokers on this host.
 func (s *salvageRun) findFiles(ctx context.Context) ([]export.SavedFile, error) {
 	dirs := slices.Clone(s.options.LogDirs)
-	for _, broker := range s.state.Outstanding(s.snapshot, s.store.Settled).SavingBrokers() {
-		theirs, err := s.client.LogDirs(ctx, broker)
+	for _, broker := range s.State.Outstanding(s.Snapshot, s.Store.Settled).SavingBrokers() {
+		theirs, err := s.Client.LogDirs(ctx, broker)
 		if err != nil {
 			return nil, err
 		}
@@ -131,9 +131,9 @@ func (s *salvageRun) findFiles(ctx context.Context) ([]export.SavedFile, error) 
 			// A broker on another host often uses the same path, so check which broker owns the local directory.
 			cluster, owner, err := export.OwnerOf(dir)
 			if errors.Is(err, fs.ErrPermission) {
-				s.operator.Notify(Unreadable{Err: err})
+				s.Operator.Notify(Unreadable{Err: err})
 			}
-			if err == nil && cluster == s.snapshot.ClusterID && owner == broker {
+			if err == nil && cluster == s.Snapshot.ClusterID && owner == broker {
 				dirs = append(dirs, dir)
 			}
 		}
@@ -147,21 +147,21 @@ func (s *salvageRun) findFiles(ctx context.Context) ([]export.SavedFile, error) 
 
 	files, err := export.FindSaved(ctx, lo.Uniq(dirs), s.selectsOrigin)
 	for _, f := range files {
-		if f.ClusterID != "" && f.ClusterID != s.snapshot.ClusterID {
+		if f.ClusterID != "" && f.ClusterID != s.Snapshot.ClusterID {
 			return nil, errkind.Refused.Errorf("%s is from cluster %s, but this is cluster %s; check --log-dir",
-				f.Path, f.ClusterID, s.snapshot.ClusterID)
+				f.Path, f.ClusterID, s.Snapshot.ClusterID)
 		}
 	}
 
 	return slices.DeleteFunc(files, func(f export.SavedFile) bool {
-		return f.Leftover || s.store.Settled.Has(f.Broker, f.Reported())
+		return f.Leftover || s.Store.Settled.Has(f.Broker, f.Reported())
 	}), err
 }
 
 // partitionOf returns the origin's partition with the full topic name, because the names of saved files contain only
 // the start of a long topic name. If the topic was deleted, the name is returned as it is.
 func (s *salvageRun) partitionOf(o export.Origin) kafka.PartitionID {
-	if t := o.Find(s.snapshot); t != nil {
+	if t := o.Find(s.Snapshot); t != nil {
 		o.Topic = t.Name
 	}
 	return kafka.PartitionID{Topic: o.Topic, Partition: o.Partition}
@@ -176,23 +176,24 @@ func (s *salvageRun) selectsOrigin(o export.Origin) bool {
 // directories that the recovery state lists. The listed paths are untrusted, so a segment from such a directory is used
 // only if the state also lists its ID.
 func (s *salvageRun) findExports(ctx context.Context) (unreported, reported export.Export, err error) {
-	awaited := lo.Keyify(s.state.Exports.Segments())
-	known := lo.Keyify(s.state.Salvaged.Segments())
+	awaited := lo.Keyify(s.State.Exports.Segments())
+	known := lo.Keyify(s.State.Salvaged.Segments())
 	isRecorded := func(e export.Segment) bool { return lo.HasKey(awaited, e.ID()) || lo.HasKey(known, e.ID()) }
 
-	found, err := openExport(s.dir)
+	found, err := export.OpenIfAny(s.Dir)
 	if err != nil && !s.options.WriteOff {
 		return unreported, reported, err
 	}
-	found = found.Where(func(e export.Segment) bool { return isRecorded(e) || s.isNew(e) })
+	unprocessed := lo.Keyify(s.Store.Settled.Unprocessed(s.Snapshot, found).IDs())
+	found = found.Where(func(e export.Segment) bool { return isRecorded(e) || lo.HasKey(unprocessed, e.ID()) })
 
-	noted := lo.Map(slices.Concat(s.state.Exports, s.state.Salvaged), func(e state.Export, _ int) string {
+	noted := lo.Map(slices.Concat(s.State.Exports, s.State.Salvaged), func(e state.Export, _ int) string {
 		return e.Dir
 	})
 	for _, dir := range lo.Uniq(noted) {
-		other, err := openExport(dir)
+		other, err := export.OpenIfAny(dir)
 		if err != nil {
-			s.operator.Notify(ExportUnreadable{Err: err})
+			s.Operator.Notify(ExportUnreadable{Err: err})
 			continue
 		}
 
@@ -203,9 +204,9 @@ func (s *salvageRun) findExports(ctx context.Context) (unreported, reported expo
 	for _, e := range found.Segments {
 		isReported := lo.HasKey(known, e.ID()) && !lo.HasKey(awaited, e.ID())
 		switch {
-		case e.ClusterID != "" && e.ClusterID != s.snapshot.ClusterID:
+		case e.ClusterID != "" && e.ClusterID != s.Snapshot.ClusterID:
 			return unreported, reported, errkind.Refused.Errorf("%s has records of cluster %s, but this is cluster %s; "+
-				"choose another --export-dir", e.Dir(), e.ClusterID, s.snapshot.ClusterID)
+				"choose another --export-dir", e.Dir(), e.ClusterID, s.Snapshot.ClusterID)
 		case isReported && s.isIntact(ctx, e):
 			reported.Segments = append(reported.Segments, e)
 		case !isReported && s.selectsOrigin(e.Origin) && s.isIntact(ctx, e):
@@ -215,35 +216,17 @@ func (s *salvageRun) findExports(ctx context.Context) (unreported, reported expo
 	return unreported, reported, ctx.Err()
 }
 
-// isNew reports whether no earlier recovery has processed a segment, even through a copy in another directory.
-func (r *run) isNew(e export.Segment) bool { return !e.Salvaged() && !r.isSettled(e) }
-
-// isSettled reports whether a segment has the records of a saved file that an earlier run has exported or written off.
-func (r *run) isSettled(e export.Segment) bool {
-	file := export.SavedFile{Origin: e.Origin, From: e.From, Until: e.Until, Epoch: e.LastEpoch}.Reported()
-	return slices.ContainsFunc(r.snapshot.Brokers, func(b kafka.Broker) bool { return r.store.Settled.Has(b.ID, file) })
-}
-
 // reusesDir reports whether the run's directory contains segments of an earlier recovery.
 func (s *salvageRun) reusesDir() bool {
-	found, _ := openExport(s.dir) // findExports has already handled any error
-	return len(lo.Without(found.Where(export.Segment.Salvaged).IDs(), s.state.Salvaged.Segments()...)) > 0
+	found, _ := export.OpenIfAny(s.Dir) // findExports has already handled any error
+	return len(lo.Without(found.Where(export.Segment.Salvaged).IDs(), s.State.Salvaged.Segments()...)) > 0
 }
 
 // isIntact verifies a segment that an earlier run exported, and notifies the operator if it is damaged.
 func (s *salvageRun) isIntact(ctx context.Context, e export.Segment) bool {
 	err := e.Verify(ctx)
 	if err != nil && ctx.Err() == nil {
-		s.operator.Notify(ExportUnreadable{Err: err})
+		s.Operator.Notify(ExportUnreadable{Err: err})
 	}
 	return err == nil
-}
-
-// openExport is like [export.Open], but a directory without records is no error.
-func openExport(dir string) (export.Export, error) {
-	exported, err := export.Open(dir)
-	if errkind.Of(err) == errkind.Invalid {
-		return export.Export{}, nil
-	}
-	return exported, err
 }

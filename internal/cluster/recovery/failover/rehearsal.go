@@ -1,4 +1,4 @@
-package recovery
+package failover
 
 import (
 	"context"
@@ -13,11 +13,12 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/textutil"
 )
 
-// ErrNoSiteLost is wrapped by the error that [Failover] returns on a healthy cluster.
+// ErrNoSiteLost is wrapped by the error that [ToSite] returns on a healthy cluster.
 var ErrNoSiteLost = errors.New("no site is lost")
 
 // Check is one condition of a successful failover.
@@ -40,8 +41,8 @@ var AcceptableChecks = []Check{CheckQuorum, CheckFencing, CheckPermissions, Chec
 
 // RehearsalOptions control [Rehearse].
 type RehearsalOptions struct {
-	// ElectionOptions are the options of the failover. Setting Fenced is like adding [CheckFencing] to Accept.
-	ElectionOptions
+	// Options are the options of the failover. Setting Fenced is like adding [CheckFencing] to Accept.
+	Options
 	// Racks lists the racks that are assumed to survive.
 	Racks           []string
 	ControllerRacks health.ControllerRacks
@@ -96,7 +97,7 @@ func (r *Rehearsal) Blockers() []Check {
 	return lo.FilterMap(r.Findings, func(f Finding, _ int) (Check, bool) { return f.Check, !f.Passed && !f.Accepted })
 }
 
-// rehearsalRun holds the state of [Rehearse]. It also implements [Operator] for the dry run.
+// rehearsalRun holds the state of [Rehearse]. It also implements [recovery.Operator] for the dry run.
 type rehearsalRun struct {
 	Rehearsal
 	options       RehearsalOptions
@@ -106,19 +107,19 @@ type rehearsalRun struct {
 
 func (r *rehearsalRun) Runner() *operate.Runner { return &r.runner }
 
-func (r *rehearsalRun) Notify(event Event) {
+func (r *rehearsalRun) Notify(event recovery.Event) {
 	if proposal, ok := event.(Proposal); ok {
 		r.MinISR = proposal.Site.MinISR
 	}
 }
 
-// Rehearse makes a dry run of [Failover] on a copy of the snapshot in which the other racks are lost. It changes
+// Rehearse makes a dry run of [ToSite] on a copy of the snapshot in which the other racks are lost. It changes
 // nothing. The snapshot must come from [kafka.Client.Inspect]. An error means that there is no verdict.
 func Rehearse(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, o RehearsalOptions) (*Rehearsal, error) {
 	if err := operate.CheckSite(s, o.Racks, o.Selection); err != nil {
 		return nil, err
 	}
-	missing, err := client.MissingPermissions(ctx, Permissions(ctx, client, s, o.Options))
+	missing, err := client.MissingPermissions(ctx, recovery.Permissions(ctx, client, s, o.Options.Options))
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +139,7 @@ func Rehearse(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, o Re
 
 	electable, _ := r.leaderless()
 	topics := lo.Uniq(lo.Map(electable, func(p health.Partition, _ int) string { return p.Topic.Name }))
-	r.ApplicationsAtRisk = state.ApplicationsAtRisk(s, topics, listedGroups(ctx, client, s))
+	r.ApplicationsAtRisk = state.ApplicationsAtRisk(s, topics, recovery.ListGroups(ctx, client, s))
 
 	r.Tuning = slices.Concat(health.BufferWarnings(s), health.TimeoutWarnings(s))
 	r.Ready = len(r.Blockers()) == 0
@@ -161,12 +162,12 @@ func failed(format string, args ...any) Finding { return Finding{Text: fmt.Sprin
 func (r *rehearsalRun) checkPlan(ctx context.Context, client *kafka.Client) Finding {
 	// Missing fencing and missing permissions are reported by other checks. Ignore them here, so that they do not hide
 	// other problems with the plan.
-	options := r.options.ElectionOptions
+	options := r.options.Options
 	options.Fenced = true
 	options.DryRun = true
 
 	var err error
-	r.Plan, err = Failover(ctx, client, r.after, r.options.Racks, options, r)
+	r.Plan, err = ToSite(ctx, client, r.after, r.options.Racks, options, r)
 	onlyLacksPermissions := len(r.runner.MissingPermissions) > 0 // permissions are checked last, so the plan is valid
 	if err != nil && !onlyLacksPermissions {
 		return failed("the failover would refuse: %v", err)

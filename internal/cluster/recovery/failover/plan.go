@@ -1,9 +1,10 @@
-package recovery
+package failover
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -12,6 +13,8 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/group"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/recovery/triage"
@@ -21,9 +24,9 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// failoverPlan is what one run of [Elect] or [Failover] is going to do. Only a [planner] changes it.
-type failoverPlan struct {
-	options ElectionOptions
+// plan is what one run of [Elect] or [ToSite] is going to do. Only a [planner] changes it.
+type plan struct {
+	options Options
 	// before is the cluster from which the plan was made. Unlike later snapshots, it includes the replicas' logs.
 	before *kafka.Snapshot
 	// site holds the changes of a failover that remain after the elections. It is zero for [Elect].
@@ -36,7 +39,9 @@ type failoverPlan struct {
 	// keepsOrder is set for the partitions whose new order of replicas is not rolled back after the elections.
 	keepsOrder map[kafka.PartitionID]bool
 	staleness  triage.Staleness
-	// resuming is set if this run continues an interrupted run of the same kind ([Failover] or [Elect]).
+	// warnings include those of the interrupted run that this run resumes.
+	warnings state.Warnings
+	// resuming is set if this run continues an interrupted run of the same kind ([ToSite] or [Elect]).
 	resuming bool
 
 	// changes holds all planned changes to the metadata, and losses lists the records that these changes could destroy.
@@ -46,36 +51,23 @@ type failoverPlan struct {
 	overrides state.TemporaryOverrides
 }
 
-// planner makes a [failoverPlan]. It changes nothing in the cluster.
+// planner makes a [plan]. It changes nothing in the cluster.
 type planner struct {
-	*run
-	failoverPlan
+	*recovery.Run
+	plan
 }
 
-func (plan *failoverPlan) isFailover() bool { return len(plan.site.Racks) > 0 }
+func (plan *plan) isFailover() bool { return len(plan.site.Racks) > 0 }
 
-func (plan *failoverPlan) failsOverAll() bool {
+func (plan *plan) failsOverAll() bool {
 	return plan.isFailover() && len(plan.options.Selection) == 0
 }
 
-func (plan *failoverPlan) selects(p health.Partition) bool {
+func (plan *plan) selects(p health.Partition) bool {
 	if plan.isFailover() {
 		return plan.site.moves(p.Topic.Name)
 	}
 	return plan.options.Selection.Selects(p)
-}
-
-// mustBlockTruncation reports whether replicas must be prevented from truncating until the leaders are elected.
-//
-// An observer has to become a full replica before it can be elected. If an old leader returned with an empty disk at
-// that moment, the replica would follow that leader and truncate its own log. A replica truncates records only after it
-// has copied them to a file, so setting the space for such files (observer.saved.max.bytes) to 0 prevents this. The
-// setting cannot be used if a live replica has to truncate before writes can resume.
-func (plan *failoverPlan) mustBlockTruncation() bool {
-	truncates := func(l safety.Loss) bool {
-		return l.Reason == safety.Diverged && (plan.isFailover() || l.Effect == safety.Truncated)
-	}
-	return len(plan.possible) > 0 && !slices.ContainsFunc(plan.losses, truncates)
 }
 
 // chooseLeaders derives the elections and the new roles from the snapshot alone, and reports whether there is anything
@@ -89,15 +81,15 @@ func (pl *planner) chooseLeaders(racks []string) (needed bool, err error) {
 
 	// An election changes the observer list and restores it afterwards. Plan against the list that the failover will
 	// store, or the restore would undo the failover.
-	moved := *pl.snapshot
-	moved.Observers = pl.snapshot.Observers.With(pl.site.Config)
+	moved := *pl.before
+	moved.Observers = pl.before.Observers.With(pl.site.Config)
 	pl.compareLogs(&moved)
 
-	pl.resuming = pl.state.Running != nil && pl.isFailover() == (len(pl.state.Running.Racks) > 0)
+	pl.resuming = pl.State.Running != nil && pl.isFailover() == (len(pl.State.Running.Racks) > 0)
 	electsNothing := len(pl.possible) == 0 && !pl.resuming
 	if electsNothing && len(pl.blocked) > 0 {
-		if steps := triage.UnblockSteps(pl.snapshot, pl.blocked); steps != nil {
-			pl.advise(advice.Procedure{Goal: advice.Unblock, Steps: steps})
+		if steps := triage.UnblockSteps(pl.before, pl.blocked); steps != nil {
+			pl.Advise(advice.Procedure{Goal: advice.Unblock, Steps: steps})
 		}
 		return false, errkind.Refused.Errorf("no replica is electable: see the last column")
 	}
@@ -108,6 +100,7 @@ func (pl *planner) chooseLeaders(racks []string) (needed bool, err error) {
 	if err := pl.checkStaleness(); err != nil {
 		return false, err
 	}
+	pl.chooseWarnings()
 	if pl.changes, err = triage.PlanUnclean(&moved, pl.possible); err != nil {
 		return false, err
 	}
@@ -115,11 +108,11 @@ func (pl *planner) chooseLeaders(racks []string) (needed bool, err error) {
 	temporary := lo.Reject(pl.changes.Assignments, func(a kafka.Assignment, _ int) bool {
 		return pl.keepsOrder[a.PartitionID]
 	})
-	pl.overrides = newOverrides(&moved, safety.Plan{Config: pl.changes.Config, Assignments: temporary})
+	pl.overrides = state.NewOverrides(&moved, safety.Plan{Config: pl.changes.Config, Assignments: temporary})
 	pl.changes.Config = lo.Assign(pl.site.Config, pl.changes.Config)
 
-	if pl.losses, err = safety.Review(pl.snapshot, pl.changes, true); err != nil {
-		pl.operator.Notify(PlanRefused{})
+	if pl.losses, err = safety.Review(pl.before, pl.changes, true); err != nil {
+		pl.Operator.Notify(PlanRefused{})
 		return false, err
 	}
 	return true, nil
@@ -127,9 +120,9 @@ func (pl *planner) chooseLeaders(racks []string) (needed bool, err error) {
 
 // checkStaleness refuses to revert an earlier failover unless the operator has asked for that. --yes is not enough.
 func (pl *planner) checkStaleness() error {
-	pl.staleness = triage.StalenessOf(pl.snapshot, pl.possible, pl.state)
-	if pl.resuming && slices.Equal(pl.state.Running.Racks, pl.site.Racks) {
-		pl.options.Revert = pl.options.Revert || pl.state.Running.Revert
+	pl.staleness = triage.StalenessOf(pl.before, pl.possible, pl.State)
+	if pl.resuming && slices.Equal(pl.State.Running.Racks, pl.site.Racks) {
+		pl.options.Revert = pl.options.Revert || pl.State.Running.Revert
 	}
 	if len(pl.staleness.Reverted) == 0 || pl.options.Revert {
 		return nil
@@ -140,36 +133,19 @@ func (pl *planner) checkStaleness() error {
 		textutil.JoinFirst(pl.staleness.Reverted), textutil.Brokers(pl.offline()))
 }
 
-// chooseSettings adds the settings that the brokers need while they handle the elections.
-func (pl *planner) chooseSettings() error {
-	settings := kafka.ConfigUpdates{}
-	earlier, isBlocked := lo.Find(pl.state.TemporaryOverrides.Config, func(o state.ConfigOverride) bool {
-		return o.Key == kafka.SavedMaxBytesKey
-	})
-	switch {
-	case pl.mustBlockTruncation():
-		settings[kafka.SavedMaxBytesKey] = new("0")
-	case isBlocked && len(pl.possible) > 0: // unlike the interrupted run, this one needs a truncation
-		pl.changes.Config[kafka.SavedMaxBytesKey] = earlier.Original
-	}
-	maps.Copy(pl.changes.Config, settings)
-	pl.overrides.Config = append(pl.overrides.Config, newOverrides(pl.snapshot, safety.Plan{Config: settings}).Config...)
-	return pl.checkCapacity()
-}
-
 // checkCapacity refuses a failover whose state is too large to be stored in the cluster's dynamic configuration.
 func (pl *planner) checkCapacity() error {
 	record := func(stored *state.State) {
-		pl.record(stored, pl.snapshot)
-		if limit := pl.snapshot.Observers.MaxFailovers(); len(slices.Concat(lo.Values(stored.Failovers)...)) > limit {
-			pl.operator.Notify(TooManyElections{Limit: limit})
+		pl.record(stored, pl.before)
+		if limit := pl.before.Observers.MaxFailovers(); len(slices.Concat(lo.Values(stored.Failovers)...)) > limit {
+			pl.Operator.Notify(TooManyElections{Limit: limit})
 		}
 	}
 
 	hold := kafka.Hold{}
-	hold.AddPartitions(pl.snapshot, lo.Keys(pl.winners))
-	config := lo.Assign(pl.changes.Config, pl.snapshot.Observers.HoldUpdates(hold, time.Now()))
-	err := pl.store.Check(pl.snapshot, record, config, 0)
+	hold.AddPartitions(pl.before, lo.Keys(pl.winners))
+	config := lo.Assign(pl.changes.Config, pl.before.Observers.HoldUpdates(hold, time.Now()))
+	err := pl.Store.Check(pl.before, record, config, 0)
 	if _, full := errors.AsType[*kafka.CapacityError](err); !full {
 		return err
 	}
@@ -193,11 +169,11 @@ func (pl *planner) compareLogs(s *kafka.Snapshot) {
 	}
 	pl.winners = leadersOf(pl.possible)
 	if all := slices.Concat(pl.blocked, pl.possible); len(all) > 0 {
-		pl.operator.Notify(LogsCompared{Elections: all})
+		pl.Operator.Notify(LogsCompared{Elections: all})
 	}
 }
 
-func (plan *failoverPlan) elects(id kafka.PartitionID) bool { return lo.HasKey(plan.winners, id) }
+func (plan *plan) elects(id kafka.PartitionID) bool { return lo.HasKey(plan.winners, id) }
 
 func leadersOf(elections []triage.Election) map[kafka.PartitionID]int32 {
 	leaders := map[kafka.PartitionID]int32{}
@@ -208,65 +184,111 @@ func leadersOf(elections []triage.Election) map[kafka.PartitionID]int32 {
 }
 
 func (pl *planner) reportNothingToDo() error {
-	pl.operator.Notify(NothingToElect{Narrowed: len(pl.Selection) > 0, Racks: pl.site.Racks})
-	diverged, incomplete := triage.DivergedReplicas(pl.snapshot, pl.Selection)
-	if pl.state.Running != nil {
-		pl.adviseToContinue(pl.state.Running.Step())
+	pl.Operator.Notify(NothingToElect{Narrowed: len(pl.Selection) > 0, Racks: pl.site.Racks})
+	diverged, incomplete := triage.DivergedReplicas(pl.before, pl.Selection)
+	if pl.State.Running != nil {
+		pl.AdviseToContinue(pl.State.Running.Step())
 	} else if len(diverged) > 0 {
-		pl.adviseToContinue(advice.Step{Kind: advice.Status}) // it knows whether a salvage is the right step
+		pl.AdviseToContinue(advice.Step{Kind: advice.Status}) // it knows whether a salvage is the right step
 	}
 	return incomplete
 }
 
 // offline returns the offline brokers that may hold records which the new leaders lack.
-func (plan *failoverPlan) offline() []int32 {
-	brokers := lo.FlatMap(plan.possible, func(planned triage.Election, _ int) []int32 { return planned.Offline })
-	return sortedSet(brokers)
+func (plan *plan) offline() []int32 {
+	return sortedSet(lo.FlatMap(plan.possible, func(planned triage.Election, _ int) []int32 { return planned.Offline }))
 }
 
-// tiered returns the tiered topics that get a new leader, or all tiered topics if __remote_log_metadata gets one.
-func (plan *failoverPlan) tiered() []string {
-	elected := lo.KeyBy(plan.possible, func(planned triage.Election) string { return planned.Topic })
-	return lo.FilterMap(plan.before.Topics, func(t kafka.Topic, _ int) (string, bool) {
-		return t.Name, t.Tiered && (lo.HasKey(elected, t.Name) || lo.HasKey(elected, "__remote_log_metadata"))
-	})
+func sortedSet(ids []int32) []int32 { return slices.Compact(slices.Sorted(slices.Values(ids))) }
+
+// hasElected reports whether the interrupted run that this run resumes has elected any leader.
+func (pl *planner) hasElected() bool {
+	return pl.resuming && (pl.State.Running.HoldExpired || pl.State.Rewinds.Admitted || len(pl.State.Rewinds.Held) > 0)
 }
 
-func (pl *planner) proposal(undo safety.Plan) Proposal {
+func (pl *planner) proposal() Proposal {
 	p := Proposal{
-		Undo:        undo,
-		WithoutHold: pl.snapshot.BrokersWithoutHold(),
+		WithoutHold: pl.before.BrokersWithoutHold(),
 		Elections:   len(pl.possible),
 		Offline:     pl.offline(),
-		Tiered:      pl.tiered(),
 		Losses:      pl.losses,
 		Staleness:   pl.staleness,
+		ExportDir:   lo.Ternary(pl.SkipExport, "", pl.Dir),
 	}
+	elected := lo.Map(pl.possible, func(planned triage.Election, _ int) string { return planned.Topic })
+	if pl.hasElected() {
+		p.Offline = sortedSet(slices.Concat(p.Offline, pl.State.Brokers))
+		elected = append(elected, lo.Keys(pl.State.TruncationOffsets)...)
+	}
+
+	isElected := lo.Keyify(elected)
+	p.Tiered = lo.FilterMap(pl.before.Topics, func(t kafka.Topic, _ int) (string, bool) {
+		return t.Name, t.Tiered && (lo.HasKey(isElected, t.Name) || lo.HasKey(isElected, "__remote_log_metadata"))
+	})
 	p.Regains = len(p.Staleness.Reverted) == 0 && slices.ContainsFunc(pl.possible, func(planned triage.Election) bool {
-		_, hasDiverged := pl.snapshot.DivergedAt(planned.PartitionID, planned.Logs[0])
+		_, hasDiverged := pl.before.DivergedAt(planned.PartitionID, planned.Logs[0])
 		return hasDiverged
 	})
 
 	if pl.isFailover() {
 		p.Site = &pl.site
 	}
-	p.HasGroups = pl.snapshot.Topic(group.OffsetsTopic) != nil
-	p.HasTransactions = pl.snapshot.Topic(txn.StateTopic) != nil
+	p.HasGroups = pl.before.Topic(group.OffsetsTopic) != nil
+	p.HasTransactions = pl.before.Topic(txn.StateTopic) != nil
 	p.MayLowerMinISR = !pl.failsOverAll() && (p.HasTransactions || p.HasGroups)
 	return p
 }
 
-// risks returns the warnings that precede the confirmation prompt.
-func (plan *failoverPlan) risks() []string {
-	lowered := lo.KeyBy(plan.site.MinISR, func(m state.MinISR) string { return m.Topic })
-	forgotten := lo.FilterMap(plan.blocked, func(e triage.Election, _ int) (string, bool) {
-		return e.String(), lo.HasKey(lowered, e.Topic) && len(plan.before.Partition(e.Topic, e.Partition).ISR) == 0
-	})
-	if len(forgotten) == 0 {
-		return plan.staleness.Risks()
+// chooseWarnings sets the warnings that precede the confirmation prompt.
+func (pl *planner) chooseWarnings() {
+	if pl.hasElected() {
+		pl.warnings = pl.State.Running.Warnings
+		pl.staleness.Include(pl.warnings.Newest)
+		pl.staleness.Include(pl.warnings.Oldest)
 	}
-	return append(plan.staleness.Risks(), fmt.Sprintf("Lowering min.insync.replicas makes Kafka forget who may lead %s. "+
-		"When the offline brokers return, run %s.", textutil.JoinFirst(forgotten), advice.Step{Kind: advice.Elect}))
+	pl.warnings.Newest, pl.warnings.Oldest = pl.staleness.Newest, pl.staleness.Oldest
+	pl.warnings.Risks = lo.Union(pl.warnings.Risks, pl.staleness.Risks())
+
+	lowered := lo.KeyBy(pl.site.MinISR, func(m state.MinISR) string { return m.Topic })
+	forgotten := lo.FilterMap(pl.blocked, func(e triage.Election, _ int) (string, bool) {
+		return e.String(), lo.HasKey(lowered, e.Topic) && len(pl.before.Partition(e.Topic, e.Partition).ISR) == 0
+	})
+	if len(forgotten) > 0 {
+		pl.warnings.Risks = lo.Union(pl.warnings.Risks, []string{fmt.Sprintf(
+			"Lowering min.insync.replicas makes Kafka forget who may lead %s. When the offline brokers return, run %s.",
+			textutil.JoinFirst(forgotten), advice.Step{Kind: advice.Elect})})
+	}
+}
+
+// previewGroups returns the commits that the failover is going to rewind, or to which it resets a group's members.
+// Most coordinators are offline, so it has to read their logs, which takes too long for anything but a dry run.
+func (pl *planner) previewGroups(ctx context.Context) (changes []group.Change) {
+	commits, err := group.ReadCommits(ctx, pl.Search(func(id kafka.PartitionID) int32 {
+		return lo.ValueOr(pl.winners, id, pl.before.LeaderOf(id))
+	}))
+	planned, cloneErr := pl.State.Clone()
+	if err := cmp.Or(err, cloneErr); err != nil {
+		pl.Operator.Notify(GroupsUnreachable{Reason: err})
+		return nil
+	}
+
+	pl.record(planned, pl.before)
+	for key, commit := range commits {
+		if to, rewinds := planned.Rewinds.Held.Get(key.PartitionID); rewinds && !slices.Contains(pl.SkipGroups, key.Group) {
+			changes = append(changes, group.Change{Key: key, From: kafka.Known(commit.Offset), To: min(commit.Offset, to)})
+		}
+	}
+	slices.SortFunc(changes, func(a, b group.Change) int { return a.Compare(b.Key) })
+	return changes
+}
+
+// winnerLog returns the log of the planned leader of an origin's partition, or the zero value if there is none.
+func (plan *plan) winnerLog(o export.Origin) kafka.Log {
+	winner, elected := plan.winners[o.PartitionID()]
+	if !elected || o.Find(plan.before) == nil {
+		return kafka.Log{}
+	}
+	return plan.before.Partition(o.Topic, o.Partition).Log(winner)
 }
 
 // question returns the confirmation prompt for a failover or an election.
@@ -282,13 +304,21 @@ func (p Proposal) question() string {
 }
 
 // record adds the plan to the given recovery state, in memory only. It takes the leader epochs from the snapshot.
-func (plan *failoverPlan) record(stored *state.State, s *kafka.Snapshot) {
+func (plan *plan) record(stored *state.State, s *kafka.Snapshot) {
 	stored.Phase = state.Electing
+	running := lo.FromPtr(stored.Running)
 	if stored.Running == nil || plan.supersedes(stored.Running) {
-		stored.Running = &state.Command{Racks: plan.site.Racks, Selection: plan.options.Selection}
+		running.Racks, running.Selection, running.Revert = plan.site.Racks, plan.options.Selection, false
 	}
+	running.Revert = running.Revert || plan.options.Revert
+	running.Warnings = plan.warnings
+	stored.Running = &running
 
-	stored.Running.Revert = stored.Running.Revert || plan.options.Revert
+	// Consumers may have read new records since an interrupted run admitted them, so its rewinds cannot be repeated.
+	isReadByGroups := func(e triage.Election) bool { return e.Topic != txn.StateTopic }
+	if stored.Rewinds.Admitted && slices.ContainsFunc(plan.possible, isReadByGroups) {
+		stored.Rewinds.Postpone()
+	}
 
 	offline := plan.offline()
 	stored.Brokers = sortedSet(slices.Concat(stored.Brokers, offline))
@@ -296,9 +326,8 @@ func (plan *failoverPlan) record(stored *state.State, s *kafka.Snapshot) {
 		return slices.Contains(offline, r.Broker)
 	})
 
-	stored.TemporaryOverrides.Config = append(stored.TemporaryOverrides.Config, plan.overrides.Config...)
-	stored.TemporaryOverrides.Assignments = plan.overrides.Assignments
-	recordMinISR(stored, plan.site.MinISR)
+	stored.TemporaryOverrides = plan.overrides
+	stored.RecordMinISR(plan.site.MinISR)
 	stored.MaxLag = lo.UniqBy(slices.Concat(stored.MaxLag, plan.site.MaxLag), // keep the earliest original value
 		func(d state.ConfigOverride) string { return d.Key })
 
@@ -317,7 +346,7 @@ func (plan *failoverPlan) record(stored *state.State, s *kafka.Snapshot) {
 
 // recordRevertedCommits handles a group coordinator that never followed the winner of an earlier election. It brings
 // back the commits from before that failover, so the partitions that keep their leaders need their rewinds again.
-func (plan *failoverPlan) recordRevertedCommits(stored *state.State, s *kafka.Snapshot) {
+func (plan *plan) recordRevertedCommits(stored *state.State, s *kafka.Snapshot) {
 	reverts := slices.ContainsFunc(plan.possible, func(e triage.Election) bool {
 		epoch, planned := stored.Epochs.Get(e.PartitionID)
 		elected := planned && s.Partition(e.Topic, e.Partition).HadLeaderSince(int32(epoch))
@@ -349,14 +378,14 @@ func (plan *failoverPlan) recordRevertedCommits(stored *state.State, s *kafka.Sn
 	}
 }
 
-func (plan *failoverPlan) electsGroupCoordinator() bool {
+func (plan *plan) electsGroupCoordinator() bool {
 	return slices.ContainsFunc(plan.possible, func(e triage.Election) bool { return e.Topic == group.OffsetsTopic })
 }
 
 // recordDivergence handles a winner that had diverged from the old leader, to whose records the groups' commits refer.
 // If the old leaders had lost their disks, the election of the group coordinators restores the earlier commits instead,
 // and those match the winner's log.
-func (plan *failoverPlan) recordDivergence(stored *state.State, id kafka.PartitionID, from int64) {
+func (plan *plan) recordDivergence(stored *state.State, id kafka.PartitionID, from int64) {
 	stored.Resume.Lower(id, from)
 	stored.Regained = stored.Regained || !plan.isFailover()
 	if from > 0 || !plan.electsGroupCoordinator() {

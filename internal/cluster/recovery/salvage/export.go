@@ -1,4 +1,4 @@
-package recovery
+package salvage
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/recovery/triage"
@@ -36,11 +37,11 @@ func (s *salvageRun) export(ctx context.Context) (*exportResult, error) {
 		return exports, nil
 	}
 
-	exported, err := export.FromBrokers(ctx, s.client, s.snapshot, s.sources.ranges, s.dir)
+	exported, err := export.FromBrokers(ctx, s.Client, s.Snapshot, s.sources.ranges, s.Dir)
 	if err := s.addExport(exports, exported, err); err != nil {
 		return nil, err
 	}
-	exported, err = export.FromFiles(ctx, s.sources.files, s.dir)
+	exported, err = export.FromFiles(ctx, s.sources.files, s.Dir)
 	if err := s.addExport(exports, exported, err); err != nil {
 		return nil, err
 	}
@@ -52,7 +53,7 @@ func (s *salvageRun) export(ctx context.Context) (*exportResult, error) {
 	}
 
 	if len(exports.unexported) > 0 || len(exports.fresh.Segments) > len(s.sources.unreported.Segments) {
-		s.operator.Notify(Exported{Dir: s.dir, Failed: len(exports.unexported)})
+		s.Operator.Notify(recovery.Exported{Dir: s.Dir, Failed: len(exports.unexported)})
 	}
 	return exports, nil
 }
@@ -82,7 +83,7 @@ func (s *salvageRun) failExport(exports *exportResult, origin export.Origin, err
 	}
 
 	writeOff := advice.Step{Kind: advice.WriteOff}
-	if origin.Find(s.snapshot) != nil {
+	if origin.Find(s.Snapshot) != nil {
 		writeOff.Targets.Partitions = []string{id.Topic}
 	}
 	err = advice.Errorf("%w. If that cannot be repaired, %s discards the records that are not exported", err, writeOff)
@@ -97,18 +98,18 @@ func (s *salvageRun) mayDrop(exports *exportResult, id kafka.PartitionID) bool {
 // recordLoss stores the location of the export, and the offsets and epochs of the lost records. It must run before the
 // replicas truncate their tails, because the offsets and epochs cannot be determined afterwards.
 func (s *salvageRun) recordLoss(ctx context.Context, exports *exportResult) error {
-	s.state.UpdateResumeOffsets(s.snapshot, s.store.Settled)
+	s.State.UpdateResumeOffsets(s.Snapshot, s.Store.Settled)
 	s.recordTruncations()
-	if err := s.state.Exports.Remember(exports.fresh); err != nil {
+	if err := s.State.Exports.Remember(exports.fresh); err != nil {
 		return err
 	}
 
-	s.store.Findings.WrittenOff = s.store.Findings.WrittenOff || s.options.WriteOff
+	s.Store.Findings.WrittenOff = s.Store.Findings.WrittenOff || s.options.WriteOff
 	s.settle(exports)
 	if s.writesOffBrokers() {
 		s.writeOffBrokers(exports)
 	}
-	return s.store.Save(ctx)
+	return s.Store.Save(ctx)
 }
 
 // recordTruncations adds losses that no failover caused to the recovery state, such as when a leader has lost its disk.
@@ -118,15 +119,15 @@ func (s *salvageRun) recordTruncations() {
 	for _, tail := range s.unexplainedTails() {
 		firstLost.Lower(tail.PartitionID, tail.From)
 		truncatedAt, _ := firstLost.Get(tail.PartitionID)
-		s.state.TruncationOffsets.Set(tail.PartitionID, truncatedAt)
-		s.state.Epochs.Raise(tail.PartitionID, int64(tail.Epoch))
-		s.state.Transactions.MayHang = true
+		s.State.TruncationOffsets.Set(tail.PartitionID, truncatedAt)
+		s.State.Epochs.Raise(tail.PartitionID, int64(tail.Epoch))
+		s.State.Transactions.MayHang = true
 	}
 }
 
 // unexplainedTails returns the tails whose cause, such as a failover, is not recorded in the recovery state yet.
 func (s *salvageRun) unexplainedTails() []state.Loss {
-	return lo.Reject(s.sources.tails, func(tail state.Loss, _ int) bool { return s.state.Explains(tail) })
+	return lo.Reject(s.sources.tails, func(tail state.Loss, _ int) bool { return s.State.Explains(tail) })
 }
 
 // settle marks the saved files that are exported or written off, so that they no longer keep the recovery open.
@@ -136,20 +137,20 @@ func (s *salvageRun) settle(exports *exportResult) {
 			continue
 		}
 		// A file with the same name on another broker contains the same records, so mark it for every broker.
-		for broker := range s.snapshot.States {
-			s.store.Settled.Add(broker, f.Reported())
+		for broker := range s.Snapshot.States {
+			s.Store.Settled.Add(broker, f.Reported())
 		}
 	}
 
 	diverged := lo.GroupBy(s.sources.diverged, func(d triage.DivergedReplica) kafka.PartitionID { return d.PartitionID })
 	segments := lo.GroupBy(s.sources.unreported.Segments, func(e export.Segment) string { return e.Key() })
-	for broker, reported := range s.snapshot.States {
+	for broker, reported := range s.Snapshot.States {
 		for _, f := range reported.Saved {
-			origin := export.Origin{Topic: f.Topic, TopicID: f.TopicID, Partition: f.Partition}
+			origin := export.OriginOf(f)
 			id := s.partitionOf(origin)
 
 			// A saved file also counts as exported if its records were read from a diverged replica's log.
-			isExported := origin.Find(s.snapshot) != nil && !exports.unexported[id] &&
+			isExported := origin.Find(s.Snapshot) != nil && !exports.unexported[id] &&
 				slices.ContainsFunc(diverged[id], func(d triage.DivergedReplica) bool { return hasAll(d, f) })
 
 			// The same goes for a former leader whose log was exported before it truncated.
@@ -158,7 +159,7 @@ func (s *salvageRun) settle(exports *exportResult) {
 			})
 
 			if isExported || s.options.WriteOff && s.selectsOrigin(origin) {
-				s.store.Settled.Add(broker, f)
+				s.Store.Settled.Add(broker, f)
 			}
 		}
 	}
@@ -173,10 +174,10 @@ func hasAll(d triage.DivergedReplica, f kafka.SavedRecords) bool {
 
 // writeOffBrokers stops waiting for the brokers that have not returned, and for the exports on other machines.
 func (s *salvageRun) writeOffBrokers(exports *exportResult) {
-	awaited := s.state.Awaited(s.snapshot)
-	outOfReach := lo.Without(s.state.Exports.Segments(), exports.fresh.IDs()...)
+	awaited := s.State.Awaited(s.Snapshot)
+	outOfReach := lo.Without(s.State.Exports.Segments(), exports.fresh.IDs()...)
 
-	s.state.Brokers = lo.Without(s.state.Brokers, awaited...)
-	s.state.WrittenOff = sortedSet(slices.Concat(s.state.WrittenOff, awaited))
-	s.state.Exports.Forget(outOfReach)
+	s.State.Brokers = lo.Without(s.State.Brokers, awaited...)
+	s.State.WrittenOff = slices.Sorted(slices.Values(lo.Union(s.State.WrittenOff, awaited)))
+	s.State.Exports.Forget(outOfReach)
 }

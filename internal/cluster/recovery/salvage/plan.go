@@ -1,8 +1,9 @@
-package recovery
+package salvage
 
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/samber/lo"
@@ -14,8 +15,8 @@ import (
 	"observer-patch/internal/cluster/recovery/state"
 )
 
-// SalvagePlan is what [Salvage] is going to do.
-type SalvagePlan struct {
+// Plan is what [Run] is going to do.
+type Plan struct {
 	Records  RecordsPlan
 	Replicas ReplicasPlan
 	Settings SettingsPlan
@@ -32,6 +33,8 @@ type RecordsPlan struct {
 	Files int
 	// Elsewhere lists the brokers with unexported saved files, if this run can read no lost records at all.
 	Elsewhere []int32
+	// Dir is the export directory, or empty with [recovery.Options.SkipExport].
+	Dir string
 	// ReusesDir is set if the export directory already contains records of an earlier recovery.
 	ReusesDir bool
 	// WriteOff is set if the records that cannot be exported are discarded.
@@ -62,29 +65,32 @@ type GroupsPlan struct {
 	// Changes holds the planned offsets, and Late holds the rewinds that need the operator's consent.
 	Changes []group.Change
 	Late    []LateRewind
-	// NotRewound lists the groups of [SalvageOptions.RewindGroups] that need no rewind.
+	// NotRewound lists the groups of [Options.RewindGroups] that need no rewind.
 	NotRewound []string
 
 	names []string
 }
 
 // plan describes and checks the run. It changes the state only in memory.
-func (s *salvageRun) plan(ctx context.Context) (plan *SalvagePlan, err error) {
-	s.state.Phase = state.Waiting
-	s.state.Running = nil
-	s.state.Rewinds.Postpone(nil)
-	s.store.Hold = kafka.Hold{kafka.EvictedGroups: s.store.Hold[kafka.EvictedGroups]}
+func (s *salvageRun) plan(ctx context.Context) (plan *Plan, err error) {
+	s.State.Phase = state.Waiting
+	s.State.Running = nil
+	s.State.Rewinds.Postpone()
+	s.Store.EditHold(func(h kafka.Hold) {
+		maps.DeleteFunc(h, func(kind kafka.HoldKind, _ []string) bool { return kind != kafka.EvictedGroups })
+	})
 	s.requireRewinds(ctx)
 	s.unblocking = s.planUnblocking()
 
-	open := s.state.Outstanding(s.snapshot, s.store.Settled)
-	plan = &SalvagePlan{
+	open := s.State.Outstanding(s.Snapshot, s.Store.Settled)
+	plan = &Plan{
 		Records: RecordsPlan{
 			Outstanding: open,
 			Topics:      s.sources.topics(),
 			Diverged:    s.result.Diverged,
 			Files:       len(s.sources.files),
 			Elsewhere:   s.savedElsewhere(open),
+			Dir:         lo.Ternary(s.SkipExport, "", s.Dir),
 			ReusesDir:   s.reusesDir(),
 			WriteOff:    s.options.WriteOff,
 		},
@@ -95,8 +101,8 @@ func (s *salvageRun) plan(ctx context.Context) (plan *SalvagePlan, err error) {
 			Unblocking: s.unblocking,
 		},
 		Settings: SettingsPlan{
-			MinISR: s.state.MinISR,
-			MaxLag: rollbackPlan(s.snapshot, state.TemporaryOverrides{Config: s.state.MaxLag}, false).Config,
+			MinISR: s.State.MinISR,
+			MaxLag: state.TemporaryOverrides{Config: s.State.MaxLag}.Undo(s.Snapshot).Config,
 		},
 	}
 	if len(open.Awaited) == 0 {
@@ -122,9 +128,9 @@ func (s *salvageRun) plan(ctx context.Context) (plan *SalvagePlan, err error) {
 // checkCapacity refuses a salvage whose state is estimated to be too large for the cluster's dynamic configuration.
 func (s *salvageRun) checkCapacity() error {
 	partitions := lo.UniqBy(s.sources.tails, func(tail state.Loss) kafka.PartitionID { return tail.PartitionID })
-	bytes := len(partitions)*state.TailBytes + min(len(s.sources.inPlace), s.store.MaxApprovals())*state.ApprovalBytes
+	bytes := len(partitions)*state.TailBytes + min(len(s.sources.inPlace), s.Store.MaxApprovals())*state.ApprovalBytes
 
-	err := s.store.Check(s.snapshot, func(*state.State) {}, nil, bytes)
+	err := s.Store.Check(s.Snapshot, func(*state.State) {}, nil, bytes)
 	if _, full := errors.AsType[*kafka.CapacityError](err); !full {
 		return err
 	}
@@ -133,7 +139,7 @@ func (s *salvageRun) checkCapacity() error {
 		err, advice.Step{Kind: advice.Report}, advice.ForgetStep("report"))
 }
 
-func (p *SalvagePlan) question() string {
+func (p *Plan) question() string {
 	if p.Records.WriteOff {
 		return "Write off these records?"
 	}
@@ -147,7 +153,7 @@ func (s *salvageRun) savedElsewhere(open *state.Outstanding) []int32 {
 	}
 	return lo.Filter(open.SavingBrokers(), func(broker int32, _ int) bool {
 		return slices.ContainsFunc(open.Saved[broker], func(f kafka.SavedRecords) bool {
-			return s.selectsOrigin(export.Origin{Topic: f.Topic, TopicID: f.TopicID, Partition: f.Partition})
+			return s.selectsOrigin(export.OriginOf(f))
 		})
 	})
 }

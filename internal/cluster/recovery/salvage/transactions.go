@@ -1,0 +1,69 @@
+package salvage
+
+import (
+	"context"
+	"slices"
+
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/export"
+	"observer-patch/internal/cluster/recovery/txn"
+)
+
+// transactionSearch returns a search over the leaders' logs and the exported records of __transaction_state.
+func (s *salvageRun) transactionSearch(ctx context.Context, exports *exportResult) txn.Search {
+	search := s.Search(s.Snapshot.LeaderOf)
+	lost := s.readableSegments(exports).Where(func(e export.Segment) bool {
+		return isTransactionState(e) && e.Find(s.Snapshot) != nil
+	})
+	if len(lost.Segments) == 0 {
+		return search
+	}
+
+	search.Lost = func(ledger *txn.Ledger) error {
+		return lost.ReadTopic(ctx, txn.StateTopic, ledger.Reader(true))
+	}
+	return search
+}
+
+// repairTransactions writes the markers that a failover could not write, following the coordinators' decisions.
+func (s *salvageRun) repairTransactions(ctx context.Context, exports *exportResult) error {
+	pending := &s.State.Transactions
+	hasNewDecisions := slices.ContainsFunc(exports.fresh.Segments, isTransactionState)
+	pending.MayHang = pending.MayHang || hasNewDecisions || len(pending.Unmarked)+len(pending.Unsearched) > 0
+	if !pending.MayHang {
+		return nil
+	}
+
+	search := s.transactionSearch(ctx, exports)
+	open, found, err := s.Examine(ctx, search, pending.Unfenced)
+	if err != nil {
+		return err
+	}
+	ended, err := txn.End(ctx, s.Client, s.Snapshot, open)
+	if err != nil {
+		return err
+	}
+	producers, err := txn.Fence(ctx, s.Client, s.Snapshot, txn.Producers{Pending: found.Pending}, recovery.MarkerTimeout)
+	if err != nil {
+		return err
+	}
+	if err := s.ConcludeTransactions(ctx, search, open, ended, producers, s.writesOffTransactions()); err != nil {
+		return err
+	}
+	s.Store.EditHold(func(h kafka.Hold) { delete(h, kafka.HeldTransactionalIDs) })
+	return s.Store.Save(ctx)
+}
+
+// writesOffTransactions reports whether --write-off also abandons the transactions that the run could not repair. It
+// returns false while any partition has a leader but rejects writes. Such a partition becomes writable again without an
+// election, so nothing would trigger another search, and its transactions would hang permanently.
+func (s *salvageRun) writesOffTransactions() bool {
+	for p := range health.Partitions(s.Snapshot) {
+		if p.HasLeader() && p.WritesFail() {
+			return false
+		}
+	}
+	return s.writesOffBrokers()
+}
