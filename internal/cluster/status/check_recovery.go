@@ -4,8 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/samber/lo"
-
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
@@ -79,42 +77,73 @@ func checkElectionDue(f *facts) *Finding {
 		return finding
 	}
 
-	if sole := leaderlessSoleCopies(f); len(sole) > 0 {
+	diverged := leaderlessDiverged(f)
+	open, _ := state.Load(f.snapshot) // facts.loadNotes has recorded the error
+	if sole := triage.SoleCopies(diverged, open); len(sole) > 0 {
 		finding.explain("The offline leaders had lost their logs: only observers have the records of %s.",
 			partitions(len(sole)))
-		finding.advise(advice.Elect, advice.Targets{Path: advice.BothSidesDir},
-			advice.Forecast{Effect: advice.ElectsObservers})
+		finding.Advice = resumeRescue(f, diverged, sole)
 	}
-	return ifExplained(finding)
+	if finding.Advice == nil {
+		return nil
+	}
+	return finding
 }
 
-// leaderlessSoleCopies returns the partitions that are halfway through [triage.KeepSoleCopies]: their leaders had lost
-// their logs, and the operator has shut those leaders down.
+// leaderlessDiverged returns the replicas that had diverged from a leader which is now offline, sorted by partition.
 //
 // Without a leader, the logs cannot be compared. However, a broker saves records to a file when it finds that its
-// leader lacks them. If such a file covers an observer's entire log, and the observer still has that log, the observer
-// holds the only copy.
-func leaderlessSoleCopies(f *facts) []string {
+// leader lacks them. Every log that still has the first of these records has diverged there.
+func leaderlessDiverged(f *facts) (diverged []triage.DivergedReplica) {
 	if f.Recovery == nil || f.Leaderless == 0 || f.snapshot.NoController {
 		return nil
 	}
 
-	var diverged []triage.DivergedReplica
-	for broker, files := range f.Recovery.Saved {
-		for _, file := range files {
+	for _, broker := range f.Recovery.SavingBrokers() {
+		for _, file := range f.Recovery.Saved[broker] {
 			p, exists := health.Find(f.snapshot, file.PartitionID)
 			if !exists || p.HasLeader() || p.Topic.EncodedID() != file.TopicID {
 				continue
 			}
-			if log := p.Log(broker); log.LastEpoch == kafka.Known(file.Epoch) {
-				log.Common = kafka.Known(file.From)
-				diverged = append(diverged, triage.DivergedReplica{PartitionID: file.PartitionID, Observer: log})
+			saver := p.Log(broker)
+			for _, log := range p.Logs {
+				if saver.LastEpoch == kafka.Known(file.Epoch) && log.CommonEnd(saver).Value > file.From {
+					log.Common = kafka.Known(file.From)
+					diverged = append(diverged, triage.DivergedReplica{PartitionID: file.PartitionID, Observer: log})
+				}
 			}
 		}
 	}
-	// Ignore the error, because facts.loadNotes has already recorded it in f.noteErrors.
-	open, _ := state.Load(f.snapshot)
-	return lo.Uniq(triage.SoleCopies(diverged, open))
+	slices.SortStableFunc(diverged, func(a, b triage.DivergedReplica) int { return a.Compare(b.PartitionID) })
+	return diverged
+}
+
+// resumeRescue returns the steps of [triage.KeepSoleCopies] that remain until its election, after the operator has
+// stopped some or all of its brokers. It plans that procedure again, so that it elects the same partitions. It returns
+// nil if no election is possible. sole lists the leaderless partitions of which only observers have the records.
+func resumeRescue(f *facts, leaderless []triage.DivergedReplica, sole []string) []advice.Step {
+	diverged := slices.Concat(leaderless, f.divergence.replicas)
+	steps := triage.KeepSoleCopies(f.snapshot, diverged, advice.Targets{Path: advice.BothSidesDir}).Steps
+
+	// The procedure was limited to the sole copies if it had to stop an observer that has diverged in another partition.
+	// An offline observer cannot be asked, so assume that it has.
+	mayHideDivergence := func(p health.Partition) bool {
+		hasRecords := slices.ContainsFunc(p.Logs, func(l kafka.Log) bool { return l.End.Value > 0 })
+		lacksObserver := slices.ContainsFunc(p.Replicas, func(id int32) bool { return p.Lists(id) && p.IsOffline(id) })
+		return hasRecords && lacksObserver && !slices.Contains(sole, p.Name())
+	}
+	if len(f.partitionsWhere(mayHideDivergence)) > 0 {
+		steps = triage.ElectSoleCopies(f.snapshot, diverged, advice.BothSidesDir)
+	}
+
+	election := slices.IndexFunc(steps, func(s advice.Step) bool { return s.Kind == advice.Elect })
+	if election < 0 {
+		return nil
+	}
+	if stop := steps[election-1]; len(stop.Targets.Brokers) == 0 {
+		return []advice.Step{steps[election]}
+	}
+	return steps[:election+1]
 }
 
 // checkRecordsUnsaved finds replicas that have records which their leader lacks, and have failed to save these records

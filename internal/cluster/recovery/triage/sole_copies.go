@@ -34,12 +34,7 @@ func SoleCopies(diverged []DivergedReplica, open *state.State) []string {
 func KeepSoleCopies(s *kafka.Snapshot, diverged []DivergedReplica, scope advice.Targets) advice.Procedure {
 	steps := ElectDiverged(s, diverged, scope)
 	if steps == nil {
-		// The diverged replicas of other partitions must not prevent the rescue, so leave those partitions as they are.
-		open, _ := state.Load(s) // the caller reports a damaged note
-		names := SoleCopies(diverged, open)
-		sole := lo.Filter(diverged, func(d DivergedReplica, _ int) bool { return slices.Contains(names, d.String()) })
-		selection := lo.Map(sole, func(d DivergedReplica, _ int) string { return operate.PartitionArgument(d.PartitionID) })
-		steps = ElectDiverged(s, sole, advice.Targets{Partitions: slices.Compact(selection), Path: scope.Path})
+		steps = ElectSoleCopies(s, diverged, scope.Path) // the other partitions must not prevent the rescue
 	}
 	if steps != nil {
 		return advice.Procedure{Goal: advice.KeepSoleCopies, Steps: steps}
@@ -49,6 +44,15 @@ func KeepSoleCopies(s *kafka.Snapshot, diverged []DivergedReplica, scope advice.
 	salvage := advice.Step{Kind: advice.Salvage, Targets: scope}
 	salvage.Forecast.Effect = advice.EmptiesObservers
 	return advice.Procedure{Goal: advice.RecoverAtNewOffsets, Steps: []advice.Step{salvage}}
+}
+
+// ElectSoleCopies is like [ElectDiverged], but selects only the partitions that [SoleCopies] finds.
+func ElectSoleCopies(s *kafka.Snapshot, diverged []DivergedReplica, exportDir string) []advice.Step {
+	open, _ := state.Load(s) // the caller reports a damaged note
+	names := SoleCopies(diverged, open)
+	sole := lo.Filter(diverged, func(d DivergedReplica, _ int) bool { return slices.Contains(names, d.String()) })
+	selection := lo.Map(sole, func(d DivergedReplica, _ int) string { return operate.PartitionArgument(d.PartitionID) })
+	return ElectDiverged(s, sole, advice.Targets{Partitions: slices.Compact(selection), Path: exportDir})
 }
 
 // ElectDiverged returns the steps that make diverged observers the leaders, and keep the present leaders' records.

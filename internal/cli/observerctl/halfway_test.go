@@ -1,0 +1,105 @@
+package observerctl_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/advice"
+)
+
+// In these tests, the operator leaves an advised procedure halfway, and asks status again. detours_test.go describes
+// the simulated cluster.
+
+// emptyOnlyOrders restarts east without any record of orders, and with only five records of the topic other.
+func (c console) emptyOnlyOrders() {
+	c.Kill(1, 2)
+	for _, broker := range []int32{1, 2} {
+		c.Truncate("orders", 0, broker, 0)
+		c.Truncate("other", 0, broker, 5)
+	}
+	c.Start(1, 2)
+	c.Write("other", 100)
+}
+
+func TestHalfwayThroughARescueTheSamePartitionsAreElected(t *testing.T) {
+	tests := []struct {
+		name     string
+		incident func(console)
+		want     []string
+	}{
+		{name: "all partitions are rescued", incident: func(c console) { c.restartEmpty(1, 2) }},
+		{
+			name: "an observer that must keep running follows the leader of another partition",
+			incident: func(c console) {
+				c.PauseTopics(3, "other")
+				c.Write("other", 3)
+				c.emptyOnlyOrders()
+			},
+			want: []string{"orders:0"},
+		},
+		{
+			name: "an observer that must stop has diverged in another partition",
+			incident: func(c console) {
+				c.Write("other", 3)
+				c.Kill(1, 2, 4)
+				c.Truncate("orders", 0, 4, 0)
+				c.emptyOnlyOrders()
+				c.Start(4)
+			},
+			want: []string{"orders:0"},
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			withStandby(t, func(c console) {
+				c.CreateTopic("other", 1, []int32{1, 2, 3, 4})
+				c.Write("other", 5)
+				test.incident(c)
+				orders, other := c.Records("orders", 0, 3), c.Records("other", 0, 1)
+
+				rescue := c.advised(exit.Failed, "status")
+				steps := c.steps(rescue, advice.KeepSoleCopies)
+				position := slices.IndexFunc(steps, func(s advice.Step) bool { return s.Kind == advice.Elect })
+				election := steps[position]
+				require.Equal(c.t, test.want, election.Targets.Partitions)
+				rescue.Advice[0].Steps = steps[:position]
+				c.follow(rescue, advice.KeepSoleCopies)
+
+				halfway := c.advised(exit.Failed, "status")
+				require.Contains(c.t, c.steps(halfway, advice.Repair), election)
+				c.follow(halfway, advice.Repair)
+				c.Start(steps[position+1].Targets.Brokers...)
+				require.Equal(c.t, orders, c.Records("orders", 0, 1))
+				require.Equal(c.t, other, c.Records("other", 0, 1)[:len(other)])
+			})
+		})
+	}
+}
+
+// Observer 4 is empty and follows the emptied leader, so it would win the election if it kept running.
+func TestHalfwayThroughARescueTheRemainingBrokersAreStopped(t *testing.T) {
+	withStandby(t, func(c console) {
+		complete := c.Records("orders", 0, 3)
+		c.restartEmpty(1, 2, 4)
+		c.Write("orders", 2)
+		c.Stop(1, 2)
+
+		c.follow(c.advised(exit.Failed, "status"), advice.Repair)
+		require.Equal(c.t, complete, c.Records("orders", 0, c.Partition("orders", 0).Leader))
+	})
+}
+
+// Observer 4 has stopped fetching, so it has not noticed that the leader is empty, and has saved nothing.
+func TestHalfwayThroughARescueAStalledObserverKeepsRunning(t *testing.T) {
+	withStandby(t, func(c console) {
+		c.Pause(4)
+		c.restartEmpty(1, 2)
+		c.Stop(1, 2)
+		for _, step := range c.statusSteps() {
+			require.NotContains(c.t, step.Targets.Brokers, int32(4))
+		}
+	})
+}
