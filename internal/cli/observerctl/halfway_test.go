@@ -103,3 +103,43 @@ func TestHalfwayThroughARescueAStalledObserverKeepsRunning(t *testing.T) {
 		}
 	})
 }
+
+// Broker 3 is the planned winner. East returns before the elections, without the last three records, and broker 2
+// leads. The operator stops only some of the brokers that status lists.
+func TestHalfwayThroughStoppingAReturnedSiteTheLongestLogWins(t *testing.T) {
+	const failover = "failover --to west --fenced"
+	tests := []struct {
+		name string
+		// behind lists the observers that also lack the last records, and therefore follow broker 2.
+		behind, stopped, remaining []int32
+	}{
+		{name: "a broker of east is left, and has a newer epoch", stopped: []int32{2}, remaining: []int32{1}},
+		{name: "a follower in west takes over", behind: []int32{4}, stopped: []int32{1, 2}, remaining: []int32{4}},
+		{name: "only the follower stops", behind: []int32{4}, stopped: []int32{4}, remaining: []int32{1, 2}},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			withStandby(t, func(c console) {
+				c.SetTopicConfig("orders", "min.insync.replicas", "1")
+				c.Pause(test.behind...)
+				c.Write("orders", 3)
+				longest := c.Records("orders", 0, 3)
+				c.Kill(1)
+				c.Kill(2)
+				c.Resume(test.behind...)
+				c.Truncate("orders", 0, 1, 10)
+				c.Truncate("orders", 0, 2, 10)
+				c.killBeforeElections(failover)
+				c.Start(1, 2)
+				require.Len(c.t, c.Write("orders", 1), 1)
+				require.ElementsMatch(c.t, append(test.stopped, test.remaining...), c.statusSteps()[1].Targets.Brokers)
+
+				c.Stop(test.stopped...)
+				c.runReadOnly(exit.Refused, failover)
+				require.Equal(c.t, test.remaining, c.statusSteps()[1].Targets.Brokers)
+				c.follow(c.advised(exit.Failed, "status"), advice.Repair)
+				require.Equal(c.t, longest, c.Records("orders", 0, c.Partition("orders", 0).Leader))
+			})
+		})
+	}
+}

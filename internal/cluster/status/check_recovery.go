@@ -71,7 +71,8 @@ func checkElectionDue(f *facts) *Finding {
 	finding := &Finding{Summary: "an election is not finished", Advice: f.Recovery.DueElection(f.snapshot)}
 	if f.isOvertaken() {
 		finding.Nodes = f.Recovery.ReturnedEarly
-		finding.explain("%s returned before the failover had elected its leaders.", nodes("Broker", finding.Nodes))
+		finding.explain("Brokers returned before the failover had elected its leaders. Unless you stop %s, a shorter log "+
+			"can win.", nodes("broker", finding.Nodes))
 	}
 	if finding.Advice != nil {
 		return finding

@@ -13,8 +13,8 @@ import (
 
 // Outstanding describes the work that remains before a recovery can be closed.
 //
-// A "saved file" is a file to which a broker copied records before truncating them. The file is "settled" once its
-// records are exported or "written off", that is, declared permanently lost by the operator.
+// A "saved file" is a file to which a broker copied records before truncating them. It needs no more work once
+// its records are exported or "written off", that is, declared permanently lost by the operator.
 type Outstanding struct {
 	Phase Phase `json:"phase"`
 	// Began is the time at which the recovery began. It is unknown if saved files exist, but no failover or salvage has
@@ -61,8 +61,8 @@ type Outstanding struct {
 	MaxLag bool `json:"maxLag,omitempty"`
 }
 
-// Assess returns what is outstanding, or nil if no recovery is open and no broker has unsettled saved records. The
-// snapshot must come from [kafka.Client.Inspect]. It fails if the stored state is damaged.
+// Assess returns what is outstanding, or nil if no recovery is open and all saved files are exported or written off.
+// The snapshot must come from [kafka.Client.Inspect]. It fails if the stored state is damaged.
 func Assess(s *kafka.Snapshot) (*Outstanding, error) {
 	state, err := Load(s)
 	if err != nil {
@@ -131,10 +131,14 @@ func (state *State) Awaited(s *kafka.Snapshot) []int32 {
 	return lo.Filter(state.Brokers, func(broker int32, _ int) bool { return awaited[broker] })
 }
 
-// ReturnedEarly detects that a broker of the lost site has returned during a failover, and leads a partition with fewer
-// records than a promoted observer has. That is dangerous, because the promoted observer would truncate its extra
-// records when the failover ends. The result lists all online brokers of the lost site, and the other in-sync replicas
-// that have adopted such a log. It is nil if there is no such partition.
+// ReturnedEarly returns the brokers that must stop before an interrupted failover resumes, or a shorter log would win:
+//
+//  1. The failover promotes the observer that it plans to elect, and is killed.
+//  2. A broker of the lost site returns without its last records, and leads. Other replicas follow it.
+//  3. The planned winner has records that this leader lacks, and would truncate them when the failover ends.
+//
+// The result lists the online brokers of the lost site, and the other in-sync replicas. Stopping only some of them is
+// not enough, because any of the others can take over.
 func (state *State) ReturnedEarly(s *kafka.Snapshot) (brokers []int32) {
 	if state.Running == nil {
 		return nil
@@ -143,15 +147,16 @@ func (state *State) ReturnedEarly(s *kafka.Snapshot) (brokers []int32) {
 	returned := s.BrokersWhere(func(b kafka.Broker) bool {
 		return b.Alive && slices.Contains(state.Brokers, b.ID) && !slices.Contains(state.Running.Racks, b.Rack)
 	})
-	if len(returned) == 0 {
-		return nil
-	}
 
 	var winners []int32
 	failovers := s.Observers.Failovers()
 	for p := range health.Partitions(s) {
+		epoch, planned := state.Epochs.Get(p.PartitionID())
+		if planned && !p.HasLeader() {
+			p = withLikelyLeader(p, int32(epoch))
+		}
+
 		// Ignore records that were lost in an earlier failover, because even a leader with an intact disk lacks them.
-		epoch, _ := state.Epochs.Get(p.PartitionID())
 		longer := lo.Filter(p.Logs, func(l kafka.Log, _ int) bool {
 			shared := min(failovers.LostFrom(p.Topic, p.ID, int32(epoch)), failovers.LostFrom(p.Topic, p.ID, l.LastEpoch.Value))
 			isSoleCopy := shared == 0 && !state.Running.Revert
@@ -181,6 +186,25 @@ func (state *State) ReturnedEarly(s *kafka.Snapshot) (brokers []int32) {
 	}
 	slices.Sort(brokers)
 	return brokers
+}
+
+// withLikelyLeader returns a leaderless partition as if it were led by a live replica that has records from after the
+// given epoch, if there is one. Such a replica would win an election even with a shorter log.
+func withLikelyLeader(p health.Partition, epoch int32) health.Partition {
+	newer := lo.Filter(p.Logs, func(l kafka.Log, _ int) bool { return l.LastEpoch.Value > epoch })
+	if len(newer) == 0 {
+		return p
+	}
+
+	p.Partition = new(*p.Partition)
+	p.Leader = newer[0].Broker
+	p.ISR = lo.Map(newer, func(l kafka.Log, _ int) int32 { return l.Broker })
+	p.Logs = lo.Map(p.Logs, func(l kafka.Log, _ int) kafka.Log {
+		l.Common = l.CommonEnd(newer[0])
+		l.Diverged = l.LastEpoch.Value <= epoch && l.Common.Known && l.Common.Value < l.End.Value
+		return l
+	})
+	return p
 }
 
 func (state *State) holders(s *kafka.Snapshot) []int32 {
