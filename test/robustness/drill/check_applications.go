@@ -84,23 +84,21 @@ func (d *drill) checkApplications() error {
 	return d.violation
 }
 
-// maxRestarts limits the restarts of the producer. Each restart bumps the producer epoch, so the limit must exceed the
-// number of epochs that a coordinator can lose in a drill.
-const maxRestarts = 20
-
-// checkProducer requires that transactions can be committed again.
+// checkProducer requires that transactions can be committed again. The producer may have been fenced, so it may fail
+// once, which restarts it. Fencing uses up all epochs of a producer ID, so no partition can reject the new producer.
 func (d *drill) checkProducer() error {
 	if d.payments == nil {
 		return nil
 	}
 	before := d.payments.commits
-	for range maxRestarts {
+	d.work()
+	if d.payments.commits == before {
 		d.work()
-		if d.payments.commits > before {
-			return d.violation
-		}
 	}
-	return fmt.Errorf("%w: %s cannot commit after %d restarts", ErrFalseHealthy, d.payments.id, maxRestarts)
+	if d.payments.commits == before {
+		return fmt.Errorf("%w: %s cannot commit after a restart", ErrFalseHealthy, d.payments.id)
+	}
+	return d.violation
 }
 
 // checkFailover verifies that writes and applications work right after a failover of all topics.

@@ -6,6 +6,7 @@ package drill
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/samber/lo"
@@ -121,12 +122,29 @@ func (d *drill) hasSavedFile(p Partition) bool {
 	return slices.ContainsFunc(brokers, hasFile)
 }
 
-// mayRejectWrites reports whether a write to p could fail. On real brokers it always returns true, because finding out
-// would require a write.
+// defaultMinISR is the min.insync.replicas in the configuration files of the drills' brokers.
+const defaultMinISR = 2
+
+// mayRejectWrites reports whether a write to p could fail. It does not try one, which would change the cluster and is
+// impossible for an internal topic. On real brokers, it therefore looks for a cause. Their drills set no lag limit.
 func (d *drill) mayRejectWrites(p Partition) bool {
-	model, simulated := d.cluster.(Model)
-	waitsForStalled := slices.Contains(d.cluster.Partition(p.Topic, p.Index).ISR, d.stall.broker)
-	return !simulated || waitsForStalled || !model.AcceptsWrites(applicationHost, p.Topic, p.Index)
+	state := d.cluster.Partition(p.Topic, p.Index)
+	if slices.Contains(state.ISR, d.stall.broker) {
+		return true
+	}
+	if model, simulated := d.cluster.(Model); simulated {
+		return !model.AcceptsWrites(applicationHost, p.Topic, p.Index)
+	}
+
+	// A network partition can also end a lease, and keep an ISR from shrinking.
+	if state.Leader < 0 || !d.isOnline(state.Leader) || d.cut != CutNothing || !d.hasQuorum() {
+		return true
+	}
+	minISR, err := strconv.Atoi(d.cluster.TopicConfigs(p.Topic)[minISRKey])
+	if err != nil {
+		minISR = defaultMinISR
+	}
+	return len(state.ISR) < minISR
 }
 
 // unusable returns the brokers whose replicas may be offline.

@@ -103,6 +103,40 @@ func TestExitCodeNeedsACurrentFault(t *testing.T) {
 	}
 }
 
+// opaque hides that a cluster is simulated, so that the checks treat it like real brokers.
+type opaque struct{ Cluster }
+
+func TestFailedPromotionOnRealBrokersNeedsACause(t *testing.T) {
+	tests := []struct {
+		name  string
+		fault func(*drill)
+		want  error
+	}{
+		{name: "no fault", fault: func(*drill) {}, want: ErrBadAdvice},
+		{name: "enough replicas are left", fault: func(d *drill) { d.kill(1) }, want: ErrBadAdvice},
+		{name: "too few replicas are left", fault: func(d *drill) { d.kill(1, 2) }},
+		{name: "no leader", fault: func(d *drill) { d.kill(fullBrokers...) }},
+		{
+			name: "the topic needs only one replica",
+			fault: func(d *drill) {
+				d.cluster.SetTopicConfig(orders, minISRKey, "1")
+				d.kill(1, 2)
+			},
+			want: ErrBadAdvice,
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			d, _ := newHistory(t, dedicated)
+			test.fault(d)
+			d.cluster = opaque{d.cluster}
+
+			s := newStep(advice.Promote, advice.Targets{Brokers: []int32{4}})
+			assert.ErrorIs(t, d.checkExit(s, outcome{code: exit.Failed, before: d.observe(s.Args)}), test.want)
+		})
+	}
+}
+
 // A command may fail without output only if the cluster is unreachable.
 func TestSilenceNeedsAnUnreachableCluster(t *testing.T) {
 	d, _ := newHistory(t, dedicated)

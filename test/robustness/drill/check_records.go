@@ -90,18 +90,16 @@ func (d *drill) checkRecords() error {
 
 // expectLogsKept returns a check that step s does not empty all replicas of a partition. Exporting the records first is
 // not enough, because the replica that held them could have been elected instead. Partitions that were failed over are
-// exempt, because the operator chose the empty replica.
+// exempt, because the operator chose the empty replica. So are those whose replica cannot be elected, if the step says
+// that it empties observers.
 func (d *drill) expectLogsKept(s step) (verify func(outcome) error) {
-	// Electing the observer requires stopping the full replicas. If they are also the controllers, that would lose the
-	// quorum, so emptying the observer is acceptable.
-	if s.Forecast.Effect == advice.EmptiesObservers && d.layout.hasCombinedNodes() {
-		return func(outcome) error { return nil }
-	}
-
 	isEmpty := func(p Partition) bool {
 		return lo.EveryBy(brokers, func(id int32) bool { return len(d.cluster.Records(p.Topic, p.Index, id)) == 0 })
 	}
 	filled := slices.DeleteFunc(slices.Clone(d.partitions), isEmpty)
+	if s.Forecast.Effect == advice.EmptiesObservers {
+		filled = slices.DeleteFunc(filled, d.electionNeedsQuorum)
+	}
 
 	return func(o outcome) error {
 		for _, p := range filled {
@@ -119,6 +117,15 @@ func (d *drill) expectLogsKept(s step) (verify func(outcome) error) {
 		}
 		return nil
 	}
+}
+
+// electionNeedsQuorum reports whether the diverged replicas of p cannot be elected, because stopping its other replicas
+// would also stop the majority of the controllers.
+func (d *drill) electionNeedsQuorum(p Partition) bool {
+	diverged := d.divergedReplicas(p)
+	others := lo.Without(d.cluster.Partition(p.Topic, p.Index).Replicas, diverged...)
+	remaining := lo.Without(d.running(d.layout.Controllers), others...)
+	return len(diverged) > 0 && 2*len(remaining) <= len(d.layout.Controllers)
 }
 
 // recordLeaderLoss records whether any leader lacks survivors, so that [CheckReturned] is counted only in drills that

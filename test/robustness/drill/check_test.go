@@ -6,6 +6,7 @@ package drill
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"os"
 	"testing"
 	"testing/synctest"
@@ -14,6 +15,7 @@ import (
 	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cli/exit"
@@ -246,6 +248,35 @@ func TestEmptiedReplicasAreRejected(t *testing.T) {
 
 	c.ReplaceDisk(4)
 	assert.ErrorIs(t, verify(outcome{}), ErrEmptied)
+}
+
+// Brokers 1 to 3 are also the controllers, and have to stop for an election if they have a replica.
+func TestObserverIsEmptiedOnlyIfItCannotBeElected(t *testing.T) {
+	tests := []struct {
+		name string
+		full []int32
+		want error
+	}{
+		{name: "the election would stop two controllers", full: []int32{1, 2}},
+		{name: "the election would stop one controller", full: []int32{1, 5}, want: ErrEmptied},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			d, c := newHistory(t, combined)
+			require.NoError(t, c.Reassign(d.active[0].Topic, 0, append(test.full, 4)...))
+			c.Kill(test.full...)
+			c.Truncate(d.active[0].Topic, 0, test.full[0], 0)
+			c.Truncate(d.active[0].Topic, 0, test.full[1], 0)
+			c.Start(test.full...)
+
+			s := newStep(advice.Salvage, advice.Targets{EmptyObservers: true})
+			s.Forecast.Effect = advice.EmptiesObservers
+			verify := d.expectLogsKept(s)
+			c.Kill(4)
+			c.ReplaceDisk(4)
+			assert.ErrorIs(t, verify(outcome{}), test.want)
+		})
+	}
 }
 
 func TestMisleadingRecoveryIsRejected(t *testing.T) {
@@ -486,6 +517,28 @@ func TestApplicationsJudgeARecovery(t *testing.T) {
 				assert.ErrorIs(t, test.check(d), test.want)
 			})
 		})
+	}
+}
+
+// fencedProducer fails the given number of commits.
+type fencedProducer struct {
+	Producer
+	failures int
+}
+
+func (p *fencedProducer) Commit() error {
+	if p.failures == 0 {
+		return p.Producer.Commit()
+	}
+	p.failures--
+	return errors.Join(kerr.ProducerFenced, p.Abort())
+}
+
+func TestProducerMayNeedOneRestart(t *testing.T) {
+	for failures, want := range []error{nil, nil, ErrFalseHealthy} {
+		d := newSites(t)
+		d.payments.Producer = &fencedProducer{Producer: d.payments.Producer, failures: failures}
+		assert.ErrorIs(t, d.checkProducer(), want, "%d failures", failures)
 	}
 }
 
