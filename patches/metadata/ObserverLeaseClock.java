@@ -16,7 +16,12 @@ public final class ObserverLeaseClock {
     /** The time at which the controllers wrote the newest published metadata, and the offset of that metadata. */
     static volatile long writtenMs = NEVER;
     static volatile long offset = -1;
-    /** Holds NEVER until the next metadata image has been published, and then the time at which that happened. */
+    /**
+     * Tells a partition when the metadata image that gave it a new leader epoch has taken full effect:
+     * 1. While the broker applies the image, the partition keeps a reference to this object, which holds NEVER.
+     * 2. After the whole image has been applied, onPublished stores the time in the object.
+     * 3. It then puts a new object here, so that later images do not overwrite the time that the partition reads.
+     */
     static volatile AtomicLong nextPublicationMs = new AtomicLong(NEVER);
     private static volatile ObserverConfig publishedConfig;
     /** The age of the newest metadata when it was published, including any clock skew against the controller. */

@@ -94,10 +94,11 @@ func (n *SwitchoverRequest) Step() advice.Step {
 	}
 }
 
-// planNotes makes the first step store the note, and the second step delete it. Each does so in the same request that
-// changes the observer lists.
+// planNotes adds the changes of notes to the two steps. A note changes in the same request as the observer lists, so
+// that the two agree wherever the command is interrupted.
 func (sw *Switchover) planNotes(s *kafka.Snapshot, n *SwitchoverRequest) error {
-	if len(sw.Promote.Config) > 0 {
+	// The note of the switchover exists between the steps. A run that resumes after the first step keeps that note.
+	if hasFirstStep := len(sw.Promote.Config) > 0; hasFirstStep {
 		n.Before = listsOf(s.Observers)
 		updates, err := s.Observers.NoteUpdates(switchoverNote, n)
 		if err != nil {
@@ -105,17 +106,27 @@ func (sw *Switchover) planNotes(s *kafka.Snapshot, n *SwitchoverRequest) error {
 		}
 		maps.Copy(sw.Promote.Config, updates)
 	}
-	deleteNoteKeys(sw.Demote.Config, s.Observers.With(sw.Promote.Config), switchoverNote)
+	afterFirstStep := s.Observers.With(sw.Promote.Config)
+	deleteNoteKeys(sw.Demote.Config, afterFirstStep, switchoverNote)
 
-	// An operator who chooses the site of all topics no longer wants to return to the roles from before a failover.
-	if needed, err := NeedsFailback(s); err == nil && (len(n.Topics) == 0 || !needed) {
-		deleteNoteKeys(sw.Promote.Config, s.Observers, failbackNote)
-		if needed {
-			sw.Change.note("These are not the roles from before the last failover, which --failback would restore. " +
-				"Those roles will be forgotten.")
-		}
-	}
+	sw.planFailbackNote(s, len(n.Topics) == 0)
 	return nil
+}
+
+// planFailbackNote makes the first step delete the observer lists that a failover has stored for a failback, if they
+// are of no further use.
+func (sw *Switchover) planFailbackNote(s *kafka.Snapshot, movesAllTopics bool) {
+	needsFailback, err := NeedsFailback(s)
+	switch {
+	case err != nil: // keep a damaged note, which 'status' reports
+	case !needsFailback: // the lists have been restored already
+		deleteNoteKeys(sw.Promote.Config, s.Observers, failbackNote)
+	case movesAllTopics: // the operator has chosen new roles instead of the old ones
+		deleteNoteKeys(sw.Promote.Config, s.Observers, failbackNote)
+		sw.Change.note("These are not the roles from before the last failover, which --failback would restore. " +
+			"Those roles will be forgotten.")
+	default: // the other topics still need the failback
+	}
 }
 
 func deleteNoteKeys(updates kafka.ConfigUpdates, stored kafka.Observers, name string) {

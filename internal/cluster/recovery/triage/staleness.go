@@ -55,26 +55,35 @@ func StalenessOf(s *kafka.Snapshot, elections []Election, open *state.State) Sta
 	return st
 }
 
-// revertCheck returns a function that reports whether electing a log may lose everything that was written to the
-// partition since an earlier failover or election, because the replica was offline then. open may be nil.
+// revertCheck returns a function that reports whether electing a log may revert an earlier failover or election:
+//
+//  1. A failover moves a partition to west while a broker in east is offline.
+//  2. West is lost too. The broker in east returns, but has no leader to fetch from.
+//  3. Electing that broker discards everything that was written since the failover.
+//
+// open may be nil.
 func revertCheck(s *kafka.Snapshot, open *state.State) func(health.Partition, kafka.Log) bool {
 	open = cmp.Or(open, &state.State{})
 	failback, _ := operate.LoadFailback(s) // 'status' reports a damaged note
 	return func(p health.Partition, winner kafka.Log) bool {
-		if textutil.IsInternal(p.Topic.Name) {
-			return false
-		}
+		// A failover stores the leader epoch and its winner's log end offset before each election.
 		epoch, planned := open.Epochs.Get(p.PartitionID())
-		if elected := planned && (p.HasLeader() || p.HadLeaderSince(int32(epoch))); !elected {
-			end, _ := open.TruncationOffsets.Get(p.PartitionID())
-			if planned && open.Running != nil && !open.Running.Revert && winner.End.Value == end {
-				return false // the interrupted run has checked this log, and has then replaced the stored epoch
-			}
-			// Without an election, no leader epoch shows whether the replica has fetched since the failover.
+		end, _ := open.TruncationOffsets.Get(p.PartitionID())
+		wasElected := planned && (p.HasLeader() || p.HadLeaderSince(int32(epoch)))
+		isPlannedWinner := planned && open.Running != nil && winner.End.Value == end
+
+		switch {
+		case textutil.IsInternal(p.Topic.Name):
+			return false
+		case wasElected:
+			wasOffline := slices.Contains(open.Brokers, winner.Broker) || open.HasWrittenOff(winner.Broker)
+			hasFetchedSince := int64(winner.LastEpoch.Value) > epoch
+			return wasOffline && !hasFetchedSince
+		case isPlannedWinner && !open.Running.Revert: // an interrupted failover has accepted it without --revert-failover
+			return false
+		default: // without an election, no leader epoch shows whether the replica has fetched since the failover
 			return slices.Contains(failback.Absent, winner.Broker)
 		}
-		wasOffline := slices.Contains(open.Brokers, winner.Broker) || open.HasWrittenOff(winner.Broker)
-		return wasOffline && int64(winner.LastEpoch.Value) <= epoch
 	}
 }
 
