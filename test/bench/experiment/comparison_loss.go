@@ -125,16 +125,12 @@ func (c *twoCopies) startApplications() map[string]*application {
 	}
 	for _, replicator := range replicators {
 		topic := topicOf[replicator]
-		tuning := lo.Assign(prefixed("producer.", producerTuning), c.profile.clients())
-		applications[replicator] = c.startApplication(topic, remoteObserver, lo.Assign(tuning, map[string]string{
-			"bootstrap.servers":             strings.Join(c.source.Addrs(), ","),
-			"topic":                         topic,
-			"rate":                          fmt.Sprint(lossRate),
-			"burst":                         "1",
-			"consumer.group.id":             topic,
-			"consumer.auto.offset.reset":    "earliest",
-			"consumer.receive.buffer.bytes": "-1",
-		}))
+		settings := lo.Assign(lossSettings(c.profile), map[string]string{
+			"bootstrap.servers": strings.Join(c.source.Addrs(), ","),
+			"topic":             topic,
+			"consumer.group.id": topic,
+		})
+		applications[replicator] = c.startApplication(topic, remoteObserver, settings)
 	}
 	for _, a := range applications {
 		c.awaitAllPartitions(a, received, time.Now())
