@@ -23,7 +23,7 @@
 ## test-integrations: Prometheus, TLS and SASL including Kerberos, Kafka Streams and Connect
 ## test-failover: the loss of a site on real brokers, as applications see it
 ## test-failback: the printed commands lead from an incident back to the original cluster, on real brokers
-## test-ledger: transactions and consumer groups of five client libraries that keep running through failovers
+## test-ledger: transactions and consumer groups of five client libraries that keep running through three kinds of failover
 ## test-drills: the drills on real brokers, including one with Kafka's default settings
 ## test-fencing: leases while clients reach both sites, and the recovery of the controller quorum
 ## test-exhaustive: the tests that sample their inputs, with more seeds and Kafka versions, and very large clusters on the model

@@ -19,7 +19,8 @@ const (
 	reader = "reader"
 	// replaced is a reader that dies with east. Its replacement starts during the outage.
 	replaced = "replaced"
-	// busy consumes the orders, and is processing one batch throughout the first failover.
+	// busy consumes the orders, and can be made to process one batch throughout a failover. With aiokafka, this also
+	// stops its heartbeats. Its session then expires, and it later commits its old position without a member ID.
 	busy = "busy"
 	// processor uses Kafka Streams to turn each order into a transfer.
 	processor = "processor"
@@ -29,7 +30,9 @@ const (
 // and the client, role and name of each application.
 //
 // An application appends each [event] to the file "history" in that directory, and creates its client again after an
-// error. While the file NAME.gate exists, a producer waits before its commit, and a Java consumer after its batch.
+// error. While the file NAME.gate exists, a producer waits before its commit, and a busy consumer after its batch.
+//
+// The clients have their default timeouts, except for those that would add up to minutes behind a silent link.
 type application struct {
 	client string
 	role   string
@@ -56,7 +59,7 @@ func applicationsFor(version string) applications {
 		add("java1071", processor) // the streams group protocol of KIP-1071
 	}
 	add("librdkafka", steady, slow, reader, replaced)
-	add("aiokafka", steady, slow, reader)
+	add("aiokafka", steady, slow, reader, busy)
 	add("sarama", steady, slow, reader)
 	add("franz", steady, slow, reader)
 	return all

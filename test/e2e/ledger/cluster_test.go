@@ -34,6 +34,9 @@ const (
 	surviving = 1
 )
 
+// fillerBytes is the size of the earlier transactions that each new coordinator of the lost partition has to load.
+const fillerBytes = 30_000_000
+
 var (
 	east = []int32{1, 2}
 	west = []int32{3, 4}
@@ -53,6 +56,8 @@ type ledger struct {
 	python, observerctl string
 	// doomed runs the consumers that die with east.
 	doomed *framework.Daemon
+	// fillerEnd is the offset at which the filler ends in the lost partition of __transaction_state.
+	fillerEnd int64
 }
 
 func startCluster(t *testing.T, mode versions.Mode) *ledger {
@@ -88,6 +93,7 @@ func startCluster(t *testing.T, mode versions.Mode) *ledger {
 		l.Create(topic, []int32{1, 2, 3, 4})
 	}
 	l.pinCoordinators()
+	l.fillerEnd = l.FillTransactionLog(1, fillerBytes)[lost]
 	l.ExhaustQuota(west...)
 	return l
 }
@@ -147,10 +153,6 @@ func (l *ledger) resumeReplication() {
 // cutLink cuts east off from west and from the controller. The clients still reach east, and keep working there until
 // it is fenced: by the lease with KRaft, and by the operator with ZooKeeper.
 func (l *ledger) cutLink() {
-	if *silent {
-		require.NoError(l, l.Cluster.SetCut(localkafka.CutAll))
-		return
-	}
 	require.NoError(l, l.Cluster.SetCut(localkafka.ResetFetchers|localkafka.CutOutbound|localkafka.CutControllers))
 	l.awaitOutage()
 	if l.usesZooKeeper() {
@@ -168,6 +170,9 @@ func (l *ledger) cutLink() {
 		})
 	}
 }
+
+// cutSilently drops the clients' packets too, so their requests to east time out.
+func (l *ledger) cutSilently() { require.NoError(l, l.Cluster.SetCut(localkafka.CutAll)) }
 
 // awaitOutage waits until only the partitions of the surviving coordinators have leaders.
 func (l *ledger) awaitOutage() {

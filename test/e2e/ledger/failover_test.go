@@ -1,6 +1,8 @@
 package ledger
 
 import (
+	"bytes"
+	"encoding/json"
 	"os"
 	"os/exec"
 	"slices"
@@ -15,16 +17,26 @@ import (
 	"observer-patch/test/framework"
 )
 
-// failOver runs 'observerctl failover', and calls elected as soon as the data topics have their new leaders.
-func (l *ledger) failOver(elected func()) {
-	args := append([]string{"failover", "--to", "west", "--yes"}, l.Connection...)
+// repeatDelay is the time between a killed failover and the next. It is long enough for a new coordinator to expire
+// the members of aiokafka and sarama, whose sessions last 10 s.
+const repeatDelay = 20 * time.Second
+
+func (l *ledger) failoverArgs() []string {
+	args := []string{"failover", "--to", "west", "--yes", "-o", "json"}
 	if l.usesZooKeeper() {
 		args = append(args, "--fenced")
 	}
-	var output strings.Builder
+	return args
+}
+
+// failOver runs 'observerctl failover', and calls elected as soon as the data topics have their new leaders. It returns
+// the groups that the command has named because they may read records twice.
+func (l *ledger) failOver(elected func()) (named []string) {
+	args := slices.Concat(l.failoverArgs(), l.Connection)
+	var stdout, stderr bytes.Buffer
 	cmd := exec.CommandContext(l.Context(), l.observerctl, args...)
-	cmd.Stdout = &output
-	cmd.Stderr = &output
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
 	began := time.Now()
 	require.NoError(l, cmd.Start())
 	exited := make(chan error, 1)
@@ -46,9 +58,23 @@ func (l *ledger) failOver(elected func()) {
 	}
 
 	err := <-exited
-	l.Logf("$ observerctl %s (%.1f s)\n%s", strings.Join(args, " "), time.Since(began).Seconds(), &output)
+	l.Logf("$ observerctl %s (%.1f s)\n%s", strings.Join(args, " "), time.Since(began).Seconds(), &stderr)
 	assert.NoError(l, err, "failover")
 	require.True(l, haveLeaders(l, allTopics), "west must lead all partitions")
+
+	var outcome struct {
+		AbsentGroups []string `json:"absentGroups"`
+	}
+	require.NoError(l, json.Unmarshal(stdout.Bytes(), &outcome))
+	return outcome.AbsentGroups
+}
+
+// failOverTwice is like failOver, but kills the command before it can repair the groups, and repeats it later.
+func (l *ledger) failOverTwice(elected func()) (named []string) {
+	l.KillAfterElections(west[0], append([]string{offsetsTopic}, dataTopics...), l.failoverArgs()...)
+	elected()
+	time.Sleep(repeatDelay)
+	return l.failOver(func() {})
 }
 
 // suspend stops the command for the time given with -stall. It cannot renew its hold in that time.

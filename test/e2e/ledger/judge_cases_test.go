@@ -24,7 +24,7 @@ func TestJudge(t *testing.T) {
 		survived, final     []record
 		decided             int64
 		commits             []commit
-		want                []string
+		named, want         []string
 	}{
 		{name: "complete", role: slow, history: "110 a committed a:50;", final: []record{debit, credit}},
 		{name: "aborted", role: slow, final: []record{{debit.position, aborted}}},
@@ -45,12 +45,25 @@ func TestJudge(t *testing.T) {
 			name: "evicted", role: busy, history: "120" + read + "130" + read,
 			final: []record{order}, want: []string{readTwice},
 		},
+		{
+			name: "evicted and named", role: busy, history: "120" + read + "130" + read,
+			final: []record{order}, named: []string{"a"},
+		},
+		{
+			name: "another group is named", role: busy, history: "120" + read + "130" + read,
+			final: []record{order}, named: []string{"b"}, want: []string{readTwice},
+		},
+		{name: "named but skipped", role: busy, final: []record{order}, named: []string{"a"}, want: []string{skipped}},
 		{name: "recreated", role: busy, history: "120" + read + "125 a failed x;130" + read, final: []record{order}},
 		{name: "coordinator moved", role: busy, history: "290" + read + "310" + read, final: []record{order}},
 		{name: "rewound by failover", role: busy, commits: []commit{{at(50), 9}, {at(110), 5}}},
 		{
 			name: "rewound by salvage", role: busy, history: "120" + read + "310" + read, final: []record{order},
 			commits: []commit{{at(130), 6}, {at(210), 5}}, want: []string{readTwice, movedBySalvage},
+		},
+		{
+			name: "named and rewound by salvage", role: busy, history: "120" + read + "310" + read, final: []record{order},
+			commits: []commit{{at(130), 6}, {at(210), 5}}, named: []string{"a"}, want: []string{movedBySalvage},
 		},
 
 		{name: "processed once", role: processor, final: processed},
@@ -59,11 +72,16 @@ func TestJudge(t *testing.T) {
 			name: "processed twice", role: processor, want: []string{readTwice},
 			final: append(processed, stored(debits, 1, secondOutput), stored(credits, 1, secondOutput)),
 		},
+		{
+			name: "named and processed twice", role: processor, named: []string{"a"}, want: []string{readTwice},
+			final: append(processed, stored(debits, 1, secondOutput), stored(credits, 1, secondOutput)),
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			e := evidence{
 				began: at(0), failover: at(100), salvage: at(200), salvaged: at(250), failback: at(300), ended: at(400),
 				history: parseHistory(strings.ReplaceAll(c.history, ";", "\n")),
+				named:   c.named,
 				survived: logs{
 					records: c.survived,
 					ends:    map[string]int64{orders: 5},

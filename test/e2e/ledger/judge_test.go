@@ -17,6 +17,8 @@ type evidence struct {
 	// survived is what west had right before the failover, and final what east had after the failback.
 	survived, final logs
 	history         history
+	// named lists the groups that the failover has reported as absent.
+	named []string
 }
 
 // The kinds of violations.
@@ -111,8 +113,10 @@ func (e evidence) newRecords(topic string) []position {
 	return found
 }
 
-// judgeReads checks that a group has read each new record once.
+// judgeReads checks that a group has read each new record, and only once unless the failover has named the group. A
+// processor must never commit two transfers for one order.
 func (e evidence) judgeReads(a application, topic string, v violations) {
+	mayRepeat := slices.Contains(e.named, a.name) && a.role != processor
 	reads := map[position][]time.Time{}
 	var failures []time.Time
 	for _, ev := range e.eventsOf(a) {
@@ -128,7 +132,7 @@ func (e evidence) judgeReads(a application, topic string, v violations) {
 		if len(times) == 0 {
 			v.add(skipped, p)
 		}
-		for i := 1; i < len(times); i++ {
+		for i := 1; i < len(times) && !mayRepeat; i++ {
 			if !e.isRedelivery(a, p, times[i-1], times[i], failures) {
 				v.add(readTwice, p)
 				break

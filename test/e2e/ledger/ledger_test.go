@@ -1,6 +1,6 @@
 // Package ledger tests what a failover guarantees to applications that keep running. Transactional producers write
 // transfers, each of which is a debit and a credit in two topics, and consumer groups read them. The site east fails
-// twice and loses records. The test judges the result from the clients' history and the brokers' logs.
+// three times and loses records. The test judges the result from the clients' history and the brokers' logs.
 package ledger
 
 import (
@@ -17,13 +17,17 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-var (
-	stall  = flag.Duration("stall", 0, "suspend failover for this long after its elections, which extends the hold")
-	silent = flag.Bool("silent", false, "make the cut link drop the clients' packets too, so that requests time out")
-)
+var stall = flag.Duration("stall", 0, "suspend failover for this long after its elections, which extends the hold")
 
-// busyTime is how long the busy consumer processes one batch.
-const busyTime = time.Minute
+// incident is one loss of east.
+type incident struct {
+	name  string
+	fault func()
+	// failOver is [ledger.failOver] or [ledger.failOverTwice].
+	failOver func(elected func()) (named []string)
+	// busy are the consumers that process one batch from before the fault until the failover has ended.
+	busy applications
+}
 
 func TestLedger(t *testing.T) {
 	tier.Shard(t, "ledger")
@@ -36,16 +40,16 @@ func run(t *testing.T, mode versions.Mode) {
 	l.startApplications()
 	l.awaitWorking(l.applications)
 
-	l.survive("crash", func() {
-		l.keepBusy()
-		l.Kill(east...)
-	})
+	l.survive(incident{name: "crash", fault: func() { l.Kill(east...) }, failOver: l.failOver, busy: l.withRole(busy)})
 	l.pinCoordinators()
-	l.survive("cut link", l.cutLink)
+	l.survive(incident{name: "cut link", fault: l.cutLink, failOver: l.failOver})
+	l.pinCoordinators()
+	l.survive(incident{name: "silent cut", fault: l.cutSilently, failOver: l.failOverTwice, busy: l.withRole(busy)})
 }
 
 // survive takes the cluster from a fault to the failback, and judges what the applications have experienced.
-func (l *ledger) survive(name string, fault func()) {
+func (l *ledger) survive(i incident) {
+	name := i.name
 	e := evidence{began: time.Now()}
 	l.step(name + ": west falls behind")
 	l.requireCoordinators()
@@ -55,7 +59,8 @@ func (l *ledger) survive(name string, fault func()) {
 	l.Await("the debits have reached west", func(t *assert.CollectT) { l.requireHalfTransfers(t, l.westLogs(t)) })
 
 	l.step(name + ": east fails")
-	fault()
+	l.closeGates(i.busy)
+	i.fault()
 	l.doomed.Kill()
 	// These producers now retry their commits until their coordinator is back.
 	l.openGates(l.withRole(slow).withCoordinator(lost))
@@ -69,7 +74,9 @@ func (l *ledger) survive(name string, fault func()) {
 	l.step(name + ": failover")
 	e.failover = time.Now()
 	// These producers could have committed during the outage, which no failover can prevent.
-	l.failOver(func() { l.openGates(l.withRole(slow).withCoordinator(surviving)) })
+	e.named = i.failOver(func() { l.openGates(l.withRole(slow).withCoordinator(surviving)) })
+	l.openGates(i.busy)
+	l.step(name + ": the applications resume")
 	l.awaitWorking(l.withRole(plain, slow, steady, reader, replaced, processor))
 
 	l.step(name + ": east returns")
@@ -95,13 +102,6 @@ func (l *ledger) survive(name string, fault func()) {
 
 	l.step(name + ": verdict")
 	l.report(name, e)
-}
-
-// keepBusy makes the busy consumer take busyTime for its next batch.
-func (l *ledger) keepBusy() {
-	l.closeGates(l.withRole(busy))
-	timer := time.AfterFunc(busyTime, func() { l.openGates(l.withRole(busy)) })
-	l.Cleanup(func() { timer.Stop() })
 }
 
 // step logs the time in the same unit as the history.

@@ -52,8 +52,12 @@ func (l *ledger) westLogs(t require.TestingT) logs { return l.logsOf(t, west) }
 // logsOf reads the longest replica of each partition from the disks of a site.
 func (l *ledger) logsOf(t require.TestingT, site []int32) logs {
 	read := func(topic string, partition int32) (longest replica) {
+		var from int64
+		if topic == stateTopic && partition == lost {
+			from = l.fillerEnd
+		}
 		for _, broker := range site {
-			if r := readReplica(t, l.Glob(broker, fmt.Sprintf("%s-%d/*.log", topic, partition))); r.end > longest.end {
+			if r := readReplica(t, l.Glob(broker, fmt.Sprintf("%s-%d/*.log", topic, partition)), from); r.end > longest.end {
 				longest = r
 			}
 		}
@@ -123,13 +127,33 @@ type replica struct {
 	end     int64
 }
 
-// readReplica reads segments to which a broker may be appending, and applies their transaction markers.
-func readReplica(t require.TestingT, segments []string) replica {
+// readSegment returns the batches of a segment that begin at or after an offset. It does not read the others.
+func readSegment(t require.TestingT, path string, from int64) []byte {
+	file, err := os.Open(path)
+	require.NoError(t, err)
+	defer file.Close()
+
+	var start int64
+	for {
+		var prefix [12]byte // a batch's base offset, and the length of its remainder
+		if _, err := file.ReadAt(prefix[:], start); err != nil || int64(binary.BigEndian.Uint64(prefix[:])) >= from {
+			break
+		}
+		start += int64(len(prefix)) + int64(binary.BigEndian.Uint32(prefix[8:]))
+	}
+	_, err = file.Seek(start, io.SeekStart)
+	require.NoError(t, err)
+	content, err := io.ReadAll(file)
+	require.NoError(t, err)
+	return content
+}
+
+// readReplica reads segments to which a broker may be appending, from an offset on, and applies their transaction
+// markers.
+func readReplica(t require.TestingT, segments []string, from int64) replica {
 	var content bytes.Buffer
 	for _, path := range segments {
-		segment, err := os.ReadFile(path)
-		require.NoError(t, err)
-		content.Write(segment)
+		content.Write(readSegment(t, path, from))
 	}
 
 	var r replica

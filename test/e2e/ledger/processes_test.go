@@ -57,7 +57,7 @@ func (l *ledger) startApplications() {
 	framework.Exec(l, "go", "build", "-C", testdata(l, "goclients"), "-buildvcs=false", "-o", binary)
 	l.startProgram("go.log", l.withClient("sarama", "franz"), binary)
 
-	l.startPython(l.withClient("librdkafka", "aiokafka").withRole(steady, slow, reader))
+	l.startPython(l.withClient("librdkafka", "aiokafka").withRole(steady, slow, reader, busy))
 	l.doomed = l.startPython(l.withRole(replaced))
 }
 

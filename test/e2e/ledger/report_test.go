@@ -17,7 +17,7 @@ func (l *ledger) report(fault string, e evidence) {
 		assert.NotEmpty(l, e.newRecords(topic), "the new leader of %s has accepted no records", topic)
 	}
 
-	table := report.NewTable("application", "longest pause", "recreated",
+	table := report.NewTable("application", "longest pause", "recreated", "named",
 		halfTransfer, falseCommit, skipped, readTwice, movedBySalvage)
 	for _, a := range l.applications {
 		v := e.judge(a)
@@ -25,6 +25,7 @@ func (l *ledger) report(fault string, e evidence) {
 			l.Errorf("%s: %s: %d %s, such as %s", fault, a.name, len(v[kind]), kind, v[kind][0])
 		}
 		table.Row(a.name, fmt.Sprintf("%.1f s", e.longestPause(a).Seconds()), l.logFailures(e, a),
+			slices.Contains(e.named, a.name),
 			len(v[halfTransfer]), len(v[falseCommit]), len(v[skipped]), len(v[readTwice]), len(v[movedBySalvage]))
 	}
 	l.Logf("%s:\n%s", fault, table)

@@ -15,6 +15,11 @@ DIR = pathlib.Path(sys.argv[2])
 HISTORY = open(DIR / "history", "ab", buffering=0)
 TOPICS = ["orders", "debits", "credits"]
 
+# Behind a silent link, the clients try the unreachable brokers in turn. aiokafka would wait 40 s for each request or
+# connection, and librdkafka 30 s for each connection.
+AIOKAFKA = {"bootstrap_servers": BOOTSTRAP, "request_timeout_ms": 10_000}
+LIBRDKAFKA = {"bootstrap.servers": BOOTSTRAP, "socket.connection.setup.timeout.ms": 5000}
+
 
 def now():
     return time.time_ns() // 1_000_000
@@ -34,7 +39,7 @@ def pass_gate(name, value):
 
 
 def librdkafka_transfer(name):
-    producer = confluent_kafka.Producer({"bootstrap.servers": BOOTSTRAP, "transactional.id": name})
+    producer = confluent_kafka.Producer({**LIBRDKAFKA, "transactional.id": name})
     producer.init_transactions()
     while True:
         value = f"{name}:{now()}"
@@ -53,7 +58,7 @@ def librdkafka_transfer(name):
 
 
 def librdkafka_consume(name):
-    config = {"bootstrap.servers": BOOTSTRAP, "group.id": name, "isolation.level": "read_committed"}
+    config = {**LIBRDKAFKA, "group.id": name, "isolation.level": "read_committed"}
     with contextlib.closing(confluent_kafka.Consumer(config)) as consumer:
         consumer.subscribe(TOPICS)
         while True:
@@ -77,7 +82,7 @@ async def started(client):
 
 
 async def aiokafka_transfer(name):
-    async with started(aiokafka.AIOKafkaProducer(bootstrap_servers=BOOTSTRAP, transactional_id=name)) as producer:
+    async with started(aiokafka.AIOKafkaProducer(**AIOKAFKA, transactional_id=name)) as producer:
         while True:
             value = f"{name}:{now()}"
             await producer.begin_transaction()
@@ -89,21 +94,21 @@ async def aiokafka_transfer(name):
             await asyncio.sleep(2)
 
 
-async def aiokafka_consume(name):
-    consumer = aiokafka.AIOKafkaConsumer(
-        *TOPICS, bootstrap_servers=BOOTSTRAP, group_id=name, isolation_level="read_committed"
-    )
+async def aiokafka_consume(name, topics):
+    consumer = aiokafka.AIOKafkaConsumer(*topics, **AIOKAFKA, group_id=name, isolation_level="read_committed")
     async with started(consumer):
         async for record in consumer:
             log(name, "consumed", f"{record.topic} {record.offset} {record.value.decode()}")
+            pass_gate(name, "batch")  # blocks the event loop
 
 
 def run(client, role, name):
     transfers = role in ("slow", "steady")
+    topics = ["orders"] if role == "busy" else TOPICS
     while True:
         try:
             if client == "aiokafka":
-                asyncio.run(aiokafka_transfer(name) if transfers else aiokafka_consume(name))
+                asyncio.run(aiokafka_transfer(name) if transfers else aiokafka_consume(name, topics))
             elif transfers:
                 librdkafka_transfer(name)
             else:

@@ -7,8 +7,16 @@ import (
 	"github.com/IBM/sarama"
 )
 
-func (a application) saramaTransfer() error {
+// saramaConfig shortens two timeouts of 30 s. Behind a silent link, sarama waits for them several times in a row.
+func saramaConfig() *sarama.Config {
 	config := sarama.NewConfig()
+	config.Net.DialTimeout = 5 * time.Second
+	config.Net.ReadTimeout = 15 * time.Second
+	return config
+}
+
+func (a application) saramaTransfer() error {
+	config := saramaConfig()
 	config.Producer.Transaction.ID = a.name
 	// Sarama requires these settings for a synchronous, transactional producer.
 	config.Producer.Idempotent = true
@@ -41,7 +49,7 @@ func (a application) saramaTransfer() error {
 }
 
 func (a application) saramaConsume() error {
-	config := sarama.NewConfig()
+	config := saramaConfig()
 	config.Consumer.IsolationLevel = sarama.ReadCommitted
 	group, err := sarama.NewConsumerGroup(a.brokers, a.name, config)
 	if err != nil {
