@@ -59,10 +59,15 @@ public class Applications {
                 STOPPING.remove(name);
             }
             case "begin" -> {
-                KafkaProducer<String, String> producer = TRANSACTIONAL.computeIfAbsent(name, Applications::transactional);
+                var producer = TRANSACTIONAL.computeIfAbsent(name, id -> transactional(id, settings(args, 2)));
                 producer.beginTransaction();
                 producer.send(new ProducerRecord<>(args.get(0), args.get(1))).get();
             }
+            case "send" -> TRANSACTIONAL.get(name).send(new ProducerRecord<>(args.get(0), args.get(1))).get();
+            case "start-commit" -> start(name, () -> {
+                TRANSACTIONAL.get(name).commitTransaction();
+                report("committed", name, name);
+            });
             case "commit" -> TRANSACTIONAL.get(name).commitTransaction();
             case "abort" -> TRANSACTIONAL.get(name).abortTransaction();
             default -> throw new IllegalArgumentException(verb);
@@ -114,10 +119,9 @@ public class Applications {
         }
     }
 
-    private static KafkaProducer<String, String> transactional(String id) {
-        Properties settings = settings(List.of(), 0);
+    private static KafkaProducer<String, String> transactional(String id, Properties settings) {
         settings.put("transactional.id", id);
-        settings.put("transaction.timeout.ms", "900000"); // no timeout may end a transaction in the tool's place
+        settings.putIfAbsent("transaction.timeout.ms", "900000"); // no timeout may end a transaction in the tool's place
         KafkaProducer<String, String> producer = producer(settings);
         producer.initTransactions();
         return producer;
