@@ -108,7 +108,7 @@ bench: build
 	@grep 'partitions led from' bin/switchover.log
 	$(GO) test -timeout 1h -count 1 -v ./test/bench/failover -measure >bin/failover.log
 	@grep -e '^|' -e '^The bound' bin/failover.log
-	$(GO) test -timeout 1h -count 1 -v ./test/bench/resume -measure >bin/resume.log
+	$(GO) test -timeout 1h -count 1 -v -run TestResumeTime ./test/bench/resume -measure >bin/resume.log
 	@grep -e '^|' -e 'SKIP' bin/resume.log
 	ci/prerequisites clients >/dev/null
 	$(LONG_TEST) -run TestClientsLeave ./test/e2e/fencing >bin/clients.log

@@ -168,9 +168,9 @@ layers:
     log has lost its leader epochs in a crash, the broker rebuilds them from
     the record batches.
 
-    The winner of an election is a full replica shortly before it leads. An
-    old leader could return with an empty disk at that moment, so the winner
-    also stops instead of truncating, until it has been elected.
+    A failover turns observers into full replicas before it elects one. An
+    old leader could return with an empty disk at that moment. Until the
+    election, they therefore also stop instead of truncating below that offset.
 
     observer.saved.max.bytes and the free space limit the saved files. A
     replica that cannot save keeps its log and tries again, provided that

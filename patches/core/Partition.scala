@@ -214,9 +214,9 @@ if (!isFuture && log.exists(offset < _.logEndOffset)) lineage.markIncomplete()
 // region failover-offset/declare: for a log whose last epoch is lastEpoch, the first offset lost in a failover
 def lostFrom(lastEpoch: Int): Long = failoverAfter(lastEpoch).fold(Long.MaxValue)(_.getValue.longValue)
 
-/** Whether a failover has chosen this log, and has not elected it yet. The election would add a newer epoch. */
-def awaitsElection(lastEpoch: Int): Boolean = failoverAfter(lastEpoch).isDefined &&
-  ObserverFailovers.current.isWinner(topicId.get.toString, partitionId, localBrokerId)
+/** Whether a leader other than a failover's winner wants to remove records that the failover is going to keep. */
+def awaitsElection(lastEpoch: Int, from: Long): Boolean = failoverAfter(lastEpoch).exists(from < _.getValue) &&
+  ObserverFailovers.current.hasOtherWinner(topicId.get.toString, partitionId, leaderReplicaIdOpt.getOrElse(-1))
 
 private def failoverAfter(lastEpoch: Int) = topicId.filter(_ => ObserverReplicas.of(topic).isConfigured)
   .flatMap(id => Option(ObserverFailovers.current.after(id.toString, partitionId, lastEpoch)))

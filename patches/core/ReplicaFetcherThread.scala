@@ -67,7 +67,7 @@ private def guardTruncation(tp: TopicPartition, state: OffsetTruncationState, ma
   })
   val action =
     if (!removesRecords) Truncation.DISCARD
-    else if (awaitsSalvage || partition.awaitsElection(lastEpoch)) Truncation.SAVE_AND_STOP
+    else if (awaitsSalvage || partition.awaitsElection(lastEpoch, state.offset)) Truncation.SAVE_AND_STOP
     else guard.onDivergence(partition.observerRoles, brokerConfig.brokerId, committed, lastEpoch,
       log.config.uncleanLeaderElectionEnable, explainedByCompaction, verdict)
 

@@ -2,10 +2,8 @@
 package org.apache.kafka.metadata.observer;
 
 import java.util.HashMap;
-import java.util.HashSet;
 import java.util.Map;
 import java.util.NavigableMap;
-import java.util.Set;
 import java.util.TreeMap;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -30,8 +28,7 @@ public final class ObserverFailovers {
     private final ObserverConfig config;
     /** The offsets by TOPIC_ID:PARTITION and leader epoch. */
     private final Map<String, NavigableMap<Long, Long>> offsets = new HashMap<>();
-    /** TOPIC_ID:PARTITION:BROKER_ID */
-    private final Set<String> winners = new HashSet<>();
+    private final Map<String, String> winners = new HashMap<>();
 
     private ObserverFailovers(ObserverConfig config) {
         this.config = config;
@@ -46,7 +43,7 @@ public final class ObserverFailovers {
             if (!entry.matches()) continue;
             offsets.computeIfAbsent(entry.group(1), partition -> new TreeMap<>())
                 .put(Long.parseLong(entry.group(2)), Long.parseLong(entry.group(3)));
-            if (entry.group(4) != null) winners.add(entry.group(1) + entry.group(4));
+            if (entry.group(4) != null) winners.put(entry.group(1), entry.group(4));
         }
     }
 
@@ -56,8 +53,9 @@ public final class ObserverFailovers {
         return current;
     }
 
-    public boolean isWinner(String topicId, int partition, int brokerId) {
-        return winners.contains(topicId + ":" + partition + ":" + brokerId);
+    /** Whether the partition's latest failover has chosen a broker other than this one. */
+    public boolean hasOtherWinner(String topicId, int partition, int brokerId) {
+        return !winners.getOrDefault(topicId + ":" + partition, ":" + brokerId).equals(":" + brokerId);
     }
 
     /** Returns the leader epoch and the offset of the entry for a log that ends in lastEpoch, or null. */

@@ -71,7 +71,9 @@ const notYetStable = "the JSON of the recovery commands is not yet stable"
 
 // unstableParts lists the types whose JSON is not yet stable, although stable formats embed them. The field lists omit
 // their fields.
-var unstableParts = []string{"recovery.Result", "recovery.Rehearsal", "state.Outstanding", "export.Copy"}
+var unstableParts = []string{
+	"recovery.Result", "failover.Elected", "failover.Rehearsal", "salvage.Salvaged", "state.Outstanding", "export.Copy",
+}
 
 // unpromised maps each document without a compatibility promise to the reason for that.
 var unpromised = map[string]string{

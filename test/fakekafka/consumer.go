@@ -187,7 +187,7 @@ func (m *Consumer) loadOffsets(g *group) {
 
 func (m *Consumer) fetch(from leader) (records []Consumed) {
 	at, known := m.positions[from.name()]
-	if !known || from.holdsPartition(from.name()) || from.holds("consumers", m.clientID()+"/"+host) {
+	if !known || from.holdsPartition(from.name()) {
 		return nil
 	}
 	l := from.log()

@@ -23,6 +23,9 @@ func (c *Cluster) brokerTime() time.Time { return time.Now().Add(c.spec.ClockAhe
 func (l leader) holds(kind, name string) bool {
 	c := l.view
 	expiry, _ := strconv.ParseInt(c.defaults["observer.note.hold.expiry"], 10, 64)
+	if kind == "evicted" {
+		expiry += (8 * time.Minute).Milliseconds()
+	}
 	if c.brokerTime().UnixMilli() >= expiry || slices.Contains(c.spec.WithoutHold, l.Leader) {
 		return false
 	}
@@ -46,4 +49,12 @@ func (l leader) holdsGroup(group string) bool {
 
 func (l leader) holdsTransactionalID(id string) bool {
 	return l.holds("transactional-ids", id) || l.holdsPartition(l.view.partitionFor(TransactionsTopic, id))
+}
+
+// epochToFence models ObserverHold.epochToFence.
+func (l leader) epochToFence(t transaction) int16 {
+	if l.holdsTransactionalID(t.id) {
+		return max(t.ProducerEpoch, lastEpoch-1)
+	}
+	return t.ProducerEpoch
 }

@@ -57,9 +57,7 @@ type log struct {
 	// stopped replica reports both in observer.state.diverged.
 	divergedFrom int64
 	saveState    string
-	// savingDisabled is true if the replica stopped while a failover had set observer.saved.max.bytes to 0. onlyAwaitsSave
-	// is true if the replica stopped only because it could not save its diverged records.
-	savingDisabled bool
+	// onlyAwaitsSave is true if the replica stopped only because it could not save its diverged records.
 	onlyAwaitsSave bool
 
 	stoppedIn int32 // the leader epoch in which the truncation guard stopped the fetcher, or none

@@ -354,21 +354,20 @@ func (c *Cluster) truncateTail(p *partition, broker int32, observer bool) bool {
 		uncommitted := lineageStart != none && lineageStart <= offset && l.latestEpoch() < p.LeaderEpoch
 		routine := !l.missedElection && !p.topic.unclean || uncommitted && !recovering
 		awaitsSalvage := lostFrom < l.end && len(l.from(offset)) > 0
-		stops := observer && (awaitsSalvage || committed && !compacted && !p.topic.unclean)
+		awaitsElection := len(l.from(offset)) > 0 && c.viewOf(broker).awaitsElection(p, l.latestEpoch(), offset)
+		stops := awaitsElection || observer && (awaitsSalvage || committed && !compacted && !p.topic.unclean)
 		if stops {
 			offset = min(offset, divergenceOffset(l, leader))
 		}
-		if stops && awaitsSalvage {
+		if observer && awaitsSalvage {
 			l.highWatermark = max(l.start, min(l.highWatermark, offset)) // protects the diverged records from retention
 		}
 		saves := p.topic.configured && (stops || committed || (observer || recovering) && !routine)
 		observers, _ := c.viewOf(broker).roles(p)
 		mustSave := recovering || len(observers) > 0
 		safe := !saves || c.save(p, broker, offset) || !mustSave
-		blocked := recovering && defaults["observer.saved.max.bytes"] == "0"
-		if stops || !safe || saves && blocked && !observer && len(l.from(offset)) > 0 {
+		if stops || !safe {
 			l.stop(p, offset, safe)
-			l.savingDisabled = blocked
 			l.onlyAwaitsSave = !stops
 			return false
 		}

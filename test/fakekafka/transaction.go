@@ -86,9 +86,8 @@ func (l leader) fence(t transaction) *kerr.Error {
 // abort it and returns an error. It models TransactionCoordinator.handleInitProducerId.
 func (l leader) initProducer(id string, timeoutMs int32) (producer, *kerr.Error) {
 	t := l.transactions()[id]
-	if l.holdsTransactionalID(id) {
-		t.ProducerEpoch = max(t.ProducerEpoch, lastEpoch-1)
-	}
+	t.id = id
+	t.ProducerEpoch = l.epochToFence(t)
 	switch {
 	case t.State == kmsg.TransactionStateOngoing:
 		return producer{}, cmp.Or(l.fence(t), kerr.ConcurrentTransactions)
@@ -97,7 +96,6 @@ func (l leader) initProducer(id string, timeoutMs int32) (producer, *kerr.Error)
 	case t.record == nil || t.ProducerEpoch >= lastEpoch:
 		l.view.producers++
 		t.Default()
-		t.id = id
 		t.ProducerID = l.view.producers
 		t.ProducerEpoch = 0
 	default:
@@ -128,8 +126,28 @@ func (c *Cluster) describeTransactions(to route, req *kmsg.DescribeTransactionsR
 		if l, err := c.leaderFor(to, c.partitionFor(TransactionsTopic, id)); err == nil {
 			t := l.transactions()[id]
 			out.ErrorCode, out.ProducerID, out.ProducerEpoch = 0, t.ProducerID, t.ProducerEpoch
+			out.State = t.State.String()
+			for _, topic := range t.Topics {
+				out.Topics = append(out.Topics,
+					kmsg.DescribeTransactionsResponseTransactionStateTopic{Topic: topic.Topic, Partitions: topic.Partitions})
+			}
 		}
 		resp.TransactionStates = append(resp.TransactionStates, out)
+	}
+	return resp
+}
+
+// listTransactions handles ListTransactions without filters.
+func (c *Cluster) listTransactions(to route) kmsg.Response {
+	resp := &kmsg.ListTransactionsResponse{}
+	for p := range c.partitions() {
+		if l, err := c.leaderFor(to, p.name()); err == nil && p.topic.name == TransactionsTopic {
+			for id, t := range l.transactions() {
+				resp.TransactionStates = append(resp.TransactionStates, kmsg.ListTransactionsResponseTransactionState{
+					TransactionalID: id, ProducerID: t.ProducerID, TransactionState: t.State.String(),
+				})
+			}
+		}
 	}
 	return resp
 }
@@ -177,7 +195,8 @@ func (l leader) coordinate() {
 		case t.isPrepared():
 			l.complete(t)
 		case t.State != kmsg.TransactionStateOngoing:
-		case time.Now().After(timeout) && !l.holdsTransactionalID(id):
+		case time.Now().After(timeout):
+			t.ProducerEpoch = l.epochToFence(t)
 			_ = l.fence(t) // a failure is retried after the next change to the cluster
 		case l.view.nextTimeout.IsZero() || timeout.Before(l.view.nextTimeout):
 			l.view.nextTimeout = timeout

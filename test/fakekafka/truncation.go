@@ -83,6 +83,22 @@ func (c *Cluster) failoverAfter(p *partition, lastEpoch int32) (nearest int32, f
 	return nearest, from
 }
 
+// awaitsElection reports whether a leader other than a failover's winner wants to remove records that the failover is
+// going to keep. It models Partition.awaitsElection.
+func (c *Cluster) awaitsElection(p *partition, lastEpoch int32, from int64) bool {
+	if lost := c.lostFrom(p, lastEpoch); lost == math.MaxInt64 || from >= lost {
+		return false
+	}
+	topicID := base64.RawURLEncoding.EncodeToString(p.topic.id[:])
+	entry := regexp.MustCompile(fmt.Sprintf(`%s:%d:\d+:\d+:(\d+)`, topicID, p.index))
+	for key, list := range c.defaults {
+		if winner := entry.FindStringSubmatch(list); winner != nil && strings.HasPrefix(key, "observer.note.failovers.") {
+			return winner[1] != fmt.Sprint(p.Leader)
+		}
+	}
+	return false
+}
+
 // refutesNote reports whether the leader's log contains a record that, according to a failover note, was lost.
 func (c *Cluster) refutesNote(p *partition, leader *log, lastEpoch int32) bool {
 	noted, _ := c.failoverAfter(p, lastEpoch)
@@ -113,7 +129,7 @@ func (c *Cluster) applyApproval(p *partition, broker int32) {
 // stopping, the replica then truncates and resumes. It models ObserverTruncationGuard.retry.
 func (c *Cluster) retrySave(p *partition, broker int32) {
 	l := p.logs[broker]
-	if !c.reportsStop(p, broker) || l.saveState != "unsaved" || l.savingDisabled || !c.save(p, broker, l.divergedFrom) {
+	if !c.reportsStop(p, broker) || l.saveState != "unsaved" || !c.save(p, broker, l.divergedFrom) {
 		return
 	}
 	l.stop(p, l.divergedFrom, true)

@@ -40,7 +40,6 @@ func TestDetourOldSiteReturnsDamagedDuringAFailover(t *testing.T) {
 			overtaken := 0
 			for n, crashed := int32(1), true; crashed; n++ {
 				withStandby(t, func(c console) {
-					c.SetDefault(kafka.SavedMaxBytesKey, "1000000")
 					complete := c.Records("orders", 0, 3)
 					c.Kill(1, 2)
 					damage(c)
@@ -60,7 +59,6 @@ func TestDetourOldSiteReturnsDamagedDuringAFailover(t *testing.T) {
 					c.follow(outcome, outcome.Advice[0].Goal)
 					c.Start(1, 2)
 					require.Equal(c.t, complete, c.Records("orders", 0, 1))
-					require.Equal(c.t, "1000000", c.Defaults()[kafka.SavedMaxBytesKey])
 				})
 			}
 			require.Positive(t, overtaken)
@@ -293,7 +291,7 @@ func TestDetourStalledSoleCopyIsRestarted(t *testing.T) {
 // killBeforeElections kills a failover after it has changed the observer lists, but before it has elected any leader.
 func (c console) killBeforeElections(line string) {
 	require.True(c.t, c.crash(line, 3))
-	require.Equal(c.t, "0", c.Defaults()[kafka.SavedMaxBytesKey])
+	require.Contains(c.t, c.Defaults(), kafka.NotePrefix+"failovers.0")
 	require.EqualValues(c.t, kafka.None, c.Partition("payments", 0).Leader)
 }
 
@@ -316,7 +314,6 @@ func TestDetourOtherCommandsKeepTheLogsOfAKilledFailover(t *testing.T) {
 				c.follow(c.advised(exit.Failed, "status"), advice.Repair)
 				c.Start(1, 2)
 				require.Equal(c.t, complete, c.Records("payments", 0, 1))
-				require.NotContains(c.t, c.Defaults(), kafka.SavedMaxBytesKey)
 			})
 		})
 	}

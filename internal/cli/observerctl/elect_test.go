@@ -12,7 +12,6 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
-	"observer-patch/internal/cluster/kafka"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/golden"
 	"observer-patch/test/framework/segment"
@@ -204,10 +203,9 @@ func TestElectRollsBackOnInterrupt(t *testing.T) {
 		})
 		require.Contains(c.t, c.try(ctx, "failover", "--elect-only", "--fenced").Stderr, "interrupted")
 		c.Intercept(nil)
-		require.Equal(c.t, map[string]string{"observer.broker.ids": "4,5", kafka.SavedMaxBytesKey: "0"}, c.settings())
+		require.Equal(c.t, map[string]string{"observer.broker.ids": "4,5"}, c.settings())
 		c.Start(1, 2, 3)
 		c.run(exit.Done, "salvage")
-		require.NotContains(c.t, c.settings(), kafka.SavedMaxBytesKey)
 		c.requireRecovered()
 	})
 }

@@ -166,7 +166,7 @@ func TestVisibleSettingsProveTheFullPatch(t *testing.T) {
 		c.Intercept(dropStateRequests)
 
 		assert.NotEmpty(c.t, c.status(exit.Failed).Advice)
-		c.run(exit.Done, "failover --to d --fenced")
+		c.run(exit.Failed, "failover --to d --fenced") // nothing shows that clients were held
 		assert.EqualValues(c.t, 4, c.Partition("orders", 0).Leader)
 	})
 }

@@ -147,8 +147,8 @@ func (s *recoveryScreen) printHold(event recovery.Event) {
 			"their repairs. Run the command again before that", kafka.HoldDuration.Minutes())
 	case failover.MembersAbsent:
 		if len(e.Groups) > 0 {
-			s.printStep(false, "groups", "may read new records twice, because their members were not seen to rejoin: %s. "+
-				"Until a member has joined, and for at most %.0f minutes, their offsets cannot be reset",
+			s.printStep(false, "groups", "no members were seen to rejoin, so these groups may read new records twice: %s. "+
+				"If one has ever had members, it accepts no commits until one has joined, for at most %.0f minutes",
 				textutil.Sanitize(textutil.JoinAnd(e.Groups)), (kafka.HoldDuration + kafka.EvictionExtra).Minutes())
 		}
 	}

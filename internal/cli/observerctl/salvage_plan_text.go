@@ -147,7 +147,7 @@ var copyReasons = map[triage.CopyReason]string{
 	triage.CopyIncomplete: "the replica lacks the leader's first records",
 	triage.CopyNoTopicID:  "the topic has no ID",
 	triage.CopyUnsaved: "the broker could not save the records; to avoid the copy, free disk space or raise " +
-		kafka.SavedMaxBytesKey + " (and restart the broker after an interrupted failover)",
+		kafka.SavedMaxBytesKey,
 	triage.CopyCompacted:        "compaction may have dropped older values in favor of the lost records",
 	triage.CopyMissedTombstones: "deleted keys could return after an absence of more than delete.retention.ms",
 	triage.CopyOffloaded:        "its first lost records are only in tiered storage",

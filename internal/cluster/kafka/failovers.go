@@ -33,8 +33,8 @@ type Failovers map[string][]Failover
 // Failover is an entry of [Failovers].
 type Failover struct {
 	EpochEnd
-	// Winner is known only in a partition's last entry. That broker does not truncate its log until it has been elected,
-	// even if an old leader returns with an empty disk first.
+	// Winner is known only in a partition's last entry. No other leader can make a replica truncate below End, such as an
+	// old leader that returns with an empty disk before the election.
 	Winner Value[int32]
 }
 

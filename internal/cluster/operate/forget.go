@@ -20,8 +20,7 @@ import (
 var forgettingRisks = map[string]string{
 	"recovery": "Nothing will restore what a failover has changed, or wait for the records of offline brokers. " +
 		"Replicas that hold lost records may save and truncate them. " +
-		"Check min.insync.replicas, the observer settings and the assignments yourself. " +
-		"An unfinished failover leaves " + kafka.SavedMaxBytesKey + " at 0.",
+		"Check min.insync.replicas, the observer settings and the assignments yourself.",
 	"report":     "The report of the latest recovery is deleted. The exports are not affected.",
 	"settled":    "Saved files that were exported or written off will be reported again.",
 	"switchover": "Status will no longer advise finishing the interrupted switchover.",

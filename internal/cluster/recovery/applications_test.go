@@ -16,6 +16,7 @@ import (
 	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/failover"
+	"observer-patch/internal/cluster/recovery/salvage"
 	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/segment"
@@ -235,7 +236,7 @@ func TestASecondElectionHidesNoCommitOfTheFirstSite(t *testing.T) {
 		require.NotEmpty(c.t, c.run(elect(fenced)).Elections)
 
 		c.Start(1, 2, 3)
-		c.run(salvage)
+		c.run(salvageAll)
 		assert.Contains(c.t, c.exported(orders, export.Committed), record)
 	})
 }
@@ -270,7 +271,7 @@ func TestACommitAfterTheCoordinatorsLossIsNotDroppedSilently(t *testing.T) {
 		c.Resume(east...)
 		require.NotContains(c.t, c.committed(), record)
 
-		c.run(salvage)
+		c.run(salvageAll)
 		c.requireRecovered()
 		assert.Contains(c.t, c.exported(orders, export.Undecided), record)
 	})
@@ -293,7 +294,7 @@ func TestAReusedProducerEpochCommitsNoLostRecord(t *testing.T) {
 		c.run(toWest(fenced))
 		c.publish(c.NewProducer(spec), "in the same epoch")
 		c.Start(east...)
-		c.run(salvage)
+		c.run(salvageAll)
 		c.requireRecovered()
 	})
 }
@@ -316,7 +317,7 @@ func TestAStuckTransactionalIDIsNamed(t *testing.T) {
 			c.Truncate(fakekafka.TransactionsTopic, 0, 3, surviving)
 			c.Truncate(fakekafka.TransactionsTopic, 0, 4, surviving)
 			c.Start(3, 4)
-			assert.Equal(c.t, want, c.run(toWest(fenced)).Stuck)
+			assert.ElementsMatch(c.t, want, c.run(toWest(fenced)).Stuck)
 			assert.Equal(c.t, want != nil, c.NewProducer(spec).Send(orders, 0, record) != nil)
 		})
 	}
@@ -339,7 +340,7 @@ func TestRestoredOffsetsRewindGroupsToTheDivergence(t *testing.T) {
 		c.Stop(east...)
 		c.run(elect(failover.Options{Fenced: true, Options: recovery.Options{ExportDir: "both"}}))
 		c.Start(east...)
-		c.run(salvage)
+		c.run(salvageAll)
 		assert.EqualValues(c.t, 4, c.CommittedOffset("billing", orders, 0),
 			"the group has never read the observer's record at offset 4")
 	})
@@ -357,7 +358,7 @@ func TestSalvageDoesNotWaitForTheReplicasThatWaitForIt(t *testing.T) {
 		// Restore min.insync.replicas, as if the failover had stopped before lowering it.
 		c.SetTopicConfig("small", "min.insync.replicas", "2")
 		c.Start(east...)
-		c.run(salvage)
+		c.run(salvageAll)
 		assert.Equal(c.t, lost, c.exported("small", export.NoTransaction))
 	})
 }
@@ -412,7 +413,7 @@ func TestAKilledElectionAwaitsNoExportThatItHasMoved(t *testing.T) {
 		c.run(regain)
 		c.Start(1, 2, 4)
 
-		assert.Empty(c.t, c.run(salvage).Report.Uncounted)
+		assert.Empty(c.t, c.run(salvageAll).Report.Uncounted)
 		assert.Len(c.t, c.exported(orders, export.NoTransaction), 2)
 	})
 }

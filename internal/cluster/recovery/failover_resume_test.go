@@ -34,7 +34,7 @@ func TestTheReportKeepsTheResumeOffsetsOfTheFailover(t *testing.T) {
 			name: "east returns",
 			finish: func(c *sites) {
 				c.Start(east...)
-				c.run(salvage)
+				c.run(salvageAll)
 			},
 		},
 		{
@@ -42,7 +42,7 @@ func TestTheReportKeepsTheResumeOffsetsOfTheFailover(t *testing.T) {
 			finish: func(c *sites) {
 				c.Expire(orders)
 				c.Start(east...)
-				c.run(salvage)
+				c.run(salvageAll)
 			},
 		},
 	}

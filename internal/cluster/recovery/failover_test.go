@@ -15,6 +15,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/failover"
+	"observer-patch/internal/cluster/recovery/salvage"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/errkind"
 	"observer-patch/test/fakekafka"
@@ -125,14 +126,14 @@ func TestLeadershipStaysAndTheRecoveryIsOpenUntilSalvage(t *testing.T) {
 		c.write(3)
 		assert.Len(c.t, c.acknowledged, 9)
 
-		assert.NotNil(c.t, c.run(salvage).Recovery, "east has not returned")
+		assert.NotNil(c.t, c.run(salvageAll).Recovery, "east has not returned")
 		alternatives := c.status().Advice
 		require.Len(c.t, alternatives, 2)
 		assert.Equal(c.t, advice.AcceptLoss, alternatives[1].Goal,
 			"a write-off must be a separate alternative to starting east")
 		c.Heal()
 		assert.NotEqual(c.t, status.OK, c.status().Verdict)
-		result := c.run(salvage)
+		result := c.run(salvageAll)
 		assert.Nil(c.t, result.Recovery)
 		assert.True(c.t, result.Advice[0].Steps[0].Targets.Failback)
 		c.requireRecovered()
@@ -233,7 +234,7 @@ func TestTheCoordinatorsDecisionCounts(t *testing.T) {
 					assert.Equal(c.t, test.visible || test.rapid && v2, containsRecord(c.committed(), records[1]))
 
 					c.Heal()
-					c.run(salvage)
+					c.run(salvageAll)
 					c.requireRecovered()
 				})
 			})
@@ -266,9 +267,9 @@ func TestOneSurvivor(t *testing.T) {
 		c.acknowledged = c.committed()
 
 		c.Start(east...)
-		assert.NotEmpty(c.t, c.run(salvage).Recovery.MinISR, "broker 3 is still the only full replica that runs")
+		assert.NotEmpty(c.t, c.run(salvageAll).Recovery.MinISR, "broker 3 is still the only full replica that runs")
 		c.Start(4)
-		c.run(salvage)
+		c.run(salvageAll)
 		c.requireRecovered()
 		assert.Equal(c.t, map[string]string{"min.insync.replicas": "2"}, c.TopicConfigs(orders))
 		assert.Empty(c.t, c.TopicConfigs(fakekafka.OffsetsTopic))
@@ -360,7 +361,7 @@ func TestAKilledRunIsFinishedByTheNext(t *testing.T) {
 					require.Len(c.t, c.committed(), 9)
 					c.Heal()
 					c.Start(4)
-					run("salvage", salvage)
+					run("salvage", salvageAll)
 					c.requireRecovered()
 					require.Equal(c.t, map[string]string{"observer.racks": "east"}, c.settings())
 					require.Empty(c.t, c.TopicConfigs(orders))

@@ -23,9 +23,11 @@ import (
 	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/failover"
+	"observer-patch/internal/cluster/recovery/salvage"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/test/fakekafka"
+	"observer-patch/test/framework/kafkatest"
 	"observer-patch/test/framework/segment"
 )
 
@@ -48,6 +50,8 @@ type sites struct {
 	events []recovery.Event
 	// answer, if set, is called for each confirmation.
 	answer func() error
+	// edit, if set, changes the responses to the commands.
+	edit func(kmsg.Response)
 }
 
 func withSites(t *testing.T, test func(c *sites)) { withSpec(t, fakekafka.Spec{}, test) }
@@ -103,27 +107,32 @@ func (c *sites) Confirm(context.Context, operate.Prompt) error {
 }
 
 // command is a call of Failover, Elect or Salvage with fixed options.
-type command func(context.Context, *kafka.Client, *kafka.Snapshot, recovery.Operator) (recovery.Result, error)
+type command func(context.Context, *kafka.Client, *kafka.Snapshot, recovery.Operator) (outcome, error)
 
-func toWest(o failover.Options) command {
-	return func(ctx context.Context, c *kafka.Client, s *kafka.Snapshot, op recovery.Operator) (recovery.Result, error) {
-		return failover.ToSite(ctx, c, s, west, o, op)
+func toSite(racks []string, o failover.Options) command {
+	return func(ctx context.Context, c *kafka.Client, s *kafka.Snapshot, op recovery.Operator) (outcome, error) {
+		result, err := failover.ToSite(ctx, c, s, racks, o, op)
+		return outcome{Result: result.Result, Elected: result.Elected}, err
 	}
 }
 
+func toWest(o failover.Options) command { return toSite(west, o) }
+
 func elect(o failover.Options) command {
-	return func(ctx context.Context, c *kafka.Client, s *kafka.Snapshot, op recovery.Operator) (recovery.Result, error) {
-		return failover.Elect(ctx, c, s, o, op)
+	return func(ctx context.Context, c *kafka.Client, s *kafka.Snapshot, op recovery.Operator) (outcome, error) {
+		result, err := failover.Elect(ctx, c, s, o, op)
+		return outcome{Result: result.Result, Elected: result.Elected}, err
 	}
 }
 
 func salvageWith(o salvage.Options) command {
-	return func(ctx context.Context, c *kafka.Client, s *kafka.Snapshot, op recovery.Operator) (recovery.Result, error) {
-		return salvage.Run(ctx, c, s, o, op)
+	return func(ctx context.Context, c *kafka.Client, s *kafka.Snapshot, op recovery.Operator) (outcome, error) {
+		result, err := salvage.Run(ctx, c, s, o, op)
+		return outcome{Result: result.Result, Salvaged: result.Salvaged}, err
 	}
 }
 
-var salvage = salvageWith(salvage.Options{})
+var salvageAll = salvageWith(salvage.Options{})
 
 func salvageIn(dir string) command {
 	return salvageWith(salvage.Options{Options: recovery.Options{ExportDir: dir}})
@@ -132,6 +141,8 @@ func salvageIn(dir string) command {
 // outcome is the result of a run, with its last advice.
 type outcome struct {
 	recovery.Result
+	failover.Elected
+	salvage.Salvaged
 	Advice []advice.Procedure
 }
 
@@ -140,12 +151,15 @@ func (c *sites) try(run command) (o outcome, err error) {
 	// The default export directory is named after the time. Advance the fake clock, so that each run gets a new name.
 	time.Sleep(time.Second)
 	client := kafka.NewClient(c.Cluster)
+	if c.edit != nil {
+		client = kafka.NewClient(kafkatest.EditResponses(c.Cluster, c.edit))
+	}
 	s, err := client.Inspect(c.t.Context())
 	if err != nil {
 		return o, err
 	}
 
-	o.Result, err = run(c.t.Context(), client, s, c)
+	o, err = run(c.t.Context(), client, s, c)
 	for _, event := range c.events {
 		if advised, ok := event.(recovery.Advised); ok {
 			o.Advice = advised.Alternatives
@@ -295,9 +309,7 @@ func (c *sites) loseInWest(pairs ...string) {
 	c.Kill(3, 4)
 	c.Resume(east...)
 
-	c.run(func(ctx context.Context, k *kafka.Client, s *kafka.Snapshot, op recovery.Operator) (recovery.Result, error) {
-		return failover.ToSite(ctx, k, s, []string{"east"}, fenced, op)
-	})
+	c.run(toSite([]string{"east"}, fenced))
 	c.Start(3, 4)
 }
 

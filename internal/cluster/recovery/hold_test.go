@@ -2,12 +2,14 @@ package recovery_test
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -168,8 +170,18 @@ func every(interval time.Duration, do func()) (stop func()) {
 // outlastHold advances the fake clock.
 func (c *sites) outlastHold() { time.Sleep(kafka.HoldDuration + time.Second) }
 
-func (c *sites) showsHold() bool {
-	return slices.ContainsFunc(c.status().Findings, func(f status.Finding) bool { return f.ID == "clients-held" })
+func (c *sites) shows(id string) bool {
+	return slices.ContainsFunc(c.status().Findings, func(f status.Finding) bool { return string(f.ID) == id })
+}
+
+func (c *sites) showsHold() bool { return c.shows("clients-held") }
+
+// fail runs a command that must return an error.
+func (c *sites) fail(run command) outcome {
+	c.t.Helper()
+	result, err := c.try(run)
+	require.Error(c.t, err)
+	return result
 }
 
 func TestAGroupReadsEachNewRecordOnce(t *testing.T) {
@@ -179,11 +191,12 @@ func TestAGroupReadsEachNewRecordOnce(t *testing.T) {
 		// heartbeat is when the member first reaches its coordinator. Until then, it only fetches.
 		heartbeat   time.Duration
 		losesMember bool
+		// wantNamed is set if the tool cannot know that every member has rejoined.
+		wantNamed bool
 	}{
 		{name: "a surviving coordinator", survivors: []string{fakekafka.OffsetsTopic}, heartbeat: 5 * time.Second},
 		{name: "a lost coordinator", heartbeat: 3 * time.Second},
-		{name: "a coordinator that has lost the member", heartbeat: 3 * time.Second, losesMember: true},
-		{name: "a member that waits for its old coordinator", heartbeat: 30 * time.Second},
+		{name: "a coordinator that has lost the member", heartbeat: 3 * time.Second, losesMember: true, wantNamed: true},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -210,7 +223,7 @@ func TestAGroupReadsEachNewRecordOnce(t *testing.T) {
 
 				require.NotEmpty(c.t, written)
 				assert.Equal(c.t, written, append(read, recordsOf(consumer.Poll())...))
-				assert.Empty(c.t, result.AbsentGroups)
+				assert.Equal(c.t, test.wantNamed, len(result.AbsentGroups) > 0)
 				assert.Empty(c.t, c.snapshot().Observers.NoteConfigs("hold"))
 			})
 		})
@@ -292,7 +305,7 @@ func TestAHoldThatIsRenewedTooLateHasExpired(t *testing.T) {
 			c.Intercept(nil)
 		})
 
-		result := c.run(toWest(fenced))
+		result := c.fail(toWest(fenced))
 
 		assert.True(c.t, result.HoldExpired)
 		assert.True(c.t, result.Recovery.Groups)
@@ -303,7 +316,7 @@ func TestAHoldThatIsRenewedTooLateHasExpired(t *testing.T) {
 func TestThePlanNamesBrokersWithoutTheHold(t *testing.T) {
 	withSpec(t, fakekafka.Spec{WithoutHold: []int32{3}}, func(c *sites) {
 		c.loseReadRecords()
-		assert.Equal(c.t, []int32{3}, c.run(toWest(fenced)).WithoutHold)
+		assert.Equal(c.t, []int32{3}, c.fail(toWest(fenced)).WithoutHold)
 		assert.EqualValues(c.t, 5, c.CommittedOffset("billing", orders, 0))
 	})
 }
@@ -419,7 +432,7 @@ func TestAnExpiryDuringTheRewindIsReported(t *testing.T) {
 			c.Intercept(nil)
 		})
 
-		assert.True(c.t, c.run(toWest(fenced)).HoldExpired)
+		assert.True(c.t, c.fail(toWest(fenced)).HoldExpired)
 	})
 }
 
@@ -448,5 +461,199 @@ func TestFencingLeavesNoTransactionHanging(t *testing.T) {
 		c.run(toWest(fenced))
 
 		assert.Equal(c.t, c.acknowledged, c.committed())
+	})
+}
+
+// The member's session has expired when the command is repeated, so its group looks empty.
+func TestAGroupThatLooksEmptyRejectsLateCommitsForTenMinutes(t *testing.T) {
+	withSites(t, func(c *sites) {
+		require.NoError(c.t, c.CommitOffset("assigned", orders, 0, 5, -1))
+		member := c.NewConsumer(fakekafka.ConsumerSpec{Group: "billing", Topics: []string{orders}, Earliest: true})
+		member.Poll()
+		require.NoError(c.t, member.Commit())
+		member.Close()
+		c.loseEastWith(3)
+		c.killAfterElections()
+
+		assert.Equal(c.t, []string{"assigned", "billing"}, c.run(toWest(fenced)).AbsentGroups)
+		assert.NoError(c.t, c.CommitOffset("assigned", orders, 0, 5, -1), "a group that has never had members")
+
+		time.Sleep(9 * time.Minute)
+		c.Start(east...)
+		c.run(salvageAll)
+		assert.ErrorIs(c.t, c.CommitOffset("billing", orders, 0, 8, -1), kerr.UnknownMemberID)
+		assert.True(c.t, c.shows("commits-rejected"))
+
+		time.Sleep(time.Minute)
+		assert.NoError(c.t, c.CommitOffset("billing", orders, 0, 5, -1))
+		assert.False(c.t, c.shows("commits-rejected"))
+	})
+}
+
+func TestReadsResumeOnceTheMembersHaveRejoined(t *testing.T) {
+	withSites(t, func(c *sites) {
+		consumer := c.loseReadRecords()
+		var written, read time.Time
+		stop := every(100*time.Millisecond, func() {
+			if len(c.Write(orders, 1)) > 0 && written.IsZero() {
+				written = time.Now()
+			}
+			if len(consumer.Poll()) > 0 && read.IsZero() {
+				read = time.Now()
+			}
+		})
+		c.run(toWest(fenced))
+		time.Sleep(time.Second)
+		stop()
+		assert.WithinDuration(c.t, written, read, time.Second, "by the fake clock")
+	})
+}
+
+// delayTransactionLog makes each read of the coordinators' log take a minute, as a large one does. It calls meanwhile
+// before the first read ends.
+func (c *sites) delayTransactionLog(meanwhile func()) {
+	id := c.snapshot().Topic(fakekafka.TransactionsTopic).ID
+	isLog := func(t kmsg.FetchRequestTopic) bool { return t.TopicID == id || t.Topic == fakekafka.TransactionsTopic }
+	once := sync.OnceFunc(meanwhile)
+	c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+		if fetch, ok := req.(*kmsg.FetchRequest); ok && len(fetch.Topics) == 1 && isLog(fetch.Topics[0]) {
+			time.Sleep(time.Minute)
+			once()
+		}
+		return nil
+	})
+}
+
+func TestOnlyTransactionsWaitForTheirLog(t *testing.T) {
+	for name, survivors := range map[string][]string{"lost": nil, "surviving": {fakekafka.TransactionsTopic}} {
+		t.Run(name+" coordinator", func(t *testing.T) {
+			withSites(t, func(c *sites) {
+				c.leadInWest(survivors...)
+				producer := c.newPayments(false)
+				c.transfer(producer)
+				require.NoError(c.t, producer.SendOffset("processor", orders, 0, 9))
+				require.NoError(c.t, c.CommitOffset("processor", orders, 0, 2, -1))
+				processor := c.NewConsumer(fakekafka.ConsumerSpec{Group: "processor", Topics: []string{orders}})
+				plain := c.loseReadRecords()
+
+				isChecked := false
+				c.delayTransactionLog(func() {
+					written := c.Write(orders, 2)
+					assert.Len(c.t, written, 2)
+					assert.Subset(c.t, recordsOf(plain.Poll()), written)
+					assert.Empty(c.t, processor.Poll(), "its offsets depend on the open transaction")
+					assert.Error(c.t, producer.Commit())
+					isChecked = true
+				})
+				result := c.run(toWest(fenced))
+
+				assert.True(c.t, isChecked)
+				assert.Equal(c.t, []string{"payments"}, result.Fenced)
+				assert.EqualValues(c.t, 2, c.CommittedOffset("processor", orders, 0))
+				assert.NotEmpty(c.t, processor.Poll())
+			})
+		})
+	}
+}
+
+func TestALongLoadDoesNotFailTheCommand(t *testing.T) {
+	for _, key := range []kmsg.Key{kmsg.InitProducerID, kmsg.OffsetFetch} {
+		withSites(t, func(c *sites) {
+			c.transfer(c.newPayments(false))
+			c.loseReadRecords()
+			loaded := time.Now().Add(10 * time.Minute)
+			c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+				if req.Key() == key.Int16() && time.Now().Before(loaded) {
+					return kerr.CoordinatorLoadInProgress
+				}
+				return nil
+			})
+
+			result := c.run(toWest(fenced))
+			assert.Equal(c.t, []string{"payments"}, result.Fenced, key)
+			assert.Len(c.t, result.Groups, 1, key)
+		})
+	}
+}
+
+// Kafka does not list the transactions that the caller may not describe, and reports no error.
+func TestACoordinatorThatHidesItsTransactionsIsHeldAsAWhole(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.leadInWest(fakekafka.TransactionsTopic)
+		producer := c.newPayments(false)
+		require.NoError(c.t, producer.Send(credits, 0, segment.Record{Value: "credit"}))
+		c.killEast()
+		c.edit = func(resp kmsg.Response) {
+			switch resp := resp.(type) {
+			case *kmsg.ListTransactionsResponse:
+				resp.TransactionStates = nil
+			case *kmsg.DescribeTransactionsResponse:
+				resp.TransactionStates[0].ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
+			}
+		}
+
+		assert.Equal(c.t, []string{"payments"}, c.run(toWest(fenced)).Fenced)
+	})
+}
+
+func TestAHeldTransactionTimesOut(t *testing.T) {
+	for n, killed := int32(1), true; killed; n++ {
+		withSites(t, func(c *sites) {
+			c.newPayments(true)
+			producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "payments", V2: true, RetriesCommit: true})
+			c.transfer(producer)
+			c.killEast()
+			killed = c.killAfter(n, toWest(fenced))
+			stop := every(10*time.Second, func() { c.Write(orders, 0) })
+			c.outlastHold()
+			stop()
+
+			assert.Error(c.t, producer.Commit(), "killed after %d changes", n)
+		})
+	}
+}
+
+func TestAResumedFailoverRepeatsTheWarnings(t *testing.T) {
+	warnings := func(c *sites, o outcome) []any {
+		proposal, _ := lo.Find(c.events, func(e recovery.Event) bool { return reflect.TypeOf(e).Name() == "Proposal" })
+		return []any{
+			o.Fenced, o.AbsentGroups, o.Resume, o.Staleness.Newest, proposal.(failover.Proposal).Offline,
+			slices.ContainsFunc(c.events, func(e recovery.Event) bool { return reflect.DeepEqual(e, failover.Fenced{Brokers: east}) }),
+		}
+	}
+	prepare := func(c *sites) {
+		c.transfer(c.newPayments(true))
+		c.loseReadRecords()
+	}
+
+	var want []any
+	withSites(t, func(c *sites) {
+		prepare(c)
+		want = warnings(c, c.run(toWest(fenced)))
+	})
+	for n, killed := int32(1), true; killed; n++ {
+		withSites(t, func(c *sites) {
+			prepare(c)
+			killed = c.killAfter(n, toWest(fenced))
+			if c.status().Recovery.Interrupted != nil {
+				assert.Equal(c.t, want, warnings(c, c.run(toWest(fenced))), "killed after %d changes", n)
+			}
+		})
+	}
+}
+
+func TestAKilledFailoverDoesNotKeepOtherReplicasFromSaving(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.loseEastWith(3)
+		c.killAfterElections()
+		leader := c.Partition(orders, 0).Leader
+		other := 7 - leader
+		c.Pause(other)
+		c.Write(orders, 2) // never committed
+		c.Stop(leader)
+		c.Resume(other)
+		c.Start(leader)
+
+		assert.ElementsMatch(c.t, []int32{3, 4}, c.Partition(orders, 0).ISR)
 	})
 }

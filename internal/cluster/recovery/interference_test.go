@@ -1,7 +1,6 @@
 package recovery_test
 
 import (
-	"context"
 	"os"
 	"path/filepath"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/failover"
+	"observer-patch/internal/cluster/recovery/salvage"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/errkind"
 	"observer-patch/test/fakekafka"
@@ -42,7 +42,7 @@ func TestAWriteOffStillRepairsGroups(t *testing.T) {
 
 		c.ReplaceDisk(east...)
 		c.Start(east...)
-		c.run(salvage)
+		c.run(salvageAll)
 		c.requireRecovered()
 		assert.EqualValues(c.t, 5, c.CommittedOffset("billing", orders, 0))
 	})
@@ -59,17 +59,13 @@ func TestAWriteOffStillRepairsTransactions(t *testing.T) {
 
 		c.ReplaceDisk(east...)
 		c.Start(east...)
-		assert.Nil(c.t, c.run(salvage).Recovery)
+		assert.Nil(c.t, c.run(salvageAll).Recovery)
 		assert.Equal(c.t, c.acknowledged, c.committed())
 	})
 }
 
 func TestAFailoverBackToTheLostSite(t *testing.T) {
-	toEast := func(
-		ctx context.Context, c *kafka.Client, s *kafka.Snapshot, op recovery.Operator,
-	) (recovery.Result, error) {
-		return failover.ToSite(ctx, c, s, []string{"east"}, failover.Options{Fenced: true, Revert: true}, op)
-	}
+	toEast := toSite([]string{"east"}, failover.Options{Fenced: true, Revert: true})
 	tests := []struct {
 		name string
 		// onlyInEast is the number of records that the first failover loses.
@@ -95,7 +91,7 @@ func TestAFailoverBackToTheLostSite(t *testing.T) {
 
 				c.Start(3, 4)
 				c.Mount(1, c.t.TempDir())
-				result := c.run(salvage)
+				result := c.run(salvageAll)
 				c.requireRecovered()
 				assert.Empty(c.t, result.Advice, "the roles are as before the first failover")
 			})
@@ -124,7 +120,7 @@ func TestPartOfAnExportDoesNotSettleTheRest(t *testing.T) {
 		require.NotNil(c.t, c.run(into("part")).Recovery, "only the other export has the record of audit")
 
 		assert.Nil(c.t, c.run(into(elsewhere)).Recovery)
-		c.run(salvage)
+		c.run(salvageAll)
 		c.requireRecovered()
 		assert.Len(c.t, c.exported("audit", export.NoTransaction), 1)
 	})

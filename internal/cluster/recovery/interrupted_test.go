@@ -135,7 +135,7 @@ func TestALostCommitIsReportedWithoutATruncation(t *testing.T) {
 			name: "the records expire after an early salvage",
 			incident: func(c payments) {
 				c.loseCommit()
-				c.run(salvage)
+				c.run(salvageAll)
 				c.Expire(local)
 				c.transact(c.producer("other", 3), "later")
 			},
@@ -156,7 +156,7 @@ func TestALostCommitIsReportedWithoutATruncation(t *testing.T) {
 				c.Stop(4)
 				c.run(elect(fenced))
 				c.Start(4)
-				c.run(salvage)
+				c.run(salvageAll)
 			},
 			want: []string{"paid"},
 		},
@@ -168,7 +168,7 @@ func TestALostCommitIsReportedWithoutATruncation(t *testing.T) {
 			end := c.LogEnd(local, 0, 4)
 			require.NoError(c.t, c.CommitOffset("reader", local, 0, end, -1))
 
-			c.run(salvage)
+			c.run(salvageAll)
 			c.requireInDoubt(test.want...)
 			assert.Equal(c.t, end, c.CommittedOffset("reader", local, 0))
 		})
@@ -221,8 +221,8 @@ func TestAKilledRunForgetsNoInterruptedTransaction(t *testing.T) {
 			killed = c.killAfter(n, toWest(fenced))
 			c.run(toWest(fenced))
 			c.Start(east...)
-			killed = c.killAfter(n, salvage) || killed
-			c.run(salvage)
+			killed = c.killAfter(n, salvageAll) || killed
+			c.run(salvageAll)
 
 			c.requireInDoubt("a", "b")
 		})

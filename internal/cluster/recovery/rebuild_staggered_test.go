@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery/salvage"
 	"observer-patch/test/fakekafka"
 )
 
@@ -36,7 +37,7 @@ func TestFullCopiesDoNotBlockEachOther(t *testing.T) {
 		c.run(toWest(fenced))
 
 		c.Start(1)
-		c.run(salvage)
+		c.run(salvageAll)
 		require.Empty(t, c.TopicConfigs(orders))
 
 		c.Start(2, 3)
@@ -44,7 +45,7 @@ func TestFullCopiesDoNotBlockEachOther(t *testing.T) {
 			assert.GreaterOrEqual(t, len(c.Partition(orders, 0).Replicas), 3)
 			return nil
 		})
-		require.Len(t, c.run(salvage).Copies, 2)
+		require.Len(t, c.run(salvageAll).Copies, 2)
 
 		c.requireRecovered()
 		require.Empty(t, c.TopicConfigs(orders))

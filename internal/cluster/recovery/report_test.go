@@ -8,7 +8,7 @@ import (
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery/export"
-	"observer-patch/internal/cluster/recovery/failover"
+	"observer-patch/internal/cluster/recovery/salvage"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/segment"
@@ -30,7 +30,7 @@ func TestTheReportFollowsARecovery(t *testing.T) {
 		require.Len(c.t, c.report().Unexported, 2)
 		assert.Equal(c.t, lost, c.report().Unexported[0].OffsetRange)
 
-		result := c.run(salvage)
+		result := c.run(salvageAll)
 		c.requireRecovered()
 		assert.Len(c.t, c.committed(), 5, "a salvage writes no record")
 		want := export.Summary{PartitionID: orders0, OffsetRange: lost, Counts: export.Counts{Records: 3}}
@@ -63,7 +63,7 @@ func TestBrokersThatReturnOneByOneLeaveOneExport(t *testing.T) {
 
 			for _, broker := range returning {
 				c.Start(broker)
-				c.run(salvage)
+				c.run(salvageAll)
 			}
 			assert.Len(c.t, c.report().Exports, 1)
 			c.requireRecovered()
@@ -76,7 +76,7 @@ func TestADamagedReportPreventsNoRecovery(t *testing.T) {
 		c.failOverLosing(func() { c.write(3) }, orders)
 		c.SetDefault("observer.note.report.0", "damaged")
 		c.Start(east...)
-		assert.True(c.t, c.run(salvage).Report.Partial)
+		assert.True(c.t, c.run(salvageAll).Report.Partial)
 		c.requireRecovered()
 	})
 }
@@ -86,7 +86,7 @@ func TestThePlanWarnsOfAnEarlierRecoveryInTheDirectory(t *testing.T) {
 		for i, lose := range []func(...string){c.loseInEast, c.loseInWest} {
 			lose("a=1")
 			c.run(salvageIn("shared"))
-			assert.Equal(c.t, i > 0, c.events[0].(failover.Proposal).Salvage.Records.ReusesDir)
+			assert.Equal(c.t, i > 0, c.events[1].(*salvage.Plan).Records.ReusesDir)
 			assert.EqualValues(c.t, i+1, c.report().Exports[0].Partitions[0].Records)
 		}
 	})
@@ -99,7 +99,7 @@ func TestALostCommitIsNamedAndNotRestored(t *testing.T) {
 		c.recreateOrders()
 		c.write(9)
 		c.Start(east...)
-		c.run(salvage)
+		c.run(salvageAll)
 
 		assert.Negative(c.t, c.CommittedOffset("billing", orders, 0))
 		assert.Equal(c.t, []string{"billing"}, c.report().LostCommits)
@@ -119,7 +119,7 @@ func TestReadersThatRememberLostRecordsMustRestart(t *testing.T) {
 
 			assert.Contains(c.t, result.ApplicationsAtRisk, state.Action{Kind: kind, Subjects: []string{topic}})
 			c.Start(east...)
-			assert.Equal(c.t, result.ApplicationsAtRisk, c.run(salvage).Report.Applications)
+			assert.Equal(c.t, result.ApplicationsAtRisk, c.run(salvageAll).Report.Applications)
 		})
 	}
 }
@@ -142,7 +142,7 @@ func TestATransactionThatIsAbortedInDoubtIsKept(t *testing.T) {
 func TestAnotherExportOfSalvagedRecordsIsNoNewLoss(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.loseInEast("a=1")
-		c.run(salvage)
+		c.run(salvageAll)
 
 		files, err := export.FindSaved(c.t.Context(), c.Mount(1, c.t.TempDir()), func(export.Origin) bool { return true })
 		require.NoError(c.t, err)

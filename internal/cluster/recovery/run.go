@@ -98,8 +98,8 @@ func Open(
 		return nil, err
 	}
 	if returned := store.State.ReturnedEarly(s); len(returned) > 0 {
-		return nil, advice.Refusef("%s returned during the failover, without records that the new site has; "+
-			"%s shows how to keep them", textutil.Brokers(returned), advice.Step{Kind: advice.Status})
+		return nil, advice.Refusef("brokers returned during the failover, and a shorter log can win unless you stop %s; "+
+			"%s shows the steps", textutil.Brokers(returned), advice.Step{Kind: advice.Status})
 	}
 
 	r := &Run{Options: o, Client: client, Operator: operator, Snapshot: s, Store: store, State: store.State}

@@ -9,6 +9,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/group"
+	"observer-patch/internal/cluster/recovery/salvage"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/segment"
 )
@@ -47,7 +48,7 @@ func TestLateRewinds(t *testing.T) {
 				if test.stops {
 					consumer.Close()
 				}
-				require.True(c.t, c.run(toWest(fenced)).HoldExpired)
+				require.True(c.t, c.fail(toWest(fenced)).HoldExpired)
 				c.Start(east...)
 
 				dryRun := test.options
@@ -81,7 +82,7 @@ func TestAnElectionThatWasOnlyPlannedRewindsNoGroup(t *testing.T) {
 		c.Start(east...)
 
 		c.run(toWest(fenced))
-		c.run(salvage)
+		c.run(salvageAll)
 
 		assert.EqualValues(c.t, 8, c.CommittedOffset("billing", orders, 0))
 		c.requireRecovered()
@@ -103,7 +104,7 @@ func TestRecordsThatWereNeverCommittedRewindNoGroup(t *testing.T) {
 		require.NoError(c.t, consumer.Commit())
 
 		c.Mount(3, c.t.TempDir())
-		result := c.run(salvage)
+		result := c.run(salvageAll)
 
 		assert.Empty(c.t, result.LateRewinds)
 		assert.Nil(c.t, result.Recovery)

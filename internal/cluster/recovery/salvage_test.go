@@ -19,6 +19,7 @@ import (
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/export"
+	"observer-patch/internal/cluster/recovery/salvage"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/recovery/triage"
 	"observer-patch/internal/cluster/status"
@@ -63,7 +64,7 @@ func TestLeaderExpiresTheTruncationOffset(t *testing.T) {
 
 				c.Start(east...)
 				require.Equal(c.t, test.lost > 0, c.status().Recovery.Diverged == len(east))
-				assert.Empty(c.t, c.run(salvage).Copies)
+				assert.Empty(c.t, c.run(salvageAll).Copies)
 				assert.Len(c.t, c.exported(orders, export.NoTransaction), len(lost))
 				assert.NotContains(c.t, c.Defaults(), "observer.note.failovers.0")
 			})
@@ -138,7 +139,7 @@ func TestSalvageAfterAFailoverLeavesGroupsAlone(t *testing.T) {
 		c.write(10)
 		require.NoError(c.t, c.CommitOffset("billing", orders, 0, 15, -1))
 		c.Heal()
-		assert.Empty(c.t, c.run(salvage).Groups)
+		assert.Empty(c.t, c.run(salvageAll).Groups)
 		c.requireRecovered()
 	})
 }
@@ -152,13 +153,13 @@ func TestSavedFilesNeedTheirHost(t *testing.T) {
 		c.killEast()
 		c.run(elect(fenced))
 		c.Start(east...)
-		result, err := c.try(salvage)
+		result, err := c.try(salvageAll)
 		require.Error(c.t, err)
 		assert.Equal(c.t, east, result.Recovery.SavingBrokers())
 		assert.NotEqual(c.t, status.OK, c.status().Verdict)
 
 		c.Mount(1, c.t.TempDir())
-		assert.Nil(c.t, c.run(salvage).Recovery, "broker 2 has saved the same records")
+		assert.Nil(c.t, c.run(salvageAll).Recovery, "broker 2 has saved the same records")
 		c.requireRecovered()
 	})
 }
@@ -176,7 +177,7 @@ func TestWriteOff(t *testing.T) {
 
 		c.Heal()
 		assert.NotEqual(c.t, status.OK, c.status().Verdict, "records that turn up are reported again")
-		c.run(salvage)
+		c.run(salvageAll)
 		c.acknowledged = append(c.acknowledged, lost...)
 		c.requireRecovered()
 		assert.NotContains(c.t, c.committed(), lost[0])
@@ -187,7 +188,7 @@ func TestTheLagLimitDoesNotBlockTheSalvage(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.SetDefault("observer.max.lag.ms", "1000")
 		c.loseTail(3)
-		c.run(salvage)
+		c.run(salvageAll)
 		c.requireRecovered()
 	})
 }
@@ -204,7 +205,7 @@ func TestALaterRunTakesOver(t *testing.T) {
 			}
 			return nil
 		})
-		_, err := c.try(salvage)
+		_, err := c.try(salvageAll)
 		assert.ErrorIs(c.t, err, state.ErrTakenOver)
 	})
 }
@@ -242,7 +243,7 @@ func TestALongOutageRevivesNoDeletedKey(t *testing.T) {
 
 		fewest := 4
 		c.AfterChange(func() { fewest = min(fewest, len(c.Partition(orders, 0).Replicas)) })
-		assert.Len(c.t, c.run(salvage).Copies, 4)
+		assert.Len(c.t, c.run(salvageAll).Copies, 4)
 		c.AfterChange(nil)
 		assert.Equal(c.t, 3, fewest, "one replica at a time")
 
@@ -267,7 +268,7 @@ func TestAGroupThatCannotBeRewoundHoldsUpNothing(t *testing.T) {
 			}
 			return nil
 		})
-		result := c.run(toWest(fenced))
+		result := c.fail(toWest(fenced))
 		c.Intercept(nil)
 		assert.Contains(c.t, result.FailedGroups, "stubborn")
 		assert.True(c.t, result.Recovery.Groups)
@@ -275,7 +276,7 @@ func TestAGroupThatCannotBeRewoundHoldsUpNothing(t *testing.T) {
 
 		c.write(4)
 		require.NoError(c.t, c.CommitOffset("billing", orders, 0, 9, -1))
-		c.run(salvage)
+		c.run(salvageAll)
 		assert.EqualValues(c.t, 5, c.CommittedOffset("stubborn", orders, 0))
 		assert.EqualValues(c.t, 9, c.CommittedOffset("billing", orders, 0), "no group is rewound twice")
 	})
@@ -295,7 +296,7 @@ func TestRetentionCausesNoRewindAndHidesNoLoss(t *testing.T) {
 		require.NoError(c.t, c.CommitOffset("billing", orders, 0, end, -1))
 
 		c.Start(east...)
-		c.run(salvage)
+		c.run(salvageAll)
 		assert.Equal(c.t, end, c.CommittedOffset("billing", orders, 0))
 		assert.Len(c.t, c.exported(orders, export.NoTransaction), 1)
 		assert.EqualValues(c.t, 5, c.report().Resume[orders][0])
@@ -322,7 +323,7 @@ func TestAnUnreadableTopicCanBeWrittenOffAlone(t *testing.T) {
 			return nil
 		})
 
-		result, err := c.try(salvage)
+		result, err := c.try(salvageAll)
 		require.Error(c.t, err)
 		assert.Equal(c.t, []string{"audit"}, lo.Map(result.Problems, func(p salvage.Problem, _ int) string {
 			return p.Topic
@@ -358,13 +359,13 @@ func TestAnInterruptedReportRewindsNoGroupAgain(t *testing.T) {
 			}
 			return nil
 		})
-		_, err := c.try(salvage)
+		_, err := c.try(salvageAll)
 		c.Intercept(nil)
 		require.Error(c.t, err)
 		require.EqualValues(c.t, 2, c.CommittedOffset("billing", orders, 0))
 
 		require.NoError(c.t, c.CommitOffset("billing", orders, 0, 6, -1))
-		c.run(salvage)
+		c.run(salvageAll)
 		assert.EqualValues(c.t, 6, c.CommittedOffset("billing", orders, 0))
 	})
 }

@@ -1,14 +1,10 @@
 package recovery_test
 
 import (
-	"context"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/recovery"
-	"observer-patch/internal/cluster/recovery/failover"
 	"observer-patch/test/fakekafka"
 )
 
@@ -25,9 +21,7 @@ func TestASecondFailoverKeepsTheCommitsOfANewTopic(t *testing.T) {
 		require.NoError(c.t, c.CommitOffset("g", "new", 0, 50, -1))
 
 		c.Kill(3, 4)
-		c.run(func(ctx context.Context, k *kafka.Client, s *kafka.Snapshot, op recovery.Operator) (recovery.Result, error) {
-			return failover.ToSite(ctx, k, s, []string{"east"}, fenced, op)
-		})
+		c.run(toSite([]string{"east"}, fenced))
 		require.EqualValues(c.t, 50, c.CommittedOffset("g", "new", 0))
 	})
 }

@@ -52,12 +52,11 @@ func TestARecoveryOfAnEarlierReleaseIsFinished(t *testing.T) {
 					c.run(run)
 				}
 				c.Start(east...)
-				c.run(salvage)
+				c.run(salvageAll)
 
 				c.requireRecovered()
 				assert.Equal(c.t, state.Offsets{orders: {0: 5}}, c.report().Resume)
 				assert.Equal(c.t, "5000", c.settings()["observer.max.lag.ms"])
-				assert.NotContains(c.t, c.settings(), "observer.saved.max.bytes")
 			})
 		})
 	}

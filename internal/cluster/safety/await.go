@@ -19,29 +19,29 @@ const (
 // ErrTimeout is wrapped by the error that [Await] returns when it times out.
 var ErrTimeout = errors.New("timed out")
 
-// ErrInProgress makes [Await] continue, and start its timeout again. It is for work that a broker has confirmed, and
-// that can take any time, such as loading a coordinator's log.
+// ErrInProgress makes [Await] continue, and extends its timeout to half an hour. It is for slow work that a broker has
+// confirmed, such as loading a coordinator's log.
 var ErrInProgress = errors.New("in progress")
 
 // Await calls the given function repeatedly until it returns "" or an error. Any other result describes what is still
 // being waited for, and is included in the error if Await times out after a minute.
 func Await(ctx context.Context, pending func() (string, error)) error {
-	start := time.Now()
+	start, timeout := time.Now(), settleTimeout
 	for {
 		what, err := pending()
 		if errors.Is(err, ErrInProgress) {
-			start = time.Now()
+			timeout = 30 * time.Minute
 		} else if what == "" || err != nil {
 			return err
 		}
-		if time.Since(start) > settleTimeout {
-			return fmt.Errorf("%w after %s waiting for %s", ErrTimeout, settleTimeout, what)
+		if time.Since(start) > timeout {
+			return fmt.Errorf("%w after %s waiting for %s", ErrTimeout, timeout, what)
 		}
 
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(pollInterval):
+		case <-time.After(max(pollInterval, (time.Since(start)-settleTimeout)/100)):
 		}
 	}
 }

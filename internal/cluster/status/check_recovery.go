@@ -25,6 +25,21 @@ func checkClientsHeld(f *facts) *Finding {
 		"command renews the hold, it expires in %.0f s, and they continue without the repairs.", remaining.Seconds())
 }
 
+// checkCommitsRejected reports the part of a hold that outlasts the command.
+func checkCommitsRejected(f *facts) *Finding {
+	hold, expiry := f.snapshot.HoldInForce()
+	groups := len(hold[kafka.EvictedGroups])
+	if groups == 0 {
+		return nil
+	}
+
+	remaining := expiry.Add(kafka.EvictionExtra).Sub(f.snapshot.BrokerTime())
+	finding := &Finding{Summary: "offsets of repaired groups cannot be reset yet"}
+	return finding.explain("For another %.0f s, brokers reject the commits of %s until a member has joined, so that a "+
+		"former member cannot undo the repair. That includes kafka-consumer-groups.sh --reset-offsets.",
+		remaining.Seconds(), textutil.Count(groups, "repaired group"))
+}
+
 func checkRecoveryOpen(f *facts) *Finding {
 	if f.Recovery == nil {
 		return nil
@@ -158,16 +173,14 @@ func checkRecordsUnsaved(f *facts) *Finding {
 		stopped, _ := p.Stopped(id)
 		return stopped.Tail == kafka.TailUnsaved
 	})
-	if len(brokers) == 0 || f.isOvertaken() { // an unfinished failover disables saving on purpose
+	if len(brokers) == 0 {
 		return nil
 	}
 
 	finding := &Finding{Nodes: brokers, Partitions: names, Summary: "a replica could not save records, and has stopped"}
 	return finding.explain("%s could not save records of %s, so only the logs have them. %s exports them, and then "+
-		"copies each partition in full. To avoid that copy, first free disk space or raise %s. "+
-		"Saving is retried, but after an interrupted failover you must also restart %s.",
-		nodes("Broker", brokers), textutil.JoinFirst(names), advice.Step{Kind: advice.Salvage}, kafka.SavedMaxBytesKey,
-		plural(len(brokers), "the broker", "the brokers"))
+		"copies each partition in full. To avoid that copy, first free disk space or raise %s. Saving is retried.",
+		nodes("Broker", brokers), textutil.JoinFirst(names), advice.Step{Kind: advice.Salvage}, kafka.SavedMaxBytesKey)
 }
 
 func checkSwitchoverOpen(f *facts) *Finding {

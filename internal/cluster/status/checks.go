@@ -95,6 +95,7 @@ var checks = [][]check{
 	},
 	recoveryStage: {
 		{"clients-held", Degraded, checkClientsHeld, noRestart},
+		{"commits-rejected", Note, checkCommitsRejected, noRestart},
 		{"recovery-open", Degraded, checkRecoveryOpen, noRestart},
 		{electionDue, Note, checkElectionDue, noRestart},
 		{"records-unsaved", Degraded, checkRecordsUnsaved, noRestart},

@@ -66,7 +66,6 @@ func TestOldLeaderReturnsEmptyDuringAFailover(t *testing.T) {
 	f.Command(exit.Done, resume...)
 
 	require.Equal(t, complete, f.Replica(f, 2, "orders"))
-	require.NotContains(t, f.Defaults(f, 2), kafka.SavedMaxBytesKey)
 	f.Write("orders", 1)
 }
 

@@ -13,6 +13,7 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery/salvage"
 	"observer-patch/internal/cluster/recovery/triage"
 )
 
@@ -24,7 +25,7 @@ func TestExitCodeNeedsACurrentFault(t *testing.T) {
 		failover        = newStep(advice.Failover, advice.Targets{Racks: []string{"zone-4"}})
 		elect           = newStep(advice.Elect, advice.Targets{})
 		electOrders     = newStep(advice.Elect, advice.Targets{Partitions: []string{orders}})
-		salvage         = newStep(advice.Salvage, advice.Targets{})
+		salvageStep     = newStep(advice.Salvage, advice.Targets{})
 	)
 
 	pause := func(d *drill) {
@@ -69,13 +70,13 @@ func TestExitCodeNeedsACurrentFault(t *testing.T) {
 		{"writes work despite a disk loss", history{emptyFull}, failover, exit.Failed, false},
 		{"a named partition has no replica", history{killAll}, electOrders, exit.Failed, true},
 		{"a named partition has a replica", history{killFull}, electOrders, exit.Failed, false},
-		{"salvage with offline brokers", history{killFull}, salvage, exit.Failed, false},
+		{"salvage with offline brokers", history{killFull}, salvageStep, exit.Failed, false},
 		{"no replica is electable", history{killAll}, elect, exit.Refused, false},
 		{"the operator picks a partition without a replica", history{killAll, narrow}, elect, exit.Refused, true},
 		{"a replica is electable", history{killFull}, elect, exit.Refused, false},
-		{"outdated advice meets a sole copy", history{emptyFull, narrow}, salvage, exit.Refused, true},
-		{"current advice meets a sole copy", history{emptyFull}, salvage, exit.Refused, false},
-		{"there is no sole copy", history{narrow}, salvage, exit.Refused, false},
+		{"outdated advice meets a sole copy", history{emptyFull, narrow}, salvageStep, exit.Refused, true},
+		{"current advice meets a sole copy", history{emptyFull}, salvageStep, exit.Refused, false},
+		{"there is no sole copy", history{narrow}, salvageStep, exit.Refused, false},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -206,7 +206,8 @@ func (e *executor) hold(ctx context.Context, exported exportedRecords) (survivor
 	e.Store.EditHold(func(h kafka.Hold) {
 		h.Add(kafka.HeldMarkers, lo.Map(open, func(o txn.Open, _ int) string { return fmt.Sprint(o.ProducerID) })...)
 		h.AddPartitions(e.Snapshot, lo.Union(lo.Keys(e.plan.winners), survivors.Unlisted))
-		h.Add(kafka.HeldTransactionalIDs, txn.IDs(survivors.Affected)...)
+		// No producer has the empty ID. It keeps the hold in force until the last repair, so that an expiry is noticed.
+		h.Add(kafka.HeldTransactionalIDs, append(txn.IDs(survivors.Affected), "")...)
 	})
 	return survivors, e.Store.Save(ctx)
 }
@@ -233,7 +234,7 @@ func (e *executor) repairGroups(ctx context.Context) (evicted []group.Group, err
 
 	hold := e.Store.Hold()
 	evicted = lo.Filter(groups, func(g group.Group, _ int) bool {
-		return hold.Has(kafka.EvictedGroups, g.Name) && (len(g.Affected) > 0 || e.plan.resuming)
+		return len(g.Affected) > 0 || e.plan.resuming && hold.Has(kafka.EvictedGroups, g.Name)
 	})
 	return evicted, e.Store.Save(ctx)
 }
@@ -248,7 +249,8 @@ func (e *executor) rewind(ctx context.Context, defers bool, due func(group.Group
 	}
 
 	var outcome recovery.GroupsRepaired
-	err := e.whileWritable(ctx, group.NewCoordinators(e.Client, e.Snapshot).Partitions(), func() (err error) {
+	coordinators := group.NewCoordinators(e.Client, e.Snapshot).Partitions()
+	err := e.whileWritable(ctx, coordinators, func() (err error) {
 		repair := group.Repair{Coordinators: group.NewCoordinators(e.Client, e.Snapshot), To: to.Get, Defers: defers}
 		if groups, err = repair.Plan(ctx, e.SkipGroups); err != nil {
 			return err
@@ -270,7 +272,11 @@ func (e *executor) rewind(ctx context.Context, defers bool, due func(group.Group
 	}
 	if err != nil || !outcome.IsComplete() {
 		e.State.Rewinds.AddLate(slices.Concat(outcome.Done, e.SkipGroups))
-		e.State.Running.GroupsFailed = true
+		// An operator who has selected partitions without their coordinators has not asked for this repair.
+		leftOut := len(e.Selection) > 0 && slices.ContainsFunc(coordinators, func(id kafka.PartitionID) bool {
+			return e.futureLeader(id) == kafka.None
+		})
+		e.State.Running.GroupsFailed = e.State.Running.GroupsFailed || !leftOut
 	}
 	return groups
 }

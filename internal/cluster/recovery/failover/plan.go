@@ -203,7 +203,12 @@ func sortedSet(ids []int32) []int32 { return slices.Compact(slices.Sorted(slices
 
 // hasElected reports whether the interrupted run that this run resumes has elected any leader.
 func (pl *planner) hasElected() bool {
-	return pl.resuming && (pl.State.Running.HoldExpired || pl.State.Rewinds.Admitted || len(pl.State.Rewinds.Held) > 0)
+	for id := range pl.State.TruncationOffsets.All() {
+		if leader := pl.before.LeaderOf(id); leader != kafka.None && !slices.Contains(pl.State.Brokers, leader) {
+			return pl.resuming
+		}
+	}
+	return false
 }
 
 func (pl *planner) proposal() Proposal {

@@ -63,11 +63,9 @@ func (c Coordinators) awaitLoaded(ctx context.Context) error {
 				continue
 			}
 			_, err := c.offsets(ctx, broker, groups...)
-			if errors.Is(err, kerr.CoordinatorLoadInProgress) {
-				return "", safety.ErrInProgress
-			}
 			if kerr.IsRetriable(err) {
-				return fmt.Sprintf("broker %d to load its consumer groups", broker), nil
+				isLoading := errors.Is(err, kerr.CoordinatorLoadInProgress)
+				return fmt.Sprintf("broker %d to load its consumer groups", broker), lo.Ternary(isLoading, safety.ErrInProgress, nil)
 			}
 			if err != nil {
 				return "", err

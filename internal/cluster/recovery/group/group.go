@@ -220,7 +220,7 @@ func (c Coordinators) AwaitMembers(ctx context.Context, absent []Group, limit ti
 		})...)
 		return lo.Ternary(len(absent) > 0, "the members to rejoin", ""), nil
 	})
-	return Names(absent)
+	return slices.Sorted(slices.Values(Names(absent)))
 }
 
 // each concurrently calls visit for copies of the groups, retries temporary errors, and stores others in [Group.Err].

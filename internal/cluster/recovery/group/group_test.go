@@ -10,9 +10,11 @@ import (
 
 // The expected partitions follow from Java's String.hashCode.
 func TestPartitionOf(t *testing.T) {
-	assert.EqualValues(t, 99162322%50, partitionOf("hello", 50))
-	assert.EqualValues(t, 0, partitionOf("polygenelubricants", 50), "its hash is Integer.MIN_VALUE")
-	assert.EqualValues(t, (31*0xD83D+0xDE00)%50, partitionOf("😀", 50), "a surrogate pair")
+	s := &kafka.Snapshot{Topics: []kafka.Topic{{Name: OffsetsTopic, Partitions: make([]kafka.Partition, 50)}}}
+	partitionOf := func(group string) int32 { return NewCoordinators(nil, s).PartitionOf(group).Partition }
+	assert.EqualValues(t, 99162322%50, partitionOf("hello"))
+	assert.EqualValues(t, 0, partitionOf("polygenelubricants"), "its hash is Integer.MIN_VALUE")
+	assert.EqualValues(t, (31*0xD83D+0xDE00)%50, partitionOf("😀"), "a surrogate pair")
 }
 
 // A failover has truncated the log at offset 100. In each case, test.current is the group's committed offset, and
@@ -32,19 +34,20 @@ func TestChange(t *testing.T) {
 		{name: "no commit"},
 		{
 			name:    "a pending transactional commit beyond the truncation offset is overwritten",
-			repair:  Repair{Pending: Commits{key: {Offset: 150}}},
+			repair:  Repair{pending: Commits{key: {Offset: 150}}},
 			current: at(60),
 			want:    kafka.Known[int64](60),
 		},
 		{
 			name:    "a pending transactional commit below the truncation offset needs no change",
-			repair:  Repair{Pending: Commits{key: {Offset: 80}}},
+			repair:  Repair{pending: Commits{key: {Offset: 80}}},
 			current: at(60),
 		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			test.repair.Resume = func(_ kafka.PartitionID, offset int64) (int64, bool) { return min(offset, cut), true }
+			test.repair.s = &kafka.Snapshot{}
+			test.repair.To = func(kafka.PartitionID) (int64, bool) { return cut, true }
 			var got kafka.Value[int64]
 			if change, needed := test.repair.change(key, test.current); needed {
 				got = kafka.Known(change.To)

@@ -46,8 +46,8 @@ func run(t *testing.T, name string, test func(*cluster)) {
 	})
 }
 
-func resume(id kafka.PartitionID, offset int64) (int64, bool) {
-	return min(offset, survivors), id.Topic == "orders"
+func resume(id kafka.PartitionID) (int64, bool) {
+	return survivors, id.Topic == "orders"
 }
 
 func (c *cluster) snapshot() *kafka.Snapshot {
@@ -65,7 +65,7 @@ type options struct {
 
 // try repairs all groups of a snapshot, and returns the outcome for billing.
 func (c *cluster) try(s *kafka.Snapshot, o options) (group.Group, error) {
-	repair := group.Repair{Coordinators: group.NewCoordinators(c.client, s), Resume: resume, Pending: o.pending}
+	repair := group.Repair{Coordinators: group.NewCoordinators(c.client, s), To: resume, Lost: o.pending}
 	groups, err := repair.Plan(c.t.Context(), o.except)
 	if len(groups) == 0 {
 		return group.Group{}, err

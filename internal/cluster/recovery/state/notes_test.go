@@ -54,7 +54,7 @@ func TestNoFieldAppliesToANewTopicOfTheSameName(t *testing.T) {
 	// handled by State.renamed.
 	for _, field := range []any{
 		&state.Phase, &state.Owner, &state.Exports, &state.Salvaged, &state.Rewinds.Done,
-		&state.Rewinds.Undecided, &state.TemporaryOverrides.Config, &state.MaxLag,
+		&state.Rewinds.Undecided, &state.Rewinds.Waiting, &state.TemporaryOverrides.Config, &state.MaxLag,
 	} {
 		reflect.ValueOf(field).Elem().SetZero()
 	}

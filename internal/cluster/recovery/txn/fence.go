@@ -250,8 +250,8 @@ func Fence(
 		}
 
 		pending, s = again, nil
-		if slices.Contains(results, error(kerr.CoordinatorLoadInProgress)) {
-			return "", safety.ErrInProgress
+		if lo.SomeBy(results, func(err error) bool { return errors.Is(err, kerr.CoordinatorLoadInProgress) }) {
+			return "the transaction coordinators to load", safety.ErrInProgress
 		}
 		if len(pending) > 0 {
 			return fmt.Sprintf("the coordinator of %q to fence its producer", pending[0].TransactionalID), nil

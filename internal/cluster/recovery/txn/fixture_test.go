@@ -100,14 +100,17 @@ func (c *cluster) find() []txn.Open {
 func (c *cluster) outdated() []txn.Producer {
 	outdated, err := c.search().FindProducers(c.t.Context(), c.find(), nil)
 	require.NoError(c.t, err)
-	return outdated
+	return outdated.Pending
 }
 
 func (c *cluster) fence(ids []txn.Producer) {
-	busy, denied, err := txn.Fence(c.t.Context(), c.client, c.search().Snapshot, ids, time.Second)
+	done, err := txn.Fence(c.t.Context(), c.client, c.search().Snapshot, txn.Producers{Pending: ids}, time.Second)
 	require.NoError(c.t, err)
-	require.Empty(c.t, denied)
-	require.Empty(c.t, busy)
+	require.ElementsMatch(c.t, ids, done.Fenced)
+}
+
+func (c *cluster) end(open []txn.Open) (txn.Ended, error) {
+	return txn.End(c.t.Context(), c.client, c.search().Snapshot, open)
 }
 
 // visible returns what a read_committed consumer receives, and requires that nothing blocks it.

@@ -119,9 +119,9 @@ func TestRepair(t *testing.T) {
 			require.Len(c.t, outdated, 1)
 
 			if test.hanging {
-				ended, _, err := txn.End(c.t.Context(), c.client, open)
+				ended, err := c.end(open)
 				require.NoError(c.t, err)
-				require.Equal(c.t, open, ended)
+				require.Equal(c.t, open, ended.Transactions)
 			}
 			c.fence(outdated)
 			require.Equal(c.t, test.visible, c.visible())
@@ -180,7 +180,7 @@ func TestWhatCannotBeRepaired(t *testing.T) {
 
 		outdated, err := c.search().FindProducers(c.t.Context(), open, nil)
 		require.NoError(c.t, err)
-		assert.Empty(c.t, outdated)
+		assert.Empty(c.t, outdated.Pending)
 	})
 
 	run(t, "the leader rejects the markers of an older transaction", func(c *cluster) {
@@ -223,10 +223,10 @@ func TestEndWritesNoMarkerAfterAChange(t *testing.T) {
 			test.meanwhile(c)
 			logEnd := c.LogEnd("orders", 0, 1)
 
-			_, grown, err := txn.End(c.t.Context(), c.client, open)
+			ended, err := c.end(open)
 
 			require.NoError(c.t, err)
-			assert.Equal(c.t, test.grown, grown)
+			assert.Equal(c.t, test.grown, ended.Left)
 			assert.Equal(c.t, logEnd, c.LogEnd("orders", 0, 1))
 		})
 	}
@@ -257,7 +257,7 @@ func TestEndFails(t *testing.T) {
 			open := c.find()
 			c.edit(test.edit)
 
-			_, _, err := txn.End(c.t.Context(), c.client, open)
+			_, err := c.end(open)
 
 			assert.ErrorContains(c.t, err, test.want)
 		})
@@ -271,7 +271,7 @@ func TestEndFails(t *testing.T) {
 		open, err := onFollower.Find(c.t.Context(), []kafka.PartitionID{orders})
 		require.NoError(c.t, err)
 
-		_, _, err = txn.End(c.t.Context(), c.client, open)
+		_, err = c.end(open)
 
 		assert.ErrorIs(c.t, err, safety.ErrTimeout)
 	})
@@ -299,11 +299,12 @@ func TestFenceIsRefused(t *testing.T) {
 			loseEpochs(c)
 			c.edit(kafkatest.On(func(r *kmsg.InitProducerIDResponse) { r.ErrorCode = test.answer.Code }))
 
-			busy, denied, err := txn.Fence(c.t.Context(), c.client, c.search().Snapshot, c.outdated(), time.Second)
+			outdated := txn.Producers{Pending: c.outdated()}
+			done, err := txn.Fence(c.t.Context(), c.client, c.search().Snapshot, outdated, time.Second)
 
 			assert.ErrorIs(c.t, err, test.err)
-			assert.Len(c.t, denied, test.denied)
-			assert.Len(c.t, busy, test.busy)
+			assert.Len(c.t, done.Denied, test.denied)
+			assert.Len(c.t, done.Pending, test.busy)
 		})
 	}
 }
@@ -314,7 +315,7 @@ func TestFenceFollowsTheCoordinator(t *testing.T) {
 		before, producers := c.search().Snapshot, c.outdated()
 		require.NoError(c.t, c.Reassign(txn.StateTopic, 0, 1))
 
-		_, _, err := txn.Fence(c.t.Context(), c.client, before, producers, time.Second)
+		_, err := txn.Fence(c.t.Context(), c.client, before, txn.Producers{Pending: producers}, time.Second)
 
 		require.NoError(c.t, err)
 		assert.Empty(c.t, c.visible())

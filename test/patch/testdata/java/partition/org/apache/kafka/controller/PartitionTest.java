@@ -906,7 +906,13 @@ public class PartitionTest extends PartitionFixture {
     }
 
     @Test
-    public void theOtherReplicasOfAFailoverMayTruncate() {
+    public void soDoTheOtherReplicas() {
+        noteFailovers("104", "1:10:103");
+        assertThrows(IllegalStateException.class, this::truncateCommittedRecords);
+    }
+
+    @Test
+    public void aReplicaTruncatesToMatchTheWinner() {
         noteFailovers("104", "1:10:102");
         truncateCommittedRecords();
         assertEquals(0, logEnd());

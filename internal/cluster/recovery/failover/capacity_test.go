@@ -1,4 +1,4 @@
-package recovery
+package failover
 
 import (
 	"encoding/binary"
@@ -10,13 +10,14 @@ import (
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/errkind"
 	"observer-patch/test/framework/tier"
 )
 
 type silentOperator struct{}
 
-func (silentOperator) Notify(Event)            {}
+func (silentOperator) Notify(recovery.Event)   {}
 func (silentOperator) Runner() *operate.Runner { return nil }
 
 // lostSite returns a cluster in which only the observer is online. Its topics have 60-character names, and random IDs
@@ -52,9 +53,9 @@ func lostSite(topics, partitions int, zooKeeper bool) *kafka.Snapshot {
 
 // planLargeFailover plans a failover to west. It skips the planning steps that send requests, so it needs no cluster.
 func planLargeFailover(t *testing.T, s *kafka.Snapshot) *planner {
-	r, err := newRun(t.Context(), nil, s, Options{}, silentOperator{}, &Result{})
+	r, err := recovery.Open(t.Context(), nil, s, recovery.Options{}, silentOperator{}, &recovery.Result{})
 	require.NoError(t, err)
-	e := &planner{run: r, failoverPlan: failoverPlan{before: s}}
+	e := &planner{Run: r, plan: plan{before: s}}
 	_, err = e.chooseLeaders([]string{"west"})
 	require.NoError(t, err)
 	return e
