@@ -194,6 +194,8 @@ func (c *Cluster) serve(to route, req kmsg.Request) kmsg.Response {
 		return c.describeLogDirs(to.broker, req)
 	case *kmsg.InitProducerIDRequest:
 		return c.initProducerID(to, req)
+	case *kmsg.DescribeACLsRequest:
+		return &kmsg.DescribeACLsResponse{ErrorCode: kerr.SecurityDisabled.Code}
 	case *kmsg.ListTransactionsRequest:
 		return c.listTransactions(to)
 	case *kmsg.DescribeTransactionsRequest:

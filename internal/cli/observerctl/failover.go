@@ -89,7 +89,7 @@ can wait for it to expire instead. The command then:
   3. elects the most up-to-date replicas;
   4. relaxes min.insync.replicas and the lag limit, if writes need that;
   5. rewinds the groups that would skip new records, and admits them;
-  6. ends hanging transactions, fences the affected producers, and admits the others.
+  6. ends hanging transactions, fences affected producers, and admits the rest.
 
 It exits with 1 if it could not protect all groups and transactions.
 

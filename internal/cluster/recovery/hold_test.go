@@ -578,22 +578,30 @@ func TestALongLoadDoesNotFailTheCommand(t *testing.T) {
 
 // Kafka does not list the transactions that the caller may not describe, and reports no error.
 func TestACoordinatorThatHidesItsTransactionsIsHeldAsAWhole(t *testing.T) {
-	withSites(t, func(c *sites) {
-		c.leadInWest(fakekafka.TransactionsTopic)
-		producer := c.newPayments(false)
-		require.NoError(c.t, producer.Send(credits, 0, segment.Record{Value: "credit"}))
-		c.killEast()
-		c.edit = func(resp kmsg.Response) {
-			switch resp := resp.(type) {
-			case *kmsg.ListTransactionsResponse:
-				resp.TransactionStates = nil
-			case *kmsg.DescribeTransactionsResponse:
-				resp.TransactionStates[0].ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
+	for _, hasDenyRule := range []bool{false, true} {
+		withSites(t, func(c *sites) {
+			c.leadInWest(fakekafka.TransactionsTopic)
+			producer := c.newPayments(false)
+			require.NoError(c.t, producer.Send(credits, 0, segment.Record{Value: "credit"}))
+			c.killEast()
+			c.edit = func(resp kmsg.Response) {
+				switch resp := resp.(type) {
+				case *kmsg.ListTransactionsResponse:
+					resp.TransactionStates = nil
+				case *kmsg.DescribeACLsResponse:
+					if hasDenyRule {
+						resp.ErrorCode, resp.Resources = 0, []kmsg.DescribeACLsResponseResource{{ResourceName: "payments"}}
+					}
+				case *kmsg.DescribeTransactionsResponse:
+					if !hasDenyRule {
+						resp.TransactionStates[0].ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
+					}
+				}
 			}
-		}
 
-		assert.Equal(c.t, []string{"payments"}, c.run(toWest(fenced)).Fenced)
-	})
+			assert.Equal(c.t, []string{"payments"}, c.run(toWest(fenced)).Fenced, "with a DENY rule: %t", hasDenyRule)
+		})
+	}
 }
 
 func TestAHeldTransactionTimesOut(t *testing.T) {

@@ -89,7 +89,8 @@ func (d *drill) checkExit(s step, o outcome) error {
 // or if an injected fault prevents the command from finishing.
 func (d *drill) checkFailure(s step, o outcome) error {
 	reportsHealth := s.runs("status", "lag")
-	if reportsHealth || o.faultInjected || d.isObstructed(s, o.before) {
+	lostHold := s.runs("failover") && d.holdExpired
+	if reportsHealth || o.faultInjected || lostHold || d.isObstructed(s, o.before) {
 		return nil
 	}
 	return fmt.Errorf("%w: it exits with 1, although nothing has disturbed it: %s", ErrBadAdvice, o.Error.Message)

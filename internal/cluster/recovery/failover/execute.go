@@ -106,7 +106,7 @@ func (e *executor) execute(ctx context.Context, begin func(step string)) (err er
 	e.Use(cmp.Or(s, planned))
 
 	begin(stepGroups)
-	evicted, err := e.repairGroups(ctx)
+	awaited, err := e.repairGroups(ctx)
 	if err != nil {
 		return err
 	}
@@ -114,7 +114,7 @@ func (e *executor) execute(ctx context.Context, begin func(step string)) (err er
 	defer func() { err = cmp.Or(err, reads.Wait()) }()
 	coordinators := group.NewCoordinators(e.Client, e.Snapshot)
 	reads.Go(func() (err error) {
-		e.result.AbsentGroups, err = admitReads(ctx, e.Store, coordinators, evicted, e.plan.before.Topic(txn.StateTopic))
+		e.result.AbsentGroups, err = admitReads(ctx, e.Store, coordinators, awaited, e.plan.before.Topic(txn.StateTopic))
 		return err
 	})
 
@@ -214,35 +214,39 @@ func (e *executor) hold(ctx context.Context, exported exportedRecords) (survivor
 
 // repairGroups rewinds and admits the groups, except those that must wait for a transaction. It returns the groups
 // whose members may still be fetching from their old positions.
-func (e *executor) repairGroups(ctx context.Context) (evicted []group.Group, err error) {
+func (e *executor) repairGroups(ctx context.Context) (awaited []group.Group, err error) {
+	// A group that an interrupted run has admitted has read new records since, and must not be rewound again.
 	rewinds := &e.State.Rewinds
 	due := func(g group.Group, _ int) bool { return !rewinds.Admitted || slices.Contains(rewinds.Waiting, g.Name) }
-	groups := e.rewind(ctx, true, due)
+	groups := e.rewind(ctx, group.Repair{Defers: true}, due)
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
 
 	inTransaction := func(g group.Group, _ int) bool { return g.InTransaction }
-	if len(rewinds.Held) > 0 {
+	if len(rewinds.Held) > 0 { // otherwise the hold has expired, and a salvage decides about the rewinds
 		rewinds.Admitted, rewinds.Waiting = true, group.Names(lo.Filter(groups, inTransaction))
 	}
 	e.Store.EditHold(func(h kafka.Hold) {
-		h.RemoveTopic(e.Snapshot.Topic(group.OffsetsTopic))
+		h.RemoveTopic(e.Snapshot.Topic(group.OffsetsTopic)) // this has held all groups of the elected coordinators
 		delete(h, kafka.HeldGroups)
 		h.Add(kafka.HeldGroups, rewinds.Waiting...)
 	})
 
+	// A resumed run also repeats the wait for the groups whose members the interrupted run has removed.
 	hold := e.Store.Hold()
-	evicted = lo.Filter(groups, func(g group.Group, _ int) bool {
+	awaited = lo.Filter(groups, func(g group.Group, _ int) bool {
 		return len(g.Affected) > 0 || e.plan.resuming && hold.Has(kafka.EvictedGroups, g.Name)
 	})
-	return evicted, e.Store.Save(ctx)
+	return awaited, e.Store.Save(ctx)
 }
 
-// rewind repairs the groups for which due is true, and returns all groups. With defers, it only removes the members of
-// a group that has a commit in an open transaction. A failure does not stop the run, because transactions must still be
-// repaired. The rewinds that remain are late from then on, and are left to a salvage.
-func (e *executor) rewind(ctx context.Context, defers bool, due func(group.Group, int) bool) (groups []group.Group) {
+// rewind repairs the groups for which due is true, and returns all groups. It fills in the coordinators and offsets of
+// repair. A failure does not stop the run, because transactions must still be repaired. The rewinds that remain are late
+// from then on, and are left to a salvage.
+func (e *executor) rewind(
+	ctx context.Context, repair group.Repair, due func(group.Group, int) bool,
+) (groups []group.Group) {
 	to := e.State.Rewinds.OfUserTopics()
 	if len(to) == 0 && !(e.plan.resuming && len(e.Store.Hold()[kafka.EvictedGroups]) > 0) {
 		return nil
@@ -251,7 +255,7 @@ func (e *executor) rewind(ctx context.Context, defers bool, due func(group.Group
 	var outcome recovery.GroupsRepaired
 	coordinators := group.NewCoordinators(e.Client, e.Snapshot).Partitions()
 	err := e.whileWritable(ctx, coordinators, func() (err error) {
-		repair := group.Repair{Coordinators: group.NewCoordinators(e.Client, e.Snapshot), To: to.Get, Defers: defers}
+		repair.Coordinators, repair.To = group.NewCoordinators(e.Client, e.Snapshot), to.Get
 		if groups, err = repair.Plan(ctx, e.SkipGroups); err != nil {
 			return err
 		}
@@ -272,11 +276,14 @@ func (e *executor) rewind(ctx context.Context, defers bool, due func(group.Group
 	}
 	if err != nil || !outcome.IsComplete() {
 		e.State.Rewinds.AddLate(slices.Concat(outcome.Done, e.SkipGroups))
-		// An operator who has selected partitions without their coordinators has not asked for this repair.
-		leftOut := len(e.Selection) > 0 && slices.ContainsFunc(coordinators, func(id kafka.PartitionID) bool {
-			return e.futureLeader(id) == kafka.None
-		})
-		e.State.Running.GroupsFailed = e.State.Running.GroupsFailed || !leftOut
+	}
+
+	// An operator who has selected partitions without their coordinators has not asked for the repair of those groups.
+	leftOut := lo.CountBy(coordinators, func(id kafka.PartitionID) bool {
+		return len(e.Selection) > 0 && e.futureLeader(id) == kafka.None
+	})
+	if err != nil || len(outcome.Failed) > 0 || outcome.Unavailable > leftOut {
+		e.State.Running.GroupsFailed = true
 	}
 	return groups
 }
@@ -327,7 +334,7 @@ func (e *executor) admitRest(ctx context.Context) error {
 
 	rewinds := &e.State.Rewinds
 	if len(rewinds.Waiting) > 0 {
-		e.rewind(ctx, false, func(g group.Group, _ int) bool { return slices.Contains(rewinds.Waiting, g.Name) })
+		e.rewind(ctx, group.Repair{}, func(g group.Group, _ int) bool { return slices.Contains(rewinds.Waiting, g.Name) })
 	}
 	if err := ctx.Err(); err != nil {
 		return err

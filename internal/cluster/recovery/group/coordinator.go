@@ -151,10 +151,14 @@ func (c Coordinators) topicName(name string, id [16]byte) string {
 type Member struct {
 	id         string
 	instanceID *string
+	// client is its client ID and address, which stay the same when it rejoins.
+	client string
 }
 
 func (c Coordinators) members(ctx context.Context, g Group) (members []Member, err error) {
-	add := func(id string, instanceID *string) { members = append(members, Member{id: id, instanceID: instanceID}) }
+	add := func(id string, instanceID *string, client string) {
+		members = append(members, Member{id, instanceID, client})
+	}
 
 	var req kmsg.Request = &kmsg.DescribeGroupsRequest{Groups: []string{g.Name}}
 	switch g.groupType {
@@ -171,21 +175,21 @@ func (c Coordinators) members(ctx context.Context, g Group) (members []Member, e
 		for _, g := range resp.Groups {
 			code = g.ErrorCode
 			for _, m := range g.Members {
-				add(m.MemberID, m.InstanceID)
+				add(m.MemberID, m.InstanceID, m.ClientID+m.ClientHost)
 			}
 		}
 	case *kmsg.ConsumerGroupDescribeResponse:
 		for _, g := range resp.Groups {
 			code = g.ErrorCode
 			for _, m := range g.Members {
-				add(m.MemberID, m.InstanceID)
+				add(m.MemberID, m.InstanceID, m.ClientID+m.ClientHost)
 			}
 		}
 	case *kmsg.StreamsGroupDescribeResponse:
 		for _, g := range resp.Groups {
 			code = g.ErrorCode
 			for _, m := range g.Members {
-				add(m.MemberID, m.InstanceID)
+				add(m.MemberID, m.InstanceID, m.ClientID+m.ClientHost)
 			}
 		}
 	}

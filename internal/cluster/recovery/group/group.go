@@ -204,7 +204,7 @@ func (r Repair) Apply(ctx context.Context, groups []Group) ([]Group, error) {
 	})
 }
 
-// AwaitMembers waits until each group has as many members as [Repair.Apply] has removed, and returns the names of the
+// AwaitMembers waits until the members that [Repair.Apply] has removed are back, and returns the names of the
 // groups for which that did not happen in time. These include every group that had no members, because its coordinator
 // may have lost any number of them.
 func (c Coordinators) AwaitMembers(ctx context.Context, absent []Group, limit time.Duration) []string {
@@ -216,7 +216,11 @@ func (c Coordinators) AwaitMembers(ctx context.Context, absent []Group, limit ti
 				return []Group{g}
 			}
 			members, _ := c.members(ctx, g) // after an error, all count as missing
-			return lo.Ternary(len(members) < len(g.Members), []Group{g}, nil)
+			missing := lo.CountValuesBy(g.Members, func(m Member) string { return m.client })
+			for _, m := range members {
+				missing[m.client]--
+			}
+			return lo.Ternary(lo.Max(lo.Values(missing)) > 0, []Group{g}, nil)
 		})...)
 		return lo.Ternary(len(absent) > 0, "the members to rejoin", ""), nil
 	})

@@ -82,13 +82,25 @@ func (s Search) ask(ctx context.Context, broker int32, ids []kafka.PartitionID, 
 	if len(ids) == 0 {
 		return nil, nil
 	}
-	answer, err := s.Client.Ask(ctx, broker, kmsg.NewPtrListTransactionsRequest())
+
+	// Kafka silently omits the IDs that the caller may not describe. That is possible if there is a DENY rule, or if the
+	// caller may not describe the wildcard.
+	answer, err := s.Client.Ask(ctx, broker, &kmsg.DescribeACLsRequest{
+		ResourceType: kmsg.ACLResourceTypeTransactionalId, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
+		Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeDeny,
+	})
 	if err != nil {
 		return nil, err
 	}
-	listed := answer.(*kmsg.ListTransactionsResponse)
+	denied := answer.(*kmsg.DescribeACLsResponse)
+	if len(denied.Resources) > 0 || denied.ErrorCode != 0 && denied.ErrorCode != kerr.SecurityDisabled.Code {
+		return nil, kerr.TransactionalIDAuthorizationFailed
+	}
 
-	// Kafka silently omits the IDs that the caller may not describe. Asking for the wildcard reveals that.
+	if answer, err = s.Client.Ask(ctx, broker, kmsg.NewPtrListTransactionsRequest()); err != nil {
+		return nil, err
+	}
+	listed := answer.(*kmsg.ListTransactionsResponse)
 	req := &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{kafka.Wildcard}}
 	byProducer := lo.KeyBy(open, func(o Open) int64 { return o.ProducerID })
 	for _, t := range listed.TransactionStates {
@@ -122,7 +134,8 @@ func (s Search) ask(ctx context.Context, broker int32, ids []kafka.PartitionID, 
 }
 
 // FindProducers reads the coordinators' logs. It returns as Fenced the producers that have not restarted since they
-// were fenced under a hold. It returns as Pending the producers whose next commit could be wrong, given the result of [Search.Find]:
+// were fenced under a hold. It returns as Pending the producers whose next commit could be wrong, given the result of
+// [Search.Find]:
 //
 //   - A producer whose transaction was ongoing when the coordinator lost records.
 //   - A producer with a hanging transaction, which its next marker would end too.

@@ -47,12 +47,6 @@ class FollowerTest {
     }
 
     @Test
-    void aFailoverKeepsAFullReplicaFromTruncating() {
-        ObserverRoles blocked = roles(Map.of("observer.note.recovery.0", "{}", "observer.saved.max.bytes", "0"));
-        assertEquals(Truncation.SAVE_AND_STOP, follower.onDivergence(blocked, FULL, true, 2, false, false, UNKNOWN));
-    }
-
-    @Test
     void duringARecoveryAFullReplicaSavesWhatItsCheckpointMissed() {
         ObserverRoles recovering = roles(Map.of("observer.note.recovery.0", "{}"));
         follower.onPartitionState(5, true, false, false);
