@@ -90,7 +90,9 @@ func (d *drill) checkExit(s step, o outcome) error {
 func (d *drill) checkFailure(s step, o outcome) error {
 	reportsHealth := s.runs("status", "lag")
 	lostHold := s.runs("failover") && d.holdExpired
-	if reportsHealth || o.faultInjected || lostHold || d.isObstructed(s, o.before) {
+	// A producer cannot be fenced while its coordinator cannot write the markers of its last transaction.
+	cannotFence := len(o.Unfenced) > 0 && slices.ContainsFunc(slices.Concat(d.ledger, d.internal), d.mayRejectWrites)
+	if reportsHealth || o.faultInjected || lostHold || cannotFence || d.isObstructed(s, o.before) {
 		return nil
 	}
 	return fmt.Errorf("%w: it exits with 1, although nothing has disturbed it: %s", ErrBadAdvice, o.Error.Message)

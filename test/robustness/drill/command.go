@@ -82,6 +82,7 @@ type outcome struct {
 	Elections []triage.Election   `json:"elections"`
 	Problems  []salvage.Problem   `json:"problems"`
 	Stuck     []string            `json:"stuckTransactionalIds"`
+	Unfenced  []string            `json:"unfencedTransactionalIds"`
 	Published []txn.Published     `json:"publishedTransactions"`
 	Advice    []procedure         `json:"advice"`
 	Resume    state.Offsets       `json:"resumeOffsets"`
