@@ -178,7 +178,7 @@ var mutants = map[string][]mutant{
 		{hook: "hold-fenced-error", test: "HoldCoordinatorTest#theOldProducerLearnsThatItIsFenced"},
 		{hook: "hold-fetch", test: "HoldTest#aHeldConsumerFindsNoRecords"},
 		{hook: "hold-markers", test: "HoldTest#onlyHeldMarkersAreRejected"},
-		{hook: "hold-markers", test: "HoldTest#onlyHeldMarkersAreRejected", from: "== 0", to: "< 0"},
+		{hook: "hold-markers", test: "HoldTest#onlyHeldMarkersAreRejected", from: "== 0 &&", to: "< 0 &&"},
 		{hook: "hold-timeout", test: "HoldCoordinatorTest#aHeldTransactionTimesOutInTheLastEpoch"},
 		{hook: "lease-clock", test: "NodeTest#metadataRenewsTheLeaseFromWhenItWasWritten"},
 		{hook: "state", test: "PartitionTest#clientsLearnOfRefusedWrites"},
@@ -315,7 +315,7 @@ func TestEveryHookHasAMutant(t *testing.T) {
 			file, _ := findTestClass(t, class)
 			text, err := os.ReadFile(file)
 			require.NoError(t, err)
-			assert.Equal(t, 1, strings.Count(string(text), "void "+method+"()"), "no test %s", m.test)
+			assert.Equal(t, 1, strings.Count(string(text), "void "+method+"("), "no test %s", m.test)
 			delete(uncovered, m.hook)
 		}
 	}
