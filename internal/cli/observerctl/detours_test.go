@@ -148,6 +148,27 @@ func TestDetourARescueLeavesOtherDivergedPartitionsAlone(t *testing.T) {
 	})
 }
 
+// The quorum cannot lose both brokers 1 and 2, so only the observer of orders can be elected.
+func TestDetourARescueLeavesOutSoleCopiesThatCannotBeElected(t *testing.T) {
+	t.Chdir(t.TempDir())
+	synctest.Test(t, func(t *testing.T) {
+		spec := fakekafka.Spec{Racks: []string{"east", "east", "east", "west"}, Controllers: []int32{1, 2, 101}}
+		c := console{Cluster: fakekafka.New(spec), t: t, input: "yes\n"}
+		c.SetDefault("observer.racks", "west")
+		c.CreateTopic("orders", 1, []int32{1, 3, 4})
+		c.CreateTopic("other", 1, []int32{1, 2, 4})
+		c.Write("orders", 5)
+		c.Write("other", 5)
+		orders, other := c.Records("orders", 0, 4), c.Records("other", 0, 4)
+		c.restartEmpty(1, 2, 3)
+
+		c.follow(c.advised(exit.Failed, "status"), advice.KeepSoleCopies)
+		require.Equal(t, orders, c.Records("orders", 0, 1))
+		require.Equal(t, other, c.Records("other", 0, 4))
+		require.True(t, c.statusSteps()[0].Targets.EmptyObservers)
+	})
+}
+
 func TestDetourAnOvertakenFailoverKeepsTheQuorum(t *testing.T) {
 	t.Chdir(t.TempDir())
 	synctest.Test(t, func(t *testing.T) {

@@ -35,7 +35,8 @@ func (d *drill) expect(s advice.Step) (verify func(outcome) error) {
 				return slices.Contains(d.cluster.Partition(p.Topic, p.Index).Replicas, d.stall.broker)
 			})
 		}
-		checks = append(checks, d.expectGain(CheckWritesResume, promised-d.countUnchecked(), d.countWritable))
+		unchecked := d.countUnchecked() + lo.CountBy(d.partitions, d.hidesStall)
+		checks = append(checks, d.expectGain(CheckWritesResume, promised-unchecked, d.countWritable))
 	}
 	if promised := forecast.LeadersReturn.Count; promised > 0 {
 		checks = append(checks, d.expectGain(CheckLeadersReturn, promised, d.countLed))

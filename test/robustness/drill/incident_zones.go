@@ -67,7 +67,6 @@ func (d *drill) runDuringReturn(ctx context.Context, s step) (outcome, error) {
 	}
 
 	d.applyWarnings(o)
-	d.previousAdvice = nil
 	return outcome{code: exit.Failed, faultInjected: true, nodesReturned: true}, err
 }
 

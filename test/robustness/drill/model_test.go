@@ -176,6 +176,9 @@ var formerFailures = []struct {
 	{name: "a check expects writes despite a failed log directory", seeds: []uint64{6073926, 6075445, 6096722}},
 	{name: "salvage is advised until an idle transaction times out", seeds: []uint64{7000021}},
 	{name: "a check expects a promotion to help an unprotected topic", seeds: []uint64{9100250}},
+	{name: "a sole copy that cannot be elected prevents the rescue of the others", seeds: []uint64{921018}},
+	{name: "a check takes a command that is killed repeatedly for a loop", seeds: []uint64{921503}},
+	{name: "a check expects writes despite an undetectable stall in the ISR", seeds: []uint64{920723}},
 }
 
 func TestFormerFailures(t *testing.T) {

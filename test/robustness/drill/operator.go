@@ -314,6 +314,9 @@ func (d *drill) performAndCheck(ctx context.Context, s step) (outcome, error) {
 	stepCtx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	o, err := d.perform(stepCtx, s)
+	if o.faultInjected {
+		d.previousAdvice = nil // the command could not finish, so status may repeat its advice
+	}
 	if s.runs("failover") && o.code == exit.Done && d.cut != CutNothing && len(d.running(d.layout.Linked)) > 0 {
 		d.countCheck(CheckLease)
 	}

@@ -192,7 +192,6 @@ func (d *drill) runWithFailingExport(ctx context.Context, s step) (outcome, erro
 	d.recordEvent("incident", "a failing export")
 	d.countCheck(CheckFailedExport)
 	o.faultInjected = true
-	d.previousAdvice = nil
 	if o.code == exit.Done {
 		return o, fmt.Errorf("%w: it exits with 0, although its export has failed", ErrBadAdvice)
 	}
@@ -235,7 +234,6 @@ func (d *drill) runInterrupted(ctx context.Context, s step) (outcome, error) {
 		return killed, nil
 	}
 	if (s.recovers() || s.Kind == advice.Switchover) && d.vary(2, "operator", "interrupted, and asks status") {
-		d.previousAdvice = nil
 		if s.runs("failover") {
 			d.outlastHold()
 			d.killedFailover = s.Kind == advice.Failover && configChanged() && d.lacksElection(o)

@@ -46,13 +46,33 @@ func KeepSoleCopies(s *kafka.Snapshot, diverged []DivergedReplica, scope advice.
 	return advice.Procedure{Goal: advice.RecoverAtNewOffsets, Steps: []advice.Step{salvage}}
 }
 
-// ElectSoleCopies is like [ElectDiverged], but selects only the partitions that [SoleCopies] finds.
+// ElectSoleCopies is like [ElectDiverged], but selects only the partitions that [SoleCopies] finds. It leaves out those
+// that cannot be elected during the same outage.
 func ElectSoleCopies(s *kafka.Snapshot, diverged []DivergedReplica, exportDir string) []advice.Step {
 	open, _ := state.Load(s) // the caller reports a damaged note
 	names := SoleCopies(diverged, open)
-	sole := lo.Filter(diverged, func(d DivergedReplica, _ int) bool { return slices.Contains(names, d.String()) })
-	selection := lo.Map(sole, func(d DivergedReplica, _ int) string { return operate.PartitionArgument(d.PartitionID) })
-	return ElectDiverged(s, sole, advice.Targets{Partitions: slices.Compact(selection), Path: exportDir})
+	scope := advice.Targets{Path: exportDir}
+	var sole []DivergedReplica
+	var outage []int32
+	for _, replicas := range lo.PartitionBy(diverged, DivergedReplica.String) {
+		larger, stopped := append(sole, replicas...), lo.Union(outage, CompetingBrokers(s, replicas))
+		if slices.Contains(names, replicas[0].String()) && canStop(s, stopped, larger) {
+			sole, outage = larger, stopped
+			scope.Partitions = append(scope.Partitions, operate.PartitionArgument(replicas[0].PartitionID))
+		}
+	}
+
+	steps := ElectDiverged(s, sole, scope)
+	if steps != nil && len(scope.Partitions) < len(names) {
+		return steps[:len(steps)-2] // omit the salvage and the copy, because salvage refuses while sole copies remain
+	}
+	return steps
+}
+
+// canStop reports whether the quorum and the diverged replicas stay online without the brokers.
+func canStop(s *kafka.Snapshot, brokers []int32, diverged []DivergedReplica) bool {
+	stops := func(d DivergedReplica) bool { return slices.Contains(brokers, d.Observer.Broker) }
+	return health.QuorumSurvives(s, brokers) && !slices.ContainsFunc(diverged, stops)
 }
 
 // ElectDiverged returns the steps that make diverged observers the leaders, and keep the present leaders' records.
@@ -62,8 +82,7 @@ func ElectSoleCopies(s *kafka.Snapshot, diverged []DivergedReplica, exportDir st
 // that is impossible, because the quorum needs those brokers or because they have diverged replicas themselves.
 func ElectDiverged(s *kafka.Snapshot, diverged []DivergedReplica, scope advice.Targets) []advice.Step {
 	outage := CompetingBrokers(s, diverged)
-	stops := func(d DivergedReplica) bool { return slices.Contains(outage, d.Observer.Broker) }
-	if !health.QuorumSurvives(s, outage) || slices.ContainsFunc(diverged, stops) {
+	if len(diverged) == 0 || !canStop(s, outage, diverged) {
 		return nil
 	}
 
