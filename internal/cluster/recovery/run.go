@@ -227,6 +227,9 @@ func (r *Run) forgetUnelected(ctx context.Context) {
 			end, err := r.Client.LeaderEpochEnd(ctx, p.Leader, id, int32(epoch))
 			unelected = err == nil && end > truncatedAt
 		}
+		if unelected {
+			r.State.Unelected.Set(id, state.MaxOffset)
+		}
 		return unelected
 	})
 }

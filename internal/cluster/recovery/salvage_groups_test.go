@@ -111,3 +111,25 @@ func TestRecordsThatWereNeverCommittedRewindNoGroup(t *testing.T) {
 		assert.EqualValues(c.t, 8, c.CommittedOffset("billing", orders, 0))
 	})
 }
+
+// East returns before the election, but without a record that the group has read. The election is never made, so no
+// group is rewound for it, and it must not count as the cause of this loss.
+func TestAnElectionThatWasOnlyPlannedExplainsNoLoss(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.lagOn(orders)
+		c.put("a=1", "b=2", "c=3")
+		require.NoError(c.t, c.CommitOffset("billing", orders, 0, 8, -1))
+		c.killEast()
+		require.True(c.t, c.killAfter(1, toWest(fenced)))
+		c.Truncate(orders, 0, 2, 7)
+		c.Start(2)
+		c.Start(1)
+		require.NotEmpty(c.t, c.SavedRecords(orders, 0, 1))
+
+		c.run(toWest(fenced))
+		c.Mount(1, c.t.TempDir())
+		c.run(salvageAll)
+
+		assert.EqualValues(c.t, 7, c.CommittedOffset("billing", orders, 0))
+	})
+}

@@ -134,6 +134,7 @@ var formerFailures = []struct {
 	name  string
 	seeds []uint64
 }{
+	{name: "an election that was never made explains a loss, so no group is rewound", seeds: []uint64{920656}},
 	{name: "the note of a reversed failover shortened an epoch of the leader", seeds: []uint64{9100229, 9100342}},
 	{name: "the resume offset ignores where a winner without a saved file has diverged", seeds: []uint64{600020}},
 	{name: "a second failover brings back commits that the first had rewound", seeds: []uint64{703035}},

@@ -340,6 +340,7 @@ func (plan *plan) record(stored *state.State, s *kafka.Snapshot) {
 		stored.Transactions.Unfenced = lo.Map(t.Partitions, func(p kafka.Partition, _ int) int32 { return p.ID })
 	}
 
+	stored.Unelected.DeleteFunc(func(id kafka.PartitionID, _ int64) bool { return plan.elects(id) })
 	plan.recordRevertedCommits(stored, s)
 	for _, planned := range plan.possible {
 		recordTruncation(stored, s, planned.PartitionID, planned.Logs[0])

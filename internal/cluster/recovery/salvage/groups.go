@@ -36,16 +36,20 @@ type LateRewind struct {
 // so.
 func (s *salvageRun) requireRewinds(ctx context.Context) {
 	cleanSince := sync.OnceValue(func() map[kafka.PartitionID]int32 { return s.Client.CleanSince(ctx, s.Snapshot) })
-	for _, tail := range s.unexplainedTails() {
+	for _, tail := range s.sources.tails {
 		t := s.Snapshot.Topic(tail.Topic)
 		from := max(tail.From, s.Snapshot.LeaderLog(tail.PartitionID).Start.Value)
-		byElection := s.State.Failovers.Explains(t, tail.Partition, tail.Epoch, tail.From)
-		if textutil.IsInternal(t.Name) || byElection || from >= tail.Until {
+		explained := s.State.Explains(tail) || s.State.Failovers.Explains(t, tail.Partition, tail.Epoch, tail.From)
+		rewoundTo, unelected := s.State.Unelected.Get(tail.PartitionID)
+		if textutil.IsInternal(t.Name) || explained && from >= rewoundTo || from >= tail.Until {
 			continue
 		}
 		// Clean elections drop only records above the high watermark, which no consumer has seen.
 		if epoch, known := cleanSince()[tail.PartitionID]; !known || tail.Epoch < epoch || s.State.QuorumRecovered {
 			s.State.RequireRewind(tail.PartitionID, from)
+			if unelected {
+				s.State.Unelected.Lower(tail.PartitionID, from)
+			}
 		}
 	}
 }

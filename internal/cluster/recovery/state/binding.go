@@ -102,7 +102,7 @@ func (bound *boundState) lookUp(reference string) (d digest, valid bool) {
 // partitionOffsets returns pointers to all fields of type [Offsets].
 func (state *State) partitionOffsets() []*Offsets {
 	return []*Offsets{
-		&state.TruncationOffsets, &state.Epochs, &state.Rewinds.Held, &state.Rewinds.Late,
+		&state.TruncationOffsets, &state.Epochs, &state.Unelected, &state.Rewinds.Held, &state.Rewinds.Late,
 		&state.Resume, &state.Transactions.Unsearched,
 	}
 }

@@ -71,6 +71,9 @@ type State struct {
 	Epochs Offsets `json:"epochs,omitempty"`
 	// Failovers holds the truncation offsets of all elections, in the form that brokers read. Only a [Store] loads it.
 	Failovers kafka.Failovers `json:"-"`
+	// Unelected holds the partitions whose election was planned but not made. The fields above still list that election,
+	// but it has rewound no group. The value is [MaxOffset], or the lowest offset that a salvage has rewound to since.
+	Unelected Offsets `json:"unelected,omitempty"`
 	// Resume maps each partition to the first lost offset that new records may reuse. A consumer that stores its own
 	// offsets must seek back to this offset if it has read further.
 	Resume Offsets `json:"resume,omitempty"`

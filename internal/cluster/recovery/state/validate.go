@@ -18,8 +18,8 @@ import (
 // on it. Validation therefore accepts only what this program could have written. The effects of a valid note are shown
 // in the plan that the operator confirms.
 
-// maxOffset is the highest valid offset. It is low enough that adding two offsets cannot overflow.
-const maxOffset = math.MaxInt64 / 2
+// MaxOffset is the highest valid offset. It is low enough that adding two offsets cannot overflow.
+const MaxOffset = math.MaxInt64 / 2
 
 // validator runs a series of checks, and keeps the error of the first check that fails.
 type validator struct{ err error }
@@ -152,7 +152,7 @@ func (v *validator) ids(ids ...int32) {
 func (v *validator) offsets(partition int32, offsets ...int64) {
 	v.ids(partition)
 	for _, offset := range offsets {
-		v.requiref(0 <= offset && offset <= maxOffset, "%d is not an offset or a count", offset)
+		v.requiref(0 <= offset && offset <= MaxOffset, "%d is not an offset or a count", offset)
 	}
 }
 
