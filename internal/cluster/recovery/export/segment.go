@@ -138,7 +138,7 @@ func (s Segment) read(ctx context.Context) stream {
 	}
 }
 
-// markPath returns the path of the file that [Export.MarkSalvaged] creates for the segment.
+// markPath returns the path of an empty file beside the segment, whose extension records what was done with it.
 func (s Segment) markPath(mark string) string { return strings.TrimSuffix(s.path, ".log") + "." + mark }
 
 // Salvaged reports whether a recovery has finished processing the segment; see [Export.MarkSalvaged].

@@ -30,7 +30,8 @@ func (plan *plan) leaderCandidates(
 		// catching up would not make such a replica complete.
 		isComplete := before.Log(broker).Start.Value <= before.Log(leader).Start.Value &&
 			!lo.HasKey(stale, state.Replica{PartitionID: p.PartitionID(), Broker: broker})
-		return broker == leader || slices.Contains(plan.site.brokers, broker) && recovery.Follows(plan.before, p, broker) && isComplete
+		isInSite := slices.Contains(plan.site.brokers, broker)
+		return broker == leader || isInSite && recovery.Follows(plan.before, p, broker) && isComplete
 	})
 }
 
@@ -38,12 +39,12 @@ func (plan *plan) leaderCandidates(
 func (pl *planner) balanceWinners(s *kafka.Snapshot) {
 	// A winner outside the site is no observer during the elections. It would also win wherever it precedes the site's
 	// replicas, so each winner must come first in its assignment, as already planned.
-	if !lo.Every(pl.site.brokers, lo.Values(leadersOf(pl.possible))) {
+	best := leadersOf(pl.possible)
+	if !lo.Every(pl.site.brokers, lo.Values(best)) {
 		return
 	}
 
 	stale := lo.Keyify(pl.State.StaleReplicas(pl.before))
-	best := leadersOf(pl.possible)
 	leaders := operate.BalancedLeaders(s, func(p health.Partition) []int32 {
 		winner, elected := best[p.PartitionID()]
 		if !elected {

@@ -44,7 +44,8 @@ func (pl *planner) establishFencing(ctx context.Context) error {
 	}
 
 	fencing.ByLease = true
-	for states := pl.before.States; ; states = pl.readStates(ctx) {
+	readState := func(broker int32) kafka.BrokerState { return pl.Client.State(ctx, broker) }
+	for states := pl.before.States; ; states = kafka.AskEach(lo.Keys(states), readState) {
 		remaining, unproven := remainingLease(partitions, states)
 		switch {
 		case ctx.Err() != nil:
@@ -63,14 +64,6 @@ func (pl *planner) establishFencing(ctx context.Context) error {
 		case <-time.After(remaining):
 		}
 	}
-}
-
-func (pl *planner) readStates(ctx context.Context) map[int32]kafka.BrokerState {
-	states := map[int32]kafka.BrokerState{}
-	for broker := range pl.before.States {
-		states[broker] = pl.Client.State(ctx, broker)
-	}
-	return states
 }
 
 // remainingLease returns the time until the last lease of a former leader expires. It also returns the partitions for

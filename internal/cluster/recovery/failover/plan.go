@@ -176,11 +176,7 @@ func (pl *planner) compareLogs(s *kafka.Snapshot) {
 func (plan *plan) elects(id kafka.PartitionID) bool { return lo.HasKey(plan.winners, id) }
 
 func leadersOf(elections []triage.Election) map[kafka.PartitionID]int32 {
-	leaders := map[kafka.PartitionID]int32{}
-	for _, e := range elections {
-		leaders[e.PartitionID] = e.Leader
-	}
-	return leaders
+	return lo.SliceToMap(elections, func(e triage.Election) (kafka.PartitionID, int32) { return e.PartitionID, e.Leader })
 }
 
 func (pl *planner) reportNothingToDo() error {

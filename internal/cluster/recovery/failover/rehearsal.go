@@ -287,11 +287,7 @@ func (r *rehearsalRun) checkRPO() Finding {
 	electable, _ := r.leaderless()
 	for _, lost := range electable {
 		p, _ := health.Find(r.before, lost.PartitionID())
-		leader, isElected := winners[p.PartitionID()]
-		if !isElected {
-			leader = kafka.None
-		}
-		winner := p.Replica(leader)
+		winner := p.Replica(lo.ValueOr(winners, p.PartitionID(), kafka.None))
 
 		r.RPO.Records += winner.Lag.Value
 		r.RPO.MaxMs.Value = max(r.RPO.MaxMs.Value, winner.Delay.Max.Value.Milliseconds())

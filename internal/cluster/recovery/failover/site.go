@@ -137,10 +137,9 @@ func (pl *planner) planSite(racks []string) error {
 		pl.selectTopic(&s.Topics[i])
 	}
 
-	requested := func(topic string) bool { return pl.Selection.HasTopic(topic) }
 	switch {
-	case slices.ContainsFunc(pl.site.Topics, requested) || pl.State.Running != nil:
-	case slices.ContainsFunc(pl.site.Stranded, requested):
+	case slices.ContainsFunc(pl.site.Topics, pl.Selection.HasTopic) || pl.State.Running != nil:
+	case slices.ContainsFunc(pl.site.Stranded, pl.Selection.HasTopic):
 		return advice.Refusef("%s has no replica of %s; %s shows the next steps",
 			textutil.JoinAnd(racks), textutil.JoinFirst(pl.site.Stranded), advice.Step{Kind: advice.Status})
 	case len(pl.site.brokers) == len(s.Brokers):

@@ -86,7 +86,7 @@ func (r *Recovery) replaceLog(result Result, now time.Time) (err error) {
 
 	for _, dir := range r.Plan.Format {
 		id := identity{clusterID: r.Plan.ClusterID, nodeID: n.id, directoryID: newDirectoryID()}
-		if err := writeBytes(filepath.Join(dir, identityName), id.encode()); err != nil {
+		if err := writeFile(filepath.Join(dir, identityName), 0o644, fromBytes(id.encode())); err != nil {
 			return err
 		}
 	}
@@ -105,7 +105,7 @@ func (r *Recovery) replaceLog(result Result, now time.Time) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := writeBytes(filepath.Join(logDir, name+originSuffix), origin); err != nil {
+	if err := writeFile(filepath.Join(logDir, name+originSuffix), 0o644, fromBytes(origin)); err != nil {
 		return err
 	}
 
@@ -242,9 +242,5 @@ func setVoters(path, voters string) error {
 	if err != nil {
 		return err
 	}
-
-	return replaceFile(path, info.Mode().Perm(), info, func(w io.Writer) error {
-		_, err := w.Write(content)
-		return err
-	})
+	return replaceFile(path, info.Mode().Perm(), info, fromBytes(content))
 }

@@ -116,11 +116,12 @@ func makeDir(path string) error {
 	return errors.Join(ownLikeParent(dir), outdir.Sync(filepath.Dir(path)))
 }
 
-func writeBytes(path string, content []byte) error {
-	return writeFile(path, 0o644, func(w io.Writer) error {
+// fromBytes returns a function that writes the content, for [writeFile] and [replaceFile].
+func fromBytes(content []byte) func(io.Writer) error {
+	return func(w io.Writer) error {
 		_, err := w.Write(content)
 		return err
-	})
+	}
 }
 
 // writeFile is [replaceFile] with the owner from [modelIn].

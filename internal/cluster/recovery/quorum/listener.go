@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -39,7 +40,6 @@ type report struct {
 // cannot be asked for that. But while the quorum has no leader, it sends Fetch requests to every controller, and these
 // contain its log end offset. The listener answers no Fetch, and changes nothing.
 type listener struct {
-	socket    net.Listener
 	clusterID string
 
 	mu      sync.Mutex
@@ -78,7 +78,7 @@ func listen(socket net.Listener, security *tls.Config, clusterID string) *listen
 		socket = tls.NewListener(socket, security)
 	}
 
-	l := &listener{socket: socket, clusterID: clusterID, reports: map[int32]report{}}
+	l := &listener{clusterID: clusterID, reports: map[int32]report{}}
 	go func() {
 		for {
 			conn, err := socket.Accept()
@@ -103,14 +103,8 @@ func (l *listener) heard() map[int32]report {
 
 // await returns when each of the given nodes has sent a Fetch request, or when the context is done.
 func (l *listener) await(ctx context.Context, ids []int32) {
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for len(ids) > 0 && ctx.Err() == nil {
-		if _, reported := l.heard()[ids[0]]; reported {
-			ids = ids[1:]
-			continue
-		}
-		<-tick.C
+	for !lo.Every(lo.Keys(l.heard()), ids) && ctx.Err() == nil {
+		time.Sleep(20 * time.Millisecond)
 	}
 }
 

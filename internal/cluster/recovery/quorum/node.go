@@ -95,13 +95,9 @@ func (n *node) parse() error {
 }
 
 func (n *node) parseListeners() error {
-	bound, err := n.listeners("listeners")
-	if err != nil {
-		return err
-	}
-
-	advertised, err := n.listeners("advertised.listeners")
-	if err != nil {
+	bound, boundErr := n.listeners("listeners")
+	advertised, advertisedErr := n.listeners("advertised.listeners")
+	if err := cmp.Or(boundErr, advertisedErr); err != nil {
 		return err
 	}
 

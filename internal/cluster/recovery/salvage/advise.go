@@ -15,12 +15,6 @@ import (
 // This file chooses the next steps that a salvage recommends. A parameter named open holds the work that the recovery
 // still has to do, and is nil if no work is left.
 
-// salvageStep returns a step that runs 'salvage' with this run's selection and export directory.
-func (s *salvageRun) salvageStep(forecast advice.Forecast) advice.Step {
-	targets := advice.Targets{Partitions: s.Selection, Path: s.ExportDir}
-	return advice.Step{Kind: advice.Salvage, Targets: targets, Forecast: forecast}
-}
-
 func (s *salvageRun) adviseAfterDryRun(open *state.Outstanding) {
 	// adviseOnDiverged may suggest electing the diverged replicas. After a failover, those replicas are the old leaders,
 	// so electing them would undo the failover.
@@ -71,7 +65,8 @@ func (s *salvageRun) adviseAfterSalvage(open *state.Outstanding, problems []Prob
 // export the records, so that they can be produced again at new offsets. The second, which is not always possible, is
 // to elect the observers, so that the records keep their original offsets.
 func (s *salvageRun) adviseOnDiverged(open *state.Outstanding) {
-	salvage := s.salvageStep(advice.Forecast{Effect: advice.RecoversRecords})
+	salvage := advice.Step{Kind: advice.Salvage, Targets: advice.Targets{Partitions: s.Selection, Path: s.ExportDir}}
+	salvage.Forecast.Effect = advice.RecoversRecords
 	if s.options.EmptyObservers {
 		salvage.Targets.EmptyObservers = true
 		salvage.Forecast.Effect = advice.EmptiesObservers

@@ -143,7 +143,7 @@ func (s *salvageRun) settle(exports *exportResult) {
 	}
 
 	diverged := lo.GroupBy(s.sources.diverged, func(d triage.DivergedReplica) kafka.PartitionID { return d.PartitionID })
-	segments := lo.GroupBy(s.sources.unreported.Segments, func(e export.Segment) string { return e.Key() })
+	segments := lo.GroupBy(s.sources.unreported.Segments, export.Segment.Key)
 	for broker, reported := range s.Snapshot.States {
 		for _, f := range reported.Saved {
 			origin := export.OriginOf(f)

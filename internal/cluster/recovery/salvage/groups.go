@@ -97,7 +97,9 @@ func (s *salvageRun) planRewinds(ctx context.Context) (repair group.Repair, allo
 	repair = group.Repair{Coordinators: group.NewCoordinators(s.Client, s.Snapshot), To: rewinds.Late.Get}
 	repair.Lost = s.lostCommits
 	groups, err := repair.Plan(ctx, slices.Concat(s.SkipGroups, rewinds.Done))
-	logged := sync.OnceValues(func() (group.Commits, error) { return group.ReadCommits(ctx, s.Search(s.Snapshot.LeaderOf)) })
+	logged := sync.OnceValues(func() (group.Commits, error) {
+		return group.ReadCommits(ctx, s.Search(s.Snapshot.LeaderOf))
+	})
 	hasConsumed := func(c group.Change) bool {
 		commits, err := logged()
 		return c.To < c.From.Value && (err != nil || s.mayHaveConsumed(ctx, c, commits[c.Key]))

@@ -139,13 +139,6 @@ func (s *salvageRun) checkCapacity() error {
 		err, advice.Step{Kind: advice.Report}, advice.ForgetStep("report"))
 }
 
-func (p *Plan) question() string {
-	if p.Records.WriteOff {
-		return "Write off these records?"
-	}
-	return "Go ahead?"
-}
-
 // savedElsewhere implements [RecordsPlan.Elsewhere].
 func (s *salvageRun) savedElsewhere(open *state.Outstanding) []int32 {
 	if !s.sources.isEmpty() || s.options.WriteOff {

@@ -87,8 +87,8 @@ type salvageRun struct {
 // Run exports the lost records that are accessible from this machine, and repairs replicas, consumer groups and
 // transactions. It does not write the records to a topic. The snapshot must come from [kafka.Client.Inspect].
 //
-// The result is valid even with an error. It is not an error if the recovery stays open (see [recovery.Result.Recovery]),
-// unless there are saved files, and the run could read no lost records.
+// The result is valid even with an error. It is not an error if the recovery stays open (see
+// [recovery.Result.Recovery]), unless there are saved files, and the run could read no lost records.
 func Run(
 	ctx context.Context, client *kafka.Client, snapshot *kafka.Snapshot, o Options, operator recovery.Operator,
 ) (result Result, err error) {
@@ -130,7 +130,8 @@ func Run(
 	}
 
 	s.State.Phase = state.Salvaging
-	err = s.Approve(ctx, plan, operate.Plan{Question: plan.question(), Steps: s.steps(plan.Groups.names)})
+	question := lo.Ternary(o.WriteOff, "Write off these records?", "Go ahead?")
+	err = s.Approve(ctx, plan, operate.Plan{Question: question, Steps: s.steps(plan.Groups.names)})
 	if s.DryRun {
 		result.Groups = plan.Groups.Changes
 		s.adviseAfterDryRun(plan.Records.Outstanding)
@@ -249,12 +250,8 @@ func (s *salvageRun) finish(ctx context.Context, problems []Problem) (*state.Rep
 	open := s.State.Outstanding(s.Snapshot, s.Store.Settled)
 	s.State.WrittenOff = open.WrittenOff
 	needed := slices.Concat(open.Awaited, open.SavingBrokers(), open.Stale)
-	for _, p := range s.Snapshot.Partitions() {
-		for _, log := range p.Logs {
-			if log.Diverged {
-				needed = append(needed, log.Broker)
-			}
-		}
+	for _, replica := range state.Diverged(s.Snapshot) {
+		needed = append(needed, replica.Broker)
 	}
 	s.State.Brokers = lo.Filter(s.State.Brokers, func(b int32, _ int) bool { return slices.Contains(needed, b) })
 

@@ -53,8 +53,7 @@ type sources struct {
 // topics returns the sorted names of the topics that have lost records.
 func (src sources) topics() []string {
 	topics := lo.Map(src.tails, func(tail state.Loss, _ int) string { return tail.Topic })
-	slices.Sort(topics)
-	return slices.Compact(topics)
+	return slices.Sorted(slices.Values(lo.Uniq(topics)))
 }
 
 func (src sources) isEmpty() bool {
@@ -164,12 +163,11 @@ func (s *salvageRun) partitionOf(o export.Origin) kafka.PartitionID {
 	if t := o.Find(s.Snapshot); t != nil {
 		o.Topic = t.Name
 	}
-	return kafka.PartitionID{Topic: o.Topic, Partition: o.Partition}
+	return o.PartitionID()
 }
 
 func (s *salvageRun) selectsOrigin(o export.Origin) bool {
-	id := s.partitionOf(o)
-	return s.Selection.HasPartition(id)
+	return s.Selection.HasPartition(s.partitionOf(o))
 }
 
 // findExports returns the segments that earlier runs exported. It searches this run's export directory, and the

@@ -6,6 +6,7 @@ import (
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/kafka/recordbatch"
 	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/txn"
@@ -17,12 +18,8 @@ func (s *salvageRun) transactionSearch(ctx context.Context, exports *exportResul
 	lost := s.readableSegments(exports).Where(func(e export.Segment) bool {
 		return isTransactionState(e) && e.Find(s.Snapshot) != nil
 	})
-	if len(lost.Segments) == 0 {
-		return search
-	}
-
-	search.Lost = func(ledger *txn.Ledger) error {
-		return lost.ReadTopic(ctx, txn.StateTopic, ledger.Reader(true))
+	if len(lost.Segments) > 0 {
+		search.Lost = func(visit func(recordbatch.Batch) error) error { return lost.ReadTopic(ctx, txn.StateTopic, visit) }
 	}
 	return search
 }

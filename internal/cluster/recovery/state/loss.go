@@ -47,6 +47,18 @@ type Unexported struct {
 	Broker int32 `json:"broker"`
 }
 
+// Diverged returns the lost records of each diverged replica.
+func Diverged(s *kafka.Snapshot) (all []Unexported) {
+	for p := range health.Partitions(s) {
+		for _, log := range p.Logs {
+			if log.Diverged {
+				all = append(all, Unexported{Loss: LossOn(p.PartitionID(), log), Broker: log.Broker})
+			}
+		}
+	}
+	return all
+}
+
 // findUnexported returns the sorted ranges of lost records in diverged replicas and saved files. It skips files that
 // need no export; see [Settled].
 func findUnexported(s *kafka.Snapshot, settled Settled) []Unexported {
@@ -62,14 +74,7 @@ func findUnexported(s *kafka.Snapshot, settled Settled) []Unexported {
 		}
 	}
 
-	for p := range health.Partitions(s) {
-		for _, log := range p.Logs {
-			if log.Diverged {
-				all = append(all, Unexported{Loss: LossOn(p.PartitionID(), log), Broker: log.Broker})
-			}
-		}
-	}
-
+	all = append(all, Diverged(s)...)
 	slices.SortFunc(all, func(a, b Unexported) int {
 		return cmp.Or(a.Compare(b.PartitionID), cmp.Compare(a.Broker, b.Broker), cmp.Compare(a.From, b.From))
 	})

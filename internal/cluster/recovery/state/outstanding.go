@@ -77,7 +77,7 @@ func Assess(s *kafka.Snapshot) (*Outstanding, error) {
 		return state.Outstanding(s, settled), nil
 	}
 	if saved := unsettled(s, settled); len(saved) > 0 {
-		return &Outstanding{Phase: Waiting, Saved: saved, Diverged: countDiverged(s)}, nil
+		return &Outstanding{Phase: Waiting, Saved: saved, Diverged: len(Diverged(s))}, nil
 	}
 	return nil, nil
 }
@@ -96,7 +96,7 @@ func (state *State) Outstanding(s *kafka.Snapshot, settled Settled) *Outstanding
 		Holders:            state.holders(s),
 		WrittenOff:         s.BrokersWhere(func(b kafka.Broker) bool { return !b.Alive && state.HasWrittenOff(b.ID) }),
 		Awaited:            state.Awaited(s),
-		Diverged:           countDiverged(s),
+		Diverged:           len(Diverged(s)),
 		Saved:              unsettled(s, settled),
 		Exports:            state.Exports,
 		Groups:             len(state.Rewinds.Held)+len(state.Rewinds.Late) > 0,
@@ -245,14 +245,6 @@ func (state *State) LeftBehind(id kafka.PartitionID, replica, leader kafka.Log) 
 // HasWrittenOff reports whether the operator has declared the broker lost, and no later election waits for its records.
 func (state *State) HasWrittenOff(broker int32) bool {
 	return slices.Contains(state.WrittenOff, broker) && !slices.Contains(state.Brokers, broker)
-}
-
-func countDiverged(s *kafka.Snapshot) int {
-	diverged := 0
-	for _, p := range s.Partitions() {
-		diverged += lo.CountBy(p.Logs, func(l kafka.Log) bool { return l.Diverged })
-	}
-	return diverged
 }
 
 func unsettled(s *kafka.Snapshot, settled Settled) map[int32][]kafka.SavedRecords {

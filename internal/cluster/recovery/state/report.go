@@ -115,7 +115,7 @@ func NewReport(s *kafka.Snapshot) (*Report, error) {
 	case state != nil && !state.Began.Equal(findings.Began): // the findings are not from this recovery
 		findings = newFindings(state)
 	case state != nil:
-	case countDiverged(s)+len(unsettled(s, settled)) > 0:
+	case len(Diverged(s))+len(unsettled(s, settled)) > 0:
 		state = &State{Phase: Waiting, Resume: findings.Resume}
 	default:
 		state = &State{Phase: Finished, Resume: findings.Resume}

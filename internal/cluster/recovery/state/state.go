@@ -353,14 +353,10 @@ func fileID(broker int32, f kafka.SavedRecords) string {
 // LoadSettled returns the settled files. It fails if the note is damaged.
 func LoadSettled(s *kafka.Snapshot) (Settled, error) {
 	var ids []string
-	settled := Settled{}
 	if _, err := s.Observers.ReadNote(settledNote, &ids); err != nil {
 		return nil, err
 	}
-	for _, id := range ids {
-		settled[id] = true
-	}
-	return settled, nil
+	return lo.SliceToMap(ids, func(id string) (string, bool) { return id, true }), nil
 }
 
 // Has reports whether a broker's saved file is settled.

@@ -41,7 +41,8 @@ func (bound *boundState) Validate() error {
 		return reference
 	})
 
-	oneOf(v, bound.Phase, Electing, Waiting, Salvaging)
+	phases := []Phase{Electing, Waiting, Salvaging}
+	v.requiref(slices.Contains(phases, bound.Phase), "%w: %q is not one of %q", kafka.ErrNewerNote, bound.Phase, phases)
 	v.requiref((bound.Phase == Electing) == (bound.Running != nil), "the phase %q contradicts the command", bound.Phase)
 	v.command(lo.FromPtr(bound.Running))
 	v.exports(slices.Concat(bound.Exports, bound.Salvaged))
@@ -92,10 +93,6 @@ func (f *Findings) Validate() error {
 func (v *validator) partition(id kafka.PartitionID, offsets ...int64) {
 	v.requiref(kafka.IsTopicName(id.Topic), "%q is not a topic name", id.Topic)
 	v.offsets(id.Partition, offsets...)
-}
-
-func oneOf[T ~string](v *validator, value T, known ...T) {
-	v.requiref(slices.Contains(known, value), "%w: %q is not one of %q", kafka.ErrNewerNote, value, known)
 }
 
 // command checks the stored arguments of an interrupted command. 'status' prints them in a command line that the

@@ -1,7 +1,6 @@
 package triage
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/samber/lo"
@@ -70,7 +69,7 @@ func withoutLeader(s *kafka.Snapshot, step advice.Step) (partitions []health.Par
 
 // withFencing makes the operator stop the former leaders before the election, unless their leases will stop them.
 func withFencing(election advice.Step, partitions []health.Partition, open *state.State) []advice.Step {
-	brokers := map[int32]bool{}
+	var brokers []int32
 	byLease := !election.Targets.Fenced && (open == nil || !open.QuorumRecovered)
 	for _, p := range partitions {
 		leaders := PossibleLeaders(p)
@@ -78,9 +77,7 @@ func withFencing(election advice.Step, partitions []health.Partition, open *stat
 			continue
 		}
 		byLease = byLease && p.Fencing(p.Snapshot.States).Remaining.Known
-		for _, broker := range leaders {
-			brokers[broker] = true
-		}
+		brokers = lo.Union(brokers, leaders)
 	}
 	if byLease || len(brokers) == 0 {
 		return []advice.Step{election}
@@ -89,7 +86,7 @@ func withFencing(election advice.Step, partitions []health.Partition, open *stat
 	election.Targets.Fenced = true
 	return []advice.Step{{
 		Kind:     advice.StopBrokers,
-		Targets:  advice.Targets{Brokers: slices.Sorted(maps.Keys(brokers))},
+		Targets:  advice.Targets{Brokers: slices.Sorted(slices.Values(brokers))},
 		Forecast: advice.Forecast{Effect: advice.FencesLeaders},
 	}, election}
 }

@@ -83,8 +83,5 @@ func OpenExport(dir string, sel operate.Selector) (export.Export, error) {
 		return exported, errkind.Invalid.Errorf("no topic or partition in %s matches %q%s", dir, name, hint)
 	}
 
-	exported.Segments = slices.DeleteFunc(exported.Segments, func(s export.Segment) bool {
-		return !sel.HasPartition(s.PartitionID())
-	})
-	return exported, nil
+	return exported.Where(func(s export.Segment) bool { return sel.HasPartition(s.PartitionID()) }), nil
 }

@@ -59,11 +59,20 @@ type Open struct {
 // the coordinator has lost the producer's epoch.
 func (o Open) IsEmpty() bool { return o.FirstOffset < 0 }
 
-func (o Open) markerEpoch() int16 {
+// decision is the content of the marker that [End] writes.
+type decision struct {
+	producer         int64
+	epoch            int16
+	coordinatorEpoch int32
+	commit           bool
+}
+
+func (o Open) decision() decision {
+	epoch := o.ProducerEpoch
 	if o.needsNextEpoch {
-		return o.ProducerEpoch + 1
+		epoch++
 	}
-	return o.ProducerEpoch
+	return decision{o.ProducerID, epoch, o.coordinatorEpoch, o.Outcome == Committed}
 }
 
 // PartitionsOf returns the distinct partitions of the transactions.
@@ -72,11 +81,7 @@ func PartitionsOf(open []Open) []kafka.PartitionID {
 }
 
 func byTopic(ids []kafka.PartitionID) map[string][]int32 {
-	partitions := map[string][]int32{}
-	for _, id := range ids {
-		partitions[id.Topic] = append(partitions[id.Topic], id.Partition)
-	}
-	return partitions
+	return lo.GroupByMap(ids, func(id kafka.PartitionID) (string, int32) { return id.Topic, id.Partition })
 }
 
 // Search finds open transactions.
@@ -87,8 +92,8 @@ type Search struct {
 	Source func(kafka.PartitionID) int32
 	// TruncationOffset returns the first lost offset of a partition, or false if the partition has lost nothing.
 	TruncationOffset func(kafka.PartitionID) (int64, bool)
-	// Lost adds the lost records of [StateTopic] to a ledger. It may be nil.
-	Lost func(*Ledger) error
+	// Lost visits the lost batches of [StateTopic]. It may be nil.
+	Lost func(visit func(recordbatch.Batch) error) error
 }
 
 // List is like [Search.Find], but does not read the coordinators' logs, and so does not classify the transactions.
@@ -304,7 +309,7 @@ func (s Search) Ledger(ctx context.Context, producers []int64) (*Ledger, error) 
 		return s.Read(ctx, id, 0, ledger.reader(false, truncatedAt))
 	})
 	if err == nil && s.Lost != nil {
-		err = s.Lost(ledger)
+		err = s.Lost(ledger.reader(true, math.MaxInt64))
 	}
 	return ledger, err
 }
@@ -472,23 +477,7 @@ func recheck(
 
 func endOn(ctx context.Context, client *kafka.Client, broker int32, open []Open) (done, retry []Open, err error) {
 	// A response contains one result per producer, so different markers of one producer need separate requests.
-	type decision struct {
-		producer         int64
-		epoch            int16
-		coordinatorEpoch int32
-		commit           bool
-	}
-
-	markers := lo.PartitionBy(open, func(o Open) decision {
-		return decision{
-			producer:         o.ProducerID,
-			epoch:            o.markerEpoch(),
-			coordinatorEpoch: o.coordinatorEpoch,
-			commit:           o.Outcome == Committed,
-		}
-	})
-
-	for _, same := range markers {
+	for _, same := range lo.PartitionBy(open, Open.decision) {
 		results, err := writeMarker(ctx, client, broker, same)
 		if err != nil {
 			return done, retry, err
@@ -513,15 +502,16 @@ func endOn(ctx context.Context, client *kafka.Client, broker int32, open []Open)
 }
 
 // writeMarker writes a marker to the partition of each given transaction, in one request. The transactions must all
-// have the same producer, epochs and outcome.
+// have the same [decision].
 func writeMarker(
 	ctx context.Context, client *kafka.Client, broker int32, same []Open,
 ) (map[kafka.PartitionID]error, error) {
+	d := same[0].decision()
 	marker := kmsg.WriteTxnMarkersRequestMarker{
-		ProducerID:       same[0].ProducerID,
-		ProducerEpoch:    same[0].markerEpoch(),
-		Committed:        same[0].Outcome == Committed,
-		CoordinatorEpoch: same[0].coordinatorEpoch,
+		ProducerID:       d.producer,
+		ProducerEpoch:    d.epoch,
+		Committed:        d.commit,
+		CoordinatorEpoch: d.coordinatorEpoch,
 	}
 
 	results := map[kafka.PartitionID]error{}

@@ -68,10 +68,7 @@ type Transaction struct {
 // because the logs do not show which of a producer's transactions in different partitions belong together.
 func Count(all []Transaction) (count int) {
 	for _, own := range lo.GroupBy(all, func(t Transaction) int64 { return t.ProducerID }) {
-		perPartition := map[kafka.PartitionID]int{}
-		for _, t := range own {
-			perPartition[t.PartitionID]++
-		}
+		perPartition := lo.CountValuesBy(own, func(t Transaction) kafka.PartitionID { return t.PartitionID })
 		count += slices.Max(lo.Values(perPartition))
 	}
 	return count
@@ -146,14 +143,12 @@ func NewLedger(producers []int64) *Ledger {
 	return l
 }
 
-// Reader returns a function that adds the batches of one partition of [StateTopic], in order. Pass true if the batches
-// are lost records, which the current coordinator lacks. The function's errors wrap [recordbatch.ErrCorrupt].
-func (l *Ledger) Reader(lost bool) func(recordbatch.Batch) error {
-	return l.reader(lost, math.MaxInt64)
-}
-
-// reader is like [Ledger.Reader]. truncatedAt is the offset at which the log lost records, so the records from that
-// offset on were written after the loss. It is math.MaxInt64 if the log lost nothing.
+// reader returns a function that adds the batches of one partition of [StateTopic], in order. Its errors wrap
+// [recordbatch.ErrCorrupt].
+//
+// Pass true if the batches are lost records, which the current coordinator lacks. truncatedAt is the offset at which
+// the log lost records, so the records from that offset on were written after the loss. It is math.MaxInt64 if the log
+// lost nothing, and for lost records.
 func (l *Ledger) reader(lost bool, truncatedAt int64) func(recordbatch.Batch) error {
 	next := int64(0)
 	compacted := false

@@ -162,8 +162,8 @@ func TestOutcome(t *testing.T) {
 			if test.compacted {
 				firstOffset = 50
 			}
-			add(t, ledger.Reader(false), firstOffset, test.log...)
-			add(t, ledger.Reader(true), 1, test.lost)
+			add(t, ledger.reader(false, math.MaxInt64), firstOffset, test.log...)
+			add(t, ledger.reader(true, math.MaxInt64), 1, test.lost)
 			test.open.PartitionID = orders
 			test.open.ProducerID = producer
 			require.Equal(t, test.want, ledger.Outcome(test.open))
@@ -184,8 +184,8 @@ func TestALostCommitNeedsTheSameLeaders(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			ledger := NewLedger([]int64{producer})
-			add(t, ledger.Reader(false), 0, ended(100, Committed))
-			add(t, ledger.Reader(true), 3, ended(3000, Committed))
+			add(t, ledger.reader(false, math.MaxInt64), 0, ended(100, Committed))
+			add(t, ledger.reader(true, math.MaxInt64), 3, ended(3000, Committed))
 
 			open := Transaction{PartitionID: orders, ProducerID: producer, LeaderEpoch: test.leader}
 			open.Previous = kafka.Known(Marker{Time: 160, Committed: true, CoordinatorEpoch: test.coordinator})
@@ -276,7 +276,7 @@ func TestNoTransactionGetsTheOutcomeOfAnother(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			ledger := NewLedger([]int64{producer})
 			add(t, ledger.reader(false, cmp.Or(test.truncatedAt, math.MaxInt64)), test.firstOffset, test.log...)
-			add(t, ledger.Reader(true), test.truncatedAt, test.lost...)
+			add(t, ledger.reader(true, math.MaxInt64), test.truncatedAt, test.lost...)
 
 			test.open.PartitionID = orders
 			test.open.ProducerID = producer
@@ -288,7 +288,7 @@ func TestNoTransactionGetsTheOutcomeOfAnother(t *testing.T) {
 func TestNoMarkerFollowsOnceTheEpochsAreExhausted(t *testing.T) {
 	const last = math.MaxInt16 - 1
 	ledger := NewLedger([]int64{producer})
-	add(t, ledger.Reader(false), 0, []record{
+	add(t, ledger.reader(false, math.MaxInt64), 0, []record{
 		{state: kmsg.TransactionStatePrepareCommit, version: 2, epoch: last + 1, topic: orders.Topic},
 		{state: kmsg.TransactionStateCompleteCommit, version: 2, nextID: 1},
 	})
