@@ -1,6 +1,7 @@
 package triage
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/samber/lo"
@@ -13,7 +14,7 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// This file adds to an advised election what it needs in order not to be refused.
+// This file finds what must happen before an election or a switchover, so that the command is not refused.
 
 // Complete returns the procedures with the steps and flags that their elections need. It leaves out the elections for
 // which no replica is electable.
@@ -140,4 +141,26 @@ func ExposedByFailover(s *kafka.Snapshot, racks []string) (exposed []kafka.Parti
 		}
 	}
 	return exposed
+}
+
+// PlanSwitchover plans a switchover or a failback, and refuses it if an open recovery has work to do first.
+func PlanSwitchover(s *kafka.Snapshot, request *operate.SwitchoverRequest) (operate.Switchover, error) {
+	sw, refusal := request.Plan(s)
+	open, err := state.Load(s)
+	if err = cmp.Or(refusal, err); err != nil || open == nil {
+		return sw, err
+	}
+	if sw.Failback && open.Running != nil {
+		return sw, advice.Refusef("a failover has not finished; %s shows the next steps", advice.Step{Kind: advice.Status})
+	}
+
+	// If a replica that has missed tombstones led, consumers would see the deleted keys again.
+	for _, r := range open.StaleReplicas(s) {
+		if sw.MayLead(r.Topic, r.Broker) {
+			return sw, advice.Refusef("broker %d may have missed tombstones of %s, because the outage lasted longer than "+
+				"delete.retention.ms; first run %s, which copies that replica again",
+				r.Broker, r, advice.Step{Kind: advice.Salvage})
+		}
+	}
+	return sw, nil
 }
