@@ -195,8 +195,8 @@ func (s *salvageRun) refresh(ctx context.Context) error {
 	return err
 }
 
-// checkNoElectionDue refuses while an election must come first. Once all leaders are elected, the salvage can finish the
-// remaining work of an interrupted failover.
+// checkNoElectionDue refuses while an election must come first. Once all leaders are elected, the salvage can finish
+// the remaining work of an interrupted failover.
 func (s *salvageRun) checkNoElectionDue() error {
 	// A write-off could close the recovery, and so forget that the quorum was recovered. A later election would then trust
 	// the old leaders' leases, although the old controllers may still renew them.
