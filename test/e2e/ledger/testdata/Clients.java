@@ -128,6 +128,8 @@ public record Clients(String bootstrap, Path dir, String client, String role, St
             public Producer<byte[], byte[]> getProducer(Map<String, Object> original) {
                 var changed = new HashMap<>(original);
                 changed.put("transactional.id", name);
+                // Otherwise it keeps connecting to a silent site, and asks no other broker; see docs/operate/tuning.md.
+                changed.putAll(Map.of("reconnect.backoff.ms", 2000, "request.timeout.ms", 5000));
                 return super.getProducer(changed);
             }
         };
