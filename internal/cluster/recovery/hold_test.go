@@ -626,7 +626,9 @@ func TestAResumedFailoverRepeatsTheWarnings(t *testing.T) {
 		proposal, _ := lo.Find(c.events, func(e recovery.Event) bool { return reflect.TypeOf(e).Name() == "Proposal" })
 		return []any{
 			o.Fenced, o.AbsentGroups, o.Resume, o.Staleness.Newest, proposal.(failover.Proposal).Offline,
-			slices.ContainsFunc(c.events, func(e recovery.Event) bool { return reflect.DeepEqual(e, failover.Fenced{Brokers: east}) }),
+			slices.ContainsFunc(c.events, func(e recovery.Event) bool {
+				return reflect.DeepEqual(e, failover.Fenced{Brokers: east})
+			}),
 		}
 	}
 	prepare := func(c *sites) {

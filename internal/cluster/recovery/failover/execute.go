@@ -242,8 +242,8 @@ func (e *executor) repairGroups(ctx context.Context) (awaited []group.Group, err
 }
 
 // rewind repairs the groups for which due is true, and returns all groups. It fills in the coordinators and offsets of
-// repair. A failure does not stop the run, because transactions must still be repaired. The rewinds that remain are late
-// from then on, and are left to a salvage.
+// repair. A failure does not stop the run, because transactions must still be repaired. The rewinds that remain are
+// late from then on, and are left to a salvage.
 func (e *executor) rewind(
 	ctx context.Context, repair group.Repair, due func(group.Group, int) bool,
 ) (groups []group.Group) {

@@ -64,8 +64,8 @@ func (c Coordinators) awaitLoaded(ctx context.Context) error {
 			}
 			_, err := c.offsets(ctx, broker, groups...)
 			if kerr.IsRetriable(err) {
-				isLoading := errors.Is(err, kerr.CoordinatorLoadInProgress)
-				return fmt.Sprintf("broker %d to load its consumer groups", broker), lo.Ternary(isLoading, safety.ErrInProgress, nil)
+				err = lo.Ternary(errors.Is(err, kerr.CoordinatorLoadInProgress), safety.ErrInProgress, nil)
+				return fmt.Sprintf("broker %d to load its consumer groups", broker), err
 			}
 			if err != nil {
 				return "", err

@@ -115,11 +115,12 @@ func (s Search) ask(ctx context.Context, broker int32, ids []kafka.PartitionID, 
 	var affected []Producer
 	for _, t := range answer.(*kmsg.DescribeTransactionsResponse).TransactionStates {
 		id := s.Snapshot.Topic(StateTopic).PartitionFor(t.TransactionalID)
-		mayLackRecords := slices.ContainsFunc(t.Topics, func(topic kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {
-			return lo.SomeBy(topic.Partitions, func(p int32) bool {
-				return s.isTruncated(kafka.PartitionID{Topic: topic.Topic, Partition: p})
-			})
-		})
+		mayLackRecords := false
+		for _, topic := range t.Topics {
+			for _, p := range topic.Partitions {
+				mayLackRecords = mayLackRecords || s.isTruncated(kafka.PartitionID{Topic: topic.Topic, Partition: p})
+			}
+		}
 		switch err := kerr.ErrorForCode(t.ErrorCode); {
 		case t.TransactionalID == kafka.Wildcard && !errors.Is(err, kerr.TransactionalIDAuthorizationFailed):
 		case err != nil:
