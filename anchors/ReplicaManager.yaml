@@ -31,6 +31,8 @@ anchors:
   after: "private[server] val GaugeMetricNames = Set("
 - hunk: write-gate-state
   after: "metricsGroup.newGauge(ProducerIdCountMetricName"
+- hunk: state/node
+  after: "metricsGroup.newGauge(ProducerIdCountMetricName"
 - hunk: state/remove
   after: "def removeMetrics("
 - hunk: config-static

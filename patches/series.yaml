@@ -3,7 +3,7 @@
 # compiles after each commit. If earlier layers need code from a later layer, they use a simpler version in stand-ins/.
 
 # The last layer of the minimal profile. The full profile has all layers.
-minimal: upstream-fixes
+minimal: visibility
 
 layers:
 - name: observers
@@ -36,6 +36,7 @@ layers:
     leader's rules to its own list, and rejects the addition of an observer
     with INELIGIBLE_REPLICA. A leader backs off if a follower is rejected
     repeatedly. It does so even without a list, as its file may be missing.
+    The controller logs at most one of these rejections per minute.
   classes: [ObserverIds, ObserverList, ObserverRoles, ObserverIsr, ObserverProposal, ObserverBackoff]
   hooks:
   - isr
@@ -75,6 +76,18 @@ layers:
     topic was deleted keeps a node from starting. Each fix is applied only
     to the Kafka versions that need it.
   hooks: [elr-assignment, elr-index, elr-deleted-topic]
+
+- name: visibility
+  subject: Report the observers, and their lag
+  message: |
+    An observer that keeps up no longer counts as under-replicated. Add
+    gauges for the number and the lag of observers.
+
+    State that tools need is reported as read-only entries in the broker's
+    answer to DescribeConfigs, which avoids a new request type. The first
+    entries are the profile of the patch, and the list in observer.ids.
+  classes: [ObserverState]
+  hooks: [lag, under-replicated, gauges, state]
 
 - name: configuration
   subject: Configure observers through dynamic cluster defaults
@@ -128,18 +141,13 @@ layers:
   classes: [ObserverPlacement]
   hooks: [placement, zk-placement]
 
-- name: visibility
-  subject: Treat a caught-up observer as a healthy replica
+- name: reads
+  subject: Let a caught-up observer serve consumers, and fetch unthrottled
   message: |
-    Several features take "outside the ISR" to mean "behind". An observer
-    that keeps up now does not count as under-replicated, is exempt from
-    replication throttles, and may serve consumers in its rack (KIP-392).
-
-    Add gauges for the number and the lag of observers. State that tools
-    need per partition is reported as read-only entries in the broker's
-    answer to DescribeConfigs, which avoids a new request type.
-  classes: [ObserverState]
-  hooks: [lag, under-replicated, throttle, read-replica, gauges, state]
+    Replication throttles and the choice of a read replica take "outside the
+    ISR" to mean "behind". An observer that keeps up is now exempt from
+    throttles, and may serve consumers in its rack (KIP-392).
+  hooks: [throttle, read-replica]
 
 - name: truncation-guard
   subject: Keep committed records that the leader has lost

@@ -75,9 +75,10 @@ mayJoinIsr(replica.brokerId) &&
 ObserverProposal.addMinIsr(brokerState, new IsrView().minIsr)
 // endregion
 
-// region isr-backoff: do not propose a rejected follower again at every fetch
+// region isr-backoff: do not propose a rejected follower again at every fetch, and log only its first rejection
 proposedIsrState match {
-  case expansion: PendingExpandIsr => observerBackoff.onRejected(expansion.newInSyncReplicaId, partitionEpoch)
+  case expansion: PendingExpandIsr =>
+    if (observerBackoff.onRejected(expansion.newInSyncReplicaId, partitionEpoch)) return false
   case _ =>
 }
 // endregion
@@ -89,18 +90,6 @@ if (isObserver(replica.brokerId) && partitionState.isr.contains(replica.brokerId
 
 // region delete-records: deleting records does not wait for observers
 UPSTREAM.filterNot(replica => isObserver(replica.brokerId))
-// endregion
-
-// Layer: promotion
-
-// region isr-hold/declare: ObserverPromotion decides who may be in the ISR
-private val observerIsr =
-  new ObserverPromotion(localBrokerId, new IsrView, () => time.hiResClockMs, replicaLagTimeMaxMs)
-
-// endregion
-
-// region isr-hold: keep promoted observers in the ISR for a while after a full replica rejoins
-observerIsr.onJoin(observerRoles, newInSyncReplicaId)
 // endregion
 
 // Layer: visibility
@@ -130,6 +119,18 @@ epochStartMs = currentTimeMs
 // region under-replicated: a caught-up observer does not make the partition under-replicated
 UPSTREAM -
   observerRoles.observers.count(id => !partitionState.isr.contains(id) && isCaughtUpObserver(id))
+// endregion
+
+// Layer: promotion
+
+// region isr-hold/declare: ObserverPromotion decides who may be in the ISR
+private val observerIsr =
+  new ObserverPromotion(localBrokerId, new IsrView, () => time.hiResClockMs, replicaLagTimeMaxMs)
+
+// endregion
+
+// region isr-hold: keep promoted observers in the ISR for a while after a full replica rejoins
+observerIsr.onJoin(observerRoles, newInSyncReplicaId)
 // endregion
 
 // Layer: truncation-guard

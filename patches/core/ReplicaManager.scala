@@ -11,24 +11,7 @@ ObserverReplicas.ofCluster()
 onlinePartition(topicPartition).foreach(_.maybeDemoteObservers(handOver = true))
 // endregion
 
-// Layer: configuration
-
-// region config-static: all nodes must agree on the observers, so they cannot be configured per node
-if (ObserverConfig.hasObserverKey(config.originalsFromThisConfig.keySet))
-  logger.warn("Ignoring observer.* in server.properties; set them with --entity-type brokers --entity-default")
-// endregion
-
 // Layer: visibility
-
-// region read-replica: consumers may read from a caught-up observer in their rack
-(UPSTREAM ||
-    partition.isCaughtUpObserver(replica.brokerId))
-// endregion
-
-// region throttle: an observer that keeps up is exempt from replication throttles, like the ISR
-UPSTREAM &&
-  !(partition.isObserver(replicaId) && partition.lagMs(replicaId) <= config.replicaLagTimeMaxMs)
-// endregion
 
 // region gauges/names: these gauges are removed with the others on shutdown
 "ObserverCount", "ObserverInIsrCount", "ObserverCaughtUpCount", "ObserverMaxLagRecords", "ObserverMaxLagMs",
@@ -49,8 +32,32 @@ metricsGroup.newGauge("ObserverPatchGeneration", () => ObserverState.GENERATION)
 
 // endregion
 
+// region state/node: tools read the profile and the observer.ids file from each broker
+ObserverState.register(config.brokerId, "node", entries => ObserverState.describeNode(entries))
+
+// endregion
+
 // region state/remove: a broker that shuts down no longer reports its state
 ObserverState.unregister(config.brokerId)
+// endregion
+
+// Layer: configuration
+
+// region config-static: all nodes must agree on the observers, so they cannot be configured per node
+if (ObserverConfig.hasObserverKey(config.originalsFromThisConfig.keySet))
+  logger.warn("Ignoring observer.* in server.properties; set them with --entity-type brokers --entity-default")
+// endregion
+
+// Layer: reads
+
+// region read-replica: consumers may read from a caught-up observer in their rack
+(UPSTREAM ||
+    partition.isCaughtUpObserver(replica.brokerId))
+// endregion
+
+// region throttle: an observer that keeps up is exempt from replication throttles, like the ISR
+UPSTREAM &&
+  !(partition.isObserver(replicaId) && partition.lagMs(replicaId) <= config.replicaLagTimeMaxMs)
 // endregion
 
 // Layer: truncation-guard

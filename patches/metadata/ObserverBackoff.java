@@ -27,8 +27,8 @@ public final class ObserverBackoff {
         this.clockMs = clockMs;
     }
 
-    /** The caller must hold the partition's write lock. */
-    public void onRejected(int follower, int partitionEpoch) {
+    /** Returns whether the follower has been rejected before. The caller must hold the partition's write lock. */
+    public boolean onRejected(int follower, int partitionEpoch) {
         if (partitionEpoch != rejectedEpoch) {
             firstRejectedMs.clear();
             retryMs.clear();
@@ -36,7 +36,7 @@ public final class ObserverBackoff {
         }
         long nowMs = clockMs.getAsLong();
         long firstMs = firstRejectedMs.computeIfAbsent(follower, id -> nowMs);
-        retryMs.put(follower, nowMs + Math.min(nowMs - firstMs, MAX_DELAY_MS));
+        return retryMs.put(follower, nowMs + Math.min(nowMs - firstMs, MAX_DELAY_MS)) != null;
     }
 
     public boolean delays(int follower, int partitionEpoch) {

@@ -20,7 +20,7 @@ import java.util.stream.Collectors;
 
 /** Polls the observer.ids file, which lists the observer brokers. A failed read keeps the previous ids. */
 final class ObserverIds {
-    private static final Logger LOG = LoggerFactory.getLogger("kafka.observers");
+    static final Logger LOG = LoggerFactory.getLogger("kafka.observers");
     private static final String FILE_VARIABLE = "KAFKA_OBSERVER_IDS_FILE";
     private static final String IDS_VARIABLE = "KAFKA_OBSERVER_BROKER_IDS";
     private static final Path FILE = Paths.get(System.getenv().getOrDefault(FILE_VARIABLE, "/opt/kafka/observer.ids"));

@@ -3,11 +3,11 @@ package org.apache.kafka.metadata.observer;
 
 import org.apache.kafka.common.message.AlterPartitionRequestData.BrokerState;
 import org.apache.kafka.common.protocol.types.RawTaggedField;
+import org.apache.kafka.common.utils.Time;
 import org.apache.kafka.metadata.PartitionRegistration;
 import org.apache.kafka.metadata.Replicas;
 
 import java.nio.ByteBuffer;
-import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.BiFunction;
@@ -23,6 +23,9 @@ import java.util.stream.Collectors;
 public final class ObserverProposal implements ObserverIsr.Leader {
     /** Far above Kafka's own tags, which start at 0. */
     private static final int MIN_ISR_TAG = 0x0B5E;
+    /** Leaders repeat their proposals for every partition, so most rejections are not logged. */
+    private static final long WARNING_INTERVAL_MS = 60_000;
+    private static volatile long nextWarningMs = Long.MIN_VALUE;
 
     private final int[] currentIsr;
     private final int minIsr;
@@ -39,28 +42,36 @@ public final class ObserverProposal implements ObserverIsr.Leader {
     }
 
     /**
-     * Returns the observers that a proposal must not add. Members of the current ISR are never rejected, because a
-     * leader that has become an observer could then no longer change its ISR.
+     * Whether a proposal adds an observer that it must not add. Members of the current ISR are never rejected, because
+     * a leader that has become an observer could then no longer change its ISR.
      *
      * @param newRules creates the leader's rules from its id and its state
      */
-    public static List<Integer> rejected(List<BrokerState> proposed, PartitionRegistration partition,
+    public static boolean rejects(List<BrokerState> proposed, PartitionRegistration partition,
             ObserverReplicas topic, BiFunction<Integer, ObserverIsr.Leader, ObserverIsr> newRules) {
         Optional<Integer> minIsr = proposed.stream()
             .flatMap(member -> member.unknownTaggedFields().stream())
             .filter(field -> field.tag() == MIN_ISR_TAG && field.size() == Integer.BYTES)
             .map(field -> ByteBuffer.wrap(field.data()).getInt())
             .findFirst();
-        if (!topic.isFromFile() || !minIsr.isPresent()) return Collections.emptyList();
+        if (!topic.isFromFile() || !minIsr.isPresent()) return false;
 
         ObserverIsr.Leader leader = new ObserverProposal(partition.isr, minIsr.get());
         ObserverIsr rules = newRules.apply(partition.leader, leader);
         ObserverRoles roles =
             new ObserverRoles(topic, partition.replicas, partition.addingReplicas, partition.removingReplicas);
-        return proposed.stream()
+        List<Integer> rejected = proposed.stream()
             .map(BrokerState::brokerId)
             .filter(id -> !leader.isInIsr(id) && !rules.mayJoin(roles, id))
             .collect(Collectors.toList());
+
+        long nowMs = Time.SYSTEM.hiResClockMs();
+        if (!rejected.isEmpty() && nowMs >= nextWarningMs) {
+            nextWarningMs = nowMs + WARNING_INTERVAL_MS;
+            ObserverIds.LOG.warn("Keeping {} out of the ISRs of leader {}, and possibly of others, because of this " +
+                "controller's observer.ids. Write the same file on all nodes.", rejected, partition.leader);
+        }
+        return !rejected.isEmpty();
     }
 
     @Override

@@ -10,6 +10,7 @@ import java.util.Set;
 public final class ObserverReplicas extends ObserverList {
     public static final ObserverReplicas NONE =
         new ObserverConfig(Collections.singletonMap("observer.broker.ids", ""), null).forTopic("");
+    static final String PROFILE = "full";
 
     final ObserverConfig config;
     final ObserverSettings settings;

@@ -11,6 +11,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.TreeSet;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
 
@@ -20,7 +21,7 @@ import java.util.function.Consumer;
  *
  * <p>Entries are named observer.state.KIND.SUBJECT. A request for the key observer.state returns all of them, plus
  * observer.state.generation (the revision of this patch), so that clients can recognize a patched broker, and
- * observer.state.time.ms (the broker's clock).
+ * observer.state.time.ms (the broker's clock). A request for observer.state.KIND returns the entries of that kind.
  */
 public final class ObserverState {
     public static final int GENERATION = 5;
@@ -45,21 +46,28 @@ public final class ObserverState {
         REPORTERS.remove(String.valueOf(brokerId));
     }
 
+    /** Reports the profile of the patch and, if this node has an observer.ids file, the ids that it has applied. */
+    public static void describeNode(Entries entries) {
+        entries.add("profile", ObserverReplicas.PROFILE);
+        if (ObserverIds.isConfigured()) entries.add("file", new TreeSet<>(ObserverIds.last));
+    }
+
     /** Adds the entries to the result if the resource is a broker of this process. */
     public static void describe(DescribeConfigsResource resource, DescribeConfigsResult result) {
         if (resource.resourceType() != ConfigResource.Type.BROKER.id() || resource.resourceName() == null) return;
         Map<String, Consumer<Entries>> reporters = REPORTERS.get(resource.resourceName());
         List<String> keys = resource.configurationKeys();
         boolean filtered = keys != null && !keys.isEmpty();
-        if (reporters == null || filtered && !keys.contains(KEY)) return;
+        boolean wantsAll = !filtered || keys.contains(KEY);
+        if (reporters == null) return;
 
         Map<String, Object> entries = new TreeMap<>();
-        if (filtered) {
+        if (filtered && wantsAll) {
             entries.put("generation", GENERATION);
             entries.put("time.ms", System.currentTimeMillis());
         }
         reporters.forEach((kind, reporter) -> {
-            boolean isWanted = !kind.equals(CLEAN_SINCE) || filtered && keys.contains(KEY + "." + kind);
+            boolean isWanted = wantsAll && !kind.equals(CLEAN_SINCE) || filtered && keys.contains(KEY + "." + kind);
             if (isWanted) reporter.accept((subject, value) -> entries.put(kind + "." + subject, value));
         });
 

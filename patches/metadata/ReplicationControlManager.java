@@ -31,8 +31,9 @@ ObserverReplicas.ofCluster();
 // endregion
 
 // region isr-check: an observer joins the ISR only if the controller's observer.ids file allows it too
-ObserverProposal.rejected(partitionData.newIsrWithEpochs(), partition, observers(topic.name), this::observerIsr)
-    .forEach(id -> ineligibleReplicas.add(new IneligibleReplica(id, "observer in the controller's observer.ids")));
+if (ObserverProposal.rejects(partitionData.newIsrWithEpochs(), partition, observers(topic.name), this::observerIsr)) {
+    return INELIGIBLE_REPLICA;
+}
 // endregion
 
 // region isr-hold/controller: the controller allows automatic promotions; it never demotes, so it needs no clock

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -84,7 +85,7 @@ func (c *Cluster) describeConfigs(to route, req *kmsg.DescribeConfigsRequest) km
 			if !strings.HasPrefix(entry.Name, "observer.") {
 				continue
 			}
-			if !isDefinedKey(entry.Name) || slices.Contains(c.spec.Minimal, to.broker) {
+			if !isDefinedKey(entry.Name) || slices.Contains(slices.Concat(c.spec.Minimal, c.spec.Stock), to.broker) {
 				out.Configs[i].Value = nil
 			}
 		}
@@ -102,7 +103,8 @@ func (c *Cluster) describeState(r kmsg.DescribeConfigsRequestResource) []kmsg.De
 	id, _ := strconv.Atoi(r.ResourceName)
 	b := c.broker(int32(id))
 	selected := slices.Contains(r.ConfigNames, "observer.state")
-	if slices.Contains(c.spec.Minimal, b.id) || len(r.ConfigNames) > 0 && !selected {
+	wantsAll := selected || len(r.ConfigNames) == 0
+	if slices.Contains(c.spec.Stock, b.id) || !wantsAll && !slices.Contains(r.ConfigNames, "observer.state.node") {
 		return nil
 	}
 	var entries []kmsg.DescribeConfigsResponseResourceConfig
@@ -121,6 +123,15 @@ func (c *Cluster) describeState(r kmsg.DescribeConfigsRequestResource) []kmsg.De
 		add("generation", "5")
 		add("time.ms", fmt.Sprint(c.brokerTime().UnixMilli()))
 	}
+	isMinimal := slices.Contains(c.spec.Minimal, b.id)
+	add("node.profile", lo.Ternary(isMinimal, "minimal", "full"))
+	if file := c.observerFileOf(b); file != nil {
+		add("node.file", strings.ReplaceAll(fmt.Sprint(file), " ", ", "))
+	}
+	if isMinimal || !wantsAll {
+		return entries
+	}
+
 	for _, f := range b.savedFiles() {
 		if !slices.Contains(b.failedDirs, f.dir) {
 			add("saved."+f.name, strconv.Itoa(len(f.content())))

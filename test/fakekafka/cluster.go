@@ -55,12 +55,12 @@ type Spec struct {
 	ELR bool
 	// LogDirs is the number of log directories per broker, by default 1. Partition n is in directory n % LogDirs.
 	LogDirs int
-	// ObserverFile is the content of observer.ids on every node.
+	// ObserverFile is the first content of observer.ids on every node; see [Cluster.WriteObserverFile].
 	ObserverFile []int32
-	// Minimal lists the brokers that run the minimal profile of the patch. Like unpatched brokers, they report no
-	// observer.state, and hide the values of observer.* keys. If all brokers are minimal, the observer list comes only
-	// from ObserverFile. In all other respects, they behave as with the full patch.
-	Minimal []int32
+	// Minimal lists the brokers that run the minimal profile of the patch, and Stock those without the patch. Both hide
+	// the values of observer.* keys. The former report only their profile and file, and the latter nothing. If all brokers
+	// are minimal, the observer list comes only from the files. In all other respects, they behave as with the full patch.
+	Minimal, Stock []int32
 	// SkipsMarkers makes coordinators treat a partition without a leader as deleted, and end a transaction without
 	// writing its marker there. Kafka 4.3 does that.
 	SkipsMarkers bool
@@ -137,6 +137,8 @@ type node struct {
 	unregistered bool
 	saved        []savedFile
 	mountedAt    string
+	// observerFile replaces [Spec.ObserverFile] once it is set.
+	observerFile *[]int32
 	// stale is the metadata of a node that has lost contact with the controllers, or nil.
 	stale *Cluster
 

@@ -136,8 +136,13 @@ func (c *Cluster) resolveSettings(t *topic) {
 		t.leaseChanges++
 	}
 	t.byRack = false
-	t.observerList = c.spec.ObserverFile
-	t.configured = c.spec.ObserverFile != nil
+	// In Kafka, only the files of the leader and the active controller can keep a replica out of the ISR.
+	t.observerList, t.configured = nil, false
+	for _, n := range c.nodes {
+		if file := c.observerFileOf(n); file != nil && n.running {
+			t.observerList, t.configured = lo.Union(t.observerList, file), true
+		}
+	}
 	if len(c.spec.Minimal) == len(c.spec.Racks) {
 		return
 	}
@@ -176,4 +181,18 @@ func splitList(value string) (items []string) {
 		}
 	}
 	return items
+}
+
+// WriteObserverFile replaces the observer.ids file on the given nodes.
+func (c *Cluster) WriteObserverFile(observers []int32, nodes ...int32) {
+	defer c.lock()()
+	for _, id := range nodes {
+		c.nodes[id].observerFile = new(append([]int32{}, observers...))
+	}
+	c.applyConfigs()
+}
+
+// observerFileOf returns nil if the node has no observer.ids file.
+func (c *Cluster) observerFileOf(n *node) []int32 {
+	return lo.FromPtrOr(n.observerFile, c.spec.ObserverFile)
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -52,7 +53,8 @@ func (f Fixture) Defaults(t require.TestingT, broker int32) map[string]*string {
 	return values
 }
 
-// ObserverState returns the observer.state.* entries of a broker, without that prefix. It omits the broker's clock.
+// ObserverState returns the observer.state.* entries of a broker, without that prefix. It omits the broker's clock,
+// profile and file.
 func (f Fixture) ObserverState(broker int32) map[string]string {
 	f.Helper()
 	req := kmsg.NewPtrDescribeConfigsRequest()
@@ -69,8 +71,7 @@ func (f Fixture) ObserverState(broker int32) map[string]string {
 		require.True(f, c.ReadOnly, c.Name)
 		state[strings.TrimPrefix(c.Name, "observer.state.")] = *c.Value
 	}
-	delete(state, "time.ms")
-	return state
+	return lo.OmitByKeys(state, []string{"time.ms", "node.profile", "node.file"})
 }
 
 // Create creates a topic with one partition. Each setting is NAME=VALUE.

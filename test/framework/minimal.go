@@ -15,12 +15,12 @@ import (
 	"observer-patch/internal/upstream/versions"
 )
 
-// StartMinimal is like [Start], but uses the minimal profile of the patch, which reads the observer list from the file
+// StartMinimal is like [StartVersion], but uses the minimal profile of the patch, which reads the observer list from the file
 // observer.ids. It writes the observers to that file on every node.
-func StartMinimal(t *testing.T, spec localkafka.Spec, observers ...int32) Fixture {
+func StartMinimal(t *testing.T, version string, spec localkafka.Spec, observers ...int32) Fixture {
 	t.Helper()
-	spec.Classpath = PatchedWith(t, VersionFor(spec.Mode), versions.Minimal).Patched
-	f := Start(t, spec)
+	spec.Classpath = PatchedWith(t, version, versions.Minimal).Patched
+	f := StartVersion(t, version, spec)
 	require.NoError(t, SetObserverIDs(t.Context(), f.Cluster, f.Cluster.Nodes, observers...))
 	return f
 }
@@ -36,7 +36,7 @@ func WriteObserverIDs(nodes []*localkafka.Node, observers ...int32) error {
 }
 
 // SetObserverIDs calls [WriteObserverIDs], and waits until the responsive nodes have applied the list. It reads their
-// log files, because the minimal profile does not report the list in any other way.
+// log files, because controllers do not report the list in any other way.
 func SetObserverIDs(ctx context.Context, c *localkafka.Cluster, nodes []*localkafka.Node, observers ...int32) error {
 	if err := WriteObserverIDs(nodes, observers...); err != nil {
 		return err

@@ -31,6 +31,8 @@ type Outcome struct {
 	Warnings operate.Warnings `json:"warnings,omitzero"`
 	// Progress is the last measured progress of a replica copy. It is set only if the copy was interrupted or failed.
 	Progress *operate.Progress `json:"progress,omitempty"`
+	// File is set if promote or demote changes the observer.ids files.
+	File *operate.FileChange `json:"file,omitempty"`
 	// Policies are the settings that the policy command prints.
 	Policies []Policy `json:"policies,omitempty"`
 	// Advice lists what the operator can do next. The procedures are alternatives to each other.

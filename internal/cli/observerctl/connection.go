@@ -90,6 +90,13 @@ func (c *connection) connector(env *Env) (func() (*kafka.Client, error), error) 
 func (c *changer) connectToChange(
 	ctx context.Context, env *Env, topics ...string,
 ) (*kafka.Client, *kafka.Snapshot, error) {
+	return c.connectIf(ctx, env, operate.CheckFullPatch, topics...)
+}
+
+// connectIf is like connectToChange, with the given check of the brokers' patch.
+func (c *changer) connectIf(
+	ctx context.Context, env *Env, checkPatch func(*kafka.Snapshot) error, topics ...string,
+) (*kafka.Client, *kafka.Snapshot, error) {
 	client, err := c.connect(env)
 	if err != nil {
 		return nil, nil, err
@@ -102,7 +109,7 @@ func (c *changer) connectToChange(
 	}
 
 	c.runner.Cluster = operate.ClusterOf(client, s)
-	if err := operate.CheckFullPatch(s); err != nil {
+	if err := checkPatch(s); err != nil {
 		client.Close()
 		return nil, nil, err
 	}

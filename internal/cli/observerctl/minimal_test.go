@@ -9,12 +9,13 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/test/fakekafka"
@@ -32,7 +33,7 @@ const (
 
 // needFullPatch lists the command lines that must refuse to run if a broker has stock jars or only the minimal patch.
 var needFullPatch = []string{
-	"promote 4", "demote 3", "policy", "policy on", "policy --lease 9s",
+	"promote 4 --topic orders", "demote 3 --ignore-file", "policy", "policy on", "policy --lease 9s",
 	"policy reset --topic orders", "protect --all", "protect --all --dry-run", "drain 4", "drain 4 --cancel",
 	"reassign move.json", "reassign --cancel", "switchover --to d --all",
 	"failover --to d --fenced", "failover --to d --rehearse", "failover --elect-only --fenced",
@@ -56,9 +57,13 @@ var (
 // withMinimal runs test on a cluster whose observer.ids files list broker 4. The brokers in minimal run the minimal
 // patch, and all other brokers run the full patch.
 func withMinimal(t *testing.T, minimal []int32, test func(*incident)) {
+	withFile(t, fakekafka.Spec{Minimal: minimal}, test)
+}
+
+func withFile(t *testing.T, spec fakekafka.Spec, test func(*incident)) {
 	t.Chdir(t.TempDir())
 	synctest.Test(t, func(t *testing.T) {
-		spec := fakekafka.Spec{Racks: strings.Fields("a b c d e"), ObserverFile: []int32{4}, Minimal: minimal}
+		spec.Racks, spec.ObserverFile = strings.Fields("a b c d e"), []int32{4}
 		c := &incident{console: console{Cluster: fakekafka.New(spec), t: t, input: "yes\n"}}
 		c.CreateTopic("orders", 1, oneObserver)
 		c.write(5)
@@ -68,47 +73,26 @@ func withMinimal(t *testing.T, minimal []int32, test func(*incident)) {
 }
 
 func TestCommandsWithoutTheFullPatch(t *testing.T) {
-	storeList := func(c *incident) { c.SetDefault("observer.broker.ids", "4") }
+	stock := func(ids ...int32) fakekafka.Spec { return fakekafka.Spec{Stock: ids} }
+	minimal := func(ids ...int32) fakekafka.Spec { return fakekafka.Spec{Minimal: ids} }
 	tests := []struct {
-		name     string
-		minimal  []int32
-		prepare  func(*incident)
-		verdict  status.Severity
-		observer health.Condition
+		name       string
+		spec       fakekafka.Spec
+		storesList bool
+		verdict    status.Severity
 	}{
-		{name: "minimal", minimal: allBrokers, verdict: status.Unknown, observer: health.CaughtUp},
-		{name: "downgraded", minimal: allBrokers, prepare: storeList, verdict: status.Unknown, observer: health.CaughtUp},
-		{name: "the observer is not upgraded", minimal: []int32{4}, verdict: status.Degraded, observer: health.CaughtUp},
-		{
-			name:     "the leader is downgraded",
-			minimal:  []int32{1},
-			prepare:  storeList,
-			verdict:  status.Degraded,
-			observer: health.CaughtUp,
-		},
-		{
-			name:    "the observer is behind",
-			minimal: allBrokers,
-			prepare: func(c *incident) {
-				c.Pause(4)
-				c.write(1)
-			},
-			verdict:  status.Unknown,
-			observer: health.Stalled,
-		},
-		{
-			name:     "only the observer is left",
-			minimal:  allBrokers,
-			prepare:  func(c *incident) { c.Kill(1, 2, 3) },
-			verdict:  status.Failing,
-			observer: health.Unknown,
-		},
+		{name: "minimal", spec: minimal(allBrokers...), verdict: status.OK},
+		{name: "downgraded", spec: minimal(allBrokers...), storesList: true, verdict: status.OK},
+		{name: "the observer is not upgraded", spec: minimal(4), verdict: status.OK},
+		{name: "the leader ignores the stored list", spec: minimal(1), storesList: true, verdict: status.Unknown},
+		{name: "stock jars", spec: stock(allBrokers...), verdict: status.Unknown},
+		{name: "stock jars on the leader", spec: stock(1), storesList: true, verdict: status.Degraded},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			withMinimal(t, test.minimal, func(c *incident) {
-				if test.prepare != nil {
-					test.prepare(c)
+			withFile(t, test.spec, func(c *incident) {
+				if test.storesList {
+					c.SetDefault("observer.broker.ids", "4")
 				}
 				writeMove(c)
 				writeSavedFile(c)
@@ -118,21 +102,59 @@ func TestCommandsWithoutTheFullPatch(t *testing.T) {
 
 				c.forbidChanges()
 				for _, line := range needFullPatch {
-					c.run(exit.Refused, line, minimalPage)
+					c.run(exit.Refused, line, lo.Ternary(test.spec.Stock == nil, "minimal profile", "stock jars"))
 				}
-				c.run(exit.Failed, "status --can-restart 2", minimalPage)
-				c.run(exit.Failed, "status -v", minimalPage)
+				code := lo.Ternary(test.verdict == status.OK, exit.Done, exit.Failed)
+				c.run(code, "status --can-restart 2")
 
-				report := c.status(exit.Failed)
+				report := c.status(code)
 				assert.Equal(c.t, test.verdict, report.Verdict)
-				assert.Equal(c.t, status.Protection{Unknown: 1, UnprotectedTopics: []string{}}, report.Protection)
-				assert.False(c.t, report.ObserverLag.MaxRecords.Known)
+				assert.Equal(c.t, test.verdict == status.OK, report.Protection.Protected == 1)
+				assert.Equal(c.t, test.verdict == status.OK, report.ObserverLag.MaxRecords.Known)
 				assert.Empty(c.t, report.Advice)
 
 				var lags []status.ReplicaLag
 				require.NoError(c.t, json.Unmarshal([]byte(c.run(exit.Done, "lag orders -o json")), &lags))
 				assert.Equal(c.t, kafka.Known[int64](5), lags[3].LogEnd)
-				assert.Equal(c.t, test.observer, lags[3].Condition)
+			})
+		})
+	}
+}
+
+func TestAdviceWithTheMinimalProfile(t *testing.T) {
+	type kinds = []advice.Kind
+	tests := []struct {
+		name  string
+		fault func(*incident)
+		want  kinds
+	}{
+		{"two zones are lost", func(c *incident) { c.Kill(1, 2) }, kinds{advice.StartBrokers, advice.Promote}},
+		{
+			"all full replicas are lost",
+			func(c *incident) { c.Kill(1, 2, 3) },
+			kinds{advice.StartBrokers, advice.HelpMinimal},
+		},
+		{
+			"a topic has no observer",
+			func(c *incident) { c.CreateTopic("new", 1, []int32{1, 2, 3}) },
+			kinds{advice.HelpMinimal},
+		},
+		{
+			"a promotion was not undone",
+			func(c *incident) { c.WriteObserverFile(nil, 101, 102, 103, 1, 2, 3, 4, 5) },
+			kinds{advice.Demote},
+		},
+		{"a broker has another list", func(c *incident) { c.WriteObserverFile(nil, 2) }, kinds{advice.Demote}},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			withMinimal(t, allBrokers, func(c *incident) {
+				test.fault(c)
+				var advised kinds
+				for _, procedure := range c.status(exit.Failed).Advice {
+					advised = append(advised, lo.Map(procedure.Steps, func(s advice.Step, _ int) advice.Kind { return s.Kind })...)
+				}
+				assert.Equal(c.t, test.want, lo.Uniq(advised))
 			})
 		})
 	}
@@ -184,7 +206,7 @@ func TestAForeignKeyDoesNotHideTheFullPatch(t *testing.T) {
 }
 
 func TestAnUnknownPatchIsNotTheFullPatch(t *testing.T) {
-	withMinimal(t, allBrokers, func(c *incident) {
+	withFile(t, fakekafka.Spec{Stock: allBrokers}, func(c *incident) {
 		c.Intercept(dropStateRequests)
 
 		c.run(exit.Refused, "policy on")

@@ -1,6 +1,7 @@
 package observerctl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/samber/lo"
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"observer-patch/internal/cli"
 	"observer-patch/internal/cluster/advice"
@@ -27,6 +30,8 @@ type changeOptions struct {
 	// result describes the brokers' new state in the success message.
 	result  string
 	timeout time.Duration
+	// distribute is the program that writes the observer.ids files, or empty.
+	distribute string
 }
 
 func (o *changeOptions) addFlags(cmd *cobra.Command) {
@@ -56,7 +61,10 @@ partitions without a leader, use 'observerctl failover --elect-only' instead.
 Without --topic, all topics are affected. With --topic, the topic gets its own observer list, which overrides
 the cluster's default list.
 
-Requires ALTER_CONFIGS on the cluster, and the ACLs of 'observerctl status'.`,
+If the list comes from the observer.ids files, the command prints their new content, and waits for you to write
+it. With --distribute, it runs your program instead; see 'observerctl help minimal-profile'.
+
+Requires the ACLs of 'observerctl status' and, unless only the files change, ALTER_CONFIGS on the cluster.`,
 		Example: `  observerctl promote 4 --bootstrap-server kafka-1:9092
   observerctl promote --rack west --topic orders --topic payments`,
 	})
@@ -74,7 +82,8 @@ func NewDemote(env *Env) *cobra.Command {
 		Long: `Add brokers or racks to the observer list and wait until they have left the ISRs. Writes are not
 interrupted. Racks require KRaft.
 
-Without --topic, only the cluster's default list changes. Topics that have their own list are not affected.
+Without --topic, only the cluster's default list changes. Topics that have their own list are not affected. A list
+in the observer.ids files changes as with 'observerctl promote'.
 
 Requires the ACLs of 'observerctl promote'.`,
 		Example: `  observerctl demote 4 --dry-run --bootstrap-server kafka-1:9092
@@ -82,14 +91,18 @@ Requires the ACLs of 'observerctl promote'.`,
 	})
 }
 
-const ignoreFileUsage = "override the brokers' observer.ids file, even if that promotes its observers"
+func addDistributeFlag(f *pflag.FlagSet, program *string) {
+	f.StringVar(program, "distribute", "", "write the observer.ids files by running this `PROGRAM`")
+}
 
 // newChangeCommand adds the flags and run function that promote and demote share.
 func newChangeCommand(env *Env, o *changeOptions, planChange planner, cmd *cobra.Command) *cobra.Command {
 	o.shortTimeouts = true
 	o.addFlags(cmd)
 	cmd.Flags().StringSliceVar(&o.request.Racks, "rack", nil, "all brokers with this broker.rack; repeatable")
-	cmd.Flags().BoolVar(&o.request.IgnoreFile, "ignore-file", false, ignoreFileUsage)
+	cmd.Flags().BoolVar(&o.request.IgnoreFile, "ignore-file", false, "store the list in the cluster, instead of in the observer.ids files")
+	addDistributeFlag(cmd.Flags(), &o.distribute)
+	cmd.MarkFlagsMutuallyExclusive("distribute", "ignore-file")
 	cmd.Args = func(_ *cobra.Command, args []string) error {
 		if len(args)+len(o.request.Racks) == 0 {
 			return errors.New("specify a broker ID, for example 4, or use --rack")
@@ -111,7 +124,11 @@ func newChangeCommand(env *Env, o *changeOptions, planChange planner, cmd *cobra
 }
 
 func runChange(ctx context.Context, env *Env, o *changeOptions, planChange planner) error {
-	client, s, err := o.connectToChange(ctx, env)
+	distribute, err := o.distributor(env)
+	if err != nil {
+		return err
+	}
+	client, s, err := o.connectIf(ctx, env, operate.CheckPatch)
 	if err != nil {
 		return err
 	}
@@ -122,17 +139,29 @@ func runChange(ctx context.Context, env *Env, o *changeOptions, planChange plann
 		return err
 	}
 
-	plan := c.Plan(client, o.request.Topics, operate.ISRWait{Timeout: o.timeout, Progress: o.progress.Show})
+	file := operate.FileChangeOf(s, c.Updates)
+	if file == nil && o.distribute != "" {
+		return errkind.Refused.Errorf("this list does not come from the observer.ids files; omit --distribute")
+	}
+	o.outcome.File = file
+
+	store := operate.Files{Cluster: client, Snapshot: s, Distribute: distribute}
+	plan := c.Plan(client, store, o.request.Topics, operate.ISRWait{Timeout: o.timeout, Progress: o.progress.Show})
 	plan.Question = o.question
 	plan.Show = func() error {
 		printCost(env, operate.CostOf(s, c))
-		printEdits(env, s, c)
+		printEdits(env, c)
+		printFileChange(env, file)
 		return nil
 	}
 
 	done, err := o.runner.Run(ctx, client, s, plan)
-	if isStored := o.runner.Steps[0].State == operate.StepDone; isStored {
+	if isStored := o.runner.Steps[0].State == operate.StepDone; done || isStored && file == nil {
 		defer o.adviseSteps(env, o.undoGoal(s), c.Undo...)
+	}
+	if err != nil && file != nil && o.runner.Confirmed {
+		return fmt.Errorf("%w; %s shows the list of each broker. Also check the controllers' files, and then run this "+
+			"command again", operate.Interruption(err), o.quote(advice.Status))
 	}
 	if errors.Is(err, operate.ErrISRTimeout) {
 		return fmt.Errorf("%w; Kafka continues without this command, and %s shows the progress", err, o.quote(advice.Lag))
@@ -147,22 +176,40 @@ func runChange(ctx context.Context, env *Env, o *changeOptions, planChange plann
 	return checkAvailability(ctx, env, &o.connection, client)
 }
 
-func printEdits(env *Env, s *kafka.Snapshot, c operate.Change) {
+// distributor returns the operator's program, or else a distributor that leaves the files to the operator.
+func (o *changeOptions) distributor(env *Env) (operate.Distributor, error) {
+	if o.distribute != "" {
+		return operate.Program(o.distribute, o.timeout)
+	}
+	return func(context.Context, operate.FileChange) error {
+		_, err := fmt.Fprintf(env.Out, "Write the files now. This command waits for up to %s.\n", o.timeout)
+		return err
+	}, nil
+}
+
+func printFileChange(env *Env, c *operate.FileChange) {
+	if c == nil {
+		return
+	}
+	fmt.Fprintf(env.Out, "new content of observer.ids: %s\norder of the nodes: %s\n", cmp.Or(c.Content, "an empty line"),
+		lo.Ternary(c.ControllersFirst, "the controllers, and then the brokers", "the brokers, and then the controllers"))
+	if len(c.Unreachable) > 0 {
+		fmt.Fprintf(env.Out, "The list cannot be confirmed on %s. Write the file there before the next start.\n",
+			textutil.Brokers(c.Unreachable))
+	}
+}
+
+func printEdits(env *Env, c operate.Change) {
 	for _, e := range c.Edits {
 		label := "observers"
 		if e.Topic != kafka.ClusterDefault {
 			label += " of " + e.Topic
 		}
 
-		switch {
-		case s.Observers.Of(e.Topic).List.Known && !c.After.Of(e.Topic).List.Known:
-			fmt.Fprintf(env.Out, "%s: %s -> the list in the observer.ids file, if any\n", label, e.Before)
-		case !e.Before.Equal(e.After):
-			fmt.Fprintf(env.Out, "%s: %s -> %s\n", label, e.Before, e.After)
-		case !s.Observers.Of(e.Topic).List.Known && c.After.Of(e.Topic).List.Known:
-			fmt.Fprintf(env.Out, "%s: the list in the observer.ids file -> %s\n", label, e.After)
-		default:
+		if e.Before.Equal(e.After) {
 			fmt.Fprintf(env.Out, "%s: %s, as before\n", label, e.Before)
+		} else {
+			fmt.Fprintf(env.Out, "%s: %s -> %s\n", label, e.Before, e.After)
 		}
 	}
 	printLines(env, c.Notes)

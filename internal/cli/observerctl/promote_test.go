@@ -4,6 +4,7 @@ import (
 	"io"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -25,16 +26,17 @@ import (
 // Each case runs one command on a cluster whose observers are defined only in the brokers' observer.ids files.
 func TestObserversOfTextFile(t *testing.T) {
 	for name, test := range map[string]func(console){
-		"promote": func(c console) { c.runReadOnly(exit.Refused, "promote 4", "observer.ids file") },
+		"promote": func(c console) {
+			c.runReadOnly(exit.Failed, "promote 4", "observer.ids: 5", "timed out")
+			time.AfterFunc(time.Minute, func() { c.WriteObserverFile([]int32{5}, 101, 102, 103, 1, 2, 3, 4, 5) })
+			c.runReadOnly(exit.Done, "promote 4")
+			require.Contains(c.t, c.Partition("orders", 0).ISR, int32(4))
+		},
 		"protect": func(c console) {
-			c.runReadOnly(exit.Refused, "protect --all --observer 4", "--ignore-file")
-			c.run(exit.Done, "protect --all --observer 4 --ignore-file")
+			c.run(exit.Done, "protect --all --observer 4", "observer.ids")
+			require.Equal(c.t, "4,5", c.Defaults()["observer.broker.ids"])
 		},
-		"status": func(c console) {
-			c.run(exit.Done, "policy on")
-			c.follow(c.advised(exit.Failed, "status"), advice.Repair)
-			c.run(exit.Done, "status")
-		},
+		"status": func(c console) { c.run(exit.Done, "status") },
 		"elect": func(c console) {
 			c.Kill(1, 2, 3)
 			c.follow(c.advised(exit.Done, "failover --elect-only --fenced --yes"), advice.Continue)

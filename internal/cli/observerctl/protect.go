@@ -57,7 +57,6 @@ status'.`,
 	f.IntVar(&o.request.Replicas, "replicas", 0, "full replicas per partition (default: the stored count, if any)")
 	addNodesFlag(f, &o.request.Demote.Brokers, "observer", "first make the broker with this `ID` an observer; repeatable")
 	f.StringSliceVar(&o.request.Demote.Racks, "rack", nil, "first demote the brokers of this rack; repeatable")
-	f.BoolVar(&o.request.Demote.IgnoreFile, "ignore-file", false, ignoreFileUsage)
 	return cmd
 }
 
@@ -103,7 +102,7 @@ func runProtect(ctx context.Context, env *Env, o *protectOptions) error {
 	}
 
 	planner := o.newPlanner(env, client, func(operate.Reassignment) {
-		printEdits(env, s, protection.Change)
+		printEdits(env, protection.Change)
 		printShapes(env, protection.Shapes)
 	})
 	planner.ChoosesRemovals = true

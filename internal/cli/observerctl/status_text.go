@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/samber/lo"
 
 	"observer-patch/internal/cli"
 	"observer-patch/internal/cluster/advice"
@@ -70,8 +71,8 @@ func writeRestartCheck(w io.Writer, c *status.RestartCheck) error {
 
 func formatSettings(o status.ObserverSettings) string {
 	list := "not set"
-	if o.Set {
-		list = kafka.NewObserverList(o.Brokers, o.Racks).String()
+	if o.Set || o.FromFile {
+		list = kafka.NewObserverList(o.Brokers, o.Racks).String() + lo.Ternary(o.FromFile, " (observer.ids)", "")
 	}
 
 	text := fmt.Sprintf("observers: %s   promotion: %s", list, o.Promotion)

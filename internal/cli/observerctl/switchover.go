@@ -99,7 +99,7 @@ func runSwitchover(ctx context.Context, env *Env, o *switchoverOptions) error {
 		plan.Risks = append(plan.Risks, "Every broker is in "+target+", so no observer remains, and writes wait for all.")
 	}
 	plan.Show = func() error {
-		printEdits(env, s, sw.Change)
+		printEdits(env, sw.Change)
 		fmt.Fprintf(env.Out, "leadership moves on %d of %s; all their replicas in %s are caught up\n",
 			sw.Moving, textutil.Count(sw.Partitions, "partition"), target)
 		if n := len(sw.Promote.Assignments); n > 0 {

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/watch"
 	"observer-patch/internal/errkind"
 )
@@ -19,6 +20,7 @@ type watchOptions struct {
 	connection
 	watch.Options
 	throttle        int64
+	distribute      string
 	dryRun          bool
 	listen          string
 	stateDir        string
@@ -39,7 +41,8 @@ func NewWatch(env *Env) *cobra.Command {
 default, the command is read-only.
 
 With --promote, it promotes a caught-up observer when partitions fall below min.insync.replicas. It demotes that
-observer once enough other replicas are in sync again.
+observer once enough other replicas are in sync again. If the list comes from the observer.ids files, also pass
+--distribute; see 'observerctl help minimal-profile'.
 
 Requires the ACLs of 'observerctl status'. --promote and --protect also require the ACLs of the commands with
 those names.`,
@@ -60,6 +63,7 @@ those names.`,
 	f.StringSliceVar(&o.Rehearse, "rehearse", nil, "report in a metric whether a failover to these `RACKS` would succeed")
 	addAcceptFlag(cmd, &o.accept)
 	f.BoolVar(&o.Promote, "promote", false, "promote and demote observers; requires --state-dir")
+	addDistributeFlag(f, &o.distribute)
 	f.BoolVar(&o.Protect, "protect", false, "add observers to new topics; requires --state-dir")
 	f.Int64Var(&o.throttle, "throttle", defaultThrottle, "rate limit of --protect per broker in MB/s; 0 for no limit")
 	f.BoolVar(&o.dryRun, "dry-run", false, "only log what --promote and --protect would do")
@@ -77,6 +81,8 @@ func (o *watchOptions) validate() error {
 		return fmt.Errorf("--timeout %s: a scan may wait %s for an observer; increase it", o.Timeout, kafka.CatchUpWindow)
 	case len(o.accept) > 0 && len(o.Rehearse) == 0:
 		return errors.New("--accept needs --rehearse")
+	case o.distribute != "" && !o.Promote:
+		return errors.New("--distribute needs --promote")
 	case o.Cooldown < 0:
 		return fmt.Errorf("--cooldown %s: expected a duration such as 5m, or 0 for none", o.Cooldown)
 	case o.Promote && !o.dryRun && o.stateDir == "":
@@ -104,6 +110,12 @@ func runWatch(ctx context.Context, env *Env, o *watchOptions) (err error) {
 	}
 	if o.Accept, err = parseChecks(o.accept); err != nil {
 		return err
+	}
+
+	if o.distribute != "" {
+		if o.Distribute, err = operate.Program(o.distribute, o.Timeout); err != nil {
+			return err
+		}
 	}
 
 	// By default, the client waits a long time for an unresponsive node. That wait would delay a promotion during an

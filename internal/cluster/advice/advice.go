@@ -25,6 +25,8 @@ const (
 	ReplaceBrokers Kind = "replace-brokers"
 	// Unregister removes one broker with kafka-cluster.sh.
 	Unregister Kind = "unregister"
+	// CheckControllerFiles compares the observer.ids files of the controllers with those of the brokers.
+	CheckControllerFiles Kind = "check-controller-files"
 	// ChooseObserver asks the operator to pick a broker as the observer, and then to run [Protect] with it.
 	ChooseObserver Kind = "choose-observer"
 )
@@ -35,6 +37,7 @@ const (
 	StatusDetails      Kind = "status-details"
 	Lag                Kind = "lag"
 	HelpControllers    Kind = "help-controllers"
+	HelpMinimal        Kind = "help-minimal-profile"
 	Promote            Kind = "promote"
 	Demote             Kind = "demote"
 	SetPolicy          Kind = "set-policy"
@@ -104,7 +107,7 @@ type Targets struct {
 	EmptyObservers bool `json:"emptyObservers,omitempty"`
 	// DefaultOnly skips the topics that have their own observer list.
 	DefaultOnly bool `json:"defaultOnly,omitempty"`
-	// IgnoreFile lets a first observer list supersede the brokers' observer.ids file.
+	// IgnoreFile stores a list in the cluster that has come from the observer.ids files.
 	IgnoreFile bool `json:"ignoreFile,omitempty"`
 	// Policy is the argument of 'policy'.
 	Policy string `json:"policy,omitempty"`

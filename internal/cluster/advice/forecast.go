@@ -56,7 +56,6 @@ const (
 	IfCopyTooSlow          Condition = "if-copy-too-slow"
 	IfTopicsDeleted        Condition = "if-topics-deleted"
 	IfMeantToObserve       Condition = "if-meant-to-observe"
-	IfFileHasList          Condition = "if-file-has-list"
 	AfterDirectoryRepair   Condition = "after-directory-repair"
 	AfterSettingRack       Condition = "after-setting-rack"
 	AfterClearingOldSite   Condition = "after-clearing-old-site"
@@ -93,10 +92,12 @@ const (
 // The effects on the configuration.
 const (
 	Unlists                Effect = "unlists"
-	StoresList             Effect = "stores-list"
+	AlignsFiles            Effect = "aligns-files"
+	AdmitsPromoted         Effect = "admits-promoted"
+	ElectsByHand           Effect = "elects-by-hand"
+	AssignsByHand          Effect = "assigns-by-hand"
 	RelistsObservers       Effect = "relists-observers"
 	ObserversStayInSync    Effect = "observers-stay-in-sync"
-	FileObserversJoin      Effect = "file-observers-join"
 	DeletesInvalidKeys     Effect = "deletes-invalid-keys"
 	RemovesLagLimit        Effect = "unbounds-rpo"
 	UnfencesLeaders        Effect = "unfences-leaders"

@@ -68,7 +68,7 @@ func digits(ids []int32) []string {
 // Args returns the arguments of observerctl that perform the step, or nil for a manual step.
 func (s Step) Args(c Connection) []string {
 	args := s.arguments()
-	if args == nil || s.Kind == HelpControllers || s.Kind == RecoverQuorum {
+	if args == nil || s.Kind == HelpControllers || s.Kind == HelpMinimal || s.Kind == RecoverQuorum {
 		return args
 	}
 
@@ -93,6 +93,8 @@ func (s Step) arguments() arguments {
 		return command("lag")
 	case HelpControllers:
 		return command("help", "lost-site")
+	case HelpMinimal:
+		return command("help", "minimal-profile")
 	case RecoverQuorum:
 		return command("quorum", "recover", "--config", "controller.properties")
 	case Promote:
@@ -191,6 +193,8 @@ func (s Step) Instruction(c Connection) string {
 		return "clear cordoned.log.dirs on " + textutil.Brokers(t.Brokers)
 	case Unregister:
 		return "kafka-cluster.sh unregister --id " + strings.Join(digits(t.Brokers), ",")
+	case CheckControllerFiles:
+		return "check observer.ids on controllers"
 	case ChooseObserver:
 		return "choose or add observer brokers"
 	}
@@ -246,10 +250,12 @@ var effectTexts = map[Effect]string{
 	AddsControllers:      "see 'Restore redundancy'; until then, one failure loses the quorum again",
 
 	Unlists:                "removes this entry from the observer list",
-	StoresList:             "stores the observer list in the cluster's configuration",
+	AlignsFiles:            "writes the same list on all nodes; or promote instead, if that was your intention",
+	AdmitsPromoted:         "a controller that still lists a broker keeps it out of the ISRs",
+	ElectsByHand:           "follow 'Elect' on that page",
+	AssignsByHand:          "'Set up' on that page shows how to assign the replicas",
 	RelistsObservers:       "makes the cluster's observers apply to these topics again",
 	ObserversStayInSync:    "writes then wait for the observers; or add a broker, and run status again",
-	FileObserversJoin:      "lets the observers of the observer.ids file join the ISRs",
 	DeletesInvalidKeys:     "deletes the keys that brokers ignore",
 	RemovesLagLimit:        "a failover can then lose any amount of data",
 	UnfencesLeaders:        "an isolated leader then acknowledges writes that a failover loses",
@@ -309,8 +315,6 @@ func (s Step) Explanation() string {
 		return join(": ", "if the brokers cannot return in time", outcome)
 	case IfMajorityLost:
 		return join(": ", "only if a majority is down, and cannot return in time", outcome)
-	case IfFileHasList:
-		return join(": ", "if the observer.ids file lists these brokers", outcome)
 	case IfStillStalled:
 		return join("; ", "if the broker stays stalled; see its server log for the cause", outcome)
 	case IfCopyTooSlow:

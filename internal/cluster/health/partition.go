@@ -72,7 +72,7 @@ func (p Partition) Name() string { return p.PartitionID().String() }
 // Settings returns the effective observer settings of the topic.
 func (p Partition) Settings() kafka.ObserverSettings { return p.Snapshot.Observers.Of(p.Topic.Name) }
 
-func (p Partition) list() *kafka.Value[kafka.ObserverList] {
+func (p Partition) list() *kafka.ListSetting {
 	return p.Snapshot.Observers.ListOf(p.Topic.Name)
 }
 

@@ -71,9 +71,3 @@ func (p Partition) HasNoSpareReplica() bool {
 	observers := lo.CountBy(p.Replicas, p.IsObserver)
 	return observers > 0 && len(p.Replicas)-observers == p.MinISR() && !p.AlwaysPromotes()
 }
-
-// PresumedObserver reports whether a replica is caught up but outside the ISR while the topic's observer list is
-// unknown. Most likely the observer.ids file lists it, but it may also be a full replica that is about to join.
-func (p Partition) PresumedObserver(broker int32) bool {
-	return !p.list().Known && !p.IsAdding(broker) && p.Replica(broker).Condition == CaughtUp
-}

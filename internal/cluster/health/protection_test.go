@@ -74,22 +74,3 @@ func TestHasNoSpareReplica(t *testing.T) {
 		})
 	}
 }
-
-// Clients cannot read the brokers' observer.ids files, so PresumedObserver infers a replica's role from its behavior.
-func TestPresumedObserver(t *testing.T) {
-	tests := []struct {
-		name      string
-		partition string
-		want      bool
-	}{
-		{name: "a caught-up replica outside the ISR is presumed to be an observer", partition: "\ntext-file", want: true},
-		{name: "nothing is presumed if the cluster stores the observer list"},
-		{name: "a replica that is being added is not presumed to be an observer", partition: "adding=4\ntext-file"},
-		{name: "a lagging replica is not presumed to be an observer", partition: "ends=1:9,4:8\ntext-file"},
-	}
-	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
-			assert.Equal(t, test.want, orders(t, kafkatest.Snapshot(t, fourReplicas+test.partition)).PresumedObserver(4))
-		})
-	}
-}

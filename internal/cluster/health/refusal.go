@@ -17,8 +17,7 @@ func (p Partition) observersAfter(e Event) []int32 {
 		unlisted := e.promotes(broker) && !e.KeepRoles
 		// A client cannot always determine the role of a replica outside the ISR. Assume that it is an observer, because that
 		// is the case in which writes can stop.
-		unknown := p.RoleUnknown(broker) || !p.Settings().List.Known
-		suspected := unknown && !p.InISR(broker) && !p.IsAdding(broker)
+		suspected := p.RoleUnknown(broker) && !p.InISR(broker) && !p.IsAdding(broker)
 		return !unlisted && (p.TreatsAsObserver(broker) || suspected)
 	})
 }

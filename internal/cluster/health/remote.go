@@ -36,7 +36,7 @@ func (p Partition) MaxLagIgnoresRacks() bool {
 
 func (p Partition) possibleObservers() []int32 {
 	return lo.Filter(p.Replicas, func(broker int32, _ int) bool {
-		return p.IsObserver(broker) || p.PresumedObserver(broker) || p.RoleUnknown(broker)
+		return p.IsObserver(broker) || p.RoleUnknown(broker)
 	})
 }
 

@@ -141,6 +141,6 @@ func (o *Observers) NoteUpdates(name string, v any) (ConfigUpdates, error) {
 func (c *Client) ReadObservers(ctx context.Context, broker int32, zooKeeper bool) (Observers, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.settings.Timeouts.request())
 	defer cancel()
-	configs, _, err := c.observerConfig(ctx, broker)
-	return ParseObservers(configs, zooKeeper), err
+	view := c.observerView(ctx, broker, false)
+	return ParseObservers(view.config, zooKeeper), view.err
 }

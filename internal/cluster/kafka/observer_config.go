@@ -154,10 +154,16 @@ func (l ObserverList) joinIDs(separator string) string {
 	return strings.Join(lo.Map(l.IDs, func(id int32, _ int) string { return strconv.Itoa(int(id)) }), separator)
 }
 
+// ListSetting is an observer list, and where it comes from.
+type ListSetting struct {
+	Value ObserverList
+	// Stored is set if the cluster's configuration has IDs or racks, even empty ones.
+	Stored bool
+}
+
 // ObserverSettings are the settings of one topic, or the cluster defaults.
 type ObserverSettings struct {
-	// List is known if IDs or racks are set, even to an empty value.
-	List      Value[ObserverList]
+	List      ListSetting
 	Promotion Policy
 	// Count is the number of observers among the replicas of a new partition.
 	Count Value[int]
@@ -172,14 +178,9 @@ type ObserverSettings struct {
 func (s *ObserverSettings) set(setting Setting, value string) {
 	switch setting {
 	case SettingIDs:
-		var ids []int32
-		for _, word := range splitTrimmed(value) {
-			id, _ := strconv.ParseInt(word, 10, 32)
-			ids = append(ids, int32(id))
-		}
-		s.List = Known(NewObserverList(ids, s.List.Value.Racks))
+		s.List = ListSetting{Value: NewObserverList(parseIDs(value), s.List.Value.Racks), Stored: true}
 	case SettingRacks:
-		s.List = Known(NewObserverList(s.List.Value.IDs, splitTrimmed(value)))
+		s.List = ListSetting{Value: NewObserverList(s.List.Value.IDs, splitTrimmed(value)), Stored: true}
 	case SettingCount:
 		n, _ := strconv.Atoi(value)
 		s.Count = Known(n)
@@ -190,6 +191,15 @@ func (s *ObserverSettings) set(setting Setting, value string) {
 	case SettingLease:
 		s.Lease = parseLimit(value)
 	}
+}
+
+// parseIDs parses a valid, comma-separated list of broker IDs.
+func parseIDs(list string) (ids []int32) {
+	for _, word := range splitTrimmed(list) {
+		id, _ := strconv.ParseInt(word, 10, 32)
+		ids = append(ids, int32(id))
+	}
+	return ids
 }
 
 func parseLimit(value string) Value[time.Duration] {
@@ -219,7 +229,12 @@ type Observers struct {
 	Configs map[string]string
 	// Invalid maps the stored keys that brokers ignore to the reason.
 	Invalid map[string]string
+	// Files maps each responsive broker to the list in its observer.ids file. It is empty if no broker has such a file, or
+	// needs one. The files of dedicated controllers cannot be read.
+	Files map[int32]ObserverList
 
+	// defaultList is the stored default list, or else the one from the files.
+	defaultList ListSetting
 	// defaults holds the cluster-wide settings. It is not an entry of overrides, to save a map lookup on a hot path.
 	defaults  ObserverSettings
 	overrides map[string]*ObserverSettings
@@ -271,7 +286,7 @@ func ParseObservers(configs map[string]string, zooKeeper bool) Observers {
 			o.overrides[topic] = &settings
 		}
 	}
-	return o
+	return o.WithFiles(nil)
 }
 
 // Own returns the topic's own settings, without the cluster defaults. Settings that the topic inherits are zero.
@@ -291,10 +306,10 @@ func (o *Observers) Sets(topic string, setting Setting) bool {
 // Exempt reports whether the topic is intentionally unprotected: its own observer count is 0.
 func (o *Observers) Exempt(topic string) bool { return o.Own(topic).Count == Known(0) }
 
-// Of returns the effective settings of a topic. List is unknown if no observer list is configured. Brokers then fall
-// back to their local observer.ids file, which clients cannot read.
+// Of returns the effective settings of a topic. If no list is stored for it, the list comes from the observer.ids files.
 func (o *Observers) Of(topic string) ObserverSettings {
 	defaults := o.defaults
+	defaults.List = o.defaultList
 	defaults.Promotion = cmp.Or(defaults.Promotion, Manual)
 	own := o.overrides[topic]
 	if own == nil {
@@ -312,11 +327,11 @@ func (o *Observers) Of(topic string) ObserverSettings {
 
 // ListOf returns the same list as [Observers.Of] without copying the settings, because a report looks it up dozens of
 // times for each partition. The result must not be modified.
-func (o *Observers) ListOf(topic string) *Value[ObserverList] {
-	if own := o.overrides[topic]; own != nil && own.List.Known {
+func (o *Observers) ListOf(topic string) *ListSetting {
+	if own := o.overrides[topic]; own != nil && own.List.Stored {
 		return &own.List
 	}
-	return &o.defaults.List
+	return &o.defaultList
 }
 
 // Overrides returns the sorted names of the topics that override any setting. They need not exist.
@@ -326,7 +341,7 @@ func (o *Observers) Overrides() []string {
 
 // Union returns the IDs and racks that appear in the default list or in any override.
 func (o *Observers) Union() ObserverList {
-	all := NewObserverList(o.defaults.List.Value.IDs, o.defaults.List.Value.Racks)
+	all := NewObserverList(o.defaultList.Value.IDs, o.defaultList.Value.Racks)
 	for _, s := range o.overrides {
 		all.IDs = append(all.IDs, s.List.Value.IDs...)
 		all.Racks = append(all.Racks, s.List.Value.Racks...)
@@ -346,7 +361,7 @@ func (o *Observers) ListUpdates(topic string, list ObserverList) ConfigUpdates {
 
 	// A topic overrides the default list only if its IDs key or its racks key is stored. To store an empty list, the IDs
 	// key must therefore be set to an empty value.
-	storesNeither := !own.Known && racks == ""
+	storesNeither := !own.Stored && racks == ""
 	if !slices.Equal(own.Value.IDs, list.IDs) || storesNeither {
 		updates[SettingIDs.Key(topic)] = &ids
 	}
@@ -372,17 +387,23 @@ func (o *Observers) StoredList(topic string) ConfigUpdates {
 func (o *Observers) With(updates ConfigUpdates) Observers {
 	configs := map[string]string{}
 	maps.Copy(configs, o.Configs)
-	for key, value := range updates {
+	for key, value := range updates.Defaults() {
 		if value == nil {
 			delete(configs, key)
 		} else {
 			configs[key] = *value
 		}
 	}
-	return ParseObservers(configs, o.ZooKeeper)
+
+	files := o.Files
+	if list, found := updates.File(); found {
+		files = lo.MapValues(files, func(ObserverList, int32) ObserverList { return list })
+	}
+	return ParseObservers(configs, o.ZooKeeper).WithFiles(files)
 }
 
 // Reflects reports whether the updates are known to have been applied.
 func (o *Observers) Reflects(updates ConfigUpdates) bool {
-	return !o.Unknown && maps.Equal(o.Configs, o.With(updates).Configs)
+	after := o.With(updates)
+	return !o.Unknown && maps.Equal(o.Configs, after.Configs) && maps.EqualFunc(o.Files, after.Files, ObserverList.Equal)
 }

@@ -3,6 +3,7 @@ package kafka
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -40,21 +41,27 @@ func (c *Client) observers(ctx context.Context, s *Snapshot, alive []int32, zooK
 	}
 
 	common := mostCommonConfig(views)
+	files, usesFiles := map[int32]ObserverList{}, false
 	for _, view := range views {
 		b := s.broker(view.broker)
-		b.Unpatched = view.hidden
+		files[b.ID] = view.file.Value
+		usesFiles = usesFiles || view.file.Known || view.minimal
+		b.Minimal = view.minimal
+		b.Unpatched = view.hidden && !view.minimal
 		b.Outdated = !view.hidden && !maps.Equal(view.config, common)
 		b.OutdatedSettings = b.Outdated && !SameSettings(view.config, common)
 	}
 
-	s.Observers = ParseObservers(common, zooKeeper)
+	s.Observers = ParseObservers(common, zooKeeper).WithFiles(lo.Ternary(usesFiles, files, nil))
 	return nil
 }
 
-// observerView is one broker's result of observerConfig.
+// observerView is one broker's view of the observer configuration.
 type observerView struct {
+	nodeState
 	broker int32
 	config map[string]string
+	// hidden is set if the broker redacts the values, as one without the full patch does for all keys that it does not know.
 	hidden bool
 	err    error
 }
@@ -67,10 +74,7 @@ func (c *Client) observerViews(ctx context.Context, s *Snapshot, alive []int32) 
 	results := make(chan observerView, len(alive))
 	for _, id := range alive {
 		s.broker(id).Unresponsive = true // until it responds
-		go func() {
-			config, hidden, err := c.observerConfig(ctx, id)
-			results <- observerView{broker: id, config: config, hidden: hidden, err: err}
-		}()
+		go func() { results <- c.observerView(ctx, id, true) }()
 	}
 
 	var grace <-chan time.Time
@@ -109,35 +113,40 @@ func mostCommonConfig(views []observerView) (common map[string]string) {
 	return common
 }
 
-// observerConfig returns one broker's view of the observer configuration. Unpatched brokers treat unknown keys as
-// sensitive and redact their values, which sets hidden.
-func (c *Client) observerConfig(ctx context.Context, broker int32) (config map[string]string, hidden bool, err error) {
+// observerView reads one broker's view. The profile and the file are included only with withNode.
+func (c *Client) observerView(ctx context.Context, broker int32, withNode bool) observerView {
 	req := kmsg.NewPtrDescribeConfigsRequest()
-	r := kmsg.NewDescribeConfigsRequestResource()
-	r.ResourceType = kmsg.ConfigResourceTypeBroker
-	req.Resources = append(req.Resources, r)
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker}}
+	if withNode {
+		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
+			ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: fmt.Sprint(broker), ConfigNames: []string{nodeStateKey},
+		})
+	}
 	resp, err := c.Ask(ctx, broker, req)
 	if err != nil {
-		return nil, false, err
+		return observerView{broker: broker, err: err}
 	}
 
-	config = map[string]string{}
+	view := observerView{broker: broker, config: map[string]string{}}
+	node := map[string]string{}
 	for _, r := range resp.(*kmsg.DescribeConfigsResponse).Resources {
 		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-			return nil, false, err
+			return observerView{broker: broker, err: err}
 		}
 		for _, entry := range r.Configs {
-			if !strings.HasPrefix(entry.Name, observerPrefix) {
-				continue
+			switch {
+			case !strings.HasPrefix(entry.Name, observerPrefix):
+			case r.ResourceName != "":
+				node[entry.Name] = lo.FromPtr(entry.Value)
+			case entry.Value == nil:
+				view.hidden = view.hidden || isDefinedKey(entry.Name)
+			default:
+				view.config[entry.Name] = *entry.Value
 			}
-			if entry.Value == nil {
-				hidden = hidden || isDefinedKey(entry.Name)
-				continue
-			}
-			config[entry.Name] = *entry.Value
 		}
 	}
-	return config, hidden, nil
+	view.nodeState = parseNodeState(node)
+	return view
 }
 
 // isDefinedKey reports whether a broker with the full patch knows the key, and therefore returns its value. Even a

@@ -75,8 +75,10 @@ type Broker struct {
 	Unregistered bool
 	// Unresponsive reports that the broker is not fenced yet, but does not respond.
 	Unresponsive bool
-	// Unpatched reports that the broker hides the value of an observer.* key; see [Snapshot.FullPatchBrokers].
+	// Unpatched reports that the broker hides the value of an observer.* key; see [Snapshot.PatchedBrokers].
 	Unpatched bool
+	// Minimal reports that the broker runs the minimal profile of the patch.
+	Minimal bool
 	// Outdated reports that the broker's observer configuration differs from the most common one.
 	Outdated bool
 	// OutdatedSettings is like Outdated, but ignores the keys in which this tool stores its own state.

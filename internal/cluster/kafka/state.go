@@ -40,7 +40,7 @@ type BrokerState struct {
 	Answered bool
 	// Generation is the version number of the patch that the broker runs. It is 0 if the broker does not report it.
 	Generation int
-	// Saved lists the broker's saved files, sorted by partition. They are unknown if Generation is 0.
+	// Saved lists the broker's saved files, sorted by partition. They are unknown unless [BrokerState.Reported].
 	Saved []SavedRecords
 	// Stopped holds the replicas that the patch's truncation guard has stopped, because they contain records that their
 	// leader lacks.
@@ -69,22 +69,34 @@ type BrokerState struct {
 	// leader, or if a replica has not confirmed the lease.
 	Leases map[PartitionID]Lease
 
+	minimal    bool
 	refused    map[PartitionID]Setting
 	cleanSince map[PartitionID]int32
 }
 
-// Reported returns true if the response included the patch's state, such as saved files and rejected writes.
-func (b BrokerState) Reported() bool { return b.Generation > 0 }
+// Reported returns true if the response included the state of the full patch, such as saved files and rejected writes.
+func (b BrokerState) Reported() bool { return b.Generation > 0 && !b.minimal }
 
-// LacksFullPatch reports whether the broker is known to run unpatched jars or the minimal profile. The responses of the
-// two cannot be distinguished.
+// LacksFullPatch reports whether the broker is known to run unpatched jars or the minimal profile.
 func (b BrokerState) LacksFullPatch() bool { return b.Answered && !b.Reported() }
 
-// FullPatchBrokers returns the brokers that are known to run the full patch, and the brokers that are known not to.
-func (s *Snapshot) FullPatchBrokers() (with, without []int32) {
-	with = s.BrokersWhere(func(b Broker) bool { return s.States[b.ID].Reported() })
-	without = s.BrokersWhere(func(b Broker) bool { return b.Unpatched || s.States[b.ID].LacksFullPatch() })
+// PatchedBrokers returns the brokers that are known to run either profile of the patch, and those that are known not to.
+func (s *Snapshot) PatchedBrokers() (with, without []int32) {
+	with = s.BrokersWhere(func(b Broker) bool { return b.Minimal || s.States[b.ID].Generation > 0 })
+	without = s.BrokersWhere(func(b Broker) bool {
+		return b.Unpatched || s.States[b.ID].Answered && s.States[b.ID].Generation == 0
+	})
 	return with, without
+}
+
+// FullPatchBrokers returns the brokers that are known to run the full profile.
+func (s *Snapshot) FullPatchBrokers() []int32 {
+	return s.BrokersWhere(func(b Broker) bool { return s.States[b.ID].Reported() })
+}
+
+// MinimalBrokers returns the brokers that are known to run the minimal profile.
+func (s *Snapshot) MinimalBrokers() []int32 {
+	return s.BrokersWhere(func(b Broker) bool { return b.Minimal || s.States[b.ID].minimal })
 }
 
 // SavedRecords describes a file in which a broker has saved records before truncating them. The topic may have been
@@ -202,6 +214,7 @@ func parseState(entries map[string]string) BrokerState {
 		MetadataAge:   milliseconds(stateKey + ".metadata.age.ms").Value,
 		MetadataDelay: milliseconds(stateKey + ".metadata.delay.ms").Value,
 		Leases:        map[PartitionID]Lease{},
+		minimal:       parseNodeState(entries).minimal,
 		refused:       map[PartitionID]Setting{},
 		cleanSince:    map[PartitionID]int32{},
 	}

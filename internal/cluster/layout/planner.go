@@ -144,7 +144,7 @@ func (pl *Planner) derive(t *kafka.Topic) Shape {
 
 	config := &pl.snapshot.Observers
 	defaults := pl.defaults(pool)
-	if config.Own(t.Name).List.Known { // the default was chosen for the cluster's list, which may be longer
+	if config.Own(t.Name).List.Stored { // the default was chosen for the cluster's list, which may be longer
 		defaults.Observers = min(defaults.Observers, brokers.Observers)
 	}
 	observers := cmp.Or(

@@ -181,8 +181,8 @@ const (
 	pollBackoff  = 4 // the pause between polls, as a multiple of the last poll's duration
 )
 
-// Wait polls until all ISRs reflect an applied change, and calls progress with the number of pending partitions. It
-// returns ctx.Err() if ctx ends first.
+// Wait polls until the brokers and all ISRs reflect an applied change. It calls progress with the number of pending
+// partitions, or with 0 while the brokers have other lists. It returns ctx.Err() if ctx ends first.
 func Wait(ctx context.Context, client *kafka.Client, c Change, progress func(left int)) error {
 	topics := c.topics
 	for {
@@ -199,14 +199,13 @@ func Wait(ctx context.Context, client *kafka.Client, c Change, progress func(lef
 			return err
 		}
 
+		var left int
 		if now.Observers.Reflects(c.Updates) {
-			var left int
-			left, topics = Pending(now, c)
-			if left == 0 {
+			if left, topics = Pending(now, c); left == 0 {
 				return nil
 			}
-			progress(left)
 		}
+		progress(left)
 
 		select {
 		case <-ctx.Done():

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/textutil"
@@ -34,17 +36,20 @@ func (w ISRWait) limit(ctx context.Context, wait func(context.Context) error) er
 
 // Plan returns a plan that stores the change and then waits for the ISRs. The given topics are those that the operator
 // has specified. An empty list means all topics.
-func (c Change) Plan(client *kafka.Client, named []string, wait ISRWait) *Plan {
-	progress := func(left int) { wait.Progress("waiting for the ISRs of " + textutil.Count(left, "partition")) }
+func (c Change) Plan(client *kafka.Client, store safety.Store, named []string, wait ISRWait) *Plan {
+	progress := func(left int) {
+		wait.Progress(lo.Ternary(left == 0, "waiting for the brokers to report the new list",
+			"waiting for the ISRs of "+textutil.Count(left, "partition")))
+	}
 
-	plan := planToStore(client, safety.Plan{Config: c.Updates}, named)
+	plan := planToStore(client, safety.Plan{Config: c.Updates, Store: store}, named)
 	plan.Add("wait for the ISRs", func(ctx context.Context) error {
 		return wait.limit(ctx, func(ctx context.Context) error { return Wait(ctx, client, c, progress) })
 	})
 	return plan
 }
 
-// Plan returns a plan whose only step runs the switchover. The arguments are the same as for [Change.Plan].
+// Plan returns a plan whose only step runs the switchover. See [Change.Plan] for named.
 func (sw *Switchover) Plan(client *kafka.Client, named []string, wait ISRWait) *Plan {
 	plan := &Plan{Needs: append(NeedsToConfigure(named), kafka.OnCluster(kafka.OpAlter)...), Safety: &sw.Promote}
 	plan.Add("move the ISRs and the leaders", func(ctx context.Context) error {

@@ -169,15 +169,10 @@ func (r DrainRequest) checkRoles(s *kafka.Snapshot) error {
 			continue
 		}
 		for _, id := range p.Replicas {
-			list := p.Settings().List
 			if p.RoleUnknown(id) {
 				return advice.Refusef("the role of offline broker %d is unknown, because observers are listed by rack. "+
 					"If it is an observer, first run %s; otherwise, replace it with %s",
 					id, Request{Brokers: []int32{id}}.Step(advice.Demote), advice.Step{Kind: advice.Reassign})
-			}
-			if !list.Known && !p.InISR(id) && !p.IsAdding(id) {
-				return advice.Refusef("no observer list is set, so broker %d may be in the brokers' observer.ids file, which "+
-					"clients cannot read; first pass all observers to %s", id, Request{IgnoreFile: true}.Step(advice.Demote))
 			}
 		}
 	}

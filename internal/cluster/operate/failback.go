@@ -59,7 +59,7 @@ func checkedFailback(s *kafka.Snapshot) (Switchover, error) {
 	sw.Failback = true
 	for _, t := range s.Topics {
 		now, list := s.Observers.Of(t.Name).List, restored.Of(t.Name).List
-		changesSource := now.Known != list.Known || inherits(s, t.Name) != inherits(sw.after, t.Name)
+		changesSource := now.Stored != list.Stored || inherits(s, t.Name) != inherits(sw.after, t.Name)
 		if f.Begun || changesSource || !now.Value.Equal(list.Value) {
 			sw.topics = append(sw.topics, t.Name)
 		}
@@ -73,7 +73,7 @@ func checkedFailback(s *kafka.Snapshot) (Switchover, error) {
 // checkReplacements refuses if too few brokers are left for the full replicas, or if it is unknown which of the new
 // brokers have replaced observers.
 func (f *Failback) checkReplacements(sw *Switchover) error {
-	before := kafka.ParseObservers(f.Before, sw.after.Observers.ZooKeeper)
+	before := kafka.ParseObservers(f.Before, sw.after.Observers.ZooKeeper).WithFiles(sw.after.Observers.Files)
 	_, guessed := f.predecessors(sw.after)
 	stored, _ := layout.Load(sw.after) // 'status' reports a damaged note
 	for _, topic := range sw.topics {

@@ -98,7 +98,7 @@ func forgetIfRestored(s *kafka.Snapshot, updates kafka.ConfigUpdates) {
 	restored := f.restored(&after)
 	if lo.EveryBy(append(after.Observers.Overrides(), kafka.ClusterDefault), func(scope string) bool {
 		now, original := after.Observers.Own(scope).List, restored.Own(scope).List
-		return now.Known == original.Known && now.Value.Equal(original.Value)
+		return now.Stored == original.Stored && now.Value.Equal(original.Value)
 	}) {
 		maps.Copy(updates, listChanges(after.Observers, restored)) // deletes keys that are empty now
 		deleteNoteKeys(updates, after.Observers, failbackNote)
@@ -141,15 +141,15 @@ func (f *Failback) restored(s *kafka.Snapshot) kafka.Observers {
 	defaults := s.Observers.Of(kafka.ClusterDefault).List.Value
 	for _, scope := range append([]string{kafka.ClusterDefault}, s.Observers.Overrides()...) {
 		original, now := before.Of(scope).List, s.Observers.Own(scope).List
-		hadOwnList := before.Own(scope).List.Known
+		hadOwnList := before.Own(scope).List.Stored
 		isUntouched := reflect.DeepEqual(before.StoredList(scope), after.StoredList(scope)) &&
 			original.Value.Equal(after.Of(scope).List.Value)
-		if isUntouched || !now.Known {
+		if isUntouched || !now.Stored {
 			continue
 		}
 
 		maps.Copy(updates, before.StoredList(scope))
-		if !original.Known { // the observer.ids file applies again
+		if !original.Stored { // the observer.ids file applies again
 			continue
 		}
 		merged := f.merge(s, predecessors, original.Value, after.Of(scope).List.Value, now.Value)

@@ -6,31 +6,46 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// CheckFullPatch returns an [errkind.Refused] error if a running broker lacks the full patch, or if the full patch
-// could not be detected on any broker. Every command that reads a cluster calls it, except lag. The caller must have
-// called [kafka.Client.ReadStates] on the snapshot.
+// CheckPatch returns an [errkind.Refused] error unless it is known which replicas the running brokers treat as
+// observers. Either profile of the patch suffices. The caller must have called [kafka.Client.ReadStates] on the
+// snapshot.
 //
-// A broker with the minimal profile, the reduced variant of the patch, responds like stock Kafka: it accepts observer.*
-// settings, ignores them, and does not report which replicas are observers. One such broker is enough to refuse,
-// because it can become the leader of any partition that it hosts.
-func CheckFullPatch(s *kafka.Snapshot) error {
-	with, without := s.FullPatchBrokers()
-	if len(without) > 0 {
-		return advice.Refusef("the observers cannot be seen or changed: that needs the full patch on every running broker, "+
-			"but there are stock jars or the minimal profile on %s. Install the full patch, or use %s and the steps in "+
-			"'observerctl help minimal-profile'", textutil.Brokers(without), advice.Step{Kind: advice.Lag})
+// A single broker that ignores the observer list is enough to refuse, because it can become the leader of any partition
+// that it hosts.
+func CheckPatch(s *kafka.Snapshot) error {
+	patched, unpatched := s.PatchedBrokers()
+	if len(unpatched) > 0 {
+		return advice.Refusef("the observers cannot be seen or changed: that needs the patch on every running broker, "+
+			"but there are stock jars on %s. Install the patch; until then, only %s works",
+			textutil.Brokers(unpatched), advice.Step{Kind: advice.Lag})
 	}
 
-	// Brokers without the full patch hide the values of observer.* settings, so visible values imply the full patch.
+	// Only brokers with the full profile show the values of observer.* settings.
 	showsSettings := len(s.Observers.Configs) > 0
+	if minimal := s.MinimalBrokers(); len(minimal) > 0 && showsSettings {
+		return advice.Refusef("the observers cannot be seen or changed: the cluster has observer.* settings, which the "+
+			"minimal profile on %s ignores. Finish the change of profile; see %s", textutil.Brokers(minimal), minimalPage)
+	}
+
 	// If the settings are unreadable, let the command continue. It reports the missing permission itself.
-	if len(with) > 0 || showsSettings || s.Observers.Unknown {
+	if len(patched) > 0 || showsSettings || s.Observers.Unknown {
 		return nil
 	}
 	for _, b := range s.Brokers {
 		if problem := s.States[b.ID].Problem; problem != "" {
-			return advice.Refusef("no broker has reported whether it runs the full patch; broker %d: %s", b.ID, problem)
+			return advice.Refusef("no broker has reported whether it runs the patch; broker %d: %s", b.ID, problem)
 		}
 	}
 	return nil
 }
+
+// CheckFullPatch is like [CheckPatch], but also refuses if a running broker has the minimal profile.
+func CheckFullPatch(s *kafka.Snapshot) error {
+	if minimal := s.MinimalBrokers(); len(minimal) > 0 {
+		return advice.Refusef("this needs the full profile of the patch, but the minimal profile runs on %s; "+
+			"%s has the manual procedure", textutil.Brokers(minimal), minimalPage)
+	}
+	return CheckPatch(s)
+}
+
+var minimalPage = advice.Step{Kind: advice.HelpMinimal}

@@ -16,8 +16,6 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-const fileApplies = "No default list is set. If the brokers read an observer.ids file, that file applies."
-
 // Request selects the brokers and topics of a promotion or demotion.
 type Request struct {
 	Brokers []int32
@@ -26,9 +24,8 @@ type Request struct {
 	// also changes every override unless DefaultOnly is set.
 	Topics      []string
 	DefaultOnly bool
-	// IgnoreFile allows storing the first observer list in the cluster's configuration. Brokers then stop reading their
-	// observer.ids file, which promotes any observer that is only in that file. This tool cannot read the file, so the
-	// operator has to accept that risk.
+	// IgnoreFile stores the default list in the cluster's configuration, although it comes from the observer.ids files.
+	// Brokers then stop reading those files.
 	IgnoreFile bool
 }
 
@@ -52,6 +49,11 @@ func (r Request) selects(b kafka.Broker) bool {
 	return kafka.ObserverList{IDs: r.Brokers, Racks: r.Racks}.Contains(b)
 }
 
+// editsFile reports whether the request changes the given scope's list in the observer.ids files.
+func (r Request) editsFile(s *kafka.Snapshot, scope string) bool {
+	return scope == kafka.ClusterDefault && s.Observers.UsesFile() && !r.IgnoreFile
+}
+
 // scopes returns the sorted, distinct topics, or only [kafka.ClusterDefault] if there are none. A scope is the level at
 // which an observer list is stored: a topic or the cluster default.
 func scopes(topics []string) []string {
@@ -68,19 +70,19 @@ func governs(s *kafka.Snapshot, scope, topic string) bool {
 
 // inherits reports whether the topic follows the default list.
 func inherits(s *kafka.Snapshot, topic string) bool {
-	return topic != kafka.ClusterDefault && !s.Observers.Own(topic).List.Known
+	return topic != kafka.ClusterDefault && !s.Observers.Own(topic).List.Stored
 }
 
 // overridesWhere returns the topics that have their own observer list and whose list satisfies f.
 func overridesWhere(s *kafka.Snapshot, f func(kafka.ObserverList) bool) []string {
 	return lo.Filter(s.Observers.Overrides(), func(topic string, _ int) bool {
 		own := s.Observers.Own(topic).List
-		return own.Known && f(own.Value)
+		return own.Stored && f(own.Value)
 	})
 }
 
 // PlanPromotion plans the removal of brokers from observer lists. It returns an [errkind.Refused] error if a named
-// broker is unknown or offline with replicas, or if other observers might be promoted too.
+// broker is unknown or offline with replicas.
 func PlanPromotion(s *kafka.Snapshot, r Request) (Change, error) {
 	if err := checkRequest(s, r, s.Observers.Union()); err != nil {
 		return Change{}, err
@@ -100,15 +102,8 @@ func PlanPromotion(s *kafka.Snapshot, r Request) (Change, error) {
 
 	c := newChange()
 	for _, topic := range topics {
-		if !s.Observers.Of(topic).List.Known && !r.IgnoreFile {
-			if ids := possibleFileObservers(s, topic, r.selects); len(ids) > 0 {
-				return Change{}, advice.Refusef(
-					"no observer list is set, so %s may be listed in the brokers' observer.ids file, which clients cannot read. "+
-						"Edit that file; or first replace it by passing all of its brokers to %s; "+
-						"or add --ignore-file to promote all of them",
-					textutil.Brokers(ids), Request{IgnoreFile: true}.Step(advice.Demote))
-			}
-			c.note(fileApplies)
+		if !s.Observers.Of(topic).List.Stored && !s.Observers.UsesFile() { // there are no observers
+			c.Edits = append(c.Edits, Edit{Topic: topic})
 			continue
 		}
 		if err := c.unlist(s, topic, r); err != nil {
@@ -153,7 +148,7 @@ func (c *Change) unlist(s *kafka.Snapshot, topic string, r Request) error {
 	}
 
 	after := kafka.NewObserverList(ids, racks)
-	c.store(s, topic, after)
+	c.store(s, topic, after, r)
 	c.addUndo(s, topic, advice.Demote, Request{
 		Brokers: lo.Without(before.IDs, after.IDs...),
 		Racks:   lo.Without(before.Racks, after.Racks...),
@@ -162,16 +157,15 @@ func (c *Change) unlist(s *kafka.Snapshot, topic string, r Request) error {
 }
 
 // PlanDemotion plans the addition of brokers to observer lists. It returns an [errkind.Refused] error if a broker, a
-// rack or the configuration is unknown, or if only observers would remain online. It also refuses if the change might
-// promote the observers in the brokers' observer.ids file; see [Request.IgnoreFile].
+// rack or the configuration is unknown, or if only observers would remain online.
 func PlanDemotion(s *kafka.Snapshot, r Request) (Change, error) {
 	if err := checkRequest(s, r, kafka.ObserverList{}); err != nil {
 		return Change{}, err
 	}
 
-	if len(r.Racks) > 0 && s.Observers.ZooKeeper {
-		return Change{}, advice.Refusef(
-			"listing a rack requires KRaft; specify its brokers instead, including any offline ones: %s",
+	if len(r.Racks) > 0 && (s.Observers.ZooKeeper || r.editsFile(s, scopes(r.Topics)[0])) {
+		return Change{}, advice.Refusef("listing a rack requires KRaft, and a list in the cluster's configuration; "+
+			"specify its brokers instead, including any offline ones: %s",
 			Request{Brokers: s.BrokersWhere(r.selects)}.Step(advice.Demote))
 	}
 
@@ -201,16 +195,7 @@ func PlanDemotion(s *kafka.Snapshot, r Request) (Change, error) {
 
 // list adds the selected brokers to the topic's observer list. Adding a rack removes the IDs of its brokers.
 func (c *Change) list(s *kafka.Snapshot, topic string, r Request) error {
-	stored := s.Observers.Of(topic).List
-	if !stored.Known && !r.IgnoreFile {
-		if ids := possibleFileObservers(s, topic, func(b kafka.Broker) bool { return !r.selects(b) }); len(ids) > 0 {
-			return advice.Refusef("the first observer list supersedes the brokers' observer.ids file, which clients "+
-				"cannot read, and the ISRs suggest that it may list %s. If that file exists, specify all of its brokers too, "+
-				"and add --ignore-file", textutil.Brokers(ids))
-		}
-	}
-
-	before := stored.Value
+	before := s.Observers.Of(topic).List.Value
 	newRacks := lo.Without(r.Racks, before.Racks...)
 	newIDs := lo.Reject(r.Brokers, func(b int32, _ int) bool { return before.Contains(s.Broker(b)) })
 	ids := slices.Concat(before.IDs, newIDs)
@@ -219,7 +204,7 @@ func (c *Change) list(s *kafka.Snapshot, topic string, r Request) error {
 	if !slices.ContainsFunc(s.Brokers, func(b kafka.Broker) bool { return b.Alive && !after.Contains(b) }) {
 		return advice.Refusef("this would make every running broker an observer")
 	}
-	c.store(s, topic, after)
+	c.store(s, topic, after, r)
 
 	ownLists := overridesWhere(s, func(l kafka.ObserverList) bool { return len(l.IDs)+len(l.Racks) > 0 })
 	c.addUndo(s, topic, advice.Promote, Request{
@@ -238,16 +223,20 @@ func (c *Change) list(s *kafka.Snapshot, topic string, r Request) error {
 }
 
 // store records a new list for the topic. A topic whose effective list does not change keeps inheriting.
-func (c *Change) store(s *kafka.Snapshot, topic string, list kafka.ObserverList) {
+func (c *Change) store(s *kafka.Snapshot, topic string, list kafka.ObserverList, r Request) {
 	before := s.Observers.Of(topic).List
 	c.Edits = append(c.Edits, Edit{Topic: topic, Before: before.Value, After: list})
-	if before.Known && before.Value.Equal(list) {
+	if r.editsFile(s, topic) { // even if the list stays the same, because a controller's file may differ
+		maps.Copy(c.Updates, kafka.FileUpdates(list))
+		return
+	}
+	if before.Stored && before.Value.Equal(list) {
 		return
 	}
 
 	maps.Copy(c.Updates, s.Observers.ListUpdates(topic, list))
-	if !before.Known {
-		c.note("If the brokers have an observer.ids file, they will ignore it after this change.")
+	if !before.Stored && s.Observers.UsesFile() {
+		c.note("The list is stored in the cluster, and takes the place of the observer.ids files.")
 	}
 	if inherits(s, topic) {
 		c.note("A topic with its own list no longer follows the cluster default.")
@@ -311,29 +300,11 @@ func PlanReset(s *kafka.Snapshot, topics []string, settings []kafka.Setting, inv
 		before := s.Observers.Of(topic).List
 		after := c.After.Of(topic).List
 		c.Edits = append(c.Edits, Edit{Topic: topic, Before: before.Value, After: after.Value})
-		if before.Known && !after.Known {
-			c.note(fileApplies)
+		if before.Stored && !after.Stored && s.Observers.UsesFile() {
+			c.note("No default list is stored, so the observer.ids files apply.")
 		}
 	}
 	return c, nil
-}
-
-// possibleFileObservers returns the brokers that satisfy f and may be listed in the observer.ids file. It looks at the
-// partitions in the given scope that have a replica outside the ISR. Any such replica may be an observer. With
-// automatic promotion, so may the members of that ISR.
-func possibleFileObservers(s *kafka.Snapshot, scope string, f func(kafka.Broker) bool) []int32 {
-	possible := map[int32]bool{}
-	for p := range health.Partitions(s) {
-		if len(p.ISR) == len(p.Replicas) || !governs(s, scope, p.Topic.Name) {
-			continue
-		}
-		for _, b := range p.Replicas {
-			if !p.InISR(b) || p.Settings().Promotion != kafka.Manual {
-				possible[b] = true
-			}
-		}
-	}
-	return s.BrokersWhere(func(b kafka.Broker) bool { return possible[b.ID] && f(b) })
 }
 
 // CheckTopics returns an error unless the observer configuration is readable, and can have overrides for the topics.
@@ -360,6 +331,10 @@ func CheckTopics(s *kafka.Snapshot, topics []string) error {
 func checkRequest(s *kafka.Snapshot, r Request, extra kafka.ObserverList) error {
 	if err := CheckTopics(s, r.Topics); err != nil {
 		return err
+	}
+	if len(s.MinimalBrokers()) > 0 && (len(r.Topics) > 0 || r.IgnoreFile) {
+		return advice.Refusef("the minimal profile has one list for all topics, in the observer.ids files; " +
+			"omit --topic and --ignore-file")
 	}
 
 	ids := s.BrokersWhere(func(kafka.Broker) bool { return true })

@@ -74,7 +74,7 @@ const (
 	unknownRack = "\nbroker 6 ? dead"
 	divergedX   = "\nx-1 replicas=1,2,4 isr=1,2 ends=1:5,4:9 diverged=4:3"
 	leaderlessY = "\ny-1 replicas=6,4 isr=6 leader=none ends=4:9"
-	outsideISR  = "\nx-1 replicas=1,2,4,5 isr=1,2"
+	inFiles     = "\nx-1 replicas=1,2,4,5 isr=1,2\nfiles 1:4,5 2:4,5 4:4,5 5:4,5"
 )
 
 // TestPlannedUpdates checks the configuration changes that each command plans. Keys omit the prefix "observer.", and
@@ -146,9 +146,9 @@ func TestPlannedUpdates(t *testing.T) {
 		},
 		{
 			name:    "an override while the file applies",
-			config:  "topic.x.broker.ids=4,5" + outsideISR,
+			config:  "topic.x.broker.ids=4,5" + inFiles,
 			command: "promote 4",
-			updates: "topic.x.broker.ids=5",
+			updates: "topic.x.broker.ids=5 file:observer.ids=5",
 		},
 		{
 			name:    "a topic other than the diverged one",
@@ -156,30 +156,26 @@ func TestPlannedUpdates(t *testing.T) {
 			command: "promote 4 --topic y",
 			updates: "topic.y.broker.ids=",
 		},
-		{name: "a broker that is in sync is not in the file", config: outsideISR, command: "promote 1"},
+		{name: "there is no observer to promote", command: "promote 1"},
+		{name: "the file", config: inFiles, command: "promote 4", updates: "file:observer.ids=5"},
+		{name: "a rack in the file", config: inFiles, command: "promote --rack c", updates: "file:observer.ids="},
 		{
-			name:    "the file is superseded on request",
-			config:  outsideISR,
-			command: "promote 4 --ignore-file",
-			updates: "broker.ids=",
+			name:    "an unchanged file is written again, because a controller may lack it",
+			config:  inFiles,
+			command: "demote 4",
+			updates: "file:observer.ids=4,5",
 		},
 		{
-			name:    "the first observer list may replace the file if it includes all possible observers",
-			config:  outsideISR,
-			command: "demote 4 5",
+			name:    "the file is superseded on request, and its other observers are kept",
+			config:  inFiles,
+			command: "demote 4 --ignore-file",
 			updates: "broker.ids=4,5",
 		},
 		{
-			name:    "the first observer list may omit a possible observer with --ignore-file",
-			config:  outsideISR,
-			command: "demote 4 --ignore-file",
-			updates: "broker.ids=4",
-		},
-		{
-			name:    "a topic without possible observers can get its own list while the file applies",
-			config:  outsideISR,
-			command: "demote 4 --topic y",
-			updates: "topic.y.broker.ids=4",
+			name:    "a topic's own list begins as a copy of the file",
+			config:  inFiles,
+			command: "promote 4 --topic y",
+			updates: "topic.y.broker.ids=5",
 		},
 		{name: "a broker of a listed rack changes nothing", config: "racks=c", command: "demote 4 --topic x"},
 		{
@@ -310,23 +306,12 @@ func TestPlanRefusals(t *testing.T) {
 			command: "elect",
 			refusal: "broker 4 has records of x-1",
 		},
+		{name: "a rack cannot be listed in the file", config: inFiles, command: "demote --rack a", refusal: "demote 1 2"},
 		{
-			name:    "a promotion while the file applies",
-			config:  outsideISR,
-			command: "promote 4",
-			refusal: "broker 4 may be listed in the brokers' observer.ids file",
-		},
-		{
-			name:    "a promotion for one topic while the file applies",
-			config:  outsideISR,
+			name:    "the minimal profile has no lists per topic",
+			config:  inFiles + "\nminimal",
 			command: "promote 4 --topic x",
-			refusal: "observer.ids file",
-		},
-		{
-			name:    "a first list that omits a possible observer",
-			config:  outsideISR,
-			command: "demote 4",
-			refusal: "it may list broker 5",
+			refusal: "omit --topic",
 		},
 		{
 			name:    "a first list that omits an ISR member that may be an automatically promoted observer",
@@ -412,7 +397,7 @@ func TestChangesAreExactAndReversible(t *testing.T) {
 		}
 		for _, topic := range []string{"x", "y", "future"} {
 			addressed := slices.Contains(r.Topics, topic) ||
-				len(r.Topics) == 0 && (verb == "promote" || !s.Observers.Own(topic).List.Known)
+				len(r.Topics) == 0 && (verb == "promote" || !s.Observers.Own(topic).List.Stored)
 			for _, b := range truth.Brokers {
 				want := s.Observers.Of(topic).List.Value.Contains(b)
 				require.Equal(t, want, truth.Listed(topic, b.ID), "after undo, %s on %d: %s", topic, b.ID, at)

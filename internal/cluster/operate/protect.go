@@ -237,6 +237,7 @@ func protectionConfig(s *kafka.Snapshot, r ProtectRequest) (c Change, err error)
 		if !s.Observers.ZooKeeper {
 			r.Demote.Topics = r.Topics.Named
 		}
+		r.Demote.IgnoreFile = true
 		if c, err = PlanDemotion(s, r.Demote); err != nil {
 			return c, err
 		}

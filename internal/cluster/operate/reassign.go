@@ -379,12 +379,10 @@ func lagging(p health.Partition, replicas []int32) []int32 {
 
 // nextAssignment returns the next assignment to submit on the way to the given target. Kafka completes a reassignment
 // without waiting for observers, so it would delete an old replica before a new observer has the data. The result
-// therefore retains the old replicas while a new observer lags. If the topic has no observer list, any broker may be an
-// observer through the observer.ids file.
+// therefore retains the old replicas while a new observer lags.
 func nextAssignment(p health.Partition, to []int32) []int32 {
 	after := p.AssignedTo(to)
-	mayObserve := func(broker int32) bool { return !p.Settings().List.Known || after.IsObserver(broker) }
-	if !slices.ContainsFunc(lagging(p, to), mayObserve) {
+	if !slices.ContainsFunc(lagging(p, to), after.IsObserver) {
 		return to
 	}
 

@@ -160,7 +160,7 @@ func SettingCosts(s *kafka.Snapshot, topics Selector) []string {
 			stretched = append(stretched, p.Topic.Name)
 		}
 
-		if settings.MaxLag.Value > 0 && lacksObserver(p) {
+		if settings.MaxLag.Value > 0 && !p.HasObserver() {
 			unobserved = append(unobserved, p.Topic.Name)
 		}
 	}

@@ -51,6 +51,9 @@ func NewSettingsPlan(
 
 func planToStore(client *kafka.Client, change safety.Plan, topics []string) *Plan {
 	plan := &Plan{Needs: NeedsToConfigure(topics), Safety: &change}
+	if change.Config.IsOnlyFile() {
+		plan.Needs = nil
+	}
 	plan.Add("store the settings", func(ctx context.Context) error {
 		return safety.Apply(ctx, client, change, plan.Accepted)
 	})

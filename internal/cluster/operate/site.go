@@ -44,8 +44,8 @@ func outsideOf(s *kafka.Snapshot, racks []string) kafka.ObserverList {
 func PlanSiteLists(s *kafka.Snapshot, racks, topics []string, all bool) (kafka.ConfigUpdates, error) {
 	outside := outsideOf(s, racks)
 	onSite := func(broker int32) bool { return slices.Contains(racks, s.Broker(broker).Rack) }
-	agrees := func(list kafka.Value[kafka.ObserverList], brokers []int32) bool {
-		return list.Known && lo.EveryBy(brokers, func(b int32) bool { return list.Value.Contains(s.Broker(b)) != onSite(b) })
+	agrees := func(list kafka.ListSetting, brokers []int32) bool {
+		return list.Stored && lo.EveryBy(brokers, func(b int32) bool { return list.Value.Contains(s.Broker(b)) != onSite(b) })
 	}
 
 	updates := kafka.ConfigUpdates{}

@@ -98,8 +98,8 @@ func listsForRacks(s *kafka.Snapshot, racks, topics []string, all bool) (Change,
 	}
 
 	// Compare brokers rather than lists, because a list can specify the same brokers by ID or by rack.
-	isOutside := func(list kafka.Value[kafka.ObserverList]) bool {
-		return list.Known && slices.Equal(s.BrokersWhere(list.Value.Contains), s.BrokersWhere(outside.Contains))
+	isOutside := func(list kafka.ListSetting) bool {
+		return list.Stored && slices.Equal(s.BrokersWhere(list.Value.Contains), s.BrokersWhere(outside.Contains))
 	}
 	spansSites := func(p kafka.Partition) bool {
 		n := lo.CountBy(p.Replicas, func(broker int32) bool { return outside.Contains(s.Broker(broker)) })
@@ -137,17 +137,13 @@ func newSwitchover(s *kafka.Snapshot, intended kafka.Observers) Switchover {
 
 	sw.Promote.Config = kafka.ConfigUpdates{}
 	for _, scope := range lo.Union([]string{kafka.ClusterDefault}, s.Observers.Overrides(), intended.Overrides()) {
-		if !s.Observers.Own(scope).List.Known && !intended.Own(scope).List.Known {
+		if !s.Observers.Own(scope).List.Stored && !intended.Own(scope).List.Stored {
 			continue
 		}
 		from, to := s.Observers.Of(scope).List, intended.Of(scope).List
 		maps.Copy(sw.Promote.Config, s.Observers.ListUpdates(scope, intersect(s, from.Value, to.Value)))
-		if from.Known != to.Known || !from.Value.Equal(to.Value) {
+		if from.Stored != to.Stored || !from.Value.Equal(to.Value) {
 			sw.Change.Edits = append(sw.Change.Edits, Edit{Topic: scope, Before: from.Value, After: to.Value})
-		}
-		if !to.Known {
-			sw.Change.note("Clients cannot read the observer.ids file, so the figures below omit the leaders that it moves. " +
-				"Check the roles with status afterwards.")
 		}
 	}
 	sw.Demote.Config = listChanges(s.Observers.With(sw.Promote.Config), intended)
@@ -252,8 +248,7 @@ func (sw *Switchover) blocker(p health.Partition) error {
 // Demote step elects the chosen leaders.
 func (sw *Switchover) planLeaders(s *kafka.Snapshot) {
 	leaders := BalancedLeaders(s, func(p health.Partition) []int32 {
-		// If the observer.ids file applies again, the roles are unknown. Observers then hand over leadership by themselves.
-		if !sw.selects(p.Topic.Name) || !sw.after.Observers.ListOf(p.Topic.Name).Known || sw.isShort(p) {
+		if !sw.selects(p.Topic.Name) || sw.isShort(p) {
 			return nil
 		}
 		return sw.fullReplicas(p)

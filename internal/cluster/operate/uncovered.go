@@ -2,7 +2,6 @@ package operate
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/samber/lo"
 
@@ -25,7 +24,7 @@ func Uncovered(s *kafka.Snapshot, topics Selector) []string {
 		settings := s.Observers.Of(t.Name)
 		switch {
 		case !topics.HasTopic(t.Name) || settings.Promotion == kafka.Manual:
-		case slices.ContainsFunc(health.PartitionsOf(s, t), lacksObserver):
+		case !lo.EveryBy(health.PartitionsOf(s, t), health.Partition.HasObserver):
 			unobserved = append(unobserved, t.Name)
 		case settings.Promotion == kafka.UnderMinISR && t.MinISR.Known && t.MinISR.Value <= 1:
 			minISROne = append(minISROne, t.Name)
@@ -42,13 +41,4 @@ func Uncovered(s *kafka.Snapshot, topics Selector) []string {
 	add(unobserved, "have partitions without an observer")
 	add(minISROne, "have min.insync.replicas=1, so that a single broker acknowledges writes")
 	return lines
-}
-
-// lacksObserver reports whether the partition has no observer, as far as a client can tell. Where the cluster stores no
-// list, an observer.ids file may list any replica that is outside the ISR.
-func lacksObserver(p health.Partition) bool {
-	if p.Settings().List.Known {
-		return !p.HasObserver()
-	}
-	return lo.EveryBy(p.Replicas, p.InISR)
 }

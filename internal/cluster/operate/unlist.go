@@ -15,7 +15,7 @@ import (
 // The controller does not pick an observer in an unclean election, so the plan removes the winning observers from the
 // observer list. The caller restores the list afterwards. With KRaft, the plan overrides the list per topic, or changes
 // the cluster default if that needs fewer keys. With ZooKeeper, it always changes the default. If no list is stored, it
-// stores an empty list, because the brokers' observer.ids file may include the winner.
+// stores one, because a controller's observer.ids file may include the winner.
 //
 // If the winner is listed through its rack, the rack is normally replaced by the IDs of its other brokers. While any
 // broker's rack is unknown, those IDs cannot be determined, and the plan removes the whole rack instead.
@@ -27,7 +27,7 @@ func UnlistWinners(s *kafka.Snapshot, p safety.Plan) (safety.Plan, error) {
 	wholeRack := slices.ContainsFunc(s.Brokers, kafka.Broker.RackUnknown)
 	requests := map[string]Request{}
 	for _, e := range p.Unclean {
-		fromFile := !s.Observers.Of(e.Topic).List.Known
+		fromFile := !s.Observers.Of(e.Topic).List.Stored
 		if !s.Listed(e.Topic, e.Leader) && !fromFile {
 			continue
 		}
@@ -38,6 +38,7 @@ func UnlistWinners(s *kafka.Snapshot, p safety.Plan) (safety.Plan, error) {
 		}
 
 		r := requests[scope]
+		r.IgnoreFile = true
 		r.Brokers = append(r.Brokers, e.Leader)
 		rack := s.Broker(e.Leader).Rack
 		if wholeRack && slices.Contains(s.Observers.Of(scope).List.Value.Racks, rack) {
@@ -66,7 +67,7 @@ func UnlistWinners(s *kafka.Snapshot, p safety.Plan) (safety.Plan, error) {
 // A topic still gets its own list in two cases. Either it needs no election but has a replica on a removed broker, or
 // the new default would put more of its replicas at risk than p.Config does.
 func unlistByDefault(s *kafka.Snapshot, p safety.Plan, requests map[string]Request) kafka.ConfigUpdates {
-	if s.Observers.ZooKeeper || !s.Observers.Of(kafka.ClusterDefault).List.Known {
+	if s.Observers.ZooKeeper || !s.Observers.Of(kafka.ClusterDefault).List.Stored {
 		return nil
 	}
 

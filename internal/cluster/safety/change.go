@@ -14,7 +14,7 @@ import (
 type change struct {
 	health.Partition
 	// These fields hold the topic's observer list before and after the plan.
-	before, after kafka.Value[kafka.ObserverList]
+	before, after kafka.ListSetting
 	// reassigned is set if the plan has an assignment or a cancellation.
 	reassigned bool
 	// remaining is the resulting assignment.
@@ -92,12 +92,10 @@ func (c change) fullAfter(broker int32) bool {
 func (c change) removesGuard(broker int32) bool {
 	host := c.Snapshot.Broker(broker)
 	switch {
-	case !c.fullAfter(broker):
+	case !c.fullAfter(broker) || host.Minimal: // that profile has no guard
 		return false
 	case c.TreatsAsObserver(broker):
 		return true
-	case !c.before.Known: // the first list supersedes an observer.ids file, which clients cannot read
-		return c.after.Known && host.Alive
 	}
 
 	// A broker whose rack is unknown may be in any rack that the plan removes from the observer list.

@@ -17,7 +17,9 @@ import (
 // Plan is a change to a cluster. Its parts are applied in the order of the fields. In each list, partitions are grouped
 // by topic.
 type Plan struct {
-	Config      kafka.ConfigUpdates
+	Config kafka.ConfigUpdates
+	// Store receives Config. Nil means the cluster's configuration.
+	Store       Store
 	Assignments []kafka.Assignment
 	Unclean     []Election
 	// Deferred lists unclean elections that this plan prepares, and that the caller submits later. They are included in
@@ -25,6 +27,12 @@ type Plan struct {
 	Deferred []Election
 	// Preferred lists the partitions that get a preferred leader election.
 	Preferred []kafka.PartitionID
+}
+
+// Store is a place that keeps the observer settings: the cluster's configuration, which [kafka.Client] changes, or the
+// observer.ids files on the nodes.
+type Store interface {
+	UpdateObservers(context.Context, kafka.ConfigUpdates) error
 }
 
 // Election is an unclean leader election. Kafka's ElectLeaders request cannot specify the leader, so the rest of the
@@ -50,7 +58,10 @@ func ApplyIf(ctx context.Context, client *kafka.Client, p Plan, accepted []Loss,
 	if err := recheck(ctx, client, p, accepted, precondition); err != nil {
 		return err
 	}
-	if err := client.UpdateObservers(ctx, p.Config); err != nil {
+	if p.Store == nil {
+		p.Store = client
+	}
+	if err := p.Store.UpdateObservers(ctx, p.Config); err != nil {
 		return err
 	}
 	if err := client.Reassign(ctx, p.Assignments); err != nil {
@@ -104,7 +115,7 @@ func recheck(ctx context.Context, client *kafka.Client, p Plan, accepted []Loss,
 // returns nil and true.
 func (p Plan) scope() (topics []string, harmless bool) {
 	for key := range p.Config {
-		if strings.HasSuffix(key, string(kafka.SettingIDs)) || strings.HasSuffix(key, string(kafka.SettingRacks)) {
+		if setting := kafka.SettingOf(key); key == kafka.FileKey || setting == kafka.SettingIDs || setting == kafka.SettingRacks {
 			return nil, false
 		}
 	}

@@ -120,7 +120,7 @@ func checkMaxLagOneCopy(f *facts) *Finding {
 
 func checkNoLease(f *facts) *Finding {
 	topics := f.topicsWhere(func(p health.Partition) bool {
-		return !f.snapshot.Observers.ZooKeeper && p.Settings().Lease.Value == 0 && p.RackHoldsISR()
+		return !f.snapshot.Observers.ZooKeeper && !f.minimal && p.Settings().Lease.Value == 0 && p.RackHoldsISR()
 	})
 	return aboutTopics(topics, "All in-sync replicas of %s are in one rack, which would keep acknowledging writes if it "+
 		"were cut off. A lease stops that, unless the rack also has the controller quorum: 'observerctl policy --lease 9s'.")
@@ -128,6 +128,9 @@ func checkNoLease(f *facts) *Finding {
 
 func checkUncleanElection(f *facts) *Finding {
 	topics := f.topicsWhere(func(p health.Partition) bool { return p.Topic.UncleanElection && usesObservers(f, p.Topic) })
+	if f.minimal { // it has no truncation guard
+		return nil
+	}
 	return aboutTopics(topics,
 		"Unclean leader election disables the truncation guard of %s: observers follow a leader that lost records.")
 }

@@ -41,11 +41,11 @@ func checkBrokerWithoutRack(f *facts) *Finding {
 }
 
 func checkPatchMissing(f *facts) *Finding {
-	with, without := f.snapshot.FullPatchBrokers()
+	with, without := f.snapshot.PatchedBrokers()
 	if len(with) == 0 || len(without) == 0 {
 		return nil
 	}
-	return &Finding{Nodes: without, Summary: "the full patch is missing on " + textutil.Brokers(without)}
+	return &Finding{Nodes: without, Summary: "the patch is missing on " + textutil.Brokers(without)}
 }
 
 func checkObserversHidden(f *facts) *Finding {
@@ -282,6 +282,28 @@ func checkBrokerOutdated(f *facts) *Finding {
 	}
 	finding := &Finding{Nodes: ids, Summary: subject("broker", ids, "has", "have") + " an old observer configuration"}
 	return finding.explain("%s not applied the latest observer configuration.", subject("Broker", ids, "has", "have"))
+}
+
+// checkFilesDiffer advises a demotion, because that cannot stop writes, whatever change has left the difference.
+func checkFilesDiffer(f *facts) *Finding {
+	o := &f.snapshot.Observers
+	if !o.FilesDiffer() {
+		return nil
+	}
+
+	finding := &Finding{Summary: "the observer.ids files differ"}
+	all := o.ListOf(kafka.ClusterDefault).Value.IDs
+	var disputed []int32
+	for _, brokers := range o.BrokersByFile() {
+		list := o.Files[brokers[0]]
+		finding.Nodes = sortedUnion(finding.Nodes, brokers)
+		finding.explain("The observer.ids file of %s lists: %s.", textutil.Brokers(brokers), list)
+		disputed = sortedUnion(disputed, lo.Without(all, list.IDs...))
+	}
+	if absent := lo.Without(disputed, lo.Keys(f.byID)...); len(absent) > 0 {
+		return finding.advise(advice.Promote, onBrokers(absent...), advice.Forecast{Effect: advice.Unlists})
+	}
+	return finding.advise(advice.Demote, onBrokers(disputed...), advice.Forecast{Effect: advice.AlignsFiles})
 }
 
 func checkBrokerStateUnknown(f *facts) *Finding {

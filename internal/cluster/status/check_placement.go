@@ -77,22 +77,6 @@ func checkRackNotListed(f *facts) *Finding {
 	return ifExplained(finding)
 }
 
-func checkObserversFromFile(f *facts) *Finding {
-	if len(f.fromFile) == 0 {
-		return nil
-	}
-
-	request := operate.Request{Brokers: f.fromFile}
-	_, err := operate.PlanDemotion(f.snapshot, request)
-	// With automatic promotion, members of an ISR may also be in the observer.ids file. The demote command then
-	// refuses to override the file, so the advice must include --ignore-file.
-	request.IgnoreFile = err != nil
-	finding := (&Finding{Nodes: f.fromFile}).explain("The cluster stores no observer list, but %s outside the ISR as if "+
-		"listed in observer.ids.", subject("broker", f.fromFile, "stays", "stay"))
-	return finding.advise(advice.Demote, request.Targets(),
-		advice.Forecast{Condition: advice.IfFileHasList, Effect: advice.StoresList})
-}
-
 func checkUnprotected(f *facts) *Finding {
 	n := f.Protection.Unprotected
 	if n == 0 {
@@ -140,10 +124,13 @@ func chooseObservers(f *facts, topics []string) (advice.Kind, advice.Targets, ad
 
 	// A new default list does not help the topics with their own lists. If they need it, they get it in the next round.
 	selected := f.topicsToProtect()
-	hasOwnList := func(p health.Partition) bool { return f.snapshot.Observers.Own(p.Topic.Name).List.Known }
+	hasOwnList := func(p health.Partition) bool { return f.snapshot.Observers.Own(p.Topic.Name).List.Stored }
 	selected.IgnoredTopics = append(selected.IgnoredTopics, f.topicsWhere(hasOwnList)...)
 
 	candidates := operate.ObserverCandidates(f.snapshot)
+	if f.minimal && len(candidates) > 0 {
+		return advice.Demote, onBrokers(candidates[len(candidates)-1]), advice.Forecast{Condition: advice.IfMeantToObserve}
+	}
 	protects := advice.Forecast{GainObserver: f.Protection.Unprotected}
 	// Prefer brokers that are already observers of other topics. They may have no replica of these topics yet, so advise
 	// the protect command, which adds replicas. The demote command would only change their role.
@@ -205,7 +192,7 @@ func undoPromotion(f *facts, topics []string) []advice.Step {
 				continue
 			}
 			targets := onBrokers(broker)
-			if f.snapshot.Observers.Own(topic).List.Known {
+			if f.snapshot.Observers.Own(topic).List.Stored {
 				targets.Topics = []string{topic}
 			}
 			forecast := advice.Forecast{Condition: advice.IfMeantToObserve}
@@ -221,8 +208,8 @@ func checkNoSpareReplica(f *facts) *Finding {
 	finding := aboutPartitions(f.partitionsWhere(health.Partition.HasNoSpareReplica),
 		"A restart makes writes to %s fail, because there is no spare full replica.")
 	switch {
-	case finding == nil:
-		return nil
+	case finding == nil || f.minimal:
+		return finding
 	case slices.ContainsFunc(f.topicsWhere(health.Partition.HasNoSpareReplica), f.canAddSpareTo):
 		return finding.advise(advice.Protect, f.topicsToProtect(), advice.Forecast{Effect: advice.AddsSpareReplicas})
 	}

@@ -93,6 +93,10 @@ func replicasBehind(f *facts, match func(fault) bool) *Finding {
 	if slices.ContainsFunc(faults, func(r fault) bool { return r.Cause == health.CauseIncomplete }) {
 		finding.advise(advice.Salvage, advice.Targets{}, advice.Forecast{Effect: advice.RebuildsIncomplete})
 	}
+	isKeptOut := func(r fault) bool { return r.Condition == health.CaughtUp }
+	if o := &f.snapshot.Observers; o.UsesFile() && !o.ZooKeeper && slices.ContainsFunc(faults, isKeptOut) {
+		finding.advise(advice.CheckControllerFiles, advice.Targets{}, advice.Forecast{Effect: advice.AdmitsPromoted})
+	}
 	stalled := lo.Without(f.stalledBrokers(faults), brokersOf(f.faultsWhere(hasFailedDirectory))...)
 	finding.Advice = append(finding.Advice, f.restartSteps(stalled, advice.IfStillStalled)...)
 	return finding.advise(advice.Lag, advice.Targets{}, advice.Forecast{Effect: advice.ShowsProgress})

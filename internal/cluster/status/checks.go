@@ -65,6 +65,7 @@ var checks = [][]check{
 		{controllerUnresponsive, Degraded, checkControllerUnresponsive, allRestarts},
 		{quorumLost, Failing, checkQuorumLost, allRestarts},
 		{"broker-outdated", Degraded, checkBrokerOutdated, noRestart},
+		{"files-differ", Degraded, checkFilesDiffer, allRestarts},
 		{"broker-state-unknown", Unknown, checkBrokerStateUnknown, otherRestarts},
 		{clockBehind, Note, checkClockBehind, brokerRestarts},
 		{clockAhead, Note, checkClockAhead, noRestart},
@@ -107,7 +108,6 @@ var checks = [][]check{
 		{drainOpen, Note, checkDrainOpen, noRestart},
 		{"standby-site-leads", Note, checkStandbySiteLeads, noRestart},
 		{"rack-not-listed", Note, checkRackNotListed, noRestart},
-		{"observers-from-file", Unknown, checkObserversFromFile, noRestart},
 		{"unprotected", Degraded, checkUnprotected, noRestart},
 		{"replicas-missing", Degraded, checkReplicasMissing, noRestart},
 		{"layout-drift", Note, checkLayoutDrift, noRestart},
@@ -115,6 +115,7 @@ var checks = [][]check{
 		{"one-full-replica", Degraded, checkOneFullReplica, noRestart},
 	},
 	configStage: {
+		{"minimal-profile", Note, checkMinimalProfile, noRestart},
 		{"listed-broker-absent", Note, checkListedBrokerAbsent, noRestart},
 		{"listed-rack-empty", Degraded, checkListedRackEmpty, noRestart},
 		{"role-unknown", Unknown, checkRoleUnknown, noRestart},
@@ -153,7 +154,7 @@ const (
 	switchoverOpen         ID = "switchover-open"
 )
 
-// runChecks runs all checks. If a broker lacks the full patch, the observers are unknown, and the stages that depend on
+// runChecks runs all checks. If a broker lacks the patch, the observers are unknown, and the stages that depend on
 // them are skipped.
 func runChecks(f *facts) Findings {
 	findings := Findings{}
@@ -167,6 +168,9 @@ func runChecks(f *facts) Findings {
 				finding.Severity = c.severity
 				finding.stage = stage(i)
 				finding.blocks = c.blocks
+				if f.minimal {
+					finding.Advice = withMinimalProfile(f, finding.Advice)
+				}
 				findings = append(findings, *finding)
 			}
 		}

@@ -207,12 +207,26 @@ func TestChecks(t *testing.T) {
 			findings: ids{"override-without-topic"},
 			advice:   kinds{advice.ResetTopics},
 		},
+		{name: "observers from a file", cluster: caughtUp + "\n text-file \n files 1:4 2:4 3:4 4:4", verdict: status.OK},
 		{
-			name:     "observers from a file",
-			cluster:  caughtUp + "\n text-file",
-			verdict:  status.Unknown,
-			findings: ids{"observers-from-file"},
+			name:     "the files differ",
+			cluster:  caughtUp + "\n text-file \n files 1:4 2: 3:4 4:4",
+			verdict:  status.Degraded,
+			findings: ids{"files-differ"},
 			advice:   kinds{advice.Demote},
+		},
+		{
+			name:     "only a controller's file can still list the observer",
+			cluster:  caughtUp + "\n text-file \n files 1: 2: 3: 4:",
+			verdict:  status.Degraded,
+			findings: ids{"under-replicated", "follower-behind", "unprotected"},
+			advice:   kinds{advice.CheckControllerFiles, advice.Lag},
+		},
+		{
+			name:     "the minimal profile",
+			cluster:  caughtUp + "\n text-file \n files 1:4 2:4 3:4 4:4 \n minimal",
+			verdict:  status.OK,
+			findings: ids{"minimal-profile"},
 		},
 	}
 	for _, test := range tests {

@@ -30,16 +30,15 @@ type facts struct {
 	snapshot *kafka.Snapshot
 	options  Options
 	byID     map[int32]*Broker
-	// patchErr is set if a broker lacks the full patch, so that the observers are unknown.
+	// patchErr is set if a broker lacks the patch, so that the observers are unknown.
 	patchErr error
+	// minimal is set if a broker has the minimal profile of the patch; see minimal.go.
+	minimal bool
 	// faults is sorted by broker.
 	faults []fault
 	// unfetched lists the leaders from which no follower fetches, and unfetchedPartitions the partitions that show it.
 	unfetched           []int32
 	unfetchedPartitions []string
-	// fromFile lists the brokers that are probably in the observer.ids file. They behave as observers of topics for which
-	// the cluster stores no observer list.
-	fromFile []int32
 	// lastInSync lists the offline brokers that could win a clean election of a leaderless partition.
 	lastInSync []int32
 	divergence divergence
@@ -77,7 +76,8 @@ type divergence struct {
 }
 
 func newFacts(s *kafka.Snapshot, o Options) *facts {
-	f := &facts{snapshot: s, options: o, byID: map[int32]*Broker{}, patchErr: operate.CheckFullPatch(s)}
+	f := &facts{snapshot: s, options: o, byID: map[int32]*Broker{}, patchErr: operate.CheckPatch(s)}
+	f.minimal = len(s.MinimalBrokers()) > 0
 	f.Summary = Summary{
 		Cluster:   s.ClusterID,
 		Quorum:    NewQuorum(s, o.ControllerRacks),
@@ -169,18 +169,10 @@ func (f *facts) countAvailability(p health.Partition) {
 }
 
 func (f *facts) countProtection(p health.Partition) {
-	unknown := f.snapshot.Observers.Unknown
-	for _, id := range p.Replicas {
-		if !f.snapshot.Observers.Unknown && p.PresumedObserver(id) {
-			unknown = true
-			f.fromFile = insert(f.fromFile, id)
-		}
-	}
-
 	protection := p.Protection()
 	total := &f.Protection
 	switch {
-	case unknown:
+	case f.snapshot.Observers.Unknown:
 		total.Unknown++
 	case protection == health.Protected:
 		total.Protected++
@@ -296,7 +288,7 @@ func (f *facts) analyzeDivergence() {
 		return !isStopped && r.partition.Log(r.broker).MayBeUncommitted
 	})
 	d.soleCopies = triage.SoleCopies(d.replicas, open)
-	if len(d.soleCopies) > 0 && f.Leaderless == 0 && !f.snapshot.NoController {
+	if len(d.soleCopies) > 0 && f.Leaderless == 0 && !f.snapshot.NoController && !f.minimal {
 		d.rescue = triage.KeepSoleCopies(f.snapshot, d.replicas, advice.Targets{Path: advice.BothSidesDir})
 	}
 }

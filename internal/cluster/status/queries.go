@@ -184,7 +184,6 @@ func (f *facts) outage() triage.Outage {
 		Startable:  f.startable(),
 		Promotable: lo.FilterMap(f.Brokers, isPromotable),
 		Stalled:    brokersOf(f.faultsWhere(isStalled)),
-		UsesFile:   len(f.fromFile) > 0,
 	}
 }
 
@@ -241,7 +240,7 @@ func hasThrottledCopy(p health.Partition) bool {
 
 // missingFromISR reports whether a full replica is outside the ISR. It ignores replicas that a reassignment is adding.
 func missingFromISR(p health.Partition, id int32) bool {
-	return !p.InISR(id) && !p.IsAdding(id) && !p.IsObserver(id) && !p.PresumedObserver(id)
+	return !p.InISR(id) && !p.IsAdding(id) && !p.IsObserver(id)
 }
 
 // insert adds v to a sorted set.

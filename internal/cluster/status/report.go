@@ -37,7 +37,7 @@ func NewReport(s *kafka.Snapshot, o Options) *Report {
 	r.Findings = withoutDistractions(f, r.Findings)
 
 	var advised []advice.Step
-	// Give advice only if all brokers have the full patch. Without it, the observers are unknown, and a healthy
+	// Give advice only if all brokers have the patch. Without it, the observers are unknown, and a healthy
 	// observer would be mistaken for a replica that has fallen out of the ISR.
 	if f.patchErr == nil {
 		r.Advice = chooseAdvice(f, r.Findings)

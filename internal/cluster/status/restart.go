@@ -177,6 +177,11 @@ func checkRestartBelowMinISR(f *facts, ids []int32) *Finding {
 	const keepInISR = "Keep the observers in the ISR with %s, and set the policy back afterwards."
 	for _, topic := range noSpareTopics {
 		switch {
+		case f.minimal:
+			observers, _ := f.replicasWhere(func(p health.Partition, id int32) bool {
+				return p.HasNoSpareReplica() && p.IsObserver(id)
+			})
+			addRemedy(finding, "Run %s first, and demote afterwards.", advice.Step{Kind: advice.Promote, Targets: onBrokers(observers...)})
 		case len(ids) == 1 && f.canAddSpareTo(topic):
 			addRemedy(finding, "%s adds one.", advice.Step{Kind: advice.Protect, Targets: f.topicsToProtect()})
 		case f.snapshot.Observers.Sets(topic, kafka.SettingPromotion):

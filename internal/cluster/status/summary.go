@@ -119,8 +119,7 @@ type Protection struct {
 	Impaired    int `json:"impaired"`
 	Unprotected int `json:"unprotected"`
 	Exempt      int `json:"exempt"`
-	// Unknown counts the partitions whose observer list is unreadable, or appears to come from the brokers'
-	// observer.ids file.
+	// Unknown counts the partitions whose observer list is unreadable.
 	Unknown int `json:"unknown"`
 	// UnprotectedTopics are the topics with an unprotected partition, sorted.
 	UnprotectedTopics []string `json:"unprotectedTopics"`
@@ -147,8 +146,9 @@ func (p Protection) String() string {
 // ObserverSettings are the effective observer settings of a topic or, if Topic is empty, the cluster defaults.
 type ObserverSettings struct {
 	Topic string `json:"topic,omitempty"`
-	// Set reports whether a list is configured. If not, brokers fall back to their observer.ids file.
+	// Set reports whether the cluster's configuration has a list, and FromFile whether the observer.ids files apply.
 	Set       bool             `json:"set"`
+	FromFile  bool             `json:"fromFile,omitempty"`
 	Brokers   []int32          `json:"brokers"`
 	Racks     []string         `json:"racks"`
 	Promotion kafka.Policy     `json:"promotion"`
@@ -162,7 +162,8 @@ func settingsOf(s *kafka.Snapshot, topic string) ObserverSettings {
 	o := s.Observers.Of(topic)
 	return ObserverSettings{
 		Topic:     topic,
-		Set:       o.List.Known,
+		Set:       o.List.Stored,
+		FromFile:  !o.List.Stored && s.Observers.UsesFile(),
 		Promotion: o.Promotion,
 		Count:     o.Count,
 		MaxLagMs:  o.MaxLag.Value.Milliseconds(),

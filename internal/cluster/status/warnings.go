@@ -29,7 +29,7 @@ func warnings(f *facts, advised []advice.Step) []string {
 		warn("Do not start %s with %s: %s would lose all records.", textutil.Brokers(f.lastInSync),
 			plural(len(f.lastInSync), "an empty disk", "empty disks"), f.leaderless())
 	}
-	isDivergedObserver := func(r fault) bool { return isDiverged(r) && (r.observer || !r.partition.Settings().List.Known) }
+	isDivergedObserver := func(r fault) bool { return isDiverged(r) && r.observer }
 	if ids := brokersOf(f.faultsWhere(isDivergedObserver)); len(ids) > 0 {
 		warn("Do not promote observer %s: it would truncate the records that the leaders lack.", anyOf(ids))
 	}

@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,12 +26,20 @@ var errObsolete = errors.New("the cluster has changed since the scan")
 // log entry. It reports whether the [Journal] could be reconciled with the cluster.
 func (w *Watcher) act(ctx context.Context, s *kafka.Snapshot) (reconciled bool) {
 	const subject = "action"
-	if err := operate.CheckFullPatch(s); err != nil {
+	if err := operate.CheckPatch(s); err != nil {
 		w.logChange(subject, slog.LevelWarn, "blocked", "reason", err.Error())
 		return false
 	}
 
 	w.joins = w.joins.update(s, time.Now())
+	if own := w.journal.state.unfinishedIn(s); own != nil && w.acts() {
+		if err := w.redistribute(ctx, s, *own); err != nil && ctx.Err() == nil {
+			w.logChange(subject, slog.LevelError, "blocked", "reason", err.Error())
+		}
+		return false
+	}
+	w.filesDifferSince = time.Time{}
+
 	var a *action
 	err := w.reconcile(s)
 	reconciled = err == nil
@@ -43,7 +52,7 @@ func (w *Watcher) act(ctx context.Context, s *kafka.Snapshot) (reconciled bool) 
 		w.logChange(subject, slog.LevelWarn, "blocked", "reason", err.Error())
 	case a == nil:
 		delete(w.logged, subject)
-	case !w.options.Promote || !w.journal.writable():
+	case !w.acts():
 		w.logChange(subject, slog.LevelWarn, "would-"+string(a.Verb), a.attrs()...)
 	default:
 		err := w.execute(ctx, s, *a)
@@ -56,6 +65,39 @@ func (w *Watcher) act(ctx context.Context, s *kafka.Snapshot) (reconciled bool) 
 		}
 	}
 	return reconciled
+}
+
+func (w *Watcher) acts() bool { return w.options.Promote && w.journal.writable() }
+
+// store returns where the updates go, or an error if this watcher cannot write there.
+func (w *Watcher) store(s *kafka.Snapshot, updates kafka.ConfigUpdates) (safety.Store, error) {
+	if _, changesFile := updates.File(); changesFile && w.options.Distribute == nil {
+		return nil, errors.New("the list comes from the observer.ids files; start watch with --distribute")
+	}
+	return operate.Files{Cluster: w.client, Snapshot: s, Distribute: w.options.Distribute}, nil
+}
+
+// redistribute writes the list of an earlier action again. It waits for recheckDelay first, because an operator may be
+// in the middle of a change.
+func (w *Watcher) redistribute(ctx context.Context, s *kafka.Snapshot, a action) error {
+	w.filesDifferSince = cmp.Or(w.filesDifferSince, time.Now())
+	if time.Since(w.filesDifferSince) < recheckDelay {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, w.options.Timeout)
+	defer cancel()
+	list, _ := a.Updates.File()
+	a.Updates, a.Reason = kafka.FileUpdates(list), "the observer.ids files differ"
+	store, err := w.store(s, a.Updates)
+	if err != nil {
+		return err
+	}
+	err = safety.ApplyIf(ctx, w.client, safety.Plan{Config: a.Updates, Store: store}, nil, func(*kafka.Snapshot) error {
+		return w.commit(w.journal.state, event{name: eventRedistribute, action: a})
+	})
+	w.filesDifferSince = time.Time{}
+	return err
 }
 
 func (w *Watcher) policy(s *kafka.Snapshot) policy {
@@ -105,6 +147,9 @@ func (w *Watcher) execute(ctx context.Context, s *kafka.Snapshot, a action) erro
 	defer cancel()
 
 	plan := &operate.Plan{Needs: kafka.OnCluster(kafka.OpAlterConfigs)}
+	if a.Updates.IsOnlyFile() {
+		plan.Needs = nil
+	}
 	plan.Add(string(a.Verb), func(ctx context.Context) error { return w.submit(ctx, s, a) })
 	return runUnattended(ctx, w.client, s, plan)
 }
@@ -112,7 +157,11 @@ func (w *Watcher) execute(ctx context.Context, s *kafka.Snapshot, a action) erro
 // submit checks against a second snapshot that the action is still needed and loses no records. It then writes the
 // action to the journal, and sends it to the cluster.
 func (w *Watcher) submit(ctx context.Context, s *kafka.Snapshot, a action) error {
-	err := safety.ApplyIf(ctx, w.client, safety.Plan{Config: a.Updates}, nil, func(second *kafka.Snapshot) error {
+	store, err := w.store(s, a.Updates)
+	if err != nil {
+		return err
+	}
+	err = safety.ApplyIf(ctx, w.client, safety.Plan{Config: a.Updates, Store: store}, nil, func(second *kafka.Snapshot) error {
 		again, _ := decide(w.policy(second))
 		if again == nil || !reflect.DeepEqual(again.Updates, a.Updates) {
 			return errObsolete
@@ -133,12 +182,10 @@ func (w *Watcher) submit(ctx context.Context, s *kafka.Snapshot, a action) error
 	if err != nil {
 		return err // if the request was sent, its outcome is unknown until a later scan reconciles it
 	}
-	if err := w.commit(next.complete(time.Now())); err != nil {
+	if _, err := safety.AwaitConfig(ctx, w.client, a.Updates); err != nil {
 		return err
 	}
-
-	_, err = safety.AwaitConfig(ctx, w.client, a.Updates)
-	return err
+	return w.commit(next.complete(time.Now()))
 }
 
 // checkSettings returns errObsolete if the observer settings have changed since s. Kafka has no compare-and-set, and

@@ -51,8 +51,7 @@ func (j joins) expected(p health.Partition) int {
 // joining returns the full replicas that are caught up, but outside the ISR.
 func joining(p health.Partition) (ids []replicaID) {
 	for _, b := range p.Replicas {
-		observer := p.TreatsAsObserver(b) || p.PresumedObserver(b)
-		if !observer && p.Replica(b).Condition == health.CaughtUp {
+		if !p.TreatsAsObserver(b) && p.Replica(b).Condition == health.CaughtUp {
 			ids = append(ids, replicaID{partition: p.PartitionID(), broker: b})
 		}
 	}

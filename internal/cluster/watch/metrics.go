@@ -129,7 +129,7 @@ func (m *Metrics) recordScan(start time.Time, s *kafka.Snapshot, r *status.Repor
 	all.addReport(s, r)
 	all.addQuorum(s, r.Quorum)
 	all.addBrokers(s)
-	if operate.CheckFullPatch(s) == nil {
+	if operate.CheckPatch(s) == nil {
 		all.addRoles(s, r)
 	}
 	all.addRecovery(s)
@@ -286,7 +286,7 @@ func (all *series) addRoles(s *kafka.Snapshot, r *status.Report) {
 func (all *series) addRecovery(s *kafka.Snapshot) {
 	// The recovery state is stored in the dynamic configuration, and only brokers with the full patch return its values.
 	// Add no series if the state cannot be read.
-	if with, _ := s.FullPatchBrokers(); len(with) == 0 || s.Observers.Unknown {
+	if len(s.FullPatchBrokers()) == 0 || s.Observers.Unknown {
 		return
 	}
 

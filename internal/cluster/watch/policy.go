@@ -55,7 +55,7 @@ func configUnsettled(s *kafka.Snapshot) error {
 	if ids := s.BrokersWhere(func(b kafka.Broker) bool { return b.OutdatedSettings }); len(ids) > 0 {
 		return fmt.Errorf("the observer configuration differs on %s", textutil.Brokers(ids))
 	}
-	return operate.CheckFullPatch(s)
+	return operate.CheckPatch(s)
 }
 
 // policy contains the inputs of [decide].
@@ -111,7 +111,7 @@ func (pol policy) nextPromotion() (*action, error) {
 			continue
 		}
 		if blocked == nil {
-			blocked = advice.Errorf("%s is below min.insync.replicas, and the cluster's configuration lists no observer "+
+			blocked = advice.Errorf("%s is below min.insync.replicas, and has no observer "+
 				"outside its ISR; %s shows the next steps", p.Name(), advice.Step{Kind: advice.Status})
 		}
 
@@ -149,7 +149,7 @@ func (pol policy) planPromotion(broker int32, topics []string) (*action, error) 
 	for i := range s.Topics {
 		t := &s.Topics[i]
 		err := checkTopic(s, t, broker)
-		inherits := !s.Observers.Own(t.Name).List.Known
+		inherits := !s.Observers.Own(t.Name).List.Stored
 		if inherits {
 			defaultObjection = cmp.Or(defaultObjection, err)
 		}
@@ -171,7 +171,8 @@ func (pol policy) planPromotion(broker int32, topics []string) (*action, error) 
 		requests = append(requests, operate.Request{DefaultOnly: true})
 		inheriting = nil
 	}
-	if named := slices.Concat(overriding, inheriting); len(named) > 0 && !s.Observers.ZooKeeper {
+	hasOverrides := !s.Observers.ZooKeeper && len(s.MinimalBrokers()) == 0
+	if named := slices.Concat(overriding, inheriting); len(named) > 0 && hasOverrides {
 		requests = append(requests, operate.Request{Topics: named})
 	}
 
@@ -211,6 +212,11 @@ func newPromotion(s *kafka.Snapshot, broker int32, requests []operate.Request) (
 			return nil, err
 		}
 		for _, e := range c.Edits {
+			if e.Topic == kafka.ClusterDefault && s.Observers.UsesFile() {
+				maps.Copy(a.Previous, kafka.FileUpdates(e.Before))
+				maps.Copy(a.Updates, kafka.FileUpdates(e.After))
+				continue
+			}
 			maps.Copy(a.Previous, s.Observers.StoredList(e.Topic))
 			maps.Copy(a.Updates, c.After.StoredList(e.Topic))
 		}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 )
@@ -59,8 +61,9 @@ func (e event) attrs() []any {
 }
 
 const (
-	eventFailed   = "failed"
-	eventReleased = "released"
+	eventFailed       = "failed"
+	eventReleased     = "released"
+	eventRedistribute = "redistribute"
 )
 
 // state is what a watcher remembers across restarts. Its methods return modified copies.
@@ -85,6 +88,25 @@ func (st state) revertsUnknownPromotion() bool {
 		return false
 	}
 	return st.Pending.Reverts < 0 || st.Pending.Reverts >= len(st.Promotions)
+}
+
+// unfinishedIn returns the watcher's latest change of the observer.ids files, if some brokers have its list and the
+// others have an earlier one. The distribution has then failed halfway, or a broker was offline during it.
+func (st state) unfinishedIn(s *kafka.Snapshot) *action {
+	if !s.Observers.FilesDiffer() || st.Cluster != s.ClusterID {
+		return nil
+	}
+
+	var latest *action
+	var known []kafka.ObserverList
+	for _, a := range append(lo.ToSlicePtr(st.Promotions), st.Pending) {
+		if list, found := lo.FromPtr(a).Updates.File(); found {
+			previous, _ := a.Previous.File()
+			latest, known = a, append(known, previous, list)
+		}
+	}
+	isKnown := func(list kafka.ObserverList) bool { return slices.ContainsFunc(known, list.Equal) }
+	return lo.Ternary(lo.EveryBy(lo.Values(s.Observers.Files), isKnown), latest, nil)
 }
 
 func (st state) begin(a action, now time.Time) state {

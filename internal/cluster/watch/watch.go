@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/failover"
 	"observer-patch/internal/cluster/status"
 )
@@ -29,6 +30,8 @@ type Options struct {
 	Promote, Protect bool
 	// Throttle limits the replication to added replicas, in bytes per second per receiving broker; 0 is unlimited.
 	Throttle int64
+	// Distribute writes the observer.ids files. Without it, Promote cannot change a list that comes from those files.
+	Distribute operate.Distributor
 	// Cooldown is the minimum time between two actions on the same broker.
 	Cooldown time.Duration
 	// PartitionMetrics adds series for each partition.
@@ -48,6 +51,8 @@ type Watcher struct {
 	client  *kafka.Client // nil after a failed scan
 	journal *Journal
 	joins   joins
+	// filesDifferSince is when a scan first saw the present difference between the observer.ids files, or zero.
+	filesDifferSince time.Time
 	changeLog
 
 	// While Watcher.protecting is true, only the background goroutine may access the protector.

@@ -424,10 +424,12 @@ func TestMetricsOfRefusalsAndSavedRecords(t *testing.T) {
 	})
 }
 
-func TestWithoutTheFullPatch(t *testing.T) {
-	for name, minimal := range map[string][]int32{"minimal": {1, 2, 3, 4, 5}, "mixed": {3}} {
+func TestWhileTheObserversAreUnknown(t *testing.T) {
+	for name, spec := range map[string]fakekafka.Spec{
+		"stock jars": {Stock: []int32{1, 2, 3, 4, 5}}, "a broker ignores the stored list": {Minimal: []int32{3}},
+	} {
 		t.Run(name, func(t *testing.T) {
-			withSpec(t, fakekafka.Spec{Minimal: minimal, ObserverFile: []int32{4, 5}}, func(f *fixture) {
+			withSpec(t, spec, func(f *fixture) {
 				f.CreateTopic("unprotected", 1, []int32{1, 2, 3})
 				f.options.Protect = true
 				f.options.Rehearse = []string{"d"}
@@ -441,7 +443,7 @@ func TestWithoutTheFullPatch(t *testing.T) {
 				ctx, cancel := context.WithTimeout(f.Context(), time.Minute)
 				defer cancel()
 				f.watcher.Run(ctx)
-				assert.Contains(f, f.log.String(), "help minimal-profile")
+				assert.Contains(f, f.events(f.log.Bytes()), "blocked")
 				assert.Contains(f, f.metrics(), `observer_patch_protection_partitions{state="unknown"} 3`)
 				assert.Contains(f, f.metrics(), "observer_patch_failover_ready 0")
 				assert.NotContains(f, f.metrics(), "observer_patch_observer_lag_records")

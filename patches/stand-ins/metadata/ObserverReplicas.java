@@ -5,6 +5,8 @@ import java.util.Set;
 
 /** The observer brokers at one moment, according to the observer.ids file. All topics have the same list. */
 public final class ObserverReplicas extends ObserverList {
+    static final String PROFILE = "minimal";
+
     private final Set<Integer> brokerIds = ObserverIds.last;
 
     /** Returns the current observer list. The result may be cached while {@link #isCurrent} is true. */

@@ -68,7 +68,7 @@ func rollThroughProfiles(t *testing.T, version string, mode versions.Mode) {
 		} else {
 			f.AwaitISR("orders", 1, 2)
 		}
-		require.Equal(f, jars == "full", len(f.ObserverState(1)) > 0, "only the full profile reports its state")
+		require.Equal(f, jars != framework.StockJars, len(f.ObserverState(1)) > 0, "both profiles report their state")
 	}
 
 	f.RequireAcknowledged("orders", traffic)

@@ -31,6 +31,8 @@ import (
 //	unconfirmed 2,103
 //	auto-promotion
 //	text-file                                         (observer.broker.ids is not set)
+//	files 1:4,5 2:                                    (the observer.ids files of brokers 1 and 2)
+//	minimal                                           (all brokers so far run the minimal profile)
 //	missing reassignments: you need DESCRIBE
 //	orders-0 min=2 leader=1 replicas=1,2,3,4 isr=1 elr=2 last=1 ends=1:100,4:90/3 diverged=4:80 adding=5 throttled=0:5
 //
@@ -43,6 +45,7 @@ import (
 func Snapshot(t testing.TB, text string) *kafka.Snapshot {
 	t.Helper()
 	s := &kafka.Snapshot{ClusterID: "test", States: map[int32]kafka.BrokerState{}}
+	files := map[int32]kafka.ObserverList{}
 	configs := map[string]string{}
 	var listed []string
 	var textFile, zooKeeper, unknown bool
@@ -107,6 +110,15 @@ func Snapshot(t testing.TB, text string) *kafka.Snapshot {
 			zooKeeper = true
 		case "text-file":
 			textFile = true
+		case "files":
+			for _, word := range words[1:] {
+				broker, list, _ := strings.Cut(word, ":")
+				files[ids(t, broker)[0]] = kafka.NewObserverList(ids(t, list), nil)
+			}
+		case "minimal":
+			for i := range s.Brokers {
+				s.Brokers[i].Minimal = s.Brokers[i].Alive
+			}
 		case "missing":
 			s.Missing = append(s.Missing, strings.Join(words[1:], " "))
 			unknown = unknown || words[1] == "observers:"
@@ -117,7 +129,7 @@ func Snapshot(t testing.TB, text string) *kafka.Snapshot {
 	if !textFile {
 		configs["observer.broker.ids"] = strings.Join(listed, ",")
 	}
-	s.Observers = kafka.ParseObservers(configs, zooKeeper)
+	s.Observers = kafka.ParseObservers(configs, zooKeeper).WithFiles(files)
 	s.Observers.Unknown = unknown
 	return s
 }

@@ -377,7 +377,7 @@ func (r *Recovery) askBrokers(ctx context.Context, client *kafka.Client) (broker
 	// Refuse only if no broker runs the full patch. If some brokers do, a rolling upgrade may be under way, and the
 	// operator cannot finish it until the quorum is recovered.
 	client.ReadStates(ctx, s)
-	if with, without := s.FullPatchBrokers(); len(with) == 0 && len(without) > 0 {
+	if len(s.FullPatchBrokers()) == 0 && lo.SomeBy(lo.Values(s.States), kafka.BrokerState.LacksFullPatch) {
 		return nil, operate.CheckFullPatch(s)
 	}
 

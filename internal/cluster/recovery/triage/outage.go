@@ -23,8 +23,6 @@ type Outage struct {
 	// Startable lists the offline brokers that may return. Promotable lists the running observers without a diverged
 	// replica. Stalled lists the brokers with a replica that does not fetch.
 	Startable, Promotable, Stalled []int32
-	// UsesFile reports that some observers seem to be listed only in observer.ids.
-	UsesFile bool
 }
 
 // AutomaticPromotion predicts the effect of the observers that will join an ISR by themselves, if there are any.
@@ -79,20 +77,17 @@ func (o Outage) StartSteps() []advice.Step {
 func (o Outage) PromotionSteps() []advice.Step {
 	manual := o.onlyBelowMinISR(false)
 	promote, unlisting := o.bestPromotion(manual, false)
-	joining, automatic := o.bestPromotion(manual, true)
-	if len(joining) == 0 && len(manual.Topics) > 0 && o.UsesFile {
-		forecast := advice.Forecast{Lossless: true, Effect: advice.FileObserversJoin}
-		return []advice.Step{{Kind: advice.SetPolicy, Targets: advice.Targets{Policy: "on"}, Forecast: forecast}}
-	}
+	_, automatic := o.bestPromotion(manual, true)
 
 	// A broker that is removed from the observer list no longer satisfies observer.max.lag.ms, which can stop writes.
 	stopsOthers := health.ImpactOf(o.Snapshot, health.Event{Promoted: promote}).Stops > 0
 	byPolicy := o.Leaderless.Count > 0 || stopsOthers || automatic.WritesResume > unlisting.WritesResume
+	byPolicy = byPolicy && len(o.Snapshot.MinimalBrokers()) == 0
 	overrides := func(topic string) bool {
 		if byPolicy {
 			return o.Snapshot.Observers.Sets(topic, kafka.SettingPromotion)
 		}
-		return o.Snapshot.Observers.Own(topic).List.Known
+		return o.Snapshot.Observers.Own(topic).List.Stored
 	}
 
 	inheriting := *manual

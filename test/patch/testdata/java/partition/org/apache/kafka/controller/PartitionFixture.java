@@ -196,8 +196,15 @@ abstract class PartitionFixture extends AbstractPartitionTest {
         lead(List.of(LEADER, 102, 104, 105), List.of(), List.of(), LEADER, 102);
     }
 
-    /** Returns the observer.state entries in this broker's answer to DescribeConfigs. */
+    /** Like {@link #describeAll}, but omits the entries about the node, which are always present. */
     Map<String, String> describe(String... keys) {
+        Map<String, String> entries = describeAll(keys);
+        entries.keySet().removeIf(name -> name.startsWith("node."));
+        return entries;
+    }
+
+    /** Returns the observer.state entries in this broker's answer to DescribeConfigs. */
+    Map<String, String> describeAll(String... keys) {
         var resource = new DescribeConfigsResource().setResourceType(ConfigResource.Type.BROKER.id())
             .setResourceName(String.valueOf(LEADER)).setConfigurationKeys(List.of(keys));
         Map<String, String> entries = new HashMap<>();

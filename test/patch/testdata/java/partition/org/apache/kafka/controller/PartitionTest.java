@@ -357,6 +357,16 @@ public class PartitionTest extends PartitionFixture {
     }
 
     @Test
+    public void clientsLearnTheProfileWithoutTheOtherEntries() {
+        leadWithBound();
+        withReplicaManager(replicas -> {
+            Map<String, String> node = describeAll("observer.state.node");
+            node.remove("node.file");
+            assertEquals(Map.of("node.profile", "full"), node);
+        });
+    }
+
+    @Test
     public void clientsLearnTheGenerationAndTheTime() {
         withReplicaManager(replicas -> {
             long before = System.currentTimeMillis();
