@@ -24,6 +24,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"observer-patch/internal/cluster/kafka/auth"
 )
 
 // An unresponsive broker keeps its connections open, so requests time out early and are retried elsewhere.
@@ -150,6 +152,8 @@ func (c *Client) explainUnreachable(err error) error {
 	case errors.As(err, &unknown):
 		err = errors.New("the certificate is signed by an unknown authority; " +
 			"specify a trust store with ssl.truststore.location in --command-config")
+	case isLoginFailure(err):
+		return fmt.Errorf("cannot log in to %s: %w", where, err)
 	case isClosedConnection(err) && c.brokerCount.Load() > 0: // an earlier request succeeded, so TLS and SASL are right
 		err = errClosed
 	case isClosedConnection(err):
@@ -186,14 +190,22 @@ func isRetriable(err error) bool {
 	if kafkaErr, ok := errors.AsType[*kerr.Error](err); ok {
 		return kafkaErr.Retriable
 	}
-	return err != nil && !errors.Is(err, context.Canceled) && !isTLSFailure(err)
+	return err != nil && !errors.Is(err, context.Canceled) && !isLoginFailure(err)
 }
 
-func isTLSFailure(err error) bool {
-	_, alert := errors.AsType[tls.AlertError](err)
+// maySucceedElsewhere reports whether to try another broker after err. Each broker has its own certificate and trust
+// store.
+func maySucceedElsewhere(err error) bool { return isRetriable(err) || isLoginFailure(err) }
+
+// isLoginFailure reports whether a broker has responded, but TLS or the client's side of SASL has failed.
+func isLoginFailure(err error) bool {
+	// crypto/tls does not export the type of the alerts that it receives, such as "expired certificate".
+	op, isOp := errors.AsType[*net.OpError](err)
+	alert := isOp && op.Op == "remote error"
+	_, sasl := errors.AsType[*auth.LoginError](err)
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
-	return alert || untrusted || notTLS
+	return alert || sasl || untrusted || notTLS
 }
 
 // Reason formats err for operators. A Kafka error is shown by its protocol name. For an authorization failure, the text

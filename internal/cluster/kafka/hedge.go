@@ -65,7 +65,7 @@ func (c *Client) viaBroker(alive []int32, kraft bool) func(n int) kmsg.Requestor
 }
 
 // hedged calls try up to attempts times. It starts with one call, and starts up to burst more whenever the delay
-// passes, or all running calls have failed and the last error is retriable. It returns the first success, or else the
+// passes, or all running calls have failed and another broker may succeed. It returns the first success, or else the
 // first error.
 func hedged[R any](
 	ctx context.Context, delay time.Duration, attempts, burst int, try func(ctx context.Context, n int) (R, error),
@@ -113,10 +113,10 @@ func hedged[R any](
 			if failed < started {
 				continue
 			}
-			if started == attempts || !isRetriable(attempt.err) {
+			if started == attempts || !maySucceedElsewhere(attempt.err) {
 				return attempt.response, first
 			}
-			startMore() // another broker may succeed
+			startMore()
 		}
 	}
 }

@@ -201,7 +201,7 @@ type fallback struct{ first, second kmsg.Requestor }
 
 func (f fallback) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := f.first.Request(ctx, req)
-	if isRetriable(err) && ctx.Err() == nil {
+	if maySucceedElsewhere(err) && ctx.Err() == nil {
 		return f.second.Request(ctx, req)
 	}
 	return resp, err

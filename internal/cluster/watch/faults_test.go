@@ -2,7 +2,10 @@ package watch_test
 
 import (
 	"context"
+	"errors"
+	"net"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -37,6 +40,16 @@ func (f *fixture) failPromotion(err error) (deliver func()) {
 		_, err := f.Request(f.Context(), held)
 		require.NoError(f, err)
 	}
+}
+
+// rejectLogin makes brokers fail every request with the error that crypto/tls returns for an expired certificate.
+func (f *fixture) rejectLogin(brokers ...int32) {
+	f.Intercept(func(_ int, broker int32, _ kmsg.Request) error {
+		if slices.Contains(brokers, broker) {
+			return &net.OpError{Op: "remote error", Err: errors.New("tls: expired certificate")}
+		}
+		return nil
+	})
 }
 
 var faults = map[string]func(f *fixture){
@@ -91,6 +104,22 @@ var faults = map[string]func(f *fixture){
 		f.scan(0, "5")
 		f.Start(1, 2)
 		f.scan(time.Hour, "4,5")
+	},
+	"restarted brokers reject the watcher's certificate": func(f *fixture) {
+		f.rejectLogin(1, 2)
+		f.scan(0, "4,5")
+		f.scan(time.Hour, "4,5")
+		require.NotContains(f, f.log.String(), "broker-unresponsive")
+		require.Contains(f, f.log.String(), "expired certificate")
+	},
+	"a full replica that is about to rejoin rejects the watcher's certificate": func(f *fixture) {
+		f.SetDefault(idsKey, "2,4,5")
+		f.Pause(2)
+		f.SetDefault(idsKey, "4,5")
+		f.Kill(1)
+		f.rejectLogin(2)
+		f.scan(0, "4,5")
+		f.scan(time.Minute, "5") // it has not joined, so the outage is real
 	},
 	"a lost request is repeated": func(f *fixture) {
 		f.failPromotion(context.DeadlineExceeded)

@@ -48,10 +48,13 @@ func (j joins) expected(p health.Partition) int {
 	}))
 }
 
-// joining returns the full replicas that are caught up, but outside the ISR.
+// joining returns the full replicas that are caught up, but outside the ISR. It includes those on responsive
+// brokers whose logs cannot be read, because that may be due to the watcher's own credentials.
 func joining(p health.Partition) (ids []replicaID) {
 	for _, b := range p.Replicas {
-		if !p.TreatsAsObserver(b) && p.Replica(b).Condition == health.CaughtUp {
+		condition := p.Replica(b).Condition
+		unreadable := condition == health.Unknown && !p.Snapshot.Broker(b).Unresponsive
+		if !p.TreatsAsObserver(b) && (condition == health.CaughtUp || unreadable) {
 			ids = append(ids, replicaID{partition: p.PartitionID(), broker: b})
 		}
 	}

@@ -4,8 +4,10 @@ package auth
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 
@@ -17,6 +19,8 @@ import (
 // Options returns the TLS and SASL options for security.protocol, and loads the stores and keytabs that it needs.
 // Unused and unknown keys are ignored, but a custom Java class that affects security is an error. It calls warn for
 // likely mistakes and weakened security, possibly later and from another goroutine.
+//
+// New connections use the current content of client.properties and of the files that it refers to.
 func (p Properties) Options(warn func(string)) ([]kgo.Opt, error) {
 	p.warnOfMistakes(warn)
 	if err := p.checkClasses(); err != nil {
@@ -31,15 +35,17 @@ func (p Properties) Options(warn func(string)) ([]kgo.Opt, error) {
 
 	var opts []kgo.Opt
 	if strings.HasSuffix(protocol, "SSL") {
-		client, err := newTLSClient(p, warn)
+		client, err := renewing(p, warn, func(p Properties) (*tlsClient, error) { return newTLSClient(p, warn) })
 		if err != nil {
 			return nil, err
 		}
-		opts = append(opts, kgo.Dialer(client.dial))
+		opts = append(opts, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+			return client().dial(ctx, network, address)
+		}))
 	}
 
 	if strings.HasPrefix(protocol, "SASL") {
-		mechanism, err := saslMechanism(p, warn)
+		mechanism, err := newRenewingMechanism(p, warn)
 		if err != nil {
 			return nil, err
 		}

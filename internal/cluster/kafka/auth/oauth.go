@@ -62,7 +62,6 @@ func newOAuthBearer(p, login Properties, warn func(string)) (sasl.Mechanism, err
 			err = errors.New("the token is empty or malformed")
 		}
 		if err != nil {
-			// Do not wrap err. Callers would mistake a network error of the token endpoint for a failure of the broker.
 			return oauth.Auth{}, errors.New("cannot obtain an OAuth token: " + err.Error())
 		}
 		return oauth.Auth{Token: token, Extensions: extensions}, nil

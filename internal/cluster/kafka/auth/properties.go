@@ -16,6 +16,7 @@ import (
 type Properties struct {
 	written map[string]string // the values as written in the file
 	values  map[string]string // the values with ${...} references resolved by config providers
+	path    string            // empty unless the file can be read again
 }
 
 // Load reads a client.properties in ISO 8859-1, as Kafka's scripts do, and applies its config providers. Errors include
@@ -34,6 +35,9 @@ func Load(path string) (Properties, error) {
 	p, err := resolveVariables(written)
 	if err != nil {
 		return Properties{}, fmt.Errorf("%s: %w", path, err)
+	}
+	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
+		p.path = path
 	}
 	return p, nil
 }
