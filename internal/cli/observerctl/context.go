@@ -39,8 +39,8 @@ func newContextAdd(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add NAME --bootstrap-server HOST:PORT",
 		Short: "Save or update a context",
-		Long: `Save the addresses of all live brokers and the path of client.properties under a name. The first context
-that you add becomes the current context.`,
+		Long: `Save the given addresses, those of all live brokers, and the path of client.properties under a name. The
+first context that you add becomes the current context.`,
 		Example: "  observerctl context add prod --bootstrap-server kafka-1:9092 --command-config client.properties",
 		Args:    cli.ExactlyOneArg("a name for the cluster"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -78,7 +78,7 @@ func (c *connection) discover(ctx context.Context, env *Env) (contexts.Context, 
 		return contexts.Context{}, err
 	}
 
-	return contexts.New(s, c.settings.CommandConfig)
+	return contexts.New(s, c.settings)
 }
 
 func newContextUse(env *Env) *cobra.Command {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/goccy/go-yaml"
 	"github.com/google/renameio/v2"
+	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/kafka/auth"
@@ -196,18 +197,19 @@ func setsBootstrap(path string) bool {
 	return err == nil && props.Get("bootstrap.servers") != ""
 }
 
-// New returns a context with the addresses of all live brokers. commandConfig is a path, or empty.
-func New(s *kafka.Snapshot, commandConfig string) (saved Context, err error) {
-	var brokers []string
+// New returns a context with the given bootstrap servers, which may outlive the brokers' addresses, followed by the
+// addresses of all live brokers.
+func New(s *kafka.Snapshot, given kafka.Settings) (saved Context, err error) {
+	brokers := kafka.SplitServers(strings.Join(given.Bootstrap, ","))
 	for _, b := range s.Brokers {
 		if b.Alive {
 			brokers = append(brokers, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
 		}
 	}
 
-	saved = Context{Bootstrap: strings.Join(brokers, ","), ClusterID: s.ClusterID}
-	if commandConfig != "" {
-		saved.CommandConfig, err = filepath.Abs(commandConfig)
+	saved = Context{Bootstrap: strings.Join(lo.Uniq(brokers), ","), ClusterID: s.ClusterID}
+	if given.CommandConfig != "" {
+		saved.CommandConfig, err = filepath.Abs(given.CommandConfig)
 	}
 	return saved, err
 }
