@@ -31,6 +31,7 @@ func TestStatusMakesATopicWritableThatIsNewerThanTheFailover(t *testing.T) {
 		c.CreateTopic("orders", 1, []int32{1, 2, 3, 4})
 		c.Kill(1, 2, 3)
 		c.run(exit.Done, "failover --to d --fenced")
+		c.run(exit.Failed, "status", "Brokers 1, 2 and 3 are observers only until the failback.")
 		c.CreateTopic("later", 1, []int32{4, 1, 2})
 		require.Empty(t, c.Write("later", 1))
 

@@ -309,7 +309,7 @@ func (s *recoveryScreen) printOffsets(action string, changes []group.Change) {
 
 func (s *recoveryScreen) printSite(site *failover.Site) {
 	racks := textutil.JoinAnd(site.Racks)
-	s.printf("All brokers outside %s become observers of %s, until a switchover.", racks, s.join(site.Topics))
+	s.printf("All brokers outside %s become observers of %s, only until the failback.", racks, s.join(site.Topics))
 	for _, same := range lo.PartitionBy(site.MinISR, func(m state.MinISR) int32 { return m.Lowered }) {
 		topics := lo.Map(same, func(m state.MinISR, _ int) string { return m.Topic })
 		s.printf("min.insync.replicas is lowered to %d on %s, until more replicas are back.",

@@ -86,6 +86,18 @@ func NeedsFailback(s *kafka.Snapshot) (bool, error) {
 	return len(f.Racks) > 0 && len(listChanges(s.Observers, f.restored(s))) > 0, err
 }
 
+// TemporaryObservers returns the observers that the failback will make full replicas again.
+func TemporaryObservers(s *kafka.Snapshot) []int32 {
+	f, _ := LoadFailback(s) // NeedsFailback reports errors
+	after := *s
+	after.Observers = f.restored(s)
+	return s.BrokersWhere(func(b kafka.Broker) bool {
+		return slices.ContainsFunc(s.Topics, func(t kafka.Topic) bool {
+			return s.Listed(t.Name, b.ID) && !after.Listed(t.Name, b.ID)
+		})
+	})
+}
+
 // forgetIfRestored adds the deletion of the note to updates that restore the lists by other means than a failback.
 // The note would otherwise make a later change of roles look like the effect of the failover.
 func forgetIfRestored(s *kafka.Snapshot, updates kafka.ConfigUpdates) {

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -48,10 +49,22 @@ func checkDrainOpen(f *facts) *Finding {
 // checkStandbySiteLeads finds the roles that a failover has left. The failback precedes other advice on placement,
 // which would fit the replicas to those roles.
 func checkStandbySiteLeads(f *facts) *Finding {
-	if !f.needsFailback || f.Recovery != nil || f.switchover != nil {
+	if !f.needsFailback || f.switchover != nil {
 		return nil
 	}
-	return (&Finding{Advice: []advice.Step{advice.FailbackStep()}}).explain(
+
+	var finding *Finding
+	if ids := operate.TemporaryObservers(f.snapshot); len(ids) > 0 {
+		finding = (&Finding{}).explain("%s only until the failback.",
+			subject("Broker", ids, "is an observer", "are observers"))
+	}
+	if f.Recovery != nil { // the recovery comes first
+		return finding
+	}
+
+	finding = cmp.Or(finding, &Finding{})
+	finding.Advice = []advice.Step{advice.FailbackStep()}
+	return finding.explain(
 		"The brokers still have the roles that a failover gave them. To keep these roles for good, run %s.",
 		advice.ForgetStep("failback"))
 }
