@@ -194,7 +194,7 @@ func TestUncovered(t *testing.T) {
 				"Promotion cannot help topics that have partitions without an observer: orders",
 			},
 		},
-		{name: "the observer.ids file may list a replica", cluster: racks + "text-file\n" + fine},
+		{name: "the observer.ids file lists a replica", cluster: racks + "text-file\nfiles 1:4\n" + fine},
 		{
 			name:    "no warning if the observer list cannot be read",
 			cluster: racks + "missing observers: REQUEST_TIMED_OUT\n" + fine,
@@ -217,7 +217,7 @@ func TestSettingCostsNameTopicsWithoutObservers(t *testing.T) {
 		{name: "an observer", cluster: "orders-0 replicas=1,2,3,4 isr=1,2,3"},
 		{name: "no observer", cluster: "orders-0 replicas=1,2,3 isr=1,2,3", warns: true},
 		{name: "no list, and every replica is in sync", cluster: "text-file\norders-0 replicas=1,2,3 isr=1,2,3", warns: true},
-		{name: "the observer.ids file may list a replica", cluster: "text-file\norders-0 replicas=1,2,3,4 isr=1,2,3"},
+		{name: "an observer of the file", cluster: "text-file\nfiles 1:4\norders-0 replicas=1,2,3,4 isr=1,2,3"},
 	}
 	for _, c := range tests {
 		t.Run(c.name, func(t *testing.T) {

@@ -314,12 +314,6 @@ func TestPlanRefusals(t *testing.T) {
 			refusal: "omit --topic",
 		},
 		{
-			name:    "a first list that omits an ISR member that may be an automatically promoted observer",
-			config:  "promotion=under-min-isr\nx-1 replicas=1,2,4 isr=1,4",
-			command: "demote 2",
-			refusal: "it may list brokers 1 and 4",
-		},
-		{
 			name:    "only observers would remain",
 			config:  "racks=c",
 			command: "demote --rack a --topic x",

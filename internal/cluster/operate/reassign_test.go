@@ -134,7 +134,7 @@ func TestMoves(t *testing.T) {
 		},
 		{
 			name:   "the observers are in an observer.ids file",
-			state:  "text-file\norders-0 replicas=1,2 ends=1:9,2:9",
+			state:  "text-file\nfiles 1:2,3\norders-0 replicas=1,2 ends=1:9,2:9",
 			to:     []int32{1, 3},
 			copies: []int32{3},
 			step:   []int32{1, 3, 2},

@@ -93,7 +93,7 @@ func TestLosses(t *testing.T) {
 		{name: "promote an empty log", partition: "leader=none ends=4:0", plan: list("")},
 		{
 			name:      "supersede the observer.ids file",
-			partition: diverged + "\ntext-file",
+			partition: diverged + "\ntext-file\nfiles 1:4 2:4 4:4",
 			plan:      list("2"),
 			want:      "4 diverged 5-9",
 		},
